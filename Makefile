@@ -32,7 +32,7 @@ SIMMAIN   := $(filter %_main.c,$(SIMSRC))
 SIMLIB    := $(filter-out %_main.c,$(SIMSRC))
 SIMOBJ    := $(SIMLIB:%.c=$(BUILD)/obj/%.o)
 UNITSRC   := $(sort $(shell find tests/unit -name '*.c'))
-# A unit test's program stands where its source does: tests/unit/peer/net/test_call.c → build/unit/peer/net/test_call.
+# A unit test's program stands where its source does: tests/unit/peer/daemon/net/test_call.c → build/unit/peer/daemon/net/test_call.
 UNIT      := $(patsubst tests/unit/%.c,$(BUILD)/unit/%,$(foreach f,$(UNITSRC),$(if $(filter test_%,$(notdir $(f))),$(f))))
 TOOLSRC   := $(foreach f,$(UNITSRC),$(if $(filter tool_%,$(notdir $(f))),$(f)))
 TOOLS     := $(patsubst tool_%.c,$(BUILD)/tests/%,$(notdir $(TOOLSRC)))
@@ -156,7 +156,7 @@ $(BUILD)/violin-report.base64: $(BUILD)/violin-report
 	$(Q)gzip -9n <$< | base64 >$@
 
 # It is put into this file, for the seeds of cloud images.
-SEEDERS := $(patsubst %,$(BUILD)/%/peer/provision/seed.o,obj faults/obj fuzz/obj)
+SEEDERS := $(patsubst %,$(BUILD)/%/peer/daemon/provision/seed.o,obj faults/obj fuzz/obj)
 $(SEEDERS): $(wildcard deploy/guest/violin-report*) $(BUILD)/violin-report.base64
 $(SEEDERS): private VCFLAGS += -Wa,-I$(BUILD)
 

@@ -2,7 +2,7 @@
  * choice of a representative. Pure, and trusts no input.
  *
  *   0, its version as a text      usually
- *   length, address               while another machine runs with its keys: peer/net/twins.c
+ *   length, address               while another machine runs with its keys: peer/daemon/net/twins.c
  *
  * Release 0.2 says no version, and takes a copy's address only if nothing follows it. So a member
  * says only one of the two. A statement travels when it changes, so the version causes no steady

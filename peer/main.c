@@ -10,7 +10,7 @@
  *   violin stream-check  checks a migration stream; the agent starts it
  *   violin soft-reset    lets a guest go on after its kexec; the agent starts it
  *   violin pygrub        lends a guest's disk to pygrub; libxl starts it
- *   anything else        a command of the table in peer/cli/ */
+ *   anything else        a command of the table in peer/client/cli/ */
 #include <errno.h>
 #include <fcntl.h>
 #include <getopt.h>
@@ -24,17 +24,17 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "peer/agent/agent.h"
+#include "peer/root/agent/agent.h"
 #include "peer/base/log.h"
 #include "peer/base/systemd.h"
 #include "peer/base/trace.h"
-#include "peer/cli/command.h"
-#include "peer/config/config.h"
-#include "peer/peer.h"
-#include "peer/setup/setup.h"
-#include "peer/supervisor/supervisor.h"
+#include "peer/client/cli/command.h"
+#include "peer/common/config/config.h"
+#include "peer/daemon/peer.h"
+#include "peer/client/setup/setup.h"
+#include "peer/root/supervisor/supervisor.h"
 #include "peer/base/version.h"
-#include "peer/watch/watch.h"
+#include "peer/client/watch/watch.h"
 #include "xen/libxl/backend.h"
 #include "xen/stream/check.h"
 

@@ -3,7 +3,7 @@
  *
  * There are three implementations. `libxl` (xen/libxl/) drives real Xen and runs in the agent.
  * `simulated` (xen/simulated/) runs in the agent or, on virtual time, in the simulator. `remote`
- * (peer/link/client.c) runs in the unprivileged peer and passes every operation to the agent
+ * (peer/common/link/client.c) runs in the unprivileged peer and passes every operation to the agent
  * over their link.
  *
  * Every operation is asynchronous. It either returns 0 and calls `done` exactly once, later and

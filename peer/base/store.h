@@ -3,7 +3,7 @@
  * It uses a rollback journal and synchronous=EXTRA, which also syncs the folder: when a function
  * returns 0, the change is on the disk. Two threads may open the same file, each with its own
  * `struct store`; a writer waits up to 5 s for the other. Functions block, so a worker thread
- * writes the handover journal (peer/daemon/journal.h).
+ * writes the handover journal (peer/daemon/core/journal.h).
  *
  * Every failure is VI_EIO. store_error() then says in a sentence what failed and what to do. */
 #ifndef PEER_BASE_STORE_H
@@ -61,7 +61,7 @@ int store_journal_forget(struct store *s, const struct vi_id *handover);
 enum store_kind {
     STORE_PEER = 1,   /* how to reach a member */
     STORE_RECORD = 2, /* a signed record of the gossip's store */
-    STORE_OWNER = 3,  /* who owns a guest: peer/keeper/record.h */
+    STORE_OWNER = 3,  /* who owns a guest: peer/common/keeper/record.h */
     STORE_INVITE = 4,
     STORE_TAKES_PART = 5, /* a host's signed list of the environments it takes part in */
     /* the latest transfers of a guest that came or went, each preceded by its length in two
@@ -69,28 +69,28 @@ enum store_kind {
     STORE_TRANSFERS = 6,
     /* where an environment is attached to a LAN: overlay/switch/attachment.h */
     STORE_ATTACHED = 7,
-    STORE_COPY = 8,             /* a guest that is paused as a copy: peer/host/copies.c */
-    STORE_HOME = 9,             /* where this identity lives: peer/net/home.c */
-    STORE_KEPT = 30,            /* a guest that Violin made: peer/keeper/record.h */
-    STORE_MAKING = 31,          /* an environment whose guests are being made */
-    STORE_LEFT_DISK = 32,       /* the environment of an old copy of such a guest's disk */
-    STORE_MOVED = 33,           /* a guest that Violin has migrated: the same */
-    STORE_GUEST_FILE = 37,      /* a guest's own file: peer/guests/file.c */
-    STORE_REGISTER = 40,        /* that this host witnesses: policy/survive/wire.h */
-    STORE_REPLICA = 41,         /* this host's part in a protected guest: the same */
-    STORE_RECIPE = 42,          /* what that guest is started from: peer/protect/recipe.h */
-    STORE_SLEEPER = 64,         /* the note of a host that sleeps: peer/sleep/record.h */
-    STORE_DOMAIN_MODE = 72,     /* peer/remote/mode_record.h */
-    STORE_LOAD = 77,            /* of the past day: peer/answers/details/load_day.h */
-    STORE_PACES = 15,           /* what the latest migrations have taken: policy/handover/pace.h */
-    STORE_STANDS_IN = 18,       /* a copy that runs for its original: peer/handover/copies.c */
-    STORE_AGES = 19,            /* since when the guests have run here: peer/host/ages.c */
-    STORE_FEDERATION = 20,      /* a domain that ours is or was federated with */
+    STORE_COPY = 8,         /* a guest that is paused as a copy: peer/daemon/host/copies.c */
+    STORE_HOME = 9,         /* where this identity lives: peer/daemon/net/home.c */
+    STORE_KEPT = 30,        /* a guest that Violin made: peer/common/keeper/record.h */
+    STORE_MAKING = 31,      /* an environment whose guests are being made */
+    STORE_LEFT_DISK = 32,   /* the environment of an old copy of such a guest's disk */
+    STORE_MOVED = 33,       /* a guest that Violin has migrated: the same */
+    STORE_GUEST_FILE = 37,  /* a guest's own file: peer/daemon/guests/file.c */
+    STORE_REGISTER = 40,    /* that this host witnesses: policy/survive/wire.h */
+    STORE_REPLICA = 41,     /* this host's part in a protected guest: the same */
+    STORE_RECIPE = 42,      /* what that guest is started from: peer/daemon/protect/recipe.h */
+    STORE_SLEEPER = 64,     /* the note of a host that sleeps: peer/daemon/sleep/record.h */
+    STORE_DOMAIN_MODE = 72, /* peer/daemon/remote/mode_record.h */
+    STORE_LOAD = 77,        /* of the past day: peer/daemon/answers/details/load_day.h */
+    STORE_PACES = 15,       /* what the latest migrations have taken: policy/handover/pace.h */
+    STORE_STANDS_IN = 18,   /* a copy that runs for its original: peer/daemon/handover/copies.c */
+    STORE_AGES = 19,        /* since when the guests have run here: peer/daemon/host/ages.c */
+    STORE_FEDERATION = 20,  /* a domain that ours is or was federated with */
     STORE_FEDERATION_VIEW = 21, /* where to reach that domain */
     STORE_FEDERATION_KEYS = 22, /* what that domain said about its keys */
-    STORE_OWN_CAP = 23,         /* of a guest that a quota has capped: peer/envmove/quota.c */
-    STORE_IMAGE = 24,           /* an image on this host, by its path: peer/images/images.c */
-    /* a statement about keys: a byte with its kind, then peer/keys/statements.h */
+    STORE_OWN_CAP = 23, /* of a guest that a quota has capped: peer/daemon/envmove/quota.c */
+    STORE_IMAGE = 24,   /* an image on this host, by its path: peer/daemon/images/images.c */
+    /* a statement about keys: a byte with its kind, then peer/common/keys/statements.h */
     STORE_STATEMENT = 10
 };
 int store_put(struct store *s, enum store_kind kind, const struct vi_id *key, const void *value,

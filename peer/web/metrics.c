@@ -8,7 +8,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/text.h"
-#include "peer/cli/command.h"
+#include "peer/client/cli/command.h"
 
 #define MIB 1048576.0
 

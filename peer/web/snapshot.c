@@ -6,7 +6,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "peer/cli/command.h"
+#include "peer/client/cli/command.h"
 #include "peer/web/metrics.h"
 
 #define DAY       86400 /* seconds */

@@ -14,9 +14,9 @@
 #include <unistd.h>
 
 #include "overlay/overlay.h"
-#include "peer/cli/cli.h"
+#include "peer/client/cli/cli.h"
 #include "peer/base/systemd.h"
-#include "peer/supervisor/supervisor.h"
+#include "peer/root/supervisor/supervisor.h"
 #include "peer/web/server.h"
 
 #define FILE_MOST       65536 /* bytes of a token, a key or a chain of certificates */

@@ -3,7 +3,7 @@
 #ifndef PEER_WEB_WEB_H
 #define PEER_WEB_WEB_H
 
-#include "peer/cli/command.h"
+#include "peer/client/cli/command.h"
 
 extern const struct cli_command cli_web_commands[];
 

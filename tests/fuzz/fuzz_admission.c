@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "overlay/overlay.h"
-#include "peer/authority/invites.h"
+#include "peer/daemon/authority/invites.h"
 #include "tests/unit/folder.h"
 
 #define KEPT 16

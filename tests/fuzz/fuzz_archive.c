@@ -1,7 +1,7 @@
 /* The readable part of a host's backup. */
 #include <stdint.h>
 
-#include "peer/keys/archive.h"
+#include "peer/common/keys/archive.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "peer/net/checkup.h"
+#include "peer/daemon/net/checkup.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

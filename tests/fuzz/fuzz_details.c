@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/answers/details/wire.h"
+#include "peer/daemon/answers/details/wire.h"
 
 static void go_on(struct load_day *day)
 {

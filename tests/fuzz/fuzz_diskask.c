@@ -2,7 +2,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "peer/handover/old_copies.h"
+#include "peer/daemon/handover/old_copies.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "peer/net/echo.h"
+#include "peer/daemon/net/echo.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

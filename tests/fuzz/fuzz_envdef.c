@@ -2,7 +2,7 @@
 #include <stdint.h>
 #include <stddef.h>
 
-#include "peer/envs/record.h"
+#include "peer/daemon/envs/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

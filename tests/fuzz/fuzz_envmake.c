@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/provision/core.h"
+#include "peer/daemon/provision/core.h"
 
 static int save(void *arg, enum provision_record kind, const struct vi_id *key, const uint8_t *data,
                 size_t len)

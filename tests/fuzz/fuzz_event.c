@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/daemon/history.h"
+#include "peer/daemon/core/history.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

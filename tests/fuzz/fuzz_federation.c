@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/federation/record.h"
+#include "peer/daemon/federation/record.h"
 
 static const uint8_t sk[64] = {1};
 

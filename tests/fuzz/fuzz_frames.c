@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/remote/frames.h"
+#include "peer/daemon/remote/frames.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -3,8 +3,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "peer/guests/file_here.h"
-#include "peer/guests/file_wire.h"
+#include "peer/daemon/guests/file_here.h"
+#include "peer/daemon/guests/file_wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/keeper/record.h"
+#include "peer/common/keeper/record.h"
 
 /* What is read is written as a row that reads and is written the same again. */
 static void try_row(enum guest_row row, const uint8_t *data, size_t size)

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/images/image.h"
-#include "peer/images/fetch.h"
+#include "peer/daemon/images/image.h"
+#include "peer/daemon/images/fetch.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -6,8 +6,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "peer/keys/backup.h"
-#include "peer/keys/keyring.h"
+#include "peer/common/keys/backup.h"
+#include "peer/common/keys/keyring.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

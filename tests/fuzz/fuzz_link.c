@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/link/request.h"
-#include "peer/link/wire.h"
-#include "peer/supervisor/notify.h"
+#include "peer/common/link/request.h"
+#include "peer/common/link/wire.h"
+#include "peer/root/supervisor/notify.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

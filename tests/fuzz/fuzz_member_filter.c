@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/answers/member_filter.h"
+#include "peer/daemon/answers/member_filter.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/policy/drain_wire.h"
-#include "peer/places/host_wire.h"
-#include "peer/answers/whynot_wire.h"
+#include "peer/daemon/policy/drain_wire.h"
+#include "peer/daemon/places/host_wire.h"
+#include "peer/daemon/answers/whynot_wire.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,7 +2,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "peer/protect/recipe.h"
+#include "peer/daemon/protect/recipe.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,10 +2,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/net/call.h"
-#include "peer/remote/mode_record.h"
-#include "peer/remote/roster_wire.h"
-#include "peer/remote/wire.h"
+#include "peer/daemon/net/call.h"
+#include "peer/daemon/remote/mode_record.h"
+#include "peer/daemon/remote/roster_wire.h"
+#include "peer/daemon/remote/wire.h"
 
 static void calls(const uint8_t *data, size_t size)
 {

@@ -10,8 +10,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#include "peer/daemon/rpc.h"
-#include "peer/daemon/rpc_fields.h"
+#include "peer/daemon/core/rpc.h"
+#include "peer/daemon/core/rpc_fields.h"
 
 #define WAITING 8
 

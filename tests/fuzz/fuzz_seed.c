@@ -1,7 +1,7 @@
 /* A seed's template, which comes from another host: each that is accepted gives a seed. */
 #include <stdlib.h>
 
-#include "peer/provision/seed.h"
+#include "peer/daemon/provision/seed.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -3,8 +3,8 @@
 #include <stdint.h>
 #include <stdlib.h>
 
-#include "peer/net/call.h"
-#include "peer/shared/wire.h"
+#include "peer/daemon/net/call.h"
+#include "peer/daemon/shared/wire.h"
 #include "xen/shared/mark.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

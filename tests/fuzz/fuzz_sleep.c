@@ -2,7 +2,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "peer/sleep/record.h"
+#include "peer/daemon/sleep/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,7 +1,7 @@
 /* Fuzz target: the file in which an agent leaves its fence to the next one. */
 #include <stdlib.h>
 
-#include "peer/agent/tenures.h"
+#include "peer/root/agent/tenures.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

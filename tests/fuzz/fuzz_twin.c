@@ -4,7 +4,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "peer/net/twin.h"
+#include "peer/daemon/net/twin.h"
 
 #define NONCE crypto_aead_xchacha20poly1305_ietf_NPUBBYTES
 #define BODY  (TWIN_DATAGRAM - 1 - NONCE - crypto_aead_xchacha20poly1305_ietf_ABYTES)

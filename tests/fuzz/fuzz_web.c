@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "peer/base/wire.h"
-#include "peer/cli/print.h"
+#include "peer/client/cli/print.h"
 #include "peer/web/access.h"
 #include "peer/web/metrics.h"
 

@@ -2,8 +2,8 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "peer/net/call.h"
-#include "peer/places/whose.h"
+#include "peer/daemon/net/call.h"
+#include "peer/daemon/places/whose.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -2,12 +2,12 @@
 import os
 
 # From the ground up: a folder may include those above it in its list, itself, and what USES names.
-PEER = ["peer/base", "peer/keys", "peer/config", "peer/link", "peer/keeper", "peer/doctor", "peer/supervisor", "peer/agent", "peer/setup",
-        "peer/cli", "peer/watch", "peer/web", "peer/commands",
-        "peer/daemon", "peer/net", "peer/authority", "peer/host", "peer/envs", "peer/ethernet", "peer/places", "peer/images",
-        "peer/shared", "peer/handover", "peer/standby", "peer/federation", "peer/envmove", "peer/provision", "peer/guests", "peer/disks",
-        "peer/policy", "peer/power", "peer/protect", "peer/sleep", "peer/remote", "peer/backup",
-        "peer/answers", "peer/service"]
+DAEMON = ["peer/daemon/" + f for f in """core net authority host envs ethernet places images shared handover standby federation
+          envmove provision guests disks policy power protect sleep remote backup answers service""".split()]
+PEER = ["peer/base", "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
+        "peer/root/supervisor", "peer/root/agent",
+        "peer/client/setup", "peer/client/cli", "peer/client/watch", "peer/web", "peer/client/commands", *DAEMON,
+        "peer/daemon"]  # peer.c gets its links from the supervisor
 ORDERS = [
     ["gossip"],
     ["overlay/session", "overlay/switch", "overlay/datapath", "overlay/pack", "overlay/bulk", "overlay"],
@@ -16,10 +16,11 @@ ORDERS = [
     PEER,
 ]
 FOLDERS = [f for order in ORDERS for f in order] + ["peer"]
+GROUPS = {"peer/common", "peer/root", "peer/client", "peer/daemon"}
 CORES = ["gossip", "overlay", "policy", "xen"]  # they know peer/base/ and themselves; all of peer/ may know them
 
 # Other processes than the daemon: what it includes none of.
-NOT_OF_THE_DAEMON = {"peer/supervisor", "peer/agent", "peer/setup", "peer/cli", "peer/watch", "peer/web", "peer/commands"}
+NOT_OF_THE_DAEMON = ("peer/root/", "peer/client/", "peer/web")
 
 # What others may include. A folder that is not here shows all of its headers, but internal.h and *_internal.h never.
 PUBLIC = {
@@ -30,26 +31,27 @@ PUBLIC = {
     "policy/survive": {"survive.h"},
     "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "disk.h", "disks.h", "store.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},
     "xen/shared": {"shared.h"}, "xen/libxl": {"backend.h"}, "xen/simulated": {"simulated.h"},
-    "peer/keys": {"keys.h"}, "peer/config": {"config.h"}, "peer/link": {"fence.h", "client.h", "iface.h", "link.h", "request.h", "wire.h"},
-    "peer/supervisor": {"supervisor.h", "notify.h"}, "peer/agent": {"agent.h"}, "peer/setup": {"setup.h"},
-    "peer/cli": {"cli.h", "client.h", "command.h", "print.h", "terminal.h"}, "peer/commands": set(),
-    "peer/doctor": {"doctor.h", "hooks.h"}, "peer/watch": {"watch.h"}, "peer/web": {"web.h"},
-    "peer/daemon": {"daemon.h", "rpc.h", "rpc_fields.h", "events.h", "history.h"},
-    "peer/net": {"net.h"}, "peer/authority": {"authority.h"}, "peer/host": {"host.h", "witness.h"}, "peer/envs": {"envs.h", "named.h", "record.h"},
-    "peer/ethernet": {"ethernet.h"}, "peer/places": {"places.h"}, "peer/images": {"images.h"}, "peer/handover": {"handover.h", "old_copies.h", "disk_line.h"},
-    "peer/standby": {"standby.h"}, "peer/keeper": {"keeper.h", "manifest.h", "may_run.h", "record.h", "settings.h"},
-    "peer/guests": {"guests.h"},
-    "peer/federation": {"federation.h"}, "peer/envmove": {"envmove.h", "quota.h"}, "peer/provision": {"provision.h"},
-    "peer/disks": {"disks.h"}, "peer/policy": {"policy.h"}, "peer/power": {"power.h"}, "peer/answers": {"answers.h"}, "peer/service": {"service.h"},
-    "peer/protect": {"protect.h"}, "peer/sleep": {"sleep.h"}, "peer/remote": {"remote.h"}, "policy/sleep": set(),
-    "peer/backup": {"backup.h"},
-    "peer": {"peer.h"},
+    "peer/common/keys": {"keys.h"}, "peer/common/config": {"config.h"}, "peer/common/link": {"fence.h", "client.h", "iface.h", "link.h", "request.h", "wire.h"},
+    "peer/root/supervisor": {"supervisor.h", "notify.h"}, "peer/root/agent": {"agent.h"}, "peer/client/setup": {"setup.h"},
+    "peer/client/cli": {"cli.h", "client.h", "command.h", "print.h", "terminal.h"}, "peer/client/commands": set(),
+    "peer/common/doctor": {"doctor.h", "hooks.h"}, "peer/client/watch": {"watch.h"}, "peer/web": {"web.h"},
+    "peer/daemon/core": {"daemon.h", "rpc.h", "rpc_fields.h", "events.h", "history.h"},
+    "peer/daemon/net": {"net.h"}, "peer/daemon/authority": {"authority.h"}, "peer/daemon/host": {"host.h", "witness.h"}, "peer/daemon/envs": {"envs.h", "named.h", "record.h"},
+    "peer/daemon/ethernet": {"ethernet.h"}, "peer/daemon/places": {"places.h"}, "peer/daemon/images": {"images.h"}, "peer/daemon/handover": {"handover.h", "old_copies.h", "disk_line.h"},
+    "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"keeper.h", "manifest.h", "may_run.h", "record.h", "settings.h"},
+    "peer/daemon/guests": {"guests.h"},
+    "peer/daemon/federation": {"federation.h"}, "peer/daemon/envmove": {"envmove.h", "quota.h"}, "peer/daemon/provision": {"provision.h"},
+    "peer/daemon/disks": {"disks.h"}, "peer/daemon/policy": {"policy.h"}, "peer/daemon/power": {"power.h"}, "peer/daemon/answers": {"answers.h"}, "peer/daemon/service": {"service.h"},
+    "peer/daemon/protect": {"protect.h"}, "peer/daemon/sleep": {"sleep.h"}, "peer/daemon/remote": {"remote.h"}, "policy/sleep": set(),
+    "peer/daemon/backup": {"backup.h"},
+    "peer/daemon": {"peer.h"},
 }
 
 
 def folder(path):
     """The folder of the layout that a source belongs to, perhaps in a folder inside it; None: it is none's (tests/, deploy/)."""
-    d = "/".join(os.path.dirname(path).split("/")[:2])
+    parts = os.path.dirname(path).split("/")
+    d = "/".join(parts[:3 if "/".join(parts[:2]) in GROUPS else 2])
     return d if d in FOLDERS else None
 
 
@@ -65,7 +67,7 @@ def may_include(f, to):
     if f == t:
         return None
     name = os.path.basename(to)
-    if f == "peer":  # main.c, peer.c, methods.c, wiring.c
+    if f == "peer":  # main.c
         return None if name in PUBLIC.get(t, {name}) and not name.endswith("internal.h") else f"{to} is private to {t}/"
     if t == "peer/base":
         return None
@@ -76,7 +78,7 @@ def may_include(f, to):
     order = next(o for o in ORDERS if f in o)
     if t not in order or order.index(t) > order.index(f):
         return f"{to} stands above {f}/: only the folders below it may be used"
-    if f in PEER and order.index(f) >= PEER.index("peer/daemon") and t in NOT_OF_THE_DAEMON:
+    if f in DAEMON and t.startswith(NOT_OF_THE_DAEMON):
         return f"{to} belongs to another process than the daemon"
     if name.endswith("internal.h") or (top(f) == "peer" and name not in PUBLIC.get(t, {name})):
         return f"{to} is private to {t}/"

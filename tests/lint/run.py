@@ -17,6 +17,8 @@ def say(path, line, text):
 
 def check_includes(path, source_text):
     f = layout.folder(path)
+    if f is None and path.startswith("peer/"):
+        say(path, 1, "its folder has no place in tests/lint/layout.py")
     for n, line in enumerate(source_text.splitlines(), 1):
         m = re.match(r'\s*#include (["<])([^">]+)[">]', line)
         if not m or f is None:
@@ -61,8 +63,8 @@ def main():
         for n, line in enumerate(source_text.splitlines(), 1):
             if re.search(r"\b(TODO|FIXME|XXX)\b", line):
                 say(path, n, "no work left for nobody: finish it or file it")
-    if "peer/daemon/daemon.h" in texts:
-        source.check_daemon(texts["peer/daemon/daemon.h"], lambda n, t: say("peer/daemon/daemon.h", n, t))
+    if "peer/daemon/core/daemon.h" in texts:
+        source.check_daemon(texts["peer/daemon/core/daemon.h"], lambda n, t: say("peer/daemon/core/daemon.h", n, t))
     for path, n, name in source.uncalled(texts):
         say(path, n, f"nobody else calls {name}(): make it static, or delete it")
     live_on = sum(source.lives_on(t) for t in texts.values())

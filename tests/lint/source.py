@@ -16,9 +16,9 @@ PURE = ["overlay/datapath/gso", "overlay/datapath/vnet", "overlay/datapath/pmtu"
         "xen/shared/mark", "xen/disks/wire", "xen/disks/damage", "xen/libxl/guest_memory", "xen/libxl/kept_disks"]
 
 # Only the owner steps a core; everybody may ask it.
-STEPS = {"gossip_step": ("peer/net/", "peer/federation/"), "mesh_step": ("peer/net/", "peer/setup/"),
-         "switch_step": ("peer/ethernet/",), "handovers_step": ("peer/handover/",), "policy_step": ("peer/policy/",),
-         "envmoves_step": ("peer/envmove/",), "survive_step": ("peer/protect/",), "sleep_step": ("peer/sleep/",)}
+STEPS = {"gossip_step": ("peer/daemon/net/", "peer/daemon/federation/"), "mesh_step": ("peer/daemon/net/", "peer/client/setup/"),
+         "switch_step": ("peer/daemon/ethernet/",), "handovers_step": ("peer/daemon/handover/",), "policy_step": ("peer/daemon/policy/",),
+         "envmoves_step": ("peer/daemon/envmove/",), "survive_step": ("peer/daemon/protect/",), "sleep_step": ("peer/daemon/sleep/",)}
 STEP = re.compile(r"\b(" + "|".join(STEPS) + r")\s*\(")
 
 MAX_FILE, MAX_FUNCTION, MAX_LINE = 800, 70, 100

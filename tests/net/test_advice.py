@@ -22,9 +22,9 @@ ELSEWHERE = {
     "guarantee": "net/test_guarantees.py the warning ends",
     "oom": "net/test_growth.py a kill is an event and a warning",
     "halted": "net/test_survive.py is paused, because this host doesn't reach",
-    "image": "unit/peer/doctor/test_advice.c test_warnings_lapse",
+    "image": "unit/peer/common/doctor/test_advice.c test_warnings_lapse",
     "mac": "net/test_copies.py another `mac=`",
-    "modules": "unit/peer/doctor/test_read.c test_modules",
+    "modules": "unit/peer/common/doctor/test_read.c test_modules",
     "namesake": "net/test_shutdown.py no warning",
     "network": "net/test_apart.py the warning goes",
     "revoked": "net/test_keys.py host4 says that it was revoked",
@@ -35,8 +35,8 @@ ELSEWHERE = {
     "standby": "net/test_protect_off.py which is slow",
     "start": "net/test_room.py the_folder_is_not_mounted",
     "unprotected": "net/test_room.py a_standby_that_cannot_write",
-    "versions": "unit/peer/doctor/test_checks.c test_members",
-    "xendomains": "unit/peer/doctor/test_read.c test_xendomains",
+    "versions": "unit/peer/common/doctor/test_checks.c test_members",
+    "xendomains": "unit/peer/common/doctor/test_read.c test_xendomains",
 }
 
 lab = Lab(hosts=3, settings={"settle-time": 0, "protect-tenure": 8, "evaluation-period": 1})
@@ -84,8 +84,8 @@ def migrate_until_fault(name, source, target):
 @test
 def every_kind_is_followed():
     """no advice can be added without a test"""
-    kinds = set(re.findall(r'^    {"(\w+)", (?:true|false),', read("peer/doctor/advice.c"), re.M))
-    kinds |= set(re.findall(r'add\(\s*out,\s*"(\w+)"', read("peer/doctor/checks.c")))
+    kinds = set(re.findall(r'^    {"(\w+)", (?:true|false),', read("peer/common/doctor/advice.c"), re.M))
+    kinds |= set(re.findall(r'add\(\s*out,\s*"(\w+)"', read("peer/common/doctor/checks.c")))
     tests = "".join(read("tests/net", n) for n in os.listdir(f"{ROOT}/tests/net") if n.startswith("test_"))
     followed = set(re.findall(r'Advice\([^,]+, "(\w+)"', tests))
     assert len(kinds) > 40 and kinds - {"other"} == followed | set(ELSEWHERE), kinds ^ (followed | set(ELSEWHERE))

@@ -9,7 +9,7 @@ from mortal import kill
 
 CUT = int(os.environ.get("CUT", "25"))
 STORE_FEDERATION, STORE_FEDERATION_KEYS = 20, 22  # peer/base/store.h
-KEY_RECORD_ROLLOVER = 18  # peer/keys/statements.h
+KEY_RECORD_ROLLOVER = 18  # peer/common/keys/statements.h
 lab = Lab(hosts=7)
 earth, venus, mars = lab.hosts[:3], lab.hosts[3:6], lab.hosts[6]
 

@@ -85,7 +85,7 @@ def draining():
 
 def listed():
     """method → its parameters, from the program's own table"""
-    with open(os.path.join(ROOT, "peer", "methods.c")) as f:
+    with open(os.path.join(ROOT, "peer", "daemon", "methods.c")) as f:
         text = re.sub(r'"\s*\\?\n\s*"', "", f.read())
     shared = dict(re.findall(r'#define (\w+)[\s\\]*"([^"]*)"', text))
     found = re.findall(r'\{"([a-z._]+)", \w+_do_\w+, (?:true|false)\},\s*(?:RPC_TAKES\((?:"([^"]*)"|(\w+))\))?', text)

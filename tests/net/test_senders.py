@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Each kind of sender sends every kind of message and call to a real peer. What passes is printed, and must be what
-the table below says: peer/net/senders.c is the program's."""
+the table below says: peer/daemon/net/senders.c is the program's."""
 import os
 import re
 import time
@@ -19,8 +19,8 @@ def names(path, pattern, kind):
         return {(kind, int(number)): name for name, number in re.findall(pattern, f.read())}
 
 
-NAMES = {**names("peer/net/mesh_io.h", r"#define MESH_CHANNEL_(\w+) +(\d+)", "channel"),
-         **names("peer/net/call.h", r"(CALL_\w+) = (\d+)", "call")}
+NAMES = {**names("peer/daemon/net/mesh_io.h", r"#define MESH_CHANNEL_(\w+) +(\d+)", "channel"),
+         **names("peer/daemon/net/call.h", r"(CALL_\w+) = (\d+)", "call")}
 ALL = {k for k in NAMES if k[0] == "channel"} | {("call", n) for n in range(64)}
 lab = Lab(hosts=3, settings={"mode": "observe"})
 earth, member, venus = lab.hosts

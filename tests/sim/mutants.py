@@ -88,10 +88,10 @@ SIZES = [
     ("disks go to other domains for free", "policy/envmove/survey.c", "x.size_kb += policy_disk_kb(p, &x.uuid);", ""),
 ]
 WEEKS = [
-    ("a copy of a host speaks on", "peer/net/twin.c", "    if (a->copy != b->copy)\n        return a->copy ? 1 : -1;", "    if (a != b)\n        return -1;"),
-    ("nobody is asked before a guest is started again", "peer/guests/whose.c", "    if (!w->known)\n        return ELSEWHERE_UNKNOWN;", "",
-     "peer/keeper/may_run.c", "    if (f->host_is_copy)\n        return RUN_HOST_IS_COPY;", ""),
-    ("warnings of a wrong clock stay", "peer/net/mesh.c", "daemon_now() - d->net->refused_at > REFUSED_FOR", "d->net->refused_at < 0"),
+    ("a copy of a host speaks on", "peer/daemon/net/twin.c", "    if (a->copy != b->copy)\n        return a->copy ? 1 : -1;", "    if (a != b)\n        return -1;"),
+    ("nobody is asked before a guest is started again", "peer/daemon/guests/whose.c", "    if (!w->known)\n        return ELSEWHERE_UNKNOWN;", "",
+     "peer/common/keeper/may_run.c", "    if (f->host_is_copy)\n        return RUN_HOST_IS_COPY;", ""),
+    ("warnings of a wrong clock stay", "peer/daemon/net/mesh.c", "daemon_now() - d->net->refused_at > REFUSED_FOR", "d->net->refused_at < 0"),
 ]
 SURVIVE = [
     ("a lease keeps nobody out", "policy/survive/witness.c", "if (w->lease_until <= s->now ||", "if (w ||"),

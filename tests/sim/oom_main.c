@@ -20,7 +20,7 @@
 #include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/store.h"
-#include "peer/daemon/events.h"
+#include "peer/daemon/core/events.h"
 #include "policy/handover/handover.h"
 #include "policy/policy.h"
 #include "tests/sim/engine/seeds.h"

@@ -3,8 +3,8 @@
  *
  * There are two implementations. `disk_host` (xen/disks/host.h) runs in the agent and does the work
  * in threads, with xen/disks/store.h and the kernel's device mapper, or with plain files for the
- * simulated hypervisor. `remote` (peer/link/client_disks.c) runs in the peer and passes every
- * operation to the agent over their link.
+ * simulated hypervisor. `remote` (peer/common/link/client_disks.c) runs in the peer and passes
+ * every operation to the agent over their link.
  *
  * Every operation either returns 0 and calls `done` exactly once, later and never from inside the
  * call, or it returns a vi_err and never calls `done`. Arguments are copied before the call

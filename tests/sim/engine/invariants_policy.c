@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "peer/provision/core.h"
+#include "peer/daemon/provision/core.h"
 #include "policy/policy.h"
 #include "tests/sim/engine/tools.h"
 

@@ -4,7 +4,7 @@
 #include <sodium.h>
 #include <string.h>
 
-#include "peer/federation/represent.h"
+#include "peer/daemon/federation/represent.h"
 #include "tests/sim/engine/world.h"
 
 static struct directory_entry *self(const struct member *m)

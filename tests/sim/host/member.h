@@ -1,6 +1,6 @@
 /* A simulated host's gossip: its domain's core, the election of a representative, and the core of
- * the representatives while it is one. It works as peer/net/gossip.c and
- * peer/federation/representative.c do. A certificate is the domain's number. */
+ * the representatives while it is one. It works as peer/daemon/net/gossip.c and
+ * peer/daemon/federation/representative.c do. A certificate is the domain's number. */
 #ifndef TESTS_SIM_MEMBER_H
 #define TESTS_SIM_MEMBER_H
 

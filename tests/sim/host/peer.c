@@ -1,5 +1,5 @@
 /* A simulated host's peer: it steps the cores and carries out their effects, as
- * peer/handover/handover.c and peer/envmove/envmove.c do. See host.h. */
+ * peer/daemon/handover/handover.c and peer/daemon/envmove/envmove.c do. See host.h. */
 #include <string.h>
 
 #include "peer/base/err.h"

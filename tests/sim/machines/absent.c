@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/net/net.h"
+#include "peer/daemon/net/net.h"
 #include "tests/sim/machines/week.h"
 
 #define ADVICE   "`violin revoke "

@@ -8,7 +8,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "peer/link/client.h"
+#include "peer/common/link/client.h"
 #include "tests/sim/machines/machine.h"
 
 #define TAKES       (3 * VI_MSEC)

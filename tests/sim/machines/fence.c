@@ -3,7 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "peer/agent/tenures.h"
+#include "peer/root/agent/tenures.h"
 #include "tests/sim/machines/machine.h"
 
 struct machine_fence {

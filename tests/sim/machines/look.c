@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "gossip/gossip.h"
-#include "peer/doctor/doctor.h"
-#include "peer/envs/envs.h"
-#include "peer/net/net.h"
+#include "peer/common/doctor/doctor.h"
+#include "peer/daemon/envs/envs.h"
+#include "peer/daemon/net/net.h"
 #include "tests/sim/machines/week.h"
 
 #define TWICE_MOST    (3 * VI_MIN)

@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "peer/base/log.h"
-#include "peer/peer.h"
+#include "peer/daemon/peer.h"
 
 #define STACK     (8UL << 20)    /* as a process has; only what is used takes up memory */
 #define FIRMWARE  (40 * VI_SEC)  /* from power on until the daemon starts, on its own clock */

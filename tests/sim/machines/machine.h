@@ -20,10 +20,10 @@
 
 #include "overlay/overlay.h"
 #include "peer/base/queue.h"
-#include "peer/config/config.h"
-#include "peer/daemon/daemon.h"
-#include "peer/keys/keys.h"
-#include "peer/link/fence.h"
+#include "peer/common/config/config.h"
+#include "peer/daemon/core/daemon.h"
+#include "peer/common/keys/keys.h"
+#include "peer/common/link/fence.h"
 #include "tests/sim/engine/world.h"
 #include "xen/simulated/model.h"
 

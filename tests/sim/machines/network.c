@@ -9,7 +9,7 @@
 
 #include "overlay/datapath/uplink.h"
 #include "peer/base/err.h"
-#include "peer/net/interfaces.h"
+#include "peer/daemon/net/interfaces.h"
 #include "tests/sim/machines/machine.h"
 
 #define SOCKET_ROUTE (SOCKET_FIRST + 9) /* which source address would packets have? */

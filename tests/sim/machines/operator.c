@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/envs/envs.h"
-#include "peer/net/net.h"
+#include "peer/daemon/envs/envs.h"
+#include "peer/daemon/net/net.h"
 #include "tests/sim/machines/week.h"
 
 #define ACTS_AFTER (3 * VI_MIN) /* awake, after he sees something */

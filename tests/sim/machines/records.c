@@ -9,7 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/base/stall.h"
 #include "peer/base/wire.h"
-#include "peer/daemon/journal.h"
+#include "peer/daemon/core/journal.h"
 #include "tests/sim/machines/machine.h"
 
 /* Makes its writes fail while the machine's disk is full. */

@@ -1,6 +1,6 @@
 /* Guests that the operator has shut down: no host starts them, whatever happens to it meanwhile,
  * and the host that keeps one starts it when he says so. */
-#include "peer/keeper/keeper.h"
+#include "peer/common/keeper/keeper.h"
 #include "policy/handover/handover.h"
 #include "tests/sim/machines/week.h"
 

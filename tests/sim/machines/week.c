@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
-#include "peer/net/net.h"
+#include "peer/daemon/net/net.h"
 
 #define LIFETIME (90 * 24 * VI_HOUR) /* of a certificate */
 

@@ -3,7 +3,7 @@
  * certificates last. */
 #include <string.h>
 
-#include "peer/net/net.h"
+#include "peer/daemon/net/net.h"
 #include "tests/sim/machines/week.h"
 
 #define DAY      (24 * VI_HOUR)

@@ -1,11 +1,12 @@
 /* What a simulated peer carries between its domain's gossip and the representatives': summaries one
- * way, views the other. It does so by peer/federation/represent.c, and records are the program's.
+ * way, views the other. It does so by peer/daemon/federation/represent.c, and records are the
+ * program's.
  */
 #include <stdio.h>
 #include <string.h>
 
 #include "peer/base/err.h"
-#include "peer/federation/represent.h"
+#include "peer/daemon/federation/represent.h"
 #include "tests/sim/peers/violin_internal.h"
 
 /* ---- the cores' calls ---- */

@@ -2,8 +2,8 @@
 #ifndef TESTS_SIM_VIOLIN_INTERNAL_H
 #define TESTS_SIM_VIOLIN_INTERNAL_H
 
-#include "peer/net/call.h"
-#include "peer/federation/record.h"
+#include "peer/daemon/net/call.h"
+#include "peer/daemon/federation/record.h"
 #include "tests/sim/host/host.h"
 #include "tests/sim/host/member.h"
 #include "tests/sim/peers/violin.h"

@@ -1,5 +1,6 @@
 /* A simulated peer's environment moves: what the core asks. As
- * peer/envmove/envmove.c does. Every environment may be in every domain, and is known everywhere.
+ * peer/daemon/envmove/envmove.c does. Every environment may be in every domain, and is known
+ * everywhere.
  */
 #include <stdlib.h>
 #include <string.h>

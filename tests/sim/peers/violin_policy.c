@@ -1,5 +1,5 @@
 /* A simulated peer's policy: snapshots of the model hypervisor in, balloons, weights, questions and
- * moves out. As peer/policy/policy.c does. */
+ * moves out. As peer/daemon/policy/policy.c does. */
 #include <stdio.h>
 #include <string.h>
 #include <time.h>

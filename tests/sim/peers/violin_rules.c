@@ -1,6 +1,6 @@
 /* A simulated peer and the rules of environments: where its guests may be, where others' are, how
- * often an environment moved. As peer/places/rules.c does; what hosts state of their guests is
- * known to the others at once. */
+ * often an environment moved. As peer/daemon/places/rules.c does; what hosts state of their guests
+ * is known to the others at once. */
 #include <stdlib.h>
 #include <string.h>
 

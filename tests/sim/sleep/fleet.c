@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/config/config.h"
+#include "peer/common/config/config.h"
 #include "tests/sim/engine/tools.h"
 
 struct vi_id fleet_id(unsigned host)

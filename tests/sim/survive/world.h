@@ -3,7 +3,7 @@
 #ifndef TESTS_SIM_SURVIVE_WORLD_H
 #define TESTS_SIM_SURVIVE_WORLD_H
 
-#include "peer/agent/tenures.h"
+#include "peer/root/agent/tenures.h"
 #include "peer/base/err.h"
 #include "policy/survive/survive.h"
 #include "tests/sim/engine/world.h"

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "overlay/overlay.h"
-#include "peer/link/iface.h"
+#include "peer/common/link/iface.h"
 #include "overlay/switch/attachment.h"
 #include "tests/unit/unit.h"
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "peer/base/wire.h"
-#include "peer/daemon/rpc_fields.h"
+#include "peer/daemon/core/rpc_fields.h"
 #include "peer/web/metrics.h"
 #include "tests/unit/unit.h"
 

@@ -1,0 +1,311 @@
+/* Calls methods of a peer over its control socket. See client.h. */
+#include "peer/client/cli/client.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+#include "peer/base/file.h"
+#include "peer/client/cli/cli.h"
+#include "peer/client/cli/print.h"
+#include "peer/client/setup/setup.h"
+
+#define WAIT_EVERY_MS 100
+#define WAIT_MOST_MS  10000      /* for a peer that is starting */
+#define PARAMS_MAX    (56 << 10) /* bytes; a cloud image's keys and user data are the most */
+
+void cli_client_init(struct cli_client *c, const char *path)
+{
+    memset(c, 0, sizeof *c);
+    c->path = path;
+    c->fd = c->stop_fd = -1;
+}
+
+/* Says why nobody answers, and what to do. */
+static int nobody_answers(const struct cli_client *c, int error)
+{
+    const char *state = c->host ? c->host->state_dir : NULL;
+    if (c->silent)
+        return CLI_NO_PEER;
+    if (error == EACCES)
+        fprintf(stderr,
+                "violin: %s: permission denied: use root, or a member of the peer's group\n",
+                c->path);
+    else if (error != ENOENT && error != ECONNREFUSED)
+        fprintf(stderr, "violin: %s: %s\n", c->path, strerror(error));
+    else if (state && setup_is_no_member(state))
+        fprintf(stderr,
+                "violin: this host is in no domain yet: use `violin init --domain NAME` on the "
+                "first host, and `violin join TOKEN` on every other\n");
+    else if (c->host && setup_peer_runs(c->host->run_dir))
+        fprintf(stderr,
+                "violin: the peer runs, but does not answer at %s: its log says why (journalctl -u "
+                "violin)\n",
+                c->path);
+    else
+        fprintf(stderr,
+                "violin: no peer answers at %s: start it (systemctl enable --now violin), or name "
+                "its socket with `-s`\n",
+                c->path);
+    return CLI_NO_PEER;
+}
+
+static bool try_connection(struct cli_client *c, const struct sockaddr_un *a)
+{
+    struct timeval patience = {.tv_sec = c->patience_s};
+    bool good;
+    c->fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (c->fd >= 0 && c->patience_s) /* connect() may wait, too: for room in the peer's queue */
+        (void)(setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) ||
+               setsockopt(c->fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience));
+    good = c->fd >= 0 && connect(c->fd, (const struct sockaddr *)a, sizeof *a) == 0;
+    c->was_late = !good && errno == EAGAIN;
+    c->denied = !good && errno == EACCES;
+    return good;
+}
+
+/* A peer that has only just been started is waited for. 0, or an exit status with the reason
+ * printed. */
+static int open_connection(struct cli_client *c)
+{
+    struct sockaddr_un a = {.sun_family = AF_UNIX};
+    bool too_long = c->path && strlen(c->path) >= sizeof a.sun_path;
+    if (too_long)
+        snprintf(c->error, sizeof c->error, "the path of the socket `%.500s` is too long", c->path);
+    if (!c->path || too_long) {
+        if (!c->silent)
+            cli_print_error(c);
+        return too_long ? CLI_USAGE : CLI_CONFIGURATION;
+    }
+    strcpy(a.sun_path, c->path);
+    for (unsigned waited = 0; !try_connection(c, &a); waited += WAIT_EVERY_MS) {
+        int error = errno;
+        cli_disconnect(c);
+        if (waited >= WAIT_MOST_MS || (error != ENOENT && error != ECONNREFUSED) || c->silent ||
+            !c->host || setup_is_no_member(c->host->state_dir) ||
+            !setup_peer_runs(c->host->run_dir))
+            return nobody_answers(c, error);
+        poll(NULL, 0, WAIT_EVERY_MS);
+    }
+    return 0;
+}
+
+void cli_disconnect(struct cli_client *c)
+{
+    c->uses_other = false;
+    if (c->has_answer)
+        msgpack_unpacked_destroy(&c->answer);
+    c->has_answer = false;
+    free(c->in);
+    c->in = NULL;
+    c->in_len = c->in_cap = c->in_used = 0;
+    if (c->fd >= 0)
+        close(c->fd);
+    c->fd = -1;
+}
+
+static int lost(const struct cli_client *c, const char *what)
+{
+    if (!c->silent)
+        fprintf(stderr, "violin: the peer %s\n", what);
+    return CLI_NO_PEER;
+}
+
+/* False: stop_fd is readable. */
+static bool wait_readable(const struct cli_client *c)
+{
+    struct pollfd p[2] = {{.fd = c->fd, .events = POLLIN}, {.fd = c->stop_fd, .events = POLLIN}};
+    int n;
+    if (c->stop_fd < 0)
+        return true;
+    do
+        n = poll(p, 2, -1);
+    while (n < 0 && errno == EINTR);
+    return n > 0 && !p[1].revents;
+}
+
+/* Reads until one whole message is there, and unpacks it into c->answer. */
+static int next_message(struct cli_client *c)
+{
+    size_t used, off = 0;
+    /* The last message is removed only now, because its strings are in these bytes. */
+    if (c->in_used)
+        memmove(c->in, c->in + c->in_used, c->in_len - c->in_used);
+    c->in_len -= c->in_used;
+    c->in_used = 0;
+    for (;;) {
+        int err = vi_wire_walk(c->in, c->in_len, 16, 2000000, &used);
+        ssize_t n;
+        if (!err)
+            break;
+        if (err != VI_EAGAIN || c->in_len >= CLI_ANSWER_MAX)
+            return lost(c, "sent something that is not msgpack-RPC");
+        if (c->in_cap - c->in_len < 65536) {
+            size_t cap = c->in_cap ? c->in_cap * 2 : 131072;
+            uint8_t *p = realloc(c->in, cap);
+            if (!p)
+                return lost(c, "sent more than there is memory for");
+            c->in = p;
+            c->in_cap = cap;
+        }
+        if (!wait_readable(c))
+            return CLI_STOPPED;
+        size_t room = c->in_cap - c->in_len;
+        n = read(c->fd, c->in + c->in_len,
+                 c->read_most && c->read_most < room ? c->read_most : room);
+        if (n < 0 && errno == EINTR)
+            continue;
+        c->was_late = n < 0 && errno == EAGAIN;
+        if (n <= 0)
+            return lost(c, c->was_late ? "doesn't answer" : "closed the connection");
+        c->in_len += (size_t)n;
+    }
+    if (c->has_answer)
+        msgpack_unpacked_destroy(&c->answer);
+    msgpack_unpacked_init(&c->answer);
+    c->has_answer = true;
+    /* vi_wire_walk() has checked that the message promises no more than its bytes hold. */
+    if (msgpack_unpack_next(&c->answer, (const char *)c->in, used, &off) != MSGPACK_UNPACK_SUCCESS)
+        return lost(c, "sent something that can't be unpacked");
+    c->in_used = used;
+    return 0;
+}
+
+int cli_print_error(const struct cli_client *c)
+{
+    return cli_fail("%s", c->error);
+}
+
+static int keep_error(struct cli_client *c, const msgpack_object *e)
+{
+    c->code = (int)cli_get_number(e, "code", 0);
+    if (!cli_get_text(e, "message", c->error, sizeof c->error))
+        snprintf(c->error, sizeof c->error, "refused");
+    return c->quiet || c->silent ? CLI_FAILED : cli_print_error(c);
+}
+
+static void write_params(struct vi_writer *w, const struct cli_param *p)
+{
+    vi_open_map(w);
+    for (; p && p->key; p++) {
+        if (!p->given || (p->type == PARAM_TEXT && !p->text))
+            continue;
+
+        vi_write_str(w, p->key);
+        if (p->type == PARAM_TEXT) {
+            vi_write_str(w, p->text);
+        } else if (p->type == PARAM_NUMBER) {
+            vi_write_uint(w, p->number);
+        } else {
+            vi_write_array(w, (uint32_t)p->number);
+            for (uint64_t i = 0; i < p->number; i++)
+                vi_write_str(w, p->texts[i]);
+        }
+    }
+    vi_close(w);
+}
+
+int cli_call_plain(struct cli_client *c, const char *method, const struct cli_param *params,
+                   msgpack_object *result)
+{
+    uint8_t head[128], bytes[PARAMS_MAX];
+    struct vi_writer w, body;
+    uint32_t id = ++c->next_id;
+    vi_writer_init(&body, bytes, sizeof bytes);
+    write_params(&body, params);
+    if (body.err)
+        return cli_usage("the arguments are too long");
+    if (c->fd < 0) {
+        int err = open_connection(c);
+        if (err)
+            return err;
+    }
+    vi_writer_init(&w, head, sizeof head);
+    vi_write_array(&w, 4);
+    vi_write_uint(&w, 0);
+    vi_write_uint(&w, id);
+    vi_write_str(&w, method);
+    if (!file_send_all(c->fd, head, w.len) || !file_send_all(c->fd, bytes, body.len)) {
+        /* The peer may have sent a reason before it closed the connection. */
+        if (next_message(c))
+            return CLI_NO_PEER;
+    } else {
+        int err = next_message(c);
+        if (err)
+            return err;
+    }
+    for (;;) {
+        const msgpack_object *o = &c->answer.data;
+        int err;
+        if (o->type == MSGPACK_OBJECT_ARRAY && o->via.array.size == 4) {
+            const msgpack_object *v = o->via.array.ptr;
+            bool ours =
+                v[1].type == MSGPACK_OBJECT_POSITIVE_INTEGER &&
+                (v[1].via.u64 == id || (v[1].via.u64 == 0 && v[2].type != MSGPACK_OBJECT_NIL));
+            if (ours && v[2].type != MSGPACK_OBJECT_NIL)
+                return keep_error(c, &v[2]);
+            if (ours) {
+                *result = v[3];
+                return 0;
+            }
+        }
+        err = next_message(c);
+        if (err)
+            return err;
+    }
+}
+
+int cli_try(struct cli_client *c, const char *method, const struct cli_param *params,
+            msgpack_object *result)
+{
+    c->quiet = true;
+    c->code = 0;
+    int err = cli_call(c, method, params, result);
+    c->quiet = false;
+    return err;
+}
+
+int cli_call_make(struct cli_client *c, const char *method, const struct cli_param *params,
+                  msgpack_object *result)
+{
+    int err = cli_try(c, method, params, result);
+    if (err != CLI_FAILED)
+        return err;
+    return c->code == VI_EEXIST ? CLI_EXISTS : cli_print_error(c);
+}
+
+const msgpack_object *cli_peek(struct cli_client *c, const char *method,
+                               const struct cli_param *params)
+{
+    char error[sizeof c->error];
+    memcpy(error, c->error, sizeof error);
+    int err = cli_try(c, method, params, &c->peeked);
+    memcpy(c->error, error, sizeof error);
+    return err ? NULL : &c->peeked;
+}
+
+int cli_notification(struct cli_client *c, const char *method, msgpack_object *params)
+{
+    for (;;) {
+        const msgpack_object *o;
+        int err = next_message(c);
+        if (err)
+            return err;
+        o = &c->answer.data;
+        if (o->type != MSGPACK_OBJECT_ARRAY || o->via.array.size != 3 ||
+            o->via.array.ptr[1].type != MSGPACK_OBJECT_STR)
+            continue;
+        if (o->via.array.ptr[1].via.str.size == strlen(method) &&
+            !memcmp(o->via.array.ptr[1].via.str.ptr, method, strlen(method))) {
+            *params = o->via.array.ptr[2];
+            return 0;
+        }
+    }
+}

@@ -1,0 +1,150 @@
+/* Leads a command's calls to another member: the one of `--host`, or the one that has the guest or
+ * disk which this host lacks. */
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/base/text.h"
+#include "peer/client/cli/command.h"
+
+#define MISSING_NAMED 5
+
+static int use_other(struct cli_client *c)
+{
+    msgpack_object r;
+    int err;
+    if (!c->other[0] || c->uses_other)
+        return 0;
+
+    err = cli_call_plain(c, "host.use", CLI_PARAM("host", c->other), &r);
+    c->uses_other = !err;
+    return err;
+}
+
+void cli_print_lacking(const msgpack_object *roster, const char *consequence)
+{
+    const msgpack_object *missing = cli_get(roster, "missing");
+    uint32_t n = cli_length(missing), named = n < MISSING_NAMED ? n : MISSING_NAMED;
+    double more = n - named + cli_get_number(roster, "unasked", 0);
+
+    fflush(stdout);
+    for (uint32_t i = 0; i < named; i++) {
+        const msgpack_object *m = &missing->via.array.ptr[i];
+        fprintf(stderr, "violin: %s %s: %s\n", cli_text(m, "host"), cli_text(m, "why"),
+                consequence);
+    }
+    if (more > 0)
+        fprintf(stderr, "violin: the same holds for %.0f more host(s)\n", more);
+}
+
+static void name_missing(struct cli_client *c, const msgpack_object *missing)
+{
+    if (!cli_length(missing) || c->code != VI_ENOTFOUND)
+        return;
+
+    vi_text_add(c->error, sizeof c->error, ". It may be on %s, which %s%s",
+                cli_text(missing->via.array.ptr, "host"), cli_text(missing->via.array.ptr, "why"),
+                cli_length(missing) > 1 ? ", or on another that `violin guests --all` names" : "");
+}
+
+/* Both hosts list a guest that migrates. */
+static bool counts(const msgpack_object *found, const msgpack_object *place)
+{
+    return cli_length(found) == 1 || !cli_text_is(place, "state", "arriving");
+}
+
+/* The one host that has it, if that is another. Else NULL, and the first error is printed. */
+static const msgpack_object *choose(struct cli_client *c, const msgpack_object *roster)
+{
+    const msgpack_object *found = cli_get(roster, "found"), *one = NULL;
+    char hosts[300] = "";
+    unsigned n = 0;
+    bool here = false;
+    for (const msgpack_object *place = NULL; cli_each(found, &place);) {
+        if (!counts(found, place) || !cli_get(place, "host"))
+            continue;
+        one = place;
+        here |= cli_is_true(one, "here");
+        vi_text_item(hosts, sizeof hosts, ", ", "%s", cli_text(one, "host"));
+        n++;
+    }
+    if (n == 1 && !here)
+        return one;
+
+    if (n > 1 && !here) {
+        c->code = VI_EEXIST;
+        snprintf(c->error, sizeof c->error,
+                 "there is a `%.80s` on each of %s: choose with `violin --host HOST`", c->name,
+                 hosts);
+    }
+    if (!n)
+        name_missing(c, cli_get(roster, "missing"));
+    if (!c->quiet)
+        cli_print_error(c);
+    return NULL;
+}
+
+/* The id of this host's copy of the disk, of whatever kind. False: it has none. */
+static bool own_copy(struct cli_client *c, char *id, size_t cap)
+{
+    const msgpack_object *r = c->disk ? cli_peek(c, "disk.list", NULL) : NULL;
+
+    for (const msgpack_object *disk = NULL; cli_each(cli_get(r, "disks"), &disk);)
+        if (cli_text_is(disk, "name", c->disk))
+            return cli_get_text(disk, "id", id, cap);
+    return false;
+}
+
+/* Another host's disk of the name may be another disk, so a copy here leads only to its own. */
+static const msgpack_object *locate(struct cli_client *c, const char *kind)
+{
+    char id[80];
+    bool has_copy = own_copy(c, id, sizeof id);
+    if (has_copy && strcmp(kind, "disk") != 0)
+        return NULL;
+
+    const msgpack_object *roster = cli_peek(c, "locate", CLI_PARAM(kind, has_copy ? id : c->name));
+    const msgpack_object *found = cli_get(roster, "found");
+    if (has_copy && (cli_length(found) != 1 || !cli_text_is(found->via.array.ptr, "name", c->disk)))
+        return NULL;
+    return roster;
+}
+
+/* After an error of this host. False: that error stands, and is printed. */
+static bool go_where_it_is(struct cli_client *c, const char *kind)
+{
+    const msgpack_object *there;
+    bool quiet = c->quiet;
+    int code = c->code;
+
+    const msgpack_object *r = locate(c, kind);
+    c->quiet = quiet;
+    c->code = code;
+    if (!(there = choose(c, r)) || !cli_get_text(there, "host_id", c->other, sizeof c->other))
+        return false;
+
+    c->found = true;
+    if (cli_get(there, "host"))
+        fprintf(stderr, "%s is on %s\n", c->name, cli_text(there, "host"));
+    return true;
+}
+
+int cli_call(struct cli_client *c, const char *method, const struct cli_param *params,
+             msgpack_object *result)
+{
+    const char *finds = c->other[0] ? NULL : c->finds;
+    bool quiet = c->quiet;
+    int err = use_other(c);
+    if (err || !finds)
+        return err ? err : cli_call_plain(c, method, params, result);
+
+    c->finds = NULL;
+    c->code = 0;
+    c->quiet = true;
+    err = cli_call_plain(c, method, params, result);
+    c->quiet = quiet;
+    if (err != CLI_FAILED || !c->code)
+        return err;
+    if (c->code != VI_ENOTFOUND && c->code != VI_ESTATE)
+        return quiet ? err : cli_print_error(c);
+    return go_where_it_is(c, finds) ? cli_call(c, method, params, result) : err;
+}

@@ -1,0 +1,184 @@
+/* What the commands share: they check their arguments, call the peer and show its answer. */
+#include <errno.h>
+#include <math.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "peer/base/text.h"
+#include "peer/client/cli/command.h"
+
+int cli_error(int status, const char *fmt, ...)
+{
+    va_list ap;
+    fprintf(stderr, "violin: ");
+    va_start(ap, fmt);
+    vfprintf(stderr, fmt, ap);
+    va_end(ap);
+    fprintf(stderr, "\n");
+    return status;
+}
+
+int cli_confirm(void)
+{
+    char answer[16] = "";
+    fprintf(stderr, " [y/N] ");
+    if (fgets(answer, sizeof answer, stdin) &&
+        (!strcasecmp(answer, "y\n") || !strcasecmp(answer, "yes\n")))
+        return CLI_OK;
+    return cli_fail("nothing was done");
+}
+
+const char *cli_code(const char *what, const char *arg, char room[CLI_CODE_MAX])
+{
+    bool piped = !strcmp(arg, "-");
+    FILE *in;
+    size_t n = 0;
+    int err;
+    if (!piped && arg[0] != '/' && arg[0] != '.' && access(arg, F_OK))
+        return arg;
+
+    in = piped ? stdin : fopen(arg, "re");
+    if (in)
+        n = fread(room, 1, CLI_CODE_MAX, in);
+    err = !in || ferror(in) ? errno : 0;
+    if (in && !piped)
+        fclose(in);
+
+    if (!err && n > 0 && n < CLI_CODE_MAX) {
+        room[n] = '\0';
+        return room;
+    }
+    cli_usage("no %s can be read from %s: %s", what, piped ? "standard input" : arg,
+              err ? strerror(err)
+              : n ? "it is too long for one"
+                  : "it is empty");
+    return NULL;
+}
+
+static bool whole_number(const char *text, uint64_t *out)
+{
+    char *end;
+    errno = 0;
+    *out = strtoull(text, &end, 10);
+    return !errno && end != text && !*end && text[0] != '-';
+}
+
+/* With a unit or without. Numbers without one may be too large for a double. */
+static bool amount(const char *text, const char *unit, uint64_t *out)
+{
+    double n;
+    if (whole_number(text, out))
+        return true;
+    if (config_number(text, unit, NULL, &n) != CONFIG_NUMBER || n < 0 || n > 1e15 || n != floor(n))
+        return false;
+    *out = (uint64_t)n;
+    return true;
+}
+
+bool cli_amount(const char *what, const char *text, const char *unit, uint64_t least, uint64_t most,
+                uint64_t *out)
+{
+    uint64_t n;
+    if (!text)
+        return true;
+    if (amount(text, unit, &n) && n >= least && n <= most) {
+        *out = n;
+        return true;
+    }
+    cli_usage("`%s` is not allowed for %s: use a number from %llu to %llu%s%s", text, what,
+              (unsigned long long)least, (unsigned long long)most, unit[0] ? " " : "", unit);
+    return false;
+}
+
+bool cli_number(const char *what, const char *text, uint64_t least, uint64_t most, uint64_t *out)
+{
+    return cli_amount(what, text, "", least, most, out);
+}
+
+/* ---- answers ---- */
+
+int cli_order(struct cli_client *c, const struct args *a, const char *method,
+              const struct cli_param *p, msgpack_object *result)
+{
+    msgpack_object r;
+    int err = cli_call(c, method, p, &r);
+    if (!err && a->json)
+        cli_json(&r, true);
+    if (!err && result)
+        *result = r;
+    return err;
+}
+
+int cli_ask(struct cli_client *c, const struct args *a, const char *method,
+            const struct cli_param *p, const struct cli_field *fields, const char *none)
+{
+    msgpack_object r;
+    int err = cli_order(c, a, method, p, &r);
+    if (err || a->json)
+        return err;
+    if (r.type == MSGPACK_OBJECT_ARRAY)
+        cli_table(&r, fields, none);
+    else
+        cli_list(&r, fields);
+    return CLI_OK;
+}
+
+bool cli_is_true(const msgpack_object *map, const char *key)
+{
+    const msgpack_object *v = cli_get(map, key);
+    return v && v->type == MSGPACK_OBJECT_BOOLEAN && v->via.boolean;
+}
+
+bool cli_text_is(const msgpack_object *map, const char *key, const char *text)
+{
+    return cli_get(map, key) && !strcmp(cli_text(map, key), text);
+}
+
+uint32_t cli_length(const msgpack_object *list)
+{
+    return list && list->type == MSGPACK_OBJECT_ARRAY ? list->via.array.size : 0;
+}
+
+bool cli_each(const msgpack_object *list, const msgpack_object **item)
+{
+    if (!cli_length(list))
+        return false;
+
+    *item = *item ? *item + 1 : list->via.array.ptr;
+    return *item < list->via.array.ptr + cli_length(list);
+}
+
+void cli_print_numbers(const msgpack_object *map, const char *lead)
+{
+    char line[4096] = "", text[64];
+    if (!map || map->type != MSGPACK_OBJECT_MAP || map->via.map.size == 0)
+        return;
+    vi_text_add(line, sizeof line, "%s", lead + strspn(lead, "\n"));
+    for (uint32_t i = 0; i < map->via.map.size; i++) {
+        const msgpack_object_kv *kv = &map->via.map.ptr[i];
+        if (kv->key.type != MSGPACK_OBJECT_STR)
+            continue;
+        vi_text_add(line, sizeof line, "%s%.*s %s", i ? ", " : "", (int)kv->key.via.str.size,
+                    kv->key.via.str.ptr, cli_format_value(&kv->val, CLI_TEXT, text, sizeof text));
+    }
+    printf("%s", lead[0] == '\n' ? "\n" : "");
+    cli_line((int)strspn(line, " ") + 4, "%s", line);
+}
+
+/* ---- time ---- */
+
+double cli_seconds_now(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
+}
+
+void cli_pause(unsigned ms)
+{
+    struct timespec t = {.tv_sec = ms / 1000, .tv_nsec = (long)(ms % 1000) * 1000000};
+    nanosleep(&t, NULL);
+}

@@ -1,0 +1,46 @@
+/* What `violin guest backup` and `restore` share. Their archive has a folder of the guest's name,
+ * with these files in this order. */
+#ifndef PEER_COMMANDS_BACKUP_INTERNAL_H
+#define PEER_COMMANDS_BACKUP_INTERNAL_H
+
+#include <limits.h>
+
+#include "peer/client/commands/backup/checksum.h"
+#include "peer/client/commands/backup/tar.h"
+#include "peer/client/commands/internal.h"
+#include "peer/common/keeper/manifest.h"
+
+#define MEMBER_MANIFEST "backup.json"
+#define MEMBER_FILE     "guest.cfg" /* if the guest has a file of its own */
+#define MEMBER_IMAGE    "image-"    /* and its hash, for each one that could be had */
+#define MEMBER_DISK     ".img"      /* after each disk's vdev */
+#define MEMBER_END      "end.json"  /* the time, and each disk's sector size and checksum */
+
+#define MEMBER_NAME 160
+
+/* calls.c */
+void backup_new_stream(char id[VI_ID_TEXT]);
+/* Makes *line a connection to this host's peer that carries the stream: from a guest's host, or to
+ * the host `to`. own gets this host's id. After any result, use cli_disconnect(). */
+int backup_open_stream(const struct cli_client *c, struct cli_client *line, const char *stream,
+                       const char *to, char own[VI_ID_TEXT]);
+/* Has the connection's host fetch the image, and waits. False, with c->error: it can't. */
+bool backup_fetch_image(struct cli_client *c, const struct args *a, const char *hash,
+                        char path[PATH_MAX]);
+
+/* output.c: a file that gets its name only when it is whole; or a pipe or a device. */
+struct output {
+    int fd;
+    const char *path;
+    char unfinished[PATH_MAX]; /* its name until it is whole; "": it is written in place */
+};
+/* These return 0, or an exit status with the reason printed. path may be "-". */
+int output_open(struct output *o, const char *path, bool replace);
+/* Ends it, and removes a file unless `status` is 0. Returns that, or a failure of its own. */
+int output_close(struct output *o, int status);
+
+/* restore_image.c: makes the archive's present member an image of this host, unless it has it. */
+int restore_image(const struct cli_client *c, struct archive *from, const struct manifest_image *m,
+                  bool only_check);
+
+#endif

@@ -1,0 +1,333 @@
+/* `violin drain`, `undrain`, `clear`, `pause`, `resume` and `mode`: orders for a whole host. */
+#include <string.h>
+#include <unistd.h>
+
+#include "peer/base/text.h"
+#include "peer/client/commands/internal.h"
+
+#define WAIT_EVERY_S 2
+/* So many times the host must say that no guest can leave until --wait ends. Somebody may have made
+ * room just before. */
+#define STUCK_POLLS  5
+#define NAMED        8    /* guests in a message */
+#define ASK_EVERY_MS 1000 /* a host that shuts down */
+#define LONG_GONE    15   /* questions without an answer until --wait gives another host up */
+
+static const struct cli_option drain_options[] = {
+    CLI_VALUE("deadline", 't', "TIME", deadline,
+              "Time until which the host should be empty, like 2h, 18:30 or tomorrow. When it is "
+              "near, and after it, `violin status` warns with the guests that are left."),
+    CLI_FLAG("within-domain", 'x', within_domain, "Let no environment leave for another domain."),
+    CLI_FLAG(
+        "wait", 'f', wait,
+        "Wait until the host is empty, and show how far it is. If no guest could leave for two "
+        "minutes, the command ends with the commands that would make room. However it ends, "
+        "also by Ctrl-C, the draining goes on."),
+    CLI_FLAG("empty", 0, empty,
+             "As `--wait`, but also fail if anything is left that a drain doesn't take: a guest "
+             "that Violin doesn't manage, one that is off and that no host takes, or the true "
+             "copy of a disk."),
+    {0}};
+static const struct cli_option leave_options[] = {
+    CLI_VALUE("within", 't', "TIME", deadline,
+              "How long it may take, like 90s or 10m. The default is 5m. Half of the time is for "
+              "migrations."),
+    {0}};
+
+static const struct cli_option pause_options[] = {
+    CLI_VALUE("for", 't', "TIME", duration,
+              "How long, like 30m or 8h, or until when, like 18:30. The default is 1h."),
+    {0}};
+
+static const struct cli_field staying_fields[] = {{"name", "GUEST", CLI_TEXT},
+                                                  {"why_here", "WHY IT IS STILL HERE", CLI_TEXT},
+                                                  {NULL, NULL, CLI_TEXT}};
+
+static uint32_t guests_of(const msgpack_object *r)
+{
+    return (uint32_t)cli_get_number(r, "guests_here", cli_length(cli_get(r, "guests")));
+}
+
+static void show_left(const msgpack_object *r)
+{
+    static const struct cli_field fields[] = {
+        {"name", "NAME", CLI_TEXT}, {"why_here", "WHAT IT IS", CLI_TEXT}, {NULL, NULL, CLI_TEXT}};
+    uint32_t n = (uint32_t)cli_get_number(r, "left_here", 0),
+             named = cli_length(cli_get(r, "left"));
+    if (!cli_get(r, "left_here"))
+        printf("It doesn't tell what else it has: see `xl list` and `violin disk list` there.\n");
+    if (!n)
+        return;
+
+    printf("These are still on it, and out of reach while it is off:\n");
+    cli_table(cli_get(r, "left"), fields, "");
+    if (n > named)
+        printf("and %u more: `violin drain` on that host shows all\n", n - named);
+}
+
+static void show(const msgpack_object *r)
+{
+    const char *host = cli_text(r, "host");
+    if (!cli_is_true(r, "draining")) {
+        printf("%s takes guests\n", host);
+        return;
+    }
+    if (cli_is_true(r, "drained")) {
+        printf("%s is drained: no guest of an environment is here\n", host);
+        show_left(r);
+        return;
+    }
+    printf("%s is being drained%s: ", host, cli_is_true(r, "within") ? " within its domain" : "");
+    if (guests_of(r))
+        printf("%u guest(s) still here", guests_of(r));
+    else
+        printf("no guest is listed, but it isn't known yet whether one is here, leaves, arrives or "
+               "starts");
+    if (cli_get(r, "deadline"))
+        printf(", until %s", cli_shown(r, "deadline", CLI_TIME));
+    printf("\n");
+    cli_table(cli_get(r, "guests"), staying_fields, "");
+    if (cli_is_true(r, "stuck"))
+        printf("no guest could leave for two minutes: `violin plan --without %s` shows what would "
+               "make room\n",
+               host);
+}
+
+/* Asks for a plan, and prints the commands that make room. Those of the host itself aren't needed:
+ * its guests leave as soon as there is room. They are only printed if there are no others. */
+static void print_commands(struct cli_client *c, const char *host)
+{
+    const msgpack_object *plan = cli_peek(c, "plan", CLI_PARAM("without", host));
+    const msgpack_object *moves = cli_get(plan, "moves");
+    uint32_t others = 0;
+    for (const msgpack_object *move = NULL; cli_each(moves, &move);)
+        others += !cli_text_is(move, "from", host);
+    if (cli_length(moves))
+        fprintf(stderr, "These commands help, in this order:\n");
+    else
+        fprintf(stderr,
+                "No migration would make room: shut guests down, or add memory or a host.\n");
+    for (const msgpack_object *m = NULL; cli_each(moves, &m);) {
+        if (others && cli_text_is(m, "from", host))
+            continue;
+        fprintf(stderr, "  on %s: %s\n", cli_text(m, "from"), cli_text(m, "command"));
+    }
+}
+
+/* Says on the standard error who is left and what to do. r is not valid afterwards. */
+static void say_stuck(struct cli_client *c, const msgpack_object *r)
+{
+    const msgpack_object *guests = cli_get(r, "guests");
+    char names[1024] = "";
+    uint32_t n = cli_length(guests) < NAMED ? cli_length(guests) : NAMED;
+    const char *host = cli_text(r, "host");
+    for (uint32_t i = 0; i < n; i++)
+        vi_text_item(names, sizeof names, ", ", "%s", cli_text(&guests->via.array.ptr[i], "name"));
+    if (n && guests_of(r) > n)
+        vi_text_add(names, sizeof names, " and %u more", guests_of(r) - n);
+    fprintf(stderr, "violin: no guest could leave %s for two minutes, and it still has %s\n", host,
+            n ? names : "guests that aren't known");
+    print_commands(c, host);
+    fprintf(stderr, "The draining goes on until `violin undrain`.\n");
+    fprintf(stderr, "`violin guests` on %s shows all that keeps a guest there.\n", host);
+}
+
+static int is_empty(const msgpack_object *r)
+{
+    if (cli_get(r, "left_here") && cli_get_number(r, "left_here", 0) < 1)
+        return CLI_OK;
+
+    return cli_fail("the host is drained, but %s",
+                    cli_get(r, "left_here") ? "not empty" : "doesn't tell whether it is empty");
+}
+
+static int wait_for_it(struct cli_client *c, const struct args *a)
+{
+    uint32_t before = UINT32_MAX;
+    unsigned in_vain = 0, stuck = 0;
+    for (;;) {
+        msgpack_object r;
+        bool over;
+        int err = cli_call(c, "drain.show", CLI_PARAM("host", a->arg[0]), &r);
+        if (err && a->n > 0 &&
+            ++in_vain < LONG_GONE) { /* its peer may restart, or the network may be slow */
+            sleep(WAIT_EVERY_S);
+            continue;
+        }
+        if (err)
+            return err;
+        in_vain = 0;
+        stuck = cli_is_true(&r, "stuck") ? stuck + 1 : 0;
+        over = !cli_is_true(&r, "draining") || cli_is_true(&r, "drained") || stuck == STUCK_POLLS;
+        if (guests_of(&r) != before || over) {
+            before = guests_of(&r);
+            if (a->json)
+                cli_json(&r, true);
+            else
+                show(&r);
+            fflush(stdout);
+        }
+        if (cli_is_true(&r, "drained"))
+            return a->empty ? is_empty(&r) : CLI_OK;
+        if (!cli_is_true(&r, "draining"))
+            return cli_fail("`violin undrain` ended the draining");
+        if (over) {
+            say_stuck(c, &r);
+            return CLI_FAILED;
+        }
+        sleep(WAIT_EVERY_S);
+    }
+}
+
+static int do_drain(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+    uint64_t s = 0;
+    int err;
+    if (!cli_until("`--deadline`", a->deadline, 366, &s))
+        return CLI_USAGE;
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("host", a->arg[0]), P_NUMBER_IF(a->deadline, "deadline_s", s),
+                   P_FLAG("within", a->within_domain));
+    err = cli_call(c, "drain", p, &r);
+    if (err)
+        return err;
+    if (a->wait || a->empty)
+        return wait_for_it(c, a);
+    if (a->json)
+        cli_json(&r, true);
+    else
+        show(&r);
+    return 0;
+}
+
+static void show_leaving(const msgpack_object *r)
+{
+    const msgpack_object *guests = cli_get(r, "guests");
+    if (cli_is_true(r, "clear"))
+        printf("no guest of Violin runs on this host\n");
+    else if (cli_length(guests))
+        cli_table(guests, staying_fields, "");
+    fflush(stdout);
+}
+
+static int do_leave(struct cli_client *c, struct args *a)
+{
+    uint32_t before = UINT32_MAX;
+    uint64_t s = 300;
+    if (!cli_duration("`--within`", a->deadline, 1, &s))
+        return CLI_USAGE;
+    for (;;) {
+        msgpack_object r;
+        bool clear, over;
+        int err = cli_call(c, "clear", CLI_PARAMS(P_NUMBER("within_s", s)), &r);
+        if (err)
+            return err;
+        clear = cli_is_true(&r, "clear");
+        over = clear || cli_is_true(&r, "over");
+        if (a->json && over)
+            cli_json(&r, true);
+        else if (!a->json && (over || cli_length(cli_get(&r, "guests")) != before))
+            show_leaving(&r);
+        before = cli_length(cli_get(&r, "guests"));
+        if (over)
+            return clear ? CLI_OK : CLI_FAILED;
+        cli_pause(ASK_EVERY_MS);
+    }
+}
+
+static const struct cli_field mode_fields[] = {{"mode", "mode", CLI_TEXT},
+                                               {"paused_for_s", "paused for", CLI_SECONDS},
+                                               {NULL, NULL, CLI_TEXT}};
+
+static int do_pause(struct cli_client *c, struct args *a)
+{
+    uint64_t s = 3600;
+    if (!cli_until("`--for`", a->duration, 366, &s))
+        return CLI_USAGE;
+    return cli_ask(c, a, "pause", CLI_PARAMS(P_NUMBER("for_s", s)), mode_fields, "");
+}
+
+static int do_resume(struct cli_client *c, struct args *a)
+{
+    return cli_ask(c, a, "resume", NULL, mode_fields, "");
+}
+
+static int do_mode(struct cli_client *c, struct args *a)
+{
+    static const struct cli_field fields[] = {{"mode", "mode", CLI_TEXT},
+                                              {"domain_mode", "of the domain", CLI_TEXT},
+                                              {NULL, NULL, CLI_TEXT}};
+    if (a->n == 0)
+        return cli_ask(c, a, "mode.get", NULL, fields, "");
+    if (strcmp(a->arg[0], "observe") && strcmp(a->arg[0], "auto") &&
+        (!a->whole_domain || strcmp(a->arg[0], "own")))
+        return cli_usage("`%s` is not a mode: use `observe` or `auto`", a->arg[0]);
+    return cli_ask(c, a, a->whole_domain ? "mode.domain" : "mode.set", CLI_PARAM("mode", a->arg[0]),
+                   fields, "");
+}
+
+static const struct cli_option mode_options[] = {
+    CLI_FLAG("domain", 'd', whole_domain,
+             "Set it for all hosts, also those that are away or join later. It outlasts restarts, "
+             "and counts instead of the configuration until `violin mode --domain own`."),
+    {0}};
+
+const struct cli_command cli_drain_commands[] = {
+    {.name = "drain",
+     .args = "[HOST]",
+     .what = "Empty a host before maintenance.",
+     .text =
+         "The host is this one, or another of the domain. Its guests migrate to other hosts of "
+         "the domain, a few at a time and the largest first, even in mode `observe`. No guest "
+         "comes until `violin undrain`, even if the peer is restarted. Guests that are off "
+         "migrate, too. Those that no host takes are named in the end, and the next `violin drain` "
+         "tries them again.\n"
+         "If no host of the domain has room for a guest, its whole environment leaves for "
+         "another domain that may have it and takes it in, unless `--within-domain` is given. "
+         "No guest is ever ended or suspended for it. The command shows which guests are still "
+         "there, and why.\n"
+         "The warnings of `--deadline` begin ten minutes before it, or when a fifth of a "
+         "shorter time is left. Another host obeys only a host that may operate, admit or revoke; "
+         "see `violin delegate`.",
+     .options = drain_options,
+     .fails =
+         "the host refused; or with `--wait`: no guest could leave for two minutes, or `violin "
+         "undrain` ended the draining; or with `--empty`: something is left on the host",
+     .ask = do_drain},
+    {.name = "undrain",
+     .args = "[HOST]",
+     .what = "Let a drained host take guests again.",
+     .call = {"undrain", "host", show}},
+    {.name = "clear",
+     .args = "",
+     .what = "Clear this host of Violin's guests, because it shuts down.",
+     .text = "`violin.service` does this by itself when the host shuts down. Use the command only "
+             "where systemd doesn't run.\n"
+             "The guests migrate to other hosts of the domain, even in mode `observe`. Those that "
+             "no other host takes in time power off, and start again with this host. Guests that "
+             "you made with `xl create` stay as they are, unless Violin has migrated them since.\n"
+             "This host takes no guests until the peer is restarted. If it doesn't shut down after "
+             "all, restart the peer, and use `violin env start` for the guests that Violin made.",
+     .options = leave_options,
+     .fails = "a guest still runs when the time is over",
+     .ask = do_leave},
+    {.name = "pause",
+     .args = "",
+     .what = "Stop the policy on this host for a while.",
+     .text = "Until then it changes and migrates nothing by itself, as in mode `observe`. What an "
+             "operator orders is done. `violin resume` ends it sooner.",
+     .options = pause_options,
+     .ask = do_pause},
+    {.name = "resume", .args = "", .what = "End a pause.", .ask = do_resume},
+    {.name = "mode",
+     .args = "[observe|auto]",
+     .what = "Show or set whether the policy acts.",
+     .text = "observe\tThe policy only says what it would do. Guests get back their configured CPU "
+             "weights and the memory that they have lent.\n"
+             "auto\tThe policy does it.\n"
+             "What is set holds until the peer is restarted. `mode` in the configuration says how "
+             "the peer starts.",
+     .options = mode_options,
+     .ask = do_mode},
+    {.name = NULL}};

@@ -1,0 +1,382 @@
+/* `violin env create`, `start`, `stop`, `remove` and `jobs`: environments and the guests that
+ * violin makes for them. */
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/base/text.h"
+#include "peer/client/commands/env/file.h"
+#include "peer/client/commands/internal.h"
+
+static const struct cli_field guest_fields[] = {{"name", "GUEST", CLI_TEXT},
+                                                {"host", "HOST", CLI_TEXT},
+                                                {"state", "STATE", CLI_TEXT},
+                                                {"why", "WHY", CLI_TEXT},
+                                                {NULL, NULL, CLI_TEXT}};
+
+/* Only the other domain starts and stops the guests that run there. */
+static int left_elsewhere(const msgpack_object *job)
+{
+    const char *name = cli_text(job, "environment");
+    return cli_fail("%.0f guest(s) of %s are in another domain (%s) and stay as they are: to bring "
+                    "them back, use `violin env move %s DOMAIN` on a host there",
+                    cli_get_number(job, "elsewhere", 0), name, cli_text(job, "where"), name);
+}
+
+static int run_and_show(struct cli_client *c, const struct args *a, const char *method,
+                        const struct cli_param *p, const char *done)
+{
+    msgpack_object job = {.type = MSGPACK_OBJECT_NIL};
+    const msgpack_object *guests;
+    int err = cli_run_job(c, a, method, p, &job);
+    if (a->json && (err == CLI_OK || (err == CLI_FAILED && job.type != MSGPACK_OBJECT_NIL)))
+        cli_json(&job, true);
+    guests = err ? NULL : cli_get(&job, "guests");
+    if (!a->json && cli_length(guests))
+        cli_table(guests, guest_fields, "");
+    if ((!err || err == CLI_FAILED) && cli_get_number(&job, "elsewhere", 0) > 0)
+        return left_elsewhere(&job);
+    if (!err && !a->json && done)
+        printf("%s\n", done);
+    return err;
+}
+
+/* ---- create ---- */
+
+int cli_env_options(struct envfile *f, const struct args *a)
+{
+    const struct cli_option *o;
+    char why[200];
+
+    envfile_defaults(f);
+    for (unsigned i = 0; (o = cli_option_at(a->command, i)); i++) {
+        const char *key = strcmp(o->name, "append") ? o->name : "command-line";
+        const char *value = cli_option_text(a, o);
+        if (value && envfile_set(f, key, value, why, sizeof why))
+            return cli_usage("%s", why);
+    }
+    return envfile_set(f, "name", a->arg[0], why, sizeof why) ? cli_usage("%s", why) : CLI_OK;
+}
+
+static int from_options(struct envfile *f, const struct args *a)
+{
+    char why[200];
+    int err = cli_env_options(f, a);
+    if (err)
+        return err;
+
+    for (unsigned i = 0; i < a->n_disks; i++)
+        if (envfile_set(f, a->disk[i].key, a->disk[i].text, why, sizeof why))
+            return cli_usage("%s", why);
+    f->strict = a->strict;
+    f->spread = a->spread;
+    return envfile_check(f, why, sizeof why) ? cli_usage("%s", why) : cli_env_read_seed(f, NULL);
+}
+
+/* Writes "image=a,copy=b:4096,disk=512" with sizes in MiB, and returns true. If all are images,
+ * only their names are written, "a,b", and false is returned: env.make takes those as `images`, and
+ * the other form as `disks`. */
+static bool write_disks(const struct envfile *f, char *out, size_t cap)
+{
+    static const char *const words[] = {
+        [ENVFILE_IMAGE] = "image=", [ENVFILE_COPY] = "copy=", [ENVFILE_EMPTY] = "disk="};
+    bool writable = f->cloud.image[0] || f->cdrom[0];
+    out[0] = '\0';
+    if (f->cloud.image[0])
+        vi_text_add(out, cap, "cloud=%s", f->cloud.image);
+    if (f->cloud.mib)
+        vi_text_add(out, cap, ":%llu", (unsigned long long)f->cloud.mib);
+    for (unsigned i = 0; i < f->n_disks; i++)
+        writable |= f->disk[i].kind != ENVFILE_IMAGE;
+    for (unsigned i = 0; i < f->n_disks; i++) {
+        const struct envfile_disk *d = &f->disk[i];
+        vi_text_item(out, cap, ",", "%s%s", writable ? words[d->kind] : "", d->image);
+        if (d->mib)
+            vi_text_add(out, cap, "%s%llu", d->kind == ENVFILE_COPY ? ":" : "",
+                        (unsigned long long)d->mib);
+    }
+    if (f->cdrom[0])
+        vi_text_item(out, cap, ",", "cdrom=%s", f->cdrom);
+    return writable;
+}
+
+void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add, bool head,
+                   unsigned first, unsigned guests, bool check)
+{
+    bool writable = write_disks(f, out->disks, sizeof out->disks);
+    const struct cli_param all[ARRAY_SIZE(out->param)] = {
+        /* a peer of the previous release only makes PVH guests */
+        P_TEXT_IF(f->type[0], "type", f->type),
+        P_NUMBER_IF(f->priority != ENVFILE_UNSAID, "priority", f->priority),
+        P_FLAG("spread", f->spread),
+        P_FLAG("check", check),
+        P_TEXT("name", f->name),
+        P_NUMBER("guests", guests),
+        P_NUMBER("first", first),
+        P_NUMBER("head", head),
+        P_TEXT("head_host", f->head_host),
+        P_NUMBER("add", add),
+        P_NUMBER("shares", f->shares),
+        P_NUMBER("strict", f->strict),
+        P_NUMBER("memory_mib", envfile_memory(f)),
+        P_NUMBER("max_mib", f->max_memory),
+        P_NUMBER("vcpus", f->vcpus),
+        P_NUMBER("weight", f->weight),
+        P_TEXT("kernel", f->kernel),
+        P_TEXT("ramdisk", f->ramdisk),
+        P_TEXT(writable ? "disks" : "images", out->disks),
+        P_TEXT("cmdline", f->cmdline),
+        P_TEXT("network", f->network),
+        P_TEXT("on_poweroff", f->on_poweroff),
+        P_TEXT("on_reboot", f->on_reboot),
+        P_TEXT("on_crash", f->on_crash),
+        /* A peer of an earlier release knows none of these. */
+        P_TEXT_IF(f->firmware[0], "firmware", f->firmware),
+        P_TEXT_IF(f->keys_text[0], "ssh_keys", f->keys_text),
+        P_TEXT_IF(f->user_data_text[0], "user_data", f->user_data_text),
+        P_TEXT_IF(f->gateway[0], "gateway", f->gateway),
+        P_TEXT_IF(f->dns[0], "dns", f->dns),
+        {.key = NULL}};
+
+    memcpy(out->param, all, sizeof all);
+}
+
+/* An environment without guests, for those that `xl create` makes. */
+static int create_empty(struct cli_client *c, const struct args *a)
+{
+    uint64_t shares = 100, priority = 50;
+    int err;
+    if (!cli_number("`--shares`", a->shares, 1, 10000, &shares) ||
+        !cli_number("`--priority`", a->priority, 0, 100, &priority))
+        return CLI_USAGE;
+    const struct cli_param *p = CLI_PARAMS(
+        P_NUMBER_IF(a->priority, "priority", priority), P_TEXT("name", a->arg[0]),
+        P_NUMBER("shares", shares), P_FLAG("strict", a->strict), P_TEXT("bridge", a->bridge));
+    err = cli_env_show(c, a, "env.create", p);
+    return err == CLI_EXISTS ? cli_env_again(c, a, NULL) : err;
+}
+
+static int do_create(struct cli_client *c, struct args *a)
+{
+    struct envfile f;
+    struct cli_env_params p;
+    int err;
+    if (a->bridge && !a->bridge[0])
+        return cli_usage("`--bridge` needs the name of a bridge, like xenbr0");
+    if (!a->guests && !a->head && !a->type && !a->kernel && !a->ramdisk && !a->n_disks &&
+        !a->memory && !a->max_memory && !a->vcpus && !a->weight && !a->append && !a->network &&
+        !a->on_poweroff && !a->on_reboot && !a->on_crash && !a->spread && !a->cloud &&
+        !a->ssh_key && !a->user_data && !a->gateway && !a->dns && !a->cdrom && !a->firmware)
+        return create_empty(c, a);
+    if (a->bridge)
+        return cli_usage("`--bridge` takes guests that exist: leave out the options for new ones");
+    err = from_options(&f, a);
+    if (err)
+        return err;
+    cli_write_env(&p, &f, false, f.head, 1, (unsigned)f.guests, false);
+    err = run_and_show(c, a, "env.make", p.param, NULL);
+    return err == CLI_EXISTS ? cli_env_again(c, a, &f) : err;
+}
+
+/* ---- start, stop, remove, jobs ---- */
+
+static int by_name(struct cli_client *c, const struct args *a, const char *method, const char *done)
+{
+    char text[160];
+    snprintf(text, sizeof text, "%.100s is %s", a->arg[0], done);
+    return run_and_show(c, a, method,
+                        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_FLAG("force", a->force)), text);
+}
+
+static int do_start(struct cli_client *c, struct args *a)
+{
+    cli_env_take_over(c, a->arg[0]);
+    return by_name(c, a, "env.start", "started");
+}
+
+static int do_stop(struct cli_client *c, struct args *a)
+{
+    return by_name(c, a, "env.stop", "stopped");
+}
+
+/* The peer refuses if such a host may have guests that Violin made. Others lose nothing. */
+static void name_absent(struct cli_client *c, const char *env)
+{
+    const msgpack_object *r = cli_peek(c, "absent", NULL);
+    for (const msgpack_object *h = NULL; cli_each(r, &h);)
+        if (cli_text_is(h, "environment", env) && !cli_is_true(h, "made") && cli_get(h, "host"))
+            fprintf(stderr,
+                    "violin: %s is absent; guests of %s that you made there stay as they are\n",
+                    cli_text(h, "host"), env);
+}
+
+static int do_remove(struct cli_client *c, struct args *a)
+{
+    bool of_bridge = cli_get(cli_peek(c, "env.show", CLI_PARAM("name", a->arg[0])), "lan");
+    int err;
+    name_absent(c, a->arg[0]);
+    err = by_name(c, a, "env.remove", "removed");
+    if (!err && of_bridge && !a->json)
+        fprintf(stderr, "Its guests run on. Those that Violin has migrated have no file on their "
+                        "new hosts, and nobody starts them again:\nsave what `violin guest file "
+                        "GUEST --here` prints there in /etc/xen/auto.\n");
+    return err;
+}
+
+static int do_jobs(struct cli_client *c, struct args *a)
+{
+    static const struct cli_field fields[] = {
+        {"id", "ID", CLI_SHORT_ID},  {"environment", "ENVIRONMENT", CLI_TEXT},
+        {"kind", "WHAT", CLI_TEXT},  {"phase", "PHASE", CLI_TEXT},
+        {"done", "DONE", CLI_COUNT}, {"total", "OF", CLI_COUNT},
+        {"why", "WHY", CLI_TEXT},    {NULL, NULL, CLI_TEXT}};
+    return cli_ask(c, a, "env.jobs", NULL, fields,
+                   "no guests were made, started, stopped or removed from here lately");
+}
+
+/* ---- the commands ---- */
+
+static const struct cli_option create_options[] = {
+    CLI_VALUE(
+        "shares", 's', "N", shares,
+        "The environment's part of a CPU that is short, compared with others; the default is 100."),
+    CLI_VALUE("priority", 'p', "N", priority,
+              "0 to 100; the default is 50. When a host is short, lower priorities give way."),
+    CLI_FLAG("strict", 'x', strict, "Let guests send only with their own MAC and IP addresses."),
+    CLI_VALUE("bridge", 0, "BRIDGE", bridge,
+              "Take the guests on this existing bridge, like xenbr0; `none` takes those without a "
+              "network card."),
+    CLI_VALUE("guests", 'G', "N", guests, "Make this many guests from images, at most 64."),
+    CLI_VALUE("cloud", 0, "IMAGE[:SIZE]", cloud,
+              "Boot a stock cloud image, qcow2 or raw. Each guest gets a copy of SIZE, like 20G."),
+    CLI_VALUE("ssh-key", 0, "FILE", ssh_key,
+              "Let the public keys in this file log in as the cloud image's default user."),
+    CLI_VALUE("user-data", 0, "FILE", user_data, "Give this file to cloud-init in each guest."),
+    CLI_CHOICE("type", 0, "TYPE", type,
+               "pvh or hvm. An hvm guest has an emulated PC around it; that is the default only "
+               "with `--cloud`, `--cdrom` or `--firmware`.",
+               "pvh hvm"),
+    CLI_CHOICE("firmware", 0, "KIND", firmware,
+               "What boots an hvm guest: bios or uefi; the default is bios.", "bios uefi"),
+    CLI_VALUE("cdrom", 0, "IMAGE", cdrom,
+              "Give all guests this disc. They boot it until their first disk has a system."),
+    CLI_VALUE("kernel", 0, "IMAGE", kernel,
+              "The kernel that the guests boot; needed for all but hvm guests with a disk."),
+    CLI_VALUE("ramdisk", 0, "IMAGE", ramdisk, "The ramdisk that the guests boot."),
+    CLI_VALUE("image", 0, "IMAGE", disk, "Give all guests this image as a read-only disk."),
+    CLI_VALUE("copy", 0, "IMAGE[:SIZE]", disk,
+              "Give each guest a writable copy of an image, with zeros after it up to SIZE."),
+    CLI_VALUE("disk", 0, "SIZE", disk, "Give each guest an empty writable disk, like 10G."),
+    CLI_VALUE(
+        "head", 0, "[HOST]", head,
+        "Make one more guest, the head, with a second network card outside; use --head=HOST."),
+    CLI_VALUE("memory", 'M', "MIB", memory,
+              "Memory of each guest, in MiB or like 512M or 2G; the default is 256, and 1024 with "
+              "`--cloud` or `--cdrom`."),
+    CLI_VALUE("max-memory", 0, "MIB", max_memory,
+              "Memory to which a guest can grow; the default is twice its memory for pvh, and its "
+              "memory for hvm."),
+    CLI_VALUE("vcpus", 0, "N", vcpus, "CPUs of each guest; the default is 1."),
+    CLI_VALUE("weight", 0, "N", weight, "Scheduler weight of each guest; the default is 256."),
+    CLI_VALUE("append", 0, "TEXT", append, "The kernel's command line."),
+    CLI_VALUE("network", 0, "NET", network,
+              "An IPv4 network like 10.9.0.0/24, from which violin gives each guest an address."),
+    CLI_VALUE("gateway", 0, "ADDRESS", gateway,
+              "The router in NET, for guests from a cloud image."),
+    CLI_VALUE("dns", 0, "ADDRESSES", dns, "Up to 3 name servers for them, with commas between."),
+    CLI_CHOICE("on-poweroff", 0, "ACTION", on_poweroff,
+               "What happens when a guest powers off: destroy, restart or preserve; the default is "
+               "destroy.",
+               "destroy restart preserve"),
+    CLI_CHOICE("on-reboot", 0, "ACTION", on_reboot,
+               "What happens when a guest reboots; the default is restart.",
+               "destroy restart preserve"),
+    CLI_CHOICE("on-crash", 0, "ACTION", on_crash,
+               "What happens when a guest crashes; the default is destroy.",
+               "destroy restart preserve"),
+    CLI_FLAG("spread", 0, spread,
+             "Never run two of the guests on one host, now and later; at most 16 guests."),
+    {0}};
+static const struct cli_option stop_options[] = {
+    CLI_FLAG("force", 'F', force, "Destroy guests that do not power off within 60 s."), {0}};
+static const struct cli_option remove_options[] = {
+    CLI_FLAG("force", 'F', force, "Remove guests even while they run."), {0}};
+
+const struct cli_command cli_env_create_commands[] = {
+    {.name = "env create",
+     .args = "NAME",
+     .what = "Create an environment, of an existing bridge or with new guests.",
+     .text =
+         "With `--bridge`, the guests on that bridge are the environment, on all hosts, and run on "
+         "as they are. Give the command on a host that has the bridge. Other hosts use theirs once "
+         "a frame has proved that it is the same LAN, and get that LAN over the overlay "
+         "otherwise.\n"
+         "Without it, `--guests` and the options after that, the environment has no guests yet. "
+         "The "
+         "command prints the line for the configuration files of guests that `xl create` "
+         "makes.\n"
+         "With them, violin makes the guests on the hosts that fit best: all of them or none, "
+         "even if hosts or peers fail midway. They are called NAME-1 to NAME-N, and have MAC "
+         "addresses that follow from the environment and their number. The command shows "
+         "progress; the work goes on without it.\n"
+         "If the environment exists already and is as described here, the command says so and "
+         "succeeds. `violin env apply` changes one.\n"
+         "IMAGE\tA name that `violin image list` shows, the name of a file in this host's "
+         "`image-dirs`, or its BLAKE2b-256 in hexadecimal digits. A host that doesn't have it "
+         "fetches it first, for up to 30 minutes.\n"
+         "Disks\tAt most 4 of `--image`, `--copy` and `--disk`, which become xvda, xvdb and so "
+         "on in the order in which they are given. An `--image` is the same for all guests, and "
+         "can't be written to: the image's own init keeps changes in memory (tmpfs). Writable "
+         "disks migrate with their guest and are removed with it (see `violin disk`); its host "
+         "starts it, even after a reboot, only from the true copy.\n"
+         "Cloud images\tThe image becomes xvda. The last disk is the guest's own seed, from which "
+         "cloud-init takes its name, address, keys, user data and violin-report. These are two of "
+         "the 4 disks. The hosts need `qemu-img`. See violin-cloud(7).\n"
+         "Head\tA guest called NAME-head. Its second network card is in the bridge that "
+         "`outside-bridge` names in its host's configuration, and it stays on that host. If no "
+         "host has such a bridge, nothing is made.\n"
+         "Command line\tAt most 191 characters. `%n` is the guest's number, `%N` its name, `%a` "
+         "its address, `%p` the prefix of NET, and `%%` a percent sign. Violin adds "
+         "`violin.name=NAME-1`, with a read-only first disk `violin.root=tmpfs`, and with "
+         "`--network` `violin.address=ADDRESS/PREFIX`.\n"
+         "Addresses\tGuest n has 10 + n in NET, and the head 1.\n"
+         "What an image's init must do is in violin(8), below GUESTS MADE FROM IMAGES.",
+     .options = create_options,
+     .stray = "bridge",
+     .ask = do_create},
+    {.name = "env start",
+     .args = "ENV",
+     .what = "Start the guests that violin made for an environment.",
+     .text =
+         "`env start`, `env stop` and `env remove` reach the guests on all hosts of this domain. "
+         "Guests in another domain are named and stay as they are.\n"
+         "The host on which a guest runs keeps what it was made from. After a reboot it starts "
+         "those that it owns and that were not stopped, unless the configuration has "
+         "`start-guests = \"no\"`. A guest whose migration is undecided is not started, and "
+         "`violin status` warns of it. A guest that powered itself off stays off until `env "
+         "start` or a reboot of the host.\n"
+         "A protected guest that is off on an absent host is started on its standby.",
+     .fails = "guests are in another domain, or could not be started",
+     .ask = do_start},
+    {.name = "env stop",
+     .args = "ENV",
+     .what = "Stop the guests that violin made for an environment.",
+     .text =
+         "Asks them to power off, the head last. A guest that has not done so after 60 s stays, "
+         "unless `--force` is given.",
+     .options = stop_options,
+     .fails = "guests are in another domain, or still run",
+     .ask = do_stop},
+    {.name = "env remove",
+     .args = "ENV",
+     .what = "Remove an environment and the guests that violin made for it.",
+     .text = "Guests that `xl create` made, or that were restored under a new name, are left "
+             "alone: stop those first. An environment that has "
+             "guests in another domain can't be removed: bring them back first with `violin env "
+             "move`.",
+     .options = remove_options,
+     .ask = do_remove},
+    {.name = "env jobs",
+     .args = "",
+     .what = "Show what was asked of this host for its environments lately.",
+     .ask = do_jobs},
+    {.name = NULL}};

@@ -1,0 +1,411 @@
+/* The description of an environment, from a file or from options. See file.h. */
+#include "peer/client/commands/env/file.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/base/fail.h"
+#include "peer/base/text.h"
+#include "peer/common/config/config.h"
+
+enum kind { TEXT, WHOLE, MEMORY, YESNO, SWITCH, PAUSE, HEAD, DISK, WORD, CLOUD };
+
+#define SYSTEM_MEMORY 1024 /* MiB */
+#define ACTIONS       "destroy|restart|preserve"
+
+/* `at` is where the value is in struct envfile; for a DISK it is its enum envfile_kind. */
+
+static const struct key {
+    const char *name;
+    enum kind kind;
+    size_t at;
+    uint64_t least, most;
+    const char *words; /* of a WORD: "pvh|hvm" */
+} keys[] = {
+#define AT(f) offsetof(struct envfile, f)
+    {"name", TEXT, .at = AT(name)},
+    {"guests", WHOLE, AT(guests), .least = 0, .most = 64},
+    {"head", HEAD, .at = 0},
+    {"type", WORD, AT(type), .words = "pvh|hvm"},
+    {"kernel", TEXT, .at = AT(kernel)},
+    {"ramdisk", TEXT, .at = AT(ramdisk)},
+    {"image", DISK, .at = ENVFILE_IMAGE},
+    {"copy", DISK, .at = ENVFILE_COPY},
+    {"disk", DISK, .at = ENVFILE_EMPTY},
+    {"cloud", CLOUD, .at = 0},
+    {"ssh-key", TEXT, .at = AT(ssh_key)},
+    {"user-data", TEXT, .at = AT(user_data)},
+    {"gateway", TEXT, .at = AT(gateway)},
+    {"dns", TEXT, .at = AT(dns)},
+    {"cdrom", TEXT, .at = AT(cdrom)},
+    {"firmware", WORD, AT(firmware), .words = "bios|uefi"},
+    {"memory", MEMORY, AT(memory), .least = 16, .most = 1048576},
+    {"max-memory", MEMORY, AT(max_memory), .least = 16, .most = 1048576},
+    {"min-memory", MEMORY, AT(min_memory), .least = 0, .most = 1048576},
+    {"vcpus", WHOLE, AT(vcpus), .least = 1, .most = 128},
+    {"weight", WHOLE, AT(weight), .least = 1, .most = 65535},
+    {"command-line", TEXT, .at = AT(cmdline)},
+    {"network", TEXT, .at = AT(network)},
+    {"on-poweroff", WORD, AT(on_poweroff), .words = ACTIONS},
+    {"on-reboot", WORD, AT(on_reboot), .words = ACTIONS},
+    {"on-crash", WORD, AT(on_crash), .words = ACTIONS},
+    {"shares", WHOLE, AT(shares), .least = 1, .most = 10000},
+    {"priority", WHOLE, AT(priority), .least = 0, .most = 100},
+    {"strict", YESNO, .at = AT(strict)},
+    {"spread", YESNO, .at = AT(spread)},
+    {"protect", WORD, AT(protect), .words = "no|yes|disks"},
+    {"witnesses", WORD, AT(witnesses), .words = "3|5"},
+    {"max-pause", PAUSE, AT(max_pause_ms), .least = 0, .most = 86400},
+    {"packing", SWITCH, .at = AT(packing)},
+    {"sharing", SWITCH, .at = AT(sharing)},
+};
+#define KEYS ARRAY_SIZE(keys)
+
+void envfile_defaults(struct envfile *f)
+{
+    memset(f, 0, sizeof *f);
+    f->memory = 256;
+    f->vcpus = 1;
+    f->weight = 256;
+    f->shares = 100;
+    f->priority = f->min_memory = f->max_pause_ms = f->packing = f->sharing = ENVFILE_UNSAID;
+}
+
+uint64_t envfile_memory(const struct envfile *f)
+{
+    return !f->memory_said && (f->cloud.image[0] || f->cdrom[0]) ? SYSTEM_MEMORY : f->memory;
+}
+
+/* In MiB if the key has memory. */
+static enum config_number quantity(const struct key *k, const char *text, uint64_t *out)
+{
+    double n;
+    enum config_number kind = config_number(text, k->kind == MEMORY ? "MiB" : "", NULL, &n);
+    if (kind == CONFIG_NUMBER && (n < (double)k->least || n > (double)k->most || n != floor(n)))
+        return CONFIG_NO_NUMBER;
+    if (kind == CONFIG_NUMBER)
+        *out = (uint64_t)n;
+    return kind;
+}
+
+bool envfile_size(const char *text, uint64_t *mib)
+{
+    bool has_unit;
+    double n;
+    if (config_number(text, "MiB", &has_unit, &n) != CONFIG_NUMBER || !has_unit || n < 1 ||
+        n > (double)ENVFILE_MIB_MAX || n != floor(n))
+        return false;
+    *mib = (uint64_t)n;
+    return true;
+}
+
+/* The request to the peer separates images with commas and equals signs. */
+static bool image_ok(const char *name)
+{
+    return name[0] && !strpbrk(name, ",=");
+}
+
+bool envfile_copy(struct envfile_disk *d, const char *text)
+{
+    const char *colon = strrchr(text, ':');
+    size_t n = colon ? (size_t)(colon - text) : strlen(text);
+    memset(d, 0, sizeof *d);
+    d->kind = ENVFILE_COPY;
+    if (n >= sizeof d->image || (colon && !envfile_size(colon + 1, &d->mib)))
+        return false;
+    memcpy(d->image, text, n);
+    return image_ok(d->image);
+}
+
+static int set_disk(struct envfile *f, enum envfile_kind kind, const char *value, char *why,
+                    size_t cap)
+{
+    struct envfile_disk d = {.kind = kind};
+    if (f->n_disks == ENVFILE_DISKS)
+        return vi_fail(VI_EINVAL, why, cap, "a guest has at most %d of `image`, `copy` and `disk`",
+                       ENVFILE_DISKS);
+    if (kind == ENVFILE_COPY    ? envfile_copy(&d, value)
+        : kind == ENVFILE_EMPTY ? envfile_size(value, &d.mib)
+                                : image_ok(value)) {
+        if (kind == ENVFILE_IMAGE)
+            snprintf(d.image, sizeof d.image, "%s", value);
+        f->disk[f->n_disks++] = d;
+        return 0;
+    }
+    if (kind == ENVFILE_IMAGE)
+        snprintf(why, cap, "`%.40s` is not an image: use its name or its hash", value);
+    else if (kind == ENVFILE_COPY)
+        snprintf(why, cap,
+                 "`%.40s` is not an image to copy: use an image, or an image and a size like "
+                 "root.img:4G",
+                 value);
+    else
+        snprintf(why, cap, "`%.40s` is not a disk's size: use one like 512M or 10G, at most 2T",
+                 value);
+    return VI_EINVAL;
+}
+
+static int set_head(struct envfile *f, const char *value)
+{
+    int yes = config_yes(value);
+    f->head = yes != 0;
+    f->head_host[0] = '\0';
+    if (yes < 0)
+        snprintf(f->head_host, sizeof f->head_host, "%s", value);
+    return value[0] ? 0 : VI_EINVAL;
+}
+
+/* A short time must not become 0 ms, which means that there is no limit. */
+static int set_pause(const struct key *k, const char *value, uint64_t *ms)
+{
+    double s;
+    if (config_number(value, "s", NULL, &s) != CONFIG_NUMBER || s < 0 || s > (double)k->most)
+        return VI_EINVAL;
+    *ms = s > 0 ? (uint64_t)fmax(1, round(s * 1000)) : 0;
+    return 0;
+}
+
+static const struct key *find_key(const char *name, char *why, size_t cap)
+{
+    struct nearest n = nearest_to(name);
+    for (const struct key *k = keys; k < keys + KEYS; k++) {
+        if (!strcmp(k->name, name))
+            return k;
+        nearest_try(&n, k->name);
+    }
+    return vi_fail(NULL, why, cap, "`%.40s` is not a key of an environment%s%s%s", name,
+                   n.best ? ": did you mean `" : "; violin(8) lists them", n.best ? n.best : "",
+                   n.best ? "`?" : "");
+}
+
+static int set_value(struct envfile *f, const struct key *k, const char *value)
+{
+    char *at = (char *)f + k->at;
+    f->memory_said |= k->at == AT(memory);
+    switch (k->kind) {
+    case TEXT: break;
+    case WHOLE:
+    case MEMORY: return quantity(k, value, (uint64_t *)(void *)at) ? VI_EINVAL : 0;
+    case YESNO:
+        if (config_yes(value) < 0)
+            return VI_EINVAL;
+        *(bool *)at = config_yes(value) == 1;
+        return 0;
+    case SWITCH:
+        if (config_yes(value) < 0)
+            return VI_EINVAL;
+        *(uint64_t *)(void *)at = (uint64_t)config_yes(value);
+        return 0;
+    case PAUSE: return set_pause(k, value, (uint64_t *)(void *)at);
+    case HEAD: return set_head(f, value);
+    case WORD: return config_word(k->words, value, at, ENVFILE_TEXT) ? 0 : VI_EINVAL;
+    case CLOUD: return envfile_copy(&f->cloud, value) ? 0 : VI_EINVAL;
+    case DISK: return VI_EINVAL;
+    }
+    snprintf(at, ENVFILE_TEXT, "%s", value);
+    return 0;
+}
+
+int envfile_set(struct envfile *f, const char *key, const char *value, char *why, size_t cap)
+{
+    static const char *const allowed[] = {[YESNO] = "yes or no",
+                                          [SWITCH] = "yes or no",
+                                          [PAUSE] = "a time like 0.5 or 300ms, at most a day",
+                                          [HEAD] = "yes, no or the name of a host",
+                                          [CLOUD] =
+                                              "an image, or an image and a size like debian:20G"};
+    const struct key *k = find_key(key, why, cap);
+    char range[80];
+    if (!k)
+        return VI_ENOTFOUND;
+    if (strlen(value) >= ENVFILE_TEXT)
+        return vi_fail(VI_EINVAL, why, cap,
+                       "the value of `%s` is too long: use at most %d characters", key,
+                       ENVFILE_TEXT - 1);
+    if (k->kind == DISK)
+        return set_disk(f, (enum envfile_kind)k->at, value, why, cap);
+    if (!set_value(f, k, value))
+        return 0;
+    if (k->kind == WHOLE || k->kind == MEMORY) {
+        uint64_t n;
+        if (quantity(k, value, &n) == CONFIG_AMBIGUOUS)
+            return vi_fail(VI_EINVAL, why, cap, "`%.40s` for `%s` is ambiguous: " CONFIG_THOUSANDS,
+                           value, key);
+        snprintf(range, sizeof range, "%llu to %llu%s", (unsigned long long)k->least,
+                 (unsigned long long)k->most,
+                 k->kind == MEMORY ? " MiB, or a size like 512M or 2G" : "");
+    } else if (k->kind == WORD)
+        config_words_text(k->words, "", range, sizeof range);
+    else
+        snprintf(range, sizeof range, "%s", allowed[k->kind]);
+    return vi_fail(VI_EINVAL, why, cap, "`%.40s` is not allowed for `%s`: use %s", value, key,
+                   range);
+}
+
+static bool has_writable_disk(const struct envfile *f)
+{
+    for (unsigned i = 0; i < f->n_disks; i++)
+        if (f->disk[i].kind != ENVFILE_IMAGE)
+            return true;
+    return f->cloud.image[0] != '\0';
+}
+
+static const char *boot_fault(const struct envfile *f)
+{
+    bool cloud = f->cloud.image[0], pc = f->cdrom[0] || f->firmware[0];
+
+    if (pc && !strcmp(f->type, "pvh"))
+        return "`cdrom` and `firmware` are for the type `hvm`";
+    if (cloud && (f->kernel[0] || f->ramdisk[0] || f->cmdline[0] || f->cdrom[0]))
+        return "a `cloud` image boots its own kernel: leave out `kernel`, `ramdisk`, `cdrom` and "
+               "the command line";
+    if (!cloud && (f->ssh_key[0] || f->user_data[0] || f->gateway[0] || f->dns[0]))
+        return "`ssh-key`, `user-data`, `gateway` and `dns` are for a cloud image: set `cloud`, "
+               "too";
+    if (f->cdrom[0] && !image_ok(f->cdrom))
+        return "`cdrom` is not an image: use its name or its hash";
+    if (f->n_disks + (cloud ? 2 : f->cdrom[0] != '\0') > ENVFILE_DISKS)
+        return "a guest has at most 4 disks, of which `cloud` takes two and `cdrom` one";
+
+    if (cloud || f->kernel[0])
+        return NULL;
+    if (!pc && strcmp(f->type, "hvm") != 0)
+        return "the guests have no kernel: set `kernel` to an image, or to a file in `image-dirs`";
+    if (!f->n_disks && !f->cdrom[0])
+        return "the guests have nothing to boot from: set `kernel`, or `copy` to a disk's image";
+    return NULL;
+}
+
+int envfile_check(const struct envfile *f, char *why, size_t cap)
+{
+    const char *bad = NULL;
+    if (!f->name[0])
+        bad = "the environment has no name: set `name`";
+    else if (boot_fault(f))
+        bad = boot_fault(f);
+    else if (f->guests == 0 && !f->head)
+        bad = "there is nothing to make: set `guests` to more than 0, or ask for a `head`";
+    else if (f->max_memory && f->max_memory < envfile_memory(f))
+        bad = "`max-memory` must not be less than `memory`";
+    else if (f->spread && f->guests > ENVFILE_SPREAD)
+        bad = "`spread` is for at most 16 guests";
+    else if (!strcmp(f->protect, "yes") && has_writable_disk(f))
+        bad = "the guests have writable disks, which need standby copies: set `protect = disks`";
+    else if (f->witnesses[0] && !f->protect[0])
+        bad = "`witnesses` is for a protected environment: set `protect`, too";
+    if (!bad)
+        return 0;
+    return vi_fail(VI_EINVAL, why, cap, "%s", bad);
+}
+
+/* ---- reading ---- */
+
+struct reading {
+    struct envfile *f;
+    unsigned line[KEYS]; /* where each key stood; 0: nowhere yet */
+};
+
+static bool is_list(const char *key)
+{
+    return !strcmp(key, "image") || !strcmp(key, "copy") || !strcmp(key, "disk");
+}
+
+/* A name in another encoding would not be found, and nobody would see why. */
+static const char *unreadable(const struct config_value *v)
+{
+    for (const char *c = v->text; *c; c++)
+        if ((unsigned char)*c < 0x20 || *c == 0x7f)
+            return "has a character that can't be printed: remove it";
+    if (!vi_text_is_utf8(v->text))
+        return "has letters that are not in UTF-8: save the file in UTF-8";
+    return NULL;
+}
+
+/* A file that says two things about one key is refused, because either may be meant. */
+static int take_scalar(struct reading *r, const struct config_value *v, char *why, size_t cap)
+{
+    struct envfile was = *r->f;
+    unsigned k = 0;
+    int err = envfile_set(r->f, v->key, v->text, why, cap);
+    if (err)
+        return err;
+    while (strcmp(keys[k].name, v->key) != 0)
+        k++;
+    if (r->line[k] && memcmp(&was, r->f, sizeof was))
+        return vi_fail(VI_EINVAL, why, cap,
+                       "`%s` is in line %u, too, with another value: remove one of them", v->key,
+                       r->line[k]);
+    r->line[k] = v->line;
+    return 0;
+}
+
+/* Numbers may have a unit behind a blank. */
+static bool needs_quotes(const struct key *k)
+{
+    return k->kind == TEXT || k->kind == HEAD || k->kind == CLOUD ||
+           (k->kind == DISK && k->at != ENVFILE_EMPTY);
+}
+
+static int take_value(void *arg, const struct config_value *v, char *why, size_t cap)
+{
+    struct reading *r = arg;
+    const struct key *k = find_key(v->key, why, cap);
+    const char *bad = unreadable(v);
+    if (!k)
+        return VI_EINVAL;
+    if (v->empty) /* leaves the default */
+        return 0;
+    if (bad)
+        return vi_fail(VI_EINVAL, why, cap, "the value of `%.40s` %s", v->key, bad);
+    if ((v->list || v->further) && !is_list(v->key))
+        return vi_fail(VI_EINVAL, why, cap,
+                       "`%.40s` is not a list: only `image`, `copy` and `disk` are", v->key);
+    if (v->plain && strchr(v->text, ' ') && needs_quotes(k))
+        return vi_fail(VI_EINVAL, why, cap, "`%.60s` has blanks: put it between double quotes",
+                       v->text);
+    return is_list(v->key) ? envfile_set(r->f, v->key, v->text, why, cap)
+                           : take_scalar(r, v, why, cap);
+}
+
+static void print_note(void *out, const char *sentence)
+{
+    fprintf(out, "violin: warning: %s\n", sentence);
+}
+
+static int take_nothing(void *arg, const struct config_value *v, char *why, size_t cap)
+{
+    (void)arg;
+    (void)v;
+    (void)why;
+    (void)cap;
+    return 0;
+}
+
+void envfile_warn(const char *text, size_t len, const char *name, FILE *out)
+{
+    struct config_form form = {
+        .name = name, .arg = out, .is_list = is_list, .take = take_nothing, .note = print_note};
+    char why[400];
+    if (len <= ENVFILE_MAX)
+        (void)config_read(&form, text, len, why, sizeof why);
+}
+
+int envfile_parse(struct envfile *f, const char *text, size_t len, const char *name, char *why,
+                  size_t cap)
+{
+    struct reading r = {.f = f};
+    struct config_form form = {.name = name, .arg = &r, .is_list = is_list, .take = take_value};
+    char what[200];
+    envfile_defaults(f);
+    if (len > ENVFILE_MAX)
+        return vi_fail(VI_EINVAL, why, cap,
+                       "%s: this is not an environment: it is longer than %d bytes", name,
+                       ENVFILE_MAX);
+    if (config_read(&form, text, len, why, cap))
+        return VI_EINVAL;
+    if (envfile_check(f, what, sizeof what))
+        return vi_fail(VI_EINVAL, why, cap, "%s: %s", name, what);
+    return 0;
+}

@@ -1,0 +1,129 @@
+/* Jobs that make, start, stop or remove an environment's guests: the peer carries them out, and a
+ * command shows how far they are. */
+#include <string.h>
+#include <unistd.h>
+
+#include "peer/base/text.h"
+#include "peer/client/commands/internal.h"
+
+#define PROGRESS_WIDTH 79 /* of a terminal's line, without its last column */
+#define LINE           400
+
+/* Adds what a guest waits for, if that fits: with its host, or else without. */
+static bool add_guest(char line[LINE], const msgpack_object *g)
+{
+    size_t most = PROGRESS_WIDTH - strlen(", and 64 more");
+    char host[64] = "", far[8] = "", one[200];
+    const char *state = cli_text(g, "state");
+    if (!strcmp(state, "copying disks")) /* `why` says how far it is */
+        (void)cli_get_text(g, "why", far, sizeof far);
+
+    snprintf(one, sizeof one, "%s%s %s%s%s", strchr(line, ';') ? ", " : "; ", cli_text(g, "name"),
+             state, far[0] ? " " : "", far);
+    if (strlen(line) + strlen(one) > most)
+        return false;
+
+    vi_text_add(line, LINE, "%s", one);
+    if (cli_get_text(g, "host", host, sizeof host) &&
+        strlen(line) + strlen(" on ") + strlen(host) <= most)
+        vi_text_add(line, LINE, " on %s", host);
+    return true;
+}
+
+/* How far the job is, and what it or its guests wait for. */
+static void describe(const msgpack_object *job, char line[LINE])
+{
+    char why[256] = "";
+    unsigned left_out = 0;
+    const char *phase = cli_text(job, "phase");
+    if (!strcmp(phase, "looking") && cli_get_text(job, "why", why, sizeof why) && why[0]) {
+        snprintf(line, LINE, "%s", why);
+        return;
+    }
+
+    snprintf(line, LINE, "%s", phase);
+    if (cli_get_number(job, "total", 0) > 0)
+        vi_text_add(line, LINE, ": %.0f of %.0f guests", cli_get_number(job, "done", 0),
+                    cli_get_number(job, "total", 0));
+
+    for (const msgpack_object *g = NULL; cli_each(cli_get(job, "guests"), &g);)
+        if (cli_get(g, "done") && !cli_is_true(g, "done") && (left_out || !add_guest(line, g)))
+            left_out++;
+
+    if (left_out && strchr(line, ';'))
+        vi_text_add(line, LINE, ", and %u more", left_out);
+    else if (!strchr(line, ';') && cli_get_text(job, "why", why, sizeof why) && why[0])
+        vi_text_add(line, LINE, "; %s", why);
+}
+
+/* A terminal's line is written over, so what doesn't fit is left out there, in whole words. */
+static void show_progress(const msgpack_object *job, char last[LINE])
+{
+    char line[LINE], *blank;
+    describe(job, line);
+    if (!strcmp(line, last))
+        return;
+
+    memcpy(last, line, LINE);
+    if (!isatty(2)) {
+        fprintf(stderr, "%s\n", line);
+        return;
+    }
+
+    if (strlen(line) > PROGRESS_WIDTH &&
+        (blank = memrchr(line, ' ', PROGRESS_WIDTH - strlen("..."))))
+        strcpy(blank, " ...");
+    fprintf(stderr, "\r%-*.*s", PROGRESS_WIDTH, PROGRESS_WIDTH, line);
+}
+
+/* Asks over a connection of its own, so that the caller's answer stays valid. */
+static void mention_sleepers(const char *path)
+{
+    struct cli_client c;
+    cli_client_init(&c, path);
+    c.silent = true;
+    if (cli_get_number(cli_peek(&c, "status", NULL), "sleep.asleep", 0) > 0)
+        fprintf(stderr, "violin: hosts are asleep: `violin members --state asleep` shows them, and "
+                        "`violin wake HOST` adds their room\n");
+    cli_disconnect(&c);
+}
+
+/* Follows a job until it is over. *job is valid until the next call. Returns 0, or an exit status
+ * with the reason printed. */
+static int follow(struct cli_client *c, const struct args *a, const char *id, msgpack_object *job)
+{
+    char last[LINE] = "";
+    for (;;) {
+        int err = cli_call(c, "env.job", CLI_PARAM("id", id), job);
+        if (err)
+            return err;
+        if (!a->json && !cli_is_true(job, "failed")) /* its reason follows, whole */
+            show_progress(job, last);
+        if (cli_is_true(job, "over"))
+            break;
+        cli_pause(250);
+    }
+    if (isatty(2) && last[0])
+        fprintf(stderr, "\n");
+    if (!cli_is_true(job, "failed"))
+        return CLI_OK;
+    const char *why = cli_text(job, "why");
+    fprintf(stderr, "violin: %s\n", why);
+    if (strstr(why, "room"))
+        mention_sleepers(c->path);
+    return CLI_FAILED;
+}
+
+int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
+                const struct cli_param *p, msgpack_object *job)
+{
+    msgpack_object r;
+    int err = cli_call_make(c, method, p, &r);
+    if (err)
+        return err;
+    if (!cli_get(&r, "job")) { /* the environment has no guests to wait for */
+        *job = r;
+        return CLI_OK;
+    }
+    return follow(c, a, cli_text(&r, "job"), job);
+}

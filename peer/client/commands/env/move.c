@@ -1,0 +1,214 @@
+/* `violin env allow`, `deny`, `move`, `moves` and `cancel`: environments in other domains. */
+#include <string.h>
+
+#include "peer/base/move_words.h"
+#include "peer/base/text.h"
+#include "peer/client/commands/internal.h"
+
+/* Questions, a second apart, until nobody is expected to answer for the move any more. */
+#define LONG_GONE 60
+/* Orders, a second apart, until the other domain must have heard that the environment may come. */
+#define NEWS_TRIES 15
+#define TOO_EARLY  (-1)
+
+const struct cli_field cli_move_fields[] = {{"id", "ID", CLI_SHORT_ID},
+                                            {"environment", "ENVIRONMENT", CLI_TEXT},
+                                            {"role", "THIS HOST", CLI_TEXT},
+                                            {"step", "STEP", CLI_TEXT},
+                                            {"domain", "DOMAIN", CLI_TEXT},
+                                            {"moved", "MOVED", CLI_COUNT},
+                                            {"left", "LEFT", CLI_COUNT},
+                                            {"of", "OF", CLI_COUNT},
+                                            {"since_s", "SINCE", CLI_SECONDS},
+                                            {"why", "WHY", CLI_TEXT},
+                                            {NULL, NULL, CLI_TEXT}};
+
+static const struct cli_field guest_fields[] = {
+    {"name", "GUEST", CLI_TEXT}, {"uuid", "UUID", CLI_TEXT},        {"from", "FROM", CLI_TEXT},
+    {"to", "TO", CLI_TEXT},      {"memory_mib", "MEMORY", CLI_MIB}, {"state", "STATE", CLI_TEXT},
+    {NULL, NULL, CLI_TEXT}};
+
+static void print_progress(const msgpack_object *r, bool over, char *last, size_t cap)
+{
+    char why[200], line[320];
+    unsigned of = (unsigned)cli_get_number(r, "of", 0);
+    snprintf(line, sizeof line, "%s", move_phase_words(cli_text(r, "phase")));
+    if (of) /* otherwise the hosts are still being asked for them */
+        vi_text_add(line, sizeof line, ", %.0f of %u guests moved", cli_get_number(r, "moved", 0),
+                    of);
+    if (cli_get_text(r, "why", why, sizeof why) && why[0]) /* may be the other domain's phase */
+        vi_text_add(line, sizeof line, ": %s", move_phase_words(why));
+    if (strcmp(line, last)) {
+        if (!over) /* the result goes to standard output */
+            fprintf(stderr, "%s\n", line);
+        snprintf(last, cap, "%s", line);
+    }
+}
+
+/* The representative that leads the move may have died. Another then takes the move over, from what
+ * the hosts know of it. */
+static void wait_for_another(const struct args *a, unsigned times)
+{
+    if (times == 1 && !a->json)
+        fprintf(stderr, "nobody answers for the move now; asking again for a minute\n");
+    if (times < LONG_GONE)
+        cli_pause(1000);
+    else
+        fprintf(stderr,
+                "how it ended isn't known here; `violin env show %s` shows where its guests are\n",
+                a->arg[0]);
+}
+
+static bool is_too_early(const msgpack_object *move)
+{
+    return cli_text_is(move, "phase", "refused") &&
+           strstr(cli_text(move, "why"), "isn't known there yet");
+}
+
+/* Follows the move until it is over. It failed if any guest was left. */
+static int watch(struct cli_client *c, const struct args *a, const char *id, bool tries_again)
+{
+    char last[320] = "";
+    unsigned in_vain = 0;
+    for (;;) {
+        msgpack_object r;
+        bool over;
+        int err;
+        c->quiet = in_vain + 1 < LONG_GONE;
+        err = cli_call(c, "env.move.show", CLI_PARAM("id", id), &r);
+        if (err == CLI_FAILED)
+            wait_for_another(a, ++in_vain);
+        if (err == CLI_FAILED && in_vain < LONG_GONE)
+            continue;
+        if (err)
+            return err;
+        in_vain = 0;
+        over = cli_is_true(&r, "over");
+        if (!a->json)
+            print_progress(&r, over, last, sizeof last);
+        if (!over) {
+            cli_pause(300);
+            continue;
+        }
+        if (tries_again && is_too_early(&r))
+            return TOO_EARLY;
+        if (a->json)
+            cli_json(&r, true);
+        else
+            printf("%s\n", last);
+        return cli_text_is(&r, "phase", "moved") ? CLI_OK : CLI_FAILED;
+    }
+}
+
+static int do_move(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+
+    for (unsigned tries = 1;; tries++) {
+        int err;
+        c->quiet = false;
+        err = cli_call(c, "env.move",
+                       CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("domain", a->arg[1])), &r);
+        if (err)
+            return err;
+
+        err = watch(c, a, cli_text(&r, "id"), tries < NEWS_TRIES);
+        if (err != TOO_EARLY)
+            return err;
+        cli_pause(1000);
+    }
+}
+
+static void print_moves(const msgpack_object *r)
+{
+    cli_table(r, cli_move_fields, "this host takes part in no move of an environment");
+    for (const msgpack_object *item = NULL; cli_each(r, &item);)
+        cli_table_below(item, "guests", guest_fields);
+}
+
+static int do_cancel(struct cli_client *c, struct args *a)
+{
+    int err = cli_order(c, a, "env.move.cancel", CLI_PARAM("id", a->arg[0]), NULL);
+    if (!err && !a->json)
+        printf("the move is cancelled, and the room that was reserved for it is free again\n");
+    return err;
+}
+
+/* ---- where an environment may be ---- */
+
+/* False only if the peer says that this domain isn't federated with that one. */
+static bool maybe_federated(struct cli_client *c, const char *domain)
+{
+    const msgpack_object *list;
+    msgpack_object r;
+    if (cli_call(c, "domains", NULL, &r) || !(list = cli_get(&r, "domains")))
+        return true;
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        if (cli_text_is(item, "domain", domain))
+            return true;
+    return false;
+}
+
+static int set_allowed(struct cli_client *c, const struct args *a, bool allow)
+{
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("domain", a->arg[1]),
+                                           P_NUMBER("allow", allow));
+    return cli_order(c, a, "env.allow", p, NULL);
+}
+
+static int do_allow(struct cli_client *c, struct args *a)
+{
+    int err = set_allowed(c, a, true);
+    if (err || a->json)
+        return err;
+    if (maybe_federated(c, a->arg[1]))
+        printf(
+            "guests of %s may also run in %s; hosts there make its bridge when they hear of it\n",
+            a->arg[0], a->arg[1]);
+    else
+        printf("guests of %s may also run in %s, as soon as this domain is federated with it: "
+               "`violin federate --help`\n",
+               a->arg[0], a->arg[1]);
+    return CLI_OK;
+}
+
+static int do_deny(struct cli_client *c, struct args *a)
+{
+    int err = set_allowed(c, a, false);
+    if (!err && !a->json)
+        printf("guests of %s may no longer run in %s; those that do lose its Ethernet\n", a->arg[0],
+               a->arg[1]);
+    return err;
+}
+
+const struct cli_command cli_env_move_commands[] = {
+    {.name = "env allow",
+     .args = "ENV DOMAIN",
+     .what = "Allow an environment's guests in another domain, too.",
+     .text = "Both domains must be federated; see `violin federate`.",
+     .ask = do_allow},
+    {.name = "env deny",
+     .args = "ENV DOMAIN",
+     .what = "Deny an environment's guests another domain again.",
+     .text = "Guests that run there lose the environment's Ethernet.",
+     .ask = do_deny},
+    {.name = "env move",
+     .args = "ENV DOMAIN",
+     .what = "Move all guests of an environment to another domain.",
+     .text = "The environment must be allowed there. All of its guests in this domain migrate, "
+             "except those that are `pinned` in the configuration of their host. The other domain "
+             "reserves room for all of them before the first one leaves.\n"
+             "The command shows progress until the move is over. Guests that can't migrate stay "
+             "where they are; the same command tries again.",
+     .fails = "the other domain refused, or not all guests are there",
+     .ask = do_move},
+    {.name = "env moves",
+     .args = "",
+     .what = "Show the moves of environments in which this host takes part.",
+     .call = {"env.moves", NULL, print_moves}},
+    {.name = "env cancel",
+     .args = "ID",
+     .what = "Cancel a move as long as no guest has been told to leave.",
+     .text = "ID is as `violin env moves` shows it.",
+     .ask = do_cancel},
+    {.name = NULL}};

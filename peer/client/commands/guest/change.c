@@ -1,0 +1,183 @@
+/* `violin guest set` and `violin guest remove`. */
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/base/text.h"
+#include "peer/client/commands/internal.h"
+#include "peer/common/keeper/settings.h"
+
+#define POLL_MS      250
+#define REMOVE_POLLS (120000 / POLL_MS) /* a protected guest's witnesses are told first */
+
+/* ---- set ---- */
+
+static void print_change(const char *guest, const msgpack_object *change)
+{
+    bool memory = cli_text_is(change, "setting", "memory_mib");
+    bool maximum = cli_text_is(change, "setting", "max_mib");
+    bool minimum = cli_text_is(change, "setting", "min_mib");
+    char value[48];
+
+    cli_format_value(cli_get(change, "value"), memory || maximum || minimum ? CLI_MIB : CLI_TEXT,
+                     value, sizeof value);
+    if (minimum && cli_get_number(change, "value", 0) < 1)
+        strcpy(value, "as its environment or host says");
+    printf("%s: %s %s, %s%s%s\n", guest,
+           memory                                    ? "memory"
+           : maximum                                 ? "maximum memory"
+           : minimum                                 ? "minimum memory"
+           : cli_text_is(change, "setting", "vcpus") ? "CPUs"
+                                                     : "after a crash",
+           value, cli_is_true(change, "at_once") ? "at once" : "from its next start",
+           cli_get(change, "why") ? ": " : "",
+           cli_get(change, "why") ? cli_text(change, "why") : "");
+}
+
+static void print_changes(const char *guest, const msgpack_object *r)
+{
+    bool later = false;
+    for (const msgpack_object *change = NULL; cli_each(cli_get(r, "changes"), &change);) {
+        print_change(guest, change);
+        later |= !cli_is_true(change, "at_once");
+    }
+
+    if (later && !cli_is_true(r, "off"))
+        printf(
+            "A reboot isn't a start: use `violin guest stop %s`, then `violin guest start %s`.\n",
+            guest, guest);
+    if (!cli_is_true(r, "made"))
+        printf("From now on Violin starts %s, with these settings. Its file isn't changed.\n",
+               guest);
+}
+
+int cli_guest_set(struct cli_client *c, struct args *a)
+{
+    uint64_t mib = 0, min_mib = 0, max_mib = 0, vcpus = 0;
+    msgpack_object r;
+    int err;
+
+    if (!cli_amount("`--memory`", a->memory, "MiB", GUEST_MIB_MIN, GUEST_MIB_MAX, &mib) ||
+        !cli_amount("`--max-memory`", a->max_memory, "MiB", GUEST_MIB_MIN, GUEST_MIB_MAX,
+                    &max_mib) ||
+        !cli_amount("`--min-memory`", a->min_memory, "MiB", 0, GUEST_MIB_MAX, &min_mib) ||
+        !cli_number("`--vcpus`", a->vcpus, 1, GUEST_VCPUS_MAX, &vcpus))
+        return CLI_USAGE;
+    if (!mib && !max_mib && !vcpus && !a->on_crash && !a->min_memory)
+        return cli_usage(
+            "set what? Use `--memory`, `--min-memory`, `--max-memory`, `--vcpus` or `--on-crash`");
+
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER_IF(mib, "memory_mib", mib),
+                   P_NUMBER_IF(max_mib, "max_mib", max_mib), P_NUMBER_IF(vcpus, "vcpus", vcpus),
+                   P_TEXT("on_crash", a->on_crash), P_NUMBER_IF(a->min_memory, "min_mib", min_mib));
+    if ((err = cli_order_guest(c, "guest.set", p, &r)))
+        return err;
+
+    if (a->json)
+        cli_json(&r, true);
+    else
+        print_changes(a->arg[0], &r);
+    return CLI_OK;
+}
+
+const struct cli_option cli_guest_set_options[] = {
+    CLI_VALUE("memory", 'M', "MIB", memory,
+              "Its memory, in MiB or like 512M or 2G. Mode `auto` may give it more, but less only "
+              "with a `min-memory`."),
+    CLI_VALUE("min-memory", 0, "MIB", min_memory,
+              "Let it lend idle memory down to this size. With 0, its environment's or its host's "
+              "`min-memory` counts."),
+    CLI_VALUE("max-memory", 0, "MIB", max_memory,
+              "Memory to which it can grow. Without this option, it rises with `--memory` if it "
+              "must. An HVM guest whose maximum was its memory stays so."),
+    CLI_VALUE("vcpus", 0, "N", vcpus, "Its virtual CPUs."),
+    CLI_CHOICE("on-crash", 0, "ACTION", on_crash,
+               "What happens when it crashes: destroy, restart or preserve.",
+               "destroy restart preserve"),
+    {0}};
+
+/* ---- remove ---- */
+
+struct removal {
+    char uuid[48];
+    char gone[1200], left[1200]; /* the names of its disks */
+    unsigned n;
+    char others[HV_MOVABLE_MAX][VI_ID_TEXT]; /* that this command removes itself */
+};
+
+static void read_removal(const struct args *a, const msgpack_object *r, struct removal *out)
+{
+    *out = (struct removal){.n = 0};
+    (void)cli_get_text(r, "uuid", out->uuid, sizeof out->uuid);
+    for (const msgpack_object *k = NULL;
+         cli_each(cli_get(r, "disks"), &k) && out->n < HV_MOVABLE_MAX;) {
+        bool made = cli_is_true(k, "made_with");
+        vi_text_item(made || a->disks ? out->gone : out->left, sizeof out->gone, ", ", "%s",
+                     cli_text(k, "name"));
+        if (!made && a->disks && cli_get_text(k, "id", out->others[out->n], VI_ID_TEXT))
+            out->n++;
+    }
+}
+
+static int wait_until_gone(struct cli_client *c, const struct args *a, const char *uuid)
+{
+    msgpack_object r;
+    char why[256] = "";
+
+    for (unsigned i = 0; i < REMOVE_POLLS; i++, cli_pause(POLL_MS)) {
+        int err = cli_try(c, "guest.show", CLI_PARAM("guest", uuid), &r);
+        if (err)
+            return c->code == VI_ENOTFOUND ? CLI_OK : c->code ? cli_print_error(c) : err;
+        (void)cli_get_text(&r, "why_off", why, sizeof why);
+    }
+    return cli_fail("%s isn't removed yet, and its host goes on trying: %s", a->arg[0], why);
+}
+
+/* The disk of a protected guest is mirrored for some seconds more. */
+static int remove_disk(struct cli_client *c, const char *id)
+{
+    msgpack_object r;
+    int err = 0;
+
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("disk", id), P_NUMBER("force", 1), P_NUMBER("unused", 1));
+    for (unsigned i = 0; i < REMOVE_POLLS; i++, cli_pause(POLL_MS)) {
+        err = cli_try(c, "disk.remove", p, &r);
+        if (c->code != VI_ESTATE || strstr(c->error, " has it"))
+            break;
+    }
+    return err && c->code ? cli_print_error(c) : err;
+}
+
+int cli_guest_remove(struct cli_client *c, struct args *a)
+{
+    struct removal what;
+    msgpack_object r;
+    int err;
+
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("check", 1));
+    if ((err = cli_order_guest(c, "guest.remove", p, &r)))
+        return err;
+    read_removal(a, &r, &what);
+    if (what.gone[0] && !a->yes)
+        return cli_fail("this removes %s and all data of %s: add `--yes`", a->arg[0], what.gone);
+
+    if ((err = cli_order(c, a, "guest.remove", CLI_PARAM("guest", what.uuid), NULL)))
+        return err;
+    err = wait_until_gone(c, a, what.uuid);
+    for (unsigned i = 0; !err && i < what.n; i++)
+        err = remove_disk(c, what.others[i]);
+
+    if (!err && !a->json)
+        printf("%s is removed%s%s\n", a->arg[0], what.gone[0] ? ", with " : "", what.gone);
+    if (!err && !a->json && what.left[0])
+        printf("These disks stay until `violin disk remove` on its host: %s\n", what.left);
+    return err;
+}
+
+const struct cli_option cli_guest_remove_options[] = {
+    CLI_FLAG("disks", 0, disks,
+             "Remove its other writable disks, too. An adopted volume or file keeps its contents."),
+    CLI_FLAG("yes", 'y', yes, "Confirm that the data of its disks is lost."),
+    {0}};

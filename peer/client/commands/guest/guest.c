@@ -1,0 +1,354 @@
+/* `violin guest`: one guest, on whichever host it is. */
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/client/commands/internal.h"
+
+#define POLL_MS     250
+#define ENDED_POLLS (20000 / POLL_MS) /* until the peer knows that it doesn't reboot */
+#define STOP_POLLS  (180000 / POLL_MS)
+#define GONE_POLLS  (60000 / POLL_MS) /* a boot loader runs before the new domain is there */
+#define WHY_MAX     256
+#define START_POLLS (180000 / POLL_MS) /* other hosts are asked first */
+
+static const struct cli_field show_fields[] = {{"name", "guest", CLI_TEXT},
+                                               {"uuid", "uuid", CLI_TEXT},
+                                               {"host", "host", CLI_TEXT},
+                                               {"environment", "environment", CLI_TEXT},
+                                               {"state", "state", CLI_TEXT},
+                                               {"vcpus", "CPUs", CLI_COUNT},
+                                               {"memory_mib", "memory", CLI_MIB},
+                                               {"addresses", "addresses", CLI_TEXT},
+                                               {NULL, NULL, CLI_TEXT}};
+
+static int do_file(struct cli_client *c, struct args *a)
+{
+    const msgpack_object *text;
+    msgpack_object r;
+
+    int err = cli_order(c, a, "guest.file",
+                        CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("here", a->here)), &r);
+    if (err || a->json)
+        return err;
+
+    if ((text = cli_get(&r, "text")) && text->type == MSGPACK_OBJECT_STR)
+        fwrite(text->via.str.ptr, 1, text->via.str.size, stdout);
+    fflush(stdout);
+    if (!cli_is_true(&r, "fits_here"))
+        fprintf(stderr,
+                "This is the file as it was on the guest's first host. Don't give it to `xl "
+                "create` here:\n`--here` has the present disks, bridges and MAC addresses.\n");
+    else if (cli_is_true(&r, "travelled"))
+        fprintf(stderr, "This file has come from another host, and can name programs that root "
+                        "runs: read it before\n`xl create` does.\n");
+    return CLI_OK;
+}
+
+int cli_order_guest(struct cli_client *c, const char *method, const struct cli_param *p,
+                    msgpack_object *r)
+{
+    for (unsigned i = 0; i < ENDED_POLLS; i++) {
+        int err = cli_try(c, method, p, r);
+        if (!err || !c->code)
+            return err;
+        if (c->code != VI_EAGAIN)
+            break;
+        cli_pause(POLL_MS);
+    }
+    return cli_print_error(c);
+}
+
+/* Its host has no room, and gives it to one that starts it. The command goes on there. */
+static int follow_to_host(struct cli_client *c, const struct args *a, msgpack_object *r)
+{
+    int err;
+
+    if (!a->json)
+        fprintf(stderr, "%s can't run on its host, so it migrates first\n", a->arg[0]);
+    if ((err = cli_follow_handover(c, a, cli_text(r, "handover"), r)))
+        return err;
+
+    cli_get_text(r, "to", c->other, sizeof c->other);
+    c->uses_other = false;
+    return cli_call(c, "guest.show", CLI_PARAM("guest", cli_text(r, "uuid")), r);
+}
+
+/* said: the last reason, which isn't repeated. */
+static void say_what_it_waits_for(const msgpack_object *guest, const char *name, char said[WHY_MAX])
+{
+    char why[WHY_MAX];
+
+    if (!cli_get_text(guest, "why_off", why, sizeof why) || !strcmp(why, said))
+        return;
+    fprintf(stderr, "%s waits: %s\n", name, why);
+    memcpy(said, why, sizeof why);
+}
+
+static int do_start(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+    char said[WHY_MAX] = "";
+
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_FLAG("yes", a->yes), P_FLAG("anywhere", !a->here));
+    int err = cli_order_guest(c, "guest.start", p, &r);
+    if (!err && cli_get(&r, "handover"))
+        err = follow_to_host(c, a, &r);
+    for (unsigned i = 0; !err && i < START_POLLS && cli_is_true(&r, "starting"); i++) {
+        if (!a->json)
+            say_what_it_waits_for(&r, a->arg[0], said);
+        cli_pause(POLL_MS);
+        err = cli_call(c, "guest.show", CLI_PARAM("guest", a->arg[0]), &r);
+    }
+    if (err)
+        return err;
+
+    const char *name = cli_text(&r, "name");
+    const char *state = cli_text(&r, "state");
+    if (a->json)
+        cli_json(&r, true);
+    else if (!strcmp(state, "running"))
+        printf("%s runs\n", name);
+    if (!strcmp(state, "running"))
+        return CLI_OK;
+
+    return cli_fail("%s is %s%s%s", name, cli_is_true(&r, "starting") ? "still starting" : state,
+                    cli_get(&r, "why_off") ? ": " : "",
+                    cli_get(&r, "why_off") ? cli_text(&r, "why_off") : "");
+}
+
+static bool is_there(const msgpack_object *guest)
+{
+    return cli_text_is(guest, "state", "running") || cli_text_is(guest, "state", "paused") ||
+           cli_text_is(guest, "state", "suspended");
+}
+
+/* A guest may migrate before it has powered off. Says so if it has. */
+static bool has_left(struct cli_client *c, const char *name, const char *uuid)
+{
+    const msgpack_object *r = cli_peek(c, "locate", CLI_PARAM("guest", uuid));
+
+    for (const msgpack_object *g = NULL; cli_each(cli_get(r, "found"), &g);) {
+        if ((is_there(g) || cli_text_is(g, "state", "arriving")) && cli_get(g, "host")) {
+            fprintf(stderr, "violin: %s has migrated to %s meanwhile: stop it again\n", name,
+                    cli_text(g, "host"));
+            return true;
+        }
+    }
+    return false;
+}
+
+static int do_stop(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+    bool forgotten, there = true;
+    char uuid[48] = "";
+    int err;
+
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("force", a->force));
+    if ((err = cli_call(c, "guest.stop", p, &r)))
+        return err;
+    forgotten = cli_is_true(&r, "forgotten");
+
+    for (unsigned i = 0; there && i < STOP_POLLS; i++) {
+        cli_pause(POLL_MS);
+        err = cli_try(c, "guest.show", CLI_PARAM("guest", a->arg[0]), &r);
+        if (err && c->code != VI_ENOTFOUND)
+            return c->code ? cli_print_error(c) : err;
+        there = !err && is_there(&r);
+        if (there)
+            (void)cli_get_text(&r, "uuid", uuid, sizeof uuid);
+    }
+    if (err && uuid[0] && has_left(c, a->arg[0], uuid))
+        return CLI_FAILED;
+
+    if (there)
+        fprintf(stderr, "violin: %s hasn't powered off within %d s: `--force` destroys it\n",
+                a->arg[0], STOP_POLLS * POLL_MS / 1000);
+    else if (a->json)
+        printf("{\"state\":\"off\",\"forgotten\":%s}\n", forgotten ? "true" : "false");
+    else
+        printf("%s is off%s\n", a->arg[0],
+               forgotten ? ". Violin doesn't keep it: `xl create` on its host starts it again"
+                         : "");
+    return there ? CLI_FAILED : CLI_OK;
+}
+
+static int do_reboot(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+    unsigned gone = 0;
+    int err;
+
+    const struct cli_param *p = CLI_PARAM("guest", a->arg[0]);
+    if ((err = cli_call(c, "guest.reboot", p, &r)))
+        return err;
+    double old = cli_get_number(&r, "domid", 0);
+
+    for (unsigned i = 0; i < STOP_POLLS && gone < GONE_POLLS; i++) {
+        cli_pause(POLL_MS);
+        err = cli_try(c, "guest.show", p, &r);
+        if (err && c->code != VI_ENOTFOUND)
+            return c->code ? cli_print_error(c) : err;
+        gone = err || !is_there(&r) ? gone + 1 : 0;
+        if (gone || !cli_text_is(&r, "state", "running") || cli_get_number(&r, "domid", old) == old)
+            continue;
+
+        if (a->json)
+            cli_json(&r, true);
+        else
+            printf("%s boots again\n", a->arg[0]);
+        return CLI_OK;
+    }
+
+    if (gone < GONE_POLLS)
+        fprintf(stderr, "violin: %s hasn't rebooted within %d s: it may still do so\n", a->arg[0],
+                STOP_POLLS * POLL_MS / 1000);
+    else
+        fprintf(stderr,
+                "violin: %s hasn't come back on its host: see `violin guest show %s`, and its "
+                "`on_reboot`\n",
+                a->arg[0], a->arg[0]);
+    return CLI_FAILED;
+}
+
+static int do_show(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+    int err;
+
+    if ((err = cli_order(c, a, "locate", CLI_PARAM("guest", a->arg[0]), &r)))
+        return err;
+
+    const msgpack_object *found = cli_get(&r, "found");
+    for (uint32_t i = 0; !a->json && i < cli_length(found); i++) {
+        printf("%s", i ? "\n" : "");
+        cli_list(&found->via.array.ptr[i], show_fields);
+    }
+    if (cli_length(found))
+        return CLI_OK;
+
+    fprintf(stderr,
+            "violin: no host that answers has a guest `%s`: `violin guests --all` shows them\n",
+            a->arg[0]);
+    cli_print_lacking(&r, "it may be there");
+    return CLI_FAILED;
+}
+
+static int do_forget(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+    int err;
+
+    if ((err = cli_order_guest(c, "guest.forget", CLI_PARAM("guest", a->arg[0]), &r)))
+        return err;
+    if (a->json)
+        cli_json(&r, true);
+    else
+        printf("%s is forgotten. Its disks stay: see `violin disk list`\n", a->arg[0]);
+    return CLI_OK;
+}
+
+static const struct cli_option file_options[] = {
+    CLI_FLAG(
+        "here", 0, here,
+        "Put in the name, UUID, disks, kernel, bridges and MAC addresses that the guest has on "
+        "this host, so that `xl create` can use the file."),
+    {0}};
+
+static const struct cli_option start_options[] = {
+    CLI_FLAG("yes", 'y', yes,
+             "Confirm that the guest's host is off for good, and start the guest from the copy "
+             "here even if that lacks writes. They are lost then."),
+    CLI_FLAG("here", 0, here, "Start it only on the host that has it, and wait for room there."),
+    {0}};
+
+static const struct cli_option stop_options[] = {
+    CLI_FLAG("force", 'F', force, "Destroy it at once, as if its power were cut."), {0}};
+
+const struct cli_command cli_guest_commands[] = {
+    {.name = "guest",
+     .args = "COMMAND",
+     .what = "Start, stop, change, back up or remove a guest.",
+     .text = "GUEST is a name or a UUID. The guest may be on any host: `violin guests --all` lists "
+             "them, also those that are off.\n"
+             "A guest that Violin has migrated has no file in /etc/xen on its new host. So Violin "
+             "keeps it there, also after `xl shutdown`."},
+    {.name = "guest show",
+     .args = "GUEST",
+     .what = "Show where a guest is, its state and its addresses.",
+     .fails = "no host that answers has it",
+     .ask = do_show},
+    {.name = "guest file",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Print the guest's own configuration file.",
+     .text = "That is the file in /etc/xen or /etc/xen/auto of its first host. It travels with the "
+             "guest, as a text: Violin starts nothing from it. Only root may see it, since it may "
+             "have passwords.",
+     .options = file_options,
+     .fails = "no file of the guest is known",
+     .ask = do_file},
+    {.name = "guest start",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Start a guest that is off.",
+     .text = "It starts as it last ran, with the same disks and MAC addresses. If its host has too "
+             "little memory or is being drained, or a rule forbids it there, it first migrates "
+             "to the host with the most free memory.\n"
+             "If no host has room, it stays `starting`, and the command waits for three minutes. "
+             "`violin guest stop` ends that.\n"
+             "The other hosts are asked first whether they have a guest of its name, or one with "
+             "a shared disk of it. One that doesn't answer isn't waited for.\n"
+             "A protected guest whose host is absent is started on its standby: use the command on "
+             "the host whose `violin status` names it.",
+     .options = start_options,
+     .fails = "it does not run in the end",
+     .ask = do_start},
+    {.name = "guest stop",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Ask a guest to power off, and wait for it.",
+     .text = "A guest that Violin has made or migrated stays off until `violin guest start`. Any "
+             "other is started with `xl create`.",
+     .options = stop_options,
+     .fails = "it still runs after three minutes",
+     .ask = do_stop},
+    {.name = "guest reboot",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Ask a guest to reboot, and wait until it boots.",
+     .text =
+         "An HVM guest needs drivers for Xen to notice that. As with `xl reboot`, a guest whose "
+         "`on_reboot` is `destroy` ends.",
+     .fails = "it hasn't rebooted after three minutes, or doesn't come back",
+     .ask = do_reboot},
+    {.name = "guest set",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Change a guest's memory, CPUs or action after a crash.",
+     .text = "The command says of each change whether it holds at once, or from the guest's next "
+             "start. That is `violin guest start`; a reboot isn't enough. The settings go with the "
+             "guest to other hosts.\n"
+             "A guest that `xl` has made is Violin's from now on, as after a migration. Its file "
+             "isn't changed.",
+     .options = cli_guest_set_options,
+     .ask = cli_guest_set},
+    {.name = "guest remove",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Remove a guest that is off, and its disks.",
+     .text = "The disks that Violin has made with the guest are removed. Its other disks stay, and "
+             "are named. So do all disks of a guest that was restored under a new name. If a disk "
+             "is to be removed, the command needs `--yes`.",
+     .options = cli_guest_remove_options,
+     .ask = cli_guest_remove},
+    {.name = "guest forget",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Forget a guest that is off, and its file.",
+     .text = "Its disks stay; `violin disk remove` removes them. A guest that is in no "
+             "environment any more may also be running.",
+     .ask = do_forget},
+    {.name = NULL}};

@@ -1,0 +1,54 @@
+/* `violin handover`: the migrations under way, and those that only a person can decide. */
+#include <string.h>
+
+#include "peer/client/commands/internal.h"
+
+static const struct cli_field handover_fields[] = {{"id", "ID", CLI_SHORT_ID},
+                                                   {"guest", "GUEST", CLI_TEXT},
+                                                   {"role", "ROLE", CLI_TEXT},
+                                                   {"from", "FROM", CLI_TEXT},
+                                                   {"to", "TO", CLI_TEXT},
+                                                   {"state", "STATE", CLI_TEXT},
+                                                   {"since_s", "SINCE", CLI_SECONDS},
+                                                   {"bytes", "SENT", CLI_BYTES},
+                                                   {"disk_bytes", "DISKS", CLI_BYTES},
+                                                   {"undecided", "UNDECIDED", CLI_YESNO},
+                                                   {"why", "WHY", CLI_TEXT},
+                                                   {NULL, NULL, CLI_TEXT}};
+
+static int do_list(struct cli_client *c, struct args *a)
+{
+    return cli_ask(c, a, "handover.list", NULL, handover_fields, "no handovers");
+}
+
+static int do_resolve(struct cli_client *c, struct args *a)
+{
+    if (strcmp(a->arg[1], "keep-here") && strcmp(a->arg[1], "give-up"))
+        return cli_usage("`%s` does not say what to do with the copy on this host: use `keep-here` "
+                         "or `give-up`",
+                         a->arg[1]);
+    return cli_order(c, a, "handover.resolve",
+                     CLI_PARAMS(P_TEXT("id", a->arg[0]), P_TEXT("action", a->arg[1])), NULL);
+}
+
+const struct cli_command cli_handover_commands[] = {
+    {.name = "handover",
+     .args = "COMMAND",
+     .what = "List migrations, and decide undecided ones.",
+     .text = "A handover is the migration of one guest: it passes the guest from one host to the "
+             "other so that never two copies of it run. If a link or a host fails at the wrong "
+             "moment, a copy may stay suspended until a person decides."},
+    {.name = "handover list",
+     .args = "",
+     .what = "Show handovers that are under way or undecided.",
+     .ask = do_list},
+    {.name = "handover resolve",
+     .args = "ID keep-here|give-up",
+     .what = "Decide a handover that only a person can decide.",
+     .text = "keep-here\tRun the copy on this host.\n"
+             "give-up\tDestroy the copy on this host.\n"
+             "Make sure first that the other host's copy is gone if you keep this one, and that it "
+             "runs if you give this one up. ID is as `violin handover list` shows it, or its "
+             "beginning.",
+     .ask = do_resolve},
+    {.name = NULL}};

@@ -1,0 +1,159 @@
+/* `violin history`: what was decided and done on this host. The peer keeps it over restarts. */
+#include <string.h>
+
+#include "peer/base/event_kinds.h"
+#include "peer/base/text.h"
+#include "peer/client/commands/internal.h"
+
+static const struct cli_option options[] = {
+    CLI_VALUE(
+        "since", 'I', "TIME", since,
+        "Show only what happened since TIME, like 90m, 7d, 18:30, yesterday or 2026-12-21. The "
+        "default is all that is kept."),
+    CLI_CHOICE("kind", 'k', "KIND[,KIND]", kind, "Show only records of these kinds.",
+               "move" HISTORY_EVENTS(EVENT_WORD)),
+    CLI_VALUE(
+        "limit", 'n', "N", limit,
+        "Show the newest N records, at most 1000. The default is 100. The summary counts all."),
+    {0}};
+
+static bool is_number(const msgpack_object *r, const char *key, double *out)
+{
+    *out = cli_get_number(r, key, -1);
+    return *out >= 0;
+}
+
+/* Adds what is known of "256 MiB, 12 MiB sent, 512 MiB of disks, 3 MiB sent in 1.3 s, pause
+ * 0.21 s". */
+static void add_figures(char *line, size_t cap, const msgpack_object *r)
+{
+    const char *sep = "  ";
+    double v;
+    if (is_number(r, "numbers.memory_mib", &v)) {
+        vi_text_add(line, cap, "%s%.0f MiB", sep, v);
+        sep = ", ";
+    }
+    if (is_number(r, "numbers.bytes", &v) && v > 0) {
+        vi_text_add(line, cap, "%s%s sent", sep, cli_shown(r, "numbers.bytes", CLI_BYTES));
+        sep = ", ";
+    }
+    if (is_number(r, "numbers.disk_mib", &v)) {
+        vi_text_add(line, cap, "%s%.0f MiB of disks", sep, v);
+        sep = ", ";
+        if (is_number(r, "numbers.disk_bytes", &v) && v > 0)
+            vi_text_add(line, cap, ", %s sent", cli_shown(r, "numbers.disk_bytes", CLI_BYTES));
+    }
+    if (is_number(r, "numbers.duration_s", &v)) {
+        vi_text_add(line, cap, "%sin %.1f s", !strcmp(sep, ", ") ? " " : sep, v);
+        sep = ", ";
+    }
+    if (is_number(r, "numbers.pause_s", &v))
+        vi_text_add(line, cap, "%spause %.2f s", sep, v);
+}
+
+static void print_record(const msgpack_object *r)
+{
+    char line[2048] = "";
+    bool ways = cli_get(r, "words.from") && cli_get(r, "words.to");
+    const char *kind = cli_text(r, "kind");
+    vi_text_add(line, sizeof line, "%s  %-8s ", cli_shown(r, "at", CLI_TIME), kind);
+    if (ways && strcmp(kind, "failed") != 0 && strcmp(kind, "protect") != 0) {
+        vi_text_add(line, sizeof line, "%s  %s → %s", cli_text(r, "subject"),
+                    cli_text(r, "words.from"), cli_text(r, "words.to"));
+        add_figures(line, sizeof line, r);
+    } else
+        vi_text_add(line, sizeof line, "%s", cli_text(r, "text"));
+    if (ways && cli_get(r, "words.why"))
+        vi_text_add(line, sizeof line, "  (%s)", cli_text(r, "words.why"));
+    cli_line(19, "%s", line);
+}
+
+void cli_print_moves(struct cli_client *c, const char *guest, const char *heading)
+{
+    char subject[300], from[80];
+    snprintf(subject, sizeof subject, "%s%s", strncmp(guest, "guest:", 6) ? "guest:" : "", guest);
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("subject", subject),
+                                           P_TEXT("kind", "move,protect"), P_NUMBER("limit", 5));
+    const msgpack_object *list = cli_get(cli_peek(c, "history", p), "records");
+    if (!cli_length(list))
+        return;
+    printf("\n%s\n", heading);
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        print_record(item);
+    const msgpack_object *r = &list->via.array.ptr[cli_length(list) - 1];
+    if (cli_text_is(r, "kind", "arrived") && cli_get_text(r, "words.from", from, sizeof from))
+        printf("%s knows why it left: `violin -H %s history %s`\n", from, from, guest);
+}
+
+static void print_summary(const msgpack_object *r)
+{
+    const msgpack_object *s = cli_get(r, "summary");
+    char line[1024] = "";
+    bool sent = cli_get_number(s, "bytes", 0) > 0;
+    double pause;
+    vi_text_add(line, sizeof line, "%s: %.0f migrated away", cli_text(r, "host"),
+                cli_get_number(s, "moved", 0));
+    if (sent)
+        vi_text_add(line, sizeof line, " (%s sent", cli_shown(s, "bytes", CLI_BYTES));
+    if (is_number(s, "mean_pause_s", &pause))
+        vi_text_add(line, sizeof line, "%s mean pause %.2f s", sent ? "," : " (", pause);
+    vi_text_add(line, sizeof line, "%s, %.0f arrived, %.0f failed", sent || pause >= 0 ? ")" : "",
+                cli_get_number(s, "arrived", 0), cli_get_number(s, "failed", 0));
+    if (cli_get_number(s, "takeovers", 0) > 0)
+        vi_text_add(line, sizeof line, ", %.0f taken over", cli_get_number(s, "takeovers", 0));
+    if (cli_get_number(s, "environments", 0) > 0)
+        vi_text_add(line, sizeof line, ", %.0f environments moved to other domains",
+                    cli_get_number(s, "environments", 0));
+    vi_text_add(line, sizeof line, "; %.0f records", cli_get_number(s, "records", 0));
+    if (cli_get(r, "kept.since"))
+        vi_text_add(line, sizeof line, " of %.0f since %s", cli_get_number(r, "kept.records", 0),
+                    cli_shown(r, "kept.since", CLI_TIME));
+    printf("\n");
+    cli_line(2, "%s", line);
+}
+
+static int do_history(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+    const msgpack_object *list;
+    uint64_t since = 0, limit = 100;
+    int err;
+    if (!cli_since("`--since`", a->since, &since) ||
+        !cli_number("`--limit`", a->limit, 1, 1000, &limit))
+        return CLI_USAGE;
+    const struct cli_param *p = CLI_PARAMS(P_NUMBER("since_s", since), P_NUMBER("limit", limit),
+                                           P_TEXT("subject", a->arg[0]), P_TEXT("kind", a->kind));
+    err = cli_order(c, a, "history", p, &r);
+    if (err || a->json)
+        return err;
+    list = cli_get(&r, "records");
+    if (!cli_length(list))
+        printf("this host's history has no such records\n");
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        print_record(item);
+    print_summary(&r);
+    return 0;
+}
+
+const struct cli_command cli_history_commands[] = {
+    {.name = "history",
+     .args = "[GUEST|ENV|HOST]",
+     .what = "Show what was decided and done, over restarts.",
+     .text = "Each record has its time, kind, reason, and where a guest came from and went. A "
+             "migration also has how much was sent, how long it took, and how long the guest stood "
+             "still. A summary of all that was asked for follows.\n"
+             "A migration within the domain is in the histories of both hosts, as `moved` where "
+             "the guest left, with its figures, and as `arrived` where it came. An environment's "
+             "move to another domain is in the history of the representative that led it, and its "
+             "guests are in those of their hosts.\n"
+             "Kinds are" HISTORY_EVENTS(
+                 EVENT_WORD) "; `move` stands for the first five.\n"
+                             "If several things have one name, say which is meant: `guest:NAME`, "
+                             "`env:NAME` or "
+                             "`host:NAME`.\n"
+                             "20,000 records are kept for 90 days, and the newest 1,000 however "
+                             "old they are. What "
+                             "repeats itself, like a refusal, is recorded once an hour.",
+     .options = options,
+     .ask = do_history},
+    {.name = NULL}};

@@ -1,0 +1,137 @@
+/* What the files of the commands share. */
+#ifndef PEER_COMMANDS_INTERNAL_H
+#define PEER_COMMANDS_INTERNAL_H
+
+#include "peer/client/cli/command.h"
+#include "peer/client/commands/env/file.h"
+#include "peer/client/watch/watch.h"
+
+/* Each file has the rows of its commands, in the order of the list. */
+extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_status_commands[],
+    cli_members_commands[], cli_reachability_commands[], cli_top_commands[], cli_explain_commands[],
+    cli_plan_commands[], cli_history_commands[], cli_events_commands[], cli_migrate_commands[],
+    cli_handover_commands[], cli_drain_commands[], cli_env_commands[], cli_env_create_commands[],
+    cli_env_apply_commands[], cli_env_rules_commands[], cli_env_migration_commands[],
+    cli_env_memory_commands[], cli_env_protect_commands[], cli_env_protection_commands[],
+    cli_env_rehearse_commands[], cli_env_move_commands[], cli_image_commands[], cli_disk_commands[],
+    cli_keys_commands[], cli_domains_commands[], cli_wake_commands[], cli_guest_commands[];
+
+/* console/commands.c */
+extern const struct cli_command cli_guest_console_commands[];
+/* backup/ */
+extern const struct cli_command cli_backup_commands[], cli_restore_commands[];
+
+/* host.c: the commands about the authority's key that work without a peer */
+extern const struct cli_option cli_passphrase_options[];
+int cli_do_export(const struct cli_context *x, struct args *a);
+int cli_do_import(const struct cli_context *x, struct args *a);
+
+/* config_trial.c: would the peer and `violin web` start with these settings? Prints why not. */
+bool cli_config_starts(const struct config *c);
+
+/* status.c: asks whether the hypervisor is gone, so that this host may have guests which the peer
+ * doesn't know. */
+bool cli_guests_unknown(struct cli_client *c);
+#define CLI_NO_HYPERVISOR "the hypervisor cannot be reached, so this host's guests aren't known"
+
+/* migrate.c: shows a handover's progress until it is over. *h is its last state, valid until the
+ * next call. Returns 0 if the guest has migrated, or an exit status with the reason printed. */
+int cli_follow_handover(struct cli_client *c, const struct args *a, const char *id,
+                        msgpack_object *h);
+
+/* guest/guest.c: as cli_call(), but it waits for a guest that has only just ended or appeared. */
+int cli_order_guest(struct cli_client *c, const char *method, const struct cli_param *p,
+                    msgpack_object *r);
+/* guest/change.c */
+extern const struct cli_option cli_guest_set_options[], cli_guest_remove_options[];
+int cli_guest_set(struct cli_client *c, struct args *a);
+int cli_guest_remove(struct cli_client *c, struct args *a);
+
+/* guest/notes.c: of an answer of `guests`, why their memory stays as it is, or they are off. */
+void cli_print_guest_notes(const msgpack_object *guests);
+
+/* env/env.c: calls a method that answers with an environment, and shows that. */
+int cli_env_show(struct cli_client *c, const struct args *a, const char *method,
+                 const struct cli_param *p);
+/* The same for an answer that is here. */
+void cli_env_print(const struct args *a, const msgpack_object *env);
+/* env/apply.c: the peer said that the environment to create exists. If it is as described, says so
+ * and returns 0: a script may be repeated. Otherwise prints the error. f NULL: without guests. */
+int cli_env_again(struct cli_client *c, const struct args *a, const struct envfile *f);
+/* env/migration.c: does the file say other settings for migration than the environment has? A NULL
+ * environment has the defaults. */
+bool cli_migration_differs(const msgpack_object *env, const struct envfile *f);
+/* Calls env.migration with those that it says. */
+int cli_set_migration(struct cli_client *c, const struct envfile *f, msgpack_object *r);
+/* env/memory.c: the same two for `min-memory`. */
+bool cli_min_memory_differs(const msgpack_object *env, const struct envfile *f);
+int cli_set_min_memory(struct cli_client *c, const struct envfile *f, msgpack_object *r);
+extern const struct cli_field cli_rule_fields[]; /* env/rules.c */
+/* history.c: prints the latest migrations of a guest that this host remembers, with their reasons;
+ * nothing if there are none. */
+void cli_print_moves(struct cli_client *c, const char *guest, const char *heading);
+/* env/job.c: calls a method that begins a job, and shows its progress until it is over. *job is its
+ * last state, valid until the next call. Returns 0, or an exit status with the reason printed. */
+int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
+                const struct cli_param *p, msgpack_object *job);
+/* env/create.c: the environment that the command names, with its options that have a text as keys.
+ * Returns 0, or CLI_USAGE with the reason printed. */
+int cli_env_options(struct envfile *f, const struct args *a);
+/* Writes the parameters of env.make. add: to an environment that exists. first,
+ * guests: the numbers of the guests to make. check: only ask whether it could be done. */
+struct cli_env_params {
+    struct cli_param param[32];
+    char disks[ENVFILE_DISKS * (ENVFILE_TEXT + 24)];
+};
+void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add, bool head,
+                   unsigned first, unsigned guests, bool check);
+/* Reads the files that f names for a cloud image. A relative path begins in the folder of the file
+ * `beside`, which may be NULL. Returns 0, or CLI_USAGE with the reason printed. */
+int cli_env_read_seed(struct envfile *f, const char *beside);
+extern const struct cli_field cli_move_fields[]; /* env/move.c: a migration to another domain */
+
+/* env/protect.c: calls env.protect. witnesses: "3", "5" or NULL. */
+int cli_order_protection(struct cli_client *c, const char *env, bool disks, const char *witnesses,
+                         msgpack_object *r);
+
+/* env/protection.c */
+enum { CLI_PROTECTED_GUESTS = 1, CLI_PROTECTED_HOSTS = 2 };
+/* Prints an answer of the method `protection`: how each environment stands, and the tables that the
+ * mask `parts` names. */
+void cli_print_protection(const msgpack_object *r, unsigned parts);
+/* Asks for it, and prints it below a command's own output; nothing if nothing is protected. */
+void cli_add_protection(struct cli_client *c, unsigned parts);
+/* The same, only for the environment or guest of this name. */
+void cli_explain_protection(struct cli_client *c, const char *name);
+void cli_print_guest_protection(const msgpack_object *guest); /* may be NULL */
+void cli_print_missing(const msgpack_object *env);
+/* Waits a moment, and calls `protection` for one environment. Returns as cli_call(). */
+int cli_poll_protection(struct cli_client *c, const char *env, msgpack_object *r);
+
+/* obstacles.c. Prints the obstacles and pauses of n guests, whose names are under name_key, and
+ * then the lines that root should add to the configuration. */
+void cli_print_obstacles(const msgpack_object *guests, uint32_t n, const char *name_key);
+/* What to say after a guest's name. False: it migrates live. */
+bool cli_pause_text(const msgpack_object *guest, char *out, size_t cap);
+
+/* migrate_progress.c: shows answers of `handover.show` on standard error. */
+struct cli_migration {
+    bool tty, announced, warned;
+    double began, said, slowed;
+    char stage[48];
+};
+struct cli_migration cli_migration_new(void);
+void cli_migration_show(struct cli_migration *m, const msgpack_object *h);
+void cli_migration_sum_up(const msgpack_object *h);
+
+/* revoke.c: names what is on the host, and asks a person. CLI_OK: go on. */
+int cli_before_revoke(struct cli_client *c, const struct args *a);
+/* Has standbys start the environment's guests that are off on absent hosts, and waits for them. */
+void cli_env_take_over(struct cli_client *c, const char *env);
+
+/* image_all.c. fields: of the list that each host answers with; NULL: the method removes an image.
+ */
+int cli_image_everywhere(struct cli_client *c, const struct args *a, const char *method,
+                         const struct cli_param *p, const struct cli_field *fields);
+
+#endif

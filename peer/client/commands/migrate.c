@@ -1,0 +1,189 @@
+/* `violin migrate`: moves one guest live, and shows how far it is. */
+#include <string.h>
+
+#include "peer/client/commands/env/file.h"
+#include "peer/client/commands/internal.h"
+#include "xen/hypervisor.h"
+
+static void print_lost_of(const msgpack_object *disk)
+{
+    const char *name = cli_text(disk, "disk");
+    for (const msgpack_object *range = NULL; cli_each(cli_get(disk, "ranges"), &range);) {
+        double offset = cli_get_number(range, "offset", 0),
+               bytes = cli_get_number(range, "bytes", 0);
+        printf("disk %s: bytes %.0f-%.0f could not be read, and are zeros now\n", name, offset,
+               offset + bytes - 1);
+    }
+    if (cli_is_true(disk, "writes_lost"))
+        printf("disk %s: its storage has lost writes, and nobody knows which; check its file "
+               "systems\n",
+               name);
+}
+
+/* Only a handover that salvages has `lost`. */
+static void print_lost(const msgpack_object *h)
+{
+    const msgpack_object *lost = cli_get(h, "lost");
+    if (lost && !cli_length(lost))
+        printf("all of its disks could be read: nothing is lost\n");
+    for (const msgpack_object *disk = NULL; cli_each(lost, &disk);)
+        print_lost_of(disk);
+}
+
+static void say_if_displaced(struct cli_client *c, const char *disk)
+{
+    const msgpack_object *r = cli_peek(c, "disk.show", CLI_PARAM("disk", disk));
+    for (const msgpack_object *copy = NULL; cli_each(cli_get(r, "copies"), &copy);)
+        if (cli_is_true(copy, "displaced") && cli_get(copy, "host") && cli_get(r, "name"))
+            fprintf(
+                stderr,
+                "disk %s is now a file in the `disk-folder` of %s: its `disk-adopt` allows no "
+                "place like the disk's own, or the guest went to a standby copy in that folder\n",
+                cli_text(r, "name"), cli_text(copy, "host"));
+}
+
+/* Names the disks of a handover that have not arrived as the volumes or files that they were. */
+static void say_displaced(struct cli_client *c, const char *handover)
+{
+    char ids[HV_DISKS_MAX][VI_ID_TEXT];
+    const msgpack_object *disks = cli_get(cli_peek(c, "disk.list", NULL), "disks");
+    unsigned n = 0;
+
+    for (const msgpack_object *disk = NULL; cli_each(disks, &disk) && n < HV_DISKS_MAX;)
+        if (cli_text_is(disk, "handover", handover) &&
+            cli_get_text(disk, "id", ids[n], sizeof ids[n]))
+            n++;
+    for (unsigned i = 0; i < n; i++)
+        say_if_displaced(c, ids[i]);
+}
+
+static void say_moved(const msgpack_object *h, const char *guest)
+{
+    cli_migration_sum_up(h);
+    if (cli_get(h, "to"))
+        fprintf(stderr, "%s is on %s now\n", guest, cli_text(h, "to"));
+    print_lost(h);
+}
+
+/* In a refusal, "this host" is the other one. */
+static void say_not_moved(const msgpack_object *h)
+{
+    const char *why = cli_text(h, "why");
+    bool quoted = cli_text_is(h, "state", "refused") && strstr(why, "this host");
+
+    fprintf(stderr, "violin: the guest was not moved: %s%s%s\n", quoted ? cli_text(h, "to") : "",
+            quoted ? " says: " : "", why);
+}
+
+static bool has_ended(const msgpack_object *h)
+{
+    return cli_text_is(h, "state", "done") || cli_text_is(h, "state", "aborted") ||
+           cli_text_is(h, "state", "refused") || cli_text_is(h, "state", "lost") ||
+           cli_get_number(h, "undecided", 0) > 0;
+}
+
+/* A short migration's end is seen soon, and a long one costs few questions. */
+#define LOOK_LEAST (10 * VI_MSEC)
+#define LOOK_MOST  (50 * VI_MSEC)
+#define LOOK_PART  100 /* of the time so far */
+
+static unsigned look_ms(vi_time began)
+{
+    vi_time rest = vi_rest((vi_clock_boottime() - began) / LOOK_PART, 1, LOOK_LEAST, LOOK_MOST);
+    return (unsigned)(rest / VI_MSEC);
+}
+
+int cli_follow_handover(struct cli_client *c, const struct args *a, const char *id,
+                        msgpack_object *h)
+{
+    struct cli_migration shown = cli_migration_new();
+    vi_time began = vi_clock_boottime();
+
+    for (;; cli_pause(look_ms(began))) {
+        int err = cli_call(c, "handover.show", CLI_PARAM("id", id), h);
+        if (err)
+            return err;
+        if (!a->json)
+            cli_migration_show(&shown, h);
+        if (has_ended(h))
+            break;
+    }
+
+    if (shown.tty && !a->json)
+        fprintf(stderr, "\n");
+    if (cli_text_is(h, "state", "done")) {
+        if (!a->json)
+            say_moved(h, a->arg[0]);
+        return CLI_OK;
+    }
+
+    if (a->json)
+        cli_json(h, true);
+    say_not_moved(h);
+    return CLI_FAILED;
+}
+
+static int do_migrate(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+    char pause[128], why[200];
+    struct envfile f;
+    int err;
+    if (a->max_pause && envfile_set(&f, "max-pause", a->max_pause, why, sizeof why))
+        return cli_usage("%s", why);
+
+    const struct cli_param *p = CLI_PARAMS(
+        P_TEXT("guest", a->arg[0]), P_FLAG("force", a->force), P_FLAG("salvage", a->salvage),
+        P_NUMBER_IF(a->max_pause, "max_pause_ms", f.max_pause_ms), P_TEXT("host", a->arg[1]));
+    err = cli_call(c, "migrate", p, &r);
+    if (err)
+        return err;
+    const char *id = cli_text(&r, "handover");
+    if (!a->json && cli_pause_text(&r, pause, sizeof pause))
+        fprintf(stderr, "%s %s\n", a->arg[0], pause);
+    err = cli_follow_handover(c, a, id, &r);
+    if (!err && a->json)
+        cli_json(&r, true);
+    else if (!err)
+        say_displaced(c, id);
+    return err;
+}
+
+static const struct cli_option options[] = {
+    CLI_FLAG(
+        "force", 'F', force,
+        "Migrate it to HOST although a rule of its environment forbids that, or no CPU time is "
+        "left there."),
+    CLI_FLAG("salvage", 0, salvage,
+             "Migrate it although its disks have sectors that can't be read. These become zeros, "
+             "and are named."),
+    CLI_VALUE("max-pause", 0, "TIME", max_pause,
+              "The longest pause, like 0.5 or 300ms, instead of `max-pause` of its environment or "
+              "host. 0 accepts any pause."),
+    {0}};
+
+const struct cli_command cli_migrate_commands[] = {
+    {.name = "migrate",
+     .finds = "guest",
+     .args = "GUEST [HOST]",
+     .what = "Migrate a guest live to another host.",
+     .text =
+         "Without HOST, violin takes the least loaded host that fits. The command shows "
+         "progress until the migration is over. If the guest can't migrate live, it first says how "
+         "long "
+         "the guest will stand still; `violin guests` says that, too.\n"
+         "A guest that is off migrates with its disks, and stays off. Without HOST it goes to the "
+         "host with the most free memory.\n"
+         "The progress line has what was copied, the part that packing saved, the speed on the "
+         "line, the time left and the expected pause. If the pause has a limit, a guest that "
+         "changes its memory too fast is slowed, and stays if that doesn't help.\n"
+         "A guest that this host gave away comes back by this command on its present host, or "
+         "by `violin env move`. Do not bring it back with `xl migrate`, or with `xl create` and "
+         "the same uuid: violin takes such a copy for an old one, pauses it whenever it runs, "
+         "and `violin status` warns of it.\n"
+         "If that happened, stop violin on this host, `xl unpause` the guest and `xl migrate` it "
+         "back to where it was. Then start violin, and use `violin migrate` there.",
+     .options = options,
+     .fails = "the guest was not moved, and is where it was",
+     .ask = do_migrate},
+    {.name = NULL}};

@@ -1,0 +1,30 @@
+/* The settings that a running peer takes over when it is told to read its configuration again. All
+ * others are only read when a process starts. See config.h. */
+#include "peer/common/config/config.h"
+
+#include <string.h>
+
+#include "peer/base/array.h"
+
+static const char *const live[] = {
+    "log-level", "cert-lifetime", "start-guests", "migration-bandwidth", "image-cache-size",
+    "image-bandwidth", "pinned",
+    /* what root allows; the agent reads them itself */
+    "image-dirs", "disk-adopt", "disk-shared", "disk-scripts", "vif-scripts", "boot-loaders",
+    "vnc-listen", "lan-bridges",
+    /* hosts that sleep */
+    "sleep-after", "sleep-headroom", "sleep-exempt", "wake-timeout",
+    /* the policy */
+    "mode", "placement", "memory-reserve", "dom0-cpu", "evaluation-period", "evaluations-needed",
+    "evaluations-of", "range-low", "range-high", "memory-floor", "min-memory", "shrink-window",
+    "settle-time", "cooldown", "no-return", "moves-per-hour", "arrivals-max", "payoff-horizon",
+    "forecast-after", "report-stale", "saturation", "uplink-speed", "disk-speed", "env-cooldown",
+    "foreign-disk-size", "env-moves-at-once", "max-pause"};
+
+bool config_is_live(const char *name)
+{
+    for (unsigned i = 0; i < ARRAY_SIZE(live); i++)
+        if (!strcmp(live[i], name))
+            return true;
+    return false;
+}

@@ -1,0 +1,26 @@
+/* What the files of the keeper share. */
+#ifndef PEER_KEEPER_INTERNAL_H
+#define PEER_KEEPER_INTERNAL_H
+
+#include "peer/base/queue.h"
+#include "peer/common/keeper/keeper.h"
+
+#define KEEPER_EFFECTS (2 * (HV_GUESTS_MAX + KEEPER_MADE))
+
+struct keeper {
+    struct vi_id self, boot;
+    struct keeper_hooks hooks;
+    bool booted;
+    vi_time due;     /* of the next tick */
+    unsigned places; /* no later place of `guest` was ever used */
+    VI_QUEUE(struct keeper_effect, KEEPER_EFFECTS) effects;
+    struct kept_guest guest[KEEPER_GUESTS];
+};
+
+/* Writes all of the record but its owner. */
+int keeper_write(struct keeper *k, struct kept_guest *g);
+int keeper_write_owner(struct keeper *k, struct kept_guest *g);
+void keeper_fault(const struct keeper *k, const char *name);
+void keeper_say(struct kept_guest *g, const char *why);
+
+#endif

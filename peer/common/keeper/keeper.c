@@ -1,0 +1,449 @@
+/* The table of guests' records, and all that changes them. */
+#include "peer/common/keeper/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+
+struct keeper *keeper_new(const struct vi_id *self, const struct keeper_hooks *hooks)
+{
+    struct keeper *k = calloc(1, sizeof *k);
+    if (!k)
+        return NULL;
+
+    k->self = *self;
+    k->hooks = *hooks;
+    return k;
+}
+
+void keeper_free(struct keeper *k)
+{
+    free(k);
+}
+
+void keeper_fault(const struct keeper *k, const char *name)
+{
+    if (k->hooks.fault)
+        k->hooks.fault(k->hooks.arg, name);
+}
+
+void keeper_say(struct kept_guest *g, const char *why)
+{
+    snprintf(g->why, sizeof g->why, "%s", why);
+}
+
+/* ---- reading ---- */
+
+struct kept_guest *keeper_next(const struct keeper *k, unsigned *pos)
+{
+    while (*pos < k->places)
+        if (k->guest[(*pos)++].used)
+            return (struct kept_guest *)&k->guest[*pos - 1];
+    return NULL;
+}
+
+struct kept_guest *keeper_find(const struct keeper *k, const struct vi_id *guest)
+{
+    struct kept_guest *g;
+    unsigned pos = 0;
+    while ((g = keeper_next(k, &pos)) && !vi_id_equal(&g->is.uuid, guest))
+        ;
+    return g;
+}
+
+struct kept_guest *keeper_kept(const struct keeper *k, const struct vi_id *guest,
+                               enum guest_origin origin)
+{
+    struct kept_guest *g = keeper_find(k, guest);
+    return g && g->is.origin == origin && g->is.want != WANT_NOTHING ? g : NULL;
+}
+
+unsigned keeper_count_made(const struct keeper *k, const struct vi_id *env)
+{
+    const struct kept_guest *g;
+    unsigned n = 0, pos = 0;
+    while ((g = keeper_next(k, &pos)))
+        n += g->is.origin == ORIGIN_MADE && (!env || vi_id_equal(&g->is.env, env));
+    return n;
+}
+
+bool keeper_owns(const struct keeper *k, const struct vi_id *guest)
+{
+    const struct kept_guest *g = keeper_find(k, guest);
+    return !g || !g->is.owner.known || vi_id_equal(&g->is.owner.host, &k->self);
+}
+
+bool keeper_means_to_run(const struct keeper *k, const struct kept_guest *g)
+{
+    if (g->is.origin == ORIGIN_MADE)
+        return g->is.want == WANT_RUN;
+    return g->starting && (g->ordered || g->crashes.n || k->hooks.restarts(k->hooks.arg)) &&
+           keeper_owns(k, &g->is.uuid);
+}
+
+void keeper_view(const struct keeper *k, const struct vi_id *guest, struct guest_view *out)
+{
+    memset(out, 0, sizeof *out);
+    k->hooks.view(k->hooks.arg, guest, out);
+}
+
+/* ---- rows ---- */
+
+static int save_row(struct keeper *k, struct kept_guest *g, enum guest_row row)
+{
+    uint8_t b[GUEST_ROW_MAX];
+    int n = guest_row_encode(row, &g->is, b, sizeof b);
+    int err = n < 0 ? n : k->hooks.save(k->hooks.arg, row, &g->is.uuid, b, (size_t)n);
+    if (!err)
+        g->rows |= 1U << row;
+    return err;
+}
+
+static int forget_row(struct keeper *k, struct kept_guest *g, enum guest_row row)
+{
+    int err = g->rows & 1U << row ? k->hooks.forget(k->hooks.arg, row, &g->is.uuid) : 0;
+    if (!err)
+        g->rows &= ~(1U << row);
+    return err;
+}
+
+/* If a crash leaves both rows, that of a made guest counts: keeper_load(). */
+int keeper_write(struct keeper *k, struct kept_guest *g)
+{
+    int err;
+    if (g->is.origin != ORIGIN_MADE) {
+        err = forget_row(k, g, ROW_MADE);
+        return err ? err : save_row(k, g, ROW_MIGRATED);
+    }
+
+    err = save_row(k, g, ROW_MADE);
+    if (!err)
+        (void)forget_row(k, g, ROW_MIGRATED);
+    return err;
+}
+
+/* ---- places ---- */
+
+static vi_time last_heard_of(const struct guest_record *r)
+{
+    return r->owner.at > r->moved_at ? r->owner.at : r->moved_at;
+}
+
+/* Only the records of other hosts' guests give way: a forgotten epoch of one's own would let an old
+ * copy win. */
+static struct kept_guest *make_room(struct keeper *k)
+{
+    struct kept_guest *g, *old = NULL;
+    unsigned pos = 0;
+    while ((g = keeper_next(k, &pos))) {
+        bool ours = g->is.want != WANT_NOTHING ||
+                    (g->is.owner.known && vi_id_equal(&g->is.owner.host, &k->self));
+        if (!ours && (!old || last_heard_of(&g->is) < last_heard_of(&old->is)))
+            old = g;
+    }
+
+    for (unsigned row = 0; old && row < GUEST_ROWS; row++)
+        (void)forget_row(k, old, row);
+    return old;
+}
+
+/* Finds or adds a record. NULL: all places are taken by this host's own guests. */
+static struct kept_guest *record_of(struct keeper *k, const struct vi_id *guest)
+{
+    struct kept_guest *g = keeper_find(k, guest);
+    if (g)
+        return g;
+
+    for (unsigned i = 0; i < KEEPER_GUESTS && !g; i++) {
+        k->places += i == k->places;
+        g = k->guest[i].used ? NULL : &k->guest[i];
+    }
+    if (!g && !(g = make_room(k)))
+        return NULL;
+
+    memset(g, 0, sizeof *g);
+    g->used = true;
+    g->is.uuid = *guest;
+    return g;
+}
+
+/* Replaces all of a record but its owner. An operation that is under way stays so. */
+static void replace(struct keeper *k, struct kept_guest *g, const struct guest_record *by)
+{
+    struct guest_owner owner = g->is.owner;
+    g->is = *by;
+    g->is.owner = owner;
+    g->watch = (struct guest_watch){.describing = g->watch.describing};
+    g->crashes = (struct guest_crashes){0};
+    g->starting = g->wiped = g->ordered = false;
+    g->again = 0;
+    g->why[0] = g->stays[0] = '\0';
+    k->due = 0;
+}
+
+static void clear(struct keeper *k, struct kept_guest *g)
+{
+    replace(k, g, &(struct guest_record){.uuid = g->is.uuid});
+    g->used = g->is.owner.known;
+}
+
+int keeper_load(struct keeper *k, enum guest_row row, const struct vi_id *key, const uint8_t *data,
+                size_t len)
+{
+    struct guest_record r;
+    struct kept_guest *g;
+    if (guest_row_decode(row, key, &r, data, len))
+        return VI_EPROTO;
+    if (row == ROW_MADE && r.want == WANT_NOTHING)
+        return 0; /* it is still being made */
+    if (!(g = record_of(k, key)))
+        return VI_EFULL;
+
+    g->rows |= 1U << row;
+    if (row == ROW_OWNER)
+        g->is.owner = r.owner;
+    else if (g->is.origin != ORIGIN_MADE)
+        replace(k, g, &r);
+    return 0;
+}
+
+/* A migrated guest waits as long as `restarts` says no. One that Violin made can be started by an
+ * order instead, and counts as stopped until then. */
+static void start_if_missed(struct keeper *k, struct kept_guest *g)
+{
+    if (g->is.want == WANT_RUN && !vi_id_equal(&g->is.boot, &k->boot))
+        g->starting =
+            g->is.origin == ORIGIN_MIGRATED || g->is.begun || k->hooks.restarts(k->hooks.arg);
+}
+
+void keeper_booted(struct keeper *k, const struct vi_id *boot)
+{
+    struct kept_guest *g;
+    unsigned pos = 0;
+    k->boot = *boot;
+    k->booted = true;
+    k->due = 0;
+    while ((g = keeper_next(k, &pos)))
+        start_if_missed(k, g);
+}
+
+/* ---- changes ---- */
+
+int keeper_write_owner(struct keeper *k, struct kept_guest *g)
+{
+    int err = save_row(k, g, ROW_OWNER);
+
+    g->owner_unsaved = err != 0;
+    if (err)
+        k->due = 0;
+    return err;
+}
+
+int keeper_set_owner(struct keeper *k, vi_time wall, const struct vi_id *guest,
+                     const struct vi_id *owner, uint64_t epoch)
+{
+    struct kept_guest *g = record_of(k, guest);
+    if (!g)
+        return VI_EFULL;
+
+    g->is.owner = (struct guest_owner){.known = true, .host = *owner, .epoch = epoch, .at = wall};
+    return keeper_write_owner(k, g);
+}
+
+int keeper_made(struct keeper *k, const struct guest_record *made)
+{
+    struct kept_guest *g = record_of(k, &made->uuid);
+    int err;
+    if (!g)
+        return VI_EFULL;
+
+    replace(k, g, made);
+    g->is.want = WANT_RUN;
+    g->is.begun = g->starting = true;
+    err = keeper_write(k, g);
+    if (err)
+        clear(k, g);
+    else
+        keeper_fault(k, "envmake.guest.kept");
+    return err;
+}
+
+/* NULL: there is no room. */
+static struct kept_guest *take_in(struct keeper *k, vi_time wall, const struct guest_record *come)
+{
+    bool too_many = come->origin == ORIGIN_MADE && keeper_count_made(k, NULL) >= KEEPER_MADE;
+    struct kept_guest *g = too_many ? NULL : record_of(k, &come->uuid);
+    if (!g)
+        return NULL;
+
+    replace(k, g, come);
+    g->is.want = WANT_RUN;
+    g->is.moved_at = wall;
+    return g;
+}
+
+int keeper_arrived_off(struct keeper *k, vi_time wall, const struct guest_record *come, bool start)
+{
+    struct kept_guest *g = take_in(k, wall, come);
+    if (!g)
+        return VI_EFULL;
+
+    g->is.want = start ? WANT_RUN : WANT_STOP;
+    g->starting = start;
+    g->ordered = start && come->origin == ORIGIN_MIGRATED;
+    g->watch.moves_off = true;
+    return keeper_write(k, g);
+}
+
+int keeper_store(struct keeper *k, struct kept_guest *g)
+{
+    int err = g->is.owner.known ? save_row(k, g, ROW_OWNER) : 0;
+    return err ? err : keeper_write(k, g);
+}
+
+int keeper_arrived(struct keeper *k, vi_time wall, const struct guest_record *come, bool runs)
+{
+    struct kept_guest *g = take_in(k, wall, come);
+    if (!g)
+        return VI_EFULL;
+
+    if (runs)
+        g->is.boot = k->boot;
+    start_if_missed(k, g);
+    return keeper_write(k, g);
+}
+
+int keeper_given(struct keeper *k, vi_time wall, const struct vi_id *guest, const char *name)
+{
+    struct guest_record gone = {.uuid = *guest, .origin = ORIGIN_MIGRATED, .moved_at = wall};
+    struct kept_guest *g = record_of(k, guest);
+    int err;
+    if (!g)
+        return VI_EFULL;
+
+    if (g->is.origin == ORIGIN_MADE) {
+        if (guest_has_disks(&g->is.disks))
+            k->hooks.left(k->hooks.arg, &g->is);
+        if ((err = forget_row(k, g, ROW_MADE)))
+            return err; /* a later tick finds that it isn't owned */
+        keeper_fault(k, "envmake.guest.forgotten");
+    }
+
+    snprintf(gone.name, sizeof gone.name, "%s", name ? name : g->is.name);
+    replace(k, g, &gone);
+    return keeper_write(k, g);
+}
+
+int keeper_forget(struct keeper *k, struct kept_guest *g)
+{
+    int err = forget_row(k, g, ROW_MIGRATED);
+    if (!err)
+        err = forget_row(k, g, ROW_MADE);
+    if (err)
+        return err;
+
+    if (g->is.origin == ORIGIN_MADE)
+        keeper_fault(k, "envmake.guest.forgotten");
+    clear(k, g);
+    return 0;
+}
+
+/* Writes a changed record, or else goes back to what it was. */
+static int write_or_undo(struct keeper *k, struct kept_guest *g, const struct kept_guest *before)
+{
+    int err = keeper_write(k, g);
+    if (err)
+        *g = *before;
+    return err;
+}
+
+int keeper_describe(struct keeper *k, struct kept_guest *g, const struct hv_description *d)
+{
+    struct kept_guest before = *g;
+    int err = guest_describe(&g->is, d);
+    return err ? err : write_or_undo(k, g, &before);
+}
+
+int keeper_seen_running(struct keeper *k, struct kept_guest *g)
+{
+    struct kept_guest before = *g;
+    bool was_off = g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_STOP;
+    if (!was_off && !g->starting && vi_id_equal(&g->is.boot, &k->boot))
+        return 0;
+
+    if (was_off)
+        g->is.want = WANT_RUN;
+    g->is.boot = k->boot;
+    g->is.begun = g->starting = g->ordered = false;
+    g->why[0] = '\0';
+    return write_or_undo(k, g, &before);
+}
+
+int keeper_off(struct keeper *k, struct kept_guest *g)
+{
+    g->is.want = WANT_STOP;
+    g->is.begun = g->starting = g->ordered = false;
+    return keeper_write(k, g);
+}
+
+int keeper_order_start(struct keeper *k, struct kept_guest *g)
+{
+    struct kept_guest before = *g;
+    struct hv_description unused;
+    if (!guest_described(&g->is, &unused))
+        return VI_EINVAL;
+
+    g->is.want = WANT_RUN;
+    g->is.boot = (struct vi_id){0}; /* so the next process goes on with it */
+    g->starting = g->ordered = true;
+    g->why[0] = '\0';
+    g->again = k->due = 0;
+    return write_or_undo(k, g, &before);
+}
+
+int keeper_start_later(struct keeper *k, struct kept_guest *g)
+{
+    g->is.boot = (struct vi_id){0};
+    return keeper_write(k, g);
+}
+
+void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
+{
+    struct kept_guest before = *g;
+    bool same = want == g->is.want || (want == WANT_STOP && g->is.want == WANT_KILL);
+    struct guest_view v;
+    keeper_view(k, &g->is.uuid, &v);
+    bool must_start = want == WANT_RUN && v.known && !v.running;
+    if (g->is.want == WANT_REMOVE || (same && !must_start))
+        return;
+
+    g->is.want = want;
+    g->starting = want == WANT_RUN && (must_start || g->starting);
+    g->why[0] = '\0';
+    g->again = k->due = 0;
+    if (write_or_undo(k, g, &before))
+        keeper_say(g, "its record can't be written to the host's disk");
+    else
+        keeper_fault(k, "envmake.guest.set");
+}
+
+const char *keeper_broken(const struct keeper *k)
+{
+    const struct kept_guest *g;
+    unsigned pos = 0;
+    while ((g = keeper_next(k, &pos))) {
+        if (g->is.origin == ORIGIN_MADE && g->is.len == 0)
+            return "a guest is kept here, and nobody knows what it is made of";
+        if (g->is.origin == ORIGIN_MADE && g->is.want == WANT_NOTHING)
+            return "a guest is kept here, and nothing is wanted of it";
+        if (g->starting && g->is.want != WANT_RUN)
+            return "a guest is started that shall not run";
+        if (g->ordered && !g->starting)
+            return "an operator waits for a guest that isn't started";
+        if (keeper_find(k, &g->is.uuid) != g)
+            return "a guest has two records";
+    }
+    return NULL;
+}

@@ -1,0 +1,125 @@
+/* See settings.h. The line is `~set=MIB,MAX_MIB,VCPUS,ON_CRASH`. `~min_memory=MIB` may follow it,
+ * because earlier releases would refuse a fifth number. */
+#include "peer/common/keeper/settings.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/base/text.h"
+#include "peer/common/keeper/record.h"
+
+#define LINE_SIZE  96
+#define MIN_MEMORY "min_memory="
+
+/* `name` ends with its "=". NULL: there is no such line. */
+static const char *line_of(const char *options, const char *name)
+{
+    for (const char *line = options, *end; (end = strchr(line, '\n')); line = end + 1)
+        if (!strncmp(line + (*line == '~'), name, strlen(name)))
+            return line;
+    return NULL;
+}
+
+static void drop(char *options, const char *name)
+{
+    for (const char *line; (line = line_of(options, name));) {
+        const char *next = strchr(line, '\n') + 1;
+        memmove(options + (line - options), next, strlen(next) + 1);
+    }
+}
+
+/* Reads a number and the character after it. NULL: they aren't there. */
+static const char *number(const char *text, uint32_t most, char after, uint32_t *out)
+{
+    const char *at = text;
+    for (*out = 0; *at >= '0' && *at <= '9' && *out <= most; at++)
+        *out = *out * 10 + (uint32_t)(*at - '0');
+    return at > text && *out <= most && *at == after ? at + 1 : NULL;
+}
+
+bool guest_settings_read(struct guest_settings *s, const char *options)
+{
+    static const uint32_t most[] = {GUEST_MIB_MAX, GUEST_MIB_MAX, GUEST_VCPUS_MAX,
+                                    HV_ACT_PRESERVE + 1};
+    uint32_t *const to[] = {&s->mib, &s->max_mib, &s->vcpus, &s->on_crash};
+    const char *line = line_of(options, "set="), *at = line ? strchr(line, '=') + 1 : NULL;
+    for (unsigned i = 0; at && i < ARRAY_SIZE(to); i++)
+        at = number(at, most[i], i + 1 < ARRAY_SIZE(to) ? ',' : '\n', to[i]);
+    s->min_mib = (uint32_t)hv_options_number(options, "~" MIN_MEMORY, GUEST_MIB_MAX);
+
+    if (at && (!s->mib || s->mib >= GUEST_MIB_MIN) && (!s->max_mib || s->max_mib >= GUEST_MIB_MIN))
+        return true;
+    *s = (struct guest_settings){0};
+    return false;
+}
+
+bool guest_settings_write(const struct guest_settings *s, char options[HV_OPTIONS_MAX])
+{
+    char line[LINE_SIZE], changed[HV_OPTIONS_MAX];
+    snprintf(line, sizeof line, "~set=%" PRIu32 ",%" PRIu32 ",%" PRIu32 ",%" PRIu32 "\n", s->mib,
+             s->max_mib, s->vcpus, s->on_crash);
+    if (s->min_mib)
+        vi_text_add(line, sizeof line, "~" MIN_MEMORY "%" PRIu32 "\n", s->min_mib);
+    strcpy(changed, options);
+    drop(changed, MIN_MEMORY);
+    drop(changed, "set=");
+    if (!hv_options_add(changed, line))
+        return false;
+
+    strcpy(options, changed);
+    return true;
+}
+
+void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from)
+{
+    struct guest_settings s;
+    if (guest_settings_read(&s, from))
+        (void)guest_settings_write(&s, to);
+}
+
+/* A guest whose vCPUs are pinned has a list for each of them, so none of them can go. */
+static void apply_vcpus(struct hv_description *d, uint32_t vcpus)
+{
+    bool pinned = line_of(d->options, "cpus=") || line_of(d->options, "cpus_soft=");
+    char line[LINE_SIZE];
+    drop(d->options, "vcpus=");
+    snprintf(line, sizeof line, vcpus > 1 ? "vcpus=0-%" PRIu32 "\n" : "vcpus=%" PRIu32 "\n",
+             vcpus - 1);
+    if (pinned && vcpus < d->vcpus)
+        (void)hv_options_add(d->options, line);
+    else
+        d->vcpus = vcpus;
+
+    if (d->cap > 100 * d->vcpus)
+        d->cap = 100 * d->vcpus;
+}
+
+void guest_settings_apply(struct hv_description *d)
+{
+    struct guest_settings s;
+    if (!guest_settings_read(&s, d->options))
+        return;
+
+    if (s.max_mib)
+        d->max_kb = (uint64_t)s.max_mib * 1024;
+    if (s.mib)
+        d->target_kb = (uint64_t)s.mib * 1024;
+    if (d->target_kb > d->max_kb)
+        d->target_kb = d->max_kb;
+    d->boot_kb = d->wanted_kb = 0;
+
+    if (s.vcpus)
+        apply_vcpus(d, s.vcpus);
+    if (s.on_crash) {
+        d->on_crash = (enum hv_action)(s.on_crash - 1);
+        drop(d->options, "on_crash=");
+        drop(d->options, "on_crash_chosen=");
+        if (d->on_crash == HV_ACT_DESTROY)
+            (void)hv_options_add(d->options, GUEST_CRASH_ENDS);
+    }
+
+    /* The line goes last, so that the result is the same when this is done again. */
+    (void)guest_settings_write(&s, d->options);
+}

@@ -1,0 +1,357 @@
+/* Takes each kept guest one step towards what is wanted of it. */
+#include "peer/common/keeper/internal.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/assert.h"
+#include "peer/base/err.h"
+
+#define AGAIN         (1 * VI_SEC)    /* between two operations */
+#define AGAIN_LATE    (10 * VI_SEC)   /* after a failure */
+#define ASK_AGAIN     (100 * VI_MSEC) /* whether it may run */
+#define SILENT_AGAIN  (2 * VI_SEC)    /* the same, after a host was silent */
+#define ALONE_MOST    (10 * VI_SEC)   /* then the others are asked for the guest itself again */
+#define ASKED_TO_STOP (20 * VI_SEC)   /* then the guest is asked to power off again */
+/* While something is under way, only the hypervisor's list shows how far it is. */
+#define BUSY_EVERY  (250 * VI_MSEC)
+#define QUIET_EVERY (5 * VI_SEC)
+
+/* One guest's step. */
+struct step {
+    struct keeper *k;
+    struct kept_guest *g;
+    vi_time now, wall;
+    struct guest_view view;
+};
+
+/* ---- effects ---- */
+
+static struct keeper_effect *push(const struct step *s, enum keeper_effect_kind kind)
+{
+    struct keeper_effect *fx = queue_push(&s->k->effects, "keeper");
+    if (!fx)
+        return NULL;
+
+    *fx = (struct keeper_effect){.kind = kind, .guest = s->g->is.uuid, .domid = s->view.domid};
+    memcpy(fx->name, s->g->is.name, sizeof fx->name);
+    return fx;
+}
+
+const struct keeper_effect *keeper_effect(struct keeper *k)
+{
+    return queue_pop(&k->effects);
+}
+
+static void operate(const struct step *s, enum keeper_op op)
+{
+    bool starts = op == KEEPER_OP_CREATE || op == KEEPER_OP_RUN;
+    VI_ASSERT(!starts || (keeper_owns(s->k, &s->g->is.uuid) && !s->view.migrating));
+
+    struct keeper_effect *fx = push(s, KEEPER_FX_OPERATE);
+    s->g->again = s->now + AGAIN;
+    if (!fx)
+        return; /* the next tick tries again */
+
+    fx->op = op;
+    s->g->busy = true;
+}
+
+__attribute__((format(printf, 2, 3))) static void tell(const struct step *s, const char *fmt, ...)
+{
+    struct keeper_effect *fx = push(s, KEEPER_FX_TELL);
+    va_list words;
+    if (!fx)
+        return;
+
+    va_start(words, fmt);
+    vsnprintf(fx->text, sizeof fx->text, fmt, words);
+    va_end(words);
+}
+
+/* ---- starting ---- */
+
+static bool is_made(const struct kept_guest *g)
+{
+    return g->is.origin == ORIGIN_MADE;
+}
+
+/* If nobody waits for a migrated guest with a command, only its failures are said. */
+static void wait_because(const struct step *s, const char *why)
+{
+    if (is_made(s->g) || s->g->ordered)
+        keeper_say(s->g, why);
+    s->g->again = s->now + ASK_AGAIN;
+}
+
+static void leave_to_other(const struct step *s, const struct guest_found *other)
+{
+    struct kept_guest *g = s->g;
+    if (is_made(g)) { /* an operator may order it again */
+        g->starting = false;
+        snprintf(g->why, sizeof g->why,
+                 "it is on %s already. `violin env start` starts it here if it ends there",
+                 other->host);
+        return;
+    }
+
+    if (g->ordered) {
+        snprintf(g->why, sizeof g->why, "%s has %s", other->host,
+                 other->same ? "it" : "a guest of this name");
+        (void)keeper_off(s->k, g);
+        return;
+    }
+
+    if (other->same)
+        tell(s, "%s isn't started again here, because it is on %s", g->is.name, other->host);
+    else
+        tell(s,
+             "%s isn't started again here, because a guest of this name is on %s. If that is "
+             "another one, start this one with `xl create`",
+             g->is.name, other->host);
+    (void)keeper_given(s->k, s->wall, &g->is.uuid, NULL);
+    if (!other->same) {
+        memcpy(g->is.namesake_on, other->host, sizeof g->is.namesake_on);
+        (void)keeper_write(s->k, g);
+    }
+}
+
+/* It isn't started when the other guest ends, because that one may only reboot. */
+static void refuse_for_disk(const struct step *s, enum run_verdict verdict, const char *why)
+{
+    keeper_say(s->g, why);
+    s->g->again = s->now + SILENT_AGAIN;
+    if (verdict != RUN_OTHER_WRITER || is_made(s->g))
+        return;
+
+    if (!s->g->ordered)
+        tell(s, "%s isn't started again: %s", s->g->is.name, why);
+    (void)keeper_off(s->k, s->g);
+}
+
+/* Once its domain is made, the others have been asked, and a host that shuts down would only have
+ * to wait for a paused guest. */
+static bool may_run(const struct step *s)
+{
+    const struct keeper_hooks *h = &s->k->hooks;
+    struct run_facts f = {.owned = keeper_owns(s->k, &s->g->is.uuid),
+                          .migrating = s->view.migrating,
+                          .elsewhere = s->view.here ? ELSEWHERE_NO : ELSEWHERE_UNKNOWN};
+    struct guest_found other = {0};
+    char why[GUEST_WHY] = "";
+    enum run_verdict verdict;
+    h->facts(h->arg, &s->g->is, &f);
+    f.host_shuts_down &= !s->view.here;
+    f.vouched |= s->g->ordered;
+    f.writers = s->view.here || !h->writers ? WRITERS_NONE : WRITERS_UNKNOWN;
+    if (s->g->alone && s->now - s->g->alone < ALONE_MOST)
+        f.elsewhere = ELSEWHERE_NO;
+    if (may_run_here(&f) == RUN_ASK_OTHERS) {
+        f.elsewhere = h->elsewhere(h->arg, &s->g->is, &other);
+        s->g->alone = s->now;
+    }
+    if (may_run_here(&f) == RUN_ASK_WRITERS)
+        f.writers = h->writers(h->arg, &s->g->is, why, sizeof why);
+
+    verdict = may_run_here(&f);
+    if (verdict != RUN_ASK_WRITERS)
+        s->g->alone = 0;
+    if (verdict == RUN_ELSEWHERE)
+        leave_to_other(s, &other);
+    else if (verdict == RUN_HOST_SILENT || verdict == RUN_OTHER_WRITER)
+        refuse_for_disk(s, verdict, why);
+    else if (verdict != RUN_YES)
+        wait_because(s, run_verdict_text(verdict));
+
+    /* It shall not start by surprise, long after the order. */
+    if (s->g->ordered && !s->view.here &&
+        (verdict == RUN_NO_NETWORK || verdict == RUN_HOST_IS_COPY))
+        (void)keeper_off(s->k, s->g);
+    return verdict == RUN_YES;
+}
+
+/* Is a paused domain of it known to be ours? */
+static bool has_begun(const struct step *s)
+{
+    return s->g->is.begun || vi_id_equal(&s->g->is.boot, &s->k->boot);
+}
+
+static void create(const struct step *s)
+{
+    struct kept_guest *g = s->g;
+    if (!has_begun(s)) {
+        g->is.begun = true;
+        /* A host whose disk is full still starts the guests that nobody can order to start. */
+        if (keeper_write(s->k, g) && is_made(g)) {
+            g->is.begun = false;
+            g->again = s->now + AGAIN_LATE;
+            return;
+        }
+    }
+    operate(s, KEEPER_OP_CREATE);
+}
+
+static void runs(const struct step *s)
+{
+    bool by_us = s->g->is.begun, ordered = s->g->ordered;
+    if (keeper_seen_running(s->k, s->g))
+        s->g->again = s->now + AGAIN_LATE;
+    else if (by_us && !is_made(s->g))
+        tell(s, "%s is started %s", s->g->is.name,
+             ordered           ? "by an order"
+             : s->g->crashes.n ? "again after its crash"
+                               : "again after the reboot of this host");
+}
+
+static void start(const struct step *s)
+{
+    const struct guest_view *v = &s->view;
+    struct hv_description unused;
+    if (v->running) {
+        runs(s);
+    } else if (v->incoming || !keeper_means_to_run(s->k, s->g)) {
+        s->g->again = s->now + AGAIN;
+    } else if (!v->here && !guest_described(&s->g->is, &unused)) {
+        (void)keeper_forget(s->k, s->g); /* xendomains may start it */
+    } else if (!v->here) {
+        if (may_run(s))
+            create(s);
+    } else if (v->paused && has_begun(s)) {
+        if (may_run(s))
+            operate(s, KEEPER_OP_RUN);
+    } else if (v->paused) {
+        wait_because(s, "somebody else is restoring it on this host, or keeps it paused");
+    } else if (is_made(s->g)) { /* it has shut down and Xen preserves it, so it is made anew */
+        operate(s, KEEPER_OP_DESTROY);
+    }
+}
+
+/* ---- stopping and removing ---- */
+
+static void stop(const struct step *s)
+{
+    if (s->view.running) {
+        operate(s, KEEPER_OP_SHUTDOWN);
+        s->g->again = s->now + ASKED_TO_STOP;
+    } else if (s->view.paused) {
+        keeper_say(s->g, "it is paused, so it can't power off; use `xl unpause` first");
+    } else if (s->view.here) {
+        operate(s, KEEPER_OP_DESTROY);
+    }
+}
+
+static void forgetting_ended(const struct step *s, int err)
+{
+    if (!err)
+        return;
+    s->g->again = s->now + AGAIN_LATE;
+    keeper_say(s->g, "its record can't be removed from the disk");
+}
+
+/* The guest is gone for good: removes its disks, and then its record. */
+static void vanish(const struct step *s)
+{
+    if (guest_has_disks(&s->g->is.disks) && !s->g->wiped)
+        operate(s, KEEPER_OP_WIPE);
+    else
+        forgetting_ended(s, keeper_forget(s->k, s->g));
+}
+
+static void step(const struct step *s)
+{
+    struct kept_guest *g = s->g;
+    const struct keeper_hooks *h = &s->k->hooks;
+    bool here = s->view.here;
+    if (s->view.migrating && g->starting)
+        wait_because(s, run_verdict_text(RUN_MIGRATING));
+    if (s->view.migrating || !s->view.known)
+        return;
+
+    if (is_made(g) && !keeper_owns(s->k, &g->is.uuid))
+        forgetting_ended(s, keeper_given(s->k, s->wall, &g->is.uuid, NULL));
+    else if (is_made(g) && !here && (g->is.want == WANT_REMOVE || h->env_gone(h->arg, &g->is.env)))
+        vanish(s);
+    else if (g->starting)
+        start(s);
+    else if (is_made(g) && g->is.want == WANT_STOP)
+        stop(s);
+    else if (is_made(g) && g->is.want != WANT_RUN && here)
+        operate(s, KEEPER_OP_DESTROY);
+}
+
+/* ---- time and answers ---- */
+
+static bool is_quiet(const struct keeper *k, const struct kept_guest *g)
+{
+    return !g->busy && g->is.want < WANT_KILL && !(g->starting && keeper_means_to_run(k, g));
+}
+
+void keeper_tick(struct keeper *k, vi_time now, vi_time wall)
+{
+    struct step s = {.k = k, .now = now, .wall = wall};
+    vi_time due = VI_NEVER;
+    unsigned pos = 0;
+    while (k->booted && (s.g = keeper_next(k, &pos))) {
+        if (s.g->owner_unsaved && keeper_write_owner(k, s.g) && due == VI_NEVER)
+            due = now + QUIET_EVERY;
+        if (s.g->is.want == WANT_NOTHING)
+            continue;
+
+        if (!s.g->busy && now >= s.g->again) {
+            keeper_view(k, &s.g->is.uuid, &s.view);
+            step(&s);
+        }
+        if (!is_quiet(k, s.g))
+            due = now + BUSY_EVERY;
+        else if (due == VI_NEVER)
+            due = now + QUIET_EVERY;
+    }
+    k->due = due;
+}
+
+vi_time keeper_deadline(const struct keeper *k)
+{
+    return k->booted ? k->due : VI_NEVER;
+}
+
+static void not_created(struct keeper *k, vi_time now, struct kept_guest *g, int err)
+{
+    struct guest_view v;
+    keeper_view(k, &g->is.uuid, &v);
+    /* A request from before this process was restarted has made it. */
+    if (is_made(g) && v.known && v.here)
+        g->again = now + AGAIN;
+
+    /* What is paused here later is somebody else's: xendomains may have a file for it. */
+    if (!is_made(g) && err != VI_ECANCELED) {
+        g->is.begun = false;
+        (void)(g->ordered && err != VI_EAGAIN ? keeper_off(k, g) : keeper_write(k, g));
+    }
+}
+
+void keeper_done(struct keeper *k, vi_time now, const struct vi_id *guest, enum keeper_op op,
+                 int err, const char *why)
+{
+    struct kept_guest *g = keeper_find(k, guest);
+    if (!g || !g->busy)
+        return;
+
+    g->busy = false;
+    k->due = now;
+    if (g->is.want == WANT_NOTHING)
+        return;
+
+    if (err) {
+        keeper_say(g, why);
+        g->again = now + (op == KEEPER_OP_WIPE || err == VI_EAGAIN ? AGAIN : AGAIN_LATE);
+        if (op == KEEPER_OP_CREATE)
+            not_created(k, now, g, err);
+    } else if (op == KEEPER_OP_CREATE) {
+        keeper_fault(k, "envmake.guest.made");
+    } else if (op == KEEPER_OP_WIPE) {
+        g->wiped = true;
+        g->again = now;
+        keeper_fault(k, "envmake.guest.wiped");
+    }
+}

@@ -1,0 +1,238 @@
+/* The control socket's methods that list, show, create, limit and remove environments. */
+#include "peer/daemon/answers/protection.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/daemon/core/rpc_fields.h"
+
+/* The bridge that a new guest on this host belongs on. Returns out. */
+static const char *bridge_here(const struct env *e, char out[ENV_BRIDGE_MAX])
+{
+    if (e->lan.proved && e->lan.bridge[0])
+        return memcpy(out, e->lan.bridge, ENV_BRIDGE_MAX);
+    return env_bridge_name(&e->def.id, out);
+}
+
+void answers_do_env_list(struct daemon *d, struct rpc_call *call)
+{
+    char bridge[ENV_BRIDGE_MAX];
+    struct vi_writer *w = rpc_begin_array(call);
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        vi_open_map(w);
+        put_text(w, "name", e->def.name);
+        put_id(w, "id", &e->def.id);
+        put_text(w, "bridge", bridge_here(e, bridge));
+        put_text_if_any(w, "declared", e->def.bridge);
+        put_uint(w, "shares", e->def.shares);
+        put_text(w, "home", e->def.home);
+        put_uint(w, "hosts", e->n_participants + (e->local_guests ? 1 : 0));
+        put_uint(w, "guests", e->local_guests);
+        protection_write_order(w, e);
+        put_flag(w, "removed", e->removed);
+        vi_close(w);
+    }
+    rpc_end(call);
+}
+
+static void write_env_people(struct daemon *d, struct vi_writer *w, const struct env *e)
+{
+    envs_write_hosts(d, w, e);
+    put_array(w, "guests");
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (envs_has_guest(d, e, g))
+            vi_write_str(w, g->name);
+    vi_close(w);
+}
+
+/* s: how its protection stands; may be NULL. */
+static void answer_env(struct daemon *d, struct rpc_call *call, const struct env *e,
+                       const struct protection_survey *s)
+{
+    char bridge[ENV_BRIDGE_MAX], vif[64];
+    snprintf(vif, sizeof vif, "vif = ['bridge=%s']", bridge_here(e, bridge));
+    struct vi_writer *w = rpc_begin_map(call);
+    put_flag(w, "removed", e->removed);
+    put_text(w, "name", e->def.name);
+    put_bool(w, "strict", e->def.strict);
+    put_id(w, "id", &e->def.id);
+    put_text(w, "bridge", bridge);
+    put_text(w, "vif", env_is_cardless(&e->def) ? "vif = []" : vif);
+    put_text_if_any(w, "declared", e->def.bridge);
+    put_uint(w, "shares", e->def.shares);
+    put_text(w, "home", e->def.home);
+    if (e->migration.max_pause_ms)
+        put_number(w, "max_pause_s", e->migration.max_pause_ms / 1000.0);
+    if (e->migration.min_mib)
+        put_uint(w, "min_mib", e->migration.min_mib);
+    put_bool(w, "packing", !e->migration.packing_off);
+    put_bool(w, "sharing", !e->migration.sharing_off);
+    write_env_people(d, w, e);
+    places_rules_write(d, w, e);
+    answers_switch_write_env(d, w, e);
+    answers_datapath_write_env(d, w, e);
+    ethernet_lan_write_env(d, w, e);
+    provision_write_env(d, w, e);
+    protection_write_order(w, e);
+    if (e->protection.on)
+        put_uint(w, "witnesses", e->protection.witnesses);
+    if (s) {
+        vi_write_str(w, "protection");
+        protection_write(w, s);
+    }
+    rpc_end(call);
+}
+
+static void surveyed(const struct protection_survey *s)
+{
+    answer_env(s->d, s->call, envs_by_id(s->d, &s->env), s);
+}
+
+static void show_env(struct daemon *d, struct rpc_call *call, const struct env *e)
+{
+    struct protection_survey plan = {.d = d, .call = call, .done = surveyed, .env = e->def.id};
+    if (e->protection.on && protection_may_survey(d))
+        protection_survey(&plan);
+    else
+        answer_env(d, call, e, NULL);
+}
+
+void answers_do_env_show(struct daemon *d, struct rpc_call *call)
+{
+    const struct env *e = envs_named(d, call);
+    if (e)
+        places_names_ask(d, call, e, show_env);
+}
+
+void answers_do_env_create(struct daemon *d, struct rpc_call *call)
+{
+    char name[128], bridge[64] = "", why[300] = "";
+    uint64_t shares = 100, strict = 0, priority = ENV_PRIORITY;
+    int err;
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_text(call, "bridge", false, bridge, sizeof bridge) ||
+        !rpc_param_uint(call, "shares", ENV_SHARES_MAX, &shares) ||
+        !rpc_param_uint(call, "strict", 1, &strict) ||
+        !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority))
+        return;
+    err = envs_create_alike(d, name, (unsigned)shares, strict == 1, bridge, why, sizeof why);
+    if (!err)
+        err = places_rules_priority(d, name, (unsigned)priority, why, sizeof why);
+    if (!err && bridge[0])
+        envs_count_guests(d); /* it has guests at once */
+    if (err)
+        rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
+    else
+        answer_env(d, call, envs_by_name(d, name), NULL);
+}
+
+void answers_do_env_limit(struct daemon *d, struct rpc_call *call)
+{
+    char name[128], why[300] = "";
+    uint64_t bandwidth = 0;
+    int err;
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "bandwidth_mib_s", ENV_BANDWIDTH_MAX, &bandwidth))
+        return;
+    err = envs_limit(d, name, (unsigned)bandwidth, why, sizeof why);
+    if (!rpc_failed(call, err, why))
+        answer_env(d, call, envs_by_name(d, name), NULL);
+}
+
+void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
+{
+    struct env *e = envs_named(d, call);
+    uint64_t pause, packing, sharing;
+    struct env_migration m;
+    char why[300] = "";
+    int err;
+    if (!e)
+        return;
+
+    pause = e->migration.max_pause_ms;
+    packing = !e->migration.packing_off;
+    sharing = !e->migration.sharing_off;
+    if (!rpc_param_uint(call, "max_pause_ms", ENV_PAUSE_MS_MAX, &pause) ||
+        !rpc_param_uint(call, "packing", 1, &packing) ||
+        !rpc_param_uint(call, "sharing", 1, &sharing))
+        return;
+
+    m = (struct env_migration){(uint32_t)pause, .packing_off = !packing, .sharing_off = !sharing,
+                               .min_mib = e->migration.min_mib};
+    err = envs_set_migration(d, e, &m, why, sizeof why);
+    if (!rpc_failed(call, err, why))
+        answer_env(d, call, e, NULL);
+}
+
+void answers_do_env_memory(struct daemon *d, struct rpc_call *call)
+{
+    struct env *e = envs_named(d, call);
+    uint64_t mib = e ? e->migration.min_mib : 0;
+    char why[300] = "";
+    if (!e || !rpc_param_uint(call, "min_mib", ENV_MIN_MIB_MAX, &mib))
+        return;
+
+    struct env_migration m = e->migration;
+    m.min_mib = (uint32_t)mib;
+    if (!rpc_failed(call, envs_set_migration(d, e, &m, why, sizeof why), why))
+        answer_env(d, call, e, NULL);
+}
+
+/* An order to remove must name one environment. Answers the call if it doesn't. */
+static bool names_one(struct daemon *d, struct rpc_call *call, const char *name)
+{
+    const struct env *e = envs_by_name(d, name), *other = e ? envs_same_name(d, e) : NULL;
+    char bridge[2][ENV_BRIDGE_MAX];
+    if (!other || !strcmp(name, env_bridge_name(&e->def.id, bridge[0])))
+        return true;
+    rpc_error(call, VI_EEXIST,
+              "several environments are called %s: name the one that you mean by its bridge, such "
+              "as %s or %s",
+              e->def.name, bridge[0], env_bridge_name(&other->def.id, bridge[1]));
+    return false;
+}
+
+static void write_absent(void *arg, const struct absent_host *h, const struct env *e)
+{
+    struct vi_writer *w = arg;
+    vi_open_map(w);
+    put_text(w, "host", h->name);
+    put_id(w, "id", &h->id);
+    put_text(w, "environment", e->def.name);
+    put_bool(w, "made", h->made);
+    vi_close(w);
+}
+
+void answers_do_absent(struct daemon *d, struct rpc_call *call)
+{
+    struct vi_writer *w = rpc_begin_array(call);
+    daemon_store_check(d, envs_absent(d, write_absent, w));
+    rpc_end(call);
+}
+
+/* To give up an existing bridge ends no guest. */
+static bool waits_for_absent(struct daemon *d, const char *name, char *why, size_t cap)
+{
+    const struct env *e = envs_by_name(d, name);
+    return e && !e->def.bridge[0] && !strcmp(e->def.home, d->me.cert.domain) &&
+           envs_say_absent(d, e, why, cap);
+}
+
+void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
+{
+    char name[128], why[300] = "";
+    uint64_t force = 0;
+    int err;
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "force", 1, &force) || !names_one(d, call, name))
+        return;
+    err = waits_for_absent(d, name, why, sizeof why) ? VI_ESTATE
+                                                     : envs_remove(d, name, why, sizeof why);
+    if (err == VI_ESTATE) /* it has guests; those that Violin made are removed first */
+        provision_remove(d, call, name, force == 1);
+    else if (err)
+        rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
+    else
+        rpc_answer_nothing(call);
+}

@@ -1,0 +1,173 @@
+/* The control socket's methods that show this host's status, guests, events and trace. */
+#include "peer/daemon/answers/protection.h"
+
+#include "peer/base/err.h"
+#include "peer/base/trace.h"
+#include "peer/base/version.h"
+#include "peer/daemon/core/rpc_fields.h"
+#include "peer/common/doctor/doctor.h"
+#include "peer/daemon/host/witness.h"
+
+/* ---- status ---- */
+
+static void write_hypervisor(struct daemon *d, struct vi_writer *w)
+{
+    put_map(w, "hypervisor");
+    put_text(w, "state", host_witness_only(d) || !host_guests_unknown(d) ? "there" : "not there");
+    if (host_witness_only(d)) {
+        put_text(w, "kind", "none");
+    } else if (host_machine(d)->kind[0]) {
+        put_text(w, "kind", host_machine(d)->kind);
+        put_text(w, "version", host_machine(d)->version);
+        put_uint(w, "cpus", host_machine(d)->cpus);
+    }
+    vi_close(w);
+}
+
+static void write_mesh(struct daemon *d, struct vi_writer *w)
+{
+    const struct mesh_counters *n = mesh_counters(mesh_io_core(d->mesh));
+    put_map(w, "mesh");
+    put_uint(w, "handshakes_done", n->handshakes_done);
+    put_uint(w, "init_computed", n->init_computed);
+    put_uint(w, "response_computed", n->response_computed);
+    put_uint(w, "cookies_asked", n->rx_cookie_asked);
+    put_uint(w, "mac1_bad", n->rx_mac1);
+    put_uint(w, "certificates_refused", n->rx_cert_bad + n->rx_cert_expired + n->rx_refused);
+    put_uint(w, "stale_inits", n->rx_stale_init);
+    vi_close(w);
+}
+
+/* The warnings again, each with what it means for guests and what to do. */
+static void write_findings(struct daemon *d, struct vi_writer *w, unsigned n)
+{
+    put_array_of(w, "findings", n);
+    for (unsigned i = 0; i < WARNINGS; i++) {
+        const struct advice *a = doctor_advice(daemon_warning_name(i));
+        if (!daemon_warning(d, i)[0])
+            continue;
+        vi_open_map(w);
+        put_text(w, "check", a->check);
+        put_text(w, "what", a->what ? a->what : daemon_warning(d, i));
+        put_text(w, "effect", a->effect);
+        put_text(w, "remedy", a->remedy);
+        put_bool(w, "critical", a->critical);
+        vi_close(w);
+    }
+}
+
+void answers_do_status(struct daemon *d, struct rpc_call *call)
+{
+    unsigned warnings = 0, n_guests = 0;
+    for (unsigned i = 0; i < WARNINGS; i++)
+        warnings += daemon_warning(d, i)[0] != 0;
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        n_guests += envs_of_guest(d, g) != NULL;
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "version", violin_version());
+    put_text(w, "host", d->me.name);
+    put_id(w, "peer", &d->me.id);
+    put_text(w, "domain", d->me.cert.domain);
+    put_text(w, "mode", d->cfg.mode);
+    policy_placement_write(d, w);
+    policy_drain_write(d, w);
+    sleep_status_write(d, w);
+    put_number(w, "uptime_s", (double)(daemon_now() - d->started) / 1e6);
+    if (net_own_address(d)->family)
+        put_text(w, "address", net_address_text(d));
+    write_hypervisor(d, w);
+    net_write_members_count(d, w);
+    net_write_standing(d, w);
+    if (host_machine(d)->kind[0])
+        put_uint(w, "guests", n_guests);
+    if (n_guests < host_guests(d)->n)
+        put_uint(w, "unmanaged_guests", host_guests(d)->n - n_guests);
+    policy_write_load(d, w);
+    handover_counts(d, w);
+    envmove_counts(d, w);
+    put_uint(w, "suggestions", answers_todo_count(d));
+    write_mesh(d, w);
+    protection_write_status(d, w);
+    put_array_of(w, "warnings", warnings);
+    for (unsigned i = 0; i < WARNINGS; i++)
+        if (daemon_warning(d, i)[0])
+            vi_write_str(w, daemon_warning(d, i));
+    write_findings(d, w, warnings);
+    rpc_end(call);
+}
+
+/* ---- guests ---- */
+
+void answers_do_guests(struct daemon *d, struct rpc_call *call)
+{
+    uint64_t unmanaged = 0, off = 0;
+    if (!rpc_param_uint(call, "unmanaged", 1, &unmanaged) || !rpc_param_uint(call, "off", 1, &off))
+        return;
+
+    struct vi_writer *w = rpc_begin_array(call);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (unmanaged || envs_of_guest(d, g))
+            policy_write_guest(d, w, g);
+    if (off)
+        guests_write_off(d, w);
+    rpc_end(call);
+}
+
+/* ---- events ---- */
+
+void answers_do_events(struct daemon *d, struct rpc_call *call)
+{
+    uint64_t after = 0, limit = 1000;
+    const struct event *ev;
+    uint32_t n = 0;
+    if (!rpc_param_uint(call, "after", UINT64_MAX, &after) ||
+        !rpc_param_uint(call, "limit", 10000, &limit))
+        return;
+    if (events_last(daemon_events(d)) > limit && after < events_last(daemon_events(d)) - limit)
+        after = events_last(daemon_events(d)) - limit;
+    for (ev = events_after(daemon_events(d), after); ev;
+         ev = events_after(daemon_events(d), ev->seq))
+        n++;
+    struct vi_writer *w = rpc_begin(call);
+    vi_write_array(w, n);
+    for (ev = events_after(daemon_events(d), after); ev;
+         ev = events_after(daemon_events(d), ev->seq))
+        event_write(w, ev);
+    rpc_end(call);
+}
+
+void answers_do_follow(struct daemon *d, struct rpc_call *call)
+{
+    (void)d;
+    rpc_follow(call);
+    rpc_answer_nothing(call);
+}
+
+void answers_do_trace(struct daemon *d, struct rpc_call *call)
+{
+    static const char *const levels[] = {"error", "warn", "info", "debug"};
+    struct trace_entry e;
+    uint64_t limit = 200, all = 0, n = 0, seq = 0;
+    (void)d;
+    if (!rpc_param_uint(call, "limit", TRACE_KEPT, &limit))
+        return;
+    while (trace_after(seq, &e)) {
+        seq = e.seq;
+        all++;
+    }
+    n = all < limit ? all : limit;
+    struct vi_writer *w = rpc_begin(call);
+    vi_write_array(w, (uint32_t)n);
+    /* This thread logs nothing meanwhile, and lines of other threads come after these n. */
+    for (seq -= n; n && trace_after(seq, &e); n--, seq = e.seq) {
+        vi_open_map(w);
+        put_number(w, "at", (double)e.wall / 1e6);
+        put_text(w, "level", levels[e.level]);
+        put_text(w, "area", e.area);
+        put_text(w, "text", e.text);
+        vi_close(w);
+    }
+    rpc_end(call);
+}
+
+/* ---- mode, invitations ---- */

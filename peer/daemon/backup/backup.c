@@ -1,0 +1,117 @@
+/* The list of jobs. No job outlasts this process: its end closes their streams, and whoever reads
+ * one then gives up. */
+#include "peer/daemon/backup/internal.h"
+
+#include <poll.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define UNUSED_MOST VI_MIN
+
+struct backups *backups_new(void)
+{
+    return calloc(1, sizeof(struct backups));
+}
+
+struct backup_job *backup_job_new(struct daemon *d, struct rpc_call *call, enum backup_role role,
+                                  const struct vi_id *stream)
+{
+    struct backup_job *j = d->backups->n < BACKUP_JOBS_MAX ? calloc(1, sizeof *j) : NULL;
+    if (!j) {
+        rpc_error(call, VI_EFULL, "%s has too many backups and restores: try again in a minute",
+                  d->me.name);
+        return NULL;
+    }
+
+    j->d = d;
+    j->role = role;
+    j->stream = *stream;
+    j->used_at = daemon_now();
+    j->fd = -1;
+    LIST_INSERT_HEAD(&d->backups->jobs, j, link);
+    d->backups->n++;
+    return j;
+}
+
+struct backup_job *backup_job_find(struct daemon *d, enum backup_role role,
+                                   const struct vi_id *stream)
+{
+    struct backup_job *j;
+    LIST_FOREACH (j, &d->backups->jobs, link)
+        if (j->role == role && vi_id_equal(&j->stream, stream))
+            break;
+    if (j)
+        j->used_at = daemon_now();
+    return j;
+}
+
+void backup_job_free(struct backup_job *j)
+{
+    if (j->fd >= 0)
+        close(j->fd);
+    LIST_REMOVE(j, link);
+    j->d->backups->n--;
+    free(j);
+}
+
+bool backup_param_id(struct rpc_call *call, const char *key, bool must, struct vi_id *id)
+{
+    char text[VI_UUID_TEXT];
+    *id = (struct vi_id){0};
+    if (!rpc_param_text(call, key, must, text, sizeof text))
+        return false;
+    if ((!text[0] && !must) || !vi_id_parse(id, text))
+        return true;
+
+    rpc_error(call, VI_EINVAL, "`%s` must have 32 hexadecimal digits", key);
+    return false;
+}
+
+bool backups_have(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct backup_job *j;
+    LIST_FOREACH (j, &d->backups->jobs, link)
+        if (!guest || (j->role == JOB_SAVES && !vi_id_is_zero(&j->to) &&
+                       vi_id_equal(&j->m.guest.uuid, guest)))
+            return true;
+    return false;
+}
+
+static bool command_has_gone(const struct backup_job *j)
+{
+    struct pollfd p = {.fd = j->fd};
+    return j->fd >= 0 && poll(&p, 1, 0) > 0;
+}
+
+void backups_turn(struct daemon *d, vi_time now)
+{
+    struct backup_job *next;
+    for (struct backup_job *j = LIST_FIRST(&d->backups->jobs); j; j = next) {
+        next = LIST_NEXT(j, link);
+        if (j->awaits || (now - j->used_at < UNUSED_MOST && !command_has_gone(j)))
+            continue;
+        if (j->call)
+            rpc_error(j->call, VI_ETIMEDOUT, "the backup hasn't reached %s", d->me.name);
+        backup_job_free(j);
+    }
+}
+
+void backups_close(struct daemon *d)
+{
+    struct backup_job *j;
+    LIST_FOREACH (j, &d->backups->jobs, link)
+        if (j->dial)
+            net_dial_cancel(j->dial);
+}
+
+void backups_free(struct daemon *d)
+{
+    struct backup_job *next;
+    for (struct backup_job *j = LIST_FIRST(&d->backups->jobs); j; j = next) {
+        next = LIST_NEXT(j, link);
+        if (j->call)
+            rpc_error(j->call, VI_ECANCELED, "the peer has stopped");
+        backup_job_free(j);
+    }
+    free(d->backups);
+}

@@ -1,0 +1,30 @@
+/* Backs guests up and restores them, for a command on any host. README.md has the steps. */
+#ifndef PEER_BACKUP_BACKUP_H
+#define PEER_BACKUP_BACKUP_H
+
+#include "peer/daemon/remote/remote.h"
+
+/* backup.c */
+struct backups *backups_new(void);
+void backups_turn(struct daemon *d, vi_time now);
+void backups_close(struct daemon *d);
+/* Call this after the event loop's last iteration. */
+void backups_free(struct daemon *d);
+/* For host_hooks.in_backup. */
+bool backups_have(const struct daemon *d, const struct vi_id *guest);
+
+/* streams.c */
+void backup_do_stream(struct daemon *d, struct rpc_call *call);
+bool backup_expects(struct daemon *d, const struct vi_id *from, const uint8_t *purpose, size_t len);
+/* For a stream that is expected: as bulk_accept. */
+int backup_stream(struct daemon *d, const uint8_t *purpose, bulk_done **done, void **done_arg);
+
+/* save.c */
+void backup_do_backup(struct daemon *d, struct rpc_call *call);
+
+/* restore.c */
+void backup_do_restore_part(struct daemon *d, struct rpc_call *call);
+void backup_do_restore(struct daemon *d, struct rpc_call *call);
+void backup_do_restore_end(struct daemon *d, struct rpc_call *call);
+
+#endif

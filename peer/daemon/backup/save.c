@@ -1,0 +1,261 @@
+/* The method `guest.backup`, on the guest's host: finds out what the guest is made of, and has the
+ * agent send its disks to the command. */
+#include "peer/daemon/backup/internal.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/daemon/guests/guests.h"
+
+__attribute__((format(printf, 3, 4))) static bool refuse(struct backup_job *j, int err,
+                                                         const char *fmt, ...)
+{
+    va_list words;
+    va_start(words, fmt);
+    vsnprintf(j->why, sizeof j->why, fmt, words);
+    va_end(words);
+
+    rpc_error(j->call, err, "%s can't be backed up: %s", j->m.guest.name, j->why);
+    backup_job_free(j);
+    return false;
+}
+
+/* ---- may it be? After false the job has ended. ---- */
+
+static bool stays_here(struct backup_job *j)
+{
+    const struct hv_guest *listed = host_guest(j->d, &j->m.guest.uuid);
+    if (host_is_moving(j->d, &j->m.guest.uuid) || (listed && listed->incoming))
+        return refuse(j, VI_EAGAIN, "it is migrating: see `violin handover list`");
+    return host_owns(j->d, &j->m.guest.uuid) ||
+           refuse(j, VI_ENOTFOUND, "it belongs to another host");
+}
+
+static bool can_have_snapshot(struct backup_job *j, const struct hv_disk *k)
+{
+    const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(j->d, &k->id) : NULL;
+    if (k->readonly || k->kind == HV_DISK_IMAGE)
+        return true;
+    if (k->kind == HV_DISK_SHARED)
+        return refuse(j, VI_EUNSUPPORTED,
+                      "its disk %s is on shared storage: use that storage's own snapshots",
+                      k->vdev);
+    if (k->kind == HV_DISK_LOCAL)
+        return refuse(j, VI_EUNSUPPORTED,
+                      "Violin may not read its disk %s: `violin guests` says how to allow that",
+                      k->vdev);
+    if (copy && copy->direct && host_guest(j->d, &j->m.guest.uuid))
+        return refuse(j, VI_EUNSUPPORTED,
+                      "it uses %s directly, and Xen can't put a snapshot below a running guest. "
+                      "Migrate it once, or shut it down and use `violin disk adopt`",
+                      copy->record.below);
+    return true;
+}
+
+static bool has_disk(const struct manifest *m, const struct vi_id *id)
+{
+    for (unsigned i = 0; i < m->disks.n; i++)
+        if (vi_id_equal(&m->disks.disk[i].id, id))
+            return true;
+    return false;
+}
+
+static bool list_disks(struct backup_job *j)
+{
+    struct manifest *m = &j->m;
+    const struct hv_guest *listed = host_guest(j->d, &m->guest.uuid);
+    if (!manifest_list(m))
+        return refuse(j, VI_EUNSUPPORTED, "it has more than %d writable disks", BACKUP_DISKS_MAX);
+
+    for (unsigned i = 0; i < m->guest.n_disks; i++)
+        if (!can_have_snapshot(j, &m->guest.disks[i]))
+            return false;
+    for (unsigned i = 0; listed && i < listed->n_disks; i++)
+        if (listed->disks[i].kind == HV_DISK_MOVABLE && !has_disk(m, &listed->disks[i].id))
+            return refuse(j, VI_EUNSUPPORTED,
+                          "Violin hasn't given it its disk %s: use `violin disk attach` for that",
+                          listed->disks[i].vdev);
+
+    for (unsigned i = 0; i < m->disks.n; i++) {
+        struct disk_of_set *k = &m->disks.disk[i];
+        const struct disk_info *copy = host_disk(j->d, &k->id);
+        if (!copy || copy->record.kind != DISK_TRUE)
+            return refuse(j, VI_EIO, "%s hasn't the true copy of its disk %s", j->d->me.name,
+                          manifest_vdev(m, i));
+        memcpy(k->name, copy->record.name, sizeof k->name);
+        k->sectors = copy->record.sectors;
+    }
+    return true;
+}
+
+/* ---- the steps, from the last to the first ---- */
+
+static void on_saved(void *arg, int err, const char *detail)
+{
+    struct backup_job *j = arg;
+    const char *name = j->m.guest.name, *host = net_member_name(j->d, &j->to);
+
+    daemon_history(j->d, err ? daemon_event(j->d, EVENT_OF_GUEST, name,
+                                            "the backup of %s to %s has failed: %s", name, host,
+                                            detail[0] ? detail : vi_strerror(err))
+                             : daemon_event(j->d, EVENT_OF_GUEST, name,
+                                            "a backup of %s was sent to %s", name, host));
+    backup_job_free(j);
+}
+
+/* After false the job has ended. */
+static bool begin_sending(struct backup_job *j)
+{
+    struct disks *disks = host_disks(j->d)->ops;
+    int fd = backup_stream_to(j->d, j->call, &j->to, &j->stream);
+    if (fd < 0) {
+        backup_job_free(j);
+        return false;
+    }
+    if (disks->ops->backup(disks, &j->m.disks, fd, on_saved, j))
+        return refuse(j, VI_EIO, "the agent of %s can't be reached", j->d->me.name);
+
+    j->awaits++;
+    return true;
+}
+
+static void add_names(struct daemon *d, struct manifest *m)
+{
+    const struct env *e = envs_by_id(d, &m->guest.vifs[0].environment);
+    snprintf(m->environment, sizeof m->environment, "%s", e ? e->def.name : "");
+
+    for (unsigned i = 0; i < m->n_images; i++) {
+        const struct image_file *f = image_here(d, m->image[i].hash);
+        snprintf(m->image[i].name, sizeof m->image[i].name, "%s", f ? f->name : "");
+    }
+}
+
+static void on_disks(void *arg, int err)
+{
+    struct backup_job *j = arg;
+
+    j->awaits--;
+    if (err) {
+        refuse(j, VI_EIO, "%s can't list its disks", j->d->me.name);
+        return;
+    }
+    if (!stays_here(j) || !list_disks(j))
+        return;
+    add_names(j->d, &j->m);
+    int len = manifest_encode(&j->m, j->text);
+    if (len < 0) {
+        refuse(j, len, "its description can't be written down");
+        return;
+    }
+    if (!vi_id_is_zero(&j->to) && !begin_sending(j))
+        return;
+
+    struct vi_writer *w = rpc_begin_map(j->call);
+    put_text(w, "host", j->d->me.name);
+    vi_write_str(w, "manifest");
+    vi_write_strn(w, j->text, (size_t)len);
+    rpc_end(j->call);
+    j->call = NULL;
+    if (!j->awaits)
+        backup_job_free(j);
+}
+
+static void ask_for_disks(struct backup_job *j)
+{
+    j->awaits++;
+    if (host_disks_ask(j->d, on_disks, j))
+        on_disks(j, VI_EIO);
+}
+
+static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
+{
+    struct backup_job *j = arg;
+    uint8_t bytes[HV_DESCRIPTION_MAX];
+    struct hv_description full;
+
+    j->awaits--;
+    if (!stays_here(j))
+        return;
+    if (err) {
+        refuse(j, err, "%s", detail[0] ? detail : vi_strerror(err));
+        return;
+    }
+
+    full = *desc;
+    if (full.boot_kb) /* its present memory may be too little to boot with */
+        full.target_kb = full.boot_kb;
+    int n = handover_describe(j->d, &j->m.guest.uuid, &full, bytes, sizeof bytes, &detail);
+    if (n < 0 || hv_description_decode(&full, bytes, (size_t)n)) {
+        refuse(j, VI_EUNSUPPORTED, "%s", detail);
+        return;
+    }
+    j->m.guest = full;
+    ask_for_disks(j);
+}
+
+/* A guest that Violin made is started from its record, and any other as it last ran. */
+static void describe(struct backup_job *j, const struct hv_guest *listed,
+                     const struct kept_guest *kept)
+{
+    struct hypervisor *h = host_hypervisor(j->d);
+    struct hv_description desc;
+
+    for (unsigned i = 0; listed && i < listed->n_disks; i++)
+        if (!can_have_snapshot(j, &listed->disks[i]))
+            return;
+
+    if (kept && (!listed || kept->is.origin == ORIGIN_MADE) && guest_described(&kept->is, &desc)) {
+        j->m.guest = desc;
+        j->m.guest.kept = kept->is.origin == ORIGIN_MADE;
+        ask_for_disks(j);
+    } else if (!listed) {
+        refuse(j, VI_EUNSUPPORTED, "Violin doesn't know what it is made of");
+    } else if (!envs_of_guest(j->d, listed)) {
+        refuse(j, VI_EREFUSED, "it is in no environment, so Violin leaves it alone");
+    } else {
+        j->awaits++;
+        int err = h->ops->describe(h, listed->domid, &listed->uuid, on_described, j);
+        if (err)
+            on_described(j, err, "", NULL);
+    }
+}
+
+void backup_do_backup(struct daemon *d, struct rpc_call *call)
+{
+    struct vi_id stream, to;
+    struct backup_job *j;
+    char name[DAEMON_NAME];
+    uint64_t room = 0;
+    if (!backup_param_id(call, "stream", false, &stream) ||
+        !backup_param_id(call, "to", !vi_id_is_zero(&stream), &to) ||
+        !rpc_param_uint(call, "room", DISK_SECTORS_MAX * DISK_SECTOR, &room) ||
+        !rpc_param_text(call, "guest", true, name, sizeof name))
+        return;
+
+    const struct hv_guest *listed = host_guests_unknown(d) ? NULL : host_guest_named(d, name);
+    const struct kept_guest *kept =
+        listed ? keeper_find(d->keeper, &listed->uuid) : guests_unlisted_named(d, name);
+    if (!listed && !kept) {
+        rpc_error(call, VI_ENOTFOUND,
+                  "%s has no guest `%s`, or several: `violin guests --all` shows all guests",
+                  d->me.name, name);
+        return;
+    }
+
+    const struct vi_id *uuid = listed ? &listed->uuid : &kept->is.uuid;
+    if (backups_have(d, uuid)) {
+        rpc_error(call, VI_EEXIST, "%s is being backed up already", name);
+        return;
+    }
+    if (!(j = backup_job_new(d, call, JOB_SAVES, &stream)))
+        return;
+
+    j->call = call;
+    j->to = to;
+    j->m.disks.room = (room + DISK_SECTOR - 1) / DISK_SECTOR;
+    j->m.guest.uuid = *uuid;
+    memcpy(j->m.guest.name, listed ? listed->name : kept->is.name, HV_NAME_MAX);
+    if (stays_here(j))
+        describe(j, listed, kept);
+}

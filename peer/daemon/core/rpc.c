@@ -1,0 +1,724 @@
+/* The control socket's server: connections, framing and rights.
+ *
+ * A request's way is on_connection(), on_read(), dispatch() once it is complete, the gate, the
+ * method, and rpc_end(). If a client leaves while a method is at work, its call stays, with client
+ * NULL, and is freed when the method answers. */
+#include "peer/daemon/core/rpc.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <grp.h>
+#include <pwd.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/queue.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/assert.h"
+#include "peer/base/clock.h"
+#include "peer/base/err.h"
+#include "peer/base/log.h"
+#include "peer/daemon/core/rpc_params.h"
+
+#define CALLS_PER_CLIENT 64
+#define REQUEST_VALUES   4096
+#define ANSWER_MAX       (RPC_RESULT_MAX + 16)
+#define WARN_EVERY       VI_MIN /* a client may repeat its mistake every second */
+
+struct client {
+    uv_pipe_t pipe;
+    struct rpc *rpc;
+    TAILQ_ENTRY(client) link; /* sorted by the last request, the oldest first */
+    LIST_HEAD(, rpc_call) calls;
+    unsigned n_calls;
+    uint8_t *in;
+    size_t in_len, in_cap;
+    bool may_change, follows, closing;
+    rpc_forward *forward; /* NULL: its calls are for this host */
+    struct vi_id host;
+};
+
+struct rpc_call {
+    LIST_ENTRY(rpc_call) link;
+    struct client *client; /* NULL once it went away */
+    uint32_t id;
+    rpc_method *method;
+    struct vi_reader params;
+    uint8_t *own_params; /* a copy of them, for a call that may wait at the gate */
+    void *state;
+    struct vi_writer w; /* its bytes are mapped, so that only those that are written take memory */
+    size_t result_at;
+    rpc_done *done; /* of a call without a client */
+    void *done_arg;
+};
+
+TAILQ_HEAD(client_list, client);
+
+struct rpc {
+    uv_pipe_t listener;
+    uv_loop_t *loop;
+    const struct rpc_entry *table;
+    vi_time warn_at; /* before then, no other ignored parameter is logged */
+    struct daemon *d;
+    struct client_list clients;
+    unsigned n_clients, n_followers, open_handles;
+    bool closing;
+    gid_t gid;
+    bool has_gid;
+    char path[108];
+};
+
+struct outgoing {
+    uv_write_t req;
+    char bytes[];
+};
+
+static void maybe_free(struct rpc *r)
+{
+    if (r->closing && r->open_handles == 0)
+        free(r);
+}
+
+/* ---- clients ---- */
+
+static void client_closed(uv_handle_t *h)
+{
+    struct client *c = h->data;
+    struct rpc *r = c->rpc;
+    free(c->in);
+    free(c);
+    r->open_handles--;
+    maybe_free(r);
+}
+
+static void client_close(struct client *c)
+{
+    struct rpc_call *call;
+    if (c->closing)
+        return;
+    c->closing = true;
+    while ((call = LIST_FIRST(&c->calls))) {
+        LIST_REMOVE(call, link);
+        call->client = NULL;
+    }
+    TAILQ_REMOVE(&c->rpc->clients, c, link);
+    c->rpc->n_clients--;
+    if (c->follows)
+        c->rpc->n_followers--;
+    uv_close((uv_handle_t *)&c->pipe, client_closed);
+}
+
+static void on_written(uv_write_t *req, int status)
+{
+    struct client *c = req->handle->data;
+    free(req);
+    if (status < 0)
+        client_close(c);
+}
+
+/* Sends a copy of the bytes, or closes the connection. */
+static void client_send(struct client *c, const uint8_t *bytes, size_t len)
+{
+    uv_stream_t *stream = (uv_stream_t *)&c->pipe;
+    bool has_room = !c->closing && uv_stream_get_write_queue_size(stream) <= RPC_BACKLOG_MAX;
+    struct outgoing *o = has_room ? malloc(sizeof *o + len) : NULL;
+    if (!o) {
+        client_close(c);
+        return;
+    }
+
+    uv_buf_t buf = uv_buf_init(memcpy(o->bytes, bytes, len), (unsigned)len);
+    if (uv_write(&o->req, stream, &buf, 1, on_written) < 0) {
+        free(o);
+        client_close(c);
+    }
+}
+
+/* ---- answering ---- */
+
+static void call_free(struct rpc_call *call)
+{
+    if (call->client) {
+        LIST_REMOVE(call, link);
+        call->client->n_calls--;
+    }
+    if (call->w.data)
+        munmap(call->w.data, ANSWER_MAX);
+    free(call->own_params);
+    free(call->state);
+    free(call);
+}
+
+struct vi_reader rpc_params(const struct rpc_call *call)
+{
+    return call->params;
+}
+
+void *rpc_state(struct rpc_call *call, size_t size)
+{
+    VI_ASSERT(!call->state);
+    void *state = call->state = calloc(1, size);
+    if (!state)
+        rpc_error(call, VI_ENOMEM, "out of memory");
+    return state;
+}
+
+struct vi_writer *rpc_begin(struct rpc_call *call)
+{
+    void *bytes =
+        mmap(NULL, ANSWER_MAX, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (bytes == MAP_FAILED)
+        call->w.err = VI_ENOMEM;
+    else
+        vi_writer_init(&call->w, bytes, ANSWER_MAX);
+
+    vi_write_array(&call->w, 4);
+    vi_write_uint(&call->w, 1);
+    vi_write_uint(&call->w, call->id);
+    vi_write_nil(&call->w);
+    call->result_at = call->w.len;
+    return &call->w;
+}
+
+struct vi_writer *rpc_begin_map(struct rpc_call *call)
+{
+    vi_open_map(rpc_begin(call));
+    return &call->w;
+}
+
+struct vi_writer *rpc_begin_array(struct rpc_call *call)
+{
+    vi_open_array(rpc_begin(call));
+    return &call->w;
+}
+
+void rpc_end(struct rpc_call *call)
+{
+    struct vi_writer *w = &call->w;
+    if (w->depth)
+        vi_close(w);
+    if (!w->data) {
+        rpc_error(call, VI_ENOMEM, "out of memory");
+        return;
+    }
+    if (w->err || w->depth) {
+        rpc_error(call, VI_EFULL, "the answer is too large to be sent");
+        return;
+    }
+
+    if (call->done)
+        call->done(call->done_arg, 0, w->data + call->result_at, w->len - call->result_at);
+    if (call->client)
+        client_send(call->client, w->data, w->len);
+    call_free(call);
+}
+
+int rpc_end_and_take(struct rpc_call *call)
+{
+    struct client *c = call->client;
+    uv_os_fd_t fd;
+    int taken = -1;
+
+    rpc_end(call);
+    if (!c || c->closing)
+        return -1;
+    if (!uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe) &&
+        !uv_fileno((uv_handle_t *)&c->pipe, &fd))
+        taken = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    client_close(c);
+    return taken;
+}
+
+static void send_error(struct client *c, uint32_t id, int code, const char *text)
+{
+    uint8_t bytes[1024];
+    struct vi_writer w;
+    vi_writer_init(&w, bytes, sizeof bytes);
+    vi_write_array(&w, 4);
+    vi_write_uint(&w, 1);
+    vi_write_uint(&w, id);
+    vi_open_map(&w);
+    vi_write_str(&w, "code");
+    vi_write_int(&w, code);
+    vi_write_str(&w, "message");
+    vi_write_str(&w, text);
+    vi_close(&w);
+    vi_write_nil(&w);
+    client_send(c, bytes, w.len);
+}
+
+void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
+{
+    char text[800];
+    va_list ap;
+    va_start(ap, fmt);
+    vsnprintf(text, sizeof text, fmt, ap);
+    va_end(ap);
+    if (call->done)
+        call->done(call->done_arg, code < 0 ? code : VI_EIO, text, strlen(text));
+    if (call->client)
+        send_error(call->client, call->id, code, text);
+    call_free(call);
+}
+
+void rpc_pass(struct rpc_call *call, const void *result, size_t len)
+{
+    struct vi_writer *w = rpc_begin(call);
+
+    if (w->err || len > w->cap - w->len) {
+        w->err = VI_EFULL;
+    } else {
+        memcpy(w->data + w->len, result, len);
+        w->len += len;
+    }
+    rpc_end(call);
+}
+
+bool rpc_is_awaited(const struct rpc_call *call)
+{
+    return call->client || call->done;
+}
+
+void rpc_use(struct rpc_call *call, const struct vi_id *host, rpc_forward *forward)
+{
+    if (!call->client)
+        return;
+
+    call->client->host = *host;
+    call->client->forward = forward;
+}
+
+void rpc_follow(struct rpc_call *call)
+{
+    if (call->client && !call->client->follows) {
+        call->client->follows = true;
+        call->client->rpc->n_followers++;
+    }
+}
+
+bool rpc_has_followers(const struct rpc *r)
+{
+    return r->n_followers > 0;
+}
+
+unsigned rpc_clients(const struct rpc *r)
+{
+    return r->n_clients;
+}
+
+void rpc_notify(struct rpc *r, const char *method, const void *params, size_t len)
+{
+    uint8_t *bytes = malloc(len + 64);
+    struct vi_writer w;
+    if (!bytes)
+        return;
+
+    vi_writer_init(&w, bytes, 64);
+    vi_write_array(&w, 3);
+    vi_write_uint(&w, 2);
+    vi_write_str(&w, method);
+    memcpy(bytes + w.len, params, len);
+
+    for (struct client *c = TAILQ_FIRST(&r->clients), *next; c; c = next) {
+        next = TAILQ_NEXT(c, link);
+        if (c->follows)
+            client_send(c, bytes, w.len + len);
+    }
+    free(bytes);
+}
+
+/* ---- requests ---- */
+
+const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name, size_t len)
+{
+    for (const struct rpc_entry *e = table; e->name; e++)
+        if (e->method && strlen(e->name) == len && !memcmp(e->name, name, len))
+            return e;
+    return NULL;
+}
+
+static const char *takes(const struct rpc_entry *e)
+{
+    return e[1].name && !e[1].method ? e[1].name : "";
+}
+
+static rpc_gate *the_gate;
+
+void rpc_calls_pass(rpc_gate *gate)
+{
+    the_gate = gate;
+}
+
+void rpc_go_on(struct rpc_call *call, struct daemon *d)
+{
+    uint8_t *params = call->own_params; /* the method may read them after its answer */
+
+    call->own_params = NULL;
+    call->method(d, call);
+    free(params);
+}
+
+static void begin(struct rpc_call *call, const struct rpc_entry *e, struct daemon *d)
+{
+    size_t len = (size_t)(call->params.end - call->params.p);
+
+    call->method = e->method;
+    if (!(call->own_params = malloc(len + 1))) {
+        rpc_error(call, VI_ENOMEM, "out of memory");
+        return;
+    }
+
+    call->params.p = memcpy(call->own_params, call->params.p, len);
+    call->params.end = call->params.p + len;
+    if (!the_gate || !the_gate(d, call, e->name))
+        rpc_go_on(call, d);
+}
+
+void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params, size_t len,
+             rpc_done *done, void *done_arg)
+{
+    struct rpc_call *call = calloc(1, sizeof *call);
+    char why[RPC_PARAMS_WHY] = "the parameters can't be read";
+    size_t used;
+    if (!call) {
+        done(done_arg, VI_ENOMEM, "out of memory", strlen("out of memory"));
+        return;
+    }
+
+    call->done = done;
+    call->done_arg = done_arg;
+    vi_reader_init(&call->params, params, len);
+    /* A parameter that this version doesn't know must not be ignored. */
+    if (vi_wire_walk(params, len, VI_WIRE_DEPTH, REQUEST_VALUES, &used) ||
+        rpc_params_find(&call->params, e->name, takes(e), why) != RPC_PARAMS_GOOD)
+        rpc_error(call, VI_EINVAL, "%s", why);
+    else
+        begin(call, e, d);
+}
+
+/* Moves params to the map that the method reads, or answers with an error and returns false. */
+static bool find_params(struct client *c, const struct rpc_entry *e, uint32_t id,
+                        struct vi_reader *params)
+{
+    struct rpc *r = c->rpc;
+    char why[RPC_PARAMS_WHY];
+    switch (rpc_params_find(params, e->name, takes(e), why)) {
+    case RPC_PARAMS_GOOD: return true;
+    case RPC_PARAMS_IGNORED:
+        if (vi_clock_boottime() >= r->warn_at) {
+            vi_log(VI_LOG_WARN, "socket", "a client's parameter is ignored: %s", why);
+            r->warn_at = vi_clock_boottime() + WARN_EVERY;
+        }
+        return true;
+    default: send_error(c, id, VI_EINVAL, why); return false;
+    }
+}
+
+static void dispatch(struct client *c, const char *method, size_t mlen, uint32_t id,
+                     struct vi_reader *params)
+{
+    const struct rpc_entry *e = rpc_find(c->rpc->table, method, mlen);
+    const struct vi_reader whole = *params;
+    struct rpc_call *call;
+    if (!e) {
+        char text[128];
+        snprintf(text, sizeof text, "`%.*s` is not a method of this peer", (int)mlen, method);
+        send_error(c, id, VI_ENOTFOUND, text);
+        return;
+    }
+    if (e->changes && !c->may_change) {
+        send_error(c, id, VI_EAUTH, "only root may do that");
+        return;
+    }
+    if (c->n_calls >= CALLS_PER_CLIENT) {
+        send_error(c, id, VI_EFULL,
+                   "too many open calls on this connection; wait for an answer first");
+        return;
+    }
+    if (!find_params(c, e, id, params))
+        return;
+    call = calloc(1, sizeof *call);
+    if (!call) {
+        send_error(c, id, VI_ENOMEM, "out of memory");
+        return;
+    }
+    call->client = c;
+    call->id = id;
+    call->params = *params;
+    LIST_INSERT_HEAD(&c->calls, call, link);
+    c->n_calls++;
+    if (c->forward && strcmp(e->name, RPC_USE))
+        c->forward(c->rpc->d, call, &c->host, e, whole.p, (size_t)(whole.end - whole.p));
+    else
+        begin(call, e, c->rpc->d);
+}
+
+/* Takes one complete message. VI_EPROTO: this client doesn't speak the protocol. */
+static int take_message(struct client *c, const uint8_t *data, size_t len)
+{
+    struct vi_reader r;
+    uint64_t kind, id = 0;
+    uint32_t n;
+    const char *method;
+    size_t mlen;
+    vi_reader_init(&r, data, len);
+    if (vi_read_peek(&r) != VI_WIRE_ARRAY)
+        return VI_EPROTO;
+    n = vi_read_array(&r, 4);
+    kind = vi_read_uint(&r, 2);
+    if (r.err || !((kind == 0 && n == 4) || (kind == 2 && n == 3)))
+        return VI_EPROTO;
+    if (kind == 0)
+        id = vi_read_uint(&r, UINT32_MAX);
+    /* libraries for older msgpack have one type for texts and bytes */
+    method = vi_read_peek(&r) == VI_WIRE_BIN ? (const char *)vi_read_bin(&r, 64, &mlen)
+                                             : vi_read_str(&r, 64, &mlen);
+    if (r.err)
+        return VI_EPROTO;
+    if (kind == 0) /* the server has no use for notifications */
+        dispatch(c, method, mlen, (uint32_t)id, &r);
+    return 0;
+}
+
+static void take_bytes(struct client *c)
+{
+    size_t at = 0, used;
+    while (at < c->in_len && !c->closing) {
+        int err = vi_wire_walk(c->in + at, c->in_len - at, VI_WIRE_DEPTH, REQUEST_VALUES, &used);
+        if (err == VI_EAGAIN && c->in_len - at < RPC_REQUEST_MAX)
+            break;
+        if (!err)
+            err = take_message(c, c->in + at, used);
+        if (err) {
+            send_error(c, 0, VI_EPROTO,
+                       err == VI_EAGAIN || err == VI_EFULL ? "the request is too large"
+                                                           : "not a msgpack-RPC request");
+            /* The error is written before the connection closes. What follows in the stream can't
+             * be understood any more. */
+            uv_read_stop((uv_stream_t *)&c->pipe);
+            c->in_len = 0;
+            if (!c->closing)
+                client_close(c);
+            return;
+        }
+        at += used;
+    }
+    if (c->closing)
+        return;
+    memmove(c->in, c->in + at, c->in_len - at);
+    c->in_len -= at;
+    if (c->in_len == 0) { /* idle connections keep no buffers */
+        free(c->in);
+        c->in = NULL;
+        c->in_cap = 0;
+    }
+}
+
+static void on_alloc(uv_handle_t *h, size_t suggested, uv_buf_t *buf)
+{
+    struct client *c = h->data;
+    (void)suggested;
+    if (c->in_cap - c->in_len < 2048) {
+        size_t cap = c->in_cap ? c->in_cap * 2 : 4096;
+        uint8_t *p = cap <= RPC_REQUEST_MAX * 2 ? realloc(c->in, cap) : NULL;
+        if (!p) {
+            *buf = uv_buf_init(NULL, 0);
+            return;
+        }
+        c->in = p;
+        c->in_cap = cap;
+    }
+    *buf = uv_buf_init((char *)c->in + c->in_len, (unsigned)(c->in_cap - c->in_len));
+}
+
+static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
+{
+    struct client *c = s->data;
+    (void)buf;
+    if (n < 0) {
+        client_close(c);
+        return;
+    }
+    if (n == 0)
+        return;
+    c->in_len += (size_t)n;
+    TAILQ_REMOVE(&c->rpc->clients, c, link);
+    TAILQ_INSERT_TAIL(&c->rpc->clients, c, link);
+    take_bytes(c);
+}
+
+/* ---- rights ---- */
+
+static bool in_group(uid_t uid, gid_t gid, gid_t wanted)
+{
+    gid_t groups[256];
+    int n = 256;
+    struct passwd *pw;
+    if (gid == wanted)
+        return true;
+    pw = getpwuid(uid);
+    if (!pw)
+        return false;
+    if (getgrouplist(pw->pw_name, gid, groups, &n) < 0)
+        n = 256;
+    for (int i = 0; i < n; i++)
+        if (groups[i] == wanted)
+            return true;
+    return false;
+}
+
+/* What the client may do. 0: nothing, 1: read, 2: read and change. */
+static int rights(struct rpc *r, int fd)
+{
+    struct ucred cred;
+    socklen_t len = sizeof cred;
+    if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &len) < 0)
+        return 0;
+    if (cred.uid == 0 || cred.uid == geteuid())
+        return 2;
+    return r->has_gid && in_group(cred.uid, cred.gid, r->gid) ? 1 : 0;
+}
+
+/* Closes one connection if there are too many: the one that was silent for longest, preferably one
+ * that neither waits for an answer nor follows events. */
+static void make_room(struct rpc *r)
+{
+    struct client *c;
+    if (r->n_clients < RPC_CLIENTS_MAX)
+        return;
+    TAILQ_FOREACH (c, &r->clients, link) {
+        if (c->n_calls == 0 && !c->follows) {
+            client_close(c);
+            return;
+        }
+    }
+    client_close(TAILQ_FIRST(&r->clients));
+}
+
+static void on_connection(uv_stream_t *s, int status)
+{
+    struct rpc *r = s->data;
+    struct client *c;
+    uv_os_fd_t fd;
+    int may;
+    if (status < 0)
+        return;
+    make_room(r);
+    c = calloc(1, sizeof *c);
+    if (!c)
+        return;
+    c->rpc = r;
+    LIST_INIT(&c->calls);
+    uv_pipe_init(r->loop, &c->pipe, 0);
+    c->pipe.data = c;
+    r->open_handles++;
+    TAILQ_INSERT_TAIL(&r->clients, c, link);
+    r->n_clients++;
+    if (uv_accept(s, (uv_stream_t *)&c->pipe) < 0 || uv_fileno((uv_handle_t *)&c->pipe, &fd) < 0) {
+        client_close(c);
+        return;
+    }
+    may = rights(r, fd);
+    if (may == 0) {
+        send_error(c, 0, VI_EAUTH, "you are neither root nor in the peer's group");
+        client_close(c);
+        return;
+    }
+    c->may_change = may == 2;
+    if (uv_read_start((uv_stream_t *)&c->pipe, on_alloc, on_read) < 0)
+        client_close(c);
+}
+
+/* ---- opening and closing ---- */
+
+static void listener_closed(uv_handle_t *h)
+{
+    struct rpc *r = h->data;
+    r->open_handles--;
+    maybe_free(r);
+}
+
+/* If nobody listens, a peer that was killed left the socket file behind, and it can be replaced. */
+static bool somebody_listens(uv_loop_t *loop, const char *path)
+{
+    struct sockaddr_un {
+        sa_family_t family;
+        char path[108];
+    } a = {.family = AF_UNIX};
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), err;
+    (void)loop;
+    if (fd < 0)
+        return false;
+    snprintf(a.path, sizeof a.path, "%s", path);
+    err = connect(fd, (const struct sockaddr *)&a, sizeof a);
+    close(fd);
+    return err == 0;
+}
+
+struct rpc *rpc_open(uv_loop_t *loop, const char *path, const char *group,
+                     const struct rpc_entry *table, struct daemon *d, char *why, size_t why_cap)
+{
+    struct rpc *r;
+    struct group *g;
+    int err;
+    if (strlen(path) >= sizeof r->path) {
+        snprintf(why, why_cap, "control socket %s: the path is longer than %zu bytes; set `socket`",
+                 path, sizeof r->path - 1);
+        return NULL;
+    }
+    if (somebody_listens(loop, path)) {
+        snprintf(why, why_cap, "control socket %s: another peer is running; stop it first", path);
+        return NULL;
+    }
+    r = calloc(1, sizeof *r);
+    if (!r) {
+        snprintf(why, why_cap, "out of memory");
+        return NULL;
+    }
+    r->loop = loop;
+    r->table = table;
+    r->d = d;
+    TAILQ_INIT(&r->clients);
+    snprintf(r->path, sizeof r->path, "%s", path);
+    g = group ? getgrnam(group) : NULL;
+    if (g) {
+        r->gid = g->gr_gid;
+        r->has_gid = true;
+    }
+    uv_pipe_init(loop, &r->listener, 0);
+    r->listener.data = r;
+    r->open_handles++;
+    unlink(path);
+    err = uv_pipe_bind(&r->listener, path);
+    if (!err)
+        err = uv_listen((uv_stream_t *)&r->listener, 1024, on_connection);
+    if (err) {
+        snprintf(why, why_cap,
+                 "control socket %s: %s; set `socket` or give the folder to the peer's user", path,
+                 uv_strerror(err));
+        r->closing = true;
+        uv_close((uv_handle_t *)&r->listener, listener_closed);
+        return NULL;
+    }
+    if (chmod(path, 0660) < 0 || (r->has_gid && chown(path, (uid_t)-1, r->gid) < 0))
+        vi_log(VI_LOG_WARN, "socket", "%s: %s; only the peer's own user can use it", path,
+               strerror(errno));
+    return r;
+}
+
+void rpc_close(struct rpc *r)
+{
+    struct client *c;
+    if (!r)
+        return;
+    r->closing = true;
+    while ((c = TAILQ_FIRST(&r->clients)))
+        client_close(c);
+    unlink(r->path);
+    uv_close((uv_handle_t *)&r->listener, listener_closed);
+}

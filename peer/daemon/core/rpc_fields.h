@@ -1,0 +1,71 @@
+/* Writes the named fields of a result, and reads the named parameters of a call. */
+#ifndef PEER_RPC_WRITE_H
+#define PEER_RPC_WRITE_H
+
+#include "peer/base/wire.h"
+#include "peer/daemon/core/rpc.h"
+
+#define DAEMON_NAME    160 /* bytes for the name of a guest, an environment or a host */
+#define DAEMON_COMMAND 200 /* bytes for a command that an answer suggests */
+
+static inline void put_text(struct vi_writer *w, const char *key, const char *v)
+{
+    vi_write_str(w, key);
+    vi_write_str(w, v);
+}
+
+static inline void put_uint(struct vi_writer *w, const char *key, uint64_t v)
+{
+    vi_write_str(w, key);
+    vi_write_uint(w, v);
+}
+
+static inline void put_number(struct vi_writer *w, const char *key, double v)
+{
+    vi_write_str(w, key);
+    vi_write_double(w, v);
+}
+
+static inline void put_bool(struct vi_writer *w, const char *key, bool v)
+{
+    vi_write_str(w, key);
+    vi_write_bool(w, v);
+}
+
+void put_id(struct vi_writer *w, const char *key, const struct vi_id *id);
+void put_uuid(struct vi_writer *w, const char *key, const struct vi_id *id);
+
+/* These leave the field out if the value is false, NULL or "". */
+void put_flag(struct vi_writer *w, const char *key, bool v);
+void put_text_if_any(struct vi_writer *w, const char *key, const char *v);
+
+/* These open the field's value, which has all that is written until vi_close(). */
+void put_map(struct vi_writer *w, const char *key);
+void put_array(struct vi_writer *w, const char *key);
+/* n values follow, and nothing is closed. */
+void put_array_of(struct vi_writer *w, const char *key, uint32_t n);
+/* The first n texts of an array such as `char name[8][64]`. */
+#define put_texts(w, key, texts, n)                                                                \
+    put_text_rows(w, key, (const char *)(texts), sizeof(texts)[0], n)
+void put_text_rows(struct vi_writer *w, const char *key, const char *first, size_t row, uint32_t n);
+
+/* Sets the reader to a parameter's value, or to an error if the map can't be read. False: the call
+ * has no such parameter. */
+bool rpc_param(const struct rpc_call *call, const char *key, struct vi_reader *value);
+/* Each reads one parameter. If that fails, it answers the call with an
+ * error and returns false. A missing text becomes "", or an error if it must be there; a missing
+ * number leaves *value as it is. */
+bool rpc_param_text(struct rpc_call *call, const char *key, bool must, char *out, size_t cap);
+/* The same for an optional name, which may be left out, but not empty: an order for the host
+ * "$HOST" must not be carried out here because a script has forgotten to set HOST. */
+bool rpc_param_name(struct rpc_call *call, const char *key, char *out, size_t cap);
+bool rpc_param_uint(struct rpc_call *call, const char *key, uint64_t most, uint64_t *value);
+
+/* Answers the call as rpc_error() does, and is false. */
+#define rpc_refuse(...) (rpc_error(__VA_ARGS__), false)
+/* If err isn't 0, answers the call with it and its sentence, which may be "", and returns true. */
+bool rpc_failed(struct rpc_call *call, int err, const char *why);
+/* Answers the call with an empty map. */
+void rpc_answer_nothing(struct rpc_call *call);
+
+#endif

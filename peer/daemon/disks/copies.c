@@ -1,0 +1,143 @@
+/* Asks the domain's living members which copy of the disk they have. `violin disk show` also names
+ * the hosts that were silent. */
+#include "peer/daemon/disks/internal.h"
+
+#include "peer/base/err.h"
+#include "peer/daemon/core/rpc_fields.h"
+
+int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
+{
+    const struct disk_info *k;
+    struct diskcopy c = {.here = false};
+    struct vi_id disk;
+    if (diskcopy_asked(&disk, body, len))
+        return VI_EPROTO;
+    if (!host_disks(d)->known)
+        return VI_EAGAIN;
+    if (host_disk_was_removed(d, &disk))
+        return DISKCOPY_REMOVED;
+    k = host_disk(d, &disk);
+    if (k && !k->missing && !k->replaced)
+        c = (struct diskcopy){true, k->record.kind, k->record.generation, k->since,
+                              disks_is_displaced(k)};
+    return diskcopy_encode(&c, out);
+}
+
+/* ---- the answer to the person ---- */
+
+static void write_copies(struct disk_copies *q, struct vi_writer *w)
+{
+    char state[200];
+    put_array(w, "copies");
+    for (unsigned i = 0; i < q->roll.n; i++) {
+        const struct diskcopy *c = &q->copy[i];
+        if (!q->roll.host[i].answered || !c->here)
+            continue;
+        vi_open_map(w);
+        put_text(w, "host", q->roll.host[i].name);
+        put_text(w, "state", disks_kind_text(c->kind, c->since, true, state, sizeof state));
+        put_uint(w, "generation", c->generation);
+        put_number(w, "since", (double)c->since);
+        put_flag(w, "displaced", c->displaced);
+        vi_close(w);
+    }
+    vi_close(w);
+    roll_write_missing(w, &q->roll);
+}
+
+void disks_answer_copies(struct disk_copies *q, const struct disk_info *here)
+{
+    struct vi_writer *w = rpc_begin_map(q->call);
+    disks_write(q->d, w, here);
+    write_copies(q, w);
+    rpc_end(q->call);
+}
+
+bool disks_supersedes(const struct diskcopy *other, const struct disk_record *old)
+{
+    return other->here && other->kind == DISK_TRUE && other->generation >= old->generation;
+}
+
+static void answer_client(void *state)
+{
+    struct disk_copies *q = state;
+    const struct disk_info *k = host_disk(q->d, &q->disk);
+    if (!k) {
+        rpc_error(q->call, VI_ENOTFOUND,
+                  "this host no longer has the disk: `violin disk list` shows those that it has");
+        return;
+    }
+
+    q->then(q, k);
+}
+
+/* ---- the questions to other hosts ---- */
+
+static int ask_for_copy(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
+{
+    struct disk_copies *q = state;
+    *to = q->roll.host[host].id;
+    return diskcopy_ask(&q->disk, out);
+}
+
+static bool take_copy(void *state, unsigned host, int err, const uint8_t *body, size_t len)
+{
+    struct disk_copies *q = state;
+    q->roll.host[host].answered = !err && !decode_as(diskcopy, &q->copy[host], body, len);
+    q->copy[host].here &= q->roll.host[host].answered;
+    if (err == VI_ETIMEDOUT)
+        q->silent = q->roll.host[host].name;
+    if (err == DISKCOPY_REMOVED)
+        q->removed = q->roll.host[host].answered = true;
+    return false;
+}
+
+static const struct gather_kind copies_gathering = {.method = CALL_DISK_COPY,
+                                                    .at_once = 8,
+                                                    .open_max = 4,
+                                                    .size = sizeof(struct disk_copies),
+                                                    .question = ask_for_copy,
+                                                    .answer = take_copy,
+                                                    .done = answer_client};
+
+/* In a large domain, the host that matters most takes the last place. */
+static void add_holder(struct disk_copies *q)
+{
+    struct roll holder = {0};
+
+    disks_roll_holder(q->d, &q->disk, &holder);
+    for (unsigned i = 0; i < q->roll.n; i++)
+        if (vi_id_equal(&q->roll.host[i].id, &holder.host[0].id))
+            return;
+    if (holder.n && q->roll.n == ROLL_MAX)
+        q->roll.host[ROLL_MAX - 1] = holder.host[0];
+}
+
+struct disk_copies *
+disks_ask_copies(struct daemon *d, struct rpc_call *call, const struct vi_id *disk,
+                 void (*then)(struct disk_copies *q, const struct disk_info *here))
+{
+    struct disk_copies *q = gather_new(d->gathers, &copies_gathering);
+
+    if (!q) {
+        rpc_error(
+            call, VI_EFULL,
+            "too many commands are asking other hosts for their disks: try again in a moment");
+        return NULL;
+    }
+
+    *q = (struct disk_copies){.d = d, .call = call, .disk = *disk, .then = then};
+    roll_add_others(&q->roll, d);
+    add_holder(q);
+    gather_begin(q, q->roll.n);
+    return q;
+}
+
+void disks_do_disk_show(struct daemon *d, struct rpc_call *call)
+{
+    const struct disk_info *k;
+    char text[DISK_NAME];
+
+    if (rpc_param_text(call, "disk", true, text, sizeof text) && (k = disks_named(d, call, text)))
+        disks_ask_copies(d, call, &k->record.id, disks_answer_copies);
+}

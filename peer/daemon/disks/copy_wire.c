@@ -1,0 +1,37 @@
+/* Encodes and decodes the question which copy of a disk a host has: see copy_wire.h. */
+#include "peer/daemon/disks/copy_wire.h"
+
+#define VERSION 1
+#define LATEST  ((int64_t)1 << 40) /* seconds since 1970 */
+
+/* clang-format off */
+static const struct codec question_codec = CODEC(vi_id, DISKCOPY_MAX, F_TUPLE(
+    F_CONST(VERSION),
+    F_BYTES(vi_id, b)));
+
+const struct codec diskcopy_codec = CODEC(diskcopy, DISKCOPY_MAX, F_TUPLE(
+    F_CONST(VERSION),
+    F_TUPLE(F_OPTIONAL_IF(diskcopy, here,
+        F_UINT(diskcopy, kind, DISK_STANDBY),
+        F_ANY(diskcopy, generation),
+        F_UINT(diskcopy, since, LATEST),
+        F_OPTIONAL(F_BOOL(diskcopy, displaced))))));
+/* clang-format on */
+
+int diskcopy_ask(const struct vi_id *disk, uint8_t out[DISKCOPY_MAX])
+{
+    return codec_encode(&question_codec, disk, out, DISKCOPY_MAX);
+}
+
+int diskcopy_asked(struct vi_id *disk, const uint8_t *data, size_t len)
+{
+    return codec_decode(&question_codec, disk, data, len);
+}
+
+int diskcopy_encode(const struct diskcopy *c, uint8_t out[DISKCOPY_MAX])
+{
+    struct diskcopy told = *c;
+    if (told.since < 0 || told.since > LATEST)
+        told.since = 0;
+    return codec_encode(&diskcopy_codec, &told, out, DISKCOPY_MAX);
+}

@@ -1,0 +1,265 @@
+/* Enlarges true copies: at `violin disk grow`, or because somebody has enlarged the volume or file
+ * below one.
+ *
+ * Disks grow one after another. While it is a disk's turn, host_disks() names it. Then its guest
+ * isn't offered to another host, and peer/daemon/protect/ gives up its standby copy, because a
+ * mirror has a fixed size. When the witnesses have recorded that, the agent enlarges the disk. The
+ * turn ends when the list of disks shows the new size. */
+#include "peer/daemon/disks/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/fail.h"
+#include "peer/daemon/core/rpc_fields.h"
+
+#define WHY         400
+#define SECTORS_MIB 2048
+#define WAIT_MOST   (30 * VI_SEC) /* for the end of a mirror */
+#define ASK_AGAIN   (VI_SEC / 2)
+/* After a failure. Each try may cost a protected guest its standby copy for a while. */
+#define NOTICE_AGAIN (10 * VI_MIN)
+
+/* ---- may it grow? ---- */
+
+static int check_state(struct daemon *d, const struct disk_info *k, char why[WHY])
+{
+    const char *name = k->record.name;
+    const struct hv_guest *guest = host_disk_guest(d, &k->record.id);
+
+    if (!host_recovered(d))
+        return vi_fail(
+            VI_EAGAIN, why, WHY,
+            "this host doesn't know yet which migrations aren't over: try again in a moment");
+    if (handover_has_disk(d->handovers, &k->record.id))
+        snprintf(why, WHY,
+                 "%s is migrating: wait until it has arrived (see `violin handover list`)", name);
+    else if (guest && host_in_backup(d, &guest->uuid))
+        snprintf(why, WHY, "%s is being backed up: wait until that has ended", name);
+    else if (k->record.kind != DISK_TRUE)
+        snprintf(why, WHY,
+                 "only the true copy of %s can grow: `violin disk show %s` says where it is", name,
+                 name);
+    else if (k->hold == DISK_OWN_FAILED)
+        snprintf(why, WHY, "%s has failed on this host: wait until its standby has taken over",
+                 name);
+    else
+        return 0;
+    return VI_ESTATE;
+}
+
+static int check_size(struct daemon *d, const struct disk_info *k, uint64_t sectors, char why[WHY])
+{
+    const struct disk_record *r = &k->record;
+    uint64_t room = host_disks(d)->room, promised = host_disk_room_promised(d, NULL);
+    char advice[DISK_ADVICE];
+
+    room = room > promised ? room - promised : 0;
+    if (sectors < r->sectors)
+        return vi_fail(VI_EINVAL, why, WHY,
+                       "%s has %llu MiB, and a disk never shrinks: give its new, larger size",
+                       r->name, (unsigned long long)r->sectors / SECTORS_MIB);
+    if (sectors > r->sectors && (k->direct || (!k->in_file && sectors > k->capacity)))
+        return vi_fail(VI_EUNSUPPORTED, why, WHY, "Violin can't enlarge %s%s: %s, and %s", r->name,
+                       k->direct ? ", which its guest uses directly" : "",
+                       disk_growth_advice(r, sectors, advice),
+                       k->direct || disk_is_qcow2(r) ? "Violin notices the new size"
+                                                     : "then repeat this command");
+    if (!r->below[0] && sectors > k->capacity + room)
+        return vi_fail(VI_EFULL, why, WHY,
+                       "%s needs %llu MiB more, and `disk-folder` has room for %llu MiB", r->name,
+                       (unsigned long long)(sectors - k->capacity) / SECTORS_MIB,
+                       (unsigned long long)room / SECTORS_MIB);
+    return 0;
+}
+
+static int check(struct daemon *d, const struct disk_info *k, uint64_t sectors, char why[WHY])
+{
+    if (!k)
+        return vi_fail(VI_ENOTFOUND, why, WHY, "the disk was removed meanwhile");
+    int err = check_state(d, k, why);
+    return err ? err : check_size(d, k, sectors, why);
+}
+
+/* ---- the end of a turn ---- */
+
+static void answer(struct daemon *d, const struct disk_growth *g, const struct disk_info *k)
+{
+    struct vi_writer *w = rpc_begin_map(g->call);
+    disks_write(d, w, k);
+    put_uint(w, "former_size", g->former * DISK_SECTOR);
+    put_bool(w, "standby_renewed", g->had_standby);
+    rpc_end(g->call);
+}
+
+static void next(struct daemon *d)
+{
+    struct disk_orders *o = d->disk_orders;
+
+    memmove(o->growth, o->growth + 1, --o->n_growths * sizeof *o->growth);
+    host_disk_grows(d, NULL);
+}
+
+static void fail(struct daemon *d, int err, const char *why)
+{
+    const struct disk_growth *g = d->disk_orders->growth;
+
+    if (g->call) {
+        rpc_error(g->call, err, "%s", why);
+    } else if (err != VI_ECANCELED) {
+        daemon_tell(d, EVENT_OF_DISK, g->name, "disk %s can't take its new size yet: %s", g->name,
+                    why);
+        d->disk_orders->next_notice = daemon_now() + NOTICE_AGAIN;
+    }
+    next(d);
+}
+
+static void succeed(struct daemon *d, const struct disk_info *k)
+{
+    const struct disk_growth *g = d->disk_orders->growth;
+
+    if (k->record.sectors > g->former)
+        daemon_tell(d, EVENT_OF_DISK, g->name, "disk %s has grown to %llu MiB%s%s", g->name,
+                    (unsigned long long)k->record.sectors / SECTORS_MIB,
+                    g->call ? "" : ", as its volume or file has",
+                    g->had_standby ? "; its standby copy is made anew" : "");
+    if (g->call)
+        answer(d, g, k);
+    next(d);
+}
+
+/* ---- a turn ---- */
+
+static void on_listed(void *arg, int err)
+{
+    struct daemon *d = arg;
+    struct disk_growth *g = d->disk_orders->growth;
+    const struct disk_info *k = host_disk(d, &g->id);
+
+    g->asking = false;
+    if (err)
+        g->again = daemon_now() + ASK_AGAIN;
+    else if (g->err || !k)
+        fail(d, g->err ? g->err : VI_ENOTFOUND, g->err ? g->why : "the disk was removed meanwhile");
+    else
+        succeed(d, k);
+}
+
+/* The disk may have grown even after an error, so the list is needed in any case. */
+static void on_grown(void *arg, int err, const char *detail)
+{
+    struct disk_growth *g = ((struct daemon *)arg)->disk_orders->growth;
+
+    g->asking = false;
+    g->answered = err != VI_EAGAIN;
+    g->again = g->answered ? 0 : daemon_now() + ASK_AGAIN;
+    g->err = err;
+    snprintf(g->why, sizeof g->why, "%s", detail[0] ? detail : vi_strerror(err));
+}
+
+static void try_to_grow(struct daemon *d, struct disk_growth *g, vi_time now,
+                        disks_has_standby *has_standby)
+{
+    struct disks *all = host_disks(d)->ops;
+    const struct disk_info *k = host_disk(d, &g->id);
+    char why[WHY];
+    int err = check(d, k, g->sectors, why);
+
+    if (err) {
+        fail(d, err, why);
+        return;
+    }
+    if (!g->until) {
+        g->until = now + WAIT_MOST;
+        g->former = k->record.sectors;
+    }
+    if (g->sectors > g->former)
+        host_disk_grows(d, &g->id);
+
+    bool waits = g->sectors > g->former && has_standby(d, &g->id);
+    g->had_standby |= waits;
+    if (now > g->until)
+        fail(d, VI_ETIMEDOUT,
+             waits ? "its standby copy can't be given up, because its witnesses don't answer: see "
+                     "`violin status`"
+                   : "it is still being copied: try again in a moment");
+    else if (g->sectors == g->former && k->hold != DISK_FREE)
+        succeed(d, k);
+    else if (!waits)
+        g->asking = !all->ops->grow(all, &g->id, g->sectors, on_grown, d);
+}
+
+static bool enqueue(struct daemon *d, const struct disk_info *k, uint64_t sectors,
+                    struct rpc_call *call)
+{
+    struct disk_orders *o = d->disk_orders;
+
+    if (o->n_growths == DISK_GROWTHS)
+        return false;
+    struct disk_growth *g = &o->growth[o->n_growths++];
+    *g = (struct disk_growth){.id = k->record.id, .sectors = sectors, .call = call};
+    memcpy(g->name, k->record.name, sizeof g->name);
+    return true;
+}
+
+/* A volume that Violin has made may be larger than it was asked for. */
+static bool was_enlarged(const struct disk_info *k)
+{
+    return k->capacity >
+           k->record.sectors + (k->record.made && !k->in_file ? HOME_ROUNDED_MOST : 0);
+}
+
+static void notice(struct daemon *d)
+{
+    const struct host_disks *all = host_disks(d);
+    char why[WHY];
+
+    for (const struct disk_info *k = all->disk; k < all->disk + all->n; k++)
+        if (was_enlarged(k) && !check(d, k, k->capacity, why))
+            (void)enqueue(d, k, k->capacity, NULL);
+}
+
+void disks_growth_turn(struct daemon *d, vi_time now, disks_has_standby *has_standby)
+{
+    struct disk_orders *o = d->disk_orders;
+    struct disk_growth *g = o->growth;
+
+    if (!o->n_growths && now >= o->next_notice)
+        notice(d);
+    if (!o->n_growths || g->asking || now < g->again)
+        return;
+    if (g->answered)
+        g->asking = !host_disks_ask(d, on_listed, d);
+    else
+        try_to_grow(d, g, now, has_standby);
+}
+
+void disks_growth_close(struct daemon *d)
+{
+    struct disk_orders *o = d->disk_orders;
+
+    for (unsigned i = 0; o && i < o->n_growths; i++) {
+        if (o->growth[i].call)
+            rpc_error(o->growth[i].call, VI_ECANCELED, "the peer is ending");
+        o->growth[i].call = NULL;
+    }
+}
+
+/* ---- the method ---- */
+
+void disks_do_disk_grow(struct daemon *d, struct rpc_call *call)
+{
+    const struct disk_info *k;
+    char text[DISK_NAME];
+    uint64_t size = 0;
+
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
+        !rpc_param_uint(call, "size", DISK_SECTORS_MAX * DISK_SECTOR, &size) ||
+        !(k = disks_named(d, call, text)))
+        return;
+    if (!size)
+        rpc_error(call, VI_EINVAL, "how large? Give the disk's new size, such as 20G");
+    else if (!enqueue(d, k, disks_sectors_for(size), call))
+        rpc_error(call, VI_EFULL, "%d disks are growing already: try again when one is done",
+                  DISK_GROWTHS);
+}

@@ -1,0 +1,685 @@
+/* The commands that change this host's disks: create, adopt, remove, attach and detach. Each
+ * refusal says what the operator can do instead. */
+#include "peer/daemon/disks/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/daemon/core/rpc_fields.h"
+
+/* Longer than a disk's name may be, so that new_name() can say what is wrong with a long one. */
+#define NAME_ASKED 256
+#define LETTERS    16 /* xvda to xvdp */
+/* A new disk appears in the list of disks within this time, unless it was removed again. */
+#define SEEN_MOST (5 * VI_SEC)
+
+/* A command that waits for the agent's answer. */
+struct order {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct vi_id disk, guest;
+    char name[DISK_NAME], guest_name[HV_NAME_MAX], vdev[16];
+    struct disk_making *making;
+    uint64_t bytes;
+    uint8_t image[HV_HASH_SIZE];
+    bool has_image;
+};
+
+static struct order *order_new(struct daemon *d, struct rpc_call *call)
+{
+    struct order *o = rpc_state(call, sizeof *o);
+    if (o)
+        *o = (struct order){.d = d, .call = call};
+    return o;
+}
+
+static void said(const struct order *o, const char *what)
+{
+    daemon_tell(o->d, EVENT_OF_DISK, o->name, "disk %s %s", o->name, what);
+    host_disks_changed(o->d);
+}
+
+static void failed(struct order *o, int err, const char *detail)
+{
+    rpc_error(o->call, err, "%s", detail && detail[0] ? detail : vi_strerror(err));
+}
+
+static bool disks_there(struct daemon *d, struct rpc_call *call)
+{
+    if (host_disks(d)->ops)
+        return true;
+    rpc_error(call, VI_EUNSUPPORTED,
+              "this host has no writable disks: its agent doesn't support them");
+    return false;
+}
+
+static bool new_name(struct daemon *d, struct rpc_call *call, const char *name)
+{
+    const struct disk_info *k = host_disk_named(d, name);
+    char advice[DISK_OLD_ADVICE];
+
+    if (!disk_name_ok(name))
+        rpc_error(call, VI_EINVAL,
+                  "`%.64s` can't be a disk's name: use letters, digits, `_`, `.` and `-`, at most "
+                  "%d in all, and begin with a letter or digit",
+                  name, DISK_NAME - 17);
+    else if (k && k->record.kind == DISK_OLD)
+        rpc_error(call, VI_EEXIST,
+                  "this host has an old copy of a disk %s already: use another name, or %s", name,
+                  disk_old_advice(&k->record, advice));
+    else if (k)
+        rpc_error(call, VI_EEXIST,
+                  "there is a disk %s on this host already: use another name, or remove that disk "
+                  "with `violin disk remove %s`",
+                  name, name);
+    else
+        return true;
+    return false;
+}
+
+/* ---- create ---- */
+
+static struct disk_making *making_place(struct daemon *d)
+{
+    struct disk_making *old = NULL;
+    for (unsigned i = 0; i < DISK_MAKINGS; i++) {
+        struct disk_making *m = &d->disk_orders->making[i];
+        if (!m->used)
+            return m;
+        if (m->over && (!old || m->ended < old->ended))
+            old = m;
+    }
+    return old;
+}
+
+static void on_created(void *arg, int err, const char *detail)
+{
+    struct disk_making *m = arg;
+    char text[300];
+    m->over = true;
+    m->ended = daemon_now();
+    m->err = err;
+    snprintf(m->why, sizeof m->why, "%s", err ? detail[0] ? detail : vi_strerror(err) : "");
+    snprintf(text, sizeof text, err ? "disk %s can't be created: %s" : "disk %s is created%s",
+             m->name, m->why);
+    if (err == VI_ECANCELED)
+        return; /* the daemon is ending */
+    daemon_tell(m->d, EVENT_OF_DISK, m->name, "%s", text);
+    host_disks_changed(m->d);
+}
+
+static void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t to_copy)
+{
+    struct disk_making *m = arg;
+    (void)sectors;
+    m->written = in_sync;
+    m->of = to_copy;
+}
+
+static void create(struct order *o)
+{
+    struct disks *all = host_disks(o->d)->ops;
+    struct disk_making *m = making_place(o->d);
+    int err = m ? 0 : VI_EFULL;
+    if (m) {
+        memset(m, 0, sizeof *m);
+        m->used = true;
+        m->d = o->d;
+        vi_rng_id(&o->d->rng, &m->id);
+        snprintf(m->name, sizeof m->name, "%s", o->name);
+        m->sectors = disks_sectors_for(o->bytes);
+        err = all->ops->create(all, &m->id, m->name, m->sectors, o->has_image ? o->image : NULL,
+                               on_progress, on_created, m);
+        m->used = !err;
+    }
+    if (err) {
+        char full[96];
+        snprintf(full, sizeof full,
+                 "%d disks are being created, which is the most: try again when one is done",
+                 DISK_MAKINGS);
+        failed(o, err, m ? "the agent can't be asked now: try again in a moment" : full);
+        return;
+    }
+
+    struct vi_writer *w = rpc_begin_map(o->call);
+    put_id(w, "id", &m->id);
+    rpc_end(o->call);
+}
+
+/* Without a size, the disk gets that of the image. This process knows it only if it can read the
+ * image. */
+static void size_and_create(struct order *o)
+{
+    const struct image_file *f = image_here(o->d, o->image);
+    if (!o->bytes && !f) {
+        failed(
+            o, VI_EINVAL,
+            "this image's size isn't known here: give the disk a size, as in `--copy root.img:4G`");
+    } else if (f && o->bytes && o->bytes < f->size) {
+        char why[120];
+        snprintf(why, sizeof why, "the image has %llu MiB, more than the disk: use a larger size",
+                 (unsigned long long)((f->size + (1 << 20) - 1) >> 20));
+        failed(o, VI_EINVAL, why);
+    } else {
+        o->bytes = o->bytes ? o->bytes : f->size;
+        create(o);
+    }
+}
+
+static void on_image(void *arg, int err, const char *detail, const uint8_t hash[HV_HASH_SIZE])
+{
+    struct order *o = arg;
+    if (err) {
+        failed(o, err,
+               err != VI_ENOTFOUND ? detail
+                                   : "there is no such image on this host: use `violin image add "
+                                     "FILE` or `violin image fetch IMAGE` first");
+        return;
+    }
+    memcpy(o->image, hash, HV_HASH_SIZE);
+    size_and_create(o);
+}
+
+/* Finds the image's hash: in the daemon's list, or else by asking the agent for the name. */
+static void find_image(struct order *o, const char *image)
+{
+    struct daemon *d = o->d;
+    char why[200];
+    const struct image_file *f = image_by_text(d, image, why, sizeof why);
+    int err;
+    o->has_image = true;
+    if (f)
+        memcpy(o->image, f->hash, HV_HASH_SIZE);
+    if (f || !image_hash_parse(o->image, image)) {
+        size_and_create(o);
+        return;
+    }
+    if (strchr(image, '/')) {
+        failed(o, VI_EINVAL,
+               "this is a path: add the file with `violin image add FILE` first, then use the "
+               "image's name here");
+        return;
+    }
+    err = strlen(image) < HV_NAME_MAX
+              ? host_hypervisor(d)->ops->image(host_hypervisor(d), image, on_image, o)
+              : VI_EINVAL;
+    if (err)
+        failed(o, err, vi_strerror(err));
+}
+
+void disks_do_disk_create(struct daemon *d, struct rpc_call *call)
+{
+    char name[NAME_ASKED], image[IMAGE_PATH_MAX];
+    struct order *o;
+    uint64_t size = 0;
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "size", DISK_SECTORS_MAX * 512, &size) ||
+        !rpc_param_text(call, "image", false, image, sizeof image) || !disks_there(d, call) ||
+        !new_name(d, call, name))
+        return;
+    if (!size && !image[0]) {
+        rpc_error(
+            call, VI_EINVAL,
+            "how large? Give the disk a size such as 10G, or an image to copy with `--copy IMAGE`");
+        return;
+    }
+    o = order_new(d, call);
+    if (!o)
+        return;
+    memcpy(o->name, name, sizeof o->name); /* it fits: new_name() has checked it */
+    o->bytes = size;
+    if (image[0])
+        find_image(o, image);
+    else
+        create(o);
+}
+
+void disks_do_disk_making(struct daemon *d, struct rpc_call *call)
+{
+    const struct disk_making *m = NULL;
+    const struct disk_info *k;
+    struct vi_id id;
+    char text[VI_ID_TEXT];
+    bool over;
+    if (!rpc_param_text(call, "id", true, text, sizeof text))
+        return;
+    for (unsigned i = 0; vi_id_parse(&id, text) == 0 && i < DISK_MAKINGS; i++)
+        if (d->disk_orders->making[i].used && vi_id_equal(&d->disk_orders->making[i].id, &id))
+            m = &d->disk_orders->making[i];
+    if (!m) {
+        rpc_error(call, VI_ENOTFOUND,
+                  "no disk with this id was created lately: `violin disk list` shows those that "
+                  "are here");
+        return;
+    }
+    k = host_disk(d, &id);
+    over = m->over && (m->err || k ||
+                       daemon_now() - m->ended > SEEN_MOST); /* in the new list, with its device */
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "id", text);
+    put_text(w, "name", m->name);
+    put_uint(w, "size", m->sectors * 512);
+    put_uint(w, "done_bytes", m->written * 512);
+    put_uint(w, "of_bytes", m->of * 512);
+    put_bool(w, "over", over);
+    put_text(w, "why", m->why);
+    if (over && k && k->device[0])
+        put_text(w, "device", k->device);
+    rpc_end(call);
+}
+
+/* ---- adopt ---- */
+
+static void on_adopted_list(void *arg, int err, const char *detail, const struct disk_info *all,
+                            unsigned n, uint64_t room)
+{
+    struct order *o = arg;
+    const struct disk_info *k = NULL;
+    (void)room;
+    for (unsigned i = 0; i < n; i++)
+        if (vi_id_equal(&all[i].record.id, &o->disk))
+            k = &all[i];
+    if (err || !k) {
+        failed(o, err ? err : VI_ENOTFOUND,
+               err ? detail : "the disk was adopted, but is gone again");
+        return;
+    }
+
+    struct vi_writer *w = rpc_begin_map(o->call);
+    disks_write(o->d, w, k);
+    rpc_end(o->call);
+}
+
+/* Says how to allow the folder: only root can do it, in violin.conf. */
+static void refused(struct order *o, const char *detail)
+{
+    char why[500];
+    snprintf(why, sizeof why, "%s%s", detail,
+             strstr(detail, "disk-adopt")
+                 ? "; name its folder there (disk-adopt = {\"/dev/vg0\"}, or += beside other "
+                   "entries), and use `violin config reload`"
+                 : "");
+    failed(o, VI_EREFUSED, why);
+}
+
+static void on_adopted(void *arg, int err, const char *detail)
+{
+    struct order *o = arg;
+    struct disks *all = host_disks(o->d)->ops;
+    if (!err)
+        said(o, "is adopted");
+    if (!err && all->ops->list(all, on_adopted_list, o) == 0)
+        return;
+    if (err == VI_EREFUSED)
+        refused(o, detail);
+    else
+        failed(o, err ? err : VI_EIO,
+               err ? detail : "the disk is adopted: `violin disk list` shows its device");
+}
+
+void disks_do_disk_adopt(struct daemon *d, struct rpc_call *call)
+{
+    struct disks *all = host_disks(d)->ops;
+    char name[NAME_ASKED], path[DISK_PATH];
+    struct order *o;
+    int err;
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_text(call, "path", true, path, sizeof path) || !disks_there(d, call) ||
+        !new_name(d, call, name))
+        return;
+    if (path[0] != '/') {
+        rpc_error(
+            call, VI_EINVAL,
+            "`%s` is not a complete path: give that of a block device or file, beginning with `/`",
+            path);
+        return;
+    }
+    o = order_new(d, call);
+    if (!o)
+        return;
+    vi_rng_id(&d->rng, &o->disk);
+    memcpy(o->name, name, sizeof o->name);
+    err = all->ops->adopt(all, &o->disk, name, path, on_adopted, o);
+    if (err)
+        failed(o, err, "the agent can't be asked now: try again in a moment");
+}
+
+/* ---- remove ---- */
+
+static void on_removed(void *arg, int err, const char *detail)
+{
+    struct order *o = arg;
+    if (err) {
+        failed(o, err, detail);
+        return;
+    }
+    said(o, "is removed");
+    rpc_answer_nothing(o->call);
+}
+
+bool disks_in_hand(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
+{
+    if (!host_recovered(d))
+        rpc_error(call, VI_EAGAIN,
+                  "this host doesn't know yet which migrations aren't over: try again in a moment, "
+                  "or see what `violin status` says");
+    else if (handover_has_disk(d->handovers, &k->record.id))
+        rpc_error(call, VI_ESTATE,
+                  "the migration of %s isn't over, and it isn't decided which copy is the true "
+                  "one: see `violin handover list`",
+                  k->record.name);
+    return !host_recovered(d) || handover_has_disk(d->handovers, &k->record.id);
+}
+
+/* Also of guests that Violin didn't make, whose disks an operator may remove while they are off. */
+static bool is_in_no_record(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
+{
+    struct hv_description desc;
+    const struct kept_guest *g;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
+        if (g->is.want == WANT_NOTHING || !guest_described(&g->is, &desc))
+            continue;
+        for (unsigned i = 0; i < desc.n_disks; i++)
+            if (desc.disks[i].kind == HV_DISK_MOVABLE &&
+                vi_id_equal(&desc.disks[i].id, &k->record.id))
+                return rpc_refuse(call, VI_ESTATE, "%s stays: %s has it, too", k->record.name,
+                                  g->is.name);
+    }
+    return true;
+}
+
+/* Refuses what is wrong before the agent is asked. */
+static bool may_remove(struct daemon *d, struct rpc_call *call, const struct disk_info *k,
+                       bool force)
+{
+    char user[HV_NAME_MAX + 32], state[200];
+    const char *name = k->record.name;
+    disks_user(d, &k->record.id, user, sizeof user);
+    if (k->record.kind == DISK_ARRIVING && handover_has_disk(d->handovers, &k->record.id))
+        rpc_error(call, VI_ESTATE,
+                  "%s is %s: this copy is removed by itself if the migration fails (see `violin "
+                  "handover list`)",
+                  name, disks_state(d, k, state, sizeof state));
+    else if (disks_in_hand(d, call, k))
+        return false;
+    else if (user[0])
+        rpc_error(call, VI_ESTATE,
+                  "%s has it: use `violin disk detach %s` first, or remove the guest", user, name);
+    else if (k->record.kind == DISK_STANDBY && (k->busy || !force))
+        rpc_error(
+            call, VI_ESTATE,
+            "%s is the standby copy of a protected guest: use `violin env unprotect` first%s", name,
+            k->busy ? "" : ". It may be the last copy; to remove it all the same, use --force");
+    else if (k->record.kind == DISK_TRUE && !k->record.below[0] && !force)
+        rpc_error(call, VI_ESTATE,
+                  "%s is the true copy: its data would be lost, and a guest that isn't running may "
+                  "need it. To remove it all the same, use --force",
+                  name);
+    else
+        return true;
+    return false;
+}
+
+static void remove_copy(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
+{
+    struct disks *all = host_disks(d)->ops;
+    struct order *o = order_new(d, call);
+    int err;
+
+    if (!o)
+        return;
+    memcpy(o->name, k->record.name, sizeof o->name);
+    host_disk_is_unwanted(d, &k->record.id);
+    if (k->record.kind == DISK_ARRIVING) /* its migration is forgotten, and can't discard it */
+        err = all->ops->discard(all, &k->record.by, &k->record.id, on_removed, o);
+    else
+        err = all->ops->remove(all, &k->record.id, on_removed, o);
+    if (err)
+        failed(o, err, "the agent can't be asked now: try again in a moment");
+}
+
+static void remove_unless_last(struct disk_copies *q, const struct disk_info *k)
+{
+    bool confirmed = q->removed;
+
+    for (unsigned i = 0; i < q->roll.n; i++)
+        confirmed |= disks_supersedes(&q->copy[i], &k->record);
+    if (!confirmed)
+        rpc_error(
+            q->call, VI_ESTATE,
+            "this may be the last copy of %s: no host of this domain confirms that it has the true "
+            "one. `violin disk revive %s` uses it again; `--force` deletes it for good",
+            k->record.name, k->record.name);
+    else if (may_remove(q->d, q->call, k, false))
+        remove_copy(q->d, q->call, k);
+}
+
+static bool may_be_last(const struct disk_info *k)
+{
+    return k->record.kind == DISK_OLD && disk_is_deleted_by_remove(&k->record) && !k->replaced &&
+           k->record.worth != DISK_IS_VISITORS;
+}
+
+void disks_do_disk_remove(struct daemon *d, struct rpc_call *call)
+{
+    const struct disk_info *k;
+    char text[DISK_NAME];
+    uint64_t force = 0, unused = 0;
+
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
+        !rpc_param_uint(call, "force", 1, &force) || !rpc_param_uint(call, "unused", 1, &unused) ||
+        !(k = disks_named(d, call, text)) || (unused && !is_in_no_record(d, call, k)) ||
+        !may_remove(d, call, k, force == 1))
+        return;
+    if (!force && may_be_last(k))
+        (void)disks_ask_copies(d, call, &k->record.id, remove_unless_last);
+    else
+        remove_copy(d, call, k);
+}
+
+/* ---- attach, detach ---- */
+
+/* Writes into a kept guest's record which disks it has, so that it starts with the same ones next
+ * time. Returns "", or why that failed. */
+static const char *note(struct order *o, bool attach)
+{
+    struct provision *core = provision_core(o->d);
+    int err = attach ? provision_attached(core, &o->guest, &o->disk, o->vdev)
+                     : provision_detached(core, &o->guest, &o->disk);
+    return !err || err == VI_ENOTFOUND ? ""
+                                       : "the guest's record can't be changed: when violin starts "
+                                         "the guest again, it has the disks from before";
+}
+
+static void answer_guest(struct order *o, bool attach)
+{
+    const char *why = note(o, attach);
+    char text[HV_NAME_MAX + 40];
+    snprintf(text, sizeof text, attach ? "is attached to %s as %s" : "is detached from %s",
+             o->guest_name, o->vdev);
+    said(o, text);
+    host_look_again(o->d);
+    struct vi_writer *w = rpc_begin_map(o->call);
+    put_text(w, "disk", o->name);
+    put_text(w, "guest", o->guest_name);
+    put_text(w, "why", why);
+    if (attach)
+        put_text(w, "vdev", o->vdev);
+    rpc_end(o->call);
+}
+
+static void on_attached(void *arg, int err, const char *detail)
+{
+    if (err)
+        failed(arg, err, detail);
+    else
+        answer_guest(arg, true);
+}
+
+static void on_detached(void *arg, int err, const char *detail)
+{
+    if (err)
+        failed(arg, err, detail);
+    else
+        answer_guest(arg, false);
+}
+
+static bool may_attach(struct daemon *d, struct rpc_call *call, const struct disk_info *k,
+                       const struct hv_guest *g)
+{
+    char user[HV_NAME_MAX + 32];
+    const char *name = k->record.name;
+    unsigned writable = 0;
+    for (unsigned i = 0; i < g->n_disks; i++)
+        writable += g->disks[i].kind == HV_DISK_MOVABLE;
+    disks_user(d, &k->record.id, user, sizeof user);
+    if (k->record.kind == DISK_OLD)
+        rpc_error(call, VI_ESTATE,
+                  "%s is an old copy on this host, since its guest has migrated: `violin disk show "
+                  "%s` says where the true copy is",
+                  name, name);
+    else if (k->record.kind == DISK_STANDBY)
+        rpc_error(
+            call, VI_ESTATE,
+            "%s is a standby copy on this host: `violin disk show %s` says where the true copy is",
+            name, name);
+    else if (k->record.kind == DISK_ARRIVING)
+        rpc_error(call, VI_ESTATE,
+                  "%s isn't complete yet: it is migrating here (see `violin handover list`)", name);
+    else if (user[0])
+        rpc_error(call, VI_ESTATE, "%s has %s already: use `violin disk detach %s` first", user,
+                  name, name);
+    else if (handover_has_guest(d->handovers, &g->uuid))
+        rpc_error(call, VI_ESTATE,
+                  "%s is migrating: wait until it has arrived (see `violin handover list`)",
+                  g->name);
+    else if (disks_in_hand(d, call, k))
+        return false;
+    else if (writable >= HANDOVER_DISKS)
+        rpc_error(call, VI_ESTATE,
+                  "%s has %d writable disks already: with more it could no longer migrate", g->name,
+                  HANDOVER_DISKS);
+    else if (!host_hypervisor(d)->ops->attach)
+        rpc_error(call, VI_EUNSUPPORTED,
+                  "this host's hypervisor can't attach disks to running guests");
+    else
+        return true;
+    return false;
+}
+
+static bool has_vdev(const struct hv_guest *g, const char *vdev)
+{
+    for (unsigned i = 0; i < g->n_disks; i++)
+        if (!strcmp(g->disks[i].vdev, vdev))
+            return true;
+    return false;
+}
+
+static bool choose_vdev(struct rpc_call *call, const struct hv_guest *g, char vdev[16])
+{
+    bool given = vdev[0] != '\0';
+    /* A device model emulates xvda to xvdd, or to xvdf with AHCI, from the guest's next start. It
+     * can't be restricted then, or the guest couldn't migrate. */
+    unsigned first = g->type == HV_HVM ? 6 : 0;
+    if (given && !hv_vdev_ok(vdev))
+        return rpc_refuse(call, VI_EINVAL,
+                          "`%s` is no name for a disk in a guest: use one like `xvdb`", vdev);
+    for (unsigned i = first; !given && i < LETTERS && (!vdev[0] || has_vdev(g, vdev)); i++)
+        snprintf(vdev, 16, "xvd%c", (char)('a' + i));
+    if (!has_vdev(g, vdev))
+        return true;
+    rpc_error(call, VI_EEXIST,
+              given ? "%s has a disk %s already: use another name, or none to get the next free one"
+                    : "%s has disks up to %s, and no name is free: detach one first",
+              g->name, vdev);
+    return false;
+}
+
+void disks_do_disk_attach(struct daemon *d, struct rpc_call *call)
+{
+    const struct disk_info *k;
+    const struct hv_guest *g;
+    char text[DISK_NAME], guest[DAEMON_NAME], vdev[16];
+    struct order *o;
+    int err;
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
+        !rpc_param_text(call, "guest", true, guest, sizeof guest) ||
+        !rpc_param_text(call, "vdev", false, vdev, sizeof vdev) ||
+        !(k = disks_named(d, call, text)))
+        return;
+    g = host_guest_named(d, guest);
+    if (!g && host_guests_unknown(d)) {
+        rpc_error(call, VI_EAGAIN, "%s", host_guests_unknown(d));
+        return;
+    }
+    if (!g) {
+        rpc_error(call, VI_ENOTFOUND,
+                  "there is no guest `%.64s` on this host: `violin guests` shows those that are",
+                  guest);
+        return;
+    }
+    if (!may_attach(d, call, k, g) || !choose_vdev(call, g, vdev) || !(o = order_new(d, call)))
+        return;
+    o->disk = k->record.id;
+    o->guest = g->uuid;
+    memcpy(o->name, k->record.name, sizeof o->name);
+    memcpy(o->guest_name, g->name, sizeof o->guest_name);
+    memcpy(o->vdev, vdev, sizeof o->vdev);
+    err = host_hypervisor(d)->ops->attach(host_hypervisor(d), g->domid, &g->uuid, &k->record.id,
+                                          vdev, on_attached, o);
+    if (err)
+        failed(o, err, "the hypervisor can't be asked now: try again in a moment");
+}
+
+/* Finds the kept guest, which isn't running, that has this disk in its record. */
+static bool detach_kept(struct daemon *d, const struct disk_info *k, struct order *o)
+{
+    static struct provision_guest_view v;
+    for (unsigned pos = 0; provision_guest_next(provision_core(d), &pos, &v);)
+        for (unsigned i = 0; i < v.description.n_disks; i++)
+            if (v.description.disks[i].kind == HV_DISK_MOVABLE &&
+                vi_id_equal(&v.description.disks[i].id, &k->record.id)) {
+                o->guest = v.uuid;
+                memcpy(o->guest_name, v.description.name, sizeof o->guest_name);
+                return true;
+            }
+    return false;
+}
+
+void disks_do_disk_detach(struct daemon *d, struct rpc_call *call)
+{
+    const struct disk_info *k;
+    const struct hv_guest *g;
+    char text[DISK_NAME];
+    struct order *o;
+    int err;
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
+        !(k = disks_named(d, call, text)) || !(o = order_new(d, call)))
+        return;
+    o->disk = k->record.id;
+    memcpy(o->name, k->record.name, sizeof o->name);
+    g = host_disk_guest(d, &k->record.id);
+    if (!g && detach_kept(d, k, o)) {
+        answer_guest(o, false);
+    } else if (!g) {
+        failed(o, VI_ENOTFOUND, "no guest on this host has that disk");
+    } else if (handover_has_guest(d->handovers, &g->uuid)) {
+        failed(o, VI_ESTATE,
+               "its guest is migrating: wait until it has arrived (see `violin handover list`)");
+    } else {
+        o->guest = g->uuid;
+        memcpy(o->guest_name, g->name, sizeof o->guest_name);
+        err = !host_hypervisor(d)->ops->detach
+                  ? VI_EUNSUPPORTED
+                  : host_hypervisor(d)->ops->detach(host_hypervisor(d), g->domid, &g->uuid,
+                                                    &k->record.id, on_detached, o);
+        if (err)
+            failed(o, err,
+                   err == VI_EUNSUPPORTED
+                       ? "this host's hypervisor can't detach disks from running guests"
+                       : "the hypervisor can't be asked now: try again in a moment");
+    }
+}

@@ -1,0 +1,124 @@
+/* `violin disk revive`: an old copy becomes the true one, because that is lost. */
+#include "peer/daemon/disks/internal.h"
+
+#include "peer/base/err.h"
+#include "peer/daemon/core/rpc_fields.h"
+
+struct revival {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct vi_id disk;
+    int64_t stale_since;
+};
+
+static void on_listed(void *arg, int err)
+{
+    const struct revival *r = arg;
+    const struct disk_info *k = err ? NULL : host_disk(r->d, &r->disk);
+
+    if (!k) {
+        rpc_error(r->call, VI_EIO,
+                  "the disk is revived, but not listed yet: see `violin disk list`");
+        return;
+    }
+    daemon_record(r->d, EVENT_OF_DISK, k->record.name, "disk %s is revived from its old copy",
+                  k->record.name);
+
+    struct vi_writer *w = rpc_begin_map(r->call);
+    disks_write(r->d, w, k);
+    put_number(w, "stale_since", (double)r->stale_since);
+    rpc_end(r->call);
+}
+
+static void on_revived(void *arg, int err, const char *detail)
+{
+    struct revival *r = arg;
+
+    if (err)
+        rpc_error(r->call, err, "%s", detail[0] ? detail : vi_strerror(err));
+    else if ((err = host_disks_ask(r->d, on_listed, r)) != 0)
+        on_listed(r, err);
+}
+
+/* A host that doesn't answer, but doesn't count as dead yet; or NULL. */
+static const char *host_in_doubt(const struct disk_copies *q)
+{
+    struct gossip_member m;
+
+    for (size_t pos = 0; gossip_member_next(q->d->gossip, &pos, &m);)
+        if (m.state == GOSSIP_SUSPECT)
+            return net_member_name(q->d, &m.id);
+    return q->silent;
+}
+
+/* False: the call has its error. */
+static bool is_best_copy(const struct disk_copies *q, const struct disk_info *k, bool force)
+{
+    const char *name = k->record.name;
+
+    for (unsigned i = 0; i < q->roll.n; i++)
+        if (q->copy[i].here && disk_kind_has_device(q->copy[i].kind))
+            return rpc_refuse(q->call, VI_EEXIST, "%s isn't lost: %s has its %s copy", name,
+                              q->roll.host[i].name, disk_kind_name(q->copy[i].kind));
+
+    for (unsigned i = 0; i < q->roll.n && !force; i++)
+        if (q->copy[i].here &&
+            (q->copy[i].kind == DISK_STANDBY || q->copy[i].generation > k->record.generation))
+            return rpc_refuse(
+                q->call, VI_ESTATE,
+                "%s has a newer copy of %s: see `violin disk show %s`, or add `--force`",
+                q->roll.host[i].name, name, name);
+
+    const char *silent = force ? NULL : host_in_doubt(q);
+    if (silent)
+        return rpc_refuse(q->call, VI_EAGAIN,
+                          "%s doesn't answer, and may still use %s: try again when `violin "
+                          "members` shows it as dead",
+                          silent, name);
+
+    if (k->partial && !force)
+        return rpc_refuse(q->call, VI_ESTATE,
+                          "%s is half overwritten, so its file systems are probably damaged: "
+                          "restore a backup, or add `--force`",
+                          name);
+    return true;
+}
+
+static void on_copies(struct disk_copies *q, const struct disk_info *k)
+{
+    struct disks *agent = host_disks(q->d)->ops;
+    struct revival *r;
+
+    if (k->record.kind != DISK_OLD) {
+        rpc_error(q->call, VI_ESTATE, "%s is no old copy: this host has its %s copy",
+                  k->record.name, disk_kind_name(k->record.kind));
+        return;
+    }
+    if (disks_in_hand(q->d, q->call, k) || !is_best_copy(q, k, q->force))
+        return;
+
+    if (q->only_checks) {
+        disks_answer_copies(q, k);
+    } else if ((r = rpc_state(q->call, sizeof *r))) {
+        *r = (struct revival){q->d, q->call, q->disk, k->since};
+        int err = agent->ops->revive(agent, &r->disk, on_revived, r);
+        if (err)
+            rpc_error(q->call, err, "the agent can't be asked now: try again in a moment");
+    }
+}
+
+void disks_do_disk_revive(struct daemon *d, struct rpc_call *call)
+{
+    const struct disk_info *k;
+    struct disk_copies *q;
+    char text[DISK_NAME];
+    uint64_t check = 0, force = 0;
+
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
+        !rpc_param_uint(call, "check", 1, &check) || !rpc_param_uint(call, "force", 1, &force) ||
+        !(k = disks_named(d, call, text)) ||
+        !(q = disks_ask_copies(d, call, &k->record.id, on_copies)))
+        return;
+    q->only_checks = check;
+    q->force = force;
+}

@@ -1,0 +1,25 @@
+/* The state of envmove/, and what its files share. */
+#ifndef PEER_ENVMOVE_INTERNAL_H
+#define PEER_ENVMOVE_INTERNAL_H
+
+#include "peer/daemon/envmove/envmove.h"
+
+#define ENVMOVE_NOTES 64 /* decisions kept for `violin explain`; then the oldest is replaced */
+/* The first byte of this folder's records in the journal. Records of handovers begin with another
+ * one. */
+#define ENVMOVE_MARK 0x00
+
+struct envmove_daemon {
+    struct envmoves *core;
+    struct quotas *quotas;
+    bool represents; /* this host represents its domain, as the core was told */
+    vi_time warn_at;
+    uint64_t leased_kb; /* what leases kept when the policy last evaluated */
+    unsigned next_note;
+    struct envmove_note note[ENVMOVE_NOTES];
+};
+
+/* What a member asks of the domain's representative (CALL_ENVMOVE). */
+enum { ENVMOVE_ASK_START = 1, ENVMOVE_ASK_SHOW = 2, ENVMOVE_ASK_CANCEL = 3 };
+
+#endif

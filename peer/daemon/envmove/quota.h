@@ -1,0 +1,25 @@
+/* Keeps the guests of other domains' environments within the limits of `violin federate`, for as
+ * long as they are here. policy/envmove/quota.h has the method. */
+#ifndef PEER_ENVMOVE_QUOTA_H
+#define PEER_ENVMOVE_QUOTA_H
+
+#include "peer/daemon/core/daemon.h"
+#include "xen/hypervisor.h"
+
+struct quotas;
+struct quotas *quotas_new(void);
+void quotas_turn(struct daemon *d, vi_time now);
+/* CALL_QUOTA. */
+int quotas_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
+
+/* The memory that the policy may give the guest now. */
+uint64_t quotas_max_kb(struct daemon *d, const struct hv_guest *g);
+/* What guests of that home domain may still get here, beyond what they have. */
+uint64_t quotas_granted_kb(struct daemon *d, const struct vi_id *home);
+/* A guest leaves with the cap that it came with. */
+void quotas_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out);
+/* Do disks of so many sectors fit beside those of the domain's other guests on this host? */
+bool quotas_disks_fit(struct daemon *d, const char *domain, uint64_t sectors, char *why,
+                      size_t cap);
+
+#endif

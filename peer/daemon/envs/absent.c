@@ -1,0 +1,165 @@
+/* Hosts that took part in an environment when they were last heard, and can't be asked now. They
+ * may have guests of it, running or not. The gossip forgets a host that has left, and all of them
+ * at a restart, so the lists in the store count, too. */
+#include "peer/daemon/envs/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+
+#define LOOK_EVERY (5 * VI_SEC)
+#define RESTART    (30 * VI_SEC) /* a host whose Violin is restarted is back by then */
+
+struct search {
+    struct daemon *d;
+    envs_absent_each *each;
+    void *arg;
+};
+
+void envs_absent_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1])
+{
+    struct cert c;
+    bool kept = !net_is_listed(d, host) && d->keyring->kept(d, host, &c);
+    snprintf(out, CERT_NAME_MAX + 1, "%s", kept ? c.host : net_member_name(d, host));
+}
+
+static bool is_absent(struct daemon *d, const struct vi_id *host)
+{
+    if (vi_id_equal(host, &d->me.id) || keyring_revoked(d->keyring, host))
+        return false;
+    return !net_may_live(d, host);
+}
+
+static bool has_tag(const struct env_takes_part *t, const uint8_t tag[ENV_TAG_SIZE])
+{
+    for (unsigned i = 0; i < t->n; i++)
+        if (!memcmp(t->envs[i], tag, ENV_TAG_SIZE))
+            return true;
+    return false;
+}
+
+static void go_through(const struct search *s, const struct env_takes_part *t)
+{
+    struct absent_host h;
+    cert_peer_id(&h.id, t->key);
+    if (!t->n || !is_absent(s->d, &h.id))
+        return;
+
+    envs_absent_name(s->d, &h.id, h.name);
+    for (const struct env *e = envs_first(s->d); e; e = envs_next(s->d, e)) {
+        uint8_t none[ENV_TAG_SIZE];
+        if (!has_tag(t, e->def.id.b))
+            continue;
+        envs_tag_none_made(e, none);
+        h.made = !has_tag(t, none);
+        envs_tag_only_lan(e, none);
+        h.guests = !has_tag(t, none);
+        envs_tag_exposed(e, none);
+        h.exposed = e->protection.on ? has_tag(t, none) : h.guests;
+        s->each(s->arg, &h, e);
+    }
+}
+
+int envs_absent(struct daemon *d, envs_absent_each *each, void *arg)
+{
+    struct search s = {d, each, arg};
+    struct env_takes_part t;
+    struct gossip_record r;
+    size_t pos = 0;
+    while (gossip_record_next(d->gossip, &pos, &r))
+        if ((r.kind == ENV_RECORD_TAKES_PART || r.kind == ENV_RECORD_ALSO_TAKES_PART) &&
+            is_absent(d, &r.origin) && !decode_signed(env_takes_part, &t, r.bytes, r.len))
+            go_through(&s, &t);
+
+    struct store_rows stored = store_rows(d->store, STORE_TAKES_PART);
+    while (store_next(&stored))
+        if (!gossip_record_get(d->gossip, ENV_RECORD_TAKES_PART, &stored.key, &r) &&
+            !gossip_record_get(d->gossip, ENV_RECORD_ALSO_TAKES_PART, &stored.key, &r) &&
+            !decode_signed(env_takes_part, &t, stored.value, stored.len))
+            go_through(&s, &t);
+    return stored.err;
+}
+
+/* ---- in a sentence ---- */
+
+struct counted {
+    const struct env *env;
+    unsigned n;
+    struct absent_host first;
+};
+
+static void count(void *arg, const struct absent_host *h, const struct env *e)
+{
+    struct counted *c = arg;
+    if (e == c->env && h->made && c->n++ == 0)
+        c->first = *h;
+}
+
+bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t cap)
+{
+    struct counted c = {.env = e};
+    char id[VI_ID_TEXT], more[32] = "";
+    if (envs_absent(d, count, &c)) {
+        snprintf(why, cap, "%s", store_error(d->store));
+        return true;
+    }
+    if (!c.n)
+        return false;
+
+    if (c.n > 1)
+        snprintf(more, sizeof more, ", like %u more,", c.n - 1);
+    snprintf(why, cap,
+             "%.32s%s is absent and may have guests of it: bring it back, or use `violin revoke "
+             "%.8s` if it is gone for good",
+             c.first.name, more, vi_id_format(&c.first.id, id));
+    return true;
+}
+
+/* ---- the warning ---- */
+
+struct missed {
+    struct daemon *d;
+    bool (*sleeps)(const struct daemon *d, const struct vi_id *host);
+    const struct env *env; /* NULL: nobody is missed */
+    struct absent_host first;
+    bool more;
+};
+
+/* Of protected guests, protect/ knows better where they are. */
+static void miss(void *arg, const struct absent_host *h, const struct env *e)
+{
+    struct missed *m = arg;
+    if (!h->exposed || e->removed || m->sleeps(m->d, &h->id))
+        return;
+
+    if (!m->env) {
+        m->env = e;
+        m->first = *h;
+    }
+    m->more |= !vi_id_equal(&h->id, &m->first.id);
+}
+
+void envs_warn_of_absent(struct daemon *d, vi_time now,
+                         bool (*sleeps)(const struct daemon *d, const struct vi_id *host))
+{
+    struct missed m = {.d = d, .sleeps = sleeps};
+    char id[VI_ID_TEXT];
+    if (now < d->envs->next_absent)
+        return;
+
+    d->envs->next_absent = now + LOOK_EVERY * (gossip_is_large(d->gossip) ? 6 : 1);
+    (void)envs_absent(d, miss, &m);
+    if (!m.env || !d->envs->absent_since)
+        d->envs->absent_since = m.env ? now : 0;
+    if (!m.env || now - d->envs->absent_since < RESTART) {
+        daemon_warn(d, WARN_AWAY, NULL);
+        return;
+    }
+
+    daemon_warn(d, WARN_AWAY,
+                "%s%s is absent, and guests of %s may be down with it: `systemctl start violin` "
+                "there, or `violin revoke %.8s` if it is gone for good",
+                m.first.name, m.more ? ", like others," : "", m.env->def.name,
+                vi_id_format(&m.first.id, id));
+}

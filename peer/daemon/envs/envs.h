@@ -1,0 +1,230 @@
+/* The environments that this host knows: their signed definitions, their bridges here, and which
+ * hosts take part in each. */
+#ifndef PEER_ENVS_ENVS_H
+#define PEER_ENVS_ENVS_H
+
+#include "peer/daemon/authority/authority.h"
+#include "peer/daemon/envs/record.h"
+#include "peer/daemon/host/host.h"
+#include "peer/daemon/net/net.h"
+
+#define ENV_PARTICIPANTS 1024 /* other hosts of one environment that this host sends frames to */
+
+/* What this host has of an environment that is an existing bridge. */
+struct env_lan {
+    char bridge[ENV_BRIDGE_MAX]; /* its name here; "": none */
+    bool proved;                 /* that bridge is the environment's LAN */
+    unsigned guests;             /* of local_guests: they have no card on Violin's own bridge */
+    /* peer/daemon/ethernet/ keeps these: the bridge is proved and connected; this host carries the
+     * LAN to others; hosts that lack the LAN take part */
+    bool near, carries, others_lack;
+    bool others_have; /* another host takes part, and isn't known to lack the LAN */
+};
+
+/* An environment as this host knows it. */
+struct env {
+    bool used;          /* this place in the table is taken */
+    bool open, opening; /* its bridge is there; the agent is creating it */
+    bool removed;       /* from the domain, but it stays here while this host has guests of it */
+    struct env_definition def;
+    vi_time retry_at;      /* when to try again to create the bridge */
+    char problem[120];     /* why it can't be created; "": it can */
+    unsigned local_guests; /* guests that are on this host now */
+    unsigned kept;         /* guests that Violin made and this host keeps, running or not */
+    unsigned expecting;    /* migrations that bring a guest to this host */
+    bool attached;         /* a LAN is connected to it on this host */
+    struct env_lan lan;
+    /* After its last guest has left, this host takes part until then, and passes on frames that
+     * still arrive for the guest. */
+    vi_time lingers_until;
+    vi_time exposed_since; /* it is protected, but a guest here isn't; 0: that isn't so */
+    struct env_protection protection; /* what an operator has ordered; it may not hold yet */
+    struct env_migration migration;
+    uint32_t priority; /* this and the rules are kept by peer/daemon/places/rules.c */
+    unsigned n_rules;
+    struct policy_rule rule[ENV_RULES];
+    uint8_t rule_page[ENV_RULES]; /* the page of the record store that each rule is in */
+    unsigned n_participants;
+    struct vi_id participants[ENV_PARTICIPANTS]; /* other hosts that take part */
+    unsigned place; /* in the table; it stays when the environment is forgotten */
+};
+
+/* Questions about other domains, which folders above this one answer. */
+struct envs_foreign {
+    /* Was this environment of another domain signed there, and is it allowed here? If so, *c gets
+     * the signer's certificate. */
+    bool (*may_define)(struct daemon *d, const struct env_definition *e, struct cert *c);
+    /* Is there room for another environment of its domain? */
+    bool (*has_room_for)(struct daemon *d, const struct gossip *g, const struct env_definition *e);
+    /* Writes up to `most` hosts of other domains that take part, and returns how many. */
+    unsigned (*participants)(struct daemon *d, const struct env *e, struct vi_id *out,
+                             unsigned most);
+    /* Does this domain trust the other one? */
+    bool (*known)(struct daemon *d, const char *domain);
+};
+
+/* What other folders do when an environment changes. peer/daemon/wiring.c fills them in. */
+struct envs_hooks {
+    /* This host hears of the environment for the first time. */
+    void (*known)(struct daemon *d, struct env *e);
+    /* Its bridge is there. The receiver owns the descriptor `tap`. */
+    void (*opened)(struct daemon *d, struct env *e, int tap, bool vnet);
+    void (*changed)(struct daemon *d, struct env *e);
+    void (*closing)(struct daemon *d, struct env *e);
+    /* Other hosts may have begun or ceased to take part. */
+    void (*participants)(struct daemon *d, struct env *e);
+    /* This host may have begun or ceased to take part in environments. */
+    void (*away)(struct daemon *d);
+    /* The name of a living member that runs the previous release, or NULL. */
+    const char *(*older_host)(struct daemon *d);
+    struct envs_foreign foreign;
+};
+
+/* ---- finding an environment; NULL if this host knows none like it ---- */
+struct env *envs_by_id(struct daemon *d, const struct vi_id *id);
+/* NAME or NAME@DOMAIN, or the name of its bridge. Without a domain, the own domain's environment
+ * comes before others. If several share a name, all hosts choose the same. */
+struct env *envs_by_name(struct daemon *d, const char *name);
+/* By its own bridge, or by a declared one. */
+struct env *envs_by_bridge(struct daemon *d, const char *bridge);
+/* The one whose rules, or whose settings for migration, this record has. */
+const struct env *envs_ruled_by(struct daemon *d, const struct gossip_record *r);
+/* Another environment with the name and home of e. */
+const struct env *envs_same_name(const struct daemon *d, const struct env *e);
+/* The environment that a guest belongs to: that of its first interface's bridge, or the one for
+ * guests without any. */
+struct env *envs_of_guest(struct daemon *d, const struct hv_guest *g);
+/* Does the guest have an interface in this environment? */
+bool envs_has_guest(struct daemon *d, const struct env *e, const struct hv_guest *g);
+/* Does it have interfaces in several environments? */
+bool envs_joined_by(struct daemon *d, const struct hv_guest *g);
+/* Is that other host among its participants? */
+bool envs_has_host(const struct env *e, const struct vi_id *host);
+/* The environments that this host knows; NULL after the last. */
+struct env *envs_first(const struct daemon *d);
+struct env *envs_next(const struct daemon *d, const struct env *e);
+/* How many places of the table were ever used. Loops end there, since many run at each turn. */
+unsigned envs_places(const struct daemon *d);
+/* Place i (0 to ENV_MAX - 1) of the table. Don't write there unless it is `used`. */
+struct env *envs_at(const struct daemon *d, unsigned i);
+
+/* ---- what operators order: 0, or a vi_err with why ---- */
+/* For a host that goes on to make guests: no other host creates the same environment. */
+int envs_create(struct daemon *d, const char *name, unsigned shares, bool strict, char *why,
+                size_t cap);
+/* Hosts that create environments of one name at the same moment create the same environment.
+ * bridge: the existing one that it is, or "". */
+int envs_create_alike(struct daemon *d, const char *name, unsigned shares, bool strict,
+                      const char *bridge, char *why, size_t cap);
+/* If several environments share the name, the last one that nobody uses is removed. */
+int envs_remove(struct daemon *d, const char *name, char *why, size_t cap);
+/* Allows or denies the environment's guests another domain. */
+int envs_allow(struct daemon *d, const char *name, const char *domain, bool allow, char *why,
+               size_t cap);
+/* Limits what its guests on one host may send to other hosts, in MiB/s. 0 means no limit. */
+int envs_limit(struct daemon *d, const char *name, unsigned bandwidth, char *why, size_t cap);
+/* May this host change the environment's protection? */
+int envs_may_protect(const struct daemon *d, const struct env *e, char *why, size_t cap);
+int envs_protect(struct daemon *d, struct env *e, const struct env_protection *p, char *why,
+                 size_t cap);
+int envs_set_migration(struct daemon *d, struct env *e, const struct env_migration *m, char *why,
+                       size_t cap);
+
+/* ---- migration.c ---- */
+/* The environment's `max-pause`, or else this host's; 0: neither has one. e may be NULL. */
+vi_time envs_max_pause(const struct daemon *d, const struct env *e);
+/* Would a guest that can't migrate live stand still for longer, so that only an order or a drain
+ * migrates it? */
+bool envs_stands_too_long(struct daemon *d, const struct hv_guest *g);
+
+/* ---- who takes part ---- */
+/* Does this host take part, so that other hosts send it the environment's frames? */
+bool envs_takes_part(const struct env *e);
+/* Tells the domain in which environments this host takes part, if that has changed. */
+void envs_publish(struct daemon *d);
+/* Finds out which other hosts take part in which environments. */
+void envs_participants(struct daemon *d);
+/* The same after a change of a member or its list. In a large domain it waits for further changes.
+ */
+void envs_participants_changed(struct daemon *d);
+/* Before the good-bye: a host whose last guest has just left must not be missed for it. */
+void envs_leave(struct daemon *d);
+
+struct absent_host {
+    struct vi_id id;
+    char name[CERT_NAME_MAX + 1];
+    bool guests;  /* it may have guests of the environment, */
+    bool exposed; /* such that no other host starts, */
+    bool made;    /* and such that Violin made */
+};
+/* As net_member_name(), but also for a host that this process has never heard. */
+void envs_absent_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1]);
+typedef void envs_absent_each(void *arg, const struct absent_host *h, const struct env *e);
+/* Calls `each` for every member that isn't alive, with every environment that it last took part in.
+ * Returns 0 or the store's error. */
+int envs_absent(struct daemon *d, envs_absent_each *each, void *arg);
+/* May such a host have guests of e that Violin made? Then why names it, and what to do. */
+bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t cap);
+/* Warns of an absent host that may have guests which no other host starts. */
+void envs_warn_of_absent(struct daemon *d, vi_time now,
+                         bool (*sleeps)(const struct daemon *d, const struct vi_id *host));
+
+/* ---- a new list of guests: see struct host_hooks ---- */
+/* Records an event for each guest that has come or gone. */
+void envs_say_changes(struct daemon *d, const struct hv_guest *guests, unsigned n);
+void envs_count_guests(struct daemon *d);
+
+/* ---- the daemon's life ---- */
+struct envs *envs_new(const struct envs_hooks *hooks);
+void envs_free(struct daemon *d);
+void envs_load(struct daemon *d);
+void envs_turn(struct daemon *d, vi_time now);
+/* Of struct gossip_config: removed environments are forgotten when there are too many, those first
+ * that were created first. */
+uint64_t envs_spent(void *d, uint8_t kind, const uint8_t *bytes, size_t len);
+/* The gossip has a new record. */
+void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key);
+/* Signs definitions and protections again that new members would not believe, with this host's
+ * present certificate: those that revoked hosts have signed, and those that this host signed under
+ * an older authority key. With `all`, also those that others signed under an older key. */
+void envs_resign(struct daemon *d, bool all);
+/* Is a record with this signer one of these? */
+bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool all);
+
+/* ---- judge.c: is a record about an environment valid, and may its signer sign it? ---- */
+bool envs_accept(struct daemon *d, const struct gossip_record *in);
+bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct gossip_record *in);
+bool envs_good_rules(struct daemon *d, const struct gossip_record *in);
+bool envs_good_migration(struct daemon *d, const struct gossip_record *in);
+
+/* ---- bridges.c: bridges that exist already, and are declared for an environment ---- */
+
+struct env *envs_by_declared(struct daemon *d, const char *bridge);
+/* Is the card on a declared bridge that isn't proved to be its environment's LAN? */
+bool envs_card_is_apart(struct daemon *d, const struct hv_vif *card);
+/* Marks the guests with such a card as not movable: their LAN wouldn't follow them. */
+void envs_pin_apart(struct daemon *d, struct hv_guest *guests, unsigned n);
+bool envs_bridge_allowed(const struct daemon *d, const char *bridge); /* by root's settings */
+/* Could this bridge of this host be declared? 0, or a vi_err with why. */
+int envs_may_declare(struct daemon *d, const char *bridge, char *why, size_t cap);
+/* Does a guest of it migrate from or to this host? Then why says so. */
+bool envs_say_migrating(struct daemon *d, const struct env *e, char *why, size_t cap);
+/* Stores which bridge this host has for the environment, or "". Returns 0 or VI_EIO. */
+int envs_bridge_set(struct daemon *d, struct env *e, const char *bridge, bool proved);
+
+/* ---- unmanaged.c: guests that are in no environment ---- */
+
+/* Adds an obstacle for each card outside all environments, as a head has one: its network is only
+ * on this host. Also for a guest without any, until such guests are declared. */
+void envs_pin_undeclared(struct daemon *d, struct hv_guest *guests, unsigned n);
+bool envs_is_unmanaged(struct daemon *d, const struct hv_guest *g);
+/* After each new list of guests. */
+void envs_measure_unmanaged(struct daemon *d);
+/* What it used lately, in percent of one CPU. False, and 0: that isn't known yet. */
+bool envs_unmanaged_cpu(const struct daemon *d, const struct hv_guest *g, double *pct);
+/* How long it has waited for a CPU, in the same unit. */
+double envs_unmanaged_steal(const struct daemon *d, const struct hv_guest *g);
+/* Returns out. */
+const char *envs_why_unmanaged(const struct hv_guest *g, char *out, size_t cap);
+
+#endif

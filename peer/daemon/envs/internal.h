@@ -1,0 +1,94 @@
+/* The state of envs/, and what its files share. */
+#ifndef PEER_ENVS_INTERNAL_H
+#define PEER_ENVS_INTERNAL_H
+
+#include "peer/daemon/envs/envs.h"
+
+struct unmanaged_guest {
+    uint32_t domid;
+    uint64_t cpu_time_ns, steal_ns;
+    vi_time at; /* when that was read */
+    bool measured;
+    double pct, steal_pct;
+};
+
+struct envs {
+    const struct envs_hooks *hooks;
+    struct env *env[ENV_MAX]; /* NULL: this place has never been used */
+    unsigned places;          /* no later place of `env` was ever used */
+    /* The lists of environments in which this host takes part, as others were told last. */
+    struct {
+        bool told;
+        struct env_takes_part list;
+    } published[ENV_LISTS];
+    vi_time participants_due;          /* 0: they are up to date */
+    char warned[300];                  /* by envs_warn() last; "": nothing */
+    bool ignores;                      /* a definition had no place or no bridge */
+    bool has_made_way;                 /* since then, an environment was removed */
+    vi_time next_absent, absent_since; /* absent.c; 0: nobody is */
+    unsigned n_unmanaged;
+    struct unmanaged_guest unmanaged[HV_GUESTS_MAX];
+};
+
+/* envs.c: may this host sign records about environments? 0, or VI_EAUTH with why. */
+int envs_may_sign(const struct daemon *d, char *why, size_t cap);
+
+/* bridges.c */
+/* Fills in which bridge this host has for it, and whether that is proved. */
+void envs_bridge_load(struct daemon *d, struct env *e);
+/* The name of a guest of it that migrates from or to this host, or NULL. */
+const char *envs_migrating(struct daemon *d, const struct env *e);
+/* May it be removed, with its guests left where they are? 0, or VI_EREFUSED with why. */
+int envs_may_undeclare(struct daemon *d, const struct env *e, char *why, size_t cap);
+
+/* annex.c. `kind` is ENV_RECORD_PROTECTION or ENV_RECORD_MIGRATION. */
+struct stored_annex {
+    struct vi_id key;
+    struct env_annex head;
+    struct cert cert;
+    size_t len;
+    uint8_t bytes[ENV_RECORD_MAX];
+};
+/* Reads the stored record, and gives it to the gossip. False: the environment has none. */
+bool envs_annex_load(struct daemon *d, unsigned kind, const struct env *e, struct stored_annex *s);
+void envs_annex_forget(struct daemon *d, unsigned kind, const struct env *e);
+/* Must this host sign it again? `all` as for envs_resign(). */
+bool envs_annex_outdated(struct daemon *d, unsigned kind, const struct env *e, bool all);
+/* Fills in the beginning of its next version. */
+int envs_annex_begin(struct daemon *d, unsigned kind, const struct env *e, struct env_annex *next);
+/* len: what the encoder returned, which may be an error. */
+int envs_annex_publish(struct daemon *d, unsigned kind, const struct env *e, uint64_t version,
+                       const uint8_t *bytes, int len);
+
+/* migration.c */
+void envs_migration_came(struct daemon *d, const struct gossip_record *r);
+void envs_migration_load(struct daemon *d, struct env *e);
+void envs_migration_resign(struct daemon *d, struct env *e, bool all);
+
+/* protection.c */
+void envs_protection_came(struct daemon *d, const struct gossip_record *r);
+void envs_protection_load(struct daemon *d, struct env *e);
+void envs_protection_resign(struct daemon *d, struct env *e, bool all);
+
+/* participants.c */
+/* The gossip has a new list of another host. */
+void envs_list_came(struct daemon *d, const struct gossip_record *r);
+void envs_load_lists(struct daemon *d);
+
+/* names.c */
+/* Fills in the nonce and the id of an environment that several hosts may create at once. */
+void envs_number(struct daemon *d, struct env_definition *def);
+/* The environment that is removed by this name or bridge. */
+const struct env *envs_to_remove(struct daemon *d, const char *name);
+/* Warns of environments that share a name, and of removed ones that still have guests here. */
+void envs_warn(struct daemon *d);
+
+/* A further tag in a host's list: it takes part in e, but has no guest that Violin made. Earlier
+ * releases take it for an environment that they don't know. */
+void envs_tag_none_made(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
+/* And this one says that the host takes part only because it has the environment's LAN. */
+void envs_tag_only_lan(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
+/* And this one that it has a guest without protection, though the environment is protected. */
+void envs_tag_exposed(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
+
+#endif

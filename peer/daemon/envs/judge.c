@@ -1,0 +1,124 @@
+/* Decides whether a record about an environment is valid: is it whole, and was it signed by a host
+ * that may sign it? */
+#include "peer/daemon/envs/internal.h"
+
+#include <string.h>
+
+bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct gossip_record *in)
+{
+    struct env_definition e;
+    struct cert c;
+    if (env_definition_decode(&e, in->bytes, in->len) ||
+        !(!strcmp(e.home, d->me.cert.domain) ? keyring_reads(d->keyring, e.cert, e.cert_len, &c)
+                                             : d->envs->hooks->foreign.may_define(d, &e, &c)))
+        return false;
+    return vi_id_equal(&e.id, &in->key) && identity_is_key_of(c.ed, &in->origin) &&
+           e.version == in->version && (c.caps & CERT_ENV) && !strcmp(e.home, c.domain) &&
+           env_record_verify(in->bytes, in->len, c.ed) == 0 &&
+           d->envs->hooks->foreign.has_room_for(d, g, &e);
+}
+
+/* Is the record signed by its origin, and may that host define the environment? The definition must
+ * be known before. */
+static bool signed_like_definition(struct daemon *d, const struct vi_id *env, const uint8_t *cert,
+                                   unsigned cert_len, const struct gossip_record *in)
+{
+    static struct env_definition def;
+    const struct env *e = envs_by_id(d, env);
+    struct cert c;
+    if (!e)
+        return false;
+
+    def = e->def;
+    memcpy(def.cert, cert, sizeof def.cert);
+    def.cert_len = cert_len;
+    if (!(!strcmp(def.home, d->me.cert.domain) ? keyring_reads(d->keyring, cert, cert_len, &c)
+                                               : d->envs->hooks->foreign.may_define(d, &def, &c)))
+        return false;
+
+    return identity_is_key_of(c.ed, &in->origin) && (c.caps & CERT_ENV) &&
+           !strcmp(def.home, c.domain) && env_record_verify(in->bytes, in->len, c.ed) == 0;
+}
+
+bool envs_good_rules(struct daemon *d, const struct gossip_record *in)
+{
+    static struct env_rules r;
+    struct vi_id its;
+    if (env_rules_decode(&r, in->bytes, in->len))
+        return false;
+
+    env_rules_key(&its, &r.env, r.page);
+    return vi_id_equal(&its, &in->key) && r.version == in->version &&
+           signed_like_definition(d, &r.env, r.cert, r.cert_len, in);
+}
+
+bool envs_good_migration(struct daemon *d, const struct gossip_record *in)
+{
+    struct env_migration_record m;
+    struct vi_id its;
+    if (decode_signed(env_migration_record, &m, in->bytes, in->len))
+        return false;
+
+    env_migration_key(&its, &m.head.env);
+    return vi_id_equal(&its, &in->key) && m.head.version == in->version &&
+           signed_like_definition(d, &m.head.env, m.head.cert, m.head.cert_len, in);
+}
+
+const struct env *envs_ruled_by(struct daemon *d, const struct gossip_record *r)
+{
+    static struct env_rules page;
+    struct env_annex a;
+    if (r->kind == ENV_RECORD_RULES)
+        return env_rules_decode(&page, r->bytes, r->len) ? NULL : envs_by_id(d, &page.env);
+    return decode_signed(env_annex, &a, r->bytes, r->len) ? NULL : envs_by_id(d, &a.env);
+}
+
+/* Only the home domain knows an environment's protection. */
+static bool good_protection(struct daemon *d, const struct gossip_record *in)
+{
+    struct env_protection_record p;
+    const struct env *e =
+        env_protection_decode(&p, in->bytes, in->len) ? NULL : envs_by_id(d, &p.env);
+    struct vi_id its;
+    struct cert c;
+    if (!e || strcmp(e->def.home, d->me.cert.domain) ||
+        !keyring_reads(d->keyring, p.cert, p.cert_len, &c))
+        return false;
+    env_protection_key(&its, &p.env);
+    return vi_id_equal(&its, &in->key) && identity_is_key_of(c.ed, &in->origin) &&
+           p.version == in->version && (c.caps & CERT_ENV) && net_ours(d, &c) &&
+           env_record_verify(in->bytes, in->len, c.ed) == 0;
+}
+
+/* A list of the environments in which a host takes part. Only lists of members are accepted:
+ * anybody can make keys, and could fill the store with lists that these sign. */
+static bool good_list(const struct daemon *d, const struct gossip_record *in)
+{
+    bool first = in->kind == ENV_RECORD_TAKES_PART;
+    struct env_takes_part t;
+    struct vi_id id, its;
+    bool good = false;
+    if (decode_signed(env_takes_part, &t, in->bytes, in->len))
+        return false;
+    cert_peer_id(&id, t.key);
+    for (unsigned list = first ? 0 : 1; list < (first ? 1 : ENV_LISTS) && !good; list++) {
+        env_list_key(&its, &id, list);
+        good = vi_id_equal(&its, &in->key);
+    }
+    return good && vi_id_equal(&id, &in->origin) && t.version == in->version &&
+           net_is_listed(d, &id) && !keyring_revoked(d->keyring, &id) &&
+           env_record_verify(in->bytes, in->len, t.key) == 0;
+}
+
+bool envs_accept(struct daemon *d, const struct gossip_record *in)
+{
+    switch (in->kind) {
+    case ENV_RECORD_DEFINITION: return envs_good_definition(d, d->gossip, in);
+    case ENV_RECORD_RULES: return envs_good_rules(d, in);
+    case ENV_RECORD_PROTECTION: return good_protection(d, in);
+    case ENV_RECORD_MIGRATION: return envs_good_migration(d, in);
+    case ENV_RECORD_TAKES_PART:
+    case ENV_RECORD_ALSO_TAKES_PART: return good_list(d, in);
+    default: return false;
+    }
+}

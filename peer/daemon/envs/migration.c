@@ -1,0 +1,85 @@
+/* An environment's settings for migration: the longest pause, and whether what its guests send may
+ * be packed, and be left out where the other host has it already. The same record has its
+ * `min-memory`. */
+#include "peer/daemon/envs/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/fail.h"
+
+void envs_migration_came(struct daemon *d, const struct gossip_record *r)
+{
+    struct env_migration_record m;
+    struct env *e = decode_signed(env_migration_record, &m, r->bytes, r->len)
+                        ? NULL
+                        : envs_by_id(d, &m.head.env);
+    if (!e)
+        return;
+
+    daemon_store_put(d, STORE_RECORD, &r->key, r->bytes, r->len);
+    e->migration = m.is;
+}
+
+void envs_migration_load(struct daemon *d, struct env *e)
+{
+    struct env_migration_record m;
+    struct stored_annex s;
+    if (envs_annex_load(d, ENV_RECORD_MIGRATION, e, &s) &&
+        !decode_signed(env_migration_record, &m, s.bytes, s.len))
+        e->migration = m.is;
+}
+
+static int publish(struct daemon *d, struct env *e, const struct env_migration *m)
+{
+    struct env_migration_record next = {.is = *m};
+    uint8_t b[ENV_RECORD_MAX];
+    int err = envs_annex_begin(d, ENV_RECORD_MIGRATION, e, &next.head);
+    if (err)
+        return err;
+
+    return envs_annex_publish(d, ENV_RECORD_MIGRATION, e, next.head.version, b,
+                              encode_signed(env_migration_record, &next, d->me.ed_sk, b, sizeof b));
+}
+
+int envs_set_migration(struct daemon *d, struct env *e, const struct env_migration *m, char *why,
+                       size_t cap)
+{
+    int err;
+    if (strcmp(e->def.home, d->me.cert.domain))
+        return vi_fail(
+            VI_EAUTH, why, cap,
+            "%s belongs to the domain %s: only that domain says how it migrates and lends",
+            e->def.name, e->def.home);
+    err = envs_may_sign(d, why, cap);
+    if (err)
+        return err;
+
+    err = publish(d, e, m);
+    if (err)
+        snprintf(why, cap, "the settings of %s can't be published: %s", e->def.name,
+                 vi_strerror(err));
+    return err;
+}
+
+void envs_migration_resign(struct daemon *d, struct env *e, bool all)
+{
+    int err =
+        envs_annex_outdated(d, ENV_RECORD_MIGRATION, e, all) ? publish(d, e, &e->migration) : 0;
+    if (err)
+        daemon_warn(d, WARN_GUEST, "the settings of %s can't be signed again: %s", e->def.name,
+                    vi_strerror(err));
+}
+
+vi_time envs_max_pause(const struct daemon *d, const struct env *e)
+{
+    if (e && e->migration.max_pause_ms)
+        return e->migration.max_pause_ms * VI_MSEC;
+    return (vi_time)(d->cfg.max_pause * VI_SEC);
+}
+
+bool envs_stands_too_long(struct daemon *d, const struct hv_guest *g)
+{
+    return g->pauses &&
+           host_standstill_of(d, g) * VI_SEC > (double)envs_max_pause(d, envs_of_guest(d, g));
+}

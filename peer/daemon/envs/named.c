@@ -1,0 +1,26 @@
+/* Environments at the control socket: the one that a call names, and the names of its hosts. */
+#include "peer/daemon/envs/named.h"
+
+#include "peer/base/err.h"
+
+struct env *envs_named(struct daemon *d, struct rpc_call *call)
+{
+    char name[128];
+    struct env *e;
+    if (!rpc_param_text(call, "name", true, name, sizeof name))
+        return NULL;
+    e = envs_by_name(d, name);
+    if (!e)
+        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`; `violin env list` shows them",
+                  name);
+    return e;
+}
+
+void envs_write_hosts(struct daemon *d, struct vi_writer *w, const struct env *e)
+{
+    put_array_of(w, "hosts", e->n_participants + (e->local_guests ? 1 : 0));
+    if (e->local_guests)
+        vi_write_str(w, d->me.name);
+    for (unsigned i = 0; i < e->n_participants; i++)
+        vi_write_str(w, net_member_name(d, &e->participants[i]));
+}

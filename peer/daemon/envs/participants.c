@@ -1,0 +1,282 @@
+/* Who takes part in which environments. Each host tells in signed lists in which ones it does. A
+ * list has a fixed part of this host's table of environments, so that an environment never changes
+ * lists: while the two lists were under way, other hosts would cut it off. */
+#include "peer/daemon/envs/internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "policy/survive/survive.h"
+
+#define PROTECTION_BEGINS (8 * VI_SEC)
+#define GATHER            (500 * VI_MSEC) /* reading the lists of 10,000 hosts takes milliseconds */
+
+/* The environments of this host by their tags. */
+struct tagged {
+    uint8_t tag[ENV_TAG_SIZE];
+    struct env *env;
+};
+struct tags {
+    unsigned n;
+    struct tagged of[ENV_MAX];
+};
+
+static int by_tag(const void *a, const void *b)
+{
+    return memcmp(((const struct tagged *)a)->tag, ((const struct tagged *)b)->tag, ENV_TAG_SIZE);
+}
+
+static void read_tags(struct daemon *d, struct tags *t)
+{
+    t->n = 0;
+    for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        memcpy(t->of[t->n].tag, e->def.id.b, ENV_TAG_SIZE);
+        t->of[t->n++].env = e;
+    }
+    qsort(t->of, t->n, sizeof t->of[0], by_tag);
+}
+
+static struct env *find(const struct tags *t, const uint8_t tag[ENV_TAG_SIZE])
+{
+    struct tagged key;
+    const struct tagged *found;
+    memcpy(key.tag, tag, ENV_TAG_SIZE);
+    found = bsearch(&key, t->of, t->n, sizeof t->of[0], by_tag);
+    return found ? found->env : NULL;
+}
+
+static bool is_list(const struct gossip_record *r)
+{
+    return r->kind == ENV_RECORD_TAKES_PART || r->kind == ENV_RECORD_ALSO_TAKES_PART;
+}
+
+void envs_participants(struct daemon *d)
+{
+    struct tags tags;
+    struct env_takes_part t;
+    struct gossip_record r;
+    size_t pos = 0;
+    d->envs->participants_due = 0;
+    read_tags(d, &tags);
+    for (unsigned i = 0; i < tags.n; i++)
+        tags.of[i].env->n_participants = 0;
+    while (gossip_record_next(d->gossip, &pos, &r)) {
+        if (!is_list(&r) || vi_id_equal(&r.origin, &d->me.id) ||
+            decode_signed(env_takes_part, &t, r.bytes, r.len))
+            continue;
+        if (!net_may_live(d, &r.origin))
+            continue;
+        for (unsigned i = 0; i < t.n; i++) {
+            struct env *e = find(&tags, t.envs[i]);
+            if (e && e->n_participants < ENV_PARTICIPANTS)
+                e->participants[e->n_participants++] = r.origin;
+        }
+    }
+    for (unsigned i = 0; i < tags.n; i++) {
+        struct env *e = tags.of[i].env;
+        e->n_participants += d->envs->hooks->foreign.participants(
+            d, e, e->participants + e->n_participants, ENV_PARTICIPANTS - e->n_participants);
+        d->envs->hooks->participants(d, e);
+    }
+}
+
+void envs_participants_changed(struct daemon *d)
+{
+    if (!gossip_is_large(d->gossip))
+        envs_participants(d);
+    else if (!d->envs->participants_due)
+        d->envs->participants_due = daemon_now() + GATHER;
+}
+
+static bool is_stored(struct daemon *d, const struct vi_id *key)
+{
+    size_t len;
+    return store_get(d->store, STORE_TAKES_PART, key, NULL, 0, &len) != VI_ENOTFOUND;
+}
+
+/* A list from before a restart may come back with a greater version, if the clock was ahead then.
+ * It would replace the present one for good, and cut this host's guests off. */
+static void outbid_former_list(struct daemon *d, const struct gossip_record *r)
+{
+    struct vi_id key;
+
+    for (unsigned list = 0; list < ENV_LISTS; list++) {
+        env_list_key(&key, &d->me.id, list);
+        if (vi_id_equal(&key, &r->key) && r->version > d->envs->published[list].list.version)
+            d->envs->published[list].told = false;
+    }
+}
+
+/* Stores the list of another host that has an environment in common with this one. So after a
+ * restart its frames are accepted at once, not only when its list arrives by gossip again. In a
+ * large domain only environments count in which this host takes part. */
+void envs_list_came(struct daemon *d, const struct gossip_record *r)
+{
+    struct env_takes_part t;
+    struct tags tags;
+    bool common = false;
+    if (vi_id_equal(&r->origin, &d->me.id))
+        outbid_former_list(d, r);
+    read_tags(d, &tags);
+    if (decode_signed(env_takes_part, &t, r->bytes, r->len))
+        return;
+    for (unsigned i = 0; i < t.n && !common; i++) {
+        const struct env *e = find(&tags, t.envs[i]);
+        common = e && (!gossip_is_large(d->gossip) || envs_takes_part(e));
+    }
+    /* A list that is stored must not stay behind: it says what an absent host may have. */
+    if ((common || (t.n && !gossip_is_large(d->gossip)) || is_stored(d, &r->key)))
+        daemon_store_put(d, STORE_TAKES_PART, &r->key, r->bytes, r->len);
+    if (common)
+        envs_participants(d);
+    else
+        envs_participants_changed(d);
+}
+
+void envs_load_lists(struct daemon *d)
+{
+    struct env_takes_part t;
+    struct vi_id peer;
+    for (struct store_rows r = store_rows(d->store, STORE_TAKES_PART); store_next(&r);) {
+        if (decode_signed(env_takes_part, &t, r.value, r.len))
+            continue;
+        cert_peer_id(&peer, t.key);
+        /* it does no harm if the gossip refuses it or has a newer one */
+        (void)net_gossip_record(
+            d, vi_id_equal(&r.key, &peer) ? ENV_RECORD_TAKES_PART : ENV_RECORD_ALSO_TAKES_PART,
+            &r.key, &peer, t.version, r.value, r.len);
+    }
+}
+
+bool envs_has_host(const struct env *e, const struct vi_id *host)
+{
+    for (unsigned i = 0; i < e->n_participants; i++)
+        if (vi_id_equal(&e->participants[i], host))
+            return true;
+    return false;
+}
+
+bool envs_takes_part(const struct env *e)
+{
+    /* Guests on a bridge that is another LAN need no frames. */
+    unsigned guests = e->local_guests - (e->lan.proved ? 0 : e->lan.guests);
+    return guests || e->kept || e->expecting || e->attached || e->lan.near ||
+           daemon_now() < e->lingers_until;
+}
+
+void envs_tag_none_made(const struct env *e, uint8_t out[ENV_TAG_SIZE])
+{
+    for (unsigned i = 0; i < ENV_TAG_SIZE; i++)
+        out[i] = (uint8_t)~e->def.id.b[i];
+}
+
+void envs_tag_only_lan(const struct env *e, uint8_t out[ENV_TAG_SIZE])
+{
+    envs_tag_none_made(e, out);
+    out[0] = e->def.id.b[0];
+}
+
+void envs_tag_exposed(const struct env *e, uint8_t out[ENV_TAG_SIZE])
+{
+    envs_tag_none_made(e, out);
+    out[1] = e->def.id.b[1];
+}
+
+/* As far as there is room. Without such a tag, others assume that there are made guests. */
+static void add_none_made(struct daemon *d, unsigned list, struct env_takes_part *t)
+{
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+        const struct env *e = envs_at(d, i);
+        if (e->used && envs_takes_part(e) && !e->kept && !e->expecting && host_recovered(d))
+            envs_tag_none_made(e, t->envs[t->n++]);
+    }
+}
+
+static void add_only_lan(struct daemon *d, unsigned list, struct env_takes_part *t)
+{
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+        const struct env *e = envs_at(d, i);
+        if (e->used && (e->attached || e->lan.near) && !e->local_guests && !e->kept &&
+            !e->expecting && host_recovered(d))
+            envs_tag_only_lan(e, t->envs[t->n++]);
+    }
+}
+
+static bool has_exposed_guest(struct daemon *d, const struct env *e)
+{
+    struct survive_view v;
+    for (const struct hv_guest *g = host_first(d); e->protection.on && g; g = host_next(d, g))
+        if (!g->incoming && envs_of_guest(d, g) == e &&
+            (!survive_find(d->survive, &g->uuid, &v) || v.free))
+            return true;
+    return false;
+}
+
+static void add_exposed(struct daemon *d, unsigned list, struct env_takes_part *t)
+{
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+        struct env *e = envs_at(d, i);
+        if (!e->used)
+            continue;
+
+        if (!e->local_guests || !has_exposed_guest(d, e))
+            e->exposed_since = 0;
+        else if (!e->exposed_since)
+            e->exposed_since = daemon_now();
+        else if (daemon_now() - e->exposed_since > PROTECTION_BEGINS)
+            envs_tag_exposed(e, t->envs[t->n++]);
+    }
+}
+
+static void publish_list(struct daemon *d, unsigned list)
+{
+    unsigned kind = list ? ENV_RECORD_ALSO_TAKES_PART : ENV_RECORD_TAKES_PART;
+    struct env_takes_part t = {.n = 0}, *last = &d->envs->published[list].list;
+    uint8_t b[ENV_RECORD_MAX];
+    struct gossip_record old;
+    struct vi_id key;
+    uint64_t version = (uint64_t)vi_clock_wall();
+    int n;
+    memcpy(t.key, d->me.ed_pk, 32);
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS; i++) {
+        const struct env *e = envs_at(d, i);
+        if (e->used && envs_takes_part(e))
+            memcpy(t.envs[t.n++], e->def.id.b, ENV_TAG_SIZE);
+    }
+    add_none_made(d, list, &t);
+    add_only_lan(d, list, &t);
+    add_exposed(d, list, &t);
+    if (d->envs->published[list].told && t.n == last->n &&
+        !memcmp(t.envs, last->envs, sizeof t.envs))
+        return;
+    env_list_key(&key, &d->me.id, list);
+    if (gossip_record_get(d->gossip, (uint8_t)kind, &key, &old)) {
+        if (old.version >= version)
+            version = old.version + 1;
+    } else if (list && !t.n)
+        return; /* nobody knows of a further list, and none is needed */
+    t.version = version;
+    n = encode_signed(env_takes_part, &t, d->me.ed_sk, b, sizeof b);
+    if (n > 0 && !net_gossip_record(d, kind, &key, &d->me.id, t.version, b, (size_t)n)) {
+        *last = t;
+        d->envs->published[list].told = true;
+    }
+}
+
+void envs_publish(struct daemon *d)
+{
+    d->envs->hooks->away(d);
+    if (host_hypervisor_there(d) && !host_guests(d)->known)
+        return; /* the first list of guests comes soon, and others would take this host for empty */
+    for (unsigned list = 0; list < ENV_LISTS; list++)
+        publish_list(d, list);
+}
+
+void envs_leave(struct daemon *d)
+{
+    for (unsigned i = 0; i < envs_places(d); i++)
+        envs_at(d, i)->lingers_until = 0;
+    if (host_guests(d)->known)
+        envs_publish(d);
+}

@@ -1,0 +1,34 @@
+/* Encodes and decodes an environment's settings for migration: see record.h. The label tells them
+ * from all other records in the store. */
+#include "peer/daemon/envs/record.h"
+
+#include "peer/base/codec.h"
+#include "peer/daemon/envs/record_internal.h"
+
+/* clang-format off */
+static const struct codec head_codec = CODEC(env_annex, ENV_BODY_MAX,
+    F_VERSION(1),
+    F_BYTES(env_annex, env),
+    F_ANY(env_annex, version),
+    F_BIN(env_annex, cert, cert_len));
+
+const struct signed_codec env_annex_signed = {ENV_LABEL, 0,
+    CODEC(env_annex, ENV_BODY_MAX, F_TUPLE(
+        F_FIELDS_OF(head_codec),
+        F_LATER))};
+
+const struct signed_codec env_migration_record_signed = {ENV_LABEL, 0,
+    CODEC(env_migration_record, ENV_BODY_MAX, F_TUPLE(
+        F_STRUCT(env_migration_record, head, head_codec),
+        F_LABEL("migration"),
+        F_UINT(env_migration_record, is.max_pause_ms, ENV_PAUSE_MS_MAX),
+        F_BOOL(env_migration_record, is.packing_off),
+        F_BOOL(env_migration_record, is.sharing_off),
+        F_OPTIONAL(F_UINT(env_migration_record, is.min_mib, ENV_MIN_MIB_MAX)),
+        F_LATER))};
+/* clang-format on */
+
+void env_migration_key(struct vi_id *out, const struct vi_id *env)
+{
+    vi_id_hash(out, "violin migration of an environment", env->b, sizeof env->b, NULL, 0);
+}

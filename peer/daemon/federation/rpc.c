@@ -1,0 +1,168 @@
+/* The control socket's methods about other domains. deploy/doc/api.md has their fields. */
+#include "peer/daemon/federation/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/daemon/core/rpc_fields.h"
+
+/* If nothing was ever heard, the other domain may not trust this one yet. */
+static const char *state_of(const struct federation_domain *f, vi_time now)
+{
+    if (f->heard && now - f->heard < FEDERATION_STALE)
+        return "federated";
+    return f->heard ? "not heard of lately" : "waiting for the other side";
+}
+
+/* A new representative doesn't know its hosts' loads yet, and then says 0. */
+static bool has_load(const struct federation_summary *s)
+{
+    return s->cpu_pct || s->memory_mib;
+}
+
+static void write_summary(struct vi_writer *w, const struct federation_summary *s)
+{
+    put_uint(w, "hosts", s->hosts);
+    put_uint(w, "suspects", s->suspects);
+    put_uint(w, "environments", s->environments);
+    if (!has_load(s))
+        return;
+    put_uint(w, "cpu_pct", s->cpu_pct);
+    put_uint(w, "cpu_used_pct", s->cpu_used_pct);
+    put_uint(w, "memory_mib", s->memory_mib);
+    put_uint(w, "memory_free_mib", s->memory_free_mib);
+}
+
+static void write_domain(struct daemon *d, struct vi_writer *w, const struct federation_domain *f,
+                         vi_time now)
+{
+    const struct federation_limits *l = &f->trust.limits;
+    bool rep = f->view.version != 0, fresh = f->heard && now - f->heard < FEDERATION_STALE;
+    struct vi_id a;
+    unsigned here = 0;
+    for (unsigned i = 0; i < d->federation->n_hosts; i++)
+        here += !strcmp(d->federation->hosts[i].cert.domain, f->trust.with.domain);
+    cert_authority_id(&a, f->trust.with.authority);
+    vi_open_map(w);
+    put_text(w, "domain", f->trust.with.domain);
+    put_text(w, "state", state_of(f, now));
+    put_id(w, "authority", &a);
+    put_bool(w, "takes_guests", l->guests > 0);
+    put_uint(w, "hosts_with_us", here);
+    if (f->heard)
+        put_number(w, "heard_s", (double)(now - f->heard) / 1e6);
+    if (rep) {
+        put_text(w, "representative", f->view.representative_host);
+        put_text(w, "address", f->view.rep.addr);
+    }
+    if (fresh)
+        write_summary(w, &f->view.summary);
+    if (l->guests) {
+        put_uint(w, "limit_guests", l->guests);
+        put_uint(w, "limit_memory_mib", l->memory_mib);
+        put_uint(w, "limit_cpu_pct", l->cpu_pct);
+    }
+    vi_close(w);
+}
+
+void federation_do_domains(struct daemon *d, struct rpc_call *call)
+{
+    const struct vi_id *rep = representative_current(&d->federation->rep, daemon_now());
+    vi_time now = daemon_now();
+    struct gossip_member m;
+    struct vi_id said;
+    size_t pos = 0;
+    while (!d->federation->rep.acting && gossip_member_next(d->gossip, &pos, &m))
+        if (m.state == GOSSIP_ALIVE && federation_is_representative(&m)) {
+            said = m.id; /* a member that says so itself is surer than our own ranking */
+            rep = &said;
+        }
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "domain", d->me.cert.domain);
+    put_bool(w, "represents", d->federation->rep.acting);
+    if (rep)
+        put_text(w, "representative",
+                 vi_id_equal(rep, &d->me.id) ? d->me.name : net_member_name(d, rep));
+    put_array(w, "domains");
+    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++)
+        if (d->federation->domain[i].used && !d->federation->domain[i].trust.withdrawn)
+            write_domain(d, w, &d->federation->domain[i], now);
+    vi_close(w);
+    rpc_end(call);
+}
+
+void federation_do_federation_card(struct daemon *d, struct rpc_call *call)
+{
+    struct federation_card card;
+    char text[FEDERATION_CARD_TEXT];
+    struct vi_id a;
+    uint64_t by_name = 0;
+    if (!rpc_param_uint(call, "by_name", 1, &by_name))
+        return;
+    if (federation_own_card(d, &card, by_name) || federation_card_encode(&card, text)) {
+        rpc_error(
+            call, VI_ESTATE,
+            "this host doesn't know where others reach it; set `advertise` in the configuration");
+        return;
+    }
+    cert_authority_id(&a, card.authority);
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "card", text);
+    put_text(w, "domain", card.domain);
+    put_id(w, "authority", &a);
+    rpc_end(call);
+}
+
+void federation_do_federate(struct daemon *d, struct rpc_call *call)
+{
+    char text[2 * FEDERATION_CARD_TEXT], why[400] = "";
+    uint64_t guests = 0, memory = 0, cpu = 0;
+    struct federation_limits limits;
+    struct federation_card card;
+    const char *say;
+    struct vi_id a;
+    int err;
+    if (!rpc_param_text(call, "card", true, text, sizeof text) ||
+        !rpc_param_uint(call, "guests", 10000, &guests) ||
+        !rpc_param_uint(call, "memory_mib", UINT32_MAX, &memory) ||
+        !rpc_param_uint(call, "cpu_pct", UINT32_MAX, &cpu))
+        return;
+    err = federation_card_decode(&card, text, &say);
+    if (rpc_failed(call, err, say))
+        return;
+    limits = (struct federation_limits){(uint32_t)guests, (uint32_t)memory, (uint32_t)cpu};
+    err = federation_federate(d, &card, &limits, why, sizeof why);
+    if (rpc_failed(call, err, why))
+        return;
+    cert_authority_id(&a, card.authority);
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "domain", card.domain);
+    put_id(w, "authority", &a);
+    rpc_end(call);
+}
+
+void federation_do_unfederate(struct daemon *d, struct rpc_call *call)
+{
+    char domain[CERT_NAME_MAX + 1], why[400] = "";
+    int err;
+    if (!rpc_param_text(call, "domain", true, domain, sizeof domain))
+        return;
+    err = federation_unfederate(d, domain, why, sizeof why);
+    if (!rpc_failed(call, err, why))
+        rpc_answer_nothing(call);
+}
+
+void federation_do_env_allow(struct daemon *d, struct rpc_call *call)
+{
+    char name[128], domain[CERT_NAME_MAX + 1], why[400] = "";
+    uint64_t allow = 1;
+    int err;
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_text(call, "domain", true, domain, sizeof domain) ||
+        !rpc_param_uint(call, "allow", 1, &allow))
+        return;
+    err = envs_allow(d, name, domain, allow, why, sizeof why);
+    if (!rpc_failed(call, err, why))
+        rpc_answer_nothing(call);
+}

@@ -1,0 +1,98 @@
+/* The guests that are Violin's on this host: those that it made, and those that it has migrated,
+ * since `xl` has lost sight of them. All others belong to whoever made them, usually Debian's
+ * xendomains. Nobody may start a guest for which somebody else is responsible.
+ *
+ * This folder feeds the keeper (peer/common/keeper/keeper.h), and carries out what that decides. */
+#ifndef PEER_GUESTS_GUESTS_H
+#define PEER_GUESTS_GUESTS_H
+
+#include "peer/daemon/provision/provision.h"
+
+/* ---- guests.c: the daemon's life ---- */
+
+int guests_open(struct daemon *d, char *why, size_t cap);
+void guests_load(struct daemon *d);
+/* The host's boot id is known. */
+void guests_boot(struct daemon *d);
+void guests_turn(struct daemon *d, vi_time now);
+vi_time guests_deadline(const struct daemon *d);
+void guests_free(struct daemon *d);
+
+bool guests_is_ours(const struct daemon *d, const struct vi_id *guest);
+/* For images_hooks.kept_guest: the guests that this host keeps, running or not. */
+const struct hv_description *guests_next_description(const struct daemon *d, unsigned *pos);
+/* From now on no guest is started, and none that ends stays off. */
+void guests_host_shuts_down(struct daemon *d);
+
+/* ---- moves.c: a guest's record goes with it ---- */
+
+/* Completes a guest's description for its next host: by what was set, and what it was made from. */
+void guests_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out);
+/* It has come by a migration, or a takeover. */
+void guests_arrived(struct daemon *d, const struct handover_guest *offered);
+/* Its migration was given up. */
+void guests_stayed(struct daemon *d, const struct handover_guest *offered);
+/* For handover_hooks.store. */
+int guests_store_off(struct daemon *d, const struct handover_guest *offered, bool came);
+/* It is on another host now. If it wasn't Violin's before, call this while the hypervisor's list
+ * still has the guest, which tells its name. */
+void guests_given(struct daemon *d, const struct vi_id *guest);
+/* This host took it for its own, and has learnt better. */
+void guests_disowned(struct daemon *d, const struct vi_id *guest);
+
+/* ---- migrated.c ---- */
+
+/* Has this host a record of it, and no domain? */
+bool guests_is_unlisted(const struct daemon *d, const struct kept_guest *g);
+/* Is it also certain that it neither reboots nor is being started? */
+bool guests_is_off(const struct daemon *d, const struct kept_guest *g);
+/* What commands show for a guest without a domain: "starting" or "off". */
+const char *guests_unlisted_state(const struct daemon *d, const struct kept_guest *g);
+
+/* ---- crashes.c ---- */
+
+void guests_shut_down(struct daemon *d, const struct hv_event *ev);
+
+/* ---- file.c: a guest's own file goes with it ---- */
+
+/* Fetches it from a host that has the guest. */
+void guests_file_fetch(struct daemon *d, const struct vi_id *guest, const struct vi_id *from);
+/* Answers CALL_GUEST_FILE. */
+int guests_file_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
+                       uint8_t *out);
+
+/* ---- rpc.c ---- */
+
+/* NULL unless exactly one guest of this name is kept here, and has no domain. */
+struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_uuid);
+/* Xen lists such a domain before it has its network cards. */
+bool guests_is_being_built(struct daemon *d, const struct hv_guest *g);
+/* Adds the guests that are off to the answer of `guests`. */
+void guests_write_off(struct daemon *d, struct vi_writer *w);
+void guests_do_show(struct daemon *d, struct rpc_call *call);
+void guests_do_file(struct daemon *d, struct rpc_call *call);
+void guests_do_start(struct daemon *d, struct rpc_call *call);
+/* The same for a guest that is known already. */
+void guests_start(struct daemon *d, struct rpc_call *call, const struct vi_id *guest);
+void guests_do_stop(struct daemon *d, struct rpc_call *call);
+void guests_do_reboot(struct daemon *d, struct rpc_call *call);
+void guests_do_forget(struct daemon *d, struct rpc_call *call);
+
+/* ---- restored.c ---- */
+
+/* Keeps a guest whose disks have come from a backup. It is off. After an error it isn't kept. */
+int guests_restored(struct daemon *d, const struct hv_description *desc,
+                    const struct handover_disk *disks, unsigned n);
+
+/* ---- set.c, remove.c ---- */
+
+void guests_do_set(struct daemon *d, struct rpc_call *call);
+void guests_do_remove(struct daemon *d, struct rpc_call *call);
+
+/* ---- whose.c ---- */
+
+/* Answers CALL_WHOSE: which of some guests are on this host, or kept here. */
+int guests_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
+                 uint8_t *out);
+
+#endif

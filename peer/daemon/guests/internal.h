@@ -1,0 +1,114 @@
+/* The state of guests/, and what its files share. */
+#ifndef PEER_GUESTS_INTERNAL_H
+#define PEER_GUESTS_INTERNAL_H
+
+#include <sys/queue.h>
+
+#include "peer/daemon/guests/guests.h"
+#include "xen/xl_file.h"
+
+/* The file for xendomains: a line with UUID and name for each guest. */
+#define TOLD_MOST ((KEEPER_GUESTS + PROVISION_HERE) * (VI_UUID_TEXT + HV_NAME_MAX + 1) + 1)
+
+/* The question to all members whether they have guests that are to be started here: whose.c. */
+struct whose_wanted {
+    bool used, known;
+    bool same;                /* it has this guest itself, not only one of its name */
+    bool old;                 /* the host last looked at its guests before the question began */
+    struct vi_id guest, host; /* host: that has it; zero: none has */
+    struct vi_id named;       /* whose_question */
+    enum whose_state state;
+    vi_time since, asked; /* asked: when somebody wanted to know it last */
+    unsigned
+        proofs; /* how often this host still asks for its own word that it gave the guest away */
+    vi_time next;
+};
+struct whose_round {
+    bool unsure; /* a host doesn't know yet which guests it has */
+    unsigned n_guests, n_peers;
+    unsigned open; /* gatherings: its own, and one for each host of the previous release */
+    struct vi_id guest[WHOSE_GUESTS], peer[POLICY_PEERS];
+    vi_time asked_at[POLICY_PEERS];
+};
+
+/* file.c */
+struct guests_files {
+    LIST_HEAD(file_jobs, file_job) jobs;
+    unsigned n_jobs;
+    struct vi_id handover[HANDOVERS_MAX]; /* that was seen last in each place of the core */
+    vi_time next_sweep;
+};
+
+struct guests {
+    bool host_shuts_down;
+    vi_time next_look;
+    struct hv_description described; /* by guests_next_description() */
+    struct guests_files files;
+
+    /* whose.c */
+    struct whose_wanted wanted[KEEPER_MADE + HV_GUESTS_MAX];
+    unsigned wanted_places; /* no later place of `wanted` was ever used */
+    struct whose_round round;
+    unsigned known_peers;    /* members of earlier runs */
+    vi_time met, next_round; /* met: when this host reached another one for the first time */
+
+    /* told.c */
+    uint64_t told;        /* a hash of what is in the file; 0: it was not written yet */
+    char text[TOLD_MOST]; /* of that file, while it is put together */
+};
+
+/* migrated.c: compares the records of migrated guests with the hypervisor's list. */
+void guests_look(struct daemon *d, vi_time now);
+/* Is it kept here, though it is in no environment any more? Then it is its operator's again. */
+bool guests_is_let_go(struct daemon *d, const struct kept_guest *g);
+/* Did it run in this boot of the host, is gone, and doesn't count as off yet? */
+bool guests_has_just_ended(struct daemon *d, const struct kept_guest *g);
+
+/* moves.c: the record of a guest that Violin has made elsewhere, without its description. */
+struct guest_record guests_made_record(const struct hv_description *desc,
+                                       const struct handover_disk *disks, unsigned n);
+
+/* rpc.c. If one of these returns false, the call has its error. */
+/* A guest of this host: in the hypervisor's list, kept, or both. */
+struct meant {
+    const struct hv_guest *listed;
+    struct kept_guest *kept;
+    const char *name;
+};
+
+bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m);
+/* Of a guest that isn't in the list. */
+bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m);
+/* Of a guest in the list. */
+bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
+                         const char *xl_command);
+bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g);
+
+/* set.c */
+extern const char *const guests_action_names[HV_ACT_PRESERVE + 1];
+
+/* crashes.c */
+void guests_warn_of_crashes(struct daemon *d, vi_time now);
+
+/* file.c */
+bool guests_file_stored(struct daemon *d, const struct vi_id *guest, char text[XL_FILE_SIZE]);
+/* Has the agent read the file of a guest that is here, and stores it. */
+void guests_file_read(struct daemon *d, const struct vi_id *guest);
+void guests_file_forget(struct daemon *d, const struct vi_id *guest);
+void guests_file_turn(struct daemon *d, vi_time now);
+vi_time guests_file_deadline(const struct daemon *d);
+void guests_file_free(struct daemon *d);
+
+/* told.c: writes the file from which xendomains learns which guests aren't its own. */
+void guests_tell(struct daemon *d);
+
+/* whose.c */
+/* For keeper_hooks.elsewhere. A migrated guest's name counts, too: `xl` may have started it
+ * elsewhere, with a new UUID. */
+enum run_elsewhere guests_ask_elsewhere(void *arg, const struct guest_record *g,
+                                        struct guest_found *out);
+/* Counts the members of earlier runs. */
+void guests_whose_load(struct daemon *d);
+void guests_whose_turn(struct daemon *d, vi_time now);
+
+#endif

@@ -1,0 +1,158 @@
+/* A guest's record goes with it: the host that gets the guest keeps it, and the one that gives it
+ * away remembers only its name. */
+#include "peer/daemon/guests/internal.h"
+
+#include <string.h>
+
+#include "peer/base/err.h"
+
+static bool has_vdev(const struct hv_description *d, const char *vdev)
+{
+    for (unsigned i = 0; i < d->n_disks; i++)
+        if (!strcmp(d->disks[i].vdev, vdev))
+            return true;
+    return false;
+}
+
+struct guest_record guests_made_record(const struct hv_description *desc,
+                                       const struct handover_disk *disks, unsigned n)
+{
+    return (struct guest_record){
+        .uuid = desc->uuid,
+        .origin = ORIGIN_MADE,
+        .number = desc->n_vifs ? desc->vifs[0].mac[5] : 0,
+        .head = desc->n_vifs > 1 && vi_id_is_zero(&desc->vifs[1].environment), /* by a takeover */
+        .disks = provision_made_with(desc, disks, n)};
+}
+
+void guests_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
+    struct hv_description made;
+    if (!g || g->is.want == WANT_NOTHING || !guest_described(&g->is, &made))
+        return;
+
+    guest_settings_copy(out->options, made.options);
+    if (g->is.origin != ORIGIN_MADE)
+        return;
+
+    if (!out->kept && strstr(made.options, GUEST_CRASH_ENDS))
+        (void)hv_options_add(out->options, GUEST_CRASH_ENDS);
+    if (strstr(made.options, GUEST_UEFI) && !strstr(out->options, GUEST_UEFI))
+        (void)hv_options_add(out->options, GUEST_UEFI);
+    guest_detached_copy(out->options, made.options);
+    out->kept = true;
+    if (!out->boot_kb)
+        out->boot_kb = made.target_kb < out->max_kb ? made.target_kb : out->max_kb;
+    /* These are taken from the record, since the simulated hypervisor forgets some of them. */
+    out->has_kernel = made.has_kernel;
+    out->has_ramdisk = made.has_ramdisk;
+    memcpy(out->kernel, made.kernel, sizeof out->kernel);
+    memcpy(out->ramdisk, made.ramdisk, sizeof out->ramdisk);
+    memcpy(out->cmdline, made.cmdline, sizeof out->cmdline);
+    /* Disks that migrate may have been attached or detached since: for them the hypervisor is
+     * right. */
+    for (unsigned i = 0; i < made.n_disks && out->n_disks < HV_DISKS_MAX; i++)
+        if (made.disks[i].kind != HV_DISK_MOVABLE && !has_vdev(out, made.disks[i].vdev))
+            out->disks[out->n_disks++] = made.disks[i];
+}
+
+/* came: else it stays after all. */
+static int take_in(struct daemon *d, const struct handover_guest *offered,
+                   const struct guest_record *r, bool came)
+{
+    if (!offered->off)
+        return keeper_arrived(d->keeper, vi_clock_wall(), r, came);
+    return keeper_arrived_off(d->keeper, vi_clock_wall(), r,
+                              came && offered->off == HANDOVER_STARTS);
+}
+
+static int keep_made(struct daemon *d, const struct handover_guest *offered,
+                     const struct hv_description *desc, bool came)
+{
+    struct guest_record r = guests_made_record(desc, offered->disks, offered->n_disks);
+    struct hv_description full = *desc;
+    int err;
+    if (strstr(offered->options, GUEST_CRASH_ENDS))
+        (void)hv_options_add(full.options, GUEST_CRASH_ENDS);
+    guest_settings_copy(full.options, offered->options);
+    err = guest_describe(&r, &full);
+    r.env = offered->env;
+    if (!err)
+        err = take_in(d, offered, &r, came);
+
+    if (err) {
+        const struct env *e = envs_by_id(d, &offered->env);
+        daemon_tell(d, EVENT_OF_ENV, e ? e->def.name : NULL,
+                    "%.64s has arrived, but its record can't be written: it "
+                    "won't be started after a reboot of this host",
+                    desc->name);
+    }
+    return err;
+}
+
+/* It is described anew once it is in the list, but the host may go off before. */
+static void keep_migrated(struct daemon *d, const struct handover_guest *offered,
+                          struct hv_description *desc, bool came)
+{
+    struct guest_record r = {.uuid = offered->uuid, .origin = ORIGIN_MIGRATED};
+    memcpy(r.name, desc->name, sizeof r.name);
+    (void)hv_options_add(desc->options, offered->options);
+    if (guest_describe(&r, desc)) { /* it shall rather start without these than not at all */
+        hv_options_split(desc->options, NULL, 0);
+        guest_settings_copy(desc->options, offered->options);
+        (void)guest_describe(&r, desc);
+    }
+    (void)take_in(d, offered, &r, came);
+}
+
+static void keep(struct daemon *d, const struct handover_guest *offered, bool came)
+{
+    struct hv_description desc;
+    provision_disk_back(d, &offered->uuid);
+    if (keeper_kept(d->keeper, &offered->uuid, ORIGIN_MADE) ||
+        hv_description_decode(&desc, offered->description, offered->description_len))
+        return;
+
+    /* Its present memory target may be too small to boot with. */
+    desc.target_kb = handover_boot_kb(&desc, offered);
+    guest_detached_copy(desc.options, offered->options);
+    if (!desc.kept || keep_made(d, offered, &desc, came) == VI_EFULL)
+        keep_migrated(d, offered, &desc, came);
+    guests_tell(d);
+}
+
+void guests_arrived(struct daemon *d, const struct handover_guest *offered)
+{
+    keep(d, offered, true);
+}
+
+void guests_stayed(struct daemon *d, const struct handover_guest *offered)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, &offered->uuid);
+    /* Was it the other host's for a moment? Perhaps this host was rebooted since. */
+    if (g && g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_NOTHING &&
+        (!offered->off || host_owns(d, &offered->uuid)))
+        keep(d, offered, false);
+}
+
+int guests_store_off(struct daemon *d, const struct handover_guest *offered, bool came)
+{
+    struct kept_guest *g = keeper_find(d->keeper, &offered->uuid);
+    if (!g || g->is.want == WANT_NOTHING) /* one that stayed may have left or ended since */
+        return came ? VI_EFULL : 0;
+    return keeper_store(d->keeper, g);
+}
+
+void guests_given(struct daemon *d, const struct vi_id *guest)
+{
+    const struct hv_guest *have = host_guest(d, guest);
+    (void)keeper_given(d->keeper, vi_clock_wall(), guest, have ? have->name : NULL);
+    guests_tell(d); /* before the next boot, in which xendomains reads it */
+}
+
+void guests_disowned(struct daemon *d, const struct vi_id *guest)
+{
+    if (keeper_kept(d->keeper, guest, ORIGIN_MADE))
+        guests_given(d, guest);
+}

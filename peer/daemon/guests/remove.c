@@ -1,0 +1,81 @@
+/* `violin guest remove`: the record of a guest that is off goes, and so do the disks that Violin
+ * has made with it. Its other disks are named. */
+#include "peer/daemon/guests/internal.h"
+
+#include "peer/base/err.h"
+
+static bool was_made_with(const struct guest_record *g, const struct vi_id *disk)
+{
+    struct vi_id id;
+    for (unsigned place = 0; g->origin == ORIGIN_MADE && place < GUEST_DISKS; place++) {
+        guest_disk_id(&g->uuid, place, &id);
+        if (g->disks.sectors[place] && vi_id_equal(&id, disk))
+            return true;
+    }
+    return false;
+}
+
+static void answer(struct daemon *d, struct rpc_call *call, const struct guest_record *g,
+                   bool removed)
+{
+    struct hv_description desc;
+
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "name", g->name);
+    put_uuid(w, "uuid", &g->uuid);
+    put_bool(w, "removed", removed);
+    put_array(w, "disks");
+    for (unsigned i = 0, n = guest_described(g, &desc) ? desc.n_disks : 0; i < n; i++) {
+        const struct disk_info *k =
+            desc.disks[i].kind == HV_DISK_MOVABLE ? host_disk(d, &desc.disks[i].id) : NULL;
+        if (!k || k->record.kind != DISK_TRUE)
+            continue;
+        vi_open_map(w);
+        put_text(w, "name", k->record.name);
+        put_id(w, "id", &k->record.id);
+        put_bool(w, "made_with", was_made_with(g, &k->record.id));
+        vi_close(w);
+    }
+    vi_close(w);
+    rpc_end(call);
+}
+
+/* False: the call has its error. The same holds for the next function. */
+static bool may_go(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    if (m->listed || m->kept->busy)
+        rpc_error(call, VI_ESTATE, "%s isn't off: use `violin guest stop %s` first", m->name,
+                  m->name);
+    else if (m->kept->is.origin != ORIGIN_MADE)
+        return guests_takes_orders(d, call, m);
+    else if (host_is_moving(d, &m->kept->is.uuid))
+        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
+    else if (!host_disks(d)->known && guest_has_disks(&m->kept->is.disks))
+        rpc_error(call, VI_EAGAIN, "this host is just reading its disks: try again in a moment");
+    else
+        return true;
+    return false;
+}
+
+static bool remove_made(struct daemon *d, struct rpc_call *call, struct kept_guest *g)
+{
+    keeper_want(d->keeper, g, WANT_REMOVE);
+    if (g->is.want != WANT_REMOVE)
+        return rpc_refuse(call, VI_EIO, "%s stays as it is: %s", g->is.name, g->why);
+
+    daemon_record(d, EVENT_OF_GUEST, g->is.name, "%s is removed by an order", g->is.name);
+    return true;
+}
+
+void guests_do_remove(struct daemon *d, struct rpc_call *call)
+{
+    uint64_t check = 0;
+    struct meant m;
+    if (!rpc_param_uint(call, "check", 1, &check) || !guests_find(d, call, &m) ||
+        !may_go(d, call, &m))
+        return;
+
+    struct guest_record was = m.kept->is;
+    if (check || (was.origin == ORIGIN_MADE ? remove_made : guests_forget)(d, call, m.kept))
+        answer(d, call, &was, !check);
+}

@@ -1,0 +1,463 @@
+/* The methods of `violin guest`, and the guests that are off. */
+#include "peer/daemon/guests/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/daemon/guests/file_here.h"
+
+#define MIB(kb) ((double)(kb) / 1024.0)
+
+/* ---- which guest ---- */
+
+static bool is_migrated(const struct kept_guest *g)
+{
+    return g->is.origin == ORIGIN_MIGRATED && g->is.want != WANT_NOTHING;
+}
+
+static bool is_named(const struct kept_guest *g, const char *name_or_uuid)
+{
+    struct vi_id id;
+    return vi_id_parse(&id, name_or_uuid) ? !strcmp(g->is.name, name_or_uuid)
+                                          : vi_id_equal(&id, &g->is.uuid);
+}
+
+/* False: the call has its error. */
+static bool find_named(struct daemon *d, struct rpc_call *call, const char *name, struct meant *m)
+{
+    struct kept_guest *g;
+    unsigned pos = 0, n;
+    if (host_guests_unknown(d))
+        return rpc_refuse(call, VI_ESTATE, "%s", host_guests_unknown(d));
+
+    *m = (struct meant){.listed = host_guest_named(d, name)};
+    n = m->listed != NULL;
+    while ((g = keeper_next(d->keeper, &pos))) {
+        bool same = m->listed && vi_id_equal(&m->listed->uuid, &g->is.uuid);
+        if (g->is.want == WANT_NOTHING || (!is_named(g, name) && !same))
+            continue;
+        m->kept = g;
+        n += !same;
+    }
+
+    if (n == 1)
+        m->name = m->listed ? m->listed->name : m->kept->is.name;
+    else if (n)
+        rpc_error(
+            call, VI_EEXIST,
+            "%u guests of this host are called `%s`: use the UUID, which `violin guests --json "
+            "--off` shows",
+            n, name);
+    else
+        rpc_error(call, VI_ENOTFOUND,
+                  "this host has no guest `%s`: `violin guests` shows its guests, and `violin "
+                  "explain %s` where that one is",
+                  name, name);
+    return n == 1;
+}
+
+bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m)
+{
+    char name[DAEMON_NAME];
+    return rpc_param_text(call, "guest", true, name, sizeof name) && find_named(d, call, name, m);
+}
+
+/* ---- guests that are off ---- */
+
+struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_uuid)
+{
+    struct kept_guest *g, *found = NULL;
+    unsigned n = 0;
+    if (host_guests_unknown(d) || host_guest_named(d, name_or_uuid))
+        return NULL;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        if (is_named(g, name_or_uuid) && guests_is_unlisted(d, g) && !n++)
+            found = g;
+    return n == 1 ? found : NULL;
+}
+
+static const char *state_of(struct daemon *d, const struct meant *m)
+{
+    return m->listed ? hv_state_name(m->listed->state) : guests_unlisted_state(d, m->kept);
+}
+
+static void write_guest(struct daemon *d, struct vi_writer *w, const struct meant *m)
+{
+    const struct kept_guest *g = m->kept;
+    const struct env *e = g ? envs_by_id(d, &g->is.env) : NULL;
+    struct hv_description desc;
+
+    vi_open_map(w);
+    put_text(w, "name", m->name);
+    put_uuid(w, "uuid", g ? &g->is.uuid : &m->listed->uuid);
+    if (e)
+        put_text(w, "environment", e->def.name);
+    put_text(w, "state", state_of(d, m));
+    if (m->listed)
+        put_uint(w, "domid", m->listed->domid);
+    if (g && guest_described(&g->is, &desc)) {
+        put_uint(w, "vcpus", desc.vcpus);
+        put_number(w, "max_mib", MIB(desc.max_kb));
+        put_number(w, "boot_mib", MIB(desc.target_kb));
+        put_text(w, "on_crash", guests_action_names[desc.on_crash]);
+    }
+    put_flag(w, "starting", g && g->starting && keeper_means_to_run(d->keeper, g));
+    if (g && g->why[0])
+        put_text(w, "why_off", g->why);
+    vi_close(w);
+}
+
+void guests_write_off(struct daemon *d, struct vi_writer *w)
+{
+    struct kept_guest *g;
+    unsigned pos = 0;
+    while (!host_guests_unknown(d) && (g = keeper_next(d->keeper, &pos)))
+        if (is_migrated(g) ? !host_guest(d, &g->is.uuid) : guests_is_unlisted(d, g))
+            write_guest(d, w, &(struct meant){.kept = g, .name = g->is.name});
+}
+
+static void answer(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    struct vi_writer *w = rpc_begin(call);
+    write_guest(d, w, m);
+    rpc_end(call);
+}
+
+bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    if (!is_migrated(m->kept))
+        rpc_error(call, VI_ESTATE, "Violin has made %s: use `violin guest remove %s`", m->name,
+                  m->name);
+    else if (host_is_moving(d, &m->kept->is.uuid))
+        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
+    else if (guests_has_just_ended(d, m->kept))
+        rpc_error(call, VI_EAGAIN, "%s has only just ended, and may be rebooting", m->name);
+    else
+        return true;
+    return false;
+}
+
+void guests_do_show(struct daemon *d, struct rpc_call *call)
+{
+    struct meant m;
+    if (guests_find(d, call, &m))
+        answer(d, call, &m);
+}
+
+static bool is_made(const struct meant *m)
+{
+    return m->kept && m->kept->is.origin == ORIGIN_MADE;
+}
+
+/* As `violin env start` and `env stop` do it, for one guest. */
+static void want_of_made(struct daemon *d, struct rpc_call *call, const struct meant *m,
+                         enum guest_want want)
+{
+    if (host_is_moving(d, &m->kept->is.uuid)) {
+        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
+        return;
+    }
+
+    struct guest_view view;
+    keeper_view(d->keeper, &m->kept->is.uuid, &view);
+    if (want == WANT_RUN && !view.known) {
+        rpc_error(call, VI_EAGAIN, "this host is just reading its guests: try again in a moment");
+        return;
+    }
+
+    keeper_want(d->keeper, m->kept, want);
+    if ((m->kept->is.want == WANT_RUN) != (want == WANT_RUN))
+        rpc_error(call, VI_EIO, "%s stays as it is: %s", m->name,
+                  m->kept->why[0] ? m->kept->why : "it is being removed");
+    else
+        answer(d, call, m);
+}
+
+struct stopping {
+    struct daemon *d;
+    struct rpc_call *call;
+    bool kept;
+};
+
+static void on_stopped(void *arg, int err, const char *detail)
+{
+    struct stopping *s = arg;
+    host_look_again(s->d);
+    if (err) {
+        rpc_error(s->call, err, "it can't be stopped: %s", detail[0] ? detail : vi_strerror(err));
+    } else {
+        put_bool(rpc_begin_map(s->call), "forgotten", !s->kept);
+        rpc_end(s->call);
+    }
+}
+
+static void stop_listed(struct daemon *d, struct rpc_call *call, const struct meant *m, bool force)
+{
+    struct hypervisor *h = host_hypervisor(d);
+    struct stopping *s = rpc_state(call, sizeof *s);
+    if (!s)
+        return;
+
+    *s = (struct stopping){d, call, m->kept != NULL};
+    int err = (force ? h->ops->destroy : h->ops->shutdown)(h, m->listed->domid, &m->listed->uuid,
+                                                           on_stopped, s);
+    if (err)
+        on_stopped(s, err, "");
+}
+
+bool guests_is_being_built(struct daemon *d, const struct hv_guest *g)
+{
+    return !envs_of_guest(d, g) &&
+           (g->unread || (g->state != HV_RUNNING && keeper_find(d->keeper, &g->uuid)));
+}
+
+bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
+                         const char *xl_command)
+{
+    if (!is_made(m) && guests_is_being_built(d, m->listed))
+        rpc_error(call, VI_EAGAIN, "%s is still being started on %s", m->name, d->me.name);
+    else if (!is_made(m) && !envs_of_guest(d, m->listed))
+        rpc_error(call, VI_EREFUSED,
+                  "%s is in no environment, so Violin leaves it alone: use `xl %s` on %s", m->name,
+                  xl_command, d->me.name);
+    else if (host_is_moving(d, &m->listed->uuid) || m->listed->incoming)
+        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
+    else
+        return true;
+    return false;
+}
+
+void guests_do_stop(struct daemon *d, struct rpc_call *call)
+{
+    uint64_t force = 0;
+    struct meant m;
+    if (!rpc_param_uint(call, "force", 1, &force) || !guests_find(d, call, &m))
+        return;
+
+    if (is_made(&m))
+        want_of_made(d, call, &m, force ? WANT_KILL : WANT_STOP);
+    else if (!m.listed)
+        answer(d, call, &m);
+    else if (guests_may_be_asked(d, call, &m, "shutdown"))
+        stop_listed(d, call, &m, force);
+}
+
+struct rebooting {
+    struct rpc_call *call;
+    uint32_t domid;
+};
+
+static void on_asked_to_reboot(void *arg, int err, const char *detail)
+{
+    struct rebooting *r = arg;
+    if (err) {
+        rpc_error(r->call, err, "it can't be rebooted: %s", detail[0] ? detail : vi_strerror(err));
+    } else {
+        put_uint(rpc_begin_map(r->call), "domid", r->domid);
+        rpc_end(r->call);
+    }
+}
+
+void guests_do_reboot(struct daemon *d, struct rpc_call *call)
+{
+    struct hypervisor *h = host_hypervisor(d);
+    struct rebooting *r;
+    struct meant m;
+    if (!guests_find(d, call, &m))
+        return;
+    if (!m.listed) {
+        rpc_error(call, VI_ESTATE, "%s is off: use `violin guest start %s`", m.name, m.name);
+        return;
+    }
+    if (!guests_may_be_asked(d, call, &m, "reboot") || !(r = rpc_state(call, sizeof *r)))
+        return;
+
+    *r = (struct rebooting){call, m.listed->domid};
+    int err = h->ops->reboot(h, r->domid, &m.listed->uuid, on_asked_to_reboot, r);
+    if (err)
+        on_asked_to_reboot(r, err, "");
+}
+
+static void start(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    int err;
+    if (is_made(m)) {
+        want_of_made(d, call, m, WANT_RUN);
+        return;
+    }
+    if (!m->listed && !guests_takes_orders(d, call, m))
+        return;
+
+    if (!m->listed && guests_is_let_go(d, m->kept)) {
+        rpc_error(call, VI_ESTATE,
+                  "%s is in no environment any more: start it with `xl create`, and the file that "
+                  "`violin guest file %s --here` prints",
+                  m->name, m->name);
+        return;
+    }
+
+    err = m->listed ? 0 : keeper_order_start(d->keeper, m->kept);
+    if (err == VI_EINVAL)
+        rpc_error(call, err, "Violin doesn't know what %s is made of: start it with `xl create`",
+                  m->name);
+    else if (err)
+        rpc_error(call, err, "%s", store_error(d->store));
+    else
+        answer(d, call, m);
+}
+
+void guests_do_start(struct daemon *d, struct rpc_call *call)
+{
+    struct meant m;
+    if (guests_find(d, call, &m))
+        start(d, call, &m);
+}
+
+void guests_start(struct daemon *d, struct rpc_call *call, const struct vi_id *guest)
+{
+    char uuid[VI_UUID_TEXT];
+    struct meant m;
+    if (find_named(d, call, vi_uuid_format(guest, uuid), &m))
+        start(d, call, &m);
+}
+
+bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g)
+{
+    struct vi_id uuid = g->is.uuid;
+    char name[HV_NAME_MAX];
+    memcpy(name, g->is.name, sizeof name);
+    if (keeper_forget(d->keeper, g))
+        return rpc_refuse(call, VI_EIO, "%s", store_error(d->store));
+
+    guests_file_forget(d, &uuid);
+    guests_tell(d);
+    daemon_record(d, EVENT_OF_GUEST, name, "%s is forgotten by an order", name);
+    return true;
+}
+
+void guests_do_forget(struct daemon *d, struct rpc_call *call)
+{
+    struct meant m;
+    if (!guests_find(d, call, &m) || (!m.listed && !guests_takes_orders(d, call, &m)))
+        return;
+    if (!m.kept || m.kept->busy || (m.listed && !guests_is_let_go(d, m.kept))) {
+        rpc_error(call, VI_ESTATE, "%s isn't off: end it with `xl shutdown` first", m.name);
+        return;
+    }
+
+    if (guests_forget(d, call, m.kept))
+        rpc_answer_nothing(call);
+}
+
+/* ---- a guest's file ---- */
+
+struct showing {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct vi_id guest;
+    bool here;
+    char name[HV_NAME_MAX];
+    struct here_places at;
+    char text[HERE_SIZE];
+};
+
+static void image_path(struct daemon *d, const uint8_t hash[HV_HASH_SIZE], char out[HERE_PATH])
+{
+    const struct image_file *f = image_here(d, hash);
+    if (f && strlen(f->path) < HERE_PATH)
+        strcpy(out, f->path);
+}
+
+static void find_places(struct daemon *d, const struct hv_description *desc, struct here_places *at)
+{
+    const struct hv_guest *listed = host_guest(d, &desc->uuid);
+
+    if (desc->has_kernel)
+        image_path(d, desc->kernel, at->kernel);
+    if (desc->has_ramdisk)
+        image_path(d, desc->ramdisk, at->ramdisk);
+
+    for (unsigned i = 0; i < desc->n_disks; i++) {
+        const struct hv_disk *k = &desc->disks[i];
+        const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(d, &k->id) : NULL;
+        at->qcow2[i] = copy && disk_is_qcow2(&copy->record);
+        /* A disk at its home has a device only while Violin has started its guest. */
+        if (copy && copy->record.kind == DISK_TRUE)
+            snprintf(at->disk[i], HERE_PATH, "%s",
+                     disk_is_at_home(&copy->record) ? copy->record.below : copy->device);
+        else if (k->kind == HV_DISK_IMAGE)
+            image_path(d, k->hash, at->disk[i]);
+    }
+
+    for (unsigned i = 0; i < desc->n_vifs; i++) {
+        const struct env *e = envs_by_id(d, &desc->vifs[i].environment);
+        if (listed && i < listed->n_vifs)
+            memcpy(at->bridge[i], listed->vifs[i].bridge, sizeof at->bridge[i]);
+        else if (e && e->lan.proved)
+            snprintf(at->bridge[i], sizeof at->bridge[i], "%s", e->lan.bridge);
+        else if (e)
+            env_bridge_name(&e->def.id, at->bridge[i]);
+    }
+}
+
+/* local: it is the file of this host from which `xl` has started the guest. */
+static void show_file(struct showing *s, const char *text, bool local)
+{
+    const struct kept_guest *g = keeper_kept(s->d->keeper, &s->guest, ORIGIN_MIGRATED);
+    struct hv_description desc;
+    bool adapts = s->here && !local && g && guest_described(&g->is, &desc);
+
+    if (adapts) {
+        find_places(s->d, &desc, &s->at);
+        file_for_here(text, &desc, &s->at, s->text);
+    }
+
+    struct vi_writer *w = rpc_begin_map(s->call);
+    put_text(w, "name", s->name);
+    put_text(w, "text", adapts ? s->text : text);
+    put_bool(w, "fits_here", local || adapts);
+    put_bool(w, "travelled", !local);
+    rpc_end(s->call);
+}
+
+static void on_file(void *arg, int err, const char *detail, const char *text)
+{
+    struct showing *s = arg;
+    char stored[XL_FILE_SIZE];
+
+    if (!err)
+        show_file(s, text, true);
+    else if (guests_file_stored(s->d, &s->guest, stored))
+        show_file(s, stored, false);
+    else if (keeper_kept(s->d->keeper, &s->guest, ORIGIN_MADE))
+        rpc_error(s->call, VI_ENOTFOUND, "%s has no file, because Violin has made it", s->name);
+    else if (guests_is_ours(s->d, &s->guest))
+        rpc_error(s->call, VI_ENOTFOUND,
+                  "no file has come with %s: its first host had none in /etc/xen that was plainly "
+                  "its own, or an older Violin",
+                  s->name);
+    else
+        rpc_error(s->call, err, "the file of %s isn't known: %s", s->name, detail);
+}
+
+void guests_do_file(struct daemon *d, struct rpc_call *call)
+{
+    struct hypervisor *h = host_hypervisor(d);
+    struct showing *s;
+    struct meant m;
+    uint64_t here = 0;
+    if (!rpc_param_uint(call, "here", 1, &here) || !guests_find(d, call, &m) ||
+        !(s = rpc_state(call, sizeof *s)))
+        return;
+
+    s->d = d;
+    s->call = call;
+    s->guest = m.listed ? m.listed->uuid : m.kept->is.uuid;
+    s->here = here;
+    snprintf(s->name, sizeof s->name, "%s", m.name);
+    if (!m.listed || h->ops->file(h, m.listed->domid, &s->guest, on_file, s))
+        on_file(s, VI_EIO, "this host's hypervisor can't be reached", "");
+}

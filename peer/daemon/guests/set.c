@@ -1,0 +1,275 @@
+/* `violin guest set`. The record is changed first, so that the next start has the new settings in
+ * any case. Then the hypervisor is asked for each of them, one after the other. */
+#include "peer/daemon/guests/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/base/err.h"
+
+const char *const guests_action_names[] = {
+    [HV_ACT_DESTROY] = "destroy", [HV_ACT_RESTART] = "restart", [HV_ACT_PRESERVE] = "preserve"};
+
+#define UNSAID UINT32_MAX /* as min_mib of an order, where 0 removes the setting */
+
+struct change {
+    const char *name; /* the parameter */
+    uint32_t value;   /* as in struct guest_settings */
+    enum hv_setting what;
+    bool at_once;
+    char why[GUEST_WHY]; /* it waits for the next start; "": the hypervisor is asked */
+};
+
+struct setting {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct vi_id guest;
+    uint32_t domid; /* 0: it is off */
+    bool made;
+    char name[HV_NAME_MAX];
+    uint32_t max_mib; /* of the running guest */
+    unsigned n;
+    struct change change[5], *asked;
+};
+
+/* ---- the running guest ---- */
+
+static void answer(struct setting *s)
+{
+    struct vi_writer *w = rpc_begin_map(s->call);
+    put_text(w, "name", s->name);
+    put_bool(w, "made", s->made);
+    put_bool(w, "off", !s->domid);
+    put_array_of(w, "changes", s->n);
+    for (const struct change *c = s->change; c < s->change + s->n; c++) {
+        vi_open_map(w);
+        put_text(w, "setting", c->name);
+        if (c->what == HV_SET_CRASH)
+            put_text(w, "value", guests_action_names[c->value - 1]);
+        else
+            put_uint(w, "value", c->value);
+        put_bool(w, "at_once", c->at_once);
+        put_text_if_any(w, "why", c->why);
+        vi_close(w);
+    }
+    rpc_end(s->call);
+}
+
+static void go_on(struct setting *s);
+
+static void on_changed(void *arg, int err, const char *detail)
+{
+    struct setting *s = arg;
+    struct change *c = s->asked;
+    struct kept_guest *g = keeper_find(s->d->keeper, &s->guest);
+    c->at_once = !err;
+    if (err)
+        snprintf(c->why, sizeof c->why, "%s", detail[0] ? detail : vi_strerror(err));
+    if (!err && c->what == HV_SET_MAX_MEMORY)
+        s->max_mib = c->value;
+    if (g && !err && c->what == HV_SET_CRASH)
+        g->watch.ends_at_crash = c->value - 1 == HV_ACT_DESTROY;
+    go_on(s);
+}
+
+/* The maximum goes first, since the memory may need it. NULL: all is done. */
+static struct change *next_change(struct setting *s)
+{
+    struct change *next = NULL;
+    for (struct change *c = s->change; s->domid && c < s->change + s->n; c++)
+        if (!c->at_once && !c->why[0] && (!next || c->what == HV_SET_MAX_MEMORY))
+            next = c;
+    return next;
+}
+
+static void go_on(struct setting *s)
+{
+    struct hypervisor *h = host_hypervisor(s->d);
+    struct change *c = next_change(s);
+    if (c && c->what == HV_SET_MEMORY && c->value > s->max_mib) {
+        snprintf(c->why, sizeof c->why, "it runs with a maximum of %u MiB", s->max_mib);
+        c = next_change(s);
+    }
+    if (!c) {
+        host_look_again(s->d);
+        answer(s);
+        return;
+    }
+
+    s->asked = c;
+    uint64_t value = c->what == HV_SET_VCPUS   ? c->value
+                     : c->what == HV_SET_CRASH ? c->value - 1
+                                               : (uint64_t)c->value * 1024;
+    int err = h->ops->change ? h->ops->change(h, s->domid, &s->guest, c->what, value, on_changed, s)
+                             : VI_EUNSUPPORTED;
+    if (err)
+        on_changed(s, err, "");
+}
+
+static struct change *add(struct setting *s, const char *name, enum hv_setting what, uint32_t value)
+{
+    s->change[s->n] = (struct change){.name = name, .value = value, .what = what};
+    return &s->change[s->n++];
+}
+
+/* Linux takes a 64th of what is hotplugged from the memory that it had before. */
+#define PLUG_FACTOR 32
+
+/* g is NULL if the guest is off. */
+static void plan(struct setting *s, const struct guest_settings *to, const struct hv_guest *g)
+{
+    struct change *c;
+    s->max_mib = g ? (uint32_t)(g->max_kb / 1024) : 0;
+    if (to->mib) {
+        c = add(s, "memory_mib", HV_SET_MEMORY, to->mib);
+        if (g && g->report.hotplug &&
+            to->mib > s->max_mib + g->report.available_kb / 1024 * PLUG_FACTOR)
+            snprintf(c->why, sizeof c->why,
+                     "it has too little memory to hotplug so much in one step");
+    }
+    if (to->max_mib) {
+        c = add(s, "max_mib", HV_SET_MAX_MEMORY, to->max_mib);
+        c->at_once = to->max_mib == s->max_mib;
+        if (to->max_mib < s->max_mib)
+            snprintf(c->why, sizeof c->why, "a running guest's maximum can only rise");
+        else if (g && !c->at_once && !g->report.hotplug)
+            snprintf(c->why, sizeof c->why, "no agent in it reports that it can hotplug memory");
+    }
+    if (to->min_mib != UNSAID) /* the policy reads it from the record */
+        add(s, "min_mib", HV_SET_MEMORY, to->min_mib)->at_once = g != NULL;
+    if (to->vcpus) {
+        c = add(s, "vcpus", HV_SET_VCPUS, to->vcpus);
+        if (g && to->vcpus > g->vcpus)
+            snprintf(c->why, sizeof c->why, "it can't have more than %u while it runs", g->vcpus);
+    }
+    if (to->on_crash)
+        (void)add(s, "on_crash", HV_SET_CRASH, to->on_crash);
+}
+
+/* ---- the record ---- */
+
+/* False: the call has its error. The same holds for the next functions. */
+static bool read_number(struct rpc_call *call, const char *key, uint32_t least, uint32_t most,
+                        uint32_t *out)
+{
+    uint64_t n = UINT64_MAX;
+    if (!rpc_param_uint(call, key, most, &n))
+        return false;
+    if (n < least)
+        rpc_error(call, VI_EINVAL, "`%s` must be at least %u", key, least);
+    *out = n == UINT64_MAX ? 0 : (uint32_t)n;
+    return n >= least;
+}
+
+static bool read_settings(struct rpc_call *call, struct guest_settings *to)
+{
+    uint64_t min_mib = UNSAID;
+    char action[16];
+    if (!rpc_param_uint(call, "min_mib", GUEST_MIB_MAX, &min_mib) ||
+        !read_number(call, "memory_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->mib) ||
+        !read_number(call, "max_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->max_mib) ||
+        !read_number(call, "vcpus", 1, GUEST_VCPUS_MAX, &to->vcpus) ||
+        !rpc_param_text(call, "on_crash", false, action, sizeof action))
+        return false;
+
+    to->min_mib = (uint32_t)min_mib;
+    for (unsigned i = 0; i < ARRAY_SIZE(guests_action_names); i++)
+        if (!strcmp(action, guests_action_names[i]))
+            to->on_crash = i + 1;
+    if (action[0] && !to->on_crash)
+        rpc_error(call, VI_EINVAL, "`%s` is not an action: use `destroy`, `restart` or `preserve`",
+                  action);
+    else if (!to->mib && !to->max_mib && !to->vcpus && !to->on_crash && min_mib == UNSAID)
+        rpc_error(call, VI_EINVAL,
+                  "set what? Give `memory_mib`, `min_mib`, `max_mib`, `vcpus` or `on_crash`");
+    else
+        return true;
+    return false;
+}
+
+/* A guest that `xl` has made becomes Violin's, as by a migration. migrated.c then describes it. */
+static void take_in(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    const struct hv_guest *g = m->listed;
+    if (!g || !host_owns(d, &g->uuid) || g->state != HV_RUNNING || !g->movable) {
+        rpc_error(call, VI_ESTATE,
+                  "Violin can't start %s, so change it with `xl` and in its file: %s", m->name,
+                  g && !g->movable ? g->why_not : "it doesn't know what it is made of");
+        return;
+    }
+
+    if (!host_owner_find(d, &g->uuid))
+        host_owner_set(d, &g->uuid, &d->me.id, host_guest_epoch(d, &g->uuid));
+    guests_file_read(d, &g->uuid);
+    rpc_error(call, VI_EAGAIN, "%s is just being described: try again in a moment", m->name);
+}
+
+/* An HVM guest without a balloon driver crashes if its maximum is more than its memory. */
+static bool fit_maximum(struct rpc_call *call, const struct hv_description *desc,
+                        struct guest_settings *to)
+{
+    uint64_t kb = to->mib ? (uint64_t)to->mib * 1024 : desc->target_kb;
+    bool follows = desc->type == HV_HVM && desc->target_kb == desc->max_kb;
+    if (!to->max_mib && to->mib && (kb > desc->max_kb || follows))
+        to->max_mib = to->mib;
+    if (!to->max_mib || kb <= (uint64_t)to->max_mib * 1024)
+        return true;
+
+    rpc_error(call, VI_EINVAL, "a maximum of %u MiB is less than its memory of %llu MiB",
+              to->max_mib, (unsigned long long)kb / 1024);
+    return false;
+}
+
+static bool store(struct daemon *d, struct rpc_call *call, struct kept_guest *g,
+                  struct hv_description *desc, const struct guest_settings *to)
+{
+    struct guest_settings all;
+    (void)guest_settings_read(&all, desc->options);
+    all = (struct guest_settings){.mib = to->mib ? to->mib : all.mib,
+                                  .max_mib = to->max_mib ? to->max_mib : all.max_mib,
+                                  .min_mib = to->min_mib != UNSAID ? to->min_mib : all.min_mib,
+                                  .vcpus = to->vcpus ? to->vcpus : all.vcpus,
+                                  .on_crash = to->on_crash ? to->on_crash : all.on_crash};
+
+    int err =
+        guest_settings_write(&all, desc->options) ? keeper_describe(d->keeper, g, desc) : VI_EFULL;
+    if (err)
+        rpc_error(call, err, "%s stays as it is: %s", g->is.name,
+                  err == VI_EFULL ? "its description would be too large" : store_error(d->store));
+    else
+        daemon_record(d, EVENT_OF_GUEST, g->is.name, "an operator has changed the settings of %s",
+                      g->is.name);
+    return !err;
+}
+
+void guests_do_set(struct daemon *d, struct rpc_call *call)
+{
+    struct guest_settings to = {0};
+    struct hv_description desc;
+    struct meant m;
+    if (!read_settings(call, &to) || !guests_find(d, call, &m) ||
+        (m.listed && !guests_may_be_asked(d, call, &m, "mem-set")))
+        return;
+    if (!m.kept || !guest_described(&m.kept->is, &desc)) {
+        take_in(d, call, &m);
+        return;
+    }
+    if (host_is_moving(d, &desc.uuid)) {
+        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m.name);
+        return;
+    }
+
+    struct setting *s = rpc_state(call, sizeof *s);
+    if (!s || !fit_maximum(call, &desc, &to) || !store(d, call, m.kept, &desc, &to))
+        return;
+
+    *s = (struct setting){d, call, desc.uuid, .domid = m.listed ? m.listed->domid : 0,
+                          .made = m.kept->is.origin == ORIGIN_MADE};
+    snprintf(s->name, sizeof s->name, "%s", m.name);
+    /* The memory needs a maximum that has been waiting for the next start. */
+    if (!to.max_mib && m.listed && m.listed->report.hotplug && to.mib > m.listed->max_kb / 1024)
+        to.max_mib = (uint32_t)(desc.max_kb / 1024);
+    plan(s, &to, m.listed);
+    go_on(s);
+}

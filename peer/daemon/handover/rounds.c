@@ -1,0 +1,275 @@
+/* Steers the copy of a guest's memory from this host. Gives the core (policy/handover/rounds.h) the
+ * hypervisor's rounds and the stream's figures, and carries out its orders. */
+#include "peer/daemon/handover/internal.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/ioctl.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+#include "peer/base/log.h"
+
+#define AGAIN      (100 * VI_MSEC)
+#define LONG_PAUSE VI_SEC /* from which an event announces it */
+
+struct step_order {
+    struct daemon *d;
+    struct vi_id handover;
+};
+
+static double seconds(vi_time t)
+{
+    return (double)t / VI_SEC;
+}
+
+static bool is_copied(const struct transit *t)
+{
+    return t->used && !t->over && t->copying.rounds.stage != ROUNDS_UNUSED;
+}
+
+/* ---- orders ---- */
+
+/* The agent refuses requests while it has too many. After other errors the copy ends by itself. */
+static void on_steered(void *arg, int err, const char *detail)
+{
+    struct step_order *s = arg;
+    struct transit *t = err == VI_EAGAIN ? handover_transit(s->d, &s->handover) : NULL;
+    (void)detail;
+
+    if (t && t->copying.step != HV_STEP_ASK)
+        t->copying.again_at = daemon_now() + AGAIN;
+    free(s);
+}
+
+static void steer(struct daemon *d, struct transit *t, enum hv_step step)
+{
+    struct hypervisor *h = host_hypervisor(d);
+    struct copying *c = &t->copying;
+    struct step_order *s = h->ops->steer ? malloc(sizeof *s) : NULL;
+
+    c->step = step;
+    c->again_at = 0;
+    if (s)
+        *s = (struct step_order){d, t->id};
+    if (s && !h->ops->steer(h, c->domid, &c->guest, step, c->rounds.cap, on_steered, s))
+        return;
+
+    free(s);
+    if (step != HV_STEP_ASK)
+        c->again_at = daemon_now() + AGAIN;
+}
+
+static void give_up(struct daemon *d, struct transit *t, const char *why)
+{
+    struct handover_event ev = {.kind = HANDOVER_EV_CANCEL, .id = t->id, .why = why};
+
+    /* If the prediction fitted and all is written, it is the line that has failed. */
+    t->copying.too_busy = !(t->copying.rounds.stopped && t->copying.rounds.written);
+    (void)handovers_step(d->handovers, daemon_now(), &ev);
+}
+
+static void go_on(struct daemon *d, struct transit *t, const char *name, double pause_s)
+{
+    struct copying *c = &t->copying;
+
+    if (c->rounds.cap != c->slowest)
+        daemon_event_done(d,
+                          daemon_event(d, EVENT_OF_HANDOVER, name,
+                                       "%s is slowed to %u %% of a CPU, because it would stand "
+                                       "still for %.1f s, and the limit is %g s",
+                                       name, c->rounds.cap, pause_s, seconds(c->rounds.cfg.limit)));
+    c->slowest = c->rounds.cap;
+    steer(d, t, HV_STEP_GO_ON);
+}
+
+static void carry_out(struct daemon *d, struct transit *t, enum rounds_order order, vi_time now)
+{
+    const struct rounds *r = &t->copying.rounds;
+    const struct hv_guest *g = host_guest(d, &t->copying.guest);
+    const char *name = g ? g->name : "a guest";
+    struct rounds_outlook o;
+    char why[HANDOVER_WHY];
+
+    rounds_outlook(r, now, &o);
+    if (order != ROUNDS_COUNT)
+        vi_log(VI_LOG_DEBUG, "handover", "%s: a round took %.3f s; %llu KiB are left, for %.3f s",
+               name, seconds(r->took), (unsigned long long)r->left / 1024, seconds(r->copy));
+
+    switch (order) {
+    case ROUNDS_WAIT: break;
+    case ROUNDS_COUNT: steer(d, t, HV_STEP_COUNT); break;
+    case ROUNDS_GO_ON: go_on(d, t, name, seconds(o.pause)); break;
+    case ROUNDS_STOP:
+        steer(d, t, HV_STEP_STOP);
+        if (r->copy >= LONG_PAUSE)
+            daemon_event_done(d, daemon_event(d, EVENT_OF_HANDOVER, name,
+                                              "%s will stand still for about %.0f s", name,
+                                              seconds(o.pause)));
+        break;
+    case ROUNDS_TOO_BUSY:
+        snprintf(
+            why, sizeof why,
+            "it changes its memory too fast: it would stand still for %.1f s, and the limit is "
+            "%g s; `violin migrate --max-pause 0` accepts that",
+            seconds(o.pause), seconds(r->cfg.limit));
+        give_up(d, t, why);
+        break;
+    case ROUNDS_OVERRUN:
+        snprintf(why, sizeof why,
+                 "it stood still for longer than the limit of %g s, so it goes on here; `violin "
+                 "migrate --max-pause 0` accepts any pause",
+                 seconds(r->cfg.limit));
+        give_up(d, t, why);
+        break;
+    }
+}
+
+/* ---- the core's input ---- */
+
+/* What waits in the socket is read first, so that no byte is missed on its way into the stream. */
+static void read_line(const struct transit *t, struct rounds_line *line)
+{
+    struct bulk_figures f;
+    int unread = 0;
+
+    *line = t->copying.rounds.line;
+    if (!t->dial && t->copying.written_at) /* it is whole, or its error ends the handover */
+        line->delivered = line->written;
+    if (!t->dial)
+        return;
+
+    (void)ioctl(t->copying.unread, FIONREAD, &unread);
+    net_dial_figures(t->dial, &f);
+    if (f.bytes)
+        *line = (struct rounds_line){.written = f.bytes + (uint64_t)unread,
+                                     .delivered = f.delivered,
+                                     .taken = f.bytes,
+                                     .sent = f.sent,
+                                     .round_trip = f.round_trip ? f.round_trip : line->round_trip};
+}
+
+/* From GO on, the source can't take the guest back. */
+static bool may_give_up(const struct daemon *d, const struct transit *t)
+{
+    struct handover_view v;
+
+    return handover_find(d->handovers, &t->id, &v) &&
+           (v.state < HANDOVER_SOURCE_GO || v.state >= HANDOVER_SOURCE_MIRRORING);
+}
+
+static void turn_of(struct daemon *d, struct transit *t, vi_time now)
+{
+    struct copying *c = &t->copying;
+    struct rounds_line line;
+    enum rounds_order order;
+
+    if (!may_give_up(d, t)) {
+        rounds_end(&c->rounds);
+        c->again_at = 0;
+    }
+    if (c->again_at && now >= c->again_at)
+        steer(d, t, c->step);
+
+    read_line(t, &line);
+    order = rounds_step(&c->rounds, now, &line);
+    if (order != ROUNDS_WAIT)
+        carry_out(d, t, order, now);
+}
+
+void handover_rounds_turn(struct daemon *d, vi_time now)
+{
+    for (unsigned i = 0; i < HANDOVERS_MAX; i++)
+        if (is_copied(&d->streams->transits[i]))
+            turn_of(d, &d->streams->transits[i], now);
+}
+
+vi_time handover_rounds_deadline(const struct daemon *d)
+{
+    vi_time first = VI_NEVER;
+
+    for (const struct transit *t = d->streams->transits; t < d->streams->transits + HANDOVERS_MAX;
+         t++) {
+        vi_time at =
+            t->copying.again_at ? t->copying.again_at : rounds_deadline(&t->copying.rounds);
+
+        if (is_copied(t) && at < first)
+            first = at;
+    }
+    return first;
+}
+
+void handover_copied(struct daemon *d, const struct hv_event *ev)
+{
+    for (struct transit *t = d->streams->transits; t < d->streams->transits + HANDOVERS_MAX; t++) {
+        if (!is_copied(t) || t->copying.domid != ev->domid)
+            continue;
+        if (ev->kind == HV_EV_ROUND)
+            rounds_counted(&t->copying.rounds, daemon_now(), ev->changed_kb * 1024);
+        else
+            rounds_suspended(&t->copying.rounds, daemon_now());
+    }
+}
+
+/* ---- beginning and end ---- */
+
+/* A guest that can't migrate live has no rounds. Whoever has chosen it knew its pause, so only a
+ * limit that came with the order counts. */
+static void set_limit(struct daemon *d, const struct handover_wish *wish, bool is_live,
+                      const struct vi_id *env, struct rounds_config *cfg)
+{
+    if (wish->has_limit || !is_live) {
+        cfg->limit = wish->limit;
+        return;
+    }
+
+    cfg->limit = envs_max_pause(d, envs_by_id(d, env));
+    cfg->copy_only = !cfg->limit && !wish->ordered;
+    if (cfg->copy_only)
+        cfg->limit = ROUNDS_DEFAULT_LIMIT;
+}
+
+void handover_rounds_begin(struct daemon *d, struct transit *t, const struct handover_effect *fx,
+                           int fd)
+{
+    const struct hv_guest *g = host_guest(d, &fx->guest->uuid);
+    struct copying *c = &t->copying;
+    struct rounds_config cfg = {
+        .beside = paces_beside(&d->streams->paces, vi_clock_wall(), &fx->peer),
+        .has_disks = fx->guest->n_disks > 0,
+        .swaps = fx->guest->n_disks && host_guest_protected(d, &fx->guest->uuid),
+        .memory = (g ? g->current_kb : fx->guest->kb) * 1024,
+        .vcpus = g ? g->vcpus : 1,
+        .cap = g ? g->cap : 0,
+        .used_pct = fx->guest->pct};
+
+    set_limit(d, &t->wish, !g || !g->pauses, &fx->guest->env, &cfg);
+    c->guest = fx->guest->uuid;
+    c->domid = fx->domid;
+    c->unread = fcntl(fd, F_DUPFD_CLOEXEC, 3);
+    rounds_begin(&c->rounds, &cfg);
+    steer(d, t, HV_STEP_ASK);
+}
+
+void handover_rounds_written(struct transit *t, int err)
+{
+    struct copying *c = &t->copying;
+
+    c->again_at = 0;
+    if (err) {
+        rounds_end(&c->rounds);
+        return;
+    }
+
+    c->written_at = daemon_now();
+    rounds_suspended(&c->rounds, c->written_at); /* unless an event has said so */
+    rounds_written(&c->rounds);
+}
+
+void handover_rounds_stream_ended(struct transit *t)
+{
+    if (t->copying.unread >= 0)
+        close(t->copying.unread);
+    t->copying.unread = -1;
+}

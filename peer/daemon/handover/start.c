@@ -1,0 +1,488 @@
+/* Begins a migration: asks the hypervisor for the guest's description and the agent for its disks,
+ * and then hands both to the core. */
+#include "peer/daemon/handover/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/base/text.h"
+#include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/shared/shared.h"
+
+#define OLDER_DISKS_MAX 8 /* of all kinds, in a description that a released host can read */
+
+#define TAKES_OFF 1 /* a bit of the answer to CALL_OFFERS, which is empty in older releases */
+
+static const char too_many_questions[] =
+    "too many questions to other hosts are under way; try again soon";
+
+struct beginning {
+    LIST_ENTRY(beginning) link;
+    struct daemon *d;
+    struct vi_id guest, peer;
+    struct rpc_call *call;
+    char reason[POLICY_TEXT];
+    struct handover_wish wish;
+    enum handover_off off;
+    bool to_older;   /* the destination has a release that doesn't swap with a standby */
+    bool small_only; /* the destination takes no offer in parts */
+    struct hv_description description;
+};
+
+static void not_begun(struct beginning *b, int err, const char *why)
+{
+    LIST_REMOVE(b, link);
+    if (b->call)
+        rpc_error(b->call, err, "%s", why);
+    b->d->streams->hooks->moved(b->d, &b->guest, &b->peer, err, why, false);
+    free(b);
+}
+
+static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *id,
+                   const struct vi_id *guest)
+{
+    const struct hv_guest *g = host_guest(d, guest);
+    char text[VI_ID_TEXT];
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "handover", vi_id_format(id, text));
+    if (g && g->pauses)
+        put_number(w, "pause_s", host_standstill_of(d, g));
+    rpc_end(call);
+}
+
+static void begun(struct beginning *b, const struct vi_id *id)
+{
+    handover_reason(b->d, id, b->reason, !b->call, &b->wish);
+    second_copy_judge(b->d, id, b->to_older);
+    if (b->call)
+        answer(b->d, b->call, id, &b->guest);
+    LIST_REMOVE(b, link);
+    free(b);
+}
+
+static void fill_guest(struct daemon *d, struct handover_guest *g, const struct hv_guest *have,
+                       const struct env *e)
+{
+    struct policy_needs needs = {.kb = have->target_kb > have->current_kb ? have->target_kb
+                                                                          : have->current_kb};
+    memset(g, 0, sizeof *g);
+    (void)policy_needs(d->policy, &have->uuid, &needs);
+    g->uuid = have->uuid;
+    g->env = e->def.id;
+    snprintf(g->name, sizeof g->name, "%s", have->name);
+    g->domid = have->domid;
+    g->kb = needs.kb;
+    g->pct = needs.pct;
+    for (unsigned i = 0; i < have->n_vifs && g->n_macs < TRANSFER_MACS; i++)
+        if (envs_by_bridge(d, have->vifs[i].bridge) == e)
+            memcpy(g->macs[g->n_macs++], have->vifs[i].mac, 6);
+}
+
+int handover_describe(struct daemon *d, const struct vi_id *uuid, const struct hv_description *desc,
+                      uint8_t *out, size_t cap, const char **why)
+{
+    const struct hv_guest *have = host_guest(d, uuid);
+    const struct env *e = have ? envs_of_guest(d, have) : NULL;
+    struct hv_description full = *desc;
+    *why = "the guest is gone";
+    if (!e)
+        return VI_ENOTFOUND;
+    d->streams->hooks->describe(d, uuid, &full);
+    full.vifs[0].environment = e->def.id; /* it may have no card */
+    for (unsigned i = 0; i < full.n_vifs; i++) {
+        const struct env *of = i < have->n_vifs ? envs_by_bridge(d, have->vifs[i].bridge) : NULL;
+        *why = "one of its network interfaces is not in an environment, so it can't migrate";
+        if (!of)
+            return VI_EUNSUPPORTED;
+        full.vifs[i].environment = of->def.id;
+    }
+    /* The previous release refuses a description that has these. */
+    full.boot_kb = full.wanted_kb = 0;
+    *why = "its description is larger than an offer can hold";
+    if (envs_joined_by(d, have) && !hv_options_add(full.options, HV_OPTION_ENVIRONMENTS "\n"))
+        return VI_EFULL;
+    return hv_description_encode(&full, out, cap);
+}
+
+int handover_offer_describe(struct daemon *d, const struct vi_id *uuid,
+                            const struct hv_description *desc, uint8_t *out, size_t cap,
+                            const char **why)
+{
+    struct hv_description plain = *desc;
+    d->streams->hooks->describe(d, uuid, &plain);
+    hv_options_split(plain.options, NULL, 0); /* the previous release would refuse them */
+    return handover_describe(d, uuid, &plain, out, cap, why);
+}
+
+void handover_explain_refusal(enum handover_role role, const struct handover_guest *g,
+                              char why[HANDOVER_WHY])
+{
+    struct hv_description desc;
+    if (role != HANDOVER_SOURCE || strcmp(why, "the guest's description can't be read") != 0 ||
+        hv_description_decode(&desc, g->description, g->description_len))
+        return;
+    if (storage_count(desc.disks, desc.n_disks))
+        snprintf(why, HANDOVER_WHY, "that host has an older Violin, which knows no shared disks");
+    else if (desc.n_disks > OLDER_DISKS_MAX)
+        snprintf(why, HANDOVER_WHY,
+                 "that host has an older Violin, which takes no guest with more than %d disks",
+                 OLDER_DISKS_MAX);
+    else if (desc.options[0])
+        snprintf(why, HANDOVER_WHY,
+                 "that host has an older Violin, which would lose its setting `%.*s`",
+                 (int)strcspn(desc.options, "="), desc.options);
+}
+
+/* Settings that a host may do without go beside the description. If there is no room for all of
+ * them, they stay in it, unless that would keep the guest from the destination. */
+static int describe(struct beginning *b, struct handover_guest *g, const char **why)
+{
+    struct hv_description full = b->description;
+    const struct hv_guest *have = host_guest(b->d, &b->guest);
+    size_t own = (size_t)snprintf(g->options, sizeof g->options, HV_OPTION_OWN_KB "%llu\n",
+                                  have ? (unsigned long long)have->own_kb : 0);
+    size_t all, beside;
+
+    b->d->streams->hooks->describe(b->d, &b->guest, &full);
+    g->boot_kb = full.boot_kb;
+    g->wanted_kb = full.wanted_kb ? full.wanted_kb : full.target_kb;
+    all = strlen(full.options);
+    hv_options_split(full.options, g->options + own, sizeof g->options - own);
+    beside = strlen(g->options + own);
+
+    if (b->small_only || strlen(full.options) + beside == all)
+        return handover_offer_describe(b->d, &b->guest, &b->description, g->description,
+                                       sizeof g->description, why);
+    g->options[own] = '\0';
+    return handover_describe(b->d, &b->guest, &b->description, g->description,
+                             sizeof g->description, why);
+}
+
+/* Leaves out what a host can do without that takes no offer in parts. False: the rest is still too
+ * much. */
+static bool make_small(struct beginning *b, struct handover_guest *g, char *why, size_t cap)
+{
+    const char *host = net_member_name(b->d, &b->peer);
+
+    for (unsigned i = 0; i < g->n_disks; i++)
+        g->disks[i].wish[0] = '\0';
+    if (g->n_disks > HANDOVER_SMALL_DISKS)
+        snprintf(
+            why, cap,
+            "%s has an older Violin, which takes at most %d disks with a guest: upgrade it first",
+            host, HANDOVER_SMALL_DISKS);
+    else
+        snprintf(why, cap,
+                 "%s has an older Violin, which takes no guest with so many settings and disks: "
+                 "upgrade it first",
+                 host);
+    return handover_is_small(g);
+}
+
+static void hand_to_core(struct beginning *b, const struct handover_guest *guest)
+{
+    struct handover_event ev = {.kind = HANDOVER_EV_START, .peer = b->peer, .guest = guest};
+    int err;
+
+    vi_rng_id(&b->d->rng, &ev.id);
+    ev.epoch = host_guest_epoch(b->d, &b->guest);
+    err = b->wish.salvage ? salvage_order(b->d, &ev.id) : 0;
+    if (!err)
+        err = handovers_step(b->d->handovers, daemon_now(), &ev);
+    if (err)
+        not_begun(b, err,
+                  err == VI_EEXIST ? "it is migrating already"
+                  : err == VI_EINVAL
+                      ? "its description and its disks are more than an offer can hold"
+                      : vi_strerror(err));
+    else
+        begun(b, &ev.id);
+}
+
+/* If the guest has disks that migrate with it, the agent has just listed them. */
+static void begin(struct beginning *b)
+{
+    static struct handover_guest guest;
+    const struct hv_guest *have = host_guest(b->d, &b->guest);
+    char disk_why[HANDOVER_WHY];
+    const char *why = disk_why;
+    int n;
+    if (!have || !envs_of_guest(b->d, have)) {
+        not_begun(b, VI_ENOTFOUND, "the guest is gone");
+        return;
+    }
+    fill_guest(b->d, &guest, have, envs_of_guest(b->d, have));
+    n = handover_disk_offer(b->d, &b->description, &guest, disk_why, sizeof disk_why);
+    if (n == 0)
+        n = describe(b, &guest, &why);
+    if (n < 0) {
+        not_begun(b, n, why);
+        return;
+    }
+    guest.description_len = (size_t)n;
+    if (b->small_only && !make_small(b, &guest, disk_why, sizeof disk_why)) {
+        places_refused(b->d, &b->guest, &b->peer,
+                       "it has too many disks or settings for that host's older Violin");
+        not_begun(b, VI_EUNSUPPORTED, disk_why);
+        return;
+    }
+
+    hand_to_core(b, &guest);
+}
+
+static void begin_off(struct beginning *b)
+{
+    struct handover_guest guest;
+    char disk_why[HANDOVER_WHY];
+    const char *why;
+    int err = handover_off_offer(b->d, &b->guest, b->off, &guest, &b->description, &why);
+    if (err)
+        not_begun(b, err, why);
+    else if ((err = handover_disk_offer(b->d, &b->description, &guest, disk_why, sizeof disk_why)))
+        not_begun(b, err, disk_why);
+    else
+        hand_to_core(b, &guest);
+}
+
+static void on_disks(void *arg, int err)
+{
+    struct beginning *b = arg;
+    if (err)
+        not_begun(b, err, "disk management is not available on this host");
+    else
+        (b->off ? begin_off : begin)(b);
+}
+
+static void begin_with_disks(struct beginning *b)
+{
+    bool disks = false;
+    for (unsigned i = 0; i < b->description.n_disks; i++)
+        disks |= b->description.disks[i].kind == HV_DISK_MOVABLE;
+
+    int err = disks ? host_disks_ask(b->d, on_disks, b) : 0;
+    if (err || !disks)
+        on_disks(b, err);
+}
+
+/* The destination has said what guests get of its CPU. */
+static void on_fits(void *arg, const struct places_fit *fit)
+{
+    struct beginning *b = arg;
+    char why[HANDOVER_WHY];
+    if (fit->err) {
+        snprintf(why, sizeof why, "it can't run on %s: %s", net_member_name(b->d, &b->peer),
+                 fit->why);
+        not_begun(b, fit->err, why);
+        return;
+    }
+    if (fit->judged)
+        memcpy(b->description.cpu_features, fit->features, sizeof fit->features);
+    if (fit->cost[0])
+        vi_text_add(b->reason, sizeof b->reason, "; %s", fit->cost);
+    begin_with_disks(b);
+}
+
+/* A released host doesn't know the question, and refuses it if it is in another domain. One that
+ * doesn't answer in time is taken for a new one, so that no wish is dropped for that. */
+static void on_takes_parts(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct beginning *b = arg;
+    (void)body;
+
+    b->small_only = err == VI_EUNSUPPORTED || err == VI_EREFUSED;
+    b->to_older = b->small_only || (!err && !len);
+    err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
+    if (err)
+        not_begun(b, err, too_many_questions);
+}
+
+static void on_writers(void *arg, const char *why)
+{
+    struct beginning *b = arg;
+    int err = why ? VI_EREFUSED
+                  : calls_ask(b->d->calls, daemon_now(), &b->peer, CALL_OFFERS, (const uint8_t *)"",
+                              0, on_takes_parts, b);
+    if (err)
+        not_begun(b, err, why ? why : too_many_questions);
+}
+
+static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
+{
+    struct beginning *b = arg;
+    if (err) {
+        not_begun(b, err, detail);
+        return;
+    }
+    b->description = *desc;
+    if (!net_is_member(b->d, &b->peer))
+        hv_options_drop_passwords(b->description.options);
+    if (!storage_count(desc->disks, desc->n_disks))
+        on_writers(b, NULL);
+    else if (!net_is_member(b->d, &b->peer))
+        not_begun(b, VI_EUNSUPPORTED,
+                  "it has a disk on shared storage, so it stays in this domain");
+    else if (shared_writers_ask(b->d, desc, on_writers, b))
+        not_begun(b, VI_EFULL, too_many_questions);
+}
+
+/* Between the decision and the core's start lie some seconds on a slow host. */
+bool handover_begins(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct beginning *b;
+    LIST_FOREACH (b, &d->streams->beginnings, link)
+        if (vi_id_equal(&b->guest, guest))
+            return true;
+    return false;
+}
+
+bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
+                   struct rpc_call *call)
+{
+    struct handover_view v;
+    struct beginning *b;
+    unsigned pos = 0;
+    while (handover_next(d->handovers, &pos, &v))
+        if (!v.over && v.role == HANDOVER_SOURCE && vi_id_equal(&v.guest->uuid, guest) &&
+            (!peer || vi_id_equal(&v.peer, peer)) &&
+            !(v.guest->off && v.state == HANDOVER_SOURCE_ABORTED)) {
+            answer(d, call, &v.id, guest);
+            return true;
+        }
+    LIST_FOREACH (b, &d->streams->beginnings, link)
+        if (!b->call && vi_id_equal(&b->guest, guest) && (!peer || vi_id_equal(&b->peer, peer))) {
+            b->call = call;
+            return true;
+        }
+    return false;
+}
+
+int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
+                   const char *reason, const struct handover_wish *wish, struct rpc_call *call,
+                   char *why, size_t cap)
+{
+    struct beginning *b;
+    const struct hv_guest *g = NULL;
+    struct cert cert;
+    int err;
+    for (unsigned i = 0; i < host_guests(d)->n; i++)
+        if (vi_id_equal(&host_guests(d)->guest[i].uuid, guest))
+            g = &host_guests(d)->guest[i];
+    if (!g || !host_recovered(d) || handover_has_guest(d->handovers, guest) ||
+        handover_begins(d, guest)) {
+        snprintf(why, cap, "%s",
+                 !g                   ? "the guest is gone"
+                 : !host_recovered(d) ? "the hypervisor has not answered yet"
+                                      : "it is migrating already");
+        return VI_ESTATE;
+    }
+    if (host_in_backup(d, guest)) {
+        snprintf(why, cap, "%s can't migrate now: " HOST_IN_BACKUP, g->name);
+        return VI_ESTATE;
+    }
+    if (!g->movable) {
+        snprintf(why, cap, "%s can't migrate: %s", g->name[0] ? g->name : "the guest",
+                 g->why_not[0] ? g->why_not
+                               : "it has only just appeared; try again in a few seconds");
+        return VI_EUNSUPPORTED;
+    }
+    if (net_foreign(d, peer, &cert) && envs_joined_by(d, g)) {
+        snprintf(why, cap,
+                 "%s has network interfaces in several environments, so it stays in this domain",
+                 g->name);
+        return VI_EUNSUPPORTED;
+    }
+    if (host_guest_protected(d, guest) && (net_is_foreign(d, peer) || places_is_older(d, peer))) {
+        snprintf(why, cap, "%s is protected, and %s %s", g->name, net_member_name(d, peer),
+                 net_is_foreign(d, peer) ? "is in another domain"
+                                         : "has an older Violin: upgrade it first");
+        return VI_EUNSUPPORTED;
+    }
+    b = calloc(1, sizeof *b);
+    if (!b)
+        return VI_ENOMEM;
+    b->d = d;
+    b->guest = *guest;
+    b->peer = *peer;
+    b->call = call;
+    b->wish = *wish;
+    snprintf(b->reason, sizeof b->reason, "%s", reason);
+    LIST_INSERT_HEAD(&d->streams->beginnings, b, link);
+    err = host_hypervisor(d)->ops->describe(host_hypervisor(d), g->domid, guest, on_described, b);
+    if (err) {
+        snprintf(why, cap, "this host's hypervisor can't be reached");
+        LIST_REMOVE(b, link);
+        free(b);
+    }
+    return err;
+}
+
+/* ---- a guest that is off ---- */
+
+int handover_offers_answer(uint8_t *out)
+{
+    out[0] = TAKES_OFF;
+    return 1;
+}
+
+/* An older host would wait for the guest's memory, so silence isn't enough here. */
+static void on_takes_off(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct beginning *b = arg;
+    bool silent = err && err != VI_EUNSUPPORTED;
+    char why[HANDOVER_WHY];
+    if (!err && len && body[0] & TAKES_OFF) {
+        begin_with_disks(b);
+        return;
+    }
+
+    snprintf(why, sizeof why, "%s %s", net_member_name(b->d, &b->peer),
+             silent ? "does not answer"
+                    : "has an older Violin, which takes no guest that is off: upgrade it first");
+    not_begun(b, silent ? err : VI_EUNSUPPORTED, why);
+}
+
+int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
+                       enum handover_off off, const char *reason, bool salvage, char *why,
+                       size_t cap)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
+    const char *against = !g || !host_recovered(d)   ? "the guest is gone"
+                          : host_is_moving(d, guest) ? "it is migrating already"
+                          : host_in_backup(d, guest) ? HOST_IN_BACKUP
+                          : !net_is_member(d, peer)  ? "a guest that is off stays in this domain"
+                                                     : handover_off_obstacle(d, &g->is);
+    struct beginning *b = against ? NULL : malloc(sizeof *b);
+    if (!b) {
+        snprintf(why, cap, "%s", against ? against : "out of memory");
+        return against ? VI_ESTATE : VI_ENOMEM;
+    }
+
+    *b = (struct beginning){
+        .d = d, .guest = *guest, .peer = *peer, .off = off, .wish.salvage = salvage};
+    snprintf(b->reason, sizeof b->reason, "%s", reason);
+    (void)guest_described(&g->is, &b->description);
+    if (calls_ask(d->calls, daemon_now(), peer, CALL_OFFERS, (const uint8_t *)"", 0, on_takes_off,
+                  b)) {
+        snprintf(why, cap, "%s", too_many_questions);
+        free(b);
+        return VI_EFULL;
+    }
+    LIST_INSERT_HEAD(&d->streams->beginnings, b, link);
+    return 0;
+}
+
+void handover_call_off(struct daemon *d, const struct vi_id *guest, bool even_ordered,
+                       const char *why)
+{
+    struct handover_view v;
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
+        struct handover_event ev = {.kind = HANDOVER_EV_CANCEL, .id = v.id, .why = why};
+        const struct transit *t = handover_transit(d, &v.id);
+        if (!v.over && v.role == HANDOVER_SOURCE && vi_id_equal(&v.guest->uuid, guest) && t &&
+            (even_ordered || !t->wish.ordered))
+            (void)handovers_step(d->handovers, daemon_now(), &ev);
+    }
+}

@@ -1,0 +1,85 @@
+/* Handovers that stand still, because they wait for another host or for a person. */
+#include "peer/daemon/handover/internal.h"
+
+#define WAIT_WORTH_SAYING (15 * VI_SEC)
+#define FOREIGN_SILENT    VI_MIN
+
+/* Of another domain's host, gossip knows nothing. But a peer that runs answers what a handover
+ * repeats, and the probes of its path. */
+bool handover_peer_is_absent(const struct daemon *d, const struct handover_view *v)
+{
+    struct mesh_peer_info p;
+    struct gossip_member m;
+    if (v->over || daemon_now() - v->since <= WAIT_WORTH_SAYING)
+        return false;
+    if (gossip_member_find(d->gossip, &v->peer, &m))
+        return m.state != GOSSIP_ALIVE && m.state != GOSSIP_SUSPECT;
+
+    return !mesh_peer_find(mesh_io_core(d->mesh), &v->peer, &p) || !p.last_rx ||
+           daemon_now() - p.last_rx > FOREIGN_SILENT;
+}
+
+/* Has all of the guest arrived, but not the word that it may run? */
+static bool is_stranded(struct daemon *d, const struct handover_view *v)
+{
+    return v->state == (v->guest->n_disks ? HANDOVER_DEST_COMPLETE : HANDOVER_DEST_RESTORED) &&
+           handover_peer_is_absent(d, v);
+}
+
+/* Is the guest suspended because the other host hasn't answered for a while? */
+static bool waits(const struct handover_view *v, vi_time now)
+{
+    return !v->undecided && v->role == HANDOVER_SOURCE &&
+           (v->state == HANDOVER_SOURCE_GO || v->state == HANDOVER_SOURCE_SUSPENDED ||
+            v->state == HANDOVER_SOURCE_SYNCED) &&
+           now - v->since > WAIT_WORTH_SAYING;
+}
+
+bool handover_hangs(const struct daemon *d, const struct vi_id *guest)
+{
+    struct handover_view v;
+    unsigned pos = 0;
+    while (handover_next(d->handovers, &pos, &v))
+        if (!v.over && vi_id_equal(&v.guest->uuid, guest) &&
+            (v.undecided || waits(&v, daemon_now())))
+            return true;
+    return false;
+}
+
+/* Warns of handovers that only a person can decide, and of suspended guests that wait for a host
+ * which doesn't answer. */
+void handover_warn(struct daemon *d, vi_time now)
+{
+    unsigned undecided = 0, pos = 0;
+    bool some_wait = false;
+    struct handover_view v, w;
+    while (handover_next(d->handovers, &pos, &v)) {
+        undecided += v.undecided;
+        if (waits(&v, now) || is_stranded(d, &v)) {
+            some_wait = true;
+            w = v;
+        }
+    }
+    if (undecided)
+        daemon_warn(d, WARN_HANDOVER,
+                    "%u migration(s) need your decision: see `violin handover list`", undecided);
+    else if (some_wait && w.guest->off)
+        daemon_warn(d, WARN_HANDOVER,
+                    "%s can't be started until %s answers, because it migrates %s there: see "
+                    "`violin handover list`",
+                    w.guest->name, net_member_name(d, &w.peer),
+                    w.role == HANDOVER_SOURCE ? "to" : "from");
+    else if (some_wait)
+        daemon_warn(d, WARN_HANDOVER,
+                    w.state == HANDOVER_SOURCE_GO
+                        ? "%s was given to %s, which does not answer: the copy here stays "
+                          "suspended until that host says whether it runs the guest"
+                    : w.role == HANDOVER_DESTINATION
+                        ? "%s has come from %s, which is absent: the copy here stays paused until "
+                          "that host gives it"
+                        : "%s is suspended here, because %s, to which it migrates, is slow or does "
+                          "not answer",
+                    w.guest->name, net_member_name(d, &w.peer));
+    else
+        daemon_warn(d, WARN_HANDOVER, NULL);
+}

@@ -1,0 +1,196 @@
+/* Keeps the list of this host's disks up to date by asking the agent for it again and again. */
+#include "peer/daemon/host/internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/fail.h"
+
+#define LOOK_EVERY  (5 * VI_SEC)
+#define REMOVED_FOR VI_HOUR /* not for ever, since a restore may use the id again */
+
+int host_disks_open(struct daemon *d, struct disks *ops, char *why, size_t cap)
+{
+    d->host->disks = calloc(1, sizeof *d->host->disks);
+    if (!d->host->disks)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
+    d->host->disks->ops = ops;
+    return 0;
+}
+
+void host_disks_free(struct daemon *d)
+{
+    free(d->host->disks);
+    d->host->disks = NULL;
+}
+
+static void tell_change(struct daemon *d, unsigned place, const struct disk_record *r)
+{
+    const struct disk_info *was = &d->host->disks->disk[place];
+
+    if ((place >= d->host->disks->n || !vi_id_equal(&was->record.id, &r->id)) &&
+        !(was = host_disk(d, &r->id)))
+        return;
+    if (was->record.replacements < r->replacements)
+        daemon_record(d, EVENT_OF_DISK, r->name,
+                      "disk %s: %s was replaced, and its guest has the new one", r->name, r->below);
+    if (was->record.below[0] && !r->below[0])
+        daemon_record(d, EVENT_OF_DISK, r->name,
+                      "disk %s: %s can't be used again, so its new copy is in disk-folder", r->name,
+                      was->record.below);
+}
+
+static void take(struct daemon *d, int err, const struct disk_info *disks, unsigned n,
+                 uint64_t room)
+{
+    struct host_disks *k = d->host->disks;
+
+    if (err)
+        return;
+    for (unsigned i = 0; i < n && i < DISKS_MAX; i++)
+        tell_change(d, i, &disks[i].record);
+    k->known = true;
+    k->room = room;
+    k->n = n < DISKS_MAX ? n : DISKS_MAX;
+    if (k->n)
+        memcpy(k->disk, disks, k->n * sizeof *disks);
+}
+
+static void on_list(void *arg, int err, const char *detail, const struct disk_info *disks,
+                    unsigned n, uint64_t room)
+{
+    struct host_disks *k = ((struct daemon *)arg)->host->disks;
+    (void)detail;
+    k->looking = false;
+    take(arg, err, disks, n, room);
+}
+
+struct asking {
+    struct daemon *d;
+    void (*then)(void *arg, int err);
+    void *arg;
+};
+
+static void on_asked(void *arg, int err, const char *detail, const struct disk_info *disks,
+                     unsigned n, uint64_t room)
+{
+    struct asking *a = arg;
+    (void)detail;
+    take(a->d, err, disks, n, room);
+    a->then(a->arg, err);
+    free(a);
+}
+
+int host_disks_ask(struct daemon *d, void (*then)(void *arg, int err), void *arg)
+{
+    struct host_disks *k = d->host->disks;
+    struct asking *a = k->ops ? malloc(sizeof *a) : NULL;
+    int err;
+    if (!a)
+        return k->ops ? VI_ENOMEM : VI_EUNSUPPORTED;
+    *a = (struct asking){.d = d, .then = then, .arg = arg};
+    err = k->ops->ops->list(k->ops, on_asked, a);
+    if (err)
+        free(a);
+    return err;
+}
+
+void host_disks_turn(struct daemon *d, vi_time now)
+{
+    struct host_disks *k = d->host->disks;
+    if (!k->ops || k->looking || (!k->again && now < k->next_look))
+        return;
+    k->again = false;
+    k->next_look = now + LOOK_EVERY;
+    k->looking = k->ops->ops->list(k->ops, on_list, d) == 0;
+}
+
+void host_disks_changed(struct daemon *d)
+{
+    d->host->disks->again = true;
+}
+
+void host_disk_grows(struct daemon *d, const struct vi_id *id)
+{
+    d->host->disks->growing = id ? *id : (struct vi_id){0};
+}
+
+void host_disk_is_unwanted(struct daemon *d, const struct vi_id *id)
+{
+    struct host_disks *all = d->host->disks;
+    const struct disk_info *k = host_disk(d, id);
+
+    if (k && k->record.kind == DISK_TRUE && !k->missing && !k->replaced)
+        all->removed[all->n_removed++ % DISKS_MAX] =
+            (struct removed_disk){*id, daemon_now() + REMOVED_FOR};
+}
+
+bool host_disk_was_removed(const struct daemon *d, const struct vi_id *id)
+{
+    const struct removed_disk *all = d->host->disks->removed;
+
+    for (unsigned i = 0; i < DISKS_MAX; i++)
+        if (vi_id_equal(&all[i].id, id) && daemon_now() < all[i].until)
+            return !host_disk(d, id);
+    return false;
+}
+
+const struct host_disks *host_disks(const struct daemon *d)
+{
+    return d->host->disks;
+}
+
+const struct disk_info *host_disk(const struct daemon *d, const struct vi_id *id)
+{
+    for (unsigned i = 0; i < d->host->disks->n; i++)
+        if (vi_id_equal(&d->host->disks->disk[i].record.id, id))
+            return &d->host->disks->disk[i];
+    return NULL;
+}
+
+const struct disk_info *host_disk_named(const struct daemon *d, const char *name_or_id)
+{
+    struct vi_id id;
+    for (unsigned i = 0; i < d->host->disks->n; i++)
+        if (!strcmp(d->host->disks->disk[i].record.name, name_or_id))
+            return &d->host->disks->disk[i];
+    return vi_id_parse(&id, name_or_id) ? NULL : host_disk(d, &id);
+}
+
+const struct hv_guest *host_disk_guest(const struct daemon *d, const struct vi_id *id)
+{
+    for (unsigned i = 0; i < d->host->guests.n; i++)
+        for (unsigned k = 0; k < d->host->guests.guest[i].n_disks; k++) {
+            const struct hv_disk *disk = &d->host->guests.guest[i].disks[k];
+            if (disk->kind == HV_DISK_MOVABLE && vi_id_equal(&disk->id, id))
+                return &d->host->guests.guest[i];
+        }
+    return NULL;
+}
+
+static uint64_t sectors_of(const struct disk_info *k, bool used)
+{
+    struct home_wish wish;
+    return used && home_wish_decode(&wish, k->wish) ? wish.used : k->record.sectors;
+}
+
+static uint64_t disks_kb(const struct daemon *d, const struct hv_guest *g, bool used)
+{
+    uint64_t sectors = 0;
+    for (unsigned i = 0; i < g->n_disks; i++) {
+        const struct disk_info *k =
+            g->disks[i].kind == HV_DISK_MOVABLE ? host_disk(d, &g->disks[i].id) : NULL;
+        sectors += k ? sectors_of(k, used) : 0;
+    }
+    return sectors / 2;
+}
+
+uint64_t host_disk_kb(const struct daemon *d, const struct hv_guest *g)
+{
+    return disks_kb(d, g, false);
+}
+
+uint64_t host_disk_used_kb(const struct daemon *d, const struct hv_guest *g)
+{
+    return disks_kb(d, g, true);
+}

@@ -1,0 +1,75 @@
+/* The state of host/. */
+#ifndef PEER_HOST_INTERNAL_H
+#define PEER_HOST_INTERNAL_H
+
+#include <sys/queue.h>
+
+#include "peer/daemon/host/ages_record.h"
+#include "peer/daemon/host/host.h"
+
+struct host_reboot {
+    struct vi_id guest;
+    char name[HV_NAME_MAX];
+    uint64_t kb, extra_kb;
+    vi_time since;
+};
+
+struct host {
+    vi_time next_room, next_count; /* room.c */
+    bool state_is_full;
+    const struct host_hooks *hooks;
+    struct agent_client *agent;
+    struct hypervisor *hv;
+    bool hv_there;
+    double standstill_kbs; /* how fast the last guest left that stood still; 0: none has */
+    struct hv_host machine;
+    struct host_guests guests;
+    struct host_ages ages;
+    unsigned env_guests; /* how many of them belong to environments */
+    bool listing;        /* a list of guests is on its way */
+    vi_time next_list;
+    /* Each call of host_look_again() is a change, and has a number. */
+    uint64_t changes;        /* the latest */
+    uint64_t changes_asked;  /* the latest that the list on its way will show */
+    uint64_t changes_listed; /* the latest that the present list shows */
+    uint64_t last_operation; /* the latest that came from host_guests_changed() */
+    STAILQ_HEAD(, waiting_call) waiting;
+    unsigned slow_lists; /* in a row */
+    /* When the latest look at guests and machine was begun, and of which look the figures are. */
+    vi_time look, guests_of, machine_of;
+    unsigned machine_asked; /* answers that are on their way */
+    struct host_disks *disks;
+    struct host_copy copies[HOST_COPIES];
+    bool recovered; /* the journal was read, and its migrations are resumed */
+    bool recalled;
+    const char *domain_mode; /* NULL: none is set */
+    char own_mode[16];       /* of the configuration */
+    vi_time paused_until;    /* by the wall clock; 0: not paused */
+    bool draining;
+    uint64_t promised_kb; /* in the policy's last snapshot */
+    STAILQ_HEAD(, waiting_start) starts;
+    unsigned n_reboots;
+    struct host_reboot reboots[HV_GUESTS_MAX];
+};
+
+/* reboots.c: a guest, which may be NULL, has shut down; there is a new list. */
+void host_reboot_note(struct daemon *d, const struct hv_guest *g, enum hv_reason reason);
+void host_reboots_listed(struct daemon *d);
+
+/* starts.c. The first is the memory of waiting guests to which nobody else has promised it. */
+uint64_t host_starts_kb(const struct daemon *d);
+void host_starts_turn(struct daemon *d, vi_time now);
+void host_starts_close(struct host *h);
+
+/* ages.c: notes since when the guests of a new list are here, before it replaces the old one. */
+void host_ages_note(struct daemon *d, const struct hv_guest *guests, unsigned n);
+
+/* waiting.c */
+void host_waiting_open(struct host *h);
+void host_waiting_turn(struct daemon *d);
+void host_waiting_close(struct host *h);
+
+/* standstill.c */
+void host_standstill_open(struct daemon *d);
+
+#endif

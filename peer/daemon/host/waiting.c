@@ -1,0 +1,77 @@
+/* After a change of this host's guests, calls of the control socket wait for the list that shows
+ * it. So the command that follows `migrate` or `xl create` in a script finds the guest. */
+#include "peer/daemon/host/internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+
+/* For one list. `status` must answer while the agent hangs. */
+#define WAIT_MOST (2 * VI_SEC)
+
+struct waiting_call {
+    STAILQ_ENTRY(waiting_call) link;
+    struct rpc_call *call;
+    uint64_t change;
+};
+
+static bool must_wait(const struct daemon *d, uint64_t change)
+{
+    const struct host *h = d->host;
+    bool list_comes = h->listing ? daemon_now() - h->look < WAIT_MOST : !h->next_list;
+
+    return list_comes && !host_guests_show(d, change);
+}
+
+/* If these waited, the client's next call could go to the wrong host, or it could miss events. */
+static bool never_waits(const char *method)
+{
+    return !strcmp(method, RPC_USE) || !strcmp(method, "events.follow");
+}
+
+static bool takes(struct daemon *d, struct rpc_call *call, const char *method)
+{
+    struct waiting_call *w;
+
+    host_waiting_turn(d); /* those before it */
+    if (d->stopping || never_waits(method) || !must_wait(d, d->host->changes) ||
+        !(w = malloc(sizeof *w)))
+        return false;
+
+    *w = (struct waiting_call){.call = call, .change = d->host->changes};
+    STAILQ_INSERT_TAIL(&d->host->waiting, w, link);
+    return true;
+}
+
+static struct rpc_call *take_first(struct host *h)
+{
+    struct waiting_call *w = STAILQ_FIRST(&h->waiting);
+    struct rpc_call *call = w->call;
+
+    STAILQ_REMOVE_HEAD(&h->waiting, link);
+    free(w);
+    return call;
+}
+
+void host_waiting_turn(struct daemon *d)
+{
+    const struct waiting_call *w;
+
+    if (d->stopping)
+        host_waiting_close(d->host);
+    while ((w = STAILQ_FIRST(&d->host->waiting)) && !must_wait(d, w->change))
+        rpc_go_on(take_first(d->host), d);
+}
+
+void host_waiting_open(struct host *h)
+{
+    STAILQ_INIT(&h->waiting);
+    rpc_calls_pass(takes);
+}
+
+void host_waiting_close(struct host *h)
+{
+    while (!STAILQ_EMPTY(&h->waiting))
+        rpc_error(take_first(h), VI_ECANCELED, "the peer is stopping");
+}

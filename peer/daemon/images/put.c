@@ -1,0 +1,36 @@
+/* Makes images of a few bytes that the daemon has itself. They are like fetched ones: they go when
+ * room is needed and no guest uses them. */
+#include "peer/daemon/images/internal.h"
+
+#include <stdio.h>
+
+#include "peer/base/err.h"
+#include "peer/base/file.h"
+
+#define FILE_NAME ".add-of-the-peer"
+
+int images_put(struct daemon *d, const uint8_t *bytes, size_t len, char *why, size_t cap)
+{
+    char path[CONFIG_TEXT + sizeof FILE_NAME];
+    struct image_file made = {0}, *known;
+
+    image_hash(bytes, len, made.hash);
+    if ((known = image_here(d, made.hash))) {
+        known->used = vi_clock_wall();
+        return 0;
+    }
+
+    snprintf(path, sizeof path, "%s/" FILE_NAME, d->cfg.image_cache);
+    if (file_replace(path, bytes, len, 0) ||
+        image_store_take(d->cfg.image_cache, FILE_NAME, &made, NULL)) {
+        snprintf(why, cap, "nothing can be written to %.100s: is its disk full?",
+                 d->cfg.image_cache);
+        return VI_EIO;
+    }
+
+    image_keep(d, &made);
+    if (image_here(d, made.hash))
+        return 0;
+    snprintf(why, cap, "this host has %d images, which is the most: remove some", IMAGE_FILES_MAX);
+    return VI_EFULL;
+}

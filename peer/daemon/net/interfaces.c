@@ -1,0 +1,224 @@
+/* Lists this host's addresses, and chooses the one for the others. See interfaces.h. */
+#include "peer/daemon/net/interfaces.h"
+
+#include <arpa/inet.h>
+#include <dirent.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <netinet/in.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "peer/base/array.h"
+#include "peer/base/file.h"
+
+#define PATH 320
+
+/* Flags of /proc/net/if_inet6, from linux/if_addr.h: the address changes every day, failed the
+ * check for duplicates, or is about to go. */
+#define UNSTABLE (0x01 | 0x08 | 0x20)
+
+static bool exists(const char *sys, const char *name, const char *what)
+{
+    char path[PATH];
+    snprintf(path, sizeof path, "%s/%s/%s", sys, name, what);
+    return access(path, F_OK) == 0;
+}
+
+/* Does a cable or a network beyond this host end in this port of a bridge? A VLAN or a bond names
+ * the interface below it in a link `lower_NAME`. */
+static bool leads_out(const char *sys, const char *port)
+{
+    char path[PATH];
+    struct dirent *e;
+    bool out = exists(sys, port, "device");
+    DIR *dir;
+    snprintf(path, sizeof path, "%s/%s", sys, port);
+    dir = out ? NULL : opendir(path);
+    while (dir && !out && (e = readdir(dir)))
+        out = !strncmp(e->d_name, "lower_", 6);
+    if (dir)
+        closedir(dir);
+    return out;
+}
+
+static bool inner_bridge(const char *sys, const char *name)
+{
+    char path[PATH];
+    struct dirent *e;
+    bool out = false;
+    DIR *dir;
+    snprintf(path, sizeof path, "%s/%s/brif", sys, name);
+    dir = opendir(path);
+    while (dir && !out && (e = readdir(dir)))
+        out = e->d_name[0] != '.' && leads_out(sys, e->d_name);
+    if (dir)
+        closedir(dir);
+    return dir && !out;
+}
+
+/* A virtual network over other ones, by the type that the kernel names. */
+static bool overlay_network(const char *sys, const char *name)
+{
+    char path[PATH];
+    snprintf(path, sizeof path, "%s/%s/uevent", sys, name);
+    return file_has(path, "DEVTYPE=vxlan\n") || file_has(path, "DEVTYPE=geneve\n") ||
+           file_has(path, "DEVTYPE=wireguard\n");
+}
+
+/* Names that VPN programs and container engines give. Some of their interfaces look like a network
+ * card otherwise. */
+static bool inward_name(const char *name)
+{
+    static const char *const begins[] = {"docker", "virbr", "podman", "cni", "flannel",   "cali",
+                                         "lxc",    "lxd",   "tun",    "vpn", "tailscale", "wg"};
+    for (unsigned i = 0; i < ARRAY_SIZE(begins); i++)
+        if (!strncmp(name, begins[i], strlen(begins[i])))
+            return true;
+    return false;
+}
+
+enum interface_rank interface_rank(const char *sys, const char *name, unsigned flags)
+{
+    /* In a routed network, the host's own address may be on lo. 127.0.0.1 and ::1 are left out
+     * below. */
+    if (!(flags & IFF_UP) || !strncmp(name, "vi-", 3))
+        return INTERFACE_NEVER;
+    if (!(flags & IFF_RUNNING))
+        return INTERFACE_DOWN;
+    return (flags & IFF_POINTOPOINT) || inward_name(name) || exists(sys, name, "tun_flags") ||
+                   overlay_network(sys, name) || inner_bridge(sys, name)
+               ? INTERFACE_INWARD
+               : INTERFACE_OUTWARD;
+}
+
+/* ---- the list ---- */
+
+static void from(struct mesh_addr *a, const struct sockaddr *s)
+{
+    struct sockaddr_storage ss = {0};
+    memset(a, 0, sizeof *a);
+    if (!s || (s->sa_family != AF_INET && s->sa_family != AF_INET6))
+        return;
+    memcpy(&ss, s,
+           s->sa_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6));
+    netaddr_from_sockaddr(a, &ss);
+    a->port = 0;
+}
+
+static unsigned bits(const struct mesh_addr *mask)
+{
+    unsigned n = 0;
+    while (n < 128 && (mask->ip[n / 8] >> (7 - n % 8) & 1))
+        n++;
+    return n;
+}
+
+static bool unstable(const struct mesh_addr *a)
+{
+    char line[128], ip[33];
+    unsigned flags;
+    bool is = false;
+    FILE *f = fopen("/proc/self/net/if_inet6", "re");
+    for (unsigned i = 0; i < 16; i++)
+        snprintf(ip + 2UL * i, 3, "%02x", a->ip[i]);
+    while (f && !is && fgets(line, sizeof line, f))
+        is = !strncmp(line, ip, 32) && sscanf(line + 32, "%*x %*x %*x %x", &flags) == 1 &&
+             (flags & UNSTABLE);
+    if (f)
+        fclose(f);
+    return is;
+}
+
+static bool link_local(const struct mesh_addr *a)
+{
+    return a->family == 4 ? a->ip[0] == 169 && a->ip[1] == 254
+                          : a->ip[0] == 0xfe && (a->ip[1] & 0xc0) == 0x80;
+}
+
+/* An IPv6 address of one link means nothing without the link's name, which no message has. */
+static bool read_one(struct interface_address *a, const struct ifaddrs *i)
+{
+    struct mesh_addr mask;
+    memset(a, 0, sizeof *a);
+    from(&a->addr, i->ifa_addr);
+    if (!a->addr.family || netaddr_is_loopback(&a->addr) ||
+        (a->addr.family == 6 && (link_local(&a->addr) || unstable(&a->addr))))
+        return false;
+    from(&mask, i->ifa_netmask);
+    a->prefix = bits(&mask);
+    if (a->addr.family == 4 && (i->ifa_flags & IFF_BROADCAST) && a->prefix < 31) {
+        /* the last address of the network; `ip address add` doesn't set ifa_broadaddr */
+        a->broadcast = a->addr;
+        for (unsigned b = a->prefix; b < 32; b++)
+            a->broadcast.ip[b / 8] |= (uint8_t)(0x80 >> b % 8);
+    }
+    a->rank = interface_rank("/sys/class/net", i->ifa_name, i->ifa_flags);
+    if (a->rank < INTERFACE_DOWN && link_local(&a->addr))
+        a->rank = INTERFACE_DOWN;
+    return a->rank != INTERFACE_NEVER;
+}
+
+unsigned interfaces_list(struct interface_address out[INTERFACE_ADDRESSES], bool v6)
+{
+    struct ifaddrs *all;
+    unsigned n = 0;
+    if (getifaddrs(&all) < 0)
+        return 0;
+    for (const struct ifaddrs *i = all; i && n < INTERFACE_ADDRESSES; i = i->ifa_next)
+        n += read_one(&out[n], i) && (v6 || out[n].addr.family == 4);
+    freeifaddrs(all);
+    return n;
+}
+
+/* ---- the choice ---- */
+
+bool interface_has(const struct interface_address *a, const struct mesh_addr *ip)
+{
+    return a->addr.family == ip->family && !memcmp(a->addr.ip, ip->ip, sizeof ip->ip);
+}
+
+bool interface_on_link(const struct interface_address *a, const struct mesh_addr *to)
+{
+    unsigned whole = a->prefix / 8, rest = a->prefix % 8;
+    return a->addr.family == to->family && a->prefix && !memcmp(a->addr.ip, to->ip, whole) &&
+           (!rest || !((a->addr.ip[whole] ^ to->ip[whole]) >> (8 - rest)));
+}
+
+/* Without a peer that tells: the better interface, then IPv4, then the default route's. */
+static bool better(const struct interface_address *a, const struct interface_address *b,
+                   const struct mesh_addr *outside)
+{
+    if (a->rank != b->rank)
+        return a->rank < b->rank;
+    if (a->far != b->far)
+        return a->far > b->far;
+    if (a->addr.family != b->addr.family)
+        return a->addr.family == 4;
+    return interface_has(a, outside) && !interface_has(b, outside);
+}
+
+const struct interface_address *interfaces_choose(const struct interface_address *a, unsigned n,
+                                                  const struct mesh_addr *present,
+                                                  const struct mesh_addr *outside)
+{
+    const struct interface_address *now = NULL, *near = NULL, *best = NULL;
+    for (unsigned i = 0; i < n; i++)
+        if (!best || better(&a[i], best, outside))
+            best = &a[i];
+    for (unsigned i = 0; i < n; i++) {
+        /* the system's routes through an interface stay when its cable is cut */
+        if (a[i].rank == INTERFACE_DOWN && best->rank != INTERFACE_DOWN)
+            continue;
+        if (interface_has(&a[i], present))
+            now = &a[i];
+        if (a[i].near && (!near || a[i].near > near->near))
+            near = &a[i];
+    }
+    /* An address that was only taken for want of a better one goes, unless a peer is reached by it.
+     */
+    if (now && (now->near || (!near && (now->far || now->rank <= best->rank))))
+        return now;
+    return near ? near : best;
+}

@@ -1,0 +1,245 @@
+/* Migrates a guest because an operator orders it. */
+#include "peer/daemon/policy/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+
+struct ordering {
+    struct daemon *d;
+    struct vi_id guest, peer;
+    bool ruled;
+    struct handover_wish wish;
+    struct rpc_call *call;
+};
+
+static void on_told(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct ordering *o = arg;
+    char why[HANDOVER_WHY] = "";
+    (void)body;
+    (void)len;
+    (void)err; /* a host that doesn't know this question knows no rules either */
+    err = handover_start(o->d, &o->guest, &o->peer,
+                         o->ruled ? "ordered by an operator, against a rule"
+                                  : "ordered by an operator, who insisted",
+                         &o->wish, o->call, why, sizeof why);
+    if (err)
+        rpc_error(o->call, err, "%s", why[0] ? why : vi_strerror(err));
+    free(o);
+}
+
+/* Migrates the guest against a rule, or to a host whose CPU is short: the destination must hear
+ * first that an operator orders it, or it would refuse the guest. Answers the call, unless it
+ * returns an error. */
+static int order(struct daemon *d, const struct policy_choosing *c, const struct vi_id *peer,
+                 bool ruled)
+{
+    struct ordering *o = malloc(sizeof *o);
+    int err;
+    if (!o)
+        return VI_ENOMEM;
+    *o = (struct ordering){
+        .d = d, .guest = c->guest, .peer = *peer, .ruled = ruled, .wish = c->wish, .call = c->call};
+    err = calls_ask(d->calls, daemon_now(), peer, CALL_TAKE_IN, c->guest.b, VI_ID_SIZE, on_told, o);
+    if (err)
+        free(o);
+    return err;
+}
+
+static void begin(struct daemon *d, const struct policy_choosing *c, const struct vi_id *peer)
+{
+    const struct vi_id *guest = &c->guest;
+    struct rpc_call *call = c->call;
+    char rule[POLICY_RULE_TEXT], why[HANDOVER_WHY] = "";
+    const struct hv_guest *g = host_guest(d, guest);
+    const struct env *e = g ? envs_of_guest(d, g) : NULL;
+    bool ruled = e && places_rules_against(d, e, guest, peer, rule);
+    int err;
+    if (ruled && !c->force) {
+        rpc_error(call, VI_EREFUSED, "%s may not migrate to %s: %s; use `--force` to do it anyway",
+                  g->name, net_member_name(d, peer), rule);
+        return;
+    }
+    err = c->force ? order(d, c, peer, ruled)
+                   : handover_start(d, guest, peer, "ordered by an operator", &c->wish, call, why,
+                                    sizeof why);
+    if (err)
+        rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
+}
+
+/* ---- without a destination ----
+ * What other hosts tell by themselves is some seconds old, and an operator may just have made room.
+ * So if none has room, they are asked, and again for a moment. */
+
+#define CHOOSE_FOR   (3 * VI_SEC)
+#define CHOOSE_AGAIN (500 * VI_MSEC)
+
+static bool wait_to_ask(struct daemon *d, const struct policy_choosing *c)
+{
+    vi_time now = daemon_now();
+    for (unsigned i = 0; i < CHOOSINGS && now < c->until; i++)
+        if (!d->orders->choosing[i].call) {
+            d->orders->choosing[i] = *c;
+            d->orders->choose_again = now + CHOOSE_AGAIN;
+            return true;
+        }
+    return false;
+}
+
+static void on_hosts(struct places_hosts *v)
+{
+    static struct policy_peer peers[VIEWS_MOST];
+    const struct policy_choosing *c = v->arg;
+    char why[HANDOVER_WHY] = "";
+    struct vi_id peer;
+    unsigned n = 0;
+    int err;
+    for (unsigned i = 0; i < v->n; i++) {
+        const struct hostview *h = &v->view[i].host;
+        if (v->view[i].known && !vi_id_equal(&v->view[i].id, &v->d->me.id))
+            peers[n++] = (struct policy_peer){.id = v->view[i].id,
+                                              .load = {.capacity_pct = h->capacity_pct,
+                                                       .demand_pct = h->demand_pct,
+                                                       .total_kb = h->total_kb,
+                                                       .free_kb = h->free_kb,
+                                                       .draining = h->draining}};
+    }
+    err = policy_operator_choice_of(v->d->policy, &c->guest, peers, n, &peer, why, sizeof why);
+    if (!err)
+        begin(v->d, c, &peer);
+    else if ((err != VI_EFULL && err != VI_ENOTFOUND) || !wait_to_ask(v->d, c))
+        rpc_error(c->call, err, "%s", why);
+}
+
+static void ask(struct daemon *d, const struct policy_choosing *c)
+{
+    int err = places_hosts_ask(d, NULL, on_hosts, c, sizeof *c);
+    if (err)
+        rpc_error(c->call, err, "the other hosts can't be asked for room just now; try again soon");
+}
+
+static void choose(struct daemon *d, const struct policy_choosing *c)
+{
+    char why[HANDOVER_WHY] = "";
+    struct vi_id peer;
+    int err = policy_operator_choice(d->policy, daemon_now(), &c->guest, &peer, why, sizeof why);
+    if (err == VI_EFULL || err == VI_ENOTFOUND) /* the policy doesn't know a new guest yet */
+        ask(d, c);
+    else if (err)
+        rpc_error(c->call, err, "%s", why);
+    else
+        begin(d, c, &peer);
+}
+
+void policy_migrate_turn(struct daemon *d, vi_time now)
+{
+    for (unsigned i = 0; i < CHOOSINGS && now >= d->orders->choose_again; i++) {
+        struct policy_choosing c = d->orders->choosing[i];
+        d->orders->choosing[i].call = NULL;
+        if (c.call)
+            ask(d, &c);
+    }
+}
+
+/* ---- a guest that isn't here ---- */
+
+struct missing {
+    struct rpc_call *call;
+    char guest[128], to[128];
+};
+
+static void say_missing(struct rpc_call *call, const char *guest)
+{
+    rpc_error(call, VI_ENOTFOUND,
+              "there is no guest `%s` of an environment on this host; `violin guests` shows them",
+              guest);
+}
+
+static void on_found(struct places_hosts *v)
+{
+    const struct missing *m = v->arg;
+    for (unsigned i = 0; i < v->n; i++)
+        for (unsigned k = 0; v->view[i].known && k < v->view[i].n; k++)
+            if (!strcmp(v->view[i].guest[k].name, m->guest)) {
+                rpc_error(m->call, VI_ENOTFOUND,
+                          strcmp(v->view[i].name, m->to) ? "%s is on %s: use the command there"
+                                                         : "%s is on %s already",
+                          m->guest, v->view[i].name);
+                return;
+            }
+    say_missing(m->call, m->guest);
+}
+
+/* It may have migrated a moment ago. */
+static void not_here(struct daemon *d, struct rpc_call *call, const char *guest, const char *to)
+{
+    struct missing m = {.call = call};
+    snprintf(m.guest, sizeof m.guest, "%s", guest);
+    snprintf(m.to, sizeof m.to, "%s", to);
+    if (places_hosts_ask(d, NULL, on_found, &m, sizeof m))
+        say_missing(call, guest);
+}
+
+void policy_do_migrate(struct daemon *d, struct rpc_call *call)
+{
+    char name[128], host[128];
+    const struct hv_guest *g;
+    const struct kept_guest *off;
+    struct vi_id peer;
+    struct policy_choosing c;
+    uint64_t force = 0, salvage = 0, max_pause_ms = UINT64_MAX;
+    if (!rpc_param_text(call, "guest", true, name, sizeof name) ||
+        !rpc_param_name(call, "host", host, sizeof host) ||
+        !rpc_param_uint(call, "force", 1, &force) ||
+        !rpc_param_uint(call, "salvage", 1, &salvage) ||
+        !rpc_param_uint(call, "max_pause_ms", ENV_PAUSE_MS_MAX, &max_pause_ms))
+        return;
+    g = host_guest_named(d, name);
+    if (!g && host_guests_unknown(d)) {
+        rpc_error(call, VI_EAGAIN, "%s", host_guests_unknown(d));
+        return;
+    }
+    off = g ? NULL : guests_unlisted_named(d, name);
+    if (!g && !off) {
+        not_here(d, call, name, host);
+        return;
+    }
+    if (g && envs_is_unmanaged(d, g)) {
+        char why[HOSTVIEW_WHY];
+        rpc_error(call, VI_ENOTFOUND, "Violin doesn't manage %s: %s", g->name,
+                  envs_why_unmanaged(g, why, sizeof why));
+        return;
+    }
+    if (g && envmove_is_moving(d, &g->uuid)) {
+        rpc_error(
+            call, VI_ESTATE,
+            "%s's environment is moving to another domain; `violin env moves` shows how far it is",
+            g->name);
+        return;
+    }
+    if (host[0] && net_member_by_name(d, call, host, &peer))
+        return;
+    if (host[0] && vi_id_equal(&peer, &d->me.id)) {
+        rpc_error(call, VI_EINVAL, "%s is on %s already", name, host);
+        return;
+    }
+
+    c = (struct policy_choosing){.call = call,
+                                 .guest = g ? g->uuid : off->is.uuid,
+                                 .force = force,
+                                 .wish = {.ordered = true, .salvage = salvage},
+                                 .until = daemon_now() + CHOOSE_FOR};
+    c.wish.has_limit = max_pause_ms != UINT64_MAX;
+    c.wish.limit = c.wish.has_limit ? (vi_time)max_pause_ms * VI_MSEC : 0;
+    if (!salvage && handover_join(d, &c.guest, host[0] ? &peer : NULL, call))
+        return; /* a drain or the policy was faster */
+    if (off)
+        policy_off_migrate(d, &c, host[0] ? &peer : NULL);
+    else if (host[0])
+        begin(d, &c, &peer);
+    else
+        choose(d, &c);
+}

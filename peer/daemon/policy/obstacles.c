@@ -1,0 +1,39 @@
+/* Tells all that keeps a guest on this host, and what a migration would cost it. */
+#include "peer/daemon/policy/internal.h"
+
+#include "peer/daemon/core/rpc_fields.h"
+
+static void write_one(struct vi_writer *w, const struct obstacle *o)
+{
+    vi_open_map(w);
+    put_text(w, "what", o->what);
+    put_text_if_any(w, "remedy", o->remedy);
+    if (o->setting[0]) {
+        put_text(w, "setting", o->setting);
+        put_text(w, "value", o->value);
+    }
+    put_flag(w, "elsewhere", o->elsewhere);
+    vi_close(w);
+}
+
+void policy_write_obstacles(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
+{
+    struct obstacles all = g->obstacles;
+    struct obstacle o;
+
+    if (host_pinned(d, g->name))
+        obstacles_add(&all, "take its name out of `pinned`",
+                      "it is pinned by the configuration of this host");
+
+    put_array(w, "obstacles");
+    for (unsigned i = 0; obstacles_at(&all, i, &o); i++)
+        write_one(w, &o);
+    vi_close(w);
+    if (all.left_out)
+        put_uint(w, "more_obstacles", all.left_out);
+
+    if (g->pauses) {
+        put_number(w, "pause_s", host_standstill_of(d, g));
+        put_bool(w, "only_by_order", envs_stands_too_long(d, g));
+    }
+}

@@ -1,0 +1,384 @@
+/* Finds another host for a guest that is off: for `violin migrate`, for a drain, and for `violin
+ * guest start` if this host has no room. The policy core knows only guests that run.
+ *
+ *   WAITS until the guest is off → ASKS the hosts → OFFERS it to the one with the most free memory
+ *
+ * After a failure the next host is tried. An operator is answered when one has accepted. */
+#include "peer/daemon/policy/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "peer/base/array.h"
+#include "peer/base/err.h"
+#include "peer/base/text.h"
+
+#define LOOK_AGAIN      (200 * VI_MSEC)
+#define ASK_AGAIN       (1 * VI_SEC)
+#define FIGURES_MOST    (3 * VI_SEC)  /* until this host's own figures are up to date */
+#define OFF_WITHIN      (20 * VI_SEC) /* then a guest that may only be rebooting is given up */
+#define IMAGES_WITHIN   (2 * VI_MIN)  /* while an operator waits */
+#define DRAINED_AT_ONCE 2
+
+static struct errand *errand_of(const struct daemon *d, const struct vi_id *guest)
+{
+    for (struct errand *e = d->orders->errands; e < d->orders->errands + ERRANDS; e++)
+        if (e->state != ERRAND_FREE && vi_id_equal(&e->guest, guest))
+            return e;
+    return NULL;
+}
+
+/* NULL: there is no room. */
+static struct errand *errand_new(struct daemon *d, const struct vi_id *guest, struct rpc_call *call)
+{
+    for (struct errand *e = d->orders->errands; e < d->orders->errands + ERRANDS; e++)
+        if (e->state == ERRAND_FREE) {
+            *e =
+                (struct errand){ERRAND_WAITS, .call = call, .guest = *guest, .began = daemon_now()};
+            return e;
+        }
+    return NULL;
+}
+
+/* ---- its end ---- */
+
+static void start_here(struct daemon *d, struct errand *e)
+{
+    e->state = ERRAND_FREE;
+    if (e->call)
+        guests_start(d, e->call, &e->guest);
+}
+
+/* A start is tried here after all: the hypervisor may find more room than the policy grants. */
+static void give_up(struct daemon *d, struct errand *e, int err, const char *why)
+{
+    struct kept_guest *g = keeper_find(d->keeper, &e->guest);
+    e->state = ERRAND_FREE;
+    if (g && e->kind == ERRAND_DRAIN)
+        snprintf(g->stays, sizeof g->stays, "%.*s", GUEST_WHY - 1, why);
+    if (e->kind == ERRAND_START)
+        start_here(d, e);
+    else if (e->call)
+        rpc_error(e->call, err, "%s stays on %s: %s", g ? g->is.name : "the guest", d->me.name,
+                  why);
+}
+
+static void wait_for(struct errand *e, vi_time pause)
+{
+    e->state = ERRAND_WAITS;
+    e->again = daemon_now() + pause;
+}
+
+bool policy_off_moved(struct daemon *d, const struct vi_id *guest, int err, const char *why)
+{
+    struct errand *e = errand_of(d, guest);
+    if (!e || e->state != ERRAND_OFFERS)
+        return false;
+    if (host_is_moving(d, guest))
+        return true; /* an earlier handover has ended */
+    if (!err || (!e->call && e->kind != ERRAND_DRAIN)) {
+        if (e->call) /* the event loop has stood still for the whole handover */
+            rpc_error(e->call, VI_ESTATE, "it has migrated to %s", net_member_name(d, &e->peer));
+        e->state = ERRAND_FREE;
+        return true;
+    }
+
+    e->why[0] = '\0';
+    if (err == VI_EREFUSED)
+        vi_text_add(e->why, sizeof e->why, "%s hasn't taken it: ", net_member_name(d, &e->peer));
+    vi_text_add(e->why, sizeof e->why, "%s", why);
+
+    if (images_awaited(why) && (!e->call || daemon_now() - e->began < IMAGES_WITHIN)) {
+        wait_for(e, ASK_AGAIN);
+    } else if (e->named || e->n_failed == ARRAY_SIZE(e->failed)) {
+        give_up(d, e, err, e->why);
+    } else {
+        e->failed[e->n_failed++] = e->peer;
+        wait_for(e, 0);
+    }
+    return true;
+}
+
+/* ---- where to ---- */
+
+static void offer(struct daemon *d, struct errand *e)
+{
+    static const char *const reasons[] = {
+        [ERRAND_DRAIN] = "it is off, and its host is being drained",
+        [ERRAND_MIGRATE] = "ordered by an operator",
+        [ERRAND_START] = "an operator starts it, and its host has no room"};
+    char why[HANDOVER_WHY];
+    int err = handover_start_off(d, &e->guest, &e->peer,
+                                 e->kind == ERRAND_START ? HANDOVER_STARTS : HANDOVER_STAYS_OFF,
+                                 reasons[e->kind], e->salvage, why, sizeof why);
+    e->state = ERRAND_OFFERS;
+    if (err)
+        give_up(d, e, err, why);
+}
+
+static bool has_failed(const struct errand *e, const struct vi_id *host)
+{
+    for (unsigned i = 0; i < e->n_failed; i++)
+        if (vi_id_equal(&e->failed[i], host))
+            return true;
+    return false;
+}
+
+static bool is_ruled_out(struct daemon *d, const struct kept_guest *g, const struct vi_id *host,
+                         char rule[POLICY_RULE_TEXT])
+{
+    const struct env *env = envs_by_id(d, &g->is.env);
+    return env && places_rules_against(d, env, &g->is.uuid, host, rule);
+}
+
+static uint64_t boot_kb_of(const struct kept_guest *g)
+{
+    struct hv_description desc;
+    return guest_described(&g->is, &desc) ? desc.target_kb : 0;
+}
+
+static void on_hosts(struct places_hosts *v)
+{
+    struct daemon *d = v->d;
+    struct errand *e = errand_of(d, v->arg);
+    const struct kept_guest *g = keeper_find(d->keeper, v->arg);
+    const struct places_host *best = NULL;
+    char rule[POLICY_RULE_TEXT];
+    if (!e || e->state != ERRAND_ASKS)
+        return;
+
+    uint64_t needs_kb = g && e->kind == ERRAND_START ? boot_kb_of(g) : 0;
+    for (const struct places_host *h = v->view; g && h < v->view + v->n; h++)
+        if (h->known && !h->host.draining && h->host.free_kb >= needs_kb &&
+            !vi_id_equal(&h->id, &d->me.id) && !has_failed(e, &h->id) &&
+            !is_ruled_out(d, g, &h->id, rule) && (!best || h->host.free_kb > best->host.free_kb))
+            best = h;
+
+    if (!best) {
+        give_up(d, e, VI_EFULL, e->why[0] ? e->why : "no other host may take it");
+    } else if (!guests_is_off(d, g)) {
+        wait_for(e, LOOK_AGAIN);
+    } else {
+        e->peer = best->id;
+        offer(d, e);
+    }
+}
+
+static void ask_hosts(struct daemon *d, struct errand *e)
+{
+    e->state = ERRAND_ASKS;
+    if (places_hosts_ask(d, NULL, on_hosts, &e->guest, sizeof e->guest))
+        wait_for(e, LOOK_AGAIN);
+}
+
+static void on_told(void *arg, int err, const uint8_t *body, size_t len)
+{
+    (void)arg, (void)err, (void)body, (void)len; /* if it is lost, the offer is refused */
+}
+
+static void offer_to_named(struct daemon *d, struct errand *e, const struct kept_guest *g)
+{
+    char rule[POLICY_RULE_TEXT], why[POLICY_RULE_TEXT + 40];
+    if (!e->force && is_ruled_out(d, g, &e->peer, rule)) {
+        snprintf(why, sizeof why, "%s; use `--force` to do it anyway", rule);
+        give_up(d, e, VI_EREFUSED, why);
+        return;
+    }
+
+    if (e->force) /* the offer follows only after another question's answer */
+        (void)calls_ask(d->calls, daemon_now(), &e->peer, CALL_TAKE_IN, e->guest.b, VI_ID_SIZE,
+                        on_told, NULL);
+    offer(d, e);
+}
+
+/* ---- the turn ---- */
+
+static bool fits_here(struct daemon *d, const struct kept_guest *g)
+{
+    struct policy_needs needs = {.kb = boot_kb_of(g), .crowds = true};
+    char why[HANDOVER_WHY], rule[POLICY_RULE_TEXT];
+    uint64_t kb;
+    double pct;
+    if (policy_drain_ordered(d) || is_ruled_out(d, g, &d->me.id, rule))
+        return false;
+
+    (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
+    return policy_can_take(d->policy, &needs, kb, pct, 0, why, sizeof why) != VI_EFULL;
+}
+
+static void go_on(struct daemon *d, vi_time now, struct errand *e)
+{
+    struct kept_guest *g = keeper_find(d->keeper, &e->guest);
+    bool starts = e->kind == ERRAND_START;
+    if (e->kind == ERRAND_DRAIN && (!policy_drain_ordered(d) || !g || !guests_is_unlisted(d, g))) {
+        e->state = ERRAND_FREE;
+    } else if (!g || !guests_is_unlisted(d, g)) {
+        give_up(d, e, VI_ESTATE, "it isn't off any more; try again");
+    } else if (starts && now - e->began < FIGURES_MOST && !policy_is_younger(d, e->began)) {
+        wait_for(e, LOOK_AGAIN);
+    } else if (starts && fits_here(d, g)) {
+        start_here(d, e);
+    } else if (!guests_is_off(d, g) || host_is_moving(d, &e->guest)) {
+        if (now - e->began < OFF_WITHIN)
+            wait_for(e, LOOK_AGAIN);
+        else
+            give_up(d, e, VI_ESTATE, g->why[0] ? g->why : "it is being started, or migrating");
+    } else {
+        g->watch.moves_off = true;
+        if (e->named)
+            offer_to_named(d, e, g);
+        else
+            ask_hosts(d, e);
+    }
+}
+
+/* A handover that was given up isn't over until the other host has heard that, which may be never.
+ */
+static void watch(struct daemon *d, struct errand *e)
+{
+    struct handover_view v;
+    for (unsigned pos = 0; e->state == ERRAND_OFFERS && handover_next(d->handovers, &pos, &v);) {
+        if (v.over || v.role != HANDOVER_SOURCE || !vi_id_equal(&v.guest->uuid, &e->guest) ||
+            !vi_id_equal(&v.peer, &e->peer) || v.state == HANDOVER_SOURCE_OFFERED)
+            continue;
+        if (v.state == HANDOVER_SOURCE_ABORTED)
+            (void)policy_off_moved(d, &e->guest, VI_ECANCELED, v.why);
+        else if (e->call && handover_join(d, &e->guest, &e->peer, e->call))
+            e->call = NULL;
+    }
+}
+
+void policy_off_turn(struct daemon *d, vi_time now)
+{
+    for (struct errand *e = d->orders->errands; e < d->orders->errands + ERRANDS; e++) {
+        if (e->state == ERRAND_WAITS && now >= e->again)
+            go_on(d, now, e);
+        if (e->state != ERRAND_OFFERS)
+            continue;
+
+        if (!handover_hangs(d, &e->guest))
+            d->orders->left_at = now; /* a drain isn't stuck */
+        watch(d, e);
+    }
+}
+
+vi_time policy_off_deadline(const struct daemon *d)
+{
+    vi_time t = VI_NEVER;
+    for (const struct errand *e = d->orders->errands; e < d->orders->errands + ERRANDS; e++)
+        if (e->state == ERRAND_WAITS && e->again < t)
+            t = e->again;
+    return t;
+}
+
+/* ---- orders ---- */
+
+/* NULL: the call has its error. */
+static struct errand *errand_for(struct daemon *d, struct rpc_call *call, const struct vi_id *guest)
+{
+    struct errand *e = errand_of(d, guest);
+    if (e || host_is_moving(d, guest)) {
+        rpc_error(call, VI_ESTATE, "it is migrating already: see `violin handover list`");
+        return NULL;
+    }
+
+    if (!(e = errand_new(d, guest, call)))
+        rpc_error(call, VI_EFULL, "%d guests that are off are leaving already, which is the most",
+                  ERRANDS);
+    return e;
+}
+
+void policy_off_migrate(struct daemon *d, const struct policy_choosing *c, const struct vi_id *peer)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, &c->guest);
+    const char *obstacle = handover_off_obstacle(d, &g->is);
+    if (obstacle) {
+        rpc_error(c->call, VI_EUNSUPPORTED, "%s is off, and can't migrate: %s", g->is.name,
+                  obstacle);
+        return;
+    }
+
+    struct errand *e = errand_for(d, c->call, &c->guest);
+    if (!e)
+        return;
+    e->kind = ERRAND_MIGRATE;
+    e->force = c->force;
+    e->salvage = c->wish.salvage;
+    e->named = peer != NULL;
+    if (peer)
+        e->peer = *peer;
+}
+
+void policy_do_guest_start(struct daemon *d, struct rpc_call *call)
+{
+    char name[DAEMON_NAME];
+    uint64_t anywhere = 0;
+    if (!rpc_param_text(call, "guest", true, name, sizeof name) ||
+        !rpc_param_uint(call, "anywhere", 1, &anywhere))
+        return;
+
+    const struct kept_guest *g = anywhere ? guests_unlisted_named(d, name) : NULL;
+    if (!g || (g->starting && keeper_means_to_run(d->keeper, g)) || host_pinned(d, g->is.name) ||
+        host_is_moving(d, &g->is.uuid) || handover_off_obstacle(d, &g->is)) {
+        guests_do_start(d, call);
+        return;
+    }
+
+    struct errand *e = errand_for(d, call, &g->is.uuid);
+    if (e)
+        e->kind = ERRAND_START;
+}
+
+/* ---- a drain ---- */
+
+const char *policy_off_stays(const struct daemon *d, const struct kept_guest *g)
+{
+    if (host_pinned(d, g->is.name))
+        return "pinned by the configuration of this host";
+    return g->stays[0] && !errand_of(d, &g->is.uuid) ? g->stays : NULL;
+}
+
+bool policy_off_leave(const struct daemon *d)
+{
+    const struct kept_guest *g;
+    struct handover_view v;
+    if (!policy_drain_ordered(d))
+        return false;
+
+    /* From GO on, only the journal has the guest, and it may still come back. */
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
+        if (!v.over && v.guest->off && v.role == HANDOVER_SOURCE &&
+            v.state != HANDOVER_SOURCE_ABORTED)
+            return true;
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        if (guests_is_unlisted(d, g) && !policy_off_stays(d, g))
+            return true;
+    return false;
+}
+
+void policy_off_drain(struct daemon *d)
+{
+    struct kept_guest *g;
+    unsigned under_way = 0;
+    for (const struct errand *e = d->orders->errands; e < d->orders->errands + ERRANDS; e++)
+        under_way += e->state != ERRAND_FREE;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
+        if (!guests_is_unlisted(d, g) || policy_off_stays(d, g) || errand_of(d, &g->is.uuid) ||
+            host_is_moving(d, &g->is.uuid))
+            continue;
+
+        const char *obstacle = handover_off_obstacle(d, &g->is);
+        if (obstacle)
+            snprintf(g->stays, sizeof g->stays, "%s", obstacle);
+        else if (under_way < DRAINED_AT_ONCE && errand_new(d, &g->is.uuid, NULL))
+            under_way++;
+    }
+}
+
+void policy_off_anew(struct daemon *d)
+{
+    struct kept_guest *g;
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        g->stays[0] = '\0';
+}

@@ -1,0 +1,716 @@
+/* Gives the policy core a snapshot of this host for each evaluation, and carries out its decisions:
+ * memory targets, CPU weights, questions to other hosts, and migrations. */
+#include "peer/daemon/policy/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/fail.h"
+#include "peer/base/log.h"
+#include "peer/daemon/envmove/quota.h"
+#include "peer/base/text.h"
+#include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/handover/old_copies.h"
+#include "peer/daemon/host/witness.h"
+#include "peer/daemon/images/images.h"
+#include "xen/storage_id.h"
+#include "policy/survive/survive.h"
+
+#define MIB(kb) ((double)(kb) / 1024.0)
+
+/* ---- the other hosts ---- */
+
+static bool one_peer(const struct daemon *d, const struct gossip_summary *s,
+                     struct policy_peer *out)
+{
+    out->id = s->id;
+    out->age = s->age;
+    return !vi_id_equal(&s->id, &d->me.id) && !policy_summary_decode(&out->load, s->bytes, s->len);
+}
+
+static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct policy_peer *out)
+{
+    const struct daemon *d = arg;
+    struct gossip_summary s;
+    return gossip_summary_get(d->gossip, now, id, &s) && one_peer(d, &s, out);
+}
+
+static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
+{
+    const struct daemon *d = arg;
+    struct gossip_summary s;
+    while (gossip_summary_next(d->gossip, now, pos, &s))
+        if (one_peer(d, &s, out))
+            return true;
+    return false;
+}
+
+static unsigned peers_of(void *arg, vi_time now, struct policy_peer *peers, unsigned most)
+{
+    struct daemon *d = arg;
+    struct gossip_round r;
+    struct gossip_summary s;
+    unsigned n = 0;
+    gossip_round_fresh(d->gossip, most < gossip_alive(d->gossip) ? vi_rng_u64(&d->rng) : 0,
+                       POLICY_FRESH, &r);
+    while (n < most && gossip_summary_drawn(d->gossip, now, &r, &s))
+        n += one_peer(d, &s, &peers[n]);
+    return n;
+}
+
+static void pace_of(void *d, const struct vi_id *guest, const struct vi_id *host,
+                    struct policy_pace *pace)
+{
+    handover_pace(d, guest, host, false, pace);
+}
+
+static struct policy_config configured(struct daemon *d)
+{
+    const struct config *c = &d->cfg;
+    struct policy_config p;
+    policy_config_init(&p);
+    p.automatic = !strcmp(c->mode, "auto");
+    p.pack = policy_packs(d);
+    p.range_low = c->range_low;
+    p.range_high = c->range_high;
+    p.saturation = c->saturation;
+    p.uplink_bytes_s = (double)c->uplink_speed * 1048576;
+    p.disk_bytes_s = (double)c->disk_speed * 1048576;
+    p.period = c->evaluation_period * VI_SEC;
+    p.needed = (unsigned)c->evaluations_needed;
+    p.of = (unsigned)c->evaluations_of;
+    p.floor_kb = (uint64_t)c->memory_floor * 1024;
+    p.reserve_kb = (uint64_t)c->memory_reserve * 1024;
+    p.dom0_pct = (double)c->dom0_cpu;
+    p.shrink_window = c->shrink_window * VI_SEC;
+    p.settle = c->settle_time * VI_SEC;
+    p.cooldown = c->cooldown * VI_SEC;
+    p.no_return = c->no_return * VI_SEC;
+    p.horizon = c->payoff_horizon * VI_SEC;
+    p.max_pause = (vi_time)(c->max_pause * VI_SEC);
+    p.forecast_after = c->forecast_after * VI_SEC;
+    p.report_stale = c->report_stale * VI_SEC;
+    p.moves_per_hour = (unsigned)c->moves_per_hour;
+    p.arrivals_max = (unsigned)c->arrivals_max;
+    if (c->migration_bandwidth)
+        p.bandwidth_kbps = p.bandwidth_limit_kbps = (double)c->migration_bandwidth * 1024;
+    p.peers = peers_of;
+    p.peer = peer_of;
+    p.next_peer = next_peer;
+    p.unsuited = places_unsuited;
+    p.pace = pace_of;
+    p.peers_arg = d;
+    return p;
+}
+
+void policy_reconfigure(struct daemon *d)
+{
+    struct policy_config p = configured(d);
+    (void)policy_configure(d->policy, &p); /* the table of settings has the same ranges */
+    policy_mode(d);
+}
+
+int policy_open(struct daemon *d, char *why, size_t cap)
+{
+    struct policy_config p = configured(d);
+    d->policy = policy_new(&p, &d->rng, daemon_now());
+    if (!d->policy)
+        return vi_fail(
+            VI_EINVAL, why, cap,
+            "the policy can't be started: memory is short, or a setting is wrong; see `violin "
+            "config check`");
+    policy_drain_open(d);
+    policy_mode(d);
+    return 0;
+}
+
+void policy_close(struct daemon *d)
+{
+    policy_free(d->policy);
+    d->policy = NULL;
+}
+
+vi_time policy_next_turn(const struct daemon *d)
+{
+    /* daemon_policy_pump waits for both: a deadline that it leaves would keep the loop turning */
+    vi_time core =
+        host_hypervisor_there(d) && host_recovered(d) ? policy_deadline(d->policy) : VI_NEVER;
+    vi_time off = policy_off_deadline(d);
+    if (policy_reports_due(d) < core)
+        core = policy_reports_due(d);
+    return core < off ? core : off;
+}
+
+void policy_mode(struct daemon *d)
+{
+    policy_set_automatic(d->policy, !strcmp(d->cfg.mode, "auto") && !host_paused(d));
+    policy_set_paused(d->policy, daemon_now(), host_paused(d));
+}
+
+/* ---- the snapshot ---- */
+
+static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_guest *g,
+                      const struct env *e)
+{
+    struct survive_view protection;
+
+    memset(p, 0, sizeof *p);
+    p->uuid = g->uuid;
+    p->env = e->def.id;
+    snprintf(p->name, sizeof p->name, "%s", g->name);
+    p->domid = g->domid;
+    p->vcpus = g->vcpus;
+    p->weight = g->weight;
+    p->own_weight = g->own_weight;
+    p->cap = g->cap;
+    p->cpu_time_ns = g->cpu_time_ns;
+    memcpy(p->io_bytes, g->io_bytes, sizeof p->io_bytes);
+    p->current_kb = g->current_kb;
+    p->target_kb = g->target_kb;
+    p->own_kb = host_recalled(d) ? g->own_kb : g->target_kb;
+    p->min_kb = policy_min_kb(d, g, e);
+    p->max_kb = quotas_max_kb(d, g);
+    p->report = g->report.present;
+    p->by_tools = g->report.by == HV_BY_TOOLS;
+    p->sequence = g->report.sequence;
+    p->total_kb = g->report.total_kb;
+    p->available_kb = g->report.available_kb;
+    p->swap_kb = g->report.swap_used_kb;
+    p->pressure = g->report.pressure;
+    p->steal_ms = g->steal_ns / 1000000;
+    p->running = g->state == HV_RUNNING && !g->incoming;
+    p->frozen = host_is_moving(d, &g->uuid);
+    p->waits =
+        p->frozen && !handover_has_guest(d->handovers, &g->uuid) && !handover_begins(d, &g->uuid);
+    p->disk_kb = host_disk_used_kb(d, g);
+    p->has_standby = host_disk_kb(d, g) && host_guest_protected(d, &g->uuid);
+    if (p->has_standby && survive_find(d->survive, &g->uuid, &protection))
+        p->swaps_with = protection.swaps_with;
+    p->extra_kb = g->extra_kb;
+    p->pause_s = host_standstill_of(d, g);
+    p->max_pause = e->migration.max_pause_ms * VI_MSEC;
+    p->movable = g->movable && !host_pinned(d, g->name) && !host_in_backup(d, &g->uuid);
+    snprintf(p->why_not, sizeof p->why_not, "%s",
+             !g->movable                   ? g->why_not
+             : p->movable                  ? ""
+             : host_in_backup(d, &g->uuid) ? HOST_IN_BACKUP
+                                           : "pinned by the configuration of this host");
+}
+
+static void list_guests(struct daemon *d, struct policy_snapshot *s)
+{
+    struct policy_guest *guests = d->orders->managed;
+    struct policy_unmanaged *unmanaged = d->orders->unmanaged;
+    uint64_t arrived_kb = host_arrived_kb(d);
+
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        const struct env *e = envs_of_guest(d, g);
+        double pct;
+        if (e && !g->incoming && g->state != HV_SHUTDOWN && !host_reboots(d, g))
+            one_guest(d, &guests[s->n_guests++], g, e);
+        else
+            s->dom0_kb += g->current_kb; /* as the host's own memory */
+        if (!envs_unmanaged_cpu(d, g, &pct))
+            continue;
+        s->unmanaged_pct += pct;
+        unmanaged[s->n_unmanaged++] =
+            (struct policy_unmanaged){g->weight, g->cap, pct + envs_unmanaged_steal(d, g)};
+    }
+    s->guests = guests;
+    s->unmanaged = unmanaged;
+    s->held_kb = host_held_kb(d);
+
+    /* It counts as promised until its guest runs, and must not count twice. */
+    s->dom0_kb -= arrived_kb;
+    s->free_kb += arrived_kb;
+}
+
+static void warn_of_shortage(struct daemon *d)
+{
+    static const char *const remedies[] = {
+        [POLICY_HELD] = "let a guest migrate, or stop one",
+        [POLICY_COSTLY] = "wait, or use `violin migrate`",
+        [POLICY_NO_HOST] = "add a host, or stop a guest",
+        [POLICY_FAILING] = "fix the cause that `violin history` names",
+        [POLICY_COPYING] = "wait, or stop another guest",
+    };
+    struct policy_shortage s;
+
+    if (policy_unrelieved(d->policy, &s))
+        daemon_warn(d, WARN_SHORTAGE, "this host is short of %s, and %s stays: %s; %s", s.of,
+                    s.guest, s.why, remedies[s.obstacle]);
+    else
+        daemon_warn(d, WARN_SHORTAGE, NULL);
+}
+
+static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
+{
+    static struct policy_env envs[POLICY_ENVS];
+    struct policy_event ev = {.kind = kind};
+    struct policy_snapshot *s = &ev.snapshot;
+    s->at = host_guests(d)->at;
+    s->asked_at = host_figures_of(d);
+    s->cpus = host_machine(d)->cpus;
+    s->total_kb = host_machine(d)->total_kb;
+    s->free_kb = host_machine(d)->free_kb;
+    s->dom0_kb = host_machine(d)->dom0_kb;
+    s->dom0_weight = host_machine(d)->dom0_weight;
+    s->dom0_own_weight = host_machine(d)->dom0_own_weight;
+    s->io = host_machine(d)->io;
+    s->cpu = places_cpu_digest(d);
+    s->tsc = hv_tsc_pack(&host_machine(d)->tsc);
+    envmove_snapshot(d);
+    s->arrivals = host_arrivals(d);
+    (void)host_promised(d, HOST_BY_ANY, &s->reserved_kb, &s->reserved_pct);
+    host_snapshot_taken(d, s->reserved_kb);
+    d->orders->figures_of = host_figures_of(d);
+    policy_recall(d);
+    list_guests(d, s);
+    for (const struct env *e = envs_first(d); e && s->n_envs < POLICY_ENVS; e = envs_next(d, e))
+        if (e->local_guests) {
+            envs[s->n_envs].id = e->def.id;
+            envs[s->n_envs].foreign = strcmp(e->def.home, d->me.cert.domain) != 0;
+            envs[s->n_envs].priority = e->priority;
+            envs[s->n_envs++].shares = e->def.shares;
+        }
+    s->envs = envs;
+    if (kind == POLICY_EV_REPORTED) {
+        policy_step(d->policy, now, &ev);
+        return;
+    }
+    places_rules_snapshot(d, s);
+    ethernet_traffic_snapshot(d, now, s);
+    policy_step(d->policy, now, &ev);
+    policy_warn_of_guarantees(d, now);
+    policy_warn_of_kills(d, now);
+    warn_of_shortage(d);
+    policy_placement_evaluated(d, now);
+    envmove_evaluated(d);
+}
+
+/* ---- questions to a possible destination ----
+ * First how loaded it is, then which of the guest's images it lacks, then how much of its disks. */
+
+struct probing {
+    struct daemon *d;
+    struct vi_id peer, guest;
+    unsigned lacks;              /* images */
+    uint8_t load[CALL_BODY_MAX]; /* the answer to the first question, of len bytes */
+    size_t len;
+};
+
+/* Hands the three answers to the core. A host that didn't understand a question counts as lacking
+ * no images, or all of the disks. */
+static void probed(struct probing *p, int err, uint64_t lacks_kb)
+{
+    struct policy_event ev = {.kind = POLICY_EV_PROBED,
+                              .guest = p->guest,
+                              .peer = p->peer,
+                              .err = err,
+                              .data = p->load,
+                              .len = p->len,
+                              .lacks = p->lacks,
+                              .lacks_kb = lacks_kb};
+    policy_step(p->d->policy, daemon_now(), &ev);
+    free(p);
+}
+
+static uint64_t all_disks(const struct probing *p)
+{
+    const struct hv_guest *g = host_guest(p->d, &p->guest);
+    return g ? host_disk_kb(p->d, g) : 0;
+}
+
+static void on_disks(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct probing *p = arg;
+    uint64_t sectors;
+    probed(p, 0, err || diskask_answer_decode(&sectors, body, len) ? all_disks(p) : sectors / 2);
+}
+
+static void ask_for_disks(struct probing *p)
+{
+    uint8_t question[DISKASK_SIZE];
+    size_t n = handover_disk_ask_lacks(p->d, &p->guest, question);
+    if (!n ||
+        calls_ask(p->d->calls, daemon_now(), &p->peer, CALL_DISK_LACKS, question, n, on_disks, p))
+        probed(p, 0, all_disks(p));
+}
+
+static void on_lacks(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct probing *p = arg;
+    p->lacks = err ? 0 : images_lacking(body, len);
+    ask_for_disks(p);
+}
+
+static void on_probed(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct probing *p = arg;
+    uint8_t question[CALL_BODY_MAX];
+    size_t n = err ? 0 : images_ask_lacks(p->d, &p->guest, question);
+    p->len = err ? 0 : len;
+    if (p->len)
+        memcpy(p->load, body, p->len);
+    p->lacks = 0;
+    if (err)
+        probed(p, err, 0);
+    else if (!n || calls_ask(p->d->calls, daemon_now(), &p->peer, CALL_IMAGE_LACKS, question, n,
+                             on_lacks, p))
+        ask_for_disks(p);
+}
+
+static void probe(struct daemon *d, vi_time now, const struct policy_effect *fx)
+{
+    struct probing *p = malloc(sizeof *p);
+    struct policy_event ev = {
+        .kind = POLICY_EV_PROBED, .guest = fx->guest, .peer = fx->peer, .err = VI_EFULL};
+    if (p) {
+        p->d = d;
+        p->peer = fx->peer;
+        p->guest = fx->guest;
+    }
+    if (!p || calls_ask(d->calls, now, &fx->peer, CALL_LOAD, fx->data, fx->len, on_probed, p)) {
+        free(p);
+        policy_step(d->policy, now, &ev);
+    }
+}
+
+/* ---- decisions ---- */
+
+static void on_done(void *arg, int err, const char *detail)
+{
+    (void)arg;
+    if (err)
+        vi_log(VI_LOG_WARN, "policy", "%s", detail);
+}
+
+static void say(struct daemon *d, const struct policy_decision *dec)
+{
+    static const enum event_kind kinds[] = {
+        [POLICY_GROW] = EVENT_OF_BALLOON,  [POLICY_SHRINK] = EVENT_OF_BALLOON,
+        [POLICY_WEIGHT] = EVENT_OF_WEIGHT, [POLICY_SHORT] = EVENT_OF_SHORT,
+        [POLICY_MOVE] = EVENT_OF_MOVING,   [POLICY_REFUSE] = EVENT_OF_REFUSED,
+        [POLICY_STUCK] = EVENT_OF_BALLOON, [POLICY_KILLED] = EVENT_OF_OOM,
+        [POLICY_FAILED] = EVENT_OF_FAILED};
+    struct event *ev = daemon_event(d, kinds[dec->kind], dec->name, "%s%s",
+                                    dec->done ? "" : "would do: ", dec->text);
+    const struct hv_guest *g = host_guest(d, &dec->guest);
+    const struct env *e = g ? envs_of_guest(d, g) : NULL;
+    char command[DAEMON_COMMAND];
+    for (unsigned i = 0; i < dec->n; i++)
+        event_number(ev, dec->numbers[i].name, dec->numbers[i].value);
+    event_word(ev, "environment", e ? e->def.name : NULL);
+    if (!dec->done && policy_command(d, dec, command, sizeof command)[0])
+        event_word(ev, "command", command);
+    daemon_history(d, ev);
+}
+
+/* Returns the policy's latest reason to migrate the guest. */
+static const char *reason_of(struct daemon *d, const struct vi_id *guest)
+{
+    const struct policy_decision *dec;
+    unsigned pos = 0;
+    while (policy_decision_next(d->policy, guest, &pos, &dec))
+        if (dec->kind == POLICY_MOVE)
+            return dec->text;
+    return "the policy's decision";
+}
+
+/* The policy sets weights, and leaves the cap that a guest was given. */
+static uint32_t cap_of(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct hv_guest *g = host_guest(d, guest);
+    return g ? g->cap : 0;
+}
+
+static void perform(struct daemon *d, vi_time now, const struct policy_effect *fx)
+{
+    struct handover_wish wish = {.ordered = host_draining(d)}; /* also for a shutdown */
+    char why[HANDOVER_WHY] = "";
+    switch (fx->kind) {
+    case POLICY_FX_MEMORY:
+        (void)host_hypervisor(d)->ops->set_memory(host_hypervisor(d), fx->domid, &fx->guest, fx->kb,
+                                                  on_done, d);
+        host_look_again(d);
+        break;
+    case POLICY_FX_LIMIT: policy_tell_limit(d, fx); break;
+    case POLICY_FX_STAY: policy_let_grow(d, &fx->guest); break;
+    case POLICY_FX_SCHED:
+        if (!fx->domid)
+            (void)host_hypervisor(d)->ops->set_dom0_weight(host_hypervisor(d), fx->weight, on_done,
+                                                           d);
+        else
+            (void)host_hypervisor(d)->ops->set_sched(host_hypervisor(d), fx->domid, &fx->guest,
+                                                     fx->weight, cap_of(d, &fx->guest), on_done, d);
+        host_look_again(d);
+        break;
+    case POLICY_FX_PROBE: probe(d, now, fx); break;
+    case POLICY_FX_MOVE:
+        if (handover_start(d, &fx->guest, &fx->peer, reason_of(d, &fx->guest), &wish, NULL, why,
+                           sizeof why))
+            policy_guest_moved(d, &fx->guest, &fx->peer, VI_EREFUSED, why, false);
+        break;
+    case POLICY_FX_SUMMARY:
+        if (host_witness_only(d))
+            net_gossip_summary(d, (const uint8_t *)HOST_WITNESS_SUMMARY,
+                               strlen(HOST_WITNESS_SUMMARY));
+        else if (fx->len)
+            net_gossip_summary(d, fx->data, fx->len);
+        break;
+    case POLICY_FX_REFRESH: net_gossip_refresh(d, &fx->peer); break;
+    case POLICY_FX_DECISION: say(d, &fx->decision); break;
+    }
+}
+
+bool policy_is_younger(struct daemon *d, vi_time than)
+{
+    if (d->orders->figures_of > than)
+        return true;
+    if (d->orders->look_after < than)
+        d->orders->look_after = than;
+    if (host_figures_of(d) <= than)
+        host_look_again(d);
+    return false;
+}
+
+/* Other hosts, and people who look at `violin members`, shall soon know of guests that have come or
+ * gone. And a guest that waits for memory shall not wait for the next evaluation. */
+void policy_guests_change(struct daemon *d, const struct hv_guest *guests, unsigned n)
+{
+    const struct host_guests *had = host_guests(d);
+    unsigned same = 0;
+    for (unsigned i = 0; i < had->n; i++)
+        for (unsigned k = 0; k < n; k++)
+            same += vi_id_equal(&guests[k].uuid, &had->guest[i].uuid);
+    if (had->known && (same < n || same < had->n || host_memory_comes(d)))
+        (void)policy_is_younger(d, daemon_now());
+}
+
+void policy_turn(struct daemon *d, vi_time now)
+{
+    static struct policy_effect copy;
+    const struct policy_effect *fx;
+    policy_drain_turn(d, now);
+    policy_migrate_turn(d, now);
+    policy_off_turn(d, now);
+    if (d->orders->look_after && host_figures_of(d) > d->orders->look_after) {
+        d->orders->look_after = 0;
+        policy_hurry(d->policy, now);
+    }
+    if (policy_deadline(d->policy) <= now && host_hypervisor_there(d) && host_recovered(d))
+        evaluate(d, now, POLICY_EV_EVALUATE);
+    if (policy_reports_due(d) <= now) {
+        evaluate(d, now, POLICY_EV_REPORTED);
+        policy_reports_taken(d, now);
+    }
+    while ((fx = policy_effect(d->policy))) {
+        copy = *fx;
+        perform(d, now, &copy);
+    }
+}
+
+/* No summary says which storage a host sees, so the policy learns that from its refusals. */
+static bool lacks_shared_disk(struct daemon *d, const struct vi_id *guest, int err, const char *why)
+{
+    const struct hv_guest *g = err == VI_EREFUSED && why ? host_guest(d, guest) : NULL;
+    char begins[sizeof g->disks[0].vdev + sizeof "disk "];
+
+    for (unsigned i = 0; g && i < g->n_disks; i++) {
+        int n = snprintf(begins, sizeof begins, "disk %s", g->disks[i].vdev);
+        if (storage_id_of(&g->disks[i], NULL) && !strncmp(why, begins, (size_t)n) &&
+            (why[n] == ' ' || why[n] == ':'))
+            return true;
+    }
+    return false;
+}
+
+void policy_guest_moved(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
+                        int err, const char *why, bool told)
+{
+    struct policy_event ev = {.kind = POLICY_EV_MOVED,
+                              .guest = *guest,
+                              .peer = *peer,
+                              .err = err,
+                              .why = why,
+                              .told = told,
+                              .soon = err && images_awaited(why)};
+    if (policy_off_moved(d, guest, err, why))
+        return;
+    if (told && lacks_shared_disk(d, guest, err, why)) {
+        places_refused(d, guest, peer, why);
+        ev.soon = true; /* another host is tried */
+    }
+    if (ev.soon)
+        d->orders->left_at = daemon_now(); /* a drain isn't stuck */
+    policy_step(d->policy, daemon_now(), &ev);
+    envmove_moved(d, guest, peer, err, why);
+}
+
+/* The host from which a guest came has said how many guests of its environment have migrated
+ * lately. Without an answer, this host only counts the migrations that it sees itself. */
+static void on_moves(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct probing *p = arg; /* peer holds the environment's id */
+    if (!err)
+        (void)policy_moves_heard(p->d->policy, daemon_now(), &p->peer, body, len);
+    free(p);
+}
+
+void policy_arrived(struct daemon *d, const struct handover_guest *g, const struct vi_id *from)
+{
+    struct policy_event ev = {.kind = POLICY_EV_ARRIVED,
+                              .guest = g->uuid,
+                              .peer = *from,
+                              .needs = {.kb = g->kb, .pct = g->pct}};
+    struct probing *p = malloc(sizeof *p);
+    uint8_t b[POLICY_MOVES];
+    int n = policy_moves_ask(&g->env, b);
+    policy_step(d->policy, daemon_now(), &ev);
+    policy_fetch_history(d, &g->uuid, from);
+    if (p)
+        *p = (struct probing){.d = d, .peer = g->env};
+    if (!p || n < 0 ||
+        calls_ask(d->calls, daemon_now(), from, CALL_MOVES, b, (size_t)n, on_moves, p))
+        free(p);
+}
+
+int policy_moves(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
+{
+    return policy_moves_tell(d->policy, daemon_now(), body, len, out);
+}
+
+int policy_answer_probe(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
+                        uint8_t *out)
+{
+    uint64_t kb;
+    double pct;
+    (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
+    return policy_probe_answer(d->policy, daemon_now(), net_is_member(d, from) ? from : NULL, body,
+                               len, kb, pct, host_arrivals(d), out);
+}
+
+/* ---- shown ---- */
+
+void policy_write_load(struct daemon *d, struct vi_writer *w)
+{
+    const struct policy_load *l = policy_own_load(d->policy);
+    uint64_t kb;
+    double pct;
+    (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
+    vi_write_str(w, "load");
+    if (l->total_kb == 0) { /* not evaluated yet */
+        vi_write_map(w, 0);
+        return;
+    }
+    vi_open_map(w);
+    put_number(w, "cpu_capacity_pct", l->capacity_pct);
+    put_number(w, "cpu_demand_pct", l->demand_pct);
+    put_number(w, "cpu_entitled_pct", l->entitled_pct);
+    put_number(w, "memory_total_mib", MIB(l->total_kb));
+    put_number(w, "memory_charged_mib", MIB(l->charged_kb));
+    put_number(w, "memory_free_mib", MIB(l->free_kb));
+    put_uint(w, "memory_reserve_mib", (uint64_t)d->cfg.memory_reserve);
+    put_number(w, "memory_promised_mib", MIB(kb));
+    put_number(w, "memory_reclaimable_mib", MIB(policy_reclaimable_kb(d->policy)));
+    policy_write_headroom(d, w);
+    put_uint(w, "dom0_weight", host_machine(d)->dom0_weight);
+    policy_io_write(w, l);
+    vi_close(w);
+}
+
+static bool summary_of(struct daemon *d, const struct vi_id *peer, struct policy_load *l,
+                       vi_time *age)
+{
+    struct gossip_summary s;
+    if (!gossip_summary_get(d->gossip, daemon_now(), peer, &s))
+        return false;
+    *age = s.age;
+    return policy_summary_decode(l, s.bytes, s.len) == 0;
+}
+
+void policy_write_summary(struct daemon *d, struct vi_writer *w, const struct vi_id *peer)
+{
+    struct policy_load l;
+    vi_time age;
+    if (!summary_of(d, peer, &l, &age))
+        return;
+    put_number(w, "summary_age_s", (double)age / 1e6);
+    put_number(w, "cpu_capacity_pct", l.capacity_pct);
+    put_number(w, "cpu_demand_pct", l.demand_pct);
+    put_number(w, "memory_total_mib", MIB(l.total_kb));
+    put_number(w, "memory_free_mib", MIB(l.free_kb));
+    put_uint(w, "guests", l.guests);
+    policy_io_write(w, &l);
+    put_text(w, "mode", l.observes ? "observe" : "auto");
+    put_text(w, "placement", l.packs ? "pack" : "balance");
+    if (!l.draining && !l.paused)
+        return;
+    put_array_of(w, "ordered", l.draining && l.paused ? 2 : 1);
+    if (l.draining)
+        vi_write_str(w, l.drained ? "drained" : "draining");
+    if (l.paused)
+        vi_write_str(w, "paused");
+}
+
+static void write_unmanaged(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
+{
+    char why[HOSTVIEW_WHY + sizeof g->why_not + 2];
+    double pct;
+    envs_why_unmanaged(g, why, sizeof why);
+    if (!g->movable && strncmp(g->why_not, why, strlen(why)) != 0)
+        vi_text_item(why, sizeof why, "; ", "%s", g->why_not);
+    put_text(w, "why_not", why);
+
+    if (envs_unmanaged_cpu(d, g, &pct)) {
+        put_number(w, "cpu_pct", pct);
+        put_number(w, "demand_pct", pct);
+    }
+}
+
+void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
+{
+    const struct env *e = envs_of_guest(d, g);
+    struct policy_view v;
+    bool known = policy_view(d->policy, daemon_now(), &g->uuid, &v);
+    bool cpu = known && v.measured, memory = known && v.fresh_report,
+         aged = known && v.report_age != VI_NEVER;
+    vi_open_map(w);
+    put_text(w, "name", g->name);
+    put_uuid(w, "uuid", &g->uuid);
+    if (e)
+        put_text(w, "environment", e->def.name);
+    put_text(w, "state", g->incoming ? "incoming" : hv_state_name(g->state));
+    put_uint(w, "vcpus", g->vcpus);
+    put_number(w, "memory_mib", MIB(g->current_kb));
+    put_number(w, "target_mib", MIB(g->target_kb));
+    put_number(w, "max_mib", MIB(g->max_kb));
+    put_uint(w, "weight", g->weight);
+    policy_write_guarantees(d, w, g);
+    put_uint(w, "cap", g->cap);
+    put_bool(w, "movable", e && g->movable);
+    if (!e)
+        write_unmanaged(d, w, g);
+    else if (!g->movable)
+        put_text(w, "why_not", g->why_not);
+    policy_write_obstacles(d, w, g);
+    if (cpu) {
+        put_number(w, "cpu_pct", v.used_pct);
+        put_number(w, "demand_pct", v.demand_pct);
+        put_number(w, "cpu_wait_pct", v.wait_pct);
+        put_number(w, "forecast_pct", v.forecast_pct);
+        put_number(w, "watched_s", (double)v.watched / 1e6);
+        put_number(w, "entitlement_pct", v.entitlement_pct);
+        put_number(w, "cpu_utilisation", v.cpu_utilisation);
+    }
+    if (memory) {
+        put_number(w, "used_mib", MIB(v.used_kb));
+        put_number(w, "memory_utilisation", v.memory_utilisation);
+    }
+    policy_write_balloon(d, w, g);
+    put_flag(w, "balloon_stuck", known && v.stuck);
+    if (aged)
+        put_number(w, "report_age_s", (double)v.report_age / 1e6);
+    vi_close(w);
+}

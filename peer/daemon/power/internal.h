@@ -1,0 +1,26 @@
+/* The state of power/, and what its files share. */
+#ifndef PEER_POWER_INTERNAL_H
+#define PEER_POWER_INTERNAL_H
+
+#include "peer/daemon/power/leaving.h"
+#include "peer/daemon/power/power.h"
+
+/* A guest that was asked to power off. */
+struct power_asked {
+    struct vi_id uuid;
+    uint32_t domid;
+    vi_time at;
+};
+
+struct power {
+    bool (*may_leave)(struct daemon *d);
+    vi_time next; /* turn */
+    bool leaving; /* the host shuts down */
+    bool cut;     /* the time for migrations is over */
+    struct leaving_time time;
+    vi_time ran; /* when a guest that must leave was last seen running */
+    unsigned n_asked;
+    struct power_asked asked[HV_GUESTS_MAX];
+};
+
+#endif

@@ -1,0 +1,249 @@
+/* Names the protected guests of absent hosts. Some of them this host starts, but only at an order:
+ * they are off, or their host may still run them, or the copy here may lack writes. */
+#include "peer/daemon/protect/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "peer/daemon/core/rpc_fields.h"
+
+#define MEMBERS_KNOWN VI_MIN       /* after its start, this host knows who is there */
+#define TAKEN_WITHIN  (8 * VI_SEC) /* after the lease */
+#define LOOK_EVERY    (3 * VI_SEC)
+#define DOUBT         200
+
+static bool is_there(const struct daemon *d, const struct vi_id *host)
+{
+    struct gossip_member m;
+    return gossip_member_find(d->gossip, host, &m) && m.state == GOSSIP_ALIVE;
+}
+
+bool protect_owner_is_absent(void *arg, const struct survive_entry *e)
+{
+    struct daemon *d = arg;
+    if (daemon_now() - d->protect->opened < MEMBERS_KNOWN)
+        return true;
+
+    return !provision_env_gone(d, &e->env) && !is_there(d, &e->owner.host);
+}
+
+/* ---- in words ---- */
+
+/* What an operator must know before the guest is started from an `unsure` copy. */
+static const char *doubt_of(const struct survive_view *v, char out[DOUBT])
+{
+    time_t at = (time_t)(v->whole_at / VI_SEC);
+    char when[32] = "?";
+    struct tm tm;
+    if (!v->entry->disks) {
+        snprintf(out, DOUBT, "Violin was stopped on its host, where it may still run");
+        return out;
+    }
+
+    if (localtime_r(&at, &tm))
+        strftime(when, sizeof when, "%F %T %Z", &tm);
+    snprintf(out, DOUBT, "the copy of its disks here is of %s, and may lack all later writes",
+             when);
+    return out;
+}
+
+static void warn_of(struct daemon *d, const struct survive_view *v, unsigned more)
+{
+    const char *name = protected_name(d, &v->entry->guest);
+    char host[CERT_NAME_MAX + 1], doubt[DOUBT], others[32] = "";
+
+    envs_absent_name(d, &v->entry->owner.host, host);
+    if (more)
+        snprintf(others, sizeof others, " (%u more wait here)", more);
+
+    if (v->unsure)
+        daemon_warn(d, WARN_ABSENT,
+                    "%s is on %s, which is absent%s; %s: if that host is off for good, `violin "
+                    "guest start %s --yes` starts it here",
+                    name, host, others, doubt_of(v, doubt), name);
+    else
+        daemon_warn(d, WARN_ABSENT,
+                    "%s is off, and its host %s is absent%s: `violin guest start %s` starts it "
+                    "here, and nothing is lost%s%s",
+                    name, host, others, name, v->why[0] ? "; but " : "", v->why);
+}
+
+/* A witness knows neither the guest's name nor its state, but where to look. */
+static bool warn_as_witness(struct daemon *d)
+{
+    const struct survive_entry *e;
+    struct survive_view v;
+    char host[CERT_NAME_MAX + 1];
+    vi_time lease_until;
+
+    for (unsigned pos = 0; (e = survive_witnessed(d->survive, &pos, &lease_until));) {
+        const struct env *env = envs_by_id(d, &e->env);
+        if (daemon_now() - lease_until < TAKEN_WITHIN || !env || !env->protection.on ||
+            is_there(d, &e->owner.host) || keyring_revoked(d->keyring, &e->owner.host) ||
+            survive_find(d->survive, &e->guest, &v))
+            continue;
+
+        envs_absent_name(d, &e->owner.host, host);
+        daemon_warn(d, WARN_ABSENT,
+                    "a protected guest of %s is on %s, which is absent: `violin env start %s` "
+                    "starts it on its standby if nothing is lost by that; else see `violin status` "
+                    "there",
+                    env->def.name, host, env->def.name);
+        return true;
+    }
+    return false;
+}
+
+void protect_warn_of_absent(struct daemon *d, vi_time now)
+{
+    struct survive_view v, first = {0};
+    unsigned n = 0;
+
+    if (now < d->protect->next_absent)
+        return;
+
+    d->protect->next_absent = now + LOOK_EVERY;
+    for (unsigned pos = 0; survive_next(d->survive, &pos, &v);)
+        if (v.waits && !n++)
+            first = v;
+
+    if (n)
+        warn_of(d, &first, n - 1);
+    else if (!warn_as_witness(d))
+        daemon_warn(d, WARN_ABSENT, NULL);
+}
+
+/* ---- orders ---- */
+
+static int order(struct daemon *d, const struct survive_view *v, bool force)
+{
+    struct survive_event ev = {.kind = SURVIVE_EV_TAKE, .id = v->entry->guest, .force = force};
+    const char *name = protected_name(d, &ev.id);
+    char doubt[DOUBT];
+    int err = v->ordered ? 0 : protect_step(d, &ev);
+
+    if (!err && !v->ordered)
+        daemon_history(d, daemon_event(d, EVENT_OF_PROTECT, name,
+                                       "an operator wants %s started on %s%s%s", name, d->me.name,
+                                       v->unsure ? ", though " : "",
+                                       v->unsure ? doubt_of(v, doubt) : ""));
+    return err;
+}
+
+void protect_start_waiting(struct daemon *d, const struct vi_id *env)
+{
+    struct survive_view v;
+
+    for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
+        const struct protected_guest *pg = protected_find(d, &v.entry->guest);
+        if (pg && pg->recipe.description.kept && vi_id_equal(&v.entry->env, env))
+            (void)order(d, &v, false);
+    }
+}
+
+/* A start lasts until the list of guests shows it. The wait in host/waiting.c isn't enough for
+ * that: it has a limit, and other hosts' questions don't pass it. */
+static bool is_starting(const struct daemon *d, const struct survive_view *v)
+{
+    const struct protected_guest *pg = protected_find(d, &v->entry->guest);
+
+    return v->ordered || v->claiming || v->role == SURVIVE_TAKING ||
+           (pg && !host_guests_show(d, pg->started));
+}
+
+bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_report *out)
+{
+    struct survive_view v;
+
+    while (survive_next(d->survive, pos, &v)) {
+        if (!is_starting(d, &v))
+            continue;
+
+        *out = (struct protect_report){.guest = v.entry->guest, .env = v.entry->env};
+        snprintf(out->name, sizeof out->name, "%s", protected_name(d, &out->guest));
+        snprintf(out->missing, sizeof out->missing, "%s", v.why);
+        return true;
+    }
+    return false;
+}
+
+/* ---- the control socket ---- */
+
+/* False: the name means none of the guests that this host stands by for or is taking over. */
+static bool find_named(struct daemon *d, const char *name, struct survive_view *v)
+{
+    const struct hv_guest *listed = host_guest_named(d, name);
+    struct vi_id id;
+    bool by_id = !vi_id_parse(&id, name);
+
+    if (listed) /* a takeover makes its domain paused */
+        return listed->state != HV_RUNNING && !host_is_moving(d, &listed->uuid) &&
+               survive_find(d->survive, &listed->uuid, v) && is_starting(d, v);
+
+    for (unsigned pos = 0; survive_next(d->survive, &pos, v);)
+        if ((v->role == SURVIVE_STANDBY || is_starting(d, v)) &&
+            (by_id ? vi_id_equal(&id, &v->entry->guest)
+                   : !strcmp(name, protected_name(d, &v->entry->guest))))
+            return true;
+    return false;
+}
+
+static void answer(struct daemon *d, struct rpc_call *call, const struct survive_view *v,
+                   bool starting)
+{
+    char uuid[VI_UUID_TEXT];
+
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "name", protected_name(d, &v->entry->guest));
+    put_text(w, "uuid", vi_uuid_format(&v->entry->guest, uuid));
+    put_text(w, "state", starting ? "starting" : "elsewhere");
+    if (starting)
+        put_bool(w, "starting", true);
+    if (v->why[0])
+        put_text(w, "why_off", v->why);
+    rpc_end(call);
+}
+
+void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
+{
+    char name[DAEMON_NAME], doubt[DOUBT];
+    struct survive_view v;
+    uint64_t yes = 0;
+    int err;
+
+    if (!rpc_param_text(call, "guest", true, name, sizeof name) ||
+        !rpc_param_uint(call, "yes", 1, &yes))
+        return;
+    if (!find_named(d, name, &v)) {
+        policy_do_guest_start(d, call);
+        return;
+    }
+
+    err = is_starting(d, &v) ? 0 : order(d, &v, yes);
+    if (!err)
+        answer(d, call, &v, true);
+    else if (err == VI_EREFUSED)
+        rpc_error(call, err,
+                  "%s isn't started: %s. Make sure that its host is off, then add `--yes`", name,
+                  doubt_of(&v, doubt));
+    else
+        rpc_error(call, err,
+                  "%s belongs to %s: start it there. If that host is gone, `violin status` says "
+                  "after %.0f s which host can start it",
+                  name, net_member_name(d, &v.entry->owner.host), (double)v.entry->lease / VI_SEC);
+}
+
+void protect_do_guest_show(struct daemon *d, struct rpc_call *call)
+{
+    char name[DAEMON_NAME];
+    struct survive_view v;
+
+    if (!rpc_param_text(call, "guest", true, name, sizeof name))
+        return;
+
+    if (find_named(d, name, &v))
+        answer(d, call, &v, is_starting(d, &v));
+    else
+        guests_do_show(d, call);
+}

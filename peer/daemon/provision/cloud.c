@@ -1,0 +1,228 @@
+/* Guests from cloud images: reads and checks what an order says about them, and writes each guest's
+ * seed on its host. */
+#include "peer/daemon/provision/internal.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/fail.h"
+#include "peer/base/file.h"
+#include "peer/daemon/core/rpc_fields.h"
+#include "xen/disks/cloud_image.h"
+
+/* It runs inside a PVH guest, and boots that by the guest's own grub.cfg. */
+#define GRUB      "/usr/lib/grub-xen/grub-i386-xen_pvh.bin"
+#define GRUB_MOST (16 << 20)
+#define MIB       (UINT64_C(1) << 20)
+#define SEED_PATH (CONFIG_TEXT + 64)
+
+/* Returns the bytes of a file, which the caller frees, or NULL. */
+static uint8_t *read_whole(const char *path, size_t most, size_t *len)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    uint8_t *bytes = fd < 0 ? NULL : malloc(most + 1);
+
+    *len = bytes ? file_read(fd, bytes, most + 1) : 0;
+    if (fd >= 0)
+        close(fd);
+    if (*len > 0 && *len <= most)
+        return bytes;
+    free(bytes);
+    return NULL;
+}
+
+/* ---- the order ---- */
+
+static bool split_dns(struct seed_template *t, char *text)
+{
+    char *rest = NULL;
+
+    t->n_dns = 0;
+    for (char *w = strtok_r(text, ", ", &rest); w; w = strtok_r(NULL, ", ", &rest)) {
+        if (t->n_dns == SEED_DNS || strlen(w) >= SEED_ADDRESS)
+            return false;
+        strcpy(t->dns[t->n_dns++], w);
+    }
+    return true;
+}
+
+static bool is_in_network(const struct provision_spec *s, const char *address)
+{
+    uint32_t net, host = 0;
+
+    memcpy(&net, s->net4, sizeof net);
+    return inet_pton(AF_INET, address, &host) == 1 && ntohl(net ^ host) >> (32 - s->prefix) == 0;
+}
+
+static const char *order_fault(const struct provision_spec *s, const struct seed_template *t)
+{
+    bool routes = t->gateway[0] || t->n_dns;
+
+    if (!s->cloud && (routes || t->keys[0] || t->user_data[0]))
+        return "`ssh-key`, `user-data`, `gateway` and `dns` are for guests from a `cloud` image";
+    if (routes && !s->net)
+        return "`gateway` and `dns` need a `network`: without one, the guests ask DHCP";
+    if (seed_template_fault(t))
+        return seed_template_fault(t);
+    if (t->gateway[0] && !is_in_network(s, t->gateway))
+        return "`gateway` must be an address in `network`";
+    return NULL;
+}
+
+bool provision_cloud_read(struct rpc_call *call, const struct provision_spec *s,
+                          struct seed_template *t)
+{
+    char dns[SEED_DNS * (SEED_ADDRESS + 1)];
+
+    if (!rpc_param_text(call, "ssh_keys", false, t->keys, sizeof t->keys) ||
+        !rpc_param_text(call, "user_data", false, t->user_data, sizeof t->user_data) ||
+        !rpc_param_text(call, "gateway", false, t->gateway, sizeof t->gateway) ||
+        !rpc_param_text(call, "dns", false, dns, sizeof dns))
+        return false;
+
+    const char *fault = split_dns(t, dns) ? order_fault(s, t) : SEED_DNS_FAULT;
+    if (fault)
+        rpc_error(call, VI_EINVAL, "%s", fault);
+    return !fault;
+}
+
+/* qemu-img will read it as a user without rights. */
+static const char *image_fault(const struct image_file *f, struct cloud_image *image)
+{
+    int fd = open(f->path, O_RDONLY | O_CLOEXEC);
+    const char *fault = fd < 0 ? strerror(errno) : cloud_image_read(fd, f->size, image);
+    struct stat st;
+
+    if (!fault && image->qcow2 && (fstat(fd, &st) || !(st.st_mode & S_IROTH)))
+        fault = "not every user may read its file: allow that with `chmod a+r`";
+    if (fd >= 0)
+        close(fd);
+    return fault;
+}
+
+static int size_root(struct daemon *d, struct provision_spec *s, const char *name, char *why,
+                     size_t cap)
+{
+    const struct image_file *f = image_here(d, s->disk[0]);
+    struct cloud_image image = {0};
+
+    if (!f)
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "the image %s isn't on this host yet: use `violin image fetch %s`", name,
+                       name);
+    const char *fault = image_fault(f, &image);
+    if (fault)
+        return vi_fail(VI_EINVAL, why, cap, "the image %s is refused, because %s", name, fault);
+
+    unsigned long long mib = (image.bytes + MIB - 1) / MIB;
+    if (!s->sectors[0])
+        s->sectors[0] = mib * MIB / DISK_SECTOR;
+    if (image.bytes <= s->sectors[0] * DISK_SECTOR)
+        return 0;
+    return vi_fail(VI_EINVAL, why, cap,
+                   "the disk in the image %s has %llu MiB: give a size of at least %lluM", name,
+                   mib, mib);
+}
+
+static int make_image(struct daemon *d, const uint8_t *bytes, size_t len, bool keep,
+                      uint8_t hash[HV_HASH_SIZE], char *why, size_t cap)
+{
+    image_hash(bytes, len, hash);
+    return keep ? images_put(d, bytes, len, why, cap) : 0;
+}
+
+static int take_grub(struct daemon *d, struct provision_spec *s, bool keep, char *why, size_t cap)
+{
+    size_t len;
+    uint8_t *grub = read_whole(GRUB, GRUB_MOST, &len);
+
+    if (!grub)
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "a PVH guest boots a cloud image with " GRUB
+                       ", which this host lacks: install "
+                       "grub-xen-host, or use the type `hvm`");
+    int err = make_image(d, grub, len, keep, s->kernel, why, cap);
+    free(grub);
+    return err;
+}
+
+int provision_cloud_complete(struct daemon *d, struct provision_spec *s, const char *image,
+                             const struct seed_template *t, bool keep, char *why, size_t cap)
+{
+    uint8_t template[SEED_TEMPLATE_MAX];
+    int len = seed_template_encode(t, template);
+    int err = len < 0 ? len : size_root(d, s, image, why, cap);
+
+    if (!err && !s->hvm)
+        err = take_grub(d, s, keep, why, cap);
+    if (!err)
+        err = make_image(d, template, (size_t)len, keep, s->disk[s->n_disks - 1], why, cap);
+    return err;
+}
+
+/* ---- at a guest's host ---- */
+
+const char *provision_cloud_lacks(struct daemon *d, const struct hv_description *desc,
+                                  const struct guest_disks *disks)
+{
+    const struct image_file *f = seed_belongs_to(desc) ? image_here(d, disks->image[0]) : NULL;
+    struct cloud_image image = {0};
+
+    return f && !image_fault(f, &image) ? cloud_image_lacks(&image) : NULL;
+}
+
+/* The agent fills disks only from its image folders. Since this name is no hash, the file is no
+ * image for the peer, and no other host gets it. */
+static void seed_path(const struct daemon *d, const struct vi_id *guest, char path[SEED_PATH])
+{
+    char id[VI_ID_TEXT];
+    snprintf(path, SEED_PATH, "%s/seed-%s", d->cfg.image_cache, vi_id_format(guest, id));
+}
+
+static int read_template(struct daemon *d, const uint8_t hash[HV_HASH_SIZE],
+                         struct seed_template *t)
+{
+    const struct image_file *f = image_here(d, hash);
+    size_t len;
+    uint8_t *bytes = f ? read_whole(f->path, SEED_TEMPLATE_MAX, &len) : NULL;
+    int err = bytes ? seed_template_decode(t, bytes, len) : VI_ENOTFOUND;
+
+    free(bytes);
+    return err;
+}
+
+int provision_seed_put(struct daemon *d, const struct hv_description *desc,
+                       uint8_t hash[HV_HASH_SIZE])
+{
+    struct {
+        struct seed_template template;
+        uint8_t disk[FAT_BYTES];
+    } *seed = malloc(sizeof *seed);
+    char path[SEED_PATH];
+    int err = seed ? read_template(d, hash, &seed->template) : VI_ENOMEM;
+
+    if (!err)
+        err = seed_write(seed->disk, &seed->template, desc);
+    if (!err) {
+        image_hash(seed->disk, FAT_BYTES, hash);
+        seed_path(d, &desc->uuid, path);
+        err = file_replace(path, seed->disk, FAT_BYTES, 0);
+    }
+    free(seed);
+    return err;
+}
+
+void provision_seed_drop(struct daemon *d, const struct hv_description *desc)
+{
+    char path[SEED_PATH];
+
+    seed_path(d, &desc->uuid, path);
+    if (seed_belongs_to(desc))
+        unlink(path);
+}

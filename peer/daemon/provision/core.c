@@ -1,0 +1,201 @@
+/* What jobs and guests of the core (core.h) share: effects, questions, answers and records. */
+#include "peer/daemon/provision/core_internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+
+struct provision *provision_new(const struct provision_config *cfg)
+{
+    struct provision *m = calloc(1, sizeof *m);
+    if (m)
+        m->cfg = *cfg;
+    return m;
+}
+
+void provision_free(struct provision *m)
+{
+    free(m);
+}
+
+void provision_say(char out[PROVISION_WHY], const char *text)
+{
+    snprintf(out, PROVISION_WHY, "%s", text ? text : "");
+}
+
+void provision_fault(struct provision *m, const char *name)
+{
+    if (m->cfg.hooks.fault)
+        m->cfg.hooks.fault(m->cfg.hooks.arg, name);
+}
+
+struct provision_effect *provision_push(struct provision *m, enum provision_effect_kind kind)
+{
+    struct provision_effect *fx = queue_push(&m->effects, "provision");
+    if (!fx)
+        return NULL;
+
+    memset(fx, 0, sizeof *fx);
+    fx->kind = kind;
+    return fx;
+}
+
+const struct provision_effect *provision_effect(struct provision *m)
+{
+    return queue_pop(&m->effects);
+}
+
+bool provision_ask(struct provision *m, const struct vi_id *peer, uint64_t token,
+                   const struct provision_question *q)
+{
+    struct provision_effect *fx = provision_push(m, PROVISION_FX_ASK);
+    int n;
+    if (!fx)
+        return false;
+    n = provision_question_encode(q, fx->data, sizeof fx->data);
+    fx->peer = *peer;
+    fx->token = token;
+    fx->len = n > 0 ? (size_t)n : 0;
+    if (n < 0)
+        queue_unpush(&m->effects);
+    return n > 0;
+}
+
+int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, const uint8_t *data,
+                    size_t len, uint8_t out[PROVISION_ANSWER_MAX])
+{
+    struct provision_question q;
+    struct provision_answer a;
+    int err = provision_question_decode(&q, data, len);
+    if (err)
+        return err;
+    /* Without its records, the core would say that a job isn't known, which means: dropped. */
+    if (!m->loaded)
+        return VI_EAGAIN;
+    memset(&a, 0, sizeof a);
+    m->due = now;
+    if (q.ask == PROVISION_ASK_WHAT)
+        provision_job_what(m, &q, &a);
+    else
+        provision_guest_asked(m, now, from, &q, &a);
+    return provision_answer_encode(&a, out, PROVISION_ANSWER_MAX);
+}
+
+void provision_answered(struct provision *m, vi_time now, uint64_t token, int err,
+                        const uint8_t *data, size_t len)
+{
+    struct provision_answer a;
+    memset(&a, 0, sizeof a);
+    m->due = now;
+    if (!err)
+        err = provision_answer_decode(&a, data, len);
+    for (unsigned i = 0; i < PROVISION_HERE; i++)
+        if (m->guest[i].used && m->guest[i].asking && m->guest[i].token == token) {
+            provision_guest_answered(m, now, &m->guest[i], err, &a);
+            return;
+        }
+    provision_job_answered(m, now, token, err, &a);
+}
+
+#define BUSY_EVERY (250 * VI_MSEC)
+
+/* While something is under way, only the hypervisor's list shows how far it is: looks often. */
+static vi_time next_tick(const struct provision *m, vi_time now)
+{
+    for (unsigned i = 0; i < PROVISION_JOBS; i++)
+        if (m->job[i].used && (m->job[i].phase != JOB_OVER || m->job[i].written))
+            return now + BUSY_EVERY;
+    for (unsigned i = 0; i < PROVISION_HERE; i++)
+        if (m->guest[i].used)
+            return now + BUSY_EVERY;
+    return VI_NEVER;
+}
+
+void provision_tick(struct provision *m, vi_time now)
+{
+    if (!m->loaded)
+        return;
+    m->due = VI_NEVER;
+    provision_guest_tick(m, now);
+    provision_job_tick(m, now);
+    m->due = next_tick(m, now);
+}
+
+vi_time provision_deadline(const struct provision *m)
+{
+    return m->loaded ? m->due : VI_NEVER;
+}
+
+/* ---- records ---- */
+
+/* The keeper has the rows of guests that are made, and tells of those that can't be read. */
+static int load_guest(struct provision *m, vi_time now, const struct vi_id *key,
+                      const uint8_t *data, size_t len)
+{
+    struct provision_guest *g;
+    struct guest_record r;
+    if (guest_row_decode(ROW_MADE, key, &r, data, len) || r.want != WANT_NOTHING)
+        return 0;
+    if (!(g = provision_guest_place(m)))
+        return VI_EFULL;
+
+    g->is = r;
+    g->used = provision_guest_measure(g);
+    g->phase = PHASE_MAKING;
+    g->heard = now; /* gives the job time to ask */
+    /* The agent may still be making what it was asked for before the restart. */
+    g->until = now + PROVISION_TERM;
+    return 0;
+}
+
+int provision_load(struct provision *m, vi_time now, enum provision_record kind,
+                   const struct vi_id *key, const uint8_t *data, size_t len)
+{
+    struct provision_job *j;
+    int err;
+    if (kind == PROVISION_RECORD_GUEST)
+        return load_guest(m, now, key, data, len);
+
+    for (j = m->job; j < m->job + PROVISION_JOBS && j->used; j++)
+        ;
+    if (j == m->job + PROVISION_JOBS)
+        return VI_EFULL;
+    err = provision_job_decode(j, data, len);
+    j->used = !err && vi_id_equal(&j->id, key);
+    j->since = now;
+    j->written = true;
+    if (j->used && j->phase == JOB_DROPPING)
+        provision_say(j->why, "this host was restarted before all guests were made");
+    return j->used ? 0 : VI_EPROTO;
+}
+
+void provision_loaded(struct provision *m, vi_time now)
+{
+    m->due = now;
+    m->loaded = true;
+}
+
+const char *provision_state_word(enum provision_state s)
+{
+    static const char *const words[] = {[GUEST_NONE] = "gone",
+                                        [GUEST_CHECKING] = "asked",
+                                        [GUEST_LEASED] = "promised",
+                                        [GUEST_REFUSED] = "refused",
+                                        [GUEST_MAKING] = "being made",
+                                        [GUEST_MADE] = "made",
+                                        [GUEST_FAILED] = "failed",
+                                        [GUEST_STARTING] = "starting",
+                                        [GUEST_RUNNING] = "running",
+                                        [GUEST_STOPPING] = "stopping",
+                                        [GUEST_STOPPED] = "stopped",
+                                        [GUEST_MOVING] = "moving",
+                                        [GUEST_DROPPING] = "being removed",
+                                        [GUEST_FETCHING] = "fetching images",
+                                        [GUEST_WAIT] = "",
+                                        [GUEST_COMMITTED] = "",
+                                        [GUEST_UNKNOWN] = "",
+                                        [GUEST_COPYING] = "copying disks"};
+    return words[s];
+}

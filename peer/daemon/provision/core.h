@@ -1,0 +1,319 @@
+/* Makes guests of environments from images, and orders them started, stopped and removed: a pure
+ * core, without I/O or a clock. Every host has one, which plays two parts:
+ *
+ *   job    At the host where somebody asked. It chooses a host for each guest, and repeats its
+ *          question to that host until the answer is the wanted one.
+ *   guest  At the host that gets the guest. It promises room (a lease), makes the guest, and hands
+ *          it to the keeper (peer/common/keeper/), to which it passes later orders.
+ *
+ * All guests of an order are made or none, by a two-phase commit with presumed abort (Gray and
+ * Reuter, "Transaction Processing", 1993, §10.3; Mohan, Lindsay, Obermarck, "Transaction Management
+ * in the R* Distributed Database Management System", 1986, §3):
+ *
+ *   LEASE  The job writes that it has begun. Each host says whether it has room and the images.
+ *   MAKE   The job writes PLANNED, with the guests' hosts. Each host writes its guest down, makes
+ *          it, and leaves it paused.
+ *   RUN    All guests are made, and the job writes COMMITTED. Each host writes that it keeps its
+ *          guest, and starts it.
+ *   DROP   Something failed before COMMITTED. Each host destroys its guest and forgets it.
+ *
+ * After a restart of its host, a job that is PLANNED is dropped, and one that is COMMITTED
+ * completed. A host that doesn't hear from a job any more asks it (WHAT); if the job is unknown, it
+ * was dropped. If nobody answers for PROVISION_GIVEN_UP, the host drops its paused guest by itself,
+ * and a committed job that finds it gone has it made there again. Since only the host that the job
+ * wrote down ever makes a guest, there are never two of it. */
+#ifndef PEER_ENVMAKE_H
+#define PEER_ENVMAKE_H
+
+#include "peer/base/clock.h"
+#include "peer/common/keeper/keeper.h"
+#include "policy/policy.h"
+#include "xen/disks/disk.h"
+#include "xen/hypervisor.h"
+
+/* Guests of one environment have the numbers 1 to 64. It may also have a head, with the number 0: a
+ * guest with a second network card that is outside of the environment. */
+#define PROVISION_GUESTS  64
+#define PROVISION_JOBS    8   /* at one host, with those that have just ended; then VI_EFULL */
+#define PROVISION_HERE    128 /* guests that are being made or promised on one host at a time */
+#define PROVISION_HOSTS   64  /* that one job looks at: those with the most room */
+#define PROVISION_CMDLINE 192 /* with NUL, before %n, %N, %a and %p are replaced */
+#define PROVISION_NAME    32  /* of an environment, with NUL */
+
+/* Bytes. A question with a guest's description must fit into a datagram. */
+#define PROVISION_DESCRIPTION  GUEST_MADE_DESCRIPTION
+#define PROVISION_QUESTION_MAX 1000 /* with four writable disks; 833 without */
+#define PROVISION_ANSWER_MAX   900
+#define PROVISION_RECORD_MAX   3072
+#define PROVISION_WHY          GUEST_WHY
+#define PROVISION_LISTED       14 /* guests in one answer; the others are asked for next */
+
+/* At the guest's host. */
+#define PROVISION_TERM     (60 * VI_SEC)  /* of a lease, since the job has last asked for it */
+#define PROVISION_SILENT   (10 * VI_SEC)  /* without a word from the job; then it is asked */
+#define PROVISION_GIVEN_UP (120 * VI_SEC) /* without an answer; then the guest is dropped */
+/* At the job's host. */
+#define PROVISION_PLACING_MOST (60 * VI_SEC) /* until all hosts have promised room */
+#define PROVISION_FETCH_MOST   (30 * VI_MIN) /* the same, while hosts fetch images */
+#define PROVISION_NO_ANSWER    (20 * VI_SEC) /* before COMMITTED; then the job is dropped */
+#define PROVISION_STOP_MOST    (60 * VI_SEC) /* that a guest may take to power off */
+
+/* ---- what guests are made from ---- */
+
+/* The order for all guests of an environment. */
+struct provision_spec {
+    uint32_t vcpus;      /* 1 to 128 */
+    uint64_t kb, max_kb; /* 16 MiB ≤ kb ≤ max_kb */
+    uint32_t weight;     /* 1 to 65535 */
+    /* An HVM guest, with a device model. Without a kernel it boots from its first disk. */
+    bool hvm, no_kernel;
+    bool uefi;
+    /* The first disk is converted from a cloud image, and the last is the guest's seed, whose image
+     * is the template (seed.h). A PVH guest's kernel is GRUB then. */
+    bool cloud;
+    bool disc; /* the last disk is an image in a CD-ROM drive */
+    /* LOOK: nobody has chosen max_kb. Earlier releases gave HVM guests twice their memory then. */
+    bool usual_max;
+    bool has_ramdisk;
+    uint8_t kernel[HV_HASH_SIZE], ramdisk[HV_HASH_SIZE];
+    unsigned n_disks; /* xvda, xvdb, … */
+    /* The image of each disk; zero: none. */
+    uint8_t disk[GUEST_DISKS][HV_HASH_SIZE];
+    /* 0: the disk is the image itself, read-only. Else each guest gets a writable disk of that
+     * size, which begins with a copy of the image and goes on with zeros. */
+    uint64_t sectors[GUEST_DISKS];
+    /* Printable. %n is the guest's number, %N its name, %a its address, %p the prefix, %% a %. */
+    char cmdline[PROVISION_CMDLINE];
+    bool net;        /* guests have addresses: net4 + 10 + number, and the head net4 + 1 */
+    uint8_t net4[4]; /* the network's address */
+    unsigned prefix; /* 8 to 25 */
+    enum hv_action on_poweroff, on_reboot, on_crash;
+    bool crash_ends; /* see GUEST_CRASH_ENDS */
+};
+
+/* Takes from an encoded question the guest's options that an older release would refuse. Returns
+ * the new length. */
+size_t provision_question_plain(uint8_t *data, size_t len);
+
+/* Returns 0, or VI_EINVAL with a sentence in why. */
+int provision_spec_check(const struct provision_spec *s, char *why, size_t cap);
+/* Describes one guest for its host. Its UUID follows from the job and the number. Returns VI_EINVAL
+ * or VI_EFULL if the description would be too long. */
+int provision_describe(const struct provision_spec *s, const struct vi_id *job,
+                       const struct vi_id *env, const char *env_name, unsigned number,
+                       struct hv_description *out);
+/* NAME-1 and so on, or NAME-head. */
+void provision_guest_name(const char *env_name, unsigned number, char out[HV_NAME_MAX]);
+/* NAME-1-xvda and so on. */
+void provision_disk_name(const char *guest_name, unsigned place, char out[HV_NAME_MAX]);
+/* A hash of what a guest is made of, to find out whether it differs from a spec. It leaves out the
+ * UUID, the present memory, the weight, the content of writable disks, disks that were attached
+ * later, a disc, and which GRUB boots a cloud image. */
+uint64_t provision_spec_hash(const struct hv_description *d, const struct guest_disks *disks);
+
+/* ---- what the core asks of its owner ---- */
+
+/* A host that might get guests, by its summary. */
+struct provision_host {
+    struct vi_id id;
+    uint64_t free_kb, total_kb;
+    double free_pct, capacity_pct;
+};
+
+enum provision_record { PROVISION_RECORD_GUEST = 1, PROVISION_RECORD_JOB = 2 };
+
+struct provision_hooks {
+    void *arg;
+    /* Stores a record, and replaces the one with the same key. It is on the disk when this returns
+     * 0. */
+    int (*save)(void *arg, enum provision_record kind, const struct vi_id *key, const uint8_t *data,
+                size_t len);
+    int (*forget)(void *arg, enum provision_record kind, const struct vi_id *key);
+    /* Is the environment known here, with its bridge? */
+    bool (*env_open)(void *arg, const struct vi_id *env);
+    /* Is there room for a guest beside the promised_* that the core has given away already? Returns
+     * 0 or an error with its reason. */
+    int (*can_take)(void *arg, uint64_t kb, double pct, uint64_t promised_kb, double promised_pct,
+                    char *why, size_t cap);
+    /* Living hosts of this domain that take guests, this one too, those with the most room first.
+     */
+    unsigned (*candidates)(void *arg, struct provision_host *out, unsigned most);
+    /* Hosts of this domain that may have guests of the environment, this one too. */
+    unsigned (*hosts)(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most);
+    /* Further hosts, which a guest may have reached faster than the news of it. They are asked,
+     * too, but need not answer. May be NULL. */
+    unsigned (*others)(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most);
+    /* Reaches a named fault point, which may end the process. May be NULL. */
+    void (*fault)(void *arg, const char *name);
+    /* The environment's rules, and where its guests are; NULL: it has none. The pointer is valid
+     * until the next call. The hook may be NULL. */
+    const struct policy_rules *(*rules)(void *arg, const struct vi_id *env);
+    /* The next guest that runs here and keeps the environment from being removed, from *pos = 0 on;
+     * NULL is the end. The hook may be NULL. */
+    const struct hv_guest *(*next_user)(void *arg, const struct vi_id *env, unsigned *pos);
+    /* A host's name, valid until the next call. May be NULL. */
+    const char *(*name)(void *arg, const struct vi_id *host);
+};
+
+struct provision_config {
+    struct vi_id self;
+    struct keeper *keeper;
+    struct provision_hooks hooks;
+};
+
+/* ---- what the core wants done ---- */
+
+enum provision_effect_kind {
+    PROVISION_FX_ASK, /* send data to peer; answer with provision_answered() and the token */
+    /* Do op on guest; answer with provision_done(). CHECK, CREATE, DISKS and WIPE have the guest's
+     * description in data, and its disks. peer has asked for the guest, and has its images.
+     * CHECK may answer VI_EAGAIN with a sentence: images are being fetched. It comes again after a
+     * second then. */
+    PROVISION_FX_HV,
+    PROVISION_FX_OVER /* a job has ended: id, err, text */
+};
+
+enum provision_kind {
+    PROVISION_MAKE = 1,
+    PROVISION_START,
+    PROVISION_STOP,
+    PROVISION_REMOVE,
+    PROVISION_LOOK
+};
+
+struct provision_effect {
+    enum provision_effect_kind kind;
+    struct vi_id peer, guest, env, id;
+    enum keeper_op op;
+    enum provision_kind job; /* OVER */
+    bool fresh;              /* OVER of a MAKE: the environment was created for this job */
+    uint32_t domid;
+    uint64_t token;
+    int err;
+    struct guest_disks disks;
+    char text[PROVISION_WHY];
+    size_t len;
+    uint8_t data[PROVISION_QUESTION_MAX];
+};
+
+/* ---- the core's life ---- */
+
+struct provision;
+struct provision *provision_new(const struct provision_config *cfg); /* NULL: out of memory */
+void provision_free(struct provision *m);
+
+/* Before anything else, each saved record is handed in, and then provision_loaded() is called once.
+ * provision_load() returns VI_EPROTO or VI_EFULL for a record that it can't use. */
+int provision_load(struct provision *m, vi_time now, enum provision_record kind,
+                   const struct vi_id *key, const uint8_t *data, size_t len);
+void provision_loaded(struct provision *m, vi_time now);
+
+void provision_tick(struct provision *m, vi_time now);
+vi_time provision_deadline(const struct provision *m);
+/* Returns the oldest effect that wasn't taken yet, or NULL. The pointer is valid until the next
+ * call. At most 256 effects wait; beyond that a question counts as unanswered and an operation as
+ * failed. */
+const struct provision_effect *provision_effect(struct provision *m);
+void provision_answered(struct provision *m, vi_time now, uint64_t token, int err,
+                        const uint8_t *data, size_t len);
+void provision_done(struct provision *m, vi_time now, const struct vi_id *guest, enum keeper_op op,
+                    int err, const char *why);
+/* How far KEEPER_OP_DISKS is. */
+void provision_copied(struct provision *m, const struct vi_id *guest, unsigned percent);
+
+/* Answers a question of another member, whose right to ask the caller has checked. Returns the
+ * answer's length, VI_EPROTO, or VI_EAGAIN before provision_loaded(). */
+int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, const uint8_t *data,
+                    size_t len, uint8_t out[PROVISION_ANSWER_MAX]);
+
+/* ---- jobs ---- */
+
+/* Begins to make guests, numbered from `first` on, and with `head` also the environment's head: at
+ * head_host, unless that is zero. fresh: the environment was created for this job, and is removed
+ * if the job fails. Returns 0, or with why: VI_EINVAL, VI_EFULL, VI_EIO, VI_EEXIST (the environment
+ * has a job already), or VI_ESTATE (before provision_loaded()). */
+int provision_begin(struct provision *m, vi_time now, const struct vi_id *id,
+                    const struct vi_id *env, const char *env_name,
+                    const struct provision_spec *spec, unsigned first, unsigned guests, bool head,
+                    const struct vi_id *head_host, bool fresh, char *why, size_t cap);
+/* Begins another job for the guests that Violin made of an environment. Errors are the same.
+ *   START   The head comes first.
+ *   STOP    The head comes last. force: destroys guests that don't stop in PROVISION_STOP_MOST.
+ *   REMOVE  Only guests with the number `least` or a higher one; 0: all. force: also those that
+ * run. It ends a MAKE of the environment that isn't committed. LOOK    Lists the guests. With a
+ * spec, it says which of them aren't made by that. */
+int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
+                    const struct vi_id *env, const char *env_name, enum provision_kind kind,
+                    bool force, unsigned least, const struct provision_spec *spec, char *why,
+                    size_t cap);
+/* The START or STOP that has just begun can't reach all hosts. It does what it can, and then fails
+ * with this sentence. */
+void provision_order_partial(struct provision *m, const struct vi_id *id, const char *why);
+
+struct provision_item_view {
+    unsigned number;
+    bool head, placed, done;
+    bool differs; /* LOOK: the guest isn't made by the spec */
+    struct vi_id uuid, host;
+    const char *state; /* in words, such as "being made" or "running" */
+    const char *why;
+};
+struct provision_job_view {
+    struct vi_id id, env;
+    enum provision_kind kind;
+    /* "placing", "making", "starting", "dropping", "looking", "working", "done" or "failed" */
+    const char *phase;
+    char env_name[PROVISION_NAME];
+    char why[PROVISION_WHY];
+    bool over, committed;
+    bool part; /* REMOVE: only of some guests */
+    int err;
+    unsigned n, done;
+    struct provision_item_view item[PROVISION_GUESTS + 1];
+};
+bool provision_find_job(const struct provision *m, const struct vi_id *id,
+                        struct provision_job_view *out);
+bool provision_job_next(const struct provision *m, unsigned *pos, struct provision_job_view *out);
+
+/* ---- guests that are made or kept here ---- */
+
+/* The name of a guest that is being made here, or NULL. */
+const char *provision_making(const struct provision *m, const struct vi_id *guest);
+/* How many guests of the environment are made or kept here, running or not. */
+unsigned provision_kept_of(const struct provision *m, const struct vi_id *env);
+
+/* An operator has attached a disk to a guest, or detached one: the guest is started like that from
+ * now on. A disk that was made with its guest and is detached isn't removed with it any more.
+ * Returns VI_ENOTFOUND if the guest isn't kept here, VI_EFULL or VI_EIO. */
+int provision_attached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
+                       const char *vdev);
+int provision_detached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk);
+
+/* Room that is promised to guests which aren't in the hypervisor's list yet. */
+void provision_promised(const struct provision *m, uint64_t *kb, double *pct);
+/* Sectors that are promised to disks which aren't made yet, without those of `guest` (NULL: of
+ * all). If two guests are checked at the same time, only one of them sees the other's disks, so
+ * that they can't refuse each other. */
+uint64_t provision_disks_promised(const struct provision *m, const struct vi_id *guest);
+
+struct provision_guest_view {
+    struct vi_id uuid, env;
+    unsigned number;
+    bool head;
+    bool run; /* it should run */
+    const char *state;
+    const char *why; /* "" if nothing is wrong */
+    struct hv_description description;
+};
+bool provision_guest_next(const struct provision *m, unsigned *pos,
+                          struct provision_guest_view *out);
+
+/* ---- for tests ---- */
+
+/* Returns NULL, or the statement about the core's fields that doesn't hold though it always should.
+ * May be called after any event. */
+const char *provision_broken(const struct provision *m);
+/* For the fuzzer: decodes a question, an answer or a record. */
+int provision_wire_check(const uint8_t *data, size_t len);
+
+#endif

@@ -1,0 +1,163 @@
+/* Writable disks that are made with their guest and removed with it. Their ids follow from the
+ * guest's UUID, so that after a crash each of them is still known. Pure; see core.h. */
+#include "peer/daemon/provision/core_internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/daemon/provision/seed.h"
+
+void provision_disk_name(const char *guest_name, unsigned place, char out[HV_NAME_MAX])
+{
+    snprintf(out, HV_NAME_MAX, "%.*s-xvd%c", HV_NAME_MAX - 8, guest_name, (char)('a' + place % 26));
+}
+
+void provision_disks_of_spec(const struct provision_spec *s, struct guest_disks *out)
+{
+    memset(out, 0, sizeof *out);
+    for (unsigned i = 0; i < s->n_disks; i++) {
+        out->sectors[i] = s->sectors[i];
+        if (s->sectors[i])
+            memcpy(out->image[i], s->disk[i], HV_HASH_SIZE);
+    }
+}
+
+/* Returns the place of a disk that was made with its guest, or GUEST_DISKS for another one. */
+static unsigned place_of(const struct vi_id *guest, const struct vi_id *disk)
+{
+    struct vi_id id;
+    unsigned i = 0;
+    for (; i < GUEST_DISKS; i++) {
+        guest_disk_id(guest, i, &id);
+        if (vi_id_equal(&id, disk))
+            break;
+    }
+    return i;
+}
+
+bool provision_disks_fit(const struct guest_disks *k, const struct hv_description *d)
+{
+    bool there[GUEST_DISKS] = {false};
+    for (unsigned i = 0; i < d->n_disks; i++) {
+        unsigned p = place_of(&d->uuid, &d->disks[i].id);
+        if (d->disks[i].kind != HV_DISK_MOVABLE)
+            continue;
+        if (p == GUEST_DISKS || there[p])
+            return false;
+        there[p] = true;
+    }
+    for (unsigned i = 0; i < GUEST_DISKS; i++)
+        if (there[i] != (k->sectors[i] > 0) || k->sectors[i] > DISK_SECTORS_MAX)
+            return false;
+    return true;
+}
+
+uint64_t provision_spec_hash(const struct hv_description *d, const struct guest_disks *k)
+{
+    struct hv_description c = *d;
+    uint8_t b[HV_DESCRIPTION_MAX];
+    struct vi_id h;
+    uint64_t print = 0;
+    bool any = false;
+    int n;
+    memset(&c.uuid, 1, sizeof c.uuid);
+    memset(c.cpu_features, 0, sizeof c.cpu_features);
+    c.target_kb = 4096;
+    c.weight = 1;
+    c.cap = 0;
+    c.n_disks = 0;
+    /* Its other options aren't part of a spec. */
+    snprintf(c.options, sizeof c.options, "%s", strstr(d->options, GUEST_UEFI) ? GUEST_UEFI : "");
+    if (seed_belongs_to(d))
+        memset(c.kernel, 0, sizeof c.kernel);
+    for (unsigned i = 0; i < d->n_disks; i++) {
+        unsigned p = place_of(&d->uuid, &d->disks[i].id);
+        bool movable = d->disks[i].kind == HV_DISK_MOVABLE;
+        if (movable && p == GUEST_DISKS)
+            continue; /* an operator has attached it later */
+        if (!movable && d->type == HV_HVM)
+            continue; /* a disc */
+        c.disks[c.n_disks] = d->disks[i];
+        if (movable)
+            memset(&c.disks[c.n_disks].id, (int)p + 1, sizeof c.disks[0].id);
+        any |= movable;
+        c.n_disks++;
+    }
+    n = hv_description_encode(&c, b, sizeof b);
+    vi_id_hash(&h, "violin guest's makings", b, n > 0 ? (size_t)n : 0,
+               any ? (const uint8_t *)k->sectors : NULL, any ? sizeof k->sectors : 0);
+    memcpy(&print, h.b, sizeof print);
+    return print;
+}
+
+uint64_t provision_disks_promised(const struct provision *m, const struct vi_id *guest)
+{
+    uint64_t sectors = 0;
+    bool before = true;
+    for (unsigned i = 0; i < PROVISION_HERE; i++) {
+        const struct provision_guest *g = &m->guest[i];
+        if (guest && g->used && vi_id_equal(&g->is.uuid, guest))
+            before = false;
+        else if (g->used && ((g->phase == PHASE_CHECKING && before) || g->phase == PHASE_LEASED ||
+                             (g->phase == PHASE_MAKING && !g->disks_there)))
+            for (unsigned k = 0; k < GUEST_DISKS; k++)
+                sectors += g->is.disks.sectors[k];
+    }
+    return sectors;
+}
+
+void provision_copied(struct provision *m, const struct vi_id *guest, unsigned percent)
+{
+    struct provision_guest *g = provision_guest_find(m, guest);
+    if (g && g->copying)
+        g->percent = percent > 100 ? 100 : percent;
+}
+
+/* ---- disks that an operator attaches or detaches ---- */
+
+static struct kept_guest *kept(struct provision *m, const struct vi_id *guest,
+                               struct hv_description *d)
+{
+    struct kept_guest *g = keeper_kept(m->cfg.keeper, guest, ORIGIN_MADE);
+    return g && guest_described(&g->is, d) ? g : NULL;
+}
+
+int provision_attached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
+                       const char *vdev)
+{
+    struct hv_description d;
+    struct kept_guest *g = kept(m, guest, &d);
+    struct hv_disk *k;
+    if (!g)
+        return VI_ENOTFOUND;
+    for (unsigned i = 0; i < d.n_disks; i++)
+        if (d.disks[i].kind == HV_DISK_MOVABLE && vi_id_equal(&d.disks[i].id, disk))
+            return 0;
+    if (d.n_disks == HV_DISKS_MAX)
+        return VI_EFULL;
+    k = &d.disks[d.n_disks++];
+    memset(k, 0, sizeof *k);
+    k->kind = HV_DISK_MOVABLE;
+    k->id = *disk;
+    snprintf(k->vdev, sizeof k->vdev, "%s", vdev);
+    return keeper_describe(m->cfg.keeper, g, &d);
+}
+
+int provision_detached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk)
+{
+    struct hv_description d;
+    struct kept_guest *g = kept(m, guest, &d);
+    unsigned n = 0, p = place_of(guest, disk);
+    if (!g)
+        return VI_ENOTFOUND;
+    for (unsigned i = 0; i < d.n_disks; i++)
+        if (d.disks[i].kind != HV_DISK_MOVABLE || !vi_id_equal(&d.disks[i].id, disk))
+            d.disks[n++] = d.disks[i];
+    if (n == d.n_disks)
+        return 0;
+    d.n_disks = n;
+    if (p < GUEST_DISKS)
+        g->is.disks.sectors[p] = 0; /* it stays when the guest is removed */
+    return keeper_describe(m->cfg.keeper, g, &d);
+}

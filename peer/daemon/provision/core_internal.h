@@ -1,0 +1,242 @@
+/* What the files of the provisioning core share. */
+#ifndef PEER_ENVMAKE_INTERNAL_H
+#define PEER_ENVMAKE_INTERNAL_H
+
+#include "peer/base/queue.h"
+#include "peer/daemon/provision/core.h"
+
+#define PROVISION_EFFECTS 256
+#define PROVISION_AT_ONCE 8 /* questions of one job that may wait for an answer */
+/* Percent of one CPU that each vCPU of a guest is expected to use, until the guest was measured. */
+#define PROVISION_PCT_VCPU 20.0
+
+enum provision_ask {
+    PROVISION_ASK_LEASE = 1,
+    PROVISION_ASK_MAKE,
+    PROVISION_ASK_RUN,
+    PROVISION_ASK_DROP,
+    PROVISION_ASK_LIST,
+    PROVISION_ASK_SET,
+    PROVISION_ASK_WHAT
+};
+
+/* The state of a guest, as its host tells it. The numbers are sent to other hosts. */
+enum provision_state {
+    GUEST_NONE = 0,
+    GUEST_CHECKING,
+    GUEST_LEASED,
+    GUEST_REFUSED,
+    GUEST_MAKING,
+    GUEST_MADE,
+    GUEST_FAILED,
+    GUEST_STARTING,
+    GUEST_RUNNING,
+    GUEST_STOPPING,
+    GUEST_STOPPED,
+    GUEST_MOVING,
+    GUEST_DROPPING,
+    GUEST_FETCHING,
+    /* These three are a job's answers to PROVISION_ASK_WHAT. */
+    GUEST_WAIT,
+    GUEST_COMMITTED,
+    GUEST_UNKNOWN,
+    /* Only told to hosts that have asked for writable disks: older ones don't know this state. */
+    GUEST_COPYING
+};
+
+struct provision_question {
+    enum provision_ask ask;
+    struct vi_id job, guest, env;
+    unsigned number; /* LIST: tell of guests from this number on */
+    bool head;
+    bool committed; /* MAKE: the job is committed, so no lease is needed */
+    enum guest_want want;
+    size_t len; /* of the description, which belongs to the caller */
+    const uint8_t *description;
+    struct guest_disks disks; /* LEASE, MAKE */
+    bool cloud; /* LEASE, MAKE: a release that knows no seeds refuses the question for this */
+};
+
+struct provision_listed {
+    struct vi_id uuid;
+    unsigned number;
+    bool head;
+    enum provision_state state;
+    uint64_t print;
+};
+
+struct provision_answer {
+    enum provision_state state;
+    bool more;               /* LIST: there are more guests than fit */
+    char why[PROVISION_WHY]; /* LIST: the name of a running guest that Violin hasn't made */
+    unsigned n;
+    struct provision_listed listed[PROVISION_LISTED];
+};
+
+/* A guest at its host: core_guest.c has the order of the phases. */
+enum provision_phase {
+    PHASE_CHECKING = 1,
+    PHASE_LEASED,
+    PHASE_REFUSED,
+    PHASE_MAKING,
+    PHASE_MADE,
+    PHASE_FAILED,
+    PHASE_DROPPING
+};
+
+struct provision_guest {
+    bool used;
+    enum provision_phase phase;
+    struct guest_record is;
+    uint64_t kb;
+    double pct;
+    vi_time until; /* when a lease ends, or why it was refused or failed is forgotten */
+    vi_time heard; /* when its job has last asked for it */
+    vi_time asked; /* when its job was last asked about it */
+    bool asking;   /* that question, with this token, has no answer yet */
+    uint64_t token;
+    bool fetching; /* its images are being fetched */
+
+    /* Operations of the hypervisor and on disks. */
+    bool busy;     /* one is under way */
+    vi_time again; /* the next one may begin */
+    unsigned tries;
+    bool disks_there; /* they were made since this process began */
+    bool copying;     /* its disks are being filled from images: KEEPER_OP_DISKS */
+    unsigned percent; /* of that, as far as it has come */
+    bool wiped;       /* the disks are removed */
+    bool failed;      /* it is being dropped because it could not be made */
+    char why[PROVISION_WHY];
+};
+
+/* A guest in its job. */
+struct provision_item {
+    struct vi_id uuid, host;
+    unsigned number;
+    bool head, placed;
+    bool fixed; /* a person has chosen the host, so no other one is tried */
+    bool done;  /* for the job's present phase */
+    bool differs;
+    bool remake; /* the job is committed, and the host has lost the guest */
+    enum provision_state state;
+    uint64_t token;   /* of the question under way; 0: none */
+    vi_time again;    /* when to ask next */
+    vi_time since;    /* since when the host doesn't answer; 0: it does */
+    uint64_t refused; /* a bit for each of the job's hosts that has refused it */
+    char why[PROVISION_WHY];
+};
+
+/* A host in a job. */
+struct provision_job_host {
+    struct provision_host h;
+    unsigned planned; /* guests of this job that are to run there */
+    bool refused;     /* it has no room for another guest */
+    /* JOB_LOOKING */
+    bool other;               /* it isn't known to take part */
+    bool listed;              /* it has told of all its guests */
+    unsigned after;           /* else: the number from which it is to go on */
+    char unmade[HV_NAME_MAX]; /* a guest that runs there, and that Violin hasn't made */
+    uint64_t token;
+    vi_time again, since;
+};
+
+enum provision_job_phase {
+    JOB_PLACING = 1,
+    JOB_MAKING,
+    JOB_RUNNING,
+    JOB_DROPPING,
+    JOB_LOOKING,
+    JOB_SETTING,
+    JOB_OVER
+};
+
+struct provision_job {
+    bool used;
+    enum provision_kind kind;
+    enum provision_job_phase phase;
+    struct vi_id id, env;
+    char name[PROVISION_NAME];
+    struct provision_spec spec;
+    bool force;
+    bool killing; /* guests that didn't stop in time are being destroyed */
+    bool fresh;   /* MAKE: the environment was created for this job; LOOK: there is a spec */
+    bool written; /* there is a record of the job */
+    unsigned least;
+    unsigned wave; /* 0 or 1: whether the head or the others come first depends on the kind */
+    vi_time began, since, wave_since;
+    int err;
+    char why[PROVISION_WHY];
+    unsigned n, n_hosts;
+    struct provision_item item[PROVISION_GUESTS + 1];
+    struct provision_job_host host[PROVISION_HOSTS];
+};
+
+struct provision {
+    struct provision_config cfg;
+    bool loaded;
+    vi_time due; /* of the next tick */
+    uint64_t next_token;
+    struct provision_guest guest[PROVISION_HERE];
+    struct provision_job job[PROVISION_JOBS];
+    VI_QUEUE(struct provision_effect, PROVISION_EFFECTS) effects;
+};
+
+/* core.c */
+/* Returns a new, cleared effect, or NULL if too many are waiting. */
+struct provision_effect *provision_push(struct provision *m, enum provision_effect_kind kind);
+void provision_fault(struct provision *m, const char *name);
+void provision_say(char out[PROVISION_WHY], const char *text);
+/* Asks a host. Returns false if that isn't possible now. */
+bool provision_ask(struct provision *m, const struct vi_id *peer, uint64_t token,
+                   const struct provision_question *q);
+
+/* core_guest.c */
+void provision_guest_asked(struct provision *m, vi_time now, const struct vi_id *from,
+                           const struct provision_question *q, struct provision_answer *a);
+void provision_guest_answered(struct provision *m, vi_time now, struct provision_guest *g, int err,
+                              const struct provision_answer *a);
+void provision_guest_tick(struct provision *m, vi_time now);
+struct provision_guest *provision_guest_find(struct provision *m, const struct vi_id *uuid);
+struct provision_guest *provision_guest_place(struct provision *m);
+/* Takes the room that it needs from its description. False: that can't be read. */
+bool provision_guest_measure(struct provision_guest *g);
+const char *provision_state_word(enum provision_state s);
+
+/* core_shown.c */
+enum provision_state provision_making_state(const struct provision_guest *g);
+enum provision_state provision_kept_state(const struct provision *m, const struct kept_guest *g);
+void provision_list(const struct provision *m, const struct provision_question *q,
+                    struct provision_answer *a);
+
+/* core_job.c, core_order.c */
+void provision_job_what(struct provision *m, const struct provision_question *q,
+                        struct provision_answer *a);
+void provision_job_answered(struct provision *m, vi_time now, uint64_t token, int err,
+                            const struct provision_answer *a);
+void provision_job_tick(struct provision *m, vi_time now);
+void provision_job_over(struct provision *m, struct provision_job *j, int err, const char *why);
+void provision_job_put(struct provision *m, vi_time now, struct provision_job *j,
+                       struct provision_item *i, const struct provision_question *q);
+void provision_order_tick(struct provision *m, vi_time now, struct provision_job *j);
+void provision_order_listed(struct provision *m, vi_time now, struct provision_job *j,
+                            struct provision_job_host *h, int err,
+                            const struct provision_answer *a);
+void provision_order_answered(struct provision *m, vi_time now, struct provision_job *j,
+                              struct provision_item *i, const struct provision_answer *a);
+struct provision_job *provision_job_place(struct provision *m, const struct vi_id *env, bool any,
+                                          char *why, size_t cap, int *err);
+
+/* core_disks.c */
+void provision_disks_of_spec(const struct provision_spec *s, struct guest_disks *out);
+/* Are these exactly the disks that the description names? */
+bool provision_disks_fit(const struct guest_disks *k, const struct hv_description *d);
+
+/* core_wire.c: encoders return the length or an error, decoders 0 or an error. */
+int provision_question_encode(const struct provision_question *q, uint8_t *out, size_t cap);
+int provision_question_decode(struct provision_question *q, const uint8_t *data, size_t len);
+int provision_answer_encode(const struct provision_answer *a, uint8_t *out, size_t cap);
+int provision_answer_decode(struct provision_answer *a, const uint8_t *data, size_t len);
+int provision_job_encode(const struct provision_job *j, uint8_t *out, size_t cap);
+int provision_job_decode(struct provision_job *j, const uint8_t *data, size_t len);
+
+#endif

@@ -1,0 +1,652 @@
+/* The job part of the core (core.h), for jobs that make guests.
+ *
+ *   PLACING   Finds a host for each guest, which leases room to it. A host that refuses isn't asked
+ *             again.
+ *   MAKING    PLANNED is written. Every host makes its guest and leaves it paused.
+ *   RUNNING   COMMITTED is written. Every host starts its guest, or makes it again if it is lost.
+ *   DROPPING  Nothing was committed. Every host is told to forget its guest. */
+#include "peer/daemon/provision/core_internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/fail.h"
+
+#define SOON      (300 * VI_MSEC) /* until the next question to a host that is at work */
+#define LATER     (2 * VI_SEC)    /* the same, if it didn't answer or has a problem */
+#define RENEW     (15 * VI_SEC)   /* of a lease, while other guests wait for theirs */
+#define DROP_MOST (30 * VI_SEC)   /* then the other hosts find out by themselves */
+
+/* ---- jobs ---- */
+
+struct provision_job *provision_job_place(struct provision *m, const struct vi_id *env, bool any,
+                                          char *why, size_t cap, int *err)
+{
+    struct provision_job *old = NULL;
+    *err = VI_ESTATE;
+    snprintf(why, cap, "this host has only just started; try again in a few seconds");
+    if (!m->loaded)
+        return NULL;
+    for (unsigned i = 0; i < PROVISION_JOBS; i++) {
+        struct provision_job *j = &m->job[i];
+        if (j->used && j->phase != JOB_OVER && vi_id_equal(&j->env, env) && !any) {
+            *err = vi_fail(VI_EEXIST, why, cap, "%s has a job already; `violin env jobs` shows it",
+                           j->name);
+            return NULL;
+        }
+        if (!j->used ||
+            (j->phase == JOB_OVER && !j->written && (!old || (old->used && j->since < old->since))))
+            old = old && !old->used ? old : j;
+    }
+    *err = VI_EFULL;
+    snprintf(why, cap, "this host works on %d environments already; try again later",
+             PROVISION_JOBS);
+    if (old)
+        memset(old, 0, sizeof *old);
+    return old;
+}
+
+/* Removes a job's record. If that fails, the next tick tries again. */
+static void forget(struct provision *m, struct provision_job *j)
+{
+    if (j->written && m->cfg.hooks.forget(m->cfg.hooks.arg, PROVISION_RECORD_JOB, &j->id) == 0)
+        j->written = false;
+}
+
+void provision_job_over(struct provision *m, struct provision_job *j, int err, const char *why)
+{
+    struct provision_effect *fx = provision_push(m, PROVISION_FX_OVER);
+    forget(m, j);
+    provision_fault(m, "envmake.job.over");
+    j->phase = JOB_OVER;
+    j->err = err;
+    if (why != j->why)
+        provision_say(j->why, why);
+    if (!fx)
+        return;
+    fx->id = j->id;
+    fx->env = j->env;
+    fx->job = j->kind;
+    fx->fresh = j->kind == PROVISION_MAKE && j->fresh;
+    fx->err = err;
+    provision_say(fx->text, j->why);
+}
+
+static int write_down(struct provision *m, struct provision_job *j)
+{
+    uint8_t b[PROVISION_RECORD_MAX];
+    int n = provision_job_encode(j, b, sizeof b);
+    j->written = true; /* even a write that fails may have reached the disk */
+    return n < 0 ? n
+                 : m->cfg.hooks.save(m->cfg.hooks.arg, PROVISION_RECORD_JOB, &j->id, b, (size_t)n);
+}
+
+static void ask_all_again(struct provision_job *j, vi_time now)
+{
+    for (unsigned i = 0; i < j->n; i++) {
+        struct provision_item *t = &j->item[i];
+        t->done = false;
+        t->remake = false;
+        t->token = 0;
+        t->again = now;
+        t->since = 0;
+    }
+}
+
+static void give_up(struct provision_job *j, vi_time now, const char *why)
+{
+    char text[PROVISION_WHY];
+    /* Copied first, because why may point into the job. */
+    snprintf(text, sizeof text, "%.*s", (int)sizeof text - 1, why);
+    if (j->phase == JOB_DROPPING)
+        return;
+    provision_say(j->why, text);
+    j->phase = JOB_DROPPING;
+    j->since = now;
+    ask_all_again(j, now);
+    for (unsigned i = 0; i < j->n; i++)
+        j->item[i].done = !j->item[i].placed;
+}
+
+int provision_begin(struct provision *m, vi_time now, const struct vi_id *id,
+                    const struct vi_id *env, const char *env_name,
+                    const struct provision_spec *spec, unsigned first, unsigned guests, bool head,
+                    const struct vi_id *head_host, bool fresh, char *why, size_t cap)
+{
+    struct hv_description d;
+    struct provision_job *j;
+    int err = provision_spec_check(spec, why, cap);
+    if (!err && (first < 1 || guests > PROVISION_GUESTS || first + guests > PROVISION_GUESTS + 1 ||
+                 guests + head == 0))
+        err = vi_fail(VI_EINVAL, why, cap,
+                      "an environment can have 1 to %d guests, with numbers from 1 to %d",
+                      PROVISION_GUESTS, PROVISION_GUESTS);
+    if (!err && (err = provision_describe(spec, id, env, env_name, head ? 0 : first, &d)) != 0)
+        snprintf(why, cap,
+                 "the guests' description is too long: use a shorter command line, or fewer images "
+                 "and disks");
+    if (err || !(j = provision_job_place(m, env, false, why, cap, &err)))
+        return err;
+    m->due = now;
+    j->used = true;
+    j->kind = PROVISION_MAKE;
+    j->phase = JOB_PLACING;
+    j->id = *id;
+    j->env = *env;
+    snprintf(j->name, sizeof j->name, "%s", env_name);
+    j->spec = *spec;
+    j->fresh = fresh;
+    j->since = j->began = now;
+    for (unsigned i = 0; i < guests + head; i++) {
+        struct provision_item *t = &j->item[j->n++];
+        t->head = head && i == 0;
+        t->number = t->head ? 0 : first + i - head;
+        if ((err = provision_describe(spec, id, env, env_name, t->number, &d)) != 0) {
+            memset(j, 0, sizeof *j);
+            return vi_fail(
+                err, why, cap,
+                "the guests' description is too long: use a shorter command line, or fewer "
+                "images and disks");
+        }
+        t->uuid = d.uuid;
+        if (t->head && head_host && !vi_id_is_zero(head_host)) {
+            t->host = *head_host;
+            t->placed = t->fixed = true;
+        }
+    }
+    if (write_down(m, j)) {
+        memset(j, 0, sizeof *j);
+        return vi_fail(
+            VI_EIO, why, cap,
+            "this host can't note in its state folder what is to be made: is the disk full?");
+    }
+    provision_fault(m, "envmake.job.begun");
+    return 0;
+}
+
+/* ---- placing: each guest gets the host that is least utilised with it ---- */
+
+static struct provision_job_host *host_of(struct provision_job *j, const struct vi_id *id)
+{
+    for (unsigned i = 0; i < j->n_hosts; i++)
+        if (vi_id_equal(&j->host[i].h.id, id))
+            return &j->host[i];
+    return NULL;
+}
+
+/* If a person has chosen the head's host, that one has less room for the other guests. */
+static void look_at_hosts(struct provision *m, struct provision_job *j)
+{
+    static struct provision_host h[PROVISION_HOSTS];
+    j->n_hosts = m->cfg.hooks.candidates(m->cfg.hooks.arg, h, PROVISION_HOSTS);
+    for (unsigned i = 0; i < j->n_hosts; i++)
+        j->host[i].h = h[i];
+    for (unsigned i = 0; i < j->n; i++) {
+        struct provision_job_host *at = j->item[i].placed ? host_of(j, &j->item[i].host) : NULL;
+        if (at)
+            at->planned++;
+    }
+}
+
+/* The utilisation of a host's memory or CPU, whichever is higher, with one more guest of this job.
+ * 2 if the guest doesn't fit. */
+static double used_with(const struct provision_job *j, const struct provision_job_host *h)
+{
+    double kb = (double)(h->planned + 1) * (double)j->spec.kb,
+           pct = (h->planned + 1) * PROVISION_PCT_VCPU * j->spec.vcpus;
+    double memory, cpu;
+    if (h->h.total_kb == 0 || h->h.capacity_pct <= 0 || kb > (double)h->h.free_kb)
+        return 2;
+    memory = 1 - ((double)h->h.free_kb - kb) / (double)h->h.total_kb;
+    cpu = 1 - (h->h.free_pct - pct) / h->h.capacity_pct;
+    return memory > cpu ? memory : cpu;
+}
+
+/* Returns the rule that keeps the guest from that host, or NULL. Rules look at the places of this
+ * job's guests first, and then at those of guests that exist. */
+static const struct policy_rule *ruled_out(const struct provision *m, const struct provision_job *j,
+                                           const struct provision_item *t, const struct vi_id *host)
+{
+    static struct policy_place at[POLICY_PLACES + PROVISION_GUESTS + 1];
+    const struct policy_rules *r =
+        m->cfg.hooks.rules ? m->cfg.hooks.rules(m->cfg.hooks.arg, &j->env) : NULL;
+    struct policy_rules v;
+    uint8_t tag[POLICY_RULE_TAG];
+    if (!r || r->n == 0)
+        return NULL;
+    v = (struct policy_rules){.rule = r->rule, .n = r->n, .place = at};
+    for (unsigned i = 0; i < j->n; i++)
+        if (j->item[i].placed && &j->item[i] != t) {
+            struct policy_place *p = &at[v.n_places++];
+            *p = (struct policy_place){
+                .env = j->env, .guest = j->item[i].uuid, .host = j->item[i].host};
+            policy_rule_tag(&p->guest, p->tag);
+        }
+    for (unsigned i = 0; i < r->n_places && i < POLICY_PLACES; i++)
+        at[v.n_places++] = r->place[i];
+    policy_rule_tag(&t->uuid, tag);
+    return policy_rule_against(&v, &j->env, tag, host);
+}
+
+/* Chooses a host for the guest. If there is none, returns false, and in `rule` the rule that keeps
+ * it from a host with room, or "". */
+static bool place(const struct provision *m, struct provision_job *j, struct provision_item *t,
+                  char rule[POLICY_RULE_TEXT])
+{
+    struct provision_job_host *best = NULL;
+    rule[0] = '\0';
+    for (unsigned i = 0; i < j->n_hosts; i++) {
+        struct provision_job_host *h = &j->host[i];
+        const struct policy_rule *against;
+        if (h->refused || t->refused >> i & 1 || used_with(j, h) > 1)
+            continue;
+        against = ruled_out(m, j, t, &h->h.id);
+        if (against) {
+            policy_rule_text(against, rule);
+            continue;
+        }
+        if (!best || used_with(j, h) < used_with(j, best) ||
+            (used_with(j, h) <= used_with(j, best) && h->planned < best->planned))
+            best = h;
+    }
+    if (!best)
+        return false;
+    best->planned++;
+    t->host = best->h.id;
+    t->placed = true;
+    t->since = 0;
+    return true;
+}
+
+/* A host that has no room for one guest has none for the others, as all but the head are alike. */
+static void refused(struct provision_job *j, struct provision_item *t, const char *why)
+{
+    struct provision_job_host *h = host_of(j, &t->host);
+    provision_say(t->why, why);
+    t->state = GUEST_NONE;
+    t->placed = false;
+    if (!h)
+        return;
+    h->planned -= h->planned > 0;
+    t->refused |= UINT64_C(1) << (h - j->host);
+    if (!t->head)
+        h->refused = true;
+}
+
+/* ---- asking ---- */
+
+static void answered(struct provision *m, vi_time now, struct provision_job *j,
+                     struct provision_item *t, int err, const struct provision_answer *a);
+
+void provision_job_put(struct provision *m, vi_time now, struct provision_job *j,
+                       struct provision_item *t, const struct provision_question *q)
+{
+    struct provision_answer a;
+    if (vi_id_equal(&t->host, &m->cfg.self)) {
+        memset(&a, 0, sizeof a);
+        provision_guest_asked(m, now, &m->cfg.self, q, &a);
+        answered(m, now, j, t, 0, &a);
+        return;
+    }
+    t->token = ++m->next_token;
+    if (!provision_ask(m, &t->host, t->token, q)) {
+        t->token = 0;
+        t->again = now + SOON;
+    }
+}
+
+static void ask(struct provision *m, vi_time now, struct provision_job *j, struct provision_item *t)
+{
+    static const enum provision_ask by_phase[] = {[JOB_PLACING] = PROVISION_ASK_LEASE,
+                                                  [JOB_MAKING] = PROVISION_ASK_MAKE,
+                                                  [JOB_RUNNING] = PROVISION_ASK_RUN,
+                                                  [JOB_DROPPING] = PROVISION_ASK_DROP};
+    struct provision_question q = {.ask = by_phase[j->phase],
+                                   .job = j->id,
+                                   .guest = t->uuid,
+                                   .env = j->env,
+                                   .number = t->number,
+                                   .head = t->head};
+    struct hv_description d;
+    uint8_t b[HV_DESCRIPTION_MAX];
+    int n;
+    if (t->remake) {
+        q.ask = PROVISION_ASK_MAKE;
+        q.committed = true;
+    }
+    if (q.ask == PROVISION_ASK_LEASE || q.ask == PROVISION_ASK_MAKE) {
+        n = provision_describe(&j->spec, &j->id, &j->env, j->name, t->number, &d)
+                ? VI_EINVAL
+                : hv_description_encode(&d, b, sizeof b);
+        if (n < 0)
+            return; /* can't happen: provision_begin() has tried it */
+        q.description = b;
+        q.len = (size_t)n;
+        provision_disks_of_spec(&j->spec, &q.disks);
+        q.cloud = j->spec.cloud;
+    }
+    provision_job_put(m, now, j, t, &q);
+}
+
+/* ---- answers ---- */
+
+static void unanswered(struct provision *m, vi_time now, struct provision_job *j,
+                       struct provision_item *t)
+{
+    (void)m;
+    t->since = t->since ? t->since : now;
+    t->again = now + LATER;
+    provision_say(t->why, "its host doesn't answer");
+    if (now - t->since < PROVISION_NO_ANSWER)
+        return;
+    if (j->phase == JOB_PLACING)
+        refused(j, t, "its host doesn't answer");
+    else if (j->phase == JOB_MAKING)
+        give_up(j, now, "a host that is to make a guest doesn't answer any more");
+}
+
+static void fail(struct provision_job *j, vi_time now, const struct provision_item *t,
+                 const char *why)
+{
+    char name[HV_NAME_MAX], text[PROVISION_WHY + HV_NAME_MAX];
+    provision_guest_name(j->name, t->number, name);
+    snprintf(text, sizeof text, "%.63s: %.155s", name, why);
+    give_up(j, now, text);
+}
+
+static void placing(struct provision_job *j, vi_time now, struct provision_item *t,
+                    const struct provision_answer *a)
+{
+    t->again = now + SOON;
+    t->done = a->state == GUEST_LEASED;
+    if (a->state == GUEST_FETCHING && now - j->began < PROVISION_FETCH_MOST)
+        j->since = now; /* PROVISION_PLACING_MOST begins anew */
+    if (t->done) {
+        t->again = now + RENEW;
+        t->why[0] = '\0';
+    } else if (a->state == GUEST_REFUSED || a->state == GUEST_FAILED || a->state == GUEST_NONE)
+        refused(j, t, a->why);
+    else if (a->state != GUEST_CHECKING && a->state != GUEST_FETCHING)
+        fail(j, now, t, "its host has a guest with that UUID already");
+}
+
+static void making(struct provision_job *j, vi_time now, struct provision_item *t,
+                   const struct provision_answer *a)
+{
+    t->again = now + SOON;
+    t->done = a->state == GUEST_MADE;
+    if (a->state == GUEST_NONE)
+        fail(j, now, t, "its host was restarted meanwhile");
+    else if (a->state == GUEST_FAILED || a->state == GUEST_REFUSED)
+        fail(j, now, t, a->why[0] ? a->why : "its host could not make it");
+}
+
+static void running(struct provision_job *j, vi_time now, struct provision_item *t,
+                    const struct provision_answer *a)
+{
+    (void)j;
+    t->again = now + (a->why[0] ? LATER : SOON);
+    /* If it has stopped or migrated since, it did run, and somebody else wanted the change. */
+    t->done = a->state == GUEST_RUNNING || a->state == GUEST_STOPPING ||
+              a->state == GUEST_STOPPED || a->state == GUEST_MOVING;
+    t->remake = a->state == GUEST_NONE || a->state == GUEST_FAILED || a->state == GUEST_MAKING ||
+                a->state == GUEST_COPYING || a->state == GUEST_REFUSED;
+}
+
+static void answered(struct provision *m, vi_time now, struct provision_job *j,
+                     struct provision_item *t, int err, const struct provision_answer *a)
+{
+    t->token = 0;
+    if (err == VI_EPROTO && j->phase == JOB_PLACING && j->spec.cloud) {
+        refused(j, t, "its host's Violin is too old for cloud images");
+        return;
+    }
+    if (err) {
+        unanswered(m, now, j, t);
+        return;
+    }
+    t->since = 0;
+    t->state = a->state;
+    provision_say(t->why, a->why);
+    switch (j->phase) {
+    case JOB_PLACING: placing(j, now, t, a); break;
+    case JOB_MAKING: making(j, now, t, a); break;
+    case JOB_RUNNING: running(j, now, t, a); break;
+    case JOB_DROPPING:
+        t->again = now + SOON;
+        t->done = a->state == GUEST_NONE || a->state == GUEST_REFUSED || a->state == GUEST_FAILED;
+        break;
+    default: provision_order_answered(m, now, j, t, a); break;
+    }
+}
+
+void provision_job_answered(struct provision *m, vi_time now, uint64_t token, int err,
+                            const struct provision_answer *a)
+{
+    for (unsigned i = 0; i < PROVISION_JOBS; i++) {
+        struct provision_job *j = &m->job[i];
+        for (unsigned k = 0; j->used && j->phase != JOB_OVER && k < j->n; k++)
+            if (j->item[k].token == token) {
+                answered(m, now, j, &j->item[k], err, a);
+                return;
+            }
+        for (unsigned k = 0; j->used && j->phase == JOB_LOOKING && k < j->n_hosts; k++)
+            if (j->host[k].token == token) {
+                provision_order_listed(m, now, j, &j->host[k], err, a);
+                return;
+            }
+    }
+}
+
+/* Presumed abort: a job that isn't known was never committed, or is complete. */
+void provision_job_what(struct provision *m, const struct provision_question *q,
+                        struct provision_answer *a)
+{
+    a->state = GUEST_UNKNOWN;
+    for (unsigned i = 0; i < PROVISION_JOBS; i++) {
+        const struct provision_job *j = &m->job[i];
+        if (j->used && vi_id_equal(&j->id, &q->job))
+            a->state = j->phase == JOB_RUNNING                             ? GUEST_COMMITTED
+                       : j->phase == JOB_PLACING || j->phase == JOB_MAKING ? GUEST_WAIT
+                                                                           : GUEST_UNKNOWN;
+    }
+}
+
+/* ---- phases ---- */
+
+/* Returns why a host has refused this guest or another one like it; "" if none was asked. */
+static const char *last_said(const struct provision_job *j, const struct provision_item *t)
+{
+    for (unsigned i = 0; i < j->n && !t->why[0]; i++)
+        if (j->item[i].why[0] && !j->item[i].head)
+            return j->item[i].why;
+    return t->why;
+}
+
+/* No summary shows enough room, so no host was asked: says what is missing. */
+static void no_room(const struct provision_job *j, char *why, size_t cap)
+{
+    uint64_t most_kb = 0;
+    for (unsigned i = 0; i < j->n_hosts; i++) {
+        uint64_t planned = j->host[i].planned * j->spec.kb, left = j->host[i].h.free_kb;
+        left -= planned < left ? planned : left;
+        most_kb = left > most_kb ? left : most_kb;
+    }
+    if (j->n_hosts == 0)
+        snprintf(
+            why, cap,
+            "no host has room for it: none has said yet how much it has; see `violin members`");
+    else if (most_kb < j->spec.kb)
+        snprintf(why, cap,
+                 "no host has room for it: it needs %llu MiB, the most that one has left is %llu "
+                 "MiB; see `violin members`",
+                 (unsigned long long)(j->spec.kb / 1024), (unsigned long long)(most_kb / 1024));
+    else
+        snprintf(why, cap,
+                 "no host has room for it: where its memory fits, its %u vCPUs don't; see `violin "
+                 "members`",
+                 (unsigned)j->spec.vcpus);
+}
+
+static void find_places(struct provision *m, vi_time now, struct provision_job *j)
+{
+    if (j->n_hosts == 0)
+        look_at_hosts(m, j);
+    for (unsigned i = 0; i < j->n; i++) {
+        struct provision_item *t = &j->item[i];
+        char why[PROVISION_WHY], rule[POLICY_RULE_TEXT] = "";
+        if (!t->placed && (t->fixed || !place(m, j, t, rule))) {
+            if (rule[0])
+                snprintf(why, sizeof why, "%s keeps it from the hosts where there is room", rule);
+            else if (!last_said(j, t)[0])
+                no_room(j, why, sizeof why);
+            else
+                snprintf(why, sizeof why, "%s%.100s",
+                         t->fixed ? "the host that you chose doesn't take it: "
+                                  : "no host takes it; the last one said: ",
+                         last_said(j, t));
+            fail(j, now, t, why);
+            return;
+        }
+    }
+    if (now - j->since > PROVISION_PLACING_MOST)
+        give_up(j, now, "the hosts didn't say in time whether they have room");
+}
+
+static void next_phase(struct provision *m, vi_time now, struct provision_job *j)
+{
+    for (unsigned i = 0; i < j->n; i++)
+        if (!j->item[i].done)
+            return;
+    if (j->phase == JOB_RUNNING) {
+        provision_job_over(m, j, 0, "");
+        return;
+    }
+    if (j->phase == JOB_DROPPING) {
+        provision_job_over(m, j, VI_EREFUSED, j->why);
+        return;
+    }
+    provision_fault(m, j->phase == JOB_PLACING ? "envmake.job.leased" : "envmake.job.made");
+    j->phase = j->phase == JOB_PLACING ? JOB_MAKING : JOB_RUNNING;
+    if (write_down(m, j)) {
+        give_up(j, now,
+                "this host can't note in its state folder what is to be made: is the disk full?");
+        return;
+    }
+    provision_fault(m, j->phase == JOB_MAKING ? "envmake.job.planned" : "envmake.job.committed");
+    ask_all_again(j, now);
+}
+
+static void tick(struct provision *m, vi_time now, struct provision_job *j)
+{
+    unsigned asking = 0;
+    if (j->phase == JOB_PLACING)
+        find_places(m, now, j);
+    if (j->phase == JOB_RUNNING && !m->cfg.hooks.env_open(m->cfg.hooks.arg, &j->env) &&
+        now - j->since > PROVISION_NO_ANSWER) {
+        provision_job_over(m, j, VI_ENOTFOUND, "the environment was removed meanwhile");
+        return;
+    }
+    for (unsigned i = 0; i < j->n; i++)
+        asking += j->item[i].token != 0;
+    for (unsigned i = 0; i < j->n && asking < PROVISION_AT_ONCE; i++) {
+        struct provision_item *t = &j->item[i];
+        enum provision_job_phase before = j->phase;
+        /* While placing, guests that are done are asked for again, to renew their leases. */
+        if ((t->done && j->phase != JOB_PLACING) || t->token || !t->placed || t->again > now)
+            continue;
+        ask(m, now, j, t);
+        asking += t->token != 0;
+        if (j->phase != before)
+            return;
+    }
+    if (j->phase == JOB_DROPPING && now - j->since > DROP_MOST)
+        provision_job_over(m, j, VI_EREFUSED, j->why);
+    else
+        next_phase(m, now, j);
+}
+
+void provision_job_tick(struct provision *m, vi_time now)
+{
+    for (unsigned i = 0; i < PROVISION_JOBS; i++) {
+        struct provision_job *j = &m->job[i];
+        if (j->used && j->phase == JOB_OVER)
+            forget(m, j);
+        if (!j->used || j->phase == JOB_OVER)
+            continue;
+        if (j->phase == JOB_LOOKING || j->phase == JOB_SETTING)
+            provision_order_tick(m, now, j);
+        else
+            tick(m, now, j);
+    }
+}
+
+/* ---- shown ---- */
+
+static const char *phase_word(const struct provision_job *j)
+{
+    switch (j->phase) {
+    case JOB_PLACING: return "placing";
+    case JOB_MAKING: return "making";
+    case JOB_RUNNING: return "starting";
+    case JOB_DROPPING: return "dropping";
+    case JOB_LOOKING: return "looking";
+    case JOB_SETTING: return "working";
+    case JOB_OVER: break;
+    }
+    return j->err ? "failed" : "done";
+}
+
+static void show(const struct provision_job *j, struct provision_job_view *out)
+{
+    memset(out, 0, sizeof *out);
+    out->id = j->id;
+    out->env = j->env;
+    out->kind = j->kind;
+    out->phase = phase_word(j);
+    memcpy(out->env_name, j->name, sizeof out->env_name);
+    memcpy(out->why, j->why, sizeof out->why);
+    out->over = j->phase == JOB_OVER;
+    out->committed = j->phase == JOB_RUNNING;
+    out->err = j->err;
+    out->part = j->least > 0;
+    out->n = j->n;
+    for (unsigned i = 0; i < j->n; i++) {
+        const struct provision_item *t = &j->item[i];
+        struct provision_item_view *v = &out->item[i];
+        v->number = t->number;
+        v->head = t->head;
+        v->placed = t->placed;
+        v->differs = t->differs;
+        v->done = t->done || (out->over && !out->err);
+        v->uuid = t->uuid;
+        v->host = t->host;
+        v->state = !t->placed ? "to be placed"
+                   : t->state == GUEST_NONE && j->phase == JOB_PLACING
+                       ? "to be asked"
+                       : provision_state_word(t->state);
+        v->why = t->why;
+        out->done += v->done;
+    }
+}
+
+bool provision_find_job(const struct provision *m, const struct vi_id *id,
+                        struct provision_job_view *out)
+{
+    for (unsigned i = 0; i < PROVISION_JOBS; i++)
+        if (m->job[i].used && vi_id_equal(&m->job[i].id, id)) {
+            show(&m->job[i], out);
+            return true;
+        }
+    return false;
+}
+
+bool provision_job_next(const struct provision *m, unsigned *pos, struct provision_job_view *out)
+{
+    while (*pos < PROVISION_JOBS)
+        if (m->job[(*pos)++].used) {
+            show(&m->job[*pos - 1], out);
+            return true;
+        }
+    return false;
+}

@@ -1,0 +1,410 @@
+/* The job part of the core (core.h), for jobs that list, start, stop or remove guests.
+ *
+ *   LOOKING  Every host that may have guests of the environment says which. If one doesn't answer,
+ *            nobody knows what it has: that ends a REMOVE and a LOOK, and is mentioned otherwise.
+ *   SETTING  Each guest's host is told what is wanted, until it is so. The head comes before the
+ *            other guests when they start, and after them when they stop. */
+#include "peer/daemon/provision/core_internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/base/text.h"
+
+#define SOON        (300 * VI_MSEC) /* until the next question to the same host */
+#define UNMADE_MOST (2 * VI_MIN)    /* for a guest that Violin hasn't made to end */
+#define LOOK_MOST   (8 * VI_SEC)    /* then a host counts as silent */
+#define START_MOST  (180 * VI_SEC)  /* that guests may take to start */
+
+/* A REMOVE ends a MAKE of the same environment: one that isn't committed is dropped, and one that
+ * is committed stops waiting for its hosts. Returns false for jobs of other kinds. */
+static bool gives_way(struct provision *m, vi_time now, struct provision_job *j)
+{
+    if (j->kind != PROVISION_MAKE)
+        return false;
+    if (j->phase == JOB_RUNNING) {
+        provision_job_over(m, j, VI_ECANCELED, "the environment is being removed");
+        return true;
+    }
+    if (j->phase != JOB_DROPPING) {
+        provision_say(j->why, "the environment is being removed");
+        j->phase = JOB_DROPPING;
+        j->since = now;
+        for (unsigned i = 0; i < j->n; i++) {
+            j->item[i].done = !j->item[i].placed;
+            j->item[i].token = 0;
+            j->item[i].again = now;
+        }
+    }
+    return true;
+}
+
+static void choose_hosts(struct provision *m, struct provision_job *j)
+{
+    struct vi_id hosts[PROVISION_HOSTS];
+    unsigned known = m->cfg.hooks.hosts(m->cfg.hooks.arg, &j->env, hosts, PROVISION_HOSTS);
+
+    j->n_hosts = known;
+    if (m->cfg.hooks.others)
+        j->n_hosts +=
+            m->cfg.hooks.others(m->cfg.hooks.arg, &j->env, hosts + known, PROVISION_HOSTS - known);
+    for (unsigned i = 0; i < j->n_hosts; i++) {
+        j->host[i].h.id = hosts[i];
+        j->host[i].other = i >= known;
+    }
+}
+
+int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
+                    const struct vi_id *env, const char *env_name, enum provision_kind kind,
+                    bool force, unsigned least, const struct provision_spec *spec, char *why,
+                    size_t cap)
+{
+    struct provision_job *j;
+    bool way = kind == PROVISION_REMOVE; /* no job stands in the way */
+    int err;
+    for (unsigned i = 0; kind == PROVISION_REMOVE && i < PROVISION_JOBS; i++)
+        if (m->job[i].used && m->job[i].phase != JOB_OVER && vi_id_equal(&m->job[i].env, env))
+            way &= gives_way(m, now, &m->job[i]);
+    if (!(j = provision_job_place(m, env, way, why, cap, &err)))
+        return err;
+    m->due = now;
+    j->used = true;
+    j->kind = kind;
+    j->phase = JOB_LOOKING;
+    j->id = *id;
+    j->env = *env;
+    snprintf(j->name, sizeof j->name, "%s", env_name);
+    j->force = force;
+    if (spec)
+        j->spec = *spec;
+    j->fresh = kind == PROVISION_LOOK && spec;
+    j->least = least;
+    j->since = j->began = now;
+    choose_hosts(m, j);
+    return 0;
+}
+
+void provision_order_partial(struct provision *m, const struct vi_id *id, const char *why)
+{
+    for (unsigned i = 0; i < PROVISION_JOBS; i++)
+        if (m->job[i].used && vi_id_equal(&m->job[i].id, id)) {
+            m->job[i].err = VI_ETIMEDOUT;
+            provision_say(m->job[i].why, why);
+        }
+}
+
+/* ---- looking ---- */
+
+static bool is_done(const struct provision_job *j, enum provision_state s)
+{
+    switch (j->kind) {
+    case PROVISION_START: return s == GUEST_RUNNING;
+    case PROVISION_STOP: return s == GUEST_STOPPED || s == GUEST_NONE;
+    default: return s == GUEST_NONE;
+    }
+}
+
+static struct provision_item *item_of(struct provision_job *j, const struct vi_id *uuid)
+{
+    for (unsigned i = 0; i < j->n; i++)
+        if (vi_id_equal(&j->item[i].uuid, uuid))
+            return &j->item[i];
+    return NULL;
+}
+
+static bool is_made_by(const struct provision_job *j, const struct provision_spec *s,
+                       const struct provision_listed *l)
+{
+    struct hv_description d;
+    struct guest_disks disks;
+
+    provision_disks_of_spec(s, &disks);
+    return !provision_describe(s, &j->id, &j->env, j->name, l->number, &d) &&
+           provision_spec_hash(&d, &disks) == l->print;
+}
+
+static bool differs(const struct provision_job *j, const struct provision_listed *l)
+{
+    struct provision_spec earlier = j->spec;
+
+    earlier.max_kb = 2 * earlier.kb;
+    return !is_made_by(j, &j->spec, l) && !(j->spec.usual_max && is_made_by(j, &earlier, l));
+}
+
+static void take(struct provision_job *j, const struct provision_job_host *h,
+                 const struct provision_listed *l, vi_time now)
+{
+    struct provision_item *t;
+    if (l->number < j->least || item_of(j, &l->uuid) || j->n == PROVISION_GUESTS + 1)
+        return;
+    t = &j->item[j->n++];
+    t->uuid = l->uuid;
+    t->number = l->number;
+    t->head = l->head;
+    t->host = h->h.id;
+    t->placed = true;
+    t->state = l->state;
+    t->differs = j->fresh && differs(j, l);
+    t->again = now;
+}
+
+void provision_order_listed(struct provision *m, vi_time now, struct provision_job *j,
+                            struct provision_job_host *h, int err, const struct provision_answer *a)
+{
+    (void)m;
+    h->token = 0;
+    if (err) {
+        h->again = now + SOON;
+        h->listed = h->other && !h->after;
+        return;
+    }
+    for (unsigned i = 0; i < a->n; i++)
+        take(j, h, &a->listed[i], now);
+    snprintf(h->unmade, sizeof h->unmade, "%.*s", (int)sizeof h->unmade - 1, a->why);
+    h->listed = !a->more || a->n == 0;
+    if (!h->listed)
+        h->after = a->listed[a->n - 1].number + 1;
+}
+
+static void look(struct provision *m, vi_time now, struct provision_job *j,
+                 struct provision_job_host *h)
+{
+    struct provision_question q = {
+        .ask = PROVISION_ASK_LIST, .job = j->id, .env = j->env, .number = h->after};
+    struct provision_answer a;
+    if (vi_id_equal(&h->h.id, &m->cfg.self)) {
+        memset(&a, 0, sizeof a);
+        provision_guest_asked(m, now, &m->cfg.self, &q, &a);
+        provision_order_listed(m, now, j, h, 0, &a);
+        return;
+    }
+    h->token = ++m->next_token;
+    if (!provision_ask(m, &h->h.id, h->token, &q))
+        h->token = 0;
+}
+
+static bool runs(const struct provision_item *t)
+{
+    return t->state != GUEST_STOPPED && t->state != GUEST_MADE && t->state != GUEST_MAKING;
+}
+
+static bool any_runs(const struct provision_job *j)
+{
+    for (unsigned i = 0; i < j->n; i++)
+        if (runs(&j->item[i]))
+            return true;
+    return false;
+}
+
+/* Returns the running guest with the next higher number, or NULL. */
+static const struct provision_item *next_running(const struct provision_job *j,
+                                                 const struct provision_item *before)
+{
+    const struct provision_item *best = NULL;
+    for (unsigned i = 0; i < j->n; i++) {
+        const struct provision_item *t = &j->item[i];
+        if (runs(t) && (!before || t->number > before->number) &&
+            (!best || t->number < best->number))
+            best = t;
+    }
+    return best;
+}
+
+static const char *name_of(const struct provision *m, const struct vi_id *host)
+{
+    return m->cfg.hooks.name ? m->cfg.hooks.name(m->cfg.hooks.arg, host) : "a host";
+}
+
+#define NAMED 3 /* running guests that the message names; it only counts the others */
+
+static void they_run(struct provision *m, struct provision_job *j)
+{
+    char why[PROVISION_WHY], name[HV_NAME_MAX];
+    unsigned n = 0;
+    snprintf(why, sizeof why, "it has guests that run (");
+    for (const struct provision_item *t = next_running(j, NULL); t; t = next_running(j, t)) {
+        if (n++ >= NAMED)
+            continue;
+        provision_guest_name(j->name, t->number, name);
+        vi_text_add(why, sizeof why, "%s%.24s", n > 1 ? ", " : "", name);
+    }
+    if (n > NAMED)
+        vi_text_add(why, sizeof why, ", and %u more", n - NAMED);
+    vi_text_add(why, sizeof why, "): use --force%s", j->least ? "" : ", or violin env stop first");
+    provision_job_over(m, j, VI_ESTATE, why);
+}
+
+/* Such a guest would keep the environment after the others were removed. */
+static struct provision_job_host *host_of_unmade(struct provision_job *j)
+{
+    for (unsigned i = 0; j->kind == PROVISION_REMOVE && !j->least && j->n && i < j->n_hosts; i++)
+        if (j->host[i].unmade[0])
+            return &j->host[i];
+    return NULL;
+}
+
+/* It may be shutting down, so its host is asked again for a while. */
+static void unmade_runs(struct provision *m, vi_time now, struct provision_job *j,
+                        struct provision_job_host *h)
+{
+    bool waits = now - j->began < UNMADE_MOST;
+    char why[PROVISION_WHY];
+
+    snprintf(why, sizeof why, "%.40s runs on %.40s, and Violin hasn't made it: stop it; %s",
+             h->unmade, name_of(m, &h->h.id),
+             waits ? "nothing is removed until then" : "nothing was removed");
+    if (!waits) {
+        provision_job_over(m, j, VI_ESTATE, why);
+        return;
+    }
+
+    provision_say(j->why, why);
+    j->since = now;
+    h->listed = false;
+    h->again = now + SOON;
+}
+
+static void all_listed(struct provision *m, vi_time now, struct provision_job *j)
+{
+    if (j->kind == PROVISION_REMOVE && !j->force && any_runs(j))
+        they_run(m, j);
+    else if (host_of_unmade(j))
+        unmade_runs(m, now, j, host_of_unmade(j));
+    else if (j->kind == PROVISION_LOOK || (j->n == 0 && j->err))
+        provision_job_over(m, j, j->err, j->why);
+    else if (j->n == 0 && j->kind != PROVISION_REMOVE)
+        provision_job_over(
+            m, j, VI_ENOTFOUND,
+            "Violin has made no guest of it; use `xl` for guests that were made with `xl create`");
+    else {
+        if (!j->err)
+            j->why[0] = 0;
+        j->phase = JOB_SETTING;
+        j->wave = 0;
+        j->wave_since = now;
+    }
+}
+
+static void give_up_on(struct provision *m, vi_time now, struct provision_job *j,
+                       const struct vi_id *silent)
+{
+    bool ends = j->kind == PROVISION_REMOVE || j->kind == PROVISION_LOOK;
+    char why[PROVISION_WHY];
+    snprintf(
+        why, sizeof why, "%.40s may have guests of it and doesn't answer%s", name_of(m, silent),
+        ends ? ", so nothing was done; see `violin members`" : "; its guests are left as they are");
+    if (ends) {
+        provision_job_over(m, j, VI_ETIMEDOUT, why);
+        return;
+    }
+
+    provision_say(j->why, why);
+    j->err = VI_ETIMEDOUT;
+    all_listed(m, now, j);
+}
+
+static void looking(struct provision *m, vi_time now, struct provision_job *j)
+{
+    const struct vi_id *silent = NULL;
+    unsigned asking = 0;
+    for (unsigned i = 0; i < j->n_hosts; i++)
+        asking += j->host[i].token != 0;
+    for (unsigned i = 0; i < j->n_hosts; i++) {
+        struct provision_job_host *h = &j->host[i];
+        if (!h->listed && !h->token && h->again <= now && asking < PROVISION_AT_ONCE) {
+            look(m, now, j, h);
+            asking += h->token != 0;
+        }
+        if (!h->listed && !(h->other && now - j->since > LOOK_MOST))
+            silent = &h->h.id;
+    }
+    if (!silent)
+        all_listed(m, now, j);
+    else if (now - j->since > LOOK_MOST)
+        give_up_on(m, now, j, silent);
+}
+
+/* ---- setting ---- */
+
+static unsigned wave_of(const struct provision_job *j, const struct provision_item *t)
+{
+    return j->kind == PROVISION_START ? !t->head : t->head;
+}
+
+void provision_order_answered(struct provision *m, vi_time now, struct provision_job *j,
+                              struct provision_item *t, const struct provision_answer *a)
+{
+    (void)m;
+    t->done = is_done(j, a->state);
+    t->again = now + SOON;
+    if ((a->state == GUEST_NONE && !t->done) || a->state == GUEST_UNKNOWN) {
+        provision_say(t->why, "it has migrated meanwhile; try again");
+        j->err = VI_EAGAIN;
+        provision_say(j->why, "a guest has migrated meanwhile; try again");
+        t->done = true;
+    }
+}
+
+static void set(struct provision *m, vi_time now, struct provision_job *j, struct provision_item *t)
+{
+    struct provision_question q = {.ask = PROVISION_ASK_SET,
+                                   .job = j->id,
+                                   .guest = t->uuid,
+                                   .env = j->env,
+                                   .number = t->number};
+    q.want = j->kind == PROVISION_START    ? WANT_RUN
+             : j->kind == PROVISION_REMOVE ? WANT_REMOVE
+             : j->killing                  ? WANT_KILL
+                                           : WANT_STOP;
+    provision_job_put(m, now, j, t, &q);
+}
+
+/* A guest has not reached the wanted state in time: ends the job, or begins to destroy guests if
+ * the order was to force it. */
+static void too_late(struct provision *m, vi_time now, struct provision_job *j,
+                     const struct provision_item *t)
+{
+    char name[HV_NAME_MAX], why[PROVISION_WHY + HV_NAME_MAX];
+    if (j->kind == PROVISION_STOP && j->force && !j->killing) {
+        j->killing = true;
+        j->wave_since = now;
+        return;
+    }
+    provision_guest_name(j->name, t->number, name);
+    snprintf(why, sizeof why, "%.63s is %s%s%.100s%s", name, provision_state_word(t->state),
+             t->why[0] ? ": " : "", t->why,
+             j->kind == PROVISION_STOP && !j->force ? "; `--force` destroys it" : "");
+    provision_job_over(m, j, VI_ETIMEDOUT, why);
+}
+
+void provision_order_tick(struct provision *m, vi_time now, struct provision_job *j)
+{
+    const struct provision_item *left = NULL;
+    unsigned asking = 0;
+    if (j->phase == JOB_LOOKING) {
+        looking(m, now, j);
+        return;
+    }
+    for (unsigned i = 0; i < j->n; i++)
+        asking += j->item[i].token != 0;
+    for (unsigned i = 0; i < j->n; i++) {
+        struct provision_item *t = &j->item[i];
+        if (t->done || wave_of(j, t) != j->wave)
+            continue;
+        if (!t->token && t->again <= now && asking < PROVISION_AT_ONCE) {
+            set(m, now, j, t);
+            asking += t->token != 0;
+        }
+        left = t->done ? left : t;
+    }
+    if (left &&
+        now - j->wave_since > (j->kind == PROVISION_START ? START_MOST : PROVISION_STOP_MOST))
+        too_late(m, now, j, left);
+    else if (!left && j->wave == 0) {
+        j->wave = 1;
+        j->wave_since = now;
+        j->killing = false;
+    } else if (!left)
+        provision_job_over(m, j, j->err, j->why);
+}

@@ -1,0 +1,192 @@
+/* Tells of the guests that Violin made, whether they are still being made here or the keeper has
+ * them (core.h). */
+#include "peer/daemon/provision/core_internal.h"
+
+#include <string.h>
+
+enum provision_state provision_making_state(const struct provision_guest *g)
+{
+    switch (g->phase) {
+    case PHASE_CHECKING: return g->fetching ? GUEST_FETCHING : GUEST_CHECKING;
+    case PHASE_LEASED: return GUEST_LEASED;
+    case PHASE_REFUSED: return GUEST_REFUSED;
+    case PHASE_MAKING: return GUEST_MAKING;
+    case PHASE_MADE: return GUEST_MADE;
+    case PHASE_FAILED: return GUEST_FAILED;
+    case PHASE_DROPPING: break;
+    }
+    return g->failed ? GUEST_MAKING : GUEST_DROPPING;
+}
+
+enum provision_state provision_kept_state(const struct provision *m, const struct kept_guest *g)
+{
+    struct guest_view v;
+    keeper_view(m->cfg.keeper, &g->is.uuid, &v);
+    if (v.migrating)
+        return GUEST_MOVING;
+    if (g->is.want == WANT_RUN)
+        return g->starting || !v.known ? GUEST_STARTING
+               : v.running             ? GUEST_RUNNING
+                                       : GUEST_STOPPED; /* it has powered off, or is paused */
+    return !v.known || v.here || g->is.want == WANT_REMOVE ? GUEST_STOPPING : GUEST_STOPPED;
+}
+
+/* A guest that has a record on the disk. */
+struct written {
+    const struct guest_record *is;
+    const struct kept_guest *kept; /* one of the two */
+    const struct provision_guest *making;
+};
+
+static bool is_written(const struct provision_guest *g)
+{
+    return g->used &&
+           (g->phase == PHASE_MAKING || g->phase == PHASE_MADE || g->phase == PHASE_DROPPING);
+}
+
+/* *pos begins at 0. */
+static bool next_written(const struct provision *m, unsigned *pos, struct written *out)
+{
+    const struct kept_guest *kept;
+    unsigned at;
+    while (*pos < PROVISION_HERE) {
+        const struct provision_guest *g = &m->guest[(*pos)++];
+        *out = (struct written){&g->is, .making = g};
+        if (is_written(g))
+            return true;
+    }
+
+    at = *pos - PROVISION_HERE;
+    while ((kept = keeper_next(m->cfg.keeper, &at)) && kept->is.origin != ORIGIN_MADE)
+        ;
+    *pos = PROVISION_HERE + at;
+    if (kept)
+        *out = (struct written){&kept->is, .kept = kept};
+    return kept != NULL;
+}
+
+static enum provision_state state_of(const struct provision *m, const struct written *g)
+{
+    return g->kept ? provision_kept_state(m, g->kept) : provision_making_state(g->making);
+}
+
+static uint64_t print_of(const struct guest_record *r)
+{
+    struct hv_description d;
+    return guest_described(r, &d) ? provision_spec_hash(&d, &r->disks) : 0;
+}
+
+/* The environment's guest with the lowest number from `least` on. */
+static bool lowest(const struct provision *m, const struct vi_id *env, unsigned least,
+                   struct written *out)
+{
+    struct written g;
+    unsigned pos = 0;
+    out->is = NULL;
+    while (next_written(m, &pos, &g))
+        if (vi_id_equal(&g.is->env, env) && g.is->number >= least &&
+            (g.kept || g.making->phase != PHASE_DROPPING) &&
+            (!out->is || g.is->number < out->is->number))
+            *out = g;
+    return out->is != NULL;
+}
+
+static bool has_made(const struct provision *m, const struct vi_id *guest)
+{
+    struct written g;
+    for (unsigned pos = 0; next_written(m, &pos, &g);)
+        if (vi_id_equal(&g.is->uuid, guest))
+            return true;
+    return false;
+}
+
+static void name_unmade(const struct provision *m, const struct vi_id *env, char *name)
+{
+    const struct provision_hooks *hooks = &m->cfg.hooks;
+    const struct hv_guest *g;
+    unsigned pos = 0;
+
+    while (!name[0] && hooks->next_user && (g = hooks->next_user(hooks->arg, env, &pos)))
+        if (!has_made(m, &g->uuid))
+            provision_say(name, g->name);
+}
+
+void provision_list(const struct provision *m, const struct provision_question *q,
+                    struct provision_answer *a)
+{
+    struct written g;
+
+    name_unmade(m, &q->env, a->why);
+    for (unsigned least = q->number; lowest(m, &q->env, least, &g); least = g.is->number + 1) {
+        a->more = a->n == PROVISION_LISTED;
+        if (a->more)
+            return;
+        a->listed[a->n++] = (struct provision_listed){g.is->uuid, g.is->number, g.is->head,
+                                                      state_of(m, &g), print_of(g.is)};
+    }
+}
+
+bool provision_guest_next(const struct provision *m, unsigned *pos,
+                          struct provision_guest_view *out)
+{
+    struct written g;
+    if (!next_written(m, pos, &g))
+        return false;
+
+    memset(out, 0, sizeof *out);
+    out->uuid = g.is->uuid;
+    out->env = g.is->env;
+    out->number = g.is->number;
+    out->head = g.is->head;
+    out->run = !g.kept || g.is->want == WANT_RUN;
+    out->state = provision_state_word(state_of(m, &g));
+    out->why = g.kept ? g.kept->why : g.making->why;
+    (void)guest_described(g.is, &out->description);
+    return true;
+}
+
+const char *provision_making(const struct provision *m, const struct vi_id *guest)
+{
+    for (unsigned i = 0; i < PROVISION_HERE; i++)
+        if (is_written(&m->guest[i]) && vi_id_equal(&m->guest[i].is.uuid, guest))
+            return m->guest[i].is.name;
+    return NULL;
+}
+
+unsigned provision_kept_of(const struct provision *m, const struct vi_id *env)
+{
+    unsigned n = keeper_count_made(m->cfg.keeper, env);
+    for (unsigned i = 0; i < PROVISION_HERE; i++)
+        n += is_written(&m->guest[i]) && vi_id_equal(&m->guest[i].is.env, env);
+    return n;
+}
+
+static void promise(const struct provision *m, const struct guest_record *r, uint64_t *kb,
+                    double *pct)
+{
+    struct hv_description d;
+    struct guest_view v;
+    keeper_view(m->cfg.keeper, &r->uuid, &v);
+    if ((v.known && v.here) || !guest_described(r, &d))
+        return; /* counted in the list */
+
+    *kb += d.target_kb;
+    *pct += PROVISION_PCT_VCPU * d.vcpus;
+}
+
+void provision_promised(const struct provision *m, uint64_t *kb, double *pct)
+{
+    const struct kept_guest *kept;
+    unsigned pos = 0;
+    *kb = 0;
+    *pct = 0;
+    for (unsigned i = 0; i < PROVISION_HERE; i++) {
+        const struct provision_guest *g = &m->guest[i];
+        if (g->used && g->phase != PHASE_REFUSED && g->phase != PHASE_FAILED)
+            promise(m, &g->is, kb, pct);
+    }
+
+    while ((kept = keeper_next(m->cfg.keeper, &pos)))
+        if (kept->is.origin == ORIGIN_MADE && kept->starting)
+            promise(m, &kept->is, kb, pct);
+}

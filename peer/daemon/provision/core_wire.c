@@ -1,0 +1,182 @@
+/* Encodes and decodes the core's questions, answers and records. The optional fields are only there
+ * for guests with writable disks, for HVM guests and for cloud images, so that an older release
+ * understands all else, and refuses what it can't do. */
+#include "peer/daemon/provision/core_internal.h"
+
+#include <string.h>
+
+#include "peer/base/codec.h"
+#include "peer/base/err.h"
+#include "peer/base/wire.h"
+
+enum { KIND_QUESTION = 1, KIND_ANSWER, KIND_JOB = 4 }; /* 3: peer/common/keeper/record.c */
+
+struct stored_job {
+    struct provision_job is;
+    bool committed, sized;
+    unsigned n_sizes;
+};
+
+/* clang-format off */
+static const struct codec question_codec = CODEC(provision_question, PROVISION_QUESTION_MAX,
+    F_TUPLE(
+        F_CONST(KIND_QUESTION),
+        F_RANGE(provision_question, ask, 1, PROVISION_ASK_WHAT),
+        F_BYTES(provision_question, job),
+        F_BYTES(provision_question, guest),
+        F_BYTES(provision_question, env),
+        F_UINT(provision_question, number, PROVISION_GUESTS + 1),
+        F_BOOL(provision_question, head),
+        F_BOOL(provision_question, committed),
+        F_UINT(provision_question, want, WANT_REMOVE),
+        F_VIEW(provision_question, description, len, PROVISION_DESCRIPTION),
+        F_OPTIONAL(F_CUSTOM(provision_question, disks, guest_disks_write, guest_disks_read),
+            F_OPTIONAL(F_BOOL(provision_question, cloud)))));
+
+static const struct codec answer_codec = CODEC(provision_answer, PROVISION_ANSWER_MAX, F_TUPLE(
+    F_CONST(KIND_ANSWER),
+    F_UINT(provision_answer, state, GUEST_COPYING),
+    F_BOOL(provision_answer, more),
+    F_TEXT(provision_answer, why),
+    F_LIST(provision_answer, listed, n, F_TUPLE(
+        F_BYTES(provision_answer, listed[0].uuid),
+        F_UINT(provision_answer, listed[0].number, PROVISION_GUESTS),
+        F_BOOL(provision_answer, listed[0].head),
+        F_UINT(provision_answer, listed[0].state, GUEST_COPYING),
+        F_ANY(provision_answer, listed[0].print)))));
+
+static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_TUPLE(
+    F_CONST(KIND_JOB),
+    F_BOOL(stored_job, committed),
+    F_BOOL(stored_job, is.fresh),
+    F_BYTES(stored_job, is.id),
+    F_BYTES(stored_job, is.env),
+    F_TEXT(stored_job, is.name),
+    F_TUPLE(
+        F_ANY(stored_job, is.spec.vcpus),
+        F_ANY(stored_job, is.spec.kb),
+        F_ANY(stored_job, is.spec.max_kb),
+        F_ANY(stored_job, is.spec.weight),
+        F_BYTES(stored_job, is.spec.kernel),
+        F_OR_NIL(stored_job, is.spec.has_ramdisk, F_BYTES(stored_job, is.spec.ramdisk)),
+        F_LIST(stored_job, is.spec.disk, is.spec.n_disks,
+            F_BYTES(stored_job, is.spec.disk[0])),
+        F_TEXT(stored_job, is.spec.cmdline),
+        F_OR_NIL(stored_job, is.spec.net, F_BYTES(stored_job, is.spec.net4)),
+        F_UINT(stored_job, is.spec.prefix, 32),
+        F_UINT(stored_job, is.spec.on_poweroff, HV_ACT_PRESERVE),
+        F_UINT(stored_job, is.spec.on_reboot, HV_ACT_PRESERVE),
+        F_UINT(stored_job, is.spec.on_crash, HV_ACT_PRESERVE),
+        F_OPTIONAL_IF(stored_job, sized,
+            F_LIST(stored_job, is.spec.sectors, n_sizes,
+                F_UINT(stored_job, is.spec.sectors[0], DISK_SECTORS_MAX)),
+            F_OPTIONAL_IF(stored_job, is.spec.hvm, F_BOOL(stored_job, is.spec.no_kernel)))),
+    F_LIST(stored_job, is.item, is.n, F_TUPLE(
+        F_UINT(stored_job, is.item[0].number, PROVISION_GUESTS),
+        F_BOOL(stored_job, is.item[0].head),
+        F_BYTES(stored_job, is.item[0].host))),
+    F_OPTIONAL(F_BOOL(stored_job, is.spec.crash_ends), F_OPTIONAL(
+        F_BOOL(stored_job, is.spec.uefi),
+        F_BOOL(stored_job, is.spec.cloud),
+        F_BOOL(stored_job, is.spec.disc)))));
+/* clang-format on */
+
+int provision_question_encode(const struct provision_question *q, uint8_t *out, size_t cap)
+{
+    return q->len > PROVISION_DESCRIPTION ? VI_EFULL : codec_encode(&question_codec, q, out, cap);
+}
+
+int provision_question_decode(struct provision_question *q, const uint8_t *data, size_t len)
+{
+    if (codec_decode(&question_codec, q, data, len) ||
+        (q->ask == PROVISION_ASK_SET && q->want == 0))
+        return VI_EPROTO;
+    if (q->ask == PROVISION_ASK_LEASE ||
+        q->ask == PROVISION_ASK_MAKE) { /* its other fields must agree with the description */
+        struct hv_description d;
+        if (hv_description_decode(&d, q->description, q->len) || !vi_id_equal(&d.uuid, &q->guest) ||
+            !d.kept || d.n_vifs == 0 || !vi_id_equal(&d.vifs[0].environment, &q->env) ||
+            q->number > PROVISION_GUESTS || !provision_disks_fit(&q->disks, &d))
+            return VI_EINVAL;
+    }
+    return 0;
+}
+
+int provision_answer_encode(const struct provision_answer *a, uint8_t *out, size_t cap)
+{
+    return codec_encode(&answer_codec, a, out, cap);
+}
+
+int provision_answer_decode(struct provision_answer *a, const uint8_t *data, size_t len)
+{
+    return codec_decode(&answer_codec, a, data, len);
+}
+
+int provision_job_encode(const struct provision_job *j, uint8_t *out, size_t cap)
+{
+    struct stored_job s = {*j, j->phase == JOB_RUNNING, j->spec.hvm, j->spec.n_disks};
+    for (unsigned i = 0; i < j->spec.n_disks; i++)
+        s.sized |= j->spec.sectors[i] > 0;
+    return codec_encode(&job_codec, &s, out, cap);
+}
+
+/* The guests' UUIDs aren't in the record: they follow from the job and the guests' numbers. */
+static int fill_items(struct provision_job *j)
+{
+    struct hv_description d;
+    for (unsigned i = 0; i < j->n; i++) {
+        int err = provision_describe(&j->spec, &j->id, &j->env, j->name, j->item[i].number, &d);
+        if (err)
+            return err;
+        j->item[i].uuid = d.uuid;
+        j->item[i].placed = !vi_id_is_zero(&j->item[i].host);
+        j->item[i].done = !j->item[i].placed; /* nobody was asked to make it */
+    }
+    return 0;
+}
+
+int provision_job_decode(struct provision_job *j, const uint8_t *data, size_t len)
+{
+    struct stored_job s;
+    char why[PROVISION_WHY];
+    memset(j, 0, sizeof *j);
+    if (codec_decode(&job_codec, &s, data, len) || (s.sized && s.n_sizes != s.is.spec.n_disks) ||
+        provision_spec_check(&s.is.spec, why, sizeof why) || fill_items(&s.is))
+        return VI_EPROTO;
+
+    *j = s.is;
+    j->kind = PROVISION_MAKE;
+    j->phase = s.committed ? JOB_RUNNING : JOB_DROPPING;
+    return 0;
+}
+
+int provision_wire_check(const uint8_t *data, size_t len)
+{
+    static struct provision_job j;
+    struct provision_question q;
+    struct provision_answer a;
+    if (!provision_question_decode(&q, data, len) || !provision_answer_decode(&a, data, len))
+        return 0;
+    return provision_job_decode(&j, data, len);
+}
+
+size_t provision_question_plain(uint8_t *data, size_t len)
+{
+    uint8_t plain[PROVISION_DESCRIPTION];
+    struct provision_question q;
+    struct hv_description d;
+    int n;
+    if (provision_question_decode(&q, data, len) || !q.len ||
+        hv_description_decode(&d, q.description, q.len) || !d.options[0])
+        return len;
+
+    hv_options_split(d.options, NULL, 0);
+    n = hv_description_encode(&d, plain, sizeof plain);
+    if (n < 0)
+        return len;
+
+    q.description = plain;
+    q.len = (size_t)n;
+    n = provision_question_encode(&q, data, len);
+    return n < 0 ? len : (size_t)n;
+}

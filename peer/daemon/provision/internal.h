@@ -1,0 +1,86 @@
+/* The state of provision/, and what its files share. */
+#ifndef PEER_PROVISION_INTERNAL_H
+#define PEER_PROVISION_INTERNAL_H
+
+#include "peer/daemon/provision/provision.h"
+#include "peer/daemon/provision/seed.h"
+#include "xen/disks/store.h"
+
+/* The last step of removing an environment: its guests are gone, and its definition is removed as
+ * soon as no host takes part in it any more. */
+struct env_closing {
+    bool used, over;
+    struct vi_id job, env;
+    char name[ENV_NAME_MAX];
+    vi_time until; /* then it fails */
+    int err;
+    char why[PROVISION_WHY];
+};
+
+/* An old copy of a disk that a guest left here when it migrated. It is removed with its
+ * environment, since nobody can build on it any more. */
+struct left_disk {
+    bool used;
+    struct vi_id disk, env;
+};
+
+struct provision_daemon {
+    struct provision *core;
+    unsigned next_closing;
+    struct env_closing closing[PROVISION_JOBS];
+    struct left_disk left[DISKS_MAX];
+    unsigned sweeping; /* of `left`, disks that are being removed just now */
+    vi_time next_sweep;
+};
+
+/* provision.c */
+/* Returns the closing that a job has begun, or NULL. */
+const struct env_closing *provision_closing(const struct daemon *d, const struct vi_id *job);
+
+/* disks.c: writable disks of guests that Violin makes */
+/* Each of the next four calls done once, perhaps before it returns; not at all if it returns an
+ * error. make and wipe are KEEPER_OP_DISKS and KEEPER_OP_WIPE. */
+int provision_disk_make(struct daemon *d, const struct hv_description *desc,
+                        const struct guest_disks *disks, hv_done *done, void *arg);
+int provision_disk_wipe(struct daemon *d, const struct hv_description *desc,
+                        const struct guest_disks *disks, hv_done *done, void *arg);
+/* Is there room for these disks beside what is promised already? Else VI_EFULL. */
+int provision_disk_room(struct daemon *d, const struct hv_description *desc,
+                        const struct guest_disks *disks, hv_done *done, void *arg);
+/* Is the true copy of each writable disk in the description on this host? Else VI_ESTATE. */
+int provision_disk_there(struct daemon *d, const struct hv_description *desc, hv_done *done,
+                         void *arg);
+/* Does the guest have a writable disk that migrates with it? */
+bool provision_disk_has(const struct hv_description *desc);
+/* Replaces the guest's own disks, which don't exist yet, by the images that they begin with: then
+ * the hypervisor can say whether the guest could be made. */
+void provision_disk_as_images(struct hv_description *desc, const struct guest_disks *disks);
+
+/* Old copies that guests have left here: reads the list from the store, and removes those whose
+ * environment is gone. */
+void provision_disk_load(struct daemon *d);
+void provision_disk_turn(struct daemon *d, vi_time now);
+
+/* cloud.c */
+/* Reads the template from an order with a checked spec. False: the call is answered. */
+bool provision_cloud_read(struct rpc_call *call, const struct provision_spec *s,
+                          struct seed_template *t);
+/* Checks the cloud image, which the order calls `image`, and fills in the first disk's size, GRUB
+ * and the template's hash. keep: these two become images. */
+int provision_cloud_complete(struct daemon *d, struct provision_spec *s, const char *image,
+                             const struct seed_template *t, bool keep, char *why, size_t cap);
+/* Returns NULL, or why this host can't make the guest's disk from its cloud image, which is here.
+ */
+const char *provision_cloud_lacks(struct daemon *d, const struct hv_description *desc,
+                                  const struct guest_disks *disks);
+/* Writes a guest's seed where the agent can fill a disk from it, until it is dropped. hash is the
+ * template's before, and the seed's afterwards. */
+int provision_seed_put(struct daemon *d, const struct hv_description *desc,
+                       uint8_t hash[HV_HASH_SIZE]);
+void provision_seed_drop(struct daemon *d, const struct hv_description *desc);
+
+/* provision.c: may e have guests on a host that no job can ask? Then why says which, and what to
+ * do. */
+bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t cap);
+
+#endif

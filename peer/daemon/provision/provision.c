@@ -1,0 +1,603 @@
+/* Answers the questions of the provisioning core (which guests are here, who has room), and carries
+ * out what it decides: questions to other hosts, records in the store, and operations on guests. */
+#include "peer/daemon/provision/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/fail.h"
+#include "peer/base/log.h"
+
+/* An environment's definition is removed once no host takes part in it any more. A host may still
+ * do so for the length of a lease of an environment move. If no guest had to be removed, the hosts
+ * that take part have guests that Violin didn't make, and waiting is in vain. */
+#define CLOSE_MOST  (2 * VI_MIN)
+#define CLOSE_SOON  (1 * VI_SEC)
+#define CLOSE_EVERY (500 * VI_MSEC) /* how often it is tried */
+
+/* ---- the core's questions ---- */
+
+static enum store_kind store_kind_of(enum provision_record kind)
+{
+    return kind == PROVISION_RECORD_GUEST ? STORE_KEPT : STORE_MAKING;
+}
+
+static int save(void *arg, enum provision_record kind, const struct vi_id *key, const uint8_t *data,
+                size_t len)
+{
+    struct daemon *d = arg;
+    int err = store_put(d->store, store_kind_of(kind), key, data, len);
+    daemon_warn(d, WARN_STORE, err ? "%s" : NULL, store_error(d->store));
+    return err;
+}
+
+static int forget(void *arg, enum provision_record kind, const struct vi_id *key)
+{
+    return daemon_store_delete(arg, store_kind_of(kind), key);
+}
+
+void provision_view(void *daemon, const struct vi_id *guest, struct guest_view *out)
+{
+    struct daemon *d = daemon;
+    out->migrating = host_is_moving(d, guest);
+    out->known = host_hypervisor_there(d) && host_recovered(d) && host_guests_are_current(d);
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        if (!vi_id_equal(&g->uuid, guest))
+            continue;
+        out->here = true;
+        out->running = g->state == HV_RUNNING && !g->incoming;
+        out->paused = g->state == HV_PAUSED;
+        out->incoming = g->incoming || g->state == HV_SUSPENDED;
+        out->domid = g->domid;
+    }
+}
+
+static bool env_open(void *arg, const struct vi_id *id)
+{
+    struct daemon *d = arg;
+    const struct env *e = envs_by_id(d, id);
+    return e && e->open && !strcmp(e->def.home, d->me.cert.domain);
+}
+
+bool provision_env_gone(struct daemon *d, const struct vi_id *id)
+{
+    static struct env_definition def;
+    struct gossip_record r;
+    return gossip_record_get(d->gossip, ENV_RECORD_DEFINITION, id, &r) &&
+           !env_definition_decode(&def, r.bytes, r.len) && def.removed;
+}
+
+static int can_take(void *arg, uint64_t kb, double pct, uint64_t made_kb, double made_pct,
+                    char *why, size_t cap)
+{
+    return host_can_take(arg, HOST_BY_HANDOVER | HOST_BY_LEASE, kb, pct, made_kb, made_pct, why,
+                         cap);
+}
+
+static struct provision_host of_load(const struct vi_id *id, const struct policy_load *l)
+{
+    struct provision_host h = {
+        .id = *id, .free_kb = l->free_kb, .total_kb = l->total_kb, .capacity_pct = l->capacity_pct};
+    h.free_pct =
+        l->capacity_pct - (l->demand_pct < l->capacity_pct ? l->demand_pct : l->capacity_pct);
+    if (policy_saturated(l))
+        h.free_pct = 0; /* so it is chosen last */
+    return h;
+}
+
+static int by_room(const void *a, const void *b)
+{
+    const struct provision_host *x = a, *y = b;
+    return x->free_kb < y->free_kb   ? 1
+           : x->free_kb > y->free_kb ? -1
+                                     : vi_id_compare(&x->id, &y->id);
+}
+
+static unsigned candidates(void *arg, struct provision_host *out, unsigned most)
+{
+    static struct provision_host all[POLICY_PEERS + 1];
+    struct daemon *d = arg;
+    struct gossip_summary s;
+    struct policy_load l;
+    unsigned n = 0;
+    struct gossip_round round;
+    vi_time now = daemon_now();
+    if (policy_own_load(d->policy)->total_kb && !host_draining(d))
+        all[n++] = of_load(&d->me.id, policy_own_load(d->policy));
+    gossip_round_fresh(d->gossip, 0, POLICY_FRESH, &round);
+    while (n < POLICY_PEERS && gossip_summary_drawn(d->gossip, now, &round, &s))
+        if (!vi_id_equal(&s.id, &d->me.id) && !policy_summary_decode(&l, s.bytes, s.len) &&
+            !l.draining && net_is_alive(d, &s.id))
+            all[n++] = of_load(&s.id, &l);
+    if (n > 0)
+        qsort(all, n, sizeof all[0], by_room);
+    n = n < most ? n : most;
+    memcpy(out, all, n * sizeof *out);
+    return n;
+}
+
+static unsigned hosts(void *arg, const struct vi_id *id, struct vi_id *out, unsigned most)
+{
+    struct daemon *d = arg;
+    const struct env *e = envs_by_id(d, id);
+    struct gossip_member m;
+    unsigned n = 0;
+    out[n++] = d->me.id;
+    /* Hosts of other domains aren't asked. */
+    for (unsigned i = 0; e && i < e->n_participants && n < most; i++)
+        if (gossip_member_find(d->gossip, &e->participants[i], &m))
+            out[n++] = m.id;
+    return n;
+}
+
+/* None in a domain that has too many to ask them all. */
+static unsigned others(void *arg, const struct vi_id *id, struct vi_id *out, unsigned most)
+{
+    struct daemon *d = arg;
+    const struct env *e = envs_by_id(d, id);
+    struct gossip_member m;
+    unsigned n = 0;
+    if (gossip_alive(d->gossip) > PROVISION_HOSTS)
+        return 0;
+
+    for (size_t pos = 0; n < most && gossip_member_next(d->gossip, &pos, &m);)
+        if (!m.self && m.state == GOSSIP_ALIVE && !(e && envs_has_host(e, &m.id)))
+            out[n++] = m.id;
+    return n;
+}
+
+static const struct hv_guest *next_user(void *arg, const struct vi_id *env, unsigned *pos)
+{
+    struct daemon *d = arg;
+    const struct env *e = envs_by_id(d, env);
+
+    while (e && !e->def.bridge[0] && *pos < host_guests(d)->n) {
+        const struct hv_guest *g = &host_guests(d)->guest[(*pos)++];
+        if (!g->incoming && envs_has_guest(d, e, g))
+            return g;
+    }
+    return NULL;
+}
+
+static const char *host_name(void *arg, const struct vi_id *host)
+{
+    return net_member_name(arg, host);
+}
+
+bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t cap)
+{
+    for (unsigned i = 0; i < e->n_participants; i++)
+        if (!net_is_listed(d, &e->participants[i])) {
+            snprintf(why, cap,
+                     "%.40s of another domain has guests of it, or had them a moment ago: bring "
+                     "them back with `violin env move` there",
+                     net_member_name(d, &e->participants[i]));
+            return true;
+        }
+    return envs_say_absent(d, e, why, cap);
+}
+
+/* ---- opening ---- */
+
+int provision_open(struct daemon *d, char *why, size_t cap)
+{
+    struct provision_config c = {.self = d->me.id, .keeper = d->keeper};
+    c.hooks = (struct provision_hooks){.arg = d,
+                                       .save = save,
+                                       .forget = forget,
+                                       .env_open = env_open,
+                                       .can_take = can_take,
+                                       .candidates = candidates,
+                                       .rules = places_rules_of,
+                                       .hosts = hosts,
+                                       .others = others,
+                                       .next_user = next_user,
+                                       .name = host_name,
+                                       .fault = daemon_fault};
+    d->provision = calloc(1, sizeof *d->provision);
+    if (d->provision)
+        d->provision->core = provision_new(&c);
+    if (d->provision && d->provision->core)
+        return 0;
+    return vi_fail(VI_ENOMEM, why, cap, "out of memory");
+}
+
+void provision_end(struct daemon *d)
+{
+    if (d->provision)
+        provision_free(d->provision->core);
+    free(d->provision);
+    d->provision = NULL;
+}
+
+static int load_records(struct daemon *d, enum provision_record kind)
+{
+    struct store_rows r = store_rows(d->store, store_kind_of(kind));
+    char id[VI_ID_TEXT];
+    while (store_next(&r)) {
+        int err = provision_load(d->provision->core, daemon_now(), kind, &r.key, r.value, r.len);
+        if (err)
+            daemon_warn(d, WARN_GUEST,
+                        "record %s of a guest that this host keeps can't be used: %s; the guest "
+                        "isn't started",
+                        vi_id_format(&r.key, id), vi_strerror(err));
+    }
+    return daemon_store_check(d, r.err);
+}
+
+void provision_resume(struct daemon *d)
+{
+    if (load_records(d, PROVISION_RECORD_GUEST) || load_records(d, PROVISION_RECORD_JOB))
+        return;
+    provision_disk_load(d);
+    provision_loaded(d->provision->core, daemon_now());
+}
+
+/* ---- effects ---- */
+
+struct asking {
+    struct daemon *d;
+    uint64_t token;
+};
+
+static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct asking *a = arg;
+    provision_answered(a->d->provision->core, daemon_now(), a->token, err, body, len);
+    free(a);
+}
+
+static void ask(struct daemon *d, const struct provision_effect *fx)
+{
+    uint8_t question[sizeof fx->data];
+    struct asking *a = malloc(sizeof *a);
+    size_t len = fx->len;
+    memcpy(question, fx->data, len);
+    if (places_is_older(d, &fx->peer))
+        len = provision_question_plain(question, len);
+    if (a)
+        *a = (struct asking){d, fx->token};
+    if (a &&
+        !calls_ask(d->calls, daemon_now(), &fx->peer, CALL_ENVMAKE, question, len, on_answer, a))
+        return;
+    free(a);
+    provision_answered(d->provision->core, daemon_now(), fx->token, VI_EFULL, NULL, 0);
+}
+
+struct operation {
+    struct daemon *d;
+    struct vi_id guest, maker;
+    bool kept; /* the keeper has asked for it */
+    enum keeper_op op;
+    uint32_t domid;
+    struct hv_description desc; /* CREATE, CHECK, DISKS, WIPE */
+    struct guest_disks disks;
+};
+
+/* Fetches the images that the guest lacks here. Returns false if one of them can't be fetched; why
+ * says how far the others are, or what is wrong. */
+static bool images_come(struct operation *o, char *why, size_t cap)
+{
+    uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
+    unsigned n = image_of_description(&o->desc, of);
+    images_needed(o->d, &o->desc, vi_id_is_zero(&o->maker) ? NULL : &o->maker, why, cap);
+    for (unsigned i = 0; i < n; i++) {
+        if (!image_here(o->d, of[i]) && !image_is_coming(o->d, of[i]))
+            return false;
+    }
+    return true;
+}
+
+static void answer(const struct operation *o, int err, const char *why)
+{
+    if (o->kept)
+        keeper_done(o->d->keeper, daemon_now(), &o->guest, o->op, err, why);
+    else
+        provision_done(o->d->provision->core, daemon_now(), &o->guest, o->op, err, why);
+}
+
+static void ended(struct operation *o, int err, const char *detail)
+{
+    if (o->op != KEEPER_OP_CHECK && o->op != KEEPER_OP_DISKS && o->op != KEEPER_OP_WIPE)
+        (void)host_guests_changed(o->d);
+    host_look_again(o->d);
+    answer(o, err, err && !detail[0] ? vi_strerror(err) : detail);
+    free(o);
+}
+
+static void on_done(void *arg, int err, const char *detail)
+{
+    ended(arg, err, detail);
+}
+
+/* If only images are missing, they are fetched, and the core asks again. */
+static void on_checked(void *arg, int err, const char *detail)
+{
+    struct operation *o = arg;
+    const char *lacks = err ? NULL : provision_cloud_lacks(o->d, &o->desc, &o->disks);
+    char why[PROVISION_WHY];
+    snprintf(why, sizeof why, "%s", lacks ? lacks : detail);
+    err = lacks ? VI_EUNSUPPORTED : err;
+    if (err == VI_ENOTFOUND && images_come(o, why, sizeof why))
+        err = VI_EAGAIN;
+    if (err || !guest_has_disks(&o->disks))
+        ended(arg, err, why);
+    else if ((err = provision_disk_room(o->d, &o->desc, &o->disks, on_done, o)) != 0)
+        ended(arg, err, "this host has no disks of its own");
+}
+
+static int check(struct operation *o)
+{
+    if (guest_has_disks(&o->disks))
+        provision_disk_as_images(&o->desc, &o->disks);
+    return host_hypervisor(o->d)->ops->can_create(host_hypervisor(o->d), &o->desc, on_checked, o);
+}
+
+static void on_created(void *arg, int err, const char *detail, uint32_t domid, uint64_t kb)
+{
+    (void)domid; /* the core takes both from the hypervisor's list */
+    (void)kb;
+    ended(arg, err, detail);
+}
+
+static int build(struct operation *o)
+{
+    bool promised = !o->kept || keeper_kept(o->d->keeper, &o->guest, ORIGIN_MADE);
+    return host_create(o->d, &o->desc, promised, on_created, o);
+}
+
+static void on_disks_there(void *arg, int err, const char *detail)
+{
+    struct operation *o = arg;
+    char why[PROVISION_WHY];
+    snprintf(why, sizeof why, "%s", detail);
+    if (!err && (err = build(o)) == 0)
+        return;
+    ended(o, err, why[0] ? why : "this host's hypervisor can't be reached");
+}
+
+/* A guest is only started from true copies of its disks, now and whenever it is started again. */
+static int create(struct operation *o)
+{
+    if (provision_disk_has(&o->desc))
+        return provision_disk_there(o->d, &o->desc, on_disks_there, o);
+    return build(o);
+}
+
+static int begin(struct operation *o)
+{
+    struct hypervisor *h = host_hypervisor(o->d);
+    switch (o->op) {
+    case KEEPER_OP_CHECK: return check(o);
+    case KEEPER_OP_CREATE: return create(o);
+    case KEEPER_OP_RUN: return h->ops->unpause(h, o->domid, &o->guest, on_done, o);
+    case KEEPER_OP_SHUTDOWN: return h->ops->shutdown(h, o->domid, &o->guest, on_done, o);
+    case KEEPER_OP_DESTROY: return h->ops->destroy(h, o->domid, &o->guest, on_done, o);
+    case KEEPER_OP_DISKS: return provision_disk_make(o->d, &o->desc, &o->disks, on_done, o);
+    case KEEPER_OP_WIPE: return provision_disk_wipe(o->d, &o->desc, &o->disks, on_done, o);
+    }
+    return VI_EINVAL;
+}
+
+static void operate(const struct operation *asked, const uint8_t *description, size_t len)
+{
+    struct operation *o = malloc(sizeof *o);
+    int err = o ? 0 : VI_ENOMEM;
+    if (o)
+        *o = *asked;
+    if (!err && len)
+        err = hv_description_decode(&o->desc, description, len);
+    if (!err)
+        err = begin(o);
+    if (!err)
+        return;
+
+    free(o);
+    answer(asked, err, "this host's hypervisor can't be reached");
+}
+
+static void operate_made(struct daemon *d, const struct provision_effect *fx)
+{
+    struct operation o = {
+        d, fx->guest, fx->peer, .op = fx->op, .domid = fx->domid, .disks = fx->disks};
+    operate(&o, fx->data, fx->len);
+}
+
+void provision_operate_kept(struct daemon *d, const struct keeper_effect *fx)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, &fx->guest);
+    struct operation o = {d, fx->guest, .kept = true, .op = fx->op, .domid = fx->domid};
+    if (!g || g->is.want == WANT_NOTHING) {
+        answer(&o, VI_ECANCELED, "");
+        return;
+    }
+
+    o.disks = g->is.disks;
+    operate(&o, g->is.description, g->is.len);
+}
+
+/* The environment's guests are gone or were never made, so its definition is removed, too. */
+static void close_env(struct daemon *d, const struct provision_effect *fx, vi_time most)
+{
+    struct env_closing *c = &d->provision->closing[d->provision->next_closing++ % PROVISION_JOBS];
+    const struct env *e = envs_by_id(d, &fx->env);
+    memset(c, 0, sizeof *c);
+    if (!e)
+        return;
+    c->used = true;
+    c->job = fx->id;
+    c->env = fx->env;
+    snprintf(c->name, sizeof c->name, "%s", e->def.name);
+    c->until = daemon_now() + most;
+}
+
+static void over(struct daemon *d, const struct provision_effect *fx)
+{
+    static const char *const done[] = {[PROVISION_MAKE] = "its guests are made and run",
+                                       [PROVISION_START] = "its guests are started",
+                                       [PROVISION_STOP] = "its guests are stopped",
+                                       [PROVISION_REMOVE] = "its guests are removed",
+                                       [PROVISION_LOOK] = "looked at"};
+    static const char *const failed[] = {[PROVISION_MAKE] = "its guests aren't made",
+                                         [PROVISION_START] = "not all of its guests are started",
+                                         [PROVISION_STOP] = "not all of its guests are stopped",
+                                         [PROVISION_REMOVE] = "its guests aren't removed",
+                                         [PROVISION_LOOK] = "not looked at"};
+    const struct env *e = envs_by_id(d, &fx->env);
+    const char *name = e ? e->def.name : "an environment";
+    struct provision_job_view v;
+    bool known = provision_find_job(d->provision->core, &fx->id, &v);
+    if (fx->job != PROVISION_LOOK)
+        daemon_tell(d, EVENT_OF_ENV, name, "%s: %s%s%s", name, (fx->err ? failed : done)[fx->job],
+                    fx->err ? ": " : "", fx->err ? fx->text : "");
+    if (fx->job == PROVISION_REMOVE && !fx->err && known && !v.part)
+        close_env(d, fx, v.n ? CLOSE_MOST : CLOSE_SOON);
+    else if (fx->job == PROVISION_MAKE && fx->err && fx->fresh)
+        close_env(d, fx, CLOSE_MOST);
+}
+
+static void perform(struct daemon *d, const struct provision_effect *fx)
+{
+    switch (fx->kind) {
+    case PROVISION_FX_ASK: ask(d, fx); break;
+    case PROVISION_FX_HV: operate_made(d, fx); break;
+    case PROVISION_FX_OVER: over(d, fx); break;
+    }
+}
+
+/* ---- the turn ---- */
+
+static void close_some(struct daemon *d, vi_time now)
+{
+    for (unsigned i = 0; i < PROVISION_JOBS; i++) {
+        struct env_closing *c = &d->provision->closing[i];
+        const struct env *e = c->used && !c->over ? envs_by_id(d, &c->env) : NULL;
+        char why[PROVISION_WHY] = "";
+        if (!c->used || c->over)
+            continue;
+        c->err = e ? envs_remove(d, c->name, why, sizeof why) : 0;
+        snprintf(c->why, sizeof c->why, "%s", c->err ? why : "");
+        c->over = c->err != VI_ESTATE || now >= c->until;
+    }
+}
+
+static void count_kept(struct daemon *d)
+{
+    bool changed = false;
+    for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        unsigned n = provision_kept_of(d->provision->core, &e->def.id);
+        changed |= (n > 0) != (e->kept > 0);
+        e->kept = n;
+    }
+    if (changed)
+        envs_publish(d);
+}
+
+/* Warns of a guest that should run here and can't be started. */
+static void warn(struct daemon *d)
+{
+    struct provision_guest_view v;
+    unsigned pos = 0;
+    while (provision_guest_next(d->provision->core, &pos, &v))
+        if (v.run && v.why[0]) {
+            daemon_warn(d, WARN_ENVMAKE, "%s is %s: %s", v.description.name, v.state, v.why);
+            return;
+        }
+    daemon_warn(d, WARN_ENVMAKE, NULL);
+}
+
+void provision_guests_changed(struct daemon *d)
+{
+    warn(d);
+    count_kept(d);
+}
+
+void provision_turn(struct daemon *d, vi_time now)
+{
+    static struct provision_effect copy;
+    const struct provision_effect *fx;
+    if (!host_recovered(d))
+        return;
+    if (provision_deadline(d->provision->core) <= now) {
+        provision_tick(d->provision->core, now);
+        provision_guests_changed(d);
+    }
+    while ((fx = provision_effect(d->provision->core))) {
+        copy = *fx;
+        perform(d, &copy);
+    }
+    close_some(d, now);
+    provision_disk_turn(d, now);
+}
+
+vi_time provision_next_turn(const struct daemon *d)
+{
+    vi_time t = host_recovered(d) ? provision_deadline(d->provision->core) : VI_NEVER;
+    for (unsigned i = 0; i < PROVISION_JOBS; i++)
+        if (d->provision->closing[i].used && !d->provision->closing[i].over &&
+            daemon_now() + CLOSE_EVERY < t)
+            t = daemon_now() + CLOSE_EVERY;
+    return t;
+}
+
+/* ---- what other folders and hosts say and ask ---- */
+
+int provision_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
+                          size_t len, uint8_t *out)
+{
+    if (!net_may_run_envs(d, from))
+        return VI_EREFUSED;
+    return provision_asked(d->provision->core, daemon_now(), from, body, len, out);
+}
+
+unsigned provision_room_promised(const struct daemon *d, uint64_t *kb, double *pct)
+{
+    provision_promised(d->provision->core, kb, pct);
+    return 0; /* they aren't arrivals */
+}
+
+uint64_t provision_sectors_promised(const struct daemon *d, const struct vi_id *but)
+{
+    return provision_disks_promised(d->provision->core, but);
+}
+
+const struct hv_description *provision_next_description(const struct daemon *d, unsigned *pos)
+{
+    static struct provision_guest_view v;
+    return provision_guest_next(d->provision->core, pos, &v) ? &v.description : NULL;
+}
+
+struct guest_disks provision_made_with(const struct hv_description *guest,
+                                       const struct handover_disk *disks, unsigned n)
+{
+    struct guest_disks own = {.sectors = {0}};
+    struct vi_id id;
+    for (unsigned p = 0; p < GUEST_DISKS; p++) {
+        guest_disk_id(&guest->uuid, p, &id);
+        for (unsigned i = 0; i < n; i++)
+            if (vi_id_equal(&disks[i].id, &id) && !guest_was_detached(guest->options, p))
+                own.sectors[p] = disks[i].sectors;
+    }
+    return own;
+}
+
+void provision_copies_left(struct daemon *d, const struct hv_description *guest,
+                           const struct handover_disk *disks, unsigned n)
+{
+    struct guest_disks own = provision_made_with(guest, disks, n);
+    provision_disk_left(d, &guest->vifs[0].environment, &guest->uuid, &own);
+}
+
+const struct env_closing *provision_closing(const struct daemon *d, const struct vi_id *job)
+{
+    for (unsigned i = 0; i < PROVISION_JOBS; i++)
+        if (d->provision->closing[i].used && vi_id_equal(&d->provision->closing[i].job, job))
+            return &d->provision->closing[i];
+    return NULL;
+}
+
+struct provision *provision_core(const struct daemon *d)
+{
+    return d->provision->core;
+}

@@ -1,0 +1,71 @@
+/* Makes the guests of an environment from images, and starts, stops and removes them. The core
+ * (core.h) decides each step; the rest of this folder carries it out. */
+#ifndef PEER_PROVISION_PROVISION_H
+#define PEER_PROVISION_PROVISION_H
+
+#include "peer/daemon/envmove/envmove.h"
+#include "peer/daemon/provision/core.h"
+
+/* provision.c */
+int provision_open(struct daemon *d, char *why, size_t cap);
+/* Reads the records of the store, and goes on with what they say. The host's boot id must be known,
+ * and the handovers' journal read. */
+void provision_resume(struct daemon *d);
+void provision_turn(struct daemon *d, vi_time now);
+vi_time provision_next_turn(const struct daemon *d);
+void provision_end(struct daemon *d);
+/* For questions of other folders, and for disks that an operator attaches or detaches. */
+struct provision *provision_core(const struct daemon *d);
+
+/* Answers a question about guests from another member (CALL_ENVMAKE). Returns the answer's length
+ * or an error. */
+int provision_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
+                          size_t len, uint8_t *out);
+
+/* Room that is promised to guests that are about to be made, or started. */
+unsigned provision_room_promised(const struct daemon *d, uint64_t *kb, double *pct);
+/* The same for disks that are about to be made, in sectors, without those of the guest `but` (NULL:
+ * of all guests). */
+uint64_t provision_sectors_promised(const struct daemon *d, const struct vi_id *but);
+
+/* Goes through the descriptions of the guests that Violin made or makes here: *pos begins at 0, and
+ * NULL is the end. The pointer is valid until the next call. */
+const struct hv_description *provision_next_description(const struct daemon *d, unsigned *pos);
+/* Has the environment's home domain removed it? */
+bool provision_env_gone(struct daemon *d, const struct vi_id *id);
+
+/* For keeper_hooks.view. */
+void provision_view(void *daemon, const struct vi_id *guest, struct guest_view *out);
+/* Updates the warnings, and which environments have guests here, after a tick of the keeper. */
+void provision_guests_changed(struct daemon *d);
+/* Does what the keeper asks for, and tells it of the end. */
+void provision_operate_kept(struct daemon *d, const struct keeper_effect *fx);
+
+/* Those of a guest's disks that were made with it, and never detached. */
+struct guest_disks provision_made_with(const struct hv_description *guest,
+                                       const struct handover_disk *disks, unsigned n);
+/* The guest has gone, and their old copies are removed with its environment; or it is back. */
+void provision_disk_left(struct daemon *d, const struct vi_id *env, const struct vi_id *guest,
+                         const struct guest_disks *disks);
+void provision_disk_back(struct daemon *d, const struct vi_id *guest);
+/* Old copies of these disks of another host's guest stay here. Those that were made with the guest
+ * are removed with its environment. */
+void provision_copies_left(struct daemon *d, const struct hv_description *guest,
+                           const struct handover_disk *disks, unsigned n);
+
+/* rpc.c: the control socket */
+void provision_do_env_make(struct daemon *d, struct rpc_call *call);
+/* Compares an environment's guests with what an environment file asks for. */
+void provision_do_env_look(struct daemon *d, struct rpc_call *call);
+void provision_do_env_start(struct daemon *d, struct rpc_call *call);
+void provision_do_env_stop(struct daemon *d, struct rpc_call *call);
+/* Removes the guests with the highest numbers. */
+void provision_do_env_shrink(struct daemon *d, struct rpc_call *call);
+void provision_do_env_jobs(struct daemon *d, struct rpc_call *call);
+void provision_do_env_job(struct daemon *d, struct rpc_call *call);
+/* Begins to remove an environment with all guests that Violin made of it, and answers the call. */
+void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force);
+void provision_write_env(struct daemon *d, struct vi_writer *w,
+                         const struct env *e); /* `kept` in env.show */
+
+#endif

@@ -1,0 +1,668 @@
+/* The control socket's methods that make, start, stop and remove guests from images. */
+#include "peer/daemon/provision/internal.h"
+
+#include <arpa/inet.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/fail.h"
+#include "peer/daemon/core/rpc_fields.h"
+
+#define FILES       (2 + GUEST_DISKS) /* kernel, ramdisk, images */
+#define FILE_TEXT   80
+#define SECTORS_MIB 2048
+
+/* An order, until its job has begun. Meanwhile the names of its images are looked up. */
+struct making {
+    struct daemon *d;
+    struct rpc_call *call;
+    bool look;  /* only compares the guests with the order */
+    bool add;   /* the environment exists already */
+    bool check; /* only checks the order */
+    bool head, strict, spread;
+    unsigned first, guests, shares, priority;
+    struct vi_id head_host;
+    char name[ENV_NAME_MAX];
+    struct provision_spec spec;
+    char file[FILES][FILE_TEXT]; /* names or hashes of the images; "": none */
+    /* Disk i is a writable copy of file[2 + i]. If its size is 0, it is as large as the image. */
+    bool copy[GUEST_DISKS];
+    unsigned at; /* the file that is being looked up */
+    struct seed_template seed;
+};
+
+/* ---- parameters ---- */
+
+static bool read_hash(const char *text, uint8_t hash[HV_HASH_SIZE])
+{
+    if (strlen(text) != 2 * HV_HASH_SIZE ||
+        strspn(text, "0123456789abcdefABCDEF") != 2 * HV_HASH_SIZE)
+        return false;
+    for (unsigned i = 0; i < HV_HASH_SIZE; i++) {
+        unsigned v;
+        (void)sscanf(text + 2 * i, "%2x", &v);
+        hash[i] = (uint8_t)v;
+    }
+    return true;
+}
+
+/* Reads names of images, such as "a,b". */
+static bool split_images(struct making *m, char *text)
+{
+    char *save = NULL;
+    unsigned n = 2;
+    for (char *w = strtok_r(text, ",", &save); w; w = strtok_r(NULL, ",", &save)) {
+        if (n == FILES || strlen(w) >= FILE_TEXT)
+            return false;
+        snprintf(m->file[n++], FILE_TEXT, "%s", w);
+    }
+    m->spec.n_disks = n - 2;
+    return true;
+}
+
+/* Reads one disk: "image=NAME", "copy=NAME", "copy=NAME:MIB" or "disk=MIB". The first may be
+ * "cloud=" instead of "copy=", and the last "cdrom=" instead of "image=". */
+static bool read_disk(struct making *m, unsigned i, char *word)
+{
+    char *value = strchr(word, '='), *number, *end;
+    unsigned long long mib = 0;
+    if (!value || m->spec.disc)
+        return false;
+    *value++ = '\0';
+    bool cloud = i == 0 && !strcmp(word, "cloud");
+    m->spec.cloud |= cloud;
+    m->spec.disc = !strcmp(word, "cdrom");
+    m->copy[i] = cloud || !strcmp(word, "copy");
+    number = m->copy[i] ? strrchr(value, ':') : !strcmp(word, "disk") ? value : NULL;
+    if (number) {
+        const char *digits = number == value ? value : number + 1;
+        mib = strtoull(digits, &end, 10);
+        if (strspn(digits, "0123456789") == 0 || *end || mib == 0 ||
+            mib > DISK_SECTORS_MAX / SECTORS_MIB)
+            return false;
+        *number = '\0';
+    } else if (!m->copy[i] && !m->spec.disc && strcmp(word, "image"))
+        return false;
+    m->spec.sectors[i] = mib * SECTORS_MIB;
+    if (strlen(value) >= FILE_TEXT || (!value[0] && (m->copy[i] || !mib)))
+        return false;
+    snprintf(m->file[2 + i], FILE_TEXT, "%s", value);
+    return true;
+}
+
+/* Reads disks that are separated by commas. */
+static bool read_disks(struct making *m, char *text)
+{
+    char *save = NULL;
+    unsigned n = 0;
+    for (char *w = strtok_r(text, ",", &save); w; w = strtok_r(NULL, ",", &save))
+        if (n == GUEST_DISKS || !read_disk(m, n++, w))
+            return false;
+    if (m->spec.cloud && n == GUEST_DISKS)
+        return false;
+    if (m->spec.cloud)
+        m->spec.sectors[n++] = FAT_SECTORS;
+    m->spec.n_disks = n;
+    return true;
+}
+
+/* Reads a network such as "10.9.0.0/24". */
+static bool read_network(struct provision_spec *s, char *text)
+{
+    char *slash = strchr(text, '/'), *end;
+    unsigned long prefix;
+    if (!slash)
+        return false;
+    *slash = '\0';
+    prefix = strtoul(slash + 1, &end, 10);
+    s->prefix = prefix <= 32 ? (unsigned)prefix : 0;
+    s->net = slash[1] && !*end && inet_pton(AF_INET, text, s->net4) == 1;
+    return s->net;
+}
+
+static bool read_action(const char *text, enum hv_action otherwise, enum hv_action *out)
+{
+    static const char *const words[] = {
+        [HV_ACT_DESTROY] = "destroy", [HV_ACT_RESTART] = "restart", [HV_ACT_PRESERVE] = "preserve"};
+    *out = otherwise;
+    for (unsigned i = 0; text[0] && i < 3; i++)
+        if (!strcmp(text, words[i])) {
+            *out = (enum hv_action)i;
+            return true;
+        }
+    return !text[0];
+}
+
+static bool read_actions(struct rpc_call *call, struct provision_spec *s)
+{
+    static const struct {
+        const char *key;
+        enum hv_action otherwise;
+    } of[] = {{"on_poweroff", HV_ACT_DESTROY},
+              {"on_reboot", HV_ACT_RESTART},
+              {"on_crash", HV_ACT_DESTROY}};
+    enum hv_action *to[] = {&s->on_poweroff, &s->on_reboot, &s->on_crash};
+    for (unsigned i = 0; i < 3; i++) {
+        char text[16];
+        if (!rpc_param_text(call, of[i].key, false, text, sizeof text))
+            return false;
+        if (!read_action(text, of[i].otherwise, to[i]))
+            return rpc_refuse(call, VI_EINVAL,
+                              "`%s` is not a value of %s: use `destroy`, `restart` or `preserve`",
+                              text, of[i].key);
+        s->crash_ends |= to[i] == &s->on_crash && !strcmp(text, "destroy");
+    }
+    return true;
+}
+
+static bool read_sizes(struct rpc_call *call, struct provision_spec *s)
+{
+    uint64_t memory = 256, most = 0, vcpus = 1, weight = 256;
+    if (!rpc_param_uint(call, "memory_mib", UINT32_MAX, &memory) ||
+        !rpc_param_uint(call, "max_mib", UINT32_MAX, &most) ||
+        !rpc_param_uint(call, "vcpus", 128, &vcpus) ||
+        !rpc_param_uint(call, "weight", 65535, &weight))
+        return false;
+    s->kb = memory * 1024;
+    /* An HVM guest without a balloon driver crashes when it uses more than its memory. */
+    s->max_kb = (most ? most : s->hvm ? memory : 2 * memory) * 1024;
+    s->usual_max = !most;
+    s->vcpus = (uint32_t)vcpus;
+    s->weight = (uint32_t)weight;
+    return true;
+}
+
+/* The disks are read already. */
+static bool read_boot(struct rpc_call *call, struct making *m)
+{
+    struct provision_spec *s = &m->spec;
+    char type[8], firmware[8];
+    if (!rpc_param_text(call, "type", false, type, sizeof type) ||
+        !rpc_param_text(call, "firmware", false, firmware, sizeof firmware))
+        return false;
+
+    s->uefi = !strcmp(firmware, "uefi");
+    if (firmware[0] && !s->uefi && strcmp(firmware, "bios") != 0)
+        return rpc_refuse(call, VI_EINVAL, "`%s` is not a firmware: use `bios` or `uefi`",
+                          firmware);
+    s->hvm = type[0] ? !strcmp(type, "hvm") : s->cloud || s->disc || firmware[0];
+    if (type[0] && !s->hvm && strcmp(type, "pvh") != 0)
+        return rpc_refuse(call, VI_EINVAL, "`%s` is not a type of guests: use `pvh` or `hvm`",
+                          type);
+
+    if (!rpc_param_text(call, "kernel", !s->hvm && !s->cloud, m->file[0], FILE_TEXT) ||
+        !rpc_param_text(call, "ramdisk", false, m->file[1], FILE_TEXT) ||
+        !rpc_param_text(call, "cmdline", false, s->cmdline, sizeof s->cmdline))
+        return false;
+    if (s->cloud && m->file[0][0])
+        return rpc_refuse(call, VI_EINVAL,
+                          "a cloud image boots its own kernel: leave out `kernel`");
+    s->no_kernel = s->cloud ? s->hvm : m->file[0][0] == '\0';
+    s->has_ramdisk = m->file[1][0] != '\0';
+    return true;
+}
+
+static bool read_files(struct rpc_call *call, struct making *m)
+{
+    char images[GUEST_DISKS * FILE_TEXT], disks[GUEST_DISKS * (FILE_TEXT + 16)], net[40];
+    if (!rpc_param_text(call, "images", false, images, sizeof images) ||
+        !rpc_param_text(call, "disks", false, disks, sizeof disks) ||
+        !rpc_param_text(call, "network", false, net, sizeof net))
+        return false;
+    if (!split_images(m, images))
+        return rpc_refuse(
+            call, VI_EINVAL,
+            "`images` must be at most %d names or hashes of images, separated by commas",
+            GUEST_DISKS);
+    if (disks[0] && (images[0] || !read_disks(m, disks)))
+        return rpc_refuse(
+            call, VI_EINVAL,
+            "`disks` must be at most %d of image=NAME, copy=NAME, copy=NAME:MIB and "
+            "disk=MIB, separated by commas, and can't be used together with `images`; the "
+            "first may be cloud=NAME:MIB, which counts twice, and the last cdrom=NAME",
+            GUEST_DISKS);
+    if (net[0] && !read_network(&m->spec, net))
+        return rpc_refuse(call, VI_EINVAL, "`network` must be a network such as 10.9.0.0/24");
+    return true;
+}
+
+static bool find_head_host(struct making *m, const char *name)
+{
+    struct gossip_member g;
+    size_t pos = 0;
+    if (!name[0])
+        return true;
+    while (gossip_member_next(m->d->gossip, &pos, &g))
+        if (!strcmp(g.name, name) && g.state == GOSSIP_ALIVE) {
+            m->head_host = g.id;
+            return true;
+        }
+    rpc_error(m->call, VI_ENOTFOUND,
+              "the head can't be made on `%.64s`: no living host has that name; `violin members` "
+              "shows them",
+              name);
+    return false;
+}
+
+/* A copy without a size gets one only when its image is found. */
+static int check_spec(const struct making *m, char *why, size_t cap)
+{
+    struct provision_spec sized = m->spec;
+    for (unsigned i = 0; i < sized.n_disks; i++)
+        if (m->copy[i] && !sized.sectors[i])
+            sized.sectors[i] = 1;
+    return provision_spec_check(&sized, why, cap);
+}
+
+static bool read_params(struct making *m)
+{
+    struct rpc_call *call = m->call;
+    char head_host[128], name[128], why[PROVISION_WHY];
+    uint64_t guests = 0, first = 1, head = 0, add = 0, check = 0, shares = 100, strict = 0,
+             spread = 0, priority = ENV_PRIORITY;
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "guests", PROVISION_GUESTS, &guests) ||
+        !rpc_param_uint(call, "first", PROVISION_GUESTS, &first) ||
+        !rpc_param_uint(call, "head", 1, &head) ||
+        !rpc_param_text(call, "head_host", false, head_host, sizeof head_host) ||
+        !rpc_param_uint(call, "add", 1, &add) || !rpc_param_uint(call, "check", 1, &check) ||
+        !rpc_param_uint(call, "shares", ENV_SHARES_MAX, &shares) ||
+        !rpc_param_uint(call, "strict", 1, &strict) ||
+        !rpc_param_uint(call, "spread", 1, &spread) ||
+        !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority) || !read_files(call, m) ||
+        !read_boot(call, m) || !read_sizes(call, &m->spec) || !read_actions(call, &m->spec) ||
+        !find_head_host(m, head_host))
+        return false;
+    if (!env_name_valid(name))
+        return rpc_refuse(
+            call, VI_EINVAL,
+            "`%.40s` is not a name for an environment: use 1 to %d letters, digits, '.', '_' "
+            "and '-', beginning with a letter or digit",
+            name, ENV_NAME_MAX - 1);
+    memcpy(m->name, name, strlen(name) + 1);
+    m->guests = (unsigned)guests;
+    m->first = (unsigned)first;
+    m->head = head == 1;
+    m->add = add == 1;
+    m->check = check == 1;
+    m->shares = (unsigned)shares;
+    m->strict = strict == 1;
+    m->spread = spread == 1;
+    m->priority = (unsigned)priority;
+    if (check_spec(m, why, sizeof why))
+        return rpc_refuse(call, VI_EINVAL, "%s", why);
+    return provision_cloud_read(call, &m->spec, &m->seed);
+}
+
+/* ---- beginning ---- */
+
+static void answer_job(struct rpc_call *call, const struct vi_id *id)
+{
+    struct vi_writer *w = rpc_begin_map(call);
+    put_id(w, "job", id);
+    rpc_end(call);
+}
+
+/* Returns the order's environment, and creates it if it is to be new. NULL: *err and why. */
+static const struct env *environment(struct making *m, bool *fresh, int *err, char *why, size_t cap)
+{
+    const struct env *e = envs_by_name(m->d, m->name);
+    *fresh = false;
+    *err = 0;
+    if (!e && (m->look || m->add)) {
+        *err = vi_fail(VI_ENOTFOUND, why, cap,
+                       "there is no environment `%s`; `violin env list` shows them", m->name);
+    } else if (e && strcmp(e->def.home, m->d->me.cert.domain)) {
+        *err = vi_fail(VI_EAUTH, why, cap,
+                       "%s is at home in %s, and only that domain can make guests of it",
+                       e->def.name, e->def.home);
+    } else if (e && !m->look && !m->add) {
+        *err = vi_fail(VI_EEXIST, why, cap,
+                       "there is an environment `%s` already; choose another name", m->name);
+    } else if (!e && !(*err = envs_create(m->d, m->name, m->shares, m->strict, why, cap))) {
+        *fresh = true;
+        e = envs_by_name(m->d, m->name);
+        if (!e) {
+            *err = vi_fail(VI_EFULL, why, cap, "this host knows %d environments, which is the most",
+                           ENV_MAX);
+        } else
+            *err = places_rules_priority(m->d, m->name, m->priority, why, cap);
+    }
+    return *err ? NULL : e;
+}
+
+/* Makes the rule that keeps the new guests on different hosts. If the environment has such a rule
+ * already, *old is its number, and the new rule takes over its guests. */
+static int apart(struct making *m, const struct env *e, const struct vi_id *job,
+                 struct policy_rule *r, unsigned *old, char *why, size_t cap)
+{
+    struct hv_description d;
+    memset(r, 0, sizeof *r);
+    r->env = e->def.id;
+    r->kind = POLICY_RULE_SPREAD;
+    *old = 0;
+    for (unsigned i = 0; m->add && i < e->n_rules && !*old; i++)
+        if (e->rule[i].kind == POLICY_RULE_SPREAD)
+            *old = e->rule[i].number;
+    for (unsigned i = 0; *old && i < e->n_rules; i++)
+        for (unsigned k = 0; e->rule[i].number == *old && k < e->rule[i].n; k++)
+            if (places_rules_placed(m->d, e, e->rule[i].guest[k])) /* the guest still exists */
+                memcpy(r->guest[r->n++], e->rule[i].guest[k], POLICY_RULE_TAG);
+    if (m->guests > POLICY_RULE_GUESTS - r->n)
+        return vi_fail(VI_EFULL, why, cap, "a rule can keep at most %d guests on different hosts",
+                       POLICY_RULE_GUESTS);
+    for (unsigned i = 0; i < m->guests; i++) {
+        if (provision_describe(&m->spec, job, &e->def.id, e->def.name, m->first + i, &d))
+            return VI_EINVAL;
+        policy_rule_tag(&d.uuid, r->guest[r->n++]);
+    }
+    return 0;
+}
+
+/* Adds that rule before the guests are placed, so that they are placed by it. One guest alone needs
+ * none. */
+static int keep_apart(struct making *m, const struct env *e, const struct vi_id *job,
+                      unsigned *number, char *why, size_t cap)
+{
+    struct policy_rule r;
+    unsigned old;
+    int err = apart(m, e, job, &r, &old, why, cap);
+    *number = 0;
+    if (err || r.n < 2)
+        return err;
+    err = places_rules_add(m->d, m->name, &r, why, cap);
+    if (!err && old)
+        (void)places_rules_remove(m->d, m->name, old, why, cap);
+    *number = err ? 0 : r.number;
+    return err;
+}
+
+static void begin(struct making *m)
+{
+    struct provision *core = m->d->provision->core;
+    char why[300] = "", gone[300];
+    struct vi_id job;
+    bool fresh;
+    int err;
+    const struct env *e = environment(m, &fresh, &err, why, sizeof why);
+    unsigned rule = 0;
+    vi_rng_id(&m->d->rng, &job);
+    if (!err && m->spread && !m->look)
+        err = keep_apart(m, e, &job, &rule, why, sizeof why);
+    if (!err && m->look)
+        err = provision_order(core, daemon_now(), &job, &e->def.id, e->def.name, PROVISION_LOOK,
+                              false, 0, &m->spec, why, sizeof why);
+    else if (!err)
+        err = provision_begin(core, daemon_now(), &job, &e->def.id, e->def.name, &m->spec, m->first,
+                              m->guests, m->head, &m->head_host, fresh, why, sizeof why);
+    if (err && rule)
+        (void)places_rules_remove(m->d, m->name, rule, gone, sizeof gone);
+    if (err && fresh)
+        (void)envs_remove(m->d, m->name, gone, sizeof gone);
+    if (!rpc_failed(m->call, err, why))
+        answer_job(m->call, &job);
+}
+
+static void checked(struct making *m)
+{
+    struct vi_writer *w = rpc_begin_map(m->call);
+    put_bool(w, "checked", true);
+    rpc_end(m->call);
+}
+
+/* A guest that seems to be missing may be where no job can look. */
+static bool might_double(struct making *m)
+{
+    const struct env *e = m->add && !m->look ? envs_by_name(m->d, m->name) : NULL;
+    char why[PROVISION_WHY];
+    if (!e || strcmp(e->def.home, m->d->me.cert.domain) ||
+        !provision_unsure(m->d, e, why, sizeof why))
+        return false;
+    rpc_error(m->call, VI_ESTATE, "no guest of %s is made, since it might exist: %s", m->name, why);
+    return true;
+}
+
+static void go(struct making *m)
+{
+    if (might_double(m))
+        return;
+
+    if (m->check)
+        checked(m);
+    else
+        begin(m);
+}
+
+/* The hosts have said whether they have a bridge for a head's second card. One that didn't answer
+ * may have one: then the placing finds out. */
+static void on_outside(struct places_hosts *v)
+{
+    struct making *m = *(struct making **)v->arg;
+    const char *at = NULL;
+    bool any = v->unasked > 0;
+    for (unsigned i = 0; i < v->n; i++) {
+        any |= !v->view[i].known || !v->view[i].host.no_outside;
+        at = v->view[i].name;
+    }
+    if (any) {
+        go(m);
+        return;
+    }
+    if (vi_id_is_zero(&m->head_host) || !at)
+        rpc_error(m->call, VI_EUNSUPPORTED,
+                  "nothing was made: a head has a second network card outside, and no host of the "
+                  "domain has `outside-bridge` in its configuration");
+    else
+        rpc_error(m->call, VI_EUNSUPPORTED,
+                  "nothing was made: a head has a second network card outside, and the "
+                  "configuration of %s has no `outside-bridge`",
+                  at);
+}
+
+/* A head needs a host with a bridge for its second network card. That is asked first: otherwise all
+ * guests would be placed and then given up. */
+static void head_or_go(struct making *m)
+{
+    int err = VI_EUNSUPPORTED;
+    if (m->head && !m->look)
+        err = vi_id_is_zero(&m->head_host)
+                  ? places_hosts_ask(m->d, NULL, on_outside, &m, sizeof m)
+                  : places_hosts_ask_one(m->d, &m->head_host, on_outside, &m, sizeof m);
+    if (err)
+        go(m);
+}
+
+static uint8_t *hash_of(struct making *m, unsigned file)
+{
+    return file == 0 ? m->spec.kernel : file == 1 ? m->spec.ramdisk : m->spec.disk[file - 2];
+}
+
+static void next_file(struct making *m);
+
+static void on_image(void *arg, int err, const char *detail, const uint8_t hash[HV_HASH_SIZE])
+{
+    struct making *m = arg;
+    if (err) {
+        if (err == VI_ENOTFOUND)
+            rpc_error(m->call, err,
+                      "there is no image `%s` on this host or in its image-dirs; use `violin image "
+                      "add FILE` or `violin image fetch %s`",
+                      m->file[m->at], m->file[m->at]);
+        else
+            rpc_error(m->call, err, "%s: %s", m->file[m->at], detail);
+        return;
+    }
+    memcpy(hash_of(m, m->at), hash, HV_HASH_SIZE);
+    m->at++;
+    next_file(m);
+}
+
+/* Looks the name up among the images that were added or fetched here. */
+static bool in_cache(struct making *m)
+{
+    char why[200];
+    const struct image_file *f = image_by_text(m->d, m->file[m->at], why, sizeof why);
+    if (f)
+        memcpy(hash_of(m, m->at), f->hash, HV_HASH_SIZE);
+    return f != NULL;
+}
+
+/* Gives a copy without a size the size of its image. Returns false after answering the call with an
+ * error. */
+static bool size_copies(struct making *m)
+{
+    for (unsigned i = m->spec.cloud; i < m->spec.n_disks; i++) {
+        const struct image_file *f = m->copy[i] ? image_here(m->d, m->spec.disk[i]) : NULL;
+        if (m->copy[i] && !f && !m->spec.sectors[i])
+            return rpc_refuse(
+                m->call, VI_EINVAL,
+                "the size of the image %s is not known on this host; give the copy's size, "
+                "as in `--copy %s:4G`",
+                m->file[2 + i], m->file[2 + i]);
+        if (f && m->spec.sectors[i] && f->size > m->spec.sectors[i] * 512)
+            return rpc_refuse(
+                m->call, VI_EINVAL, "the image %s has %llu MiB, more than its copy would have",
+                m->file[2 + i], (unsigned long long)((f->size + (1 << 20) - 1) >> 20));
+        if (f && !m->spec.sectors[i])
+            m->spec.sectors[i] = (f->size + 4095) / 4096 * 8;
+    }
+    return true;
+}
+
+static bool complete_cloud(struct making *m)
+{
+    char why[300] = "the seed's template is too long";
+    int err = provision_cloud_complete(m->d, &m->spec, m->file[2], &m->seed, !m->look && !m->check,
+                                       why, sizeof why);
+    if (err)
+        rpc_error(m->call, err, "%s", why);
+    return !err;
+}
+
+/* Finds the hash of each image that the guests are made from, and then begins to make them. */
+static void next_file(struct making *m)
+{
+    int err;
+    while (m->at < FILES &&
+           (!m->file[m->at][0] || read_hash(m->file[m->at], hash_of(m, m->at)) || in_cache(m)))
+        m->at++;
+    if (m->at == FILES) {
+        if (size_copies(m) && (!m->spec.cloud || complete_cloud(m)))
+            head_or_go(m);
+        return;
+    }
+    if (strchr(m->file[m->at], '/')) {
+        rpc_error(m->call, VI_EINVAL,
+                  "`%s` is a path, not the name of an image; add the file with `violin image add`, "
+                  "then use its name",
+                  m->file[m->at]);
+        return;
+    }
+    err =
+        strlen(m->file[m->at]) < HV_NAME_MAX
+            ? host_hypervisor(m->d)->ops->image(host_hypervisor(m->d), m->file[m->at], on_image, m)
+            : VI_EINVAL;
+    if (!err)
+        return;
+    rpc_error(m->call, err, "%s: %s", m->file[m->at], vi_strerror(err));
+}
+
+static void make_or_look(struct daemon *d, struct rpc_call *call, bool look)
+{
+    struct making *m = rpc_state(call, sizeof *m);
+    if (!m)
+        return;
+    m->d = d;
+    m->call = call;
+    m->look = look;
+    if (read_params(m))
+        next_file(m);
+}
+
+void provision_do_env_make(struct daemon *d, struct rpc_call *call)
+{
+    make_or_look(d, call, false);
+}
+
+void provision_do_env_look(struct daemon *d, struct rpc_call *call)
+{
+    make_or_look(d, call, true);
+}
+
+/* ---- start, stop, remove ---- */
+
+static void order(struct daemon *d, struct rpc_call *call, const char *name,
+                  enum provision_kind kind, bool force, unsigned least)
+{
+    const struct env *e = envs_by_name(d, name);
+    char why[PROVISION_WHY] = "", absent[PROVISION_WHY];
+    struct vi_id job;
+    bool partial;
+    int err;
+    if (!e) {
+        rpc_error(call, VI_ENOTFOUND,
+                  "there is no environment `%.40s`; `violin env list` shows them", name);
+        return;
+    }
+    if (strcmp(e->def.home, d->me.cert.domain)) {
+        rpc_error(call, VI_EAUTH,
+                  "%s is at home in %s, and only that domain can start, stop and remove "
+                  "its guests",
+                  e->def.name, e->def.home);
+        return;
+    }
+    /* Protected guests are started without their host. */
+    partial = !(kind == PROVISION_START && e->protection.on) &&
+              envs_say_absent(d, e, absent, sizeof absent);
+    if (partial && kind == PROVISION_REMOVE) {
+        rpc_error(call, VI_ESTATE, "nothing of %s is removed: %s", e->def.name, absent);
+        return;
+    }
+
+    vi_rng_id(&d->rng, &job);
+    err = provision_order(d->provision->core, daemon_now(), &job, &e->def.id, e->def.name, kind,
+                          force, least, NULL, why, sizeof why);
+    if (!err && partial)
+        provision_order_partial(d->provision->core, &job, absent);
+    if (!rpc_failed(call, err, why))
+        answer_job(call, &job);
+}
+
+static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind kind)
+{
+    char name[128];
+    uint64_t force = 0;
+    if (rpc_param_text(call, "name", true, name, sizeof name) &&
+        rpc_param_uint(call, "force", 1, &force))
+        order(d, call, name, kind, force == 1, 0);
+}
+
+void provision_do_env_start(struct daemon *d, struct rpc_call *call)
+{
+    by_name(d, call, PROVISION_START);
+}
+
+void provision_do_env_stop(struct daemon *d, struct rpc_call *call)
+{
+    by_name(d, call, PROVISION_STOP);
+}
+
+void provision_do_env_shrink(struct daemon *d, struct rpc_call *call)
+{
+    char name[128];
+    uint64_t force = 0, least = 0;
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "force", 1, &force) ||
+        !rpc_param_uint(call, "from", PROVISION_GUESTS + 1, &least))
+        return;
+    if (least < 1)
+        rpc_error(call, VI_EINVAL, "`from` must be from 1 to %d", PROVISION_GUESTS);
+    else
+        order(d, call, name, PROVISION_REMOVE, force == 1, (unsigned)least);
+}
+
+void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force)
+{
+    order(d, call, name, PROVISION_REMOVE, force, 0);
+}

@@ -1,0 +1,136 @@
+/* The control socket's methods that show jobs, and the guests that Violin made. */
+#include "peer/daemon/provision/internal.h"
+
+#include "peer/base/err.h"
+#include "peer/daemon/core/rpc_fields.h"
+
+static const char *kind_word(enum provision_kind k)
+{
+    static const char *const words[] = {[PROVISION_MAKE] = "make",
+                                        [PROVISION_START] = "start",
+                                        [PROVISION_STOP] = "stop",
+                                        [PROVISION_REMOVE] = "remove",
+                                        [PROVISION_LOOK] = "look"};
+    return words[k];
+}
+
+static void write_item(struct daemon *d, struct vi_writer *w, const struct provision_job_view *v,
+                       const struct provision_item_view *i)
+{
+    char name[HV_NAME_MAX];
+    provision_guest_name(v->env_name, i->number, name);
+    vi_open_map(w);
+    put_text(w, "name", name);
+    put_uint(w, "number", i->number);
+    put_bool(w, "head", i->head);
+    put_text(w, "state", i->state);
+    put_bool(w, "done", i->done);
+    put_bool(w, "differs", i->differs);
+    put_text(w, "why", i->why);
+    if (i->placed)
+        put_text(w, "host",
+                 vi_id_equal(&i->host, &d->me.id) ? d->me.name : net_member_name(d, &i->host));
+    vi_close(w);
+}
+
+/* Counts the environment's guests that are in other domains: a job can't start, stop or remove
+ * them. *where is the host of one of them. */
+static unsigned elsewhere(struct daemon *d, const struct provision_job_view *v, const char **where)
+{
+    struct switch_place p, before;
+    unsigned pos = 0, n = 0, k;
+    *where = "";
+    while (v->kind != PROVISION_LOOK && v->kind != PROVISION_MAKE &&
+           switch_place_next(d->vswitch, &v->env, &pos, &p)) {
+        if (p.learned || vi_id_is_zero(&p.guest) || vi_id_equal(&p.peer, &d->me.id) ||
+            net_is_listed(d, &p.peer))
+            continue;
+        k = 0; /* a guest with several MACs counts once */
+        while (switch_place_next(d->vswitch, &v->env, &k, &before) && k < pos &&
+               !vi_id_equal(&before.guest, &p.guest))
+            ;
+        if (k < pos)
+            continue;
+        n++;
+        *where = net_member_name(d, &p.peer);
+    }
+    return n;
+}
+
+static void write_job(struct daemon *d, struct vi_writer *w, const struct provision_job_view *v,
+                      bool guests)
+{
+    const char *where;
+    unsigned away = elsewhere(d, v, &where);
+    const struct env_closing *c = provision_closing(d, &v->id);
+    bool waits = v->over && c && !c->over, failed = v->err || (c && c->over && c->err);
+    const struct env *e = envs_by_id(d, &v->env);
+    char unsure[PROVISION_WHY];
+    vi_open_map(w);
+    put_uint(w, "elsewhere", away);
+    put_text(w, "where", where);
+    put_id(w, "id", &v->id);
+    put_text(w, "environment", v->env_name);
+    put_text(w, "kind", kind_word(v->kind));
+    put_text(w, "phase", waits ? "closing" : v->over && failed ? "failed" : v->phase);
+    put_bool(w, "over", v->over && !waits);
+    put_bool(w, "failed", v->over && !waits && failed);
+    put_text(w, "why", v->err || !c ? v->why : c->why);
+    put_uint(w, "done", v->done);
+    put_uint(w, "total", v->n);
+    if (guests && v->over && v->kind == PROVISION_LOOK && e &&
+        provision_unsure(d, e, unsure, sizeof unsure))
+        put_text(w, "unsure", unsure);
+    if (guests) {
+        put_array_of(w, "guests", v->n);
+        for (unsigned i = 0; i < v->n; i++)
+            write_item(d, w, v, &v->item[i]);
+    }
+    vi_close(w);
+}
+
+void provision_do_env_jobs(struct daemon *d, struct rpc_call *call)
+{
+    static struct provision_job_view v;
+    unsigned pos = 0;
+    struct vi_writer *w = rpc_begin_array(call);
+    while (provision_job_next(d->provision->core, &pos, &v))
+        write_job(d, w, &v, false);
+    rpc_end(call);
+}
+
+void provision_do_env_job(struct daemon *d, struct rpc_call *call)
+{
+    static struct provision_job_view v;
+    struct vi_id id;
+    char text[64];
+    if (!rpc_param_text(call, "id", true, text, sizeof text))
+        return;
+    if (vi_id_parse(&id, text) || !provision_find_job(d->provision->core, &id, &v)) {
+        rpc_error(call, VI_ENOTFOUND,
+                  "there is no job `%s`, or it ended long ago; `violin env jobs` shows them", text);
+        return;
+    }
+
+    struct vi_writer *w = rpc_begin(call);
+    write_job(d, w, &v, true);
+    rpc_end(call);
+}
+
+void provision_write_env(struct daemon *d, struct vi_writer *w, const struct env *e)
+{
+    struct provision_guest_view v;
+    unsigned pos = 0;
+    put_array(w, "kept");
+    while (provision_guest_next(d->provision->core, &pos, &v)) {
+        if (!vi_id_equal(&v.env, &e->def.id))
+            continue;
+        vi_open_map(w);
+        put_text(w, "name", v.description.name);
+        put_bool(w, "run", v.run);
+        put_text(w, "state", v.state);
+        put_text(w, "why", v.why);
+        vi_close(w);
+    }
+    vi_close(w);
+}

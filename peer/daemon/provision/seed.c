@@ -1,0 +1,219 @@
+/* See seed.h. cloud-init reads YAML, of which JSON is a part. The keys are in meta-data and the
+ * reporter is in a script of vendor-data, so that no user-data replaces either. */
+#include "peer/daemon/provision/seed.h"
+
+#include <arpa/inet.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/base/codec.h"
+#include "peer/base/text.h"
+
+#define LABEL  "CIDATA"
+#define BLANKS " \t\r"
+
+/* The Makefile builds this file again when one of those in deploy/guest/ changes. */
+#define TEXT(lines) ".ascii \"" lines "\"\n"
+#define HERE_DOCUMENT(to, file)                                                                    \
+    TEXT("cat >" to " <<'END_OF_FILE'\\n")                                                         \
+    ".incbin \"deploy/guest/" file "\"\n" TEXT("END_OF_FILE\\n")
+#define REPORTER "/usr/local/share/violin/guest/violin-report"
+#define AGENT    REPORTER ".new"
+
+/* clang-format off */
+__asm__(".section .rodata\n.global seed_vendor_data\nseed_vendor_data:\n"
+    TEXT("#!/bin/sh -e\\n")
+    TEXT("[ ! -e /usr/lib/violin-guest/violin-report ] || exit 0 # the package violin-guest\\n")
+    TEXT("mkdir -p /usr/local/share/violin/guest\\n")
+    HERE_DOCUMENT(REPORTER, "violin-report")
+    TEXT("chmod 755 " REPORTER "\\n")
+    TEXT("# The script stays only where the agent doesn't run.\\n")
+    TEXT("base64 -d <<'END_OF_FILE' | gzip -d >" AGENT " && chmod 755 " AGENT " &&\\n")
+    ".incbin \"violin-report.base64\"\n"
+    TEXT("END_OF_FILE\\n")
+    TEXT(AGENT " --help >/dev/null && mv " AGENT " " REPORTER " || rm -f " AGENT "\\n")
+    TEXT("if [ -d /run/systemd/system ]; then\\n")
+    HERE_DOCUMENT("/etc/systemd/system/violin-report.service", "violin-report.service")
+    TEXT("systemctl enable --now --no-block violin-report\\n")
+    TEXT("elif command -v rc-update >/dev/null; then\\n")
+    HERE_DOCUMENT("/etc/init.d/violin-report", "violin-report.openrc")
+    TEXT("chmod 755 /etc/init.d/violin-report\\n")
+    TEXT("rc-update add violin-report\\n")
+    TEXT("rc-service violin-report start\\n")
+    TEXT("fi\\n")
+    ".byte 0\n.previous\n");
+extern const char seed_vendor_data[];
+
+static const struct codec template_codec = CODEC(seed_template, SEED_TEMPLATE_MAX, F_TUPLE(
+    F_LABEL("violin seed"),
+    F_VERSION(1),
+    F_TEXT(seed_template, keys),
+    F_TEXT(seed_template, user_data),
+    F_TEXT(seed_template, gateway),
+    F_LIST(seed_template, dns, n_dns, F_TEXT(seed_template, dns[0]))));
+/* clang-format on */
+
+/* ---- the template ---- */
+
+/* Finds the next line that is neither empty nor a comment, and moves *text behind it. */
+static const char *next_key(const char **text, size_t *len)
+{
+    while (**text) {
+        const char *line = *text + strspn(*text, BLANKS);
+        *len = strcspn(line, "\r\n");
+        *text = line + *len + (line[*len] != '\0');
+        if (*len && line[0] != '#')
+            return line;
+    }
+    return NULL;
+}
+
+/* In every public key, base64 begins with the length of its type's name. */
+static bool are_public_keys(const char *text)
+{
+    static const char start[] = " AAAA";
+    const char *line;
+    size_t len;
+
+    while ((line = next_key(&text, &len)))
+        if (!memmem(line, len, start, strlen(start)))
+            return false;
+    return true;
+}
+
+/* cloud-init passes over other user data. */
+static bool has_format(const char *text)
+{
+    static const char *const starts[] = {
+        "#cloud-",       "#!",           "#include", "## template:", "#part-handler",
+        "Content-Type:", "MIME-Version:"};
+
+    text += strspn(text, BLANKS "\n");
+    for (size_t i = 0; i < ARRAY_SIZE(starts); i++)
+        if (!strncasecmp(text, starts[i], strlen(starts[i])))
+            return true;
+    return false;
+}
+
+static bool is_address(int family, const char *text)
+{
+    struct in6_addr address;
+    return inet_pton(family, text, &address) == 1;
+}
+
+const char *seed_template_fault(const struct seed_template *t)
+{
+    const char *keys = t->keys;
+    size_t len;
+
+    if (strstr(t->keys, "PRIVATE KEY"))
+        return "`ssh-key` is a private key: use the public one, whose file ends with .pub";
+    if (!vi_text_is_utf8(t->keys) || !are_public_keys(t->keys) ||
+        (t->keys[0] && !next_key(&keys, &len)))
+        return "`ssh-key` must have OpenSSH public keys, one on each line, like `ssh-ed25519 "
+               "AAAA…`";
+    if (t->user_data[0] && !has_format(t->user_data))
+        return "cloud-init would ignore this `user-data`: begin it with `#cloud-config` or `#!`";
+    if (t->gateway[0] && !is_address(AF_INET, t->gateway))
+        return "`gateway` must be an IPv4 address, like 10.9.0.1";
+
+    for (unsigned i = 0; i < t->n_dns; i++)
+        if (!is_address(AF_INET, t->dns[i]) && !is_address(AF_INET6, t->dns[i]))
+            return SEED_DNS_FAULT;
+    return NULL;
+}
+
+int seed_template_encode(const struct seed_template *t, uint8_t out[SEED_TEMPLATE_MAX])
+{
+    return codec_encode(&template_codec, t, out, SEED_TEMPLATE_MAX);
+}
+
+int seed_template_decode(struct seed_template *t, const uint8_t *data, size_t len)
+{
+    int err = codec_decode(&template_codec, t, data, len);
+    return !err && seed_template_fault(t) ? codec_refuse(&template_codec, t, VI_EINVAL) : err;
+}
+
+/* ---- one guest's seed ---- */
+
+bool seed_belongs_to(const struct hv_description *d)
+{
+    return strstr(d->cmdline, SEED_WORD) != NULL;
+}
+
+static json_t *meta_data(const struct seed_template *t, const struct hv_description *d)
+{
+    char id[VI_UUID_TEXT], name[HV_NAME_MAX];
+    const char *text = t->keys, *line;
+    json_t *keys = json_array();
+    size_t len;
+
+    while ((line = next_key(&text, &len)))
+        json_array_append_new(keys, json_stringn(line, len));
+
+    memcpy(name, d->name, sizeof name);
+    for (char *c = name; (c = strpbrk(c, "._"));) /* a host name has neither */
+        *c = '-';
+    return json_pack("{s:s, s:s, s:o}", "instance-id", vi_uuid_format(&d->uuid, id),
+                     "local-hostname", name, "public-keys", keys);
+}
+
+/* A head is the others' gateway, and finds its own by its second card. */
+static json_t *subnet(const struct seed_template *t, const struct hv_description *d, unsigned card)
+{
+    const char *word = strstr(d->cmdline, SEED_WORD_ADDRESS);
+    if (!word || card > 0)
+        return json_pack("{s:s}", "type", "dhcp");
+
+    const char *address = word + strlen(SEED_WORD_ADDRESS);
+    const char *gateway = t->gateway[0] && d->n_vifs == 1 ? t->gateway : NULL;
+    json_t *dns = t->n_dns ? json_array() : NULL;
+    for (unsigned i = 0; i < t->n_dns; i++)
+        json_array_append_new(dns, json_string(t->dns[i]));
+    return json_pack("{s:s, s:s%, s:s*, s:o*}", "type", "static", "address", address,
+                     strcspn(address, " "), "gateway", gateway, "dns_nameservers", dns);
+}
+
+/* In version 1, which cloud-init can give to the network tools of every distribution. */
+static json_t *network_config(const struct seed_template *t, const struct hv_description *d)
+{
+    json_t *cards = json_array();
+
+    for (unsigned i = 0; i < d->n_vifs; i++) {
+        const uint8_t *m = d->vifs[i].mac;
+        char name[16], mac[18];
+        snprintf(name, sizeof name, "eth%u", i);
+        snprintf(mac, sizeof mac, "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4],
+                 m[5]);
+        json_array_append_new(cards,
+                              json_pack("{s:s, s:s, s:s, s:[o]}", "type", "physical", "name", name,
+                                        "mac_address", mac, "subnets", subnet(t, d, i)));
+    }
+    return json_pack("{s:i, s:o}", "version", 1, "config", cards);
+}
+
+static char *text_of(json_t *value)
+{
+    char *text = value ? json_dumps(value, JSON_INDENT(2)) : NULL;
+    json_decref(value);
+    return text;
+}
+
+int seed_write(uint8_t out[FAT_BYTES], const struct seed_template *t,
+               const struct hv_description *d)
+{
+    char *meta = text_of(meta_data(t, d)), *network = text_of(network_config(t, d));
+    const struct fat_file files[] = {
+        {"meta-data", meta},
+        {"network-config", network},
+        {"user-data", t->user_data[0] ? t->user_data : "#cloud-config\n{}\n"},
+        {"vendor-data", seed_vendor_data}};
+    bool written = meta && network && fat_write(out, LABEL, files, ARRAY_SIZE(files));
+
+    free(meta);
+    free(network);
+    return written ? 0 : VI_ENOMEM;
+}

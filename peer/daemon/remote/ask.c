@@ -1,0 +1,198 @@
+/* Has another member carry out a call of the control socket, and fetches its result: see wire.h. */
+#include "peer/daemon/remote/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/remote/wire.h"
+
+#define CALLS_MOST   32
+#define WAIT_FIRST   (10 * VI_MSEC) /* until a host that works is asked again */
+#define WAIT_MOST    (500 * VI_MSEC)
+#define SILENCE_MOST (10 * VI_SEC) /* well below OUTCOME_KEPT */
+
+struct remote_call {
+    LIST_ENTRY(remote_call) link;
+    struct daemon *d;
+    struct rpc_call *call;
+    struct vi_id host;
+    bool changes;
+    struct remote_question q;
+    vi_time due; /* VI_NEVER: a question is under way */
+    vi_time wait, heard;
+    uint8_t *result; /* q.offset bytes of it have come */
+    uint32_t total;
+};
+
+static void end(struct remote_call *r)
+{
+    LIST_REMOVE(r, link);
+    r->d->remote->n_calls--;
+    free(r->result);
+    free(r);
+}
+
+static void give_up(struct remote_call *r, int err, const char *what)
+{
+    bool may_be_done = r->changes && !vi_id_is_zero(&r->q.run);
+    rpc_error(r->call, err, "%s %s%s", net_member_name(r->d, &r->host), what,
+              may_be_done ? "; the command may have been carried out there" : "");
+    end(r);
+}
+
+static void pass_on(struct remote_call *r, const struct remote_answer *a)
+{
+    size_t used;
+    if (a->state == REMOTE_FAILED)
+        rpc_error(r->call, -(int)a->code, "%.*s", (int)r->total,
+                  r->total ? (const char *)r->result : "");
+    else if (vi_wire_walk(r->result, r->total, VI_WIRE_DEPTH, UINT32_MAX, &used) ||
+             used != r->total)
+        rpc_error(r->call, VI_EPROTO, "the answer of %s can't be read",
+                  net_member_name(r->d, &r->host));
+    else
+        rpc_pass(r->call, r->result, r->total);
+    end(r);
+}
+
+static void take_piece(struct remote_call *r, const struct remote_answer *a)
+{
+    if (!r->result) {
+        r->total = a->total;
+        r->result = malloc((size_t)a->total + 1);
+    }
+    if (!r->result || a->total != r->total || a->n > r->total - r->q.offset ||
+        (!a->n && r->q.offset < r->total)) {
+        give_up(r, VI_EPROTO, "gives an answer that can't be taken");
+        return;
+    }
+
+    memcpy(r->result + r->q.offset, a->piece, a->n);
+    r->q.offset += a->n;
+    if (r->q.offset == r->total)
+        pass_on(r, a);
+}
+
+static void take_answer(struct remote_call *r, const struct remote_answer *a)
+{
+    if (a->state == REMOTE_OTHER_RUN && vi_id_is_zero(&r->q.run) && !vi_id_is_zero(&a->run)) {
+        r->q.run = a->run;
+        return;
+    }
+
+    r->q.method[0] = '\0';
+    r->q.n_params = 0;
+    if (a->state == REMOTE_OTHER_RUN) {
+        give_up(r, VI_EIO, "has restarted Violin meanwhile");
+    } else if (a->state == REMOTE_FORGOTTEN) {
+        give_up(r, VI_EIO, "has forgotten the answer");
+    } else if (a->state == REMOTE_WORKS) {
+        r->wait = vi_backoff_next(r->wait, WAIT_FIRST, WAIT_MOST);
+        r->due += r->wait;
+    } else {
+        take_piece(r, a);
+    }
+}
+
+static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct remote_call *r = arg;
+    struct remote_answer a;
+    r->due = daemon_now();
+    if (err == VI_ETIMEDOUT && r->due - r->heard < SILENCE_MOST)
+        return;
+
+    if (err == VI_ETIMEDOUT) {
+        give_up(r, err, "doesn't answer");
+    } else if (err == VI_EUNSUPPORTED) {
+        give_up(r, VI_EVERSION, "runs an older release: use the command there");
+    } else if (err || remote_answer_decode(&a, body, len)) {
+        give_up(r, VI_EPROTO, "gives an answer that can't be taken");
+    } else {
+        r->heard = r->due;
+        take_answer(r, &a);
+    }
+}
+
+static void ask(struct remote_call *r, vi_time now)
+{
+    uint8_t b[CALL_BODY_MAX];
+    size_t len = (size_t)encode_as(remote_question, &r->q, b, sizeof b);
+    bool asked = !calls_ask(r->d->calls, now, &r->host, CALL_REMOTE, b, len, on_answer, r);
+    r->due = asked ? VI_NEVER : now + WAIT_FIRST;
+}
+
+void remote_calls_turn(struct daemon *d, vi_time now)
+{
+    struct remote_call *next;
+    for (struct remote_call *r = LIST_FIRST(&d->remote->calls); r; r = next) {
+        next = LIST_NEXT(r, link);
+        if (r->due > now)
+            continue;
+
+        /* An order that is asked for again much later may have been forgotten, and done twice. */
+        if (rpc_is_awaited(r->call) && now - r->heard < SILENCE_MOST + WAIT_MOST)
+            ask(r, now);
+        else
+            give_up(r, VI_ETIMEDOUT, "doesn't answer");
+    }
+}
+
+vi_time remote_deadline(const struct daemon *d)
+{
+    const struct remote_call *r;
+    vi_time first = VI_NEVER;
+    LIST_FOREACH (r, &d->remote->calls, link)
+        if (r->due < first && !d->stopping)
+            first = r->due;
+    return first;
+}
+
+void remote_end_calls(struct daemon *d)
+{
+    while (d->remote && !LIST_EMPTY(&d->remote->calls))
+        give_up(LIST_FIRST(&d->remote->calls), VI_ECANCELED, "isn't asked any more");
+}
+
+static void forward(struct daemon *d, struct rpc_call *call, const struct vi_id *host,
+                    const struct rpc_entry *e, const uint8_t *params, size_t len)
+{
+    struct remote_call *r;
+    if (len > REMOTE_PARAMS_MAX) {
+        rpc_error(call, VI_EINVAL, "a command for another host has at most %d bytes: use it on %s",
+                  REMOTE_PARAMS_MAX, net_member_name(d, host));
+        return;
+    }
+    if (d->remote->n_calls == CALLS_MOST || !(r = calloc(1, sizeof *r))) {
+        rpc_error(call, VI_EFULL, "%d commands for other hosts are under way: try again later",
+                  CALLS_MOST);
+        return;
+    }
+
+    *r = (struct remote_call){
+        .d = d, .call = call, .host = *host, .changes = e->changes, .heard = daemon_now()};
+    vi_rng_id(&d->rng, &r->q.id);
+    snprintf(r->q.method, sizeof r->q.method, "%s", e->name);
+    memcpy(r->q.params, params, len);
+    r->q.n_params = (unsigned)len;
+    LIST_INSERT_HEAD(&d->remote->calls, r, link);
+    d->remote->n_calls++;
+}
+
+void remote_do_use(struct daemon *d, struct rpc_call *call)
+{
+    char name[DAEMON_NAME];
+    struct vi_id host;
+    if (!rpc_param_text(call, "host", true, name, sizeof name) ||
+        net_member_by_name(d, call, name, &host))
+        return;
+
+    rpc_use(call, &host, vi_id_equal(&host, &d->me.id) ? NULL : forward);
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "host", net_member_name(d, &host));
+    put_bool(w, "here", vi_id_equal(&host, &d->me.id));
+    rpc_end(call);
+}

@@ -1,0 +1,54 @@
+/* Any command on any host: finds guests and disks, has other members carry out calls of the control
+ * socket, and keeps the mode of the whole domain. deploy/doc/anywhere.md has the rules. */
+#ifndef PEER_REMOTE_REMOTE_H
+#define PEER_REMOTE_REMOTE_H
+
+#include "peer/daemon/remote/roster.h"
+#include "peer/daemon/sleep/sleep.h"
+
+/* remote.c */
+int remote_open(struct daemon *d, char *why, size_t cap);
+/* Call this when no answer of another host can come any more, */
+void remote_end_calls(struct daemon *d);
+/* and this when no method can answer any more. */
+void remote_free(struct daemon *d);
+void remote_turn(struct daemon *d, vi_time now);
+vi_time remote_deadline(const struct daemon *d);
+
+/* ask.c: the connection's further calls go to another member. */
+void remote_do_use(struct daemon *d, struct rpc_call *call);
+
+/* serve.c: CALL_REMOTE. `from_afar` says which methods of the table another host may have done. */
+int remote_answer_peer(struct daemon *d, const struct rpc_entry *table,
+                       bool (*from_afar)(const struct rpc_entry *e), const struct vi_id *from,
+                       const uint8_t *body, size_t len, uint8_t *out);
+
+/* roster_tell.c: CALL_ROSTER */
+int remote_roster_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
+/* roster_ask.c */
+/* Asks all members. `done` finds `call` in its roster. False: too many questions are under way. */
+bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
+                       void (*done)(struct roster *r), void *call);
+/* Why a host's guests are missing, as in "host2 is absent". */
+const char *roster_reply_text(enum roster_reply reply);
+void remote_do_guests_all(struct daemon *d, struct rpc_call *call);
+void remote_do_locate(struct daemon *d, struct rpc_call *call);
+
+/* console.c */
+void remote_do_console(struct daemon *d, struct rpc_call *call);
+void remote_do_screen(struct daemon *d, struct rpc_call *call);
+void remote_do_console_join(struct daemon *d, struct rpc_call *call);
+/* tunnel.c: as the hooks `expects` and `stream` of net/ */
+bool remote_tunnel_expects(struct daemon *d, const struct vi_id *from, const uint8_t *purpose,
+                           size_t len);
+int remote_tunnel_stream(struct daemon *d, const struct vi_id *from, const uint8_t *purpose,
+                         size_t len, bulk_done **done, void **done_arg);
+void remote_tunnels_close(struct daemon *d);
+
+/* mode.c */
+void remote_do_domain_mode(struct daemon *d, struct rpc_call *call);
+void remote_mode_load(struct daemon *d);
+bool remote_mode_accept(struct daemon *d, const struct gossip_record *in);
+void remote_mode_record(struct daemon *d, unsigned kind, const struct vi_id *key);
+
+#endif

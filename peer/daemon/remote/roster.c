@@ -1,0 +1,117 @@
+/* See roster.h. */
+#include "peer/daemon/remote/roster.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+
+#define AT_ONCE   32
+#define OPEN_MOST 8
+
+static bool keep(struct roster *r, unsigned host, const struct roster_entry *e)
+{
+    if (r->n_rows == ROSTER_ENTRIES_MOST)
+        return false;
+    if (r->n_rows == r->room) {
+        unsigned room = r->room ? 2 * r->room : ROSTER_PAGE;
+        struct roster_row *more = realloc(r->row, room * sizeof *more);
+        if (!more)
+            return false;
+        r->row = more;
+        r->room = room;
+    }
+
+    r->row[r->n_rows++] = (struct roster_row){host, *e};
+    return true;
+}
+
+static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes, size_t len)
+{
+    struct roster *r = state;
+    struct roster_host *h = &r->host[host];
+    struct roster_page p;
+    if (err == VI_EUNSUPPORTED)
+        h->reply = ROSTER_OLDER;
+    if (err || roster_page_decode(&p, &h->after, bytes, len))
+        return false;
+
+    for (unsigned i = 0; i < p.n; i++) {
+        if (!keep(r, host, &p.entry[i]))
+            return false;
+        h->after = p.entry[i].id;
+    }
+    if (!p.more)
+        h->reply = p.unknown ? ROSTER_UNKNOWN : ROSTER_ANSWERS;
+    return p.more;
+}
+
+static int page_question(struct roster *r, unsigned host, uint8_t out[CALL_BODY_MAX])
+{
+    r->question.after = r->host[host].after;
+    return encode_as(roster_question, &r->question, out, CALL_BODY_MAX);
+}
+
+static void take_own_pages(struct roster *r, unsigned host)
+{
+    uint8_t q[CALL_BODY_MAX], page[CALL_BODY_MAX];
+    int n;
+    do
+        n = r->own(r->arg, q, (size_t)page_question(r, host, q), page);
+    while (n > 0 && take_page(r, host, 0, page, (size_t)n));
+}
+
+static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
+{
+    struct roster *r = state;
+    *to = r->host[host].id;
+    if (vi_id_equal(to, &r->self))
+        take_own_pages(r, host);
+    else if (r->host[host].reply != ROSTER_ABSENT)
+        return page_question(r, host, out);
+    return GATHER_SKIP;
+}
+
+static int by_name(const void *a, const void *b)
+{
+    const struct roster_row *x = a, *y = b;
+    int order = strverscmp(x->is.name, y->is.name);
+    return order ? order : (x->host > y->host) - (x->host < y->host);
+}
+
+static void finish(void *state)
+{
+    struct roster *r = state;
+    if (r->n_rows)
+        qsort(r->row, r->n_rows, sizeof *r->row, by_name);
+    r->done(r);
+}
+
+static void release(void *state)
+{
+    struct roster *r = state;
+    free(r->host);
+    free(r->row);
+}
+
+static const struct gather_kind gathering = {.method = CALL_ROSTER,
+                                             .at_once = AT_ONCE,
+                                             .open_max = OPEN_MOST,
+                                             .size = sizeof(struct roster),
+                                             .question = ask_for_page,
+                                             .answer = take_page,
+                                             .done = finish,
+                                             .release = release};
+
+bool roster_begin(struct gathers *all, const struct roster *plan)
+{
+    struct roster *r = gather_new(all, &gathering);
+    if (!r) {
+        free(plan->host);
+        return false;
+    }
+
+    *r = *plan;
+    gather_begin(r, r->n_hosts);
+    return true;
+}

@@ -1,0 +1,44 @@
+/* Gathers the rosters of many hosts, page by page. Pure. */
+#ifndef PEER_REMOTE_ROSTER_H
+#define PEER_REMOTE_ROSTER_H
+
+#include "peer/daemon/net/net.h"
+#include "peer/daemon/remote/roster_wire.h"
+
+#define ROSTER_ENTRIES_MOST                                                                        \
+    30000 /* so that the result fits; a host with further ones is SILENT                           \
+           */
+
+enum roster_reply { ROSTER_SILENT, ROSTER_ANSWERS, ROSTER_OLDER, ROSTER_UNKNOWN, ROSTER_ABSENT };
+
+struct roster_host {
+    struct vi_id id, after;
+    enum roster_reply reply; /* one that is ABSENT isn't asked */
+};
+
+struct roster_row {
+    unsigned host;
+    struct roster_entry is;
+};
+
+struct roster {
+    /* From the caller. */
+    struct roster_question question;
+    struct roster_host *host; /* from malloc(), and freed here */
+    unsigned n_hosts;
+    struct vi_id self;
+    /* Answers for `self`, as for another host. */
+    int (*own)(void *arg, const uint8_t *body, size_t len, uint8_t *out);
+    /* Rows are sorted by name then. */
+    void (*done)(struct roster *r);
+    void *arg, *call;
+    unsigned unasked; /* for the caller */
+
+    struct roster_row *row;
+    unsigned n_rows, room;
+};
+
+/* False: too many are under way. plan->host is freed in any case. */
+bool roster_begin(struct gathers *all, const struct roster *plan);
+
+#endif

@@ -1,0 +1,163 @@
+/* The methods `guests.all` and `locate`: what the members' rosters have. */
+#include "peer/daemon/remote/internal.h"
+
+#include <arpa/inet.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/remote/roster.h"
+
+#define HOSTS_MOST 2048
+
+/* ---- the result ---- */
+
+static void write_addresses(struct vi_writer *w, const struct roster_entry *e)
+{
+    static const uint8_t v4[12] = {[10] = 0xff, 0xff};
+    char text[INET6_ADDRSTRLEN];
+
+    put_array_of(w, "addresses", e->n_ips);
+    for (unsigned i = 0; i < e->n_ips; i++) {
+        size_t skip = memcmp(e->ip[i], v4, sizeof v4) ? 0 : sizeof v4;
+        vi_write_str(w, inet_ntop(skip ? AF_INET : AF_INET6, e->ip[i] + skip, text, sizeof text));
+    }
+}
+
+static void write_row(struct vi_writer *w, const struct roster *r, const struct roster_row *row)
+{
+    const struct env *env = envs_by_id(r->arg, &row->is.env);
+    const struct vi_id *host = &r->host[row->host].id;
+
+    vi_open_map(w);
+    put_text(w, "name", row->is.name);
+    put_uuid(w, "uuid", &row->is.id);
+    put_text(w, "host", net_member_name(r->arg, host));
+    if (r->question.name[0]) {
+        put_id(w, "host_id", host);
+        put_bool(w, "here", vi_id_equal(host, &r->self));
+    }
+    put_text(w, "state", row->is.state);
+    if (env)
+        put_text(w, "environment", env->def.name);
+    if (row->is.vcpus) {
+        put_uint(w, "vcpus", row->is.vcpus);
+        put_uint(w, "memory_mib", row->is.memory_mib);
+    }
+    if (row->is.n_ips)
+        write_addresses(w, &row->is);
+    vi_close(w);
+}
+
+const char *roster_reply_text(enum roster_reply reply)
+{
+    static const char *const why[] = {[ROSTER_SILENT] = "doesn't answer",
+                                      [ROSTER_OLDER] = "runs an older release",
+                                      [ROSTER_UNKNOWN] = "can't reach its hypervisor",
+                                      [ROSTER_ABSENT] = "is absent"};
+    return why[reply];
+}
+
+static void write_missing(struct vi_writer *w, const struct roster *r)
+{
+    char name[CERT_NAME_MAX + 1];
+
+    put_array(w, "missing");
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
+        if (h->reply == ROSTER_ANSWERS)
+            continue;
+        envs_absent_name(r->arg, &h->id, name);
+        vi_open_map(w);
+        put_text(w, "host", name);
+        put_text(w, "why", roster_reply_text(h->reply));
+        vi_close(w);
+    }
+    vi_close(w);
+    if (r->unasked)
+        put_uint(w, "unasked", r->unasked);
+}
+
+static void answer(struct roster *r)
+{
+    struct vi_writer *w = rpc_begin_map(r->call);
+    vi_write_str(w, r->question.name[0] ? "found" : "guests");
+    vi_write_array(w, r->n_rows);
+    for (unsigned i = 0; i < r->n_rows; i++)
+        write_row(w, r, &r->row[i]);
+    write_missing(w, r);
+    rpc_end(r->call);
+}
+
+/* ---- whom to ask ---- */
+
+static void add_host(struct roster *r, const struct vi_id *id, enum roster_reply reply)
+{
+    if (r->n_hosts < HOSTS_MOST)
+        r->host[r->n_hosts++] = (struct roster_host){.id = *id, .reply = reply};
+    else
+        r->unasked++;
+}
+
+/* The gossip forgets a host that has been away for long. */
+static void add_forgotten(void *arg, const struct absent_host *h, const struct env *e)
+{
+    struct roster *r = arg;
+    (void)e;
+    for (unsigned i = 0; i < r->n_hosts; i++)
+        if (vi_id_equal(&r->host[i].id, &h->id))
+            return;
+    if (h->guests && !sleep_sleeps(r->arg, &h->id))
+        add_host(r, &h->id, ROSTER_ABSENT);
+}
+
+static int own_page(void *arg, const uint8_t *body, size_t len, uint8_t *out)
+{
+    return remote_roster_answer(arg, body, len, out);
+}
+
+bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
+                       void (*done)(struct roster *r), void *call)
+{
+    struct roster r = {.question = *q,
+                       .host = calloc(HOSTS_MOST, sizeof *r.host),
+                       .self = d->me.id,
+                       .own = own_page,
+                       .done = done,
+                       .arg = d,
+                       .call = call};
+    struct gossip_member m;
+    if (!r.host)
+        return false;
+
+    add_host(&r, &d->me.id, ROSTER_SILENT);
+    for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
+        if (!m.self && !sleep_sleeps(d, &m.id) && !keyring_revoked(d->keyring, &m.id))
+            add_host(&r, &m.id, member_may_live(&m) ? ROSTER_SILENT : ROSTER_ABSENT);
+    (void)envs_absent(d, add_forgotten, &r);
+    return roster_begin(d->gathers, &r);
+}
+
+static void ask(struct daemon *d, struct rpc_call *call, const struct roster_question *q)
+{
+    if (!remote_ask_roster(d, q, answer, call))
+        rpc_error(call, VI_EFULL, "too many such questions are under way; try again in a moment");
+}
+
+void remote_do_guests_all(struct daemon *d, struct rpc_call *call)
+{
+    ask(d, call, &(struct roster_question){0});
+}
+
+void remote_do_locate(struct daemon *d, struct rpc_call *call)
+{
+    struct roster_question guest = {0}, disk = {.disks = true};
+    if (!rpc_param_text(call, "guest", false, guest.name, sizeof guest.name) ||
+        !rpc_param_text(call, "disk", false, disk.name, sizeof disk.name))
+        return;
+
+    if (!guest.name[0] == !disk.name[0])
+        rpc_error(call, VI_EINVAL, "name either a `guest` or a `disk`");
+    else
+        ask(d, call, guest.name[0] ? &guest : &disk);
+}

@@ -1,0 +1,91 @@
+/* Tells a member this host's guests or disks: see roster_wire.h. */
+#include "peer/daemon/remote/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/daemon/host/witness.h"
+#include "peer/daemon/remote/roster_wire.h"
+
+_Static_assert(ROSTER_IP_BYTES == IP_BYTES, "addresses are as the switch has them");
+
+static bool is_meant(const struct roster_question *q, const char *name, const struct vi_id *id)
+{
+    struct vi_id wanted;
+    return !q->name[0] || !strcmp(q->name, name) ||
+           (!vi_id_parse(&wanted, q->name) && vi_id_equal(&wanted, id));
+}
+
+static void add_listed(struct daemon *d, const struct roster_question *q, struct roster_page *p)
+{
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        const struct env *env = envs_of_guest(d, g);
+        struct roster_entry e = {
+            .id = g->uuid, .vcpus = g->vcpus, .memory_mib = (uint32_t)(g->current_kb >> 10)};
+        if (!is_meant(q, g->name, &g->uuid))
+            continue;
+
+        if (env)
+            e.env = env->def.id;
+        snprintf(e.name, sizeof e.name, "%s", g->name);
+        snprintf(e.state, sizeof e.state, "%s",
+                 g->incoming                   ? "arriving"
+                 : host_is_moving(d, &g->uuid) ? "migrating"
+                                               : hv_state_name(g->state));
+        roster_page_add(p, &q->after, &e);
+    }
+}
+
+static void add_kept(struct daemon *d, const struct roster_question *q, struct roster_page *p)
+{
+    const struct kept_guest *g;
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
+        struct roster_entry e = {.id = g->is.uuid, .env = g->is.env};
+        if (g->is.want == WANT_NOTHING || !is_meant(q, g->is.name, &g->is.uuid))
+            continue;
+
+        snprintf(e.name, sizeof e.name, "%s", g->is.name);
+        snprintf(e.state, sizeof e.state, "%s", guests_unlisted_state(d, g));
+        roster_page_add(p, &q->after, &e);
+    }
+}
+
+/* The switch knows those that the guest has claimed in its environment. */
+static void add_addresses(struct daemon *d, struct roster_entry *e)
+{
+    struct switch_place place;
+    for (unsigned pos = 0; switch_place_next(d->vswitch, &e->env, &pos, &place);)
+        for (unsigned i = 0; i < place.n_ips && e->n_ips < ROSTER_ADDRESSES; i++)
+            if (!place.learned && vi_id_equal(&place.guest, &e->id))
+                memcpy(e->ip[e->n_ips++], place.ips[i], IP_BYTES);
+}
+
+static void add_disks(struct daemon *d, const struct roster_question *q, struct roster_page *p)
+{
+    for (unsigned i = 0; i < host_disks(d)->n; i++) {
+        const struct disk_record *r = &host_disks(d)->disk[i].record;
+        struct roster_entry e = {.id = r->id, .state = "true"};
+        snprintf(e.name, sizeof e.name, "%s", r->name);
+        if (r->kind == DISK_TRUE && is_meant(q, r->name, &r->id))
+            roster_page_add(p, &q->after, &e);
+    }
+}
+
+int remote_roster_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
+{
+    struct roster_question q;
+    struct roster_page p = {.unknown = !host_witness_only(d) && host_guests_unknown(d)};
+    if (decode_as(roster_question, &q, body, len))
+        return VI_EPROTO;
+
+    if (q.disks) {
+        add_disks(d, &q, &p);
+    } else if (!p.unknown) {
+        add_listed(d, &q, &p);
+        add_kept(d, &q, &p);
+    }
+    for (unsigned i = 0; i < p.n && !q.disks; i++)
+        add_addresses(d, &p.entry[i]);
+    return roster_page_encode(&p, out, CALL_BODY_MAX);
+}

@@ -1,0 +1,103 @@
+/* Carries out a call of the control socket for another member: see wire.h. */
+#include "peer/daemon/remote/internal.h"
+
+#include <string.h>
+
+#include "peer/base/fail.h"
+#include "peer/daemon/remote/wire.h"
+
+_Static_assert(REMOTE_RESULT_MAX >= RPC_RESULT_MAX, "every result can be fetched");
+
+static void on_result(void *arg, int err, const void *bytes, size_t len)
+{
+    outcome_end(arg, daemon_now(), err, bytes, len);
+}
+
+static void refuse(struct remote_answer *a, int err)
+{
+    a->state = REMOTE_FAILED;
+    a->code = (unsigned)-err;
+    a->total = a->n = (unsigned)strlen((char *)a->piece);
+}
+
+bool remote_member_operates(const struct daemon *d, const struct vi_id *member)
+{
+    struct gossip_member m;
+    return gossip_member_find(d->gossip, member, &m) && remote_may_operate(d, m.key);
+}
+
+/* Returns 0, or an error with a sentence in why. e: NULL if no method has that name. */
+static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_entry *e,
+                 bool offered, char *why, size_t cap)
+{
+    if (!e)
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "%s runs a version of Violin that can't do this",
+                       d->me.name);
+    if (!offered)
+        return vi_fail(VI_EREFUSED, why, cap, "%s does this only for a command that is used on it",
+                       d->me.name);
+    if (e->changes && !remote_member_operates(d, from)) {
+        remote_say_no_right(net_member_name(d, from), why, cap);
+        return VI_EAUTH;
+    }
+    return 0;
+}
+
+/* NULL: *a has the refusal. */
+static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, bool offered,
+                             const struct vi_id *from, const struct remote_question *q,
+                             struct remote_answer *a)
+{
+    char *why = (char *)a->piece;
+    struct outcome *o = NULL;
+    int err = judge(d, from, e, offered, why, sizeof a->piece);
+    if (!err && !(o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id, e->changes)))
+        err = vi_fail(VI_EFULL, why, sizeof a->piece,
+                      "%s has too many commands of other hosts: try again later", d->me.name);
+    if (err) {
+        refuse(a, err);
+        return NULL;
+    }
+
+    if (e->changes)
+        daemon_tell(d, EVENT_OF_MEMBER, net_member_name(d, from), "%s orders `%s` here",
+                    net_member_name(d, from), e->name);
+    rpc_run(e, d, q->params, q->n_params, on_result, o);
+    return o;
+}
+
+static void tell(const struct outcome *o, uint32_t offset, struct remote_answer *a)
+{
+    size_t left = offset < o->len ? o->len - offset : 0;
+    a->state = !o->over ? REMOTE_WORKS : o->err ? REMOTE_FAILED : REMOTE_DONE;
+    a->code = (unsigned)-o->err;
+    a->total = (uint32_t)o->len;
+    a->n = left < REMOTE_PIECE ? (unsigned)left : REMOTE_PIECE;
+    if (a->n)
+        memcpy(a->piece, o->bytes + offset, a->n);
+}
+
+int remote_answer_peer(struct daemon *d, const struct rpc_entry *table,
+                       bool (*from_afar)(const struct rpc_entry *e), const struct vi_id *from,
+                       const uint8_t *body, size_t len, uint8_t *out)
+{
+    struct remote_answer a = {.state = REMOTE_OTHER_RUN, .run = d->remote->run};
+    struct remote_question q;
+    struct outcome *o;
+    if (decode_as(remote_question, &q, body, len))
+        return VI_EPROTO;
+    if (d->stopping)
+        return CALL_LATER;
+    if (!vi_id_equal(&q.run, &a.run))
+        return encode_as(remote_answer, &a, out, CALL_BODY_MAX);
+
+    a.state = REMOTE_FORGOTTEN;
+    o = outcome_find(&d->remote->outcomes, daemon_now(), from, &q.id);
+    if (!o && q.method[0]) {
+        const struct rpc_entry *e = rpc_find(table, q.method, strlen(q.method));
+        o = begin(d, e, e && from_afar(e), from, &q, &a);
+    }
+    if (o)
+        tell(o, q.offset, &a);
+    return encode_as(remote_answer, &a, out, CALL_BODY_MAX);
+}

@@ -1,0 +1,162 @@
+/* Connects a host's interface to an environment's bridge. See lan.h. */
+#include "peer/root/agent/lan.h"
+
+#include <arpa/inet.h>
+#include <ctype.h>
+#include <errno.h>
+#include <ifaddrs.h>
+#include <linux/filter.h>
+#include <linux/if_bridge.h>
+#include <linux/if_ether.h>
+#include <linux/if_packet.h>
+#include <linux/sockios.h>
+#include <net/if.h>
+#include <net/if_arp.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "overlay/overlay.h"
+#include "peer/root/agent/tap.h"
+#include "peer/base/array.h"
+#include "peer/base/fail.h"
+#include "peer/common/link/iface.h"
+
+static int control_socket(void)
+{
+    return socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+}
+
+/* Gives the host's first address on the interface, except link-local ones. False: it has none. */
+static bool has_address(const char *iface, char *out, socklen_t size)
+{
+    struct ifaddrs *list, *a;
+    bool found = false;
+    if (getifaddrs(&list))
+        return false;
+    for (a = list; a && !found; a = a->ifa_next) {
+        if (!a->ifa_addr || strcmp(a->ifa_name, iface) != 0)
+            continue;
+        if (a->ifa_addr->sa_family == AF_INET) {
+            struct sockaddr_in v4;
+            memcpy(&v4, a->ifa_addr, sizeof v4);
+            found = inet_ntop(AF_INET, &v4.sin_addr, out, size) != NULL;
+        } else if (a->ifa_addr->sa_family == AF_INET6) {
+            struct sockaddr_in6 v6;
+            memcpy(&v6, a->ifa_addr, sizeof v6);
+            found = !IN6_IS_ADDR_LINKLOCAL(&v6.sin6_addr) &&
+                    inet_ntop(AF_INET6, &v6.sin6_addr, out, size);
+        }
+    }
+    freeifaddrs(list);
+    return found;
+}
+
+static int judge(int fd, const char *iface, char *why, size_t why_size)
+{
+    char address[INET6_ADDRSTRLEN];
+    struct ifreq r;
+    if (!iface_may_be_declared(iface) || !strncmp(iface, "vif", 3))
+        return vi_fail(VI_EINVAL, why, why_size,
+                       "%s is an environment's or a guest's own: name an interface of the host",
+                       iface);
+    agent_ifreq(&r, iface);
+    if (ioctl(fd, SIOCGIFHWADDR, &r))
+        return vi_fail(VI_ENOTFOUND, why, why_size, "there is no interface %s", iface);
+    if (r.ifr_hwaddr.sa_family != ARPHRD_ETHER)
+        return vi_fail(VI_EINVAL, why, why_size, "%s is no Ethernet interface", iface);
+    if (has_address(iface, address, sizeof address))
+        return vi_fail(
+            VI_ESTATE, why, why_size,
+            "%s has this host's address %s, but an attached interface may have none; use "
+            "another interface",
+            iface, address);
+    return 0;
+}
+
+int agent_iface_check(const char *iface, char *why, size_t why_size)
+{
+    int err, fd = control_socket();
+    if (fd < 0)
+        return agent_cant(why, why_size, iface, "make a socket");
+    err = judge(fd, iface, why, why_size);
+    close(fd);
+    return err;
+}
+
+static int put_up(int fd, const char *iface)
+{
+    struct ifreq r;
+    agent_ifreq(&r, iface);
+    if (ioctl(fd, SIOCGIFFLAGS, &r))
+        return -1;
+    r.ifr_flags = (short)(r.ifr_flags | IFF_UP);
+    return ioctl(fd, SIOCSIFFLAGS, &r);
+}
+
+int agent_iface_listen(const char *iface, char *why, size_t why_size)
+{
+    struct sock_filter only[] = {
+        BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 12),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ATTACH_TYPE, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, ATTACH_FRAME),
+        BPF_STMT(BPF_RET | BPF_K, 0),
+    };
+    struct sock_fprog filter = {ARRAY_SIZE(only), only};
+    struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL)};
+    int fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return agent_cant(why, why_size, iface, "make a packet socket");
+    at.sll_ifindex = (int)if_nametoindex(iface);
+    if (!at.sll_ifindex || put_up(fd, iface) ||
+        setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) ||
+        bind(fd, (struct sockaddr *)&at, sizeof at)) {
+        int err = agent_cant(why, why_size, iface, "listen on it");
+        close(fd);
+        return err;
+    }
+    return fd;
+}
+
+/* Keeps errno. */
+static void fd_close(int fd)
+{
+    int kept = errno;
+    close(fd);
+    errno = kept;
+}
+
+static int port(const char *iface, const char *bridge, unsigned long what)
+{
+    struct ifreq r;
+    int err, fd = control_socket();
+    if (fd < 0)
+        return -1;
+    agent_ifreq(&r, bridge);
+    r.ifr_ifindex = (int)if_nametoindex(iface);
+    if ((what == SIOCBRADDIF) == iface_in_bridge(iface, bridge))
+        err = 0;
+    else
+        err = ioctl(fd, what, &r);
+    if (!err && what == SIOCBRADDIF)
+        err = put_up(fd, iface);
+    fd_close(fd);
+    return err;
+}
+
+int agent_iface_join(const char *iface, const char *bridge, char *why, size_t why_size)
+{
+    if (!port(iface, bridge, SIOCBRADDIF))
+        return 0;
+    if (errno != EBUSY)
+        return agent_cant(why, why_size, iface, "put it into the bridge");
+    return vi_fail(VI_ESTATE, why, why_size, "%s is in another bridge", iface);
+}
+
+int agent_iface_part(const char *iface, const char *bridge, char *why, size_t why_size)
+{
+    return port(iface, bridge, SIOCBRDELIF)
+               ? agent_cant(why, why_size, iface, "take it out of the bridge")
+               : 0;
+}

@@ -1,0 +1,27 @@
+/* The agent's answers with `hypervisor = "none"`. Such a host knows that it has no guests, which a
+ * host whose hypervisor can't be reached doesn't. So nobody waits for it before starting a guest.
+ */
+#include "peer/root/agent/internal.h"
+
+#include "peer/common/link/wire.h"
+
+#define WHY "this host is only a witness, because its setting `hypervisor` is `none`"
+
+bool agent_witness_serve(struct agent_job *j)
+{
+    enum agent_method m = j->q.method;
+    if (m == AGENT_FACTS || m == AGENT_UDP_BUFFERS || m == AGENT_TCP_BUFFERS || m == AGENT_POWER_ON)
+        return false;
+
+    if (m == AGENT_FENCE && !j->q.n_tenures)
+        agent_result(j, &link_fence_facts, &(struct fence_facts){.why = WHY}, -1);
+    else if (m == AGENT_HOST)
+        agent_result(j, &link_host, &(struct hv_host){.kind = "none"}, -1);
+    else if (m == AGENT_LIST)
+        agent_result(j, &link_guests_listed, &(struct link_guests_listed){0}, -1);
+    else if (m == AGENT_DISK_LIST) /* no disks, and no room for any */
+        agent_result(j, &link_disks_listed, &(struct link_disks_listed){0}, -1);
+    else
+        agent_answer(j, VI_EUNSUPPORTED, WHY);
+    return true;
+}

@@ -1,0 +1,151 @@
+/* What a backup is made of: its manifest, the records of its stream, and its checksums. */
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/rng.h"
+#include "peer/client/commands/backup/checksum.h"
+#include "peer/common/keeper/manifest.h"
+#include "tests/unit/unit.h"
+
+#define SEED   31
+#define ROUNDS 200
+
+static struct vi_rng rng;
+static struct manifest made, taken;
+static char text[MANIFEST_MAX + 1];
+
+static void make_manifest(unsigned n_disks)
+{
+    struct hv_description *g = &made.guest;
+    made = (struct manifest){.environment = "shop",
+                             .guest = {.name = "web",
+                                       .vcpus = 1,
+                                       .target_kb = 65536,
+                                       .max_kb = 65536,
+                                       .weight = 256,
+                                       .has_kernel = true,
+                                       .n_disks = n_disks}};
+    vi_rng_id(&rng, &g->uuid);
+    vi_rng_id(&rng, &g->vifs[0].environment);
+    memset(g->cmdline, '"', vi_rng_below(&rng, sizeof g->cmdline));
+
+    for (unsigned i = 0; i < n_disks; i++) {
+        struct hv_disk *k = &g->disks[i];
+        snprintf(k->vdev, sizeof k->vdev, "xvd%c", (char)('a' + i));
+        k->readonly = i % 3 == 2;
+        k->kind = k->readonly ? HV_DISK_IMAGE : HV_DISK_MOVABLE;
+        if (k->readonly)
+            k->hash[0] = (uint8_t)vi_rng_below(&rng, 4);
+        else
+            vi_rng_id(&rng, &k->id);
+    }
+    assert_true(manifest_list(&made));
+    for (unsigned i = 0; i < made.disks.n; i++) {
+        snprintf(made.disks.disk[i].name, DISK_NAME, "disk-%u", i);
+        made.disks.disk[i].sectors = 1 + (uint64_t)vi_rng_below(&rng, UINT32_MAX);
+    }
+}
+
+static void test_manifests_come_back(void **unused)
+{
+    (void)unused;
+    for (unsigned i = 0; i < ROUNDS; i++) {
+        make_manifest(i % (HV_DISKS_MAX + 1));
+        int n = manifest_encode(&made, text);
+        assert_true(n > 0);
+        assert_int_equal(manifest_decode(&taken, text, (size_t)n), 0);
+        assert_memory_equal(&taken.disks, &made.disks, sizeof made.disks);
+        assert_memory_equal(taken.image, made.image, sizeof made.image);
+        assert_string_equal(taken.guest.cmdline, made.guest.cmdline);
+        assert_int_equal(manifest_decode(&taken, text, vi_rng_below(&rng, (uint32_t)n - 1)),
+                         VI_EPROTO);
+    }
+}
+
+static int decode_changed(const char *old, const char *same_length)
+{
+    int n = manifest_encode(&made, text);
+    text[n] = '\0';
+    assert_non_null(strstr(text, old));
+    memcpy(strstr(text, old), same_length, strlen(old));
+    return manifest_decode(&taken, text, (size_t)n);
+}
+
+static void test_manifests_are_refused(void **unused)
+{
+    (void)unused;
+    make_manifest(1);
+    made.disks.disk[0].sectors = 2;
+    assert_int_equal(decode_changed("backup\": 1", "backup\": 2"), VI_EVERSION);
+    assert_int_equal(decode_changed(": 1024", ": 1025"), VI_EPROTO);
+    assert_int_equal(decode_changed(": 1024", ": -512"), VI_EPROTO);
+    assert_int_equal(decode_changed("\"shop\"", "\"s\\np\""), VI_EPROTO);
+    assert_int_equal(decode_changed("\"disks\"", "\"risks\""), VI_EPROTO);
+}
+
+static void test_records_stay_inside_their_disk(void **unused)
+{
+    const uint64_t sectors[] = {8, 4096};
+    uint8_t head[BACKUP_HEAD];
+    struct backup_record got;
+    (void)unused;
+
+    for (unsigned i = 0; i < 50 * ROUNDS; i++) {
+        const struct backup_record r = {BACKUP_DATA, vi_rng_below(&rng, 3),
+                                        vi_rng_below(&rng, i % 2 ? 4096 : 2 * BACKUP_DATA_MAX),
+                                        (uint64_t)vi_rng_below(&rng, 8192) - 100};
+        bool valid = r.disk < 2 && r.length && r.length <= BACKUP_DATA_MAX &&
+                     (int64_t)r.offset >= 0 && r.offset + r.length <= sectors[r.disk] * DISK_SECTOR;
+        backup_record_encode(head, &r);
+        assert_int_equal(backup_record_decode(&got, head, sectors, 2), valid ? 0 : VI_EPROTO);
+        assert_true(got.disk == r.disk && got.length == r.length && got.offset == r.offset);
+    }
+    assert_int_equal(backup_grain(1), DISK_SECTOR_MAX);
+    assert_int_equal(backup_grain(DISK_SECTORS_MAX), BACKUP_DATA_MAX);
+}
+
+/* Pieces of any size count, and those of zeros may be left out. */
+static void sum_in_pieces(const uint8_t *data, size_t len, uint64_t at, char out[CHECKSUM_TEXT])
+{
+    struct checksum s;
+    checksum_begin(&s);
+    for (size_t done = 0, n; done < len; done += n) {
+        n = 1 + vi_rng_below(&rng, (uint32_t)(len - done));
+        if (!vi_all_zeros(data + done, n) || vi_rng_below(&rng, 2))
+            checksum_add(&s, at + done, data + done, n);
+    }
+    checksum_end(&s, out);
+}
+
+static void test_checksums_ignore_only_holes(void **unused)
+{
+    char first[CHECKSUM_TEXT], again[CHECKSUM_TEXT];
+    (void)unused;
+
+    for (unsigned i = 0; i < ROUNDS; i++) {
+        uint8_t data[5 * CHECKSUM_BLOCK + DISK_SECTOR] = {0};
+        for (unsigned k = 0; k <= i % 4; k++)
+            data[vi_rng_below(&rng, sizeof data)] = 1;
+        sum_in_pieces(data, sizeof data, 0, first);
+        sum_in_pieces(data, sizeof data, 0, again);
+        assert_string_equal(first, again);
+
+        sum_in_pieces(data, sizeof data, CHECKSUM_BLOCK, again);
+        assert_string_not_equal(first, again);
+        data[vi_rng_below(&rng, sizeof data)] ^= 2;
+        sum_in_pieces(data, sizeof data, 0, again);
+        assert_string_not_equal(first, again);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_manifests_come_back),
+                                       cmocka_unit_test(test_manifests_are_refused),
+                                       cmocka_unit_test(test_records_stay_inside_their_disk),
+                                       cmocka_unit_test(test_checksums_ignore_only_holes)};
+    if (sodium_init() < 0)
+        return 1;
+    vi_rng_seed(&rng, SEED);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
