@@ -24,21 +24,21 @@ ENDS = ("the probe has ended", "the probe gives up", '{"failed"')
 
 MIRROR = '"core 2 %u nosync 2 %u:%u 0 %u:%u 0 1 handle_errors"'
 # With each of them, the agent looks at its mirrors only now and then, as it did.
-LOOKS_LATE = "xen/disks/guard.c", "{.fd = g->events,", "{.fd = -1,"
+LOOKS_LATE = "xen/disks/kernel/guard.c", "{.fd = g->events,", "{.fd = -1,"
 # A name; the words of the cases that must find it; a file, a text in it, and what takes its place.
 OLD_FAULTS = [
     ("a bad sector makes the copy run backwards", "migration, copying: lasting read error at the source",
-     "xen/disks/routes.c", MIRROR, '"core 1 %u 2 %u:%u 0 %u:%u 0 2 handle_errors keep_log"'),
+     "xen/disks/kernel/routes.c", MIRROR, '"core 1 %u 2 %u:%u 0 %u:%u 0 2 handle_errors keep_log"'),
     ("after a read error the guest reads the other copy", "return trip, comparing: lasting read error at the source",
-     "xen/disks/routes.c", "divide(r, own, writes, own,", "divide(r, writes, writes, own,"),
+     "xen/disks/kernel/routes.c", "divide(r, own, writes, own,", "divide(r, writes, writes, own,"),
     ("a failed flush under a hold is forgotten", "while it holds: passing failed flush at the source",
-     "xen/disks/routes.c", "to[ROUTE_WRITES], to[ROUTE_FLUSHES],", "to[ROUTE_WRITES], to[ROUTE_WRITES],"),
+     "xen/disks/kernel/routes.c", "to[ROUTE_WRITES], to[ROUTE_FLUSHES],", "to[ROUTE_WRITES], to[ROUTE_WRITES],"),
     ("a failed write is hidden from the guest", "migration, in sync: lasting write error at the source, volume",
-     "xen/disks/routes.c", MIRROR, MIRROR.replace("1 handle_errors", "2 handle_errors keep_log")),
+     "xen/disks/kernel/routes.c", MIRROR, MIRROR.replace("1 handle_errors", "2 handle_errors keep_log")),
     ("writes that didn't wait for the line are forgotten", "outrun by its guest: passing stall at the source",
-     "xen/disks/relay.c", "each(arg, region);", "(void)each, (void)arg;"),
+     "xen/disks/copy/relay.c", "each(arg, region);", "(void)each, (void)arg;"),
     ("the destination leaves zeros out", "return trip, in sync: passing stall at the source",
-     "xen/disks/serve.c", "zeros_write(s->disk, s->to->thin, q->offset, q->length, s->scratch)", "true"),
+     "xen/disks/copy/serve.c", "zeros_write(s->disk, s->to->thin, q->offset, q->length, s->scratch)", "true"),
 ]
 
 # Debian's udev with its own rules.

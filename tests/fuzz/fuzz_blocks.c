@@ -1,7 +1,7 @@
 /* The finders of pages and of a disk's blocks: they always get on, and stay within the bytes. */
 #include <stdlib.h>
 
-#include "xen/disks/blocks.h"
+#include "xen/disks/host/blocks.h"
 #include "xen/stream/pages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "xen/disks/cloud_image.h"
+#include "xen/disks/image/cloud_image.h"
 #include "xen/disks/disk.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -16,6 +16,7 @@ ORDERS = [
     PEER,
 ]
 FOLDERS = [f for order in ORDERS for f in order] + ["peer"]
+DISKS = ["xen/disks/" + f for f in ("kernel", "copy", "store", "image", "host")]  # all may include xen/disks/*.h
 GROUPS = {"peer/common", "peer/root", "peer/client", "peer/daemon"}
 CORES = ["gossip", "overlay", "policy", "xen"]  # they know peer/base/ and themselves; all of peer/ may know them
 
@@ -57,6 +58,12 @@ def folder(path):
 
 def top(f):
     return f.split("/")[0]
+
+
+def within_disks(path, to):
+    """None, or why this part of xen/disks/ may not include that one."""
+    f, t = os.path.dirname(path), os.path.dirname(to)
+    return f"{to} stands above {f}/" if f in DISKS and t in DISKS[DISKS.index(f) + 1:] else None
 
 
 def may_include(f, to):

@@ -11,9 +11,9 @@ PURE_FORBIDDEN = re.compile(
 SYSTEM = ["overlay/session/netaddr", "overlay/datapath/", "overlay/bulk/", "overlay/pack/library", "overlay/pack/spares", "xen/images", "xen/disks/", "xen/libxl/", "xen/simulated/",
           "xen/stream/check_main", "xen/xl_file_find", "xen/shared/", "xen/anchors", "xen/walk", "xen/consoles"]
 PURE = ["overlay/datapath/gso", "overlay/datapath/vnet", "overlay/datapath/pmtu", "overlay/datapath/flows", "overlay/datapath/backlog",
-        "overlay/datapath/reassembly", "overlay/datapath/health", "overlay/bulk/stream", "overlay/bulk/outbox", "xen/disks/blocks",
-        "xen/simulated/model", "xen/disks/record",
-        "xen/shared/mark", "xen/disks/wire", "xen/disks/damage", "xen/libxl/guest_memory", "xen/libxl/kept_disks"]
+        "overlay/datapath/reassembly", "overlay/datapath/health", "overlay/bulk/stream", "overlay/bulk/outbox", "xen/disks/host/blocks",
+        "xen/simulated/model", "xen/disks/store/record",
+        "xen/shared/mark", "xen/disks/copy/wire", "xen/disks/copy/damage", "xen/libxl/guest_memory", "xen/libxl/kept_disks"]
 
 # Only the owner steps a core; everybody may ask it.
 STEPS = {"gossip_step": ("peer/daemon/net/", "peer/daemon/federation/"), "mesh_step": ("peer/daemon/net/", "peer/client/setup/"),

@@ -24,7 +24,8 @@
 #define DISK_NAME          64 /* a device's name, with its NUL */
 #define DISK_PATH          128
 
-/* ---- pure: xen/disks/wire.c ------------------------------------------------------------------ */
+/* ---- pure: xen/disks/copy/wire.c
+ * ------------------------------------------------------------------ */
 
 /* An nbd request, as it arrives over the stream. The stream comes from another host, and a process
  * with root reads it, so everything in it is checked. */
@@ -127,7 +128,8 @@ int disk_area_parse(const char *line, uint64_t *first, uint64_t *written);
 
 uint64_t disk_regions(uint64_t sectors);
 
-/* ---- pure: what is wrong with this host's disk, xen/disks/damage.c --------------------------- */
+/* ---- pure: what is wrong with this host's disk, xen/disks/copy/damage.c
+ * --------------------------- */
 
 /* A disk with more damage than this can't be salvaged. */
 #define DISK_LOST_RANGES_MAX  256
@@ -148,7 +150,8 @@ struct disk_damage {
 /* Notes sectors that can't be read. False: that is more damage than can be salvaged. */
 bool disk_damage_add(struct disk_damage *d, uint64_t first, uint64_t sectors);
 
-/* ---- devices: xen/disks/dm.c, routes.c and loop.c -------------------------------------------- */
+/* ---- devices: xen/disks/kernel/dm.c, routes.c and loop.c
+ * -------------------------------------------- */
 
 /* Makes the device /dev/mapper/NAME, `linear` on the block device `below`, which must have at least
  * this many sectors. Its path is returned in path. An existing device isn't changed.
@@ -190,7 +193,8 @@ int disk_sectors(const char *path, uint64_t *sectors);
 /* Bytes in a sector of a block device; 512 for a file. */
 unsigned disk_sector_size(const char *path);
 
-/* ---- the destination of a copy: xen/disks/serve.c, signs.c and compare.c --------------------- */
+/* ---- the destination of a copy: xen/disks/copy/serve.c, signs.c and compare.c
+ * --------------------- */
 
 struct note;
 
@@ -231,7 +235,8 @@ int disk_serve_standby(int fd, int signs, const struct disk_target *to, bool *fa
  * that no bytes have, so it is written anew. */
 int disk_tell_hashes(int fd, const struct disk_target *to, char *why, size_t cap);
 
-/* ---- the source of a copy: xen/disks/copy.c -------------------------------------------------- */
+/* ---- the source of a copy: xen/disks/copy/copy.c
+ * -------------------------------------------------- */
 
 /* What a standby has to build on. The numbers are sent. */
 enum disk_base {

@@ -1,10 +1,10 @@
 /* The interface to a host's disks that migrate with their guests. It is asynchronous, as
  * hypervisor.h is.
  *
- * There are two implementations. `disk_host` (xen/disks/host.h) runs in the agent and does the work
- * in threads, with xen/disks/store.h and the kernel's device mapper, or with plain files for the
- * simulated hypervisor. `remote` (peer/common/link/client_disks.c) runs in the peer and passes
- * every operation to the agent over their link.
+ * There are two implementations. `disk_host` (xen/disks/host/host.h) runs in the agent and does the
+ * work in threads, with xen/disks/store/store.h and the kernel's device mapper, or with plain files
+ * for the simulated hypervisor. `remote` (peer/common/link/client_disks.c) runs in the peer and
+ * passes every operation to the agent over their link.
  *
  * Every operation either returns 0 and calls `done` exactly once, later and never from inside the
  * call, or it returns a vi_err and never calls `done`. Arguments are copied before the call
@@ -19,7 +19,7 @@
 #define XEN_DISKS_H
 
 #include "xen/disks/backup_wire.h"
-#include "xen/disks/store.h"
+#include "xen/disks/store/store.h"
 #include "xen/hypervisor.h"
 
 /* Disks that a host mirrors to standbys. It keeps as many standby copies for other hosts. */

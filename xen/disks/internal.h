@@ -132,7 +132,7 @@ void nbd_cut(struct nbd *n);
 void nbd_close(struct nbd *n);
 /* Lets `use` connect a free device, and returns its result. VI_EFULL: there is none. */
 int nbd_lend(int (*use)(void *arg, const char *device), void *arg, char device[DISK_PATH]);
-/* Has the kernel make /dev/nbdNUMBER, if it can. In xen/disks/nbd_add.c. */
+/* Has the kernel make /dev/nbdNUMBER, if it can. In xen/disks/kernel/nbd_add.c. */
 void nbd_add(unsigned number);
 
 /* ---- serve.c */

@@ -1,5 +1,5 @@
-/* Disks that migrate with their guests (xen/disks/host.h) in libxl's configurations: which they
- * are, how they get there, and attach and detach.
+/* Disks that migrate with their guests (xen/disks/host/host.h) in libxl's configurations: which
+ * they are, how they get there, and attach and detach.
  *
  * A configuration has only a device's path, and by the time it is used that may be another disk. So
  * whenever a guest is started, the host's disks are asked for the device of the disk's id, and they

@@ -15,7 +15,7 @@
 #include <uv.h>
 #include <xenstore.h>
 
-#include "xen/disks/host.h"
+#include "xen/disks/host/host.h"
 #include "xen/libxl/guest_memory.h"
 #include "xen/libxl/guest_own.h"
 #include "xen/libxl/steal.h"

@@ -3,7 +3,7 @@
 #define XEN_SIMULATED_INTERNAL_H
 
 #include "peer/base/rng.h"
-#include "xen/disks/host.h"
+#include "xen/disks/host/host.h"
 #include "xen/fencing.h"
 #include "xen/images.h"
 #include "xen/reply.h"

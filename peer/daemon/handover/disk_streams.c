@@ -12,7 +12,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/daemon/handover/disk_line.h"
-#include "xen/disks/blocks.h"
+#include "xen/disks/host/blocks.h"
 
 struct moving_disk {
     struct disk_move *move;

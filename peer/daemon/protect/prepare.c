@@ -1,6 +1,6 @@
 /* A standby makes room for its copy of a guest's disks. That usually lies in `disk-folder`. But if
  * the guest waits to migrate here, the copy will be its true one. Then the owner is asked first
- * where each disk wants to be (xen/disks/home.h).
+ * where each disk wants to be (xen/disks/store/home.h).
  *
  * CALL_HOME has a disk's id, and its answer the wish as a text; an empty one if there is none. */
 #include "peer/daemon/protect/internal.h"

@@ -14,7 +14,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/daemon/core/rpc_fields.h"
-#include "xen/disks/cloud_image.h"
+#include "xen/disks/image/cloud_image.h"
 
 /* It runs inside a PVH guest, and boots that by the guest's own grub.cfg. */
 #define GRUB      "/usr/lib/grub-xen/grub-i386-xen_pvh.bin"

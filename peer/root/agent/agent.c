@@ -22,7 +22,7 @@
 
 #include "peer/root/agent/links.h"
 #include "peer/base/log.h"
-#include "xen/disks/host.h"
+#include "xen/disks/host/host.h"
 #include "xen/libxl/backend.h"
 #include "xen/simulated/simulated.h"
 

@@ -8,7 +8,7 @@
 #include "peer/root/agent/tap.h"
 #include "peer/common/link/fence.h"
 #include "peer/common/link/wire.h"
-#include "xen/disks/host.h"
+#include "xen/disks/host/host.h"
 
 #define AGENT_ENVS_MAX    512 /* a domain has no more */
 #define AGENT_AT_ONCE_MAX 256 /* half of them may last, for standby copies */

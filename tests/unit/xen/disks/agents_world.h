@@ -9,7 +9,7 @@
 #include <uv.h>
 
 #include "tests/unit/xen/disks/disk_world.h"
-#include "xen/disks/host.h"
+#include "xen/disks/host/host.h"
 #include "xen/disks/internal.h"
 
 #define LASTING "/dev/lasting"

@@ -11,7 +11,7 @@
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "tests/unit/xen/disks/judging_guest.h"
-#include "xen/disks/routes.h"
+#include "xen/disks/kernel/routes.h"
 
 #define FOLDER_BYTES (16 << 20)
 #define CASE_S       120 /* a case that takes longer hangs */

@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
-#include "xen/disks/store.h"
+#include "xen/disks/store/store.h"
 
 #define BLOCK 4096
 

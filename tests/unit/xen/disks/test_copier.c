@@ -1,9 +1,9 @@
 /* What a copy sends and what it leaves out, and that the guest doesn't wait for it. */
 #include "tests/unit/xen/disks/two_files.h"
 
-#include "xen/disks/copier.h"
+#include "xen/disks/copy/copier.h"
 #include "xen/disks/internal.h"
-#include "xen/disks/zeros.h"
+#include "xen/disks/kernel/zeros.h"
 
 #define HEADS    (64 << 10) /* bytes of requests and replies, at most */
 #define PATIENCE 600

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "xen/disks/flushes.h"
+#include "xen/disks/copy/flushes.h"
 
 #define ROUND_TRIP 200
 

@@ -1,7 +1,7 @@
 /* The server to which a guest's QEMU mirrors its disk. The test is that QEMU. */
 #include "tests/unit/xen/disks/two_files.h"
 
-#include "xen/disks/qemu_server.h"
+#include "xen/disks/copy/qemu_server.h"
 
 #define GREETING 152 /* bytes */
 #define PATIENCE 600

@@ -16,7 +16,7 @@
 #include "peer/base/file.h"
 #include "peer/base/rng.h"
 #include "xen/disks/internal.h"
-#include "xen/disks/relay.h"
+#include "xen/disks/copy/relay.h"
 
 #define SECTORS  256
 #define WINDOW   32

@@ -16,7 +16,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
-#include "xen/disks/store.h"
+#include "xen/disks/store/store.h"
 
 static char folder[64], why[256];
 static struct disk_store *s;

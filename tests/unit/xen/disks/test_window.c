@@ -6,8 +6,8 @@
 #include <cmocka.h>
 
 #include "peer/base/rng.h"
-#include "xen/disks/marks.h"
-#include "xen/disks/window.h"
+#include "xen/disks/copy/marks.h"
+#include "xen/disks/copy/window.h"
 
 #define REQUEST  (512 << 10)
 #define LEAST    (4 << 20) /* the sender's own room */

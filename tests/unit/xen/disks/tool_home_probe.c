@@ -15,8 +15,8 @@
 
 #include "peer/base/rng.h"
 #include "tests/unit/xen/disks/agents_world.h"
-#include "xen/disks/qemu_job.h"
-#include "xen/disks/qmp.h"
+#include "xen/disks/copy/qemu_job.h"
+#include "xen/disks/kernel/qmp.h"
 
 #define WRITERS    4
 #define WRITE_MOST (128 << 10)

@@ -12,7 +12,7 @@
 #include "peer/base/file.h"
 #include "peer/base/rng.h"
 #include "tests/unit/xen/disks/agents_world.h"
-#include "xen/disks/routes.h"
+#include "xen/disks/kernel/routes.h"
 
 #define DEVICE      "violin-host-a"
 #define SIZE        ((size_t)32 << 20)

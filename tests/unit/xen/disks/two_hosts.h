@@ -20,7 +20,7 @@
 
 #include "peer/base/err.h"
 #include "tests/unit/folder.h"
-#include "xen/disks/host.h"
+#include "xen/disks/host/host.h"
 
 #define SECTORS 4096 /* 2 MiB: 64 regions */
 #define WAIT_MS 20000

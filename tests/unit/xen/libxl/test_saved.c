@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "tests/unit/unit.h"
-#include "xen/disks/host_internal.h"
+#include "xen/disks/host/host_internal.h"
 #include "xen/libxl/internal.h"
 
 #define DOMID 7

@@ -5,7 +5,7 @@
 
 #include "peer/base/rng.h"
 #include "tests/unit/unit.h"
-#include "xen/disks/blocks.h"
+#include "xen/disks/host/blocks.h"
 #include "xen/disks/disk.h"
 #include "xen/stream/check.h"
 #include "xen/stream/pages.h"

@@ -6,7 +6,7 @@
 #include "peer/daemon/provision/core_internal.h"
 #include "peer/daemon/provision/seed.h"
 #include "tests/unit/unit.h"
-#include "xen/disks/cloud_image.h"
+#include "xen/disks/image/cloud_image.h"
 
 #define ROUNDS 20000
 

@@ -1,0 +1,765 @@
+/* The agent's implementation of disks.h. host_internal.h says which thread does what.
+ *
+ * An operation becomes a job. The store's thread carries it out and notes which disks exist now,
+ * and then the loop calls back. If a copy of the disk is running, the operation ends that first,
+ * where it may (host_copy.c). When this is closed, running copies are stopped and waiting jobs get
+ * VI_ECANCELED. It is freed when no thread is left. */
+#include "xen/disks/host/host.h"
+
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/log.h"
+#include "xen/disks/copy/hold.h"
+#include "xen/disks/host/host_internal.h"
+
+#define TICK_MS 1000
+
+/* ---- threads and jobs */
+
+int disk_thread(pthread_t *thread, void *(*run)(void *), void *arg)
+{
+    sigset_t all, before;
+    int err;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    err = pthread_create(thread, NULL, run, arg) ? VI_ENOMEM : 0;
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return err;
+}
+
+struct disk_job *disk_job_new(struct disk_host *h, hv_done *done, void *arg, int *err)
+{
+    struct disk_job *j = NULL;
+    *err = h->closing ? VI_ECANCELED : h->n_jobs >= DISK_JOBS_MAX ? VI_EFULL : 0;
+    if (!*err)
+        j = calloc(1, sizeof *j);
+    if (!*err && !j)
+        *err = VI_ENOMEM;
+    if (!j)
+        return NULL;
+    j->host = h;
+    j->done = done;
+    j->arg = arg;
+    h->n_jobs++;
+    return j;
+}
+
+static void put_finished(struct disk_job *j)
+{
+    struct disk_host *h = j->host;
+    j->next = NULL;
+    *h->finished_last = j;
+    h->finished_last = &j->next;
+}
+
+void disk_job_submit(struct disk_job *j, void (*work)(struct disk_job *),
+                     void (*after)(struct disk_job *))
+{
+    struct disk_host *h = j->host;
+    j->work = work;
+    j->after = after;
+    pthread_mutex_lock(&h->lock);
+    if (h->ended) {
+        j->err = VI_ECANCELED;
+        put_finished(j);
+        uv_async_send(&h->wake);
+    } else {
+        j->next = NULL;
+        *h->queue_last = j;
+        h->queue_last = &j->next;
+        pthread_cond_signal(&h->work);
+    }
+    pthread_mutex_unlock(&h->lock);
+}
+
+static void *run_apart(void *arg)
+{
+    struct disk_job *j = arg;
+    struct disk_host *h = j->host;
+    j->work(j);
+    pthread_mutex_lock(&h->lock);
+    put_finished(j);
+    h->apart--;
+    uv_async_send(&h->wake);
+    pthread_mutex_unlock(&h->lock);
+    return NULL;
+}
+
+void disk_job_apart(struct disk_job *j, void (*work)(struct disk_job *),
+                    void (*after)(struct disk_job *))
+{
+    struct disk_host *h = j->host;
+    pthread_t thread;
+    j->work = work;
+    j->after = after;
+    pthread_mutex_lock(&h->lock);
+    h->apart++;
+    pthread_mutex_unlock(&h->lock);
+    if (disk_thread(&thread, run_apart, j) == 0) {
+        pthread_detach(thread);
+        return;
+    }
+    j->err = VI_ENOMEM;
+    pthread_mutex_lock(&h->lock);
+    h->apart--;
+    put_finished(j);
+    uv_async_send(&h->wake);
+    pthread_mutex_unlock(&h->lock);
+}
+
+void disk_job_done(struct disk_job *j)
+{
+    const char *why = j->why[0] || !j->err ? j->why : vi_strerror(j->err);
+    j->host->n_jobs--;
+    if (j->list_done)
+        j->list_done(j->arg, j->err, why, j->list, j->n, j->room);
+    else
+        j->done(j->arg, j->err, why);
+    free(j->list);
+    free(j);
+}
+
+void disk_job_later(struct disk_job *j, int err, const char *why)
+{
+    struct disk_host *h = j->host;
+    j->err = err;
+    j->after = NULL;
+    snprintf(j->why, sizeof j->why, "%s", why);
+    pthread_mutex_lock(&h->lock);
+    put_finished(j);
+    pthread_mutex_unlock(&h->lock);
+    uv_async_send(&h->wake);
+}
+
+/* ---- the store's thread */
+
+/* The records rarely change their places, so the search begins at `likely`. */
+static const struct disk_seen *seen_before(const struct disk_host *h, unsigned likely,
+                                           const struct vi_id *id)
+{
+    /* Nobody has looked yet whether a new disk is being copied. */
+    static const struct disk_seen never = {.use.copied = true};
+
+    for (unsigned i = 0; i < h->n_seen; i++)
+        if (vi_id_equal(&h->seen[(likely + i) % h->n_seen].record.id, id))
+            return &h->seen[(likely + i) % h->n_seen];
+    return &never;
+}
+
+/* A volume or file at its home stays the operator's to use until Violin starts a guest from it. */
+static bool wants_device(const struct disk_host *h, const struct disk_record *r)
+{
+    char name[DISK_NAME], below[DISK_PATH], why[DISK_WHY];
+
+    if (r->kind != DISK_TRUE || !disk_is_at_home(r) || h->files)
+        return disk_has_device(r);
+    disk_device_name(r->name, name);
+    return !disk_below(name, below, why, sizeof why) || disk_store_is_saved(h->store, r);
+}
+
+/* A known device isn't looked up again, until disk_host_lost_device(). */
+static void look_at_store(struct disk_host *h)
+{
+    unsigned n = disk_store_count(h->store);
+
+    for (unsigned i = 0; i < n; i++) {
+        const struct disk_record *r = disk_store_at(h->store, i);
+        char *device = h->next[i].device, below[DISK_PATH], why[DISK_WHY] = "";
+
+        h->next[i] = (struct disk_seen){.record = *r};
+        if (disk_has_device(r) && !h->files)
+            memcpy(device, seen_before(h, i, &r->id)->device, DISK_PATH);
+        if (!device[0] && wants_device(h, r) &&
+            disk_store_device(h->store, &r->id, device, below, why, sizeof why)) {
+            vi_log(VI_LOG_WARN, "disk", "%s has no device: %s", r->name, why);
+            device[0] = '\0';
+        }
+    }
+
+    pthread_mutex_lock(&h->lock);
+    for (unsigned i = 0; i < n; i++) {
+        const struct disk_seen *was = seen_before(h, i, &h->next[i].record.id);
+        if (h->next[i].device[0])
+            h->next[i].use = was->use;
+        h->next[i].use.copied = was->use.copied;
+        h->next[i].use.news = was->use.news;
+    }
+    memcpy(h->seen, h->next, n * sizeof h->seen[0]);
+    h->n_seen = n;
+    pthread_mutex_unlock(&h->lock);
+}
+
+static void *run_store(void *arg)
+{
+    struct disk_host *h = arg;
+    struct disk_job *j;
+    bool end;
+    for (;;) {
+        pthread_mutex_lock(&h->lock);
+        while (!h->queue && !h->end)
+            pthread_cond_wait(&h->work, &h->lock);
+        j = h->queue;
+        end = h->end;
+        if (j && !(h->queue = j->next))
+            h->queue_last = &h->queue;
+        if (!j)
+            h->ended = true;
+        pthread_mutex_unlock(&h->lock);
+        if (!j)
+            break;
+        if (end) {
+            j->err = VI_ECANCELED;
+        } else {
+            pthread_mutex_lock(&h->store_lock);
+            j->work(j);
+            look_at_store(h);
+            pthread_mutex_unlock(&h->store_lock);
+        }
+        pthread_mutex_lock(&h->lock);
+        put_finished(j);
+        pthread_mutex_unlock(&h->lock);
+        uv_async_send(&h->wake);
+    }
+    uv_async_send(&h->wake);
+    return NULL;
+}
+
+void disk_host_lost_device(struct disk_host *h, const struct vi_id *id)
+{
+    pthread_mutex_lock(&h->lock);
+    for (unsigned i = 0; i < h->n_seen; i++)
+        if (vi_id_equal(&h->seen[i].record.id, id))
+            h->seen[i].device[0] = '\0';
+    pthread_mutex_unlock(&h->lock);
+    look_at_store(h);
+}
+
+int disk_host_set_sector_size(struct disk_host *h, const struct vi_id *by, const struct vi_id *id,
+                              unsigned size, char *why, size_t cap)
+{
+    int err;
+    pthread_mutex_lock(&h->store_lock);
+    err = disk_store_set_sector_size(h->store, by, id, size, why, cap);
+    disk_host_lost_device(h, id);
+    pthread_mutex_unlock(&h->store_lock);
+    return err;
+}
+
+void disk_host_entries(struct disk_host *h, struct home_entries *out)
+{
+    pthread_mutex_lock(&h->lock);
+    *out = h->adopt;
+    pthread_mutex_unlock(&h->lock);
+}
+
+/* ---- operations that the store does */
+
+static void wish_for(struct disk_info *d)
+{
+    const struct disk_record *r = &d->record;
+    struct home_wish wish = {r->home, r->sectors};
+    uint64_t sectors;
+
+    if (r->kind != DISK_TRUE)
+        return;
+    if (r->below[0] &&
+        (r->home.kind == HOME_THIN || r->home.kind == HOME_QCOW2 || r->home.kind == HOME_FILE))
+        (void)home_measure(r->home.kind, r->below, &sectors, &wish.used);
+    home_wish_encode(&wish, d->wish);
+}
+
+/* The peer asks when a migration has brought all its disks. So no guest waits for their names. */
+static void list_work(struct disk_job *j)
+{
+    struct disk_host *h = j->host;
+    disk_store_refresh(h->store);
+    disk_store_tidy(h->store);
+    look_at_store(h);
+    disk_uses_tend(h);
+
+    unsigned n = disk_store_count(h->store);
+    j->room = disk_store_room(h->store);
+    j->list = calloc(DISKS_MAX, sizeof *j->list);
+    if (!j->list) {
+        j->err = VI_ENOMEM;
+        return;
+    }
+    j->n = n;
+    for (unsigned i = 0; i < n; i++) {
+        struct disk_info *d = &j->list[i];
+        char why[DISK_WHY];
+        d->record = *disk_store_at(h->store, i);
+        d->busy = disk_store_used(h->store, &d->record.id);
+        (void)disk_store_holds(h->store, &d->record.id, &d->hold, why, sizeof why);
+        d->in_file = disk_store_in_file(h->store, &d->record);
+
+        d->partial = disk_store_is_partial(h->store, &d->record.id);
+        d->missing = disk_store_is_missing(h->store, &d->record);
+        d->replaced = disk_store_seems_replaced(h->store, &d->record);
+        if (d->record.kind == DISK_TRUE)
+            d->capacity = d->replaced && !d->busy ? d->record.sectors
+                                                  : disk_store_capacity(h->store, &d->record);
+        d->since = disk_store_since(h->store, &d->record.id);
+        for (unsigned k = 0; k < h->n_seen; k++)
+            if (vi_id_equal(&h->seen[k].record.id, &d->record.id))
+                memcpy(d->device, h->seen[k].device, sizeof d->device);
+    }
+
+    disk_found_list(j);
+    for (unsigned i = 0; i < j->n; i++)
+        wish_for(&j->list[i]);
+}
+
+static void listed(struct disk_job *j)
+{
+    for (unsigned i = 0; i < j->n; i++)
+        j->list[i].busy |= disk_way_running(j->host, &j->list[i].record.id);
+    disk_job_done(j);
+}
+
+static int op_list(struct disks *s, disks_list_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = disk_job_new((struct disk_host *)s, NULL, arg, &err);
+    if (!j)
+        return err;
+    j->list_done = done;
+    disk_uses_note_copies(j->host);
+    disk_job_submit(j, list_work, listed);
+    return 0;
+}
+
+struct disk_job *disk_job_of(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
+                             hv_done *done, void *arg, int *err)
+{
+    struct disk_job *j = disk_job_new((struct disk_host *)s, done, arg, err);
+    if (!j)
+        return NULL;
+    j->handover = *handover;
+    j->id = *id;
+    return j;
+}
+
+/* The result of the disk's copy is no longer needed. */
+static void settled(struct disk_job *j)
+{
+    if (!j->err) {
+        disk_way_forget(j->host, &j->id);
+        disk_ailing_forget(j->host, &j->id);
+        disk_found_forget(j->host, &j->id);
+    }
+    disk_job_done(j);
+}
+
+static void remove_work(struct disk_job *j)
+{
+    j->err = disk_store_remove(j->host->store, &j->id, j->why, sizeof j->why);
+}
+
+static int op_remove(struct disks *s, const struct vi_id *id, hv_done *done, void *arg)
+{
+    struct disk_host *h = (struct disk_host *)s;
+    int err;
+    struct disk_job *j = disk_job_new(h, done, arg, &err);
+    if (!j)
+        return err;
+    j->id = *id;
+    if (disk_way_running(h, id))
+        disk_job_later(j, VI_ESTATE, "it is being copied");
+    else if (disk_being_made(h, id))
+        disk_job_later(j, VI_ESTATE, "it is being made");
+    else
+        disk_job_submit(j, remove_work, settled);
+    return 0;
+}
+
+static void make_work(struct disk_job *j)
+{
+    struct home_entries entries;
+    struct disk_placing placing = {.entries = &entries};
+
+    disk_host_entries(j->host, &entries);
+    j->err = disk_store_place(j->host->store, &j->handover, &j->id, j->name, j->sectors, j->base,
+                              home_wish_decode(&placing.wish, j->wish) ? &placing : NULL, j->why,
+                              sizeof j->why);
+}
+
+void disk_job_make(struct disk_job *j)
+{
+    struct disk_way *w = disk_way_of_standby(j->host, &j->id, true);
+    if (j->sectors == 0 || j->sectors > DISK_SECTORS_MAX)
+        disk_job_later(j, VI_EINVAL, "its size isn't valid");
+    else if (disk_being_made(j->host, &j->id))
+        disk_job_later(j, VI_ESTATE, "it is being made here");
+    else if (w && !vi_id_equal(&w->handover, &j->handover))
+        disk_way_stop_then(w, j, disk_job_make);
+    else
+        disk_job_submit(j, j->work, NULL);
+}
+
+static int op_place(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
+                    const char *name, uint64_t sectors, bool base, const char *wish, hv_done *done,
+                    void *arg)
+{
+    int err;
+    struct disk_job *j = disk_job_of(s, handover, id, done, arg, &err);
+    if (!j)
+        return err;
+    snprintf(j->name, sizeof j->name, "%s", name);
+    j->sectors = sectors;
+    j->base = base;
+    snprintf(j->wish, sizeof j->wish, "%s", wish);
+    j->work = make_work;
+    disk_job_make(j);
+    return 0;
+}
+
+static int op_make(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
+                   const char *name, uint64_t sectors, bool base, hv_done *done, void *arg)
+{
+    return op_place(s, handover, id, name, sectors, base, "", done, arg);
+}
+
+static void own_work(struct disk_job *j)
+{
+    j->err =
+        disk_store_own(j->host->store, &j->handover, &j->id, j->generation, j->why, sizeof j->why);
+}
+
+static void own_go(struct disk_job *j)
+{
+    disk_job_submit(j, own_work, settled);
+}
+
+static void retire_work(struct disk_job *j)
+{
+    j->err = disk_store_retire(j->host->store, &j->handover, &j->id, j->generation, j->why,
+                               sizeof j->why);
+}
+
+static void retire_go(struct disk_job *j)
+{
+    disk_job_submit(j, retire_work, settled);
+}
+
+static void discard_work(struct disk_job *j)
+{
+    j->err = disk_store_discard(j->host->store, &j->handover, &j->id, j->why, sizeof j->why);
+}
+
+static void discard_go(struct disk_job *j)
+{
+    disk_job_submit(j, discard_work, settled);
+}
+
+static int op_own(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
+                  uint64_t generation, hv_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = disk_job_of(s, handover, id, done, arg, &err);
+    if (!j)
+        return err;
+    j->generation = generation;
+    disk_way_end_then(j, false, own_go);
+    return 0;
+}
+
+static int op_retire(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
+                     uint64_t generation, hv_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = disk_job_of(s, handover, id, done, arg, &err);
+    if (!j)
+        return err;
+    j->generation = generation;
+    disk_way_end_then(j, !disk_way_of_standby(j->host, id, true), retire_go);
+    return 0;
+}
+
+static int op_discard(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
+                      hv_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = disk_job_of(s, handover, id, done, arg, &err);
+    if (!j)
+        return err;
+    disk_way_end_then(j, false, discard_go);
+    return 0;
+}
+
+/* ---- life */
+
+static void handle_closed(uv_handle_t *handle)
+{
+    struct disk_host *h = handle->data;
+    if (--h->handles)
+        return;
+    disk_ways_free(h);
+    disk_store_close(h->store);
+    images_free(h->images);
+    pthread_mutex_destroy(&h->lock);
+    pthread_mutex_destroy(&h->images_lock);
+    pthread_mutex_destroy(&h->store_lock);
+    pthread_cond_destroy(&h->work);
+    free(h);
+}
+
+static void close_handles(struct disk_host *h)
+{
+    uv_close((uv_handle_t *)&h->wake, handle_closed);
+    uv_close((uv_handle_t *)&h->tick, handle_closed);
+    if (h->foreign.data)
+        uv_close((uv_handle_t *)&h->foreign, handle_closed);
+}
+
+static void disk_host_try_end(struct disk_host *h)
+{
+    bool over;
+    if (!h->closing || h->n_running || h->n_jobs || uv_is_closing((uv_handle_t *)&h->wake))
+        return;
+    pthread_mutex_lock(&h->lock);
+    over = h->ended && !h->apart && !h->finished;
+    pthread_mutex_unlock(&h->lock);
+    if (!over)
+        return;
+    pthread_join(h->thread, NULL);
+    close_handles(h);
+}
+
+static void on_wake(uv_async_t *wake)
+{
+    struct disk_host *h = wake->data;
+    struct disk_job *j, *next;
+    pthread_mutex_lock(&h->lock);
+    j = h->finished;
+    h->finished = NULL;
+    h->finished_last = &h->finished;
+    pthread_mutex_unlock(&h->lock);
+    for (; j; j = next) {
+        next = j->next;
+        if (j->after)
+            j->after(j);
+        else
+            disk_job_done(j);
+    }
+    disk_ways_look(h);
+    disk_makings_look(h);
+    disk_host_try_end(h);
+}
+
+static void on_tick(uv_timer_t *tick)
+{
+    disk_ways_late(tick->data);
+    disk_ways_check_foreign(tick->data);
+}
+
+static void on_foreign(uv_poll_t *poll, int status, int events)
+{
+    struct disk_host *h = poll->data;
+
+    (void)status;
+    (void)events;
+    if (!foreign_poll(disk_store_foreign(h->store)))
+        return;
+    disk_ways_check_foreign(h);
+    disk_uses_tend_soon(h);
+}
+
+static void op_close(struct disks *s)
+{
+    struct disk_host *h = (struct disk_host *)s;
+    if (h->closing)
+        return;
+    h->closing = true;
+    disk_ways_stop(h);
+    pthread_mutex_lock(&h->lock);
+    h->end = true;
+    pthread_cond_signal(&h->work);
+    pthread_mutex_unlock(&h->lock);
+}
+
+static const struct disks_ops ops = {
+    .list = op_list,
+    .create = disk_make_create,
+    .convert = disk_make_convert,
+    .adopt = disk_make_adopt,
+    .remove = op_remove,
+    .grow = disk_make_grow,
+    .revive = disk_make_revive,
+    .set_worth = disk_make_set_worth,
+    .backup = disk_backup,
+    .restore = disk_restore,
+    .mirror = disk_way_mirror,
+    .salvage = disk_way_salvage,
+    .finish = disk_way_finish,
+    .unmirror = disk_way_unmirror,
+    .retire = op_retire,
+    .make = op_make,
+    .place = op_place,
+    .serve = disk_way_serve,
+    .complete = disk_way_complete,
+    .own = op_own,
+    .discard = op_discard,
+    .lend = disk_lend,
+    .standby_make = disk_standby_make,
+    .standby_place = disk_standby_place,
+    .standby_mirror = disk_way_standby_mirror,
+    .standby_serve = disk_way_standby_serve,
+    .standby_step = disk_standby_step,
+    .close = op_close,
+};
+
+/* If others than root could write to the folder, its records could not be trusted. */
+static int check_folder(const char *folder, char *why, size_t cap)
+{
+    struct stat st;
+    if ((mkdir(folder, 0700) && errno != EEXIST) || lstat(folder, &st)) {
+        snprintf(why, cap, "%s: %s; set disk-folder", folder, strerror(errno));
+        return VI_EIO;
+    }
+    if (S_ISDIR(st.st_mode) && st.st_uid == geteuid() && !(st.st_mode & (S_IWGRP | S_IWOTH)))
+        return 0;
+    snprintf(why, cap, "%s: not a folder that only root can write to; fix that, or set disk-folder",
+             folder);
+    return VI_EREFUSED;
+}
+
+static void set_adopt(struct disk_host *h, const char *const *folders, unsigned n)
+{
+    pthread_mutex_lock(&h->lock);
+    h->adopt.n = 0;
+    for (unsigned i = 0; i < n && h->adopt.n < HOME_ENTRIES_MAX; i++)
+        if ((size_t)snprintf(h->adopt.at[h->adopt.n], HOME_ENTRY, "%s", folders[i]) < HOME_ENTRY)
+            h->adopt.n++;
+    pthread_mutex_unlock(&h->lock);
+}
+
+void disk_host_allow(struct disks *s, const struct allowed *allowed)
+{
+    struct disk_host *h = (struct disk_host *)s;
+    const char *folders[ALLOWED_MAX];
+
+    set_adopt(h, folders, allowed_pointers(&allowed->disk_adopt, folders));
+    images_set_folders(h->images, folders, allowed_pointers(&allowed->image_dirs, folders));
+}
+
+static int take_config(struct disk_host *h, const struct disk_host_config *cfg, char *why,
+                       size_t cap)
+{
+    snprintf(why, cap, "disk-folder: the path is too long");
+    if ((size_t)snprintf(h->folder, sizeof h->folder, "%s", cfg->folder) >=
+        sizeof h->folder - VI_ID_TEXT - 8)
+        return VI_EINVAL;
+    set_adopt(h, cfg->adopt_folders, cfg->n_adopt_folders);
+    h->files = cfg->files;
+    h->users = cfg->users;
+    h->images = images_new(cfg->image_folders, cfg->n_image_folders);
+    if (!h->images) {
+        snprintf(why, cap, "out of memory");
+        return VI_ENOMEM;
+    }
+    return check_folder(h->folder, why, cap);
+}
+
+/* Waits for the suspensions that an earlier agent has begun, and frees what they wait for. */
+static void await_suspensions(const struct disk_host *h)
+{
+    const useconds_t look_again = 50 * VI_MSEC;
+
+    if (dm_is_suspending())
+        vi_log(VI_LOG_INFO, "disk", "waiting for a disk that an earlier agent was suspending");
+    for (; dm_is_suspending(); usleep(look_again))
+        for (unsigned i = 0; i < disk_store_count(h->store); i++) {
+            const struct disk_record *r = disk_store_at(h->store, i);
+            char name[DISK_NAME];
+
+            disk_device_name(r->name, name);
+            if (disk_has_device(r))
+                hold_unblock(name, r->sectors);
+        }
+}
+
+/* Makes the devices. If an earlier agent has left a mirror, its other end is lost, so it is
+ * ended. One that holds stays: its standby copy may still count as whole. */
+static void open_devices(struct disk_host *h)
+{
+    if (h->files)
+        disk_store_plain_files(h->store);
+    else
+        await_suspensions(h);
+    disk_store_set_users(h->store, h->users);
+    disk_store_learn_identities(h->store);
+    disk_store_tidy(h->store);
+    look_at_store(h);
+    for (unsigned i = 0; i < h->n_seen && !h->files; i++) {
+        char name[DISK_NAME], why[DISK_WHY] = "";
+        enum disk_hold hold;
+        disk_device_name(h->seen[i].record.name, name);
+        if (h->seen[i].device[0] && (disk_holds(name, &hold, why, sizeof why) ||
+                                     (hold == DISK_FREE ? disk_settle : routes_inherit_hold)(
+                                         name, h->seen[i].record.sectors, why, sizeof why)))
+            vi_log(VI_LOG_WARN, "disk", "%s: a mirror can't be ended: %s", h->seen[i].record.name,
+                   why);
+    }
+
+    /* Simulated guests haven't opened their files yet. */
+    disk_uses_note_copies(h);
+    if (!h->files)
+        disk_uses_tend(h);
+}
+
+/* Without it, the next tick or list notices the same. */
+static void poll_foreign(struct disk_host *h)
+{
+    if (uv_poll_init(h->loop, &h->foreign, foreign_fd(disk_store_foreign(h->store))))
+        return;
+    h->foreign.data = h;
+    h->handles++;
+    uv_poll_start(&h->foreign, UV_READABLE, on_foreign);
+    uv_unref((uv_handle_t *)&h->foreign);
+}
+
+struct disks *disk_host_open(uv_loop_t *loop, const struct disk_host_config *cfg, char *why,
+                             size_t cap)
+{
+    struct disk_host *h = calloc(1, sizeof *h);
+    snprintf(why, cap, "out of memory");
+    if (!h)
+        return NULL;
+    h->disks.ops = &ops;
+    h->loop = loop;
+    h->queue_last = &h->queue;
+    h->finished_last = &h->finished;
+    pthread_mutex_init(&h->lock, NULL);
+    pthread_mutex_init(&h->images_lock, NULL);
+    pthread_mutex_init(&h->store_lock, NULL);
+    pthread_cond_init(&h->work, NULL);
+    if (take_config(h, cfg, why, cap) || !(h->store = disk_store_open(h->folder, why, cap)))
+        goto fail;
+    open_devices(h);
+    h->wake.data = h->tick.data = h;
+    if (uv_async_init(loop, &h->wake, on_wake))
+        goto fail;
+    uv_timer_init(loop, &h->tick);
+    uv_timer_start(&h->tick, on_tick, TICK_MS, TICK_MS);
+    uv_unref((uv_handle_t *)&h->tick);
+    h->handles = 2;
+    poll_foreign(h);
+    if (disk_thread(&h->thread, run_store, h) == 0)
+        return &h->disks;
+    snprintf(why, cap,
+             "can't start the thread that manages the writable disks: is there not enough memory?");
+    close_handles(h);
+    return NULL;
+fail:
+    disk_store_close(h->store);
+    images_free(h->images);
+    free(h);
+    return NULL;
+}

@@ -1,0 +1,396 @@
+/* Sends a guest's disks as they were at one instant. See disks.h and host_set.h.
+ *
+ * Each disk gets a room and a snapshot, and then all snapshots are taken together. Each is read
+ * twice, because an archive names a file's holes before its data. The snapshots are removed before
+ * the last record is sent.
+ *
+ * A room is a disk that is never committed, so the next agent removes one that this one leaves. */
+#include <errno.h>
+#include <fcntl.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "peer/base/file.h"
+#include "xen/disks/host/host_set.h"
+#include "xen/disks/kernel/zeros.h"
+
+#define ROOM_LEAST ((uint64_t)(1 << 30) / DISK_SECTOR)
+#define ROOM_PART  5 /* by default a snapshot has room for a fifth of its disk */
+#define LOOK_EVERY VI_SEC
+
+static bool fail_disk(struct disk_set_work *w, unsigned i, int err, const char *why)
+{
+    return disk_set_fail(w, err, "disk %s: %s", w->saving[i].name, why);
+}
+
+/* ---- preparing, in the store's thread */
+
+static uint64_t least(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* Unless the operator says how much, half of the host's room stays free. */
+static uint64_t room_for(const struct disk_set_work *w, unsigned i, uint64_t available)
+{
+    uint64_t sectors = w->set.disk[i].sectors, room = w->set.room;
+    if (!room) {
+        room = sectors / ROOM_PART > ROOM_LEAST ? sectors / ROOM_PART : ROOM_LEAST;
+        room = least(room, available / 2 / w->set.n);
+    }
+    return (least(room, sectors - 1) / SNAPSHOT_CHUNK + 1) * SNAPSHOT_CHUNK;
+}
+
+static bool make_room(struct disk_set_work *w, unsigned i, uint64_t available)
+{
+    struct disk_store *store = w->job->host->store;
+    struct snapshot *s = &w->saving[i].snapshot;
+    char name[VI_ID_TEXT], why[DISK_WHY];
+    struct vi_id id;
+
+    randombytes_buf(id.b, sizeof id.b);
+    s->room_sectors = room_for(w, i, available);
+    int err = disk_store_begin(store, &w->made[i], &id, vi_id_format(&id, name), s->room_sectors,
+                               why, sizeof why);
+    if (err == VI_EFULL)
+        return fail_disk(w, i, err,
+                         "`disk-folder` has no room for its snapshot: try a smaller `--room`");
+    if (err)
+        return fail_disk(w, i, err, why);
+
+    w->n_made++;
+    disk_store_bytes(store, &w->made[i], s->room);
+    return true;
+}
+
+/* Such a guest's writes pass by the snapshot. */
+static bool has_no_direct_user(struct disk_set_work *w, unsigned i, const struct disk_record *r)
+{
+    const struct disk_users *users = w->job->host->users;
+    struct disk_user user;
+    char why[DISK_WHY];
+
+    if (!users || !r->below[0] || users->find(r->below, &user, why, sizeof why) == VI_ENOTFOUND)
+        return true;
+    snprintf(why, sizeof why, "a guest uses %s directly", r->below);
+    return fail_disk(w, i, VI_EUNSUPPORTED, why);
+}
+
+static bool look_up(struct disk_set_work *w, unsigned i)
+{
+    struct disk_host *h = w->job->host;
+    const struct disk_record *r = disk_store_find(h->store, &w->set.disk[i].id);
+    struct disk_saving *k = &w->saving[i];
+    char why[DISK_WHY], device[DISK_PATH], bytes[DISK_PATH * 2];
+    enum disk_hold hold;
+
+    if (!r || r->kind != DISK_TRUE)
+        return disk_set_fail(w, VI_ENOTFOUND, "this host hasn't the true copy of one of its disks");
+    memcpy(k->name, r->name, sizeof k->name);
+    if (r->sectors != w->set.disk[i].sectors)
+        return fail_disk(w, i, VI_EAGAIN, "it has just grown: try again");
+    if (disk_store_holds(h->store, &r->id, &hold, why, sizeof why) ||
+        hold != (k->mirrored ? DISK_HELD : DISK_FREE))
+        return fail_disk(w, i, VI_EAGAIN, "its standby copy is being made or given up: try again");
+    if (!has_no_direct_user(w, i, r))
+        return false;
+
+    int err = disk_host_check_source(h, r, k->mirrored, why, sizeof why);
+    if (err)
+        return fail_disk(w, i, err, why);
+
+    k->sector_size = disk_store_sector_size(h->store, r);
+    k->snapshot.sectors = r->sectors;
+    k->snapshot.holds = k->mirrored;
+    disk_store_bytes(h->store, r, bytes);
+    if (disk_store_in_file(h->store, r))
+        k->file = zeros_open_holes(bytes, NULL);
+    if (h->files) {
+        memcpy(k->snapshot.below, bytes, sizeof bytes);
+        return true;
+    }
+
+    disk_device_name(r->name, k->snapshot.device);
+    k->own_device =
+        disk_is_at_home(r) && disk_below(k->snapshot.device, device, why, sizeof why) != 0;
+    err = disk_store_device(h->store, &r->id, device, k->snapshot.below, why, sizeof why);
+    return !err || fail_disk(w, i, err, why);
+}
+
+static void prepare(struct disk_job *j)
+{
+    struct disk_set_work *w = j->set;
+    uint64_t available = disk_store_room(j->host->store);
+    char why[DISK_WHY] = "";
+
+    for (unsigned i = 0; i < w->set.n && !j->err && look_up(w, i); i++) {
+        if (!make_room(w, i, available))
+            return;
+        w->saving[i].begun = true;
+        int err = (j->host->files ? snapshot_plain_open : snapshot_prepare)(&w->saving[i].snapshot,
+                                                                            why, sizeof why);
+        if (err)
+            fail_disk(w, i, err, why);
+    }
+}
+
+/* ---- reading */
+
+static bool check_snapshots(struct disk_set_work *w)
+{
+    char why[DISK_WHY] = SNAPSHOT_FULL;
+    w->checked_at = vi_clock_boottime();
+
+    for (unsigned i = 0; i < w->set.n; i++) {
+        struct snapshot *s = &w->saving[i].snapshot;
+        int err;
+        if (w->job->host->files) {
+            pthread_mutex_lock(&w->plain);
+            err = s->lost ? VI_EFULL : 0;
+            pthread_mutex_unlock(&w->plain);
+        } else {
+            err = snapshot_check(s, why, sizeof why);
+        }
+        if (err)
+            return fail_disk(w, i, err, why);
+    }
+    return true;
+}
+
+static bool may_go_on(struct disk_set_work *w)
+{
+    if (w->gives_way)
+        return disk_set_fail(w, VI_ECANCELED,
+                             "the guest needs a new standby copy, which comes first: try again");
+    return disk_set_agent_stays(w) &&
+           (vi_clock_boottime() - w->checked_at < LOOK_EVERY || check_snapshots(w));
+}
+
+static bool read_at(struct disk_set_work *w, unsigned i, size_t len, uint64_t at)
+{
+    const struct snapshot *s = &w->saving[i].snapshot;
+    bool well;
+    if (!may_go_on(w))
+        return false;
+
+    if (w->job->host->files) {
+        pthread_mutex_lock(&w->plain);
+        well = snapshot_plain_read(s, w->data, len, at);
+        pthread_mutex_unlock(&w->plain);
+    } else {
+        well = file_read_all_at(s->fd, w->data, len, at);
+    }
+    if (!well && check_snapshots(w))
+        disk_set_fail(w, VI_EIO, "disk %s can't be read at %llu MiB", w->saving[i].name,
+                      (unsigned long long)(at >> 20));
+    return well;
+}
+
+/* ---- ending the snapshots */
+
+static void end_snapshots(struct disk_set_work *w)
+{
+    struct disk_host *h = w->job->host;
+    char why[DISK_WHY];
+
+    if (w->let_go)
+        return;
+    for (unsigned i = 0; i < w->set.n; i++) {
+        struct disk_saving *k = &w->saving[i];
+        if (k->begun && h->files) {
+            pthread_mutex_lock(&w->plain);
+            snapshot_plain_close(&k->snapshot);
+            pthread_mutex_unlock(&w->plain);
+        } else if (k->begun) {
+            snapshot_end(&k->snapshot, &h->store_lock, disk_set_agent_ends(w));
+        }
+        if (k->file >= 0)
+            close(k->file);
+    }
+
+    pthread_mutex_lock(&h->store_lock);
+    for (; w->n_made; w->n_made--)
+        disk_store_abandon(h->store, &w->made[w->n_made - 1]);
+    for (unsigned i = 0; i < w->set.n; i++) {
+        const struct vi_id *id = &w->set.disk[i].id;
+        if (w->saving[i].own_device && !disk_store_release(h->store, id, why, sizeof why))
+            disk_host_lost_device(h, id);
+    }
+    pthread_mutex_unlock(&h->store_lock);
+    w->let_go = true;
+}
+
+/* ---- sending */
+
+/* After a failure the guest gets rid of its snapshots at once. The record is still finished, so
+ * that the command can be told the reason when it reads on. */
+static bool waits_for_command(struct disk_set_work *w)
+{
+    if (!w->let_go && !may_go_on(w))
+        end_snapshots(w);
+    return disk_set_agent_stays(w);
+}
+
+static bool send_record(struct disk_set_work *w, struct backup_record r, void *bytes)
+{
+    uint8_t head[BACKUP_HEAD];
+    backup_record_encode(head, &r);
+    w->sent_at = vi_clock_boottime();
+    w->torn = !disk_set_transfer(w, true, head, sizeof head, waits_for_command) ||
+              !disk_set_transfer(w, true, bytes, backup_record_bytes(&r), waits_for_command);
+    return !w->job->err;
+}
+
+/* Which grains of a disk have data. */
+struct map {
+    unsigned disk;
+    uint64_t size, grain; /* bytes */
+    uint8_t *bits;
+};
+
+static bool has_data(const struct map *m, uint64_t at)
+{
+    return m->bits[at / m->grain / 8] & 1U << at / m->grain % 8;
+}
+
+/* What is a hole now was one at the instant, because nothing is discarded under a snapshot. */
+static uint64_t skip_hole(int file, const struct map *m, uint64_t at)
+{
+    uint64_t data = at + zeros_hole_at(file, at);
+    return data < m->size ? data / m->grain * m->grain : m->size;
+}
+
+static bool search(struct disk_set_work *w, struct map *m)
+{
+    for (uint64_t at = 0; (at = skip_hole(w->saving[m->disk].file, m, at)) < m->size;) {
+        size_t len = least(m->size - at, BACKUP_DATA_MAX);
+        if (!read_at(w, m->disk, len, at))
+            return false;
+
+        for (size_t in = 0; in < len; in += m->grain) {
+            uint64_t grain = (at + in) / m->grain;
+            if (!vi_all_zeros(w->data + in, least(len - in, m->grain)))
+                m->bits[grain / 8] |= (uint8_t)(1U << grain % 8);
+        }
+        at += len;
+        if (vi_clock_boottime() - w->sent_at >= LOOK_EVERY &&
+            !send_record(w, (struct backup_record){BACKUP_SEARCHED, m->disk, 0, at}, NULL))
+            return false;
+        if (at == m->size)
+            break;
+    }
+    return true;
+}
+
+/* Sends a record of this kind for each run of grains with data. */
+static bool send_runs(struct disk_set_work *w, const struct map *m, enum backup_kind kind)
+{
+    for (uint64_t at = 0, end; at < m->size; at = end) {
+        end = at + m->grain;
+        if (!has_data(m, at))
+            continue;
+        while (end < m->size && end - at < BACKUP_DATA_MAX && has_data(m, end))
+            end += m->grain;
+
+        struct backup_record r = {kind, m->disk, (uint32_t)(least(end, m->size) - at), at};
+        if ((kind == BACKUP_DATA && !read_at(w, m->disk, r.length, at)) ||
+            !send_record(w, r, w->data))
+            return false;
+    }
+    return true;
+}
+
+static bool send_disk(struct disk_set_work *w, unsigned i)
+{
+    uint64_t sectors = w->set.disk[i].sectors;
+    struct map m = {i, sectors * DISK_SECTOR, backup_grain(sectors),
+                    calloc(BACKUP_GRAINS_MAX / 8, 1)};
+    struct backup_record disk = {BACKUP_DISK, i, w->saving[i].sector_size, m.size};
+    if (!m.bits)
+        return disk_set_fail(w, VI_ENOMEM, "out of memory");
+
+    bool well = search(w, &m) && send_runs(w, &m, BACKUP_EXTENT) && send_record(w, disk, NULL) &&
+                send_runs(w, &m, BACKUP_DATA);
+    free(m.bits);
+    return well;
+}
+
+static bool take(struct disk_set_work *w)
+{
+    struct disk_host *h = w->job->host;
+    struct snapshot *all[BACKUP_DISKS_MAX];
+    char why[DISK_WHY];
+
+    for (unsigned i = 0; i < w->set.n; i++)
+        all[i] = &w->saving[i].snapshot;
+    int err = h->files ? 0 : snapshots_take(all, w->set.n, &h->store_lock, why, sizeof why);
+    return !err || disk_set_fail(w, err, "%s", why);
+}
+
+/* A stopped guest may have been started with `xl` meanwhile. */
+static void check_users(struct disk_set_work *w)
+{
+    struct disk_host *h = w->job->host;
+    pthread_mutex_lock(&h->store_lock);
+    for (unsigned i = 0; i < w->set.n; i++) {
+        const struct disk_record *r = disk_store_find(h->store, &w->set.disk[i].id);
+        if (r)
+            (void)has_no_direct_user(w, i, r);
+    }
+    pthread_mutex_unlock(&h->store_lock);
+}
+
+static void run(struct disk_job *j)
+{
+    struct disk_set_work *w = j->set;
+    bool well = !j->err && take(w);
+
+    for (unsigned i = 0; i < w->set.n && well; i++)
+        well = send_disk(w, i);
+    if (well && check_snapshots(w))
+        check_users(w);
+    end_snapshots(w);
+
+    struct backup_record last = {.kind = j->err ? BACKUP_FAILED : BACKUP_DONE};
+    last.length = j->err ? (uint32_t)strnlen(j->why, BACKUP_TEXT_MAX) : 0;
+    if (!w->torn)
+        (void)send_record(w, last, j->why);
+}
+
+/* ---- in the loop's thread */
+
+/* Simulated guests write in this thread, so this is one instant for them. */
+static void prepared(struct disk_job *j)
+{
+    for (unsigned i = 0; i < j->set->set.n && j->host->files && !j->err; i++)
+        snapshot_plain_take(&j->set->saving[i].snapshot);
+    disk_job_apart(j, run, disk_set_end);
+}
+
+int disk_backup(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg)
+{
+    struct disk_host *h = (struct disk_host *)s;
+    bool copied = false;
+    int err;
+
+    for (unsigned i = 0; i < set->n; i++)
+        copied |= disk_way_of_successor(h, &set->disk[i].id) ||
+                  (disk_way_running(h, &set->disk[i].id) &&
+                   !disk_way_of_standby(h, &set->disk[i].id, false));
+    struct disk_set_work *w = disk_set_begin(s, set, fd, done, arg, &err);
+    if (!w)
+        return err;
+
+    if (copied)
+        disk_set_fail(w, VI_EAGAIN, "a disk of it is being copied: try again");
+    for (unsigned i = 0; i < w->set.n; i++) {
+        struct disk_saving *k = &w->saving[i];
+        k->file = k->snapshot.fd = k->snapshot.room_fd = -1;
+        k->mirrored = disk_way_of_standby(h, &set->disk[i].id, false) != NULL;
+    }
+    disk_job_submit(w->job, prepare, prepared);
+    return 0;
+}

@@ -1,0 +1,556 @@
+/* Makes disks for operators: of zeros, from an image, or from an existing device or file (adopt).
+ * It also enlarges and revives them. See disks.h.
+ *
+ * From an image: the store's thread allocates the file. A thread of its own copies the image, which
+ * may take long, and checks its hash meanwhile. The record is written last. Without a record there
+ * is no disk, so a crash leaves nothing.
+ *
+ * From then on root writes to an adopted device or file for a guest. So nobody else may be able to
+ * replace it, be it with a link, a second name, or write access to its folder. And nobody else may
+ * be using it. */
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+#include "peer/base/file.h"
+#include "xen/disks/image/cloud_image.h"
+#include "xen/disks/image/convert.h"
+#include "xen/disks/host/host_internal.h"
+#include "xen/disks/internal.h"
+#include "xen/disks/kernel/zeros.h"
+
+#define CHUNK (1 << 20)
+
+static int said(struct disk_job *j, int err, const char *what)
+{
+    snprintf(j->why, sizeof j->why, "%.100s: %s", j->path[0] ? j->path : j->name, what);
+    return err;
+}
+
+/* Such a file would give its guest a header instead of a disk. */
+static int check_raw(struct disk_job *j, int fd)
+{
+    const char *format = home_other_format(fd);
+    char text[128];
+
+    if (!format)
+        return 0;
+    snprintf(text, sizeof text,
+             "it looks like %s, not raw; `qemu-img convert -f %s -O raw` converts it", format,
+             format);
+    return said(j, VI_EINVAL, text);
+}
+
+/* ---- from an image */
+
+static int open_image(struct disk_job *j, uint64_t *size)
+{
+    struct disk_host *h = j->host;
+    int fd;
+
+    pthread_mutex_lock(&h->images_lock);
+    fd = images_read(h->images, j->hash, size);
+    if (fd < 0) { /* the image may be new */
+        (void)images_refresh(h->images);
+        fd = images_read(h->images, j->hash, size);
+    }
+    pthread_mutex_unlock(&h->images_lock);
+    return fd < 0 ? said(j, VI_ENOTFOUND, "this host has no such image") : fd;
+}
+
+/* Skips zeros, since the file is full of them. */
+static bool put(int to, const uint8_t *data, size_t len, uint64_t at)
+{
+    return vi_all_zeros(data, len) || file_write_all_at(to, data, len, at);
+}
+
+/* Reports the progress. False: the host's disks are being closed. */
+static bool go_on(struct disk_job *j, uint64_t written, uint64_t of)
+{
+    struct disk_host *h = j->host;
+    bool on;
+    pthread_mutex_lock(&h->lock);
+    j->written = written / 512;
+    j->to_write = (of + 511) / 512;
+    on = !h->end;
+    uv_async_send(&h->wake);
+    pthread_mutex_unlock(&h->lock);
+    return on;
+}
+
+static int copy_bytes(struct disk_job *j, int from, int to, uint64_t size)
+{
+    crypto_generichash_state state;
+    uint8_t hash[HV_HASH_SIZE], *data = malloc(CHUNK);
+    uint64_t at = 0;
+    int err = data ? 0 : VI_ENOMEM;
+    crypto_generichash_init(&state, NULL, 0, sizeof hash);
+    while (!err && at < size) {
+        size_t n = size - at < CHUNK ? (size_t)(size - at) : CHUNK;
+        if (!file_read_all(from, data, n)) {
+            err = said(j, VI_EIO, "the image can't be read");
+        } else {
+            crypto_generichash_update(&state, data, n);
+            err = put(to, data, n, at) ? 0
+                                       : said(j, VI_EIO, "the image can't be written to the disk");
+            at += n;
+        }
+        if (!err && !go_on(j, at, size))
+            err = VI_ECANCELED;
+    }
+    crypto_generichash_final(&state, hash, sizeof hash);
+    if (!err && memcmp(hash, j->hash, sizeof hash) != 0)
+        err = said(j, VI_ENOTFOUND, "the image was changed while it was copied");
+    if (!err && fsync(to))
+        err = said(j, VI_EIO, strerror(errno));
+    free(data);
+    return err;
+}
+
+static bool converted(void *arg, unsigned percent)
+{
+    struct disk_job *j = arg;
+    return go_on(j, j->sectors * 512 / 100 * percent, j->sectors * 512);
+}
+
+/* The daemon's word doesn't count: what the image is, is judged here again. */
+static int check_image(struct disk_job *j, int fd, uint64_t size, struct cloud_image *image)
+{
+    const char *refusal = j->converts ? cloud_image_read(fd, size, image) : NULL;
+
+    if (refusal)
+        return said(j, VI_EINVAL, refusal);
+    if (image->bytes > j->sectors * 512)
+        return said(j, VI_EINVAL, "the image is larger than the disk");
+    return j->converts ? 0 : check_raw(j, fd);
+}
+
+static int convert(struct disk_job *j, int from, int to)
+{
+    struct stat before, after;
+    int err = fstat(from, &before) ? said(j, VI_EIO, "the image can't be read")
+                                   : convert_qcow2(from, to, converted, j, j->why, sizeof j->why);
+
+    if (!err && (fstat(from, &after) || after.st_mtim.tv_sec != before.st_mtim.tv_sec ||
+                 after.st_mtim.tv_nsec != before.st_mtim.tv_nsec))
+        return said(j, VI_ENOTFOUND, "the image was changed while it was converted");
+    return err;
+}
+
+static void fill_work(struct disk_job *j)
+{
+    char path[DISK_PATH * 2];
+    uint64_t size = 0;
+    int from = open_image(j, &size), to;
+    if (from < 0) {
+        j->err = from;
+        return;
+    }
+    struct cloud_image image = {.bytes = size};
+    j->err = check_image(j, from, size, &image);
+    if (j->err) {
+        close(from);
+        return;
+    }
+    disk_store_bytes(j->host->store, &j->record, path); /* uses only fields that never change */
+    to = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+    j->err = to < 0        ? said(j, VI_EIO, strerror(errno))
+             : image.qcow2 ? convert(j, from, to)
+                           : copy_bytes(j, from, to, size);
+    if (to >= 0)
+        close(to);
+    close(from);
+}
+
+/* ---- create */
+
+static void made(struct disk_job *j)
+{
+    for (struct disk_job **p = &j->host->making; *p; p = &(*p)->next_making)
+        if (*p == j) {
+            *p = j->next_making;
+            break;
+        }
+    disk_job_done(j);
+}
+
+static void create_work(struct disk_job *j)
+{
+    j->err = disk_store_create(j->host->store, &j->id, j->name, j->sectors, j->why, sizeof j->why);
+}
+
+static void begin_work(struct disk_job *j)
+{
+    j->err = disk_store_begin(j->host->store, &j->record, &j->id, j->name, j->sectors, j->why,
+                              sizeof j->why);
+}
+
+static void end_work(struct disk_job *j)
+{
+    if (j->err)
+        disk_store_abandon(j->host->store, &j->record);
+    else
+        j->err = disk_store_commit(j->host->store, &j->record, j->why, sizeof j->why);
+}
+
+static void filled(struct disk_job *j)
+{
+    disk_job_submit(j, end_work, made);
+}
+
+static void begun(struct disk_job *j)
+{
+    if (j->err)
+        made(j);
+    else
+        disk_job_apart(j, fill_work, filled);
+}
+
+bool disk_being_made(struct disk_host *h, const struct vi_id *id)
+{
+    for (struct disk_job *j = h->making; j; j = j->next_making)
+        if (vi_id_equal(&j->id, id))
+            return true;
+    return disk_in_set(h, id, true);
+}
+
+static bool name_being_made(struct disk_host *h, const char *name)
+{
+    for (struct disk_job *j = h->making; j; j = j->next_making)
+        if (strcmp(j->name, name) == 0)
+            return true;
+    return false;
+}
+
+static struct disk_job *new_job(struct disks *s, const struct vi_id *id, const char *name,
+                                hv_done *done, void *arg, int *err)
+{
+    struct disk_job *j = disk_job_new((struct disk_host *)s, done, arg, err);
+    if (!j)
+        return NULL;
+    j->id = *id;
+    snprintf(j->name, sizeof j->name, "%s", name);
+    return j;
+}
+
+static int create(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
+                  const uint8_t image[HV_HASH_SIZE], bool converts, disks_progress *progress,
+                  hv_done *done, void *arg)
+{
+    struct disk_host *h = (struct disk_host *)s;
+    int err;
+    struct disk_job *j = new_job(s, id, name, done, arg, &err);
+    if (!j)
+        return err;
+    j->sectors = sectors;
+    j->progress = progress;
+    if (disk_being_made(h, id) || name_being_made(h, name)) {
+        disk_job_later(j, VI_EEXIST, "a disk with this name is being made already");
+        return 0;
+    }
+    j->next_making = h->making;
+    h->making = j;
+    j->has_image = image != NULL;
+    j->converts = converts;
+    if (image)
+        memcpy(j->hash, image, sizeof j->hash);
+    disk_job_submit(j, image ? begin_work : create_work, image ? begun : made);
+    return 0;
+}
+
+int disk_make_create(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
+                     const uint8_t image[HV_HASH_SIZE], disks_progress *progress, hv_done *done,
+                     void *arg)
+{
+    return create(s, id, name, sectors, image, false, progress, done, arg);
+}
+
+int disk_make_convert(struct disks *s, const struct vi_id *id, const char *name, uint64_t sectors,
+                      const uint8_t image[HV_HASH_SIZE], disks_progress *progress, hv_done *done,
+                      void *arg)
+{
+    return create(s, id, name, sectors, image, true, progress, done, arg);
+}
+
+void disk_makings_look(struct disk_host *h)
+{
+    struct disk_job *next;
+    for (struct disk_job *j = h->making; j; j = next) {
+        uint64_t written, to_write;
+        next = j->next_making;
+        pthread_mutex_lock(&h->lock);
+        written = j->written;
+        to_write = j->to_write;
+        pthread_mutex_unlock(&h->lock);
+        if (j->progress && to_write && written != j->told) {
+            j->told = written;
+            j->progress(j->arg, written, j->sectors, to_write);
+        }
+    }
+}
+
+/* ---- grow */
+
+static void grow_work(struct disk_job *j)
+{
+    struct disk_record found;
+
+    if (disk_found_get(j->host, &j->id, &found)) {
+        j->err = VI_EUNSUPPORTED;
+        snprintf(j->why, sizeof j->why, "its guest uses %s directly", found.below);
+    } else {
+        j->err = disk_store_grow(j->host->store, &j->id, j->sectors, j->why, sizeof j->why);
+    }
+}
+
+/* A copy that is asked for later looks the disk up in the store's thread, so after this. */
+int disk_make_grow(struct disks *s, const struct vi_id *id, uint64_t sectors, hv_done *done,
+                   void *arg)
+{
+    int err;
+    struct disk_job *j = new_job(s, id, "", done, arg, &err);
+
+    if (!j)
+        return err;
+    j->sectors = sectors;
+    if (disk_way_running(j->host, id))
+        disk_job_later(j, VI_EAGAIN, "it is being copied");
+    else
+        disk_job_submit(j, grow_work, NULL);
+    return 0;
+}
+
+/* ---- old copies */
+
+static void revive_work(struct disk_job *j)
+{
+    j->err = disk_store_revive(j->host->store, &j->id, j->why, sizeof j->why);
+}
+
+int disk_make_revive(struct disks *s, const struct vi_id *id, hv_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = new_job(s, id, "", done, arg, &err);
+
+    if (j)
+        disk_job_submit(j, revive_work, NULL);
+    return err;
+}
+
+static void worth_work(struct disk_job *j)
+{
+    j->err = disk_store_set_worth(j->host->store, &j->id, j->worth, j->why, sizeof j->why);
+}
+
+int disk_make_set_worth(struct disks *s, const struct vi_id *id, enum disk_worth worth,
+                        hv_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = new_job(s, id, "", done, arg, &err);
+
+    if (!j)
+        return err;
+    j->worth = worth;
+    disk_job_submit(j, worth_work, NULL);
+    return 0;
+}
+
+/* ---- adopt: may it be? */
+
+/* Can only root write to the folder? */
+static bool is_roots(const char *path)
+{
+    struct stat st;
+    return stat(path, &st) == 0 && S_ISDIR(st.st_mode) && st.st_uid == geteuid() &&
+           !(st.st_mode & (S_IWGRP | S_IWOTH));
+}
+
+/* Is the folder (a real path) the allowed one or below it, and can only root write to all folders
+ * in between? */
+static bool is_below(const char *folder, const char *allowed)
+{
+    char top[PATH_MAX], part[PATH_MAX];
+    size_t n;
+    if (!realpath(allowed, top))
+        return false;
+    n = strcmp(top, "/") ? strlen(top) : 0;
+    if (strncmp(folder, top, n) != 0 || (folder[n] && folder[n] != '/'))
+        return false;
+    snprintf(part, sizeof part, "%s", folder);
+    for (char *slash = part + strlen(part); slash; slash = strrchr(part, '/')) {
+        *slash = '\0';
+        if (strlen(part) < n || !part[0])
+            break;
+        if (!is_roots(part))
+            return false;
+    }
+    return true;
+}
+
+static bool may_adopt(struct disk_host *h, char *folder)
+{
+    struct home_entries adopt;
+
+    disk_host_entries(h, &adopt);
+    for (unsigned i = 0; i < adopt.n; i++)
+        if (is_below(folder, adopt.at[i]))
+            return true;
+    return false;
+}
+
+/* The path under which the disk will be known: the real path of its folder, and its own name
+ * unchanged. A link to a device isn't resolved, because the device may have another number after a
+ * boot. */
+static int resolve(struct disk_job *j, char real[PATH_MAX])
+{
+    const char *name = strrchr(j->path, '/');
+    char folder[DISK_PATH], path[PATH_MAX];
+    if (!name || !name[1] || j->path[0] != '/' || strstr(j->path, ".."))
+        return said(j, VI_EINVAL, "give the whole path, from /");
+    snprintf(folder, sizeof folder, "%.*s", (int)(name == j->path ? 1 : name - j->path), j->path);
+    if (!realpath(folder, path))
+        return said(j, VI_ENOTFOUND, strerror(errno));
+    if (may_adopt(j->host, path)) {
+        int n = snprintf(real, PATH_MAX, "%s%s", strcmp(path, "/") ? path : "", name);
+        return n < DISK_PATH ? 0 : said(j, VI_EINVAL, "the path is too long");
+    }
+    return said(j, VI_EREFUSED,
+                "it is below no folder of disk-adopt, or others than root may write to its folder");
+}
+
+static int check_kind(struct disk_job *j, const char *path, struct stat *st)
+{
+    struct stat link;
+    if (lstat(path, &link) || stat(path, st))
+        return said(j, VI_ENOTFOUND, strerror(errno));
+    if (S_ISREG(st->st_mode) && !S_ISLNK(link.st_mode))
+        return st->st_nlink == 1
+                   ? 0
+                   : said(j, VI_EREFUSED,
+                          "the file has a second name (a hard link); remove that first");
+    if (!S_ISBLK(st->st_mode))
+        return said(j, VI_EINVAL, "it is neither a block device nor a plain file");
+    if (S_ISLNK(link.st_mode) && link.st_uid != geteuid())
+        return said(j, VI_EREFUSED, "the symbolic link doesn't belong to root");
+    if (!S_ISLNK(link.st_mode) && strrchr(path, '/') == path + 4 && strncmp(path, "/dev/", 5) == 0)
+        return said(j, VI_EREFUSED,
+                    "after a boot that name may be another device's; adopt it by one that stays, "
+                    "of /dev/disk/by-id or its "
+                    "volume group");
+    return j->host->files ? said(j, VI_EUNSUPPORTED, "simulated guests can only use files as disks")
+                          : 0;
+}
+
+static int check_free(struct disk_job *j, const char *path)
+{
+    const char *use = disk_in_use(path, USE_BY_ANYBODY);
+    return use ? said(j, VI_ESTATE, use) : 0;
+}
+
+static int refuse_old_copy(struct disk_job *j, const struct disk_record *r)
+{
+    char advice[DISK_OLD_ADVICE];
+
+    snprintf(j->why, sizeof j->why, "that is the old copy of %s: %s", r->name,
+             disk_old_advice(r, advice));
+    return VI_EEXIST;
+}
+
+/* It may be one of this host's disks already, also under another name. Files in the disks' own
+ * folder are never adopted. */
+static int check_new(struct disk_job *j, const char *path, const struct stat *st)
+{
+    struct disk_host *h = j->host;
+    char bytes[DISK_PATH * 2], folder[PATH_MAX];
+    struct vi_id id;
+    struct stat one;
+    bool is = disk_host_find(&h->disks, path, &id);
+    for (unsigned i = 0; i < disk_store_count(h->store) && !is; i++) {
+        const struct disk_record *r = disk_store_at(h->store, i);
+        disk_store_bytes(h->store, r, bytes);
+        is = stat(bytes, &one) == 0 && disk_is_same(st, &one);
+        if (is && r->kind == DISK_OLD)
+            return refuse_old_copy(j, r);
+    }
+    if (!is && realpath(h->folder, folder))
+        is = strncmp(path, folder, strlen(folder)) == 0 && path[strlen(folder)] == '/';
+    return is ? said(j, VI_EEXIST, "it is one of this host's disks already") : 0;
+}
+
+/* A disk that a guest has used directly has a record once that guest was described. If it has never
+ * moved, the operator's name for it takes that record's place. */
+static void forget_found(struct disk_job *j, const char *path, const struct stat *st)
+{
+    struct disk_store *s = j->host->store;
+    const struct disk_record *r;
+    struct stat one;
+    char why[DISK_WHY];
+
+    for (unsigned i = 0; (r = disk_store_at(s, i)); i++)
+        if (disk_is_at_home(r) && vi_id_is_zero(&r->by) && !stat(r->below, &one) &&
+            disk_is_same(st, &one) && !check_free(j, path)) {
+            struct vi_id id = r->id;
+            if (!disk_store_remove(s, &id, why, sizeof why)) {
+                disk_found_forget(j->host, &id);
+                disk_host_lost_device(j->host, &id);
+            }
+            return;
+        }
+}
+
+static int check_format(struct disk_job *j, const char *path)
+{
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    int err =
+        fd < 0 ? said(j, errno == ETXTBSY ? VI_ESTATE : VI_EIO, strerror(errno)) : check_raw(j, fd);
+
+    if (fd >= 0)
+        close(fd);
+    return err;
+}
+
+static void adopt_work(struct disk_job *j)
+{
+    char real[PATH_MAX];
+    struct stat st;
+    j->err = resolve(j, real);
+    if (!j->err)
+        j->err = check_kind(j, real, &st);
+    if (!j->err)
+        forget_found(j, real, &st);
+    if (!j->err)
+        j->err = check_new(j, real, &st);
+    if (!j->err)
+        j->err = check_free(j, real);
+    if (!j->err)
+        j->err = check_format(j, real);
+    if (!j->err)
+        j->err = disk_store_adopt(j->host->store, &j->id, j->name, real, j->why, sizeof j->why);
+}
+
+int disk_make_adopt(struct disks *s, const struct vi_id *id, const char *name, const char *path,
+                    hv_done *done, void *arg)
+{
+    struct disk_host *h = (struct disk_host *)s;
+    int err;
+    struct disk_job *j = new_job(s, id, name, done, arg, &err);
+    if (!j)
+        return err;
+    if (disk_being_made(h, id) || name_being_made(h, name)) {
+        disk_job_later(j, VI_EEXIST, "a disk with this name is being made already");
+        return 0;
+    }
+    if ((size_t)snprintf(j->path, sizeof j->path, "%s", path) >= sizeof j->path) {
+        disk_job_later(j, VI_EINVAL, "the path is too long");
+        return 0;
+    }
+    disk_job_submit(j, adopt_work, NULL);
+    return 0;
+}

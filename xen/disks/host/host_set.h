@@ -1,0 +1,56 @@
+/* What the agent's backups and restores share: each works on a set of disks, and on one stream
+ * (backup_wire.h). The store's thread prepares it, and a thread of its own does the rest. */
+#ifndef XEN_DISK_HOST_SET_H
+#define XEN_DISK_HOST_SET_H
+
+#include "xen/disks/host/host_internal.h"
+#include "xen/disks/kernel/snapshot.h"
+
+/* One disk of a backup. */
+struct disk_saving {
+    struct snapshot snapshot; /* of plain files: protected by the work's `plain` */
+    char name[DISK_NAME];
+    unsigned sector_size;
+    int file;        /* its raw file, whose holes need not be read; -1: it has none */
+    bool mirrored;   /* to a standby */
+    bool begun;      /* the snapshot must be ended */
+    bool own_device; /* the guest's device was made only for the backup */
+};
+
+struct disk_set_work {
+    struct disk_set_work *next;
+    struct disk_job *job; /* has the result */
+    struct disk_set set;
+    bool restores;
+    int fd;
+    uint8_t *data; /* BACKUP_DATA_MAX bytes, aligned for direct reads */
+    /* What disk_store_begin() has given: the new disks, or the snapshots' rooms. */
+    struct disk_record made[BACKUP_DISKS_MAX];
+    unsigned n_made;
+
+    struct disk_saving saving[BACKUP_DISKS_MAX];
+    pthread_mutex_t plain;
+    vi_time checked_at, sent_at;
+    bool torn;             /* a record was sent in part */
+    atomic_bool let_go;    /* its disks are free, and it only waits for the command */
+    atomic_bool gives_way; /* to a mirror to a standby */
+};
+
+/* host_set.c */
+/* Takes fd in every case. NULL: see *err. If the set is refused, the job has that result, and the
+ * work no disks. */
+struct disk_set_work *disk_set_begin(struct disks *s, const struct disk_set *set, int fd,
+                                     hv_done *done, void *arg, int *err);
+/* Frees the job's work, and answers the job. */
+void disk_set_end(struct disk_job *j);
+/* Sets the job's result, unless it has an error already. Returns false. */
+bool disk_set_fail(struct disk_set_work *w, int err, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Sends or receives all bytes. go_on is asked before each wait, which lasts a second at most. */
+bool disk_set_transfer(struct disk_set_work *w, bool sends, void *data, size_t len,
+                       bool (*go_on)(struct disk_set_work *w));
+bool disk_set_agent_ends(const struct disk_set_work *w);
+/* The opposite. If it is false, the job has that result. */
+bool disk_set_agent_stays(struct disk_set_work *w);
+
+#endif

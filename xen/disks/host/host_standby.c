@@ -1,0 +1,203 @@
+/* The agent's operations on standby copies, other than moving their bytes. See disks.h. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "peer/base/log.h"
+#include "xen/disks/host/host_internal.h"
+#include "xen/disks/internal.h"
+#include "xen/disks/kernel/written.h"
+
+static unsigned other_copies(const struct disk_job *j)
+{
+    const struct disk_record *r;
+    unsigned n = 0;
+    for (unsigned i = 0; (r = disk_store_at(j->host->store, i)); i++)
+        n += r->kind == DISK_STANDBY && !vi_id_equal(&r->id, &j->id);
+    return n;
+}
+
+static void make_work(struct disk_job *j)
+{
+    struct home_entries entries;
+    struct disk_placing placing = {.entries = &entries};
+    bool wishes = home_wish_decode(&placing.wish, j->wish);
+
+    disk_host_entries(j->host, &entries);
+    if (other_copies(j) < DISK_STANDBYS_MAX) {
+        j->err =
+            disk_store_stand_by(j->host->store, &j->handover, &j->id, j->name, j->sectors,
+                                j->generation, wishes ? &placing : NULL, j->why, sizeof j->why);
+        return;
+    }
+    j->err = VI_EFULL;
+    snprintf(j->why, sizeof j->why, "this host has %d standby copies already, which is the limit",
+             DISK_STANDBYS_MAX);
+}
+
+int disk_standby_place(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                       const char *name, uint64_t sectors, uint64_t generation, const char *wish,
+                       hv_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = disk_job_of(s, copy, id, done, arg, &err);
+    if (!j)
+        return err;
+    j->work = make_work;
+    j->generation = generation;
+    j->sectors = sectors;
+    snprintf(j->name, sizeof j->name, "%s", name);
+    snprintf(j->wish, sizeof j->wish, "%s", wish);
+    disk_job_make(j);
+    return 0;
+}
+
+int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                      const char *name, uint64_t sectors, uint64_t generation, hv_done *done,
+                      void *arg)
+{
+    return disk_standby_place(s, copy, id, name, sectors, generation, "", done, arg);
+}
+
+/* The file is opened first, so that it hears of each write that is lost from the release on. */
+static void restart_counts(struct disk_job *j, const struct disk_record *r)
+{
+    char bytes[DISK_PATH * 2];
+
+    disk_device_name(r->name, j->name);
+    disk_store_bytes(j->host->store, r, bytes);
+    bool in_file = disk_store_in_file(j->host->store, r);
+    j->fd = in_file ? open(bytes, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
+
+    j->token = written_restart(j->name, r->sectors);
+    if ((in_file && j->fd < 0) || disk_below(j->name, j->path, NULL, 0))
+        j->token = 0;
+}
+
+static void release_work(struct disk_job *j)
+{
+    struct disk_store *s = j->host->store;
+    enum disk_hold hold;
+
+    if (!j->host->files && !disk_store_holds(s, &j->id, &hold, NULL, 0) && hold != DISK_FREE)
+        restart_counts(j, disk_store_find(s, &j->id));
+    j->err = disk_store_unhold(s, &j->id, j->why, sizeof j->why);
+}
+
+/* A write that the file's cache loses is still on the standby, in an area that isn't counted. The
+ * storage isn't flushed: it reports a failure only once, and that is for the guest. */
+static void confirm_work(struct disk_job *j)
+{
+    const unsigned stored =
+        SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+
+    if (j->fd >= 0 && sync_file_range(j->fd, 0, 0, stored)) {
+        loop_note_loss(j->path);
+        return;
+    }
+    pthread_mutex_lock(&j->host->store_lock);
+    written_confirm(j->name, j->token);
+    pthread_mutex_unlock(&j->host->store_lock);
+}
+
+static void release_done(struct disk_job *j)
+{
+    if (j->fd >= 0)
+        close(j->fd);
+    disk_job_done(j);
+}
+
+/* The releases of other disks must not wait for this one's storage. */
+static void released(struct disk_job *j)
+{
+    if (j->token && !j->err)
+        disk_job_apart(j, confirm_work, release_done);
+    else
+        release_done(j);
+}
+
+static void step_work(struct disk_job *j)
+{
+    struct disk_store *s = j->host->store;
+    if (j->step == DISK_STEP_PROMOTE)
+        j->err = disk_store_promote(s, &j->handover, &j->id, j->why, sizeof j->why);
+    else if (j->step == DISK_STEP_STAY || j->step == DISK_STEP_STAY_EQUAL)
+        j->err = disk_store_stay(s, &j->handover, &j->id, j->step == DISK_STEP_STAY_EQUAL, j->why,
+                                 sizeof j->why);
+    else
+        j->err =
+            disk_store_demote(s, &j->id, j->step == DISK_STEP_RETIRE ? DISK_TRUE : DISK_STANDBY,
+                              j->why, sizeof j->why);
+}
+
+/* Looks again after a stream has ended, because another one may have waited for that, too. */
+static void cut_and_step(struct disk_job *j)
+{
+    bool promotes = j->step == DISK_STEP_PROMOTE;
+    struct disk_way *w =
+        disk_way_of_standby(j->host, &j->id, promotes || j->step == DISK_STEP_DISCARD);
+    if (w && !w->serves && disk_way_of_successor(j->host, &j->id)) /* the hold may wait for it */
+        w = disk_way_of_successor(j->host, &j->id);
+    if (j->step >= DISK_STEP_STAY && !w) /* a migration's mirror, which is being taken down */
+        w = disk_way_of_source(j->host, &j->id);
+    if (w && (!promotes || vi_id_equal(&w->handover, &j->handover)))
+        disk_way_stop_then(w, j, cut_and_step);
+    else if (j->step == DISK_STEP_RELEASE)
+        disk_job_submit(j, release_work, released);
+    else
+        disk_job_submit(j, step_work, NULL);
+}
+
+int disk_standby_step(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
+                      enum disk_step step, hv_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = disk_job_of(s, copy, id, done, arg, &err);
+    if (!j)
+        return err;
+    j->step = step;
+    j->fd = -1;
+    if (step == DISK_STEP_HOLD)
+        disk_way_conclude(j, true);
+    else if (step == DISK_STEP_SWITCH)
+        disk_way_switch(j);
+    else
+        cut_and_step(j);
+    return 0;
+}
+
+static void failed_work(struct disk_job *j)
+{
+    char why[DISK_WHY];
+    if (disk_store_demote(j->host->store, &j->id, DISK_STANDBY, why, sizeof why))
+        vi_log(VI_LOG_ERROR, "disk", "a standby copy that has failed can't be given up: %s", why);
+    j->err = VI_EIO;
+}
+
+void disk_standby_failed(struct disk_job *j, const char *why)
+{
+    snprintf(j->why, sizeof j->why, "%s", why);
+    disk_job_submit(j, failed_work, NULL);
+}
+
+/* ---- plain files */
+
+bool disk_host_waits(struct disks *s, const struct vi_id *id)
+{
+    struct disk_host *h = (struct disk_host *)s;
+    struct disk_way *w = disk_way_of_standby(h, id, false);
+    enum disk_hold hold = disk_store_file_hold(h->store, id);
+    bool answered = hold == DISK_HELD && w && w->copy && !w->succeeds && !w->stands &&
+                    disk_copy_answered(w->copy);
+
+    if (answered)
+        written_plain_restart(w->writes.path);
+    return hold != DISK_FREE && !answered;
+}
+
+bool disk_host_write_failed(struct disks *s, const struct vi_id *id)
+{
+    const struct disk_store *store = ((struct disk_host *)s)->store;
+    return disk_store_file_hold(store, id) != DISK_FREE &&
+           !disk_store_set_file_hold(store, id, DISK_OWN_FAILED);
+}

@@ -1,0 +1,250 @@
+/* The thread of a mirror, and that of a serve. host_copy.c starts them, and hears their reports. */
+#include <stdio.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "xen/disks/host/host_internal.h"
+#include "xen/disks/internal.h"
+#include "xen/disks/kernel/written.h"
+
+#define LOOK_MS 250
+
+/* Reports something to the loop. */
+static void tell(struct disk_way *w, bool *what)
+{
+    pthread_mutex_lock(&w->host->lock);
+    *what = true;
+    uv_async_send(&w->host->wake);
+    pthread_mutex_unlock(&w->host->lock);
+}
+
+static void tell_end(struct disk_way *w, int err, const char *why)
+{
+    pthread_mutex_lock(&w->host->lock);
+    w->err = w->stop && err ? VI_ECANCELED : err;
+    snprintf(w->why, sizeof w->why, "%s", why);
+    pthread_mutex_unlock(&w->host->lock);
+    tell(w, &w->ended);
+}
+
+/* ---- a mirror */
+
+void disk_way_told(void *way, uint64_t in_sync, uint64_t to_copy)
+{
+    struct disk_way *w = way;
+    pthread_mutex_lock(&w->host->lock);
+    if (w->in_sync != in_sync || w->to_copy != to_copy)
+        uv_async_send(&w->host->wake);
+    w->in_sync = in_sync;
+    w->to_copy = to_copy;
+    pthread_mutex_unlock(&w->host->lock);
+}
+
+/* The loop gets its own list of what is lost, because a simulated guest's copy may find more. */
+static void tell_synced(struct disk_way *w)
+{
+    if (w->synced) /* only this thread writes it */
+        return;
+    w->lost = w->damage;
+    tell(w, &w->synced);
+}
+
+/* Waits at most this long for what the loop wants. */
+static void hear(struct disk_way *w, long ms, bool *stop, bool *finish)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_nsec += ms * 1000000;
+    until.tv_sec += until.tv_nsec / 1000000000;
+    until.tv_nsec %= 1000000000;
+
+    pthread_mutex_lock(&w->host->lock);
+    if (!w->stop && !w->want_finish && !w->written && ms)
+        pthread_cond_timedwait(&w->wake, &w->host->lock, &until);
+    *stop = w->stop;
+    *finish = w->want_finish && w->synced;
+    w->want_finish &= !*finish;
+    w->written = false;
+    pthread_mutex_unlock(&w->host->lock);
+}
+
+/* A device that holds has a cache in any case, but its guest may have seen it without. */
+static bool guest_flushes(const struct disk_way *w)
+{
+    return w->host->files || dm_caches(w->beside ? w->below : w->path);
+}
+
+static int begin(struct disk_way *w, char *why, size_t cap)
+{
+    enum disk_base base = DISK_BASE_HASHES;
+
+    if (w->standby && w->host->files)
+        written_plain_count(w->writes.path);
+    if (w->standby && disk_standby_greet(w->fd, w->hashes, guest_flushes(w), &base, why, cap))
+        return VI_EIO;
+    if (base == DISK_BASE_EQUAL)
+        return disk_copy_begin(w->copy, DISK_NOTHING_DIFFERS, why, cap);
+    return disk_copy_begin(w->copy, base == DISK_BASE_HASHES ? w->hashes : -1, why, cap);
+}
+
+static int step(struct disk_way *w, enum disk_copy_state *state, char *why, size_t cap)
+{
+    char signs[256];
+    int err = disk_copy_step(w->copy, state, why, cap);
+    if (w->standby) /* the peer has counted them on their way */
+        (void)recv(w->hashes, signs, sizeof signs, MSG_DONTWAIT);
+    if (!err && *state == DISK_COPY_WHOLE)
+        tell_synced(w);
+    return err;
+}
+
+static int hold_or_switch(struct disk_way *w, char *why, size_t cap)
+{
+    pthread_mutex_lock(&w->host->lock);
+    w->beside = !w->switches;
+    pthread_mutex_unlock(&w->host->lock);
+
+    if (!w->beside)
+        return disk_copy_switch(w->copy, why, cap);
+    if (w->host->files && disk_store_file_hold(w->host->store, &w->id) != DISK_HELD) {
+        snprintf(why, cap, DISK_OWN_FAILED_TEXT);
+        return VI_EIO;
+    }
+    return disk_copy_hold(w->copy, why, cap);
+}
+
+static int hold(struct disk_way *w, char *why, size_t cap)
+{
+    if (w->beside)
+        return hold_or_switch(w, why, cap);
+    if (w->host->files && (!written_plain_name_hold(w->writes.path, w->sectors, w->token) ||
+                           disk_store_set_file_hold(w->host->store, &w->id, DISK_HELD))) {
+        snprintf(why, cap, "disk-folder can't be written to");
+        return VI_EIO;
+    }
+    return disk_copy_hold(w->copy, why, cap);
+}
+
+void *disk_way_run_mirror(void *way)
+{
+    struct disk_way *w = way;
+    enum disk_copy_state state = DISK_COPY_BUSY;
+    char why[DISK_WHY - DISK_NAME - 8] = "", named[DISK_WHY];
+    bool stop, finish, over = false;
+    int err = begin(w, why, sizeof why);
+
+    while (!err && !over) {
+        hear(w, state == DISK_COPY_BUSY ? 0 : LOOK_MS, &stop, &finish);
+        if (stop) {
+            err = VI_ECANCELED;
+            snprintf(why, sizeof why, "the copy was canceled");
+        } else if (finish) {
+            err =
+                w->standby ? hold(w, why, sizeof why) : disk_copy_finish(w->copy, why, sizeof why);
+            over = !w->standby;
+            if (!err) /* a suspended guest doesn't wait until the mirror is taken down */
+                tell(w, &w->finish_answered);
+        } else {
+            err = step(w, &state, why, sizeof why);
+        }
+    }
+
+    disk_copy_end(w->copy);
+    snprintf(named, sizeof named, "disk %s: %s", w->name, why);
+    tell_end(w, err, err ? named : "");
+    return NULL;
+}
+
+/* ---- a serve */
+
+/* After a failure the other side notices the short stream, and gives up. */
+static void *run_hashes(void *target)
+{
+    const struct disk_target *to = target;
+    const struct disk_way *w = to->arg;
+    char why[DISK_WHY];
+    (void)disk_tell_hashes(w->hashes, to, why, sizeof why);
+    shutdown(w->hashes, SHUT_RDWR);
+    return NULL;
+}
+
+static int on_sized(void *way, unsigned sector_size, char *why, size_t cap)
+{
+    const struct disk_way *w = way;
+    if (sector_size == w->sector_size)
+        return 0;
+    return disk_host_set_sector_size(w->host, &w->handover, &w->id, sector_size, why, cap);
+}
+
+static void on_partial(void *way, bool is)
+{
+    const struct disk_way *w = way;
+    disk_store_set_partial(w->host->store, &w->id, is);
+}
+
+static void on_close(void *way, int fd)
+{
+    struct disk_way *w = way;
+    disk_host_close_file(&w->host->disks, &w->id, fd);
+}
+
+static void leave_standby(struct disk_way *w)
+{
+    /* The store may be making or removing a loop device of its own. */
+    pthread_mutex_lock(&w->host->store_lock);
+    bool spoiled = foreign_writes(disk_store_foreign(w->host->store), &w->id) == FOREIGN_SEEN ||
+                   disk_store_has_foreign_loop(w->host->store, &w->id);
+    pthread_mutex_unlock(&w->host->store_lock);
+
+    w->disk_failed |= spoiled;
+    if (spoiled)
+        (void)note_remove(&w->note);
+    else
+        note_seal(&w->note, w->bytes);
+    foreign_lock_out(disk_store_foreign(w->host->store), &w->id, NULL);
+}
+
+/* It writes to the bytes themselves. Through a loop device they would wait in a second cache. */
+void *disk_way_run_serve(void *way)
+{
+    struct disk_way *w = way;
+    struct disk_key key = {0};
+    struct disk_target to = {.path = w->bytes,
+                             .sectors = w->sectors,
+                             .thin = w->thin,
+                             .equal = w->equal,
+                             .sized = on_sized,
+                             .partial = on_partial,
+                             .close = on_close,
+                             .arg = w,
+                             .note = &w->note,
+                             .key = &key};
+    char why[DISK_WHY] = "";
+    pthread_t hashes;
+    bool telling = !w->standby && w->hashes >= 0 && disk_thread(&hashes, run_hashes, &to) == 0;
+    int err = VI_ENOMEM;
+
+    if (w->host->files)
+        unlink(w->writes.path);
+    else
+        written_forget(w->device);
+
+    if (w->standby)
+        err = disk_serve_standby(w->fd, w->hashes, &to, &w->disk_failed, why, sizeof why);
+    else if (telling || w->hashes < 0)
+        err = disk_serve(w->fd, &to, why, sizeof why);
+    shutdown(w->fd, SHUT_RDWR);
+    if (telling) {
+        shutdown(w->hashes, SHUT_RDWR);
+        pthread_join(hashes, NULL);
+    }
+
+    disk_drop_cache(w->bytes);
+    if (w->standby)
+        leave_standby(w);
+    else
+        disk_drop_cache(w->path);
+    tell_end(w, err, err ? why : "");
+    return NULL;
+}

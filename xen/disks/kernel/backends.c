@@ -1,0 +1,93 @@
+/* See backends.h. The keys are those of Xen's public/io/blkif.h. */
+#include "xen/disks/kernel/backends.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <xen/io/xenbus.h>
+
+#include "peer/base/err.h"
+
+#define BACKENDS "/local/domain/0/backend"
+
+typedef int visit(void *arg, const struct disk_backend *b);
+
+bool backends_text(struct xs_handle *xs, const char *folder, const char *key, char *out, size_t cap)
+{
+    char path[BACKEND_PATH * 2];
+    unsigned len = 0;
+
+    snprintf(path, sizeof path, "%s/%s", folder, key);
+    char *value = xs_read(xs, XBT_NULL, path, &len);
+    bool fits = value && (size_t)snprintf(out, cap, "%s", value) < cap;
+    free(value);
+    return fits;
+}
+
+bool backends_number(struct xs_handle *xs, const char *folder, const char *key, uint32_t *out)
+{
+    char text[12], *end;
+
+    if (!backends_text(xs, folder, key, text, sizeof text))
+        return false;
+    unsigned long long n = strtoull(text, &end, 10);
+    *out = (uint32_t)n;
+    return end != text && !*end && n <= UINT32_MAX;
+}
+
+int backends_connected(struct xs_handle *xs, const char *backend)
+{
+    uint32_t state;
+
+    if (!backends_number(xs, backend, "state", &state))
+        return VI_ENOTFOUND;
+    return state == XenbusStateConnected || state == XenbusStateClosing;
+}
+
+static const char *kind_name(bool qemu)
+{
+    return qemu ? "qdisk" : "vbd";
+}
+
+static int each_of_guest(struct xs_handle *xs, bool qemu, uint32_t domid, visit *each, void *arg)
+{
+    struct disk_backend b = {.domid = domid, .qemu = qemu};
+    char folder[BACKEND_PATH / 2];
+    unsigned n = 0;
+
+    snprintf(folder, sizeof folder, BACKENDS "/%s/%u", kind_name(qemu), domid);
+    char **devices = xs_directory(xs, XBT_NULL, folder, &n);
+    int err = devices || errno == ENOENT ? 0 : VI_EIO;
+
+    for (unsigned i = 0; devices && i < n && !err; i++) {
+        snprintf(b.path, sizeof b.path, "%s/%.16s", folder, devices[i]);
+        err = each(arg, &b);
+    }
+    free(devices);
+    return err;
+}
+
+static int each_of_kind(struct xs_handle *xs, bool qemu, uint32_t domid, visit *each, void *arg)
+{
+    char folder[BACKEND_PATH / 2];
+    unsigned n = 0;
+
+    if (domid)
+        return each_of_guest(xs, qemu, domid, each, arg);
+
+    snprintf(folder, sizeof folder, BACKENDS "/%s", kind_name(qemu));
+    char **guests = xs_directory(xs, XBT_NULL, folder, &n);
+    int err = guests || errno == ENOENT ? 0 : VI_EIO;
+
+    for (unsigned i = 0; guests && i < n && !err; i++)
+        err = each_of_guest(xs, qemu, (uint32_t)strtoul(guests[i], NULL, 10), each, arg);
+    free(guests);
+    return err;
+}
+
+int backends_each(struct xs_handle *xs, uint32_t domid, visit *each, void *arg)
+{
+    int err = each_of_kind(xs, false, domid, each, arg);
+    return err ? err : each_of_kind(xs, true, domid, each, arg);
+}

@@ -1,0 +1,117 @@
+/* A qcow2 file as a block device, served by qemu-nbd. That process outlives the agent, as the guest
+ * does. See internal.h. */
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+#include "peer/base/file.h"
+#include "xen/disks/internal.h"
+#include "xen/disks/kernel/tool.h"
+
+#define LOOK_US     5000
+#define LOOKS_MOST  4000
+#define DESCRIPTION "--description=violin-nbd"
+
+/* The thread that serves the device, or 0. */
+static pid_t server_of(const char *device)
+{
+    char path[64], text[16];
+
+    snprintf(path, sizeof path, "/sys/block/%.16s/pid", device + strlen("/dev/"));
+    return file_read_line(path, text, sizeof text) ? atoi(text) : 0;
+}
+
+bool qcow2_lies_on(const char *device, const char *file)
+{
+    char folder[32];
+    struct stat st;
+
+    snprintf(folder, sizeof folder, "/proc/%d/fd", server_of(device));
+    return stat(file, &st) == 0 && disk_is_in_folder(folder, &st, false);
+}
+
+struct opening {
+    const char *file;
+    char *why;
+    size_t cap;
+};
+
+/* deploy/violin.rules knows the device by its description. Zeros take no room. */
+static int serve(void *arg, const char *device)
+{
+    const struct opening *o = arg;
+    uint64_t sectors = 0;
+    int err = tool_run(TOOL_WORDS("qemu-nbd", "--format=qcow2", DESCRIPTION, "--discard=unmap",
+                                  "--detect-zeroes=unmap", "--connect", device, o->file),
+                       NULL, 0, o->why, o->cap);
+
+    for (int i = 0; !err && i < LOOKS_MOST; i++) {
+        if (server_of(device) && !disk_sectors(device, &sectors) && sectors)
+            return 0;
+        usleep(LOOK_US);
+    }
+    if (!err)
+        snprintf(o->why, o->cap, "%s didn't come up for %s", device, o->file);
+    return err ? err : VI_EIO;
+}
+
+int qcow2_open(const char *file, char device[DISK_PATH], char *why, size_t cap)
+{
+    snprintf(why, cap, "no nbd device is free; load the module nbd");
+    return nbd_lend(serve, &(struct opening){file, why, cap}, device);
+}
+
+/* QEMU locks some bytes of a file that it has open. */
+static bool is_locked(const char *file)
+{
+    struct flock lock = {.l_type = F_WRLCK};
+    int fd = open(file, O_RDONLY | O_CLOEXEC);
+    bool is = fd >= 0 && !fcntl(fd, F_OFD_GETLK, &lock) && lock.l_type != F_UNLCK;
+
+    if (fd >= 0)
+        close(fd);
+    return is;
+}
+
+int qcow2_flush(const char *device)
+{
+    int fd = open(device, O_RDONLY | O_CLOEXEC);
+    bool well = fd >= 0 && !fsync(fd);
+
+    if (fd >= 0)
+        close(fd);
+    return well ? 0 : VI_EIO;
+}
+
+/* Is it a server of Violin's that no disk's device lies on? */
+static bool is_abandoned(const char *device, pid_t server)
+{
+    char path[32], words[256] = "";
+
+    snprintf(path, sizeof path, "/proc/%d/cmdline", server);
+    (void)file_read_text(path, words, sizeof words);
+    return memmem(words, sizeof words, DESCRIPTION, sizeof DESCRIPTION) && !disk_is_claimed(device);
+}
+
+/* At a proper end it would write what it has cached. But `xl create` may have given the file to
+ * another QEMU by now, which takes no lock. So the caller decides about a flush. */
+int qcow2_close(const char *device, const char *file)
+{
+    pid_t server = server_of(device);
+    bool has_file = qcow2_lies_on(device, file);
+
+    if (!server || !(has_file || is_abandoned(device, server)))
+        return 0;
+    kill(server, SIGKILL);
+    for (int i = 0; i < LOOKS_MOST; i++) {
+        if (server_of(device) != server && !(has_file && is_locked(file)))
+            return 0;
+        usleep(LOOK_US);
+    }
+    return VI_EIO;
+}

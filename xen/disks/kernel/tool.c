@@ -1,0 +1,125 @@
+/* See tool.h. What a program prints goes to a file in memory: a pipe would never end if the program
+ * leaves a daemon behind. */
+#include "xen/disks/kernel/tool.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "peer/base/array.h"
+#include "peer/base/clock.h"
+#include "peer/base/err.h"
+
+#define PATIENCE (60 * VI_SEC)
+#define LOOK_US  5000
+
+static const char *const folders[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
+                                      "/usr/bin",        "/sbin",          "/bin"};
+
+bool tool_find(const char *name, char path[TOOL_PATH])
+{
+    for (size_t i = 0; i < ARRAY_SIZE(folders); i++) {
+        snprintf(path, TOOL_PATH, "%s/%s", folders[i], name);
+        if (access(path, X_OK) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* The agent's threads block all signals, and a daemon must outlive the agent's session. */
+static int start(pid_t *pid, const char *path, const char *const words[], int out, int errors)
+{
+    char *env[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL};
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t how;
+    sigset_t none, all;
+
+    sigemptyset(&none);
+    sigfillset(&all);
+    posix_spawnattr_init(&how);
+    posix_spawnattr_setsigmask(&how, &none);
+    posix_spawnattr_setsigdefault(&how, &all);
+    posix_spawnattr_setflags(&how,
+                             POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF | POSIX_SPAWN_SETSID);
+
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_adddup2(&files, out, STDOUT_FILENO);
+    posix_spawn_file_actions_adddup2(&files, errors, STDERR_FILENO);
+    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+
+    int err = posix_spawn(pid, path, &files, &how, (char *const *)words, env);
+    posix_spawn_file_actions_destroy(&files);
+    posix_spawnattr_destroy(&how);
+    return err;
+}
+
+static int await(pid_t pid)
+{
+    vi_time until = vi_clock_boottime() + PATIENCE;
+    int status = 0;
+    pid_t ended;
+
+    while ((ended = waitpid(pid, &status, WNOHANG)) == 0) {
+        if (vi_clock_boottime() > until) {
+            kill(pid, SIGKILL);
+            (void)waitpid(pid, NULL, 0);
+            return VI_ETIMEDOUT;
+        }
+        usleep(LOOK_US);
+    }
+    return ended == pid && WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : VI_EIO;
+}
+
+static void read_text(int fd, char *out, size_t size)
+{
+    ssize_t n = pread(fd, out, size - 1, 0);
+    out[n > 0 ? n : 0] = '\0';
+}
+
+/* Warnings come first, so the last line has the cause. */
+void tool_complaint(const char *name, int errors, char *why, size_t cap)
+{
+    char text[1024];
+
+    read_text(errors, text, sizeof text);
+    for (size_t n = strlen(text); n && text[n - 1] == '\n'; n--)
+        text[n - 1] = '\0';
+    const char *line = strrchr(text, '\n');
+    line = line ? line + 1 : text;
+    snprintf(why, cap, "%s has failed: %s", name, line + strspn(line, " "));
+}
+
+int tool_run(const char *const words[], char *out, size_t size, char *why, size_t cap)
+{
+    char path[TOOL_PATH];
+    pid_t pid;
+    int err = VI_EIO;
+
+    if (!tool_find(words[0], path)) {
+        snprintf(why, cap, "%s isn't installed on this host", words[0]);
+        return VI_EUNSUPPORTED;
+    }
+
+    int printed = memfd_create("out", MFD_CLOEXEC), errors = memfd_create("errors", MFD_CLOEXEC);
+    if (printed < 0 || errors < 0 || start(&pid, path, words, printed, errors))
+        snprintf(why, cap, "%s can't be started", words[0]);
+    else if ((err = await(pid)) == VI_ETIMEDOUT)
+        snprintf(why, cap, "%s didn't end within a minute", words[0]);
+    else if (err)
+        tool_complaint(words[0], errors, why, cap);
+    else if (out)
+        read_text(printed, out, size);
+
+    if (printed >= 0)
+        close(printed);
+    if (errors >= 0)
+        close(errors);
+    return err ? VI_EIO : 0;
+}

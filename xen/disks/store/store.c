@@ -1,0 +1,486 @@
+/* Which disks a host has. See store.h.
+ *
+ * A record is written before the operation that it describes, and every operation may be repeated.
+ * So after a crash in between it is enough to ask for the operation again. ARRIVING is written
+ * before the bytes are touched, and OLD before the device is removed. A record is deleted last of
+ * all. */
+#include "xen/disks/store/store.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+#include "peer/base/file.h"
+#include "peer/base/log.h"
+#include "xen/disks/store/store_internal.h"
+
+/* characters that stay of a disk's name if another disk here has the same; the rest is a suffix */
+#define NAME_KEPT 40
+#define GIB       ((uint64_t)(1 << 30) / 512) /* sectors */
+/* sectors that no disk may take, so that a record can always be written */
+#define KEPT_FREE ((4 << 20) / 512)
+
+int store_said(char *why, size_t cap, int err, const struct disk_record *r, const char *what)
+{
+    snprintf(why, cap, "disk %s: %s", r->name, what);
+    return err;
+}
+
+/* ---- records */
+
+static int save(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    char text[DISK_RECORD_MAX];
+    int n = disk_record_encode(r, text, sizeof text);
+    if (n < 0)
+        return store_said(why, cap, VI_EINVAL, r, "its name, size or device isn't valid");
+    if (file_replace_at(s->fd, file_of(&r->id, ".disk").name, text, (size_t)n, FILE_DURABLE))
+        return store_said(why, cap, VI_EIO, r, "its record can't be written; check disk-folder");
+    return 0;
+}
+
+static bool named(const struct disk_store *s, const char *name)
+{
+    for (unsigned i = 0; i < s->n; i++)
+        if (strcmp(s->disks[i].name, name) == 0)
+            return true;
+    return false;
+}
+
+/* A record that couldn't be read may be a true copy's, so no new disk may take its files. */
+static int check_unknown(const struct disk_store *s, const struct disk_record *r, char *why,
+                         size_t cap)
+{
+    struct file f = file_of(&r->id, ".disk");
+    struct stat st;
+    if (disk_store_find(s, &r->id) ||
+        (fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW) && errno == ENOENT))
+        return 0;
+    return store_said(why, cap, VI_EEXIST, r,
+                      "this host has a record of it that can't be read; see the log");
+}
+
+static bool drop_old(struct disk_store *s);
+
+int store_put_record(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    const struct disk_record *there = disk_store_find(s, &r->id);
+    int err;
+    /* An existing disk needs no new slot, and must not be removed to make room for itself. */
+    if (!there && s->n >= DISKS_MAX && !drop_old(s))
+        return store_said(why, cap, VI_EFULL, r, "this host can't have more disks");
+    s->untidy |= disk_is_misnamed(r);
+    err = save(s, r, why, cap);
+    if (err && !there) /* it may have got its name, without being synced */
+        unlinkat(s->fd, file_of(&r->id, ".disk").name, 0);
+    if (err)
+        return err;
+
+    if (!there || (there->below[0] && !r->below[0]))
+        store_remove_file(s, r, IDENTITY);
+    else if (there->kind != r->kind)
+        store_record_contents(s, r);
+
+    struct disk_record is = *r;
+    if (!there || there->kind != r->kind || !vi_id_equal(&there->by, &r->by))
+        is.swap = DISK_NO_SWAP;
+    if (is.kind != DISK_OLD && is.worth == DISK_IS_VISITORS)
+        store_remove_file(s, r, VISITOR);
+    if (is.kind != DISK_OLD)
+        is.worth = DISK_MAY_BE_LAST;
+    store_remove_file(s, r, is.kind == DISK_TRUE ? PARTIAL : SAVED);
+    s->disks[there ? (size_t)(there - s->disks) : s->n++] = is;
+    return 0;
+}
+
+void store_remove_file(const struct disk_store *s, const struct disk_record *r, const char *suffix)
+{
+    unlinkat(s->fd, file_of(&r->id, suffix).name, 0);
+}
+
+void store_forget(struct disk_store *s, const struct disk_record *r)
+{
+    store_remove_note(s, r);
+    foreign_unwatch(s->foreign, &r->id);
+    if (!r->below[0])
+        store_remove_file(s, r, ".img");
+    store_remove_file(s, r, ".disk");
+    store_remove_file(s, r, PARTIAL);
+    store_remove_file(s, r, SAVED);
+    store_remove_file(s, r, VISITOR);
+    store_remove_file(s, r, IDENTITY);
+    (void)fsync(s->fd);
+    s->disks[r - s->disks] = s->disks[--s->n];
+}
+
+static void load(struct disk_store *s, const char *name)
+{
+    char text[DISK_RECORD_MAX], id[VI_ID_TEXT];
+    struct disk_record r;
+    int fd = openat(s->fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof text);
+    if (fd >= 0)
+        close(fd);
+    if (n < 0 || disk_record_decode(&r, text, (size_t)n) ||
+        strncmp(name, vi_id_format(&r.id, id), VI_ID_TEXT - 1) != 0 || s->n >= DISKS_MAX) {
+        vi_log(VI_LOG_WARN, "disk", "%s/%s isn't a valid record of a disk; it is left alone",
+               s->folder, name);
+        return;
+    }
+    r.worth = store_worth_of(s, &r);
+    s->disks[s->n++] = r;
+}
+
+/* Removes bytes or a record that were being made for a disk that doesn't exist. If the disk has a
+ * record, even an invalid one, they stay. */
+static void sweep(struct disk_store *s, const char *name)
+{
+    char record[VI_ID_TEXT + 8];
+    struct vi_id id;
+    struct stat st;
+    snprintf(record, sizeof record, "%.*s.disk", VI_ID_TEXT - 1, name);
+    record[VI_ID_TEXT - 1] = '\0';
+    if (vi_id_parse(&id, record))
+        return;
+    record[VI_ID_TEXT - 1] = '.';
+    if (fstatat(s->fd, record, &st, AT_SYMLINK_NOFOLLOW) == 0 || errno != ENOENT)
+        return;
+    vi_log(VI_LOG_INFO, "disk", "%s/%s belongs to a disk that was never finished; it is removed",
+           s->folder, name);
+    unlinkat(s->fd, name, 0);
+}
+
+static void read_folder(struct disk_store *s, DIR *d)
+{
+    struct dirent *e;
+    while ((e = readdir(d))) {
+        const char *ending = e->d_name + strnlen(e->d_name, VI_ID_TEXT - 1);
+        if (!strcmp(ending, ".disk"))
+            load(s, e->d_name);
+        else if (!strcmp(ending, ".img") || !strcmp(ending, ".disk" FILE_UNFINISHED) ||
+                 !strcmp(ending, FILE_UNFINISHED) /* of release 0.2 */)
+            sweep(s, e->d_name);
+    }
+}
+
+struct disk_store *disk_store_open(const char *folder, char *why, size_t cap)
+{
+    struct disk_store *s = calloc(1, sizeof *s);
+    DIR *d;
+    if (!s || strlen(folder) >= sizeof s->folder - VI_ID_TEXT - 8) {
+        snprintf(why, cap, "out of memory, or the folder's path is too long");
+        free(s);
+        return NULL;
+    }
+    strcpy(s->folder, folder);
+    s->fd = mkdir(folder, 0700) && errno != EEXIST
+                ? -1
+                : open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    s->foreign = s->fd < 0 ? NULL : foreign_new();
+    d = s->foreign ? opendir(folder) : NULL;
+    if (!d) {
+        snprintf(why, cap, "%s: %s", folder, strerror(errno));
+        disk_store_close(s);
+        return NULL;
+    }
+    read_folder(s, d);
+    closedir(d);
+    return s;
+}
+
+void disk_store_plain_files(struct disk_store *s)
+{
+    s->plain = true;
+}
+
+void disk_store_set_users(struct disk_store *s, const struct disk_users *users)
+{
+    s->users = users;
+}
+
+void disk_store_close(struct disk_store *s)
+{
+    if (s && s->fd >= 0)
+        close(s->fd);
+    if (s)
+        foreign_free(s->foreign);
+    free(s);
+}
+
+unsigned disk_store_count(const struct disk_store *s)
+{
+    return s->n;
+}
+
+const struct disk_record *disk_store_at(const struct disk_store *s, unsigned i)
+{
+    return i < s->n ? &s->disks[i] : NULL;
+}
+
+const struct disk_record *disk_store_find(const struct disk_store *s, const struct vi_id *id)
+{
+    for (unsigned i = 0; i < s->n; i++)
+        if (vi_id_equal(&s->disks[i].id, id))
+            return &s->disks[i];
+    return NULL;
+}
+
+/* ---- room */
+
+static uint64_t free_now(const struct disk_store *s)
+{
+    struct statvfs v;
+    return fstatvfs(s->fd, &v) ? 0 : (uint64_t)v.f_bavail * v.f_frsize / 512;
+}
+
+uint64_t disk_store_room(const struct disk_store *s)
+{
+    uint64_t sectors = free_now(s);
+    for (unsigned i = 0; i < s->n; i++)
+        if (disk_gives_way(&s->disks[i]))
+            sectors += s->disks[i].sectors;
+    return sectors > KEPT_FREE ? sectors - KEPT_FREE : 0;
+}
+
+/* Removes the oldest copy that gives way. A copy whose migrated guest is still here is left
+ * alone. */
+static bool drop_old(struct disk_store *s)
+{
+    const struct disk_record *oldest = NULL;
+    time_t since = 0;
+    char why[160];
+    for (unsigned i = 0; i < s->n; i++) {
+        const struct disk_record *r = &s->disks[i];
+        struct file f = file_of(&r->id, ".disk");
+        struct stat st;
+        if (!disk_gives_way(r) || fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW))
+            continue;
+        if ((!oldest || st.st_mtime < since) && !store_let_go(s, r, why, sizeof why) &&
+            !store_may_overwrite(s, r, why, sizeof why)) {
+            oldest = r;
+            since = st.st_mtime;
+        }
+    }
+    if (oldest) {
+        vi_log(VI_LOG_INFO, "disk", "the old copy of %s is removed: its room is needed",
+               oldest->name);
+        store_forget(s, oldest);
+    }
+    return oldest != NULL;
+}
+
+static bool has_only_spares(const struct disk_store *s)
+{
+    for (unsigned i = 0; i < s->n; i++)
+        if (disk_kind_has_device(s->disks[i].kind))
+            return false;
+    return true;
+}
+
+static void follow_folder(struct disk_store *s)
+{
+    struct stat was, is;
+    DIR *d;
+    if (fstat(s->fd, &was) || stat(s->folder, &is) ||
+        (was.st_dev == is.st_dev && was.st_ino == is.st_ino) || !has_only_spares(s))
+        return;
+    if (is.st_uid != geteuid() || is.st_mode & (S_IWGRP | S_IWOTH) || !(d = opendir(s->folder)))
+        return;
+
+    /* The descriptor keeps its number, because other threads use it. */
+    if (dup3(dirfd(d), s->fd, O_CLOEXEC) >= 0) {
+        vi_log(VI_LOG_INFO, "disk", "%s is another folder now, and is read anew", s->folder);
+        s->n = 0;
+        read_folder(s, d);
+    }
+    closedir(d);
+}
+
+void disk_store_refresh(struct disk_store *s)
+{
+    struct statvfs v;
+    follow_folder(s);
+    while (!fstatvfs(s->fd, &v) && !(v.f_flag & ST_RDONLY) && free_now(s) < KEPT_FREE / 2 &&
+           drop_old(s))
+        ;
+}
+
+/* Below 10 GiB the size is in MiB, so that two similar sizes don't look the same. */
+static void size_text(uint64_t sectors, char out[24])
+{
+    bool gib = sectors >= 10 * GIB;
+    snprintf(out, 24, "%llu %s", (unsigned long long)(sectors / (gib ? GIB : GIB / 1024)),
+             gib ? "GiB" : "MiB");
+}
+
+static int no_room(const struct disk_store *s, const struct disk_record *r, uint64_t sectors,
+                   char *why, size_t cap)
+{
+    char wanted[24], there[24], text[160];
+    size_text(sectors, wanted);
+    size_text(disk_store_room(s), there);
+    snprintf(text, sizeof text,
+             "there is no room for it: %s are wanted, %s are left in the disks' folder (violin "
+             "disk list)",
+             wanted, there);
+    return store_said(why, cap, VI_EFULL, r, text);
+}
+
+int store_make_room(struct disk_store *s, const struct disk_record *r, uint64_t sectors, char *why,
+                    size_t cap)
+{
+    while (free_now(s) < sectors + KEPT_FREE)
+        if (disk_store_room(s) < sectors ||
+            !drop_old(s)) /* removes no copy in vain if there won't be enough room anyway */
+            return no_room(s, r, sectors, why, cap);
+    return 0;
+}
+
+int store_allocate(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    struct file f = file_of(&r->id, ".img");
+    int fd, err;
+    unlinkat(s->fd, f.name, 0);
+    err = store_make_room(s, r, r->sectors, why, cap);
+    if (err)
+        return err;
+    fd = openat(s->fd, f.name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd < 0)
+        return store_said(why, cap, VI_EIO, r, strerror(errno));
+    /* posix_fallocate() would write the whole file if the file system can't allocate room, and
+     * other operations would wait for that. */
+    do
+        err = fallocate(fd, 0, 0, (off_t)(r->sectors * 512)) ? errno : 0;
+    while (err == EINTR);
+    if (!err && fsync(fd))
+        err = EIO;
+    close(fd);
+    if (!err)
+        return 0;
+    unlinkat(s->fd, f.name, 0);
+    if (err == EOPNOTSUPP)
+        return store_said(
+            why, cap, VI_EUNSUPPORTED, r,
+            "the file system of disk-folder can't allocate room in advance; use ext4 or xfs");
+    return store_said(why, cap, err == ENOSPC ? VI_EFULL : VI_EIO, r, strerror(err));
+}
+
+/* ---- for operators */
+
+static int begin(struct disk_store *s, struct disk_record *r, const struct vi_id *id,
+                 const char *name, char *why, size_t cap)
+{
+    memset(r, 0, sizeof *r);
+    r->id = *id;
+    r->kind = DISK_TRUE;
+    r->generation = 1;
+    if (!disk_name_ok(name)) {
+        snprintf(
+            why, cap,
+            "a disk's name may have letters, digits, `_`, `.` and `-`, and at most %d characters",
+            DISK_NAME - 17);
+        return VI_EINVAL;
+    }
+    snprintf(r->name, sizeof r->name, "%s", name);
+    return named(s, name) || disk_store_find(s, id)
+               ? store_said(why, cap, VI_EEXIST, r, "a disk with this name or id exists already")
+               : check_unknown(s, r, why, cap);
+}
+
+int disk_store_create(struct disk_store *s, const struct vi_id *id, const char *name,
+                      uint64_t sectors, char *why, size_t cap)
+{
+    struct disk_record r;
+    int err = disk_store_begin(s, &r, id, name, sectors, why, cap);
+    return err ? err : disk_store_commit(s, &r, why, cap);
+}
+
+int disk_store_begin(struct disk_store *s, struct disk_record *r, const struct vi_id *id,
+                     const char *name, uint64_t sectors, char *why, size_t cap)
+{
+    int err = begin(s, r, id, name, why, cap);
+    if (!err && (sectors == 0 || sectors > DISK_SECTORS_MAX))
+        err = store_said(why, cap, VI_EINVAL, r, "its size isn't valid");
+    r->sectors = sectors;
+    return err ? err : store_allocate(s, r, why, cap);
+}
+
+int disk_store_commit(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    int err = named(s, r->name) || disk_store_find(s, &r->id)
+                  ? store_said(why, cap, VI_EEXIST, r, "a disk with this name or id exists already")
+                  : 0;
+    if (!err)
+        err = store_put_record(s, r, why, cap);
+    if (err)
+        disk_store_abandon(s, r);
+    return err;
+}
+
+void disk_store_abandon(struct disk_store *s, const struct disk_record *r)
+{
+    struct file bytes = file_of(&r->id, ".img"), new = file_of(&r->id, ".new");
+    if (disk_store_find(s, &r->id))
+        return;
+    unlinkat(s->fd, bytes.name, 0);
+    unlinkat(s->fd, new.name, 0);
+}
+
+int disk_store_adopt(struct disk_store *s, const struct vi_id *id, const char *name,
+                     const char *below, char *why, size_t cap)
+{
+    struct disk_record r;
+    struct stat st;
+    int err = begin(s, &r, id, name, why, cap);
+    if (err)
+        return err;
+    if (strlen(below) >= sizeof r.below || stat(below, &st) ||
+        (!S_ISBLK(st.st_mode) && !store_is_file(below)) || disk_sectors(below, &r.sectors))
+        return store_said(why, cap, VI_ENOTFOUND, &r, "this is neither a block device nor a file");
+    strcpy(r.below, below);
+    for (unsigned i = 0; i < s->n; i++)
+        if (strcmp(s->disks[i].below, below) == 0)
+            return store_said(why, cap, VI_EEXIST, &s->disks[i], "it uses this device already");
+    err = store_put_record(s, &r, why, cap);
+    if (!err)
+        store_record_identity(s, &r);
+    return err;
+}
+
+int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, size_t cap)
+{
+    const struct disk_record *r = disk_store_find(s, id);
+    int err;
+    if (!r) {
+        snprintf(why, cap, "this host has no such disk");
+        return VI_ENOTFOUND;
+    }
+    if (r->kind == DISK_ARRIVING)
+        return store_said(why, cap, VI_ESTATE, r, "it is being migrated here");
+    err = store_let_go(s, r, why, cap);
+    if (!err && r->below[0] && disk_is_deleted_by_remove(r))
+        err = store_destroy(s, r, why, cap);
+    else if (!err && !r->below[0] && r->kind != DISK_TRUE)
+        err = store_may_overwrite(s, r, why, cap);
+    if (!err)
+        store_forget(s, r);
+    return err;
+}
+
+/* The other host chooses the name and the id, and no two disks may get the same device. */
+int store_name(const struct disk_store *s, struct disk_record *r, char *why, size_t cap)
+{
+    if (named(s, r->name))
+        snprintf(r->name + strnlen(r->name, NAME_KEPT), DISK_NAME - NAME_KEPT, "-%02x%02x%02x",
+                 r->id.b[0], r->id.b[1], r->id.b[2]);
+    if (named(s, r->name))
+        return store_said(why, cap, VI_EEXIST, r, "a disk with this name or id exists already");
+    return check_unknown(s, r, why, cap);
+}

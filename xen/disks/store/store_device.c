@@ -1,0 +1,242 @@
+/* Where a copy's bytes are, and the device that a guest gets on them. See store.h. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+#include "peer/base/log.h"
+#include "xen/disks/internal.h"
+#include "xen/disks/store/store_internal.h"
+
+void disk_store_bytes(const struct disk_store *s, const struct disk_record *r,
+                      char path[DISK_PATH * 2])
+{
+    struct file f = file_of(&r->id, ".img");
+    if (r->below[0])
+        snprintf(path, DISK_PATH * 2, "%s", r->below);
+    else
+        snprintf(path, DISK_PATH * 2, "%s/%s", s->folder, f.name);
+}
+
+int64_t disk_store_since(const struct disk_store *s, const struct vi_id *id)
+{
+    struct file f = file_of(id, ".disk");
+    struct stat st;
+    return fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW) ? 0 : (int64_t)st.st_mtime;
+}
+
+/* A plain file gets a loop device. A symbolic link isn't accepted, because its owner could lead
+ * root to another file. */
+bool store_is_file(const char *path)
+{
+    struct stat st;
+    return lstat(path, &st) == 0 && S_ISREG(st.st_mode);
+}
+
+bool disk_store_is_missing(const struct disk_store *s, const struct disk_record *r)
+{
+    char bytes[DISK_PATH * 2];
+    disk_store_bytes(s, r, bytes);
+    return access(bytes, F_OK) != 0;
+}
+
+bool disk_store_in_file(const struct disk_store *s, const struct disk_record *r)
+{
+    char bytes[DISK_PATH * 2];
+    disk_store_bytes(s, r, bytes);
+    return store_is_file(bytes) && !disk_is_qcow2(r);
+}
+
+unsigned disk_store_sector_size(const struct disk_store *s, const struct disk_record *r)
+{
+    if (r->below[0] && !disk_store_in_file(s, r))
+        return disk_sector_size(r->below);
+    return r->sector_size ? r->sector_size : DISK_SECTOR;
+}
+
+static bool locked(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    bool is = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK;
+    if (fd >= 0)
+        close(fd);
+    return is;
+}
+
+bool disk_store_used(struct disk_store *s, const struct vi_id *id)
+{
+    const struct disk_record *r = disk_store_find(s, id);
+    char path[DISK_PATH * 2], name[DISK_NAME], why[128];
+    unsigned n = 0;
+    if (!r)
+        return false;
+    if (s->plain) {
+        disk_store_bytes(s, r, path);
+        return locked(path);
+    }
+    disk_device_name(r->name, name);
+    return disk_users(name, &n, why, sizeof why) == 0 && n > 0;
+}
+
+enum device_state store_device_state(const struct disk_store *s, const struct disk_record *r)
+{
+    char name[DISK_NAME], below[DISK_PATH], bytes[DISK_PATH * 2];
+
+    disk_device_name(r->name, name);
+    if (s->plain || disk_below(name, below, NULL, 0))
+        return DEVICE_NONE;
+    disk_store_bytes(s, r, bytes);
+    return (disk_is_qcow2(r) ? qcow2_lies_on : disk_lies_on)(below, bytes) ? DEVICE_FITS
+                                                                           : DEVICE_STRAY;
+}
+
+static int open_file(const struct disk_record *r, const char *bytes, char below[DISK_PATH],
+                     char *why, size_t cap)
+{
+    return disk_is_qcow2(r) ? qcow2_open(bytes, below, why, cap)
+                            : disk_loop_open(bytes, r->sector_size, below, why, cap);
+}
+
+static int close_file(const struct disk_record *r, const char *bytes, const char *below)
+{
+    return disk_is_qcow2(r) ? qcow2_close(below, bytes) : disk_loop_close(below);
+}
+
+int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DISK_PATH],
+                      char below[DISK_PATH], char *why, size_t cap)
+{
+    const struct disk_record *r = disk_store_find(s, id);
+    char name[DISK_NAME], bytes[DISK_PATH * 2];
+    bool file;
+    int err;
+    if (r && r->kind == DISK_STANDBY && !disk_has_device(r))
+        return store_said(why, cap, VI_ESTATE, r, "this host has only a standby copy");
+    if (!r || r->kind == DISK_OLD) {
+        snprintf(why, cap,
+                 r ? "disk %s is an old copy here: its guest has migrated"
+                   : "this host has no such disk",
+                 r ? r->name : "");
+        return r ? VI_ESTATE : VI_ENOTFOUND;
+    }
+    disk_store_bytes(s, r, bytes);
+    if (s->plain) {
+        below[0] = '\0';
+        return (size_t)snprintf(path, DISK_PATH, "%s", bytes) < DISK_PATH ? 0 : VI_EINVAL;
+    }
+    disk_device_name(r->name, name);
+    if (!disk_below(name, below, why, cap)) { /* it may be left by another disk of the same name */
+        if (store_device_state(s, r) != DEVICE_FITS)
+            return store_said(
+                why, cap, VI_ESTATE, r,
+                "another device has its name already; `dmsetup remove` takes it away");
+        err = disk_extend(name, below, r->sectors, why, cap);
+        return err ? err : disk_open(name, below, r->sectors, path, why, cap);
+    }
+
+    foreign_lock_out(s->foreign, id, NULL); /* the device mapper locks it instead */
+    file = store_is_file(bytes);
+    if (!file && !r->below[0])
+        return store_said(why, cap, VI_ENOTFOUND, r, "its file in disk-folder is missing");
+    snprintf(below, DISK_PATH, "%s", r->below);
+    if (file && (err = open_file(r, bytes, below, why, cap)) != 0)
+        return err;
+    err = disk_open(name, below, r->sectors, path, why, cap);
+    if (err && file)
+        (void)close_file(r, bytes, below);
+    if (!err && (r->kind == DISK_TRUE || disk_is_qcow2(r)))
+        foreign_watch(s->foreign, id, bytes);
+    return err;
+}
+
+static bool is_used_directly(const struct disk_store *s, const struct disk_record *r)
+{
+    struct disk_user user;
+    char why[160];
+
+    return s->users && r->below[0] &&
+           s->users->find(r->below, &user, why, sizeof why) != VI_ENOTFOUND;
+}
+
+static void flush_server(const struct disk_store *s, const struct disk_record *r, const char *below)
+{
+    if (!disk_is_qcow2(r))
+        return;
+    if (qcow2_lies_on(below, r->below) &&
+        (is_used_directly(s, r) || foreign_wrote_last(s->foreign, &r->id, r->below)))
+        return;
+    if (qcow2_flush(below))
+        vi_log(VI_LOG_ERROR, "disk", "%s may lack the last writes that its guest didn't flush",
+               r->below);
+}
+
+void store_flush_server(const struct disk_store *s, const struct disk_record *r)
+{
+    char name[DISK_NAME], below[DISK_PATH];
+
+    disk_device_name(r->name, name);
+    if (!disk_below(name, below, NULL, 0))
+        flush_server(s, r, below);
+}
+
+/* A file that was deleted still has its loop device or server. */
+static bool was_file(const char *bytes)
+{
+    return store_is_file(bytes) ||
+           (access(bytes, F_OK) && strncmp(bytes, "/dev/", strlen("/dev/")) != 0);
+}
+
+static int remove_device(const struct disk_store *s, const struct disk_record *r, const char *bytes,
+                         char *why, size_t cap)
+{
+    char name[DISK_NAME], below[DISK_PATH];
+
+    disk_device_name(r->name, name);
+    int err = disk_below(name, below, why, cap);
+    if (err == VI_ENOTFOUND || err == VI_EUNSUPPORTED)
+        return 0;
+    bool has_file = !err && was_file(bytes);
+
+    err = disk_close(name, why, cap);
+    if (!err && has_file) {
+        flush_server(s, r, below);
+        foreign_expect_close(s->foreign, &r->id);
+        err = close_file(r, bytes, below);
+    }
+    return err ? store_said(why, cap, VI_ESTATE, r, "a guest still uses it") : 0;
+}
+
+static int release_plain(const struct disk_store *s, const struct disk_record *r, const char *bytes,
+                         char *why, size_t cap)
+{
+    unlink(disk_store_written(s, &r->id).path);
+    return locked(bytes) ? store_said(why, cap, VI_ESTATE, r, "a guest still uses it")
+                         : disk_store_set_file_hold(s, &r->id, DISK_FREE);
+}
+
+int store_release(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    char bytes[DISK_PATH * 2];
+
+    disk_store_bytes(s, r, bytes);
+    int err = (s->plain ? release_plain : remove_device)(s, r, bytes, why, cap);
+    if (!err && r->kind != DISK_STANDBY)
+        foreign_unwatch(s->foreign, &r->id);
+    return err;
+}
+
+int disk_store_release(struct disk_store *s, const struct vi_id *id, char *why, size_t cap)
+{
+    const struct disk_record *r = disk_store_find(s, id);
+    return r ? store_release(s, r, why, cap) : 0;
+}
+
+int store_let_go(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    if (is_used_directly(s, r))
+        return store_said(why, cap, VI_ESTATE, r, "a guest still uses it");
+    return store_release(s, r, why, cap);
+}

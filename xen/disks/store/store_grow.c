@@ -1,0 +1,197 @@
+/* Enlarges copies. See store.h.
+ *
+ * A true copy grows in three steps: its bytes, its record, its device. So the bytes always reach as
+ * far as the record says, and the guest never sees more than the record. After a crash the bytes
+ * may be longer than the record, as if somebody had enlarged them. Or the device may be shorter,
+ * which disk_store_device() mends. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+#include "xen/disks/store/store_internal.h"
+
+#define WHY 200
+
+static uint64_t sectors_of_file(const char *path)
+{
+    struct stat st;
+    return lstat(path, &st) ? 0 : (uint64_t)st.st_size / DISK_SECTOR;
+}
+
+/* Of a qcow2 file, only its server knows the size that a guest can have. */
+uint64_t disk_store_capacity(const struct disk_store *s, const struct disk_record *r)
+{
+    char bytes[DISK_PATH * 2];
+    uint64_t sectors = 0;
+
+    disk_store_bytes(s, r, bytes);
+    if (disk_store_in_file(s, r))
+        sectors = sectors_of_file(bytes);
+    else if (disk_is_qcow2(r) || disk_sectors(bytes, &sectors))
+        return r->sectors;
+
+    if (sectors <= r->sectors)
+        return r->sectors;
+    sectors = sectors < DISK_SECTORS_MAX ? sectors : DISK_SECTORS_MAX;
+    return sectors - sectors % (disk_store_sector_size(s, r) / DISK_SECTOR);
+}
+
+/* The file gets its room first, and then its size in one step. Returns an errno. ZFS can't allocate
+ * room in advance. */
+static int lengthen(int fd, off_t size)
+{
+    struct stat st;
+    int error;
+
+    if (fstat(fd, &st))
+        return errno;
+    if (st.st_size >= size)
+        return 0;
+
+    do
+        error = fallocate(fd, FALLOC_FL_KEEP_SIZE, st.st_size, size - st.st_size) ? errno : 0;
+    while (error == EINTR);
+    if (error == EOPNOTSUPP)
+        error = 0;
+
+    /* Its operator may have enlarged it meanwhile. Its own size gives back what was allocated. */
+    if (fstat(fd, &st))
+        return errno;
+    return ftruncate(fd, error || st.st_size > size ? st.st_size : size) ? errno : error;
+}
+
+int store_enlarge_file(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    char bytes[DISK_PATH * 2];
+
+    disk_store_bytes(s, r, bytes);
+    uint64_t has = sectors_of_file(bytes);
+    if (has >= r->sectors && r->kind != DISK_TRUE) /* a true copy's size must be synced anyway */
+        return 0;
+    int err =
+        r->below[0] || has >= r->sectors ? 0 : store_make_room(s, r, r->sectors - has, why, cap);
+    if (err)
+        return err;
+
+    int fd = open(bytes, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+    int error = fd < 0 ? errno : lengthen(fd, (off_t)(r->sectors * DISK_SECTOR));
+    if (!error && fsync(fd))
+        error = errno;
+    if (fd >= 0)
+        foreign_close(s->foreign, &r->id, fd);
+    return error ? store_said(why, cap, error == ENOSPC ? VI_EFULL : VI_EIO, r, strerror(error))
+                 : 0;
+}
+
+/* ---- a true copy */
+
+static int check_growth(struct disk_store *s, const struct disk_record *r, uint64_t sectors,
+                        char *why, size_t cap)
+{
+    char advice[DISK_ADVICE];
+    enum disk_hold hold;
+
+    if (r->kind != DISK_TRUE)
+        return store_said(why, cap, VI_ESTATE, r, "this host doesn't have its true copy");
+    if (sectors < r->sectors)
+        return store_said(why, cap, VI_EINVAL, r, "it is larger already, and never shrinks");
+    if (sectors > DISK_SECTORS_MAX || !disk_sector_size_ok(disk_store_sector_size(s, r), sectors))
+        return store_said(why, cap, VI_EINVAL, r, "that size isn't valid");
+    if (!disk_store_in_file(s, r) && disk_store_capacity(s, r) < sectors)
+        return store_said(why, cap, VI_EUNSUPPORTED, r, disk_growth_advice(r, sectors, advice));
+
+    int err = disk_store_holds(s, &r->id, &hold, why, cap);
+    if (!err && hold != DISK_FREE)
+        return store_said(why, cap, VI_EAGAIN, r, "its writes still go to a standby");
+    return err;
+}
+
+/* Also finds out that the device lies on other bytes than the record names. */
+static int fit_device(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    char name[DISK_NAME], path[DISK_PATH], below[DISK_PATH];
+
+    disk_device_name(r->name, name);
+    if (s->plain || disk_below(name, below, why, cap))
+        return 0;
+    return disk_store_device(s, &r->id, path, below, why, cap);
+}
+
+int disk_store_grow(struct disk_store *s, const struct vi_id *id, uint64_t sectors, char *why,
+                    size_t cap)
+{
+    const struct disk_record *there = disk_store_find(s, id);
+
+    if (!there) {
+        snprintf(why, cap, "this host has no such disk");
+        return VI_ENOTFOUND;
+    }
+    int err = check_growth(s, there, sectors, why, cap);
+    if (!err)
+        err = disk_store_check_true(s, there, why, cap);
+
+    struct disk_record r = *there;
+    if (!err)
+        err = fit_device(s, &r, why, cap);
+    if (err || r.sectors == sectors)
+        return err;
+
+    r.sectors = sectors;
+    if (disk_store_in_file(s, &r))
+        err = store_enlarge_file(s, &r, why, cap);
+    if (!err)
+        err = store_put_record(s, &r, why, cap);
+    return err ? err : fit_device(s, &r, why, cap);
+}
+
+/* ---- a copy that its disk has outgrown */
+
+int store_outgrow(const struct disk_store *s, const struct disk_record *r, uint64_t sectors,
+                  char *why, size_t cap)
+{
+    char advice[DISK_ADVICE], text[WHY + DISK_ADVICE];
+    uint64_t has, used;
+
+    if (!r->below[0] || disk_store_in_file(s, r) || r->home.kind == HOME_DEVICE ||
+        (!home_measure(r->home.kind, r->below, &has, &used) && has >= sectors))
+        return 0;
+    if (r->made && !disk_is_misnamed(r))
+        return store_destroy(s, r, why, cap);
+    if (disk_is_at_home(r) && !home_exists(r->home.kind, r->below))
+        return 0;
+
+    snprintf(text, sizeof text, "its old copy there is too small: %s",
+             disk_growth_advice(r, sectors, advice));
+    return store_said(why, cap, VI_EUNSUPPORTED, r, text);
+}
+
+/* ---- in words */
+
+const char *disk_growth_advice(const struct disk_record *r, uint64_t sectors, char out[DISK_ADVICE])
+{
+    unsigned long long mib = (sectors * DISK_SECTOR + (1 << 20) - 1) >> 20;
+    struct disk_home is = r->home;
+    const char *path = r->below;
+
+    if (is.kind == HOME_NONE && !home_of_spelling(&is, path, false))
+        is.kind = HOME_DEVICE;
+
+    if (is.kind == HOME_LVM || is.kind == HOME_THIN)
+        snprintf(out, DISK_ADVICE, "use `lvextend -L %lluM %s`", mib, path);
+    else if (is.kind == HOME_ZVOL)
+        snprintf(out, DISK_ADVICE, "use `zfs set volsize=%lluM %s`", mib,
+                 path + strnlen(path, strlen("/dev/zvol/")));
+    else if (is.kind == HOME_QCOW2)
+        snprintf(out, DISK_ADVICE, "use `qemu-img resize -f qcow2 %s %lluM` while no guest has it",
+                 path, mib);
+    else if (is.kind == HOME_FILE)
+        snprintf(out, DISK_ADVICE, "use `truncate -s '>%lluM' %s` while no guest has it", mib,
+                 path);
+    else
+        snprintf(out, DISK_ADVICE, "enlarge %s to %llu MiB with the tool that has made it", path,
+                 mib);
+    return out;
+}

@@ -1,0 +1,232 @@
+/* Proves that a volume or file outside the folder is still the copy that its record means. See
+ * store_internal.h.
+ *
+ * The proof is in the file ID.identity beside the record, which earlier releases ignore. */
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "peer/base/fail.h"
+#include "peer/base/file.h"
+#include "peer/base/log.h"
+#include "xen/disks/kernel/identity.h"
+#include "xen/disks/internal.h"
+#include "xen/disks/store/store_internal.h"
+#include "xen/disks/store/volumes.h"
+
+struct proof {
+    struct vi_id object;
+    struct vi_id contents; /* see looks_unused() */
+};
+
+static bool read_proof(const struct disk_store *s, const struct disk_record *r, struct proof *out)
+{
+    int fd = openat(s->fd, file_of(&r->id, IDENTITY).name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    bool known = fd >= 0 && file_read_all(fd, out, sizeof *out);
+
+    if (fd >= 0)
+        close(fd);
+    return known;
+}
+
+static void write_proof(const struct disk_store *s, const struct disk_record *r,
+                        const struct proof *p)
+{
+    if (!file_replace_at(s->fd, file_of(&r->id, IDENTITY).name, p, sizeof *p, FILE_DURABLE))
+        return;
+    vi_log(VI_LOG_WARN, "disk", "the identity of %s can't be stored; check disk-folder", r->below);
+    store_remove_file(s, r, IDENTITY);
+}
+
+/* The old copy of an adopted disk keeps its name, so its operator may well put it to another use.
+ */
+static bool looks_unused(const struct disk_record *r)
+{
+    return r->kind == DISK_OLD && r->below[0] && r->home.kind == HOME_NONE;
+}
+
+void store_record_identity(const struct disk_store *s, const struct disk_record *r)
+{
+    struct proof p = {0};
+
+    if (identity_of(r->below, &p.object))
+        write_proof(s, r, &p);
+}
+
+void store_record_contents(const struct disk_store *s, const struct disk_record *r)
+{
+    struct proof p;
+
+    if (looks_unused(r) && read_proof(s, r, &p) && identity_of_contents(r->below, &p.contents))
+        write_proof(s, r, &p);
+}
+
+/* ---- a record without a proof, as earlier releases wrote it */
+
+/* Only Violin gives such a name, which has digits of a random id. */
+static bool is_set_aside(const struct disk_record *r)
+{
+    uint64_t sectors, used;
+
+    if (!disk_is_at_home(r) || !strcmp(r->below, r->home.path))
+        return false;
+    return !home_measure(r->home.kind, r->below, &sectors, &used) && sectors >= r->sectors;
+}
+
+/* Renaming a file changes its ctime, too. */
+static bool is_older_than_record(const struct disk_store *s, const struct disk_record *r)
+{
+    struct stat file, record;
+
+    return !lstat(r->below, &file) && S_ISREG(file.st_mode) &&
+           !fstatat(s->fd, file_of(&r->id, ".disk").name, &record, 0) &&
+           disk_nanoseconds(file.st_ctim) <= disk_nanoseconds(record.st_mtim);
+}
+
+static bool is_older_volume(const struct disk_store *s, const struct disk_record *r)
+{
+    struct disk_home h;
+    uint64_t sectors;
+
+    if (r->kind == DISK_TRUE || !home_of_path(&h, r->below, false) || h.kind == HOME_FILE ||
+        h.kind == HOME_DEVICE || disk_sectors(r->below, &sectors) || sectors != r->sectors)
+        return false;
+
+    int64_t made_at = volume_made_at(h.kind, h.path);
+    return made_at > 0 && made_at < disk_store_since(s, &r->id);
+}
+
+static bool has_other_evidence(const struct disk_store *s, const struct disk_record *r)
+{
+    struct note note;
+
+    disk_store_note_of(s, r, &note);
+    return is_set_aside(r) || is_older_than_record(s, r) ||
+           store_device_state(s, r) == DEVICE_FITS ||
+           (r->kind == DISK_STANDBY && note_read(&note)) || is_older_volume(s, r);
+}
+
+static bool learn(const struct disk_store *s, const struct disk_record *r)
+{
+    if (!has_other_evidence(s, r))
+        return false;
+    store_record_identity(s, r);
+    store_record_contents(s, r);
+    return true;
+}
+
+void disk_store_learn_identities(const struct disk_store *s)
+{
+    struct proof p;
+
+    for (const struct disk_record *r = s->disks; r < s->disks + s->n; r++)
+        if (r->below[0] && !read_proof(s, r, &p))
+            (void)learn(s, r);
+}
+
+/* ---- proving */
+
+enum copy_identity store_identify(const struct disk_store *s, const struct disk_record *r)
+{
+    struct proof was, is;
+
+    if (!r->below[0])
+        return COPY_SAME;
+    if (!identity_of(r->below, &is.object))
+        return home_exists(disk_is_at_home(r) ? r->home.kind : HOME_DEVICE, r->below)
+                   ? COPY_UNPROVEN
+                   : COPY_GONE;
+    if (!read_proof(s, r, &was))
+        return learn(s, r) ? COPY_SAME : COPY_UNPROVEN;
+    if (!vi_id_equal(&was.object, &is.object))
+        return COPY_REPLACED;
+
+    if (looks_unused(r) &&
+        !(identity_of_contents(r->below, &is.contents) && vi_id_equal(&was.contents, &is.contents)))
+        return COPY_UNPROVEN;
+    return COPY_SAME;
+}
+
+bool disk_store_seems_replaced(const struct disk_store *s, const struct disk_record *r)
+{
+    struct proof was, is;
+
+    if (!r->below[0] || !strncmp(r->below, "/dev/zvol/", strlen("/dev/zvol/")) ||
+        access(r->below, F_OK))
+        return false;
+    return read_proof(s, r, &was) && identity_of(r->below, &is.object) &&
+           !vi_id_equal(&was.object, &is.object);
+}
+
+int store_check_unused(const struct disk_store *s, const struct disk_record *r, char *why,
+                       size_t cap)
+{
+    char bytes[DISK_PATH * 2];
+
+    disk_store_bytes(s, r, bytes);
+    foreign_lock_out(s->foreign, &r->id, NULL);
+
+    /* A backup of this host must not keep a guest from its standby. */
+    enum disk_whose whose =
+        r->kind == DISK_STANDBY || !r->below[0] ? USE_BY_WRITERS : USE_BY_OTHERS;
+    const char *use = store_device_state(s, r) == DEVICE_FITS ? NULL : disk_in_use(bytes, whose);
+    return use ? vi_fail(VI_ESTATE, why, cap, "%s: %s", bytes, use) : 0;
+}
+
+int store_may_overwrite(const struct disk_store *s, const struct disk_record *r, char *why,
+                        size_t cap)
+{
+    switch (store_identify(s, r)) {
+    case COPY_SAME: return store_check_unused(s, r, why, cap);
+    case COPY_GONE: return vi_fail(VI_ENOTFOUND, why, cap, "%s is gone", r->below);
+    default:
+        return vi_fail(VI_EREFUSED, why, cap, "%s may no longer be the copy of %s", r->below,
+                       r->name);
+    }
+}
+
+int store_destroy(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    int err = store_may_overwrite(s, r, why, cap);
+
+    if (err == VI_EREFUSED)
+        vi_log(VI_LOG_WARN, "disk", "%s; it is left alone", why);
+    if (err == VI_EREFUSED || err == VI_ENOTFOUND)
+        return 0;
+    return err ? err : home_remove(r->home.kind, r->below, why, cap);
+}
+
+/* ---- a true copy */
+
+int store_accept(struct disk_store *s, const struct disk_record *there, char *why, size_t cap)
+{
+    enum copy_identity is = store_identify(s, there);
+    struct disk_record r = *there;
+    struct disk_home home;
+
+    if (is == COPY_REPLACED) {
+        if (disk_is_at_home(&r) && home_of_path(&home, r.below, disk_is_qcow2(&r)) &&
+            !strcmp(home.path, r.home.path))
+            r.home = home;
+        r.made = false;
+        r.replacements++;
+        int err = store_put_record(s, &r, why, cap);
+        if (err)
+            return err;
+        vi_log(VI_LOG_WARN, "disk", "%s was replaced; the new one is the disk %s from now on",
+               r.below, r.name);
+    }
+    if (is == COPY_REPLACED || is == COPY_UNPROVEN)
+        store_record_identity(s, &r);
+    return 0;
+}
+
+int disk_store_check_true(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    bool started = disk_store_used(s, &r->id) && store_device_state(s, r) == DEVICE_FITS;
+
+    if (!started && store_identify(s, r) == COPY_REPLACED)
+        return vi_fail(VI_ESTATE, why, cap,
+                       "%s was replaced: start its guest anew to accept the new one", r->below);
+    return store_accept(s, r, why, cap);
+}

@@ -1,0 +1,142 @@
+/* Shared by the files of the store. */
+#ifndef XEN_DISK_STORE_INTERNAL_H
+#define XEN_DISK_STORE_INTERNAL_H
+
+#include <stdio.h>
+
+#include "peer/base/clock.h"
+#include "xen/disks/store/store.h"
+
+struct disk_store {
+    char folder[DISK_PATH];
+    int fd;                         /* the folder */
+    bool plain;                     /* disks are plain files without devices */
+    const struct disk_users *users; /* NULL: no guest uses a disk directly */
+    struct foreign *foreign;
+    vi_time tidy_again; /* after a renaming that has failed */
+    bool untidy;        /* a copy has changed its kind since */
+    unsigned n;
+    struct disk_record disks[DISKS_MAX];
+};
+
+/* Files beside a record: see store_identity.c and store_old.c. */
+#define IDENTITY ".identity"
+#define PARTIAL  ".partial"
+#define SAVED    ".saved"
+#define VISITOR  ".visitor"
+
+struct file {
+    char name[VI_ID_TEXT + 12];
+};
+
+static inline struct file file_of(const struct vi_id *id, const char *suffix)
+{
+    char text[VI_ID_TEXT];
+    struct file f;
+    snprintf(f.name, sizeof f.name, "%s%s", vi_id_format(id, text), suffix);
+    return f;
+}
+
+/* ---- store.c */
+
+/* Writes "disk NAME: what" to why, and returns err. */
+int store_said(char *why, size_t cap, int err, const struct disk_record *r, const char *what);
+/* Saves the record, and then takes it over into the table. */
+int store_put_record(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+void store_forget(struct disk_store *s, const struct disk_record *r);
+/* Removes a file beside the record. */
+void store_remove_file(const struct disk_store *s, const struct disk_record *r, const char *suffix);
+/* Gives a new disk a suffix if its name is taken. */
+int store_name(const struct disk_store *s, struct disk_record *r, char *why, size_t cap);
+/* Makes the file of the disk's bytes, full of zeros and with all of its room allocated. */
+int store_allocate(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+/* Removes old copies until the folder has so many free sectors for r. That moves the records. */
+int store_make_room(struct disk_store *s, const struct disk_record *r, uint64_t sectors, char *why,
+                    size_t cap);
+
+/* ---- store_identity.c */
+
+/* What is at a record's path. */
+enum copy_identity { COPY_SAME, COPY_GONE, COPY_REPLACED, COPY_UNPROVEN };
+
+enum copy_identity store_identify(const struct disk_store *s, const struct disk_record *r);
+/* What is at r->below is the copy from now on. */
+void store_record_identity(const struct disk_store *s, const struct disk_record *r);
+/* Call it when r has become an old copy. */
+void store_record_contents(const struct disk_store *s, const struct disk_record *r);
+/* A guest is started on this true copy, so what is at its path is the disk. */
+int store_accept(struct disk_store *s, const struct disk_record *there, char *why, size_t cap);
+/* VI_ESTATE: something else on this host uses the copy's bytes. */
+int store_check_unused(const struct disk_store *s, const struct disk_record *r, char *why,
+                       size_t cap);
+/* Ask it before a copy's bytes are overwritten or deleted. VI_EREFUSED: they may be somebody
+ * else's. VI_ESTATE: they are in use. VI_ENOTFOUND: they are gone. */
+int store_may_overwrite(const struct disk_store *s, const struct disk_record *r, char *why,
+                        size_t cap);
+/* Deletes the volume or file that Violin has made. Anything else at its path stays. */
+int store_destroy(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+
+/* ---- store_old.c */
+
+/* Of a record that was just read. */
+enum disk_worth store_worth_of(const struct disk_store *s, const struct disk_record *r);
+
+/* ---- store_hold.c */
+
+void store_remove_note(const struct disk_store *s, const struct disk_record *r);
+/* Call it before r becomes the standby copy `copy`. Returns a token for store_write_note()
+ * afterwards, or 0. */
+uint64_t store_pass_note_on(const struct disk_store *s, const struct disk_record *r,
+                            const struct vi_id *copy);
+void store_write_note(const struct disk_store *s, const struct disk_record *r, uint64_t token);
+
+/* ---- store_grow.c */
+
+/* Gives a raw file at least the record's size. r must not point into the store. */
+int store_enlarge_file(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+/* Call it before a copy that isn't the true one gets a larger size. A volume or qcow2 file that is
+ * too small is removed if Violin has made it, and refused otherwise. */
+int store_outgrow(const struct disk_store *s, const struct disk_record *r, uint64_t sectors,
+                  char *why, size_t cap);
+
+/* ---- store_device.c */
+
+bool store_is_file(const char *path);
+/* A stray device lies on something else than what is at the copy's path now. */
+enum device_state { DEVICE_NONE, DEVICE_FITS, DEVICE_STRAY };
+enum device_state store_device_state(const struct disk_store *s, const struct disk_record *r);
+/* Has the server of a qcow2 file write its tables, unless another program has taken the file. */
+void store_flush_server(const struct disk_store *s, const struct disk_record *r);
+/* Removes the disk's device. VI_ESTATE while somebody has it open. Succeeds if there is no device,
+ * or no device mapper. */
+int store_release(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+/* The same, but also VI_ESTATE while a guest uses its bytes directly. */
+int store_let_go(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+
+/* ---- store_swap.c: for a standby copy */
+
+/* Lets it have a device for a guest that is being received. placing may be NULL. */
+int store_await_guest(struct disk_store *s, const struct disk_record *there, uint64_t sectors,
+                      const struct disk_placing *placing, char *why, size_t cap);
+/* Removes the device that a migration has left on it. */
+int store_end_swap(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+/* Makes such a device fit for a true copy. */
+int store_renew_device(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+
+/* ---- store_home.c */
+
+/* Gives the record of a new copy its home, and the name under which it arrives there. */
+int store_home_choose(struct disk_store *s, struct disk_record *r, const struct disk_placing *p,
+                      char *why, size_t cap);
+/* Has something else the name that a copy which is set aside would get back? */
+bool store_home_is_taken(const struct disk_record *r);
+#define NAME_IS_TAKEN "something else has taken its name there; rename that"
+/* Can the old copy at a home be built on? If not, the record gives it up. */
+bool store_home_reuse(const struct disk_store *s, struct disk_record *r);
+/* Makes the volume or file if it is missing. */
+int store_home_make(const struct disk_store *s, const struct disk_record *r,
+                    const struct disk_placing *p, char *why, size_t cap);
+/* Removes what Violin has made. Anything else becomes an old copy again. */
+int store_home_discard(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+
+#endif
