@@ -6,7 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "xen/disks/kernel/ring.h"
+#include "xen/disks/copy/ring.h"
 #include "xen/libxl/internal.h"
 
 #define NOBODY 65534

@@ -6,7 +6,7 @@
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/text.h"
-#include "xen/disks/kernel/ring.h"
+#include "xen/disks/copy/ring.h"
 #include "xen/libxl/internal.h"
 
 /* The daemon asks every second, but the policy looks at traffic only every five by default. */

@@ -14,7 +14,7 @@
 
 #include "peer/base/log.h"
 #include "peer/base/thread.h"
-#include "xen/disks/kernel/ring.h"
+#include "xen/disks/copy/ring.h"
 
 #define PATIENCE_S   60 /* a destination waits twice as long for a suspended guest */
 #define THREADS_MOST 64 /* but for flushes, of which there is one for each guest at most */

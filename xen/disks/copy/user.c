@@ -11,7 +11,7 @@
 #include "xen/disks/kernel/backends.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/qemu_job.h"
-#include "xen/disks/kernel/ring.h"
+#include "xen/disks/copy/ring.h"
 
 #define TEXT 256
 

@@ -9,7 +9,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/base/log.h"
-#include "xen/disks/kernel/identity.h"
+#include "xen/disks/store/identity.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/store/store_internal.h"
 #include "xen/disks/store/volumes.h"

@@ -1,5 +1,5 @@
 /* See identity.h. The hashes are stored, so what goes into them must not change. */
-#include "xen/disks/kernel/identity.h"
+#include "xen/disks/store/identity.h"
 
 #include <fcntl.h>
 #include <linux/magic.h>

@@ -1,5 +1,5 @@
 /* See ring.h. */
-#include "xen/disks/kernel/ring.h"
+#include "xen/disks/copy/ring.h"
 
 #include <pthread.h>
 #include <stdio.h>
