@@ -6,7 +6,4 @@
 
 extern const struct rpc_entry methods[];
 
-/* May another member have it carried out here? If it changes something, that needs a right, too. */
-bool methods_from_afar(const struct rpc_entry *e);
-
 #endif

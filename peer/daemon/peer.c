@@ -17,6 +17,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/daemon/methods.h"
+#include "peer/daemon/operations/operations.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/remote/remote.h"
 #include "peer/daemon/service/service.h"
@@ -49,7 +50,8 @@ static vi_time earliest(struct daemon *d)
         ethernet_deadline(d),         ethernet_lan_deadline(d),   federation_deadline(d),
         envmove_deadline(d),          provision_next_turn(d),     guests_deadline(d),
         images_deadline(d),           net_twins_deadline(d),      protect_deadline(d),
-        gathers_deadline(d->gathers), remote_deadline(d),         daemon_now() + VI_SEC};
+        gathers_deadline(d->gathers), remote_deadline(d),         operations_deadline(d),
+        daemon_now() + VI_SEC};
     vi_time min = VI_NEVER;
     for (unsigned i = 0; i < ARRAY_SIZE(t); i++)
         if (t[i] < min)
@@ -64,6 +66,7 @@ static void turn(struct daemon *d)
     mesh_io_pump(d->mesh, now);
     gathers_turn(d->gathers, now);
     if (!d->stopping) {
+        operations_turn(d, now);
         authority_turn(d, now);
         net_reach_turn(d, now);
         net_gossip_address(d, now);
@@ -210,6 +213,8 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
     if (!err)
         err = images_open(d, why, cap);
     if (!err)
+        err = operations_open(d, methods);
+    if (!err)
         err = daemon_rpc_open(d, methods, why, cap);
     return err;
 }
@@ -296,6 +301,7 @@ static void free_all(struct daemon *d)
     free(d->host);
     authority_free(d);
     free(d->net);
+    operations_free(d);
     remote_free(d);
     daemon_close(d);
 }

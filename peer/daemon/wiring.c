@@ -70,8 +70,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_DETAILS: return answers_details_answer(d, body, len, out);
     case CALL_PROTECTION: return answers_protection_answer(d, from, body, len, out);
     case CALL_DRAIN: return policy_drain_asked(d, from, body, len, out);
-    case CALL_REMOTE:
-        return remote_answer_peer(d, methods, methods_from_afar, from, body, len, out);
+    case CALL_REMOTE: return remote_answer_peer(d, methods, from, body, len, out);
     case CALL_ROSTER: return remote_roster_answer(d, body, len, out);
     case CALL_RENEW: return authority_renew_answer(d, from, body, len, out);
     case CALL_REVOKED: authority_told(d, body, len); return 0;

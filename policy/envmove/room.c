@@ -16,6 +16,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/move_words.h"
+#include "peer/base/phrases.h"
 #include "policy/host/host.h"
 
 static struct envmove_room *find(struct envmoves *s, const struct vi_id *move)
@@ -399,7 +400,7 @@ static const char *unfit(struct envmoves *s, const struct envmove_msg *m,
     if (of_domain >= ENVMOVE_ROOMS_EACH)
         return "another environment of your domain is moving here already";
     if (!s->cfg.hooks.env(s->cfg.hooks.arg, &m->plan.env, env))
-        return "the environment isn't known there yet, or may not be there; try again in a moment";
+        return "the environment " PHRASE_ENV_UNKNOWN ", or may not be there; try again in a moment";
     if (!env->allowed)
         return "the environment may not be here";
     if (s->cfg.hooks.allows && !s->cfg.hooks.allows(s->cfg.hooks.arg, &m->plan.env, domain))

@@ -54,10 +54,10 @@ static void do_wait(struct daemon *d, struct rpc_call *call)
         waiting[n_waiting++] = call;
 }
 
-static const struct rpc_entry table[] = {{"echo", do_echo, false},
-                                         {"follow", do_follow, false},
-                                         {"wait", do_wait, true},
-                                         {NULL, NULL, false}};
+static const struct rpc_entry table[] = {{"echo", do_echo, RPC_READ, ""},
+                                         {"follow", do_follow, RPC_READ, ""},
+                                         {"wait", do_wait, RPC_ROOT, ""},
+                                         {.name = NULL}};
 
 static void clean(void)
 {

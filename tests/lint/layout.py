@@ -3,9 +3,9 @@ import os
 
 # From the ground up: a folder may include those above it in its list, itself, and what USES names.
 DAEMON = ["peer/daemon/" + f for f in """core net authority host envs ethernet places images shared handover standby federation
-          envmove provision guests disks policy power protect sleep remote backup answers service""".split()]
+          envmove provision guests disks policy power protect sleep remote operations backup answers service""".split()]
 PEER = ["peer/base", "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
-        "peer/root/supervisor", "peer/root/agent",
+        "peer/common/operation", "peer/root/supervisor", "peer/root/agent",
         "peer/client/setup", "peer/client/cli", "peer/client/watch", "peer/web", "peer/client/commands", *DAEMON,
         "peer/daemon"]  # peer.c gets its links from the supervisor
 ORDERS = [
@@ -34,7 +34,7 @@ PUBLIC = {
     "xen/shared": {"shared.h"}, "xen/libxl": {"backend.h"}, "xen/simulated": {"simulated.h"},
     "peer/common/keys": {"keys.h"}, "peer/common/config": {"config.h"}, "peer/common/link": {"fence.h", "client.h", "iface.h", "link.h", "request.h", "wire.h"},
     "peer/root/supervisor": {"supervisor.h", "notify.h"}, "peer/root/agent": {"agent.h"}, "peer/client/setup": {"setup.h"},
-    "peer/client/cli": {"cli.h", "client.h", "command.h", "print.h", "terminal.h"}, "peer/client/commands": set(),
+    "peer/client/cli": {"cli.h", "client.h", "command.h", "operation.h", "print.h", "terminal.h"}, "peer/client/commands": set(),
     "peer/common/doctor": {"doctor.h", "hooks.h"}, "peer/client/watch": {"watch.h"}, "peer/web": {"web.h"},
     "peer/daemon/core": {"daemon.h", "rpc.h", "rpc_fields.h", "events.h", "history.h"},
     "peer/daemon/net": {"net.h"}, "peer/daemon/authority": {"authority.h"}, "peer/daemon/host": {"host.h", "witness.h"}, "peer/daemon/envs": {"envs.h", "named.h", "record.h"},

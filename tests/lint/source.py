@@ -13,7 +13,8 @@ SYSTEM = ["overlay/session/netaddr", "overlay/datapath/", "overlay/bulk/", "over
 PURE = ["overlay/datapath/gso", "overlay/datapath/vnet", "overlay/datapath/pmtu", "overlay/datapath/flows", "overlay/datapath/backlog",
         "overlay/datapath/reassembly", "overlay/datapath/health", "overlay/bulk/stream", "overlay/bulk/outbox", "xen/disks/host/blocks",
         "xen/simulated/model", "xen/disks/store/record",
-        "xen/shared/mark", "xen/disks/copy/wire", "xen/disks/copy/damage", "xen/libxl/guest_memory", "xen/libxl/kept_disks"]
+        "xen/shared/mark", "xen/disks/copy/wire", "xen/disks/copy/damage", "xen/libxl/guest_memory", "xen/libxl/kept_disks",
+        "peer/common/operation/"]
 
 # Only the owner steps a core; everybody may ask it.
 STEPS = {"gossip_step": ("peer/daemon/net/", "peer/daemon/federation/"), "mesh_step": ("peer/daemon/net/", "peer/client/setup/"),

@@ -78,20 +78,14 @@ def fetched_by_name():
 
 @test
 def fetched_because_a_guest_comes():
-    """a guest that needs it is refused where it isn't, which begins to fetch it from two at once; then the guest comes"""
+    """a guest that needs it waits for the host where it isn't, which fetches it from two at once; then the guest comes"""
     bridge = h1.json("env", "create", "cluster")["bridge"]
     for h in lab.hosts:
         wait_for(f"{h.name} knows it", lambda h=h: h.json("env", "list"), 30)
         wait_for(f"{h.name} knows itself", lambda h=h: all("memory_free_mib" in m for m in h.json("members")), 60)
     lab.guest(h1, "needs", None, bridge, memory=64, maxmem=64, used=32, image=image, kernel=image)
     wait_for("it is listed", lambda: [g for g in h1.json("guests") if g["name"] == "needs"], 60)
-    r = h1.violin("migrate", "needs", "host3", check=False, timeout=60)
-    assert r.returncode == 1 and "being fetched" in r.stderr, (r.returncode, r.stderr)
-
-    def again():
-        r = h1.violin("migrate", "needs", "host3", check=False, timeout=60)
-        return r.returncode == 0
-    wait_for("it moves once the image is there", again, 120, 0.5)
+    assert "waiting for host3 to fetch" in h1.violin("migrate", "needs", "host3", timeout=180).stderr
     assert lab.where("needs") == [h3] and whole(h3)
     by = bytes_of(h3)
     assert set(by) == {"host1", "host2"} and sum(by.values()) == SIZE and min(by.values()) > SIZE / 10, by

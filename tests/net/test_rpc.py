@@ -88,7 +88,7 @@ def listed():
     with open(os.path.join(ROOT, "peer", "daemon", "methods.c")) as f:
         text = re.sub(r'"\s*\\?\n\s*"', "", f.read())
     shared = dict(re.findall(r'#define (\w+)[\s\\]*"([^"]*)"', text))
-    found = re.findall(r'\{"([a-z._]+)", \w+_do_\w+, (?:true|false)\},\s*(?:RPC_TAKES\((?:"([^"]*)"|(\w+))\))?', text)
+    found = re.findall(r'\{"([a-z._]+)", \w+_do_\w+,[^,]+,\s*(?:"([^"]*)"|(\w+))\}', text)
     assert len(found) > 70, found
     return {method: set((names or shared.get(macro, "")).split()) for method, names, macro in found}
 

@@ -176,7 +176,7 @@ def always_protected():
 def migrate(h, to):
     """The source is the standby when the guest runs again, without a comparison. Returns the bytes that were sent for the disks."""
     lines = len(events(to))
-    wait_for("its image is there", lambda: "being fetched" not in h.violin("migrate", GUEST, to.name, timeout=240, check=False).stderr, 120)
+    h.violin("migrate", GUEST, to.name, timeout=240)
     assert owner() is to and standby_of(to) is h and kinds(h) == {"standby"}
     assert re.findall(r"is in sync on (\w+), after (\d+) KiB", "\n".join(events(to)[lines:])) == [(h.name, "0")] * 2
     numbers = [e for e in h.json("history", GUEST)["records"] if e["kind"] == "moved"][-1]["numbers"]

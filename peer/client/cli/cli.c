@@ -397,6 +397,7 @@ static int run_command(const struct cli_context *x, struct args *a)
     err = a->command->ask ? a->command->ask(&client, a) : call_once(&client, a);
     if (err == CLI_EXISTS) /* the command makes nothing that a script would repeat */
         err = cli_print_error(&client);
+    cli_own_free(&client);
     cli_disconnect(&client);
     return err;
 }
@@ -453,10 +454,13 @@ static int run_line(const struct cli_context *x, int argc, char **argv)
         if ((err = set_option(&a, r.given[i].option->name, r.given[i].value)))
             return err;
     err = check_arguments(a.command, a.n, argv);
-    if (err)
-        return err;
-    memcpy(a.arg, argv, a.n * sizeof *a.arg);
-    return run_command(x, &a);
+    if (!err) {
+        memcpy(a.arg, argv, a.n * sizeof *a.arg);
+        err = run_command(x, &a);
+    }
+    if (err && a.json)
+        cli_error_as_json();
+    return err;
 }
 
 int cli_run(const struct cli_context *x, int argc, char **argv)

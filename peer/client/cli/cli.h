@@ -17,6 +17,10 @@ enum cli_exit {
 int cli_error(int status, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 #define cli_fail(...)  cli_error(CLI_FAILED, __VA_ARGS__)
 #define cli_usage(...) cli_error(CLI_USAGE, __VA_ARGS__)
+/* As cli_fail(), for an error that has a code of peer/base/err.h. */
+int cli_fail_with(int code, const char *text);
+/* Repeats the latest error, if there was one, as a line of JSON on standard error. */
+void cli_error_as_json(void);
 
 /* What was said before the command. */
 struct cli_context {

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/fields.h"
 #include "peer/base/file.h"
 #include "peer/client/cli/cli.h"
 #include "peer/client/cli/print.h"
@@ -35,25 +36,24 @@ static int nobody_answers(const struct cli_client *c, int error)
     if (c->silent)
         return CLI_NO_PEER;
     if (error == EACCES)
-        fprintf(stderr,
-                "violin: %s: permission denied: use root, or a member of the peer's group\n",
-                c->path);
+        cli_error(CLI_NO_PEER, "%s: permission denied: use root, or a member of the peer's group",
+                  c->path);
     else if (error != ENOENT && error != ECONNREFUSED)
-        fprintf(stderr, "violin: %s: %s\n", c->path, strerror(error));
+        cli_error(CLI_NO_PEER, "%s: %s", c->path, strerror(error));
     else if (state && setup_is_no_member(state))
-        fprintf(stderr,
-                "violin: this host is in no domain yet: use `violin init --domain NAME` on the "
-                "first host, and `violin join TOKEN` on every other\n");
+        cli_error(CLI_NO_PEER,
+                  "this host is in no domain yet: use `violin init --domain NAME` on the "
+                  "first host, and `violin join TOKEN` on every other");
     else if (c->host && setup_peer_runs(c->host->run_dir))
-        fprintf(stderr,
-                "violin: the peer runs, but does not answer at %s: its log says why (journalctl -u "
-                "violin)\n",
-                c->path);
+        cli_error(CLI_NO_PEER,
+                  "the peer runs, but does not answer at %s: its log says why (journalctl -u "
+                  "violin)",
+                  c->path);
     else
-        fprintf(stderr,
-                "violin: no peer answers at %s: start it (systemctl enable --now violin), or name "
-                "its socket with `-s`\n",
-                c->path);
+        cli_error(CLI_NO_PEER,
+                  "no peer answers at %s: start it (systemctl enable --now violin), or name "
+                  "its socket with `-s`",
+                  c->path);
     return CLI_NO_PEER;
 }
 
@@ -114,7 +114,7 @@ void cli_disconnect(struct cli_client *c)
 static int lost(const struct cli_client *c, const char *what)
 {
     if (!c->silent)
-        fprintf(stderr, "violin: the peer %s\n", what);
+        cli_error(CLI_NO_PEER, "the peer %s", what);
     return CLI_NO_PEER;
 }
 
@@ -180,7 +180,7 @@ static int next_message(struct cli_client *c)
 
 int cli_print_error(const struct cli_client *c)
 {
-    return cli_fail("%s", c->error);
+    return cli_fail_with(c->code, c->error);
 }
 
 static int keep_error(struct cli_client *c, const msgpack_object *e)
@@ -191,8 +191,13 @@ static int keep_error(struct cli_client *c, const msgpack_object *e)
     return c->quiet || c->silent ? CLI_FAILED : cli_print_error(c);
 }
 
-static void write_params(struct vi_writer *w, const struct cli_param *p)
+void cli_write_params(struct vi_writer *w, const struct cli_param *p)
 {
+    if (p && p->type == PARAM_ENCODED) {
+        vi_write_encoded(w, p->inner, p->number);
+        return;
+    }
+
     vi_open_map(w);
     for (; p && p->key; p++) {
         if (!p->given || (p->type == PARAM_TEXT && !p->text))
@@ -203,6 +208,8 @@ static void write_params(struct vi_writer *w, const struct cli_param *p)
             vi_write_str(w, p->text);
         } else if (p->type == PARAM_NUMBER) {
             vi_write_uint(w, p->number);
+        } else if (p->type == PARAM_MAP) {
+            cli_write_params(w, p->inner);
         } else {
             vi_write_array(w, (uint32_t)p->number);
             for (uint64_t i = 0; i < p->number; i++)
@@ -219,7 +226,7 @@ int cli_call_plain(struct cli_client *c, const char *method, const struct cli_pa
     struct vi_writer w, body;
     uint32_t id = ++c->next_id;
     vi_writer_init(&body, bytes, sizeof bytes);
-    write_params(&body, params);
+    cli_write_params(&body, params);
     if (body.err)
         return cli_usage("the arguments are too long");
     if (c->fd < 0) {
@@ -286,7 +293,9 @@ const msgpack_object *cli_peek(struct cli_client *c, const char *method,
 {
     char error[sizeof c->error];
     memcpy(error, c->error, sizeof error);
+    c->impatient = true;
     int err = cli_try(c, method, params, &c->peeked);
+    c->impatient = false;
     memcpy(c->error, error, sizeof error);
     return err ? NULL : &c->peeked;
 }

@@ -43,6 +43,10 @@ struct cli_client {
     msgpack_unpacked answer;     /* the last message */
     bool has_answer;
     msgpack_object peeked; /* what cli_peek() has returned */
+    bool impatient;        /* "try again" is passed on at once */
+    char operation[40];    /* the id of the latest one: see operation.h */
+    bool with_disks;       /* for the next one, as `disks` of `operation.start` */
+    struct cli_own *own;
 };
 
 /* Connects with the first call, so that a wrong argument is found without a peer. */
@@ -54,10 +58,11 @@ void cli_disconnect(struct cli_client *c);
 struct cli_param {
     const char *key; /* NULL ends the list */
     bool given;      /* false: it is left out */
-    enum { PARAM_TEXT, PARAM_TEXTS, PARAM_NUMBER } type;
+    enum { PARAM_TEXT, PARAM_TEXTS, PARAM_NUMBER, PARAM_MAP, PARAM_ENCODED } type;
     const char *text;
     const char *const *texts; /* `number` of them */
     uint64_t number;
+    const void *inner;
 };
 
 /* clang-format off */
@@ -69,14 +74,19 @@ struct cli_param {
 #define P_NUMBER(key, n)           P_NUMBER_IF(true, key, n)
 #define P_NUMBER_IF(given, key, n) {key, given, PARAM_NUMBER, .number = (n)}
 #define P_FLAG(key, on)            P_NUMBER_IF(on, key, 1)
+#define P_MAP(key, params)         {key, true, PARAM_MAP, .inner = (params)}
+#define P_ENCODED(map, len)        {"", true, PARAM_ENCODED, .inner = (map), .number = (len)}
 /* clang-format on */
+
+/* P_ENCODED() stands for a whole list. */
+void cli_write_params(struct vi_writer *w, const struct cli_param *p);
 
 /* Calls a method and waits for its answer. *result is valid until the next call. Returns 0, or an
  * exit status with the error printed (unless `quiet`). Notifications that come meanwhile are
- * dropped. */
+ * dropped. A call that is answered with "try again" is repeated, for 20 s at most. */
 int cli_call(struct cli_client *c, const char *method, const struct cli_param *params,
              msgpack_object *result);
-/* The same, but at this connection's host in any case. */
+/* The same, but once, and at this connection's host in any case. */
 int cli_call_plain(struct cli_client *c, const char *method, const struct cli_param *params,
                    msgpack_object *result);
 /* Says on standard error which hosts lack in an answer of `guests.all` or `locate`. */

@@ -6,6 +6,7 @@
 
 #include "peer/client/cli/cli.h"
 #include "peer/client/cli/client.h"
+#include "peer/client/cli/operation.h"
 #include "peer/client/cli/print.h"
 #include "peer/common/config/config.h"
 
@@ -156,6 +157,10 @@ int cli_ask(struct cli_client *c, const struct args *a, const char *method,
 int cli_order(struct cli_client *c, const struct args *a, const char *method,
               const struct cli_param *p, msgpack_object *result);
 
+/* As cli_ended(), and with --json it prints the last progress. */
+int cli_conclude(struct cli_client *c, const struct args *a, int status,
+                 const msgpack_object *last);
+
 bool cli_is_true(const msgpack_object *map, const char *key);
 bool cli_text_is(const msgpack_object *map, const char *key, const char *text);
 uint32_t cli_length(const msgpack_object *list); /* 0 if it is no list */
@@ -176,8 +181,8 @@ struct cli_bar {
 struct cli_bar cli_bar_new(const struct args *a, const char *what);
 void cli_bar_show(struct cli_bar *b, double done, double of); /* bytes */
 void cli_bar_end(struct cli_bar *b);
-/* Calls the method until its answer is `over`, with a bar for its `done_bytes` and `of_bytes`. */
-int cli_await(struct cli_client *c, const struct args *a, const char *what, const char *method,
-              const struct cli_param *p, msgpack_object *r);
+/* As cli_await(), with a bar for the bytes that are copied. */
+int cli_await_copy(struct cli_client *c, const struct args *a, const char *what,
+                   msgpack_object *last);
 
 #endif

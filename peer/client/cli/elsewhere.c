@@ -7,6 +7,8 @@
 #include "peer/client/cli/command.h"
 
 #define MISSING_NAMED 5
+#define AGAIN_MS      250
+#define AGAIN_FOR_S   20
 
 static int use_other(struct cli_client *c)
 {
@@ -128,6 +130,21 @@ static bool go_where_it_is(struct cli_client *c, const char *kind)
     return true;
 }
 
+static int call_patiently(struct cli_client *c, const char *method, const struct cli_param *params,
+                          msgpack_object *result)
+{
+    double until = c->silent || c->impatient || c->patience_s ? 0 : cli_seconds_now() + AGAIN_FOR_S;
+    bool quiet = c->quiet;
+    int err;
+
+    c->quiet = true;
+    while ((err = cli_call_plain(c, method, params, result)) == CLI_FAILED &&
+           c->code == VI_EAGAIN && cli_seconds_now() < until)
+        cli_pause(AGAIN_MS);
+    c->quiet = quiet;
+    return err == CLI_FAILED && !quiet && !c->silent ? cli_print_error(c) : err;
+}
+
 int cli_call(struct cli_client *c, const char *method, const struct cli_param *params,
              msgpack_object *result)
 {
@@ -135,12 +152,12 @@ int cli_call(struct cli_client *c, const char *method, const struct cli_param *p
     bool quiet = c->quiet;
     int err = use_other(c);
     if (err || !finds)
-        return err ? err : cli_call_plain(c, method, params, result);
+        return err ? err : call_patiently(c, method, params, result);
 
     c->finds = NULL;
     c->code = 0;
     c->quiet = true;
-    err = cli_call_plain(c, method, params, result);
+    err = call_patiently(c, method, params, result);
     c->quiet = quiet;
     if (err != CLI_FAILED || !c->code)
         return err;

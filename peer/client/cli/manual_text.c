@@ -31,6 +31,7 @@ const struct manual_section manual_before[] = {
      "In JSON, a point in time is a number of seconds since 1970. Beside it stands the same time "
      "as text (RFC 3339): `time` beside `at`, `used_time` beside `used_at`, `until_time` beside "
      "`until`.\n"
+     "With `--json`, an error is repeated as JSON, in the last line of standard error.\n"
      "A script may repeat a command that makes something, such as `violin join`, `violin env "
      "create` or `violin image add`. With the same arguments it succeeds, and says that the thing "
      "exists."},

@@ -3,8 +3,7 @@
 
 #include "peer/client/cli/command.h"
 
-#define BAR     30
-#define POLL_MS 200
+#define BAR 30
 
 struct cli_bar cli_bar_new(const struct args *a, const char *what)
 {
@@ -37,19 +36,21 @@ void cli_bar_end(struct cli_bar *b)
         fprintf(stderr, "\n");
 }
 
-int cli_await(struct cli_client *c, const struct args *a, const char *what, const char *method,
-              const struct cli_param *p, msgpack_object *r)
+static void show_copy(void *bar, const msgpack_object *r, const msgpack_object *operation)
+{
+    double size = cli_get_number(r, "size", 0);
+
+    if (cli_text_is(operation, "step", "image.show"))
+        cli_bar_show(bar, size * cli_get_number(r, "here_pct", 100) / 100, size);
+    else if (cli_get_number(r, "of_bytes", 0) > 0)
+        cli_bar_show(bar, cli_get_number(r, "done_bytes", 0), cli_get_number(r, "of_bytes", 0));
+}
+
+int cli_await_copy(struct cli_client *c, const struct args *a, const char *what,
+                   msgpack_object *last)
 {
     struct cli_bar b = cli_bar_new(a, what);
-    for (;; cli_pause(POLL_MS)) {
-        int err = cli_call(c, method, p, r);
-        if (err)
-            return err;
-        if (cli_get_number(r, "of_bytes", 0) > 0)
-            cli_bar_show(&b, cli_get_number(r, "done_bytes", 0), cli_get_number(r, "of_bytes", 0));
-        if (cli_is_true(r, "over"))
-            break;
-    }
+    int err = cli_await(c, show_copy, &b, last);
     cli_bar_end(&b);
-    return CLI_OK;
+    return err;
 }

@@ -7,18 +7,57 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "peer/base/err.h"
+#include "peer/base/fields.h"
 #include "peer/base/text.h"
 #include "peer/client/cli/command.h"
+
+static struct {
+    int code;
+    char text[8192];
+} latest_error;
 
 int cli_error(int status, const char *fmt, ...)
 {
     va_list ap;
-    fprintf(stderr, "violin: ");
     va_start(ap, fmt);
-    vfprintf(stderr, fmt, ap);
+    vsnprintf(latest_error.text, sizeof latest_error.text, fmt, ap);
     va_end(ap);
-    fprintf(stderr, "\n");
+    fprintf(stderr, "violin: %s\n", latest_error.text);
+
+    switch (status) {
+    case CLI_FAILED: latest_error.code = VI_ESTATE; break;
+    case CLI_NO_PEER: latest_error.code = VI_EIO; break;
+    default: latest_error.code = VI_EINVAL;
+    }
     return status;
+}
+
+int cli_fail_with(int code, const char *text)
+{
+    cli_fail("%s", text);
+    if (code)
+        latest_error.code = code;
+    return CLI_FAILED;
+}
+
+void cli_error_as_json(void)
+{
+    char bytes[sizeof latest_error + 64];
+    struct vi_writer w;
+    msgpack_unpacked u;
+
+    vi_writer_init(&w, bytes, sizeof bytes);
+    vi_write_map(&w, 1);
+    vi_write_str(&w, "error");
+    vi_write_error(&w, latest_error.code, latest_error.text);
+    msgpack_unpacked_init(&u);
+    if (latest_error.code &&
+        msgpack_unpack_next(&u, bytes, w.len, NULL) == MSGPACK_UNPACK_SUCCESS) {
+        cli_json_write(stderr, &u.data);
+        fputc('\n', stderr);
+    }
+    msgpack_unpacked_destroy(&u);
 }
 
 int cli_confirm(void)
@@ -110,6 +149,13 @@ int cli_order(struct cli_client *c, const struct args *a, const char *method,
     if (!err && result)
         *result = r;
     return err;
+}
+
+int cli_conclude(struct cli_client *c, const struct args *a, int status, const msgpack_object *last)
+{
+    if (a->json && last->type != MSGPACK_OBJECT_NIL)
+        cli_json(last, true);
+    return cli_ended(c, status);
 }
 
 int cli_ask(struct cli_client *c, const struct args *a, const char *method,

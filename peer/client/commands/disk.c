@@ -60,24 +60,6 @@ static int exists(struct cli_client *c, const struct args *a, uint64_t mib, cons
 
 /* ---- create ---- */
 
-static int made(const struct args *a, const msgpack_object *r, const char *name)
-{
-    const char *why = or_empty(cli_text(r, "why"));
-    if (a->json)
-        cli_json(r, true);
-    if (why[0]) {
-        size_t len = strlen(name);
-        bool named = !strncmp(why, "disk ", 5) && !strncmp(why + 5, name, len) &&
-                     !strncmp(why + 5 + len, ": ", 2);
-        return cli_fail("disk %s was not made: %s", name, named ? why + 5 + len + 2 : why);
-    }
-    if (!a->json) {
-        printf("disk %s of %s is made\n", name, cli_shown(r, "size", CLI_BYTES));
-        say_how(name, or_empty(cli_text(r, "device")));
-    }
-    return CLI_OK;
-}
-
 static int do_create(struct cli_client *c, struct args *a)
 {
     const char *name = a->arg[0], *size = a->n == 2 ? a->arg[1] : NULL;
@@ -98,11 +80,15 @@ static int do_create(struct cli_client *c, struct args *a)
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("name", name), P_NUMBER_IF(d.mib, "size", d.mib << 20),
                    P_TEXT_IF(!size, "image", d.image));
-    err = cli_call_make(c, "disk.create", p, &r);
+    err = cli_begin_make(c, "disk.create", p, &r);
     if (err)
         return err == CLI_EXISTS ? exists(c, a, d.mib, NULL) : err;
-    err = cli_await(c, a, "copying", "disk.making", CLI_PARAM("id", cli_text(&r, "id")), &r);
-    return err ? err : made(a, &r, name);
+    err = cli_await_copy(c, a, "copying", &r);
+    if (!err && !a->json) {
+        printf("disk %s of %s is made\n", name, cli_shown(&r, "size", CLI_BYTES));
+        say_how(name, or_empty(cli_text(&r, "device")));
+    }
+    return cli_conclude(c, a, err, &r);
 }
 
 /* ---- adopt ---- */
@@ -177,9 +163,11 @@ static int do_grow(struct cli_client *c, struct args *a)
         return cli_usage("`%s` is not a disk's size: give the whole new size, like 512M or 10G, at "
                          "most 2T",
                          a->arg[1]);
-    int err = cli_order(c, a, "disk.grow",
+    int err = cli_begin(c, "disk.grow",
                         CLI_PARAMS(P_TEXT("disk", a->arg[0]), P_NUMBER("size", mib << 20)), &r);
-    if (!err && !a->json)
+    if (!err && a->json)
+        cli_json(&r, true);
+    else if (!err)
         say_grown(&r);
     return err;
 }

@@ -1,17 +1,11 @@
 /* `violin drain`, `undrain`, `clear`, `pause`, `resume` and `mode`: orders for a whole host. */
 #include <string.h>
-#include <unistd.h>
 
+#include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/client/commands/internal.h"
 
-#define WAIT_EVERY_S 2
-/* So many times the host must say that no guest can leave until --wait ends. Somebody may have made
- * room just before. */
-#define STUCK_POLLS  5
-#define NAMED        8    /* guests in a message */
-#define ASK_EVERY_MS 1000 /* a host that shuts down */
-#define LONG_GONE    15   /* questions without an answer until --wait gives another host up */
+#define NAMED 8 /* guests in a message */
 
 static const struct cli_option drain_options[] = {
     CLI_VALUE("deadline", 't', "TIME", deadline,
@@ -125,8 +119,9 @@ static void say_stuck(struct cli_client *c, const msgpack_object *r)
         vi_text_item(names, sizeof names, ", ", "%s", cli_text(&guests->via.array.ptr[i], "name"));
     if (n && guests_of(r) > n)
         vi_text_add(names, sizeof names, " and %u more", guests_of(r) - n);
-    fprintf(stderr, "violin: no guest could leave %s for two minutes, and it still has %s\n", host,
-            n ? names : "guests that aren't known");
+    vi_text_add(c->error, sizeof c->error, ", and it still has %s",
+                n ? names : "guests that aren't known");
+    cli_print_error(c);
     print_commands(c, host);
     fprintf(stderr, "The draining goes on until `violin undrain`.\n");
     fprintf(stderr, "`violin guests` on %s shows all that keeps a guest there.\n", host);
@@ -141,42 +136,37 @@ static int is_empty(const msgpack_object *r)
                     cli_get(r, "left_here") ? "not empty" : "doesn't tell whether it is empty");
 }
 
+struct emptying {
+    bool json;
+    uint32_t guests; /* that were shown last */
+};
+
+static void show_draining(void *arg, const msgpack_object *r, const msgpack_object *operation)
+{
+    struct emptying *e = arg;
+    if (!cli_text_is(operation, "step", "drain.show") ||
+        (guests_of(r) == e->guests && !cli_is_over(operation)))
+        return;
+
+    e->guests = guests_of(r);
+    if (e->json)
+        cli_json(r, true);
+    else
+        show(r);
+    fflush(stdout);
+}
+
 static int wait_for_it(struct cli_client *c, const struct args *a)
 {
-    uint32_t before = UINT32_MAX;
-    unsigned in_vain = 0, stuck = 0;
-    for (;;) {
-        msgpack_object r;
-        bool over;
-        int err = cli_call(c, "drain.show", CLI_PARAM("host", a->arg[0]), &r);
-        if (err && a->n > 0 &&
-            ++in_vain < LONG_GONE) { /* its peer may restart, or the network may be slow */
-            sleep(WAIT_EVERY_S);
-            continue;
-        }
-        if (err)
-            return err;
-        in_vain = 0;
-        stuck = cli_is_true(&r, "stuck") ? stuck + 1 : 0;
-        over = !cli_is_true(&r, "draining") || cli_is_true(&r, "drained") || stuck == STUCK_POLLS;
-        if (guests_of(&r) != before || over) {
-            before = guests_of(&r);
-            if (a->json)
-                cli_json(&r, true);
-            else
-                show(&r);
-            fflush(stdout);
-        }
-        if (cli_is_true(&r, "drained"))
-            return a->empty ? is_empty(&r) : CLI_OK;
-        if (!cli_is_true(&r, "draining"))
-            return cli_fail("`violin undrain` ended the draining");
-        if (over) {
-            say_stuck(c, &r);
-            return CLI_FAILED;
-        }
-        sleep(WAIT_EVERY_S);
-    }
+    msgpack_object r;
+    int err = cli_await(c, show_draining, &(struct emptying){a->json, UINT32_MAX}, &r);
+    if (!err)
+        return a->empty ? is_empty(&r) : CLI_OK;
+    if (c->code != VI_ETIMEDOUT || !cli_is_true(&r, "stuck"))
+        return cli_ended(c, err);
+
+    say_stuck(c, &r);
+    return err;
 }
 
 static int do_drain(struct cli_client *c, struct args *a)
@@ -189,7 +179,7 @@ static int do_drain(struct cli_client *c, struct args *a)
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("host", a->arg[0]), P_NUMBER_IF(a->deadline, "deadline_s", s),
                    P_FLAG("within", a->within_domain));
-    err = cli_call(c, "drain", p, &r);
+    err = cli_begin(c, "drain", p, &r);
     if (err)
         return err;
     if (a->wait || a->empty)
@@ -201,9 +191,14 @@ static int do_drain(struct cli_client *c, struct args *a)
     return 0;
 }
 
-static void show_leaving(const msgpack_object *r)
+static void show_leaving(void *arg, const msgpack_object *r, const msgpack_object *operation)
 {
     const msgpack_object *guests = cli_get(r, "guests");
+    struct emptying *e = arg;
+    if (e->json || (cli_length(guests) == e->guests && !cli_is_over(operation)))
+        return;
+
+    e->guests = cli_length(guests);
     if (cli_is_true(r, "clear"))
         printf("no guest of Violin runs on this host\n");
     else if (cli_length(guests))
@@ -213,27 +208,16 @@ static void show_leaving(const msgpack_object *r)
 
 static int do_leave(struct cli_client *c, struct args *a)
 {
-    uint32_t before = UINT32_MAX;
+    msgpack_object r;
     uint64_t s = 300;
     if (!cli_duration("`--within`", a->deadline, 1, &s))
         return CLI_USAGE;
-    for (;;) {
-        msgpack_object r;
-        bool clear, over;
-        int err = cli_call(c, "clear", CLI_PARAMS(P_NUMBER("within_s", s)), &r);
-        if (err)
-            return err;
-        clear = cli_is_true(&r, "clear");
-        over = clear || cli_is_true(&r, "over");
-        if (a->json && over)
-            cli_json(&r, true);
-        else if (!a->json && (over || cli_length(cli_get(&r, "guests")) != before))
-            show_leaving(&r);
-        before = cli_length(cli_get(&r, "guests"));
-        if (over)
-            return clear ? CLI_OK : CLI_FAILED;
-        cli_pause(ASK_EVERY_MS);
-    }
+
+    int err = cli_begin(c, "clear", CLI_PARAMS(P_NUMBER("within_s", s)), &r);
+    if (err)
+        return err;
+    err = cli_await(c, show_leaving, &(struct emptying){a->json, UINT32_MAX}, &r);
+    return cli_conclude(c, a, err, &r);
 }
 
 static const struct cli_field mode_fields[] = {{"mode", "mode", CLI_TEXT},

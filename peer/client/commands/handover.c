@@ -21,6 +21,19 @@ static int do_list(struct cli_client *c, struct args *a)
     return cli_ask(c, a, "handover.list", NULL, handover_fields, "no handovers");
 }
 
+static int do_cancel(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+    int err = cli_begin(c, "handover.cancel", CLI_PARAM("guest", a->arg[0]), &r);
+    if (err)
+        return err;
+
+    err = cli_await(c, NULL, NULL, &r);
+    if (!err && !a->json)
+        printf("%s stays on %s\n", cli_text(&r, "guest"), cli_text(&r, "from"));
+    return cli_conclude(c, a, err, &r);
+}
+
 static int do_resolve(struct cli_client *c, struct args *a)
 {
     if (strcmp(a->arg[1], "keep-here") && strcmp(a->arg[1], "give-up"))
@@ -34,7 +47,7 @@ static int do_resolve(struct cli_client *c, struct args *a)
 const struct cli_command cli_handover_commands[] = {
     {.name = "handover",
      .args = "COMMAND",
-     .what = "List migrations, and decide undecided ones.",
+     .what = "List and cancel migrations, and decide undecided ones.",
      .text = "A handover is the migration of one guest: it passes the guest from one host to the "
              "other so that never two copies of it run. If a link or a host fails at the wrong "
              "moment, a copy may stay suspended until a person decides."},
@@ -42,6 +55,14 @@ const struct cli_command cli_handover_commands[] = {
      .args = "",
      .what = "Show handovers that are under way or undecided.",
      .ask = do_list},
+    {.name = "handover cancel",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Cancel a guest's migration.",
+     .text = "The guest runs on where it is. If the policy or a drain has begun the migration, it "
+             "tries again later: see `violin pause` and `violin undrain`.",
+     .fails = "the guest isn't migrating, or the other host has it already",
+     .ask = do_cancel},
     {.name = "handover resolve",
      .args = "ID keep-here|give-up",
      .what = "Decide a handover that only a person can decide.",

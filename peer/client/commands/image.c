@@ -100,11 +100,9 @@ static int copy_to(struct cli_client *c, const struct args *a, int from, uint64_
 static int wait_added(struct cli_client *c, const struct args *a)
 {
     msgpack_object r;
-    int err = cli_await(c, a, "hashing", "image.adding", NULL, &r);
+    int err = cli_await_copy(c, a, "hashing", &r);
     if (err)
-        return err;
-    if (!cli_get(&r, "hash"))
-        return cli_fail("%s", cli_text(&r, "why"));
+        return cli_ended(c, err);
     if (a->json)
         cli_json(&r, true);
     else
@@ -160,9 +158,12 @@ static int take_in(struct cli_client *c, const struct args *a, const char *name,
     err = copy_to(c, a, from, size, path);
     if (err)
         return err;
-    err = cli_call(c, "image.add", CLI_PARAMS(P_TEXT("file", file), P_TEXT("name", name)), &r);
+    err =
+        cli_begin_make(c, "image.add", CLI_PARAMS(P_TEXT("file", file), P_TEXT("name", name)), &r);
     if (err)
         unlink(path);
+    if (err == CLI_EXISTS && !lseek(from, 0, SEEK_SET)) /* another command was faster */
+        return exists(c, a, name, from, size);
     return err ? err : wait_added(c, a);
 }
 
@@ -186,38 +187,17 @@ static int do_add(struct cli_client *c, struct args *a)
 
 /* ---- fetch ---- */
 
-static int fetched(const struct args *a, const msgpack_object *r)
-{
-    if (a->json)
-        cli_json(r, true);
-    if (cli_text_is(r, "state", "failed"))
-        return cli_fail("the image can't be fetched: %s", cli_text(r, "why"));
-    if (!a->json && cli_get(r, "sources"))
-        cli_table(cli_get(r, "sources"), source_fields, "");
-    return 0;
-}
-
 static int do_fetch(struct cli_client *c, struct args *a)
 {
-    struct cli_bar b = cli_bar_new(a, "fetching");
     msgpack_object r;
-    int err = cli_call(c, "image.fetch", CLI_PARAM("image", a->arg[0]), &r);
+    int err = cli_begin(c, "image.fetch", CLI_PARAM("image", a->arg[0]), &r);
     if (err)
         return err;
-    const char *hash = cli_text(&r, "hash");
-    for (;;) {
-        double size;
-        err = cli_call(c, "image.show", CLI_PARAM("image", hash), &r);
-        if (err)
-            return err;
-        size = cli_get_number(&r, "size", 0);
-        cli_bar_show(&b, size * cli_get_number(&r, "here_pct", 100) / 100, size);
-        if (cli_get(&r, "path") || cli_text_is(&r, "state", "failed"))
-            break;
-        cli_pause(200);
-    }
-    cli_bar_end(&b);
-    return fetched(a, &r);
+
+    err = cli_await_copy(c, a, "fetching", &r);
+    if (!err && !a->json && cli_get(&r, "sources"))
+        cli_table(cli_get(&r, "sources"), source_fields, "");
+    return cli_conclude(c, a, err, &r);
 }
 
 /* ---- the rest ---- */
@@ -232,7 +212,7 @@ static void print_image(const msgpack_object *r)
 static int order(struct cli_client *c, const struct args *a, const char *method)
 {
     const struct cli_param *p = CLI_PARAM("image", a->arg[0]);
-    return a->all ? cli_image_everywhere(c, a, method, p, NULL) : cli_order(c, a, method, p, NULL);
+    return a->all ? cli_everywhere(c, a, method, p, NULL, NULL) : cli_order(c, a, method, p, NULL);
 }
 
 static int do_cancel(struct cli_client *c, struct args *a)
@@ -248,7 +228,7 @@ static int do_remove(struct cli_client *c, struct args *a)
 static int do_list(struct cli_client *c, struct args *a)
 {
     if (a->all)
-        return cli_image_everywhere(c, a, "image.list", NULL, list_fields);
+        return cli_everywhere(c, a, "image.list", NULL, list_fields, "no images");
     return cli_ask(c, a, "image.list", NULL, list_fields,
                    "no images: `violin image add FILE` adds one");
 }
@@ -270,9 +250,8 @@ const struct cli_command cli_image_commands[] = {
      .text =
          "An image is known by the BLAKE2b-256 hash of its bytes. Where a command takes an "
          "IMAGE, that is its name, its hash, or at least 8 digits of the hash.\n"
-         "A host that lacks an image refuses a guest that needs it, and fetches the image "
-         "meanwhile. The policy tries such a migration again by itself; one that you ordered is "
-         "yours to repeat.\n"
+         "A host that lacks an image of an arriving guest fetches it first. `violin migrate` waits "
+         "ten minutes for that.\n"
          "An image that was fetched, is not in use and has been unused for longest is removed "
          "when room is needed. One that was added stays until `violin image remove`.\n"
          "Files in `image-dirs` that the peer's user can read are given to other hosts, too. In "

@@ -10,11 +10,12 @@
 extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_status_commands[],
     cli_members_commands[], cli_reachability_commands[], cli_top_commands[], cli_explain_commands[],
     cli_plan_commands[], cli_history_commands[], cli_events_commands[], cli_migrate_commands[],
-    cli_handover_commands[], cli_drain_commands[], cli_env_commands[], cli_env_create_commands[],
-    cli_env_apply_commands[], cli_env_rules_commands[], cli_env_migration_commands[],
-    cli_env_memory_commands[], cli_env_protect_commands[], cli_env_protection_commands[],
-    cli_env_rehearse_commands[], cli_env_move_commands[], cli_image_commands[], cli_disk_commands[],
-    cli_keys_commands[], cli_domains_commands[], cli_wake_commands[], cli_guest_commands[];
+    cli_operation_commands[], cli_handover_commands[], cli_drain_commands[], cli_env_commands[],
+    cli_env_create_commands[], cli_env_apply_commands[], cli_env_rules_commands[],
+    cli_env_migration_commands[], cli_env_memory_commands[], cli_env_protect_commands[],
+    cli_env_protection_commands[], cli_env_rehearse_commands[], cli_env_move_commands[],
+    cli_image_commands[], cli_disk_commands[], cli_keys_commands[], cli_domains_commands[],
+    cli_wake_commands[], cli_guest_commands[];
 
 /* console/commands.c */
 extern const struct cli_command cli_guest_console_commands[];
@@ -34,14 +35,9 @@ bool cli_config_starts(const struct config *c);
 bool cli_guests_unknown(struct cli_client *c);
 #define CLI_NO_HYPERVISOR "the hypervisor cannot be reached, so this host's guests aren't known"
 
-/* migrate.c: shows a handover's progress until it is over. *h is its last state, valid until the
- * next call. Returns 0 if the guest has migrated, or an exit status with the reason printed. */
-int cli_follow_handover(struct cli_client *c, const struct args *a, const char *id,
-                        msgpack_object *h);
+/* migrate.c: shows a handover's progress, and sums it up. arg: a struct cli_migration. */
+cli_progress cli_show_handover;
 
-/* guest/guest.c: as cli_call(), but it waits for a guest that has only just ended or appeared. */
-int cli_order_guest(struct cli_client *c, const char *method, const struct cli_param *p,
-                    msgpack_object *r);
 /* guest/change.c */
 extern const struct cli_option cli_guest_set_options[], cli_guest_remove_options[];
 int cli_guest_set(struct cli_client *c, struct args *a);
@@ -105,8 +101,6 @@ void cli_add_protection(struct cli_client *c, unsigned parts);
 void cli_explain_protection(struct cli_client *c, const char *name);
 void cli_print_guest_protection(const msgpack_object *guest); /* may be NULL */
 void cli_print_missing(const msgpack_object *env);
-/* Waits a moment, and calls `protection` for one environment. Returns as cli_call(). */
-int cli_poll_protection(struct cli_client *c, const char *env, msgpack_object *r);
 
 /* obstacles.c. Prints the obstacles and pauses of n guests, whose names are under name_key, and
  * then the lines that root should add to the configuration. */
@@ -116,7 +110,7 @@ bool cli_pause_text(const msgpack_object *guest, char *out, size_t cap);
 
 /* migrate_progress.c: shows answers of `handover.show` on standard error. */
 struct cli_migration {
-    bool tty, announced, warned;
+    bool tty, ended, announced, warned;
     double began, said, slowed;
     char stage[48];
 };
@@ -126,12 +120,10 @@ void cli_migration_sum_up(const msgpack_object *h);
 
 /* revoke.c: names what is on the host, and asks a person. CLI_OK: go on. */
 int cli_before_revoke(struct cli_client *c, const struct args *a);
-/* Has standbys start the environment's guests that are off on absent hosts, and waits for them. */
-void cli_env_take_over(struct cli_client *c, const char *env);
 
-/* image_all.c. fields: of the list that each host answers with; NULL: the method removes an image.
+/* everywhere.c. fields: of the list that each host answers with; NULL: the method removes an image.
  */
-int cli_image_everywhere(struct cli_client *c, const struct args *a, const char *method,
-                         const struct cli_param *p, const struct cli_field *fields);
+int cli_everywhere(struct cli_client *c, const struct args *a, const char *method,
+                   const struct cli_param *p, const struct cli_field *fields, const char *none);
 
 #endif

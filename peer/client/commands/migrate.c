@@ -65,62 +65,19 @@ static void say_moved(const msgpack_object *h, const char *guest)
     print_lost(h);
 }
 
-/* In a refusal, "this host" is the other one. */
-static void say_not_moved(const msgpack_object *h)
+void cli_show_handover(void *arg, const msgpack_object *h, const msgpack_object *operation)
 {
-    const char *why = cli_text(h, "why");
-    bool quoted = cli_text_is(h, "state", "refused") && strstr(why, "this host");
+    struct cli_migration *shown = arg;
+    bool moved = cli_text_is(h, "state", "done");
+    if (!cli_text_is(operation, "step", "handover.show") || shown->ended || cli_is_true(h, "again"))
+        return;
 
-    fprintf(stderr, "violin: the guest was not moved: %s%s%s\n", quoted ? cli_text(h, "to") : "",
-            quoted ? " says: " : "", why);
-}
-
-static bool has_ended(const msgpack_object *h)
-{
-    return cli_text_is(h, "state", "done") || cli_text_is(h, "state", "aborted") ||
-           cli_text_is(h, "state", "refused") || cli_text_is(h, "state", "lost") ||
-           cli_get_number(h, "undecided", 0) > 0;
-}
-
-/* A short migration's end is seen soon, and a long one costs few questions. */
-#define LOOK_LEAST (10 * VI_MSEC)
-#define LOOK_MOST  (50 * VI_MSEC)
-#define LOOK_PART  100 /* of the time so far */
-
-static unsigned look_ms(vi_time began)
-{
-    vi_time rest = vi_rest((vi_clock_boottime() - began) / LOOK_PART, 1, LOOK_LEAST, LOOK_MOST);
-    return (unsigned)(rest / VI_MSEC);
-}
-
-int cli_follow_handover(struct cli_client *c, const struct args *a, const char *id,
-                        msgpack_object *h)
-{
-    struct cli_migration shown = cli_migration_new();
-    vi_time began = vi_clock_boottime();
-
-    for (;; cli_pause(look_ms(began))) {
-        int err = cli_call(c, "handover.show", CLI_PARAM("id", id), h);
-        if (err)
-            return err;
-        if (!a->json)
-            cli_migration_show(&shown, h);
-        if (has_ended(h))
-            break;
-    }
-
-    if (shown.tty && !a->json)
+    cli_migration_show(shown, h);
+    shown->ended = moved || cli_is_over(operation);
+    if (shown->ended && shown->tty)
         fprintf(stderr, "\n");
-    if (cli_text_is(h, "state", "done")) {
-        if (!a->json)
-            say_moved(h, a->arg[0]);
-        return CLI_OK;
-    }
-
-    if (a->json)
-        cli_json(h, true);
-    say_not_moved(h);
-    return CLI_FAILED;
+    if (moved)
+        say_moved(h, cli_text(operation, "subject"));
 }
 
 static int do_migrate(struct cli_client *c, struct args *a)
@@ -135,18 +92,19 @@ static int do_migrate(struct cli_client *c, struct args *a)
     const struct cli_param *p = CLI_PARAMS(
         P_TEXT("guest", a->arg[0]), P_FLAG("force", a->force), P_FLAG("salvage", a->salvage),
         P_NUMBER_IF(a->max_pause, "max_pause_ms", f.max_pause_ms), P_TEXT("host", a->arg[1]));
-    err = cli_call(c, "migrate", p, &r);
+    err = cli_begin(c, "migrate", p, &r);
     if (err)
         return err;
-    const char *id = cli_text(&r, "handover");
+
     if (!a->json && cli_pause_text(&r, pause, sizeof pause))
         fprintf(stderr, "%s %s\n", a->arg[0], pause);
-    err = cli_follow_handover(c, a, id, &r);
-    if (!err && a->json)
-        cli_json(&r, true);
-    else if (!err)
-        say_displaced(c, id);
-    return err;
+
+    struct cli_migration shown = cli_migration_new();
+    err = cli_await(c, a->json ? NULL : cli_show_handover, &shown, &r);
+    if (err || a->json)
+        return cli_conclude(c, a, err, &r);
+    say_displaced(c, cli_text(&r, "id"));
+    return CLI_OK;
 }
 
 static const struct cli_option options[] = {
@@ -172,6 +130,7 @@ const struct cli_command cli_migrate_commands[] = {
          "progress until the migration is over. If the guest can't migrate live, it first says how "
          "long "
          "the guest will stand still; `violin guests` says that, too.\n"
+         "The migration goes on after Ctrl-C. `violin handover cancel GUEST` calls it off.\n"
          "A guest that is off migrates with its disks, and stays off. Without HOST it goes to the "
          "host with the most free memory.\n"
          "The progress line has what was copied, the part that packing saved, the speed on the "

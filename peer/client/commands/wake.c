@@ -1,6 +1,5 @@
 /* `violin wake`: wakes a host that sleeps. */
 #include <stdio.h>
-#include <string.h>
 
 #include "peer/client/commands/internal.h"
 
@@ -10,24 +9,18 @@ static const struct cli_option options[] = {
 static int do_wake(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    const struct cli_param *p = CLI_PARAM("host", a->arg[0]);
-    int err = cli_call(c, "wake", p, &r);
-    while (!err && a->wait && cli_is_true(&r, "waking")) {
-        cli_pause(500);
-        err = cli_call(c, "wake.show", p, &r);
-    }
+    int err = cli_begin(c, "wake", CLI_PARAM("host", a->arg[0]), &r);
     if (err)
         return err;
+    if (a->wait || !cli_is_true(&r, "waking"))
+        err = cli_await(c, NULL, NULL, &r);
+
     const char *host = cli_text(&r, "host");
-    if (a->json)
-        cli_json(&r, true);
-    else if (cli_is_true(&r, "awake"))
+    if (!a->json && cli_is_true(&r, "awake"))
         printf("%s is awake\n", host);
-    else if (cli_is_true(&r, "waking"))
+    else if (!a->json && cli_is_true(&r, "waking"))
         printf("%s is being woken; `violin members %s` shows when it is back\n", host, host);
-    if (cli_is_true(&r, "awake") || cli_is_true(&r, "waking"))
-        return CLI_OK;
-    return cli_fail("%s did not wake: switch it on by hand, and see `man violin-sleep`", host);
+    return cli_conclude(c, a, err, &r);
 }
 
 const struct cli_command cli_wake_commands[] = {

@@ -60,6 +60,7 @@ struct daemon {
     struct protect *protect;
     struct sleep_daemon *sleep;
     struct remote *remote;
+    struct operations *operations;
     struct backups *backups;            /* backup/ */
     struct whynot *whynot;              /* answers/ */
     struct news *news;                  /* answers/ */

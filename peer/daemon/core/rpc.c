@@ -22,6 +22,7 @@
 #include "peer/base/assert.h"
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
+#include "peer/base/fields.h"
 #include "peer/base/log.h"
 #include "peer/daemon/core/rpc_params.h"
 
@@ -242,12 +243,7 @@ static void send_error(struct client *c, uint32_t id, int code, const char *text
     vi_write_array(&w, 4);
     vi_write_uint(&w, 1);
     vi_write_uint(&w, id);
-    vi_open_map(&w);
-    vi_write_str(&w, "code");
-    vi_write_int(&w, code);
-    vi_write_str(&w, "message");
-    vi_write_str(&w, text);
-    vi_close(&w);
+    vi_write_error(&w, code, text);
     vi_write_nil(&w);
     client_send(c, bytes, w.len);
 }
@@ -268,14 +264,7 @@ void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
 
 void rpc_pass(struct rpc_call *call, const void *result, size_t len)
 {
-    struct vi_writer *w = rpc_begin(call);
-
-    if (w->err || len > w->cap - w->len) {
-        w->err = VI_EFULL;
-    } else {
-        memcpy(w->data + w->len, result, len);
-        w->len += len;
-    }
+    vi_write_encoded(rpc_begin(call), result, len);
     rpc_end(call);
 }
 
@@ -291,6 +280,16 @@ void rpc_use(struct rpc_call *call, const struct vi_id *host, rpc_forward *forwa
 
     call->client->host = *host;
     call->client->forward = forward;
+}
+
+const struct vi_id *rpc_used_host(const struct rpc_call *call)
+{
+    return call->client && call->client->forward ? &call->client->host : NULL;
+}
+
+bool rpc_may_change(const struct rpc_call *call)
+{
+    return call->client && call->client->may_change;
 }
 
 void rpc_follow(struct rpc_call *call)
@@ -337,14 +336,9 @@ void rpc_notify(struct rpc *r, const char *method, const void *params, size_t le
 const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name, size_t len)
 {
     for (const struct rpc_entry *e = table; e->name; e++)
-        if (e->method && strlen(e->name) == len && !memcmp(e->name, name, len))
+        if (strlen(e->name) == len && !memcmp(e->name, name, len))
             return e;
     return NULL;
-}
-
-static const char *takes(const struct rpc_entry *e)
-{
-    return e[1].name && !e[1].method ? e[1].name : "";
 }
 
 static rpc_gate *the_gate;
@@ -375,27 +369,33 @@ static void begin(struct rpc_call *call, const struct rpc_entry *e, struct daemo
 
     call->params.p = memcpy(call->own_params, call->params.p, len);
     call->params.end = call->params.p + len;
-    if (!the_gate || !the_gate(d, call, e->name))
+    if (!the_gate || !the_gate(d, call, e))
         rpc_go_on(call, d);
+}
+
+struct rpc_call *rpc_call_new(rpc_done *done, void *done_arg)
+{
+    struct rpc_call *call = malloc(sizeof *call);
+    if (call)
+        *call = (struct rpc_call){.done = done, .done_arg = done_arg};
+    else
+        done(done_arg, VI_ENOMEM, "out of memory", strlen("out of memory"));
+    return call;
 }
 
 void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params, size_t len,
              rpc_done *done, void *done_arg)
 {
-    struct rpc_call *call = calloc(1, sizeof *call);
+    struct rpc_call *call = rpc_call_new(done, done_arg);
     char why[RPC_PARAMS_WHY] = "the parameters can't be read";
     size_t used;
-    if (!call) {
-        done(done_arg, VI_ENOMEM, "out of memory", strlen("out of memory"));
+    if (!call)
         return;
-    }
 
-    call->done = done;
-    call->done_arg = done_arg;
     vi_reader_init(&call->params, params, len);
     /* A parameter that this version doesn't know must not be ignored. */
     if (vi_wire_walk(params, len, VI_WIRE_DEPTH, REQUEST_VALUES, &used) ||
-        rpc_params_find(&call->params, e->name, takes(e), why) != RPC_PARAMS_GOOD)
+        rpc_params_find(&call->params, e->name, e->takes, why) != RPC_PARAMS_GOOD)
         rpc_error(call, VI_EINVAL, "%s", why);
     else
         begin(call, e, d);
@@ -407,7 +407,7 @@ static bool find_params(struct client *c, const struct rpc_entry *e, uint32_t id
 {
     struct rpc *r = c->rpc;
     char why[RPC_PARAMS_WHY];
-    switch (rpc_params_find(params, e->name, takes(e), why)) {
+    switch (rpc_params_find(params, e->name, e->takes, why)) {
     case RPC_PARAMS_GOOD: return true;
     case RPC_PARAMS_IGNORED:
         if (vi_clock_boottime() >= r->warn_at) {
@@ -431,7 +431,7 @@ static void dispatch(struct client *c, const char *method, size_t mlen, uint32_t
         send_error(c, id, VI_ENOTFOUND, text);
         return;
     }
-    if (e->changes && !c->may_change) {
+    if (e->access & RPC_CHANGES && !c->may_change) {
         send_error(c, id, VI_EAUTH, "only root may do that");
         return;
     }
@@ -452,7 +452,7 @@ static void dispatch(struct client *c, const char *method, size_t mlen, uint32_t
     call->params = *params;
     LIST_INSERT_HEAD(&c->calls, call, link);
     c->n_calls++;
-    if (c->forward && strcmp(e->name, RPC_USE))
+    if (c->forward && !(e->access & RPC_UNROUTED))
         c->forward(c->rpc->d, call, &c->host, e, whole.p, (size_t)(whole.end - whole.p));
     else
         begin(call, e, c->rpc->d);

@@ -34,18 +34,23 @@ struct rpc_call;
  * rpc_error(). */
 typedef void rpc_method(struct daemon *d, struct rpc_call *call);
 
-struct rpc_entry {
-    const char *name;
-    rpc_method *method; /* NULL: this is no method, but RPC_TAKES() of the one before */
-    bool changes;       /* only root and the peer's own user may call it */
+enum rpc_access {
+    RPC_CHANGES = 1,  /* only for root and the peer's own user, and for members that may operate */
+    RPC_LOCAL = 2,    /* not for other members: it uses this host's keys, or files of the caller */
+    RPC_UNROUTED = 4, /* rpc_use() doesn't apply to it */
+    RPC_GUESTS = 8,   /* a peer that has just started must know its guests first */
+
+    RPC_READ = 0,
+    RPC_OPERATE = RPC_CHANGES,
+    RPC_ROOT = RPC_CHANGES | RPC_LOCAL
 };
 
-/* Follows a method in the table and has the names of its parameters, with spaces between. A method
- * without parameters needs none. */
-#define RPC_TAKES(names)                                                                           \
-    {                                                                                              \
-        names, NULL, false                                                                         \
-    }
+struct rpc_entry {
+    const char *name;
+    rpc_method *method;
+    unsigned access;
+    const char *takes; /* the names of its parameters, with spaces between */
+};
 
 /* Listens at path, with mode 0660; the socket belongs to the group if that exists and the process
  * may do so. table ends with a NULL name and must outlive the server. Returns NULL, with a sentence
@@ -74,7 +79,7 @@ void rpc_end(struct rpc_call *call);
 /* The same, and then takes the connection away from the server, for other bytes than calls. Returns
  * its socket. -1: the client has gone, or hasn't read its earlier answers. */
 int rpc_end_and_take(struct rpc_call *call);
-/* Answers the call with an error: a map of code and message. */
+/* Answers the call with an error. */
 void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
@@ -84,11 +89,14 @@ void rpc_pass(struct rpc_call *call, const void *result, size_t len);
 bool rpc_is_awaited(const struct rpc_call *call);
 
 /* From now on, the calls of this connection go to `forward`, which answers them like a method; NULL
- * ends that. The client's own rights are checked first. Only RPC_USE is never forwarded. */
+ * ends that. The client's own rights are checked first. */
 #define RPC_USE "host.use"
 typedef void rpc_forward(struct daemon *d, struct rpc_call *call, const struct vi_id *host,
                          const struct rpc_entry *e, const uint8_t *params, size_t len);
 void rpc_use(struct rpc_call *call, const struct vi_id *host, rpc_forward *forward);
+/* NULL: the connection's calls are for this host. */
+const struct vi_id *rpc_used_host(const struct rpc_call *call);
+bool rpc_may_change(const struct rpc_call *call);
 
 /* NULL: the table has no such method. */
 const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name, size_t len);
@@ -96,11 +104,13 @@ const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name
 typedef void rpc_done(void *arg, int err, const void *bytes, size_t len);
 void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params, size_t len,
              rpc_done *done, void *done_arg);
+/* Such a call, for a caller that has it answered otherwise. NULL: `done` has got an error. */
+struct rpc_call *rpc_call_new(rpc_done *done, void *done_arg);
 
 /* The gate, one for the whole process, sees each call before its method runs. If it returns true it
  * holds the call, and must later answer it or pass it to rpc_go_on(). Calls that are forwarded to
  * another host aren't held here. */
-typedef bool rpc_gate(struct daemon *d, struct rpc_call *call, const char *method);
+typedef bool rpc_gate(struct daemon *d, struct rpc_call *call, const struct rpc_entry *e);
 void rpc_calls_pass(rpc_gate *gate);
 void rpc_go_on(struct rpc_call *call, struct daemon *d);
 

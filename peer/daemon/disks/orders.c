@@ -25,6 +25,7 @@ struct order {
     uint64_t bytes;
     uint8_t image[HV_HASH_SIZE];
     bool has_image;
+    bool unused; /* no guest has the disk, so what still holds it will let go */
 };
 
 static struct order *order_new(struct daemon *d, struct rpc_call *call)
@@ -352,7 +353,7 @@ static void on_removed(void *arg, int err, const char *detail)
 {
     struct order *o = arg;
     if (err) {
-        failed(o, err, detail);
+        failed(o, err == VI_ESTATE && o->unused ? VI_EAGAIN : err, detail);
         return;
     }
     said(o, "is removed");
@@ -423,7 +424,8 @@ static bool may_remove(struct daemon *d, struct rpc_call *call, const struct dis
     return false;
 }
 
-static void remove_copy(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
+static void remove_copy(struct daemon *d, struct rpc_call *call, const struct disk_info *k,
+                        bool unused)
 {
     struct disks *all = host_disks(d)->ops;
     struct order *o = order_new(d, call);
@@ -432,6 +434,7 @@ static void remove_copy(struct daemon *d, struct rpc_call *call, const struct di
     if (!o)
         return;
     memcpy(o->name, k->record.name, sizeof o->name);
+    o->unused = unused;
     host_disk_is_unwanted(d, &k->record.id);
     if (k->record.kind == DISK_ARRIVING) /* its migration is forgotten, and can't discard it */
         err = all->ops->discard(all, &k->record.by, &k->record.id, on_removed, o);
@@ -454,7 +457,7 @@ static void remove_unless_last(struct disk_copies *q, const struct disk_info *k)
             "one. `violin disk revive %s` uses it again; `--force` deletes it for good",
             k->record.name, k->record.name);
     else if (may_remove(q->d, q->call, k, false))
-        remove_copy(q->d, q->call, k);
+        remove_copy(q->d, q->call, k, false);
 }
 
 static bool may_be_last(const struct disk_info *k)
@@ -477,7 +480,7 @@ void disks_do_disk_remove(struct daemon *d, struct rpc_call *call)
     if (!force && may_be_last(k))
         (void)disks_ask_copies(d, call, &k->record.id, remove_unless_last);
     else
-        remove_copy(d, call, k);
+        remove_copy(d, call, k, unused);
 }
 
 /* ---- attach, detach ---- */

@@ -9,6 +9,7 @@
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/base/move_words.h"
+#include "peer/base/phrases.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/named.h"
 
@@ -279,6 +280,7 @@ static void write_shown(struct vi_writer *w, const uint8_t *body, size_t len)
     put_uint(w, "left", s.left);
     put_uint(w, "of", s.of);
     put_text(w, "why", s.why);
+    put_flag(w, "again", !strcmp(s.phase, "refused") && strstr(s.why, PHRASE_ENV_UNKNOWN));
 }
 
 /* Frees the order. */

@@ -115,12 +115,19 @@ static bool has_guests(struct daemon *d, const struct env *e)
            (e->lan.near && e->lan.others_lack) || envs_migrating(d, e) || has_incoming(d, e);
 }
 
+/* The warning that was just set says why. */
+static void note_ignored(struct daemon *d)
+{
+    d->envs->ignores = true;
+    snprintf(d->envs->ignored_because, WARNING_TEXT, "%s", daemon_warning(d, WARN_GUEST));
+}
+
 /* Those that still have no place or no bridge warn again. */
 static void try_ignored(struct daemon *d)
 {
     struct gossip_record r;
     d->envs->ignores = d->envs->has_made_way = false;
-    if (strstr(daemon_warning(d, WARN_GUEST), "can't be used on this host"))
+    if (!strcmp(daemon_warning(d, WARN_GUEST), d->envs->ignored_because))
         daemon_warn(d, WARN_GUEST, NULL);
 
     for (size_t pos = 0; gossip_record_next(d->gossip, &pos, &r);)
@@ -191,7 +198,7 @@ static bool bridge_is_taken(struct daemon *d, const struct env_definition *def)
         "environment %s can't be used on this host: another environment has the same bridge "
         "name %s. Remove this environment and create it again to get another one",
         def->name, bridge);
-    d->envs->ignores = true;
+    note_ignored(d);
     return true;
 }
 
@@ -228,6 +235,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         if (!e) {
             daemon_warn(d, WARN_GUEST, "environment %s can't be used on this host: out of memory",
                         def->name);
+            note_ignored(d);
             return;
         }
         d->envs->places += i == d->envs->places;
@@ -248,7 +256,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
                 "environment %s can't be used on this host, which knows %d others already: remove "
                 "one that you don't need",
                 def->name, ENV_MAX);
-    d->envs->ignores = true;
+    note_ignored(d);
 }
 
 void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)

@@ -21,9 +21,10 @@ struct envs {
         bool told;
         struct env_takes_part list;
     } published[ENV_LISTS];
-    vi_time participants_due;          /* 0: they are up to date */
-    char warned[300];                  /* by envs_warn() last; "": nothing */
-    bool ignores;                      /* a definition had no place or no bridge */
+    vi_time participants_due; /* 0: they are up to date */
+    char warned[300];         /* by envs_warn() last; "": nothing */
+    bool ignores;             /* a definition had no place or no bridge */
+    char ignored_because[WARNING_TEXT];
     bool has_made_way;                 /* since then, an environment was removed */
     vi_time next_absent, absent_since; /* absent.c; 0: nobody is */
     unsigned n_unmanaged;

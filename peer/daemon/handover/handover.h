@@ -192,6 +192,7 @@ const char *handover_progress(const struct daemon *d, const struct vi_id *id, ui
 void handover_counts(struct daemon *d, struct vi_writer *w); /* `handovers` in status */
 void handover_do_list(struct daemon *d, struct rpc_call *call);
 void handover_do_show(struct daemon *d, struct rpc_call *call);
+void handover_do_cancel(struct daemon *d, struct rpc_call *call);
 void handover_do_resolve(struct daemon *d, struct rpc_call *call);
 
 #endif

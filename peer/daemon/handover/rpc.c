@@ -10,6 +10,8 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "policy/survive/survive.h"
 
+#define CANCELLED "an operator has cancelled it"
+
 /* ---- looking ---- */
 
 static const struct moved *moved_of(const struct daemon *d, const struct handover_view *v)
@@ -165,6 +167,8 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
         put_text(w, "no_second_copy", second_copy_gap(d, &v->id));
     if (why[0])
         put_text(w, "why", why);
+    put_flag(w, "cancelled", !strcmp(why, CANCELLED));
+    put_flag(w, "again", v->state == HANDOVER_SOURCE_REFUSED && images_awaited(why));
     if (with_lost)
         salvage_write(d, &v->id, w);
     vi_close(w);
@@ -209,6 +213,44 @@ void handover_do_show(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin(call);
     write_one(d, w, &v, salvage_is_ordered(d, &v.id));
     rpc_end(call);
+}
+
+/* By the guest's name or UUID, or by the handover's whole id. */
+static bool find_leaving(struct daemon *d, const char *text, struct handover_view *v)
+{
+    struct vi_id id;
+    bool named = vi_id_parse(&id, text);
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, v);) {
+        bool is_it = named ? !strcmp(v->guest->name, text) : vi_id_equal(&v->guest->uuid, &id);
+        bool leaves = !v->over && v->state != HANDOVER_SOURCE_ABORTED;
+        if (v->role == HANDOVER_SOURCE &&
+            ((is_it && leaves) || (!named && vi_id_equal(&v->id, &id))))
+            return true;
+    }
+    return false;
+}
+
+void handover_do_cancel(struct daemon *d, struct rpc_call *call)
+{
+    struct handover_event ev = {.kind = HANDOVER_EV_CANCEL, .why = CANCELLED};
+    struct handover_view v;
+    char guest[DAEMON_NAME];
+    if (!rpc_param_text(call, "guest", true, guest, sizeof guest))
+        return;
+
+    if (!find_leaving(d, guest, &v)) {
+        rpc_error(call, VI_ENOTFOUND, "no guest `%s` is migrating from %s", guest, d->me.name);
+    } else if (v.state == HANDOVER_SOURCE_GO || v.state == HANDOVER_SOURCE_DESTROYING ||
+               v.state == HANDOVER_SOURCE_DONE) {
+        rpc_error(call, VI_EEXPIRED, "it is too late: %s has been given to %s", v.guest->name,
+                  net_member_name(d, &v.peer));
+    } else {
+        ev.id = v.id;
+        (void)handovers_step(d->handovers, daemon_now(), &ev);
+        put_id(rpc_begin_map(call), "handover", &ev.id);
+        rpc_end(call);
+    }
 }
 
 static bool has_given_up(const struct handover_view *v)

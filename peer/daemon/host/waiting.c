@@ -9,6 +9,8 @@
 
 /* For one list. `status` must answer while the agent hangs. */
 #define WAIT_MOST (2 * VI_SEC)
+/* For the first one. After that, the methods say what is wrong. */
+#define START_MAX (15 * VI_SEC)
 
 struct waiting_call {
     STAILQ_ENTRY(waiting_call) link;
@@ -24,18 +26,24 @@ static bool must_wait(const struct daemon *d, uint64_t change)
     return list_comes && !host_guests_show(d, change);
 }
 
-/* If these waited, the client's next call could go to the wrong host, or it could miss events. */
-static bool never_waits(const char *method)
+/* If these waited, the client's next call could go to the wrong host, or it could miss events. An
+ * operation's own calls wait. */
+static bool never_waits(const struct rpc_entry *e)
 {
-    return !strcmp(method, RPC_USE) || !strcmp(method, "events.follow");
+    return e->access & RPC_UNROUTED || !strcmp(e->name, "events.follow");
 }
 
-static bool takes(struct daemon *d, struct rpc_call *call, const char *method)
+static bool takes(struct daemon *d, struct rpc_call *call, const struct rpc_entry *e)
 {
     struct waiting_call *w;
 
+    if (e->access & RPC_GUESTS && !host_recovered(d) && daemon_now() - d->started < START_MAX) {
+        rpc_error(call, VI_EAGAIN, "%s has only just started: try again in a moment", d->me.name);
+        return true;
+    }
+
     host_waiting_turn(d); /* those before it */
-    if (d->stopping || never_waits(method) || !must_wait(d, d->host->changes) ||
+    if (d->stopping || never_waits(e) || !must_wait(d, d->host->changes) ||
         !(w = malloc(sizeof *w)))
         return false;
 

@@ -10,13 +10,13 @@
 
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/base/thread.h"
 #include "peer/base/log.h"
 
-#define RECORD_MAX   1400               /* bytes of an image's record in the store */
-#define FETCHED      "is being fetched" /* every release says it so */
-#define DIGITS_LEAST 8                  /* of a hash that are enough to name an image */
+#define RECORD_MAX   1400 /* bytes of an image's record in the store */
+#define DIGITS_LEAST 8    /* of a hash that are enough to name an image */
 
 /* ---- the store ---- */
 
@@ -394,14 +394,15 @@ void images_needed(struct daemon *d, const struct hv_description *desc, const st
         }
         f = image_getting(d, of[i]);
         image_get_view(f, &v);
-        snprintf(why, cap, "its image %.12s " FETCHED " (%u %%): try again when it is here",
+        snprintf(why, cap,
+                 "its image %.12s " PHRASE_IMAGE_FETCHED " (%u %%): try again when it is here",
                  image_hash_format(of[i], hex), v.chunks ? 100 * v.have / v.chunks : 0);
     }
 }
 
 bool images_awaited(const char *refusal)
 {
-    return refusal && strstr(refusal, FETCHED);
+    return refusal && strstr(refusal, PHRASE_IMAGE_FETCHED);
 }
 
 struct hashes {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 
 static void say_copy(struct daemon *d, const struct survive_view *v, char out[PROTECT_WHY])
@@ -13,7 +14,7 @@ static void say_copy(struct daemon *d, const struct survive_view *v, char out[PR
 
     standby_figures(d, &v->invited.id, &f);
     if (f.state != STANDBY_BROKEN && f.sectors)
-        snprintf(out, PROTECT_WHY, "its disks are being copied to %s (%u %%)", host,
+        snprintf(out, PROTECT_WHY, "its disks " PHRASE_DISKS_COPIED " to %s (%u %%)", host,
                  (unsigned)(100 * f.in_sync / f.sectors));
     else
         snprintf(out, PROTECT_WHY, "%s is getting ready to stand by%s%s", host,
@@ -70,7 +71,7 @@ static void say_lack(struct daemon *d, const struct survive_view *v, char out[PR
                       "its witnesses have not recorded yet that it runs", out);
         break;
     case SURVIVE_LACKS_MIGRATES:
-        snprintf(out, PROTECT_WHY, "it migrates, and its disks have no standby copy meanwhile");
+        snprintf(out, PROTECT_WHY, PHRASE_MIGRATES " and its disks have no standby copy meanwhile");
         break;
     case SURVIVE_LACKS_STANDBY:
         if (v->why[0] && !vi_id_is_zero(&v->invited.host))
@@ -146,7 +147,7 @@ static void report_guest(struct daemon *d, const struct hv_guest *g, const struc
         snprintf(out->missing, PROTECT_WHY, "%s",
                  d->protect->fence.orphans     ? "this host has lost its state: see `violin status`"
                  : pg && pg->refused           ? pg->why
-                 : host_is_moving(d, &g->uuid) ? "its protection begins after its migration"
+                 : host_is_moving(d, &g->uuid) ? "its protection begins " PHRASE_AFTER_MIGRATION
                  : g->state != HV_RUNNING      ? "its protection begins when it runs"
                                                : "its protection is just beginning");
 }

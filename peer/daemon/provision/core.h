@@ -273,6 +273,8 @@ struct provision_job_view {
 };
 bool provision_find_job(const struct provision *m, const struct vi_id *id,
                         struct provision_job_view *out);
+/* Drops the guests that a job is making. VI_EEXPIRED: it is committed, or no such job. */
+int provision_cancel(struct provision *m, vi_time now, const struct vi_id *id);
 bool provision_job_next(const struct provision *m, unsigned *pos, struct provision_job_view *out);
 
 /* ---- guests that are made or kept here ---- */

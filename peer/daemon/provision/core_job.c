@@ -641,6 +641,18 @@ bool provision_find_job(const struct provision *m, const struct vi_id *id,
     return false;
 }
 
+int provision_cancel(struct provision *m, vi_time now, const struct vi_id *id)
+{
+    for (struct provision_job *j = m->job; j < m->job + PROVISION_JOBS; j++)
+        if (j->used && vi_id_equal(&j->id, id) &&
+            (j->phase == JOB_PLACING || j->phase == JOB_MAKING)) {
+            give_up(j, now, "an operator has cancelled it");
+            m->due = now;
+            return 0;
+        }
+    return VI_EEXPIRED;
+}
+
 bool provision_job_next(const struct provision *m, unsigned *pos, struct provision_job_view *out)
 {
     while (*pos < PROVISION_JOBS)

@@ -62,6 +62,7 @@ void provision_do_env_stop(struct daemon *d, struct rpc_call *call);
 /* Removes the guests with the highest numbers. */
 void provision_do_env_shrink(struct daemon *d, struct rpc_call *call);
 void provision_do_env_jobs(struct daemon *d, struct rpc_call *call);
+void provision_do_env_job_cancel(struct daemon *d, struct rpc_call *call);
 void provision_do_env_job(struct daemon *d, struct rpc_call *call);
 /* Begins to remove an environment with all guests that Violin made of it, and answers the call. */
 void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force);

@@ -1,4 +1,4 @@
-/* The control socket's methods that show jobs, and the guests that Violin made. */
+/* The control socket's methods that show and cancel jobs, and show the guests that Violin made. */
 #include "peer/daemon/provision/internal.h"
 
 #include "peer/base/err.h"
@@ -115,6 +115,20 @@ void provision_do_env_job(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin(call);
     write_job(d, w, &v, true);
     rpc_end(call);
+}
+
+void provision_do_env_job_cancel(struct daemon *d, struct rpc_call *call)
+{
+    struct vi_id id;
+    char text[64];
+    if (!rpc_param_text(call, "id", true, text, sizeof text))
+        return;
+
+    int err = vi_id_parse(&id, text) ? VI_EINVAL
+                                     : provision_cancel(d->provision->core, daemon_now(), &id);
+    if (!rpc_failed(call, err,
+                    "only a job that makes guests can be cancelled, and only until it starts them"))
+        rpc_answer_nothing(call);
 }
 
 void provision_write_env(struct daemon *d, struct vi_writer *w, const struct env *e)

@@ -157,7 +157,7 @@ void remote_end_calls(struct daemon *d)
         give_up(LIST_FIRST(&d->remote->calls), VI_ECANCELED, "isn't asked any more");
 }
 
-static void forward(struct daemon *d, struct rpc_call *call, const struct vi_id *host,
+void remote_forward(struct daemon *d, struct rpc_call *call, const struct vi_id *host,
                     const struct rpc_entry *e, const uint8_t *params, size_t len)
 {
     struct remote_call *r;
@@ -172,8 +172,11 @@ static void forward(struct daemon *d, struct rpc_call *call, const struct vi_id 
         return;
     }
 
-    *r = (struct remote_call){
-        .d = d, .call = call, .host = *host, .changes = e->changes, .heard = daemon_now()};
+    *r = (struct remote_call){.d = d,
+                              .call = call,
+                              .host = *host,
+                              .changes = e->access & RPC_CHANGES,
+                              .heard = daemon_now()};
     vi_rng_id(&d->rng, &r->q.id);
     snprintf(r->q.method, sizeof r->q.method, "%s", e->name);
     memcpy(r->q.params, params, len);
@@ -190,7 +193,7 @@ void remote_do_use(struct daemon *d, struct rpc_call *call)
         net_member_by_name(d, call, name, &host))
         return;
 
-    rpc_use(call, &host, vi_id_equal(&host, &d->me.id) ? NULL : forward);
+    rpc_use(call, &host, vi_id_equal(&host, &d->me.id) ? NULL : remote_forward);
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "host", net_member_name(d, &host));
     put_bool(w, "here", vi_id_equal(&host, &d->me.id));

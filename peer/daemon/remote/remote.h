@@ -17,10 +17,11 @@ vi_time remote_deadline(const struct daemon *d);
 
 /* ask.c: the connection's further calls go to another member. */
 void remote_do_use(struct daemon *d, struct rpc_call *call);
+/* Has that member answer one call. */
+rpc_forward remote_forward;
 
-/* serve.c: CALL_REMOTE. `from_afar` says which methods of the table another host may have done. */
-int remote_answer_peer(struct daemon *d, const struct rpc_entry *table,
-                       bool (*from_afar)(const struct rpc_entry *e), const struct vi_id *from,
+/* serve.c: CALL_REMOTE */
+int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const struct vi_id *from,
                        const uint8_t *body, size_t len, uint8_t *out);
 
 /* roster_tell.c: CALL_ROSTER */

@@ -27,16 +27,16 @@ bool remote_member_operates(const struct daemon *d, const struct vi_id *member)
 }
 
 /* Returns 0, or an error with a sentence in why. e: NULL if no method has that name. */
-static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_entry *e,
-                 bool offered, char *why, size_t cap)
+static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_entry *e, char *why,
+                 size_t cap)
 {
     if (!e)
         return vi_fail(VI_EUNSUPPORTED, why, cap, "%s runs a version of Violin that can't do this",
                        d->me.name);
-    if (!offered)
+    if (e->access & RPC_LOCAL)
         return vi_fail(VI_EREFUSED, why, cap, "%s does this only for a command that is used on it",
                        d->me.name);
-    if (e->changes && !remote_member_operates(d, from)) {
+    if (e->access & RPC_CHANGES && !remote_member_operates(d, from)) {
         remote_say_no_right(net_member_name(d, from), why, cap);
         return VI_EAUTH;
     }
@@ -44,14 +44,14 @@ static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_en
 }
 
 /* NULL: *a has the refusal. */
-static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, bool offered,
-                             const struct vi_id *from, const struct remote_question *q,
-                             struct remote_answer *a)
+static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, const struct vi_id *from,
+                             const struct remote_question *q, struct remote_answer *a)
 {
     char *why = (char *)a->piece;
     struct outcome *o = NULL;
-    int err = judge(d, from, e, offered, why, sizeof a->piece);
-    if (!err && !(o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id, e->changes)))
+    int err = judge(d, from, e, why, sizeof a->piece);
+    if (!err && !(o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id,
+                                    e->access & RPC_CHANGES)))
         err = vi_fail(VI_EFULL, why, sizeof a->piece,
                       "%s has too many commands of other hosts: try again later", d->me.name);
     if (err) {
@@ -59,7 +59,7 @@ static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, bool o
         return NULL;
     }
 
-    if (e->changes)
+    if (e->access & RPC_CHANGES)
         daemon_tell(d, EVENT_OF_MEMBER, net_member_name(d, from), "%s orders `%s` here",
                     net_member_name(d, from), e->name);
     rpc_run(e, d, q->params, q->n_params, on_result, o);
@@ -77,8 +77,7 @@ static void tell(const struct outcome *o, uint32_t offset, struct remote_answer 
         memcpy(a->piece, o->bytes + offset, a->n);
 }
 
-int remote_answer_peer(struct daemon *d, const struct rpc_entry *table,
-                       bool (*from_afar)(const struct rpc_entry *e), const struct vi_id *from,
+int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const struct vi_id *from,
                        const uint8_t *body, size_t len, uint8_t *out)
 {
     struct remote_answer a = {.state = REMOTE_OTHER_RUN, .run = d->remote->run};
@@ -95,7 +94,7 @@ int remote_answer_peer(struct daemon *d, const struct rpc_entry *table,
     o = outcome_find(&d->remote->outcomes, daemon_now(), from, &q.id);
     if (!o && q.method[0]) {
         const struct rpc_entry *e = rpc_find(table, q.method, strlen(q.method));
-        o = begin(d, e, e && from_afar(e), from, &q, &a);
+        o = begin(d, e, from, &q, &a);
     }
     if (o)
         tell(o, q.offset, &a);

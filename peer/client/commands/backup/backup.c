@@ -128,7 +128,9 @@ static int order(struct saving *s, const struct cli_param *p, struct manifest *m
     int err;
 
     for (unsigned waits = 0, searches = 0;;) {
+        c->impatient = true;
         err = cli_try(c, "guest.backup", p, &r);
+        c->impatient = false;
         if (err && c->code == VI_EAGAIN && cli_seconds_now() < until) {
             if (!waits++)
                 fprintf(stderr, "%s is migrating: the backup waits for that\n", s->a->arg[0]);

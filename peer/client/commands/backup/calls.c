@@ -3,8 +3,6 @@
 
 #include "peer/client/commands/backup/internal.h"
 
-#define POLL_MS 200
-
 void backup_new_stream(char id[VI_ID_TEXT])
 {
     struct vi_id random;
@@ -29,23 +27,10 @@ int backup_open_stream(const struct cli_client *c, struct cli_client *line, cons
 bool backup_fetch_image(struct cli_client *c, const struct args *a, const char *hash,
                         char path[PATH_MAX])
 {
-    struct cli_bar bar = cli_bar_new(a, "image");
     msgpack_object r;
 
     c->quiet = true;
-    const struct cli_param *p = CLI_PARAM("image", hash);
-    int err = cli_call(c, "image.fetch", p, &r);
-    while (!err && !(err = cli_call(c, "image.show", p, &r)) &&
-           !cli_get_text(&r, "path", path, PATH_MAX)) {
-        double size = cli_get_number(&r, "size", 0);
-        if (cli_text_is(&r, "state", "failed")) {
-            (void)cli_get_text(&r, "why", c->error, sizeof c->error);
-            err = CLI_FAILED;
-        }
-        cli_bar_show(&bar, size * cli_get_number(&r, "here_pct", 0) / 100, size);
-        cli_pause(POLL_MS);
-    }
+    int err = cli_begin(c, "image.fetch", CLI_PARAM("image", hash), &r);
     c->quiet = false;
-    cli_bar_end(&bar);
-    return !err;
+    return !err && !cli_await_copy(c, a, "image", &r) && cli_get_text(&r, "path", path, PATH_MAX);
 }

@@ -189,7 +189,6 @@ static int by_name(struct cli_client *c, const struct args *a, const char *metho
 
 static int do_start(struct cli_client *c, struct args *a)
 {
-    cli_env_take_over(c, a->arg[0]);
     return by_name(c, a, "env.start", "started");
 }
 

@@ -57,9 +57,12 @@ static void describe(const msgpack_object *job, char line[LINE])
 }
 
 /* A terminal's line is written over, so what doesn't fit is left out there, in whole words. */
-static void show_progress(const msgpack_object *job, char last[LINE])
+static void show_progress(void *last, const msgpack_object *job, const msgpack_object *operation)
 {
     char line[LINE], *blank;
+    if (!cli_text_is(operation, "step", "env.job") || cli_is_true(job, "failed"))
+        return; /* its reason follows, whole */
+
     describe(job, line);
     if (!strcmp(line, last))
         return;
@@ -88,42 +91,27 @@ static void mention_sleepers(const char *path)
     cli_disconnect(&c);
 }
 
-/* Follows a job until it is over. *job is valid until the next call. Returns 0, or an exit status
- * with the reason printed. */
-static int follow(struct cli_client *c, const struct args *a, const char *id, msgpack_object *job)
+static bool lacks_a_host(const msgpack_object *job)
 {
-    char last[LINE] = "";
-    for (;;) {
-        int err = cli_call(c, "env.job", CLI_PARAM("id", id), job);
-        if (err)
-            return err;
-        if (!a->json && !cli_is_true(job, "failed")) /* its reason follows, whole */
-            show_progress(job, last);
-        if (cli_is_true(job, "over"))
-            break;
-        cli_pause(250);
-    }
-    if (isatty(2) && last[0])
-        fprintf(stderr, "\n");
-    if (!cli_is_true(job, "failed"))
-        return CLI_OK;
-    const char *why = cli_text(job, "why");
-    fprintf(stderr, "violin: %s\n", why);
-    if (strstr(why, "room"))
-        mention_sleepers(c->path);
-    return CLI_FAILED;
+    for (const msgpack_object *g = NULL; cli_each(cli_get(job, "guests"), &g);)
+        if (!cli_get(g, "host"))
+            return true;
+    return false;
 }
 
 int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
                 const struct cli_param *p, msgpack_object *job)
 {
+    char last[LINE] = "";
     msgpack_object r;
-    int err = cli_call_make(c, method, p, &r);
+    int err = cli_begin_make(c, method, p, &r);
     if (err)
         return err;
-    if (!cli_get(&r, "job")) { /* the environment has no guests to wait for */
-        *job = r;
-        return CLI_OK;
-    }
-    return follow(c, a, cli_text(&r, "job"), job);
+
+    err = cli_await(c, a->json ? NULL : show_progress, last, job);
+    if (isatty(2) && last[0])
+        fprintf(stderr, "\n");
+    if (cli_ended(c, err) && lacks_a_host(job))
+        mention_sleepers(c->path);
+    return err;
 }

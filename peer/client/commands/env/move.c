@@ -5,11 +5,7 @@
 #include "peer/base/text.h"
 #include "peer/client/commands/internal.h"
 
-/* Questions, a second apart, until nobody is expected to answer for the move any more. */
-#define LONG_GONE 60
-/* Orders, a second apart, until the other domain must have heard that the environment may come. */
-#define NEWS_TRIES 15
-#define TOO_EARLY  (-1)
+#define LINE 320
 
 const struct cli_field cli_move_fields[] = {{"id", "ID", CLI_SHORT_ID},
                                             {"environment", "ENVIRONMENT", CLI_TEXT},
@@ -28,9 +24,12 @@ static const struct cli_field guest_fields[] = {
     {"to", "TO", CLI_TEXT},      {"memory_mib", "MEMORY", CLI_MIB}, {"state", "STATE", CLI_TEXT},
     {NULL, NULL, CLI_TEXT}};
 
-static void print_progress(const msgpack_object *r, bool over, char *last, size_t cap)
+static void print_progress(void *last, const msgpack_object *r, const msgpack_object *operation)
 {
-    char why[200], line[320];
+    char why[200], line[LINE];
+    if (!cli_text_is(operation, "step", "env.move.show"))
+        return;
+
     unsigned of = (unsigned)cli_get_number(r, "of", 0);
     snprintf(line, sizeof line, "%s", move_phase_words(cli_text(r, "phase")));
     if (of) /* otherwise the hosts are still being asked for them */
@@ -39,84 +38,29 @@ static void print_progress(const msgpack_object *r, bool over, char *last, size_
     if (cli_get_text(r, "why", why, sizeof why) && why[0]) /* may be the other domain's phase */
         vi_text_add(line, sizeof line, ": %s", move_phase_words(why));
     if (strcmp(line, last)) {
-        if (!over) /* the result goes to standard output */
+        if (!cli_is_true(r, "over")) /* the result goes to standard output */
             fprintf(stderr, "%s\n", line);
-        snprintf(last, cap, "%s", line);
-    }
-}
-
-/* The representative that leads the move may have died. Another then takes the move over, from what
- * the hosts know of it. */
-static void wait_for_another(const struct args *a, unsigned times)
-{
-    if (times == 1 && !a->json)
-        fprintf(stderr, "nobody answers for the move now; asking again for a minute\n");
-    if (times < LONG_GONE)
-        cli_pause(1000);
-    else
-        fprintf(stderr,
-                "how it ended isn't known here; `violin env show %s` shows where its guests are\n",
-                a->arg[0]);
-}
-
-static bool is_too_early(const msgpack_object *move)
-{
-    return cli_text_is(move, "phase", "refused") &&
-           strstr(cli_text(move, "why"), "isn't known there yet");
-}
-
-/* Follows the move until it is over. It failed if any guest was left. */
-static int watch(struct cli_client *c, const struct args *a, const char *id, bool tries_again)
-{
-    char last[320] = "";
-    unsigned in_vain = 0;
-    for (;;) {
-        msgpack_object r;
-        bool over;
-        int err;
-        c->quiet = in_vain + 1 < LONG_GONE;
-        err = cli_call(c, "env.move.show", CLI_PARAM("id", id), &r);
-        if (err == CLI_FAILED)
-            wait_for_another(a, ++in_vain);
-        if (err == CLI_FAILED && in_vain < LONG_GONE)
-            continue;
-        if (err)
-            return err;
-        in_vain = 0;
-        over = cli_is_true(&r, "over");
-        if (!a->json)
-            print_progress(&r, over, last, sizeof last);
-        if (!over) {
-            cli_pause(300);
-            continue;
-        }
-        if (tries_again && is_too_early(&r))
-            return TOO_EARLY;
-        if (a->json)
-            cli_json(&r, true);
-        else
-            printf("%s\n", last);
-        return cli_text_is(&r, "phase", "moved") ? CLI_OK : CLI_FAILED;
+        snprintf(last, LINE, "%s", line);
     }
 }
 
 static int do_move(struct cli_client *c, struct args *a)
 {
+    char last[LINE] = "";
     msgpack_object r;
+    int err = cli_begin(c, "env.move",
+                        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("domain", a->arg[1])), &r);
+    if (err)
+        return err;
 
-    for (unsigned tries = 1;; tries++) {
-        int err;
-        c->quiet = false;
-        err = cli_call(c, "env.move",
-                       CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("domain", a->arg[1])), &r);
-        if (err)
-            return err;
-
-        err = watch(c, a, cli_text(&r, "id"), tries < NEWS_TRIES);
-        if (err != TOO_EARLY)
-            return err;
-        cli_pause(1000);
-    }
+    err = cli_await(c, a->json ? NULL : print_progress, last, &r);
+    if (!cli_is_true(&r, "over"))
+        fprintf(stderr,
+                "how it ended isn't known here; `violin env show %s` shows where its guests are\n",
+                a->arg[0]);
+    else if (!a->json)
+        printf("%s\n", last);
+    return cli_conclude(c, a, err, &r);
 }
 
 static void print_moves(const msgpack_object *r)

@@ -3,8 +3,7 @@
 
 #include "peer/client/commands/internal.h"
 
-#define SAY_AGAIN_S 10  /* while `--wait` sees no further guest protected */
-#define GIVE_UP_S   120 /* the same, if nothing is copied or migrates either */
+#define SAY_AGAIN_S 10 /* while `--wait` sees no further guest protected */
 
 int cli_order_protection(struct cli_client *c, const char *env, bool disks, const char *witnesses,
                          msgpack_object *r)
@@ -12,69 +11,34 @@ int cli_order_protection(struct cli_client *c, const char *env, bool disks, cons
     bool five = witnesses && !strcmp(witnesses, "5");
     const struct cli_param *p = CLI_PARAMS(P_TEXT("name", env), P_NUMBER("disks", disks),
                                            P_NUMBER_IF(witnesses, "witnesses", five ? 5 : 3));
-    return cli_call(c, "env.protect", p, r);
+    return cli_begin(c, "env.protect", p, r);
 }
 
-/* Copies and migrations may take hours, and end by themselves. */
-static bool is_under_way(const msgpack_object *guests)
+struct shown {
+    double at, holding;
+};
+
+static void show_progress(void *arg, const msgpack_object *r, const msgpack_object *operation)
 {
-    for (const msgpack_object *guest = NULL; cli_each(guests, &guest);) {
-        const char *why = cli_text(guest, "missing");
-        if (strstr(why, "are being copied") || strstr(why, "it migrates,") ||
-            strstr(why, "after its migration"))
-            return true;
+    const msgpack_object *env = NULL;
+    struct shown *s = arg;
+    if (!cli_each(cli_get(r, "environments"), &env))
+        return;
+
+    double holding = cli_get_number(env, "holding", 0);
+    if (cli_is_over(operation) || holding > s->holding || cli_seconds_now() - s->at > SAY_AGAIN_S) {
+        cli_print_protection(r, cli_is_over(operation) ? CLI_PROTECTED_GUESTS : 0);
+        fflush(stdout);
+        *s = (struct shown){cli_seconds_now(), holding};
     }
-    return false;
-}
-
-static int say_in_vain(const msgpack_object *r, const msgpack_object *env, const char *name)
-{
-    const msgpack_object *missing = cli_get(env, "missing");
-    const msgpack_object *reason = cli_length(missing) ? missing->via.array.ptr : NULL;
-    char guest[80] = "";
-    if (cli_text_is(env, "protect", "no"))
-        return cli_fail("`violin env unprotect` has ended the protection of %s", name);
-
-    for (const msgpack_object *g = NULL; !reason && cli_each(cli_get(r, "guests"), &g);)
-        if ((reason = cli_get(g, "missing")))
-            (void)cli_get_text(g, "name", guest, sizeof guest);
-    return cli_fail("the protection of %s has made no progress for two minutes: %s%s%s\n"
-                    "It stays ordered, and `violin env protection %s` shows when it holds.",
-                    name, guest, guest[0] ? ": " : "", cli_text_of(reason), name);
 }
 
 static int wait_until_it_holds(struct cli_client *c, const struct args *a)
 {
-    double said_at = cli_seconds_now(), progress_at = said_at, most = 0;
-    for (;;) {
-        const msgpack_object *env;
-        msgpack_object r;
-        bool more, over;
-        int err = cli_poll_protection(c, a->arg[0], &r);
-        if (err)
-            return err;
-        if (!cli_length(cli_get(&r, "environments")))
-            return cli_fail("the environment %s was removed meanwhile", a->arg[0]);
-
-        env = cli_get(&r, "environments")->via.array.ptr;
-        more = cli_get_number(env, "holding", 0) > most;
-        if (more)
-            most = cli_get_number(env, "holding", 0);
-        if (more || is_under_way(cli_get(&r, "guests")))
-            progress_at = cli_seconds_now();
-        over = cli_is_true(env, "holds") || cli_text_is(env, "protect", "no") ||
-               cli_seconds_now() - progress_at > GIVE_UP_S;
-
-        if (!a->json && (over || more || cli_seconds_now() - said_at > SAY_AGAIN_S)) {
-            cli_print_protection(&r, over ? CLI_PROTECTED_GUESTS : 0);
-            fflush(stdout);
-            said_at = cli_seconds_now();
-        }
-        if (over && a->json)
-            cli_json(&r, true);
-        if (over)
-            return cli_is_true(env, "holds") ? CLI_OK : say_in_vain(&r, env, a->arg[0]);
-    }
+    msgpack_object r;
+    int err =
+        cli_await(c, a->json ? NULL : show_progress, &(struct shown){.at = cli_seconds_now()}, &r);
+    return cli_conclude(c, a, err, &r);
 }
 
 static void print_shared_promise(const msgpack_object *r)

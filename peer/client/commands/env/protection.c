@@ -122,16 +122,6 @@ void cli_print_guest_protection(const msgpack_object *guest)
     cli_list(guest, guest_lines);
 }
 
-int cli_poll_protection(struct cli_client *c, const char *env, msgpack_object *r)
-{
-    int err;
-    do {
-        cli_pause(300);
-        err = cli_try(c, "protection", CLI_PARAM("name", env), r);
-    } while (err == CLI_FAILED && c->code == VI_EFULL);
-    return err == CLI_FAILED && c->code ? cli_print_error(c) : err;
-}
-
 static void print_all(const msgpack_object *r)
 {
     if (cli_length(cli_get(r, "environments")))

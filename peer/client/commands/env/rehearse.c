@@ -7,7 +7,6 @@
 
 #include "peer/client/commands/internal.h"
 
-#define PATIENCE_S  120 /* for the next guest, once the restarts may begin */
 #define SAY_AGAIN_S 10
 #define NAME        72
 
@@ -19,7 +18,8 @@ struct followed {
 
 struct rehearsal {
     char host[NAME];
-    double began, wait_s;
+    bool json;
+    double began, said_at, wait_s;
     unsigned n, left;
     struct followed *guest;
 };
@@ -43,9 +43,9 @@ static int begin(struct cli_client *c, const struct args *a, struct rehearsal *x
     const msgpack_object *guests;
     msgpack_object r;
     int err;
-    x->began = cli_seconds_now();
-    err = cli_call(c, "env.rehearse",
-                   CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("host", a->arg[1])), &r);
+    x->said_at = x->began = cli_seconds_now();
+    err = cli_begin(c, "env.rehearse",
+                    CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("host", a->arg[1])), &r);
     if (err)
         return err;
     guests = cli_get(&r, "guests");
@@ -78,31 +78,29 @@ static const struct followed *arrived(struct rehearsal *x, const msgpack_object 
     return NULL;
 }
 
-static int follow(struct cli_client *c, const struct args *a, struct rehearsal *x)
+static void show_progress(void *arg, const msgpack_object *r, const msgpack_object *operation)
 {
-    double said_at = x->began, until = x->began + x->wait_s + PATIENCE_S;
-    while (x->left && cli_seconds_now() < until) {
-        const msgpack_object *guests;
-        msgpack_object r;
-        int err;
-        fflush(stdout);
-        err = cli_poll_protection(c, a->arg[0], &r);
-        if (err)
-            return err;
-        guests = cli_get(&r, "guests");
-        for (const msgpack_object *guest = NULL; cli_each(guests, &guest);) {
-            const struct followed *f = arrived(x, guest);
-            if (f)
-                until = fmax(until, cli_seconds_now() + PATIENCE_S);
-            if (f && !a->json)
-                printf("%s runs on %s after %.1f s\n", f->name, f->host, f->after_s);
-        }
-        if (!a->json && x->left && cli_seconds_now() - said_at >= SAY_AGAIN_S) {
-            said_at = cli_seconds_now();
-            printf("%u guest(s) still wait after %.0f s\n", x->left, said_at - x->began);
-        }
+    struct rehearsal *x = arg;
+    (void)operation;
+
+    for (const msgpack_object *guest = NULL; cli_each(cli_get(r, "guests"), &guest);) {
+        const struct followed *f = arrived(x, guest);
+        if (f && !x->json)
+            printf("%s runs on %s after %.1f s\n", f->name, f->host, f->after_s);
     }
-    return CLI_OK;
+    if (!x->json && x->left && cli_seconds_now() - x->said_at >= SAY_AGAIN_S) {
+        x->said_at = cli_seconds_now();
+        printf("%u guest(s) still wait after %.0f s\n", x->left, x->said_at - x->began);
+    }
+    fflush(stdout);
+}
+
+/* Guests that were not restarted are no error yet: conclude() names them. */
+static int follow(struct cli_client *c, struct rehearsal *x)
+{
+    msgpack_object r;
+    int err = cli_await(c, show_progress, x, &r);
+    return cli_get(&r, "guests") ? CLI_OK : cli_ended(c, err);
 }
 
 static void json_text(const char *before, const char *text)
@@ -136,15 +134,14 @@ static int conclude(const struct args *a, const struct rehearsal *x)
         printf("all %u guest(s) have outlived %s\n", x->n, x->host);
     for (unsigned i = 0; i < x->n; i++)
         if (!x->guest[i].host[0])
-            fprintf(stderr,
-                    "violin: no other host has restarted %s: see `violin env protection %s`\n",
-                    x->guest[i].name, a->arg[0]);
+            cli_fail("no other host has restarted %s: see `violin env protection %s`",
+                     x->guest[i].name, a->arg[0]);
     return x->left ? CLI_FAILED : CLI_OK;
 }
 
 static int do_rehearse(struct cli_client *c, struct args *a)
 {
-    struct rehearsal x = {.n = 0};
+    struct rehearsal x = {.json = a->json};
     int err = confirm(a);
     if (!err)
         err = begin(c, a, &x);
@@ -152,7 +149,7 @@ static int do_rehearse(struct cli_client *c, struct args *a)
         printf("%s acts as if it had died: other hosts should restart %u guest(s) in %.0f s\n",
                x.host, x.n, x.wait_s);
     if (!err)
-        err = follow(c, a, &x);
+        err = follow(c, &x);
     if (!err)
         err = conclude(a, &x);
     free(x.guest);

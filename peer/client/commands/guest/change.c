@@ -2,13 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/client/commands/internal.h"
 #include "peer/common/keeper/settings.h"
-
-#define POLL_MS      250
-#define REMOVE_POLLS (120000 / POLL_MS) /* a protected guest's witnesses are told first */
 
 /* ---- set ---- */
 
@@ -71,7 +67,7 @@ int cli_guest_set(struct cli_client *c, struct args *a)
         CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER_IF(mib, "memory_mib", mib),
                    P_NUMBER_IF(max_mib, "max_mib", max_mib), P_NUMBER_IF(vcpus, "vcpus", vcpus),
                    P_TEXT("on_crash", a->on_crash), P_NUMBER_IF(a->min_memory, "min_mib", min_mib));
-    if ((err = cli_order_guest(c, "guest.set", p, &r)))
+    if ((err = cli_call(c, "guest.set", p, &r)))
         return err;
 
     if (a->json)
@@ -102,52 +98,17 @@ const struct cli_option cli_guest_set_options[] = {
 struct removal {
     char uuid[48];
     char gone[1200], left[1200]; /* the names of its disks */
-    unsigned n;
-    char others[HV_MOVABLE_MAX][VI_ID_TEXT]; /* that this command removes itself */
 };
 
 static void read_removal(const struct args *a, const msgpack_object *r, struct removal *out)
 {
-    *out = (struct removal){.n = 0};
+    *out = (struct removal){.uuid = ""};
     (void)cli_get_text(r, "uuid", out->uuid, sizeof out->uuid);
-    for (const msgpack_object *k = NULL;
-         cli_each(cli_get(r, "disks"), &k) && out->n < HV_MOVABLE_MAX;) {
+    for (const msgpack_object *k = NULL; cli_each(cli_get(r, "disks"), &k);) {
         bool made = cli_is_true(k, "made_with");
         vi_text_item(made || a->disks ? out->gone : out->left, sizeof out->gone, ", ", "%s",
                      cli_text(k, "name"));
-        if (!made && a->disks && cli_get_text(k, "id", out->others[out->n], VI_ID_TEXT))
-            out->n++;
     }
-}
-
-static int wait_until_gone(struct cli_client *c, const struct args *a, const char *uuid)
-{
-    msgpack_object r;
-    char why[256] = "";
-
-    for (unsigned i = 0; i < REMOVE_POLLS; i++, cli_pause(POLL_MS)) {
-        int err = cli_try(c, "guest.show", CLI_PARAM("guest", uuid), &r);
-        if (err)
-            return c->code == VI_ENOTFOUND ? CLI_OK : c->code ? cli_print_error(c) : err;
-        (void)cli_get_text(&r, "why_off", why, sizeof why);
-    }
-    return cli_fail("%s isn't removed yet, and its host goes on trying: %s", a->arg[0], why);
-}
-
-/* The disk of a protected guest is mirrored for some seconds more. */
-static int remove_disk(struct cli_client *c, const char *id)
-{
-    msgpack_object r;
-    int err = 0;
-
-    const struct cli_param *p =
-        CLI_PARAMS(P_TEXT("disk", id), P_NUMBER("force", 1), P_NUMBER("unused", 1));
-    for (unsigned i = 0; i < REMOVE_POLLS; i++, cli_pause(POLL_MS)) {
-        err = cli_try(c, "disk.remove", p, &r);
-        if (c->code != VI_ESTATE || strstr(c->error, " has it"))
-            break;
-    }
-    return err && c->code ? cli_print_error(c) : err;
 }
 
 int cli_guest_remove(struct cli_client *c, struct args *a)
@@ -157,17 +118,18 @@ int cli_guest_remove(struct cli_client *c, struct args *a)
     int err;
 
     const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("check", 1));
-    if ((err = cli_order_guest(c, "guest.remove", p, &r)))
+    if ((err = cli_call(c, "guest.remove", p, &r)))
         return err;
     read_removal(a, &r, &what);
     if (what.gone[0] && !a->yes)
         return cli_fail("this removes %s and all data of %s: add `--yes`", a->arg[0], what.gone);
 
-    if ((err = cli_order(c, a, "guest.remove", CLI_PARAM("guest", what.uuid), NULL)))
+    c->with_disks = a->disks;
+    if ((err = cli_begin(c, "guest.remove", CLI_PARAM("guest", what.uuid), &r)))
         return err;
-    err = wait_until_gone(c, a, what.uuid);
-    for (unsigned i = 0; !err && i < what.n; i++)
-        err = remove_disk(c, what.others[i]);
+    if (a->json)
+        cli_json(&r, true);
+    err = cli_ended(c, cli_await(c, NULL, NULL, &r));
 
     if (!err && !a->json)
         printf("%s is removed%s%s\n", a->arg[0], what.gone[0] ? ", with " : "", what.gone);

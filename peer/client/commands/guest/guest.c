@@ -2,15 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
 #include "peer/client/commands/internal.h"
-
-#define POLL_MS     250
-#define ENDED_POLLS (20000 / POLL_MS) /* until the peer knows that it doesn't reboot */
-#define STOP_POLLS  (180000 / POLL_MS)
-#define GONE_POLLS  (60000 / POLL_MS) /* a boot loader runs before the new domain is there */
-#define WHY_MAX     256
-#define START_POLLS (180000 / POLL_MS) /* other hosts are asked first */
 
 static const struct cli_field show_fields[] = {{"name", "guest", CLI_TEXT},
                                                {"uuid", "uuid", CLI_TEXT},
@@ -45,172 +37,76 @@ static int do_file(struct cli_client *c, struct args *a)
     return CLI_OK;
 }
 
-int cli_order_guest(struct cli_client *c, const char *method, const struct cli_param *p,
-                    msgpack_object *r)
+struct starting {
+    struct cli_migration migration;
+    char why[CLI_TEXT_MAX]; /* the last reason, which isn't repeated */
+};
+
+static void show_starting(void *arg, const msgpack_object *r, const msgpack_object *operation)
 {
-    for (unsigned i = 0; i < ENDED_POLLS; i++) {
-        int err = cli_try(c, method, p, r);
-        if (!err || !c->code)
-            return err;
-        if (c->code != VI_EAGAIN)
-            break;
-        cli_pause(POLL_MS);
-    }
-    return cli_print_error(c);
-}
+    struct starting *s = arg;
 
-/* Its host has no room, and gives it to one that starts it. The command goes on there. */
-static int follow_to_host(struct cli_client *c, const struct args *a, msgpack_object *r)
-{
-    int err;
-
-    if (!a->json)
-        fprintf(stderr, "%s can't run on its host, so it migrates first\n", a->arg[0]);
-    if ((err = cli_follow_handover(c, a, cli_text(r, "handover"), r)))
-        return err;
-
-    cli_get_text(r, "to", c->other, sizeof c->other);
-    c->uses_other = false;
-    return cli_call(c, "guest.show", CLI_PARAM("guest", cli_text(r, "uuid")), r);
-}
-
-/* said: the last reason, which isn't repeated. */
-static void say_what_it_waits_for(const msgpack_object *guest, const char *name, char said[WHY_MAX])
-{
-    char why[WHY_MAX];
-
-    if (!cli_get_text(guest, "why_off", why, sizeof why) || !strcmp(why, said))
+    cli_show_handover(&s->migration, r, operation);
+    if (cli_is_over(operation) || !cli_get(r, "why_off") || cli_text_is(r, "why_off", s->why))
         return;
-    fprintf(stderr, "%s waits: %s\n", name, why);
-    memcpy(said, why, sizeof why);
+    cli_get_text(r, "why_off", s->why, sizeof s->why);
+    fprintf(stderr, "%s waits: %s\n", cli_text(operation, "subject"), s->why);
 }
 
 static int do_start(struct cli_client *c, struct args *a)
 {
+    struct starting shown = {.migration = cli_migration_new()};
     msgpack_object r;
-    char said[WHY_MAX] = "";
 
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_FLAG("yes", a->yes), P_FLAG("anywhere", !a->here));
-    int err = cli_order_guest(c, "guest.start", p, &r);
-    if (!err && cli_get(&r, "handover"))
-        err = follow_to_host(c, a, &r);
-    for (unsigned i = 0; !err && i < START_POLLS && cli_is_true(&r, "starting"); i++) {
-        if (!a->json)
-            say_what_it_waits_for(&r, a->arg[0], said);
-        cli_pause(POLL_MS);
-        err = cli_call(c, "guest.show", CLI_PARAM("guest", a->arg[0]), &r);
-    }
+    int err = cli_begin(c, "guest.start", p, &r);
     if (err)
         return err;
+    if (!a->json && cli_get(&r, "handover"))
+        fprintf(stderr, "%s can't run on its host, so it migrates first\n", a->arg[0]);
 
-    const char *name = cli_text(&r, "name");
-    const char *state = cli_text(&r, "state");
-    if (a->json)
-        cli_json(&r, true);
-    else if (!strcmp(state, "running"))
-        printf("%s runs\n", name);
-    if (!strcmp(state, "running"))
-        return CLI_OK;
-
-    return cli_fail("%s is %s%s%s", name, cli_is_true(&r, "starting") ? "still starting" : state,
-                    cli_get(&r, "why_off") ? ": " : "",
-                    cli_get(&r, "why_off") ? cli_text(&r, "why_off") : "");
-}
-
-static bool is_there(const msgpack_object *guest)
-{
-    return cli_text_is(guest, "state", "running") || cli_text_is(guest, "state", "paused") ||
-           cli_text_is(guest, "state", "suspended");
-}
-
-/* A guest may migrate before it has powered off. Says so if it has. */
-static bool has_left(struct cli_client *c, const char *name, const char *uuid)
-{
-    const msgpack_object *r = cli_peek(c, "locate", CLI_PARAM("guest", uuid));
-
-    for (const msgpack_object *g = NULL; cli_each(cli_get(r, "found"), &g);) {
-        if ((is_there(g) || cli_text_is(g, "state", "arriving")) && cli_get(g, "host")) {
-            fprintf(stderr, "violin: %s has migrated to %s meanwhile: stop it again\n", name,
-                    cli_text(g, "host"));
-            return true;
-        }
-    }
-    return false;
+    err = cli_await(c, a->json ? NULL : show_starting, &shown, &r);
+    if (!err && !a->json)
+        printf("%s runs\n", cli_text(&r, "name"));
+    return cli_conclude(c, a, err, &r);
 }
 
 static int do_stop(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    bool forgotten, there = true;
-    char uuid[48] = "";
     int err;
 
     const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("force", a->force));
-    if ((err = cli_call(c, "guest.stop", p, &r)))
+    if ((err = cli_begin(c, "guest.stop", p, &r)))
         return err;
-    forgotten = cli_is_true(&r, "forgotten");
+    bool forgotten = cli_is_true(&r, "forgotten");
+    if ((err = cli_await(c, NULL, NULL, &r)))
+        return cli_ended(c, err);
 
-    for (unsigned i = 0; there && i < STOP_POLLS; i++) {
-        cli_pause(POLL_MS);
-        err = cli_try(c, "guest.show", CLI_PARAM("guest", a->arg[0]), &r);
-        if (err && c->code != VI_ENOTFOUND)
-            return c->code ? cli_print_error(c) : err;
-        there = !err && is_there(&r);
-        if (there)
-            (void)cli_get_text(&r, "uuid", uuid, sizeof uuid);
-    }
-    if (err && uuid[0] && has_left(c, a->arg[0], uuid))
-        return CLI_FAILED;
-
-    if (there)
-        fprintf(stderr, "violin: %s hasn't powered off within %d s: `--force` destroys it\n",
-                a->arg[0], STOP_POLLS * POLL_MS / 1000);
-    else if (a->json)
+    if (a->json)
         printf("{\"state\":\"off\",\"forgotten\":%s}\n", forgotten ? "true" : "false");
     else
         printf("%s is off%s\n", a->arg[0],
                forgotten ? ". Violin doesn't keep it: `xl create` on its host starts it again"
                          : "");
-    return there ? CLI_FAILED : CLI_OK;
+    return CLI_OK;
 }
 
 static int do_reboot(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    unsigned gone = 0;
-    int err;
-
-    const struct cli_param *p = CLI_PARAM("guest", a->arg[0]);
-    if ((err = cli_call(c, "guest.reboot", p, &r)))
+    int err = cli_begin(c, "guest.reboot", CLI_PARAM("guest", a->arg[0]), &r);
+    if (err)
         return err;
-    double old = cli_get_number(&r, "domid", 0);
+    if ((err = cli_await(c, NULL, NULL, &r)))
+        return cli_ended(c, err);
 
-    for (unsigned i = 0; i < STOP_POLLS && gone < GONE_POLLS; i++) {
-        cli_pause(POLL_MS);
-        err = cli_try(c, "guest.show", p, &r);
-        if (err && c->code != VI_ENOTFOUND)
-            return c->code ? cli_print_error(c) : err;
-        gone = err || !is_there(&r) ? gone + 1 : 0;
-        if (gone || !cli_text_is(&r, "state", "running") || cli_get_number(&r, "domid", old) == old)
-            continue;
-
-        if (a->json)
-            cli_json(&r, true);
-        else
-            printf("%s boots again\n", a->arg[0]);
-        return CLI_OK;
-    }
-
-    if (gone < GONE_POLLS)
-        fprintf(stderr, "violin: %s hasn't rebooted within %d s: it may still do so\n", a->arg[0],
-                STOP_POLLS * POLL_MS / 1000);
+    if (a->json)
+        cli_json(&r, true);
     else
-        fprintf(stderr,
-                "violin: %s hasn't come back on its host: see `violin guest show %s`, and its "
-                "`on_reboot`\n",
-                a->arg[0], a->arg[0]);
-    return CLI_FAILED;
+        printf("%s boots again\n", a->arg[0]);
+    return CLI_OK;
 }
 
 static int do_show(struct cli_client *c, struct args *a)
@@ -241,7 +137,7 @@ static int do_forget(struct cli_client *c, struct args *a)
     msgpack_object r;
     int err;
 
-    if ((err = cli_order_guest(c, "guest.forget", CLI_PARAM("guest", a->arg[0]), &r)))
+    if ((err = cli_call(c, "guest.forget", CLI_PARAM("guest", a->arg[0]), &r)))
         return err;
     if (a->json)
         cli_json(&r, true);

@@ -53,8 +53,11 @@ static void do_follow(struct daemon *d, struct rpc_call *call)
 }
 
 static const struct rpc_entry table[] = {
-    {"echo", do_echo, false},     {"change", do_echo, true}, {"big", do_big, false},
-    {"follow", do_follow, false}, {NULL, NULL, false},
+    {"echo", do_echo, RPC_READ, ""},
+    {"change", do_echo, RPC_ROOT, ""},
+    {"big", do_big, RPC_READ, ""},
+    {"follow", do_follow, RPC_READ, ""},
+    {.name = NULL},
 };
 
 static int start_server(void **unused)

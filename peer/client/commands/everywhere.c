@@ -1,5 +1,5 @@
-/* `violin image list --all` and `image remove --all`: the same call on each member, one after
- * another. A host that fails is named, and doesn't keep the others from being asked. */
+/* `--all` of `image list`, `image remove` and `operation list`: the same call on each member, one
+ * after another. A host that fails is named, and doesn't keep the others from being asked. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -47,7 +47,7 @@ static int call_at(struct cli_client *c, const struct member *m, const char *met
 }
 
 static void show(const struct args *a, const char *host, const msgpack_object *r,
-                 const struct cli_field *fields, bool first)
+                 const struct cli_field *fields, const char *none, bool first)
 {
     if (a->json) {
         const msgpack_object key = {MSGPACK_OBJECT_STR, .via.str = {(uint32_t)strlen(host), host}};
@@ -57,14 +57,14 @@ static void show(const struct args *a, const char *host, const msgpack_object *r
         cli_json(r, false);
     } else if (fields) {
         printf("%s%s:\n", first ? "" : "\n", host);
-        cli_table(r, fields, "no images");
+        cli_table(r, fields, none);
     } else {
         printf("%s is removed from %s\n", a->arg[0], host);
     }
 }
 
-int cli_image_everywhere(struct cli_client *c, const struct args *a, const char *method,
-                         const struct cli_param *p, const struct cli_field *fields)
+int cli_everywhere(struct cli_client *c, const struct args *a, const char *method,
+                   const struct cli_param *p, const struct cli_field *fields, const char *none)
 {
     uint32_t n, done = 0, failed = 0;
     struct member *all = ask_members(c, &n);
@@ -77,7 +77,7 @@ int cli_image_everywhere(struct cli_client *c, const struct args *a, const char 
         int code = call_at(c, &all[i], method, p, &r);
 
         if (!code)
-            show(a, all[i].name, &r, fields, !done++);
+            show(a, all[i].name, &r, fields, none, !done++);
         if (!code || code == VI_ENOTFOUND)
             continue;
         fflush(stdout);

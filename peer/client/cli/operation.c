@@ -1,0 +1,129 @@
+/* See operation.h. */
+#include "peer/client/cli/operation.h"
+
+#include <signal.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+#include "peer/base/file.h"
+#include "peer/client/cli/command.h"
+
+/* For the signal's handler. */
+static char how_to_wait[100], how_to_cancel[100];
+static volatile sig_atomic_t cancellable;
+
+static void on_interrupt(int number)
+{
+    (void)file_write_all(STDERR_FILENO, how_to_wait, strlen(how_to_wait));
+    if (cancellable)
+        (void)file_write_all(STDERR_FILENO, how_to_cancel, strlen(how_to_cancel));
+    signal(number, SIG_DFL);
+    raise(number);
+}
+
+/* False: the command ignores Ctrl-C, or handles it itself. */
+static bool explain_interrupts(const char *id)
+{
+    struct sigaction before;
+    if (sigaction(SIGINT, NULL, &before) || before.sa_handler != SIG_DFL)
+        return false;
+
+    snprintf(how_to_wait, sizeof how_to_wait,
+             "\nIt goes on. To follow it: violin operation wait %.16s\n", id);
+    snprintf(how_to_cancel, sizeof how_to_cancel, "To cancel it: violin operation cancel %.16s\n",
+             id);
+    signal(SIGINT, on_interrupt);
+    return true;
+}
+
+static int call_quietly(struct cli_client *c, const struct cli_param *params, msgpack_object *r)
+{
+    bool quiet = c->quiet;
+
+    c->quiet = true;
+    c->code = 0;
+    int err = cli_call_plain(c, "operation.wait", params, r);
+    c->quiet = quiet;
+    return err;
+}
+
+int cli_begin(struct cli_client *c, const char *method, const struct cli_param *params,
+              msgpack_object *result)
+{
+    /* A peer that knows the method misses its parameter. */
+    int err = call_quietly(c, NULL, result);
+    if (c->code == VI_ENOTFOUND)
+        return cli_own_start(c, method, params, result);
+    if (c->code != VI_EINVAL)
+        return c->quiet ? err : cli_ended(c, err);
+
+    c->code = 0;
+    err = cli_call(c, "operation.start",
+                   CLI_PARAMS(P_TEXT("method", method), P_MAP("params", params),
+                              P_FLAG("disks", c->with_disks)),
+                   result);
+    if (!err)
+        cli_get_text(result, "operation", c->operation, sizeof c->operation);
+    return err;
+}
+
+int cli_begin_make(struct cli_client *c, const char *method, const struct cli_param *params,
+                   msgpack_object *result)
+{
+    c->quiet = true;
+    int err = cli_begin(c, method, params, result);
+    c->quiet = false;
+    return err == CLI_FAILED && c->code == VI_EEXIST ? CLI_EXISTS : cli_ended(c, err);
+}
+
+bool cli_is_over(const msgpack_object *operation)
+{
+    return !cli_text_is(operation, "state", "running");
+}
+
+static void say_note(const msgpack_object *operation, char said[CLI_TEXT_MAX])
+{
+    if (cli_get(operation, "note") && !cli_text_is(operation, "note", said)) {
+        cli_get_text(operation, "note", said, CLI_TEXT_MAX);
+        fprintf(stderr, "%sviolin: %s\n", isatty(STDERR_FILENO) ? "\r\033[K" : "", said);
+    }
+}
+
+int cli_await(struct cli_client *c, cli_progress *show, void *arg, msgpack_object *last)
+{
+    bool explains = !c->own && explain_interrupts(c->operation);
+    msgpack_object r = {.type = MSGPACK_OBJECT_NIL};
+    char said[CLI_TEXT_MAX] = "";
+    int err;
+
+    *last = r;
+    do {
+        uint64_t seen = (uint64_t)cli_get_number(&r, "version", 0);
+        err = c->own ? cli_own_wait(c, &r)
+                     : call_quietly(
+                           c, CLI_PARAMS(P_TEXT("id", c->operation), P_NUMBER("after", seen)), &r);
+        if (err)
+            break;
+        cancellable = cli_is_true(&r, "cancellable");
+        say_note(&r, said);
+        if (show)
+            show(arg, cli_get(&r, "progress"), &r);
+    } while (!cli_is_over(&r));
+
+    if (explains)
+        signal(SIGINT, SIG_DFL);
+    if (err)
+        return err;
+
+    if (cli_get(&r, "progress"))
+        *last = *cli_get(&r, "progress");
+    c->code = (int)cli_get_number(&r, "error.code", 0);
+    return cli_get_text(&r, "error.message", c->error, sizeof c->error) ? CLI_FAILED : CLI_OK;
+}
+
+int cli_ended(const struct cli_client *c, int status)
+{
+    fflush(stdout);
+    return status == CLI_FAILED ? cli_print_error(c) : status;
+}

@@ -1,0 +1,205 @@
+/* Operations on all guests of an environment: its jobs, and its protection. */
+#include "peer/common/operation/internal.h"
+
+#include <math.h>
+
+#include "peer/base/text.h"
+
+#define TAKEOVER_MAX (150 * VI_SEC)
+#define GOSSIP_MAX   (15 * VI_SEC)
+#define STALLED_MAX  (2 * VI_MIN) /* without a further guest that is protected, or restarted */
+#define WAIT_MAX_S   3600         /* that a host is believed to need for a failover */
+#define SURVEY_EVERY (300 * VI_MSEC)
+
+/* ---- jobs ---- */
+
+static void on_job(struct operation *o, const struct operation_answer *a)
+{
+    if (!op_shows(o, a))
+        return;
+
+    o->cancel.method = NULL;
+    if (vi_field_is(a->is, "phase", "placing") || vi_field_is(a->is, "phase", "making"))
+        op_cancels_by(o, "env.job.cancel", "id", o->work);
+    op_counts(o, vi_field_number(a->is, "done"), vi_field_number(a->is, "total"));
+
+    if (!vi_field_flag(a->is, "over"))
+        op_again(o, OP_SOON);
+    else if (vi_field_flag(a->is, "failed"))
+        op_fail(o, VI_ESTATE, "%s", op_text(a->is, "why"));
+    else
+        op_done(o);
+}
+
+void op_job(struct operation *o, const struct operation_answer *a)
+{
+    if (*vi_field_text(a->is, "job", o->work, sizeof o->work))
+        op_ask(o, on_job, "env.job", "id", o->work);
+    else
+        op_done(o); /* it has no guests to wait for */
+}
+
+/* ---- before a start: standbys take the guests that are off on absent hosts ----
+ * Errors are left to the order that follows. */
+
+static bool takes_part(struct vi_reader env, const char *host)
+{
+    for (struct vi_items h = vi_field_items(env, "hosts"); vi_items_next(&h);)
+        if (vi_read_key(&h.item, host))
+            return true;
+    return false;
+}
+
+/* The order goes to the hosts that are known to take part. */
+static void on_participants(struct operation *o, const struct operation_answer *a)
+{
+    bool all = true;
+    for (struct vi_items g = vi_field_items(op_read(&o->kept), "guests"); vi_items_next(&g);)
+        all &= takes_part(a->is, op_text(g.item, "host"));
+
+    if (all || a->err || a->now >= o->until)
+        op_order(o, 0);
+    else
+        op_again(o, 2 * OP_SOON);
+}
+
+static void on_takeover(struct operation *o, const struct operation_answer *a)
+{
+    struct vi_items late = vi_field_items(a->is, "guests");
+    if (late.left > o->count) {
+        o->count = late.left;
+        if (!op_keep(o, &o->kept, a->is))
+            return;
+    }
+    if (late.left && a->now - o->began < TAKEOVER_MAX) {
+        op_again(o, 2 * OP_SOON);
+        return;
+    }
+
+    while (vi_items_next(&late)) {
+        const char *why = op_text(late.item, "missing");
+        vi_text_item(o->note, sizeof o->note, "; ", "%s hasn't started on %s yet%s%s",
+                     op_text(late.item, "name"), op_text(late.item, "host"), why[0] ? ": " : "",
+                     why);
+    }
+    o->until = a->now + GOSSIP_MAX;
+    if (o->count)
+        op_ask(o, on_participants, "env.show", "name", o->subject);
+    else
+        op_order(o, 0);
+}
+
+void op_take_over(struct operation *o)
+{
+    op_ask(o, on_takeover, "env.takeover", "name", o->subject);
+}
+
+/* ---- protection ---- */
+
+static void survey(struct operation *o, operation_step *then, vi_time bound)
+{
+    op_ask(o, then, "protection", "name", o->subject);
+    op_again(o, SURVEY_EVERY);
+    o->until = o->answered + bound;
+}
+
+/* Each further guest gives the others more time. */
+static void count_guests(struct operation *o, double done, double of)
+{
+    double before = fmax(o->part, 0);
+
+    op_counts(o, fmax(done, round(before * of)), of);
+    if (o->part > before && o->until < o->answered + STALLED_MAX)
+        o->until = o->answered + STALLED_MAX;
+}
+
+static void fail_stalled(struct operation *o, struct vi_reader all, struct vi_reader env)
+{
+    struct vi_items hosts = vi_field_items(env, "missing"), g = vi_field_items(all, "guests");
+    char why[OPERATION_TEXT] = "";
+
+    if (vi_items_next(&hosts))
+        vi_read_cstr(&hosts.item, why, sizeof why);
+    while (!why[0] && vi_items_next(&g))
+        if (vi_has_field(g.item, "missing"))
+            vi_text_add(why, sizeof why, "%s: %s", op_text(g.item, "name"),
+                        op_text(g.item, "missing"));
+    op_fail(o, VI_ETIMEDOUT,
+            "the protection of %s has made no progress for two minutes: %s. It stays ordered, and "
+            "`violin env protection %s` shows when it holds",
+            o->subject, why, o->subject);
+}
+
+static void on_protection(struct operation *o, const struct operation_answer *a)
+{
+    struct vi_items env = vi_field_items(a->is, "environments");
+    if (!op_shows(o, a))
+        return;
+    if (!vi_items_next(&env)) {
+        op_fail(o, VI_ENOTFOUND, "the environment %s was removed meanwhile", o->subject);
+        return;
+    }
+
+    count_guests(o, vi_field_number(env.item, "holding"), vi_field_number(env.item, "guests"));
+    for (struct vi_items g = vi_field_items(a->is, "guests"); vi_items_next(&g);)
+        if (vi_field_flag(g.item, "under_way")) /* a copy may take hours */
+            o->until = a->now + STALLED_MAX;
+
+    if (vi_field_flag(env.item, "holds"))
+        op_done(o);
+    else if (vi_field_is(env.item, "protect", "no"))
+        op_fail(o, VI_ECANCELED, "`violin env unprotect` has ended the protection of %s",
+                o->subject);
+    else if (a->now >= o->until)
+        fail_stalled(o, a->is, env.item);
+    else
+        op_again(o, SURVEY_EVERY);
+}
+
+void op_protect(struct operation *o, const struct operation_answer *a)
+{
+    (void)a;
+    survey(o, on_protection, STALLED_MAX);
+}
+
+/* ---- a rehearsal ---- */
+
+static bool runs_elsewhere(struct vi_reader all, const char *uuid, const char *former_host)
+{
+    for (struct vi_items g = vi_field_items(all, "guests"); vi_items_next(&g);)
+        if (vi_field_is(g.item, "uuid", uuid) && vi_field_flag(g.item, "running") &&
+            !vi_field_is(g.item, "host", former_host))
+            return true;
+    return false;
+}
+
+static void on_rehearsal(struct operation *o, const struct operation_answer *a)
+{
+    struct vi_items g = vi_field_items(op_read(&o->accepted), "guests");
+    unsigned of = g.left, restarted = 0;
+    if (!op_shows(o, a))
+        return;
+
+    while (vi_items_next(&g))
+        restarted += runs_elsewhere(a->is, op_text(g.item, "uuid"), o->work);
+    count_guests(o, restarted, of);
+
+    if (restarted == of)
+        op_done(o);
+    else if (a->now >= o->until)
+        op_fail(o, VI_ETIMEDOUT,
+                "%u of %u guests were not restarted: see `violin env protection %s`",
+                of - restarted, of, o->subject);
+    else
+        op_again(o, SURVEY_EVERY);
+}
+
+void op_rehearse(struct operation *o, const struct operation_answer *a)
+{
+    double wait_s = 0;
+    for (struct vi_items g = vi_field_items(a->is, "guests"); vi_items_next(&g);)
+        wait_s = fmax(wait_s, vi_field_number(g.item, "wait_s"));
+
+    vi_field_text(a->is, "host", o->work, sizeof o->work);
+    survey(o, on_rehearsal, (vi_time)(fmin(wait_s, WAIT_MAX_S) * VI_SEC) + STALLED_MAX);
+}

@@ -1,0 +1,182 @@
+/* Operations that start, stop, reboot and remove a guest. */
+#include "peer/common/operation/internal.h"
+
+#define START_MAX  (3 * VI_MIN)
+#define STOP_MAX   (3 * VI_MIN)
+#define GONE_MAX   VI_MIN       /* a boot loader runs before the new domain is there */
+#define REMOVE_MAX (2 * VI_MIN) /* a protected guest's witnesses are told first */
+
+static void watch(struct operation *o, operation_step *then, const char *guest, vi_time bound)
+{
+    op_ask(o, then, "guest.show", "guest", guest);
+    op_again(o, OP_SOON);
+    o->until = o->answered + bound;
+}
+
+static bool is_there(struct vi_reader guest)
+{
+    return vi_field_is(guest, "state", "running") || vi_field_is(guest, "state", "paused") ||
+           vi_field_is(guest, "state", "suspended");
+}
+
+/* ---- start ---- */
+
+static void on_starting(struct operation *o, const struct operation_answer *a)
+{
+    const char *why = op_text(a->is, "why_off");
+    bool starting = vi_field_flag(a->is, "starting");
+    if (!op_shows(o, a))
+        return;
+
+    if (starting && a->now < o->until)
+        op_again(o, OP_SOON);
+    else if (vi_field_is(a->is, "state", "running"))
+        op_done(o);
+    else
+        op_fail(o, starting ? VI_ETIMEDOUT : VI_ESTATE, "%s is %s%s%s", op_text(a->is, "name"),
+                starting ? "still starting" : op_text(a->is, "state"), why[0] ? ": " : "", why);
+}
+
+static void watch_start(struct operation *o, const char *guest)
+{
+    op_cancels_by(o, "guest.stop", "guest", guest);
+    watch(o, on_starting, guest, START_MAX);
+}
+
+void op_start_after(struct operation *o, struct vi_reader handover)
+{
+    vi_field_text(handover, "to", o->host, sizeof o->host);
+    watch_start(o, op_text(handover, "uuid"));
+}
+
+void op_start(struct operation *o, const struct operation_answer *a)
+{
+    if (vi_has_field(a->is, "handover")) {
+        op_migration(o, a);
+        return;
+    }
+    watch_start(o, o->subject);
+    on_starting(o, a);
+}
+
+/* ---- stop ---- */
+
+/* A guest may migrate before it has powered off. */
+static void on_located(struct operation *o, const struct operation_answer *a)
+{
+    for (struct vi_items g = vi_field_items(a->is, "found"); vi_items_next(&g);)
+        if (is_there(g.item) || vi_field_is(g.item, "state", "arriving")) {
+            op_fail(o, VI_ESTATE, "%s has migrated to %s meanwhile: stop it again", o->subject,
+                    op_text(g.item, "host"));
+            return;
+        }
+    op_done(o);
+}
+
+static void on_stopping(struct operation *o, const struct operation_answer *a)
+{
+    if (a->err == VI_ENOTFOUND && o->work[0]) {
+        op_ask(o, on_located, "locate", "guest", o->work);
+        return;
+    }
+    if (a->err != VI_ENOTFOUND && !op_shows(o, a))
+        return;
+
+    vi_field_text(a->is, "uuid", o->work, sizeof o->work);
+    if (!is_there(a->is))
+        op_done(o);
+    else if (a->now < o->until)
+        op_again(o, OP_SOON);
+    else
+        op_fail(o, VI_ETIMEDOUT, "%s hasn't powered off within %d s: `--force` destroys it",
+                o->subject, (int)(STOP_MAX / VI_SEC));
+}
+
+void op_stop(struct operation *o, const struct operation_answer *a)
+{
+    (void)a;
+    watch(o, on_stopping, o->subject, STOP_MAX);
+}
+
+/* ---- reboot ---- */
+
+static void on_rebooting(struct operation *o, const struct operation_answer *a)
+{
+    double old = vi_field_number(op_read(&o->accepted), "domid");
+    if (a->err != VI_ENOTFOUND && !op_shows(o, a))
+        return;
+
+    if (is_there(a->is))
+        o->until = a->now + GONE_MAX;
+    if (vi_field_is(a->is, "state", "running") && vi_field_number(a->is, "domid") != old)
+        op_done(o);
+    else if (a->now >= o->until)
+        op_fail(o, VI_ESTATE,
+                "%s hasn't come back on its host: see `violin guest show %s`, and its `on_reboot`",
+                o->subject, o->subject);
+    else if (a->now - o->began >= STOP_MAX)
+        op_fail(o, VI_ETIMEDOUT, "%s hasn't rebooted within %d s: it may still do so", o->subject,
+                (int)(STOP_MAX / VI_SEC));
+    else
+        op_again(o, OP_SOON);
+}
+
+void op_reboot(struct operation *o, const struct operation_answer *a)
+{
+    (void)a;
+    watch(o, on_rebooting, o->subject, GONE_MAX);
+}
+
+/* ---- remove ---- */
+
+static operation_step on_disk_removed;
+
+/* The guest's host removes those that were made with it. `count` others are gone already. */
+static void remove_next_disk(struct operation *o)
+{
+    struct vi_items disks = vi_field_items(op_read(&o->accepted), "disks");
+
+    for (unsigned n = 0; o->with_disks && vi_items_next(&disks);) {
+        if (vi_field_flag(disks.item, "made_with") || n++ < o->count)
+            continue;
+        op_ask(o, on_disk_removed, "disk.remove", "disk", op_text(disks.item, "id"));
+        op_add_flag(o, "force");
+        op_add_flag(o, "unused");
+        return;
+    }
+    op_done(o);
+}
+
+/* The disk of a protected guest is mirrored for some seconds more. */
+static void on_disk_removed(struct operation *o, const struct operation_answer *a)
+{
+    if (!op_shows(o, a))
+        return;
+    o->count++;
+    remove_next_disk(o);
+}
+
+static void on_removing(struct operation *o, const struct operation_answer *a)
+{
+    if (a->err == VI_ENOTFOUND) {
+        remove_next_disk(o);
+        return;
+    }
+    if (!op_shows(o, a))
+        return;
+
+    if (a->now < o->until)
+        op_again(o, OP_SOON);
+    else
+        op_fail(o, VI_ETIMEDOUT, "%s isn't removed yet, and its host goes on trying: %s",
+                o->subject, op_text(a->is, "why_off"));
+}
+
+void op_remove(struct operation *o, const struct operation_answer *a)
+{
+    vi_field_text(a->is, "name", o->subject, sizeof o->subject);
+    if (vi_field_flag(a->is, "removed"))
+        watch(o, on_removing, op_text(a->is, "uuid"), REMOVE_MAX);
+    else
+        op_done(o); /* the order was only to check */
+}

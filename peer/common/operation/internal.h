@@ -1,0 +1,58 @@
+/* What the kinds of operations are made with. A step ends with op_ask(), op_again(), op_order(),
+ * op_done() or op_fail(). */
+#ifndef PEER_OPERATION_INTERNAL_H
+#define PEER_OPERATION_INTERNAL_H
+
+#include "peer/base/err.h"
+#include "peer/base/fields.h"
+#include "peer/common/operation/operation.h"
+
+#define OP_SOON (250 * VI_MSEC)
+
+struct operation_answer {
+    vi_time now;
+    int err;
+    const char *why;
+    struct vi_reader is; /* without fields after an error */
+};
+
+/* operation.c */
+/* A call with one parameter, which is left out if it is "". */
+void op_ask(struct operation *o, operation_step *then, const char *method, const char *key,
+            const char *text);
+void op_cancels_by(struct operation *o, const char *method, const char *key, const char *text);
+/* Adds a parameter to the call of op_ask(). */
+void op_add_flag(struct operation *o, const char *key);
+/* Makes the next call, which is the same if it wasn't changed, after that time. */
+void op_again(struct operation *o, vi_time rest);
+void op_order(struct operation *o, vi_time rest);
+void op_done(struct operation *o);
+void op_fail(struct operation *o, int err, const char *fmt, ...)
+    __attribute__((format(printf, 3, 4)));
+/* Makes the answer the operation's progress. False: it is an error, and the step has ended. */
+bool op_shows(struct operation *o, const struct operation_answer *a);
+/* The same, but errors are borne for so long. */
+bool op_shows_within(struct operation *o, const struct operation_answer *a, vi_time patience);
+void op_counts(struct operation *o, double done, double of);
+/* False: there is no memory, and the operation has failed. */
+bool op_keep(struct operation *o, struct operation_value *v, struct vi_reader from);
+struct vi_reader op_read(const struct operation_value *v);
+
+/* A field's text, or "". It lasts until the end of the block. */
+#define op_text(map, key) vi_field_text(map, key, (char[OPERATION_TEXT]){""}, OPERATION_TEXT)
+
+/* migrations.c */
+operation_step op_migration, op_migration_cancelled, op_env_move;
+/* guests.c */
+operation_step op_start, op_stop, op_reboot, op_remove;
+/* The guest has migrated in order to start. */
+void op_start_after(struct operation *o, struct vi_reader handover);
+/* environments.c */
+operation_step op_job, op_protect, op_rehearse;
+void op_take_over(struct operation *o);
+/* hosts.c */
+operation_step op_drain, op_clear, op_wake, op_reach;
+/* storage.c */
+operation_step op_image_fetch, op_image_add, op_disk_create;
+
+#endif

@@ -1,0 +1,138 @@
+/* Operations that migrate a guest, or a whole environment. */
+#include "peer/common/operation/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/move_words.h"
+
+/* A short migration's end is seen soon, and a long one costs few questions. */
+#define LOOK_MIN    (10 * VI_MSEC)
+#define LOOK_MAX    (50 * VI_MSEC)
+#define LOOK_PART   100 /* of the time so far */
+#define IMAGES_MAX  (10 * VI_MIN)
+#define OFFER_MAX   (20 * VI_SEC) /* between two offers, while images are fetched */
+#define SETTLE_MAX  (3 * VI_SEC)
+#define NEWS_MAX    (15 * VI_SEC) /* until another domain knows that an environment may come */
+#define NO_LEAD_MAX VI_MIN        /* until another representative has taken a move over */
+
+static bool has_ended(struct vi_reader h)
+{
+    return vi_field_is(h, "state", "done") || vi_field_is(h, "state", "aborted") ||
+           vi_field_is(h, "state", "refused") || vi_field_is(h, "state", "lost") ||
+           vi_field_flag(h, "undecided");
+}
+
+static void conclude(struct operation *o)
+{
+    struct vi_reader h = op_read(&o->progress);
+    bool moved = vi_field_is(h, "state", "done");
+
+    if (moved && o->kind->accepted == op_start)
+        op_start_after(o, h);
+    else if (o->kind->accepted == op_migration_cancelled ? vi_field_is(h, "state", "aborted")
+                                                         : moved)
+        op_done(o);
+    else if (vi_field_is(h, "state", "refused"))
+        op_fail(o, VI_EREFUSED, "the guest was not moved: %s says: %s", op_text(h, "to"),
+                op_text(h, "why"));
+    else
+        op_fail(o, VI_ESTATE, "the guest was not moved: %s", op_text(h, "why"));
+}
+
+/* The destination ends its part a moment after the source. One that can't be asked, as in another
+ * domain, changes nothing about the result. */
+static void on_destination(struct operation *o, const struct operation_answer *a)
+{
+    if (a->err || has_ended(a->is) || a->now >= o->until)
+        conclude(o);
+    else
+        op_again(o, LOOK_MIN);
+}
+
+static void count_copied(struct operation *o, struct vi_reader h)
+{
+    op_counts(o, vi_field_number(h, "disk_in_sync_mib") + vi_field_number(h, "bytes") / (1 << 20),
+              vi_field_number(h, "disk_mib") + vi_field_number(h, "memory_mib"));
+}
+
+static void on_source(struct operation *o, const struct operation_answer *a)
+{
+    vi_time age = a->now - o->began;
+    if (!op_shows(o, a))
+        return;
+
+    o->cancelled |= vi_field_flag(a->is, "cancelled");
+    count_copied(o, a->is);
+    if (!has_ended(a->is)) {
+        op_again(o, vi_rest(age / LOOK_PART, 1, LOOK_MIN, LOOK_MAX));
+    } else if (vi_field_flag(a->is, "again") && o->params.bytes && !o->cancelled &&
+               age < IMAGES_MAX) {
+        snprintf(o->note, sizeof o->note, "waiting for %.80s to fetch the guest's images",
+                 op_text(a->is, "to"));
+        op_order(o, vi_rest(age / 2, 1, VI_SEC, OFFER_MAX));
+    } else if (vi_field_is(a->is, "state", "done") || o->cancelled) {
+        o->cancel.method = NULL;
+        o->until = a->now + SETTLE_MAX;
+        op_ask(o, on_destination, "handover.show", "id", o->work);
+        vi_field_text(a->is, "to", o->next.host, sizeof o->next.host);
+    } else {
+        conclude(o);
+    }
+}
+
+static void follow(struct operation *o, const char *handover)
+{
+    snprintf(o->work, sizeof o->work, "%.*s", VI_ID_TEXT, handover);
+    o->note[0] = '\0';
+    op_cancels_by(o, "handover.cancel", "guest", o->work);
+    op_ask(o, on_source, "handover.show", "id", o->work);
+}
+
+void op_migration(struct operation *o, const struct operation_answer *a)
+{
+    follow(o, op_text(a->is, "handover"));
+}
+
+void op_migration_cancelled(struct operation *o, const struct operation_answer *a)
+{
+    op_migration(o, a);
+    o->cancel.method = NULL;
+}
+
+void operation_follow_migration(struct operation *o, vi_time now, const char *guest,
+                                const char *handover)
+{
+    *o = (struct operation){
+        .kind = operation_kind_of("migrate"), .began = now, .answered = now, .part = -1};
+    snprintf(o->subject, sizeof o->subject, "%s", guest);
+    follow(o, handover);
+}
+
+/* ---- an environment ---- */
+
+static void on_move(struct operation *o, const struct operation_answer *a)
+{
+    strcpy(o->note, a->err ? "nobody answers for the move now; asking again for a minute" : "");
+    if (!op_shows_within(o, a, NO_LEAD_MAX))
+        return;
+
+    op_counts(o, vi_field_number(a->is, "moved"), vi_field_number(a->is, "of"));
+    if (!vi_field_flag(a->is, "over"))
+        op_again(o, OP_SOON);
+    else if (vi_field_is(a->is, "phase", "moved"))
+        op_done(o);
+    else if (vi_field_flag(a->is, "again") && !o->cancelled && a->now - o->began < NEWS_MAX)
+        op_order(o, VI_SEC);
+    else
+        op_fail(o, vi_field_is(a->is, "phase", "refused") ? VI_EREFUSED : VI_ESTATE,
+                "not all guests of %s have moved: %s", o->subject,
+                move_phase_words(op_text(a->is, "why")));
+}
+
+void op_env_move(struct operation *o, const struct operation_answer *a)
+{
+    vi_field_text(a->is, "id", o->work, sizeof o->work);
+    op_cancels_by(o, "env.move.cancel", "id", o->work);
+    op_ask(o, on_move, "env.move.show", "id", o->work);
+}

@@ -1,0 +1,87 @@
+/* An operation: an order that takes time, from its first call to its result. Pure.
+ *
+ * It consists of calls of the control socket's methods, so that it can act on any member, also on
+ * one of an earlier release. Whoever runs it makes the call `next` when that is due, and passes the
+ * answer to operation_answered(). deploy/doc/operations.md lists the kinds. */
+#ifndef PEER_OPERATION_OPERATION_H
+#define PEER_OPERATION_OPERATION_H
+
+#include "peer/base/clock.h"
+#include "peer/base/wire.h"
+
+#define OPERATION_ID   17 /* 8 digits of its host's id, and 8 of its own */
+#define OPERATION_NAME 160
+#define OPERATION_TEXT 800
+
+struct operation;
+struct operation_answer;
+typedef void operation_step(struct operation *o, const struct operation_answer *a);
+
+struct operation_kind {
+    const char *method;                   /* that gives the order */
+    const char *subject;                  /* the parameter that names what it acts on */
+    operation_step *accepted;             /* gets the order's result */
+    void (*prepare)(struct operation *o); /* begins the calls before the order; NULL: none */
+    bool alone;                           /* it waits for earlier ones of its kind */
+    bool unlisted;                        /* it only asks */
+};
+
+struct operation_call {
+    const char *method;
+    char host[OPERATION_NAME]; /* a member's name or id; "": this host */
+    bool is_order;             /* its parameters are the operation's own */
+    size_t len;
+    uint8_t params[2 * OPERATION_NAME];
+};
+
+struct operation_value {
+    uint8_t *bytes; /* msgpack; NULL: there is none */
+    size_t len;
+};
+
+struct operation {
+    const struct operation_kind *kind;
+    char subject[OPERATION_NAME];
+    char host[OPERATION_NAME]; /* where it acts, as in a call */
+    char work[OPERATION_NAME]; /* the id of its handover, job or the like there */
+    struct operation_value params, accepted, progress, kept;
+    bool with_disks;   /* its caller wants all writable disks of a removed guest to go, too */
+    const char *shown; /* the method that has answered `progress` */
+    double part;       /* of the work that is done; below 0: not known */
+    uint64_t version;  /* counts the answers */
+
+    struct operation_call next;
+    operation_step *then;
+    vi_time began, answered, rest; /* `next` is due `rest` after `answered` */
+    vi_time until, lost_since;     /* bounds of the present step */
+    unsigned count;
+
+    struct operation_call cancel; /* without a method, it can't be cancelled now */
+    bool cancelled;               /* that call has succeeded */
+
+    bool over;
+    int err;
+    char why[OPERATION_TEXT], note[OPERATION_TEXT];
+};
+
+/* NULL: that method takes no time. */
+const struct operation_kind *operation_kind_of(const char *method);
+/* params: a map, which is copied. Without memory, it is over at once. */
+void operation_begin(struct operation *o, vi_time now, const struct operation_kind *kind,
+                     const char *host, const void *params, size_t len);
+/* For a migration from this host that was begun otherwise. */
+void operation_follow_migration(struct operation *o, vi_time now, const char *guest,
+                                const char *handover);
+void operation_free(struct operation *o);
+
+const uint8_t *operation_params(const struct operation *o, const struct operation_call *c,
+                                size_t *len);
+/* bytes: the result of `next`, or the sentence of err. */
+void operation_answered(struct operation *o, vi_time now, int err, const void *bytes, size_t len);
+/* Between two calls. Cancels it if it only waits to give its order, and returns whether it did. */
+bool operation_withdraw(struct operation *o, vi_time now);
+
+/* Writes its fields into an open map. */
+void operation_write(const struct operation *o, struct vi_writer *w, bool with_progress);
+
+#endif

@@ -1,0 +1,161 @@
+/* Keeps the operations, and makes their calls. See operations.h. */
+#include "peer/daemon/operations/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+
+#define KEPT_FOR        (60 * VI_MIN)
+#define UNATTENDED_REST (2 * VI_SEC) /* between two looks at work that nobody waits for */
+
+int operations_open(struct daemon *d, const struct rpc_entry *methods)
+{
+    if (!(d->operations = calloc(1, sizeof *d->operations)))
+        return VI_ENOMEM;
+
+    d->operations->methods = methods;
+    TAILQ_INIT(&d->operations->active);
+    TAILQ_INIT(&d->operations->ended);
+    return 0;
+}
+
+static void forget(struct operations *all, struct running *r)
+{
+    TAILQ_REMOVE(&all->ended, r, link);
+    all->n_ended--;
+    operation_free(&r->op);
+    free(r);
+}
+
+static void retire(struct operations *all, struct running *r)
+{
+    TAILQ_REMOVE(&all->active, r, link);
+    TAILQ_INSERT_TAIL(&all->ended, r, link);
+    all->n_active--;
+    all->n_ended++;
+    if (r->refused)
+        forget(all, r);
+}
+
+struct running *operations_add(struct daemon *d, unsigned most)
+{
+    struct operations *all = d->operations;
+    struct running *r = all->n_active < most ? calloc(1, sizeof *r) : NULL;
+    char host[VI_ID_TEXT];
+    uint32_t own;
+    if (!r)
+        return NULL;
+
+    if (all->n_active + all->n_ended == OPERATIONS_MAX)
+        forget(all, TAILQ_FIRST(&all->ended));
+    vi_rng_bytes(&d->rng, &own, sizeof own);
+    snprintf(r->id, sizeof r->id, "%.*s%08x", HOST_DIGITS, vi_id_format(&d->me.id, host), own);
+    r->d = d;
+    TAILQ_INSERT_TAIL(&all->active, r, link);
+    all->n_active++;
+    return r;
+}
+
+void operations_call(struct running *r, const struct operation_call *c, rpc_done *done)
+{
+    struct daemon *d = r->d;
+    const struct rpc_entry *e = rpc_find(d->operations->methods, c->method, strlen(c->method));
+    struct vi_id host = d->me.id;
+    struct rpc_call *call;
+    size_t len;
+    const uint8_t *params = operation_params(&r->op, c, &len);
+
+    /* Not VI_ENOTFOUND, which would pass for that host's answer. */
+    if (c->host[0] && vi_id_parse(&host, c->host) && net_member_by_name(d, NULL, c->host, &host)) {
+        if ((call = rpc_call_new(done, r)))
+            rpc_error(call, VI_ETIMEDOUT, "%s doesn't answer", c->host);
+    } else if (vi_id_equal(&host, &d->me.id)) {
+        rpc_run(e, d, params, len, done, r);
+    } else if ((call = rpc_call_new(done, r))) {
+        remote_forward(d, call, &host, e, params, len);
+    }
+}
+
+static void on_answer(void *arg, int err, const void *bytes, size_t len)
+{
+    struct running *r = arg;
+
+    r->calling = false;
+    operation_answered(&r->op, daemon_now(), err, bytes, len);
+    operations_tell(r, daemon_now());
+}
+
+static bool is_queued(const struct running *r)
+{
+    const struct running *earlier = TAILQ_FIRST(&r->d->operations->active);
+
+    for (; r->op.kind->alone && earlier != r; earlier = TAILQ_NEXT(earlier, link))
+        if (earlier->op.kind == r->op.kind && !earlier->op.over)
+            return true;
+    return false;
+}
+
+static vi_time due(const struct running *r)
+{
+    bool attended = r->starter || !LIST_EMPTY(&r->waiters);
+    vi_time rest = r->op.rest;
+
+    if (r->op.over || r->calling || r->canceller || is_queued(r))
+        return VI_NEVER;
+    if (rest && rest < UNATTENDED_REST && !attended)
+        rest = UNATTENDED_REST;
+    return r->op.answered + rest;
+}
+
+void operations_turn(struct daemon *d, vi_time now)
+{
+    struct operations *all = d->operations;
+    struct running *r, *next;
+
+    for (r = TAILQ_FIRST(&all->active); r; r = next) {
+        if (due(r) <= now) {
+            r->calling = true;
+            operations_call(r, &r->op.next, on_answer);
+        }
+        operations_tell(r, now);
+        next = TAILQ_NEXT(r, link);
+        if (r->op.over && !r->canceller)
+            retire(all, r);
+    }
+
+    while ((r = TAILQ_FIRST(&all->ended)) && now - r->op.answered > KEPT_FOR)
+        forget(all, r);
+}
+
+vi_time operations_deadline(const struct daemon *d)
+{
+    const struct running *r;
+    vi_time first = VI_NEVER;
+
+    TAILQ_FOREACH (r, &d->operations->active, link)
+        if (!d->stopping && due(r) < first)
+            first = due(r);
+    return first;
+}
+
+void operations_free(struct daemon *d)
+{
+    struct operations *all = d->operations;
+    struct running *r;
+
+    while (all && (r = TAILQ_FIRST(&all->active))) {
+        while (!LIST_EMPTY(&r->waiters)) {
+            struct waiter *w = LIST_FIRST(&r->waiters);
+            LIST_REMOVE(w, link);
+            rpc_error(w->call, VI_ECANCELED, "the peer is stopping");
+        }
+        if (r->starter)
+            rpc_error(r->starter, VI_ECANCELED, "the peer is stopping");
+        retire(all, r);
+    }
+    while (all && (r = TAILQ_FIRST(&all->ended)))
+        forget(all, r);
+    free(all);
+}

@@ -1,0 +1,21 @@
+/* Runs the operations that were ordered on this host (peer/common/operation/), and lets every
+ * member list, await and cancel them. deploy/doc/operations.md has the rules. */
+#ifndef PEER_OPERATIONS_OPERATIONS_H
+#define PEER_OPERATIONS_OPERATIONS_H
+
+#include "peer/daemon/remote/remote.h"
+
+/* operations.c */
+int operations_open(struct daemon *d, const struct rpc_entry *methods);
+void operations_turn(struct daemon *d, vi_time now);
+vi_time operations_deadline(const struct daemon *d);
+/* Call this when no method can answer any more. */
+void operations_free(struct daemon *d);
+
+/* rpc.c */
+void operations_do_start(struct daemon *d, struct rpc_call *call);
+void operations_do_list(struct daemon *d, struct rpc_call *call);
+void operations_do_wait(struct daemon *d, struct rpc_call *call);
+void operations_do_cancel(struct daemon *d, struct rpc_call *call);
+
+#endif

@@ -1,0 +1,238 @@
+/* The control socket's methods for operations. */
+#include "peer/daemon/operations/internal.h"
+
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/base/fields.h"
+#include "peer/daemon/core/rpc_fields.h"
+
+#define WAIT_S      30
+#define WAIT_MAX_S  600 /* another host's call stays for so long, even if its client has gone */
+#define READERS_MAX (OPERATIONS_MAX / 2) /* the rest is left to root */
+
+static void write_one(const struct running *r, struct vi_writer *w, bool with_progress)
+{
+    struct vi_id host = r->d->me.id;
+    bool named = r->op.host[0] && vi_id_parse(&host, r->op.host);
+
+    vi_open_map(w);
+    put_text(w, "id", r->id);
+    put_text(w, "host", named ? r->op.host : net_member_name(r->d, &host));
+    put_number(w, "since", (double)(vi_clock_wall() - daemon_now() + r->op.began) / VI_SEC);
+    operation_write(&r->op, w, with_progress);
+    vi_close(w);
+}
+
+/* With the fields of the order's own result. */
+static void answer_starter(struct running *r)
+{
+    struct vi_reader result;
+    vi_reader_init(&result, r->op.accepted.bytes, r->op.accepted.len);
+    (void)vi_read_map(&result, UINT32_MAX);
+
+    struct vi_writer *w = rpc_begin_map(r->starter);
+    if (!result.err)
+        vi_write_encoded(w, result.p, (size_t)(result.end - result.p));
+    put_text(w, "operation", r->id);
+    rpc_end(r->starter);
+}
+
+void operations_tell(struct running *r, vi_time now)
+{
+    if (r->starter && (r->op.accepted.bytes || r->op.over)) {
+        r->refused = !r->op.accepted.bytes && !r->op.cancelled;
+        if (r->op.accepted.bytes)
+            answer_starter(r);
+        else
+            rpc_error(r->starter, r->op.err, "%s", r->op.why);
+        r->starter = NULL;
+    }
+
+    for (struct waiter *w = LIST_FIRST(&r->waiters), *next; w; w = next) {
+        bool news = (r->op.over || r->op.version > w->after) && !r->canceller;
+        next = LIST_NEXT(w, link);
+        if (!news && now < w->until && rpc_is_awaited(w->call))
+            continue;
+
+        LIST_REMOVE(w, link);
+        write_one(r, rpc_begin(w->call), true);
+        rpc_end(w->call);
+    }
+}
+
+/* ---- start ---- */
+
+/* Sets the reader to just that map. False: the call has its error. */
+static bool read_params(struct rpc_call *call, struct vi_reader *map)
+{
+    if (!rpc_param(call, "params", map))
+        vi_reader_init(map, "\x80", 1);
+
+    struct vi_reader after = *map;
+    vi_read_skip(&after);
+    map->end = after.p;
+    if (after.err || vi_read_peek(map) != VI_WIRE_MAP)
+        return rpc_refuse(call, VI_EINVAL, "`params` must be a map");
+    return true;
+}
+
+void operations_do_start(struct daemon *d, struct rpc_call *call)
+{
+    char method[DAEMON_NAME], host[VI_ID_TEXT] = "";
+    const struct operation_kind *kind;
+    struct vi_reader params;
+    struct running *r;
+    uint64_t disks = 0;
+    if (!rpc_param_text(call, "method", true, method, sizeof method) ||
+        !rpc_param_uint(call, "disks", 1, &disks) || !read_params(call, &params))
+        return;
+
+    if (!(kind = operation_kind_of(method))) {
+        rpc_error(call, VI_EINVAL, "`%s` begins no operation: call it directly", method);
+        return;
+    }
+    if (rpc_find(d->operations->methods, method, strlen(method))->access & RPC_CHANGES &&
+        !rpc_may_change(call)) {
+        rpc_error(call, VI_EAUTH, "only root may do that");
+        return;
+    }
+    if (!(r = operations_add(d, rpc_may_change(call) ? OPERATIONS_MAX : READERS_MAX))) {
+        rpc_error(call, VI_EAGAIN, "this host has too many operations under way: try again later");
+        return;
+    }
+
+    if (rpc_used_host(call))
+        vi_id_format(rpc_used_host(call), host);
+    operation_begin(&r->op, daemon_now(), kind, host, params.p, (size_t)(params.end - params.p));
+    r->op.with_disks = disks;
+    r->starter = call;
+}
+
+/* ---- list ---- */
+
+/* By its own id, or by that of its work. */
+static struct running *find(struct daemon *d, const char *id)
+{
+    struct running *r;
+
+    TAILQ_FOREACH (r, &d->operations->active, link)
+        if (!strcmp(r->id, id) || !strcmp(r->op.work, id))
+            return r;
+    TAILQ_FOREACH (r, &d->operations->ended, link)
+        if (!strcmp(r->id, id) || !strcmp(r->op.work, id))
+            return r;
+    return NULL;
+}
+
+/* Those of the policy, of a drain or of another host get an id when somebody can first see it. */
+static void follow_migrations(struct daemon *d)
+{
+    struct handover_view v;
+    struct running *r;
+    char id[VI_ID_TEXT];
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
+        if (!v.over && v.role == HANDOVER_SOURCE && !find(d, vi_id_format(&v.id, id)) &&
+            (r = operations_add(d, READERS_MAX)))
+            operation_follow_migration(&r->op, v.since, v.guest->name, id);
+}
+
+void operations_do_list(struct daemon *d, struct rpc_call *call)
+{
+    struct vi_writer *w = rpc_begin_array(call);
+    const struct running *r;
+
+    follow_migrations(d);
+    TAILQ_FOREACH (r, &d->operations->ended, link)
+        if (!r->op.kind->unlisted)
+            write_one(r, w, false);
+    TAILQ_FOREACH (r, &d->operations->active, link)
+        if (!r->op.kind->unlisted)
+            write_one(r, w, false);
+    rpc_end(call);
+}
+
+/* ---- wait and cancel ---- */
+
+static bool has_issued(const struct vi_id *host, const char *id)
+{
+    char text[VI_ID_TEXT];
+    return !strncmp(vi_id_format(host, text), id, HOST_DIGITS);
+}
+
+/* NULL: the call has its error, or has gone to the member that has the operation. */
+static struct running *find_meant(struct daemon *d, struct rpc_call *call, const char *method)
+{
+    struct vi_reader params = rpc_params(call);
+    struct gossip_member m;
+    struct running *r;
+    char id[DAEMON_NAME];
+    if (!rpc_param_text(call, "id", true, id, sizeof id))
+        return NULL;
+
+    bool own = has_issued(&d->me.id, id);
+    if (own && (r = find(d, id)))
+        return r;
+    for (size_t pos = 0; !own && gossip_member_next(d->gossip, &pos, &m);)
+        if (has_issued(&m.id, id)) {
+            remote_forward(d, call, &m.id, rpc_find(d->operations->methods, method, strlen(method)),
+                           params.p, (size_t)(params.end - params.p));
+            return NULL;
+        }
+    rpc_error(
+        call, VI_ENOTFOUND,
+        "there is no operation `%s`, or its host has forgotten it: see `violin operation list "
+        "--all`",
+        id);
+    return NULL;
+}
+
+void operations_do_wait(struct daemon *d, struct rpc_call *call)
+{
+    uint64_t after = UINT64_MAX, timeout_s = WAIT_S;
+    struct running *r;
+    struct waiter *w;
+    if (!rpc_param_uint(call, "after", UINT64_MAX, &after) ||
+        !rpc_param_uint(call, "timeout_s", WAIT_MAX_S, &timeout_s) ||
+        !(r = find_meant(d, call, "operation.wait")) || !(w = rpc_state(call, sizeof *w)))
+        return;
+
+    *w = (struct waiter){
+        .call = call, .after = after, .until = daemon_now() + (vi_time)timeout_s * VI_SEC};
+    LIST_INSERT_HEAD(&r->waiters, w, link);
+    operations_tell(r, daemon_now());
+}
+
+static void on_cancelled(void *arg, int err, const void *bytes, size_t len)
+{
+    struct running *r = arg;
+
+    if (err)
+        rpc_error(r->canceller, err, "%.*s", (int)len, (const char *)bytes);
+    else
+        rpc_answer_nothing(r->canceller);
+    r->op.cancelled |= !err;
+    r->canceller = NULL;
+}
+
+void operations_do_cancel(struct daemon *d, struct rpc_call *call)
+{
+    struct running *r = find_meant(d, call, "operation.cancel");
+    if (!r)
+        return;
+
+    if (r->op.cancelled ||
+        (!r->calling && !r->canceller && operation_withdraw(&r->op, daemon_now()))) {
+        rpc_answer_nothing(call);
+    } else if (r->op.over) {
+        rpc_error(call, VI_EEXPIRED, "the operation has ended already");
+    } else if (r->canceller || (r->calling && (r->op.next.is_order || r->op.version == 1))) {
+        rpc_error(call, VI_EAGAIN, "the operation waits for an answer: try again in a moment");
+    } else if (!r->op.cancel.method) {
+        rpc_error(call, VI_EEXPIRED, "the operation is past the point of no return");
+    } else {
+        r->canceller = call;
+        operations_call(r, &r->op.cancel, on_cancelled);
+    }
+}

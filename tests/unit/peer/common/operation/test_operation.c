@@ -1,0 +1,230 @@
+/* Operations in virtual time: their bounds, and answers that real hosts seldom give. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/base/fields.h"
+#include "peer/common/operation/operation.h"
+
+static struct operation o;
+
+static void pack(struct vi_writer *w, json_t *v)
+{
+    if (json_is_object(v)) {
+        vi_write_map(w, (uint32_t)json_object_size(v));
+        for (void *i = json_object_iter(v); i; i = json_object_iter_next(v, i)) {
+            vi_write_str(w, json_object_iter_key(i));
+            pack(w, json_object_iter_value(i));
+        }
+    } else if (json_is_array(v)) {
+        vi_write_array(w, (uint32_t)json_array_size(v));
+        for (size_t i = 0; i < json_array_size(v); i++)
+            pack(w, json_array_get(v, i));
+    } else if (json_is_string(v)) {
+        vi_write_str(w, json_string_value(v));
+    } else if (json_is_number(v)) {
+        vi_write_double(w, json_number_value(v));
+    } else {
+        vi_write_bool(w, json_is_true(v));
+    }
+}
+
+/* text: JSON with single quotes. */
+static size_t encode(const char *text, uint8_t out[1000])
+{
+    struct vi_writer w;
+    char json[1000];
+
+    for (char *p = strcpy(json, text); (p = strchr(p, '\''));)
+        *p = '"';
+    json_t *v = json_loads(json, 0, NULL);
+    assert_non_null(v);
+    vi_writer_init(&w, out, 1000);
+    pack(&w, v);
+    json_decref(v);
+    return w.len;
+}
+
+static void begin(const char *method)
+{
+    uint8_t b[1000];
+    size_t len = encode("{'guest': 'g', 'name': 'e'}", b);
+
+    operation_free(&o);
+    operation_begin(&o, VI_SEC, operation_kind_of(method), "", b, len);
+}
+
+static void refuse(const char *method, int err)
+{
+    assert_false(o.over);
+    assert_string_equal(o.next.method, method);
+    operation_answered(&o, o.answered + o.rest, err, "no", 2);
+}
+
+static void answer(const char *method, const char *text)
+{
+    uint8_t b[1000];
+    size_t len = encode(text, b);
+
+    assert_false(o.over);
+    assert_string_equal(o.next.method, method);
+    operation_answered(&o, o.answered + o.rest, 0, b, len);
+}
+
+static void has_ended(int err, int least_s, int most_s)
+{
+    assert_true(o.over);
+    assert_int_equal(o.err, err);
+    assert_in_range((o.answered - o.began) / VI_SEC, least_s, most_s);
+}
+
+static bool asks_for(const char *key, const char *text)
+{
+    struct vi_reader r;
+    vi_reader_init(&r, o.next.params, o.next.len);
+    return vi_field_is(r, key, text);
+}
+
+static void lacks_an_image(void)
+{
+    answer("migrate", "{'handover': 'h'}");
+    assert_false(operation_withdraw(&o, o.answered));
+    answer("handover.show", "{'state': 'refused', 'again': true}");
+}
+
+static void test_images_are_awaited(void **unused)
+{
+    (void)unused;
+    for (begin("migrate"); !o.over;)
+        lacks_an_image();
+    has_ended(VI_EREFUSED, 600, 620);
+
+    begin("migrate");
+    lacks_an_image();
+    assert_true(operation_withdraw(&o, o.answered));
+    has_ended(VI_ECANCELED, 0, 0);
+}
+
+static void test_start_follows_its_guest(void **unused)
+{
+    (void)unused;
+    begin("guest.start");
+    answer("guest.start", "{'handover': 'h'}");
+    answer("handover.show", "{'state': 'done', 'to': 'host2', 'uuid': 'u'}");
+    assert_string_equal(o.next.host, "host2");
+    answer("handover.show", "{'state': 'running'}");
+    refuse("handover.show", VI_EVERSION);
+    assert_true(asks_for("guest", "u") && !strcmp(o.next.host, "host2"));
+    while (!o.over)
+        answer("guest.show", "{'state': 'starting', 'starting': true}");
+    has_ended(VI_ETIMEDOUT, 180, 181);
+}
+
+static void test_guest_that_left_is_not_stopped(void **unused)
+{
+    (void)unused;
+    begin("guest.stop");
+    answer("guest.stop", "{}");
+    answer("guest.show", "{'state': 'running', 'uuid': 'u'}");
+    refuse("guest.show", VI_ENOTFOUND);
+    answer("locate", "{'found': [{'state': 'arriving', 'host': 'host2'}]}");
+    has_ended(VI_ESTATE, 0, 1);
+}
+
+static void remove_guest(bool with_disks, int err)
+{
+    begin("guest.remove");
+    o.with_disks = with_disks;
+    answer(
+        "guest.remove",
+        "{'removed': true, 'disks': [{'id': 'a'}, {'id': 'b', 'made_with': true}, {'id': 'c'}]}");
+    refuse("guest.show", err);
+}
+
+static void test_disks_go_only_after_their_guest(void **unused)
+{
+    (void)unused;
+    remove_guest(false, VI_ENOTFOUND);
+    has_ended(0, 0, 1);
+    remove_guest(true, VI_ETIMEDOUT);
+    has_ended(VI_ETIMEDOUT, 0, 1);
+
+    remove_guest(true, VI_ENOTFOUND);
+    refuse("disk.remove", VI_EAGAIN);
+    assert_true(asks_for("disk", "a"));
+    answer("disk.remove", "{}");
+    assert_true(asks_for("disk", "c"));
+    refuse("disk.remove", VI_ESTATE);
+    has_ended(VI_ESTATE, 1, 2);
+}
+
+static void test_long_copy_is_no_stall(void **unused)
+{
+    (void)unused;
+    begin("env.protect");
+    answer("env.protect", "{}");
+    while (o.answered - o.began < 10 * VI_MIN)
+        answer("protection", "{'environments': [{}], 'guests': [{'under_way': true}]}");
+    while (!o.over)
+        answer("protection", "{'environments': [{}], 'guests': [{'name': 'g', 'missing': 'x'}]}");
+    has_ended(VI_ETIMEDOUT, 720, 721);
+    assert_non_null(strstr(o.why, "g: x"));
+}
+
+static void test_drain_outlasts_a_restart(void **unused)
+{
+    (void)unused;
+    begin("drain");
+    answer("drain", "{'draining': true}");
+    for (int i = 0; i < 60; i++)
+        refuse("drain.show", VI_ETIMEDOUT);
+    answer("drain.show", "{'draining': true}");
+    while (!o.over)
+        refuse("drain.show", VI_ETIMEDOUT);
+    has_ended(VI_ETIMEDOUT, 150, 155);
+}
+
+/* Whatever becomes of a map, its fields are read within it, and texts end within their buffer. */
+static void test_damaged_fields(void **unused)
+{
+    uint8_t whole[1000];
+    size_t len = encode("{'n': 1, 'list': [{'text': 'abcdef'}, {'text': 'abc'}, 2]}", whole);
+    unsigned seed = 20261230, read = 0;
+    (void)unused;
+
+    for (unsigned i = 0; i < 20000; i++) {
+        size_t cut = 1 + (size_t)rand_r(&seed) % len, at = (size_t)rand_r(&seed) % cut;
+        uint8_t *b = memcpy(test_malloc(cut), whole, cut);
+        struct vi_reader map;
+        char text[4];
+
+        b[at] = (uint8_t)rand_r(&seed);
+        vi_reader_init(&map, b, cut);
+        for (struct vi_items l = vi_field_items(map, "list"); vi_items_next(&l);) {
+            assert_true(l.item.p > b && l.rest.p <= b + cut);
+            assert_true(strlen(vi_field_text(l.item, "text", text, sizeof text)) < sizeof text);
+            read += !strcmp(text, "abc");
+        }
+        test_free(b);
+    }
+    assert_true(read > 1000);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_images_are_awaited),
+                                       cmocka_unit_test(test_start_follows_its_guest),
+                                       cmocka_unit_test(test_guest_that_left_is_not_stopped),
+                                       cmocka_unit_test(test_disks_go_only_after_their_guest),
+                                       cmocka_unit_test(test_long_copy_is_no_stall),
+                                       cmocka_unit_test(test_drain_outlasts_a_restart),
+                                       cmocka_unit_test(test_damaged_fields)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
