@@ -293,9 +293,10 @@ const msgpack_object *cli_peek(struct cli_client *c, const char *method,
 {
     char error[sizeof c->error];
     memcpy(error, c->error, sizeof error);
+    bool impatient = c->impatient;
     c->impatient = true;
     int err = cli_try(c, method, params, &c->peeked);
-    c->impatient = false;
+    c->impatient = impatient;
     memcpy(c->error, error, sizeof error);
     return err ? NULL : &c->peeked;
 }
