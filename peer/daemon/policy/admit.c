@@ -121,6 +121,9 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
     if (!handover_disks_agree(desc, g))
         return vi_fail(VI_EREFUSED, why, HANDOVER_WHY,
                        "its description and its offer name different disks");
+    /* Gossip brings a new environment in a moment, and witnesses their word. */
+    if ((!e || host_guest_protected(d, &g->uuid)) && daemon_now() - offered < LOOK_MOST)
+        return HANDOVER_LOOKS;
     if (!e)
         return vi_fail(VI_ENOTFOUND, why, HANDOVER_WHY, "its environment isn't known here");
     if (host_guest_protected(d, &g->uuid))
