@@ -216,7 +216,7 @@ const struct cli_command watch_doctor_commands[] = {
     {.name = "doctor",
      .only_here = true,
      .args = "",
-     .what = "Find what spoils Violin's work on this host, and say what to do.",
+     .what = "Check this host for problems, and say what to do.",
      .text = "It looks at the settings, the clock, Xen and dom0's memory, `xendomains`, kernel "
              "modules, free disk, names, MTUs, hooks and the packet filter, and has other members "
              "try this host's port and compare clocks and versions.\n"
