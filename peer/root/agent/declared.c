@@ -129,7 +129,18 @@ static const struct agent_link *find_bridge(const struct agent_links *links, con
     return *ovs ? l : NULL;
 }
 
-/* The port has the bridge's MTU, because the bridge would take a smaller one from it. */
+/* A bridge takes the least MTU of its ports, so ours must follow when all others get more. */
+static unsigned port_mtu(const struct agent_links *links, const struct agent_link *bridge,
+                         const struct agent_link *port)
+{
+    unsigned least = 0;
+
+    for (const struct agent_link *l = links->link; l < links->link + links->n; l++)
+        if (l != port && l->master == bridge->index && (!least || l->mtu < least))
+            least = l->mtu;
+    return least > bridge->mtu ? least : bridge->mtu;
+}
+
 static int make_pair(const struct pair *p, unsigned mtu, char *why, size_t cap)
 {
     int err = if_nametoindex(p->port) ? 0 : agent_link_pair(p->port, port_mac, p->end);
@@ -205,8 +216,9 @@ static void connect_bridge(struct agent_job *j, struct agent_env *e,
         return;
     }
 
-    if (!port || !port->up || !end || !end->up || port->mtu != bridge->mtu)
-        err = make_pair(&p, bridge->mtu, why, sizeof why);
+    unsigned mtu = port_mtu(links, bridge, port);
+    if (!port || !port->up || !end || !end->up || port->mtu != mtu)
+        err = make_pair(&p, mtu, why, sizeof why);
     if (!err && !ovs && (!port || port->master != bridge->index))
         err = agent_iface_join(p.port, bridge->name, why, sizeof why);
     if (err) {
