@@ -184,6 +184,10 @@ int setup_restore(const struct setup *s, const char *file, const char *passphras
         return setup_fail("this host is already in a domain: stop the peer and move %s away first",
                           s->state_dir);
     err = slurp(file, &data, &len);
+    if (err == VI_EFULL)
+        return setup_fail("%s is too large for a backup of a host, which has at most %u MiB: for a "
+                          "guest's, use `violin guest restore`",
+                          file, ARCHIVE_MOST >> 20);
     if (err)
         return setup_fail("%s: %s", file, err == VI_EIO ? "can't be read" : vi_strerror(err));
     err = archive_look(&a, data, len);

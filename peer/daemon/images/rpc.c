@@ -455,10 +455,17 @@ void images_do_image_begin(struct daemon *d, struct rpc_call *call)
     uint64_t size = 0, available = 0;
     char name[IMAGE_PATH_MAX];
     struct disk_job *j;
-    if (!rpc_param_uint(call, "size", IMAGE_SIZE_MAX, &size) ||
+    if (!rpc_param_uint(call, "size", UINT64_MAX, &size) ||
         !rpc_param_text(call, "name", false, name, sizeof name) ||
         (name[0] && !name_can_be_taken(d, call, name)))
         return;
+    if (size > IMAGE_SIZE_MAX) {
+        rpc_error(call, VI_EINVAL,
+                  "the file is too large: an image has at most %llu GiB; make it qcow2 with "
+                  "`qemu-img convert`, or use `violin disk adopt`",
+                  (unsigned long long)(IMAGE_SIZE_MAX >> 30));
+        return;
+    }
     if (!d->images->scanned) {
         rpc_error(call, VI_EAGAIN, "this host is still reading its images: try again in a moment");
         return;
