@@ -50,6 +50,11 @@ static bool vifs_ok(const struct hv_description *d)
     return true;
 }
 
+bool hv_drive_is_empty(const struct hv_disk *k)
+{
+    return k->kind == HV_DISK_SHARED && !strcmp(k->storage_id, HV_STORAGE_NO_DISC);
+}
+
 static bool disk_ok(const struct hv_disk *k)
 {
     if (!hv_vdev_ok(k->vdev))

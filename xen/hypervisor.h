@@ -250,7 +250,8 @@ enum hv_setting {
     HV_SET_OWN_WEIGHT,
     HV_SET_MAX_MEMORY, /* KiB: a higher maximum, for a guest that hotplugs memory */
     /* KiB: only tells the guest's agent how far its total may grow (xen/memory_watch.h) */
-    HV_SET_LIMIT
+    HV_SET_LIMIT,
+    HV_SET_NO_DISC /* 0: empties its CD-ROM drives; VI_EEXIST if none has a disc */
 };
 
 enum hv_event_kind {
@@ -429,6 +430,7 @@ const char *hv_type_name(enum hv_type t);
 /* Is it a valid name for a guest's disk device, such as xvdb? Lower-case letters and digits,
  * beginning with a letter. */
 bool hv_vdev_ok(const char *vdev);
+bool hv_drive_is_empty(const struct hv_disk *k);
 
 /* Parses the report that a guest writes to xenstore (deploy/guest/): one line of key=value
  * pairs. Returns 0, or VI_EPROTO with report->present false. Pure, in xen/report.c. */

@@ -1,6 +1,8 @@
-/* What an operator changes about a running guest: its memory, its vCPUs and `on_crash`. Each is put
- * where a reboot and a description find it. */
+/* What an operator changes about a running guest: its memory, its vCPUs, its discs and `on_crash`.
+ * Each is put where a reboot and a description find it. */
 #include "xen/libxl/internal.h"
+
+#include <stdlib.h>
 
 static void change_own(struct backend_op *op)
 {
@@ -80,6 +82,49 @@ static void change_crash(struct backend_op *op)
         backend_finish(op, VI_EIO, "libxl can't store its configuration");
 }
 
+static void ejected(struct backend_op *op);
+
+/* False: no drive has a disc. libxl stores the empty drive in the guest's configuration. */
+static bool eject_next(struct backend_op *op)
+{
+    for (int i = 0; op->config.c_info.type == LIBXL_DOMAIN_TYPE_HVM && i < op->config.num_disks;
+         i++) {
+        libxl_device_disk *k = &op->config.disks[i];
+        if (!k->is_cdrom || !k->pdev_path || !k->pdev_path[0])
+            continue;
+
+        free(k->pdev_path);
+        k->pdev_path = NULL;
+        k->format = LIBXL_DISK_FORMAT_EMPTY;
+        k->backend = LIBXL_DISK_BACKEND_UNKNOWN;
+        backend_started(op, libxl_cdrom_insert(op->lx->ctx, op->domid, k, backend_how(op, ejected)),
+                        "ejecting");
+        return true;
+    }
+    return false;
+}
+
+static void ejected(struct backend_op *op)
+{
+    struct backend_dom *dom = backend_find(op->lx, op->domid);
+
+    if (dom)
+        dom->st.read_at = 0;
+    if (op->rc)
+        backend_finish(op, VI_ESTATE, "unmount it in the guest, or stop the guest (libxl error %d)",
+                       op->rc);
+    else if (!eject_next(op))
+        backend_finish(op, 0, "%s", "");
+}
+
+static void eject(struct backend_op *op)
+{
+    if (backend_present(op->lx, op->domid, &op->uuid, &op->config))
+        backend_finish(op, VI_EIO, "libxl doesn't know the guest's configuration");
+    else if (!eject_next(op))
+        backend_finish(op, VI_EEXIST, "it has no disc");
+}
+
 void backend_step_change(struct backend_op *op)
 {
     enum hv_guest_state state;
@@ -100,6 +145,7 @@ void backend_step_change(struct backend_op *op)
     case HV_SET_CRASH: change_crash(op); break;
     case HV_SET_OWN_MEMORY:
     case HV_SET_OWN_WEIGHT: change_own(op); break;
+    case HV_SET_NO_DISC: eject(op); break;
     case HV_SET_LIMIT: backend_report_limit(op); break;
     }
 }

@@ -20,6 +20,7 @@ int sim_images_here(struct sim *s, const struct hv_description *d, const char **
         all &= images_path_of(s->images, d->ramdisk, path) == 0;
     for (unsigned i = 0; i < d->n_disks && i < HV_DISKS_MAX; i++)
         all &= d->disks[i].kind == HV_DISK_MOVABLE || storage_id_of(&d->disks[i], NULL) ||
+               hv_drive_is_empty(&d->disks[i]) ||
                (d->disks[i].kind == HV_DISK_IMAGE &&
                 images_path_of(s->images, d->disks[i].hash, path) == 0);
     *why = "one of its images is in none of this host's image-dirs";

@@ -450,7 +450,7 @@ static bool plain_disks(const struct hv_description *d)
 {
     unsigned images = 0, disks = 0;
     for (unsigned i = 0; i < d->n_disks; i++) {
-        images += d->disks[i].kind == HV_DISK_IMAGE;
+        images += d->disks[i].kind == HV_DISK_IMAGE || hv_drive_is_empty(&d->disks[i]);
         disks += d->disks[i].kind == HV_DISK_MOVABLE || storage_any_writable(&d->disks[i], 1);
     }
     return images + disks == d->n_disks && images <= SIM_IMAGES_MAX && disks <= SIM_DISKS_MAX;
@@ -627,6 +627,11 @@ int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting w
         break;
     case HV_SET_OWN_WEIGHT: g->own_weight = value ? (uint32_t)value : HV_WEIGHT; break;
     case HV_SET_LIMIT: g->kernel.watch.limit_kb = value; break;
+    case HV_SET_NO_DISC: /* the images of an HVM guest count as discs */
+        if (g->cfg.type != HV_HVM || !g->cfg.n_images)
+            return VI_EEXIST;
+        g->cfg.n_images = 0;
+        break;
     case HV_SET_MAX_MEMORY: g->cfg.max_kb = value; break;
     case HV_SET_VCPUS: g->cfg.vcpus = (uint32_t)value; break;
     case HV_SET_CRASH: g->cfg.on_crash = (enum hv_action)value; break;

@@ -93,7 +93,7 @@ static void add_disk(char *out, const struct hv_disk *k, const char *path, bool 
             k->readonly ? "ro" : "rw", spec && names(*spec, "cdrom") ? "devtype=cdrom, " : "");
         add_path(out, path);
         ADD(out, "',\n");
-    } else if (k->kind == HV_DISK_SHARED && !strcmp(k->storage_id, HV_STORAGE_NO_DISC)) {
+    } else if (hv_drive_is_empty(k)) {
         ADD(out, "    'vdev=%s, devtype=cdrom, target=',\n", k->vdev);
     } else if (k->kind == HV_DISK_SHARED && spec) {
         ADD(out, "    %.*s,\n", PIECE(*spec));
