@@ -239,7 +239,7 @@ int main(int argc, char **argv)
                                             {"h", no_argument, NULL, 'h'}, /* stays short for it */
                                             {"version", no_argument, NULL, 'V'},
                                             {NULL, 0, NULL, 0}};
-    struct cli_context x = {.config_file = CONFIG_FILE, .run_peer = run_supervisor};
+    struct cli_context x = {.run_peer = run_supervisor};
     int opt;
     violin_built_from(VIOLIN_COMMIT);
     opterr = 0;
@@ -251,12 +251,12 @@ int main(int argc, char **argv)
     signal(SIGPIPE, SIG_IGN);
     while ((opt = getopt_long(argc, argv, "+:c:s:H:hV", options, NULL)) != -1) {
         switch (opt) {
-        case 'c': x.config_file = optarg; break;
-        case 's': x.socket = optarg; break;
+        case 'c': cli_take_value("config", &x.config_file, optarg); break;
+        case 's': cli_take_value("socket", &x.socket, optarg); break;
         case 'H':
             if (!optarg[0])
                 return cli_usage("`--host` needs the name of a member");
-            x.host = optarg;
+            cli_take_value("host", &x.host, optarg);
             break;
         case 'h': cli_help(stdout); return cli_finish(CLI_OK);
         case 'V': printf("violin %s\n", violin_version()); return cli_finish(CLI_OK);
@@ -270,5 +270,7 @@ int main(int argc, char **argv)
         cli_help(stderr);
         return CLI_USAGE;
     }
+    if (!x.config_file)
+        x.config_file = CONFIG_FILE;
     return dispatch(&x, argc - optind, argv + optind);
 }

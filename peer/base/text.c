@@ -53,6 +53,16 @@ static bool append(char *out, size_t cap, const char *fmt, va_list ap)
     return false;
 }
 
+void vi_text_make_utf8(char *s)
+{
+    for (const char *end = s + strlen(s); s < end;) {
+        size_t n = vi_utf8(s, (size_t)(end - s));
+        if (n == 0)
+            *s++ = '?';
+        s += n;
+    }
+}
+
 bool vi_text_is_printable(const char *s)
 {
     for (; *s; s++)

@@ -8,6 +8,7 @@
 /* How many bytes the UTF-8 character at s has (RFC 3629), of at most n; 0 if there is none. */
 size_t vi_utf8(const char *s, size_t n);
 bool vi_text_is_utf8(const char *s);
+void vi_text_make_utf8(char *s);          /* other bytes become `?` */
 bool vi_text_is_printable(const char *s); /* ASCII without control characters */
 
 /* Where `ending` begins, if the text ends with it and has more; otherwise NULL. As with strchr(),

@@ -4,6 +4,9 @@ import json
 
 from lab import run
 
+KEYS = [f"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI{'A' * 43} jörg@lab",
+        f'from="10.9.0.0/24" ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI{"B" * 43}']
+
 
 def disk_file(lab, name):
     """The file of a disk's true copy."""

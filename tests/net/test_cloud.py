@@ -7,10 +7,9 @@ import shutil
 
 from harness import main, test
 from lab import ROOT, Lab, run, wait_for
-from seeds import disk_file, read_seed
+from seeds import KEYS, disk_file, read_seed
 
 MIB = 1 << 20
-KEYS = ["ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIFirst jörg@lab", 'from="10.9.0.0/24" ssh-rsa AAAAB3NzaC1yc2ESecond']
 USER_DATA = "#cloud-config\npackages: [nginx]\n" + "# a long line\n" * 2000
 CONTENT = os.urandom(MIB) + bytes(MIB) + os.urandom(MIB)
 
@@ -120,7 +119,7 @@ def a_raw_image_and_a_disc():
 
     words = "env", "create", "new", "--guests", "1", "--disk", "1M", "--memory", "1G", "--type", "hvm"
     h1.violin(*words, "--cdrom", "raw", timeout=120)
-    assert "exists already" in h1.violin(*words).stdout
+    assert "exists already" in h1.violin(*words, "--cdrom", "raw").stdout
 
 
 @test

@@ -174,6 +174,8 @@ def a_file():
     assert r.returncode and "(web-5, web-6): use --force" in r.stderr, r.stderr
     h3.violin("env", "apply", path, "--force", timeout=180)
     assert run_whole(), guests()
+    write(head="host1")
+    assert h1.json("env", "apply", path, "--check")["head_differs"]
     write(memory=512)
     r = h1.violin("env", "apply", path, check=False, timeout=60)
     assert r.returncode and "differ from the file" in r.stdout and run_whole(), r.stdout

@@ -16,7 +16,7 @@ from xenlab import JUMBO, OBSERVE, XenLab
 PACKAGES = "genisoimage grub-xen-host ovmf qemu-utils".split()
 FILES = "/usr/lib/grub-xen/grub-i386-xen_pvh.bin /usr/share/ovmf/OVMF.fd".split()
 MODULES = "xen-blkfront vfat nls_cp437 nls_ascii".split()
-KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIPlaceholder operator@lab"
+KEY = f"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI{'A' * 43} operator@lab"
 IMAGE_MIB = 14
 INIT = r"""#!/bin/sh
 export PATH=/bin
@@ -177,9 +177,21 @@ def cloud_seed_migrates():
 @fact
 @follows(cloud_hosts)
 def disc_boots():
-    """A guest whose disk is empty boots its disc"""
+    """A guest whose disk is empty boots its disc, with Viridian, and starts again after that was ejected"""
     create("new --guests 1 --cdrom disc.iso --disk 4M --memory 64")
     wait_for("the disc's program runs", lambda: "DDD" in serial(host_of("new-1"), "new-1"), 600)
+
+    def config():
+        return json.loads(host_of("new-1").sh("xl list -l new-1"))[0]["config"]
+
+    def discs():
+        return [k.get("pdev_path") or None for k in config()["disks"] if k.get("is_cdrom")]
+    assert config()["b_info"]["type.hvm"]["viridian"] == "True", config()
+    host = host_of("new-1")
+    assert host.json("guest eject new-1")["ejected"] and discs() == [None], config()
+    host.violin("guest stop new-1 --force")
+    host.violin("guest start new-1")
+    assert discs() == [None], config()
 
 
 @fact

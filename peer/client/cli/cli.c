@@ -61,7 +61,8 @@ const struct cli_option *cli_option_at(const struct cli_command *c, unsigned i)
 
 const char *cli_option_text(const struct args *a, const struct cli_option *o)
 {
-    bool is_text = o->value && o->at != offsetof(struct args, disk);
+    bool is_text =
+        o->value && o->at != offsetof(struct args, disk) && o->at != offsetof(struct args, listed);
     return is_text ? *(const char *const *)(const void *)((const char *)a + o->at) : NULL;
 }
 
@@ -296,6 +297,15 @@ static int read_options(struct reading *r, const struct cli_command *meant, int 
     return 0;
 }
 
+void cli_take_value(const char *option, const char **to, const char *value)
+{
+    if (*to && strcmp(*to, value) != 0)
+        fprintf(stderr,
+                "violin: warning: `--%s` is given twice: `%s` counts, and `%s` is ignored\n",
+                option, value, *to);
+    *to = value;
+}
+
 static int set_option(struct args *a, const char *name, const char *value)
 {
     const struct cli_option *o;
@@ -313,9 +323,13 @@ static int set_option(struct args *a, const char *name, const char *value)
                              CLI_DISKS_MAX);
         a->disk[a->n_disks].key = name;
         a->disk[a->n_disks++].text = value;
+    } else if (o->at == offsetof(struct args, listed)) {
+        if (a->n_listed == ARRAY_SIZE(a->listed))
+            return cli_usage("`--%s` is given too often", name);
+        a->listed[a->n_listed].key = name;
+        a->listed[a->n_listed++].text = value;
     } else if (o->value) {
-        value = value ? value : "yes";
-        memcpy((char *)a + o->at, &value, sizeof value);
+        cli_take_value(name, (const char **)(void *)((char *)a + o->at), value ? value : "yes");
     } else
         *((bool *)((char *)a + o->at)) = true;
     return 0;

@@ -30,6 +30,8 @@ struct cli_context {
     int (*run_peer)(const char *config_file); /* `violin peer`; main.c knows its processes */
 };
 
+/* Gives an option its value. If it had another one, a warning says that the last counts. */
+void cli_take_value(const char *option, const char **to, const char *value);
 /* Carries out argv[0] with its arguments. Returns the exit status of the program. */
 int cli_run(const struct cli_context *x, int argc, char **argv);
 /* Writes out what was printed. Returns the exit status, or CLI_FAILED if that could not be done. */

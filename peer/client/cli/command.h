@@ -26,11 +26,15 @@ struct args {
         *name, *network, *on, *on_crash, *on_poweroff, *on_reboot, *overlap, *packing,
         *passphrase_file, *priority, *ramdisk, *remove, *room, *shares, *sharing, *since, *state,
         *subject, *times, *to, *ttl, *type, *uses, *vcpus, *weight, *why, *without, *witnesses;
-    const char *cdrom, *cloud, *dns, *firmware, *gateway, *min_memory, *ssh_key, *user_data;
+    const char *cdrom, *cloud, *firmware, *gateway, *min_memory, *user_data;
     struct {
         const char *key, *text; /* image, copy or disk, in the order in which they were given */
     } disk[CLI_DISKS_MAX];
     unsigned n_disks;
+    struct {
+        const char *key, *text; /* of the other options that add up when they are repeated */
+    } listed[CLI_ARGS_MAX];
+    unsigned n_listed;
 };
 
 /* One option of a command. */
@@ -38,7 +42,7 @@ struct cli_option {
     const char *name;  /* without its dashes */
     char letter;       /* its short form; 0: it has none */
     const char *value; /* how texts name its value; in brackets: it may be left out; NULL: none */
-    size_t at;         /* in struct args: a bool without a value, a text with one; or `disk` */
+    size_t at; /* in struct args: a bool without a value, a text with one; `disk`, `listed` */
     const char *what;  /* a whole sentence */
     const char *words; /* the allowed values, if they are few, for the shell's completion */
 };

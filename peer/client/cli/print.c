@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "peer/base/text.h"
+#include "peer/client/cli/command.h"
 #include "peer/client/cli/terminal.h"
 
 #define COLUMNS_MAX 20
@@ -423,4 +424,10 @@ void cli_list(const msgpack_object *map, const struct cli_field *fields)
         print_coloured(cell, strstr(f->key, "state") ? cli_colour_of(cell) : CLI_PLAIN);
         printf("\n");
     }
+}
+
+void cli_print_doubts(const msgpack_object *answer)
+{
+    for (const msgpack_object *w = NULL; cli_each(cli_get(answer, "warnings"), &w);)
+        fprintf(stderr, "violin: warning: %s\n", cli_text_of(w));
 }

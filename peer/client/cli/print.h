@@ -70,4 +70,7 @@ void cli_json_write(FILE *out, const msgpack_object *v);
 void cli_json(const msgpack_object *v, bool newline);
 void cli_json_text(const char *text); /* with its quotes */
 
+/* Prints the `warnings` of an answer about the command's input, on standard error. */
+void cli_print_doubts(const msgpack_object *answer);
+
 #endif

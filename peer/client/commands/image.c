@@ -11,6 +11,7 @@
 
 #include "peer/base/file.h"
 #include "peer/client/commands/internal.h"
+#include "xen/disks/image/inspect.h"
 
 #define COPY_BYTES (1U << 20)
 
@@ -167,6 +168,16 @@ static int take_in(struct cli_client *c, const struct args *a, const char *name,
     return err ? err : wait_added(c, a);
 }
 
+static int check_whole(const char *file)
+{
+    struct objections f = {.n = 0};
+
+    image_inspect(file, basename(file), IMAGE_FOR_ANYTHING, &f);
+    for (unsigned i = 0; i < f.n; i++)
+        fprintf(stderr, "violin: warning: %s\n", f.warning[i]);
+    return f.refusal[0] ? cli_fail("%s", f.refusal) : CLI_OK;
+}
+
 static int do_add(struct cli_client *c, struct args *a)
 {
     const char *file = a->arg[0], *base = strrchr(file, '/');
@@ -180,7 +191,9 @@ static int do_add(struct cli_client *c, struct args *a)
         return CLI_FAILED;
     }
     base = a->name ? a->name : base ? base + 1 : file;
-    err = take_in(c, a, base, fd, (uint64_t)st.st_size);
+    err = check_whole(file);
+    if (!err)
+        err = take_in(c, a, base, fd, (uint64_t)st.st_size);
     close(fd);
     return err;
 }

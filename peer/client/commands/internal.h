@@ -41,6 +41,7 @@ cli_progress cli_show_handover;
 /* guest/change.c */
 extern const struct cli_option cli_guest_set_options[], cli_guest_remove_options[];
 int cli_guest_set(struct cli_client *c, struct args *a);
+void cli_print_ejected(const msgpack_object *r);
 int cli_guest_remove(struct cli_client *c, struct args *a);
 
 /* guest/notes.c: of an answer of `guests`, why their memory stays as it is, or they are off. */

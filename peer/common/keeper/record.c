@@ -1,6 +1,7 @@
 /* The rows in which a guest's record is stored. */
 #include "peer/common/keeper/record.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/codec.h"
@@ -168,6 +169,19 @@ void guest_detached_copy(char to[HV_OPTIONS_MAX], const char *from)
     for (unsigned place = 0; place < GUEST_DISKS; place++)
         if (guest_was_detached(from, place))
             mark_detached(to, place);
+}
+
+uint64_t guest_source(const char *options)
+{
+    return hv_options_number(options, GUEST_SOURCE, INT64_MAX);
+}
+
+void guest_source_write(char options[HV_OPTIONS_MAX], uint64_t source)
+{
+    char line[GUEST_SOURCE_BYTES];
+    snprintf(line, sizeof line, GUEST_SOURCE "%llu\n", (unsigned long long)source);
+    if (source && !guest_source(options))
+        (void)hv_options_add(options, line);
 }
 
 static bool has_disk_of(const struct hv_description *d, unsigned place)

@@ -19,6 +19,9 @@
 /* Among its options: its operator has chosen `destroy` for a crash, which is also the default. */
 #define GUEST_CRASH_ENDS "~on_crash_chosen=1\n"
 #define GUEST_UEFI       "bios=ovmf\n"
+/* A number that stands for the images which its disks were copied from, for `env apply`. */
+#define GUEST_SOURCE       "~source="
+#define GUEST_SOURCE_BYTES 32 /* that the line adds to a description at most */
 
 enum guest_origin {
     ORIGIN_UNKNOWN, /* only its owner is known */
@@ -105,6 +108,10 @@ void guest_disk_id(const struct vi_id *guest, unsigned place, struct vi_id *out)
  * from guest_described() tell that to other hosts and to backups. */
 bool guest_was_detached(const char *options, unsigned place);
 void guest_detached_copy(char to[HV_OPTIONS_MAX], const char *from);
+
+/* 0: it isn't known. Options that have the line keep theirs. */
+uint64_t guest_source(const char *options);
+void guest_source_write(char options[HV_OPTIONS_MAX], uint64_t source);
 
 bool guest_has_disks(const struct guest_disks *k);
 /* For F_CUSTOM: a struct guest_disks, as a list of those that there are. */

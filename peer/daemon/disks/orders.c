@@ -8,6 +8,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "xen/disks/image/inspect.h"
 
 /* Longer than a disk's name may be, so that new_name() can say what is wrong with a long one. */
 #define NAME_ASKED 256
@@ -154,7 +155,13 @@ static void create(struct order *o)
 static void size_and_create(struct order *o)
 {
     const struct image_file *f = image_here(o->d, o->image);
-    if (!o->bytes && !f) {
+    struct objections found = {.n = 0};
+    if (f)
+        image_inspect(f->path, f->name, IMAGE_FOR_ANYTHING, &found);
+
+    if (found.refusal[0]) {
+        failed(o, VI_EINVAL, found.refusal);
+    } else if (!o->bytes && !f) {
         failed(
             o, VI_EINVAL,
             "this image's size isn't known here: give the disk a size, as in `--copy root.img:4G`");

@@ -87,6 +87,7 @@ int guests_restored(struct daemon *d, const struct hv_description *desc,
 /* ---- set.c, remove.c ---- */
 
 void guests_do_set(struct daemon *d, struct rpc_call *call);
+void guests_do_eject(struct daemon *d, struct rpc_call *call); /* eject.c */
 void guests_do_remove(struct daemon *d, struct rpc_call *call);
 
 /* ---- whose.c ---- */

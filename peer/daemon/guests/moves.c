@@ -41,6 +41,7 @@ void guests_describe(const struct daemon *d, const struct vi_id *guest, struct h
     if (strstr(made.options, GUEST_UEFI) && !strstr(out->options, GUEST_UEFI))
         (void)hv_options_add(out->options, GUEST_UEFI);
     guest_detached_copy(out->options, made.options);
+    guest_source_write(out->options, guest_source(made.options));
     out->kept = true;
     if (!out->boot_kb)
         out->boot_kb = made.target_kb < out->max_kb ? made.target_kb : out->max_kb;
@@ -75,6 +76,7 @@ static int keep_made(struct daemon *d, const struct handover_guest *offered,
     int err;
     if (strstr(offered->options, GUEST_CRASH_ENDS))
         (void)hv_options_add(full.options, GUEST_CRASH_ENDS);
+    guest_source_write(full.options, guest_source(offered->options));
     guest_settings_copy(full.options, offered->options);
     err = guest_describe(&r, &full);
     r.env = offered->env;

@@ -31,6 +31,7 @@ struct setting {
     uint32_t max_mib; /* of the running guest */
     unsigned n;
     struct change change[5], *asked;
+    struct objections found;
 };
 
 /* ---- the running guest ---- */
@@ -41,6 +42,8 @@ static void answer(struct setting *s)
     put_text(w, "name", s->name);
     put_bool(w, "made", s->made);
     put_bool(w, "off", !s->domid);
+    if (s->found.n)
+        put_texts(w, "warnings", s->found.warning, s->found.n);
     put_array_of(w, "changes", s->n);
     for (const struct change *c = s->change; c < s->change + s->n; c++) {
         vi_open_map(w);
@@ -221,6 +224,48 @@ static bool fit_maximum(struct rpc_call *call, const struct hv_description *desc
     return false;
 }
 
+/* A guest that loses all but this part of its memory was probably given GiB as MiB. */
+#define SHRINK_FACTOR 8
+
+/* The balloon takes memory at once, and a guest's kernel then kills its programs. */
+static void check_shrinking(const struct hv_guest *g, const struct hv_description *desc,
+                            uint32_t mib, bool certain, struct objections *f)
+{
+    unsigned long long has = (g ? g->target_kb : desc->target_kb) / 1024;
+    bool reports = g && g->report.present && g->report.total_kb >= g->report.available_kb;
+    unsigned long long used = reports ? (g->report.total_kb - g->report.available_kb) / 1024 : 0;
+
+    if (mib < has && mib < used)
+        objections_add(f, certain,
+                       "%s uses %llu MiB, and can't live with %u MiB (for GiB, write `%uG`)",
+                       desc->name, used, mib, mib);
+    else if (mib <= has / SHRINK_FACTOR)
+        objections_add(f, certain && g && !reports,
+                       "%s has %llu MiB, and may not live with %u MiB (for GiB, write `%uG`)",
+                       desc->name, has, mib, mib);
+}
+
+static bool check_sizes(struct setting *s, const struct hv_guest *g,
+                        const struct hv_description *desc, const struct guest_settings *to)
+{
+    struct provision_size size = {.vcpus = to->vcpus};
+    uint64_t force = 0;
+    if (!rpc_param_uint(s->call, "force", 1, &force))
+        return false;
+
+    if (to->mib)
+        check_shrinking(g, desc, to->mib, !force, &s->found);
+    if (to->min_mib && to->min_mib < GUEST_MIB_MIN)
+        objections_warn(&s->found, "`min-memory` is in MiB: did you mean `%uG`?", to->min_mib);
+    if (to->mib || to->max_mib) {
+        size.kb = to->mib ? (uint64_t)to->mib * 1024 : desc->target_kb;
+        size.max_kb = to->max_mib ? (uint64_t)to->max_mib * 1024 : desc->max_kb;
+    }
+    provision_check_size(s->d, &size, to->mib && !force, &s->found);
+    return !s->found.refusal[0] ||
+           rpc_refuse(s->call, VI_EINVAL, "%s; `--force` sets it anyway", s->found.refusal);
+}
+
 static bool store(struct daemon *d, struct rpc_call *call, struct kept_guest *g,
                   struct hv_description *desc, const struct guest_settings *to)
 {
@@ -261,12 +306,15 @@ void guests_do_set(struct daemon *d, struct rpc_call *call)
     }
 
     struct setting *s = rpc_state(call, sizeof *s);
-    if (!s || !fit_maximum(call, &desc, &to) || !store(d, call, m.kept, &desc, &to))
+    if (!s || !fit_maximum(call, &desc, &to))
         return;
 
     *s = (struct setting){d, call, desc.uuid, .domid = m.listed ? m.listed->domid : 0,
                           .made = m.kept->is.origin == ORIGIN_MADE};
     snprintf(s->name, sizeof s->name, "%s", m.name);
+    if (!check_sizes(s, m.listed, &desc, &to) || !store(d, call, m.kept, &desc, &to))
+        return;
+
     /* The memory needs a maximum that has been waiting for the next start. */
     if (!to.max_mib && m.listed && m.listed->report.hotplug && to.mib > m.listed->max_kb / 1024)
         to.max_mib = (uint32_t)(desc.max_kb / 1024);

@@ -47,6 +47,7 @@
 #define PROVISION_RECORD_MAX   3072
 #define PROVISION_WHY          GUEST_WHY
 #define PROVISION_LISTED       14 /* guests in one answer; the others are asked for next */
+#define PROVISION_COMPARED     12 /* the same with what LOOK compares */
 
 /* At the guest's host. */
 #define PROVISION_TERM     (60 * VI_SEC)  /* of a lease, since the job has last asked for it */
@@ -86,9 +87,10 @@ struct provision_spec {
     char cmdline[PROVISION_CMDLINE];
     bool net;        /* guests have addresses: net4 + 10 + number, and the head net4 + 1 */
     uint8_t net4[4]; /* the network's address */
-    unsigned prefix; /* 8 to 25 */
+    unsigned prefix; /* 8 to 28 */
     enum hv_action on_poweroff, on_reboot, on_crash;
     bool crash_ends; /* see GUEST_CRASH_ENDS */
+    uint64_t source; /* see GUEST_SOURCE; 0: no disk is a copy */
 };
 
 /* Takes from an encoded question the guest's options that an older release would refuse. Returns
@@ -102,6 +104,11 @@ int provision_spec_check(const struct provision_spec *s, char *why, size_t cap);
 int provision_describe(const struct provision_spec *s, const struct vi_id *job,
                        const struct vi_id *env, const char *env_name, unsigned number,
                        struct hv_description *out);
+/* A guest's IPv4 address, in the host's byte order. The spec must have a network. */
+uint32_t provision_address(const struct provision_spec *s, unsigned number);
+/* The MAC of a guest's first network card. It follows from the environment and the number, so that
+ * a guest which is made anew has the old one. */
+void provision_mac(const struct vi_id *env, unsigned number, uint8_t mac[6]);
 /* NAME-1 and so on, or NAME-head. */
 void provision_guest_name(const char *env_name, unsigned number, char out[HV_NAME_MAX]);
 /* NAME-1-xvda and so on. */
@@ -110,6 +117,21 @@ void provision_disk_name(const char *guest_name, unsigned place, char out[HV_NAM
  * UUID, the present memory, the weight, the content of writable disks, disks that were attached
  * later, a disc, and which GRUB boots a cloud image. */
 uint64_t provision_spec_hash(const struct hv_description *d, const struct guest_disks *disks);
+/* Notes in *source that the disk at this place is a copy of this image. */
+void provision_source_add(uint64_t *source, unsigned place, const char *name,
+                          const uint8_t hash[HV_HASH_SIZE]);
+
+/* In what a guest differs from a spec: a bit for each. */
+enum provision_difference {
+    DIFFERS_MEMORY,
+    DIFFERS_VCPUS,
+    DIFFERS_WEIGHT,
+    DIFFERS_DISC,
+    DIFFERS_SOURCE,
+    DIFFERS_MAX_MEMORY,
+    DIFFERS_OTHERWISE, /* in anything else that provision_spec_hash() has */
+    DIFFERENCES
+};
 
 /* ---- what the core asks of its owner ---- */
 
@@ -253,7 +275,7 @@ void provision_order_partial(struct provision *m, const struct vi_id *id, const 
 struct provision_item_view {
     unsigned number;
     bool head, placed, done;
-    bool differs; /* LOOK: the guest isn't made by the spec */
+    unsigned differs; /* LOOK: bits of enum provision_difference */
     struct vi_id uuid, host;
     const char *state; /* in words, such as "being made" or "running" */
     const char *why;

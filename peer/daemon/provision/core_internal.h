@@ -49,12 +49,20 @@ struct provision_question {
     struct vi_id job, guest, env;
     unsigned number; /* LIST: tell of guests from this number on */
     bool head;
-    bool committed; /* MAKE: the job is committed, so no lease is needed */
+    /* MAKE: the job is committed, so no lease is needed. LIST: the asker can read traits. */
+    bool committed;
     enum guest_want want;
     size_t len; /* of the description, which belongs to the caller */
     const uint8_t *description;
     struct guest_disks disks; /* LEASE, MAKE */
     bool cloud; /* LEASE, MAKE: a release that knows no seeds refuses the question for this */
+};
+
+/* What is compared with a spec one by one. A host of an earlier release tells none: all is 0. */
+struct provision_traits {
+    uint32_t mib, max_mib, vcpus, weight;
+    uint32_t disc; /* 0: it has no drive; 1: that is empty; else from the image's hash */
+    uint64_t source;
 };
 
 struct provision_listed {
@@ -63,6 +71,7 @@ struct provision_listed {
     bool head;
     enum provision_state state;
     uint64_t print;
+    struct provision_traits traits;
 };
 
 struct provision_answer {
@@ -116,7 +125,7 @@ struct provision_item {
     bool head, placed;
     bool fixed; /* a person has chosen the host, so no other one is tried */
     bool done;  /* for the job's present phase */
-    bool differs;
+    unsigned differs;
     bool remake; /* the job is committed, and the host has lost the guest */
     enum provision_state state;
     uint64_t token;   /* of the question under way; 0: none */
@@ -225,6 +234,11 @@ void provision_order_answered(struct provision *m, vi_time now, struct provision
                               struct provision_item *i, const struct provision_answer *a);
 struct provision_job *provision_job_place(struct provision *m, const struct vi_id *env, bool any,
                                           char *why, size_t cap, int *err);
+
+/* core_compare.c */
+struct provision_traits provision_traits_of(const struct hv_description *d);
+/* Bits of enum provision_difference, between the job's spec and a guest. */
+unsigned provision_differences(const struct provision_job *j, const struct provision_listed *l);
 
 /* core_disks.c */
 void provision_disks_of_spec(const struct provision_spec *s, struct guest_disks *out);

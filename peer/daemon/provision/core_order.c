@@ -113,25 +113,6 @@ static struct provision_item *item_of(struct provision_job *j, const struct vi_i
     return NULL;
 }
 
-static bool is_made_by(const struct provision_job *j, const struct provision_spec *s,
-                       const struct provision_listed *l)
-{
-    struct hv_description d;
-    struct guest_disks disks;
-
-    provision_disks_of_spec(s, &disks);
-    return !provision_describe(s, &j->id, &j->env, j->name, l->number, &d) &&
-           provision_spec_hash(&d, &disks) == l->print;
-}
-
-static bool differs(const struct provision_job *j, const struct provision_listed *l)
-{
-    struct provision_spec earlier = j->spec;
-
-    earlier.max_kb = 2 * earlier.kb;
-    return !is_made_by(j, &j->spec, l) && !(j->spec.usual_max && is_made_by(j, &earlier, l));
-}
-
 static void take(struct provision_job *j, const struct provision_job_host *h,
                  const struct provision_listed *l, vi_time now)
 {
@@ -145,7 +126,7 @@ static void take(struct provision_job *j, const struct provision_job_host *h,
     t->host = h->h.id;
     t->placed = true;
     t->state = l->state;
-    t->differs = j->fresh && differs(j, l);
+    t->differs = j->fresh ? provision_differences(j, l) : 0;
     t->again = now;
 }
 
@@ -170,8 +151,11 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
 static void look(struct provision *m, vi_time now, struct provision_job *j,
                  struct provision_job_host *h)
 {
-    struct provision_question q = {
-        .ask = PROVISION_ASK_LIST, .job = j->id, .env = j->env, .number = h->after};
+    struct provision_question q = {.ask = PROVISION_ASK_LIST,
+                                   .job = j->id,
+                                   .env = j->env,
+                                   .number = h->after,
+                                   .committed = j->fresh};
     struct provision_answer a;
     if (vi_id_equal(&h->h.id, &m->cfg.self)) {
         memset(&a, 0, sizeof a);

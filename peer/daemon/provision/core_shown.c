@@ -70,10 +70,18 @@ static enum provision_state state_of(const struct provision *m, const struct wri
     return g->kept ? provision_kept_state(m, g->kept) : provision_making_state(g->making);
 }
 
-static uint64_t print_of(const struct guest_record *r)
+static struct provision_listed listed(const struct provision *m, const struct written *g,
+                                      bool traits)
 {
+    struct provision_listed l = {g->is->uuid, g->is->number, g->is->head, .state = state_of(m, g)};
     struct hv_description d;
-    return guest_described(r, &d) ? provision_spec_hash(&d, &r->disks) : 0;
+
+    if (!guest_described(g->is, &d))
+        return l;
+    l.print = provision_spec_hash(&d, &g->is->disks);
+    if (traits)
+        l.traits = provision_traits_of(&d);
+    return l;
 }
 
 /* The environment's guest with the lowest number from `least` on. */
@@ -118,11 +126,10 @@ void provision_list(const struct provision *m, const struct provision_question *
 
     name_unmade(m, &q->env, a->why);
     for (unsigned least = q->number; lowest(m, &q->env, least, &g); least = g.is->number + 1) {
-        a->more = a->n == PROVISION_LISTED;
+        a->more = a->n == (q->committed ? PROVISION_COMPARED : PROVISION_LISTED);
         if (a->more)
             return;
-        a->listed[a->n++] = (struct provision_listed){g.is->uuid, g.is->number, g.is->head,
-                                                      state_of(m, &g), print_of(g.is)};
+        a->listed[a->n++] = listed(m, &g, q->committed);
     }
 }
 

@@ -18,6 +18,8 @@
 
 /* Cloud images and installers write to the first serial port. */
 #define SERIAL "serial=pty\n"
+/* Hyper-V's interface, which Windows needs to run well. Other systems still find Xen. */
+#define VIRIDIAN "viridian=1\n"
 /* The disc is the first disk of a description, so these hold when other disks come or go. The
  * firmware tries it after the hard disk, and so only until a system is installed. */
 #define DRIVE "disk0.cdrom=1\ndisk0.removable=1\n"
@@ -95,8 +97,9 @@ int provision_spec_check(const struct provision_spec *s, char *why, size_t cap)
         bad = "the command line can have at most 191 printable ASCII characters";
     else if (!percents_ok(s->cmdline))
         bad = "the command line has a % that begins none of %n, %N, %a and %p: write it as %%";
-    else if (s->net && (s->prefix < 8 || s->prefix > 25 || s->net4[0] == 0 || s->net4[0] >= 224))
-        bad = "network must be an IPv4 network with a prefix from 8 to 25";
+    else if (s->net && (s->prefix < 8 || s->prefix > 28 || s->net4[0] == 0 || s->net4[0] >= 224))
+        bad = "network must be an IPv4 network with a prefix from 8 to 28, since guest n gets the "
+              "address 10 + n";
     else
         bad = boot_fault(s);
     if (!bad)
@@ -104,9 +107,7 @@ int provision_spec_check(const struct provision_spec *s, char *why, size_t cap)
     return vi_fail(VI_EINVAL, why, cap, "%s", bad);
 }
 
-/* The MAC of a guest's first network card. It follows from the environment and the number, so that
- * a guest which is made anew has the old one. */
-static void provision_mac(const struct vi_id *env, unsigned number, uint8_t mac[6])
+void provision_mac(const struct vi_id *env, unsigned number, uint8_t mac[6])
 {
     struct vi_id h;
     vi_id_hash(&h, "violin guest's MAC", env->b, VI_ID_SIZE, NULL, 0);
@@ -141,12 +142,17 @@ static void add(struct text *t, const char *s)
     t->at += n;
 }
 
-static void address(const struct provision_spec *s, unsigned number, char out[16])
+uint32_t provision_address(const struct provision_spec *s, unsigned number)
 {
     uint32_t host = number ? FIRST_HOST + number : HEAD_HOST;
     uint32_t net = (uint32_t)s->net4[0] << 24 | (uint32_t)s->net4[1] << 16 |
                    (uint32_t)s->net4[2] << 8 | s->net4[3];
-    uint32_t a = (net & (UINT32_MAX << (32 - s->prefix))) + host;
+    return (net & (UINT32_MAX << (32 - s->prefix))) + host;
+}
+
+static void address(const struct provision_spec *s, unsigned number, char out[16])
+{
+    uint32_t a = provision_address(s, number);
     snprintf(out, 16, "%u.%u.%u.%u", a >> 24 & 255, a >> 16 & 255, a >> 8 & 255, a & 255);
 }
 
@@ -197,6 +203,8 @@ static void describe_pc(const struct provision_spec *s, struct hv_description *d
         (void)hv_options_add(d->options, GUEST_UEFI);
     if (s->cloud || s->disc)
         (void)hv_options_add(d->options, SERIAL);
+    if (s->disc || (s->no_kernel && !s->cloud))
+        (void)hv_options_add(d->options, VIRIDIAN);
     if (!s->disc)
         return;
 
@@ -259,5 +267,7 @@ int provision_describe(const struct provision_spec *s, const struct vi_id *job,
         (void)hv_options_add(d->options, GUEST_CRASH_ENDS);
     d->kept = true;
     n = hv_description_encode(d, encoded, sizeof encoded);
+    if (n + GUEST_SOURCE_BYTES <= most)
+        guest_source_write(d->options, s->source);
     return n < 0 ? VI_EINVAL : n > most ? VI_EFULL : 0;
 }

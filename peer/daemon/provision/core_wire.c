@@ -43,7 +43,14 @@ static const struct codec answer_codec = CODEC(provision_answer, PROVISION_ANSWE
         F_UINT(provision_answer, listed[0].number, PROVISION_GUESTS),
         F_BOOL(provision_answer, listed[0].head),
         F_UINT(provision_answer, listed[0].state, GUEST_COPYING),
-        F_ANY(provision_answer, listed[0].print)))));
+        F_ANY(provision_answer, listed[0].print),
+        F_OPTIONAL(
+            F_ANY(provision_answer, listed[0].traits.mib),
+            F_ANY(provision_answer, listed[0].traits.max_mib),
+            F_ANY(provision_answer, listed[0].traits.vcpus),
+            F_ANY(provision_answer, listed[0].traits.weight),
+            F_ANY(provision_answer, listed[0].traits.disc),
+            F_ANY(provision_answer, listed[0].traits.source))))));
 
 static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_TUPLE(
     F_CONST(KIND_JOB),

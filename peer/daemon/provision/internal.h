@@ -37,6 +37,23 @@ struct provision_daemon {
 /* Returns the closing that a job has begun, or NULL. */
 const struct env_closing *provision_closing(const struct daemon *d, const struct vi_id *job);
 
+/* The hook `candidates` of core.h. */
+unsigned provision_candidates(void *daemon, struct provision_host *out, unsigned most);
+
+/* The guests that an order would make. */
+struct provision_wanted {
+    const struct provision_spec *spec;
+    const char *name;
+    const struct env *env; /* NULL: it is new */
+    unsigned first, guests;
+    bool head;
+};
+
+/* input/addresses.c, input/sizes.c */
+void provision_check_addresses(struct daemon *d, const struct provision_wanted *w,
+                               const struct seed_template *t, struct objections *f);
+void provision_check_boot(struct daemon *d, const struct provision_spec *s, struct objections *f);
+
 /* disks.c: writable disks of guests that Violin makes */
 /* Each of the next four calls done once, perhaps before it returns; not at all if it returns an
  * error. make and wipe are KEEPER_OP_DISKS and KEEPER_OP_WIPE. */

@@ -94,7 +94,7 @@ static int by_room(const void *a, const void *b)
                                      : vi_id_compare(&x->id, &y->id);
 }
 
-static unsigned candidates(void *arg, struct provision_host *out, unsigned most)
+unsigned provision_candidates(void *arg, struct provision_host *out, unsigned most)
 {
     static struct provision_host all[POLICY_PEERS + 1];
     struct daemon *d = arg;
@@ -188,7 +188,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .forget = forget,
                                        .env_open = env_open,
                                        .can_take = can_take,
-                                       .candidates = candidates,
+                                       .candidates = provision_candidates,
                                        .rules = places_rules_of,
                                        .hosts = hosts,
                                        .others = others,

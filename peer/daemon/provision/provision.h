@@ -3,6 +3,7 @@
 #ifndef PEER_PROVISION_PROVISION_H
 #define PEER_PROVISION_PROVISION_H
 
+#include "peer/base/objections.h"
 #include "peer/daemon/envmove/envmove.h"
 #include "peer/daemon/provision/core.h"
 
@@ -68,5 +69,13 @@ void provision_do_env_job(struct daemon *d, struct rpc_call *call);
 void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force);
 void provision_write_env(struct daemon *d, struct vi_writer *w,
                          const struct env *e); /* `kept` in env.show */
+
+/* input/sizes.c. What is 0 isn't checked. certain: more memory than any host has is refused. */
+struct provision_size {
+    uint64_t kb, max_kb;
+    uint32_t vcpus;
+};
+void provision_check_size(struct daemon *d, const struct provision_size *s, bool certain,
+                          struct objections *f);
 
 #endif

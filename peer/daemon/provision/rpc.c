@@ -8,6 +8,8 @@
 
 #include "peer/base/fail.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/provision/input/input.h"
+#include "xen/disks/image/inspect.h"
 
 #define FILES       (2 + GUEST_DISKS) /* kernel, ramdisk, images */
 #define FILE_TEXT   80
@@ -30,6 +32,7 @@ struct making {
     bool copy[GUEST_DISKS];
     unsigned at; /* the file that is being looked up */
     struct seed_template seed;
+    struct objections found;
 };
 
 /* ---- parameters ---- */
@@ -297,10 +300,12 @@ static bool read_params(struct making *m)
 
 /* ---- beginning ---- */
 
-static void answer_job(struct rpc_call *call, const struct vi_id *id)
+static void answer_job(struct rpc_call *call, const struct vi_id *id, const struct objections *f)
 {
     struct vi_writer *w = rpc_begin_map(call);
     put_id(w, "job", id);
+    if (f && f->n)
+        put_texts(w, "warnings", f->warning, f->n);
     rpc_end(call);
 }
 
@@ -401,13 +406,15 @@ static void begin(struct making *m)
     if (err && fresh)
         (void)envs_remove(m->d, m->name, gone, sizeof gone);
     if (!rpc_failed(m->call, err, why))
-        answer_job(m->call, &job);
+        answer_job(m->call, &job, &m->found);
 }
 
 static void checked(struct making *m)
 {
     struct vi_writer *w = rpc_begin_map(m->call);
     put_bool(w, "checked", true);
+    if (m->found.n)
+        put_texts(w, "warnings", m->found.warning, m->found.n);
     rpc_end(m->call);
 }
 
@@ -530,14 +537,65 @@ static bool size_copies(struct making *m)
     return true;
 }
 
-static bool complete_cloud(struct making *m)
+static bool complete_cloud(struct making *m, bool keep)
 {
     char why[300] = "the seed's template is too long";
-    int err = provision_cloud_complete(m->d, &m->spec, m->file[2], &m->seed, !m->look && !m->check,
-                                       why, sizeof why);
+    int err = provision_cloud_complete(m->d, &m->spec, m->file[2], &m->seed, keep, why, sizeof why);
     if (err)
         rpc_error(m->call, err, "%s", why);
     return !err;
+}
+
+static enum image_use use_of(const struct provision_spec *s, unsigned file)
+{
+    if (file < 2)
+        return IMAGE_FOR_KERNEL;
+    if (s->disc)
+        return file - 2 == s->n_disks - 1 ? IMAGE_FOR_CDROM : IMAGE_FOR_DATA;
+    if (file > 2 || !(s->cloud || s->no_kernel))
+        return IMAGE_FOR_DATA;
+    return !s->hvm ? IMAGE_FOR_GRUB : s->uefi ? IMAGE_FOR_UEFI : IMAGE_FOR_BIOS;
+}
+
+/* False: the call is answered. Guests that exist are compared with their file in any case. */
+static bool can_work(struct making *m)
+{
+    const struct provision_spec *s = &m->spec;
+    const struct provision_wanted w = {
+        s, m->name, m->add ? envs_by_name(m->d, m->name) : NULL, m->first, m->guests, m->head};
+    struct objections *f = &m->found;
+
+    if (m->seed.keys[0])
+        ssh_keys_check(m->seed.keys, "`ssh-key`", f);
+    for (unsigned i = 0; i < FILES; i++) {
+        const struct image_file *image = m->file[i][0] ? image_here(m->d, hash_of(m, i)) : NULL;
+        if (image)
+            image_inspect(image->path, m->file[i], use_of(s, i), f);
+    }
+    provision_check_boot(m->d, s, f);
+    provision_check_size(m->d, &(struct provision_size){s->kb, s->max_kb, s->vcpus}, false, f);
+    provision_check_addresses(m->d, &w, &m->seed, f);
+    if (m->seed.user_data[0])
+        user_data_check(m->seed.user_data, m->seed.keys[0] != '\0', f);
+
+    if (!m->look)
+        return !f->refusal[0] || rpc_refuse(m->call, VI_EINVAL, "%s", f->refusal);
+    f->n = 0;
+    if (f->refusal[0])
+        objections_warn(f, "%s", f->refusal);
+    return true;
+}
+
+/* Only an order that can work leaves its template as an image. */
+static bool complete(struct making *m)
+{
+    bool cloud = m->spec.cloud;
+
+    for (unsigned i = 0; i < m->spec.n_disks; i++)
+        if (m->copy[i])
+            provision_source_add(&m->spec.source, i, m->file[2 + i], m->spec.disk[i]);
+    return size_copies(m) && (!cloud || complete_cloud(m, false)) && can_work(m) &&
+           (!cloud || m->look || m->check || complete_cloud(m, true));
 }
 
 /* Finds the hash of each image that the guests are made from, and then begins to make them. */
@@ -548,7 +606,7 @@ static void next_file(struct making *m)
            (!m->file[m->at][0] || read_hash(m->file[m->at], hash_of(m, m->at)) || in_cache(m)))
         m->at++;
     if (m->at == FILES) {
-        if (size_copies(m) && (!m->spec.cloud || complete_cloud(m)))
+        if (complete(m))
             head_or_go(m);
         return;
     }
@@ -626,7 +684,7 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
     if (!err && partial)
         provision_order_partial(d->provision->core, &job, absent);
     if (!rpc_failed(call, err, why))
-        answer_job(call, &job);
+        answer_job(call, &job, NULL);
 }
 
 static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind kind)

@@ -14,6 +14,21 @@ static const char *kind_word(enum provision_kind k)
     return words[k];
 }
 
+static void write_differences(struct vi_writer *w, unsigned bits)
+{
+    static const char *const words[DIFFERENCES] = {
+        [DIFFERS_MEMORY] = "memory",  [DIFFERS_VCPUS] = "vcpus",
+        [DIFFERS_WEIGHT] = "weight",  [DIFFERS_DISC] = "cdrom",
+        [DIFFERS_SOURCE] = "image",   [DIFFERS_MAX_MEMORY] = "max-memory",
+        [DIFFERS_OTHERWISE] = "other"};
+
+    put_array(w, "differences");
+    for (unsigned i = 0; i < DIFFERENCES; i++)
+        if (bits >> i & 1)
+            vi_write_str(w, words[i]);
+    vi_close(w);
+}
+
 static void write_item(struct daemon *d, struct vi_writer *w, const struct provision_job_view *v,
                        const struct provision_item_view *i)
 {
@@ -26,6 +41,8 @@ static void write_item(struct daemon *d, struct vi_writer *w, const struct provi
     put_text(w, "state", i->state);
     put_bool(w, "done", i->done);
     put_bool(w, "differs", i->differs);
+    if (i->differs)
+        write_differences(w, i->differs);
     put_text(w, "why", i->why);
     if (i->placed)
         put_text(w, "host",

@@ -11,9 +11,9 @@
 #include "peer/base/array.h"
 #include "peer/base/codec.h"
 #include "peer/base/text.h"
+#include "peer/daemon/provision/input/input.h"
 
-#define LABEL  "CIDATA"
-#define BLANKS " \t\r"
+#define LABEL "CIDATA"
 
 /* The Makefile builds this file again when one of those in deploy/guest/ changes. */
 #define TEXT(lines) ".ascii \"" lines "\"\n"
@@ -58,46 +58,6 @@ static const struct codec template_codec = CODEC(seed_template, SEED_TEMPLATE_MA
 
 /* ---- the template ---- */
 
-/* Finds the next line that is neither empty nor a comment, and moves *text behind it. */
-static const char *next_key(const char **text, size_t *len)
-{
-    while (**text) {
-        const char *line = *text + strspn(*text, BLANKS);
-        *len = strcspn(line, "\r\n");
-        *text = line + *len + (line[*len] != '\0');
-        if (*len && line[0] != '#')
-            return line;
-    }
-    return NULL;
-}
-
-/* In every public key, base64 begins with the length of its type's name. */
-static bool are_public_keys(const char *text)
-{
-    static const char start[] = " AAAA";
-    const char *line;
-    size_t len;
-
-    while ((line = next_key(&text, &len)))
-        if (!memmem(line, len, start, strlen(start)))
-            return false;
-    return true;
-}
-
-/* cloud-init passes over other user data. */
-static bool has_format(const char *text)
-{
-    static const char *const starts[] = {
-        "#cloud-",       "#!",           "#include", "## template:", "#part-handler",
-        "Content-Type:", "MIME-Version:"};
-
-    text += strspn(text, BLANKS "\n");
-    for (size_t i = 0; i < ARRAY_SIZE(starts); i++)
-        if (!strncasecmp(text, starts[i], strlen(starts[i])))
-            return true;
-    return false;
-}
-
 static bool is_address(int family, const char *text)
 {
     struct in6_addr address;
@@ -106,17 +66,8 @@ static bool is_address(int family, const char *text)
 
 const char *seed_template_fault(const struct seed_template *t)
 {
-    const char *keys = t->keys;
-    size_t len;
-
-    if (strstr(t->keys, "PRIVATE KEY"))
-        return "`ssh-key` is a private key: use the public one, whose file ends with .pub";
-    if (!vi_text_is_utf8(t->keys) || !are_public_keys(t->keys) ||
-        (t->keys[0] && !next_key(&keys, &len)))
-        return "`ssh-key` must have OpenSSH public keys, one on each line, like `ssh-ed25519 "
-               "AAAA…`";
-    if (t->user_data[0] && !has_format(t->user_data))
-        return "cloud-init would ignore this `user-data`: begin it with `#cloud-config` or `#!`";
+    if (!vi_text_is_utf8(t->keys))
+        return "`ssh-key` is not in UTF-8: save it in that encoding";
     if (t->gateway[0] && !is_address(AF_INET, t->gateway))
         return "`gateway` must be an IPv4 address, like 10.9.0.1";
 
@@ -151,7 +102,7 @@ static json_t *meta_data(const struct seed_template *t, const struct hv_descript
     json_t *keys = json_array();
     size_t len;
 
-    while ((line = next_key(&text, &len)))
+    while ((line = ssh_key_next(&text, &len)))
         json_array_append_new(keys, json_stringn(line, len));
 
     memcpy(name, d->name, sizeof name);

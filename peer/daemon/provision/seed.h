@@ -30,7 +30,8 @@ struct seed_template {
     char dns[SEED_DNS][SEED_ADDRESS];
 };
 
-/* Returns NULL, or a sentence about what is wrong. */
+/* Returns NULL, or why no seed can be written from it. An order is checked further (input/input.h),
+ * but a template may come from a host that checks less. */
 const char *seed_template_fault(const struct seed_template *t);
 /* Returns the length or a vi_err. */
 int seed_template_encode(const struct seed_template *t, uint8_t out[SEED_TEMPLATE_MAX]);

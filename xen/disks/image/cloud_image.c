@@ -15,7 +15,7 @@ enum { VERSION_AT = 4, BACKING_AT = 8, SIZE_AT = 24, CRYPT_AT = 32, INCOMPATIBLE
 
 _Static_assert(CLOUD_IMAGE_HEAD == HOME_FORMAT_HEAD, "one read serves both");
 
-static uint64_t big_endian(const uint8_t *bytes, unsigned n)
+uint64_t cloud_image_number(const uint8_t *bytes, unsigned n)
 {
     uint64_t value = 0;
     for (unsigned i = 0; i < n; i++)
@@ -25,25 +25,24 @@ static uint64_t big_endian(const uint8_t *bytes, unsigned n)
 
 static const char *judge_qcow2(const uint8_t *head, struct cloud_image *out)
 {
-    uint64_t version = big_endian(head + VERSION_AT, 4);
+    uint64_t version = cloud_image_number(head + VERSION_AT, 4);
 
-    *out = (struct cloud_image){.qcow2 = true, .bytes = big_endian(head + SIZE_AT, 8)};
+    *out = (struct cloud_image){.qcow2 = true, .bytes = cloud_image_number(head + SIZE_AT, 8)};
     if (version != 2 && version != 3)
         return "it is qcow2 of an unknown version: use a qcow2 or raw image";
-    if (big_endian(head + BACKING_AT, 8))
+    if (cloud_image_number(head + BACKING_AT, 8))
         return "it names a backing file: use an image that is complete in one file";
-    if (version == 3 && big_endian(head + INCOMPATIBLE_AT, 8) & HAS_DATA_FILE)
+    if (version == 3 && cloud_image_number(head + INCOMPATIBLE_AT, 8) & HAS_DATA_FILE)
         return "it names a data file: use an image that is complete in one file";
-    if (big_endian(head + CRYPT_AT, 4))
+    if (cloud_image_number(head + CRYPT_AT, 4))
         return "it is encrypted: use an image that isn't";
     return NULL;
 }
 
-/* By xz, gzip, zstd, bzip2 or zip. */
-static bool is_packed(const uint8_t *head)
+bool cloud_image_is_packed(const uint8_t *head)
 {
-    static const char *const magics[] = {"\3757zXZ", "\x1f\x8b\x08", "\x28\xb5\x2f\xfd", "BZh",
-                                         "PK\x03\x04"};
+    static const char *const magics[] = {"\3757zXZ", "\x1f\x8b\x08", "\x28\xb5\x2f\xfd",
+                                         "BZh",      "PK\x03\x04",   "7z\xbc\xaf"};
 
     for (size_t i = 0; i < ARRAY_SIZE(magics); i++)
         if (!memcmp(head, magics[i], strlen(magics[i])))
@@ -62,7 +61,7 @@ const char *cloud_image_judge(const uint8_t head[CLOUD_IMAGE_HEAD], uint64_t siz
         why = judge_qcow2(head, out);
     else if (format || !memcmp(head, vmdk_text, strlen(vmdk_text)))
         why = "it is neither qcow2 nor raw: download it in one of these formats";
-    else if (is_packed(head))
+    else if (cloud_image_is_packed(head))
         why = "it is a compressed file: unpack it, and add what was in it";
 
     if (!why && (out->bytes == 0 || out->bytes > DISK_SECTORS_MAX * DISK_SECTOR))

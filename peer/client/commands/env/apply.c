@@ -12,14 +12,19 @@
 
 /* What must be done so that the environment is as the file says, and what stays different. */
 struct plan {
-    bool create, head;                 /* the environment, its head: must be made */
-    bool more_head;                    /* it has a head that the file doesn't want */
-    bool there[GUESTS_MOST + 1];       /* by the guest's number */
-    unsigned differ, missing, extra;   /* guests; extra ones have higher numbers than wanted */
-    char differing[160], running[160]; /* names; running: extra ones that only --force removes */
-    bool shares, strict, priority;     /* the environment's own differ from the file's */
-    bool protection, migration;        /* so do its protection and its settings for migration */
-    bool min_memory;
+    bool create, head;               /* the environment, its head: must be made */
+    bool more_head;                  /* it has a head that the file doesn't want */
+    bool there[GUESTS_MOST + 1];     /* by the guest's number */
+    unsigned differ, missing, extra; /* guests; extra ones have higher numbers than wanted */
+    char differing[4096];            /* names, each with its differences */
+    char running[160];               /* names of extra ones that only --force removes */
+    bool other, disc;                /* some guest has this difference */
+    bool shares, strict, priority;   /* the environment's own differ from the file's */
+    bool protection, migration;      /* so do its protection and its settings for migration */
+    bool min_memory, spread;
+    bool of_bridge;
+    unsigned apart;             /* guests in its largest rule `spread` */
+    char head_on[ENVFILE_TEXT]; /* the head's host, if the file names another */
     double has_shares, has_priority;
     char unsure[200]; /* which host may have further guests, and can't be asked */
 };
@@ -43,8 +48,13 @@ static void look_at_guest(struct plan *n, const msgpack_object *g, unsigned numb
     n->extra += number > f->guests;
     if (cli_is_true(g, "differs") && number <= f->guests) {
         n->differ++;
-        add_name(n->differing, sizeof n->differing, name);
+        const char *what = cli_get(g, "differences") ? cli_text(g, "differences") : "other";
+        vi_text_item(n->differing, sizeof n->differing, ", ", "%s (%s)", name, what);
+        n->other |= strstr(what, "other") != NULL;
+        n->disc |= !f->cdrom[0] && strstr(what, "cdrom");
     }
+    if (number == 0 && f->head_host[0] && !cli_text_is(g, "host", f->head_host))
+        (void)cli_get_text(g, "host", n->head_on, sizeof n->head_on);
     if (number > f->guests && is_running(g))
         add_name(n->running, sizeof n->running, name);
 }
@@ -81,6 +91,13 @@ static bool protection_differs(const msgpack_object *env, const struct envfile *
            (f->witnesses[0] && !cli_text_is(env, "witnesses", f->witnesses));
 }
 
+/* A file without `spread` leaves rules to `violin env rule`. */
+static bool spread_differs(const struct plan *n, const struct envfile *f)
+{
+    uint64_t there = f->guests - n->missing;
+    return f->spread ? there > 1 && n->apart < there : f->spread_said && n->apart;
+}
+
 /* Compares what belongs to the environment itself. */
 static int look_at_env(struct cli_client *c, struct plan *n, const struct envfile *f)
 {
@@ -94,6 +111,10 @@ static int look_at_env(struct cli_client *c, struct plan *n, const struct envfil
     n->protection = protection_differs(&r, f);
     n->migration = cli_migration_differs(&r, f);
     n->min_memory = cli_min_memory_differs(&r, f);
+    n->of_bridge = cli_get(&r, "lan");
+    for (const msgpack_object *rule = NULL; cli_each(cli_get(&r, "rules"), &rule);)
+        if (cli_text_is(rule, "kind", "spread") && cli_length(cli_get(rule, "guests")) > n->apart)
+            n->apart = cli_length(cli_get(rule, "guests"));
     n->strict = cli_is_true(&r, "strict") != f->strict;
     n->priority = f->priority != ENVFILE_UNSAID && n->has_priority != (double)f->priority;
     return 0;
@@ -109,10 +130,34 @@ static bool exists(struct cli_client *c, const char *name, int *err)
     return false;
 }
 
+static bool stays_different(const struct plan *n)
+{
+    return n->differ || n->shares || n->strict || n->spread || n->head_on[0];
+}
+
 static bool changes(const struct plan *n)
 {
-    return n->create || n->head || n->missing || n->extra || n->differ || n->more_head ||
-           n->shares || n->strict || n->priority || n->protection || n->migration || n->min_memory;
+    return n->create || n->head || n->missing || n->extra || n->more_head || stays_different(n) ||
+           n->priority || n->protection || n->migration || n->min_memory;
+}
+
+static void print_differences(const struct plan *n, const struct envfile *f)
+{
+    if (n->spread)
+        printf("%s: %s, and the file says otherwise; `violin env rule` changes that\n", f->name,
+               f->spread ? "no rule spreads all its guests" : "a rule spreads its guests");
+    if (n->head_on[0])
+        printf("%s: its head is on %s, the file says %s; it stays\n", f->name, n->head_on,
+               f->head_host);
+    if (n->differ)
+        printf("%s: these guests differ from the file, and stay as they are: %s\n", f->name,
+               n->differing);
+    if (n->disc)
+        printf("  cdrom: `violin guest eject GUEST` takes the disc out\n");
+    if (n->other)
+        printf(
+            "  other: type, kernel, ramdisk, command line, size, disks, firmware, a cloud image's "
+            "keys, user data or network, or what follows a power-off, reboot or crash\n");
 }
 
 static void print_plan(const struct plan *n, const struct envfile *f, bool json, bool did)
@@ -124,12 +169,14 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
         printf(", \"create\": %s, \"head\": %s, \"make\": %u, \"remove\": %u, \"differ\": %u, "
                "\"shares_differ\": %s, \"strict_differs\": %s, \"priority_differs\": %s, "
                "\"protection_differs\": %s, \"migration_differs\": %s, "
-               "\"min_memory_differs\": %s, \"as_it_says\": %s, "
+               "\"min_memory_differs\": %s, \"spread_differs\": %s, "
+               "\"head_differs\": %s, \"as_it_says\": %s, "
                "\"done\": %s}\n",
                n->create ? "true" : "false", n->head ? "true" : "false", n->missing, n->extra,
                n->differ, n->shares ? "true" : "false", n->strict ? "true" : "false",
                n->priority ? "true" : "false", n->protection ? "true" : "false",
                n->migration ? "true" : "false", n->min_memory ? "true" : "false",
+               n->spread ? "true" : "false", n->more_head || n->head_on[0] ? "true" : "false",
                changes(n) ? "false" : "true", did ? "true" : "false");
         return;
     }
@@ -161,12 +208,7 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
         printf("%s: its settings for migration %schanged\n", f->name, would);
     if (n->min_memory)
         printf("%s: its min-memory %schanged\n", f->name, would);
-    if (n->differ)
-        printf("%s: these guests differ from the file, and stay as they are: %s\n"
-               "  one of these was different when they were made: type, kernel, ramdisk, command "
-               "line, maximum memory, CPUs, disks, firmware, a cloud image's keys, user data or "
-               "network, or what follows a power-off, reboot or crash\n",
-               f->name, n->differing);
+    print_differences(n, f);
     if (!changes(n))
         printf("%s: everything is as the file says\n", f->name);
 }
@@ -225,13 +267,22 @@ static int set_protection(struct cli_client *c, const struct args *a, const stru
     return err;
 }
 
-/* Asks whether the images are known and a head could be made. Nothing is changed. */
+/* Asks whether the missing guests could work. Nothing is changed. */
 static int ask_check(struct cli_client *c, const struct envfile *f, const struct plan *n)
 {
     struct cli_env_params p;
     msgpack_object r;
-    cli_write_env(&p, f, !n->create, n->head, 1, n->missing, true);
-    return cli_call(c, "env.make", p.param, &r);
+    unsigned first = 1, last = (unsigned)f->guests;
+    while (last && n->there[last])
+        last--;
+    while (first < last && n->there[first])
+        first++;
+
+    cli_write_env(&p, f, !n->create, n->head, first, last + 1 - first, true);
+    int err = cli_call(c, "env.make", p.param, &r);
+    if (!err)
+        cli_print_doubts(&r);
+    return err;
 }
 
 /* Guests that seem to be missing may be on a host that can't be asked. */
@@ -267,6 +318,7 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
         err = too_unsure(&n, f) ? CLI_FAILED : look_at_env(c, &n, f);
         if (err)
             return err;
+        n.spread = spread_differs(&n, f);
     }
     if (a->check) {
         err = n.head || n.missing ? ask_check(c, f, &n) : 0;
@@ -288,37 +340,39 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
         err = set_protection(c, a, f);
     if (!err)
         print_plan(&n, f, a->json, true);
-    return err ? err : n.differ || n.shares || n.strict ? CLI_FAILED : CLI_OK;
+    return err ? err : stays_different(&n) ? CLI_FAILED : CLI_OK;
 }
 
 /* ---- `env create` of one that exists: a script that is repeated must not fail ---- */
 
 /* *job: the guests, valid until the next call. */
-static int compare(struct cli_client *c, const struct args *a, const struct envfile *f, bool *same,
-                   msgpack_object *job)
+static int compare(struct cli_client *c, const struct args *a, const struct envfile *f,
+                   struct plan *n, msgpack_object *job)
 {
-    struct plan n = {.create = false};
     struct cli_env_params p;
-    int err = look_at_env(c, &n, f);
+    int err = look_at_env(c, n, f);
     cli_write_env(&p, f, true, false, 1, 0, false);
     if (!err)
         err = cli_run_job(c, a, "env.look", p.param, job);
-    if (!err)
-        look_at(&n, job, f);
-    if (!err && too_unsure(&n, f))
-        err = CLI_FAILED;
-    *same = !err && !changes(&n);
-    return err;
+    if (err)
+        return err;
+
+    look_at(n, job, f);
+    n->spread = spread_differs(n, f);
+    return too_unsure(n, f) ? CLI_FAILED : CLI_OK;
 }
 
 static int with_guests(struct cli_client *c, const struct args *a, const struct envfile *f)
 {
+    struct plan n = {.create = false};
     msgpack_object job;
-    bool same;
-    int err = compare(c, a, f, &same, &job);
+    int err = compare(c, a, f, &n, &job);
     if (err)
         return err;
-    if (!same)
+    /* A bridge is declared before it gets its first new guests. */
+    if (n.of_bridge && !stays_different(&n) && !cli_length(cli_get(&job, "guests")))
+        return apply_file(c, a, f);
+    if (changes(&n))
         return cli_fail(
             "there is an environment `%s` already, and it is not as described here: use "
             "another name, or `violin env apply` to change it",
@@ -403,9 +457,11 @@ const struct cli_command cli_env_apply_commands[] = {
          "Makes the environment, or the guests that it lacks, and removes guests beyond the "
          "wanted number; those that run only with `--force`. The priority becomes what the file "
          "says. A guest that was made of something else is named and left as it is. So are the "
-         "environment's shares, and whether it is strict. `-` is the standard input.\n"
+         "environment's shares, its head's host, and whether it is strict or spread. `-` is the "
+         "standard input.\n"
          "The file has lines like `key = value`, with double quotes around a text that has "
-         "blanks. `#` begins a comment. `image`, `copy` and `disk` may be lists, like `{\"a\", "
+         "blanks. `#` begins a comment. `image`, `copy`, `disk`, `ssh-key` and `dns` may be lists, "
+         "like `{\"a\", "
          "\"b\"}`; their order counts.\n"
          "The keys are `name`, `guests`, `head` (yes, no or a host), `type`, `kernel`, `ramdisk`, "
          "`image`, `copy`, `disk`, `cloud`, `ssh-key`, `user-data`, `gateway`, `dns`, `cdrom`, "

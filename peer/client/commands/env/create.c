@@ -67,6 +67,9 @@ static int from_options(struct envfile *f, const struct args *a)
     for (unsigned i = 0; i < a->n_disks; i++)
         if (envfile_set(f, a->disk[i].key, a->disk[i].text, why, sizeof why))
             return cli_usage("%s", why);
+    for (unsigned i = 0; i < a->n_listed; i++)
+        if (envfile_set(f, a->listed[i].key, a->listed[i].text, why, sizeof why))
+            return cli_usage("%s", why);
     f->strict = a->strict;
     f->spread = a->spread;
     return envfile_check(f, why, sizeof why) ? cli_usage("%s", why) : cli_env_read_seed(f, NULL);
@@ -165,10 +168,12 @@ static int do_create(struct cli_client *c, struct args *a)
     if (!a->guests && !a->head && !a->type && !a->kernel && !a->ramdisk && !a->n_disks &&
         !a->memory && !a->max_memory && !a->vcpus && !a->weight && !a->append && !a->network &&
         !a->on_poweroff && !a->on_reboot && !a->on_crash && !a->spread && !a->cloud &&
-        !a->ssh_key && !a->user_data && !a->gateway && !a->dns && !a->cdrom && !a->firmware)
+        !a->n_listed && !a->user_data && !a->gateway && !a->cdrom && !a->firmware)
         return create_empty(c, a);
     if (a->bridge)
-        return cli_usage("`--bridge` takes guests that exist: leave out the options for new ones");
+        return cli_usage("`--bridge` takes guests that exist. For new ones, first use `violin env "
+                         "create %s --bridge %s`, then this command without `--bridge`",
+                         a->arg[0], a->bridge);
     err = from_options(&f, a);
     if (err)
         return err;
@@ -247,8 +252,9 @@ static const struct cli_option create_options[] = {
     CLI_VALUE("guests", 'G', "N", guests, "Make this many guests from images, at most 64."),
     CLI_VALUE("cloud", 0, "IMAGE[:SIZE]", cloud,
               "Boot a stock cloud image, qcow2 or raw. Each guest gets a copy of SIZE, like 20G."),
-    CLI_VALUE("ssh-key", 0, "FILE", ssh_key,
-              "Let the public keys in this file log in as the cloud image's default user."),
+    CLI_VALUE("ssh-key", 0, "FILE", listed,
+              "Let the public keys in this file log in as the cloud image's default user. It may "
+              "be repeated."),
     CLI_VALUE("user-data", 0, "FILE", user_data, "Give this file to cloud-init in each guest."),
     CLI_CHOICE("type", 0, "TYPE", type,
                "pvh or hvm. An hvm guest has an emulated PC around it; that is the default only "
@@ -281,7 +287,7 @@ static const struct cli_option create_options[] = {
               "An IPv4 network like 10.9.0.0/24, from which violin gives each guest an address."),
     CLI_VALUE("gateway", 0, "ADDRESS", gateway,
               "The router in NET, for guests from a cloud image."),
-    CLI_VALUE("dns", 0, "ADDRESSES", dns, "Up to 3 name servers for them, with commas between."),
+    CLI_VALUE("dns", 0, "ADDRESSES", listed, "Up to 3 name servers for them, with commas between."),
     CLI_CHOICE("on-poweroff", 0, "ACTION", on_poweroff,
                "What happens when a guest powers off: destroy, restart or preserve; the default is "
                "destroy.",
@@ -308,7 +314,7 @@ const struct cli_command cli_env_create_commands[] = {
          "With `--bridge`, the guests on that bridge are the environment, on all hosts, and run on "
          "as they are. Give the command on a host that has the bridge. Other hosts use theirs once "
          "a frame has proved that it is the same LAN, and get that LAN over the overlay "
-         "otherwise.\n"
+         "otherwise. To make new guests there, use the command again without `--bridge`.\n"
          "Without it, `--guests` and the options after that, the environment has no guests yet. "
          "The "
          "command prints the line for the configuration files of guests that `xl create` "

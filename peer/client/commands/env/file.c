@@ -10,7 +10,7 @@
 #include "peer/base/text.h"
 #include "peer/common/config/config.h"
 
-enum kind { TEXT, WHOLE, MEMORY, YESNO, SWITCH, PAUSE, HEAD, DISK, WORD, CLOUD };
+enum kind { TEXT, WHOLE, MEMORY, YESNO, SWITCH, PAUSE, HEAD, DISK, WORD, CLOUD, KEY_FILE, SERVER };
 
 #define SYSTEM_MEMORY 1024 /* MiB */
 #define ACTIONS       "destroy|restart|preserve"
@@ -35,10 +35,10 @@ static const struct key {
     {"copy", DISK, .at = ENVFILE_COPY},
     {"disk", DISK, .at = ENVFILE_EMPTY},
     {"cloud", CLOUD, .at = 0},
-    {"ssh-key", TEXT, .at = AT(ssh_key)},
+    {"ssh-key", KEY_FILE, .at = 0},
     {"user-data", TEXT, .at = AT(user_data)},
     {"gateway", TEXT, .at = AT(gateway)},
-    {"dns", TEXT, .at = AT(dns)},
+    {"dns", SERVER, .at = 0},
     {"cdrom", TEXT, .at = AT(cdrom)},
     {"firmware", WORD, AT(firmware), .words = "bios|uefi"},
     {"memory", MEMORY, AT(memory), .least = 16, .most = 1048576},
@@ -157,6 +157,25 @@ static int set_head(struct envfile *f, const char *value)
     return value[0] ? 0 : VI_EINVAL;
 }
 
+static int add_key_file(struct envfile *f, const char *path)
+{
+    for (unsigned i = 0; i < f->n_key_files; i++)
+        if (!strcmp(f->ssh_key[i], path))
+            return 0;
+    if (f->n_key_files == ENVFILE_KEY_FILES)
+        return VI_EINVAL;
+    if (path[0])
+        strcpy(f->ssh_key[f->n_key_files++], path);
+    return 0;
+}
+
+static int add_server(struct envfile *f, const char *address)
+{
+    return !strcmp(f->dns, address) || vi_text_item(f->dns, sizeof f->dns, ",", "%s", address)
+               ? 0
+               : VI_EINVAL;
+}
+
 /* A short time must not become 0 ms, which means that there is no limit. */
 static int set_pause(const struct key *k, const char *value, uint64_t *ms)
 {
@@ -184,6 +203,7 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
 {
     char *at = (char *)f + k->at;
     f->memory_said |= k->at == AT(memory);
+    f->spread_said |= k->at == AT(spread);
     switch (k->kind) {
     case TEXT: break;
     case WHOLE:
@@ -202,6 +222,8 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
     case HEAD: return set_head(f, value);
     case WORD: return config_word(k->words, value, at, ENVFILE_TEXT) ? 0 : VI_EINVAL;
     case CLOUD: return envfile_copy(&f->cloud, value) ? 0 : VI_EINVAL;
+    case KEY_FILE: return add_key_file(f, value);
+    case SERVER: return add_server(f, value);
     case DISK: return VI_EINVAL;
     }
     snprintf(at, ENVFILE_TEXT, "%s", value);
@@ -214,6 +236,8 @@ int envfile_set(struct envfile *f, const char *key, const char *value, char *why
                                           [SWITCH] = "yes or no",
                                           [PAUSE] = "a time like 0.5 or 300ms, at most a day",
                                           [HEAD] = "yes, no or the name of a host",
+                                          [KEY_FILE] = "at most 16 files",
+                                          [SERVER] = "up to 3 addresses",
                                           [CLOUD] =
                                               "an image, or an image and a size like debian:20G"};
     const struct key *k = find_key(key, why, cap);
@@ -261,7 +285,7 @@ static const char *boot_fault(const struct envfile *f)
     if (cloud && (f->kernel[0] || f->ramdisk[0] || f->cmdline[0] || f->cdrom[0]))
         return "a `cloud` image boots its own kernel: leave out `kernel`, `ramdisk`, `cdrom` and "
                "the command line";
-    if (!cloud && (f->ssh_key[0] || f->user_data[0] || f->gateway[0] || f->dns[0]))
+    if (!cloud && (f->n_key_files || f->user_data[0] || f->gateway[0] || f->dns[0]))
         return "`ssh-key`, `user-data`, `gateway` and `dns` are for a cloud image: set `cloud`, "
                "too";
     if (f->cdrom[0] && !image_ok(f->cdrom))
@@ -309,7 +333,8 @@ struct reading {
 
 static bool is_list(const char *key)
 {
-    return !strcmp(key, "image") || !strcmp(key, "copy") || !strcmp(key, "disk");
+    return !strcmp(key, "image") || !strcmp(key, "copy") || !strcmp(key, "disk") ||
+           !strcmp(key, "ssh-key") || !strcmp(key, "dns");
 }
 
 /* A name in another encoding would not be found, and nobody would see why. */
@@ -344,7 +369,7 @@ static int take_scalar(struct reading *r, const struct config_value *v, char *wh
 /* Numbers may have a unit behind a blank. */
 static bool needs_quotes(const struct key *k)
 {
-    return k->kind == TEXT || k->kind == HEAD || k->kind == CLOUD ||
+    return k->kind == TEXT || k->kind == HEAD || k->kind == CLOUD || k->kind == KEY_FILE ||
            (k->kind == DISK && k->at != ENVFILE_EMPTY);
 }
 
@@ -360,8 +385,9 @@ static int take_value(void *arg, const struct config_value *v, char *why, size_t
     if (bad)
         return vi_fail(VI_EINVAL, why, cap, "the value of `%.40s` %s", v->key, bad);
     if ((v->list || v->further) && !is_list(v->key))
-        return vi_fail(VI_EINVAL, why, cap,
-                       "`%.40s` is not a list: only `image`, `copy` and `disk` are", v->key);
+        return vi_fail(
+            VI_EINVAL, why, cap,
+            "`%.40s` is not a list: only `image`, `copy`, `disk`, `ssh-key` and `dns` are", v->key);
     if (v->plain && strchr(v->text, ' ') && needs_quotes(k))
         return vi_fail(VI_EINVAL, why, cap, "`%.60s` has blanks: put it between double quotes",
                        v->text);

@@ -49,7 +49,8 @@
 #define ENVFILE_DISKS     4
 #define ENVFILE_MIB_MAX   ((uint64_t)2 << 20) /* of a disk: 2 TiB */
 #define ENVFILE_MAX       65536               /* bytes of a file */
-#define ENVFILE_KEYS      16384               /* bytes of the file that `ssh-key` names */
+#define ENVFILE_KEYS      16384               /* bytes of the files that `ssh-key` names */
+#define ENVFILE_KEY_FILES 16
 #define ENVFILE_USER_DATA 32768
 
 enum envfile_kind { ENVFILE_IMAGE, ENVFILE_COPY, ENVFILE_EMPTY };
@@ -65,7 +66,7 @@ struct envfile {
     uint64_t guests, memory, max_memory, vcpus, weight, shares; /* max_memory 0: the default */
     uint64_t priority;                                          /* or ENVFILE_UNSAID */
     uint64_t min_memory, max_pause_ms, packing, sharing;        /* the same */
-    bool head, strict, spread, memory_said;
+    bool head, strict, spread, memory_said, spread_said;
     char protect[ENVFILE_TEXT], witnesses[ENVFILE_TEXT]; /* "": the file doesn't say it */
     char head_host[ENVFILE_TEXT];
     char type[ENVFILE_TEXT], kernel[ENVFILE_TEXT], ramdisk[ENVFILE_TEXT];
@@ -73,7 +74,8 @@ struct envfile {
     struct envfile_disk disk[ENVFILE_DISKS];
     struct envfile_disk cloud; /* without an image: there is none */
     char cdrom[ENVFILE_TEXT], firmware[ENVFILE_TEXT], gateway[ENVFILE_TEXT], dns[ENVFILE_TEXT];
-    char ssh_key[ENVFILE_TEXT], user_data[ENVFILE_TEXT]; /* paths */
+    unsigned n_key_files;
+    char ssh_key[ENVFILE_KEY_FILES][ENVFILE_TEXT], user_data[ENVFILE_TEXT]; /* paths */
     /* What is in these files, once they are read. */
     char keys_text[ENVFILE_KEYS + 1], user_data_text[ENVFILE_USER_DATA + 1];
     char cmdline[ENVFILE_TEXT], network[ENVFILE_TEXT];
@@ -88,8 +90,9 @@ uint64_t envfile_memory(const struct envfile *f);
 bool envfile_size(const char *text, uint64_t *mib);
 /* What --copy, and copy in the file, say: IMAGE[:SIZE]. */
 bool envfile_copy(struct envfile_disk *d, const char *text);
-/* Sets one key to the text that stands in the file or was given to an option. image, copy and disk
- * add one. Returns 0, or VI_ENOTFOUND (there is no such key) or VI_EINVAL with a sentence in why.
+/* Sets one key to the text that stands in the file or was given to an option. image, copy, disk,
+ * ssh-key and dns add one. Returns 0, or VI_ENOTFOUND (there is no such key) or VI_EINVAL with a
+ * sentence in why.
  */
 int envfile_set(struct envfile *f, const char *key, const char *value, char *why, size_t cap);
 /* Is all there that an environment needs, and does it fit together? */

@@ -108,6 +108,7 @@ int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
     if (err)
         return err;
 
+    cli_print_doubts(&r);
     err = cli_await(c, a->json ? NULL : show_progress, last, job);
     if (isatty(2) && last[0])
         fprintf(stderr, "\n");

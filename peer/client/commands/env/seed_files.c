@@ -1,10 +1,24 @@
 /* Reads the files that `ssh-key` and `user-data` name. The peer gets their texts. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
+#include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/client/commands/env/file.h"
 #include "peer/client/commands/internal.h"
+#include "peer/common/config/characters.h"
+
+#define FILE_MOST (2 * ENVFILE_USER_DATA + 2) /* in UTF-16 */
+
+struct text {
+    size_t len; /* above FILE_MOST: there was more */
+    char bytes[2 * FILE_MOST];
+};
 
 /* No shell has replaced a ~ in an environment's file, or behind `--ssh-key=`. */
 static void find(const char *name, const char *beside, char *path, size_t cap)
@@ -19,44 +33,83 @@ static void find(const char *name, const char *beside, char *path, size_t cap)
         snprintf(path, cap, "%s", name);
 }
 
-/* text has room for `most` bytes and a NUL. */
-static int read_text(const char *key, const char *name, const char *beside, char *text, size_t most)
+/* cloud-init reads user data that gzip has compressed. The peer needs the text to check it. */
+static bool gunzip(struct text *t)
+{
+    int in = memfd_create("gzip", MFD_CLOEXEC), out[2], status = -1;
+
+    if (in >= 0 && file_write_all_at(in, t->bytes, t->len, 0) && !pipe2(out, O_CLOEXEC)) {
+        pid_t pid = fork();
+        if (pid == 0) {
+            if (dup2(in, 0) == 0 && dup2(out[1], 1) == 1 && !close(2))
+                execlp("gzip", "gzip", "-d", (char *)NULL);
+            _exit(1);
+        }
+        close(out[1]);
+        t->len = file_read(out[0], t->bytes, FILE_MOST + 1);
+        close(out[0]);
+        if (pid > 0)
+            (void)waitpid(pid, &status, 0);
+    }
+    if (in >= 0)
+        close(in);
+    return status == 0 || t->len > FILE_MOST;
+}
+
+/* Undoes what editors and shells on Windows do. */
+static void make_plain(struct text *t)
 {
     static const char byte_order_mark[] = "\xef\xbb\xbf";
-    char path[4096];
+    char *utf8 = t->len > FILE_MOST ? NULL : config_from_utf16(t->bytes, t->len, &t->len);
 
-    text[0] = '\0';
-    if (!name[0])
-        return CLI_OK;
+    if (utf8)
+        memcpy(t->bytes, utf8, t->len);
+    free(utf8);
+    t->bytes[t->len] = '\0';
+
+    if (!strncmp(t->bytes, byte_order_mark, strlen(byte_order_mark))) {
+        t->len -= strlen(byte_order_mark);
+        memmove(t->bytes, t->bytes + strlen(byte_order_mark), t->len + 1);
+    }
+}
+
+/* Adds a file's lines to `all`, which has room for `most` bytes and a NUL. */
+static int add_text(const char *key, const char *name, const char *beside, char *all, size_t most)
+{
+    char path[4096];
+    struct text t;
+
     find(name, beside, path, sizeof path);
     FILE *in = fopen(path, "re");
-    size_t len = in ? fread(text, 1, most + 1, in) : 0;
+    t.len = in ? fread(t.bytes, 1, FILE_MOST + 1, in) : 0;
     int failure = !in || ferror(in) ? errno : 0;
     if (in)
         fclose(in);
-
     if (failure)
         return cli_usage("the file `%s` for `%s` can't be read: %s", path, key, strerror(failure));
-    if (len > most)
-        return cli_usage("the file `%s` for `%s` is too long: use at most %zu bytes", path, key,
-                         most);
-    text[len] = '\0';
-    if (len == 0 || strlen(text) != len)
-        return cli_usage("the file `%s` for `%s` is empty or no text: name another", path, key);
+    if (t.len > 2 && !memcmp(t.bytes, "\x1f\x8b", 2) && !gunzip(&t))
+        return cli_usage("gzip can't unpack the file `%s` for `%s`: is it cut short?", path, key);
 
-    if (!strncmp(text, byte_order_mark, strlen(byte_order_mark)))
-        memmove(text, text + strlen(byte_order_mark), len + 1 - strlen(byte_order_mark));
+    make_plain(&t);
+    if (t.len > most || !vi_text_item(all, most + 1, "\n", "%s", t.bytes))
+        return cli_usage("the file `%s` for `%s` is too long: use at most %zu bytes of text in all",
+                         path, key, most);
+    if (t.len == 0 || strlen(t.bytes) != t.len)
+        return cli_usage("the file `%s` for `%s` is empty or no text: name another", path, key);
     return CLI_OK;
 }
 
 int cli_env_read_seed(struct envfile *f, const char *beside)
 {
-    int err = read_text("ssh-key", f->ssh_key, beside, f->keys_text, ENVFILE_KEYS);
+    int err = CLI_OK;
 
-    if (!err)
-        err = read_text("user-data", f->user_data, beside, f->user_data_text, ENVFILE_USER_DATA);
+    for (unsigned i = 0; !err && i < f->n_key_files; i++)
+        err = add_text("ssh-key", f->ssh_key[i], beside, f->keys_text, ENVFILE_KEYS);
+    vi_text_make_utf8(f->keys_text); /* a comment may be in any encoding */
+    if (!err && f->user_data[0])
+        err = add_text("user-data", f->user_data, beside, f->user_data_text, ENVFILE_USER_DATA);
 
-    if (!err && f->cloud.image[0] && !f->ssh_key[0] && !f->user_data[0])
+    if (!err && f->cloud.image[0] && !f->n_key_files && !f->user_data[0])
         fprintf(stderr, "violin: warning: without `ssh-key` or `user-data`, nobody can log in to a "
                         "stock cloud image\n");
     return err;

@@ -1,4 +1,4 @@
-/* `violin guest set` and `violin guest remove`. */
+/* `violin guest set`, `violin guest eject` and `violin guest remove`. */
 #include <stdio.h>
 #include <string.h>
 
@@ -66,10 +66,12 @@ int cli_guest_set(struct cli_client *c, struct args *a)
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER_IF(mib, "memory_mib", mib),
                    P_NUMBER_IF(max_mib, "max_mib", max_mib), P_NUMBER_IF(vcpus, "vcpus", vcpus),
-                   P_TEXT("on_crash", a->on_crash), P_NUMBER_IF(a->min_memory, "min_mib", min_mib));
+                   P_TEXT("on_crash", a->on_crash), P_NUMBER_IF(a->min_memory, "min_mib", min_mib),
+                   P_FLAG("force", a->force));
     if ((err = cli_call(c, "guest.set", p, &r)))
         return err;
 
+    cli_print_doubts(&r);
     if (a->json)
         cli_json(&r, true);
     else
@@ -91,7 +93,17 @@ const struct cli_option cli_guest_set_options[] = {
     CLI_CHOICE("on-crash", 0, "ACTION", on_crash,
                "What happens when it crashes: destroy, restart or preserve.",
                "destroy restart preserve"),
+    CLI_FLAG("force", 'F', force,
+             "Set less memory than it seems to need, or more than any host has."),
     {0}};
+
+/* ---- eject ---- */
+
+void cli_print_ejected(const msgpack_object *r)
+{
+    printf("%s: %s\n", cli_text(r, "name"),
+           cli_is_true(r, "ejected") ? "its disc is ejected" : "it has no disc");
+}
 
 /* ---- remove ---- */
 

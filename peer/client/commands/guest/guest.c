@@ -231,6 +231,13 @@ const struct cli_command cli_guest_commands[] = {
              "isn't changed.",
      .options = cli_guest_set_options,
      .ask = cli_guest_set},
+    {.name = "guest eject",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "Take the disc out of an HVM guest's CD-ROM drive.",
+     .text = "The guest may run or be off. Its drives stay empty, so migrations and backups do "
+             "without the disc. The file of a guest that `xl` has made isn't changed.",
+     .call = {"guest.eject", "guest", cli_print_ejected}},
     {.name = "guest remove",
      .finds = "guest",
      .args = "GUEST",

@@ -113,7 +113,8 @@ static void a_disc(void **state)
     s.disc = true;
 
     describe(&s, &d);
-    assert_string_equal(d.options, "bios=ovmf\nserial=pty\ndisk0.cdrom=1\ndisk0.removable=1\n");
+    assert_string_equal(d.options,
+                        "bios=ovmf\nserial=pty\nviridian=1\ndisk0.cdrom=1\ndisk0.removable=1\n");
     assert_true(d.disks[0].kind == HV_DISK_IMAGE && d.disks[0].hash[0] == 2);
     assert_string_equal(d.disks[0].vdev, "xvdb");
     assert_string_equal(d.disks[1].vdev, "xvda");

@@ -1,0 +1,28 @@
+/* Checks of the texts that go into a guest's seed. A seed is written once, and a guest that ignores
+ * it tells nobody. Pure. */
+#ifndef PEER_PROVISION_INPUT_H
+#define PEER_PROVISION_INPUT_H
+
+#include <stddef.h>
+
+#include "peer/base/objections.h"
+
+/* Finds the next line that is neither empty nor a comment, and moves *text behind it. */
+const char *ssh_key_next(const char **text, size_t *len);
+/* text: as in authorized_keys. where: how messages name it. */
+void ssh_keys_check(const char *text, const char *where, struct objections *f);
+
+/* User data, or a part of it. */
+struct user_data {
+    struct objections *objections;
+    bool has_keys;     /* the seed has keys for the default user */
+    const char *where; /* how messages name it */
+    unsigned lines_above;
+};
+
+/* text has at most SEED_USER_DATA bytes. */
+void user_data_check(const char *text, bool has_keys, struct objections *f);
+/* The YAML of `#cloud-config`, or of `#cloud-config-archive`. */
+void cloud_config_check(const struct user_data *u, const char *text, bool archive);
+
+#endif

@@ -1,0 +1,24 @@
+/* Finds out whether an image is whole, and fit for its use. A download that broke off still says in
+ * its first blocks how long it should be. */
+#ifndef XEN_DISK_INSPECT_H
+#define XEN_DISK_INSPECT_H
+
+#include <stdint.h>
+
+#include "peer/base/objections.h"
+
+enum image_use {
+    IMAGE_FOR_ANYTHING,
+    IMAGE_FOR_KERNEL, /* or ramdisk */
+    IMAGE_FOR_DATA,   /* a raw disk that nothing boots from */
+    IMAGE_FOR_CDROM,
+    IMAGE_FOR_GRUB, /* these three boot from a disk, raw or qcow2 */
+    IMAGE_FOR_BIOS,
+    IMAGE_FOR_UEFI
+};
+
+/* Reads only headers and tables. Messages call the image `name`. Of a file that can't be opened,
+ * nothing is said. */
+void image_inspect(const char *path, const char *name, enum image_use use, struct objections *f);
+
+#endif
