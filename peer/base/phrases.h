@@ -1,5 +1,5 @@
 /* Phrases that are part of the protocols, and so must never be reworded. Released hosts give some
- * reasons only as sentences. Who receives one turns it into a flag, which all other code reads. */
+ * reasons only as sentences. Each is looked for in one place. */
 #ifndef PEER_BASE_PHRASES_H
 #define PEER_BASE_PHRASES_H
 

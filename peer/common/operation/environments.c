@@ -2,7 +2,9 @@
 #include "peer/common/operation/internal.h"
 
 #include <math.h>
+#include <string.h>
 
+#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 
 #define TAKEOVER_MAX (150 * VI_SEC)
@@ -130,6 +132,13 @@ static void fail_stalled(struct operation *o, struct vi_reader all, struct vi_re
             o->subject, why, o->subject);
 }
 
+/* Copies and migrations may take hours, and end by themselves. */
+static bool is_under_way(const char *missing)
+{
+    return strstr(missing, PHRASE_DISKS_COPIED) || strstr(missing, PHRASE_MIGRATES) ||
+           strstr(missing, PHRASE_AFTER_MIGRATION);
+}
+
 static void on_protection(struct operation *o, const struct operation_answer *a)
 {
     struct vi_items env = vi_field_items(a->is, "environments");
@@ -142,7 +151,7 @@ static void on_protection(struct operation *o, const struct operation_answer *a)
 
     count_guests(o, vi_field_number(env.item, "holding"), vi_field_number(env.item, "guests"));
     for (struct vi_items g = vi_field_items(a->is, "guests"); vi_items_next(&g);)
-        if (vi_field_flag(g.item, "under_way")) /* a copy may take hours */
+        if (is_under_way(op_text(g.item, "missing")))
             o->until = a->now + STALLED_MAX;
 
     if (vi_field_flag(env.item, "holds"))
@@ -202,4 +211,6 @@ void op_rehearse(struct operation *o, const struct operation_answer *a)
 
     vi_field_text(a->is, "host", o->work, sizeof o->work);
     survey(o, on_rehearsal, (vi_time)(fmin(wait_s, WAIT_MAX_S) * VI_SEC) + STALLED_MAX);
+    if (!vi_field_items(a->is, "guests").left)
+        op_done(o);
 }

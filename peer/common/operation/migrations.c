@@ -33,7 +33,7 @@ static void conclude(struct operation *o)
     else if (o->kind->accepted == op_migration_cancelled ? vi_field_is(h, "state", "aborted")
                                                          : moved)
         op_done(o);
-    else if (vi_field_is(h, "state", "refused"))
+    else if (vi_field_is(h, "state", "refused") && vi_has_field(h, "to"))
         op_fail(o, VI_EREFUSED, "the guest was not moved: %s says: %s", op_text(h, "to"),
                 op_text(h, "why"));
     else

@@ -1,6 +1,9 @@
 /* Operations that fetch or add an image, and make a disk. */
 #include "peer/common/operation/internal.h"
 
+#include <stdio.h>
+#include <string.h>
+
 #define LOOK_EVERY (200 * VI_MSEC)
 
 static void on_fetching(struct operation *o, const struct operation_answer *a)
@@ -24,6 +27,16 @@ void op_image_fetch(struct operation *o, const struct operation_answer *a)
     op_ask(o, on_fetching, "image.show", "image", o->work);
 }
 
+/* The reason may name the disk, too. */
+static void not_made(struct operation *o, const char *why)
+{
+    char named[OPERATION_TEXT];
+    size_t len = (size_t)snprintf(named, sizeof named, "disk %s: ", o->subject);
+
+    op_fail(o, VI_EIO, "disk %s was not made: %s", o->subject,
+            strncmp(why, named, len) ? why : why + len);
+}
+
 static void on_copying(struct operation *o, const struct operation_answer *a)
 {
     const char *why = op_text(a->is, "why");
@@ -34,7 +47,7 @@ static void on_copying(struct operation *o, const struct operation_answer *a)
     if (!vi_field_flag(a->is, "over"))
         op_again(o, LOOK_EVERY);
     else if (why[0] && o->kind->accepted == op_disk_create)
-        op_fail(o, VI_EIO, "disk %s was not made: %s", o->subject, why);
+        not_made(o, why);
     else if (why[0])
         op_fail(o, VI_EIO, "%s", why);
     else

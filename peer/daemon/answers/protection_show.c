@@ -1,6 +1,5 @@
 /* The method `protection`, and what other methods say about protected guests. */
 #include "peer/daemon/answers/protection.h"
-#include "peer/base/phrases.h"
 
 static void put_since(struct vi_writer *w, vi_time lasting)
 {
@@ -43,9 +42,6 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct prot
     put_hosts(d, w, "silent_witnesses", r->witness, r->n_witnesses, ~r->answering);
     put_hosts(d, w, "standbys", r->standby, r->n_standbys, ~0U);
     put_text_if_any(w, "missing", r->missing);
-    put_flag(w, "under_way",
-             strstr(r->missing, PHRASE_DISKS_COPIED) || strstr(r->missing, PHRASE_MIGRATES) ||
-                 strstr(r->missing, PHRASE_AFTER_MIGRATION));
     vi_close(w);
 }
 

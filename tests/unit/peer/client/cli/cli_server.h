@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/fields.h"
 #include "peer/base/wire.h"
 #include "peer/client/cli/cli.h"
 #include "tests/unit/folder.h"
@@ -69,6 +70,16 @@ static inline void note_params(struct vi_reader *r)
     note("}\n");
 }
 
+/* So the command runs each operation itself, and a test sees all of its calls. */
+static inline void knows_no_operations(const char *method, uint64_t id, struct vi_writer *w)
+{
+    vi_write_array(w, 4);
+    vi_write_uint(w, 1);
+    vi_write_uint(w, id);
+    vi_write_error(w, VI_ENOTFOUND, method);
+    vi_write_nil(w);
+}
+
 static inline void serve(int fd)
 {
     static uint8_t in[65536], reply[65536];
@@ -89,14 +100,19 @@ static inline void serve(int fd)
             note("not a request\n");
         id = vi_read_uint(&r, UINT32_MAX);
         vi_read_cstr(&r, method, sizeof method);
-        note("%s", method);
-        note_params(&r);
+        bool probes = !strcmp(method, "operation.wait");
+        if (probes) {
+            vi_read_skip(&r);
+        } else {
+            note("%s", method);
+            note_params(&r);
+        }
         if (vi_read_end(&r))
             note("malformed\n");
         memmove(in, in + used, have - used);
         have -= used;
         vi_writer_init(&w, reply, sizeof reply);
-        answer(method, id, &w);
+        (probes ? knows_no_operations : answer)(method, id, &w);
         if (w.len == 0)
             return;                              /* hangs up */
         for (size_t at = 0; at < w.len; at += 7) /* in pieces */

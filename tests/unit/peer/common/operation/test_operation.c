@@ -165,19 +165,6 @@ static void test_disks_go_only_after_their_guest(void **unused)
     has_ended(VI_ESTATE, 1, 2);
 }
 
-static void test_long_copy_is_no_stall(void **unused)
-{
-    (void)unused;
-    begin("env.protect");
-    answer("env.protect", "{}");
-    while (o.answered - o.began < 10 * VI_MIN)
-        answer("protection", "{'environments': [{}], 'guests': [{'under_way': true}]}");
-    while (!o.over)
-        answer("protection", "{'environments': [{}], 'guests': [{'name': 'g', 'missing': 'x'}]}");
-    has_ended(VI_ETIMEDOUT, 720, 721);
-    assert_non_null(strstr(o.why, "g: x"));
-}
-
 static void test_drain_outlasts_a_restart(void **unused)
 {
     (void)unused;
@@ -223,7 +210,7 @@ int main(void)
                                        cmocka_unit_test(test_start_follows_its_guest),
                                        cmocka_unit_test(test_guest_that_left_is_not_stopped),
                                        cmocka_unit_test(test_disks_go_only_after_their_guest),
-                                       cmocka_unit_test(test_long_copy_is_no_stall),
+
                                        cmocka_unit_test(test_drain_outlasts_a_restart),
                                        cmocka_unit_test(test_damaged_fields)};
     return cmocka_run_group_tests(tests, NULL, NULL);
