@@ -105,6 +105,8 @@ struct replica {
     vi_time quorum_at; /* when the latest question was asked to which a quorum agreed */
     vi_time open_at;   /* since when a quorum would let this host in; VI_NEVER: it wouldn't */
     vi_time not_before;
+    vi_time unanswered_since; /* by a quorum, while WATCHING; 0: one answers */
+    vi_time grace_until;      /* for the owner to return after an outage */
     vi_time until;
 
     /* replica.c and fencing.c */

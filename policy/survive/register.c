@@ -225,13 +225,36 @@ void register_found(struct survive *s, struct replica *r, const struct survive_e
     propose(s, r, e);
 }
 
+/* If this host was cut off from the witnesses, the owner may have been, too, and still has the
+ * guest's memory. Hosts don't return all at once, so it gets a tenure for that. */
+static void note_outage(struct survive *s, struct replica *r, bool answered)
+{
+    if (!r->unanswered_since)
+        r->unanswered_since = s->now;
+    if (!answered)
+        return;
+
+    if (s->now - r->unanswered_since > HEARD_BEATS * s->beat)
+        r->grace_until = s->now + s->cfg.tenure;
+    r->unanswered_since = 0;
+}
+
+static vi_time claim_at(const struct survive *s, const struct replica *r)
+{
+    bool has_guest = is_owner(r) || migration_has_guest(s, r);
+    vi_time from = has_guest || r->open_at > r->grace_until ? r->open_at : r->grace_until;
+    return from + taker_delay(s, r);
+}
+
 static void judge_peeks(struct survive *s, struct replica *r)
 {
     const struct survive_entry *best = &r->round.entry;
     bool settled = quorum_agrees(r, best, LONG_AGO, has_settled);
+    bool answered = quorum_agrees(r, best, LONG_AGO, NULL);
     struct survive_entry claim;
 
-    if (!quorum_agrees(r, best, LONG_AGO, NULL)) {
+    note_outage(s, r, answered);
+    if (!answered) {
         if (survive_stamp_compare(&r->round.best, &r->note.stamp) > 0)
             register_learn(r, &r->round.best, best); /* it may have other witnesses */
         return;
@@ -253,7 +276,7 @@ static void judge_peeks(struct survive *s, struct replica *r)
     if (r->open_at == VI_NEVER)
         r->open_at = s->now;
     if (may_prepare(s, r) && is_due(s, r->not_before) &&
-        (claims(s, r, &claim) ? is_due(s, r->open_at + taker_delay(s, r))
+        (claims(s, r, &claim) ? is_due(s, claim_at(s, r))
                               : !settled && is_due(s, r->open_at + HEARD_BEATS * s->beat)))
         prepare(s, r);
 }

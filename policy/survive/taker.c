@@ -198,7 +198,7 @@ static bool hear_owner(struct survive *s, struct replica *r, const struct vi_id 
 
     r->owner_heard = s->now;
     r->open_at = VI_NEVER;
-    r->order.until = 0;
+    r->order.until = r->unanswered_since = r->grace_until = 0;
     register_new_round(s, r); /* what the witnesses said before may be older */
     check_incoming(s, r);
     return true;

@@ -140,6 +140,7 @@ SURVIVE = [
     ("the standby outlasts a frozen successor", "policy/survive/successor.c", "next->succession == SUCCESSION_FROZEN && former_holds", "false"),
     ("a migration doesn't wait for the switch", "policy/survive/destination.c", "v == standbys_holder(r)", "v->listed",
      "policy/survive/destination.c", "!successor_is_frozen(r) &&", ""),
+    ("an owner gets no time to return after an outage", "policy/survive/register.c", "note_outage(s, r, answered);", ""),
     ("a silent witness stays a voter", "policy/survive/voters.c",
      "r->quorum_at - v->heard > SILENT_TENURES * s->cfg.tenure", "false"),
 ]

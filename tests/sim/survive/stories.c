@@ -143,6 +143,10 @@ const struct sv_story sv_stories[] = {
     {"no witness is heard when the successor is whole", 4, SV_ANY_ENDING, 0,
      {{SV_AT_POINT, 0, 0}, {SV_IGNORE, 0, 0}, {SV_DRAIN, 1, 60}, {SV_IGNORE, 0, 5}},
      .point = {"survive.standby.invited", "survive.standby.whole"}, .spared = true},
+    {"the switch reboots", 3, SV_KEEPS_MEMORY, 0,
+     .act = {{SV_ISOLATE, SV_ALL, 35}, {SV_REJOIN, 1, 0}, {SV_REJOIN, 2, 8}, {SV_REJOIN, 0, 15}}},
+    {"a host dies while the switch reboots", 3, SV_RESTARTED, SV_ALL,
+     .act = {{SV_ISOLATE, SV_ALL, 35}, {SV_KILL, 0, 0}, {SV_REJOIN, SV_ALL, 20}}},
 };
 // clang-format on
 const unsigned sv_n_stories = sizeof sv_stories / sizeof *sv_stories;
