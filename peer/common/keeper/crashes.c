@@ -16,6 +16,7 @@ void keeper_crashed(struct keeper *k, vi_time now, struct kept_guest *g, uint32_
         return;
 
     /* One that is still starting has crashed before it was seen running. */
+    keeper_new_start(g);
     g->starting = true;
     g->again = now + vi_backoff(g->crashes.n - 1, WAIT_FIRST, WAIT_MOST);
     k->due = now;

@@ -20,6 +20,8 @@ struct keeper {
 /* Writes all of the record but its owner. */
 int keeper_write(struct keeper *k, struct kept_guest *g);
 int keeper_write_owner(struct keeper *k, struct kept_guest *g);
+/* Forgets what was found out for an earlier start. */
+void keeper_new_start(struct kept_guest *g);
 void keeper_fault(const struct keeper *k, const char *name);
 void keeper_say(struct kept_guest *g, const char *why);
 

@@ -34,6 +34,16 @@ void keeper_say(struct kept_guest *g, const char *why)
     snprintf(g->why, sizeof g->why, "%s", why);
 }
 
+void keeper_new_start(struct kept_guest *g)
+{
+    if (g->starting)
+        return;
+
+    g->starts++;
+    g->cleared = false;
+    g->alone = 0;
+}
+
 /* ---- reading ---- */
 
 struct kept_guest *keeper_next(const struct keeper *k, unsigned *pos)
@@ -178,6 +188,7 @@ static void replace(struct keeper *k, struct kept_guest *g, const struct guest_r
     g->watch = (struct guest_watch){.describing = g->watch.describing};
     g->crashes = (struct guest_crashes){0};
     g->starting = g->wiped = g->ordered = false;
+    keeper_new_start(g);
     g->again = 0;
     g->why[0] = g->stays[0] = '\0';
     k->due = 0;
@@ -397,6 +408,7 @@ int keeper_order_start(struct keeper *k, struct kept_guest *g)
 
     g->is.want = WANT_RUN;
     g->is.boot = (struct vi_id){0}; /* so the next process goes on with it */
+    keeper_new_start(g);
     g->starting = g->ordered = true;
     g->why[0] = '\0';
     g->again = k->due = 0;
@@ -420,6 +432,7 @@ void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
         return;
 
     g->is.want = want;
+    keeper_new_start(g);
     g->starting = want == WANT_RUN && (must_start || g->starting);
     g->why[0] = '\0';
     g->again = k->due = 0;

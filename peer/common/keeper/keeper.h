@@ -83,6 +83,8 @@ struct keeper_effect {
 struct kept_guest {
     struct guest_record is;
     bool starting;
+    unsigned starts; /* grows with each start: what other hosts said before doesn't count for it */
+    bool cleared;    /* while starting: no other host has it, and they aren't asked again */
     char why[GUEST_WHY]; /* it isn't as it should be; "": nothing is wrong */
 
     /* For peer/daemon/guests/migrated.c, and zero when the guest comes. */

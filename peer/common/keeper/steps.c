@@ -155,6 +155,7 @@ static bool may_run(const struct step *s)
         f.writers = h->writers(h->arg, &s->g->is, why, sizeof why);
 
     verdict = may_run_here(&f);
+    s->g->cleared = verdict == RUN_YES || verdict == RUN_ASK_WRITERS;
     if (verdict != RUN_ASK_WRITERS)
         s->g->alone = 0;
     if (verdict == RUN_ELSEWHERE)
@@ -319,6 +320,7 @@ static void not_created(struct keeper *k, vi_time now, struct kept_guest *g, int
 {
     struct guest_view v;
     keeper_view(k, &g->is.uuid, &v);
+    g->cleared = false;
     /* A request from before this process was restarted has made it. */
     if (is_made(g) && v.known && v.here)
         g->again = now + AGAIN;
@@ -348,6 +350,7 @@ void keeper_done(struct keeper *k, vi_time now, const struct vi_id *guest, enum 
         if (op == KEEPER_OP_CREATE)
             not_created(k, now, g, err);
     } else if (op == KEEPER_OP_CREATE) {
+        g->again = now;
         keeper_fault(k, "envmake.guest.made");
     } else if (op == KEEPER_OP_WIPE) {
         g->wiped = true;

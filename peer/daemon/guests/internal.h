@@ -19,6 +19,8 @@ struct whose_wanted {
     struct vi_id named;       /* whose_question */
     enum whose_state state;
     vi_time since, asked; /* asked: when somebody wanted to know it last */
+    vi_time as_of;        /* the oldest list among this round's answers; 0: they don't count */
+    unsigned start;       /* kept_guest.starts */
     unsigned
         proofs; /* how often this host still asks for its own word that it gave the guest away */
     vi_time next;

@@ -4,7 +4,8 @@
  * A host whose state was restored from an old backup believes that it still has guests that have
  * migrated away since, and while a host is off, somebody may start its guests elsewhere. Two would
  * run with one disk's history. So before a guest is started again that ran on this host, all
- * members are asked whether they have it. */
+ * members are asked whether they have it. They are asked again until each answers from a list of
+ * guests that is younger than the first question. */
 #include "peer/daemon/guests/internal.h"
 
 #include <stdio.h>
@@ -14,6 +15,9 @@
 #include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/daemon/handover/handover.h"
+#include "peer/daemon/host/witness.h"
+
+static struct whose_wanted *wanted_of(struct daemon *d, const struct vi_id *guest, bool make);
 
 /* ---- answering ---- */
 
@@ -56,6 +60,22 @@ static bool is_kept(const struct daemon *d, const struct vi_id *guest, struct wh
     return name != NULL;
 }
 
+/* The asker is about to start a guest that this host keeps, too. Either it is too late for this
+ * host to give way, or it must ask again: the other may have said no a moment ago. */
+static enum whose_state contest(struct daemon *d, const struct vi_id *guest)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
+    struct whose_wanted *w = wanted_of(d, guest, false);
+    if (g && g->starting && g->cleared)
+        return WHOSE_RESTS;
+
+    if (w && w->state == WHOSE_NONE) {
+        w->known = false;
+        w->as_of = 0;
+    }
+    return WHOSE_KEPT;
+}
+
 /* Is it the guest itself, and not a copy that is paused because another host has the guest? */
 static bool is_original(const struct daemon *d, const struct hv_guest *g)
 {
@@ -86,7 +106,7 @@ static void find(struct daemon *d, const struct vi_id *from, const struct whose_
         out->state = WHOSE_GIVEN;
         out->to = o->host;
     } else if (!g && is_kept(d, &q->guest[i].uuid, out))
-        out->state = WHOSE_KEPT;
+        out->state = q->here == WHOSE_NOT_HERE ? contest(d, &out->uuid) : WHOSE_KEPT;
 }
 
 /* After a power cut all hosts ask at once, and the agent has more to do than to list guests. */
@@ -97,10 +117,12 @@ int guests_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body
 {
     struct whose_question q;
     struct whose_answer a = {0};
-    vi_time age = daemon_now() - host_guests(d)->at;
+    vi_time age = daemon_now() - host_guests(d)->asked;
     if (decode_as(whose_question, &q, body, len))
         return VI_EPROTO;
-    if (!host_hypervisor_there(d) || !host_recovered(d) || !host_guests(d)->known)
+    if (host_witness_only(d))
+        age = 0;
+    else if (host_guests_unknown(d) || !host_recovered(d))
         return VI_EAGAIN; /* this host doesn't know its guests yet */
     a.age_ms = (uint32_t)(age / VI_MSEC < UINT32_MAX ? age / VI_MSEC + 1 : UINT32_MAX);
     for (a.n = 0; a.n < q.n; a.n++)
@@ -113,6 +135,7 @@ int guests_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body
 /* ---- asking ---- */
 
 #define ROUND_AGAIN (500 * VI_MSEC) /* after a host that didn't know its guests yet */
+#define STALE_AGAIN (200 * VI_MSEC) /* after one whose list was too old */
 /* After that the guest is started, whoever didn't answer: the other hosts may be gone for good. */
 #define WAIT_MOST (30 * VI_SEC)
 /* Hosts that answer but disagree about the time aren't gone, and NTP gets this long to mend it. */
@@ -155,8 +178,10 @@ enum run_elsewhere guests_ask_elsewhere(void *arg, const struct guest_record *g,
     if (!w)
         return ELSEWHERE_UNKNOWN;
 
-    if (w->proofs) /* the guest is to be started once more */
-        *w = (struct whose_wanted){.used = true, .guest = g->uuid, .since = daemon_now()};
+    unsigned start = keeper_find(d->keeper, &g->uuid)->starts;
+    if (w->proofs || w->start != start) /* the guest is to be started once more */
+        *w = (struct whose_wanted){
+            .used = true, .guest = g->uuid, .since = daemon_now(), .start = start};
     if (g->origin == ORIGIN_MIGRATED)
         w->named = whose_named(&g->env, g->name);
     w->asked = daemon_now();
@@ -215,11 +240,11 @@ static void end_gathering(struct daemon *d)
         struct whose_wanted *w = wanted_of(d, &r->guest[i], false);
         if (!w)
             continue;
-        w->known =
-            !(w->state == WHOSE_NONE ? r->unsure : w->old) || daemon_now() - w->since > WAIT_MOST;
+        bool in_doubt = w->state == WHOSE_NONE ? r->unsure || w->as_of < w->since : w->old;
+        w->known = !in_doubt || daemon_now() - w->since > WAIT_MOST;
         again |= !w->known;
     }
-    d->guests->next_round = again ? daemon_now() + ROUND_AGAIN : 0;
+    d->guests->next_round = again ? daemon_now() + (r->unsure ? ROUND_AGAIN : STALE_AGAIN) : 0;
     memset(r, 0, sizeof *r);
 }
 
@@ -229,9 +254,11 @@ static void end_gathering(struct daemon *d)
 static void note(struct daemon *d, const struct asked *q, const struct whose_found *f,
                  uint32_t age_ms, struct whose_wanted *w)
 {
-    bool old = f->state == WHOSE_RESTS ||
-               (f->state == WHOSE_RUNS && q->at - (vi_time)age_ms * VI_MSEC < w->since);
+    vi_time as_of = q->at - (vi_time)age_ms * VI_MSEC;
+    bool old = f->state == WHOSE_RESTS || (f->state == WHOSE_RUNS && as_of < w->since);
     bool has = vi_id_equal(&f->uuid, &w->guest) ? has_it(d, &q->peer, f) : f->state == WHOSE_RUNS;
+    if (as_of < w->as_of)
+        w->as_of = as_of;
     if (!has || (w->state != WHOSE_NONE && !w->old))
         return;
     w->state = f->state;
@@ -413,6 +440,7 @@ void guests_whose_turn(struct daemon *d, vi_time now)
         if (!w->used || w->known)
             continue;
         w->state = WHOSE_NONE;
+        w->as_of = daemon_now();
         r->guest[r->n_guests++] = w->guest;
     }
     if (!r->n_guests)

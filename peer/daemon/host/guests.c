@@ -84,7 +84,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     pin_those_with_many_disks(d);
     d->host->guests.known = true;
     d->host->guests.at = daemon_now();
-    d->host->guests_of = d->host->look;
+    d->host->guests.asked = d->host->look;
     d->host->changes_listed = d->host->changes_asked;
     host_reboots_listed(d);
     d->host->hooks->listed(d);
@@ -174,6 +174,7 @@ static void on_hv_event(void *arg, const struct hv_event *ev)
     default: break; /* the new list shows what has changed */
     }
     host_look_again(d);
+    d->host->last_event = d->host->changes;
 }
 
 static void on_lost(void *arg, const char *why)
@@ -293,10 +294,15 @@ bool host_guests_are_current(const struct daemon *d)
     return d->host->guests.known && host_guests_show(d, d->host->last_operation);
 }
 
+bool host_guests_are_behind(const struct daemon *d)
+{
+    return !host_guests_show(d, d->host->last_event);
+}
+
 vi_time host_figures_of(const struct daemon *d)
 {
     const struct host *h = d->host;
-    return h->guests_of < h->machine_of ? h->guests_of : h->machine_of;
+    return h->guests.asked < h->machine_of ? h->guests.asked : h->machine_of;
 }
 
 struct hypervisor *host_hypervisor(const struct daemon *d)

@@ -18,8 +18,9 @@
 
 /* The hypervisor's latest list of guests. */
 struct host_guests {
-    bool known; /* a list has come since this process began */
-    vi_time at; /* when the list came */
+    bool known;    /* a list has come since this process began */
+    vi_time at;    /* when the list came */
+    vi_time asked; /* when it was asked for: it may lack whatever happened since */
     unsigned n;
     struct hv_guest guest[HV_GUESTS_MAX];
 };
@@ -124,6 +125,8 @@ uint64_t host_guests_changed(struct daemon *d);
 bool host_guests_show(const struct daemon *d, uint64_t change);
 /* Does it show all changes that host_guests_changed() has numbered? */
 bool host_guests_are_current(const struct daemon *d);
+/* Has the hypervisor told of a change that the list may lack? */
+bool host_guests_are_behind(const struct daemon *d);
 /* The figures of guests and machine are of this time or later. */
 vi_time host_figures_of(const struct daemon *d);
 /* Pauses a guest that must not run here. */

@@ -33,10 +33,11 @@ struct host {
     uint64_t changes_asked;  /* the latest that the list on its way will show */
     uint64_t changes_listed; /* the latest that the present list shows */
     uint64_t last_operation; /* the latest that came from host_guests_changed() */
+    uint64_t last_event;     /* the latest of which the hypervisor has told */
     STAILQ_HEAD(, waiting_call) waiting;
     unsigned slow_lists; /* in a row */
     /* When the latest look at guests and machine was begun, and of which look the figures are. */
-    vi_time look, guests_of, machine_of;
+    vi_time look, machine_of;
     unsigned machine_asked; /* answers that are on their way */
     struct host_disks *disks;
     struct host_copy copies[HOST_COPIES];

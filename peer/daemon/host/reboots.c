@@ -52,7 +52,7 @@ void host_reboots_listed(struct daemon *d)
     for (unsigned i = h->n_reboots; i-- > 0;) {
         const struct host_reboot *r = &h->reboots[i];
         const struct hv_guest *g = domain_of(d, r);
-        if ((g && g->state == HV_RUNNING && h->guests_of > r->since) ||
+        if ((g && g->state == HV_RUNNING && h->guests.asked > r->since) ||
             daemon_now() - r->since > BACK_WITHIN + (vi_time)(r->kb / KB_A_SECOND) * VI_SEC)
             h->reboots[i] = h->reboots[--h->n_reboots];
     }

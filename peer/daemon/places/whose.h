@@ -25,7 +25,7 @@ struct whose_question {
 enum whose_state {
     WHOSE_NONE, /* the host has no such guest */
     WHOSE_RUNS,
-    WHOSE_RESTS, /* it is there, but paused, suspended or shut down */
+    WHOSE_RESTS, /* it is there, but being built, paused, suspended or shut down */
     WHOSE_KEPT,  /* it will be started there */
     WHOSE_GIVEN, /* it has migrated to the host `to` */
     WHOSE_STATES

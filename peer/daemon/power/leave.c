@@ -234,7 +234,7 @@ static bool any_is_being_removed(const struct daemon *d, vi_time now)
 static bool is_clear(const struct daemon *d, unsigned here)
 {
     return !here && host_hypervisor_there(d) && host_recovered(d) && host_guests(d)->known &&
-           host_guests(d)->at > d->power->time.since && !any_migrates(d);
+           host_guests(d)->asked > d->power->time.since && !any_migrates(d);
 }
 
 void power_do_leave(struct daemon *d, struct rpc_call *call)

@@ -176,7 +176,7 @@ int shared_writers_answer(struct daemon *d, const struct vi_id *from, const uint
         if (is_rival(disk, g->name, &rival))
             return encode_as(shared_rival, &rival, out, CALL_BODY_MAX);
     }
-    return waits ? CALL_LATER : 0;
+    return waits || host_guests_are_behind(d) ? CALL_LATER : 0;
 }
 
 void shared_free(struct daemon *d)
