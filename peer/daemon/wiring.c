@@ -198,6 +198,7 @@ static void guests_change(struct daemon *d, const struct hv_guest *now, unsigned
 /* host/ has the new list now. envs/ counts the guests before the switch uses the numbers. */
 static void guests_listed(struct daemon *d)
 {
+    keeper_listed(d->keeper);
     envs_count_guests(d);
     envs_measure_unmanaged(d);
     ethernet_guests(d);

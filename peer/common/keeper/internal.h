@@ -11,6 +11,7 @@ struct keeper {
     struct vi_id self, boot;
     struct keeper_hooks hooks;
     bool booted;
+    bool working;    /* some guest waits for its next step */
     vi_time due;     /* of the next tick */
     unsigned places; /* no later place of `guest` was ever used */
     VI_QUEUE(struct keeper_effect, KEEPER_EFFECTS) effects;
@@ -23,6 +24,6 @@ int keeper_write_owner(struct keeper *k, struct kept_guest *g);
 /* Forgets what was found out for an earlier start. */
 void keeper_new_start(struct kept_guest *g);
 void keeper_fault(const struct keeper *k, const char *name);
-void keeper_say(struct kept_guest *g, const char *why);
+void keeper_say(struct kept_guest *g, enum guest_reason reason, const char *why);
 
 #endif

@@ -29,8 +29,9 @@ void keeper_fault(const struct keeper *k, const char *name)
         k->hooks.fault(k->hooks.arg, name);
 }
 
-void keeper_say(struct kept_guest *g, const char *why)
+void keeper_say(struct kept_guest *g, enum guest_reason reason, const char *why)
 {
+    g->reason = reason;
     snprintf(g->why, sizeof g->why, "%s", why);
 }
 
@@ -42,6 +43,8 @@ void keeper_new_start(struct kept_guest *g)
     g->starts++;
     g->cleared = false;
     g->alone = 0;
+    if (!keeper_fails_over(g))
+        g->failover = FAILOVER_NONE;
 }
 
 /* ---- reading ---- */
@@ -89,8 +92,14 @@ bool keeper_means_to_run(const struct keeper *k, const struct kept_guest *g)
 {
     if (g->is.origin == ORIGIN_MADE)
         return g->is.want == WANT_RUN;
-    return g->starting && (g->ordered || g->crashes.n || k->hooks.restarts(k->hooks.arg)) &&
+    return g->starting &&
+           (g->ordered || g->failover || g->crashes.n || k->hooks.restarts(k->hooks.arg)) &&
            keeper_owns(k, &g->is.uuid);
+}
+
+bool keeper_fails_over(const struct kept_guest *g)
+{
+    return g->failover == FAILOVER_BUILDS || g->failover == FAILOVER_BUILT;
 }
 
 void keeper_view(const struct keeper *k, const struct vi_id *guest, struct guest_view *out)
@@ -190,7 +199,9 @@ static void replace(struct keeper *k, struct kept_guest *g, const struct guest_r
     g->starting = g->wiped = g->ordered = false;
     keeper_new_start(g);
     g->again = 0;
-    g->why[0] = g->stays[0] = '\0';
+    g->failover = FAILOVER_NONE;
+    g->stays[0] = '\0';
+    keeper_say(g, REASON_NONE, "");
     k->due = 0;
 }
 
@@ -388,7 +399,7 @@ int keeper_seen_running(struct keeper *k, struct kept_guest *g)
         g->is.want = WANT_RUN;
     g->is.boot = k->boot;
     g->is.begun = g->starting = g->ordered = false;
-    g->why[0] = '\0';
+    keeper_say(g, REASON_NONE, "");
     return write_or_undo(k, g, &before);
 }
 
@@ -410,9 +421,17 @@ int keeper_order_start(struct keeper *k, struct kept_guest *g)
     g->is.boot = (struct vi_id){0}; /* so the next process goes on with it */
     keeper_new_start(g);
     g->starting = g->ordered = true;
-    g->why[0] = '\0';
+    keeper_say(g, REASON_NONE, "");
     g->again = k->due = 0;
     return write_or_undo(k, g, &before);
+}
+
+void keeper_fail_over(struct keeper *k, struct kept_guest *g)
+{
+    g->failover = FAILOVER_BUILDS;
+    g->starting = g->is.want == WANT_RUN;
+    g->cleared = true;
+    g->again = k->due = 0;
 }
 
 int keeper_start_later(struct keeper *k, struct kept_guest *g)
@@ -434,10 +453,10 @@ void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
     g->is.want = want;
     keeper_new_start(g);
     g->starting = want == WANT_RUN && (must_start || g->starting);
-    g->why[0] = '\0';
+    keeper_say(g, REASON_NONE, "");
     g->again = k->due = 0;
     if (write_or_undo(k, g, &before))
-        keeper_say(g, "its record can't be written to the host's disk");
+        keeper_say(g, REASON_FAILED, "its record can't be written to the host's disk");
     else
         keeper_fault(k, "envmake.guest.set");
 }

@@ -9,17 +9,23 @@
 #include "peer/common/keeper/may_run.h"
 #include "peer/common/keeper/record.h"
 #include "peer/common/keeper/settings.h"
+#include "peer/common/keeper/status.h"
 
 /* Records. Beyond that, the guest that went to another host longest ago is forgotten. */
 #define KEEPER_GUESTS 1664
 #define KEEPER_MADE   1024 /* guests that Violin made, on one host */
 
-/* A guest in the hypervisor's list. */
-struct guest_view {
-    bool known; /* the list is up to date; else the next five say nothing */
-    bool here, running, paused, incoming;
-    uint32_t domid;
-    bool migrating; /* or its migration is undecided */
+/* A guest that has had no domain for so long was ended or saved by its owner, and doesn't reboot.
+ */
+#define KEEPER_GONE_FOR_GOOD (10 * VI_SEC)
+
+/* How far the start of a guest is whose host has died. */
+enum keeper_failover {
+    FAILOVER_NONE,
+    FAILOVER_BUILDS,
+    FAILOVER_BUILT, /* its domain is there, and paused until the next list */
+    FAILOVER_DONE,
+    FAILOVER_FAILED /* see its `why` */
 };
 
 /* Who else has a guest. */
@@ -85,6 +91,8 @@ struct kept_guest {
     bool starting;
     unsigned starts; /* grows with each start: what other hosts said before doesn't count for it */
     bool cleared;    /* while starting: no other host has it, and they aren't asked again */
+    enum keeper_failover failover;
+    enum guest_reason reason;
     char why[GUEST_WHY]; /* it isn't as it should be; "": nothing is wrong */
 
     /* For peer/daemon/guests/migrated.c, and zero when the guest comes. */
@@ -144,6 +152,7 @@ unsigned keeper_count_made(const struct keeper *k, const struct vi_id *env);
 bool keeper_owns(const struct keeper *k, const struct vi_id *guest);
 /* Does this host mean to run it, though it may not be in the hypervisor's list now? */
 bool keeper_means_to_run(const struct keeper *k, const struct kept_guest *g);
+bool keeper_fails_over(const struct kept_guest *g);
 void keeper_view(const struct keeper *k, const struct vi_id *guest, struct guest_view *out);
 
 /* ---- keeper.c: changing records. Each returns 0 or a vi_err. wall: the wall clock. ---- */
@@ -173,6 +182,8 @@ int keeper_off(struct keeper *k, struct kept_guest *g);
 /* An operator wants a migrated guest to run. If that fails it is off again, and `why` has the
  * reason. VI_EINVAL: it has no description. */
 int keeper_order_start(struct keeper *k, struct kept_guest *g);
+/* Makes one attempt to start a guest that the witnesses have given to this host. */
+void keeper_fail_over(struct keeper *k, struct kept_guest *g);
 /* It is about to be powered off, and is started when this process starts again: even if the host
  * isn't rebooted after all. */
 int keeper_start_later(struct keeper *k, struct kept_guest *g);
@@ -190,6 +201,8 @@ void keeper_look_at_crashes(struct keeper *k, vi_time now, struct kept_guest *g)
 /* ---- steps.c: starting, stopping and removing ---- */
 
 void keeper_tick(struct keeper *k, vi_time now, vi_time wall);
+/* The hypervisor has given a new list. */
+void keeper_listed(struct keeper *k);
 vi_time keeper_deadline(const struct keeper *k);
 /* Returns the oldest effect that wasn't taken yet, or NULL. It is valid until the next call. */
 const struct keeper_effect *keeper_effect(struct keeper *k);

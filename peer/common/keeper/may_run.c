@@ -39,21 +39,33 @@ enum run_verdict may_run_here(const struct run_facts *f)
     return f->elsewhere == ELSEWHERE_YES ? RUN_ELSEWHERE : by_writers(f);
 }
 
+static const struct {
+    enum guest_reason reason;
+    const char *text;
+} verdicts[] = {
+    [RUN_YES] = {REASON_NONE, ""},
+    [RUN_NOT_OWNED] = {REASON_ELSEWHERE, "it belongs to another host"},
+    [RUN_MIGRATING] = {REASON_UNDECIDED,
+                       "its migration to another host isn't decided: see `violin handover list`"},
+    [RUN_HOST_SHUTS_DOWN] = {REASON_HOST_SHUTDOWN, "this host shuts down"},
+    [RUN_HOST_IS_COPY] = {REASON_DUPLICATE,
+                          "this host is a copy, and the guest belongs to the original"},
+    [RUN_NO_NETWORK] = {REASON_NO_NETWORK,
+                        "its environment has no bridge on this host yet; if that was removed, "
+                        "see `violin guest file --here`"},
+    [RUN_NO_LEASE] = {REASON_NO_QUORUM, "its witnesses don't let it run here yet"},
+    [RUN_ASK_OTHERS] = {REASON_ASKING_HOSTS, "the other hosts are asked whether they have it"},
+    [RUN_ELSEWHERE] = {REASON_ELSEWHERE, "another host has it"},
+    [RUN_ASK_WRITERS] = {REASON_ASKING_HOSTS, "the other hosts are asked who has its shared disks"},
+    [RUN_HOST_SILENT] = {REASON_HOST_SILENT, "a host doesn't answer, and may use its shared disk"},
+    [RUN_OTHER_WRITER] = {REASON_DISK_IN_USE, "another guest has its shared disk"}};
+
 const char *run_verdict_text(enum run_verdict v)
 {
-    static const char *const texts[] = {
-        [RUN_YES] = "",
-        [RUN_NOT_OWNED] = "it belongs to another host",
-        [RUN_MIGRATING] = "its migration to another host isn't decided: see `violin handover list`",
-        [RUN_HOST_SHUTS_DOWN] = "this host shuts down",
-        [RUN_HOST_IS_COPY] = "this host is a copy, and the guest belongs to the original",
-        [RUN_NO_NETWORK] = "its environment has no bridge on this host yet; if that was removed, "
-                           "see `violin guest file --here`",
-        [RUN_NO_LEASE] = "its witnesses don't let it run here yet",
-        [RUN_ASK_OTHERS] = "the other hosts are asked whether they have it",
-        [RUN_ELSEWHERE] = "another host has it",
-        [RUN_ASK_WRITERS] = "the other hosts are asked who has its shared disks",
-        [RUN_HOST_SILENT] = "a host doesn't answer, and may use its shared disk",
-        [RUN_OTHER_WRITER] = "another guest has its shared disk"};
-    return texts[v];
+    return verdicts[v].text;
+}
+
+enum guest_reason run_verdict_reason(enum run_verdict v)
+{
+    return verdicts[v].reason;
 }

@@ -5,7 +5,7 @@
 #ifndef PEER_KEEPER_MAY_RUN_H
 #define PEER_KEEPER_MAY_RUN_H
 
-#include <stdbool.h>
+#include "peer/common/keeper/status.h"
 
 enum run_elsewhere { ELSEWHERE_UNKNOWN, ELSEWHERE_NO, ELSEWHERE_YES };
 /* Who else has a shared disk of the guest, while one of the two writes to it? */
@@ -47,5 +47,6 @@ enum run_verdict {
 enum run_verdict may_run_here(const struct run_facts *f);
 /* For people, about "it"; "" for RUN_YES. */
 const char *run_verdict_text(enum run_verdict v);
+enum guest_reason run_verdict_reason(enum run_verdict v);
 
 #endif

@@ -14,6 +14,7 @@
 #define SILENT_AGAIN  (2 * VI_SEC)    /* the same, after a host was silent */
 #define ALONE_MOST    (10 * VI_SEC)   /* then the others are asked for the guest itself again */
 #define ASKED_TO_STOP (20 * VI_SEC)   /* then the guest is asked to power off again */
+#define LIST_LOST     (60 * VI_SEC)   /* without a list for so long, a failover has failed */
 /* While something is under way, only the hypervisor's list shows how far it is. */
 #define BUSY_EVERY  (250 * VI_MSEC)
 #define QUIET_EVERY (5 * VI_SEC)
@@ -78,10 +79,11 @@ static bool is_made(const struct kept_guest *g)
 }
 
 /* If nobody waits for a migrated guest with a command, only its failures are said. */
-static void wait_because(const struct step *s, const char *why)
+static void wait_because(const struct step *s, enum guest_reason reason, const char *why)
 {
+    s->g->reason = reason;
     if (is_made(s->g) || s->g->ordered)
-        keeper_say(s->g, why);
+        keeper_say(s->g, reason, why);
     s->g->again = s->now + ASK_AGAIN;
 }
 
@@ -120,7 +122,7 @@ static void leave_to_other(const struct step *s, const struct guest_found *other
 /* It isn't started when the other guest ends, because that one may only reboot. */
 static void refuse_for_disk(const struct step *s, enum run_verdict verdict, const char *why)
 {
-    keeper_say(s->g, why);
+    keeper_say(s->g, run_verdict_reason(verdict), why);
     s->g->again = s->now + SILENT_AGAIN;
     if (verdict != RUN_OTHER_WRITER || is_made(s->g))
         return;
@@ -155,6 +157,7 @@ static bool may_run(const struct step *s)
         f.writers = h->writers(h->arg, &s->g->is, why, sizeof why);
 
     verdict = may_run_here(&f);
+    s->g->reason = run_verdict_reason(verdict);
     s->g->cleared = verdict == RUN_YES || verdict == RUN_ASK_WRITERS;
     if (verdict != RUN_ASK_WRITERS)
         s->g->alone = 0;
@@ -163,7 +166,7 @@ static bool may_run(const struct step *s)
     else if (verdict == RUN_HOST_SILENT || verdict == RUN_OTHER_WRITER)
         refuse_for_disk(s, verdict, why);
     else if (verdict != RUN_YES)
-        wait_because(s, run_verdict_text(verdict));
+        wait_because(s, s->g->reason, run_verdict_text(verdict));
 
     /* It shall not start by surprise, long after the order. */
     if (s->g->ordered && !s->view.here &&
@@ -211,7 +214,7 @@ static void start(const struct step *s)
     struct hv_description unused;
     if (v->running) {
         runs(s);
-    } else if (v->incoming || !keeper_means_to_run(s->k, s->g)) {
+    } else if (v->incoming || v->suspended || !keeper_means_to_run(s->k, s->g)) {
         s->g->again = s->now + AGAIN;
     } else if (!v->here && !guest_described(&s->g->is, &unused)) {
         (void)keeper_forget(s->k, s->g); /* xendomains may start it */
@@ -222,10 +225,67 @@ static void start(const struct step *s)
         if (may_run(s))
             operate(s, KEEPER_OP_RUN);
     } else if (v->paused) {
-        wait_because(s, "somebody else is restoring it on this host, or keeps it paused");
+        wait_because(s, REASON_PAUSED,
+                     "somebody else is restoring it on this host, or keeps it paused");
     } else if (is_made(s->g)) { /* it has shut down and Xen preserves it, so it is made anew */
         operate(s, KEEPER_OP_DESTROY);
     }
+}
+
+/* ---- failover ---- */
+
+static void failover_failed(struct kept_guest *g, vi_time now, const char *why)
+{
+    g->failover = FAILOVER_FAILED;
+    g->again = now + AGAIN_LATE;
+    keeper_say(g, REASON_FAILED, why);
+}
+
+/* The other hosts were asked for its shared disks before it became this host's. */
+static enum run_verdict may_fail_over(const struct step *s)
+{
+    if (s->view.migrating)
+        return RUN_MIGRATING;
+    if (!keeper_owns(s->k, &s->g->is.uuid))
+        return RUN_NOT_OWNED;
+    return may_run_here(&(struct run_facts){.takeover = true, .leased = !s->view.fenced});
+}
+
+static void fail_over(const struct step *s)
+{
+    const struct guest_view *v = &s->view;
+    struct kept_guest *g = s->g;
+    enum run_verdict verdict = may_fail_over(s);
+    if (!v->known) {
+        if (v->unreachable || v->age > LIST_LOST)
+            failover_failed(g, s->now, "this host's hypervisor can't be reached");
+        return;
+    }
+
+    if (v->running)
+        g->failover = FAILOVER_DONE;
+    else if (verdict != RUN_YES)
+        failover_failed(g, s->now, run_verdict_text(verdict));
+    else if (g->failover == FAILOVER_BUILT && v->paused)
+        operate(s, KEEPER_OP_RUN);
+    else if (g->failover == FAILOVER_BUILT)
+        failover_failed(g, s->now, "its domain has ended before it ran");
+    else if (v->here) /* it may be half made, or hold memory that is older than the disks */
+        operate(s, KEEPER_OP_DESTROY);
+    else
+        operate(s, KEEPER_OP_CREATE);
+}
+
+static void failover_step_done(struct kept_guest *g, vi_time now, enum keeper_op op, int err,
+                               const char *why)
+{
+    g->again = now;
+    if (err)
+        failover_failed(g, now, why);
+    else if (op == KEEPER_OP_CREATE)
+        g->failover = FAILOVER_BUILT;
+    else if (op == KEEPER_OP_RUN)
+        g->failover = FAILOVER_DONE;
 }
 
 /* ---- stopping and removing ---- */
@@ -236,7 +296,8 @@ static void stop(const struct step *s)
         operate(s, KEEPER_OP_SHUTDOWN);
         s->g->again = s->now + ASKED_TO_STOP;
     } else if (s->view.paused) {
-        keeper_say(s->g, "it is paused, so it can't power off; use `xl unpause` first");
+        keeper_say(s->g, REASON_PAUSED,
+                   "it is paused, so it can't power off; use `xl unpause` first");
     } else if (s->view.here) {
         operate(s, KEEPER_OP_DESTROY);
     }
@@ -247,7 +308,7 @@ static void forgetting_ended(const struct step *s, int err)
     if (!err)
         return;
     s->g->again = s->now + AGAIN_LATE;
-    keeper_say(s->g, "its record can't be removed from the disk");
+    keeper_say(s->g, REASON_FAILED, "its record can't be removed from the disk");
 }
 
 /* The guest is gone for good: removes its disks, and then its record. */
@@ -264,8 +325,13 @@ static void step(const struct step *s)
     struct kept_guest *g = s->g;
     const struct keeper_hooks *h = &s->k->hooks;
     bool here = s->view.here;
+    if (keeper_fails_over(g)) {
+        fail_over(s);
+        return;
+    }
+
     if (s->view.migrating && g->starting)
-        wait_because(s, run_verdict_text(RUN_MIGRATING));
+        wait_because(s, REASON_UNDECIDED, run_verdict_text(RUN_MIGRATING));
     if (s->view.migrating || !s->view.known)
         return;
 
@@ -309,6 +375,13 @@ void keeper_tick(struct keeper *k, vi_time now, vi_time wall)
             due = now + QUIET_EVERY;
     }
     k->due = due;
+    k->working = due == now + BUSY_EVERY;
+}
+
+void keeper_listed(struct keeper *k)
+{
+    if (k->working)
+        k->due = 0;
 }
 
 vi_time keeper_deadline(const struct keeper *k)
@@ -344,8 +417,10 @@ void keeper_done(struct keeper *k, vi_time now, const struct vi_id *guest, enum 
     if (g->is.want == WANT_NOTHING)
         return;
 
-    if (err) {
-        keeper_say(g, why);
+    if (keeper_fails_over(g)) {
+        failover_step_done(g, now, op, err, why);
+    } else if (err) {
+        keeper_say(g, REASON_FAILED, why);
         g->again = now + (op == KEEPER_OP_WIPE || err == VI_EAGAIN ? AGAIN : AGAIN_LATE);
         if (op == KEEPER_OP_CREATE)
             not_created(k, now, g, err);

@@ -114,7 +114,7 @@ static void explain_guest(struct daemon *d, struct rpc_call *call, const struct 
     put_uuid(w, "uuid", &g->uuid);
     if (e)
         put_text(w, "environment", e->def.name);
-    put_text(w, "state", hv_state_name(g->state));
+    host_put_state(d, w, &g->uuid, AS_GUEST_SHOW);
     write_numbers(d, w, g);
     if (e && g->movable)
         answers_write_pace(d, w, g, NULL);

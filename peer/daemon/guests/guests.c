@@ -70,7 +70,7 @@ int guests_open(struct daemon *d, char *why, size_t cap)
     const struct keeper_hooks hooks = {.arg = d,
                                        .save = save,
                                        .forget = forget,
-                                       .view = provision_view,
+                                       .view = host_view,
                                        .facts = facts,
                                        .elsewhere = guests_ask_elsewhere,
                                        .writers = writers,
@@ -162,7 +162,7 @@ static void warn(struct daemon *d)
         if (guest_has_namesake(&g->is, wall) && (!last || g->is.moved_at > last->is.moved_at))
             last = g;
         if (!failed && g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_RUN && !g->ordered &&
-            !g->crashes.down && g->why[0])
+            !g->crashes.down && !g->failover && g->why[0])
             failed = g;
     }
 

@@ -28,8 +28,10 @@ void guests_host_shuts_down(struct daemon *d);
 
 /* Completes a guest's description for its next host: by what was set, and what it was made from. */
 void guests_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out);
-/* It has come by a migration, or a takeover. */
+/* It has come by a migration. */
 void guests_arrived(struct daemon *d, const struct handover_guest *offered);
+/* Its host has died: the keeper keeps and starts it. False: there is no room for its record. */
+bool guests_fail_over(struct daemon *d, const struct handover_guest *g);
 /* Its migration was given up. */
 void guests_stayed(struct daemon *d, const struct handover_guest *offered);
 /* For handover_hooks.store. */
@@ -44,10 +46,6 @@ void guests_disowned(struct daemon *d, const struct vi_id *guest);
 
 /* Has this host a record of it, and no domain? */
 bool guests_is_unlisted(const struct daemon *d, const struct kept_guest *g);
-/* Is it also certain that it neither reboots nor is being started? */
-bool guests_is_off(const struct daemon *d, const struct kept_guest *g);
-/* What commands show for a guest without a domain: "starting" or "off". */
-const char *guests_unlisted_state(const struct daemon *d, const struct kept_guest *g);
 
 /* ---- crashes.c ---- */
 

@@ -63,8 +63,6 @@ struct guests {
 void guests_look(struct daemon *d, vi_time now);
 /* Is it kept here, though it is in no environment any more? Then it is its operator's again. */
 bool guests_is_let_go(struct daemon *d, const struct kept_guest *g);
-/* Did it run in this boot of the host, is gone, and doesn't count as off yet? */
-bool guests_has_just_ended(struct daemon *d, const struct kept_guest *g);
 
 /* moves.c: the record of a guest that Violin has made elsewhere, without its description. */
 struct guest_record guests_made_record(const struct hv_description *desc,
@@ -76,11 +74,14 @@ struct meant {
     const struct hv_guest *listed;
     struct kept_guest *kept;
     const char *name;
+    struct guest_status status;
 };
 
 bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m);
+/* Is it neither migrating nor being taken over? */
+bool guests_is_settled(struct rpc_call *call, const struct meant *m);
 /* Of a guest that isn't in the list. */
-bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m);
+bool guests_takes_orders(struct rpc_call *call, const struct meant *m);
 /* Of a guest in the list. */
 bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
                          const char *xl_command);

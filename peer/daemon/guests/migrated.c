@@ -14,10 +14,6 @@
 #include "peer/base/log.h"
 #include "peer/daemon/shared/shared.h"
 
-/* Its owner has ended it, or saved it to a file, and must not find it started again after a reboot
- * of the host. If it only takes long to reboot, it counts as running again when it is there. */
-#define GONE_FOR_GOOD (10 * VI_SEC)
-
 /* Not zero, which would mean that a guest without a card has no description. */
 static const struct vi_id no_environment = {.b[VI_ID_SIZE - 1] = 1};
 
@@ -175,7 +171,7 @@ static void seen_outside(struct daemon *d, const struct hv_guest *have)
                       g->is.name, g->is.name);
 }
 
-bool guests_has_just_ended(struct daemon *d, const struct kept_guest *g)
+static bool has_just_ended(struct daemon *d, const struct kept_guest *g)
 {
     return g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_RUN &&
            vi_id_equal(&g->is.boot, &host_machine(d)->boot_id) && !host_guest(d, &g->is.uuid) &&
@@ -186,30 +182,6 @@ bool guests_is_unlisted(const struct daemon *d, const struct kept_guest *g)
 {
     return g->is.want != WANT_NOTHING && g->is.want != WANT_REMOVE &&
            keeper_owns(d->keeper, &g->is.uuid) && !host_guest(d, &g->is.uuid);
-}
-
-/* A guest that Violin made is still wanted to run when it has powered off by itself. */
-static bool may_be_rebooting(const struct daemon *d, const struct kept_guest *g)
-{
-    return g->is.want == WANT_RUN && vi_id_equal(&g->is.boot, &host_machine(d)->boot_id) &&
-           (!g->watch.missing || daemon_now() - g->watch.missing <= GONE_FOR_GOOD);
-}
-
-const char *guests_unlisted_state(const struct daemon *d, const struct kept_guest *g)
-{
-    bool comes = keeper_means_to_run(d->keeper, g) && (g->starting || may_be_rebooting(d, g));
-    return comes ? "starting" : "off";
-}
-
-bool guests_is_off(const struct daemon *d, const struct kept_guest *g)
-{
-    struct guest_view v;
-    keeper_view(d->keeper, &g->is.uuid, &v);
-    if (!v.known || !guests_is_unlisted(d, g) || g->busy ||
-        (g->starting && keeper_means_to_run(d->keeper, g)))
-        return false;
-
-    return !may_be_rebooting(d, g);
 }
 
 /* Of a guest that Violin made, only the weight follows its domain. */
@@ -269,11 +241,11 @@ void guests_look(struct daemon *d, vi_time now)
             (void)keeper_off(d->keeper, g);
         if (g->is.origin == ORIGIN_MADE)
             look_at_made(d, now, g);
-        if (!guests_has_just_ended(d, g))
+        if (!has_just_ended(d, g))
             continue;
         if (!g->watch.missing)
             g->watch.missing = now;
-        else if (now - g->watch.missing > GONE_FOR_GOOD)
+        else if (now - g->watch.missing > KEEPER_GONE_FOR_GOOD)
             ended(d, g);
     }
 }

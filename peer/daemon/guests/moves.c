@@ -58,7 +58,7 @@ void guests_describe(const struct daemon *d, const struct vi_id *guest, struct h
             out->disks[out->n_disks++] = made.disks[i];
 }
 
-/* came: else it stays after all. */
+/* came: by a migration. */
 static int take_in(struct daemon *d, const struct handover_guest *offered,
                    const struct guest_record *r, bool came)
 {
@@ -127,6 +127,18 @@ static void keep(struct daemon *d, const struct handover_guest *offered, bool ca
 void guests_arrived(struct daemon *d, const struct handover_guest *offered)
 {
     keep(d, offered, true);
+}
+
+bool guests_fail_over(struct daemon *d, const struct handover_guest *g)
+{
+    keep(d, g, false);
+    struct kept_guest *kept = keeper_find(d->keeper, &g->uuid);
+    if (!kept || !kept->is.len)
+        return false;
+
+    (void)host_guests_changed(d); /* an older list isn't good enough to build or destroy a domain */
+    keeper_fail_over(d->keeper, kept);
+    return true;
 }
 
 void guests_stayed(struct daemon *d, const struct handover_guest *offered)

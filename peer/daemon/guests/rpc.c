@@ -42,9 +42,13 @@ static bool find_named(struct daemon *d, struct rpc_call *call, const char *name
         n += !same;
     }
 
-    if (n == 1)
+    if (n == 1) {
         m->name = m->listed ? m->listed->name : m->kept->is.name;
-    else if (n)
+        m->status = guest_status(d->keeper, m->listed ? &m->listed->uuid : &m->kept->is.uuid);
+        return true;
+    }
+
+    if (n)
         rpc_error(
             call, VI_EEXIST,
             "%u guests of this host are called `%s`: use the UUID, which `violin guests --json "
@@ -55,7 +59,7 @@ static bool find_named(struct daemon *d, struct rpc_call *call, const char *name
                   "this host has no guest `%s`: `violin guests` shows its guests, and `violin "
                   "explain %s` where that one is",
                   name, name);
-    return n == 1;
+    return false;
 }
 
 bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m)
@@ -79,23 +83,19 @@ struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_u
     return n == 1 ? found : NULL;
 }
 
-static const char *state_of(struct daemon *d, const struct meant *m)
-{
-    return m->listed ? hv_state_name(m->listed->state) : guests_unlisted_state(d, m->kept);
-}
-
 static void write_guest(struct daemon *d, struct vi_writer *w, const struct meant *m)
 {
     const struct kept_guest *g = m->kept;
+    const struct vi_id *uuid = g ? &g->is.uuid : &m->listed->uuid;
     const struct env *e = g ? envs_by_id(d, &g->is.env) : NULL;
     struct hv_description desc;
 
     vi_open_map(w);
     put_text(w, "name", m->name);
-    put_uuid(w, "uuid", g ? &g->is.uuid : &m->listed->uuid);
+    put_uuid(w, "uuid", uuid);
     if (e)
         put_text(w, "environment", e->def.name);
-    put_text(w, "state", state_of(d, m));
+    host_put_state(d, w, uuid, AS_GUEST_SHOW);
     if (m->listed)
         put_uint(w, "domid", m->listed->domid);
     if (g && guest_described(&g->is, &desc)) {
@@ -104,7 +104,7 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
         put_number(w, "boot_mib", MIB(desc.target_kb));
         put_text(w, "on_crash", guests_action_names[desc.on_crash]);
     }
-    put_flag(w, "starting", g && g->starting && keeper_means_to_run(d->keeper, g));
+    put_flag(w, "starting", guest_status(d->keeper, uuid).start_pending);
     if (g && g->why[0])
         put_text(w, "why_off", g->why);
     vi_close(w);
@@ -126,17 +126,25 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct meant *
     rpc_end(call);
 }
 
-bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m)
+bool guests_is_settled(struct rpc_call *call, const struct meant *m)
+{
+    if (guest_is_in_transit(&m->status))
+        return rpc_refuse(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
+    if (m->status.reason == REASON_FAILOVER && m->status.view.failover)
+        return rpc_refuse(call, VI_EAGAIN, "%s is just being taken over: try again in a moment",
+                          m->name);
+    return true;
+}
+
+bool guests_takes_orders(struct rpc_call *call, const struct meant *m)
 {
     if (!is_migrated(m->kept))
         rpc_error(call, VI_ESTATE, "Violin has made %s: use `violin guest remove %s`", m->name,
                   m->name);
-    else if (host_is_moving(d, &m->kept->is.uuid))
-        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
-    else if (guests_has_just_ended(d, m->kept))
+    else if (m->status.reason == REASON_JUST_ENDED)
         rpc_error(call, VI_EAGAIN, "%s has only just ended, and may be rebooting", m->name);
     else
-        return true;
+        return guests_is_settled(call, m);
     return false;
 }
 
@@ -156,14 +164,9 @@ static bool is_made(const struct meant *m)
 static void want_of_made(struct daemon *d, struct rpc_call *call, const struct meant *m,
                          enum guest_want want)
 {
-    if (host_is_moving(d, &m->kept->is.uuid)) {
-        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
+    if (!guests_is_settled(call, m))
         return;
-    }
-
-    struct guest_view view;
-    keeper_view(d->keeper, &m->kept->is.uuid, &view);
-    if (want == WANT_RUN && !view.known) {
+    if (want == WANT_RUN && !m->status.view.known) {
         rpc_error(call, VI_EAGAIN, "this host is just reading its guests: try again in a moment");
         return;
     }
@@ -223,10 +226,8 @@ bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct m
         rpc_error(call, VI_EREFUSED,
                   "%s is in no environment, so Violin leaves it alone: use `xl %s` on %s", m->name,
                   xl_command, d->me.name);
-    else if (host_is_moving(d, &m->listed->uuid) || m->listed->incoming)
-        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
     else
-        return true;
+        return guests_is_settled(call, m);
     return false;
 }
 
@@ -288,7 +289,7 @@ static void start(struct daemon *d, struct rpc_call *call, const struct meant *m
         want_of_made(d, call, m, WANT_RUN);
         return;
     }
-    if (!m->listed && !guests_takes_orders(d, call, m))
+    if (!m->listed && !guests_takes_orders(call, m))
         return;
 
     if (!m->listed && guests_is_let_go(d, m->kept)) {
@@ -341,7 +342,7 @@ bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g
 void guests_do_forget(struct daemon *d, struct rpc_call *call)
 {
     struct meant m;
-    if (!guests_find(d, call, &m) || (!m.listed && !guests_takes_orders(d, call, &m)))
+    if (!guests_find(d, call, &m) || (!m.listed && !guests_takes_orders(call, &m)))
         return;
     if (!m.kept || m.kept->busy || (m.listed && !guests_is_let_go(d, m.kept))) {
         rpc_error(call, VI_ESTATE, "%s isn't off: end it with `xl shutdown` first", m.name);

@@ -300,10 +300,8 @@ void guests_do_set(struct daemon *d, struct rpc_call *call)
         take_in(d, call, &m);
         return;
     }
-    if (host_is_moving(d, &desc.uuid)) {
-        rpc_error(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m.name);
+    if (!guests_is_settled(call, &m))
         return;
-    }
 
     struct setting *s = rpc_state(call, sizeof *s);
     if (!s || !fit_maximum(call, &desc, &to))

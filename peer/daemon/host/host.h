@@ -156,6 +156,14 @@ void host_guests_turn(struct daemon *d, vi_time now);
 vi_time host_guests_deadline(const struct daemon *d);
 void host_close(struct daemon *d);
 
+/* ---- status.c: for guest_status(d->keeper, guest), which says what state a guest is in ---- */
+/* For keeper_hooks.view. */
+void host_view(void *daemon, const struct vi_id *guest, struct guest_view *out);
+/* The first writes the field `status`, and the second `state`, too. */
+void host_put_status(struct vi_writer *w, unsigned state, unsigned reason, vi_time age);
+void host_put_state(const struct daemon *d, struct vi_writer *w, const struct vi_id *guest,
+                    enum guest_wording method);
+
 /* ---- disks.c: writable disks ---- */
 const struct host_disks *host_disks(const struct daemon *d);
 /* Both return NULL if this host is not known to have a copy of the disk. The pointer is valid until

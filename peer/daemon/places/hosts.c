@@ -34,8 +34,9 @@ static void own_guest(struct daemon *d, struct hostview_guest *out, const struct
     out->kb = needs.kb > out->size_kb ? needs.kb : out->size_kb;
     out->max_kb = g->max_kb;
     out->pct = needs.pct;
-    out->running = g->state == HV_RUNNING && !g->incoming;
-    out->moving = host_is_moving(d, &g->uuid);
+    struct guest_status s = guest_status(d->keeper, &g->uuid);
+    out->running = s.view.running;
+    out->moving = s.view.migrating;
     out->movable = g->movable && !host_pinned(d, g->name);
     out->pauses = g->pauses;
     out->by_order = envs_stands_too_long(d, g);

@@ -52,13 +52,14 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
     bool stuck;
     const char *why = policy_drain_why(d->policy, daemon_now(), &g->uuid, &stuck);
     const char *failed = stuck ? NULL : why;
+    struct guest_status s = guest_status(d->keeper, &g->uuid);
     if (!d->orders->drain_until)
         why = "this host is not being drained";
-    else if (host_is_moving(d, &g->uuid))
+    else if (s.view.migrating)
         why = handover_hangs(d, &g->uuid)
                   ? "its migration waits for the other host or for you: see `violin handover list`"
                   : "it is migrating";
-    else if (g->incoming)
+    else if (s.state == STATUS_ARRIVING)
         why = "it is just arriving";
     else if (host_in_backup(d, &g->uuid))
         why = HOST_IN_BACKUP;
@@ -66,7 +67,7 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
         why = g->why_not;
     else if (host_pinned(d, g->name))
         why = "pinned by the configuration of this host";
-    else if (g->state != HV_RUNNING) {
+    else if (!s.view.running) {
         snprintf(out, cap, "it is %s, and only running guests migrate",
                  g->state == HV_SHUTDOWN ? "shut down" : hv_state_name(g->state));
         return;

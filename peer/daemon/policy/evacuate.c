@@ -25,8 +25,8 @@ void policy_evacuate_anew(struct daemon *d)
 static bool is_stuck(struct daemon *d, const struct hv_guest *g)
 {
     bool stuck;
-    if (!g->movable || g->state != HV_RUNNING || g->incoming || host_pinned(d, g->name) ||
-        host_is_moving(d, &g->uuid))
+    if (!g->movable || host_pinned(d, g->name) ||
+        guest_status(d->keeper, &g->uuid).state != STATUS_RUNNING)
         return false;
     (void)policy_drain_why(d->policy, daemon_now(), &g->uuid, &stuck);
     return stuck;

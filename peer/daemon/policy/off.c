@@ -137,6 +137,12 @@ static uint64_t boot_kb_of(const struct kept_guest *g)
     return guest_described(&g->is, &desc) ? desc.target_kb : 0;
 }
 
+static bool stays_off(const struct daemon *d, const struct errand *e)
+{
+    struct guest_status s = guest_status(d->keeper, &e->guest);
+    return guest_stays_off(&s);
+}
+
 static void on_hosts(struct places_hosts *v)
 {
     struct daemon *d = v->d;
@@ -156,7 +162,7 @@ static void on_hosts(struct places_hosts *v)
 
     if (!best) {
         give_up(d, e, VI_EFULL, e->why[0] ? e->why : "no other host may take it");
-    } else if (!guests_is_off(d, g)) {
+    } else if (!stays_off(d, e)) {
         wait_for(e, LOOK_AGAIN);
     } else {
         e->peer = best->id;
@@ -218,7 +224,7 @@ static void go_on(struct daemon *d, vi_time now, struct errand *e)
         wait_for(e, LOOK_AGAIN);
     } else if (starts && fits_here(d, g)) {
         start_here(d, e);
-    } else if (!guests_is_off(d, g) || host_is_moving(d, &e->guest)) {
+    } else if (!stays_off(d, e)) {
         if (now - e->began < OFF_WITHIN)
             wait_for(e, LOOK_AGAIN);
         else
@@ -318,8 +324,8 @@ void policy_do_guest_start(struct daemon *d, struct rpc_call *call)
         return;
 
     const struct kept_guest *g = anywhere ? guests_unlisted_named(d, name) : NULL;
-    if (!g || (g->starting && keeper_means_to_run(d->keeper, g)) || host_pinned(d, g->is.name) ||
-        host_is_moving(d, &g->is.uuid) || handover_off_obstacle(d, &g->is)) {
+    if (!g || guest_status(d->keeper, &g->is.uuid).state != STATUS_OFF ||
+        host_pinned(d, g->is.name) || handover_off_obstacle(d, &g->is)) {
         guests_do_start(d, call);
         return;
     }

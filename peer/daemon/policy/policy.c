@@ -681,7 +681,7 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
     put_uuid(w, "uuid", &g->uuid);
     if (e)
         put_text(w, "environment", e->def.name);
-    put_text(w, "state", g->incoming ? "incoming" : hv_state_name(g->state));
+    host_put_state(d, w, &g->uuid, AS_GUESTS);
     put_uint(w, "vcpus", g->vcpus);
     put_number(w, "memory_mib", MIB(g->current_kb));
     put_number(w, "target_mib", MIB(g->target_kb));

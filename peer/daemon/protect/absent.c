@@ -146,10 +146,8 @@ void protect_start_waiting(struct daemon *d, const struct vi_id *env)
  * that: it has a limit, and other hosts' questions don't pass it. */
 static bool is_starting(const struct daemon *d, const struct survive_view *v)
 {
-    const struct protected_guest *pg = protected_find(d, &v->entry->guest);
-
-    return v->ordered || v->claiming || v->role == SURVIVE_TAKING ||
-           (pg && !host_guests_show(d, pg->started));
+    struct guest_status s = guest_status(d->keeper, &v->entry->guest);
+    return s.view.failover || s.reason == REASON_FAILOVER;
 }
 
 bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_report *out)
@@ -178,8 +176,8 @@ static bool find_named(struct daemon *d, const char *name, struct survive_view *
     bool by_id = !vi_id_parse(&id, name);
 
     if (listed) /* a takeover makes its domain paused */
-        return listed->state != HV_RUNNING && !host_is_moving(d, &listed->uuid) &&
-               survive_find(d->survive, &listed->uuid, v) && is_starting(d, v);
+        return guest_status(d->keeper, &listed->uuid).reason == REASON_FAILOVER &&
+               survive_find(d->survive, &listed->uuid, v);
 
     for (unsigned pos = 0; survive_next(d->survive, &pos, v);)
         if ((v->role == SURVIVE_STANDBY || is_starting(d, v)) &&
@@ -192,12 +190,14 @@ static bool find_named(struct daemon *d, const char *name, struct survive_view *
 static void answer(struct daemon *d, struct rpc_call *call, const struct survive_view *v,
                    bool starting)
 {
+    struct guest_status s = guest_status(d->keeper, &v->entry->guest);
     char uuid[VI_UUID_TEXT];
 
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "name", protected_name(d, &v->entry->guest));
     put_text(w, "uuid", vi_uuid_format(&v->entry->guest, uuid));
     put_text(w, "state", starting ? "starting" : "elsewhere");
+    host_put_status(w, s.state, s.reason, s.view.age);
     if (starting)
         put_bool(w, "starting", true);
     if (v->why[0])

@@ -57,7 +57,7 @@ struct protected_guest {
     enum survive_effect_kind work;
     uint64_t ticket; /* its place in the queue; 0: it has begun */
     vi_time work_began;
-    uint64_t started;              /* what host_guests_changed() returned after its start; or 0 */
+    enum keeper_failover failover; /* as last seen, while the keeper starts it */
     struct vi_id peer, start_from; /* or the copy that stays, or is switched to */
     bool equal;
     uint64_t epoch;

@@ -487,7 +487,7 @@ static void add_keeping(const struct protected_guest *pg, struct survive_facts *
 
     out->kept = true;
     out->ended = kept->is.want != WANT_RUN || pg->d->protect->leaving;
-    out->starting = !out->ended && kept->starting && keeper_means_to_run(pg->d->keeper, kept);
+    out->starting = !out->ended && guest_status(pg->d->keeper, &pg->guest).start_pending;
 }
 
 void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *out)

@@ -1,6 +1,6 @@
 /* Does the core's work on a guest, each as a chain of steps that may be repeated from the start.
  *
- *   start   promote the disks → look for the guest → make it → announce it → let it run
+ *   start   promote the disks → give the guest to the keeper → announce it when that has built it
  *   evict   end its mirror → look for the guest → destroy it → retire its disks
  *   stay    end its mirror, and make its disks the standby copy; its handover destroys it
  *
@@ -46,7 +46,7 @@ static void with_disks(struct protected_guest *pg, disks_work *work, hv_done *th
     work(pg->d, &disks, then, pg);
 }
 
-/* The daemon's list may be a second old, which isn't good enough to make or destroy a guest. */
+/* The daemon's list may be a second old, which isn't good enough to destroy a guest. */
 static void look_for_guest(struct protected_guest *pg, hv_list_done *then)
 {
     struct hypervisor *h = host_hypervisor(pg->d);
@@ -89,7 +89,7 @@ static void announce(struct protected_guest *pg)
 }
 
 /* From now on this host keeps the guest like one that has migrated here. */
-static void keep(struct protected_guest *pg)
+static bool give_to_keeper(struct protected_guest *pg)
 {
     const struct hv_description *desc = &pg->recipe.description;
     struct handover_guest g = {.uuid = pg->guest,
@@ -100,73 +100,52 @@ static void keep(struct protected_guest *pg)
     int len = hv_description_encode(desc, g.description, sizeof g.description);
 
     if (len < 0)
-        return; /* guests/ describes it by itself in a moment */
+        return false;
 
     g.description_len = (size_t)len;
     memcpy(g.disks, pg->recipe.disk, sizeof g.disks);
-    guests_arrived(pg->d, &g);
+    return guests_fail_over(pg->d, &g);
 }
 
-static void on_runs(void *arg, int err, const char *detail)
+static void runs(struct protected_guest *pg)
 {
-    struct protected_guest *pg = arg;
     const char *name = protected_name(pg->d, &pg->guest);
-    struct event *ev;
-
-    if (has_failed(pg, err, detail))
-        return;
-
-    ev = daemon_event(pg->d, EVENT_OF_PROTECT, name, "%s is started again on %s", name,
-                      pg->d->me.name);
+    struct event *ev = daemon_event(pg->d, EVENT_OF_PROTECT, name, "%s is started again on %s",
+                                    name, pg->d->me.name);
     event_word(ev, "to", pg->d->me.name);
     event_number(ev, "start_s", (double)(daemon_now() - pg->work_began) / VI_SEC);
     daemon_history(pg->d, ev);
-    pg->started = host_guests_changed(pg->d);
-    keep(pg);
     on_work_done(pg, 0, "");
 }
 
-static void on_made(void *arg, int err, const char *detail, uint32_t domid, uint64_t kb)
+static void follow_keeper(struct protected_guest *pg)
 {
-    struct protected_guest *pg = arg;
-    struct hypervisor *h = host_hypervisor(pg->d);
-
-    (void)kb;
-    if (has_failed(pg, err, detail))
+    const struct kept_guest *g = keeper_find(pg->d->keeper, &pg->guest);
+    enum keeper_failover is = g ? g->failover : FAILOVER_NONE;
+    if (is == pg->failover)
         return;
 
-    host_copy_forget(pg->d, &pg->guest); /* somebody may have started one here before */
-    announce(pg);
-    (void)has_failed(pg, h->ops->unpause(h, domid, &pg->guest, on_runs, pg), UNREACHABLE);
-}
-
-static void make_guest(void *arg, int err, const char *detail)
-{
-    struct protected_guest *pg = arg;
-    if (!has_failed(pg, err, detail))
-        (void)has_failed(pg, host_create(pg->d, &pg->recipe.description, true, on_made, pg),
-                         UNREACHABLE);
-}
-
-/* A domain that doesn't run may be half made, or hold memory that is older than the disks. */
-static void on_listed_for_start(void *arg, int err, const struct hv_guest *guests, unsigned n)
-{
-    struct protected_guest *pg = arg;
-    struct hypervisor *h = host_hypervisor(pg->d);
-    const struct hv_guest *g = err ? NULL : guest_among(pg, guests, n);
-
-    if (!g)
-        make_guest(pg, err, UNREACHABLE);
-    else if (g->state == HV_RUNNING)
-        on_runs(pg, 0, "");
-    else
-        (void)has_failed(pg, h->ops->destroy(h, g->domid, &pg->guest, make_guest, pg), UNREACHABLE);
+    pg->failover = is == FAILOVER_BUILT ? is : FAILOVER_NONE;
+    if (is == FAILOVER_BUILT) {
+        host_copy_forget(pg->d, &pg->guest); /* somebody may have started one here before */
+        announce(pg);
+    } else if (is == FAILOVER_DONE) {
+        runs(pg);
+    } else {
+        on_work_done(pg, VI_ESTATE, g ? g->why : "");
+    }
 }
 
 static void on_promoted(void *arg, int err, const char *detail)
 {
-    if (!has_failed(arg, err, detail))
-        look_for_guest(arg, on_listed_for_start);
+    struct protected_guest *pg = arg;
+    if (has_failed(pg, err, detail))
+        return;
+
+    if (give_to_keeper(pg))
+        pg->failover = FAILOVER_BUILDS;
+    else
+        on_work_done(pg, VI_EFULL, "this host has no room for its record");
 }
 
 static void start(struct protected_guest *pg)
@@ -334,6 +313,8 @@ void protect_work_turn(struct daemon *d)
     unsigned under_way = 0;
 
     LIST_FOREACH (pg, &d->protect->guests, link) {
+        if (pg->failover)
+            follow_keeper(pg);
         under_way += pg->working && !pg->ticket && daemon_now() - pg->work_began < STUCK;
         /* A copy that is still being made would be left over by a discard. */
         if (pg->ticket && !(pg->busy && pg->work == SURVIVE_FX_DISCARD) &&

@@ -20,15 +20,15 @@ enum provision_state provision_making_state(const struct provision_guest *g)
 
 enum provision_state provision_kept_state(const struct provision *m, const struct kept_guest *g)
 {
-    struct guest_view v;
-    keeper_view(m->cfg.keeper, &g->is.uuid, &v);
-    if (v.migrating)
+    struct guest_status s = guest_status(m->cfg.keeper, &g->is.uuid);
+    if (s.view.migrating)
         return GUEST_MOVING;
-    if (g->is.want == WANT_RUN)
-        return g->starting || !v.known ? GUEST_STARTING
-               : v.running             ? GUEST_RUNNING
-                                       : GUEST_STOPPED; /* it has powered off, or is paused */
-    return !v.known || v.here || g->is.want == WANT_REMOVE ? GUEST_STOPPING : GUEST_STOPPED;
+    if (g->is.want != WANT_RUN)
+        return s.view.known && (s.state == STATUS_OFF || s.state == STATUS_ABSENT) ? GUEST_STOPPED
+                                                                                   : GUEST_STOPPING;
+    if (s.start_pending || !s.view.known)
+        return GUEST_STARTING;
+    return s.view.running ? GUEST_RUNNING : GUEST_STOPPED; /* also if it is paused */
 }
 
 /* A guest that has a record on the disk. */
@@ -174,8 +174,8 @@ static void promise(const struct provision *m, const struct guest_record *r, uin
     struct hv_description d;
     struct guest_view v;
     keeper_view(m->cfg.keeper, &r->uuid, &v);
-    if ((v.known && v.here) || !guest_described(r, &d))
-        return; /* counted in the list */
+    if ((v.known && v.here) || v.failover || !guest_described(r, &d))
+        return; /* counted in the list, or by its protection */
 
     *kb += d.target_kb;
     *pct += PROVISION_PCT_VCPU * d.vcpus;

@@ -37,22 +37,6 @@ static int forget(void *arg, enum provision_record kind, const struct vi_id *key
     return daemon_store_delete(arg, store_kind_of(kind), key);
 }
 
-void provision_view(void *daemon, const struct vi_id *guest, struct guest_view *out)
-{
-    struct daemon *d = daemon;
-    out->migrating = host_is_moving(d, guest);
-    out->known = host_hypervisor_there(d) && host_recovered(d) && host_guests_are_current(d);
-    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
-        if (!vi_id_equal(&g->uuid, guest))
-            continue;
-        out->here = true;
-        out->running = g->state == HV_RUNNING && !g->incoming;
-        out->paused = g->state == HV_PAUSED;
-        out->incoming = g->incoming || g->state == HV_SUSPENDED;
-        out->domid = g->domid;
-    }
-}
-
 static bool env_open(void *arg, const struct vi_id *id)
 {
     struct daemon *d = arg;
@@ -343,7 +327,8 @@ static void on_created(void *arg, int err, const char *detail, uint32_t domid, u
 
 static int build(struct operation *o)
 {
-    bool promised = !o->kept || keeper_kept(o->d->keeper, &o->guest, ORIGIN_MADE);
+    const struct kept_guest *g = o->kept ? keeper_find(o->d->keeper, &o->guest) : NULL;
+    bool promised = !g || g->is.origin == ORIGIN_MADE || keeper_fails_over(g);
     return host_create(o->d, &o->desc, promised, on_created, o);
 }
 

@@ -35,8 +35,6 @@ const struct hv_description *provision_next_description(const struct daemon *d, 
 /* Has the environment's home domain removed it? */
 bool provision_env_gone(struct daemon *d, const struct vi_id *id);
 
-/* For keeper_hooks.view. */
-void provision_view(void *daemon, const struct vi_id *guest, struct guest_view *out);
 /* Updates the warnings, and which environments have guests here, after a tick of the keeper. */
 void provision_guests_changed(struct daemon *d);
 /* Does what the keeper asks for, and tells it of the end. */

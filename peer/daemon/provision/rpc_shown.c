@@ -160,6 +160,9 @@ void provision_write_env(struct daemon *d, struct vi_writer *w, const struct env
         put_text(w, "name", v.description.name);
         put_bool(w, "run", v.run);
         put_text(w, "state", v.state);
+        struct guest_status s = guest_status(d->keeper, &v.uuid);
+        if (s.kept)
+            host_put_status(w, s.state, s.reason, s.view.age);
         put_text(w, "why", v.why);
         vi_close(w);
     }

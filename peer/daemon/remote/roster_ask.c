@@ -39,6 +39,8 @@ static void write_row(struct vi_writer *w, const struct roster *r, const struct 
         put_bool(w, "here", vi_id_equal(host, &r->self));
     }
     put_text(w, "state", row->is.state);
+    if (row->is.status && r->n_rows <= ROSTER_ENTRIES_MOST / 2) /* so that the result fits */
+        host_put_status(w, row->is.status, row->is.reason, row->is.age_ms * VI_MSEC);
     if (env)
         put_text(w, "environment", env->def.name);
     if (row->is.vcpus) {

@@ -29,10 +29,6 @@ static void add_listed(struct daemon *d, const struct roster_question *q, struct
         if (env)
             e.env = env->def.id;
         snprintf(e.name, sizeof e.name, "%s", g->name);
-        snprintf(e.state, sizeof e.state, "%s",
-                 g->incoming                   ? "arriving"
-                 : host_is_moving(d, &g->uuid) ? "migrating"
-                                               : hv_state_name(g->state));
         roster_page_add(p, &q->after, &e);
     }
 }
@@ -46,9 +42,19 @@ static void add_kept(struct daemon *d, const struct roster_question *q, struct r
             continue;
 
         snprintf(e.name, sizeof e.name, "%s", g->is.name);
-        snprintf(e.state, sizeof e.state, "%s", guests_unlisted_state(d, g));
         roster_page_add(p, &q->after, &e);
     }
+}
+
+static void add_status(const struct daemon *d, struct roster_entry *e)
+{
+    struct guest_status s = guest_status(d->keeper, &e->id);
+    vi_time ms = s.view.age / VI_MSEC;
+
+    snprintf(e->state, sizeof e->state, "%s", guest_state_as(&s, AS_LOCATE));
+    e->status = (uint8_t)s.state;
+    e->reason = (uint8_t)s.reason;
+    e->age_ms = ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
 }
 
 /* The switch knows those that the guest has claimed in its environment. */
@@ -85,7 +91,9 @@ int remote_roster_answer(struct daemon *d, const uint8_t *body, size_t len, uint
         add_listed(d, &q, &p);
         add_kept(d, &q, &p);
     }
-    for (unsigned i = 0; i < p.n && !q.disks; i++)
+    for (unsigned i = 0; i < p.n && !q.disks; i++) {
+        add_status(d, &p.entry[i]);
         add_addresses(d, &p.entry[i]);
+    }
     return roster_page_encode(&p, out, CALL_BODY_MAX);
 }

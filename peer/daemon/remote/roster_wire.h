@@ -23,6 +23,9 @@ struct roster_entry {
     uint32_t vcpus, memory_mib;
     unsigned n_ips;
     uint8_t ip[ROSTER_ADDRESSES][ROSTER_IP_BYTES]; /* IPv4 is mapped into IPv6 */
+    /* Of guest_status(). All are zero for a disk, and from a release without it. */
+    uint8_t status, reason;
+    uint32_t age_ms;
 };
 
 struct roster_page {
