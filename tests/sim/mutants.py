@@ -3,8 +3,10 @@
 without arguments all of them (handover's take many minutes). SEEDS=400: of envmove and hostile.
 
 A variant is one or more places in the sources changed, compiled alone and linked in front of build/libviolin.a; it is caught if
-the test fails. A text that is not found exactly once means that the source has changed: the variant has to follow."""
-import os, re, subprocess, sys
+the test fails. A text that is not found exactly once means that the source has changed: the variant has to follow.
+
+A failure counts only if the control passes the same run: the unchanged sources, compiled and linked in the same way."""
+import functools, os, re, subprocess, sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.environ.get("BUILD", os.path.join(ROOT, "build"))
@@ -197,14 +199,29 @@ def failure(exe, environment):
     return (lines[0].strip() if lines else "it does not say why") if r.returncode else None
 
 
+@functools.cache
+def control(test):
+    files = {file for _, *changes in TESTS[test][0] for file in changes[::3]}
+    texts = {file: open(os.path.join(ROOT, file)).read() for file in sorted(files)}
+    return build(test, texts, os.path.join(BUILD, "mutants", f"{test}-control"))
+
+
+@functools.cache
+def control_failure(test, run):
+    return failure(control(test), TESTS[test][1][run])
+
+
 def verdict(test, n, changes):
     """Is it caught, and by what?"""
     texts = changed(changes)
     if not texts:
         return False, "its place is not found"
     exe = build(test, texts, os.path.join(BUILD, "mutants", f"{test}-{n}"))
-    why = next((why for why in (failure(exe, e) for e in TESTS[test][1]) if why), None)
-    return bool(why), why or "not caught"
+    for run, environment in enumerate(TESTS[test][1]):
+        if why := failure(exe, environment):
+            anyway = control_failure(test, run)
+            return not anyway, f"the control fails, too: {anyway}" if anyway else why
+    return False, "not caught"
 
 
 def main():
