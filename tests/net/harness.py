@@ -2,12 +2,17 @@
 
 A long file says where another part begins: `make check-net` runs the parts side by side, each in a lab of its own.
 
-    test_NAME.py [TEST…]        these tests in one lab, or all parts, one after the other
-    test_NAME.py part PART      one part; `first` is what stands before all others
+Tests that share a lab need the earlier ones of their part, unless @needs says otherwise. After a failure nothing more
+runs in that lab: the tests that need the failed one are skipped, and the others get a new lab.
+
+    test_NAME.py [TEST…]        these tests after what they need, or all parts, one after the other
+    test_NAME.py part PART      one part, or the tests of it that follow; `first` is what stands before all others
     harness.py FILE…            the commands that run all parts of these files, the longest file's first"""
 import atexit, os, re, subprocess, sys, time, traceback
 
 tests, parts, now = [], {"first": []}, "first"
+preparations = {"first": []}
+labs, failed = [], []  # all that were made; the names of the tests that have failed
 ended, failed_late = False, False
 PART = re.compile(r'^part\("(\w+)"', re.M)
 
@@ -18,34 +23,87 @@ def test(f):
     return f
 
 
+def needs(*earlier):
+    """Below @test: beside its part's preparations, the test needs only these tests of its part, and what they need."""
+    def declare(f):
+        f.needs = earlier
+        return f
+    return declare
+
+
 def part(name, *needed):
     """The tests from here on are of this part, which begins with what it needs: tests of other parts, or preparations."""
     global now
     now = name
-    parts.setdefault(name, list(needed))
+    parts.setdefault(name, [])
+    preparations.setdefault(name, []).extend(needed)
+
+
+def with_needs(chosen, among, shared):
+    """These tests of a part and all that they need, in the file's order."""
+    wanted = set(chosen)
+    for i, f in reversed(list(enumerate(among))):
+        if f in wanted:
+            wanted.update(getattr(f, "needs", among[:i] if shared else ()))
+    return [f for f in among if f in wanted]
+
+
+def passes(f, word):
+    began = time.monotonic()
+    try:
+        f()
+    except Exception:
+        failed.append(f.__name__)
+        print(f"FAIL  {f.__name__}\n{traceback.format_exc()}", flush=True)
+        return False
+    about = (f.__doc__ or "").partition("\n")[0]
+    print(f"{word:5} {f.__name__} ({time.monotonic() - began:.1f} s): {about}", flush=True)
+    return True
+
+
+def play(name, chosen):
+    """Runs tests of one part. Returns how many have passed, and those that are left for a new process."""
+    shared = any(not lab.closed for lab in labs)
+    left, passed = list(chosen), 0
+    for f in preparations[name] + with_needs(chosen, parts[name], shared):
+        counts = f in left
+        if counts:
+            left.remove(f)
+        elif f not in preparations[name] + with_needs(left, parts[name], shared):
+            continue
+        if passes(f, "ok" if counts else "setup"):
+            passed += counts
+            continue
+
+        for g in [g for g in left if f in preparations[name] + with_needs([g], parts[name], shared)]:
+            print(f"NOT RUN: {g.__name__} needs {f.__name__}", flush=True)
+            left.remove(g)
+        if shared or not left:
+            break
+    return passed, left
+
+
+def choose(words):
+    """The tests that the command line means, by part."""
+    among, names = (words[1:2], words[2:]) if words[:1] == ["part"] else (list(parts), words)
+    known = [f.__name__ for p in among for f in parts.get(p, ())]
+    for kind, given, there in ("part", among, parts), ("test", names, known):
+        if unknown := [w for w in given if w not in there]:
+            sys.exit(f"there is no {kind} `{unknown[0]}`: use one of {', '.join(there)}")
+
+    chosen = [(p, [f for f in parts[p] if not names or f.__name__ in names]) for p in among]
+    return [(p, its) for p, its in chosen if its] or sys.exit("there is no test to run")
 
 
 def main():
     global ended
-    words = sys.argv[1:]
-    others = [] if words else [p for p in parts if p != "first"]
-    words = words or ["part", "first"]
-    chosen = parts[words[1]] if words[0] == "part" else [f for f in tests if f.__name__ in words]
-    name = os.path.basename(sys.argv[0]).rsplit(".", 1)[0]
-    passed = failed = 0
-    for f in chosen:
-        began = time.monotonic()
-        try:
-            f()
-            passed += 1
-            print(f"ok    {f.__name__} ({time.monotonic() - began:.1f} s): {(f.__doc__ or '').splitlines()[0] if f.__doc__ else ''}", flush=True)
-        except Exception:  # a failing test must not keep the next from running
-            failed += 1
-            print(f"FAIL  {f.__name__}\n{traceback.format_exc()}", flush=True)
-    print(f"{name}: {passed} passed, {failed} failed", flush=True)
+    first, *others = choose(sys.argv[1:])
+    passed, left = play(*first)
+    print(f"{os.path.basename(sys.argv[0]).rsplit('.', 1)[0]}: {passed} passed, {len(failed)} failed", flush=True)
     ended = True
-    statuses = [subprocess.run([sys.executable, sys.argv[0], "part", p]).returncode for p in others]
-    sys.exit(1 if failed or not passed or any(statuses) else 0)
+    statuses = [subprocess.run([sys.executable, sys.argv[0], "part", p, *(f.__name__ for f in its)]).returncode
+                for p, its in ((first[0], left), *others) if its]
+    sys.exit(1 if failed or any(statuses) else 0)
 
 
 def fail(what, why):

@@ -11,6 +11,8 @@ import msgpack
 import harness
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+# Milliseconds by which the simulated hypervisors' answers are late. LATE=1 stands for a usual delay.
+LATE = 300 if os.environ.get("LATE") == "1" else int(os.environ.get("LATE") or 0)
 
 
 def run(*cmd, check=True, **kw):
@@ -92,7 +94,7 @@ class Host:
         run("ip", "-n", lab.under, "link", "set", f"p{n}", "master", "br0", "up")
         self.conf = os.path.join(self.dir, "violin.conf")
         with open(os.path.join(self.dir, "sim", "host.conf"), "w") as f:
-            f.write(f"cpus={cpus} memory={memory} dom0=256\n")
+            f.write(f"cpus={cpus} memory={memory} dom0=256\n" + (f"late={LATE}\n" if LATE else ""))
         self.socket = os.path.join(self.dir, "run", "violin.sock")
         settings = {"state-dir": os.path.join(self.dir, "state"), "run-dir": os.path.join(self.dir, "run"),
                     "socket": self.socket, "user": "nobody", "group": "nogroup",
@@ -216,7 +218,8 @@ class Lab:
         self.settings = dict(settings or {})
         self.crashed = []  # hosts with a process that did
         self.settings.setdefault("simulated-limbo", self.limbo)
-        self.closed = False
+        self.closed = self.interrupted = False
+        harness.labs.append(self)
         self.made = []  # all hosts; a test may take some out of `hosts`
         self.namespaces, self.procs, self.hosts = [], [], []
         self.macs = 0  # guests made: their MACs are counted
@@ -224,7 +227,7 @@ class Lab:
         os.chmod(self.dir, 0o755)
         atexit.register(self.close)
         for sig in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-            signal.signal(sig, lambda *_: sys.exit(130))
+            signal.signal(sig, self.interrupt)
         for ns in (self.under, self.limbo):
             run("ip", "netns", "add", ns)
         run("ip", "-n", self.under, "link", "add", "name", "br0", "type", "bridge", "forward_delay", "0")
@@ -304,11 +307,20 @@ class Lab:
             if os.path.exists(path):
                 print(f"--- {h.name}\n" + "".join(open(path, errors="replace").readlines()[-60:]))
 
+    def interrupt(self, *_):
+        self.interrupted = True
+        sys.exit(130)
+
+    def has_failed(self):
+        """Also by an exception that is on its way, or that has ended the program."""
+        error = sys.exc_info()[1] or getattr(sys, "last_value", None)
+        return self.crashed or harness.failed or isinstance(error, Exception) or (self.interrupted and harness.tests)
+
     def keep_logs(self):
-        if not (folder := os.environ.get("LAB_LOGS")):
-            return
+        folder = os.environ.get("LAB_LOGS") or os.path.join(ROOT, "build", "logs")
         os.makedirs(folder, exist_ok=True)
-        name = "-".join([os.path.basename(sys.argv[0]).removesuffix(".py"), *sys.argv[2:], self.prefix])
+        name = "-".join([os.path.basename(sys.argv[0]).removesuffix(".py"), *harness.failed[:1], self.prefix])
+        print(f"the hosts' logs are {folder}/{name}-*.log", flush=True)
         for h in self.made:
             if os.path.exists(path := os.path.join(h.dir, "log")):
                 shutil.copy(path, os.path.join(folder, f"{name}-{h.name}.log"))
@@ -341,6 +353,7 @@ class Lab:
             run("ip", "netns", "del", ns, check=False)
         if self.crashed:
             self.logs()
+        if self.has_failed():
             self.keep_logs()
         shutil.rmtree(self.dir, ignore_errors=True)
         if self.crashed:
@@ -352,6 +365,4 @@ class Lab:
     def __exit__(self, kind, value, tb):
         if kind and kind is not SystemExit and not os.environ.get("QUIET"):
             self.logs()
-        if kind and getattr(value, "code", 1):
-            self.keep_logs()
         self.close()

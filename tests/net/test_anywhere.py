@@ -50,7 +50,7 @@ def form():
     wait_for("both guests are seen", lambda: len(everywhere(h3)) == 2)
 
 
-test(form)
+part("first", form)
 
 
 @test

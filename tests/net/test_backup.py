@@ -131,7 +131,7 @@ def form():
     goes_on(h2)
 
 
-test(form)
+part("first", form)
 
 
 @test

@@ -102,7 +102,7 @@ def form():
     add(h1, "pc", type="hvm")
 
 
-test(form)
+part("first", form)
 
 
 @test

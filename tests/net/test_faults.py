@@ -2,7 +2,7 @@
 """Real peers killed at named fault points of a handover: exactly one copy runs, and both sides agree."""
 import os, time
 
-from harness import main, test
+from harness import main, needs, test
 from lab import Lab, wait_for
 
 lab = Lab(hosts=2)
@@ -52,7 +52,7 @@ def make(point, side, goes):
         kill_at(point, side, goes)
     f.__name__ = f"{side}_killed_at_{point.split('.', 1)[1].replace('.', '_').replace('-', '_')}"
     f.__doc__ = "the guest goes" if goes else "the guest stays"
-    test(f)
+    test(needs()(f))
 
 
 for p, s, g in (("handover.streaming.journalled", "source", False), ("handover.suspended.journalled", "source", False),

@@ -69,7 +69,7 @@ def check(h):
     return h.violin("status", "--check", check=False).stdout
 
 
-test(begin)
+part("first", begin)
 
 
 @test

@@ -66,7 +66,7 @@ def begin():
         wait_for("it is on host2", lambda: order("migrate shop-1 host2") or True)
 
 
-test(begin)
+part("first", begin)
 
 
 @test

@@ -6,7 +6,7 @@ import os
 import signal
 import subprocess
 
-from harness import main, part, test
+from harness import main, needs, part, test
 from lab import Lab, run, wait_for
 from mortal import kill
 
@@ -83,7 +83,7 @@ def other_than(*hosts):
     return next(h for h in (h2, h3, h1) if h not in hosts)
 
 
-test(begin)
+part("first", begin)
 
 
 @test
@@ -192,7 +192,7 @@ def faults(side, reboots, *points):
             strike(point, side, goes, reboots)
         f.__name__ = f"{side}_{'rebooted' if reboots else 'killed'}_at_{point.replace('.', '_')}"
         f.__doc__ = {True: "the guest goes", False: "the guest stays", None: "it goes or stays"}[goes]
-        test(f)
+        test(needs()(f))
 
 
 part("source", begin)

@@ -35,6 +35,7 @@ bool sim_name_ok(const char *name); /* [A-Za-z0-9_.+-], as hv_description_decode
 struct sim_store_host {
     bool shadow, no_hook;
     struct sim_host_config host;
+    vi_time late;
     uint64_t stream_max_kb;
     char netns_prefix[32];
 };

@@ -633,6 +633,7 @@ struct hypervisor *hypervisor_simulated_open(uv_loop_t *loop,
     s->stream_max_kb = host.stream_max_kb;
     s->shadow = host.shadow;
     s->no_hook = host.no_hook;
+    s->late_list = s->late_domain = host.late;
     snprintf(s->netns_prefix, sizeof s->netns_prefix, "%s", host.netns_prefix);
     snprintf(s->outside, sizeof s->outside, "%s", cfg->outside_bridge ? cfg->outside_bridge : "");
     s->images = images_new(cfg->image_folders, cfg->n_image_folders);

@@ -13,6 +13,7 @@
  *                            no-dom0-mem    Xen was started without `dom0_mem=`
  *                            shadow         Xen has shadow paging, so PV guests migrate live
  *                            no-hook        the rounds of a copy can't be steered
+ *                            late=MS        begins with `late-lists` and `late-domains`
  *                            netns=PREFIX   a guest that Violin makes gets its interface in the
  *                                           network namespace PREFIX + its name, which must exist
  *   boot_id                made if missing; `reboot-host` replaces it
