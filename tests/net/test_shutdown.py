@@ -3,7 +3,7 @@
 import os
 
 from harness import main, test
-from lab import Lab, wait_for
+from lab import LATE, Lab, wait_for
 
 IMAGES = ("vmlinuz", "root.img")
 lab = Lab(hosts=2, memory=4096, conf=lambda n: {"settle-time": 0, "evaluation-period": 1})
@@ -133,6 +133,7 @@ def power_cut():
 @test
 def started_elsewhere():
     """while a host is off, an operator starts a guest of it on another one: it stays there, and runs once"""
+    h1.sim("late-lists 1000")
     h2.sim("reboot-host")
     h2.stop()
     lab.guest(h1, "roamer", bridge=bridge)
@@ -141,6 +142,7 @@ def started_elsewhere():
     wait_for("the others are back", lambda: running(h2) == ["web-1", "web-2"], 60)
     assert "roamer" in running(h1) and "roamer" not in told(h1)
     assert "roamer" in told(h2)  # nor does xendomains start it there at the next boot
+    h1.sim(f"late-lists {LATE}")
 
 
 def warned(host):

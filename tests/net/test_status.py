@@ -1,0 +1,77 @@
+#!/usr/bin/env python3
+"""A guest has one status in all methods, and starts once although two hosts keep it."""
+from harness import main, needs, part, test
+from lab import Lab, call, empty, run, wait_for
+
+lab = Lab(hosts=2, settings={"settle-time": 0})
+h1, h2 = lab.hosts
+
+
+def form():
+    lab.form()
+    with open(kernel := f"{lab.dir}/vmlinuz", "w") as f:
+        f.write("a kernel")
+    for h in lab.hosts:
+        h.violin("image", "add", kernel)
+        wait_for("the loads are known", lambda: all("memory_free_mib" in m for m in h.json("members")))
+
+
+def make(env):
+    """The host of its guest, and the other one."""
+    h1.violin("env", "create", env, "--guests", "1", "--kernel", "vmlinuz", "--memory", "64")
+    return (h1, h2) if lab.where(f"{env}-1") == [h1] else (h2, h1)
+
+
+def status(h, guest):
+    s = call(h.socket, "guest.show", {"guest": guest})["status"]
+    return s["state"], s.get("reason")
+
+
+part("first", form)
+
+
+@test
+def all_methods_agree():
+    """and `state` keeps each method's own word"""
+    home, other = make("web")
+
+    def told():
+        answers = (*home.json("guests", "--off"), *other.json("guest", "show", "web-1")["found"],
+                   *other.json("guests", "--all")["guests"], *home.json("env", "show", "web")["kept"])
+        assert all(g["status"]["age_s"] >= 0 for g in answers)
+        return [(g["status"]["state"], g["state"]) for g in answers]
+
+    assert told() == 4 * [("running", "running")]
+    home.violin("env", "stop", "web")
+    assert told() == 3 * [("off", "off")] + [("off", "stopped")]
+
+
+@test
+@needs()
+def two_hosts_start_one_guest():
+    """the host with the weaker claim is building it, which its list doesn't show yet"""
+    old, new = make("db")
+    old.violin("env", "stop", "db")
+    old.stop()
+    run("cp", "-a", f"{old.dir}/state", f"{lab.dir}/saved")
+    old.start()
+    lab.wait_members(2)
+    old.violin("migrate", "db-1", new.name)
+    wait_for("it has arrived", lambda: status(new, "db-1") == ("off", None))
+    old.stop()
+    empty(f"{old.dir}/state")
+    run("cp", "-a", f"{lab.dir}/saved/.", f"{old.dir}/state")
+    old.start()
+    lab.wait_members(2)
+
+    old.sim("late-lists 1500")
+    call(old.socket, "guest.start", {"guest": "db-1"})
+    wait_for("it is built", lambda: old.sim_guest("db-1"), every=0.05)
+    call(new.socket, "guest.start", {"guest": "db-1"})
+    wait_for("both have decided", lambda: all(status(h, "db-1")[0] != "starting" for h in lab.hosts))
+    assert status(new, "db-1") == ("off", "elsewhere") and not new.sim_guest("db-1")
+    assert lab.where("db-1") == [old]
+
+
+with lab:
+    main()
