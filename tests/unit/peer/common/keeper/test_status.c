@@ -23,7 +23,7 @@ static void keep(enum guest_want want)
     k.hooks.view = view;
     k.booted = true;
     k.places = 1;
-    *g = (struct kept_guest){.used = true, .is = {.origin = ORIGIN_MADE, .want = want}};
+    *g = (struct kept_guest){.used = true, .is = {.origin = ORIGIN_MADE, .want = want, .len = 1}};
 }
 
 /* State and reason, then `state` of guest.show, guests and locate. */

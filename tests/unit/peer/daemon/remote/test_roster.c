@@ -167,7 +167,7 @@ int main(void)
         snprintf(e->name, sizeof e->name, "customer-web-%u", i);
         snprintf(e->state, sizeof e->state, "running");
         e->vcpus = 2;
-        e->status = e->reason = i % 3;
+        e->status = e->reason = (uint8_t)(i % 3);
         e->age_ms = e->status * 400U;
         e->memory_mib = 2048;
         e->n_ips = 1 + vi_rng_below(&rng, 2);
