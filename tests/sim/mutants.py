@@ -192,7 +192,7 @@ def build(test, texts, out):
 def failure(exe, environment):
     """What the test says when it fails; None."""
     try:
-        r = subprocess.run([exe], env=dict(os.environ, **environment), stdout=subprocess.PIPE, timeout=1800)
+        r = subprocess.run([exe], cwd=ROOT, env=dict(os.environ, **environment), stdout=subprocess.PIPE, timeout=1800)
     except subprocess.TimeoutExpired:
         return "it never ends"
     lines = [l for l in r.stdout.decode(errors="replace").splitlines() if l.startswith("SEED=") or "CASE=" in l or "fails" in l]
