@@ -117,7 +117,7 @@ def pv_pauses():
     assert done.returncode == 0 and done.stderr.startswith("pv can't migrate live"), done
     assert "pause_s" not in wait_for("it is there", lambda: guest("pv", h2), 30)
     back = migrate("pv", h2, h1)
-    assert back.returncode == 0 and "stands still" not in back.stderr, back
+    assert back.returncode == 0 and "can't migrate live" not in back.stderr, back
 
 
 @test
