@@ -96,7 +96,7 @@ static void lacks_an_image(void)
 {
     answer("migrate", "{'handover': 'h'}");
     assert_false(operation_withdraw(&o, o.answered));
-    answer("handover.show", "{'state': 'refused', 'again': true}");
+    answer("handover.show", "{'state': 'refused', 'to': 'host2', 'again': true}");
 }
 
 static void test_images_are_awaited(void **unused)
