@@ -106,8 +106,8 @@ check-shared: need-disk-faults $(BUILD)/tests/shared_probe
 mutants: need $(SIMS)
 	$(Q)BUILD=$(abspath $(BUILD)) PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 mutants "$(PYTHON) tests/sim/mutants.py"
 
-# The two releases, built from this repository. Of the first: what it accepts and answers, a domain of it that is upgraded host by host,
-# and guests that move between it and this one. The second has protected guests and standby copies.
+# The releases, built from this repository. Of the first: what it accepts and answers, a domain of it that is upgraded host by host,
+# and guests that move between it and this one. The second has protected guests and standby copies. The last takes commands of other hosts.
 .PHONY: check-upgrade check-upgrade-first check-upgrade-protected
 FIRST      := f6a4215
 PROTECTING := 7f67843
@@ -123,7 +123,10 @@ released = $(shell git cat-file -e $(1) 2>/dev/null && echo $(BUILD)/released/$(
 upgrades = $(foreach check,$(2),$(if $(call released,$(1)),"env RELEASED=$(call released,$(1)) $(PYTHON) tests/net/check_$(check).py", \
     "echo NOT RUN $(check): this clone lacks the commit $(1)"))
 UPGRADE  = VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3
-check-upgrade: check-upgrade-first check-upgrade-protected
+.PHONY: check-upgrade-last
+check-upgrade: check-upgrade-first check-upgrade-protected check-upgrade-last
+check-upgrade-last: need $(BUILD)/violin $(call released,0773e67)
+	$(Q)$(UPGRADE) upgrade-last $(call upgrades,0773e67,protected_upgrade operations_upgrade)
 check-upgrade-first: need $(BUILD)/violin $(call released,$(FIRST))
 	$(Q)$(UPGRADE) upgrade $(call upgrades,$(FIRST),interface domain_upgrade upgrade auto_upgrade)
 check-upgrade-protected: need $(BUILD)/violin $(call released,$(PROTECTING))

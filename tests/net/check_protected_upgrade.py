@@ -45,12 +45,17 @@ def protected_by_the_release():
     roles()[0].sim("load shop-1 writes=50")
 
 
+def swaps(h):
+    """Release 0.2 can't swap roles with a standby."""
+    return not h.status()["version"].startswith("0.2")
+
+
 def there_and_back():
     """To its standby and to the third host, whichever of them has the release."""
     owner, standby, third = roles()
     for a, b in ((owner, standby), (standby, owner), (owner, third), (third, owner)):
         said = wait_for("it migrates", lambda: a.violin("migrate", "shop-1", b.name, timeout=180), 180).stderr
-        assert ("has an older Violin" in said) == (a.program == lab.program != b.program), said
+        assert ("has an older Violin" in said) == (a.program == lab.program and not swaps(b)), said
         wait_for("it is protected there", lambda: roles()[0] is b, 180)
         assert "bad=0 errors=0" in b.sim("verify shop-1")
 
