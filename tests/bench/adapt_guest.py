@@ -33,7 +33,8 @@ class Guest:
         self.target_kb = self.kb = MAX_MIB << 10
         self.limit_kb, self.report, self.failure = 0, {}, None
         self.failed = 0  # jobs
-        self.lock = threading.Lock()
+        self.urgent_at = self.raised_at = None  # the first urgent report, and the first higher target after it
+        self.lock = threading.RLock()
         self.qemu = subprocess.Popen([
             "qemu-system-x86_64", "-nodefaults", "-display", "none", "-nic", "none", "-no-reboot", "-smp", "2",
             "-m", str(MAX_MIB), "-device", "virtio-balloon", "-kernel", "kernel", "-initrd", "ramdisk",
@@ -66,9 +67,20 @@ class Guest:
         self.qemu.wait()
 
     def qmp(self, command, **arguments):
-        self.monitor.write(json.dumps({"execute": command, "arguments": arguments}).encode())
-        self.monitor.flush()
-        return next(a for a in map(json.loads, self.monitor) if "return" in a or "error" in a)["return"]
+        with self.lock:
+            self.monitor.write(json.dumps({"execute": command, "arguments": arguments}).encode())
+            self.monitor.flush()
+            return next(a for a in map(json.loads, self.monitor) if "return" in a or "error" in a)["return"]
+
+    def limit_reads(self, per_second):
+        unlimited = dict.fromkeys(("bps", "bps_rd", "bps_wr", "iops", "iops_wr"), 0)
+        self.qmp("block_set_io_throttle", device="virtio0", iops_rd=per_second, **unlimited)
+
+    def agent_cpu_pct(self):
+        look = "echo $(cut -d' ' -f1 /proc/uptime /proc/$(pidof violin-report)/task/*/schedstat)"
+        lines = self.do(f"{look}; sleep 20; {look}").strip().splitlines()
+        (began, *before), (ended, *after) = (map(float, line.split()) for line in lines)
+        return (sum(after) - sum(before)) / 1e7 / (ended - began)
 
     def answer(self):
         text = ""
@@ -95,7 +107,7 @@ class Guest:
         self.wait_size(mib)
 
     def wait_size(self, mib):
-        wait_for(f"{self.name} has {mib} MiB", lambda: self.kb == mib << 10, 300)
+        wait_for(f"{self.name} has {mib} MiB", lambda: self.kb == mib << 10, 300, 0.02)
 
     def take_request(self):
         """Answers the agent, and returns its report if that is what it has sent."""
@@ -115,10 +127,13 @@ class Guest:
                 report = self.take_request() if select.select([self.store], [], [], rest)[0] else ""
                 if "urgent=1" in report:
                     alert_until = time.monotonic() + 0.2
+                    self.urgent_at = self.urgent_at or time.monotonic()
                 if abs(self.kb - self.target_kb) >= 4 or report:
                     self.kb = self.qmp("query-balloon")["actual"] >> 10
                 with self.lock:
                     target, self.limit_kb = self.rule(self, report) if self.rule else (self.target_kb, 0)
+                if target > self.target_kb and self.urgent_at:
+                    self.raised_at = self.raised_at or time.monotonic()
                 if target != self.target_kb:
                     self.qmp("balloon", value=target << 10)
                     self.target_kb = target

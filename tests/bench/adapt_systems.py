@@ -9,6 +9,7 @@ from lab import Lab, wait_for
 DOM0_MIB, RESERVE_MIB = 256, 128
 WINDOW_S = 20  # instead of ten minutes; all other settings are the defaults
 MIN_MIB = 256
+BURST_NEEDS_MIB = 1856
 
 
 class Fixed:
@@ -29,6 +30,9 @@ class Fixed:
     def reset(self, guest, lend):
         """Brings a guest to its configured size, or lets it lend."""
 
+    def expect(self, guest):
+        """A burst begins, and its time runs."""
+
     def close(self):
         pass
 
@@ -36,6 +40,16 @@ class Fixed:
 class Ample(Fixed):
     def __init__(self, sizes, host_mib):
         super().__init__(dict.fromkeys(sizes, MAX_MIB), host_mib)
+
+
+class Oracle(Fixed):
+    """It knows of a burst without a report, so it loses only the time that the emulated balloon takes."""
+
+    def reset(self, guest, lend):
+        guest.resize(self.sizes[guest])
+
+    def expect(self, guest):
+        guest.resize(BURST_NEEDS_MIB)
 
 
 class Violin(Fixed):
@@ -107,4 +121,4 @@ class Released(Violin):
         pass
 
 
-SYSTEMS = {"violin": Violin, "violin-0773e67": Released, "fixed": Fixed, "ample": Ample}
+SYSTEMS = {"violin": Violin, "violin-0773e67": Released, "fixed": Fixed, "ample": Ample, "oracle": Oracle}

@@ -25,7 +25,9 @@ SMALL_MIB, TURN_MIB, PEAK_MIB = 512, 384, 1280
 POSTGRES = "cd /; PATH=$(echo /usr/lib/postgresql/*/bin):$PATH taskset 1 setpriv --reuid postgres"
 PGBENCH = f"{POSTGRES} pgbench --no-vacuum --select-only --protocol prepared"
 QUERIES = 10000  # `seconds` is for so many
-UNITS = {"seconds": "s", "kills": "processes", "failed": "jobs", "lent": "MiB", "read": "KiB/query", "grown": "MiB"}
+UNITS = {"seconds": "s", "kills": "processes", "failed": "jobs", "lent": "MiB", "read": "KiB/query", "grown": "MiB",
+         "reaction": "s", "idle_agent": "% of a CPU", "slow_disk": "s"}
+SLOW_DISK = 200  # reads a second
 
 
 def job(processes, mib):
@@ -59,9 +61,9 @@ def warm(db, seconds):
             size, until = db.kb, time.monotonic() + seconds
 
 
-def queries(db):
+def queries(db, times=RUNS):
     read = db.counter("pgpgin")
-    runs = [db.do(f"{PGBENCH} --time 5") for _ in range(RUNS)]
+    runs = [db.do(f"{PGBENCH} --time 5") for _ in range(times)]
     done = sum(int(re.search(r"processed: (\d+)", run)[1]) for run in runs)
     return {"seconds": [QUERIES / float(re.search(r"tps = ([\d.]+)", run)[1]) for run in runs],
             "read": [(db.counter("pgpgin") - read) / done]}
@@ -89,16 +91,25 @@ def scan(system, db, neighbour):
 def database_small(system, db):
     system.start()
     warm(db, 25)
-    return queries(db)
+    figures = queries(db)
+    db.limit_reads(SLOW_DISK)
+    figures["slow_disk"] = queries(db, 3)["seconds"]
+    db.limit_reads(0)
+    return figures
 
 
 def burst(system, guest):
-    seconds = []
     system.start()
+    figures = {"seconds": [], **({"idle_agent": [guest.agent_cpu_pct()]} if guest.limit_kb else {})}
     for i in range(10):
         system.reset(guest, lend=i % 2)
-        seconds.append(timed(guest, job(8, 3 * SMALL_MIB)))
-    return {"seconds": seconds}
+        guest.urgent_at, guest.raised_at, began = None, None, time.monotonic()
+        system.expect(guest)
+        timed(guest, job(8, 3 * SMALL_MIB))
+        figures["seconds"].append(time.monotonic() - began)
+        if guest.limit_kb and guest.raised_at:
+            figures.setdefault("reaction", []).append(guest.raised_at - guest.urgent_at)
+    return figures
 
 
 def turns(system, *guests):
@@ -119,6 +130,8 @@ CASES = {"burst": (burst, [SMALL_MIB], FULL_MIB),
 AIMS = [("burst", "seconds", "ample", 0, 1.5), ("turns", "seconds", "ample", 0, 1.5),
         ("database", "lent", None, MAX_MIB / 4, MAX_MIB), ("database", "seconds", "fixed", 0, 1.1),
         ("scan", "read", None, 0, 0.5), ("database-small", "seconds", "fixed", 0, 1 / 3),
+        ("burst", "seconds", "oracle", 0, 1.5), ("burst", "reaction", None, 0, 0.3),
+        ("burst", "idle_agent", None, 0, 0.5), ("database-small", "slow_disk", "fixed", 0, 1 / 3),
         *((case, "kills", None, 0, 0) for case in CASES)]
 
 
@@ -169,7 +182,8 @@ def main():
             guest.prepare()
         for case in cases:
             for system in systems:
-                measure(report, case, system, guests)
+                if system != "oracle" or case == "burst":
+                    measure(report, case, system, guests)
     report.notes = {"emulated": True, "note": "a job that failed, by a kill or a refused allocation, has ended early"}
     report.write()
     return judge(report)
