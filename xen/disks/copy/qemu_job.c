@@ -37,6 +37,7 @@ struct qemu_job {
     int pair[2];
     struct qemu_server *server;
     vi_time asked_at;
+    uint64_t copied; /* sectors; fewer than the disk has */
 };
 
 static int order(struct qmp *q, const char *command, json_t *arguments, int fd, char *why,
@@ -221,6 +222,15 @@ static int begin_job(struct qemu_job *j, struct sender *sender, int hashes, char
     return err;
 }
 
+/* The guest's writes add to both of QEMU's figures, so only their difference tells the progress. */
+static void note_progress(struct qemu_job *j, json_int_t done, json_int_t total)
+{
+    uint64_t left = done < total ? ((uint64_t)total - (uint64_t)done) / DISK_SECTOR : 0;
+
+    if (left < j->from->sectors)
+        j->copied = j->from->sectors - left - 1;
+}
+
 /* *level: nothing is left for the job to copy. */
 static int ask_job(struct qemu_job *j, bool *level, char *why, size_t cap)
 {
@@ -240,6 +250,7 @@ static int ask_job(struct qemu_job *j, bool *level, char *why, size_t cap)
                         &error) ||
             strcmp(id, j->name) != 0)
             continue;
+        note_progress(j, done, total);
         *level = (!strcmp(status, "ready") || !strcmp(status, "standby")) && done == total;
         if (error)
             snprintf(why, cap, "the guest's QEMU can't copy it: %s", error);
@@ -259,7 +270,7 @@ static int step_job(struct qemu_job *j, enum disk_copy_state *state, char *why, 
     if (!err && !j->ready && (sent >= all || vi_clock_boottime() - j->asked_at >= ASK_EVERY))
         err = ask_job(j, &j->ready, why, cap);
     if (j->from->told)
-        j->from->told(j->from->arg, j->ready ? all : sent < all ? sent : all - 1, all);
+        j->from->told(j->from->arg, j->ready ? all : j->copied, all);
     if (!j->ready)
         usleep(LOOK_US);
     *state = j->ready ? DISK_COPY_WHOLE : DISK_COPY_BUSY;
