@@ -140,8 +140,15 @@ static void fd_deregister(void *user, int fd, void *registration)
     uv_close(&r->handle, fd_closed); /* stops it, too */
 }
 
+/* Building a large guest blocks the loop for many seconds, and libuv runs timers before it polls.
+ * So a timeout is only reported after one more poll, and gets back the time that it was overdue. */
+#define OVERDUE_MS 100
+
 struct timeout_hook {
     uv_timer_t timer;
+    uv_check_t after_poll;
+    uint64_t length, due; /* in the loop's milliseconds */
+    bool polled;
     libxl_ctx *ctx;
     void *for_libxl;
 };
@@ -151,14 +158,38 @@ static void timeout_closed(uv_handle_t *h)
     free(h->data);
 }
 
+static void timer_closed(uv_handle_t *h)
+{
+    struct timeout_hook *r = h->data;
+    uv_close((uv_handle_t *)&r->after_poll, timeout_closed);
+}
+
+static void timeout_polled(uv_check_t *h)
+{
+    struct timeout_hook *r = h->data;
+    r->polled = true;
+}
+
+static void timeout_fired(uv_timer_t *t);
+
+static void timeout_start(struct timeout_hook *r, uint64_t ms)
+{
+    r->due = uv_now(r->timer.loop) + ms;
+    uv_timer_start(&r->timer, timeout_fired, ms, 0);
+}
+
 static void timeout_fired(uv_timer_t *t)
 {
     struct timeout_hook *r = t->data;
-    libxl_ctx *ctx = r->ctx;
-    void *for_libxl = r->for_libxl;
+    uint64_t overdue = uv_now(t->loop) - r->due;
 
-    uv_close((uv_handle_t *)t, timeout_closed);
-    libxl_osevent_occurred_timeout(ctx, for_libxl);
+    if (r->length && (!r->polled || overdue > OVERDUE_MS)) {
+        uv_check_start(&r->after_poll, timeout_polled);
+        timeout_start(r, overdue < r->length ? overdue + 1 : r->length);
+        return;
+    }
+    uv_close((uv_handle_t *)t, timer_closed);
+    libxl_osevent_occurred_timeout(r->ctx, r->for_libxl);
 }
 
 static int timeout_register(void *user, void **out, struct timeval at, void *for_libxl)
@@ -174,9 +205,11 @@ static int timeout_register(void *user, void **out, struct timeval at, void *for
     r->ctx = lx->ctx;
     r->for_libxl = for_libxl;
     uv_timer_init(lx->loop, &r->timer);
-    r->timer.data = r;
+    uv_check_init(lx->loop, &r->after_poll);
+    r->timer.data = r->after_poll.data = r;
+    r->length = ms > 0 ? (uint64_t)ms : 1;
     uv_update_time(lx->loop);
-    uv_timer_start(&r->timer, timeout_fired, ms > 0 ? (uint64_t)ms : 0, 0);
+    timeout_start(r, r->length);
     *out = r;
     return 0;
 }
@@ -186,7 +219,8 @@ static int timeout_modify(void *user, void **registration, struct timeval at)
     struct timeout_hook *r = *registration;
     (void)user;
     (void)at;
-    uv_timer_start(&r->timer, timeout_fired, 0, 0);
+    r->length = 0;
+    timeout_start(r, 0);
     return 0;
 }
 
@@ -196,7 +230,7 @@ static void timeout_deregister(void *user, void *registration)
     struct timeout_hook *r = registration;
     (void)user;
     uv_timer_stop(&r->timer);
-    uv_close((uv_handle_t *)&r->timer, timeout_closed);
+    uv_close((uv_handle_t *)&r->timer, timer_closed);
 }
 
 static const libxl_osevent_hooks osevent_hooks = {
