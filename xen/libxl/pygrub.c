@@ -15,12 +15,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/file.h"
 #include "xen/libxl/backend.h"
 
 #define RUN_AS     "--runas="
 #define FOLDER     "/dev/shm" /* every host has it, and pygrub needs nothing that is in it */
 #define NODE       FOLDER "/disk"
 #define LOOP_TRIES 16
+#define WORDS_MAX  64
 
 /* Returns a read-only loop device on the file, or -1. It ends when it is closed. */
 static int loop_over(int file)
@@ -58,6 +60,38 @@ static bool lend(const char *disk, uid_t user)
            mknod(NODE, S_IFBLK | S_IRUSR, st.st_rdev) == 0 && chown(NODE, user, (gid_t)-1) == 0;
 }
 
+/* With --runas, pygrub writes at most 128 MiB a file, which some ramdisks exceed. In Xen 4.17 it
+ * crashes on its own variable for that limit. So this runs it with a limit of at least 1 GiB. */
+static char with_larger_files[] =
+    "import sys\n"
+    "del sys.argv[0], sys.path[0]\n"
+    "import os, resource, runpy\n"
+    "sys.path.insert(0, os.path.dirname(os.path.realpath(sys.argv[0])))\n"
+    "def limit(kind, values, apply=resource.setrlimit):\n"
+    "    if kind == resource.RLIMIT_FSIZE:\n"
+    "        values = (max(values[0], 1 << 30),) * 2\n"
+    "    apply(kind, values)\n"
+    "resource.setrlimit = limit\n"
+    "runpy.run_path(sys.argv[0], run_name='__main__')\n";
+
+/* Returns if the program's first line names no Python. */
+static void exec_in_python(int argc, char **argv)
+{
+    char line[128], option[] = "-c", *rest, *words[WORDS_MAX] = {0};
+    int n = 0;
+
+    if (argc + 4 >= WORDS_MAX || !file_read_line(argv[0], line, sizeof line) ||
+        strncmp(line, "#!", 2) != 0 || !strstr(line, "python"))
+        return;
+    words[n++] = strtok_r(line + 2, " ", &rest);
+    if ((words[n] = strtok_r(NULL, " ", &rest)))
+        n++;
+    words[n++] = option;
+    words[n++] = with_larger_files;
+    memcpy(words + n, argv, (size_t)argc * sizeof *argv);
+    execv(words[0], words);
+}
+
 int hypervisor_libxl_pygrub_main(int argc, char **argv)
 {
     char node[] = NODE;
@@ -74,6 +108,7 @@ int hypervisor_libxl_pygrub_main(int argc, char **argv)
         break;
     }
 
+    exec_in_python(argc, argv);
     execv(argv[0], argv);
     fprintf(stderr, "violin: %s: %s\n", argv[0], strerror(errno));
     return EXIT_FAILURE;

@@ -183,6 +183,22 @@ static void test_pygrub_can_read_its_disk(void **state)
     assert_int_equal(access("/dev/shm/disk", F_OK), -1);
 }
 
+static void test_pygrub_may_write_a_large_ramdisk(void **state)
+{
+    struct world *w = *state;
+    char command[2 * PATH_MAX];
+
+    put_file(w->t->to, PYGRUB,
+             "#!/usr/bin/env python3\n"
+             "import resource, sys\n"
+             "resource.setrlimit(resource.RLIMIT_FSIZE, (128 << 20, 128 << 20))\n"
+             "assert resource.getrlimit(resource.RLIMIT_FSIZE) == (1 << 30, 1 << 30)\n"
+             "assert sys.argv == [sys.path[0] + '/pygrub', 'disk'] and __name__ == '__main__'\n");
+    snprintf(command, sizeof command, "/proc/%d/exe pygrub %s" PYGRUB " disk", getpid(),
+             w->t->to->root);
+    assert_int_equal(system(command), 0);
+}
+
 static void test_shim(void **state)
 {
     struct world *w = *state;
@@ -349,6 +365,7 @@ int main(int argc, char **argv)
                                        TEST(test_defaults_that_are_spelled_out),
                                        TEST(test_own_builds_are_no_defaults),
                                        TEST(test_pygrub),
+                                       TEST(test_pygrub_may_write_a_large_ramdisk),
                                        TEST(test_pygrub_has_no_privileges),
                                        TEST(test_shim),
                                        TEST(test_files),
