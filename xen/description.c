@@ -6,6 +6,7 @@
  * refuses their kind. */
 #include "xen/hypervisor.h"
 
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -257,6 +258,21 @@ void hv_options_drop_passwords(char options[HV_OPTIONS_MAX])
             memmove(line, next, strlen(next) + 1);
         else
             line = next;
+    }
+}
+
+void hv_options_next_generation(char options[HV_OPTIONS_MAX], const struct vi_id *occasion)
+{
+    static const char name[] = "ms_vm_genid=";
+    const size_t digits = 2 * VI_ID_SIZE;
+    struct vi_id next;
+
+    for (char *line = options, *end; (end = strchr(line, '\n')); line = end + 1) {
+        if (strncmp(line, name, strlen(name)) != 0 || (size_t)(end - line) != strlen(name) + digits)
+            continue;
+        vi_id_hash(&next, "violin generation", end - digits, digits, occasion->b, VI_ID_SIZE);
+        sodium_bin2hex(end - digits, digits + 1, next.b, VI_ID_SIZE);
+        *end = '\n';
     }
 }
 

@@ -227,6 +227,9 @@ void hv_description_drop_movable(struct hv_description *desc);
 void hv_options_split(char options[HV_OPTIONS_MAX], char *out, size_t cap);
 /* Removes the lines with passwords of consoles. */
 void hv_options_drop_passwords(char options[HV_OPTIONS_MAX]);
+/* Tells a guest with `ms_vm_genid` that it runs from a copy: it gets another generation ID, which
+ * depends only on the former one and on `occasion`. */
+void hv_options_next_generation(char options[HV_OPTIONS_MAX], const struct vi_id *occasion);
 /* Adds lines to `options`. False: they aren't valid, or there is no room. */
 bool hv_options_add(char options[HV_OPTIONS_MAX], const char *lines);
 /* The line of a guest with interfaces in several environments. It tells the hypervisor nothing. The

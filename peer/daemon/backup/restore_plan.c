@@ -106,6 +106,10 @@ int restore_plan(struct backup_job *j, const char *name, const char *env)
     if ((err = place(j, env)))
         return err;
 
+    struct vi_id occasion;
+    vi_rng_id(&j->d->rng, &occasion);
+    hv_options_next_generation(m->guest.options, &occasion);
+
     choose_disk_ids(j->d, m);
     for (unsigned i = 0; j->is_new && i < m->disks.n; i++)
         snprintf(m->disks.disk[i].name, DISK_NAME, "%.*s-%s", NAME_KEPT, name, manifest_vdev(m, i));

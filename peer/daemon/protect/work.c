@@ -88,16 +88,26 @@ static void announce(struct protected_guest *pg)
     }
 }
 
+/* A standby copy may be outdated, if an operator has forced the failover. */
+static struct hv_description as_started(const struct protected_guest *pg)
+{
+    struct hv_description desc = pg->recipe.description;
+
+    if (pg->recipe.n_disks)
+        hv_options_next_generation(desc.options, &pg->copy);
+    return desc;
+}
+
 /* From now on this host keeps the guest like one that has migrated here. */
 static bool give_to_keeper(struct protected_guest *pg)
 {
-    const struct hv_description *desc = &pg->recipe.description;
+    const struct hv_description desc = as_started(pg);
     struct handover_guest g = {.uuid = pg->guest,
-                               .env = desc->vifs[0].environment,
+                               .env = desc.vifs[0].environment,
                                .kb = pg->recipe.kb,
-                               .boot_kb = desc->target_kb,
+                               .boot_kb = desc.target_kb,
                                .n_disks = pg->recipe.n_disks};
-    int len = hv_description_encode(desc, g.description, sizeof g.description);
+    int len = hv_description_encode(&desc, g.description, sizeof g.description);
 
     if (len < 0)
         return false;

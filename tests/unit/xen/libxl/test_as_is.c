@@ -199,6 +199,23 @@ static void test_pygrub_may_write_a_large_ramdisk(void **state)
     assert_int_equal(system(command), 0);
 }
 
+static void test_a_copy_gets_another_generation_id(void **state)
+{
+    static const char was[] = "nx=0\nms_vm_genid=000102030405060708090a0b0c0d0eff\nhpet=0\n";
+    char is[3][HV_OPTIONS_MAX];
+    (void)state;
+
+    for (uint8_t i = 0; i < 3; i++) {
+        int end = 0;
+        hv_options_next_generation(strcpy(is[i], was), &(struct vi_id){{i / 2}});
+        assert_string_not_equal(is[i], was);
+        sscanf(is[i], "nx=0 ms_vm_genid=%*32[0-9a-f] hpet=0 %n", &end);
+        assert_int_equal(end, strlen(was));
+    }
+    assert_string_equal(is[0], is[1]);
+    assert_string_not_equal(is[1], is[2]);
+}
+
 static void test_shim(void **state)
 {
     struct world *w = *state;
@@ -365,6 +382,7 @@ int main(int argc, char **argv)
                                        TEST(test_defaults_that_are_spelled_out),
                                        TEST(test_own_builds_are_no_defaults),
                                        TEST(test_pygrub),
+                                       TEST(test_a_copy_gets_another_generation_id),
                                        TEST(test_pygrub_may_write_a_large_ramdisk),
                                        TEST(test_pygrub_has_no_privileges),
                                        TEST(test_shim),
