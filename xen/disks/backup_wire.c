@@ -7,9 +7,6 @@
 
 #include "peer/base/err.h"
 
-_Static_assert((uint64_t)BACKUP_GRAINS_MAX *BACKUP_DATA_MAX >= DISK_SECTORS_MAX * DISK_SECTOR,
-               "a grain fits into a record");
-
 struct head {
     uint16_t kind, disk;
     uint32_t length;

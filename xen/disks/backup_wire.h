@@ -42,7 +42,7 @@ int backup_record_decode(struct backup_record *r, const uint8_t data[BACKUP_HEAD
 /* How many bytes follow the head. */
 size_t backup_record_bytes(const struct backup_record *r);
 
-/* Bytes in a grain of such a disk: a power of two from DISK_SECTOR_MAX to BACKUP_DATA_MAX. */
+/* Bytes in a grain of such a disk: a power of two from DISK_SECTOR_MAX on. It may span records. */
 uint32_t backup_grain(uint64_t sectors);
 
 #endif

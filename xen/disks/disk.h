@@ -17,7 +17,7 @@
 #define DISK_SECTOR_MAX    4096 /* bytes in the largest sector that a guest may see */
 #define DISK_BLOCK         4096 /* bytes that are sent, or left out, as one */
 #define DISK_REGION        64   /* sectors that are compared as one: 32 KiB */
-#define DISK_SECTORS_MAX   ((uint64_t)1 << 32) /* 2 TiB: 2^26 regions, 1 GiB of hashes */
+#define DISK_SECTORS_MAX   ((uint64_t)1 << 37) /* 64 TiB */
 #define DISK_HASH          16                  /* bytes; see hash.h */
 #define DISK_KEY           32
 #define DISK_REGION_BLOCKS (DISK_REGION * DISK_SECTOR / DISK_BLOCK)

@@ -72,7 +72,7 @@ static int do_create(struct cli_client *c, struct args *a)
             "create %s --copy IMAGE[:SIZE]`",
             name, name);
     if (size && !envfile_size(size, &d.mib))
-        return cli_usage("`%s` is not a disk's size: use one like 512M or 10G, at most 2T", size);
+        return cli_usage("`%s` is not a disk's size: use one like 512M or 10G, at most 64T", size);
     if (!size && !envfile_copy(&d, a->disk[0].text))
         return cli_usage("`%s` is not an image to copy: use an image, or an image and a size like "
                          "root.img:4G",
@@ -161,7 +161,7 @@ static int do_grow(struct cli_client *c, struct args *a)
 
     if (a->arg[1][0] == '+' || !envfile_size(a->arg[1], &mib))
         return cli_usage("`%s` is not a disk's size: give the whole new size, like 512M or 10G, at "
-                         "most 2T",
+                         "most 64T",
                          a->arg[1]);
     int err = cli_begin(c, "disk.grow",
                         CLI_PARAMS(P_TEXT("disk", a->arg[0]), P_NUMBER("size", mib << 20)), &r);
@@ -367,7 +367,7 @@ const struct cli_command cli_disk_commands[] = {
              "the host remembers the migration, `violin disk "
              "list` says where the disk went.\n"
              "Where a command takes a DISK, that is its name or its id. SIZE is like 512M, 10G or "
-             "2T. At most 16 writable disks of a guest can migrate. Swap is a disk like any "
+             "64T. At most 16 writable disks of a guest can migrate. Swap is a disk like any "
              "other."},
     {.name = "disk list",
      .args = "",

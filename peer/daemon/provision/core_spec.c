@@ -86,7 +86,7 @@ int provision_spec_check(const struct provision_spec *s, char *why, size_t cap)
     else if (s->n_disks > GUEST_DISKS)
         bad = "a guest can have at most 4 images and disks";
     else if (!sizes_ok(s))
-        bad = "a disk can have at most 2 TiB";
+        bad = "a disk can have at most 64 TiB";
     else if (!hvm_disks_ok(s))
         bad = "the disks of an HVM guest must be writable: use a copy of the image";
     else if (s->no_kernel && (!s->hvm || !s->n_disks))

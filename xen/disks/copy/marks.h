@@ -8,6 +8,9 @@ struct marks {
     uint64_t n; /* regions that are marked */
     uint64_t regions;
     uint64_t next; /* where the search goes on */
+    /* All regions from this one on are marked without their bits, so that the first pass over a
+     * large disk touches no memory. */
+    uint64_t rest;
     uint64_t *bits;
 };
 

@@ -256,11 +256,16 @@ static bool has_data(const struct map *m, uint64_t at)
     return m->bits[at / m->grain / 8] & 1U << at / m->grain % 8;
 }
 
+static uint64_t step_of(const struct map *m)
+{
+    return least(m->grain, BACKUP_DATA_MAX);
+}
+
 /* What is a hole now was one at the instant, because nothing is discarded under a snapshot. */
 static uint64_t skip_hole(int file, const struct map *m, uint64_t at)
 {
     uint64_t data = at + zeros_hole_at(file, at);
-    return data < m->size ? data / m->grain * m->grain : m->size;
+    return data < m->size ? data - data % step_of(m) : m->size;
 }
 
 static bool search(struct disk_set_work *w, struct map *m)
@@ -289,7 +294,7 @@ static bool search(struct disk_set_work *w, struct map *m)
 static bool send_runs(struct disk_set_work *w, const struct map *m, enum backup_kind kind)
 {
     for (uint64_t at = 0, end; at < m->size; at = end) {
-        end = at + m->grain;
+        end = at + (has_data(m, at) ? step_of(m) : m->grain);
         if (!has_data(m, at))
             continue;
         while (end < m->size && end - at < BACKUP_DATA_MAX && has_data(m, end))

@@ -127,7 +127,7 @@ static bool judge_size(struct disk_record *r, const char *vdev, struct obstacles
     if (err == VI_EINVAL)
         obstacles_add(o, NULL, "disk %s isn't in the format that its guest's file says", vdev);
     else if (r->sectors > DISK_SECTORS_MAX)
-        obstacles_add(o, "put it on shared storage", "disk %s is larger than 2 TiB", vdev);
+        obstacles_add(o, "put it on shared storage", "disk %s is larger than 64 TiB", vdev);
     return err != VI_EINVAL && r->sectors <= DISK_SECTORS_MAX;
 }
 

@@ -65,7 +65,7 @@ const char *cloud_image_judge(const uint8_t head[CLOUD_IMAGE_HEAD], uint64_t siz
         why = "it is a compressed file: unpack it, and add what was in it";
 
     if (!why && (out->bytes == 0 || out->bytes > DISK_SECTORS_MAX * DISK_SECTOR))
-        why = "its disk is empty, or larger than 2 TiB";
+        why = "its disk is empty, or larger than 64 TiB";
     return why;
 }
 

@@ -14,7 +14,8 @@
 
 /* Sectors. A mirror splits requests at its regions, and refuses one that is larger than the disk.
  */
-#define MIRROR_REGION 1024
+#define MIRROR_REGION       1024
+#define MIRROR_REGIONS_MOST (1 << 22) /* the kernel keeps three bits for each */
 /* A new mirror may raise one event, to say that it is in sync. A failure that it has forgotten
  * again has raised two. */
 #define EVENTS_OF_A_FAILURE 2
@@ -62,6 +63,8 @@ static int load_mirror(const struct routes *r, enum route route, dev_t first, de
     char params[DM_TEXT];
     while (region > r->sectors)
         region /= 2;
+    while (r->sectors / region > MIRROR_REGIONS_MOST)
+        region *= 2;
     snprintf(params, sizeof params, "core 2 %u nosync 2 %u:%u 0 %u:%u 0 1 handle_errors", region,
              major(first), minor(first), major(second), minor(second));
     return dm_table(route_name(r->name, route).name, "mirror", r->sectors, params, true, why, cap);

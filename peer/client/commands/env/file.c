@@ -142,7 +142,7 @@ static int set_disk(struct envfile *f, enum envfile_kind kind, const char *value
                  "root.img:4G",
                  value);
     else
-        snprintf(why, cap, "`%.40s` is not a disk's size: use one like 512M or 10G, at most 2T",
+        snprintf(why, cap, "`%.40s` is not a disk's size: use one like 512M or 10G, at most 64T",
                  value);
     return VI_EINVAL;
 }

@@ -47,9 +47,9 @@
 #define ENVFILE_UNSAID    UINT64_MAX /* the file doesn't say it */
 #define ENVFILE_SPREAD    16         /* guests, with spread */
 #define ENVFILE_DISKS     4
-#define ENVFILE_MIB_MAX   ((uint64_t)2 << 20) /* of a disk: 2 TiB */
-#define ENVFILE_MAX       65536               /* bytes of a file */
-#define ENVFILE_KEYS      16384               /* bytes of the files that `ssh-key` names */
+#define ENVFILE_MIB_MAX   ((uint64_t)64 << 20) /* of a disk: 64 TiB */
+#define ENVFILE_MAX       65536                /* bytes of a file */
+#define ENVFILE_KEYS      16384                /* bytes of the files that `ssh-key` names */
 #define ENVFILE_KEY_FILES 16
 #define ENVFILE_USER_DATA 32768
 

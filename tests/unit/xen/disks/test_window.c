@@ -85,6 +85,10 @@ static void each_mark_is_taken_once(void **state)
         for (int turn = 0; turn < 40 || m.n; turn++) {
             uint64_t at = vi_rng_below(&rng, regions * REGION), first,
                      len = 1 + vi_rng_below(&rng, 5 * REGION) % (regions * REGION - at);
+            if (turn == (int)regions % 80) {
+                at = 0;
+                len = regions * REGION;
+            }
             for (uint64_t r = at / REGION; turn < 40 && r * REGION < at + len; r++)
                 marked[r] = true;
             if (turn < 40)

@@ -101,7 +101,7 @@ static void test_records_stay_inside_their_disk(void **unused)
         assert_true(got.disk == r.disk && got.length == r.length && got.offset == r.offset);
     }
     assert_int_equal(backup_grain(1), DISK_SECTOR_MAX);
-    assert_int_equal(backup_grain(DISK_SECTORS_MAX), BACKUP_DATA_MAX);
+    assert_int_equal(backup_grain(DISK_SECTORS_MAX), 32 << 20);
 }
 
 /* Pieces of any size count, and those of zeros may be left out. */

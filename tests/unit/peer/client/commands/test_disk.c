@@ -230,7 +230,7 @@ static void test_wrong_use(void **unused)
                                       "disk create data 10G --copy a",
                                       "disk create data --copy a --copy b",
                                       "disk create data --copy a:b",
-                                      "disk create data 3T",
+                                      "disk create data 65T",
                                       "disk create data 0M",
                                       "disk grow data",
                                       "disk grow data 10",

@@ -125,7 +125,7 @@ static void test_refused(void **state)
         {"image = {a, b, c, d}\ndisk = 1G\n", "web.env:2: a guest has at most 4"},
         {"disk = 10\n", "web.env:1: `10` is not a disk's size: use one like 512M or 10G"},
         {"disk = 0G\n", "is not a disk's size"},
-        {"disk = 3T\n", "is not a disk's size"},
+        {"disk = 65T\n", "is not a disk's size"},
         {"disk = 99999999999999999999M\n", "is not a disk's size"},
         {"copy = \"a:big\"\n", "is not an image to copy"},
         {"copy = \":4G\"\n", "is not an image to copy"},
@@ -236,7 +236,7 @@ static void test_writable(void **state)
     assert_string_equal(name, "web-3-xvdc");
     s.sectors[2] = DISK_SECTORS_MAX + 1;
     assert_int_equal(provision_spec_check(&s, why, sizeof why), VI_EINVAL);
-    assert_non_null(strstr(why, "2 TiB"));
+    assert_non_null(strstr(why, "64 TiB"));
 }
 
 /* A guest with a device model needs no kernel, but disks that it can write to. */
