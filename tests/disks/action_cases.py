@@ -393,10 +393,13 @@ def a_return_that_writes_nothing_leaves_the_old_copy():
 
 
 @test
-def a_broken_return_leaves_a_partial_copy():
+def a_broken_return_is_undone_or_leaves_a_partial_copy():
     on_file()
     put(ask("migrate 0"), "october")
-    assert "partial" not in ask("list 0")
+    refused("migrate 1 3000000")
+    assert "partial" not in ask("list 0") and kib_of("january", copy_on(0)) == KIB
+
+    sh("mount -o remount,size=22m /media")  # too little for the undo log
     refused("migrate 1 3000000")
     assert "partial" in ask("close 0", "open 0", "list 0")
     assert ask("protect 1", "step 1 release", "step 0 discard", "list 0") == f"old {copy_on(0)}"

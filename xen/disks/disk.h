@@ -210,10 +210,12 @@ struct disk_target {
     uint64_t sectors; /* of the disk, whose volume or file may be larger; 0: all of that */
     bool thin;        /* zeros take no room there */
     bool equal;       /* a standby copy that has all of the true one already */
+    /* A directory for the log by which a copy that breaks off is undone (undo.h). May be NULL. */
+    const char *undo_in;
     /* Called before the first write, with the size of the disk's sectors at the source. An error
      * ends the copy. NULL: only 512 bytes are accepted. */
     int (*sized)(void *arg, unsigned sector_size, char *why, size_t cap);
-    /* Called before the first write to a copy that isn't whole, and when a standby copy is whole.
+    /* Called before the first write to a copy that isn't whole, and when it is whole again.
      * May be NULL. */
     void (*partial)(void *arg, bool is);
     /* Closes the descriptor that was written to. NULL: close() does. */

@@ -18,8 +18,9 @@ int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t
         return DISKCOPY_REMOVED;
     k = host_disk(d, &disk);
     if (k && !k->missing && !k->replaced)
-        c = (struct diskcopy){true, k->record.kind, k->record.generation, k->since,
-                              disks_is_displaced(k)};
+        c = (struct diskcopy){
+            true,     k->record.kind,        k->record.generation,
+            k->since, disks_is_displaced(k), k->partial && k->record.kind == DISK_OLD};
     return diskcopy_encode(&c, out);
 }
 
@@ -35,10 +36,13 @@ static void write_copies(struct disk_copies *q, struct vi_writer *w)
             continue;
         vi_open_map(w);
         put_text(w, "host", q->roll.host[i].name);
-        put_text(w, "state", disks_kind_text(c->kind, c->since, true, state, sizeof state));
+        put_text(w, "state",
+                 c->partial ? DISKS_PARTIAL_TEXT
+                            : disks_kind_text(c->kind, c->since, true, state, sizeof state));
         put_uint(w, "generation", c->generation);
         put_number(w, "since", (double)c->since);
         put_flag(w, "displaced", c->displaced);
+        put_flag(w, "partial", c->partial);
         vi_close(w);
     }
     vi_close(w);

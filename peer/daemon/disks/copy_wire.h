@@ -1,7 +1,7 @@
 /* The question which copy of a disk a host has (CALL_DISK_COPY). `violin disk show` asks it of the
  * domain's hosts. This file only encodes and decodes (no I/O), and trusts no input.
  *
- *   question [1, disk]   answer [1, [kind, generation, since, displaced?]], or [1, []] */
+ *   question [1, disk]   answer [1, [kind, generation, since, displaced?, partial?]], or [1, []] */
 #ifndef PEER_DISKCOPY_H
 #define PEER_DISKCOPY_H
 
@@ -19,6 +19,7 @@ struct diskcopy {
     uint64_t generation;
     int64_t since;  /* seconds since 1970; 0: not known */
     bool displaced; /* in `disk-folder`, although it was a volume or file of the operator's */
+    bool partial; /* an old copy that is half overwritten; earlier releases take that for silence */
 };
 
 extern const struct codec diskcopy_codec;

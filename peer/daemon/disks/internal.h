@@ -106,6 +106,7 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
 /* Describes any host's copy, from what its host tells. since: seconds since 1970; 0: not known.
  * Returns out. */
 const char *disks_kind_text(enum disk_kind kind, int64_t since, bool stays, char *out, size_t cap);
+#define DISKS_PARTIAL_TEXT "old copy, half overwritten by a copy that broke off"
 /* Writes a disk's fields into an open map. */
 void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *k);
 

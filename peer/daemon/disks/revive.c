@@ -62,7 +62,7 @@ static bool is_best_copy(const struct disk_copies *q, const struct disk_info *k,
                               q->roll.host[i].name, disk_kind_name(q->copy[i].kind));
 
     for (unsigned i = 0; i < q->roll.n && !force; i++)
-        if (q->copy[i].here &&
+        if (q->copy[i].here && !q->copy[i].partial &&
             (q->copy[i].kind == DISK_STANDBY || q->copy[i].generation > k->record.generation))
             return rpc_refuse(
                 q->call, VI_ESTATE,

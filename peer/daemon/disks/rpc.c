@@ -189,7 +189,7 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
         return out;
     }
     if (k->record.kind == DISK_OLD && k->partial) {
-        snprintf(out, cap, "old copy, half overwritten by a copy that broke off");
+        snprintf(out, cap, DISKS_PARTIAL_TEXT);
         return with_new_name(k, out, cap);
     }
     if (went(d, k, out, cap))

@@ -7,12 +7,14 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/note.h"
+#include "xen/disks/copy/undo.h"
 #include "xen/disks/kernel/zeros.h"
 
 /* Bytes that may wait to be written to the disk. With more, a slow disk could not answer a flush in
@@ -33,6 +35,7 @@ struct server {
     uint8_t *data, *scratch;   /* of DISK_IO_MAX bytes each */
     struct disk_hasher hasher; /* with the key, once that is made */
     struct nbd_watch *watch;   /* NULL: a migration */
+    struct undo undo;
     /* Small requests that come together take one read, and their replies one write. */
     uint8_t in[64 << 10], out[16 * DISK_REPLY_SIZE];
     size_t in_from, in_to, out_len;
@@ -190,6 +193,15 @@ static bool write_thinly(struct server *s, const struct disk_request *q)
     return well;
 }
 
+static bool write_data(void *server, uint64_t at, uint32_t len)
+{
+    struct server *s = server;
+
+    return (s->to->thin ? write_thinly(s, &(struct disk_request){.offset = at, .length = len})
+                        : file_write_all_at(s->disk, s->data, len, at)) &&
+           go_behind(s, len);
+}
+
 /* What can't be read isn't equal, so it is written anew. */
 static uint32_t equal_blocks(struct server *s, const struct disk_request *q)
 {
@@ -205,23 +217,21 @@ static uint32_t equal_blocks(struct server *s, const struct disk_request *q)
     return equal;
 }
 
-static void before_write(struct server *s)
+static void before_write(struct server *s, const struct disk_request *q)
 {
     if (!s->written && !s->whole && !s->to->equal && s->to->partial)
         s->to->partial(s->to->arg, true);
     s->written = true;
+    undo_save(&s->undo, s->disk, q->offset, q->length, s->scratch);
 }
 
 static bool carry_out(struct server *s, const struct disk_request *q, uint32_t *found)
 {
     if (q->command == DISK_WRITE || q->command == DISK_ZEROS)
-        before_write(s);
+        before_write(s, q);
     switch (q->command) {
     case DISK_FLUSH: return flush(s, q, found);
-    case DISK_WRITE:
-        return (s->to->thin ? write_thinly(s, q)
-                            : file_write_all_at(s->disk, s->data, q->length, q->offset)) &&
-               go_behind(s, q->length);
+    case DISK_WRITE: return write_data(s, q->offset, q->length);
     case DISK_ZEROS:
         return zeros_write(s->disk, s->to->thin, q->offset, q->length, s->scratch) &&
                go_behind(s, q->length);
@@ -304,6 +314,15 @@ static int serve_one(struct server *s, char *why, size_t cap)
     return reply(s, &q, well) && well ? 1 : VI_EIO;
 }
 
+static void roll_back(struct server *s)
+{
+    if (s->undo.fd < 0 || !s->written || s->whole || s->failure)
+        return;
+    shutdown(s->fd, SHUT_RDWR);
+    if (undo_replay(&s->undo, s->data, write_data, s) && !fsync(s->disk) && s->to->partial)
+        s->to->partial(s->to->arg, false);
+}
+
 int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, char *why, size_t cap)
 {
     int sync = watch && watch->sync ? O_DSYNC : 0;
@@ -311,6 +330,7 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
                        .disk = open(to->path, O_RDWR | O_CLOEXEC | sync),
                        .to = to,
                        .watch = watch,
+                       .undo = undo_open(to->undo_in),
                        .data = malloc(DISK_IO_MAX),
                        .scratch = malloc(DISK_IO_MAX)};
     uint64_t sectors = 0;
@@ -332,6 +352,10 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
 
     if (s.disk >= 0 && fsync(s.disk) && !s.failure)
         s.failure = errno;
+    if (err)
+        roll_back(&s);
+    undo_close(&s.undo);
+
     if (watch)
         watch->failed = s.failure != 0;
     if (watch && s.failure)

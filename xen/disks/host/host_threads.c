@@ -210,10 +210,12 @@ void *disk_way_run_serve(void *way)
 {
     struct disk_way *w = way;
     struct disk_key key = {0};
+    bool returns = !w->standby && w->hashes >= 0 && !disk_store_is_partial(w->host->store, &w->id);
     struct disk_target to = {.path = w->bytes,
                              .sectors = w->sectors,
                              .thin = w->thin,
                              .equal = w->equal,
+                             .undo_in = returns ? w->host->folder : NULL,
                              .sized = on_sized,
                              .partial = on_partial,
                              .close = on_close,

@@ -290,6 +290,10 @@ static void test_copies(void **unused)
         assert_int_equal(decode_as(diskcopy, &b, buf, (size_t)cut), VI_EPROTO);
     buf[n] = 0;
     assert_int_equal(decode_as(diskcopy, &b, buf, (size_t)n + 1), VI_EPROTO);
+    a.partial = true;
+    n = diskcopy_encode(&a, buf);
+    assert_int_equal(decode_as(diskcopy, &b, buf, (size_t)n), 0);
+    assert_true(b.partial && !b.displaced);
     a.here = false;
     n = diskcopy_encode(&a, buf);
     assert_int_equal(decode_as(diskcopy, &b, buf, (size_t)n), 0);

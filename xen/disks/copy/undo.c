@@ -1,0 +1,55 @@
+/* See undo.h. Each piece is followed by its place, since the log is read backwards. */
+#include "xen/disks/copy/undo.h"
+
+#include <fcntl.h>
+#include <sys/param.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "peer/base/file.h"
+
+#define LOG_MOST  ((uint64_t)1 << 30) /* the end of a migration waits for the replay */
+#define FREE_PART 4                   /* the log takes at most this part of the free space */
+
+struct place {
+    uint64_t at, len;
+};
+
+struct undo undo_open(const char *directory)
+{
+    struct statvfs v;
+
+    if (!directory || statvfs(directory, &v))
+        return (struct undo){.fd = -1};
+    return (struct undo){.fd = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600),
+                         .limit = MIN(LOG_MOST, (uint64_t)v.f_bavail * v.f_frsize / FREE_PART)};
+}
+
+void undo_close(struct undo *u)
+{
+    if (u->fd >= 0)
+        close(u->fd);
+    u->fd = -1;
+}
+
+void undo_save(struct undo *u, int disk, uint64_t at, uint32_t len, uint8_t *buffer)
+{
+    for (struct place p = {.at = at}; u->fd >= 0 && p.at < at + len; p.at += p.len) {
+        p.len = MIN(at + len - p.at, DISK_IO_MAX);
+        if (u->length + p.len > u->limit || !file_read_all_at(disk, buffer, p.len, p.at) ||
+            !file_write_all_at(u->fd, buffer, p.len, u->length) ||
+            !file_write_all_at(u->fd, &p, sizeof p, u->length + p.len))
+            undo_close(u);
+        u->length += p.len + sizeof p;
+    }
+}
+
+bool undo_replay(struct undo *u, uint8_t *buffer, undo_write *write_back, void *arg)
+{
+    for (struct place p; u->fd >= 0 && u->length; u->length -= p.len + sizeof p)
+        if (!file_read_all_at(u->fd, &p, sizeof p, u->length - sizeof p) || p.len > DISK_IO_MAX ||
+            !file_read_all_at(u->fd, buffer, p.len, u->length - sizeof p - p.len) ||
+            !write_back(arg, p.at, (uint32_t)p.len))
+            return false;
+    return u->fd >= 0;
+}
