@@ -49,7 +49,7 @@ struct allowed_list *allowed_list_named(struct allowed *a, const char *setting)
         {"image-dirs", &a->image_dirs},   {"disk-adopt", &a->disk_adopt},
         {"disk-shared", &a->disk_shared}, {"disk-scripts", &a->disk_scripts},
         {"vif-scripts", &a->vif_scripts}, {"boot-loaders", &a->boot_loaders},
-        {"lan-bridges", &a->lan_bridges},
+        {"lan-bridges", &a->lan_bridges}, {"disk-properties", &a->disk_properties},
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(lists); i++)

@@ -17,7 +17,7 @@ struct allowed_list {
 /* Each member is the setting of that name. */
 struct allowed {
     struct allowed_list image_dirs; /* the image cache comes first */
-    struct allowed_list disk_adopt, disk_shared, disk_scripts;
+    struct allowed_list disk_adopt, disk_shared, disk_scripts, disk_properties;
     struct allowed_list vif_scripts, lan_bridges;
     struct allowed_list boot_loaders;
     char vnc_listen[ALLOWED_TEXT];

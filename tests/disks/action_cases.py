@@ -27,10 +27,14 @@ def agents(first=ONE, second=TWO):
                              text=True, bufsize=1)
 
 
+def answer_to(line):
+    print(line, file=probe.stdin)
+    return probe.stdout.readline().strip().partition(" ")[::2]
+
+
 def ask(*lines, expect="ok"):
     for line in lines:
-        print(line, file=probe.stdin)
-        verdict, _, text = probe.stdout.readline().strip().partition(" ")
+        verdict, text = answer_to(line)
         assert verdict == expect, f"{line}: {verdict} {text}"
     return text
 
@@ -374,6 +378,96 @@ def a_pool_without_zeroing():
     assert (kib_of("ordered", device), kib_of("secrets", device)) == (8, 0)
 
 
+# ---- properties
+
+def drive(number, encrypted=False):
+    """Its path."""
+    table = f"crypt aes-ecb {'5e' * 16} 0" if encrypted else "linear"
+    sh(f"truncate -s 24M /media/pv{number}; "
+       f'dmsetup create pv{number} --table "0 49152 {table} $(losetup -f --show /media/pv{number}) 0"')
+    return f"/dev/mapper/pv{number}"
+
+
+@test
+def an_encrypted_raid_stays_one():
+    sh("modprobe -d /run/kernel -a ecb cbc dm-crypt dm-raid raid1")
+    sh(f"vgcreate a {drive(1, True)} {drive(2, True)} && lvcreate --type raid1 -n web -L 4M a")
+    sh(f"vgcreate b {drive(3)}")
+    put(VOLUME, "payroll", kib=64)
+    agents("/dev/a", "/dev/b")
+    ask(f"xl 0 {VOLUME}", "start 0")
+    assert "it is encrypted, redundant, unlike" in refused("migrate 0")
+    sh(f"vgextend b {drive(4, True)}")
+    assert "it is redundant, unlike" in refused("migrate 0")
+
+    sh(f"vgextend b {drive(5, True)}")
+    assert kib_of("payroll", ask("migrate 0")) == 64 and kib_of("payroll", "/media/pv3") == 0
+    assert ask("properties 1") == "encrypted, redundant"
+    sh(f"lvconvert -y -m0 {copy_on(0)}")
+    assert "unlike its copy there" in refused("migrate 1")
+    assert ask("force 1", "migrate 1", "properties 0") == "encrypted"
+
+
+@test
+def a_guest_without_flushes_writes_through():
+    sh("truncate -s 40M /media/fs; mke2fs -t ext4 /media/fs; mount /media/fs /media/1")
+    sh("modprobe -d /run/kernel brd")
+    agents("/dev/ram0")
+    device = ask("xl 0 /dev/ram0", "start 0", "migrate 0")
+    assert ask("close 1", "open 1", "properties 1") == "write-through"
+    put(device, "ordered", kib=64, flush=False)
+    assert kib_of("ordered", "/media/fs") == 64
+
+    put(ask("start 1"), "october", kib=64, flush=False)
+    assert ask("properties 1") == "" and kib_of("october", "/media/fs") == 0
+
+
+@test
+def the_rounded_end_of_a_volume_is_cleared():
+    group("b", "-s 16m")
+    put("/dev/loop7", "secrets", 1024, 2 * KIB)
+    on_volume(second="/dev/b")
+    ask("migrate 0")
+    assert content(copy_on(1))[KIB << 10:] == bytes(KIB << 10)
+
+
+@test
+def no_copy_fills_a_thin_pool():
+    group("a")
+    group("b")
+    sh("lvcreate -T a/pool -L 8M && lvcreate -T b/pool -L 56M")
+    sh("lvcreate -n web -V 12M --thinpool pool a && lvcreate -n rest -l 100%FREE a")
+    agents("/dev/a", "/dev/b")
+    put(ask(f"xl 0 {VOLUME}", "start 0", "migrate 0"), "ordered", kib=12288)
+    assert ask("properties 1") == "thin"
+    refused("migrate 1")
+    refused("protect 1")
+    assert sh("dmsetup status a-pool-tpool | grep ' 1[012][0-9]/128 - rw '")
+
+
+@test
+def promised_space_is_not_given_twice():
+    sh(f"mount -t tmpfs -o mode=755,size=12m t {TWO}")
+    agents()
+    for name, answer in ("first", "ok"), ("second", "no"):
+        put(f"{ONE}/{name}", "ordered", at=KIB)
+        ask(f"xl 0 {ONE}/{name}")
+        said = ask("place 0", expect=answer)
+    assert "no room" in said
+
+
+@test
+def a_disk_of_64_tib():
+    size = 64 << 40
+    put(FILE, "ordered", (size >> 10) - 4096, 4)
+    os.truncate(FILE, size)
+    agents()
+    ask(f"xl 0 {FILE}", "start 0")
+    assert "copy was lost" in refused("migrate 0 10000")
+    ask("backup 0 /media/backup")
+    assert kib_of("ordered", "/media/backup") == 4
+
+
 # ---- old copies
 
 @test
@@ -450,8 +544,12 @@ def a_volume_is_free_when_its_guest_has_ended():
     device = on_volume()
     ask("guest 0 running", "list 0")
     assert os.path.exists(device)
+    sh("lvcreate -s -n before -L 4M a/web")
+    put(device, "october", kib=64)
     ask("guest 0 gone")
     wait_for("the device goes", lambda: not os.path.exists(device))
+    sh("lvconvert --merge -i1 a/before")
+    assert kib_of("january", VOLUME) == KIB
     sh("lvchange -an a/web")
 
 
@@ -529,4 +627,5 @@ def a_protected_file_is_replaced():
     standby_equals(FILE)
 
 
-main()
+if __name__ == "__main__":
+    main()

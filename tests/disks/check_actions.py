@@ -21,9 +21,10 @@ cat >/run/lvm.d/lvm.conf <<END
 activation {{ udev_sync=0 udev_rules=0 monitoring=0 reserved_memory=512 }}
 global {{ thin_check_executable="" use_aio=0 io_memory_size=2048 }}
 backup {{ backup=0 archive=0 }}
-devices {{ obtain_device_list_from_udev=0 multipath_component_detection=0 filter=["a|^/dev/loop[67]|", "r|.*|"] }}
+devices {{ obtain_device_list_from_udev=0 multipath_component_detection=0 filter=["a|^/dev/loop[67]|", "a|/pv.$|",
+           "r|.*|"] }}
 END
-for program in lvs lvcreate lvrename lvremove lvchange vgs vgcreate dmsetup; do
+for program in lvs lvcreate lvrename lvremove lvchange lvconvert lvextend vgs vgchange vgcreate vgextend dmsetup; do
     cat >/usr/local/sbin/$program <<END
 #!/bin/sh
 export LD_LIBRARY_PATH={tools}/lib/x86_64-linux-gnu:{tools}/usr/lib/x86_64-linux-gnu

@@ -38,6 +38,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (home_wish_decode(&wish, text) &&
         (wish.home.path[0] != '/' || strstr(wish.home.path, "/../")))
         abort();
+    if (wish.demand.needs & ~wish.demand.has ||
+        (disk_properties_of_target("raid", text) | disk_properties_of_target("mirror", text)) &
+            ~DISK_RAID)
+        abort();
     if (home_of_spelling(&wish.home, text, false))
         home_aside(&wish.home, &(struct vi_id){0}, text);
     struct disk_record r, again;

@@ -210,6 +210,8 @@ struct disk_target {
     uint64_t sectors; /* of the disk, whose volume or file may be larger; 0: all of that */
     bool thin;        /* zeros take no room there */
     bool equal;       /* a standby copy that has all of the true one already */
+    /* The thin volume or file whose pool the copy must not fill (pool.h). May be NULL. */
+    const char *pooled;
     /* A directory for the log by which a copy that breaks off is undone (undo.h). May be NULL. */
     const char *undo_in;
     /* Called before the first write, with the size of the disk's sectors at the source. An error

@@ -65,7 +65,7 @@ struct disk_info {
     bool partial;         /* see disk_store_is_partial() */
     bool missing;         /* nothing is at its path */
     bool replaced;        /* see disk_store_seems_replaced() */
-    char wish[HOME_WISH]; /* for place() at another host; "": it has no home */
+    char wish[HOME_WISH]; /* for place() at another host: its properties and its home */
     bool in_file;         /* its bytes are in a raw file, which grow() can enlarge */
     uint64_t capacity;    /* of a true copy that Violin has a record of: disk_store_capacity() */
     enum disk_hold hold;

@@ -88,6 +88,9 @@ bool dm_caches(const char *path);
 /* Makes a loop device on the file, which goes when nobody has it open any more. The caller closes
  * *held. */
 int loop_open_held(const char *file, int *held, char path[DISK_PATH], char *why, size_t cap);
+/* Has each write to the file synced, or ends that. can asks a file or its directory. */
+bool loop_set_write_through(const char *file, bool on);
+bool loop_can_write_through(const char *path);
 /* Is it a loop device that shows this file from its first byte on? */
 bool loop_shows(const char *loop, const struct stat *file);
 /* Gives a loop device the size that its file has now. Any other device stays as it is. */
@@ -181,6 +184,8 @@ int disk_open_direct(const char *path);
 void disk_drop_cache(const char *path);
 /* The size of the disk that a target receives. VI_EINVAL: its volume or file is too small. */
 int disk_target_sectors(const struct disk_target *to, uint64_t *sectors);
+/* The path itself if it exists, or else the nearest directory above it. Returns out. */
+const char *disk_nearest(const char *path, char out[DISK_PATH]);
 /* Are they the same block device, or the same file? */
 bool disk_is_same(const struct stat *a, const struct stat *b);
 /* Reads one of a block device's files in sysfs, such as "dm/uuid". */

@@ -13,12 +13,17 @@ static const struct cli_field list_fields[] = {{"name", "NAME", CLI_TEXT},
                                                {"guest", "GUEST", CLI_TEXT},
                                                {"state", "STATE", CLI_TEXT},
                                                {NULL, NULL, CLI_TEXT}};
-static const struct cli_field show_fields[] = {
-    {"name", "name", CLI_TEXT},       {"id", "id", CLI_TEXT},
-    {"size", "size", CLI_BYTES},      {"state", "state", CLI_TEXT},
-    {"guest", "guest", CLI_TEXT},     {"device", "device", CLI_TEXT},
-    {"adopted", "adopted", CLI_TEXT}, {"generation", "generation", CLI_COUNT},
-    {"since", "since", CLI_TIME},     {NULL, NULL, CLI_TEXT}};
+static const struct cli_field show_fields[] = {{"name", "name", CLI_TEXT},
+                                               {"id", "id", CLI_TEXT},
+                                               {"size", "size", CLI_BYTES},
+                                               {"state", "state", CLI_TEXT},
+                                               {"guest", "guest", CLI_TEXT},
+                                               {"device", "device", CLI_TEXT},
+                                               {"adopted", "adopted", CLI_TEXT},
+                                               {"generation", "generation", CLI_COUNT},
+                                               {"since", "since", CLI_TIME},
+                                               {"properties", "properties", CLI_TEXT},
+                                               {NULL, NULL, CLI_TEXT}};
 static const struct cli_field copy_fields[] = {{"host", "COPY ON", CLI_TEXT},
                                                {"state", "STATE", CLI_TEXT},
                                                {"generation", "GENERATION", CLI_COUNT},

@@ -108,10 +108,9 @@ static int do_migrate(struct cli_client *c, struct args *a)
 }
 
 static const struct cli_option options[] = {
-    CLI_FLAG(
-        "force", 'F', force,
-        "Migrate it to HOST although a rule of its environment forbids that, or no CPU time is "
-        "left there."),
+    CLI_FLAG("force", 'F', force,
+             "Migrate it to HOST although a rule of its environment forbids that, no CPU time is "
+             "left there, or a disk loses a property such as encryption or redundancy."),
     CLI_FLAG("salvage", 0, salvage,
              "Migrate it although its disks have sectors that can't be read. These become zeros, "
              "and are named."),

@@ -176,6 +176,9 @@ static const struct key keys[] = {
     K_LIST("disk-scripts", disk_scripts, n_disk_scripts,
            "Scripts in /etc/xen/scripts that may connect the disks of guests that migrate, by "
            "their file names, such as `block-drbd`."),
+    K_LIST("disk-properties", disk_properties, n_disk_properties,
+           "What all of this host's storage counts as, where Linux can't see it, as with hardware "
+           "RAID: `redundant`, `doubly-redundant` or `encrypted`."),
     K_LIST("boot-loaders", boot_loaders, n_boot_loaders,
            "Boot loaders that may read the disks of guests that migrate. Only `pygrub` is known. "
            "This host runs its own, without privileges."),

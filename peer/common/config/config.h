@@ -52,6 +52,8 @@ struct config {
     unsigned n_disk_adopt;
     char disk_shared[CONFIG_LIST][CONFIG_TEXT], disk_scripts[CONFIG_LIST][CONFIG_TEXT];
     unsigned n_disk_shared, n_disk_scripts;
+    char disk_properties[CONFIG_LIST][CONFIG_TEXT];
+    unsigned n_disk_properties;
     char boot_loaders[CONFIG_LIST][CONFIG_TEXT];
     unsigned n_boot_loaders;
     char vnc_listen[CONFIG_TEXT];

@@ -14,6 +14,7 @@
 #include "peer/base/err.h"
 #include "peer/common/config/config.h"
 #include "peer/common/keys/keys.h"
+#include "xen/disks/disks.h"
 
 /* Prints a line about a setting that doesn't fit. Returns 1, to be counted. */
 __attribute__((format(printf, 2, 3))) static unsigned complain(FILE *out, const char *fmt, ...)
@@ -189,6 +190,12 @@ static unsigned guests(const struct config *c, FILE *out)
             wrong += complain(
                 out, "boot-loaders: `%s` is not a boot loader that violin knows: use `pygrub`",
                 c->boot_loaders[i]);
+    for (unsigned i = 0; i < c->n_disk_properties; i++)
+        if (!disk_properties_declared(c->disk_properties[i]))
+            wrong += complain(out,
+                              "disk-properties: `%s` is not a property: use `redundant`, "
+                              "`doubly-redundant` or `encrypted`",
+                              c->disk_properties[i]);
     if (!is_address(c->vnc_listen))
         wrong += complain(
             out,

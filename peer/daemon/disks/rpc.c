@@ -220,7 +220,10 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
 
 void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *k)
 {
-    char state[200 + DISK_PATH], user[HV_NAME_MAX + 32];
+    char state[200 + DISK_PATH], user[HV_NAME_MAX + 32], properties[DISK_PROPERTIES_TEXT];
+    struct disk_demand demand;
+
+    disk_demand_read(k->wish, &demand);
     put_text(w, "name", k->record.name);
     put_id(w, "id", &k->record.id);
     put_uint(w, "size", k->record.sectors * 512);
@@ -234,6 +237,7 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
     put_flag(w, "spare", disk_gives_way(&k->record));
     put_text_if_any(w, "device", k->device);
     put_text_if_any(w, "adopted", k->record.below);
+    put_text_if_any(w, "properties", disk_properties_text(demand.has, properties));
     if (disk_is_at_home(&k->record))
         put_text(w, "storage", home_kind_name(k->record.home.kind));
     if (!vi_id_is_zero(&k->record.by) && k->record.kind == DISK_OLD)

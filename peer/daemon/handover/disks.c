@@ -64,13 +64,29 @@ int handover_disk_offer(struct daemon *d, const struct hv_description *desc,
     return err;
 }
 
+/* No summary says what a host's storage is like. So the policy learns it from a destination that
+ * has admitted the guest, and then given up before the first byte. */
+void handover_disk_learn(struct daemon *d, const struct handover_effect *fx)
+{
+    struct disk_demand demand = {0};
+
+    for (unsigned i = 0; i < fx->guest->n_disks && demand.needs <= DISK_THIN; i++)
+        disk_demand_read(fx->guest->disks[i].wish, &demand);
+    if (demand.needs > DISK_THIN && fx->err == VI_EREFUSED && fx->state == HANDOVER_SOURCE_ABORTED)
+        places_refused(d, &fx->guest->uuid, &fx->peer, fx->why);
+}
+
 /* ---- at the destination: may they come? ---- */
 
 /* Another domain has no say in the names of this host's volumes and files. */
 static const char *wish_of(const struct daemon *d, const struct vi_id *peer,
-                           const struct handover_disk *k)
+                           const struct handover_disk *k, char out[HANDOVER_WISH])
 {
-    return net_is_member(d, peer) ? k->wish : "";
+    int demand = (int)(disk_demand_read(k->wish, NULL) - k->wish);
+
+    snprintf(out, HANDOVER_WISH, "%.*s", net_is_member(d, peer) ? HANDOVER_WISH - 1 : demand,
+             k->wish);
+    return out;
 }
 
 struct admitting {
@@ -119,7 +135,8 @@ static int admit_one(struct daemon *d, const struct vi_id *peer, const struct ha
     if (fits && may_build_on(d, peer, &here->record, k))
         *base = k->since;
     /* The agent finds out whether a home has room, when it makes the copy. */
-    if (!adopted && (here ? disk_gives_way(&here->record) : !wish_of(d, peer, k)[0]))
+    bool has_home = net_is_member(d, peer) && *disk_demand_read(k->wish, NULL);
+    if (!adopted && (here ? disk_gives_way(&here->record) : !has_home))
         *sectors += k->sectors;
     else if (!adopted && fits)
         *sectors += k->sectors - here->record.sectors;
@@ -276,13 +293,15 @@ static int ask(struct daemon *d, const struct handover_effect *fx, const struct 
 {
     struct disks *s = host_disks(d)->ops;
     const struct vi_id *h = &fx->id;
+    char wish[HANDOVER_WISH];
+
     switch (fx->op) {
     case HANDOVER_OP_FINISH: return s->ops->finish(s, h, &k->id, on_part, op);
     case HANDOVER_OP_UNMIRROR: return s->ops->unmirror(s, h, &k->id, on_part, op);
     case HANDOVER_OP_RETIRE: return s->ops->retire(s, h, &k->id, k->generation, on_part, op);
     case HANDOVER_OP_MAKE:
-        return s->ops->place(s, h, &k->id, k->name, k->sectors, k->base, wish_of(d, &fx->peer, k),
-                             on_part, op);
+        return s->ops->place(s, h, &k->id, k->name, k->sectors, k->base,
+                             wish_of(d, &fx->peer, k, wish), on_part, op);
     case HANDOVER_OP_COMPLETE: return s->ops->complete(s, h, &k->id, on_part, op);
     case HANDOVER_OP_OWN: return s->ops->own(s, h, &k->id, k->generation + 1, on_part, op);
     case HANDOVER_OP_DISCARD: return s->ops->discard(s, h, &k->id, on_part, op);

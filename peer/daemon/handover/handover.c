@@ -518,6 +518,8 @@ static void over(struct daemon *d, const struct handover_effect *fx)
     handover_disk_end(d, &fx->id);
     if (fx->role == HANDOVER_DESTINATION)
         prepare(d, fx, false);
+    else
+        handover_disk_learn(d, fx);
     handover_paces_over(d, fx, t);
     if (fx->role == HANDOVER_SOURCE)
         d->streams->hooks->moved(d, &fx->guest->uuid, &fx->peer, fx->err, fx->why, true);

@@ -42,8 +42,10 @@ struct handover_hooks {
 
 /* How a guest is to migrate. */
 struct handover_wish {
-    bool ordered; /* by a person; then its pause has a limit only if somebody has set one */
-    bool salvage; /* sectors of its disks that can't be read don't keep it here */
+    bool ordered;    /* by a person; then its pause has a limit only if somebody has set one */
+    bool salvage;    /* sectors of its disks that can't be read don't keep it here */
+    bool forced;     /* its disks may lose their properties */
+    bool keeps_thin; /* an operator waits for the answer, so even thinness is worth a refusal */
     bool has_limit;
     vi_time limit; /* of its pause, instead of `max-pause`; 0: none */
 };
@@ -63,8 +65,8 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
 /* The same for a guest that is off, and that this host keeps. Nobody is answered: hooks.moved tells
  * of a failure. */
 int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
-                       enum handover_off off, const char *reason, bool salvage, char *why,
-                       size_t cap);
+                       enum handover_off off, const char *reason, const struct handover_wish *wish,
+                       char *why, size_t cap);
 /* Gives up the guest's migration if that is still possible. */
 void handover_call_off(struct daemon *d, const struct vi_id *guest, bool even_ordered,
                        const char *why);

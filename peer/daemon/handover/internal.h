@@ -200,6 +200,8 @@ void disk_op_part(struct disk_op *op, int err, const char *why);
  * can't. */
 int handover_disk_offer(struct daemon *d, const struct hv_description *desc,
                         struct handover_guest *g, char *why, size_t cap);
+/* At the source: the handover is over. */
+void handover_disk_learn(struct daemon *d, const struct handover_effect *fx);
 /* At the destination: may the guest's disks come? bases[i] repeats `since` of disk i if a copy of
  * it is here to build on, and is zero otherwise. */
 typedef void disks_admitted(void *arg, int err, const char *why,

@@ -6,14 +6,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/shared/shared.h"
 
 #define OLDER_DISKS_MAX 8 /* of all kinds, in a description that a released host can read */
 
-#define TAKES_OFF 1 /* a bit of the answer to CALL_OFFERS, which is empty in older releases */
+#define OLDER_SECTORS_MAX ((uint64_t)1 << 32)
+
+/* Bits of the answer to CALL_OFFERS, which is empty in older releases. */
+#define TAKES_OFF     1
+#define TAKES_DEMANDS 2 /* and disks above OLDER_SECTORS_MAX */
 
 static const char too_many_questions[] =
     "too many questions to other hosts are under way; try again soon";
@@ -28,6 +32,7 @@ struct beginning {
     enum handover_off off;
     bool to_older;   /* the destination has a release that doesn't swap with a standby */
     bool small_only; /* the destination takes no offer in parts */
+    bool takes_demands, silent;
     struct hv_description description;
 };
 
@@ -160,6 +165,47 @@ static int describe(struct beginning *b, struct handover_guest *g, const char **
                              sizeof g->description, why);
 }
 
+/* A guest that boots at the destination sees its cache, and a PV kernel asks again when it resumes.
+ */
+static int set_demand(const struct beginning *b, struct handover_disk *k, char *why, size_t cap)
+{
+    const char *host = net_member_name(b->d, &b->peer);
+    char text[DISK_PROPERTIES_TEXT];
+    struct disk_demand demand;
+
+    disk_demand_read(k->wish, &demand);
+    if (b->off || b->description.type == HV_PV)
+        demand.has &= ~DISK_WRITE_THROUGH;
+    if (b->wish.keeps_thin && b->takes_demands)
+        demand.needs |= DISK_THIN;
+    demand.needs &= b->wish.forced ? 0 : demand.has;
+    disk_demand_write(k->wish, sizeof k->wish, b->takes_demands ? demand : (struct disk_demand){0});
+
+    if (b->takes_demands || (!demand.needs && k->sectors <= OLDER_SECTORS_MAX))
+        return 0;
+    if (b->silent)
+        return vi_fail(VI_ETIMEDOUT, why, cap, "%s does not answer", host);
+
+    places_refused(b->d, &b->guest, &b->peer, "that host's Violin is too old for its disks");
+    if (k->sectors > OLDER_SECTORS_MAX)
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "%s has an older Violin, which takes no disk above 2 TiB: upgrade it first",
+                       host);
+    return vi_fail(VI_EUNSUPPORTED, why, cap,
+                   "%s has an older Violin, which may not keep disk %s %s: upgrade it, or use "
+                   "`violin migrate --force`",
+                   host, k->name, disk_properties_text(demand.needs, text));
+}
+
+static int offer_disks(const struct beginning *b, struct handover_guest *g, char *why, size_t cap)
+{
+    int err = handover_disk_offer(b->d, &b->description, g, why, cap);
+
+    for (unsigned i = 0; !err && i < g->n_disks; i++)
+        err = set_demand(b, &g->disks[i], why, cap);
+    return err;
+}
+
 /* Leaves out what a host can do without that takes no offer in parts. False: the rest is still too
  * much. */
 static bool make_small(struct beginning *b, struct handover_guest *g, char *why, size_t cap)
@@ -214,7 +260,7 @@ static void begin(struct beginning *b)
         return;
     }
     fill_guest(b->d, &guest, have, envs_of_guest(b->d, have));
-    n = handover_disk_offer(b->d, &b->description, &guest, disk_why, sizeof disk_why);
+    n = offer_disks(b, &guest, disk_why, sizeof disk_why);
     if (n == 0)
         n = describe(b, &guest, &why);
     if (n < 0) {
@@ -240,7 +286,7 @@ static void begin_off(struct beginning *b)
     int err = handover_off_offer(b->d, &b->guest, b->off, &guest, &b->description, &why);
     if (err)
         not_begun(b, err, why);
-    else if ((err = handover_disk_offer(b->d, &b->description, &guest, disk_why, sizeof disk_why)))
+    else if ((err = offer_disks(b, &guest, disk_why, sizeof disk_why)))
         not_begun(b, err, disk_why);
     else
         hand_to_core(b, &guest);
@@ -289,10 +335,11 @@ static void on_fits(void *arg, const struct places_fit *fit)
 static void on_takes_parts(void *arg, int err, const uint8_t *body, size_t len)
 {
     struct beginning *b = arg;
-    (void)body;
 
     b->small_only = err == VI_EUNSUPPORTED || err == VI_EREFUSED;
     b->to_older = b->small_only || (!err && !len);
+    b->takes_demands = !err && len && body[0] & TAKES_DEMANDS;
+    b->silent = err && !b->small_only;
     err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
     if (err)
         not_begun(b, err, too_many_questions);
@@ -422,7 +469,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
 
 int handover_offers_answer(uint8_t *out)
 {
-    out[0] = TAKES_OFF;
+    out[0] = TAKES_OFF | TAKES_DEMANDS;
     return 1;
 }
 
@@ -433,6 +480,7 @@ static void on_takes_off(void *arg, int err, const uint8_t *body, size_t len)
     bool silent = err && err != VI_EUNSUPPORTED;
     char why[HANDOVER_WHY];
     if (!err && len && body[0] & TAKES_OFF) {
+        b->takes_demands = body[0] & TAKES_DEMANDS;
         begin_with_disks(b);
         return;
     }
@@ -444,8 +492,8 @@ static void on_takes_off(void *arg, int err, const uint8_t *body, size_t len)
 }
 
 int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
-                       enum handover_off off, const char *reason, bool salvage, char *why,
-                       size_t cap)
+                       enum handover_off off, const char *reason, const struct handover_wish *wish,
+                       char *why, size_t cap)
 {
     const struct kept_guest *g = keeper_find(d->keeper, guest);
     const char *against = !g || !host_recovered(d)   ? "the guest is gone"
@@ -459,8 +507,7 @@ int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct
         return against ? VI_ESTATE : VI_ENOMEM;
     }
 
-    *b = (struct beginning){
-        .d = d, .guest = *guest, .peer = *peer, .off = off, .wish.salvage = salvage};
+    *b = (struct beginning){.d = d, .guest = *guest, .peer = *peer, .off = off, .wish = *wish};
     snprintf(b->reason, sizeof b->reason, "%s", reason);
     (void)guest_described(&g->is, &b->description);
     if (calls_ask(d->calls, daemon_now(), peer, CALL_OFFERS, (const uint8_t *)"", 0, on_takes_off,

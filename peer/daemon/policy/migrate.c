@@ -227,11 +227,12 @@ void policy_do_migrate(struct daemon *d, struct rpc_call *call)
         return;
     }
 
-    c = (struct policy_choosing){.call = call,
-                                 .guest = g ? g->uuid : off->is.uuid,
-                                 .force = force,
-                                 .wish = {.ordered = true, .salvage = salvage},
-                                 .until = daemon_now() + CHOOSE_FOR};
+    c = (struct policy_choosing){
+        .call = call,
+        .guest = g ? g->uuid : off->is.uuid,
+        .force = force,
+        .wish = {.ordered = true, .salvage = salvage, .forced = force, .keeps_thin = true},
+        .until = daemon_now() + CHOOSE_FOR};
     c.wish.has_limit = max_pause_ms != UINT64_MAX;
     c.wish.limit = c.wish.has_limit ? (vi_time)max_pause_ms * VI_MSEC : 0;
     if (!salvage && handover_join(d, &c.guest, host[0] ? &peer : NULL, call))

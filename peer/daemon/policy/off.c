@@ -107,10 +107,13 @@ static void offer(struct daemon *d, struct errand *e)
         [ERRAND_DRAIN] = "it is off, and its host is being drained",
         [ERRAND_MIGRATE] = "ordered by an operator",
         [ERRAND_START] = "an operator starts it, and its host has no room"};
+    const struct handover_wish wish = {.salvage = e->salvage,
+                                       .forced = e->force && e->kind == ERRAND_MIGRATE,
+                                       .keeps_thin = e->kind == ERRAND_MIGRATE};
     char why[HANDOVER_WHY];
     int err = handover_start_off(d, &e->guest, &e->peer,
                                  e->kind == ERRAND_START ? HANDOVER_STARTS : HANDOVER_STAYS_OFF,
-                                 reasons[e->kind], e->salvage, why, sizeof why);
+                                 reasons[e->kind], &wish, why, sizeof why);
     e->state = ERRAND_OFFERS;
     if (err)
         give_up(d, e, err, why);

@@ -48,6 +48,7 @@ struct protected_guest {
 
     /* prepare.c */
     struct vi_id awaited; /* the copy to which the guest migrates as soon as that is whole */
+    bool owner_is_older;
     unsigned n_wishes;
     char wishes[HANDOVER_DISKS][HOME_WISH];
 

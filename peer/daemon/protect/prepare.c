@@ -2,26 +2,49 @@
  * the guest waits to migrate here, the copy will be its true one. Then the owner is asked first
  * where each disk wants to be (xen/disks/store/home.h).
  *
- * CALL_HOME has a disk's id, and its answer the wish as a text; an empty one if there is none. */
+ * CALL_HOME has a disk's id and an enum purpose, and its answer the wish as a text. Earlier
+ * releases know only the id, and no demands. */
 #include "peer/daemon/protect/internal.h"
 
 #include <string.h>
 
+enum purpose { TO_STAND_BY, TO_MIGRATE };
+
+/* The offer knows whether the migration is forced. */
+static const char *offered_wish(const struct daemon *d, const struct disk_info *disk)
+{
+    struct handover_view v;
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
+        for (unsigned i = 0; !v.over && v.role == HANDOVER_SOURCE && i < v.guest->n_disks; i++)
+            if (vi_id_equal(&v.guest->disks[i].id, &disk->record.id))
+                return v.guest->disks[i].wish;
+    return disk->wish;
+}
+
 int protect_home_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
 {
-    const struct disk_info *disk;
+    char secrecy[HOME_WISH] = "";
+    struct disk_demand demand;
     struct vi_id id;
 
-    if (len != sizeof id.b)
+    if (len != sizeof id.b && len != sizeof id.b + 1)
         return VI_EPROTO;
 
-    memcpy(id.b, body, len);
-    disk = host_disk(d, &id);
+    memcpy(id.b, body, sizeof id.b);
+    const struct disk_info *disk = host_disk(d, &id);
     if (!disk || disk->record.kind != DISK_TRUE)
         return VI_ENOTFOUND;
 
-    len = strlen(disk->wish);
-    memcpy(out, disk->wish, len);
+    /* Any standby adds redundancy, but one in clear gives the disk's contents away. */
+    const char *wish = disk_demand_read(disk->wish, &demand);
+    demand.needs = demand.has &= DISK_ENCRYPTED;
+    disk_demand_write(secrecy, sizeof secrecy, demand);
+    if (len > sizeof id.b)
+        wish = body[sizeof id.b] == TO_MIGRATE ? offered_wish(d, disk) : secrecy;
+
+    len = strlen(wish);
+    memcpy(out, wish, len);
     return (int)len;
 }
 
@@ -43,6 +66,11 @@ static void on_home(void *arg, int err, const uint8_t *body, size_t len)
     struct protected_guest *pg = arg;
     char *wish = pg->wishes[pg->n_wishes];
 
+    if ((err == VI_EPROTO || err == VI_EUNSUPPORTED || err == VI_EREFUSED) && !pg->owner_is_older) {
+        pg->owner_is_older = true;
+        go_on(pg);
+        return;
+    }
     if (err || len >= HOME_WISH) {
         protected_step_ended(pg, VI_EAGAIN, "it asks where the guest's disks want to be");
         return;
@@ -54,13 +82,29 @@ static void on_home(void *arg, int err, const uint8_t *body, size_t len)
     go_on(pg);
 }
 
+/* Then nothing new is given away, and a guest that has just left may be waiting for its standby. */
+static bool has_live_copies(const struct daemon *d, const struct standby_disks *disks)
+{
+    for (unsigned i = 0; i < disks->n; i++) {
+        const struct disk_info *k = host_disk(d, &disks->disk[i].id);
+        if (!k || k->record.kind == DISK_OLD)
+            return false;
+    }
+    return true;
+}
+
 static void go_on(struct protected_guest *pg)
 {
     struct standby_disks disks = protected_disks(pg);
+    bool awaited = vi_id_equal(&pg->awaited, &pg->copy);
 
-    if (vi_id_equal(&pg->awaited, &pg->copy) && pg->n_wishes < disks.n) {
-        pg->busy = calls_ask(pg->d->calls, daemon_now(), &pg->owner, CALL_HOME,
-                             disks.disk[pg->n_wishes].id.b, VI_ID_SIZE, on_home, pg) == 0;
+    if (pg->n_wishes < disks.n &&
+        (awaited || !(pg->owner_is_older || has_live_copies(pg->d, &disks)))) {
+        uint8_t question[] = {[VI_ID_SIZE] = awaited ? TO_MIGRATE : TO_STAND_BY};
+
+        memcpy(question, disks.disk[pg->n_wishes].id.b, VI_ID_SIZE);
+        pg->busy = calls_ask(pg->d->calls, daemon_now(), &pg->owner, CALL_HOME, question,
+                             pg->owner_is_older ? VI_ID_SIZE : sizeof question, on_home, pg) == 0;
         return;
     }
 
@@ -74,5 +118,6 @@ static void go_on(struct protected_guest *pg)
 void protected_prepare(struct protected_guest *pg)
 {
     pg->n_wishes = 0;
+    pg->owner_is_older = false;
     go_on(pg);
 }

@@ -133,7 +133,9 @@ static void open_disks(struct agent *a)
     snprintf(a->no_disks, sizeof a->no_disks, "there is no folder for disks; set disk-folder");
     if (disk_folder(o, c.files, folder, sizeof folder))
         a->disks = disk_host_open(&a->loop, &c, a->no_disks, sizeof a->no_disks);
-    if (!a->disks)
+    if (a->disks)
+        disk_host_allow(a->disks, &a->allowed);
+    else
         vi_log(VI_LOG_WARN, "agent", "this host has no disks that migrate with their guests: %s",
                a->no_disks);
 }

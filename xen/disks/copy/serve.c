@@ -7,19 +7,25 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/note.h"
 #include "xen/disks/copy/undo.h"
+#include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/zeros.h"
 
 /* Bytes that may wait to be written to the disk. With more, a slow disk could not answer a flush in
  * time. */
 #define BEHIND_MOST (32 << 20)
+/* A pool is measured again when this copy may have taken this part of it, or so many sectors. Other
+ * copies and guests take from it, too. */
+#define CREDIT_PART 16
+#define CREDIT_MOST ((1 << 30) / DISK_SECTOR)
 
 struct server {
     int fd, disk;
@@ -36,6 +42,8 @@ struct server {
     struct disk_hasher hasher; /* with the key, once that is made */
     struct nbd_watch *watch;   /* NULL: a migration */
     struct undo undo;
+    struct pool pool;
+    uint64_t credit; /* sectors that may be taken until the pool is measured again */
     /* Small requests that come together take one read, and their replies one write. */
     uint8_t in[64 << 10], out[16 * DISK_REPLY_SIZE];
     size_t in_from, in_to, out_len;
@@ -217,6 +225,34 @@ static uint32_t equal_blocks(struct server *s, const struct disk_request *q)
     return equal;
 }
 
+/* Zeros take no space, and are charged as one write. */
+static uint64_t sectors_taken(const struct server *s, const struct disk_request *q)
+{
+    uint64_t chunk = s->pool.chunk * DISK_SECTOR,
+             last = q->offset + (q->command == DISK_WRITE ? q->length - 1 : 0);
+
+    return (last / chunk - q->offset / chunk + 1) * s->pool.chunk;
+}
+
+/* A pool counts a write only when that has left the cache. */
+static bool pool_allows(struct server *s, const struct disk_request *q)
+{
+    if (!s->to->pooled || (q->command != DISK_WRITE && q->command != DISK_ZEROS))
+        return true;
+
+    if (!s->credit || s->credit < sectors_taken(s, q)) {
+        if (!sync_writes(s))
+            return false;
+        if (!pool_of_path(&s->pool, s->to->pooled)) /* it was renamed or deleted */
+            return true;
+        if (s->pool.free < sectors_taken(s, q))
+            return false;
+        s->credit = MIN(s->pool.free / CREDIT_PART, CREDIT_MOST);
+    }
+    s->credit -= MIN(s->credit, sectors_taken(s, q));
+    return true;
+}
+
 static void before_write(struct server *s, const struct disk_request *q)
 {
     if (!s->written && !s->whole && !s->to->equal && s->to->partial)
@@ -301,6 +337,11 @@ static int serve_one(struct server *s, char *why, size_t cap)
         return reply(s, &q, false) ? 1 : VI_EIO;
     if (q.command == DISK_FLUSH && q.flags & DISK_FLAG_HELLO)
         return answer_hello(s, &q) ? 1 : VI_EIO;
+    if (!pool_allows(s, &q)) {
+        (void)reply(s, &q, false);
+        return vi_fail(VI_EFULL, why, cap,
+                       "the thin pool or file system of the receiving host is nearly full");
+    }
 
     step(s);
     errno = 0;

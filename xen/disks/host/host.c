@@ -260,10 +260,23 @@ void disk_host_entries(struct disk_host *h, struct home_entries *out)
 
 /* ---- operations that the store does */
 
+static void add_demands(struct disk_job *j)
+{
+    struct home_entries entries;
+
+    disk_host_entries(j->host, &entries);
+    for (struct disk_info *d = j->list; d < j->list + j->n; d++) {
+        if (d->record.kind != DISK_TRUE)
+            continue;
+        unsigned has = disk_store_properties(j->host->store, &d->record) | entries.declared;
+        disk_demand_write(d->wish, sizeof d->wish, (struct disk_demand){has, has & ~DISK_THIN});
+    }
+}
+
 static void wish_for(struct disk_info *d)
 {
     const struct disk_record *r = &d->record;
-    struct home_wish wish = {r->home, r->sectors};
+    struct home_wish wish = {.home = r->home, .used = r->sectors};
     uint64_t sectors;
 
     if (r->kind != DISK_TRUE)
@@ -314,6 +327,7 @@ static void list_work(struct disk_job *j)
     disk_found_list(j);
     for (unsigned i = 0; i < j->n; i++)
         wish_for(&j->list[i]);
+    add_demands(j);
 }
 
 static void listed(struct disk_job *j)
@@ -385,9 +399,9 @@ static void make_work(struct disk_job *j)
     struct disk_placing placing = {.entries = &entries};
 
     disk_host_entries(j->host, &entries);
+    (void)home_wish_decode(&placing.wish, j->wish);
     j->err = disk_store_place(j->host->store, &j->handover, &j->id, j->name, j->sectors, j->base,
-                              home_wish_decode(&placing.wish, j->wish) ? &placing : NULL, j->why,
-                              sizeof j->why);
+                              &placing, j->why, sizeof j->why);
 }
 
 void disk_job_make(struct disk_job *j)
@@ -647,6 +661,12 @@ void disk_host_allow(struct disks *s, const struct allowed *allowed)
 
     set_adopt(h, folders, allowed_pointers(&allowed->disk_adopt, folders));
     images_set_folders(h->images, folders, allowed_pointers(&allowed->image_dirs, folders));
+
+    pthread_mutex_lock(&h->lock);
+    h->adopt.declared = 0;
+    for (unsigned i = 0; i < allowed->disk_properties.n; i++)
+        h->adopt.declared |= disk_properties_declared(allowed->disk_properties.at[i]);
+    pthread_mutex_unlock(&h->lock);
 }
 
 static int take_config(struct disk_host *h, const struct disk_host_config *cfg, char *why,

@@ -28,7 +28,8 @@ struct disk_host_config {
  * NULL with a sentence in why if it fails. */
 struct disks *disk_host_open(uv_loop_t *loop, const struct disk_host_config *cfg, char *why,
                              size_t cap);
-/* Replaces the configuration's adopt_folders and image_folders. Disks that exist stay. */
+/* Replaces the configuration's adopt_folders and image_folders, and applies `disk-properties`.
+ * Disks that exist stay. */
 void disk_host_allow(struct disks *s, const struct allowed *allowed);
 /* For the hypervisor in the same process: gives the device of a disk. With `arriving`, for a guest
  * that is being received, it may be an arriving copy; otherwise only a true copy. VI_ENOTFOUND: no

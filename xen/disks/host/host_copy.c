@@ -26,7 +26,6 @@
 #include "peer/base/log.h"
 #include "xen/disks/host/host_internal.h"
 #include "xen/disks/kernel/written.h"
-#include "xen/disks/kernel/zeros.h"
 
 #define COMPLETE_MS 30000
 #define WAYS_MAX    (DISK_COPIES_MAX + 2 * DISK_STANDBYS_MAX)
@@ -367,8 +366,9 @@ static void look_up(struct disk_job *j)
         w->writes = disk_store_written(j->host->store, &w->id);
         disk_store_bytes(j->host->store, r, w->bytes);
         w->in_file = disk_store_in_file(j->host->store, r);
-        w->thin = r->below[0] && ((r->home.kind == HOME_THIN && home_keeps_zeros(r->below)) ||
-                                  (w->in_file && zeros_is_sparse(r->below)));
+        if (disk_store_is_thin(j->host->store, r))
+            memcpy(w->pooled, r->below, sizeof w->pooled);
+        w->thin = w->pooled[0] && !disk_is_qcow2(r) && home_keeps_zeros(r->below);
         w->sector_size = disk_store_sector_size(j->host->store, r);
     }
     if (!r) {

@@ -73,6 +73,7 @@ struct disk_way {
     struct note note;          /* a standby copy's */
     struct disk_file writes;   /* where a simulated guest notes them */
     uint64_t token;            /* of the hold that such a mirror leads to */
+    char pooled[DISK_PATH];    /* as in struct disk_target */
     bool in_file, thin;
     bool equal; /* a standby copy that has all of the true one already */
     unsigned sector_size;

@@ -21,13 +21,12 @@ static void make_work(struct disk_job *j)
 {
     struct home_entries entries;
     struct disk_placing placing = {.entries = &entries};
-    bool wishes = home_wish_decode(&placing.wish, j->wish);
 
+    (void)home_wish_decode(&placing.wish, j->wish);
     disk_host_entries(j->host, &entries);
     if (other_copies(j) < DISK_STANDBYS_MAX) {
-        j->err =
-            disk_store_stand_by(j->host->store, &j->handover, &j->id, j->name, j->sectors,
-                                j->generation, wishes ? &placing : NULL, j->why, sizeof j->why);
+        j->err = disk_store_stand_by(j->host->store, &j->handover, &j->id, j->name, j->sectors,
+                                     j->generation, &placing, j->why, sizeof j->why);
         return;
     }
     j->err = VI_EFULL;

@@ -72,6 +72,8 @@ static void hear(struct disk_way *w, long ms, bool *stop, bool *finish)
 /* A device that holds has a cache in any case, but its guest may have seen it without. */
 static bool guest_flushes(const struct disk_way *w)
 {
+    if (disk_store_writes_through(w->host->store, &w->id))
+        return false;
     return w->host->files || dm_caches(w->beside ? w->below : w->path);
 }
 
@@ -215,6 +217,7 @@ void *disk_way_run_serve(void *way)
                              .sectors = w->sectors,
                              .thin = w->thin,
                              .equal = w->equal,
+                             .pooled = w->pooled[0] ? w->pooled : NULL,
                              .undo_in = returns ? w->host->folder : NULL,
                              .sized = on_sized,
                              .partial = on_partial,

@@ -244,7 +244,8 @@ static bool needs_store(struct disk_host *h, const struct vi_id *id)
     pthread_mutex_unlock(&h->lock);
 
     disk_store_bytes(h->store, &r, bytes);
-    return r.below[0] || foreign_writes(f, id) == FOREIGN_SEEN || foreign_moved(f, id, bytes);
+    return r.below[0] || disk_store_writes_through(h->store, id) ||
+           foreign_writes(f, id) == FOREIGN_SEEN || foreign_moved(f, id, bytes);
 }
 
 int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t cap)

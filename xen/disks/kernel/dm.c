@@ -322,20 +322,16 @@ int dm_number(const char *path, dev_t *number, char *why, size_t cap)
     return 0;
 }
 
+/* A partition has the queue of its drive. */
 bool dm_caches(const char *path)
 {
-    char file[80], text[16] = "", why[128];
+    char text[16];
     dev_t n;
-    int fd;
-    if (dm_number(path, &n, why, sizeof why))
-        return false;
-    snprintf(file, sizeof file, "/sys/dev/block/%u:%u/queue/write_cache", major(n), minor(n));
-    fd = open(file, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    (void)!read(fd, text, sizeof text - 1);
-    close(fd);
-    return strcmp(text, "write back\n") == 0;
+
+    return !dm_number(path, &n, NULL, 0) &&
+           (disk_attribute(n, "queue/write_cache", text, sizeof text) ||
+            disk_attribute(n, "../queue/write_cache", text, sizeof text)) &&
+           !strcmp(text, "write back");
 }
 
 /* ---- disk.h */

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <linux/fs.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -75,6 +76,14 @@ unsigned disk_sector_size(const char *path)
     return size > 0 ? (unsigned)size : DISK_SECTOR;
 }
 
+const char *disk_nearest(const char *path, char out[DISK_PATH])
+{
+    snprintf(out, DISK_PATH, "%s", path);
+    for (char *slash; access(out, F_OK) && (slash = strrchr(out, '/')) && out[1];)
+        slash[slash == out] = '\0';
+    return out;
+}
+
 bool disk_is_same(const struct stat *a, const struct stat *b)
 {
     if (S_ISBLK(a->st_mode))
@@ -84,7 +93,7 @@ bool disk_is_same(const struct stat *a, const struct stat *b)
 
 bool disk_attribute(dev_t device, const char *key, char *out, size_t cap)
 {
-    char path[64];
+    char path[DISK_PATH];
 
     snprintf(path, sizeof path, "/sys/dev/block/%u:%u/%s", major(device), minor(device), key);
     return file_read_line(path, out, cap);

@@ -2,12 +2,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/fs.h>
 #include <linux/loop.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
@@ -170,6 +173,31 @@ int disk_loop_close(const char *path)
     err = ioctl(fd, LOOP_CLR_FD, 0) ? VI_EIO : 0;
     close(fd);
     return err;
+}
+
+bool loop_can_write_through(const char *path)
+{
+    struct statfs fs;
+
+    return !statfs(path, &fs) && (fs.f_type == EXT4_SUPER_MAGIC || fs.f_type == XFS_SUPER_MAGIC ||
+                                  fs.f_type == BTRFS_SUPER_MAGIC || fs.f_type == TMPFS_MAGIC);
+}
+
+/* This is `chattr +S`. Newer kernels' loop devices ignore O_DSYNC. tmpfs has nothing to sync. */
+bool loop_set_write_through(const char *file, bool on)
+{
+    int fd = open(file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW), flags = 0;
+    struct statfs fs;
+
+    if (fd < 0)
+        return false;
+
+    bool set = !ioctl(fd, FS_IOC_GETFLAGS, &flags);
+    flags = on ? flags | FS_SYNC_FL : flags & ~FS_SYNC_FL;
+    set = (set && !ioctl(fd, FS_IOC_SETFLAGS, &flags)) ||
+          (!fstatfs(fd, &fs) && fs.f_type == TMPFS_MAGIC);
+    close(fd);
+    return set;
 }
 
 void loop_follow_file(const char *loop)

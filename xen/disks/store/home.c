@@ -9,15 +9,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/kernel/pool.h"
+#include "xen/disks/kernel/stack.h"
 #include "xen/disks/kernel/tool.h"
 #include "xen/disks/store/volumes.h"
 
@@ -51,30 +52,21 @@ static bool thin_used(dev_t device, uint64_t *used)
     return true;
 }
 
-/* False: the device has another target. */
-static bool table_of(dev_t device, const char *target, char table[DM_TEXT])
-{
-    char name[DISK_PATH], is[DM_TARGET];
-
-    return disk_attribute(device, "dm/name", name, sizeof name) &&
-           !dm_target(name, true, is, table, NULL, 0) && !strcmp(is, target);
-}
-
-/* Linux's Documentation/admin-guide/device-mapper/thin-provisioning.rst has both tables. */
 bool home_keeps_zeros(const char *path)
 {
-    char table[DM_TEXT];
-    unsigned pool_major, pool_minor;
+    struct pool pool;
     uint64_t sectors, used;
-    dev_t device;
 
-    if (dm_number(path, &device, NULL, 0) || !table_of(device, "thin", table))
-        return true;
-    if (thin_used(device, &used) && !disk_sectors(path, &sectors) && used >= sectors)
-        return true;
-    return sscanf(table, "%u:%u", &pool_major, &pool_minor) == 2 &&
-           table_of(makedev(pool_major, pool_minor), "thin-pool", table) &&
-           !strstr(table, "skip_block_zeroing");
+    return !pool_of_path(&pool, path) || pool.zeroes ||
+           (!home_measure(HOME_THIN, path, &sectors, &used) && used == sectors);
+}
+
+unsigned home_properties(const char *path)
+{
+    struct disk_home h;
+    bool zfs = home_of_spelling(&h, path, false) && h.kind == HOME_ZVOL;
+
+    return stack_of_path(path) | (zfs ? volume_zfs_properties(path) : 0);
 }
 
 static bool home_of_device(struct disk_home *h, const char *path, dev_t device)
@@ -232,70 +224,76 @@ int home_allowed(const struct disk_home *h, const struct home_entries *entries)
 
 /* ---- choosing */
 
-static int file_fits(const char *path, uint64_t sectors)
+uint64_t home_thin_sectors(const struct home_need *need)
 {
-    char folder[DISK_PATH], below[DISK_PATH];
-    struct statvfs v;
-
-    for (folder_of(path, folder); statvfs(folder, &v); folder_of(below, folder)) {
-        if (errno != ENOENT || !folder[1])
-            return VI_ENOTFOUND;
-        memcpy(below, folder, sizeof below);
-    }
-    return (uint64_t)v.f_bavail * v.f_frsize / DISK_SECTOR > sectors ? 0 : VI_EFULL;
+    return MIN(need->sectors, need->used + need->used / THIN_SLACK);
 }
 
-/* VI_ENOTFOUND: that is no place for it. */
-static int try_place(struct disk_home *h, uint64_t sectors, uint64_t used,
+static int file_fits(const char *path, const struct home_need *need)
+{
+    char folder[DISK_PATH], nearest[DISK_PATH];
+    struct pool pool;
+
+    folder_of(path, folder);
+    if (!pool_of_path(&pool, disk_nearest(folder, nearest)))
+        return VI_ENOTFOUND;
+    return pool.free > home_thin_sectors(need) + need->promised(need, pool.id) ? 0 : VI_EFULL;
+}
+
+/* Returns as volume_fits(). VI_ENOTFOUND: that is no place for it. */
+static int try_place(struct disk_home *h, const struct home_need *need,
                      const struct home_entries *entries)
 {
     if (!home_ok(h) || home_allowed(h, entries) ||
         (is_in_file(h->kind) && home_is_delicate(h->path)))
         return VI_ENOTFOUND;
-    used += used / THIN_SLACK;
-    if (is_in_file(h->kind))
-        return file_fits(h->path, h->kind == HOME_QCOW2 || used < sectors ? used : sectors);
-    return volume_fits(h, sectors, used);
+    return is_in_file(h->kind) ? file_fits(h->path, need) : volume_fits(h, need);
 }
 
 /* Hosts often call their groups differently, so a volume may go into any that is allowed. */
-static int try_other_groups(struct disk_home *h, const struct home_wish *wish, uint64_t sectors,
-                            const struct home_entries *entries, int err)
+static int try_other_groups(struct disk_home *h, const struct disk_home *wish,
+                            const struct home_need *need, const struct home_entries *entries,
+                            int best)
 {
-    for (unsigned i = 0; i < entries->n && err; i++) {
+    for (unsigned i = 0; i < entries->n && best != (int)need->demand.has; i++) {
         char path[HOME_ENTRY + DISK_PATH];
+        struct disk_home other = {0};
+
         snprintf(path, sizeof path, "%.*s/%s", length_within(entries->at[i], entries->at[i]),
-                 entries->at[i], home_leaf(wish->home.path));
-        if (!home_of_spelling(h, path, false) || (h->kind != HOME_LVM && h->kind != HOME_ZVOL) ||
-            !strcmp(h->path, wish->home.path))
+                 entries->at[i], home_leaf(wish->path));
+        if (!home_of_spelling(&other, path, false) ||
+            (other.kind != HOME_LVM && other.kind != HOME_ZVOL) || !strcmp(other.path, wish->path))
             continue;
 
-        if (h->kind == HOME_LVM && wish->home.kind == HOME_THIN)
-            h->kind = HOME_THIN;
-        int tried = try_place(h, sectors, wish->used, entries);
-        err = tried == VI_ENOTFOUND ? err : tried;
+        int kept = try_place(&other, need, entries);
+        if (best == VI_ENOTFOUND || (kept >= 0 && kept > best)) {
+            best = kept;
+            *h = other;
+        }
     }
-    return err;
+    return best;
 }
 
-int home_choose(struct disk_home *h, const struct home_wish *wish, uint64_t sectors,
+int home_choose(struct disk_home *h, const struct disk_home *wish, const struct home_need *need,
                 const struct home_entries *entries, char *why, size_t cap)
 {
     char entry[DISK_PATH];
 
-    *h = wish->home;
-    int err = try_place(h, sectors, wish->used, entries);
-    if (err && !is_in_file(wish->home.kind))
-        err = try_other_groups(h, wish, sectors, entries, err);
+    *h = *wish;
+    int kept = try_place(h, need, entries);
+    if (!is_in_file(wish->kind))
+        kept = try_other_groups(h, wish, need, entries, kept);
+
+    int err = MIN(kept, 0);
     if (err == VI_ENOTFOUND) {
         *h = (struct disk_home){HOME_NONE};
         return 0;
     }
 
-    home_entry(&wish->home, entry);
+    home_entry(wish, entry);
     if (err) {
-        snprintf(why, cap, "there is no room for its %" PRIu64 " MiB in %s", sectors / SECTORS_MIB,
-                 entry);
+        snprintf(why, cap, "there is no room for its %" PRIu64 " MiB in %s",
+                 need->sectors / SECTORS_MIB, entry);
     } else if (home_exists(h->kind, h->path)) {
         snprintf(why, cap, "%s exists there: rename it, or use disk-shared if it is the same",
                  h->path);
@@ -367,11 +365,12 @@ static int make_file(enum home_kind kind, const char *path, uint64_t sectors, bo
     return err;
 }
 
-int home_make(enum home_kind kind, const char *path, uint64_t sectors, bool sparse, char *why,
+int home_make(enum home_kind kind, const char *path, const struct home_need *need, char *why,
               size_t cap)
 {
-    return is_in_file(kind) ? make_file(kind, path, sectors, sparse, why, cap)
-                            : volume_make(kind, path, sectors, why, cap);
+    return is_in_file(kind)
+               ? make_file(kind, path, need->sectors, need->used < need->sectors, why, cap)
+               : volume_make(kind, path, need, why, cap);
 }
 
 /* Not every file system can refuse to replace a file, but only root writes to this folder. */

@@ -4,8 +4,11 @@
 #ifndef XEN_DISK_HOME_H
 #define XEN_DISK_HOME_H
 
+#include <sys/types.h>
+
 #include "peer/base/id.h"
 #include "xen/disks/disk.h"
+#include "xen/disks/properties.h"
 
 enum home_kind {
     HOME_NONE,
@@ -33,6 +36,7 @@ struct disk_home {
 struct home_wish {
     struct disk_home home;
     uint64_t used; /* sectors that a thin copy needs */
+    struct disk_demand demand;
 };
 
 const char *home_kind_name(enum home_kind kind);
@@ -40,7 +44,8 @@ const char *home_kind_name(enum home_kind kind);
 bool home_ok(const struct disk_home *h);
 /* "KIND PATH". False: it isn't valid. */
 bool home_decode(struct disk_home *h, const char *text);
-/* out is "" if there is nothing to wish for, or if it doesn't fit. */
+/* out has only the demand if there is no home to wish for, or if that doesn't fit. Then decode
+ * returns false, and sets only the demand. */
 void home_wish_encode(const struct home_wish *w, char out[HOME_WISH]);
 bool home_wish_decode(struct home_wish *w, const char *text);
 /* Might a program of this host run or obey a file at that path? Then no disk arrives there, since
@@ -59,10 +64,19 @@ void home_aside(const struct disk_home *h, const struct vi_id *by, char out[DISK
 #define HOME_ENTRIES_MAX 32
 #define HOME_ENTRY       256
 
-/* The setting `disk-adopt`. */
+/* The settings `disk-adopt` and `disk-properties`. */
 struct home_entries {
     unsigned n;
     char at[HOME_ENTRIES_MAX][HOME_ENTRY];
+    unsigned declared;
+};
+
+/* What a new volume or file must offer. */
+struct home_need {
+    uint64_t sectors, used;
+    struct disk_demand demand;
+    /* Sectors of that pool (pool.h) which other copies are still going to take. */
+    uint64_t (*promised)(const struct home_need *need, dev_t pool);
 };
 
 /* Finds out what is at a path that a guest has. If nothing is, its spelling counts. */
@@ -73,18 +87,21 @@ int home_allowed(const struct disk_home *h, const struct home_entries *entries);
 int home_measure(enum home_kind kind, const char *path, uint64_t *sectors, uint64_t *used);
 /* False for a thin volume that isn't fully mapped, in a pool that doesn't zero new chunks. */
 bool home_keeps_zeros(const char *path);
+/* Of a volume, or of a file that may still be missing. */
+unsigned home_properties(const char *path);
 /* Do its first bytes say that a file isn't raw? Returns the format's name, or NULL. */
 const char *home_other_format(int fd);
 /* The same for a file that begins with these bytes. */
 #define HOME_FORMAT_HEAD 128
 const char *home_format_of(const uint8_t head[HOME_FORMAT_HEAD]);
 
+/* How much space a pool must have for it. */
+uint64_t home_thin_sectors(const struct home_need *need);
 /* Finds the place for a disk that comes. HOME_NONE: it becomes a file of the disks' folder. */
-int home_choose(struct disk_home *h, const struct home_wish *wish, uint64_t sectors,
+int home_choose(struct disk_home *h, const struct disk_home *wish, const struct home_need *need,
                 const struct home_entries *entries, char *why, size_t cap);
 bool home_exists(enum home_kind kind, const char *path);
-/* sparse: a raw file takes no room in advance. */
-int home_make(enum home_kind kind, const char *path, uint64_t sectors, bool sparse, char *why,
+int home_make(enum home_kind kind, const char *path, const struct home_need *need, char *why,
               size_t cap);
 /* Never replaces anything. */
 int home_rename(enum home_kind kind, const char *from, const char *to, char *why, size_t cap);

@@ -112,6 +112,7 @@ void home_wish_encode(const struct home_wish *w, char out[HOME_WISH])
                                      : vi_text_add(out, HOME_WISH, "%c", *p);
     if (!good)
         out[0] = '\0';
+    disk_demand_write(out, HOME_WISH, w->demand);
 }
 
 static bool read_path(const char *text, char out[DISK_PATH])
@@ -136,14 +137,14 @@ bool home_wish_decode(struct home_wish *w, const char *text)
     char *end = NULL;
 
     memset(w, 0, sizeof *w);
-    text = read_kind(text, &w->home.kind);
+    text = read_kind(disk_demand_read(text, &w->demand), &w->home.kind);
     if (text && isdigit((unsigned char)*text))
         w->used = strtoull(text, &end, 10);
     if (end && *end == ' ' && w->used <= DISK_SECTORS_MAX && read_path(end + 1, w->home.path) &&
         home_ok(&w->home) && w->home.kind != HOME_DEVICE)
         return true;
 
-    memset(w, 0, sizeof *w);
+    *w = (struct home_wish){.demand = w->demand};
     return false;
 }
 

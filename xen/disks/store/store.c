@@ -76,6 +76,9 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
     /* An existing disk needs no new slot, and must not be removed to make room for itself. */
     if (!there && s->n >= DISKS_MAX && !drop_old(s))
         return store_said(why, cap, VI_EFULL, r, "this host can't have more disks");
+    if (there && there->kind != DISK_TRUE && r->kind == DISK_TRUE &&
+        !store_apply_caching(s, r, true))
+        return store_said(why, cap, VI_EIO, r, "its file can't be made to write through");
     s->untidy |= disk_is_misnamed(r);
     err = save(s, r, why, cap);
     if (err && !there) /* it may have got its name, without being synced */
@@ -83,6 +86,8 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
     if (err)
         return err;
 
+    if (there && there->kind != r->kind && !disk_kind_has_device(r->kind))
+        (void)store_apply_caching(s, there, false);
     if (!there || (there->below[0] && !r->below[0]))
         store_remove_file(s, r, IDENTITY);
     else if (there->kind != r->kind)
@@ -108,6 +113,7 @@ void store_remove_file(const struct disk_store *s, const struct disk_record *r, 
 void store_forget(struct disk_store *s, const struct disk_record *r)
 {
     store_remove_note(s, r);
+    (void)store_apply_caching(s, r, false);
     foreign_unwatch(s->foreign, &r->id);
     if (!r->below[0])
         store_remove_file(s, r, ".img");

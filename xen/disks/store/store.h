@@ -70,9 +70,10 @@ struct disk_record {
         int64_t since;
     } former;
     unsigned replacements; /* how often a start has found another `below`; it isn't stored */
+    uint64_t promised; /* sectors that a thin copy will take when it is whole; it isn't stored */
 };
 
-/* Where an arriving copy wants to be, and what root allows. */
+/* Where an arriving copy wants to be, and what root allows. The wish may have no home. */
 struct disk_placing {
     struct home_wish wish;
     const struct home_entries *entries;
@@ -213,6 +214,15 @@ bool disk_store_is_partial(const struct disk_store *s, const struct vi_id *id);
  */
 void disk_store_set_saved(const struct disk_store *s, const struct vi_id *id, bool saved);
 bool disk_store_is_saved(const struct disk_store *s, const struct disk_record *r);
+
+/* Is each write to its file synced, since its guest has come from storage without a cache? Any
+ * thread may ask. */
+bool disk_store_writes_through(const struct disk_store *s, const struct vi_id *id);
+
+/* In xen/disks/store/store_properties.c. Plain files have no properties. */
+unsigned disk_store_properties(const struct disk_store *s, const struct disk_record *r);
+/* Does it take its space only when it is written to? */
+bool disk_store_is_thin(const struct disk_store *s, const struct disk_record *r);
 
 /* Enlarges a true copy and its device, also while a guest uses it. No copy of it may be under way.
  * A raw file gets zeros at its end. VI_EUNSUPPORTED: anything else must be large enough already.

@@ -87,7 +87,7 @@ static int go_elsewhere(struct disk_store *s, struct disk_record *r,
 
     r->below[0] = '\0';
     r->made = false;
-    int err = placing ? store_home_choose(s, r, placing, problem, sizeof problem) : 0;
+    int err = store_home_choose(s, r, placing, problem, sizeof problem);
     if (err)
         vi_text_add(why, cap, "; %s", problem);
     else
@@ -142,7 +142,7 @@ static int succeed(struct disk_store *s, const struct disk_record *there, struct
     if (err)
         return err;
 
-    if (placing && !r->below[0])
+    if (store_wishes_home(placing) && !r->below[0])
         r->home = placing->wish.home;
     else if (disk_is_at_home(r) && !store_home_reuse(s, r))
         *base = false;
@@ -177,10 +177,15 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
     r.sector_size = r.sectors == as.sectors ? r.sector_size : 0;
     r.sectors = as.sectors;
     r.generation = as.generation;
+    r.promised = placing ? placing->wish.used : 0;
 
     err = there ? succeed(s, there, &r, &base, placing, why, cap) : store_name(s, &r, why, cap);
-    if (!err && !there && placing)
+    if (!err && !there)
         err = store_home_choose(s, &r, placing, why, cap);
+    if (!err)
+        err = store_admit(s, &r, placing, why, cap);
+    if (!err && r.kind == DISK_ARRIVING)
+        err = store_choose_caching(s, &r, placing, why, cap);
     if (!err)
         err = store_put_record(s, &r, why, cap);
     if (!err && r.kind == DISK_ARRIVING)
@@ -320,11 +325,14 @@ int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const st
     const struct disk_record as = {
         .id = *id, .kind = DISK_STANDBY, .sectors = sectors, .generation = generation, .by = *copy};
     const struct disk_record *r = disk_store_find(s, id);
+    struct disk_placing homeless;
     bool is_new = !r;
 
-    if (placing && placing->wish.home.kind == HOME_QCOW2) /* see store_home_reuse() */
-        placing = NULL;
-    if (placing && r && store_home_is_taken(r))
+    if (placing && placing->wish.home.kind == HOME_QCOW2) { /* see store_home_reuse() */
+        homeless = (struct disk_placing){{.demand = placing->wish.demand}, placing->entries};
+        placing = &homeless;
+    }
+    if (store_wishes_home(placing) && r && store_home_is_taken(r))
         return store_said(why, cap, VI_EEXIST, r, NAME_IS_TAKEN);
 
     const struct disk_record before = r ? *r : as;

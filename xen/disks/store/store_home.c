@@ -131,9 +131,11 @@ int store_home_choose(struct disk_store *s, struct disk_record *r, const struct 
     const struct disk_record *other;
     char problem[WHY];
 
-    if (s->plain && p->wish.home.kind != HOME_FILE)
+    if (!store_wishes_home(p) || (s->plain && p->wish.home.kind != HOME_FILE))
         return 0;
-    int err = home_choose(&r->home, &p->wish, r->sectors, p->entries, problem, sizeof problem);
+
+    const struct store_need need = store_need_of(s, r, p);
+    int err = home_choose(&r->home, &p->wish.home, &need.is, p->entries, problem, sizeof problem);
     if (err)
         return store_said(why, cap, err, r, problem);
     if (r->home.kind == HOME_NONE) {
@@ -183,8 +185,9 @@ int store_home_make(const struct disk_store *s, const struct disk_record *r,
         return 0;
     store_remove_file(s, r, IDENTITY);
     disk_store_set_partial(s, &r->id, true);
-    int err = home_make(r->home.kind, r->below, r->sectors, p && p->wish.used < r->sectors, problem,
-                        sizeof problem);
+
+    const struct store_need need = store_need_of(s, r, p);
+    int err = home_make(r->home.kind, r->below, &need.is, problem, sizeof problem);
     if (!err)
         store_record_identity(s, r);
     return err ? store_said(why, cap, err, r, problem) : 0;

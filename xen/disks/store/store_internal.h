@@ -23,6 +23,7 @@ struct disk_store {
 #define IDENTITY ".identity"
 #define PARTIAL  ".partial"
 #define SAVED    ".saved"
+#define THROUGH  ".through"
 #define VISITOR  ".visitor"
 
 struct file {
@@ -80,6 +81,33 @@ int store_destroy(const struct disk_store *s, const struct disk_record *r, char 
 
 /* Of a record that was just read. */
 enum disk_worth store_worth_of(const struct disk_store *s, const struct disk_record *r);
+
+/* False: the mark can't be written. */
+bool store_set_writes_through(const struct disk_store *s, const struct vi_id *id, bool does);
+
+/* ---- store_properties.c. A placing may be NULL. */
+
+static inline bool store_wishes_home(const struct disk_placing *p)
+{
+    return p && p->wish.home.kind != HOME_NONE;
+}
+
+struct store_need {
+    struct home_need is;
+    const struct disk_store *store;
+    struct vi_id disk;
+};
+
+struct store_need store_need_of(const struct disk_store *s, const struct disk_record *r,
+                                const struct disk_placing *p);
+/* May the disk come to the place that r names? A missing volume is judged when it is made. */
+int store_admit(const struct disk_store *s, const struct disk_record *r,
+                const struct disk_placing *p, char *why, size_t cap);
+/* Notes whether the copy is to write through once it is the true one. */
+int store_choose_caching(const struct disk_store *s, const struct disk_record *r,
+                         const struct disk_placing *p, char *why, size_t cap);
+/* Makes it so, or ends it for good. False: the file refuses. */
+bool store_apply_caching(const struct disk_store *s, const struct disk_record *r, bool begins);
 
 /* ---- store_hold.c */
 

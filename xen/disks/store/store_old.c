@@ -62,6 +62,17 @@ bool disk_store_is_saved(const struct disk_store *s, const struct disk_record *r
            !disk_store_seems_replaced(s, r);
 }
 
+bool store_set_writes_through(const struct disk_store *s, const struct vi_id *id, bool does)
+{
+    set_mark(s, id, THROUGH, does);
+    return has_mark(s, id, THROUGH) == does;
+}
+
+bool disk_store_writes_through(const struct disk_store *s, const struct vi_id *id)
+{
+    return has_mark(s, id, THROUGH);
+}
+
 enum disk_worth store_worth_of(const struct disk_store *s, const struct disk_record *r)
 {
     return r->kind == DISK_OLD && has_mark(s, &r->id, VISITOR) ? DISK_IS_VISITORS

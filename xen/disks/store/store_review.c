@@ -139,6 +139,9 @@ int disk_store_start(struct disk_store *s, const struct disk_record *r, bool cop
         foreign_note(s->foreign, &r->id);
 
     int err = disk_store_review(s, r, copied, why, cap);
+    /* A guest that boots sees the cache, and flushes. */
+    if (!err && !disk_store_used(s, &r->id))
+        (void)store_apply_caching(s, r, false);
     if (err || !r->below[0])
         return err;
     disk_drop_cache(r->below);

@@ -41,7 +41,6 @@ int store_await_guest(struct disk_store *s, const struct disk_record *there, uin
                       const struct disk_placing *placing, char *why, size_t cap)
 {
     struct disk_record r = *there;
-    int err = 0;
 
     if (r.kind != DISK_STANDBY || r.sectors != sectors)
         return store_said(why, cap, VI_EINVAL, &r,
@@ -49,7 +48,15 @@ int store_await_guest(struct disk_store *s, const struct disk_record *there, uin
     if (store_home_is_taken(&r))
         return store_said(why, cap, VI_EEXIST, &r, NAME_IS_TAKEN);
 
-    if (placing && !r.below[0]) { /* the next host may have a place for it */
+    struct disk_record as_arriving = r;
+    as_arriving.kind = DISK_ARRIVING;
+    as_arriving.promised = 0;
+    int err = store_admit(s, &as_arriving, placing, why, cap);
+    if (!err)
+        err = store_choose_caching(s, &r, placing, why, cap);
+
+    if (!err && store_wishes_home(placing) &&
+        !r.below[0]) { /* the next host may have a place for it */
         r.home = placing->wish.home;
         err = store_put_record(s, &r, why, cap);
     }

@@ -1,20 +1,25 @@
 /* See volumes.h. */
 #include "xen/disks/store/volumes.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
+#include "xen/disks/internal.h"
 #include "xen/disks/kernel/tool.h"
+#include "xen/disks/kernel/zeros.h"
+#include "xen/disks/store/lvm_plan.h"
 
 #define WHY          160
 #define ZVOL_STEP    ((1 << 20) / DISK_SECTOR) /* a multiple of every block size of ZFS */
 #define APPEARS_LOOK 50000                     /* microseconds */
 #define APPEARS_MOST 200                       /* looks */
-#define IN_SECTORS   "--noheadings", "--nosuffix", "--units", "s"
+#define ZVOLS_KNOWN  256
 
 /* GROUP/NAME, or ZFS's POOL/NAME. */
 static const char *name_of(enum home_kind kind, const char *path)
@@ -28,53 +33,59 @@ static void group_of(enum home_kind kind, const char *path, char out[DISK_PATH])
     snprintf(out, DISK_PATH, "%.*s", (int)(home_leaf(path) - name) - 1, name);
 }
 
-/* The thin pool of the group with the most room, in sectors; 0: there is none. A pool that doesn't
- * zero its blocks would show old bytes where the copy has left out zeros. */
-static uint64_t best_pool(const char *group, char pool[DISK_PATH])
+static unsigned of_dataset(const char *name)
 {
-    char text[4096], why[WHY], name[DISK_PATH];
-    uint64_t best = 0, size;
-    double percent;
+    char text[64], why[WHY];
+    int err = tool_run(TOOL_WORDS("zfs", "get", "-Hpo", "value", "encryption", name), text,
+                       sizeof text, why, sizeof why);
 
-    if (tool_run(TOOL_WORDS("lvs", IN_SECTORS, "-o", "lv_name,lv_size,data_percent", "-S",
-                            "segtype=thin-pool && zero=1", group),
-                 text, sizeof text, why, sizeof why))
-        return 0;
-
-    for (char *rest = text, *line; (line = strsep(&rest, "\n"));) {
-        percent = 0; /* a pool that isn't active has no volume in use */
-        if (sscanf(line, "%127s %" SCNu64 " %lf", name, &size, &percent) < 2)
-            continue;
-        uint64_t room = (uint64_t)((double)size * (100 - percent) / 100);
-        if (room > best)
-            snprintf(pool, DISK_PATH, "%s", name);
-        best = room > best ? room : best;
-    }
-    return best;
+    return !err && !strncmp(text, "aes", strlen("aes")) ? DISK_ENCRYPTED : 0;
 }
 
-int volume_fits(struct disk_home *h, uint64_t sectors, uint64_t used)
+/* Each list of the disks asks, and a zvol's encryption never changes. A zvol has 16 minor numbers.
+ */
+unsigned volume_zfs_properties(const char *path)
 {
-    char group[DISK_PATH], pool[DISK_PATH], text[64], why[WHY];
-    bool zfs = h->kind == HOME_ZVOL;
+    static _Thread_local struct known {
+        ino_t node;
+        unsigned properties;
+    } known[ZVOLS_KNOWN];
+    struct stat st;
+
+    if (stat(path, &st))
+        return 0;
+
+    struct known *k = &known[minor(st.st_rdev) / 16 % ZVOLS_KNOWN];
+    if (k->node != st.st_ino)
+        *k = (struct known){st.st_ino, of_dataset(name_of(HOME_ZVOL, path))};
+    return k->properties;
+}
+
+/* Returns as volume_fits(). A zvol inherits its parent's encryption. */
+static int zfs_plan(const char *parent, const struct home_need *need)
+{
+    char text[64], why[WHY];
+
+    if (tool_run(TOOL_WORDS("zfs", "get", "-Hpo", "value", "available", parent), text, sizeof text,
+                 why, sizeof why))
+        return VI_ENOTFOUND;
+    if (strtoull(text, NULL, 10) / DISK_SECTOR < need->sectors)
+        return VI_EFULL;
+    return need->demand.has & DISK_ENCRYPTED ? (int)of_dataset(parent) : 0;
+}
+
+int volume_fits(struct disk_home *h, const struct home_need *need)
+{
+    char group[DISK_PATH];
+    struct lvm_plan plan;
 
     group_of(h->kind, h->path, group);
-    if (tool_run(zfs ? TOOL_WORDS("zfs", "get", "-Hpo", "value", "available", group)
-                     : TOOL_WORDS("vgs", IN_SECTORS, "-o", "vg_free", group),
-                 text, sizeof text, why, sizeof why))
-        return VI_ENOTFOUND;
-    uint64_t room = strtoull(text, NULL, 10) / (zfs ? DISK_SECTOR : 1);
+    if (h->kind == HOME_ZVOL)
+        return zfs_plan(group, need);
 
-    if (h->kind == HOME_THIN && best_pool(group, pool) > used)
-        return 0;
-    if (room >= sectors) {
-        h->kind = zfs ? HOME_ZVOL : HOME_LVM;
-        return 0;
-    }
-    if (h->kind != HOME_LVM || best_pool(group, pool) <= sectors)
-        return VI_EFULL;
-    h->kind = HOME_THIN;
-    return 0;
+    int kept = lvm_plan(&plan, group, need);
+    h->kind = plan.pool[0] ? HOME_THIN : HOME_LVM;
+    return kept;
 }
 
 /* ZFS doesn't wait for udev. */
@@ -89,28 +100,51 @@ static int appears(const char *path, char *why, size_t cap)
     return VI_EIO;
 }
 
-int volume_make(enum home_kind kind, const char *path, uint64_t sectors, char *why, size_t cap)
+/* LVM rounds a volume up, and its end has the bytes of a removed one. No copy writes there. */
+static bool clear_end(const char *path, uint64_t sectors)
 {
-    char group[DISK_PATH], pool[DISK_PATH] = "", size[32];
-    const char *leaf = home_leaf(path);
-    int err;
+    uint8_t *scratch = malloc(DISK_IO_MAX);
+    int fd = open(path, O_RDWR | O_CLOEXEC);
+    uint64_t all;
+    bool cleared =
+        scratch && fd >= 0 && !disk_sectors(path, &all) && all >= sectors &&
+        zeros_write(fd, false, sectors * DISK_SECTOR, (all - sectors) * DISK_SECTOR, scratch) &&
+        !fsync(fd);
+
+    if (fd >= 0)
+        close(fd);
+    free(scratch);
+    return cleared;
+}
+
+int volume_make(enum home_kind kind, const char *path, const struct home_need *need, char *why,
+                size_t cap)
+{
+    char group[DISK_PATH], size[32];
+    bool zfs = kind == HOME_ZVOL;
+    uint64_t step = zfs ? ZVOL_STEP : 1;
+    struct lvm_plan plan;
 
     group_of(kind, path, group);
-    if (kind == HOME_ZVOL)
-        sectors = (sectors + ZVOL_STEP - 1) / ZVOL_STEP * ZVOL_STEP;
-    snprintf(size, sizeof size, "%" PRIu64 "b", sectors * DISK_SECTOR);
+    int kept = zfs ? zfs_plan(group, need) : lvm_plan(&plan, group, need);
+    if (kept < 0)
+        return vi_fail(kept, why, cap, "there is no room for it in %s", group);
 
-    if (kind == HOME_ZVOL)
-        err = tool_run(TOOL_WORDS("zfs", "create", "-V", size, name_of(kind, path)), NULL, 0, why,
-                       cap);
-    else if (kind == HOME_THIN && best_pool(group, pool))
-        err = tool_run(
-            TOOL_WORDS("lvcreate", "-qy", "-n", leaf, "-V", size, "--thinpool", pool, group), NULL,
-            0, why, cap);
-    else
-        err = tool_run(TOOL_WORDS("lvcreate", "-qy", "-n", leaf, "-L", size, group), NULL, 0, why,
-                       cap);
-    return err ? err : appears(path, why, cap);
+    snprintf(size, sizeof size, "%" PRIu64 "b",
+             (need->sectors + step - 1) / step * step * DISK_SECTOR);
+    int err = disk_properties_refuse(need->demand.needs & ~(unsigned)kept, "the free space there",
+                                     why, cap);
+    if (!err)
+        err = zfs ? tool_run(TOOL_WORDS("zfs", "create", "-V", size, name_of(kind, path)), NULL, 0,
+                             why, cap)
+                  : lvm_create(&plan, group, home_leaf(path), size, why, cap);
+    if (!err)
+        err = appears(path, why, cap);
+    if (err || zfs || plan.pool[0] || clear_end(path, need->sectors))
+        return err;
+
+    (void)volume_remove(kind, path, why, cap);
+    return vi_fail(VI_EIO, why, cap, "%s can't be written to", path);
 }
 
 int volume_rename(enum home_kind kind, const char *from, const char *to, char *why, size_t cap)

@@ -4,10 +4,13 @@
 
 #include "xen/disks/store/home.h"
 
-/* Has the group or pool of h room? A thin volume becomes a plain one if only that has.
- * VI_ENOTFOUND: this host has no such group. VI_EFULL: it has no room. */
-int volume_fits(struct disk_home *h, uint64_t sectors, uint64_t used);
-int volume_make(enum home_kind kind, const char *path, uint64_t sectors, char *why, size_t cap);
+/* Returns the properties of need->demand.has that a volume in the group of h would keep, and gives
+ * h that volume's kind. VI_ENOTFOUND: this host has no such group. VI_EFULL: it has no room. */
+int volume_fits(struct disk_home *h, const struct home_need *need);
+int volume_make(enum home_kind kind, const char *path, const struct home_need *need, char *why,
+                size_t cap);
+/* What only ZFS knows of a zvol. */
+unsigned volume_zfs_properties(const char *path);
 int volume_rename(enum home_kind kind, const char *from, const char *to, char *why, size_t cap);
 int volume_remove(enum home_kind kind, const char *path, char *why, size_t cap);
 /* Also one that isn't active. */

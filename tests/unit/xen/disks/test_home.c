@@ -67,7 +67,9 @@ static void any_home_is_the_same_after_a_wish_and_a_record(void **state)
     (void)state;
     vi_rng_seed(&rng, 28);
     for (int round = 0; round < 20000; round++) {
-        struct home_wish w = {{1 + vi_rng_below(&rng, HOME_ZVOL), "/"}, vi_rng_below(&rng, 999)}, x;
+        struct home_wish w = {{1 + vi_rng_below(&rng, HOME_ZVOL), "/"},
+                              .used = vi_rng_below(&rng, 999)},
+                         x;
         struct disk_record r = {disk, "a", DISK_OLD, 8, 1, out, .made = true}, again;
         char wish[HOME_WISH], text[DISK_RECORD_MAX];
 

@@ -14,6 +14,7 @@ static char direct[DISK_PATH], **entries;
 static struct result r, ignored;
 static struct line *data;
 static double delay;
+static bool forced;
 
 #define OP(h, op, ...) ASK(r, hosts[h]->ops->op(hosts[h], __VA_ARGS__, on_done, &r))
 #define UNDO(h, op)    ASK(ignored, hosts[h]->ops->op(hosts[h], &by, &id, on_done, &ignored))
@@ -49,7 +50,10 @@ static struct disk_info listed(int h)
     struct result l;
 
     ASK(l, hosts[h]->ops->list(hosts[h], on_list, &l));
-    return l.disks[0];
+    for (unsigned i = 0; i < l.n; i++)
+        if (vi_id_equal(&l.disks[i].record.id, &id))
+            return l.disks[i];
+    return (struct disk_info){0};
 }
 
 static int list(int h, const char *word)
@@ -60,6 +64,17 @@ static int list(int h, const char *word)
     return SAY("%s %s%s%s%s", k.record.sectors ? disk_kind_name(k.record.kind) : "none",
                k.record.below[0] ? k.record.below : "folder", k.busy ? " busy" : "",
                k.partial ? " partial" : "", k.replaced ? " replaced" : "");
+}
+
+static int properties(int h, const char *word)
+{
+    struct disk_info k = listed(h);
+    struct disk_demand demand;
+
+    (void)word;
+    disk_demand_read(k.wish, &demand);
+    disk_properties_text(demand.has, r.why);
+    return 0;
 }
 
 /* ---- guests */
@@ -76,14 +91,24 @@ static int xl(int h, const char *path)
     return list(h, "");
 }
 
-static int start(int h, const char *word)
+static int say_device(int h)
 {
     char path[DISK_PATH];
 
+    return disk_host_device(hosts[h], &id, false, path, r.why, sizeof r.why) || SAY("%s", path);
+}
+
+static int start(int h, const char *word)
+{
     (void)word;
     direct[0] = '\0';
-    return disk_host_claim(hosts[h], &id, r.why, sizeof r.why) ||
-           disk_host_device(hosts[h], &id, false, path, r.why, sizeof r.why) || SAY("%s", path);
+    return disk_host_claim(hosts[h], &id, r.why, sizeof r.why) || say_device(h);
+}
+
+static int arrive(int h)
+{
+    disk_host_reserve(hosts[h], &id);
+    return say_device(h);
 }
 
 /* The hypervisor lists the guest as "running" or "rebooting", or it is "gone" or "saved". */
@@ -108,10 +133,10 @@ static struct disk_info offer(int h)
     struct home_wish w;
 
     snprintf(k.record.name, DISK_NAME, "%s", names[!h]);
-    if (home_wish_decode(&w, k.wish)) {
+    if (home_wish_decode(&w, k.wish))
         snprintf(w.home.path, DISK_PATH, "%.60s/%.60s", entries[!h], home_leaf(k.record.home.path));
-        home_wish_encode(&w, k.wish);
-    }
+    w.demand.needs = forced ? 0 : w.demand.needs;
+    home_wish_encode(&w, k.wish);
     randombytes_buf(&by, sizeof by);
     return k;
 }
@@ -124,14 +149,25 @@ static struct line *new_line(void)
     return l;
 }
 
+/* Only the first step of a migration. */
+static int place(int h, const char *word)
+{
+    struct disk_info k = offer(h);
+
+    (void)word;
+    return OP(!h, place, &by, &id, k.record.name, k.record.sectors, false, k.wish);
+}
+
 static int migrate(int h, const char *breaks_after)
 {
     static struct result served;
     struct disk_info k = offer(h);
     bool base = listed(!h).record.sectors;
 
-    if (OP(!h, place, &by, &id, k.record.name, k.record.sectors, base, k.wish))
+    if (OP(!h, place, &by, &id, k.record.name, k.record.sectors, base, k.wish)) {
+        UNDO(!h, discard);
         return 1;
+    }
     const struct line *hashes = base ? new_line() : NULL;
     data = new_line();
     data->cut_after = strtoull(breaks_after, NULL, 10);
@@ -145,7 +181,7 @@ static int migrate(int h, const char *breaks_after)
         return 1;
     }
     return OP(!h, own, &by, &id, k.record.generation + 1) ||
-           OP(h, retire, &by, &id, k.record.generation) || list(!h, "") || start(!h, "");
+           OP(h, retire, &by, &id, k.record.generation) || list(!h, "") || arrive(!h);
 }
 
 /* Answers whether the standby has sent its hashes. With "placed", the standby copy gets a home. */
@@ -172,6 +208,7 @@ static int take_step(int h, const char *name)
 {
     return OP(h, standby_step, &by, &id,
               !strcmp(name, "release")   ? DISK_STEP_RELEASE
+              : !strcmp(name, "retire")  ? DISK_STEP_RETIRE
               : !strcmp(name, "promote") ? DISK_STEP_PROMOTE
                                          : DISK_STEP_DISCARD);
 }
@@ -190,6 +227,13 @@ static int set_delay(int h, const char *ms)
     return 0;
 }
 
+static int force(int h, const char *word)
+{
+    (void)h, (void)word;
+    forced = true;
+    return 0;
+}
+
 /* ---- commands */
 
 static int adopt(int h, const char *path)
@@ -203,16 +247,84 @@ static int command(int h, const char *name)
     return strcmp(name, "revive") ? OP(h, remove, &id) : OP(h, revive, &id);
 }
 
+static int grow(int h, const char *bytes)
+{
+    return OP(h, grow, &id, strtoull(bytes, NULL, 10) / DISK_SECTOR);
+}
+
+/* What a daemon reads from its journal after a boot. */
+static int recall(int h, const char *word)
+{
+    (void)word;
+    if (ASK(r, hosts[h]->ops->list(hosts[h], on_list, &r)) || !r.n)
+        return r.err;
+    id = r.disks[0].record.id;
+    if (r.disks[0].record.kind == DISK_STANDBY || vi_id_is_zero(&by))
+        by = vi_id_is_zero(&r.disks[0].record.by) ? id : r.disks[0].record.by;
+    return 0;
+}
+
+/* ---- backups: a file has the disk's size, and then the stream */
+
+static void *pump(void *from_and_to)
+{
+    const int *fd = from_and_to;
+    char bytes[1 << 16];
+
+    for (ssize_t n;
+         (n = read(fd[0], bytes, sizeof bytes)) > 0 && write(fd[1], bytes, (size_t)n) == n;)
+        ;
+    return NULL;
+}
+
+static int stream(int h, const char *path, bool restores)
+{
+    struct disk_set set = {.n = 1, .disk = {{.id = id, .sectors = listed(h).record.sectors}}};
+    uint64_t *size = &set.disk[0].sectors;
+    int file = restores ? open(path, O_RDONLY) : creat(path, 0600), pair[2], ends[2];
+    pthread_t thread;
+
+    strcpy(set.disk[0].name, names[h]);
+    must((restores ? read(file, size, sizeof *size) : write(file, size, sizeof *size)) < 0,
+         "the file", path);
+    must(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair), "socketpair", "");
+    ends[restores] = pair[0];
+    ends[!restores] = file;
+    must(pthread_create(&thread, NULL, pump, ends), "thread", "");
+
+    int err = restores ? OP(h, restore, &set, pair[1]) : OP(h, backup, &set, pair[1]);
+    shutdown(pair[0], SHUT_RDWR);
+    pthread_join(thread, NULL);
+    close(pair[0]);
+    close(file);
+    return err;
+}
+
+static int back_up(int h, const char *path)
+{
+    return stream(h, path, false);
+}
+
+static int restore(int h, const char *path)
+{
+    return stream(h, path, true);
+}
+
 static int obey(const char *line)
 {
     static const struct {
         const char *name;
         int (*run)(int h, const char *word);
-    } verbs[] = {
-        {"open", start_agent}, {"close", stop_agent}, {"list", list},       {"xl", xl},
-        {"start", start},      {"guest", guest_is},   {"migrate", migrate}, {"protect", protect},
-        {"step", take_step},   {"stay", stay},        {"delay", set_delay}, {"adopt", adopt},
-        {"disk", command}};
+    } verbs[] = {{"open", start_agent}, {"close", stop_agent},
+                 {"list", list},        {"xl", xl},
+                 {"start", start},      {"guest", guest_is},
+                 {"migrate", migrate},  {"protect", protect},
+                 {"step", take_step},   {"stay", stay},
+                 {"delay", set_delay},  {"adopt", adopt},
+                 {"disk", command},     {"place", place},
+                 {"force", force},      {"grow", grow},
+                 {"recall", recall},    {"backup", back_up},
+                 {"restore", restore},  {"properties", properties}};
     char verb[20] = "", word[DISK_PATH] = "";
     int h = 0;
 

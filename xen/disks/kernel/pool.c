@@ -1,0 +1,81 @@
+/* See pool.h. Linux's Documentation/admin-guide/device-mapper/thin-provisioning.rst has the tables
+ * and the status. */
+#include "xen/disks/kernel/pool.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/statvfs.h>
+#include <sys/sysmacros.h>
+
+#include "xen/disks/internal.h"
+
+#define RESERVE_PART      20
+#define POOL_RESERVE_MOST (((uint64_t)8 << 30) / DISK_SECTOR)
+#define FILES_RESERVE_MOST                                                                         \
+    ((256 << 20) / DISK_SECTOR)                /* ext4 keeps more for root, and so for guests */
+#define FILES_CHUNK ((64 << 10) / DISK_SECTOR) /* a cluster of qcow2 */
+
+static uint64_t beside_reserve(uint64_t size, uint64_t unused, uint64_t most)
+{
+    uint64_t reserve = MIN(size / RESERVE_PART, most);
+    return unused > reserve ? unused - reserve : 0;
+}
+
+uint64_t pool_usable(uint64_t size, uint64_t unused)
+{
+    return beside_reserve(size, unused, POOL_RESERVE_MOST);
+}
+
+/* False: the device has another target. */
+static bool describe(dev_t device, const char *target, char status[DM_TEXT], char table[DM_TEXT])
+{
+    char name[DISK_PATH], is[DM_TARGET];
+
+    return disk_attribute(device, "dm/name", name, sizeof name) &&
+           !dm_target(name, false, is, status, NULL, 0) && !strcmp(is, target) &&
+           !dm_target(name, true, is, table, NULL, 0);
+}
+
+bool pool_of_device(struct pool *p, dev_t device)
+{
+    char status[DM_TEXT], table[DM_TEXT];
+    uint64_t metadata_used, metadata, used, chunks;
+
+    if (!describe(device, "thin-pool", status, table))
+        return false;
+    *p = (struct pool){.id = device, .chunk = 1, .zeroes = !strstr(table, "skip_block_zeroing")};
+
+    if (sscanf(table, "%*s %*s %" SCNu64, &p->chunk) == 1 &&
+        sscanf(status, "%*s %" SCNu64 "/%" SCNu64 " %" SCNu64 "/%" SCNu64, &metadata_used,
+               &metadata, &used, &chunks) == 4 &&
+        pool_usable(metadata, metadata - metadata_used))
+        p->free = pool_usable(chunks * p->chunk, (chunks - used) * p->chunk);
+    return true;
+}
+
+bool pool_of_path(struct pool *p, const char *path)
+{
+    char status[DM_TEXT], table[DM_TEXT];
+    unsigned major_is, minor_is;
+    struct statvfs v;
+    struct stat st;
+
+    if (stat(path, &st))
+        return false;
+    if (S_ISBLK(st.st_mode))
+        return describe(st.st_rdev, "thin", status, table) &&
+               sscanf(table, "%u:%u", &major_is, &minor_is) == 2 &&
+               pool_of_device(p, makedev(major_is, minor_is));
+    if (statvfs(path, &v))
+        return false;
+
+    uint64_t block = v.f_frsize / DISK_SECTOR;
+    *p = (struct pool){
+        .id = st.st_dev,
+        .free = beside_reserve(v.f_blocks * block, v.f_bavail * block, FILES_RESERVE_MOST),
+        .chunk = FILES_CHUNK,
+        .zeroes = true};
+    return true;
+}

@@ -1,0 +1,24 @@
+/* The space that thin disks share: a thin pool, or the file system of sparse files. When it runs
+ * out, the writes of all their guests fail. So copies leave a reserve. */
+#ifndef XEN_DISK_POOL_H
+#define XEN_DISK_POOL_H
+
+#include <sys/types.h>
+
+#include "xen/disks/disk.h"
+
+struct pool {
+    dev_t id;
+    uint64_t free;  /* sectors, without the reserve */
+    uint64_t chunk; /* sectors that are allocated at once */
+    bool zeroes;    /* new chunks */
+};
+
+/* False: it is no active thin pool. */
+bool pool_of_device(struct pool *p, dev_t device);
+/* False: the path has neither a thin volume nor a file or directory. */
+bool pool_of_path(struct pool *p, const char *path);
+/* What is left of a thin pool's free sectors beside its reserve. */
+uint64_t pool_usable(uint64_t size, uint64_t unused);
+
+#endif

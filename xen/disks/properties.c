@@ -1,0 +1,105 @@
+/* See properties.h. */
+#include "xen/disks/properties.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/base/fail.h"
+#include "peer/base/text.h"
+
+#define DEMAND_DIGITS 4
+#define DEMAND_LENGTH (DEMAND_DIGITS + 2)
+
+static const struct {
+    const char *name;
+    unsigned bit, declares;
+} names[] = {{"encrypted", DISK_ENCRYPTED, DISK_ENCRYPTED},
+             {"redundant", DISK_REDUNDANT, DISK_REDUNDANT},
+             {"doubly-redundant", DISK_DOUBLY_REDUNDANT, DISK_RAID},
+             {"write-through", DISK_WRITE_THROUGH, 0},
+             {"thin", DISK_THIN, 0}};
+
+const char *disk_properties_text(unsigned properties, char out[DISK_PROPERTIES_TEXT])
+{
+    out[0] = '\0';
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        if (properties & names[i].bit)
+            vi_text_item(out, DISK_PROPERTIES_TEXT, ", ", "%s", names[i].name);
+    return out;
+}
+
+unsigned disk_properties_declared(const char *word)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        if (!strcmp(word, names[i].name))
+            return names[i].declares;
+    return 0;
+}
+
+int disk_properties_refuse(unsigned lost, const char *place, char *why, size_t cap)
+{
+    char text[DISK_PROPERTIES_TEXT];
+
+    if (!lost)
+        return 0;
+    return vi_fail(VI_EREFUSED, why, cap,
+                   "it is %s, unlike %s; `violin migrate --force` accepts that",
+                   disk_properties_text(lost, text), place);
+}
+
+/* ---- what the kernel says */
+
+unsigned disk_properties_of_raid(const char *level, int drives, int failed)
+{
+    int number = 0;
+
+    (void)sscanf(level, "raid%2d", &number);
+    int spare = (number == 1 ? drives - 1 : number == 6 ? 2 : number > 0) - failed;
+    return spare > 1 ? DISK_RAID : spare == 1 ? DISK_REDUNDANT : 0;
+}
+
+/* Both kinds of array have a letter for each drive: Linux's dm-raid.rst, and dm-raid1.c. */
+unsigned disk_properties_of_target(const char *target, const char *status)
+{
+    char level[16] = "raid1", health[64] = "";
+    int failed = 0;
+
+    if (!strcmp(target, "crypt"))
+        return DISK_ENCRYPTED;
+    if (!strcmp(target, "raid"))
+        (void)sscanf(status, "%15s %*s %63s", level, health);
+    else if (!strcmp(target, "mirror"))
+        (void)sscanf(status, "%*[0-9:/ ]%63s", health);
+
+    for (const char *drive = health; *drive; drive++)
+        failed += *drive != 'A' && *drive != 'a';
+    return health[0] ? disk_properties_of_raid(level, (int)strlen(health), failed) : 0;
+}
+
+/* ---- in a wish */
+
+const char *disk_demand_read(const char *wish, struct disk_demand *d)
+{
+    bool has = wish[0] == '+' && strspn(wish + 1, "0123456789abcdef") == DEMAND_DIGITS &&
+               wish[DEMAND_LENGTH - 1] == ' ';
+    unsigned both = has ? (unsigned)strtoul(wish + 1, NULL, 16) : 0;
+
+    if (d)
+        *d = (struct disk_demand){both >> 8 & DISK_PROPERTIES, both >> 8 & both & DISK_PROPERTIES};
+    return has ? wish + DEMAND_LENGTH : wish;
+}
+
+void disk_demand_write(char *wish, size_t cap, struct disk_demand d)
+{
+    const char *rest = disk_demand_read(wish, NULL);
+    size_t length = d.has ? DEMAND_LENGTH : 0;
+    char text[DEMAND_LENGTH + 1];
+
+    if (length + strlen(rest) >= cap)
+        rest = "";
+    memmove(wish + length, rest, strlen(rest) + 1);
+    snprintf(text, sizeof text, "+%02x%02x ", d.has & DISK_PROPERTIES, d.needs & DISK_PROPERTIES);
+    memcpy(wish, text, length);
+}

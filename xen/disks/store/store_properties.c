@@ -1,0 +1,144 @@
+/* Whether a place keeps a disk's properties, and has the space for a thin one. See store.h. */
+#include <unistd.h>
+
+#include "peer/base/err.h"
+#include "xen/disks/internal.h"
+#include "xen/disks/kernel/pool.h"
+#include "xen/disks/kernel/zeros.h"
+#include "xen/disks/store/store_internal.h"
+
+#define WHY 200
+
+static bool is_raw_file(const struct disk_store *s, const struct disk_record *r)
+{
+    return !r->below[0] || r->home.kind == HOME_FILE || disk_store_in_file(s, r);
+}
+
+unsigned disk_store_properties(const struct disk_store *s, const struct disk_record *r)
+{
+    if (s->plain)
+        return 0;
+    return home_properties(r->below[0] ? r->below : s->folder) |
+           (disk_store_writes_through(s, &r->id) ? DISK_WRITE_THROUGH : 0);
+}
+
+/* ---- space */
+
+bool disk_store_is_thin(const struct disk_store *s, const struct disk_record *r)
+{
+    struct pool pool;
+
+    return r->below[0] &&
+           (is_raw_file(s, r) ? zeros_is_sparse(r->below) : pool_of_path(&pool, r->below));
+}
+
+/* The sectors that a copy is still going to take from its pool, at least. */
+static uint64_t lacking(const struct disk_record *r, struct pool *pool)
+{
+    uint64_t sectors, used;
+
+    if (!r->promised || !r->below[0] || !pool_of_path(pool, r->below) ||
+        home_measure(r->home.kind, r->below, &sectors, &used))
+        return 0;
+    return r->promised > used ? r->promised - used : 0;
+}
+
+static uint64_t promised_to_others(const struct home_need *need, dev_t id)
+{
+    const struct store_need *n = (const struct store_need *)need;
+    const struct disk_store *s = n->store;
+    uint64_t sum = 0;
+
+    for (const struct disk_record *r = s->disks; r < s->disks + s->n; r++) {
+        bool fills = r->kind == DISK_ARRIVING ||
+                     (r->kind == DISK_STANDBY && disk_store_is_partial(s, &r->id));
+        struct pool pool = {0};
+        uint64_t sectors = fills && !vi_id_equal(&r->id, &n->disk) ? lacking(r, &pool) : 0;
+
+        sum += pool.id == id ? sectors : 0;
+    }
+    return sum;
+}
+
+struct store_need store_need_of(const struct disk_store *s, const struct disk_record *r,
+                                const struct disk_placing *p)
+{
+    struct home_need need = {r->sectors, store_wishes_home(p) ? p->wish.used : r->sectors,
+                             .promised = promised_to_others};
+
+    if (p) {
+        need.demand.has = p->wish.demand.has & ~p->entries->declared;
+        need.demand.needs = p->wish.demand.needs & need.demand.has;
+    }
+    if (r->home.kind == HOME_THIN || (p && p->wish.home.kind == HOME_THIN))
+        need.demand.has |= DISK_THIN;
+    return (struct store_need){need, s, r->id};
+}
+
+/* A source that isn't thin can't say how much of it is zeros. The copy itself stops in time. */
+static bool has_space(const struct disk_record *r, const struct home_need *need)
+{
+    struct pool pool = {0};
+    uint64_t sectors = r->promised < r->sectors ? lacking(r, &pool) : 0;
+
+    return !sectors || sectors + promised_to_others(need, pool.id) <= pool.free;
+}
+
+/* ---- a disk that comes */
+
+static bool can_write_through(const struct disk_store *s, const struct disk_record *r)
+{
+    char nearest[DISK_PATH];
+
+    return is_raw_file(s, r) &&
+           loop_can_write_through(r->below[0] ? disk_nearest(r->below, nearest) : s->folder);
+}
+
+int store_admit(const struct disk_store *s, const struct disk_record *r,
+                const struct disk_placing *p, char *why, size_t cap)
+{
+    const struct store_need need = store_need_of(s, r, p);
+    bool exists = r->below[0] && !access(r->below, F_OK);
+    char text[WHY];
+
+    if (!exists && !is_raw_file(s, r) && !disk_is_qcow2(r))
+        return 0;
+    if (!has_space(r, &need.is))
+        return store_said(
+            why, cap, VI_EFULL, r,
+            "the thin pool or file system of its old copy there has no room for what is new");
+
+    unsigned lost = need.is.demand.needs & ~disk_store_properties(s, r) &
+                    ~(can_write_through(s, r) ? DISK_WRITE_THROUGH : 0);
+    if (lost == DISK_ENCRYPTED && r->kind == DISK_STANDBY)
+        return store_said(why, cap, VI_EREFUSED, r, "its standby copy wouldn't be encrypted");
+
+    const char *place = exists        ? "its copy there"
+                        : r->below[0] ? "its directory there"
+                                      : "`disk-folder` there";
+    int err = disk_properties_refuse(lost, place, text, sizeof text);
+    return err ? store_said(why, cap, err, r, text) : 0;
+}
+
+int store_choose_caching(const struct disk_store *s, const struct disk_record *r,
+                         const struct disk_placing *p, char *why, size_t cap)
+{
+    bool through = p && p->wish.demand.has & DISK_WRITE_THROUGH && can_write_through(s, r);
+
+    if (store_set_writes_through(s, &r->id, through))
+        return 0;
+    return store_said(why, cap, VI_EIO, r, "disk-folder can't be written to");
+}
+
+bool store_apply_caching(const struct disk_store *s, const struct disk_record *r, bool begins)
+{
+    char bytes[DISK_PATH * 2];
+
+    if (!disk_store_writes_through(s, &r->id))
+        return true;
+
+    disk_store_bytes(s, r, bytes);
+    if (!begins)
+        store_remove_file(s, r, THROUGH);
+    return loop_set_write_through(bytes, begins);
+}
