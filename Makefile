@@ -64,6 +64,7 @@ help:
 	@echo 'make check-disk-faults  read errors, write errors, failed flushes, full disks and stalls in each phase of a copy (3 minutes)'
 	@echo 'make check-disk-backup  backups of disks that are written to, and their failures, in a kernel of its own (a minute)'
 	@echo 'make check-disk-actions  disks and copies are written, mounted, replaced and deleted between commands, in kernels of their own (2 minutes)'
+	@echo 'make check-disk-operator  the same by a random operator, with power cuts; SECONDS=120, SEED=1; FAULTS=1 must find old faults'
 	@echo 'make check-disk-homes  LVM volumes, raw files and qcow2 move as they are while a guest writes to slow storage (5 minutes)'
 	@echo 'make check-xen-disks  disks move with their guests between two real Xen hosts, out and back, and with faults (three quarters of an hour)'
 	@echo 'make check-xen-survive  a protected guest outlives a power cut, a hang and a cut link on three real Xen hosts (20 minutes)'

@@ -96,6 +96,12 @@ check-disk-backup: need-disk-faults $(BUILD)/tests/backup_probe
 check-disk-actions: need-disk-faults $(BUILD)/tests/action_probe
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show disk-actions "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
 
+# The same at random, with power cuts. FAULTS=1 puts old faults back instead, which it must find.
+.PHONY: check-disk-operator
+check-disk-operator: need-disk-faults $(BUILD)/tests/action_probe
+	$(Q)LINK="$(CC) $(VCFLAGS) $(CFLAGS) $(LDFLAGS)" LIBS="$(LDLIBS)" PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 disk-operator \
+	    "env SECONDS=$(or $(SECONDS),120) $(PYTHON) tests/disks/check_operator.py $(BUILD)"
+
 # The steps of a handover on shared storage with real NFS, LVM, multipath and DRBD, in user-mode Linux.
 .PHONY: check-shared
 check-shared: need-disk-faults $(BUILD)/tests/shared_probe
@@ -147,7 +153,7 @@ LONG := $(addprefix long-,sim survive weeks net faults fuzz xen-memory xen-guest
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-asan-net check-web check-address check-openvswitch check-neighbours \
-	    check-disk-backup check-disk-actions check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants soak bench-sleep \
+	    check-disk-backup check-disk-actions check-disk-operator check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-shutdown check-xen-as-is $(LONG)
 long-sim:
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"

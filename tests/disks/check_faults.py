@@ -94,8 +94,8 @@ class Lab:
     def probe(self, name):
         return f"{self.build}/tests/{name}_probe"
 
-    def with_changes(self, name, changes):
-        """Builds fault_probe with texts replaced. $LINK is the compiler with its options, and $LIBS follows."""
+    def with_changes(self, name, changes, probe="fault"):
+        """Builds a probe with texts replaced. $LINK is the compiler with its options, and $LIBS follows."""
         program, sources = f"{self.build}/uml/{name}", []
         for file, old, new in changes:
             with open(os.path.join(ROOT, file)) as f:
@@ -105,7 +105,7 @@ class Lab:
             with open(sources[-1], "w") as f:
                 f.write(text.replace(old, new))
         subprocess.run([*shlex.split(os.environ["LINK"]), "-o", program, *sources,
-                        self.build + "/obj/tests/unit/xen/disks/tool_fault_probe.o", self.build + "/libviolin.a",
+                        f"{self.build}/obj/tests/unit/xen/disks/tool_{probe}_probe.o", self.build + "/libviolin.a",
                         *shlex.split(os.environ["LIBS"])], cwd=ROOT, check=True)
         return program
 

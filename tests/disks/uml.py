@@ -64,14 +64,19 @@ def lines_until(kernel, seconds, is_last):
     return lines
 
 
+def in_memory_or(folder):
+    """/dev/shm is faster, but may be too small in a container."""
+    return "/dev/shm" if shutil.disk_usage("/dev/shm").free > 2 << 30 else folder
+
+
 def run(root, script, seconds, cpu=0, is_last=lambda line: False):
     """Runs a shell script in a kernel of its own, and returns the lines of its console."""
     with tempfile.TemporaryDirectory(dir=os.path.dirname(root)) as work:
         with open(work + "/init", "w") as f:
             f.write(INIT.format(root=root, modules=MODULES, script=script))
         os.chmod(work + "/init", 0o755)
-        # Its memory is a file. That is faster in /dev/shm, which may be too small in a container.
-        memory = "/dev/shm" if shutil.disk_usage("/dev/shm").free > 2 << 30 else work
+        # Its memory is a file.
+        memory = in_memory_or(work)
         # Each system call passes between two processes, which is faster on one CPU.
         cpus = sorted(os.sched_getaffinity(0))
         command = [*ENDS_WITH_US, "taskset", "-c", str(cpus[cpu % len(cpus)]),

@@ -1,0 +1,382 @@
+"""random_operator.py SEED: one boot of check_operator.py's kernel. Only LASTING outlives a power cut.
+
+The model is the bytes that the guest must read, and those of the bystanders' volumes and files. Violin may refuse to
+copy the disk, but only until the operator has cleared the other host."""
+import glob
+import mmap
+import os
+import pickle
+import random
+import signal
+import sys
+import time
+
+from action_cases import MNT, ONE, TWO, agents, answer_to, ask, sh, wait_for
+
+LASTING = "/media/lasting"
+STATE, BACKUP = LASTING + "/state", LASTING + "/backup"
+BLOCK, MIB, STEPS = 4096, 1 << 20, 40
+STEP_SECONDS = 300
+ACTIONS = []
+
+
+def action(weight, when=lambda world: True):
+    def note(function):
+        ACTIONS.append((function, weight, when))
+        return function
+    return note
+
+
+def read(path):
+    with open(path, "rb") as f:
+        return f.read()
+
+
+def store(path, data, at=0):
+    with open(os.open(path, os.O_WRONLY | os.O_CREAT), "wb", buffering=0) as f:
+        os.pwrite(f.fileno(), data, at)
+        os.fsync(f)
+
+
+def is_volume(path):
+    return path.startswith("/dev/")
+
+
+def is_raw(path):
+    return ".qcow2" not in path
+
+
+def delete(path):
+    sh(f"lvremove -f {path}" if is_volume(path) else f"rm {path}; sync -f {os.path.dirname(path)}")
+
+
+def compare(what, found, wanted):
+    wrong = [at for at in range(0, len(wanted), BLOCK) if found[at:at + BLOCK] != wanted[at:at + BLOCK]]
+    assert not wrong, f"wrong bytes: {what} differs in {len(wrong)} blocks, from byte {wrong[0]} on"
+
+
+class World:
+    def __init__(self, seed):
+        self.rng = rng = random.Random(seed)
+        self.kind = ("lvm", "file", "thin", "qcow2", "lvm")[seed % 5]
+        self.sector = rng.choice([512, 512, 4096]) if self.kind == "lvm" else 512
+        self.places = [ONE, TWO] if self.kind in ("file", "qcow2") else ["/dev/a", "/dev/b"]
+        if self.sector != 512:
+            self.places[1] = TWO
+        self.extents = ["1m", rng.choice(["1m", "4m", "8m"])]
+        self.step, self.owner, self.adopted = 0, 0, False
+        self.data = self.saved = self.guest = None
+        self.protected = False
+        self.bystanders = {}
+
+    # ---- the hosts
+
+    def boot(self):
+        new = self.data is None
+        for host, (place, files) in enumerate(zip(self.places, (ONE, TWO))):
+            medium, root = f"{LASTING}/{host}", f"/media/root{host}"
+            if new:
+                sh(f"truncate -s 96M {medium}.fs {medium}.pv; mke2fs -t ext4 -b 4096 {medium}.fs")
+            sh(f"set -e; mkdir {root}; mount {medium}.fs {root}; mkdir -p {root}/disks {root}/files; sync -f {root};"
+               f"mount --bind {root}/disks /media/{host}; mount --bind {root}/files {files}")
+            if is_volume(place):
+                name, loop = place[-1], f"/dev/loop{6 + host}"
+                sh(f"losetup -b {self.sector} {loop} {medium}.pv")
+                sh(f"vgcreate -s {self.extents[host]} {name} {loop}" if new else f"vgchange -ay {name}")
+                if new and self.kind == "thin":
+                    sh(f"lvcreate -T {name}/pool -L 48M")
+        agents(*self.places)
+        ask("recall 0", "recall 1")
+        if new:
+            self.begin()
+        elif self.protected and self.rng.random() < 0.8:
+            self.take_over()
+        self.protected = False
+
+    @property
+    def other(self):
+        return 1 - self.owner
+
+    def path_on(self, host):
+        """Of its copy; None if that is missing, or is a bystander's by now."""
+        kind, path, *_ = ask(f"list {host}").split()
+        paths = glob.glob(f"/media/{host}/*.img" if path == "folder" else path) if kind != "none" else []
+        return paths[0] if paths and paths[0] not in self.bystanders else None
+
+    def make(self, path, size):
+        """A volume or file with random bytes, which are returned."""
+        data = self.rng.randbytes(size)
+        if is_volume(path):
+            sh(f"lvcreate -y -n {path} {'--thinpool pool -V' if self.kind == 'thin' else '-L'} {size}b {path[5]}")
+            data = self.rng.randbytes(len(read(path)))
+        self.overwrite(path, data)
+        return bytearray(data)
+
+    def overwrite(self, path, data):
+        store(path if is_raw(path) else "/media/raw", data)
+        if not is_raw(path):
+            sh("qemu-img convert -O qcow2 /media/raw /media/new && rm /media/raw")
+            sh(f"cp /media/new {path} && sync {path}")
+
+    def begin(self):
+        path = f"{self.places[0]}/web{self.step}" + (".qcow2" if self.kind == "qcow2" else "")
+        self.owner, self.saved, self.adopted = 0, None, is_raw(path) and self.rng.random() < 0.5
+        self.data = self.make(path, self.rng.choice([1, 2, 3]) * MIB)
+        ask(f"{'adopt' if self.adopted else 'xl'} 0 {path}")
+        self.start()
+
+    def clear(self, host):
+        path = self.path_on(host)
+        if not ask(f"list {host}").startswith("none"):
+            ask(f"disk {host} remove")
+        self.check_bystanders()
+        for gone in [p for p in [path, *self.bystanders] if p and p.startswith(self.places[host])]:
+            self.bystanders.pop(gone, None)
+            if os.path.exists(gone):
+                delete(gone)
+
+    def insist(self, line):
+        verdict, text = answer_to(line)
+        if verdict == "ok":
+            return text
+        print("    refused:", text)
+        self.lose_standby()
+        self.clear(self.other)
+        return ask(line)
+
+    def await_mirrors_end(self):
+        wait_for("the mirror ends", lambda: "busy" not in ask(f"list {self.other}"))
+
+    # ---- the model
+
+    def check_bystanders(self):
+        for path, data in self.bystanders.items():
+            assert os.path.exists(path), f"wrong bytes: the bystander {path} is gone"
+            compare("the bystander " + path, read(path), data)
+
+    def check(self):
+        if self.guest:
+            with mmap.mmap(-1, len(self.data) + BLOCK) as found:
+                assert os.preadv(self.guest, [found], 0) == len(self.data), "the guest's disk has another size"
+                compare("the guest's disk", found, self.data)
+        if self.protected:
+            compare("the standby copy", read(self.path_on(self.other)), self.data)
+        self.check_bystanders()
+
+    def change(self, blocks):
+        at = self.rng.randrange(len(self.data) // BLOCK - blocks + 1) * BLOCK
+        data = self.rng.randbytes(blocks * BLOCK) if self.rng.random() < 0.8 else bytes(blocks * BLOCK)
+        self.data[at:at + len(data)] = data
+        return data, at
+
+    # ---- the guest
+
+    def attach(self, device):
+        self.guest = os.open(device, os.O_RDWR | os.O_DIRECT)
+        ask(f"guest {self.owner} running")
+
+    @action(8, lambda w: not w.guest)
+    def start(self):
+        self.attach(ask(f"start {self.owner}"))
+
+    @action(2, lambda w: w.guest)
+    def stop(self):
+        if self.guest:
+            os.fsync(self.guest)
+            os.close(self.guest)
+        self.guest = None
+        ask(f"guest {self.owner} running", f"guest {self.owner} gone", f"list {self.owner}")
+
+    @action(6, lambda w: w.guest)
+    def write(self, most=40):
+        data, at = self.change(self.rng.randint(1, most))
+        with mmap.mmap(-1, len(data)) as aligned:
+            aligned.write(data)
+            os.pwrite(self.guest, aligned, at)
+
+    @action(2, lambda w: w.guest and w.protected)
+    def commit_until_the_power_fails(self):
+        for _ in range(80):
+            self.write(most=1)
+            os.fdatasync(self.guest)
+        self.cut_power()
+
+    # ---- Violin's actions
+
+    @action(6)
+    def migrate(self):
+        runs = self.guest
+        self.unprotect()
+        if runs:
+            os.close(self.guest)
+        self.guest = None
+        verdict, device = answer_to(f"migrate {self.owner} {self.rng.choice([0, 0, 50000])}")
+        if verdict != "ok":
+            device = self.insist(f"migrate {self.owner}")
+        self.owner = self.other
+        self.attach(device)
+        self.check()
+        if not runs:
+            self.stop()
+
+    @action(10, lambda w: not w.protected)
+    def protect(self):
+        ask("delay 0 20")
+        self.insist(f"protect {self.owner} {self.rng.choice(['', 'placed', 'placed'])}")
+        self.protected = True
+
+    @action(2, lambda w: w.protected)
+    def lose_standby(self):
+        ask(f"step {self.owner} release")
+        self.await_mirrors_end()
+        self.protected = False
+
+    @action(2, lambda w: w.protected)
+    def unprotect(self):
+        self.lose_standby()
+        ask(f"step {self.other} discard")
+
+    @action(2, lambda w: w.protected)
+    def take_over(self):
+        self.stop()
+        ask(f"step {self.other} promote", f"step {self.owner} release", f"step {self.owner} retire")
+        self.owner, self.protected = self.other, False
+        self.start()
+
+    @action(2, lambda w: len(w.data) < 6 * MIB)
+    def grow(self):
+        self.lose_standby()
+        path, size = self.path_on(self.owner), len(self.data) + MIB
+        self.data += bytes(MIB)
+        if not is_raw(path):
+            self.stop()
+            sh(f"qemu-img resize {path} {size}")
+            return self.start()
+        if is_volume(path) and (was := len(read(path))) < size:
+            sh(f"lvextend -L {size}b {path}")
+            store(path, bytes(len(read(path)) - was), was)
+        ask(f"grow {self.owner} {size}")
+
+    @action(1)
+    def back_up(self):
+        ask(f"backup {self.owner} {BACKUP}")
+        self.saved = bytes(self.data)
+
+    @action(1)
+    def remove_and_restore(self):
+        self.stop()
+        self.unprotect()
+        self.clear(0)
+        self.clear(1)
+        if not self.saved:
+            return self.begin()
+        self.owner, self.data, self.saved = self.rng.randrange(2), bytearray(self.saved), None
+        ask(f"restore {self.owner} {BACKUP}")
+
+    @action(1, lambda w: not w.protected)
+    def remove_copy(self):
+        self.clear(self.other)
+
+    @action(2)
+    def restart_agent(self):
+        host = self.rng.randrange(2)
+        ask(f"close {host}", f"open {host}")
+        self.lose_standby()
+
+    @action(0.5)
+    def cut_power(self):
+        if self.guest:
+            os.fsync(self.guest)
+        self.guest = None
+        store(STATE, pickle.dumps(self))
+        print("operator: power cut")
+        time.sleep(3600)
+
+    # ---- what other programs do
+
+    @action(3)
+    def write_past_violin(self):
+        self.stop()
+        if self.rng.random() < 0.5:
+            self.lose_standby()
+        path = self.path_on(self.owner)
+        self.change(8)
+        self.overwrite(path, self.data)
+        self.await_mirrors_end()
+        self.lose_standby()
+
+    @action(2)
+    def replace_disk(self):
+        self.stop()
+        self.lose_standby()
+        path = self.path_on(self.owner)
+        if is_volume(path) and self.adopted:
+            return
+        if is_volume(path):
+            delete(path)
+            self.data = self.make(path, len(self.data))
+        else:
+            self.data = self.make(path + ".new", len(self.data))
+            sh(f"mv {path}.new {path}; sync -f {path}")
+        self.start()
+
+    def idle_copy(self):
+        self.rng.choice([self.lose_standby, self.unprotect])()
+        return self.path_on(self.other)
+
+    @action(3)
+    def write_to_copy(self):
+        path = self.idle_copy()
+        if path and is_raw(path) and self.rng.random() < 0.5:
+            sh(f"mke2fs -F -t ext2 {path} && mount -t ext4 {path} {MNT} && touch {MNT}/new && umount {MNT}")
+        elif path:
+            self.overwrite(path, self.rng.randbytes(len(self.data) if not is_raw(path) else 8 * BLOCK))
+
+    @action(1)
+    def enlarge_copy(self):
+        path = self.idle_copy()
+        if path and is_volume(path) and (was := len(read(path))) < 8 * MIB:
+            sh(f"lvextend -L +1M {path}")
+            store(path, bytes(len(read(path)) - was), was)
+
+    @action(3)
+    def take_copy_away(self):
+        path = self.idle_copy()
+        if not path:
+            return
+        outside = path.startswith(self.places[self.other]) and len(self.bystanders) < 2
+        if outside and self.rng.random() < 0.3:
+            kept = f"{self.places[self.other]}/kept{self.step}"
+            sh(f"lvrename {path} {kept}" if is_volume(path) else f"mv {path} {kept}; sync -f {kept}")
+            self.bystanders[kept] = read(kept)
+        else:
+            delete(path)
+        if outside and self.rng.random() < 0.7:
+            self.make(path, len(self.data))
+            self.bystanders[path] = read(path)
+
+
+def hangs(*_):
+    os.system("grep . /proc/$(pidof action_probe)/task/*/wchan; dmesg | tail -20")
+    raise AssertionError("the step hangs")
+
+
+def main(seed):
+    signal.signal(signal.SIGALRM, hangs)
+    world = pickle.loads(read(STATE)) if os.path.exists(STATE) else World(int(seed))
+    world.boot()
+    world.check()
+    while world.step < STEPS:
+        world.step += 1
+        chosen, = world.rng.choices(*zip(*[(do, weight) for do, weight, when in ACTIONS if when(world)]))
+        print(f"{world.step}: {chosen.__name__}; the guest is on host {world.owner}")
+        signal.alarm(STEP_SECONDS)
+        was_protected = world.protected
+        chosen(world)
+        if was_protected and not world.protected and world.rng.random() < 0.7:
+            world.protect()
+        world.check()
+    print("operator: good")
+
+
+main(*sys.argv[1:])
