@@ -225,6 +225,25 @@ void hv_description_drop_movable(struct hv_description *desc)
             line = end + 1;
 }
 
+void hv_description_drop_disk(struct hv_description *desc, unsigned i)
+{
+    char options[HV_OPTIONS_MAX] = "", *rest;
+
+    memmove(desc->disks + i, desc->disks + i + 1, (--desc->n_disks - i) * sizeof *desc->disks);
+    for (const char *line = desc->options, *end; (end = strchr(line, '\n')); line = end + 1) {
+        int soft = *line == '~';
+        bool of_disk = !strncmp(line + soft, "disk", 4) && strspn(line + soft + 4, "0123456789");
+        unsigned long number = of_disk ? strtoul(line + soft + 4, &rest, 10) : 0;
+
+        if (!of_disk || number < i)
+            vi_text_add(options, sizeof options, "%.*s\n", (int)(end - line), line);
+        else if (number > i)
+            vi_text_add(options, sizeof options, "%.*sdisk%lu%.*s\n", soft, line, number - 1,
+                        (int)(end - rest), rest);
+    }
+    memcpy(desc->options, options, sizeof options);
+}
+
 /* ---- options */
 
 void hv_options_split(char options[HV_OPTIONS_MAX], char *out, size_t cap)

@@ -222,6 +222,8 @@ const char *hv_description_fault(const struct hv_description *d);
 /* For can_create, which accepts only true copies: leaves out the disks that migrate. The options of
  * all disks go, too, because they name their disks by number. */
 void hv_description_drop_movable(struct hv_description *desc);
+/* Leaves out the i-th disk with its options, and renumbers those of the next ones. */
+void hv_description_drop_disk(struct hv_description *desc, unsigned i);
 /* Moves the lines that begin with ~ from `options` to out, as many as there is room for. out may be
  * NULL if cap is 0. */
 void hv_options_split(char options[HV_OPTIONS_MAX], char *out, size_t cap);

@@ -402,6 +402,11 @@ void bulk_pack(struct bulk *b, const struct pack_options *o, void (*broken)(void
     stream_wish(b->stream, broken ? STREAM_RESUMABLE : STREAM_PACKED);
 }
 
+void bulk_allow_silence(struct bulk *b, vi_time span)
+{
+    b->carrier.silence = span;
+}
+
 void bulk_open_within(struct bulk *b, vi_time span)
 {
     b->open_within = span;

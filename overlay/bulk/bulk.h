@@ -17,6 +17,7 @@
 #define BULK_STREAMS_MAX 64
 #define BULK_LASTING_MAX 192 /* further incoming streams, for those that stay open for good */
 #define BULK_SILENCE     (60 * VI_SEC) /* a stream is given up if nothing has moved for this long */
+#define BULK_SILENCE_MAX (35 * VI_MIN) /* the same at a relay, which can't tell streams apart */
 #define BULK_HANDSHAKE   (10 * VI_SEC)
 
 /* If the sender can't connect, the receiver connects to it. If that fails too, both connect to a
@@ -91,6 +92,11 @@ void bulk_pack(struct bulk *b, const struct pack_options *o, void (*broken)(void
 /* For the receiver, from within bulk_accept, once that has set done()'s argument. */
 void bulk_server_unpack(struct bulk_server *s, const void *done_arg,
                         const struct unpack_options *o);
+
+/* As those two, for a stream that may be silent for another time than BULK_SILENCE. TCP's keepalive
+ * then notices a host that has vanished. */
+void bulk_allow_silence(struct bulk *b, vi_time span);
+void bulk_server_allow_silence(struct bulk_server *s, const void *done_arg, vi_time span);
 
 /* A new connection for a broken stream is made like a stream of its own, with this purpose, and
  * then given to bulk_continues(). Its done() gets 0 when the old one has taken it

@@ -72,6 +72,9 @@ int carrier_start(struct carrier *c)
         return VI_EIO;
     c->moved = c->filled = vi_clock_boottime();
 
+    if (c->silence)
+        connection_keep_alive(c->tcp);
+
     bool plain = stream_form(c->stream) == STREAM_PLAIN;
     c->patient = plain && !c->sending && connection_let_block(c->tcp, PATIENCE_S);
     if ((plain || !packed_open(c)) && !start_thread(c))

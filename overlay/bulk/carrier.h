@@ -16,6 +16,7 @@ struct carrier {
     struct stream *stream;
     int tcp, fd; /* sockets */
     bool sending;
+    vi_time silence;              /* 0: BULK_SILENCE */
     struct pack_options pack;     /* for the sender of a stream that isn't plain */
     struct unpack_options unpack; /* and for its receiver */
     uv_async_t *over;           /* told when it is `done`, and now and then while it is `broken` */

@@ -87,14 +87,15 @@ short carrier_wait(struct carrier *c, short tcp, short fd, int ms)
     struct pollfd p[] = {{.fd = c->wake, .events = POLLIN},
                          {.fd = tcp ? c->tcp : -1, .events = tcp},
                          {.fd = fd ? c->fd : -1, .events = fd}};
-    vi_time silent = vi_clock_boottime() - c->moved;
+    vi_time silent = vi_clock_boottime() - c->moved, most = c->silence ? c->silence : BULK_SILENCE;
     uint64_t n;
-    if (silent > BULK_SILENCE) {
-        carrier_finish(c, VI_ETIMEDOUT, "nothing moved for a minute");
+    if (silent > most) {
+        carrier_finish(c, VI_ETIMEDOUT,
+                       c->silence ? "nothing moved for too long" : "nothing moved for a minute");
         return 0;
     }
     if (ms < 0)
-        ms = (int)((BULK_SILENCE - silent) / VI_MSEC) + 1;
+        ms = (int)((most - silent) / VI_MSEC) + 1;
     if (ms > LOOK_MS)
         ms = LOOK_MS;
     if (poll(p, 3, ms) <= 0)

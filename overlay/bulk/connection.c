@@ -80,3 +80,13 @@ void connection_limit_unsent(int tcp, size_t bytes)
     unsigned most = (unsigned)bytes;
     (void)setsockopt(tcp, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &most, sizeof most);
 }
+
+void connection_keep_alive(int tcp)
+{
+    const int on = 1, seconds = 10, probes = 5;
+
+    (void)setsockopt(tcp, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);
+    (void)setsockopt(tcp, IPPROTO_TCP, TCP_KEEPINTVL, &seconds, sizeof seconds);
+    (void)setsockopt(tcp, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
+    (void)setsockopt(tcp, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+}

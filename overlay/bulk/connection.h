@@ -20,5 +20,7 @@ int connection_enlarge(int tcp, int bytes);
 void connection_limit_unsent(int tcp, size_t bytes);
 /* From now on recv() waits for so long, unless it is told not to. False: it doesn't. */
 bool connection_let_block(int tcp, unsigned seconds);
+/* An idle connection fails a minute after the other host has vanished. */
+void connection_keep_alive(int tcp);
 
 #endif

@@ -262,6 +262,14 @@ void bulk_server_unpack(struct bulk_server *s, const void *done_arg, const struc
         b->carrier.unpack = *o;
 }
 
+void bulk_server_allow_silence(struct bulk_server *s, const void *done_arg, vi_time span)
+{
+    struct bulk *b;
+    LIST_FOREACH (b, &s->streams, link)
+        if (b->arg == done_arg && !b->carried)
+            bulk_allow_silence(b, span);
+}
+
 void bulk_server_cancel(struct bulk_server *s, const void *done_arg)
 {
     struct bulk *b = s ? came_for(s, done_arg) : NULL;

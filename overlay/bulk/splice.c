@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "overlay/bulk/internal.h"
+#include "overlay/bulk/connection.h"
 #include "peer/base/err.h"
 
 #define TICK       50 /* ms */
@@ -178,7 +179,7 @@ static void on_timer(uv_timer_t *t)
     struct splice *p = t->data;
     bool both = p->side[0].there && p->side[1].there;
     vi_time now = vi_clock_boottime();
-    if ((!both && now - p->began > BULK_MEET) || now - p->moved > BULK_SILENCE) {
+    if ((!both && now - p->began > BULK_MEET) || now - p->moved > BULK_SILENCE_MAX) {
         end(p);
         return;
     }
@@ -246,6 +247,7 @@ int splice_join(struct bulk_server *s, const uint8_t token[BULK_TOKEN], int fd, 
         return VI_EIO;
     }
     uv_tcp_nodelay(&a->tcp, 1);
+    connection_keep_alive(fd);
     memcpy(a->buf, rest, len);
     a->len = len;
     p->moved = vi_clock_boottime();

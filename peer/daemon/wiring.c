@@ -279,6 +279,7 @@ static const struct host_hooks host_hooks = {
     .promised = {by_handovers, envmove_room_leased, provision_room_promised},
     .disk_room_promised = disk_room_promised,
     .is_moving = is_moving,
+    .next_restored = backups_next_restored,
     .in_backup = backups_have,
     .sleeps = sleep_sleeps,
     .clears_up = clears_up,

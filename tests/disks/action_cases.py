@@ -616,6 +616,33 @@ def a_file_is_replaced_for_a_guest_of_xl():
         assert kib_of("restore", device) == KIB and "replaced" not in ask("list 0")
 
 
+RESTORED = bytes(KIB * 512) + b"restore".ljust(KIB * 512, b"\0")
+
+
+@test
+def a_volume_is_rolled_back():
+    """it keeps its name, shows nothing of a removed volume, and its former bytes stay"""
+    device = on_volume()
+    with open(device, "rb"):
+        refused("rollback 0")
+    assert os.listdir("/dev/a") == ["web"]
+    sh(f"lvcreate -n other -L {KIB}k a")
+    put("/dev/a/other", "secrets")
+    sh("lvremove -f a/other")
+
+    assert content(ask("rollback 0")) == RESTORED == content(VOLUME)
+    assert [kib_of("january", path) for path in glob.glob("/dev/a/violin.*")] == [KIB]
+
+
+@test
+def a_thin_volume_is_restored_thin():
+    group("a")
+    sh(f"lvcreate -T a/pool -L 16M; lvcreate -n root -V {KIB}k --thinpool pool a")
+    agents("/dev/a")
+    assert content(ask("adopt 0 /dev/a/root", "rollback 0 /dev/a")) == RESTORED == content(VOLUME)
+    sh("lvs -S 'pool_lv=pool && data_percent<10' a | grep -w web")
+
+
 @test
 def a_protected_file_is_replaced():
     on_file("adopt")

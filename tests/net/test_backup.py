@@ -329,7 +329,7 @@ part("protected", form)
 
 @test
 def a_protected_guest():
-    """stays protected through its backup, and is protected again after its restore"""
+    """stays protected through its backup, and is protected again after a restore and a rollback"""
     def holds(h):
         guests = call(h.socket, "protection", {"name": "shop"})["guests"]
         return [g["holds"] for g in guests if g["name"] == "web"] == [True]
@@ -342,6 +342,7 @@ def a_protected_guest():
     goes_on(owner, 50)
     assert holds(owner)
     write(TAR, ends(backup, 0)[0])
+    saved = [read(f) for f in sorted(glob.glob(f"{unpack(TAR)}/*.img"))]
     assert holds(owner) and "has the original" in fails(h3, "guest", "restore", TAR)
 
     h3.violin("guest", "stop", "web", "--force", timeout=240)
@@ -349,6 +350,18 @@ def a_protected_guest():
     wait_for("it is restored", lambda: h3.violin("guest", "restore", TAR), 120)
     wait_for("the original's protection has ended", lambda: h3.violin("guest", "start", "web", timeout=240), 180)
     wait_for("it is protected", lambda: holds(h3), 180)
+
+    h3.sim("load web writes=200")
+    names = [name for name, d in disks(h3).items() if d.get("guest") == "web"]
+    wait_for("it has written", lambda: bytes_of(h3, names[0]) not in saved)
+    h3.violin("guest", "stop", "web", "--force", timeout=240)
+    names = h1.json("guest", "restore", TAR, "--replace")["disks"]
+    h3.violin("guest", "start", "web", timeout=240)
+    wait_for("the replaced guest is protected", lambda: holds(h3), 180)
+    for name, data in zip(names, saved):
+        its = disks(h3)[name]["id"]
+        copies = [(h, n) for h in MEMBERS for n, d in disks(h).items() if d["id"] == its and d["kind"] != "old"]
+        assert [bytes_of(*copy) == data for copy in copies] == [True, True]
     h1.violin("env", "unprotect", "shop", timeout=180)
 
 

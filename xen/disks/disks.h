@@ -52,22 +52,27 @@ struct disk_set {
         struct vi_id id;
         char name[DISK_NAME];
         uint64_t sectors;
+        char wish[HOME_WISH]; /* its properties and its home when it was backed up */
+        struct vi_id aside;   /* the id that a restore gives to the copy which has `id` now */
     } disk[BACKUP_DISKS_MAX];
-    uint64_t room; /* sectors for each snapshot of a backup; 0: the host chooses */
+    uint64_t room;           /* sectors for each snapshot of a backup; 0: the host chooses */
+    bool replaces;           /* a restore may set true copies aside, too */
+    char storage[DISK_PATH]; /* the folder or group for all disks of a restore; "": as they wish */
 };
 
 struct disk_info {
     struct disk_record record; /* record.below: the adopted device or file, or "" */
     /* path for a guest's configuration; "" for an old or a standby copy, which has no device */
     char device[DISK_PATH];
-    bool busy;            /* a guest uses it, or it is being copied */
-    bool direct;          /* its guest uses `record.below` itself, and not the device */
-    bool partial;         /* see disk_store_is_partial() */
-    bool missing;         /* nothing is at its path */
-    bool replaced;        /* see disk_store_seems_replaced() */
-    char wish[HOME_WISH]; /* for place() at another host: its properties and its home */
-    bool in_file;         /* its bytes are in a raw file, which grow() can enlarge */
-    uint64_t capacity;    /* of a true copy that Violin has a record of: disk_store_capacity() */
+    bool busy;               /* a guest uses it, or it is being copied */
+    bool direct;             /* its guest uses `record.below` itself, and not the device */
+    bool partial;            /* see disk_store_is_partial() */
+    bool missing;            /* nothing is at its path */
+    bool replaced;           /* see disk_store_seems_replaced() */
+    char wish[HOME_WISH];    /* for place() at another host: its properties and its home */
+    char adopted[HOME_WISH]; /* a wish with only an adopted disk's place, for its backups */
+    bool in_file;            /* its bytes are in a raw file, which grow() can enlarge */
+    uint64_t capacity;       /* of a true copy that Violin has a record of: disk_store_capacity() */
     enum disk_hold hold;
     /* when it became what it is now, in seconds since 1970; 0: not known */
     int64_t since;
@@ -134,7 +139,8 @@ struct disks_ops {
      * on writing: see backup_wire.h. Meanwhile they can't be mirrored, grown or removed, and a
      * request to mirror one to a standby ends the backup. */
     int (*backup)(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg);
-    /* Makes all of the disks from such a stream, or none. Old copies of them are removed first. */
+    /* Makes all of the disks from such a stream, or none. Copies that have their ids stay
+     * as old copies, under other ids and names. */
     int (*restore)(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg);
 
     /* ---- the source of a handover */

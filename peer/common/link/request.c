@@ -97,6 +97,8 @@ struct method {
 #define SET         F_LIST(agent_request, set.disk, set.n, F_TUPLE(                     \
     F_BYTES(agent_request, set.disk[0].id),                                             \
     F_NAME(agent_request, set.disk[0].name, is_printable_word),                         \
+    F_TEXT(agent_request, set.disk[0].wish),                                            \
+    F_BYTES(agent_request, set.disk[0].aside),                                          \
     F_RANGE(agent_request, set.disk[0].sectors, 1, DISK_SECTORS_MAX)))
 #define STEP        (ON_DISK | BY_HANDOVER)
 #define COPY(name)  {name, STEP | HAS_STREAM, PARAMS(DISK_OF, F_BOOL(agent_request, hashes))}
@@ -179,7 +181,9 @@ static const struct method methods[AGENT_COUNT] = {
         F_UINT(agent_request, worth, DISK_IS_VISITORS))},
     [AGENT_DISK_BACKUP] = {"disk.backup", ON_SET | HAS_STREAM, PARAMS(SET,
         F_UINT(agent_request, set.room, DISK_SECTORS_MAX))},
-    [AGENT_DISK_RESTORE] = {"disk.restore", ON_SET | HAS_STREAM, PARAMS(SET)},
+    [AGENT_DISK_RESTORE] = {"disk.restore", ON_SET | HAS_STREAM, PARAMS(SET,
+        F_BOOL(agent_request, set.replaces),
+        F_TEXT(agent_request, set.storage))},
 
     [AGENT_DISK_HASHES] = {"disk.hashes", STEP | HAS_STREAM, PARAMS(DISK_OF)},
     [AGENT_DISK_MIRROR] = COPY("disk.mirror"),

@@ -145,6 +145,7 @@ const struct codec link_disk = CODEC(disk_info, CODEC_UNBOUNDED, F_TUPLE(
     F_TEXT(disk_info, record.home.path),
     F_BOOL(disk_info, record.made),
     F_TEXT(disk_info, wish),
+    F_TEXT(disk_info, adopted),
     F_BOOL(disk_info, direct),
     F_BOOL(disk_info, replaced),
     F_BOOL(disk_info, missing),

@@ -67,14 +67,38 @@ bool backup_param_id(struct rpc_call *call, const char *key, bool must, struct v
     return false;
 }
 
+bool backup_uses_disk(const struct hv_description *g, const struct vi_id *disk)
+{
+    for (unsigned i = 0; i < g->n_disks; i++)
+        if (g->disks[i].kind == HV_DISK_MOVABLE && vi_id_equal(&g->disks[i].id, disk))
+            return true;
+    return false;
+}
+
+static bool holds_guest(const struct backup_job *j)
+{
+    return j->role == JOB_SAVES ? !vi_id_is_zero(&j->to)
+                                : j->m.disks.replaces && j->phase == RESTORE_WRITES;
+}
+
 bool backups_have(const struct daemon *d, const struct vi_id *guest)
 {
     const struct backup_job *j;
     LIST_FOREACH (j, &d->backups->jobs, link)
-        if (!guest || (j->role == JOB_SAVES && !vi_id_is_zero(&j->to) &&
-                       vi_id_equal(&j->m.guest.uuid, guest)))
+        if (!guest || (holds_guest(j) && vi_id_equal(&j->m.guest.uuid, guest)))
             return true;
     return false;
+}
+
+const struct hv_description *backups_next_restored(const struct daemon *d, unsigned *pos)
+{
+    const struct backup_job *j;
+    unsigned skip = (*pos)++;
+
+    LIST_FOREACH (j, &d->backups->jobs, link)
+        if (j->claimed_at && skip-- == 0)
+            return &j->m.guest;
+    return NULL;
 }
 
 static bool command_has_gone(const struct backup_job *j)
@@ -88,6 +112,16 @@ void backups_turn(struct daemon *d, vi_time now)
     struct backup_job *next;
     for (struct backup_job *j = LIST_FIRST(&d->backups->jobs); j; j = next) {
         next = LIST_NEXT(j, link);
+        if (j->asks_again && now >= j->asks_again) {
+            backup_restore_ask(j);
+            continue;
+        }
+        if (j->dial && net_may_live(d, &j->to))
+            j->used_at = now;
+        if (j->dial && now - j->used_at > UNUSED_MOST) { /* TCP would try for much longer */
+            j->used_at = now;
+            net_dial_cancel(j->dial);
+        }
         if (j->awaits || (now - j->used_at < UNUSED_MOST && !command_has_gone(j)))
             continue;
         if (j->call)

@@ -12,6 +12,8 @@ void backups_close(struct daemon *d);
 void backups_free(struct daemon *d);
 /* For host_hooks.in_backup. */
 bool backups_have(const struct daemon *d, const struct vi_id *guest);
+/* For host_hooks.next_restored. */
+const struct hv_description *backups_next_restored(const struct daemon *d, unsigned *pos);
 
 /* streams.c */
 void backup_do_stream(struct daemon *d, struct rpc_call *call);

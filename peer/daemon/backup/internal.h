@@ -8,7 +8,9 @@
 #include "peer/common/keeper/manifest.h"
 
 #define BACKUP_JOBS_MAX 32
-#define BACKUP_WHY      600
+#define BACKUP_WHY      790
+#define BACKUP_NO_SUCH_DISKS                                                                       \
+    "`%s` is not a list of its disks: name them as the guest does, like `xvdb,xvdc`"
 
 enum backup_role {
     JOB_RECEIVES, /* a command here waits for the bytes of a backup */
@@ -31,13 +33,22 @@ struct backup_job {
     int fd;            /* RECEIVES */
     struct dial *dial; /* SENDS */
     struct manifest m; /* SAVES, and RESTORES: the guest as it will be */
-    struct vi_id to;   /* SAVES: the command's host; zero: it only asks for the manifest */
+    struct vi_id to;   /* SENDS, SAVES: who gets the bytes; zero: only the manifest is wanted */
+    char without[DAEMON_NAME]; /* SAVES, RESTORES: disks, with commas between */
 
     /* RESTORES */
     enum restore_phase phase;
     char text[MANIFEST_MAX];
     size_t len;
-    bool is_new; /* not the guest that was backed up */
+    bool is_new;                          /* not the guest that was backed up */
+    char file[HV_FILE_MAX + 1];           /* the guest's own */
+    char env[HV_VIFS_MAX * ENV_NAME_MAX]; /* as the operator has named them */
+    char dropped[DAEMON_NAME];            /* disks that the guest no longer has */
+    struct hv_description original;       /* that it replaces; zero: none */
+    struct vi_id ghost;  /* disks that are set aside get their ids as if they were this guest's */
+    bool shares_network; /* a new guest is in one of the original's */
+    vi_time claimed_at;  /* other hosts see it in this host's roster; 0: they don't */
+    vi_time asks_again;  /* it waits for other hosts; 0: it doesn't */
     int err;
     char why[BACKUP_WHY];
 };
@@ -57,6 +68,7 @@ struct backup_job *backup_job_find(struct daemon *d, enum backup_role role,
 void backup_job_free(struct backup_job *j);
 /* Reads a parameter that is an id; a missing one is zero. False: the call has its error. */
 bool backup_param_id(struct rpc_call *call, const char *key, bool must, struct vi_id *id);
+bool backup_uses_disk(const struct hv_description *g, const struct vi_id *disk);
 
 /* streams.c: returns a descriptor whose bytes reach the command that waits on that host. -1: the
  * call has its error. */
@@ -65,13 +77,23 @@ int backup_stream_to(struct daemon *d, struct rpc_call *call, const struct vi_id
 
 /* restore.c: has the agent make the disks of a planned restore from fd, which it takes. */
 void backup_restore_from(struct backup_job *j, int fd);
+/* Asks for this host's disks and all hosts' guests, and then answers the job's call. */
+void backup_restore_ask(struct backup_job *j);
 
-/* restore_plan.c. These return 0, or a vi_err with the job's `why`. */
-/* Makes the job's manifest that of the guest to be. name and env may be "". */
-int restore_plan(struct backup_job *j, const char *name, const char *env);
-/* Could it be beside its original, or beside a guest of its name? */
-int restore_judge(struct backup_job *j, const struct roster *r);
+/* The functions below add what is in the way to the job's `why`, and set its `err`. */
+
+/* restore_plan.c */
+__attribute__((format(printf, 3, 4))) void restore_obstacle(struct backup_job *j, int err,
+                                                            const char *fmt, ...);
+/* Reads the job's manifest, and gives the guest its identity. name may be "". */
+void restore_identify(struct backup_job *j, const char *name);
+/* Could it be beside its original, or beside a guest of its name? False: ask again. */
+bool restore_judge(struct backup_job *j, const struct roster *r);
 /* Its disks are there: keeps it, as a guest that is off. */
-int restore_keep(struct backup_job *j);
+void restore_keep(struct backup_job *j);
+
+/* restore_networks.c, restore_disks.c: complete the manifest of the guest to be, in this order. */
+bool restore_plan_networks(struct backup_job *j, bool has_peers); /* false: ask again */
+void restore_plan_disks(struct backup_job *j);
 
 #endif

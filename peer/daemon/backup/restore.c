@@ -6,6 +6,55 @@
 #include <string.h>
 
 #include "peer/base/log.h"
+#include "peer/base/text.h"
+
+#define ASK_AGAIN (250 * VI_MSEC)
+
+static void write_interfaces(struct vi_writer *w, const struct manifest *m)
+{
+    put_array_of(w, "interfaces", m->guest.n_vifs);
+    for (unsigned i = 0; i < m->guest.n_vifs; i++) {
+        char mac[18] = "";
+        for (unsigned k = 0; k < sizeof m->guest.vifs[i].mac; k++)
+            vi_text_item(mac, sizeof mac, ":", "%02x", m->guest.vifs[i].mac[k]);
+
+        vi_open_map(w);
+        put_text(w, "mac", mac);
+        put_text_if_any(w, "environment", m->network[i].name);
+        vi_close(w);
+    }
+}
+
+static void write_storage(struct vi_writer *w, const struct backup_job *j)
+{
+    put_array_of(w, "storage", j->m.disks.n);
+    for (unsigned i = 0; i < j->m.disks.n; i++) {
+        const struct disk_info *k = host_disk(j->d, &j->m.disks.disk[i].id);
+        struct home_wish was;
+
+        vi_open_map(w);
+        put_text(w, "vdev", manifest_vdev(&j->m, i));
+        put_text_if_any(w, "path", k ? k->record.below : NULL);
+        if (home_wish_decode(&was, j->m.disks.disk[i].wish))
+            put_text(w, "former_path", was.home.path);
+        vi_close(w);
+    }
+}
+
+static void write_former_disks(struct vi_writer *w, const struct backup_job *j)
+{
+    const struct disk_info *k;
+
+    put_array(w, "former_disks");
+    for (unsigned i = 0; i < j->m.disks.n; i++)
+        if ((k = host_disk(j->d, &j->m.disks.disk[i].aside)))
+            vi_write_str(w, k->record.name);
+    for (unsigned i = 0; i < j->original.n_disks; i++)
+        if ((k = host_disk(j->d, &j->original.disks[i].id)) &&
+            !backup_uses_disk(&j->m.guest, &k->record.id))
+            vi_write_str(w, k->record.name);
+    vi_close(w);
+}
 
 static void answer(struct backup_job *j, struct rpc_call *call)
 {
@@ -21,13 +70,24 @@ static void answer(struct backup_job *j, struct rpc_call *call)
     put_array_of(w, "disks", j->m.disks.n);
     for (unsigned i = 0; i < j->m.disks.n; i++)
         vi_write_str(w, j->m.disks.disk[i].name);
+    write_interfaces(w, &j->m);
+    put_bool(w, "shares_network", j->shares_network);
+    put_text_if_any(w, "without", j->dropped);
+    if (j->phase == RESTORE_OVER) {
+        write_storage(w, j);
+        write_former_disks(w, j);
+    }
     rpc_end(call);
 }
 
 /* Answers the call that waits, if any. A job that is over is forgotten once it has told how. */
-static void tell(struct backup_job *j, int err)
+static void tell(struct backup_job *j)
 {
     struct rpc_call *call = j->call;
+    int err = j->err;
+
+    if (err)
+        j->claimed_at = 0;
     j->call = NULL;
     j->used_at = daemon_now();
     if (!call)
@@ -66,32 +126,40 @@ void backup_do_restore_part(struct daemon *d, struct rpc_call *call)
     char text[MANIFEST_PIECE + 1];
     struct backup_job *j;
     struct vi_id stream;
+    uint64_t file = 0;
     if (!backup_param_id(call, "stream", true, &stream) ||
+        !rpc_param_uint(call, "file", 1, &file) ||
         !rpc_param_text(call, "text", true, text, sizeof text))
         return;
     if (!(j = backup_job_find(d, JOB_RESTORES, &stream)) &&
         !(j = backup_job_new(d, call, JOB_RESTORES, &stream)))
         return;
 
-    size_t n = strlen(text);
-    if (j->phase != RESTORE_OFFERED || j->call || n > sizeof j->text - j->len) {
+    size_t n = strlen(text), room = file ? HV_FILE_MAX - strlen(j->file) : sizeof j->text - j->len;
+    if ((!file && j->phase != RESTORE_OFFERED) || j->call || n > room) {
         rpc_error(call, VI_EINVAL, "this restore takes no more text");
         return;
     }
-    memcpy(j->text + j->len, text, n);
-    j->len += n;
+    memcpy(file ? j->file + strlen(j->file) : j->text + j->len, text, n);
+    j->len += file ? 0 : n;
     rpc_answer_nothing(call);
 }
 
 static void on_roster(struct roster *r)
 {
     struct backup_job *j = r->call;
-    int err = j->phase == RESTORE_OVER ? j->err : restore_judge(j, r);
+    bool placed = j->phase != RESTORE_OFFERED || restore_plan_networks(j, r->n_hosts > 1);
 
-    j->awaits--;
-    if (!err && j->phase == RESTORE_OFFERED)
+    if (!placed || (j->phase != RESTORE_OVER && !restore_judge(j, r))) {
+        j->asks_again = daemon_now() + ASK_AGAIN;
+        return;
+    }
+    if (j->phase == RESTORE_OFFERED) {
+        restore_plan_disks(j);
         j->phase = RESTORE_PLANNED;
-    tell(j, err);
+    }
+    j->awaits--;
+    tell(j);
 }
 
 static void on_disks(void *arg, int err)
@@ -101,30 +169,59 @@ static void on_disks(void *arg, int err)
         return;
 
     j->awaits--;
-    snprintf(j->why, sizeof j->why, err ? "%s can keep no disks" : "%s is busy: try again",
-             j->d->me.name);
-    tell(j, err ? err : VI_EFULL);
+    restore_obstacle(j, err ? err : VI_EFULL,
+                     err ? "%s can keep no disks" : "%s is busy: try again", j->d->me.name);
+    tell(j);
+}
+
+void backup_restore_ask(struct backup_job *j)
+{
+    j->asks_again = 0;
+    if (host_disks_ask(j->d, on_disks, j))
+        on_disks(j, VI_EIO);
+}
+
+/* False: the call has its error. */
+static bool read_order(struct backup_job *j, struct rpc_call *call)
+{
+    char name[HV_NAME_MAX], storage[DISK_PATH];
+    uint64_t replace = 0;
+
+    if (!rpc_param_name(call, "name", name, sizeof name) ||
+        !rpc_param_name(call, "env", j->env, sizeof j->env) ||
+        !rpc_param_name(call, "storage", storage, sizeof storage) ||
+        !rpc_param_name(call, "without", j->without, sizeof j->without) ||
+        !rpc_param_uint(call, "replace", 1, &replace))
+        return false;
+
+    restore_identify(j, name);
+    if (storage[0] && storage[0] != '/')
+        restore_obstacle(j, VI_EINVAL,
+                         "`%s` is not a whole path: use one like /srv/guests or /dev/vg0", storage);
+    if (replace && j->is_new)
+        restore_obstacle(j, VI_EINVAL, "a new guest replaces nothing: use `--name` or `--replace`");
+    strcpy(j->m.disks.storage, storage);
+    j->m.disks.replaces = replace;
+    return true;
 }
 
 /* The command asks once more before it lets the disks come into being, since that may be hours
  * later. */
 void backup_do_restore(struct daemon *d, struct rpc_call *call)
 {
-    char name[HV_NAME_MAX], env[DAEMON_NAME];
-    struct backup_job *j;
-    if (!rpc_param_name(call, "name", name, sizeof name) ||
-        !rpc_param_name(call, "env", env, sizeof env) || !(j = job_of(d, call)))
+    struct backup_job *j = job_of(d, call);
+    if (!j || (j->phase == RESTORE_OFFERED && !read_order(j, call)))
         return;
 
     j->call = call;
-    int err = j->phase == RESTORE_OFFERED ? restore_plan(j, name, env) : j->err;
-    if (err) {
-        tell(j, err);
+    if (j->err) {
+        tell(j);
         return;
     }
+    if (j->phase == RESTORE_PLANNED || j->phase == RESTORE_WRITES)
+        j->claimed_at = daemon_now();
     j->awaits++;
-    if (host_disks_ask(j->d, on_disks, j))
-        on_disks(j, VI_EIO);
+    backup_restore_ask(j);
 }
 
 /* ---- the disks ---- */
@@ -136,18 +233,13 @@ static void on_removed(void *arg, int err, const char *detail)
     host_disks_changed(arg);
 }
 
-static void on_written(void *arg, int err, const char *detail)
+static void end(struct backup_job *j)
 {
-    struct backup_job *j = arg;
-    struct disks *disks = host_disks(j->d)->ops;
     const char *name = j->m.guest.name;
 
     j->awaits--;
     j->phase = RESTORE_OVER;
-    snprintf(j->why, sizeof j->why, "%s: %s", j->d->me.name, detail[0] ? detail : vi_strerror(err));
-    j->err = err ? err : restore_keep(j);
-    for (unsigned i = 0; !err && j->err && i < j->m.disks.n; i++)
-        (void)disks->ops->remove(disks, &j->m.disks.disk[i].id, on_removed, j->d);
+    j->claimed_at = 0;
     host_disks_changed(j->d);
 
     daemon_history(j->d, j->err ? daemon_event(j->d, EVENT_OF_GUEST, name,
@@ -155,7 +247,34 @@ static void on_written(void *arg, int err, const char *detail)
                                 : daemon_event(j->d, EVENT_OF_GUEST, name,
                                                "%s is restored from a backup", name));
     if (!j->awaits)
-        tell(j, j->err);
+        tell(j);
+}
+
+static void on_listed(void *arg, int err)
+{
+    struct backup_job *j = arg;
+    struct disks *disks = host_disks(j->d)->ops;
+
+    if (err)
+        restore_obstacle(j, err, "%s can't list its disks: repeat the restore with `--replace`",
+                         j->d->me.name);
+    if (!j->err)
+        restore_keep(j);
+    for (unsigned i = 0; !err && j->err && !j->m.disks.replaces && i < j->m.disks.n; i++)
+        (void)disks->ops->remove(disks, &j->m.disks.disk[i].id, on_removed, j->d);
+    end(j);
+}
+
+static void on_written(void *arg, int err, const char *detail)
+{
+    struct backup_job *j = arg;
+
+    if (err && !j->err)
+        restore_obstacle(j, err, "%s: %s", j->d->me.name, detail[0] ? detail : vi_strerror(err));
+    if (err)
+        end(j);
+    else if (host_disks_ask(j->d, on_listed, j))
+        on_listed(j, VI_EIO);
 }
 
 void backup_restore_from(struct backup_job *j, int fd)
@@ -177,5 +296,5 @@ void backup_do_restore_end(struct daemon *d, struct rpc_call *call)
 
     j->call = call;
     if (j->phase == RESTORE_OVER)
-        tell(j, j->err);
+        tell(j);
 }

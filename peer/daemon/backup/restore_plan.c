@@ -5,19 +5,25 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/daemon/guests/guests.h"
+#include "peer/daemon/protect/protect.h"
 
-#define NAME_WORD "violin.name="
-#define NAME_KEPT 40 /* characters of a disk's name before a suffix */
+#define NAME_WORD    "violin.name="
+#define RIVAL_MOST   (10 * VI_SEC) /* for another host to withdraw its claim */
+#define RELEASE_MOST (30 * VI_SEC) /* for the witnesses and the standby to let the original go */
 
-__attribute__((format(printf, 3, 4))) static int refuse(struct backup_job *j, int err,
-                                                        const char *fmt, ...)
+void restore_obstacle(struct backup_job *j, int err, const char *fmt, ...)
 {
+    char text[BACKUP_WHY];
     va_list words;
+
     va_start(words, fmt);
-    vsnprintf(j->why, sizeof j->why, fmt, words);
+    vsnprintf(text, sizeof text, fmt, words);
     va_end(words);
-    return err;
+    if (!strstr(j->why, text))
+        vi_text_item(j->why, sizeof j->why, ". Also, ", "%s", text);
+    j->err = j->err ? j->err : err;
 }
 
 /* ---- what it becomes ---- */
@@ -32,6 +38,22 @@ static void rename_in_cmdline(struct hv_description *g)
         memcpy(g->cmdline, line, sizeof line);
 }
 
+/* A copy with one of these could keep its original from starting on the same host. */
+static void drop_exclusive_options(char *options)
+{
+    static const char *const names[] = {"vifname=", "vncdisplay=", "vncunused="};
+
+    for (char *line = options, *end; (end = strchr(line, '\n'));) {
+        bool drops = false;
+        for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+            drops |= memmem(line, strcspn(line, "=\n") + 1, names[i], strlen(names[i])) != NULL;
+        if (drops)
+            memmove(line, end + 1, strlen(end));
+        else
+            line = end + 1;
+    }
+}
+
 static void make_new(struct daemon *d, struct hv_description *g, const char *name)
 {
     static const uint8_t xen_prefix[] = {0x00, 0x16, 0x3e};
@@ -40,6 +62,7 @@ static void make_new(struct daemon *d, struct hv_description *g, const char *nam
     vi_rng_id(&d->rng, &g->uuid);
     snprintf(g->name, sizeof g->name, "%s", name);
     rename_in_cmdline(g);
+    drop_exclusive_options(g->options);
     g->kept = false;
     for (unsigned i = 0; i < g->n_vifs; i++) {
         vi_rng_id(&d->rng, &random);
@@ -48,155 +71,185 @@ static void make_new(struct daemon *d, struct hv_description *g, const char *nam
     }
 }
 
-/* An environment that was created anew has the name, but another id. */
-static int place(struct backup_job *j, const char *wanted)
+static const struct kept_guest *original_here(const struct backup_job *j)
 {
-    struct hv_description *g = &j->m.guest;
-    const struct vi_id former = g->vifs[0].environment;
-    const char *name = wanted[0] ? wanted : j->m.environment;
-    const struct env *e = wanted[0] ? NULL : envs_by_id(j->d, &former);
-    if ((!e || e->removed) && (!(e = envs_by_name(j->d, name)) || e->removed))
-        return refuse(j, VI_ENOTFOUND,
-                      "there is no environment `%s`: create it, or name another with `--env`",
-                      name);
-
-    /* Its number, and so its MAC, would be another guest's in another environment. */
-    g->kept &= vi_id_equal(&e->def.id, &former);
-    snprintf(j->m.environment, sizeof j->m.environment, "%s", e->def.name);
-    g->vifs[0].environment = e->def.id;
-    for (unsigned i = 1; i < g->n_vifs; i++) {
-        struct vi_id *its = &g->vifs[i].environment;
-        if (vi_id_equal(its, &former) || (!vi_id_is_zero(its) && !envs_by_id(j->d, its)))
-            *its = e->def.id;
-    }
-    return 0;
+    const struct kept_guest *g = keeper_find(j->d->keeper, &j->m.guest.uuid);
+    return g && g->is.want != WANT_NOTHING ? g : NULL;
 }
 
-/* Only the ids of disks that Violin made with their guest mean something. Any other disk may still
- * exist without its guest, and must not get a twin. */
-static void choose_disk_ids(struct daemon *d, struct manifest *m)
-{
-    for (struct hv_disk *k = m->guest.disks; k < m->guest.disks + m->guest.n_disks; k++) {
-        const struct handover_disk one = {.id = k->id, .sectors = 1};
-        struct guest_disks made = provision_made_with(&m->guest, &one, 1);
-        if (k->kind == HV_DISK_MOVABLE && !(m->guest.kept && guest_has_disks(&made)))
-            vi_rng_id(&d->rng, &k->id);
-    }
-    (void)manifest_list(m);
-}
-
-int restore_plan(struct backup_job *j, const char *name, const char *env)
+void restore_identify(struct backup_job *j, const char *name)
 {
     struct manifest *m = &j->m;
     int err = manifest_decode(m, j->text, j->len);
     if (err)
-        return refuse(j, err, "%s can't read the backup's description%s", j->d->me.name,
-                      err == VI_EVERSION ? ": upgrade its Violin" : "");
+        restore_obstacle(j, err, "%s can't read the backup's description%s", j->d->me.name,
+                         err == VI_EVERSION ? ": upgrade its Violin" : "");
     if (host_guests_unknown(j->d) || !host_recovered(j->d))
-        return refuse(j, VI_ESTATE, "%s can't reach a hypervisor: name another host",
-                      j->d->me.name);
+        restore_obstacle(j, VI_ESTATE, "%s can't reach a hypervisor: name another host",
+                         j->d->me.name);
+    if (j->err)
+        return;
 
     j->is_new = name[0] && strcmp(name, m->guest.name) != 0;
     if (j->is_new)
         make_new(j->d, &m->guest, name);
     if (hv_description_fault(&m->guest))
-        return refuse(j, VI_EINVAL,
-                      "`%s` is not a guest's name: use letters, digits, `_`, `.`, `+` and `-`",
-                      name);
-    if ((err = place(j, env)))
-        return err;
+        restore_obstacle(j, VI_EINVAL,
+                         "`%s` is not a guest's name: use letters, digits, `_`, `.`, `+` and `-`",
+                         name);
 
     struct vi_id occasion;
     vi_rng_id(&j->d->rng, &occasion);
     hv_options_next_generation(m->guest.options, &occasion);
 
-    choose_disk_ids(j->d, m);
-    for (unsigned i = 0; j->is_new && i < m->disks.n; i++)
-        snprintf(m->disks.disk[i].name, DISK_NAME, "%.*s-%s", NAME_KEPT, name, manifest_vdev(m, i));
-    return 0;
+    const struct kept_guest *original = original_here(j);
+    if (original)
+        (void)guest_described(&original->is, &j->original);
 }
 
 /* ---- may it? ---- */
 
-static int judge_disks(struct backup_job *j)
-{
-    uint64_t room = host_disks(j->d)->room, needed = 0;
-    uint64_t promised = host_disk_room_promised(j->d, NULL);
-
-    for (struct disk_of_set *k = j->m.disks.disk; k < j->m.disks.disk + j->m.disks.n; k++) {
-        const struct disk_info *same = host_disk(j->d, &k->id),
-                               *named = host_disk_named(j->d, k->name);
-        char stem[DISK_NAME];
-        if (same && same->record.kind != DISK_OLD)
-            return refuse(j, VI_EEXIST,
-                          "%s still has the guest's disk %s: remove that, or name another host",
-                          j->d->me.name, same->record.name);
-
-        snprintf(stem, sizeof stem, "%s", disk_name_ok(k->name) ? k->name : "disk");
-        if (!disk_name_ok(k->name) || (named && named != same))
-            snprintf(k->name, sizeof k->name, "%.*s-%02x%02x%02x", NAME_KEPT, stem, k->id.b[0],
-                     k->id.b[1], k->id.b[2]);
-        needed += k->sectors;
-        if (same && !same->record.below[0] && !disk_gives_way(&same->record)) /* it is replaced */
-            room += same->record.sectors;
-    }
-
-    room = room > promised ? room - promised : 0;
-    return needed <= room
-               ? 0
-               : refuse(j, VI_EFULL, "its disks need %llu MiB, and %s has room for %llu MiB",
-                        (unsigned long long)(needed * DISK_SECTOR >> 20), j->d->me.name,
-                        (unsigned long long)(room * DISK_SECTOR >> 20));
-}
-
-static int judge_guests(struct backup_job *j, const struct roster *r)
+/* The original is on this host, and is to be replaced. */
+static void judge_replaced(struct backup_job *j)
 {
     const struct hv_description *g = &j->m.guest;
+    const struct kept_guest *kept = original_here(j);
+
+    if (host_is_moving(j->d, &g->uuid) || !host_owns(j->d, &g->uuid))
+        restore_obstacle(j, VI_ESTATE, "%s is migrating: see `violin handover list`", g->name);
+    else if (!kept || !guests_is_unlisted(j->d, kept) || kept->starting || kept->busy)
+        restore_obstacle(j, VI_ESTATE, "%s isn't off: use `violin guest stop %s`", g->name,
+                         g->name);
+}
+
+static void judge_row(struct backup_job *j, const struct roster_entry *e, const struct vi_id *at)
+{
+    const char *host = net_member_name(j->d, at);
+
+    if (!strcmp(e->state, ROSTER_RESTORING))
+        restore_obstacle(j, VI_EEXIST, "%s is restoring `%s` already", host, e->name);
+    else if (j->is_new)
+        restore_obstacle(j, VI_EEXIST, "%s has a guest `%s` (%s): use another `--name`", host,
+                         e->name, e->state);
+    else if (!vi_id_equal(&e->id, &j->m.guest.uuid))
+        restore_obstacle(j, VI_EEXIST,
+                         "%s has a guest `%s` (%s) with another UUID: remove it if you don't need "
+                         "it, or restore the backup as a new guest with `--name`",
+                         host, e->name, e->state);
+    else if (!j->m.disks.replaces)
+        restore_obstacle(j, VI_EEXIST,
+                         "%s has the original, `%s` (%s): use `--replace` while it is off, or "
+                         "restore the backup as a new guest with `--name`",
+                         host, e->name, e->state);
+    else if (!vi_id_equal(at, &j->d->me.id))
+        restore_obstacle(j, VI_EEXIST,
+                         "%s has the original, `%s` (%s), which can only be replaced there", host,
+                         e->name, e->state);
+    else
+        judge_replaced(j);
+}
+
+static bool collides(const struct backup_job *j, const struct vi_id *uuid, const char *name)
+{
+    return vi_id_equal(uuid, &j->m.guest.uuid) || !strcmp(name, j->m.guest.name);
+}
+
+/* A restore claims its guest before it asks for the last time, and goes on only if it sees no other
+ * claim. Of two that see each other, that of the smaller host waits for the other to fail. */
+static bool judge_guests(struct backup_job *j, const struct roster *r)
+{
+    const struct backup_job *other;
+    bool may_wait = j->claimed_at && daemon_now() - j->claimed_at < RIVAL_MOST, decided = true;
+
+    LIST_FOREACH (other, &j->d->backups->jobs, link)
+        if (other != j && other->claimed_at &&
+            collides(j, &other->m.guest.uuid, other->m.guest.name))
+            restore_obstacle(j, VI_EEXIST, "%s is restoring `%s` already", j->d->me.name,
+                             other->m.guest.name);
+
     for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++) {
-        bool same = vi_id_equal(&row->is.id, &g->uuid);
-        if (!same && strcmp(row->is.name, g->name) != 0)
+        const struct vi_id *host = &r->host[row->host].id;
+        bool claim = !strcmp(row->is.state, ROSTER_RESTORING);
+        int order = vi_id_compare(&j->d->me.id, host);
+
+        if (!collides(j, &row->is.id, row->is.name) || (claim && order == 0))
             continue;
-        return refuse(j, VI_EEXIST,
-                      "%s has %s `%s` (%s): remove it first, or restore the backup as a new guest "
-                      "with %s`--name`",
-                      net_member_name(j->d, &r->host[row->host].id),
-                      same ? "the original," : "a guest", row->is.name, row->is.state,
-                      j->is_new ? "another " : "");
+        if (claim && may_wait && order < 0)
+            decided = false;
+        else
+            judge_row(j, &row->is, host);
     }
-    return 0;
+    return decided;
 }
 
 /* Silence proves nothing: the original may run behind a cut link. */
-static int judge_silence(struct backup_job *j, const struct roster *r)
+static void judge_silence(struct backup_job *j, const struct roster *r)
 {
     const struct env *e = envs_by_id(j->d, &j->m.guest.vifs[0].environment);
     char host[CERT_NAME_MAX + 1], id[VI_ID_TEXT];
+    bool unasked = r->unasked;
+    unsigned n = 0;
+
+    for (unsigned i = 0; e && i < e->n_participants; i++)
+        unasked |= net_is_foreign(j->d, &e->participants[i]);
+    if (unasked)
+        restore_obstacle(j, VI_ESTATE,
+                         "the original may be in another domain, or on a host that can't be asked: "
+                         "restore the backup as a new guest with `--name`");
 
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
         if (h->reply == ROSTER_ANSWERS)
             continue;
         envs_absent_name(j->d, &h->id, host);
-        return refuse(j, VI_ESTATE,
-                      "%s %s, and may have the original: bring it back, use `violin revoke %.8s` "
-                      "if it is off for good, or restore the backup as a new guest with `--name`",
-                      host, roster_reply_text(h->reply), vi_id_format(&h->id, id));
+        if (n++)
+            restore_obstacle(j, VI_ESTATE, "%s %s", host, roster_reply_text(h->reply));
+        else
+            restore_obstacle(
+                j, VI_ESTATE,
+                "%s %s, and may have the original: bring it back, use `violin revoke %.8s` "
+                "if it is off for good, or restore the backup as a new guest with `--name`",
+                host, roster_reply_text(h->reply), vi_id_format(&h->id, id));
     }
-
-    bool unasked = r->unasked;
-    for (unsigned i = 0; e && i < e->n_participants; i++)
-        unasked |= net_is_foreign(j->d, &e->participants[i]);
-    return unasked ? refuse(j, VI_ESTATE,
-                            "the original may be in another domain, or on a host that can't be "
-                            "asked: restore the backup as a new guest with `--name`")
-                   : 0;
 }
 
-int restore_judge(struct backup_job *j, const struct roster *r)
+/* Violin forgets a guest of `xl` when it is stopped, unless it keeps that guest. */
+static bool original_stays_known(const struct backup_job *j, const struct roster *r)
 {
-    int err = judge_guests(j, r);
-    if (!err && !j->is_new)
-        err = judge_silence(j, r);
-    return err || j->phase != RESTORE_OFFERED ? err : judge_disks(j);
+    if (host_guest(j->d, &j->m.guest.uuid))
+        return original_here(j);
+    for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
+        if (vi_id_equal(&row->is.id, &j->m.guest.uuid) &&
+            strcmp(row->is.state, ROSTER_RESTORING) != 0)
+            return true;
+    return false;
+}
+
+/* The original stays protected until the whole backup has been read. False: ask again. */
+static bool release_original(struct backup_job *j)
+{
+    bool ended = protect_end_until_start(j->d, &j->m.guest.uuid), busy = false;
+
+    for (unsigned i = 0; i < j->m.disks.n; i++) {
+        const struct disk_info *k = host_disk(j->d, &j->m.disks.disk[i].id);
+        busy |= k && (k->busy || k->hold != DISK_FREE);
+    }
+    if ((!ended || busy) && daemon_now() - j->claimed_at > RELEASE_MOST)
+        restore_obstacle(
+            j, VI_ESTATE, "%s",
+            ended ? "a disk of the original is still in use: see `violin disk list`"
+                  : "the original's witnesses don't answer: see `violin env protection`");
+    return ended && !busy;
+}
+
+bool restore_judge(struct backup_job *j, const struct roster *r)
+{
+    bool decided = judge_guests(j, r);
+
+    if (!j->is_new && !original_stays_known(j, r))
+        judge_silence(j, r);
+    if (decided && !j->err && j->claimed_at && original_here(j))
+        decided = release_original(j);
+    return decided || j->err;
 }
 
 /* ---- keeping it ---- */
@@ -209,23 +262,48 @@ static uint64_t epoch_after_original(const struct daemon *d, const struct vi_id 
     return known < seconds ? seconds : known + 1;
 }
 
-int restore_keep(struct backup_job *j)
+/* The copies that were set aside go with their environment, as they would have before. */
+static void note_aside(const struct backup_job *j)
+{
+    struct guest_disks left = {0};
+    struct vi_id id;
+
+    for (unsigned place = 0; j->m.guest.kept && place < GUEST_DISKS; place++) {
+        guest_disk_id(&j->ghost, place, &id);
+        left.sectors[place] = host_disk(j->d, &id) != NULL;
+    }
+    provision_disk_left(j->d, &j->m.guest.vifs[0].environment, &j->ghost, &left);
+}
+
+void restore_keep(struct backup_job *j)
 {
     struct daemon *d = j->d;
     const struct hv_description *g = &j->m.guest;
-    const struct kept_guest *there = keeper_find(d->keeper, &g->uuid);
-    struct handover_disk disks[BACKUP_DISKS_MAX] = {0};
-    if (host_guest(d, &g->uuid) || (there && there->is.want != WANT_NOTHING))
-        return refuse(j, VI_EEXIST, "%s has come to %s meanwhile", g->name, d->me.name);
+    const struct kept_guest *there = original_here(j);
+    struct handover_disk disks[HV_DISKS_MAX];
+    unsigned n = 0;
 
-    for (unsigned i = 0; i < j->m.disks.n; i++) {
-        disks[i].id = j->m.disks.disk[i].id;
-        disks[i].sectors = j->m.disks.disk[i].sectors;
+    if (host_guest(d, &g->uuid) || (there && (!j->m.disks.replaces || there->starting))) {
+        restore_obstacle(j, VI_EEXIST, "%s was started on %s meanwhile, or has come there", g->name,
+                         d->me.name);
+        return;
     }
-    if (!j->is_new)
+
+    for (const struct hv_disk *k = g->disks; k < g->disks + g->n_disks; k++) {
+        const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(d, &k->id) : NULL;
+        if (copy)
+            disks[n++] = (struct handover_disk){.id = k->id, .sectors = copy->record.sectors};
+    }
+    /* A replaced guest keeps its epoch: this host knows no better than before who else has it. */
+    if (!j->is_new && !there)
         host_owner_set(d, &g->uuid, &d->me.id, epoch_after_original(d, &g->uuid));
-    int err = guests_restored(d, g, disks, j->m.disks.n);
-    return err ? refuse(j, err, "%s can't keep the guest: %s", d->me.name,
-                        err == VI_EFULL ? "it has too many" : store_error(d->store))
-               : 0;
+
+    int err = guests_restored(d, g, disks, n);
+    if (err)
+        restore_obstacle(j, err, "%s can't keep the guest: %s", d->me.name,
+                         err == VI_EFULL ? "it has too many" : store_error(d->store));
+    if (!err && !j->is_new) {
+        guests_file_restored(d, &g->uuid, j->file);
+        note_aside(j);
+    }
 }

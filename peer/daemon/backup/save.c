@@ -32,15 +32,28 @@ static bool stays_here(struct backup_job *j)
            refuse(j, VI_ENOTFOUND, "it belongs to another host");
 }
 
+static bool is_left_out(const struct backup_job *j, const struct hv_disk *k)
+{
+    char list[sizeof j->without + 2], word[sizeof k->vdev + 2];
+
+    snprintf(list, sizeof list, ",%s,", j->without);
+    snprintf(word, sizeof word, ",%s,", k->vdev);
+    return strstr(list, word);
+}
+
 static bool can_have_snapshot(struct backup_job *j, const struct hv_disk *k)
 {
     const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(j->d, &k->id) : NULL;
-    if (k->readonly || k->kind == HV_DISK_IMAGE)
+    if (k->kind == HV_DISK_IMAGE && is_left_out(j, k))
+        return refuse(j, VI_EINVAL, "its disk %s is an image, which `--without` doesn't take",
+                      k->vdev);
+    if (k->readonly || k->kind == HV_DISK_IMAGE || (is_left_out(j, k) && k->kind != HV_DISK_LOCAL))
         return true;
     if (k->kind == HV_DISK_SHARED)
         return refuse(j, VI_EUNSUPPORTED,
-                      "its disk %s is on shared storage: use that storage's own snapshots",
-                      k->vdev);
+                      "its disk %s is on shared storage: use that storage's own snapshots, and "
+                      "leave it out with `--without %s`",
+                      k->vdev, k->vdev);
     if (k->kind == HV_DISK_LOCAL)
         return refuse(j, VI_EUNSUPPORTED,
                       "Violin may not read its disk %s: `violin guests` says how to allow that",
@@ -48,23 +61,28 @@ static bool can_have_snapshot(struct backup_job *j, const struct hv_disk *k)
     if (copy && copy->direct && host_guest(j->d, &j->m.guest.uuid))
         return refuse(j, VI_EUNSUPPORTED,
                       "it uses %s directly, and Xen can't put a snapshot below a running guest. "
-                      "Migrate it once, or shut it down and use `violin disk adopt`",
-                      copy->record.below);
+                      "Migrate it once, shut it down and use `violin disk adopt`, or leave that "
+                      "disk out with `--without %s`",
+                      copy->record.below, k->vdev);
     return true;
 }
 
-static bool has_disk(const struct manifest *m, const struct vi_id *id)
+static void note_storage(struct disk_of_set *k, const struct disk_info *copy)
 {
-    for (unsigned i = 0; i < m->disks.n; i++)
-        if (vi_id_equal(&m->disks.disk[i].id, id))
-            return true;
-    return false;
+    struct disk_demand demand = {0};
+    const char *home = disk_demand_read(copy->wish, &demand);
+
+    if (copy->record.below[0])
+        strcpy(k->wish, home[0] ? home : copy->adopted);
+    disk_demand_write(k->wish, sizeof k->wish, demand);
 }
 
 static bool list_disks(struct backup_job *j)
 {
     struct manifest *m = &j->m;
     const struct hv_guest *listed = host_guest(j->d, &m->guest.uuid);
+    if (!manifest_find_disks(m, j->without, &m->left_out))
+        return refuse(j, VI_EINVAL, BACKUP_NO_SUCH_DISKS, j->without);
     if (!manifest_list(m))
         return refuse(j, VI_EUNSUPPORTED, "it has more than %d writable disks", BACKUP_DISKS_MAX);
 
@@ -72,7 +90,8 @@ static bool list_disks(struct backup_job *j)
         if (!can_have_snapshot(j, &m->guest.disks[i]))
             return false;
     for (unsigned i = 0; listed && i < listed->n_disks; i++)
-        if (listed->disks[i].kind == HV_DISK_MOVABLE && !has_disk(m, &listed->disks[i].id))
+        if (listed->disks[i].kind == HV_DISK_MOVABLE &&
+            !backup_uses_disk(&m->guest, &listed->disks[i].id))
             return refuse(j, VI_EUNSUPPORTED,
                           "Violin hasn't given it its disk %s: use `violin disk attach` for that",
                           listed->disks[i].vdev);
@@ -81,9 +100,11 @@ static bool list_disks(struct backup_job *j)
         struct disk_of_set *k = &m->disks.disk[i];
         const struct disk_info *copy = host_disk(j->d, &k->id);
         if (!copy || copy->record.kind != DISK_TRUE)
-            return refuse(j, VI_EIO, "%s hasn't the true copy of its disk %s", j->d->me.name,
-                          manifest_vdev(m, i));
+            return refuse(j, VI_EIO,
+                          "%s hasn't the true copy of its disk %s: `--without %s` leaves that out",
+                          j->d->me.name, manifest_vdev(m, i), manifest_vdev(m, i));
         memcpy(k->name, copy->record.name, sizeof k->name);
+        note_storage(k, copy);
         k->sectors = copy->record.sectors;
     }
     return true;
@@ -122,8 +143,18 @@ static bool begin_sending(struct backup_job *j)
 
 static void add_names(struct daemon *d, struct manifest *m)
 {
-    const struct env *e = envs_by_id(d, &m->guest.vifs[0].environment);
-    snprintf(m->environment, sizeof m->environment, "%s", e ? e->def.name : "");
+    for (unsigned i = 0; i < manifest_networks(m); i++) {
+        const struct env *e = envs_by_id(d, &m->guest.vifs[i].environment);
+        struct manifest_network *n = &m->network[i];
+        if (!e)
+            continue;
+
+        strcpy(n->name, e->def.name);
+        strcpy(n->bridge, e->def.bridge);
+        n->shares = e->def.shares;
+        n->strict = e->def.strict;
+    }
+    strcpy(m->environment, m->network[0].name);
 
     for (unsigned i = 0; i < m->n_images; i++) {
         const struct image_file *f = image_here(d, m->image[i].hash);
@@ -225,11 +256,12 @@ void backup_do_backup(struct daemon *d, struct rpc_call *call)
 {
     struct vi_id stream, to;
     struct backup_job *j;
-    char name[DAEMON_NAME];
+    char name[DAEMON_NAME], without[DAEMON_NAME];
     uint64_t room = 0;
     if (!backup_param_id(call, "stream", false, &stream) ||
         !backup_param_id(call, "to", !vi_id_is_zero(&stream), &to) ||
         !rpc_param_uint(call, "room", DISK_SECTORS_MAX * DISK_SECTOR, &room) ||
+        !rpc_param_name(call, "without", without, sizeof without) ||
         !rpc_param_text(call, "guest", true, name, sizeof name))
         return;
 
@@ -253,6 +285,7 @@ void backup_do_backup(struct daemon *d, struct rpc_call *call)
 
     j->call = call;
     j->to = to;
+    strcpy(j->without, without);
     j->m.disks.room = (room + DISK_SECTOR - 1) / DISK_SECTOR;
     j->m.guest.uuid = *uuid;
     memcpy(j->m.guest.name, listed ? listed->name : kept->is.name, HV_NAME_MAX);

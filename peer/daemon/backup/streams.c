@@ -36,8 +36,11 @@ static void dial(struct backup_job *j, const struct vi_id *host, int fd)
 
     memcpy(purpose + sizeof LABEL, j->stream.b, VI_ID_SIZE);
     j->awaits++;
+    j->to = *host;
     j->dial = net_dial(j->d, host, purpose, sizeof purpose, fd, 0, on_sent, j, why, sizeof why);
-    if (!j->dial)
+    if (j->dial)
+        net_dial_allow_silence(j->dial, BULK_SILENCE_MAX);
+    else
         on_sent(j, VI_EIO, why, 0);
 }
 
@@ -108,6 +111,7 @@ int backup_stream(struct daemon *d, const uint8_t *purpose, bulk_done **done, vo
 
     *done = on_stream_end;
     *done_arg = d->backups;
+    bulk_server_allow_silence(net_bulk(d), d->backups, BULK_SILENCE_MAX);
     if (j->role == JOB_RECEIVES)
         return take_receiver(j);
     if (bulk_pair(pair))

@@ -54,6 +54,11 @@ static void store(struct daemon *d, const struct vi_id *guest, const char *text,
     daemon_store_put(d, STORE_GUEST_FILE, guest, text, strlen(text));
 }
 
+void guests_file_restored(struct daemon *d, const struct vi_id *guest, const char *text)
+{
+    store(d, guest, text, true);
+}
+
 void guests_file_forget(struct daemon *d, const struct vi_id *guest)
 {
     (void)store_delete(d->store, STORE_GUEST_FILE, guest); /* else the sweep does it */

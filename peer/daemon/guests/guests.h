@@ -55,6 +55,8 @@ void guests_shut_down(struct daemon *d, const struct hv_event *ev);
 
 /* Fetches it from a host that has the guest. */
 void guests_file_fetch(struct daemon *d, const struct vi_id *guest, const struct vi_id *from);
+/* Stores the one that has come from a backup. */
+void guests_file_restored(struct daemon *d, const struct vi_id *guest, const char *text);
 /* Answers CALL_GUEST_FILE. */
 int guests_file_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
                        uint8_t *out);
@@ -78,7 +80,8 @@ void guests_do_forget(struct daemon *d, struct rpc_call *call);
 
 /* ---- restored.c ---- */
 
-/* Keeps a guest whose disks have come from a backup. It is off. After an error it isn't kept. */
+/* Keeps a guest whose disks have come from a backup. It is off. After an error it isn't kept,
+ * unless it was before. */
 int guests_restored(struct daemon *d, const struct hv_description *desc,
                     const struct handover_disk *disks, unsigned n);
 

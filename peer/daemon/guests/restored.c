@@ -7,12 +7,14 @@ int guests_restored(struct daemon *d, const struct hv_description *desc,
     struct guest_record r =
         desc->kept ? guests_made_record(desc, disks, n)
                    : (struct guest_record){.uuid = desc->uuid, .origin = ORIGIN_MIGRATED};
+    bool replaces = keeper_kept(d->keeper, &desc->uuid, ORIGIN_MADE) ||
+                    keeper_kept(d->keeper, &desc->uuid, ORIGIN_MIGRATED);
     int err = guest_describe(&r, desc);
     if (!err)
         err = keeper_arrived_off(d->keeper, vi_clock_wall(), &r, false);
 
     struct kept_guest *g = keeper_find(d->keeper, &desc->uuid);
-    if (err && g)
+    if (err && g && !replaces)
         (void)keeper_forget(d->keeper, g);
     if (!err)
         provision_disk_back(d, &desc->uuid);

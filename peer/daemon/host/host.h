@@ -73,6 +73,7 @@ struct host_hooks {
     unsigned (*promised[HOST_PROMISERS])(const struct daemon *d, uint64_t *kb, double *pct);
     uint64_t (*disk_room_promised)(const struct daemon *d, const struct vi_id *but);
     bool (*is_moving)(const struct daemon *d, const struct vi_id *guest);
+    const struct hv_description *(*next_restored)(const struct daemon *d, unsigned *pos);
     bool (*in_backup)(const struct daemon *d, const struct vi_id *guest);
     bool (*sleeps)(const struct daemon *d, const struct vi_id *member);
     /* A guest has left, but what it leaves behind isn't destroyed or set aside yet. Or one that is
@@ -286,6 +287,8 @@ unsigned host_arrivals(const struct daemon *d);
 /* Sectors for disks that aren't made yet; those of the guest `but`, if not NULL, don't count. */
 uint64_t host_disk_room_promised(const struct daemon *d, const struct vi_id *but);
 bool host_is_moving(const struct daemon *d, const struct vi_id *guest);
+/* The guests whose restore is about to end here, from *pos = 0 on; NULL is the end. */
+const struct hv_description *host_next_restored(const struct daemon *d, unsigned *pos);
 /* Is the guest being backed up? Then it stays here. NULL asks for any backup or restore that needs
  * this host. */
 bool host_in_backup(const struct daemon *d, const struct vi_id *guest);

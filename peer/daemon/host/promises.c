@@ -57,6 +57,11 @@ bool host_member_sleeps(const struct daemon *d, const struct vi_id *member)
     return d->host->hooks->sleeps(d, member);
 }
 
+const struct hv_description *host_next_restored(const struct daemon *d, unsigned *pos)
+{
+    return d->host->hooks->next_restored(d, pos);
+}
+
 bool host_in_backup(const struct daemon *d, const struct vi_id *guest)
 {
     return d->host->hooks->in_backup(d, guest);

@@ -36,6 +36,7 @@ struct dial {
     uint64_t bandwidth;
     enum stage stage;
     struct bulk *bulk;
+    vi_time silence;
     bool packs, resumes;
     struct pack_options pack;
     struct bulk *again; /* a new connection for `bulk` is being made */
@@ -242,9 +243,16 @@ static struct bulk *begun(struct dial *l, struct bulk *b, vi_time within)
         bulk_continues(b, l->bulk);
         return l->again = b;
     }
+    bulk_allow_silence(b, l->silence);
     if (l->packs)
         bulk_pack(b, &l->pack, l->resumes ? on_broken : NULL);
     return l->bulk = b;
+}
+
+void net_dial_allow_silence(struct dial *l, vi_time span)
+{
+    l->silence = span;
+    bulk_allow_silence(l->bulk, span);
 }
 
 void net_dial_pack(struct dial *l, const struct pack_options *o, bool resumes)

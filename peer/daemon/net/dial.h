@@ -20,6 +20,8 @@ struct dial *net_dial(struct daemon *d, const struct vi_id *peer, const void *pu
 /* Call this at once after net_dial(). The stream is packed if the peer knows how. If it `resumes`,
  * a connection that breaks is made again, by the same way. */
 void net_dial_pack(struct dial *l, const struct pack_options *o, bool resumes);
+/* Call this at once, too: see bulk_allow_silence(). */
+void net_dial_allow_silence(struct dial *l, vi_time span);
 /* Ends the stream; done is called later, with VI_ECANCELED. */
 void net_dial_cancel(struct dial *l);
 /* Bytes taken from the descriptor so far. */

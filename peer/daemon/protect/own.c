@@ -389,6 +389,14 @@ static void look_for_missing(struct daemon *d, const struct vi_id *guest)
         pg->ends = true;
 }
 
+bool protect_end_until_start(struct daemon *d, const struct vi_id *guest)
+{
+    struct protected_guest *pg = protected_find(d, guest);
+    if (pg)
+        pg->ends = true;
+    return !host_guest_protected(d, guest);
+}
+
 /* After a long absence all witnesses that this host knows may be gone. If the guest's Ethernet
  * shows it on another host with a later epoch, this host has lost it all the same. */
 static void look_elsewhere(struct daemon *d, const struct survive_entry *e)

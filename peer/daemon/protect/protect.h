@@ -31,6 +31,8 @@ bool protect_allows(void *d, const struct vi_id *handover, const struct vi_id *g
 void protect_guests_listed(struct daemon *d, const struct hv_guest *guests, unsigned n);
 /* Does the register list a standby copy of this disk, or is one being made? */
 bool protect_has_standby(struct daemon *d, const struct vi_id *disk);
+/* Ends the protection of a guest that is off, until it runs again. True: it has ended. */
+bool protect_end_until_start(struct daemon *d, const struct vi_id *guest);
 /* Answers CALL_RECIPE. Returns the answer's length or an error. */
 int protect_recipe_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 /* The same for CALL_HOME. */

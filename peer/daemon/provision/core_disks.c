@@ -66,6 +66,9 @@ uint64_t provision_spec_hash(const struct hv_description *d, const struct guest_
     c.target_kb = 4096;
     c.weight = 1;
     c.cap = 0;
+    /* A guest that was restored on a rebuilt site has the MACs of its former environment. */
+    for (unsigned i = 0; i < c.n_vifs; i++)
+        provision_mac(&c.vifs[0].environment, c.vifs[i].mac[5], c.vifs[i].mac);
     c.n_disks = 0;
     /* Its other options aren't part of a spec. */
     snprintf(c.options, sizeof c.options, "%s", strstr(d->options, GUEST_UEFI) ? GUEST_UEFI : "");

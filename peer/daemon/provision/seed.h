@@ -7,7 +7,7 @@
 #ifndef PEER_PROVISION_SEED_H
 #define PEER_PROVISION_SEED_H
 
-#include "peer/daemon/provision/fat.h"
+#include "peer/base/fat.h"
 #include "xen/hypervisor.h"
 
 #define SEED_KEYS         16384 /* bytes */

@@ -51,10 +51,23 @@ static void add_status(const struct daemon *d, struct roster_entry *e)
     struct guest_status s = guest_status(d->keeper, &e->id);
     vi_time ms = s.view.age / VI_MSEC;
 
-    snprintf(e->state, sizeof e->state, "%s", guest_state_as(&s, AS_LOCATE));
+    if (!e->state[0]) /* else it is being restored */
+        snprintf(e->state, sizeof e->state, "%s", guest_state_as(&s, AS_LOCATE));
     e->status = (uint8_t)s.state;
     e->reason = (uint8_t)s.reason;
     e->age_ms = ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
+}
+
+static void add_restored(struct daemon *d, const struct roster_question *q, struct roster_page *p)
+{
+    const struct hv_description *g;
+    for (unsigned pos = 0; (g = host_next_restored(d, &pos));) {
+        struct roster_entry e = {
+            .id = g->uuid, .env = g->vifs[0].environment, .state = ROSTER_RESTORING};
+        snprintf(e.name, sizeof e.name, "%s", g->name);
+        if (is_meant(q, g->name, &g->uuid))
+            roster_page_add(p, &q->after, &e);
+    }
 }
 
 /* The switch knows those that the guest has claimed in its environment. */
@@ -90,6 +103,7 @@ int remote_roster_answer(struct daemon *d, const uint8_t *body, size_t len, uint
     } else if (!p.unknown) {
         add_listed(d, &q, &p);
         add_kept(d, &q, &p);
+        add_restored(d, &q, &p);
     }
     for (unsigned i = 0; i < p.n && !q.disks; i++) {
         add_status(d, &p.entry[i]);

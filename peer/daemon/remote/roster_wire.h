@@ -10,6 +10,7 @@
 #define ROSTER_ADDRESSES 4
 #define ROSTER_IP_BYTES  16
 #define ROSTER_PAGE      16
+#define ROSTER_RESTORING "restoring" /* the state of a guest whose restore is about to end */
 
 struct roster_question {
     bool disks;

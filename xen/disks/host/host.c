@@ -287,6 +287,17 @@ static void wish_for(struct disk_info *d)
     home_wish_encode(&wish, d->wish);
 }
 
+static void describe_adopted(struct disk_info *d)
+{
+    struct disk_info at_home = *d;
+    struct disk_record *r = &at_home.record;
+
+    if (r->home.kind != HOME_NONE || !r->below[0] || !home_of_path(&r->home, r->below, false))
+        return;
+    wish_for(&at_home);
+    memcpy(d->adopted, at_home.wish, sizeof d->adopted);
+}
+
 /* The peer asks when a migration has brought all its disks. So no guest waits for their names. */
 static void list_work(struct disk_job *j)
 {
@@ -319,6 +330,7 @@ static void list_work(struct disk_job *j)
             d->capacity = d->replaced && !d->busy ? d->record.sectors
                                                   : disk_store_capacity(h->store, &d->record);
         d->since = disk_store_since(h->store, &d->record.id);
+        describe_adopted(d);
         for (unsigned k = 0; k < h->n_seen; k++)
             if (vi_id_equal(&h->seen[k].record.id, &d->record.id))
                 memcpy(d->device, h->seen[k].device, sizeof d->device);

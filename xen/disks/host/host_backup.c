@@ -11,15 +11,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "xen/disks/host/host_set.h"
 #include "xen/disks/kernel/zeros.h"
 
-#define ROOM_LEAST ((uint64_t)(1 << 30) / DISK_SECTOR)
-#define ROOM_PART  5 /* by default a snapshot has room for a fifth of its disk */
-#define LOOK_EVERY VI_SEC
+#define ROOM_LEAST  ((uint64_t)(1 << 30) / DISK_SECTOR)
+#define ROOM_PART   5  /* by default a snapshot has room for a fifth of its disk */
+#define MEMORY_PART 32 /* of this host's memory, for the snapshots of one backup */
+#define LOOK_EVERY  VI_SEC
 
 static bool fail_disk(struct disk_set_work *w, unsigned i, int err, const char *why)
 {
@@ -33,17 +35,29 @@ static uint64_t least(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-/* Unless the operator says how much, half of the host's room stays free. */
 static uint64_t room_for(const struct disk_set_work *w, unsigned i, uint64_t available)
 {
     uint64_t sectors = w->set.disk[i].sectors, room = w->set.room;
     if (!room) {
         room = sectors / ROOM_PART > ROOM_LEAST ? sectors / ROOM_PART : ROOM_LEAST;
-        room = least(room, available / 2 / w->set.n);
+        room = least(room, available / w->set.n);
     }
     return (least(room, sectors - 1) / SNAPSHOT_CHUNK + 1) * SNAPSHOT_CHUNK;
 }
 
+/* A host whose storage is full needs its backups most. Pages are taken only as the guest writes. */
+static bool make_room_in_memory(struct disk_saving *k, uint64_t sectors)
+{
+    k->memory = memfd_create("snapshot", MFD_CLOEXEC);
+    if (k->memory < 0 || ftruncate(k->memory, (off_t)(sectors * DISK_SECTOR)))
+        return false;
+
+    k->snapshot.room_sectors = sectors;
+    snprintf(k->snapshot.room, sizeof k->snapshot.room, "/proc/self/fd/%d", k->memory);
+    return true;
+}
+
+/* Unless the operator says how much, half of the host's room stays free. */
 static bool make_room(struct disk_set_work *w, unsigned i, uint64_t available)
 {
     struct disk_store *store = w->job->host->store;
@@ -51,18 +65,26 @@ static bool make_room(struct disk_set_work *w, unsigned i, uint64_t available)
     char name[VI_ID_TEXT], why[DISK_WHY];
     struct vi_id id;
 
+    uint64_t memory = (uint64_t)(sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE)) / DISK_SECTOR;
+    uint64_t in_memory = room_for(w, i, memory / MEMORY_PART);
+    s->room_sectors = room_for(w, i, available / 2);
+    if (in_memory > s->room_sectors && make_room_in_memory(&w->saving[i], in_memory))
+        return true;
+
     randombytes_buf(id.b, sizeof id.b);
-    s->room_sectors = room_for(w, i, available);
-    int err = disk_store_begin(store, &w->made[i], &id, vi_id_format(&id, name), s->room_sectors,
-                               why, sizeof why);
+    int err = disk_store_begin(store, &w->made[w->n_made], &id, vi_id_format(&id, name),
+                               s->room_sectors, why, sizeof why);
+    if (err && !w->set.room && w->saving[i].memory < 0 &&
+        make_room_in_memory(&w->saving[i], in_memory))
+        return true;
     if (err == VI_EFULL)
-        return fail_disk(w, i, err,
-                         "`disk-folder` has no room for its snapshot: try a smaller `--room`");
+        return fail_disk(
+            w, i, err,
+            "`disk-folder` has no room for its snapshot: try a smaller `--room`, or none");
     if (err)
         return fail_disk(w, i, err, why);
 
-    w->n_made++;
-    disk_store_bytes(store, &w->made[i], s->room);
+    disk_store_bytes(store, &w->made[w->n_made++], s->room);
     return true;
 }
 
@@ -209,6 +231,8 @@ static void end_snapshots(struct disk_set_work *w)
         }
         if (k->file >= 0)
             close(k->file);
+        if (k->memory >= 0)
+            close(k->memory);
     }
 
     pthread_mutex_lock(&h->store_lock);
@@ -393,7 +417,7 @@ int disk_backup(struct disks *s, const struct disk_set *set, int fd, hv_done *do
         disk_set_fail(w, VI_EAGAIN, "a disk of it is being copied: try again");
     for (unsigned i = 0; i < w->set.n; i++) {
         struct disk_saving *k = &w->saving[i];
-        k->file = k->snapshot.fd = k->snapshot.room_fd = -1;
+        k->file = k->memory = k->snapshot.fd = k->snapshot.room_fd = -1;
         k->mirrored = disk_way_of_standby(h, &set->disk[i].id, false) != NULL;
     }
     disk_job_submit(w->job, prepare, prepared);

@@ -9,7 +9,7 @@
 #include "xen/disks/kernel/written.h"
 
 #define LOOK_MS      1000
-#define SILENCE_MOST (10 * VI_MIN) /* a command that was stopped must not keep a guest for good */
+#define SILENCE_MOST (30 * VI_MIN) /* a command that was stopped must not keep a guest for good */
 
 /* ---- the list; only the loop's thread uses it */
 

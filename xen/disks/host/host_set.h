@@ -12,6 +12,7 @@ struct disk_saving {
     char name[DISK_NAME];
     unsigned sector_size;
     int file;        /* its raw file, whose holes need not be read; -1: it has none */
+    int memory;      /* the snapshot's room, if the folder is too full for it; else -1 */
     bool mirrored;   /* to a standby */
     bool begun;      /* the snapshot must be ended */
     bool own_device; /* the guest's device was made only for the backup */
@@ -24,7 +25,7 @@ struct disk_set_work {
     bool restores;
     int fd;
     uint8_t *data; /* BACKUP_DATA_MAX bytes, aligned for direct reads */
-    /* What disk_store_begin() has given: the new disks, or the snapshots' rooms. */
+    /* The drafts of a restore, or the snapshots' rooms. */
     struct disk_record made[BACKUP_DISKS_MAX];
     unsigned n_made;
 

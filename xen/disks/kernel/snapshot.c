@@ -112,7 +112,7 @@ static int make_frozen(struct snapshot *s, const char *real, char *why, size_t c
 
     snprintf(path, sizeof path, "/dev/dm-%u", minor(number));
     s->fd = disk_open_direct(path);
-    s->room_fd = open(s->room, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    s->room_fd = open(s->room, O_RDONLY | O_CLOEXEC);
     snprintf(why, cap, "its snapshot can't be opened");
     return s->fd < 0 || s->room_fd < 0 ? VI_EIO : 0;
 }

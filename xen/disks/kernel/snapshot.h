@@ -17,7 +17,7 @@ struct snapshot {
     /* From the caller. */
     char device[DISK_NAME]; /* the guest's */
     char below[DISK_PATH * 2];
-    char room[DISK_PATH * 2]; /* a file whose blocks are allocated */
+    char room[DISK_PATH * 2]; /* a file whose blocks are allocated, or one in memory */
     uint64_t sectors, room_sectors;
 
     int fd, room_fd; /* the caller sets them to -1 */

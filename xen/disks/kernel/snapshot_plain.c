@@ -15,7 +15,7 @@
 int snapshot_plain_open(struct snapshot *s, char *why, size_t cap)
 {
     s->fd = open(s->below, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    s->room_fd = s->fd < 0 ? -1 : open(s->room, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
+    s->room_fd = s->fd < 0 ? -1 : open(s->room, O_RDWR | O_CLOEXEC);
     if (s->room_fd >= 0)
         return 0;
     snprintf(why, cap, "its snapshot can't be opened: %s", strerror(errno));

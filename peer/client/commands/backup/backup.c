@@ -346,8 +346,9 @@ static int put_disks(struct saving *s, uint64_t room)
         setsockopt(s->line.fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience))
         return cli_fail("the stream can't be used: %s", strerror(errno));
 
-    const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", s->a->arg[0]), P_TEXT("stream", stream),
-                                           P_TEXT("to", own), P_NUMBER("room", room));
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("guest", s->a->arg[0]), P_TEXT("stream", stream), P_TEXT("to", own),
+                   P_NUMBER("room", room), P_TEXT("without", s->a->without));
     if ((err = order(s, p, &s->again)))
         return err;
     if (!has_same_disks(&s->m, &s->again))
@@ -373,7 +374,7 @@ static int put_end(struct saving *s)
 static int save(struct saving *s, uint64_t room)
 {
     const struct cli_param *p = CLI_PARAM("guest", s->a->arg[0]);
-    int err = order(s, p, &s->m);
+    int err = order(s, CLI_PARAMS(*p, P_TEXT("without", s->a->without)), &s->m);
 
     if (!err)
         err = open_archive(s);
@@ -452,7 +453,8 @@ static const struct cli_option options[] = {
     CLI_VALUE("room", 0, "SIZE", room,
               "Keep so much room in `disk-folder` for each disk, for what the guest overwrites "
               "meanwhile. The default is a fifth of the disk and at least 1G, if that leaves half "
-              "of the folder's room free."),
+              "of the folder's room free. Memory stands in for a folder that is full."),
+    CLI_VALUE("without", 0, "DISKS", without, "Leave out these disks, like `xvdb,xvdc`."),
     {0}};
 
 const struct cli_command cli_backup_commands[] = {

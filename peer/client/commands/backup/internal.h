@@ -1,5 +1,5 @@
 /* What `violin guest backup` and `restore` share. Their archive has a folder of the guest's name,
- * with these files in this order. */
+ * with these files. They are written in this order, and read in any. */
 #ifndef PEER_COMMANDS_BACKUP_INTERNAL_H
 #define PEER_COMMANDS_BACKUP_INTERNAL_H
 
@@ -38,6 +38,30 @@ struct output {
 int output_open(struct output *o, const char *path, bool replace);
 /* Ends it, and removes a file unless `status` is 0. Returns that, or a failure of its own. */
 int output_close(struct output *o, int status);
+
+/* input.c: the members of a backup. These return as those of output.c do. */
+struct input {
+    const char *path;
+    int fd;
+    struct archive *archive;
+    struct archive_entry *entry;
+    const char *member;  /* the name of `entry`, without its folder; NULL: the archive has ended */
+    bool knows_manifest; /* it was read in an earlier pass */
+};
+/* Reads the manifest, wherever it is. After any result, use input_close(). */
+int input_open(struct input *in, const char *path, char manifest[MANIFEST_MAX + 1]);
+/* Goes to the next of the other members. */
+int input_next(struct input *in);
+int input_text(struct input *in, char *out, size_t cap);
+/* Says that the backup isn't whole: because it lacks that member, or else as libarchive does. */
+int input_damaged(const struct input *in, const char *lacks);
+void input_close(struct input *in);
+
+/* restore_report.c */
+/* Prints the answer of `guest.restore.end`. */
+void restore_report(const msgpack_object *r, const struct manifest *m, bool reseeded);
+/* Prints the result of `--check` for an undamaged archive, and returns its status. */
+int restore_report_check(const struct args *a, const struct manifest *m, const bool *has_image);
 
 /* restore_image.c: makes the archive's present member an image of this host, unless it has it. */
 int restore_image(const struct cli_client *c, struct archive *from, const struct manifest_image *m,

@@ -1,108 +1,100 @@
-/* `violin guest restore`: reads the archive once, from its beginning to its end, and sends its
+/* `violin guest restore`: reads the archive, and sends its
  * disks to the agent that makes them. They come into being only if every checksum is right. */
-#include <errno.h>
-#include <fcntl.h>
 #include <jansson.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/client/commands/backup/internal.h"
+#include "peer/client/commands/backup/reseed.h"
 
 #define ALIVE_S 5 /* between signs of life while only zeros are read */
 
 struct restoring {
     struct cli_client *c, line;
     const struct args *a;
-    struct archive *archive;
-    struct archive_entry *entry;
-    const char *member; /* the name of `entry`, without its folder; "": the archive has ended */
+    struct input in;
 
-    char text[MANIFEST_MAX + 1], stream[VI_ID_TEXT], host_id[VI_ID_TEXT];
+    char text[MANIFEST_MAX + 1], end[MANIFEST_MAX + 1], file[HV_FILE_MAX + 1]; /* members */
     struct manifest m;
-    char sum[BACKUP_DISKS_MAX][CHECKSUM_TEXT];
-    double sent_at;
+    bool has_image[MANIFEST_IMAGES];
+    char sum[BACKUP_DISKS_MAX][CHECKSUM_TEXT]; /* "": the disk hasn't come yet */
+
+    char stream[VI_ID_TEXT], host_id[VI_ID_TEXT];
+    double offered_at, sent_at;
+    struct reseed copy; /* zero unless it becomes a new guest */
+    bool reseeded;
 };
-
-/* ---- the archive ---- */
-
-static int damaged(const struct restoring *s)
-{
-    const char *why = tar.error_string(s->archive);
-    return cli_fail("%s is no whole backup of a guest: %s", s->a->arg[0],
-                    why ? why : "a part of it is missing or damaged");
-}
-
-static int next_member(struct restoring *s)
-{
-    int result = tar.read_next_header(s->archive, &s->entry);
-    const char *path = result == ARCHIVE_OK ? tar.entry_pathname(s->entry) : NULL;
-    const char *slash = path ? strrchr(path, '/') : NULL;
-
-    s->member = slash ? slash + 1 : path ? path : "";
-    return path ? 0 : damaged(s);
-}
-
-/* Into s->text. */
-static int read_text(struct restoring *s, const char *name)
-{
-    la_ssize_t n = strcmp(s->member, name) ? -1 : tar.read_data(s->archive, s->text, MANIFEST_MAX);
-    if (n < 0 || n != tar.entry_size(s->entry))
-        return damaged(s);
-    s->text[n] = '\0';
-    return 0;
-}
-
-static int read_manifest(struct restoring *s, int fd)
-{
-    if (!(s->archive = tar.read_new()))
-        return cli_fail("out of memory");
-    (void)tar.read_support_format_tar(s->archive);
-    (void)tar.read_support_filter_gzip(s->archive);
-    (void)tar.read_support_filter_xz(s->archive);
-    (void)tar.read_support_filter_zstd(s->archive);
-
-    int err = tar.read_open_fd(s->archive, fd, BACKUP_DATA_MAX) ? damaged(s) : next_member(s);
-    if (!err)
-        err = read_text(s, MEMBER_MANIFEST);
-    if (err)
-        return err;
-
-    err = manifest_decode(&s->m, s->text, strlen(s->text));
-    if (err == VI_EVERSION)
-        return cli_fail("a later release has made %s: upgrade Violin", s->a->arg[0]);
-    return err ? damaged(s) : next_member(s);
-}
 
 /* ---- the host that gets the guest ---- */
 
 static int ask(struct restoring *s, const char *method, msgpack_object *r)
 {
+    const struct args *a = s->a;
     bool plans = !strcmp(method, "guest.restore");
 
     const struct cli_param *p =
-        CLI_PARAMS(P_TEXT("stream", s->stream), P_TEXT_IF(plans, "name", s->a->name),
-                   P_TEXT_IF(plans, "env", s->a->env));
+        CLI_PARAMS(P_TEXT("stream", s->stream), P_TEXT_IF(plans, "name", a->name),
+                   P_TEXT_IF(plans, "env", a->env), P_TEXT_IF(plans, "storage", a->storage),
+                   P_TEXT_IF(plans, "without", a->without), P_FLAG("replace", plans && a->replace));
     return cli_call(s->c, method, p, r);
+}
+
+/* Hosts of earlier releases refuse a file, and the guest does without it. */
+static int send_text(struct restoring *s, const char *text, bool is_file)
+{
+    msgpack_object r;
+    int err = 0;
+
+    while (*text && !err) {
+        char piece[MANIFEST_PIECE + 1];
+        text += snprintf(piece, sizeof piece, "%.*s", MANIFEST_PIECE, text);
+        err = (is_file ? cli_try : cli_call)(
+            s->c, "guest.restore.part",
+            CLI_PARAMS(P_TEXT("stream", s->stream), P_TEXT("text", piece), P_FLAG("file", is_file)),
+            &r);
+    }
+    return is_file ? 0 : err;
+}
+
+static void read_copy(struct reseed *copy, const msgpack_object *r)
+{
+    unsigned n = 0;
+
+    (void)cli_get_text(r, "uuid", copy->uuid, sizeof copy->uuid);
+    (void)cli_get_text(r, "name", copy->name, sizeof copy->name);
+    copy->dhcp = cli_is_true(r, "shares_network");
+    for (const msgpack_object *i = NULL; n < HV_VIFS_MAX && cli_each(cli_get(r, "interfaces"), &i);)
+        (void)cli_get_text(i, "mac", copy->mac[n++], sizeof copy->mac[0]);
 }
 
 static int offer(struct restoring *s)
 {
     msgpack_object r;
-    int err = 0;
 
     backup_new_stream(s->stream);
-    for (const char *rest = s->text; *rest && !err;) {
-        char piece[MANIFEST_PIECE + 1];
-        snprintf(piece, sizeof piece, "%.*s", MANIFEST_PIECE, rest);
-        rest += strlen(piece);
-        err = cli_call(s->c, "guest.restore.part",
-                       CLI_PARAMS(P_TEXT("stream", s->stream), P_TEXT("text", piece)), &r);
-    }
-    if (!err && !(err = ask(s, "guest.restore", &r)))
-        (void)cli_get_text(&r, "host_id", s->host_id, sizeof s->host_id);
-    return err;
+    int err = send_text(s, s->text, false);
+    if (err || (err = ask(s, "guest.restore", &r)))
+        return err;
+
+    s->offered_at = cli_seconds_now();
+    (void)cli_get_text(&r, "host_id", s->host_id, sizeof s->host_id);
+    if (cli_is_true(&r, "new"))
+        read_copy(&s->copy, &r);
+    return 0;
+}
+
+/* The host forgets an offer after a minute, and images may take longer. */
+static int need_stream(struct restoring *s)
+{
+    char own[VI_ID_TEXT];
+    if (s->a->check || s->line.fd >= 0)
+        return 0;
+
+    int err = cli_seconds_now() - s->offered_at > ALIVE_S ? offer(s) : 0;
+    return err ? err : backup_open_stream(s->c, &s->line, s->stream, s->host_id, own);
 }
 
 /* If the host has ended the stream, it knows why. */
@@ -122,35 +114,38 @@ static int send_record(struct restoring *s, struct backup_record record, const v
 
 /* ---- images ---- */
 
-static const struct manifest_image *image_of_member(const struct restoring *s)
+static bool is_needed(const struct restoring *s, const uint8_t hash[HV_HASH_SIZE])
 {
-    char name[MEMBER_NAME] = MEMBER_IMAGE;
-    for (unsigned i = 0; i < s->m.n_images; i++) {
-        sodium_bin2hex(name + strlen(MEMBER_IMAGE), CHECKSUM_TEXT, s->m.image[i].hash,
-                       HV_HASH_SIZE);
-        if (!strcmp(name, s->member))
-            return &s->m.image[i];
-    }
-    return NULL;
+    uint32_t unwanted = 0;
+
+    if (s->a->without)
+        (void)manifest_find_disks(&s->m, s->a->without, &unwanted);
+    for (unsigned i = 0; i < s->m.guest.n_disks; i++)
+        if (unwanted >> i & 1 && !memcmp(s->m.guest.disks[i].hash, hash, HV_HASH_SIZE))
+            return false;
+    return true;
 }
 
-static int take_images(struct restoring *s)
+/* Disks without a kernel are worth more than nothing, but less than the original. */
+static int fetch_image(struct restoring *s, unsigned i)
 {
     char hash[CHECKSUM_TEXT], path[PATH_MAX];
-    const struct manifest_image *image;
-    int err = strcmp(s->member, MEMBER_FILE) ? 0 : next_member(s);
 
-    while (!err && (image = image_of_member(s)))
-        if (!(err = restore_image(s->c, s->archive, image, s->a->check)))
-            err = next_member(s);
+    sodium_bin2hex(hash, sizeof hash, s->m.image[i].hash, HV_HASH_SIZE);
+    if (s->a->check || !is_needed(s, s->m.image[i].hash) ||
+        backup_fetch_image(s->c, s->a, hash, path))
+        return 0;
+    return cli_error(s->a->replace ? CLI_FAILED : CLI_OK,
+                     "%s: the guest can't start without the image %.8s: %s",
+                     s->a->replace ? "nothing is replaced" : "warning", hash, s->c->error);
+}
 
-    for (unsigned i = 0; !err && !s->a->check && i < s->m.n_images; i++) {
-        sodium_bin2hex(hash, sizeof hash, s->m.image[i].hash, HV_HASH_SIZE);
-        if (!backup_fetch_image(s->c, s->a, hash, path))
-            fprintf(stderr, "violin: warning: the guest can't start without the image %.8s: %s\n",
-                    hash, s->c->error);
-    }
-    return err;
+static int take_image(struct restoring *s, unsigned i)
+{
+    int err = restore_image(s->c, s->in.archive, &s->m.image[i], s->a->check);
+
+    s->has_image[i] = true;
+    return err ? err : fetch_image(s, i);
 }
 
 /* ---- disks ---- */
@@ -169,39 +164,58 @@ static int send_data(struct restoring *s, unsigned disk, uint64_t at, const uint
     return err;
 }
 
-static int take_disk(struct restoring *s, unsigned i)
+/* Its bytes go to `held`, or to the host if that is NULL. */
+static int read_disk(struct restoring *s, unsigned i, uint8_t *held)
 {
     const char *vdev = manifest_vdev(&s->m, i);
     uint64_t size = s->m.disks.disk[i].sectors * DISK_SECTOR, end = 0;
     struct cli_bar bar = cli_bar_new(s->a, vdev);
-    char name[MEMBER_NAME];
     struct checksum sum;
     const void *data;
     la_int64_t at;
     size_t len;
     int err = 0, result = ARCHIVE_OK;
 
-    snprintf(name, sizeof name, "%s" MEMBER_DISK, vdev);
-    if (strcmp(name, s->member) != 0 || tar.entry_size(s->entry) != (la_int64_t)size)
-        return damaged(s);
+    if (tar.entry_size(s->in.entry) != (la_int64_t)size)
+        return input_damaged(&s->in, NULL);
 
     checksum_begin(&sum);
-    while (!err && (result = tar.read_data_block(s->archive, &data, &len, &at)) == ARCHIVE_OK &&
+    while (!err && (result = tar.read_data_block(s->in.archive, &data, &len, &at)) == ARCHIVE_OK &&
            (uint64_t)at >= end && (uint64_t)at <= size && len <= size - (uint64_t)at) {
         end = (uint64_t)at + len;
         checksum_add(&sum, (uint64_t)at, data, len);
-        err = send_data(s, i, (uint64_t)at, data, len);
+        if (held && len)
+            memcpy(held + at, data, len);
+        else
+            err = send_data(s, i, (uint64_t)at, data, len);
         cli_bar_show(&bar, (double)end, (double)size);
     }
     checksum_end(&sum, s->sum[i]);
     cli_bar_end(&bar);
-    return err ? err : result == ARCHIVE_EOF ? next_member(s) : damaged(s);
+    return err || result == ARCHIVE_EOF ? err : input_damaged(&s->in, NULL);
+}
+
+static int take_disk(struct restoring *s, unsigned i)
+{
+    int err = s->sum[i][0] ? cli_fail("%s has %s twice", s->in.path, s->in.member) : need_stream(s);
+    if (err || !s->copy.mac[0][0] || s->m.disks.disk[i].sectors != FAT_SECTORS)
+        return err ? err : read_disk(s, i, NULL);
+
+    uint8_t *seed = calloc(1, FAT_BYTES);
+    if (!seed)
+        return cli_fail("out of memory");
+    if (!(err = read_disk(s, i, seed))) {
+        s->reseeded |= reseed(seed, &s->copy);
+        err = send_data(s, i, 0, seed, FAT_BYTES);
+    }
+    free(seed);
+    return err;
 }
 
 static int check_disks(struct restoring *s)
 {
-    int err = read_text(s, MEMBER_END);
-    json_t *end = err ? NULL : json_loads(s->text, 0, NULL);
+    json_t *end = json_loads(s->end, 0, NULL);
+    int err = end ? need_stream(s) : input_damaged(&s->in, "a valid " MEMBER_END);
 
     for (unsigned i = 0; !err && i < s->m.disks.n; i++) {
         const json_t *disk = json_array_get(json_object_get(end, "disks"), i);
@@ -209,7 +223,9 @@ static int check_disks(struct restoring *s)
         uint64_t size = (uint64_t)json_integer_value(json_object_get(disk, "sector_size"));
         uint64_t sectors = s->m.disks.disk[i].sectors;
 
-        if (!sum || strcmp(sum, s->sum[i]) != 0 || !disk_sector_size_ok(size, sectors))
+        if (!s->sum[i][0])
+            err = input_damaged(&s->in, manifest_vdev(&s->m, i));
+        else if (!sum || strcmp(sum, s->sum[i]) != 0 || !disk_sector_size_ok(size, sectors))
             err = cli_fail("%s is damaged: its disk %s isn't as it was backed up", s->a->arg[0],
                            manifest_vdev(&s->m, i));
         else
@@ -221,62 +237,85 @@ static int check_disks(struct restoring *s)
     return err;
 }
 
-static int take_disks(struct restoring *s)
+/* ---- the archive ---- */
+
+/* Files that somebody has added are passed over. */
+static int take_member(struct restoring *s)
+{
+    char name[MEMBER_NAME] = MEMBER_IMAGE;
+    const char *member = s->in.member;
+
+    for (unsigned i = 0; i < s->m.n_images; i++) {
+        sodium_bin2hex(name + strlen(MEMBER_IMAGE), CHECKSUM_TEXT, s->m.image[i].hash,
+                       HV_HASH_SIZE);
+        if (!strcmp(name, member))
+            return take_image(s, i);
+    }
+    for (unsigned i = 0; i < s->m.disks.n; i++) {
+        snprintf(name, sizeof name, "%s" MEMBER_DISK, manifest_vdev(&s->m, i));
+        if (!strcmp(name, member))
+            return take_disk(s, i);
+    }
+    if (!strcmp(member, MEMBER_FILE) && tar.entry_size(s->in.entry) <= HV_FILE_MAX)
+        return input_text(&s->in, s->file, sizeof s->file);
+    return strcmp(member, MEMBER_END) ? 0 : input_text(&s->in, s->end, sizeof s->end);
+}
+
+static int take_members(struct restoring *s)
 {
     int err = 0;
-    for (unsigned i = 0; !err && i < s->m.disks.n; i++)
-        err = take_disk(s, i);
-    return err ? err : check_disks(s);
+
+    while (!err && !(err = input_next(&s->in)) && s->in.member)
+        err = take_member(s);
+    if (!err)
+        err = check_disks(s);
+    for (unsigned i = 0; !err && i < s->m.n_images; i++)
+        err = s->has_image[i] ? 0 : fetch_image(s, i);
+    return err;
+}
+
+static int read_manifest(struct restoring *s)
+{
+    int err = input_open(&s->in, s->a->arg[0], s->text);
+    if (err)
+        return err;
+
+    err = manifest_decode(&s->m, s->text, strlen(s->text));
+    if (err == VI_EVERSION)
+        return cli_fail("a later release has made %s: upgrade Violin", s->a->arg[0]);
+    return err ? input_damaged(&s->in, "a valid " MEMBER_MANIFEST) : 0;
 }
 
 /* ---- the command ---- */
 
 static int only_check(struct restoring *s)
 {
-    int err = take_images(s);
-    if (!err)
-        err = take_disks(s);
-    if (!err && s->a->json) {
-        printf("{\"name\":");
-        cli_json_text(s->m.guest.name);
-        printf(",\"whole\":true}\n");
-    } else if (!err) {
-        printf("%s is a whole backup of %s\n", s->a->arg[0], s->m.guest.name);
-    }
-    return err;
+    int err = take_members(s);
+    return err ? err : restore_report_check(s->a, &s->m, s->has_image);
 }
 
-static void report(const struct restoring *s, const msgpack_object *r)
+static void go_to_original(struct restoring *s)
 {
-    if (s->a->json) {
-        cli_json(r, true);
-        return;
-    }
+    char uuid[VI_UUID_TEXT];
+    const msgpack_object *there = NULL;
+    const msgpack_object *r =
+        cli_peek(s->c, "locate", CLI_PARAM("guest", vi_uuid_format(&s->m.guest.uuid, uuid)));
 
-    const char *name = cli_text(r, "name");
-    printf("%s is restored on %s, and is off: `violin guest start %s` starts it\n", name,
-           cli_text(r, "host"), name);
-    if (cli_is_true(r, "new"))
-        printf("It has a UUID and MAC addresses of its own, but may take the IP addresses of %s.\n",
-               s->m.guest.name);
+    if (cli_each(cli_get(r, "found"), &there) && !cli_is_true(there, "here"))
+        (void)cli_get_text(there, "host_id", s->c->other, sizeof s->c->other);
 }
 
-/* The host forgets an offer after a minute, and images may take longer. */
 static int restore(struct restoring *s)
 {
-    char own[VI_ID_TEXT];
     msgpack_object r;
-    int err = offer(s);
-    double offered_at = cli_seconds_now();
 
+    if (s->a->replace && !s->c->other[0])
+        go_to_original(s);
+    int err = offer(s);
     if (!err)
-        err = take_images(s);
-    if (!err && cli_seconds_now() - offered_at > ALIVE_S)
-        err = offer(s);
+        err = take_members(s);
     if (!err)
-        err = backup_open_stream(s->c, &s->line, s->stream, s->host_id, own);
-    if (!err)
-        err = take_disks(s);
+        err = send_text(s, s->file, true);
     if (!err)
         err = ask(s, "guest.restore", &r);
     if (!err)
@@ -288,9 +327,14 @@ static int restore(struct restoring *s)
         s->c->silent = true;
         (void)ask(s, "guest.restore.end", &r);
     }
-    if (!err && !(err = ask(s, "guest.restore.end", &r)))
-        report(s, &r);
-    return err;
+    if (err || (err = ask(s, "guest.restore.end", &r)))
+        return err;
+
+    if (s->a->json)
+        cli_json(&r, true);
+    else
+        restore_report(&r, &s->m, s->reseeded);
+    return 0;
 }
 
 static int do_restore(struct cli_client *c, struct args *a)
@@ -306,40 +350,45 @@ static int do_restore(struct cli_client *c, struct args *a)
         return cli_usage("a backup isn't read from a terminal: name a file");
     if (!tar_load())
         return CLI_FAILED;
-    int fd = standard ? STDIN_FILENO : open(a->arg[0], O_RDONLY | O_CLOEXEC | O_NOCTTY);
-    if (fd < 0)
-        return cli_fail("%s: %s", a->arg[0], strerror(errno));
 
     if (a->n > 1)
         snprintf(c->other, sizeof c->other, "%s", a->arg[1]);
     cli_client_init(&s.line, NULL);
-    int err = read_manifest(&s, fd);
+    int err = read_manifest(&s);
     if (!err)
         err = (a->check ? only_check : restore)(&s);
-
-    if (s.archive)
-        tar.read_free(s.archive);
-    if (!standard)
-        close(fd);
+    input_close(&s.in);
     return err;
 }
 
 static const struct cli_option options[] = {
     CLI_VALUE("name", 'N', "NAME", name,
               "Make a new guest of this name, with a UUID and MAC addresses of its own."),
-    CLI_VALUE("env", 0, "NAME", env, "Put the guest into this environment instead of its own."),
-    CLI_FLAG("check", 0, check, "Only read FILE, and say whether it is whole. This needs no peer."),
+    CLI_VALUE("env", 0, "NAME", env,
+              "Put the guest into this environment instead of its own; a new guest with all of its "
+              "network cards. A list like `inside,outside` names one for each card."),
+    CLI_FLAG(
+        "replace", 0, replace,
+        "Replace the original, which must be off, on its host. Its disks stay as stale copies."),
+    CLI_VALUE("storage", 0, "PATH", storage,
+              "Put the disks into this directory or volume group of `disk-adopt`, or into "
+              "`disk-folder` if that is PATH."),
+    CLI_VALUE("without", 0, "DISKS", without,
+              "Take these shared or read-only disks from the guest, like `xvdb,xvdc`."),
+    CLI_FLAG("check", 0, check,
+             "Only read FILE, and say whether it has all that the guest needs to start. This needs "
+             "no peer."),
     {0}};
 
 const struct cli_command cli_restore_commands[] = {
     {.name = "guest restore",
      .args = "FILE [HOST]",
      .what = "Bring a guest back from a backup, on this host or on HOST.",
-     .text = "FILE is on this host, or `-` for standard input, and may be compressed with gzip, xz "
-             "or zstd. The guest is off afterwards. A restore that fails leaves no guest and no "
-             "disk.\n"
-             "It never comes back beside its original: all hosts must answer, and none may have "
-             "that, running or not. With `--name` it is another guest, which may exist beside it.",
+     .text = "FILE is on this host, or `-` for standard input, and may be compressed. The guest is "
+             "off afterwards. A restore deletes no copy of its disks, and one that fails leaves "
+             "the original as it was.\n"
+             "The guest never comes back beside its original. Either it replaces that, or all "
+             "hosts must answer that they don't have it. For a trial, use `--name` and `--env`.",
      .options = options,
      .fails = "the guest isn't restored",
      .ask = do_restore},

@@ -13,14 +13,23 @@
 #define PIECE        (64 << 10)
 #define HASH_IN_NAME 16 /* digits */
 
-static bool has_image(const struct cli_client *c, const char *name_or_hash)
+/* False: no host knows that image, or it has no such field. */
+static bool image_field(const struct cli_client *c, const char *image, const char *key,
+                        char out[PATH_MAX])
 {
     struct cli_client here;
 
     cli_client_init(&here, c->path);
-    bool has = cli_get(cli_peek(&here, "image.show", CLI_PARAM("image", name_or_hash)), "path");
+    bool has =
+        cli_get_text(cli_peek(&here, "image.show", CLI_PARAM("image", image)), key, out, PATH_MAX);
     cli_disconnect(&here);
     return has;
+}
+
+static bool is_anothers_name(const struct cli_client *c, const char *name, const char *hash)
+{
+    char its[PATH_MAX];
+    return image_field(c, name, "hash", its) && strcmp(its, hash) != 0;
 }
 
 /* fd is -1 if the bytes are only checked. */
@@ -70,7 +79,7 @@ int restore_image(const struct cli_client *c, struct archive *from, const struct
     char hash[CHECKSUM_TEXT], name[MANIFEST_NAME], path[PATH_MAX];
 
     sodium_bin2hex(hash, sizeof hash, m->hash, sizeof m->hash);
-    if (only_check || has_image(c, hash))
+    if (only_check || image_field(c, hash, "path", path))
         return copy_out(from, -1, m);
 
     snprintf(path, sizeof path, "%s/violin-XXXXXX", folder);
@@ -82,7 +91,7 @@ int restore_image(const struct cli_client *c, struct archive *from, const struct
     snprintf(name, sizeof name, "restored-%.*s", HASH_IN_NAME, hash);
     int err = copy_out(from, fd, m);
     if (!err)
-        err = add(c, fd, m->name[0] && !has_image(c, m->name) ? m->name : name);
+        err = add(c, fd, m->name[0] && !is_anothers_name(c, m->name, hash) ? m->name : name);
     close(fd);
     return err;
 }

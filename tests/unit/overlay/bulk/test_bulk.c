@@ -17,13 +17,17 @@ static struct mesh_addr there;
 
 static bool refuse;
 static uint64_t bandwidth;
+static vi_time silence; /* that the receiver allows */
 
 static int on_accept(void *arg, const struct vi_id *peer, const uint8_t *purpose, size_t len,
                      bulk_done **d, void **d_arg)
 {
     (void)arg;
     assert_is_ours(peer, purpose, len);
-    return refuse ? -1 : start_sink(d, d_arg);
+    int fd = refuse ? -1 : start_sink(d, d_arg);
+    if (silence)
+        bulk_server_allow_silence(server, *d_arg, silence);
+    return fd;
 }
 
 static int set_up(void **state)
@@ -33,6 +37,7 @@ static int set_up(void **state)
     server = listen_as(1, &there, on_accept);
     refuse = false;
     bandwidth = 0;
+    silence = 0;
     return 0;
 }
 
@@ -353,6 +358,34 @@ static void a_limit_comes_late(void **state)
     assert_int_equal(sink.done, source.total);
 }
 
+static void stay_silent(vi_time sender_allows)
+{
+    int pair[2];
+
+    assert_int_equal(bulk_pair(pair), 0);
+    bulk_allow_silence(send_to(there.port, 1, pair[1]), sender_allows);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    pthread_join(sink.thread, NULL);
+    close(pair[0]);
+}
+
+/* The other end would give up first if this one had the usual limit. */
+static void sender_has_its_own_silence(void **state)
+{
+    (void)state;
+    silence = BULK_SILENCE / 2;
+    stay_silent(50 * VI_MSEC);
+    assert_int_equal(out_end.err, VI_ETIMEDOUT);
+}
+
+static void receiver_has_its_own_silence(void **state)
+{
+    (void)state;
+    silence = 50 * VI_MSEC;
+    stay_silent(BULK_SILENCE / 2);
+    assert_int_equal(in_end.err, VI_ETIMEDOUT);
+}
+
 /* ---- a wire that is cut or bent ---- */
 
 enum bend { CUT, FLIP, OVERSIZED };
@@ -533,6 +566,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(little_is_kept, set_up, tear_down),
         cmocka_unit_test_setup_teardown(bandwidth_is_kept, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_limit_comes_later, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(sender_has_its_own_silence, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(receiver_has_its_own_silence, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_limit_comes_late, set_up, tear_down),
         cmocka_unit_test_setup_teardown(cut_midway, set_up, tear_down),
         cmocka_unit_test_setup_teardown(bent_midway, set_up, tear_down),

@@ -7,6 +7,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "tests/unit/xen/disks/agents_world.h"
 
 static struct vi_id id, by;
@@ -310,21 +311,46 @@ static int restore(int h, const char *path)
     return stream(h, path, true);
 }
 
+/* Replaces the disk by one that has only zeros and a word in its middle. */
+static int roll_back(int h, const char *storage)
+{
+    static const char word[] = "restore";
+    struct disk_info k = listed(h);
+    struct disk_set set = {.n = 1, .disk = {{id, "web", k.record.sectors}}, .replaces = true};
+    uint8_t records[2 * BACKUP_HEAD + sizeof word];
+    int pair[2];
+
+    strcpy(set.disk[0].wish, k.adopted[0] ? k.adopted : k.wish);
+    strcpy(set.storage, storage);
+    randombytes_buf(&set.disk[0].aside, VI_ID_SIZE);
+    backup_record_encode(records, &(struct backup_record){BACKUP_DATA, 0, sizeof word,
+                                                          k.record.sectors * DISK_SECTOR / 2});
+    memcpy(records + BACKUP_HEAD, word, sizeof word);
+    backup_record_encode(records + BACKUP_HEAD + sizeof word,
+                         &(struct backup_record){.kind = BACKUP_DONE});
+    must(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) ||
+             !file_write_all(pair[0], records, sizeof records),
+         "records", "");
+    close(pair[0]);
+    return OP(h, restore, &set, pair[1]) || start(h, "");
+}
+
 static int obey(const char *line)
 {
     static const struct {
         const char *name;
         int (*run)(int h, const char *word);
-    } verbs[] = {{"open", start_agent}, {"close", stop_agent},
-                 {"list", list},        {"xl", xl},
-                 {"start", start},      {"guest", guest_is},
-                 {"migrate", migrate},  {"protect", protect},
-                 {"step", take_step},   {"stay", stay},
-                 {"delay", set_delay},  {"adopt", adopt},
-                 {"disk", command},     {"place", place},
-                 {"force", force},      {"grow", grow},
-                 {"recall", recall},    {"backup", back_up},
-                 {"restore", restore},  {"properties", properties}};
+    } verbs[] = {{"open", start_agent},  {"close", stop_agent},
+                 {"list", list},         {"xl", xl},
+                 {"start", start},       {"guest", guest_is},
+                 {"migrate", migrate},   {"protect", protect},
+                 {"step", take_step},    {"stay", stay},
+                 {"delay", set_delay},   {"adopt", adopt},
+                 {"disk", command},      {"place", place},
+                 {"force", force},       {"grow", grow},
+                 {"recall", recall},     {"backup", back_up},
+                 {"restore", restore},   {"properties", properties},
+                 {"rollback", roll_back}};
     char verb[20] = "", word[DISK_PATH] = "";
     int h = 0;
 

@@ -5,6 +5,7 @@
  * where it goes. So the disks are of one instant if they have exactly the writes up to some number.
  */
 #include <glob.h>
+#include <sys/mount.h>
 
 #include "peer/base/file.h"
 #include "tests/unit/xen/disks/agents_world.h"
@@ -273,6 +274,21 @@ static void instants(void)
     said("the guest overwrites everything", end_backup(&c) && well && is_unharmed(), c.failure);
 }
 
+static void full_folder(void)
+{
+    struct command c;
+    int filler = open(folder, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
+
+    DO(filler < 0 || mount("", folder, "", MS_REMOUNT, "size=32m"));
+    for (off_t at = 0; !fallocate(filler, 0, at, BLOCK);)
+        at += BLOCK;
+    begin_backup(&c, &set);
+    bool well = goes_on(200);
+    said("the folder is full", end_backup(&c) && well && is_unharmed() && has_only(DISKS),
+         c.failure);
+    close(filler);
+}
+
 static void failures(void)
 {
     struct disk_set small = set;
@@ -409,6 +425,7 @@ int main(int argc, char **argv)
     writer.hurries = true;
     the_agent_is_killed();
     instants();
+    full_folder();
     failures();
     writer.hurries = false;
     protected_guest();

@@ -4,6 +4,7 @@
 
 #include "peer/base/rng.h"
 #include "peer/client/commands/backup/checksum.h"
+#include "peer/client/commands/backup/reseed.h"
 #include "peer/common/keeper/manifest.h"
 #include "tests/unit/unit.h"
 
@@ -39,9 +40,13 @@ static void make_manifest(unsigned n_disks)
         else
             vi_rng_id(&rng, &k->id);
     }
+    made.left_out = n_disks > 1 ? vi_rng_below(&rng, 1U << n_disks) : 0;
+    made.network[0] =
+        (struct manifest_network){"shop", "xenbr0", vi_rng_below(&rng, 10000), n_disks % 2};
     assert_true(manifest_list(&made));
     for (unsigned i = 0; i < made.disks.n; i++) {
         snprintf(made.disks.disk[i].name, DISK_NAME, "disk-%u", i);
+        strcpy(made.disks.disk[i].wish, i % 2 ? "thin 8 /dev/vg/web" : "");
         made.disks.disk[i].sectors = 1 + (uint64_t)vi_rng_below(&rng, UINT32_MAX);
     }
 }
@@ -56,6 +61,8 @@ static void test_manifests_come_back(void **unused)
         assert_int_equal(manifest_decode(&taken, text, (size_t)n), 0);
         assert_memory_equal(&taken.disks, &made.disks, sizeof made.disks);
         assert_memory_equal(taken.image, made.image, sizeof made.image);
+        assert_memory_equal(taken.network, made.network, sizeof made.network);
+        assert_int_equal(taken.left_out, made.left_out);
         assert_string_equal(taken.guest.cmdline, made.guest.cmdline);
         assert_int_equal(manifest_decode(&taken, text, vi_rng_below(&rng, (uint32_t)n - 1)),
                          VI_EPROTO);
@@ -138,11 +145,47 @@ static void test_checksums_ignore_only_holes(void **unused)
     }
 }
 
+static void test_options_follow_their_disks(void **unused)
+{
+    (void)unused;
+    make_manifest(11);
+    strcpy(made.guest.options, "disk0.a=1\ndisk1.b=1\n~disk10.c=1\nvif1.d=1\n");
+    hv_description_drop_disk(&made.guest, 1);
+    assert_string_equal(made.guest.options, "disk0.a=1\n~disk9.c=1\nvif1.d=1\n");
+    assert_string_equal(made.guest.disks[9].vdev, "xvdk");
+}
+
+static uint8_t disk[FAT_BYTES], before[FAT_BYTES];
+static struct fat_contents seed;
+
+static void test_only_seeds_are_rewritten(void **unused)
+{
+    const struct reseed copy = {.uuid = "other", .name = "a.b", .mac = {"00:16:3e:00:00:01"}};
+    const struct fat_file files[] = {
+        {"meta-data", "{}"}, {"user-data", text}, {"network-config", "{\"config\": [{}]}"}};
+    (void)unused;
+
+    for (unsigned i = 0; i < ROUNDS / 4; i++) {
+        memset(text, 'u', MANIFEST_MAX);
+        text[i < 3 ? i * 4096 : vi_rng_below(&rng, MANIFEST_MAX)] = '\0';
+        assert_true(fat_write(disk, "CIDATA", files, 3) && reseed(disk, &copy) &&
+                    fat_read(&seed, "CIDATA", disk));
+        assert_true(strstr(seed.file[0].text, "\"a-b\"") && strstr(seed.file[2].text, copy.mac[0]));
+        assert_string_equal(seed.file[1].text, text); /* it has no keys */
+
+        disk[vi_rng_below(&rng, 4096)] ^= 0x80;
+        memcpy(before, disk, FAT_BYTES);
+        assert_true(!reseed(disk, &copy) && !memcmp(before, disk, FAT_BYTES));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_manifests_come_back),
                                        cmocka_unit_test(test_manifests_are_refused),
                                        cmocka_unit_test(test_records_stay_inside_their_disk),
+                                       cmocka_unit_test(test_options_follow_their_disks),
+                                       cmocka_unit_test(test_only_seeds_are_rewritten),
                                        cmocka_unit_test(test_checksums_ignore_only_holes)};
     if (sodium_init() < 0)
         return 1;

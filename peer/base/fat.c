@@ -1,6 +1,6 @@
 /* See fat.h. Names and places are those of Microsoft's "FAT: General Overview of On-Disk Format".
  */
-#include "peer/daemon/provision/fat.h"
+#include "peer/base/fat.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -24,6 +24,9 @@
 
 enum { ATTR_VOLUME_ID = 0x08, ATTR_LONG_NAME = 0x0f, ATTR_ARCHIVE = 0x20 };
 enum { DIR_ATTR = 11, LDIR_CHKSUM = 13, DIR_WRT_DATE = 24, DIR_FST_CLUS = 26, DIR_FILE_SIZE = 28 };
+
+/* Of the letters in a long name's entry. */
+static const uint8_t places[LONG_LETTERS] = {1, 3, 5, 7, 9, 14, 16, 18, 20, 22, 24, 28, 30};
 
 struct volume {
     uint8_t *bytes;
@@ -102,7 +105,6 @@ static size_t long_entries(const char *name)
 /* Its end comes first. */
 static void write_long_name(struct volume *v, const char *name, uint8_t sum)
 {
-    static const uint8_t places[LONG_LETTERS] = {1, 3, 5, 7, 9, 14, 16, 18, 20, 22, 24, 28, 30};
     size_t len = strlen(name), parts = long_entries(name);
 
     for (size_t part = parts; part > 0; part--) {
@@ -160,4 +162,36 @@ bool fat_write(uint8_t out[FAT_BYTES], const char *label, const struct fat_file 
         if (!write_file(&v, &files[i], i))
             return false;
     return true;
+}
+
+static void read_long_name(const uint8_t *e, char *name, size_t cap)
+{
+    size_t at = (uint8_t)((e[0] & ~LAST_LONG) - 1) * (size_t)LONG_LETTERS;
+    for (size_t i = 0; i < LONG_LETTERS && at + i < cap - 1; i++)
+        name[at + i] = (char)e[places[i]];
+}
+
+bool fat_read(struct fat_contents *out, const char *label, const uint8_t in[FAT_BYTES])
+{
+    size_t at = DATA_AT;
+    char *text = out->texts;
+
+    memset(out, 0, sizeof *out);
+    for (const uint8_t *e = in + ROOT_AT; e < in + DATA_AT && out->n < FAT_FILES; e += ENTRY) {
+        const uint8_t *size = e + DIR_FILE_SIZE;
+        size_t len = (size_t)(size[0] | size[1] << 8 | size[2] << 16);
+
+        if (e[DIR_ATTR] == ATTR_LONG_NAME)
+            read_long_name(e, out->name[out->n], sizeof out->name[0]);
+        if (e[DIR_ATTR] != ATTR_ARCHIVE)
+            continue;
+        if (at + len > FAT_BYTES)
+            return false;
+
+        out->file[out->n] = (struct fat_file){out->name[out->n], memcpy(text, in + at, len)};
+        out->n++;
+        text += len + 1;
+        at += (len + CLUSTER - 1) / CLUSTER * CLUSTER;
+    }
+    return fat_write(out->again, label, out->file, out->n) && !memcmp(out->again, in, FAT_BYTES);
 }

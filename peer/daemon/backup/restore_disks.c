@@ -1,0 +1,162 @@
+/* Chooses the ids and names of a restored guest's disks, and what becomes of those that its backup
+ * lacks. */
+#include "peer/daemon/backup/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/text.h"
+#include "peer/daemon/guests/guests.h"
+
+#define NAME_KEPT 40 /* characters of a disk's name before a suffix */
+
+static const struct disk_info *true_copy(const struct daemon *d, const struct vi_id *id)
+{
+    const struct disk_info *k = host_disk(d, id);
+    return k && k->record.kind == DISK_TRUE ? k : NULL;
+}
+
+static bool is_anothers(const struct backup_job *j, const struct vi_id *id)
+{
+    const struct hv_guest *user = host_disk_guest(j->d, id);
+    const struct hv_description *g;
+
+    for (unsigned pos = 0; (g = guests_next_description(j->d, &pos));)
+        if (!vi_id_equal(&g->uuid, &j->m.guest.uuid) && backup_uses_disk(g, id))
+            return true;
+    return user && !vi_id_equal(&user->uuid, &j->m.guest.uuid);
+}
+
+/* Gives it the id of the disk that the original has in its place. */
+static bool follow_original(const struct backup_job *j, struct hv_disk *k)
+{
+    for (const struct hv_disk *o = j->original.disks; o < j->original.disks + j->original.n_disks;
+         o++)
+        if (o->kind == HV_DISK_MOVABLE && !strcmp(o->vdev, k->vdev) && !is_anothers(j, &o->id) &&
+            (vi_id_equal(&o->id, &k->id) || !backup_uses_disk(&j->m.guest, &o->id))) {
+            k->id = o->id;
+            return true;
+        }
+    return false;
+}
+
+/* ---- disks that aren't in the backup ---- */
+
+/* A new guest never writes to a disk of its original. */
+static bool may_keep(const struct backup_job *j, struct hv_disk *k)
+{
+    if (k->kind != HV_DISK_MOVABLE)
+        return k->readonly || !j->is_new;
+
+    (void)follow_original(j, k);
+    return !j->is_new && true_copy(j->d, &k->id) && !is_anothers(j, &k->id);
+}
+
+static void drop_absent(struct backup_job *j)
+{
+    struct manifest *m = &j->m;
+    uint32_t unwanted;
+
+    if (!manifest_find_disks(m, j->without, &unwanted))
+        restore_obstacle(j, VI_EINVAL, BACKUP_NO_SUCH_DISKS, j->without);
+    for (unsigned i = m->guest.n_disks; i-- > 0;) {
+        struct hv_disk *k = &m->guest.disks[i];
+        uint32_t bit = 1U << i;
+
+        if (unwanted & bit && k->kind == HV_DISK_MOVABLE && !manifest_omits(m, i)) {
+            restore_obstacle(
+                j, VI_EINVAL,
+                "the backup has the disk %s, and `--without` is for those that it lacks", k->vdev);
+        } else if (unwanted & bit || (manifest_omits(m, i) && !may_keep(j, k))) {
+            vi_text_item(j->dropped, sizeof j->dropped, ",", "%s", k->vdev);
+            hv_description_drop_disk(&m->guest, i);
+            m->left_out = (m->left_out & (bit - 1)) | (m->left_out >> (i + 1) << i);
+        }
+    }
+}
+
+/* ---- the others ---- */
+
+/* Only the ids of disks that Violin made with their guest mean something. Any other disk may still
+ * exist without its guest, and must not get a twin. */
+static void choose_id(struct backup_job *j, struct disk_of_set *of, struct hv_disk *k)
+{
+    const struct handover_disk one = {.id = k->id, .sectors = 1};
+    struct guest_disks made = provision_made_with(&j->m.guest, &one, 1);
+
+    if (!(j->m.guest.kept && guest_has_disks(&made) && !is_anothers(j, &k->id)) &&
+        !follow_original(j, k))
+        vi_rng_id(&j->d->rng, &k->id);
+    of->id = k->id;
+
+    vi_rng_id(&j->d->rng, &of->aside);
+    for (unsigned place = 0; place < GUEST_DISKS; place++)
+        if (made.sectors[place])
+            guest_disk_id(&j->ghost, place, &of->aside);
+}
+
+static void choose_name(const struct backup_job *j, struct disk_of_set *k, const char *vdev)
+{
+    char stem[DISK_NAME];
+
+    if (j->is_new)
+        snprintf(k->name, sizeof k->name, "%.*s-%s", NAME_KEPT, j->m.guest.name, vdev);
+
+    const struct disk_info *named = host_disk_named(j->d, k->name);
+    snprintf(stem, sizeof stem, "%s", disk_name_ok(k->name) ? k->name : "disk");
+    if (!disk_name_ok(k->name) || (named && !vi_id_equal(&named->record.id, &k->id)))
+        snprintf(k->name, sizeof k->name, "%.*s-%02x%02x%02x", NAME_KEPT, stem, k->id.b[0],
+                 k->id.b[1], k->id.b[2]);
+}
+
+/* If the original is here, restore_judge() speaks of that. */
+static void judge_copy(struct backup_job *j, const struct disk_info *copy)
+{
+    if (!copy || copy->record.kind == DISK_OLD)
+        return;
+    if (copy->record.kind != DISK_TRUE)
+        restore_obstacle(j, VI_EEXIST,
+                         "%s has %s copies of its disks, which may be newer: see `violin disk "
+                         "list`, or name another host",
+                         j->d->me.name, disk_kind_name(copy->record.kind));
+    else if (!j->m.disks.replaces && !backup_uses_disk(&j->original, &copy->record.id))
+        restore_obstacle(j, VI_EEXIST,
+                         "%s still has the guest's disks: `--replace` sets them aside",
+                         j->d->me.name);
+}
+
+/* Only the agent knows the space of other places than its folder. */
+static void judge_room(struct backup_job *j)
+{
+    const struct disk_set *set = &j->m.disks;
+    uint64_t room = host_disks(j->d)->room, promised = host_disk_room_promised(j->d, NULL),
+             needed = 0;
+
+    for (unsigned i = 0; i < set->n && !set->storage[0]; i++)
+        needed += *disk_demand_read(set->disk[i].wish, NULL) ? 0 : set->disk[i].sectors;
+    room = room > promised ? room - promised : 0;
+    if (needed > room)
+        restore_obstacle(j, VI_EFULL,
+                         "its disks need %llu MiB, and %s has room for %llu MiB: name another "
+                         "place with `--storage`",
+                         (unsigned long long)(needed * DISK_SECTOR >> 20), j->d->me.name,
+                         (unsigned long long)(room * DISK_SECTOR >> 20));
+}
+
+void restore_plan_disks(struct backup_job *j)
+{
+    struct manifest *m = &j->m;
+
+    vi_rng_id(&j->d->rng, &j->ghost);
+    drop_absent(j);
+    for (unsigned i = 0; i < m->disks.n; i++) {
+        struct disk_of_set *k = &m->disks.disk[i];
+
+        choose_id(j, k, &m->guest.disks[manifest_place(m, i)]);
+        choose_name(j, k, manifest_vdev(m, i));
+        judge_copy(j, host_disk(j->d, &k->id));
+        if (j->is_new && !m->disks.storage[0]) /* it doesn't fill the original's storage */
+            k->wish[disk_demand_read(k->wish, NULL) - k->wish] = '\0';
+    }
+    judge_room(j);
+}

@@ -1,0 +1,129 @@
+/* Chooses an environment for each network interface of a guest that is restored. */
+#include "peer/daemon/backup/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/text.h"
+
+#define USUAL_SHARES 100
+#define NEWS_MOST                                                                                  \
+    (4 * VI_SEC) /* until an environment that another host has just created is known */
+#define ADDRESS_WORD " violin.address="
+
+static const struct env *living(const struct env *e)
+{
+    return e && !e->removed ? e : NULL;
+}
+
+/* An environment that was created anew has the name, but another id. */
+static const struct env *own_env(const struct backup_job *j, unsigned card)
+{
+    const struct env *e = living(envs_by_id(j->d, &j->m.guest.vifs[card].environment));
+    const char *name = j->m.network[card].name;
+    return e || !name[0] ? e : living(envs_by_name(j->d, name));
+}
+
+static void miss(struct backup_job *j, unsigned card, const char *wanted)
+{
+    const struct manifest_network *n = &j->m.network[card];
+    const char *name = wanted[0] ? wanted : n->name;
+    char options[80] = "";
+
+    if (!wanted[0] && n->bridge[0])
+        vi_text_add(options, sizeof options, " --bridge %s", n->bridge);
+    if (!wanted[0] && n->shares && n->shares != USUAL_SHARES)
+        vi_text_add(options, sizeof options, " --shares %u", n->shares);
+    if (!wanted[0] && n->strict)
+        vi_text_add(options, sizeof options, " --strict");
+
+    if (name[0])
+        restore_obstacle(
+            j, VI_ENOTFOUND,
+            "there is no environment `%s`: use `violin env create %s%s`, or another with `--env`",
+            name, name, options);
+    else
+        restore_obstacle(j, VI_ENOTFOUND,
+                         "the backup doesn't name the environment of network card %u: give one for "
+                         "each card, like `--env inside,outside`",
+                         card + 1);
+}
+
+/* Splits `--env`; "" is a card's own environment. One name stands for the guest's own environment.
+ * But a new guest that leaves that takes all of its cards along. */
+static bool read_wanted(struct backup_job *j, char *list, const char *wanted[HV_VIFS_MAX])
+{
+    const struct hv_description *g = &j->m.guest;
+    unsigned cards = manifest_networks(&j->m), n = 0;
+
+    while (list && n < cards)
+        wanted[n++] = strsep(&list, ",");
+    if (list || (n != 1 && n != cards)) {
+        restore_obstacle(
+            j, VI_EINVAL,
+            "`--env %s` doesn't fit its %u network card(s): name one environment, or one for each",
+            j->env, g->n_vifs);
+        return false;
+    }
+
+    bool all = j->is_new && strcmp(wanted[0], j->m.environment) != 0;
+    for (; n < cards; n++)
+        wanted[n] =
+            all || vi_id_equal(&g->vifs[n].environment, &g->vifs[0].environment) ? wanted[0] : "";
+    return true;
+}
+
+static void drop_address(struct hv_description *g)
+{
+    char *word = strstr(g->cmdline, ADDRESS_WORD);
+    if (!word)
+        return;
+
+    const char *rest = word + 1 + strcspn(word + 1, " ");
+    memmove(word, rest, strlen(rest) + 1);
+}
+
+static void connect_cards(struct backup_job *j)
+{
+    struct manifest *m = &j->m;
+    struct hv_description *g = &m->guest;
+    const char *wanted[HV_VIFS_MAX];
+    char list[sizeof j->env];
+
+    if (!read_wanted(j, strcpy(list, j->env), wanted))
+        return;
+    for (unsigned i = 0; i < manifest_networks(m); i++) {
+        const struct env *own = own_env(j, i);
+        const struct env *e = wanted[i][0] ? living(envs_by_name(j->d, wanted[i])) : own;
+        bool outside = i > 0 && !wanted[i][0] && vi_id_is_zero(&g->vifs[i].environment);
+
+        j->shares_network |= j->is_new && e == own;
+        if (e) {
+            g->vifs[i].environment = e->def.id;
+            strcpy(m->network[i].name, e->def.name);
+        } else if (!outside) {
+            miss(j, i, wanted[i]);
+        }
+    }
+
+    /* Its number would be another guest's in an environment of another name. */
+    g->kept &= !strcmp(m->environment, m->network[0].name);
+    strcpy(m->environment, m->network[0].name);
+    if (j->shares_network)
+        drop_address(g);
+}
+
+bool restore_plan_networks(struct backup_job *j, bool has_peers)
+{
+    const struct manifest before = j->m;
+
+    connect_cards(j);
+    if (j->err != VI_ENOTFOUND || !has_peers || daemon_now() - j->used_at > NEWS_MOST)
+        return true;
+
+    j->m = before;
+    j->err = 0;
+    j->why[0] = '\0';
+    j->shares_network = false;
+    return false;
+}

@@ -1,0 +1,20 @@
+/* Disks that come from a backup. Each is written as a draft with a random id, so whatever the host
+ * has of that disk is untouched until all drafts are whole. A crash leaves nothing of a draft in
+ * the folder, and a partial old copy of one at a home. The rules of store.h hold. */
+#ifndef XEN_DISK_STORE_RESTORE_H
+#define XEN_DISK_STORE_RESTORE_H
+
+#include "xen/disks/disks.h"
+
+/* Makes the draft for the set's i-th disk. A new volume may have any bytes. */
+int disk_store_draft(struct disk_store *s, const struct disk_set *set, unsigned i,
+                     const struct home_entries *entries, struct disk_record *draft, char *why,
+                     size_t cap);
+/* Makes the drafts the set's true copies: all or none. */
+int disk_store_settle_drafts(struct disk_store *s, const struct disk_set *set,
+                             const struct home_entries *entries, const struct disk_record *drafts,
+                             char *why, size_t cap);
+/* Call it for each draft in the end, settled or not. */
+void disk_store_drop_draft(struct disk_store *s, const struct disk_record *draft);
+
+#endif
