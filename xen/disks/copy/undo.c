@@ -21,7 +21,8 @@ struct undo undo_open(const char *directory)
 
     if (!directory || statvfs(directory, &v))
         return (struct undo){.fd = -1};
-    return (struct undo){.fd = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600),
+    return (struct undo){.complete = true,
+                         .fd = open(directory, O_TMPFILE | O_RDWR | O_CLOEXEC, 0600),
                          .limit = MIN(LOG_MOST, (uint64_t)v.f_bavail * v.f_frsize / FREE_PART)};
 }
 
@@ -34,22 +35,25 @@ void undo_close(struct undo *u)
 
 void undo_save(struct undo *u, int disk, uint64_t at, uint32_t len, uint8_t *buffer)
 {
-    for (struct place p = {.at = at}; u->fd >= 0 && p.at < at + len; p.at += p.len) {
+    for (struct place p = {.at = at}; u->fd >= 0 && u->complete && p.at < at + len; p.at += p.len) {
         p.len = MIN(at + len - p.at, DISK_IO_MAX);
         if (u->length + p.len > u->limit || !file_read_all_at(disk, buffer, p.len, p.at) ||
             !file_write_all_at(u->fd, buffer, p.len, u->length) ||
             !file_write_all_at(u->fd, &p, sizeof p, u->length + p.len))
-            undo_close(u);
+            u->complete = false;
         u->length += p.len + sizeof p;
     }
 }
 
 bool undo_replay(struct undo *u, uint8_t *buffer, undo_write *write_back, void *arg)
 {
-    for (struct place p; u->fd >= 0 && u->length; u->length -= p.len + sizeof p)
+    if (u->fd < 0 || !u->complete)
+        return false;
+
+    for (struct place p; u->length; u->length -= p.len + sizeof p)
         if (!file_read_all_at(u->fd, &p, sizeof p, u->length - sizeof p) || p.len > DISK_IO_MAX ||
             !file_read_all_at(u->fd, buffer, p.len, u->length - sizeof p - p.len) ||
             !write_back(arg, p.at, (uint32_t)p.len))
             return false;
-    return u->fd >= 0;
+    return true;
 }

@@ -6,7 +6,8 @@
 #include "xen/disks/disk.h"
 
 struct undo {
-    int fd; /* -1: there is no log, or it lacks something */
+    int fd; /* -1: there is no log */
+    bool complete;
     uint64_t length, limit;
 };
 
