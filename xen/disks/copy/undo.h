@@ -1,5 +1,5 @@
 /* An undo log: what a migration overwrites in a stale copy, which may soon be the last one. The log
- * is a file without a name, so it ends with the agent. */
+ * is a file without a name, so it ends with the agent. It is encrypted, because the disk may be. */
 #ifndef XEN_DISK_UNDO_H
 #define XEN_DISK_UNDO_H
 
@@ -9,6 +9,7 @@ struct undo {
     int fd; /* -1: there is no log */
     bool complete;
     uint64_t length, limit;
+    uint8_t key[32];
 };
 
 typedef bool undo_write(void *arg, uint64_t at, uint32_t len);
