@@ -22,7 +22,7 @@ bool vi_items_next(struct vi_items *items);
 
 /* Appends whole values that are encoded already. */
 void vi_write_encoded(struct vi_writer *w, const void *bytes, size_t len);
-/* An error as programs get it: a map of `code`, `name` and `message`. */
+/* The error of an operation or a command: a map of `code`, `name` and `message`. */
 void vi_write_error(struct vi_writer *w, int code, const char *message);
 
 #endif

@@ -243,7 +243,12 @@ static void send_error(struct client *c, uint32_t id, int code, const char *text
     vi_write_array(&w, 4);
     vi_write_uint(&w, 1);
     vi_write_uint(&w, id);
-    vi_write_error(&w, code, text);
+    vi_open_map(&w);
+    vi_write_str(&w, "code");
+    vi_write_int(&w, code);
+    vi_write_str(&w, "message");
+    vi_write_str(&w, text);
+    vi_close(&w);
     vi_write_nil(&w);
     client_send(c, bytes, w.len);
 }
