@@ -135,6 +135,18 @@ def creation_is_cancelled():
 
 
 @in_own_lab
+def start_is_cancelled():
+    """a migrated guest that waits to start stays off"""
+    guest(h1, "web")
+    h1.violin("migrate", "web", h3.name)
+    h3.violin("guest", "stop", "web")
+    wait_for("it is no reboot", lambda: "reason" not in call(h3.socket, "guest.show", {"guest": "web"})["status"])
+    lab.guest(h3, "large", bridge=bridge, memory=1760, maxmem=1760, used=1700)
+    op = start(h3, "guest.start", guest="web")
+    assert h1.json("operation", "cancel", op)["progress"]["state"] == "off"
+
+
+@in_own_lab
 def early_return_has_an_id():
     """`drain` without `--wait` names its operation, and cancelling that ends the drain"""
     guest(slow, "archive", 128)

@@ -3,7 +3,8 @@
 
 #define START_MAX  (3 * VI_MIN)
 #define STOP_MAX   (3 * VI_MIN)
-#define GONE_MAX   VI_MIN       /* a boot loader runs before the new domain is there */
+#define GONE_MAX   VI_MIN /* a boot loader runs before the new domain is there */
+#define MIRROR_MAX (20 * VI_SEC)
 #define REMOVE_MAX (2 * VI_MIN) /* a protected guest's witnesses are told first */
 
 static void watch(struct operation *o, operation_step *then, const char *guest, vi_time bound)
@@ -147,10 +148,11 @@ static void remove_next_disk(struct operation *o)
     op_done(o);
 }
 
-/* The disk of a protected guest is mirrored for some seconds more. */
+/* The disk of a protected guest is mirrored for some seconds more. A host of release 0.3 says so
+ * with the code of a final refusal. */
 static void on_disk_removed(struct operation *o, const struct operation_answer *a)
 {
-    if (!op_shows(o, a))
+    if (!(a->err == VI_ESTATE && o->host[0] ? op_shows_within(o, a, MIRROR_MAX) : op_shows(o, a)))
         return;
     o->count++;
     remove_next_disk(o);

@@ -231,6 +231,19 @@ bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct m
     return false;
 }
 
+/* A migrated guest without a domain may be waiting to start. */
+static void end_start(struct daemon *d, struct rpc_call *call, struct meant *m)
+{
+    struct kept_guest *g = m->kept;
+
+    if (g->busy || keeper_fails_over(g))
+        rpc_error(call, VI_EAGAIN, "%s is just being started on %s", m->name, d->me.name);
+    else if (g->starting && keeper_off(d->keeper, g))
+        rpc_error(call, VI_EIO, "%s", store_error(d->store));
+    else
+        answer(d, call, m);
+}
+
 void guests_do_stop(struct daemon *d, struct rpc_call *call)
 {
     uint64_t force = 0;
@@ -241,7 +254,7 @@ void guests_do_stop(struct daemon *d, struct rpc_call *call)
     if (is_made(&m))
         want_of_made(d, call, &m, force ? WANT_KILL : WANT_STOP);
     else if (!m.listed)
-        answer(d, call, &m);
+        end_start(d, call, &m);
     else if (guests_may_be_asked(d, call, &m, "shutdown"))
         stop_listed(d, call, &m, force);
 }
