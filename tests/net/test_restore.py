@@ -16,6 +16,7 @@ MIB = 1 << 20
 FILE = 'name = "wall"\n' + "# größer\n" * 200
 lab = Lab(hosts=2, cpus=8, settings={"settle-time": 0})
 h1, h2 = lab.hosts
+h1.program = h2.program = os.path.abspath(lab.program)  # commands run in the lab's directory
 SRV, OTHER, SMALL = (f"{lab.dir}/{name}" for name in ("srv", "other", "small"))
 
 
@@ -218,6 +219,17 @@ def the_site_is_lost():
     migrate("web-2", h1)
 
 
+@test
+def replaced_twice():
+    """each time the restored disk gets the guest's own path, and the former one another"""
+    order("guest stop wall")
+    for mark in b"first", b"second":
+        write("srv/wall.img", mark, "r+b")
+        restore("wall.tar --without xvdb --replace")
+        assert read("srv/wall.img").startswith(read("debian.raw"))
+        assert [read(path).startswith(mark) for path in glob.glob(f"{SRV}/*.copy")].count(True) == 1
+
+
 def database():
     """db-1 runs on host2, and has left stale copies on host1 that are newer than its backup"""
     if not h1.proc:
@@ -303,6 +315,17 @@ def stale_copies_stay():
     assert "no whole" in fails("guest restore db-cut.tar") and files(h1) == before
     former = restore("db-1.tar")["former_disks"]
     assert words(h1) == [b"saved"] * 2 and words(h1, former) == [b"newer"] * 2
+
+
+@test
+def a_detached_disk_stays():
+    """although a restore sets it aside, and its environment is removed"""
+    write(file_of(h1, "db-1-xvdb"), b"apart", "r+b")
+    order("disk detach db-1-xvdb")
+    system, detached = restore("db-1.tar --replace")["former_disks"]
+    order("env remove db --force")
+    wait_for("its other copies have gone", lambda: system not in disks(h1))
+    assert words(h1, [detached]) == [b"apart"]
 
 
 if __name__ == "__main__":

@@ -21,6 +21,8 @@ enum run_verdict may_run_here(const struct run_facts *f)
 
     if (f->migrating)
         return RUN_MIGRATING;
+    if (f->restoring)
+        return RUN_RESTORING;
     if (!f->owned)
         return RUN_NOT_OWNED;
     if (f->host_shuts_down)
@@ -47,6 +49,7 @@ static const struct {
     [RUN_NOT_OWNED] = {REASON_ELSEWHERE, "it belongs to another host"},
     [RUN_MIGRATING] = {REASON_UNDECIDED,
                        "its migration to another host isn't decided: see `violin handover list`"},
+    [RUN_RESTORING] = {REASON_DISK_IN_USE, "a restore is replacing its disks"},
     [RUN_HOST_SHUTS_DOWN] = {REASON_HOST_SHUTDOWN, "this host shuts down"},
     [RUN_HOST_IS_COPY] = {REASON_DUPLICATE,
                           "this host is a copy, and the guest belongs to the original"},

@@ -21,7 +21,8 @@ struct run_facts {
     bool leased;   /* it isn't protected, or its witnesses let this host run it */
     bool owned;    /* this host knows no other owner */
     bool migrating;
-    bool network; /* its environment has a bridge here */
+    bool restoring; /* a restore is about to replace its disks */
+    bool network;   /* its environment has a bridge here */
     bool host_shuts_down;
     bool host_is_copy;            /* another machine has this host's keys, and is the original */
     enum run_elsewhere elsewhere; /* has another host a guest like it? */
@@ -33,6 +34,7 @@ enum run_verdict {
     RUN_YES,
     RUN_NOT_OWNED,
     RUN_MIGRATING,
+    RUN_RESTORING,
     RUN_HOST_SHUTS_DOWN,
     RUN_HOST_IS_COPY,
     RUN_NO_NETWORK,

@@ -89,8 +89,13 @@ static void choose_id(struct backup_job *j, struct disk_of_set *of, struct hv_di
         vi_rng_id(&j->d->rng, &k->id);
     of->id = k->id;
 
+    /* A disk that was detached no longer goes with its environment. */
+    const struct disk_info *copy = host_disk(j->d, &k->id);
+    bool detached =
+        copy && copy->record.kind == DISK_TRUE && !backup_uses_disk(&j->original, &k->id);
+
     vi_rng_id(&j->d->rng, &of->aside);
-    for (unsigned place = 0; place < GUEST_DISKS; place++)
+    for (unsigned place = 0; !detached && place < GUEST_DISKS; place++)
         if (made.sectors[place])
             guest_disk_id(&j->ghost, place, &of->aside);
 }
@@ -115,10 +120,10 @@ static void judge_copy(struct backup_job *j, const struct disk_info *copy)
     if (!copy || copy->record.kind == DISK_OLD)
         return;
     if (copy->record.kind != DISK_TRUE)
-        restore_obstacle(j, VI_EEXIST,
-                         "%s has %s copies of its disks, which may be newer: see `violin disk "
-                         "list`, or name another host",
-                         j->d->me.name, disk_kind_name(copy->record.kind));
+        restore_obstacle(
+            j, VI_EEXIST,
+            "%s has %s copies of its disks, which may be newer: see `violin disk list`",
+            j->d->me.name, disk_kind_name(copy->record.kind));
     else if (!j->m.disks.replaces && !backup_uses_disk(&j->original, &copy->record.id))
         restore_obstacle(j, VI_EEXIST,
                          "%s still has the guest's disks: `--replace` sets them aside",

@@ -283,7 +283,7 @@ void restore_keep(struct backup_job *j)
     struct handover_disk disks[HV_DISKS_MAX];
     unsigned n = 0;
 
-    if (host_guest(d, &g->uuid) || (there && (!j->m.disks.replaces || there->starting))) {
+    if (host_guest(d, &g->uuid) || (there && (!j->m.disks.replaces || there->busy))) {
         restore_obstacle(j, VI_EEXIST, "%s was started on %s meanwhile, or has come there", g->name,
                          d->me.name);
         return;

@@ -39,6 +39,10 @@ static void facts(void *arg, const struct guest_record *g, struct run_facts *out
     out->network = e && e->open;
     out->host_shuts_down = d->guests->host_shuts_down;
     out->host_is_copy = net_is_copy(d);
+
+    const struct hv_description *restored;
+    for (unsigned pos = 0; (restored = host_next_restored(d, &pos));)
+        out->restoring |= vi_id_equal(&restored->uuid, &g->uuid);
 }
 
 static enum run_writers writers(void *arg, const struct guest_record *g, char *why, size_t cap)

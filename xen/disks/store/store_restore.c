@@ -192,7 +192,7 @@ static int set_aside(struct disk_store *s, const struct disk_of_set *k, char *wh
         return 0;
 
     struct disk_record r = *there;
-    r.id = k->aside;
+    r.id = r.by = k->aside; /* the name of its volume or file is made from `by` */
     r.worth = DISK_MAY_BE_LAST;
     name_with(&r, there->name, "old");
     return move(s, &k->id, r, why, cap);
@@ -288,9 +288,9 @@ int disk_store_settle_drafts(struct disk_store *s, const struct disk_set *set,
 
     for (unsigned i = 0; i < set->n && !err; i++)
         err = disk_store_demote(s, &set->disk[i].id, DISK_TRUE, why, cap);
-    disk_store_tidy(s);
     for (unsigned i = 0; i < set->n && !err; i++)
         err = set_aside(s, &set->disk[i], why, cap);
+    disk_store_tidy(s);
 
     while (settled < set->n && !err) {
         struct disk_record r = drafts[settled];

@@ -11,14 +11,15 @@ static struct run_facts facts_of(unsigned n)
                               .network = n & 16,
                               .host_shuts_down = n & 32,
                               .host_is_copy = n & 64,
-                              .elsewhere = n / 128};
+                              .restoring = n & 128,
+                              .elsewhere = n / 256};
 }
 
 static void test_every_combination(void **state)
 {
     unsigned starts = 0, asks = 0, takeovers = 0;
     (void)state;
-    for (unsigned n = 0; n < 3 * 128; n++) {
+    for (unsigned n = 0; n < 3 * 256; n++) {
         struct run_facts f = facts_of(n);
         enum run_verdict v = may_run_here(&f);
         assert_true((v == RUN_YES) == !run_verdict_text(v)[0]);
@@ -31,13 +32,14 @@ static void test_every_combination(void **state)
             continue;
 
         assert_true(f.owned && f.network && !f.migrating && !f.host_shuts_down && !f.host_is_copy);
+        assert_false(f.restoring);
         assert_int_equal(f.elsewhere, v == RUN_YES ? ELSEWHERE_NO : ELSEWHERE_UNKNOWN);
         starts += v == RUN_YES;
         asks += v == RUN_ASK_OTHERS;
     }
     assert_int_equal(starts, 1);
     assert_int_equal(asks, 1);
-    assert_int_equal(takeovers, 3 * 128 / 4);
+    assert_int_equal(takeovers, 3 * 256 / 4);
 }
 
 static void test_shared_disks(void **state)
@@ -47,7 +49,7 @@ static void test_shared_disks(void **state)
                                                  [WRITERS_SILENT] = RUN_HOST_SILENT,
                                                  [WRITERS_OTHER] = RUN_OTHER_WRITER};
     (void)state;
-    for (unsigned n = 0; n < 3 * 128; n++)
+    for (unsigned n = 0; n < 3 * 256; n++)
         for (unsigned k = 0; k < 2 * 4; k++) {
             struct run_facts f = facts_of(n);
             enum run_verdict without = may_run_here(&f), v;
