@@ -169,6 +169,16 @@ STAND_IN(bool, bulk_server_resumes, const struct bulk_server *s, const struct vi
     return false;
 }
 
+STAND_IN(void, bulk_allow_silence, struct bulk *b, vi_time span)
+{
+    (void)b, (void)span;
+}
+
+STAND_IN(void, bulk_server_allow_silence, struct bulk_server *s, const void *done_arg, vi_time span)
+{
+    (void)s, (void)done_arg, (void)span;
+}
+
 STAND_IN(void, bulk_open_within, struct bulk *b, vi_time span)
 {
     (void)b, (void)span;
