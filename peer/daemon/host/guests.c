@@ -17,6 +17,8 @@
 #define LIST_REST       10
 #define LIST_HANGS      (20 * VI_SEC)
 #define LIST_EVERY_MOST (12 * VI_SEC)
+/* While memory is awaited, each list asks for the next. That must not use up the agent's rate. */
+#define LIST_GAP (50 * VI_MSEC)
 
 const struct hv_guest *host_guest_named(const struct daemon *d, const char *name_or_uuid)
 {
@@ -222,7 +224,7 @@ void host_guests_turn(struct daemon *d, vi_time now)
         daemon_warn(d, WARN_HYPERVISOR,
                     "the agent doesn't answer: unless it builds a very large guest, use `systemctl "
                     "restart violin`");
-    if (d->host->next_list > now || d->host->listing)
+    if (host_guests_deadline(d) > now)
         return;
     d->host->next_list = now + LIST_EVERY;
     d->host->look = now;
@@ -235,7 +237,11 @@ void host_guests_turn(struct daemon *d, vi_time now)
 
 vi_time host_guests_deadline(const struct daemon *d)
 {
-    return d->host->listing ? VI_NEVER : d->host->next_list;
+    const struct host *h = d->host;
+
+    if (h->listing)
+        return VI_NEVER;
+    return !h->next_list && host_memory_comes(d) ? h->look + LIST_GAP : h->next_list;
 }
 
 bool host_pinned(const struct daemon *d, const char *name)
