@@ -86,6 +86,11 @@ def who_talk_come_together():
     """two guests on hosts of their own that send each other 2 MB a second come to be on one; a silent one stays where it is"""
     for h in lab.hosts:
         h.violin("mode", "observe")
+    wait_for("nothing migrates", lambda: not any(h.status()["handovers"]["active"] for h in lab.hosts))
+    for h in h3, h4:  # a crowded host would send y anywhere
+        for g in h.json("guests"):
+            h.sim(f"destroy {g['name']}")
+        wait_for("it is empty", lambda h=h: not h.json("guests"))
     out = os.path.join(lab.dir, "poured")
     lab.guest(h3, "x", "10.6.0.1", talk, memory=64, maxmem=64, used=20)
     lab.guest(h4, "y", "10.6.0.2", talk, memory=64, maxmem=64, used=20)
