@@ -48,7 +48,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_IMAGE_LACKS: return images_lacks(d, body, len, out);
     case CALL_DISK_LACKS: return handover_disk_lacks(d, body, len, out);
     case CALL_DISK_COPY: return disks_copy_answer(d, body, len, out);
-    case CALL_ENVMOVE: return envmove_answer_peer(d, body, len, out);
+    case CALL_ENVMOVE: return envmove_answer_peer(d, from, body, len, out);
     case CALL_QUOTA: return quotas_answer(d, body, len, out);
     case CALL_ENVMAKE: return provision_answer_peer(d, from, body, len, out);
     case CALL_TAKE_IN: return places_rules_ordered(d, from, body, len);

@@ -68,7 +68,7 @@ static void invite(const uint8_t authority_sk[64])
     vi_rng_seed(&rng, 7);
     if (cert_delegate(&inviter.delegation, "lab", inviter.ed_pk, wall, wall + 9000 * VI_HOUR,
                       CERT_ADMIT | CERT_ENV, authority_sk) ||
-        invites_make(invites, &rng, wall, 1000, VI_HOUR, false, "10.0.0.1:1", text, &expires, why,
+        invites_make(invites, &rng, wall, 1000, VI_HOUR, 0, "10.0.0.1:1", text, &expires, why,
                      sizeof why) ||
         token_decode(&token, text, NULL))
         abort();

@@ -35,6 +35,8 @@ struct args {
         const char *key, *text; /* of the other options that add up when they are repeated */
     } listed[CLI_ARGS_MAX];
     unsigned n_listed;
+    const char *owner, *max_disk;
+    bool no_env;
     const char *storage;
     bool replace;
 };

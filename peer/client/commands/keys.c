@@ -15,6 +15,7 @@ static const struct cli_field cert_fields[] = {
     {"renews_at", "  is renewed from", CLI_TIME},
     {"rights", "  rights", CLI_TEXT},
     {"trouble", "  last renewal failed", CLI_TEXT},
+    {"may_change_environments", "may change environments", CLI_YESNO},
     {"may_operate", "may change other hosts", CLI_YESNO},
     {"capabilities", "may act for the authority", CLI_TEXT},
     {"capabilities_until", "  until", CLI_TIME},
@@ -35,7 +36,8 @@ static int do_invite(struct cli_client *c, struct args *a)
         !cli_duration("`--ttl`", a->ttl, 366, &ttl))
         return CLI_USAGE;
     const struct cli_param *p =
-        CLI_PARAMS(P_NUMBER("uses", uses), P_NUMBER("ttl_s", ttl), P_FLAG("operate", a->operate));
+        CLI_PARAMS(P_NUMBER("uses", uses), P_NUMBER("ttl_s", ttl), P_FLAG("operate", a->operate),
+                   P_FLAG("no_env", a->no_env));
     err = cli_order(c, a, "invite", p, &r);
     if (err || a->json)
         return err;
@@ -96,8 +98,9 @@ static int do_delegate(struct cli_client *c, struct args *a)
     int err;
     if (!cli_duration("`--ttl`", a->ttl, 3660, &ttl))
         return CLI_USAGE;
-    const struct cli_param *p = CLI_PARAMS(
-        P_TEXT("host", a->arg[0]), P_TEXT("capabilities", a->arg[1]), P_NUMBER("ttl_s", ttl));
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("host", a->arg[0]), P_TEXT("capabilities", a->arg[1]),
+                   P_NUMBER("ttl_s", ttl), P_FLAG("no_env", a->no_env));
     err = cli_order(c, a, "delegate", p, NULL);
     if (err || a->json)
         return err;
@@ -105,6 +108,9 @@ static int do_delegate(struct cli_client *c, struct args *a)
         printf("%s may now act for the authority: %s\n", a->arg[0], a->arg[1]);
     else
         printf("%s may no longer act for the authority\n", a->arg[0]);
+    if (a->no_env || !strcmp(a->arg[1], "none"))
+        printf("%s may no longer change environments; the capability `env` allows it again\n",
+               a->arg[0]);
     return CLI_OK;
 }
 
@@ -151,6 +157,8 @@ static const struct cli_option invite_options[] = {
     CLI_FLAG("operate", 0, operate,
              "Hosts that join with it may change something on other hosts, as after `violin "
              "delegate HOST operate`."),
+    CLI_FLAG("no-env", 0, no_env,
+             "Hosts that join with it may not create, change or remove environments."),
     {0}};
 static const struct cli_option revoke_options[] = {
     CLI_VALUE("why", 'w', "TEXT", why, "The reason, for people; at most 120 bytes."),
@@ -160,6 +168,7 @@ static const struct cli_option delegate_options[] = {
     CLI_VALUE("ttl", 't', "TIME", ttl,
               "How long it holds, like 12h or 90d; the default is 365d, which alone renews itself "
               "while the authority's key is on a running host."),
+    CLI_FLAG("no-env", 0, no_env, "Withdraw the host's right to change environments."),
     {0}};
 static const struct cli_option rollover_options[] = {
     CLI_VALUE("overlap", 'o', "TIME", overlap,
@@ -213,10 +222,10 @@ const struct cli_command cli_keys_commands[] = {
              "admit\tInvite and admit hosts.\n"
              "renew\tRenew certificates.\n"
              "revoke\tRevoke keys.\n"
-             "env\tGive other hosts the right to make environments.\n"
+             "env\tChange environments, and give that right to the hosts that it admits.\n"
              "federate\tSpeak for the domain to other domains.\n"
              "operate\tChange something on other hosts. The five others together include it.\n"
-             "none\tTake all of these back.\n"
+             "none\tTake all of these back, and the right to change environments.\n"
              "The authority's key must be on this host. Afterwards it may be kept off line.",
      .options = delegate_options,
      .ask = do_delegate},

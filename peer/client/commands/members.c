@@ -14,25 +14,27 @@ static const struct cli_option options[] = {
                "alive suspect dead left asleep"),
     {0}};
 
-static const struct cli_field member_fields[] = {{"name", "NAME", CLI_TEXT},
-                                                 {"id", "ID", CLI_SHORT_ID | CLI_SPARE},
-                                                 {"state", "STATE", CLI_TEXT},
-                                                 {"address", "ADDRESS", CLI_TEXT},
-                                                 {"guests", "GUESTS", CLI_COUNT},
-                                                 {"cpu_demand_pct", "CPU", CLI_PERCENT},
-                                                 {"cpu_capacity_pct", "OF", CLI_PERCENT},
-                                                 {"memory_free_mib", "FREE", CLI_MIB},
-                                                 {"memory_total_mib", "OF", CLI_MIB},
-                                                 {"mode", "MODE", CLI_TEXT},
-                                                 {"placement", "PLACEMENT", CLI_TEXT | CLI_SPARE},
-                                                 {"summary_age_s", "AGE", CLI_SECONDS | CLI_SPARE},
-                                                 {"reason", "WHY", CLI_TEXT},
-                                                 {"capabilities", "MAY", CLI_TEXT | CLI_SPARE},
-                                                 {"ordered", "ORDERED", CLI_TEXT},
-                                                 {"saturated", "SATURATED", CLI_TEXT | CLI_SPARE},
-                                                 {"sleep.for_s", "ASLEEP", CLI_SECONDS},
-                                                 {"version", "VERSION", CLI_TEXT | CLI_SPARE},
-                                                 {NULL, NULL, CLI_TEXT}};
+static const struct cli_field member_fields[] = {
+    {"name", "NAME", CLI_TEXT},
+    {"id", "ID", CLI_SHORT_ID | CLI_SPARE},
+    {"state", "STATE", CLI_TEXT},
+    {"address", "ADDRESS", CLI_TEXT},
+    {"guests", "GUESTS", CLI_COUNT},
+    {"cpu_demand_pct", "CPU", CLI_PERCENT},
+    {"cpu_capacity_pct", "OF", CLI_PERCENT},
+    {"memory_free_mib", "FREE", CLI_MIB},
+    {"memory_total_mib", "OF", CLI_MIB},
+    {"mode", "MODE", CLI_TEXT},
+    {"placement", "PLACEMENT", CLI_TEXT | CLI_SPARE},
+    {"summary_age_s", "AGE", CLI_SECONDS | CLI_SPARE},
+    {"reason", "WHY", CLI_TEXT},
+    {"capabilities", "MAY", CLI_TEXT | CLI_SPARE},
+    {"may_change_environments", "ENV", CLI_YESNO | CLI_SPARE},
+    {"ordered", "ORDERED", CLI_TEXT},
+    {"saturated", "SATURATED", CLI_TEXT | CLI_SPARE},
+    {"sleep.for_s", "ASLEEP", CLI_SECONDS},
+    {"version", "VERSION", CLI_TEXT | CLI_SPARE},
+    {NULL, NULL, CLI_TEXT}};
 
 /* "accused by host1 (a member said so), heard from host1 itself" */
 static void print_beginning(const msgpack_object *b)

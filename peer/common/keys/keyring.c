@@ -70,6 +70,17 @@ uint32_t keyring_caps(const struct keyring *k, const uint8_t ed[CERT_KEY], vi_ti
     return d->d.caps & CERT_CAPS_KNOWN;
 }
 
+bool keyring_env_withdrawn(const struct keyring *k, const uint8_t ed[CERT_KEY])
+{
+    const struct delegation *d = find_delegation(k, ed);
+    return d && d->d.caps & DELEGATION_NO_ENV;
+}
+
+bool keyring_may_change_envs(const struct keyring *k, const struct cert *c)
+{
+    return c->caps & CERT_ENV && !keyring_env_withdrawn(k, c->ed);
+}
+
 const struct cert_delegation *keyring_mine(const struct keyring *k, uint32_t cap, vi_time wall,
                                            struct vi_id *authority)
 {
@@ -406,8 +417,12 @@ int keyring_renew(const struct keyring *k, const uint8_t *secret, const struct c
     int err = judge_old(k, old, wall, why, cap);
     if (err)
         return err;
+
+    /* A host that was invited without `env` gets it by a delegation. */
+    struct cert wider = *old;
+    wider.caps |= keyring_caps(k, old->ed, wall) & CERT_ENV;
     if (secret) {
-        *out = *old;
+        *out = wider;
         out->not_before = wall;
         out->not_after = wall + life;
         return cert_issue(out, secret);
@@ -415,6 +430,8 @@ int keyring_renew(const struct keyring *k, const uint8_t *secret, const struct c
     mine = keyring_mine(k, CERT_RENEW, wall, &authority);
     if (!mine)
         return vi_fail(VI_EAUTH, why, cap, "this host may not renew certificates");
+    if (mine->caps & CERT_ADMIT && mine->caps & CERT_ENV)
+        old = &wider;
     memset(out, 0, sizeof *out);
     out->not_before = wall;
     out->not_after = wall + life;

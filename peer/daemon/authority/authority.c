@@ -171,8 +171,20 @@ static void own_delegation(struct daemon *d, const struct delegation *e)
         daemon_warn(d, WARN_STORE, "%s", why);
     d->me.delegation = e->d;
     d->me.has_delegation = true;
+    if (e->d.caps & ~d->me.cert.caps & CERT_ENV)
+        d->authority->rest_until = 0;
     daemon_tell(d, EVENT_OF_KEYS, d->me.name, "this host may now act for the authority: %s",
                 caps_format(e->d.caps, caps));
+}
+
+/* What the host signed a moment before it lost a right may have reached only some members. These
+ * sign it again, so that all agree. A member that hears of the loss late must not: it may have
+ * accepted later changes. */
+static void plan_to_sign_again(struct daemon *d, const struct cert_delegation *e)
+{
+    if ((e->caps & DELEGATION_NO_ENV || !caps_operate(e->caps)) &&
+        llabs(vi_clock_wall() - e->not_before) < VI_MIN)
+        d->authority->sign_again_at = daemon_now() + 10 * VI_SEC;
 }
 
 /* Acts on a new statement. */
@@ -193,6 +205,7 @@ static void changed(struct daemon *d, unsigned kind, const uint8_t *bytes, size_
                     r.why[0] ? ": " : "", r.why);
     } else if (kind == KEY_RECORD_DELEGATION && !delegation_decode(&e, bytes, len)) {
         own_delegation(d, &e);
+        plan_to_sign_again(d, &e.d);
     } else if (kind == KEY_RECORD_ROLLOVER && !rollover_decode(&o, bytes, len)) {
         daemon_tell(d, EVENT_OF_KEYS, d->me.cert.domain,
                     o.retired ? "an authority of %s is retired" : "%s has a new authority",
@@ -395,6 +408,10 @@ void authority_turn(struct daemon *d, vi_time now)
         k->rechecks--;
         k->recheck_at = now + 5 * VI_SEC;
     }
+    if (k->sign_again_at && now >= k->sign_again_at) {
+        k->sign_again_at = 0;
+        k->hooks->sign_again(d, false);
+    }
     if (now >= k->next_authority) {
         k->next_authority = now + 10 * VI_SEC;
         authority_issue_turn(d);
@@ -419,6 +436,7 @@ void authority_write_member(struct daemon *d, struct vi_writer *w, const struct 
     if (caps)
         put_text(w, "capabilities", caps_format(caps, text));
     if (c) {
+        put_bool(w, "may_change_environments", keyring_may_change_envs(d->keyring, c));
         put_text(w, "issued_by", authority_issuer(d, c->delegated, &c->by));
         put_number(w, "cert_until", (double)c->not_after / 1e6);
     }

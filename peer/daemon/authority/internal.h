@@ -37,6 +37,7 @@ struct authority {
     vi_time next_authority; /* the next authority_issue_turn() */
     vi_time recheck_at;     /* when to judge all members' certificates again */
     unsigned rechecks;      /* how many more times to do that */
+    vi_time sign_again_at;  /* after a host may have lost a right; 0: not planned */
 
     /* The renewal of this host's certificate. */
     bool asking, forced; /* forced: by `violin cert renew` */

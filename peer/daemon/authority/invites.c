@@ -17,7 +17,7 @@ struct invite {
     uint8_t secret[32];
     unsigned uses;
     vi_time expires; /* wall */
-    bool operates;
+    bool operates, no_env;
 };
 
 /* A certificate that was issued lately. */
@@ -43,7 +43,7 @@ static const struct codec invite_codec = CODEC(invite, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(invite, secret),
     F_UINT(invite, uses, INVITE_USES_MAX),
     F_ANY(invite, expires),
-    F_OPTIONAL(F_BOOL(invite, operates))));
+    F_OPTIONAL(F_BOOL(invite, operates), F_OPTIONAL(F_BOOL(invite, no_env)))));
 /* clang-format on */
 
 static int save(struct invites *v, const struct invite *i)
@@ -121,7 +121,7 @@ static struct invite *place(struct invites *v, vi_time wall)
 }
 
 int invites_make(struct invites *v, struct vi_rng *rng, vi_time wall, unsigned uses, vi_time ttl,
-                 bool operates, const char *address, char token[TOKEN_TEXT], vi_time *expires,
+                 unsigned rights, const char *address, char token[TOKEN_TEXT], vi_time *expires,
                  char *why, size_t cap)
 {
     struct token t = {.seeds = 1};
@@ -145,7 +145,8 @@ int invites_make(struct invites *v, struct vi_rng *rng, vi_time wall, unsigned u
     vi_rng_id(rng, &i->id);
     vi_rng_bytes(rng, i->secret, sizeof i->secret);
     i->uses = uses;
-    i->operates = operates;
+    i->operates = rights & INVITE_OPERATE;
+    i->no_env = rights & INVITE_NO_ENV;
     i->expires = wall + ttl;
     if (save(v, i))
         return vi_fail(VI_EIO, why, cap, "%s", store_error(v->store));
@@ -200,7 +201,8 @@ static void refuse(struct join_answer *a, int err, const char *why)
     snprintf(a->why, sizeof a->why, "%s", why);
 }
 
-static int issue(struct invites *v, vi_time wall, const struct join_request *r, struct cert *c)
+static int issue(struct invites *v, vi_time wall, const struct invite *i,
+                 const struct join_request *r, struct cert *c)
 {
     memset(c, 0, sizeof *c);
     memcpy(c->domain, v->me->cert.domain, sizeof c->domain);
@@ -210,7 +212,7 @@ static int issue(struct invites *v, vi_time wall, const struct join_request *r, 
     cert_authority_id(&c->authority, v->me->authority);
     c->not_before = wall;
     c->not_after = wall + v->life;
-    c->caps = CERT_ENV;
+    c->caps = i->no_env ? 0 : CERT_ENV;
     return cert_issue_as_delegate(c, &v->me->delegation, v->me->ed_sk);
 }
 
@@ -240,7 +242,7 @@ static void admit(struct invites *v, vi_time wall, struct invite *i, const struc
         refuse(a, VI_EIO, "the host that invited can't write to its disk");
         return;
     }
-    if (issue(v, wall, r, &a->cert)) {
+    if (issue(v, wall, i, r, &a->cert)) {
         refuse(a, VI_EREFUSED, "the host that invited has no right to admit others any more");
         return;
     }

@@ -14,6 +14,9 @@
 #define INVITE_USES_MAX 1000
 #define ADMITTED_KEPT   64 /* latest certificates, for hosts that ask again */
 
+/* How the rights of an invited host differ from the usual ones. */
+enum { INVITE_OPERATE = 1, INVITE_NO_ENV = 2 };
+
 struct invites;
 
 /* Reads the open invitations from the store. store and me stay the caller's, and must outlive the
@@ -27,14 +30,14 @@ void invites_rules(struct invites *v, vi_time life,
                                    char *why, size_t cap),
                    void *arg);
 
-/* Is called, with the arg of invites_rules(), for a host whose invitation says `operates`. */
+/* Is called, with the arg of invites_rules(), for a host whose invitation has INVITE_OPERATE. */
 void invites_on_operator(struct invites *v, void (*admitted)(void *arg, const struct cert *c));
 
 /* Makes an invitation and writes it to the store. token is the text for `violin join`; address is
  * where the new host reaches this one. Returns 0, or VI_EAUTH (this host may not admit others),
  * VI_EFULL or VI_EIO with a sentence in why, or VI_EINVAL. */
 int invites_make(struct invites *v, struct vi_rng *rng, vi_time wall, unsigned uses, vi_time ttl,
-                 bool operates, const char *address, char token[TOKEN_TEXT], vi_time *expires,
+                 unsigned rights, const char *address, char token[TOKEN_TEXT], vi_time *expires,
                  char *why, size_t cap);
 
 /* The secret of a token, as mesh_config.lookup_psk; arg is the struct invites. */

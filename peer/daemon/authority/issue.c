@@ -235,11 +235,17 @@ int authority_delegate(struct daemon *d, const char *who, uint32_t caps, vi_time
     if (!authority_authority(d, secret))
         return vi_fail(VI_EAUTH, why, cap, "%s", no_authority);
     err = find_member(d, who, &w, why, cap);
-    if (caps && ttl == DELEGATION_YEAR)
+    if (!caps || (!(caps & (CERT_ENV | CERT_OPERATE)) && keyring_env_withdrawn(d->keyring, w.ed)))
+        caps |= DELEGATION_NO_ENV;
+    if (!(caps & CERT_CAPS_KNOWN))
+        ttl = DELEGATION_LIFE;
+    if (ttl == DELEGATION_YEAR)
         caps |= DELEGATION_RENEWS;
+
     if (!err)
-        err = say_delegation(d, w.ed, caps, vi_clock_wall(),
-                             vi_clock_wall() + (caps ? ttl : DELEGATION_LIFE), secret);
+        err = say_delegation(d, w.ed, caps, vi_clock_wall(), vi_clock_wall() + ttl, secret);
+    if (!err)
+        d->authority->hooks->sign_again(d, false);
     if (err && !why[0])
         snprintf(why, cap, "the delegation can't be published: %s%s", vi_strerror(err),
                  err == VI_EAUTH ? " (at most 256 hosts may hold one)" : "");

@@ -345,14 +345,21 @@ static void warn_of_delegation(struct daemon *d)
         daemon_warn(d, WARN_CERT, NULL);
 }
 
+static bool wants_renewal(const struct daemon *d)
+{
+    vi_time wall = vi_clock_wall();
+    return wall >= authority_renew_at(d) ||
+           (!(d->me.cert.caps & CERT_ENV) && keyring_mine(d->keyring, CERT_ENV, wall, NULL));
+}
+
 void authority_renew_turn(struct daemon *d, vi_time now)
 {
     struct authority *k = d->authority;
     bool due;
     if (out_of_time(d))
         take_from_file(d);
-    due = (vi_clock_wall() >= authority_renew_at(d) && now >= k->rest_until) || out_of_time(d) ||
-          going_over(d, now) || keyring_refuses(&k->ring, &d->me.id, &d->me.cert);
+    due = (wants_renewal(d) && now >= k->rest_until) || out_of_time(d) || going_over(d, now) ||
+          keyring_refuses(&k->ring, &d->me.id, &d->me.cert);
     if (!due) /* the clock may have been wrong, and is right again */
         warn_of_delegation(d);
     if (k->asking || !due || now < k->retry_at || keyring_revoked(d->keyring, &d->me.id))

@@ -68,7 +68,9 @@ void authority_do_cert(struct daemon *d, struct rpc_call *call)
     put_number(w, "not_before", (double)c->not_before / 1e6);
     put_number(w, "not_after", (double)c->not_after / 1e6);
     put_number(w, "renews_at", (double)authority_renew_at(d) / 1e6);
-    put_text(w, "rights", caps_format(c->caps, text));
+    bool env = keyring_may_change_envs(d->keyring, c);
+    put_text(w, "rights", caps_format(env ? c->caps : c->caps & ~(uint32_t)CERT_ENV, text));
+    put_bool(w, "may_change_environments", env);
     put_bool(w, "may_operate", caps_operate(caps));
     put_bool(w, "authority_here", here);
     if (caps) {
@@ -132,12 +134,13 @@ void authority_do_revocations(struct daemon *d, struct rpc_call *call)
 void authority_do_delegate(struct daemon *d, struct rpc_call *call)
 {
     char who[128], text[64], why[400] = "";
-    uint64_t ttl = 365 * 86400;
+    uint64_t ttl = 365 * 86400, no_env = 0;
     struct vi_id peer;
     uint32_t caps;
     int err;
     if (!rpc_param_text(call, "host", true, who, sizeof who) ||
         !rpc_param_text(call, "capabilities", true, text, sizeof text) ||
+        !rpc_param_uint(call, "no_env", 1, &no_env) ||
         !rpc_param_uint(call, "ttl_s", UINT64_C(3660) * 86400, &ttl))
         return;
     if (caps_parse(&caps, text) || ttl == 0) {
@@ -147,6 +150,12 @@ void authority_do_delegate(struct daemon *d, struct rpc_call *call)
                   text);
         return;
     }
+    if (no_env && caps & CERT_ENV) {
+        rpc_error(call, VI_EINVAL, "`env` gives the right that `--no-env` withdraws: use only one");
+        return;
+    }
+
+    caps |= no_env ? DELEGATION_NO_ENV : 0;
     err = authority_delegate(d, who, caps, (vi_time)ttl * VI_SEC, &peer, why, sizeof why);
     answer_peer(call, err, why, &peer);
 }
@@ -188,12 +197,13 @@ void authority_do_retire(struct daemon *d, struct rpc_call *call)
 
 void authority_do_invite(struct daemon *d, struct rpc_call *call)
 {
-    uint64_t uses = 1, ttl = 3600, operate = 0;
+    uint64_t uses = 1, ttl = 3600, operate = 0, no_env = 0;
     char token[TOKEN_TEXT], why[300] = "";
     vi_time expires;
     int err;
     if (!rpc_param_uint(call, "uses", INVITE_USES_MAX, &uses) ||
         !rpc_param_uint(call, "ttl_s", 366 * 86400, &ttl) ||
+        !rpc_param_uint(call, "no_env", 1, &no_env) ||
         !rpc_param_uint(call, "operate", 1, &operate))
         return;
     if (operate && identity_authority(d->cfg.state_dir) == AUTHORITY_ELSEWHERE) {
@@ -206,7 +216,8 @@ void authority_do_invite(struct daemon *d, struct rpc_call *call)
         return;
     }
     err = invites_make(d->authority->invites, &d->rng, vi_clock_wall(), (unsigned)uses,
-                       (vi_time)ttl * VI_SEC, operate,
+                       (vi_time)ttl * VI_SEC,
+                       (operate ? INVITE_OPERATE : 0U) | (no_env ? INVITE_NO_ENV : 0U),
                        d->cfg.advertise[0] ? d->cfg.advertise : net_address_text(d), token,
                        &expires, why, sizeof why);
     if (rpc_failed(call, err, why))

@@ -39,6 +39,7 @@ enum rpc_access {
     RPC_LOCAL = 2,    /* not for other members: it uses this host's keys, or files of the caller */
     RPC_UNROUTED = 4, /* rpc_use() doesn't apply to it */
     RPC_GUESTS = 8,   /* a peer that has just started must know its guests first */
+    RPC_ENVS = 256,   /* this host needs the right to change environments */
 
     RPC_READ = 0,
     RPC_OPERATE = RPC_CHANGES,

@@ -60,7 +60,8 @@ void envmove_order(struct daemon *d, const struct vi_id *env, const char *domain
                    void (*done)(struct daemon *d, const struct vi_id *env, int err));
 /* Answers another member that passes such an order on, or asks about one (CALL_ENVMOVE). Returns
  * the answer's length or an error. */
-int envmove_answer_peer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
+int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
+                        uint8_t *out);
 
 /* The control socket. */
 void envmove_counts(struct daemon *d, struct vi_writer *w); /* `env_moves` in status */

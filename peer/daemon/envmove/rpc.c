@@ -212,7 +212,8 @@ static int show(const struct envmove_view *v, uint8_t *out)
     return encode_as(move_shown, &s, out, CALL_BODY_MAX);
 }
 
-int envmove_answer_peer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
+int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
+                        uint8_t *out)
 {
     static struct envmove_view v;
     struct move_order o;
@@ -222,6 +223,8 @@ int envmove_answer_peer(struct daemon *d, const uint8_t *body, size_t len, uint8
     bool leads = find_lead(d, &o.move, &v);
     if (o.what == ENVMOVE_ASK_SHOW)
         return leads ? show(&v, out) : VI_ENOTFOUND;
+    if (!net_may_run_envs(d, from))
+        return VI_EAUTH;
     if (o.what == ENVMOVE_ASK_START && leads)
         return 0; /* the question came twice */
 
@@ -325,7 +328,7 @@ static void pass_on(const struct order *given)
     if (!rep) {
         answer(o, VI_ESTATE, NULL, 0);
     } else if (vi_id_equal(rep, &d->me.id)) {
-        int n = envmove_answer_peer(d, b, len, out);
+        int n = envmove_answer_peer(d, &d->me.id, b, len, out);
         answer(o, n < 0 ? n : 0, out, n > 0 ? (size_t)n : 0);
     } else if (calls_ask(d->calls, daemon_now(), rep, CALL_ENVMOVE, b, len, answer, o)) {
         answer(o, VI_EFULL, NULL, 0);

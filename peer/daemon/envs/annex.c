@@ -11,12 +11,13 @@ static void key_of(struct vi_id *key, unsigned kind, const struct env *e)
 {
     if (kind == ENV_RECORD_PROTECTION)
         env_protection_key(key, &e->def.id);
+    else if (kind == ENV_RECORD_GRANT)
+        env_grant_key(key, &e->def.id);
     else
         env_migration_key(key, &e->def.id);
 }
 
-static bool read_stored(struct daemon *d, unsigned kind, const struct env *e,
-                        struct stored_annex *s)
+bool envs_annex_read(struct daemon *d, unsigned kind, const struct env *e, struct stored_annex *s)
 {
     key_of(&s->key, kind, e);
     return !store_get(d->store, STORE_RECORD, &s->key, s->bytes, sizeof s->bytes, &s->len) &&
@@ -27,7 +28,7 @@ static bool read_stored(struct daemon *d, unsigned kind, const struct env *e,
 bool envs_annex_load(struct daemon *d, unsigned kind, const struct env *e, struct stored_annex *s)
 {
     struct vi_id signer;
-    if (!read_stored(d, kind, e, s))
+    if (!envs_annex_read(d, kind, e, s))
         return false;
 
     cert_peer_id(&signer, s->cert.ed);
@@ -39,14 +40,14 @@ bool envs_annex_load(struct daemon *d, unsigned kind, const struct env *e, struc
 void envs_annex_forget(struct daemon *d, unsigned kind, const struct env *e)
 {
     struct stored_annex s;
-    if (read_stored(d, kind, e, &s))
+    if (envs_annex_read(d, kind, e, &s))
         daemon_store_delete(d, STORE_RECORD, &s.key);
 }
 
 bool envs_annex_outdated(struct daemon *d, unsigned kind, const struct env *e, bool all)
 {
     struct stored_annex s;
-    return (d->me.cert.caps & CERT_ENV) && read_stored(d, kind, e, &s) &&
+    return keyring_may_change_envs(d->keyring, &d->me.cert) && envs_annex_read(d, kind, e, &s) &&
            envs_signature_outdated(d, &s.cert, all);
 }
 

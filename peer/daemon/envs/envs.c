@@ -156,6 +156,7 @@ static void forget_env(struct daemon *d, struct env *e)
 {
     daemon_tell(d, EVENT_OF_ENV, e->def.name, "environment %s is removed", e->def.name);
     d->envs->hooks->closing(d, e);
+    envs_annex_forget(d, ENV_RECORD_GRANT, e);
     envs_annex_forget(d, ENV_RECORD_PROTECTION, e);
     envs_annex_forget(d, ENV_RECORD_MIGRATION, e);
     if (e->open)
@@ -243,6 +244,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         e->place = i;
         e->def = *def;
         envs_bridge_load(d, e);
+        envs_grant_load(d, e);
         envs_protection_load(d, e);
         envs_migration_load(d, e);
         d->envs->hooks->known(d, e);
@@ -270,6 +272,8 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)
         envs_list_came(d, &r);
         return;
     }
+    if (kind == ENV_RECORD_GRANT)
+        envs_grant_came(d, &r);
     if (kind == ENV_RECORD_PROTECTION)
         envs_protection_came(d, &r);
     if (kind == ENV_RECORD_MIGRATION)
@@ -335,22 +339,13 @@ void envs_load(struct daemon *d)
     load_definitions(d, false);
 }
 
-int envs_may_sign(const struct daemon *d, char *why, size_t cap)
-{
-    if (d->me.cert.caps & CERT_ENV)
-        return 0;
-    return vi_fail(VI_EAUTH, why, cap,
-                   "this host may not change environments: use one whose certificate has the "
-                   "capability `env`");
-}
-
 /* Signs a new version of a definition, stores it and gives it to the gossip. */
 static int publish(struct daemon *d, struct env_definition *def, char *why, size_t cap)
 {
     const struct env *e = envs_by_id(d, &def->id);
     uint8_t b[ENV_RECORD_MAX];
     size_t len;
-    int n, err = envs_may_sign(d, why, cap);
+    int n, err = net_check_env_right(d, why, cap);
     if (err)
         return err;
     if (e && e->removed)
@@ -382,9 +377,24 @@ bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool 
 {
     struct vi_id signer;
     cert_peer_id(&signer, c->ed);
-    return keyring_revoked(d->keyring, &signer) ||
+    return keyring_revoked(d->keyring, &signer) || keyring_env_withdrawn(d->keyring, c->ed) ||
            (!vi_id_equal(&c->authority, &d->me.cert.authority) &&
             (all || vi_id_equal(&signer, &d->me.id)));
+}
+
+/* Otherwise a host that was away would refuse the removal, and keep the environment. */
+static void resign_removals(struct daemon *d)
+{
+    struct env_definition def;
+    struct gossip_record r;
+    struct cert c;
+    char why[300];
+
+    for (size_t pos = 0; gossip_record_next(d->gossip, &pos, &r);)
+        if (r.kind == ENV_RECORD_DEFINITION && !env_definition_decode(&def, r.bytes, r.len) &&
+            def.removed && !cert_decode(&c, def.cert, def.cert_len) &&
+            keyring_env_withdrawn(d->keyring, c.ed))
+            (void)publish(d, &def, why, sizeof why);
 }
 
 void envs_resign(struct daemon *d, bool all)
@@ -392,9 +402,14 @@ void envs_resign(struct daemon *d, bool all)
     static struct env_definition def;
     char why[300] = "";
     struct cert c;
+    if (!keyring_may_change_envs(d->keyring, &d->me.cert))
+        return;
+
+    resign_removals(d);
     for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
         if (cert_decode(&c, e->def.cert, e->def.cert_len) || strcmp(c.domain, d->me.cert.domain))
             continue;
+        envs_grant_resign(d, e, all);
         envs_protection_resign(d, e, all);
         envs_migration_resign(d, e, all);
         if (!envs_signature_outdated(d, &c, all))

@@ -38,6 +38,7 @@ struct env {
      * still arrive for the guest. */
     vi_time lingers_until;
     vi_time exposed_since; /* it is protected, but a guest here isn't; 0: that isn't so */
+    struct env_grant grant;
     struct env_protection protection; /* what an operator has ordered; it may not hold yet */
     struct env_migration migration;
     uint32_t priority; /* this and the rules are kept by peer/daemon/places/rules.c */
@@ -130,6 +131,14 @@ int envs_protect(struct daemon *d, struct env *e, const struct env_protection *p
 int envs_set_migration(struct daemon *d, struct env *e, const struct env_migration *m, char *why,
                        size_t cap);
 
+/* ---- grant.c ---- */
+/* The owner's name, also after the grant's end date; "": it has none. e may be NULL. */
+const char *envs_owner(const struct env *e);
+/* Both return 0, or a vi_err with why. A grant of zeros withdraws it. */
+int envs_may_grant(const struct daemon *d, const struct env *e, char *why, size_t cap);
+int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, char *why,
+                   size_t cap);
+
 /* ---- migration.c ---- */
 /* The environment's `max-pause`, or else this host's; 0: neither has one. e may be NULL. */
 vi_time envs_max_pause(const struct daemon *d, const struct env *e);
@@ -185,8 +194,9 @@ uint64_t envs_spent(void *d, uint8_t kind, const uint8_t *bytes, size_t len);
 /* The gossip has a new record. */
 void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key);
 /* Signs definitions and protections again that new members would not believe, with this host's
- * present certificate: those that revoked hosts have signed, and those that this host signed under
- * an older authority key. With `all`, also those that others signed under an older key. */
+ * present certificate: those of hosts that are revoked or have lost the right, and those that this
+ * host signed under an older authority key. With `all`, also those that others signed under an
+ * older key. */
 void envs_resign(struct daemon *d, bool all);
 /* Is a record with this signer one of these? */
 bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool all);
@@ -195,6 +205,7 @@ bool envs_signature_outdated(const struct daemon *d, const struct cert *c, bool 
 bool envs_accept(struct daemon *d, const struct gossip_record *in);
 bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct gossip_record *in);
 bool envs_good_rules(struct daemon *d, const struct gossip_record *in);
+bool envs_good_grant(struct daemon *d, const struct gossip_record *in);
 bool envs_good_migration(struct daemon *d, const struct gossip_record *in);
 
 /* ---- bridges.c: bridges that exist already, and are declared for an environment ---- */

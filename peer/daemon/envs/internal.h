@@ -31,9 +31,6 @@ struct envs {
     struct unmanaged_guest unmanaged[HV_GUESTS_MAX];
 };
 
-/* envs.c: may this host sign records about environments? 0, or VI_EAUTH with why. */
-int envs_may_sign(const struct daemon *d, char *why, size_t cap);
-
 /* bridges.c */
 /* Fills in which bridge this host has for it, and whether that is proved. */
 void envs_bridge_load(struct daemon *d, struct env *e);
@@ -50,7 +47,9 @@ struct stored_annex {
     size_t len;
     uint8_t bytes[ENV_RECORD_MAX];
 };
-/* Reads the stored record, and gives it to the gossip. False: the environment has none. */
+/* False: the environment has no such record. */
+bool envs_annex_read(struct daemon *d, unsigned kind, const struct env *e, struct stored_annex *s);
+/* The same, and gives it to the gossip. */
 bool envs_annex_load(struct daemon *d, unsigned kind, const struct env *e, struct stored_annex *s);
 void envs_annex_forget(struct daemon *d, unsigned kind, const struct env *e);
 /* Must this host sign it again? `all` as for envs_resign(). */
@@ -70,6 +69,12 @@ void envs_migration_resign(struct daemon *d, struct env *e, bool all);
 void envs_protection_came(struct daemon *d, const struct gossip_record *r);
 void envs_protection_load(struct daemon *d, struct env *e);
 void envs_protection_resign(struct daemon *d, struct env *e, bool all);
+
+/* grant.c */
+bool envs_may_have_granted(const struct daemon *d, const struct cert *signer);
+void envs_grant_came(struct daemon *d, const struct gossip_record *r);
+void envs_grant_load(struct daemon *d, struct env *e);
+void envs_grant_resign(struct daemon *d, struct env *e, bool all);
 
 /* participants.c */
 /* The gossip has a new list of another host. */

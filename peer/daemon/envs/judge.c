@@ -13,8 +13,8 @@ bool envs_good_definition(struct daemon *d, const struct gossip *g, const struct
                                              : d->envs->hooks->foreign.may_define(d, &e, &c)))
         return false;
     return vi_id_equal(&e.id, &in->key) && identity_is_key_of(c.ed, &in->origin) &&
-           e.version == in->version && (c.caps & CERT_ENV) && !strcmp(e.home, c.domain) &&
-           env_record_verify(in->bytes, in->len, c.ed) == 0 &&
+           e.version == in->version && keyring_may_change_envs(d->keyring, &c) &&
+           !strcmp(e.home, c.domain) && env_record_verify(in->bytes, in->len, c.ed) == 0 &&
            d->envs->hooks->foreign.has_room_for(d, g, &e);
 }
 
@@ -36,7 +36,7 @@ static bool signed_like_definition(struct daemon *d, const struct vi_id *env, co
                                                : d->envs->hooks->foreign.may_define(d, &def, &c)))
         return false;
 
-    return identity_is_key_of(c.ed, &in->origin) && (c.caps & CERT_ENV) &&
+    return identity_is_key_of(c.ed, &in->origin) && keyring_may_change_envs(d->keyring, &c) &&
            !strcmp(def.home, c.domain) && env_record_verify(in->bytes, in->len, c.ed) == 0;
 }
 
@@ -50,6 +50,21 @@ bool envs_good_rules(struct daemon *d, const struct gossip_record *in)
     env_rules_key(&its, &r.env, r.page);
     return vi_id_equal(&its, &in->key) && r.version == in->version &&
            signed_like_definition(d, &r.env, r.cert, r.cert_len, in);
+}
+
+bool envs_good_grant(struct daemon *d, const struct gossip_record *in)
+{
+    struct env_grant_record g;
+    struct vi_id its;
+    struct cert c;
+    if (decode_signed(env_grant_record, &g, in->bytes, in->len) ||
+        cert_decode(&c, g.head.cert, g.head.cert_len))
+        return false;
+
+    env_grant_key(&its, &g.head.env);
+    return vi_id_equal(&its, &in->key) && g.head.version == in->version &&
+           envs_may_have_granted(d, &c) &&
+           signed_like_definition(d, &g.head.env, g.head.cert, g.head.cert_len, in);
 }
 
 bool envs_good_migration(struct daemon *d, const struct gossip_record *in)
@@ -86,7 +101,7 @@ static bool good_protection(struct daemon *d, const struct gossip_record *in)
         return false;
     env_protection_key(&its, &p.env);
     return vi_id_equal(&its, &in->key) && identity_is_key_of(c.ed, &in->origin) &&
-           p.version == in->version && (c.caps & CERT_ENV) && net_ours(d, &c) &&
+           p.version == in->version && keyring_may_change_envs(d->keyring, &c) && net_ours(d, &c) &&
            env_record_verify(in->bytes, in->len, c.ed) == 0;
 }
 
@@ -115,6 +130,7 @@ bool envs_accept(struct daemon *d, const struct gossip_record *in)
     switch (in->kind) {
     case ENV_RECORD_DEFINITION: return envs_good_definition(d, d->gossip, in);
     case ENV_RECORD_RULES: return envs_good_rules(d, in);
+    case ENV_RECORD_GRANT: return envs_good_grant(d, in);
     case ENV_RECORD_PROTECTION: return good_protection(d, in);
     case ENV_RECORD_MIGRATION: return envs_good_migration(d, in);
     case ENV_RECORD_TAKES_PART:

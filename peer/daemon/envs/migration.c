@@ -51,7 +51,7 @@ int envs_set_migration(struct daemon *d, struct env *e, const struct env_migrati
             VI_EAUTH, why, cap,
             "%s belongs to the domain %s: only that domain says how it migrates and lends",
             e->def.name, e->def.home);
-    err = envs_may_sign(d, why, cap);
+    err = net_check_env_right(d, why, cap);
     if (err)
         return err;
 

@@ -68,7 +68,7 @@ int envs_may_protect(const struct daemon *d, const struct env *e, char *why, siz
         return vi_fail(VI_EAUTH, why, cap,
                        "%s belongs to the domain %s: only that domain protects it", e->def.name,
                        e->def.home);
-    return envs_may_sign(d, why, cap);
+    return net_check_env_right(d, why, cap);
 }
 
 int envs_protect(struct daemon *d, struct env *e, const struct env_protection *p, char *why,

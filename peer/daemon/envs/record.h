@@ -13,6 +13,9 @@
  * ENV_RECORD_MIGRATION says how its guests migrate, and how much memory they lend. It is signed
  * like a definition, and goes to the domains that the environment is allowed in.
  *
+ * ENV_RECORD_GRANT names its owner, with the owner's limits. It travels like ENV_RECORD_MIGRATION,
+ * but its signer also needs the capability `operate`, since an owner gets consoles.
+ *
  * ENV_RECORD_TAKES_PART lists the environments in which a peer takes part. Its key is the peer's
  * id, and that peer signs it. If they are too many for one record, ENV_RECORD_ALSO_TAKES_PART lists
  * the others. Its keys are those of env_list_key().
@@ -36,6 +39,7 @@
 #define ENV_RECORD_ALSO_TAKES_PART 4
 #define ENV_RECORD_PROTECTION      5
 #define ENV_RECORD_MIGRATION       6
+#define ENV_RECORD_GRANT           9
 
 #define ENV_NAME_MAX      32 /* with NUL; letters, digits, . _ - ; begins with a letter or digit */
 #define ENV_DOMAIN_MAX    64
@@ -132,6 +136,46 @@ struct env_migration_record {
     struct env_annex head;
     struct env_migration is;
 };
+
+#define GRANT_OWNER      32 /* with NUL */
+#define GRANT_KEYS       4  /* no more fit beside the longest certificate */
+#define GRANT_KEY_SIZE   32
+#define GRANT_GUESTS_MAX 64
+#define GRANT_VCPUS_MAX  128
+#define GRANT_UNTIL_MAX  UINT32_MAX
+
+/* Of one guest. As a limit, 0 means none. */
+struct grant_size {
+    uint32_t memory_mib; /* the most that it can grow to */
+    uint32_t vcpus;
+    uint32_t disk_mib; /* of each writable disk */
+};
+
+/* All zeros: there is none, or it was withdrawn. */
+struct env_grant {
+    char owner[GRANT_OWNER];
+    unsigned n_keys;
+    uint8_t key[GRANT_KEYS][GRANT_KEY_SIZE]; /* SHA-256, as in OpenSSH's fingerprints */
+    unsigned max_guests;                     /* the highest number of a guest; a head has 0 */
+    struct grant_size max;
+    uint32_t until; /* seconds since 1970; 0: it has no end */
+};
+
+struct env_grant_record {
+    struct env_annex head;
+    struct env_grant is;
+};
+
+extern const struct signed_codec env_grant_record_signed;
+void env_grant_key(struct vi_id *out, const struct vi_id *env);
+/* Letters, digits and . _ - @ +, beginning with a letter or digit. */
+bool grant_owner_valid(const char *name);
+bool grant_has_key(const struct env_grant *g, const uint8_t key[GRANT_KEY_SIZE]);
+bool grant_has_ended(const struct env_grant *g, vi_time wall);
+/* Is a guest of this number and size beyond it? Then `limit` has a phrase such as "8 guests". */
+#define GRANT_LIMIT_TEXT 64
+bool grant_is_exceeded(const struct env_grant *g, unsigned number, const struct grant_size *s,
+                       char limit[GRANT_LIMIT_TEXT]);
 
 /* Are the environment's guests allowed in this domain? */
 bool env_allows(const struct env_definition *d, const char *domain);

@@ -5,4 +5,7 @@
 #define ENV_LABEL    "violin environment record"
 #define ENV_BODY_MAX (ENV_RECORD_MAX - SIGNATURE_SIZE)
 
+/* The fields of a struct env_annex. */
+extern const struct codec env_annex_head_codec;
+
 #endif

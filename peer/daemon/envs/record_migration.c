@@ -6,7 +6,7 @@
 #include "peer/daemon/envs/record_internal.h"
 
 /* clang-format off */
-static const struct codec head_codec = CODEC(env_annex, ENV_BODY_MAX,
+const struct codec env_annex_head_codec = CODEC(env_annex, ENV_BODY_MAX,
     F_VERSION(1),
     F_BYTES(env_annex, env),
     F_ANY(env_annex, version),
@@ -14,12 +14,12 @@ static const struct codec head_codec = CODEC(env_annex, ENV_BODY_MAX,
 
 const struct signed_codec env_annex_signed = {ENV_LABEL, 0,
     CODEC(env_annex, ENV_BODY_MAX, F_TUPLE(
-        F_FIELDS_OF(head_codec),
+        F_FIELDS_OF(env_annex_head_codec),
         F_LATER))};
 
 const struct signed_codec env_migration_record_signed = {ENV_LABEL, 0,
     CODEC(env_migration_record, ENV_BODY_MAX, F_TUPLE(
-        F_STRUCT(env_migration_record, head, head_codec),
+        F_STRUCT(env_migration_record, head, env_annex_head_codec),
         F_LABEL("migration"),
         F_UINT(env_migration_record, is.max_pause_ms, ENV_PAUSE_MS_MAX),
         F_BOOL(env_migration_record, is.packing_off),

@@ -72,6 +72,8 @@ static bool do_accept(void *arg, uint8_t kind, const struct vi_id *key, const st
         return envs_good_definition(d, d->federation->gossip, &in);
     if (kind == ENV_RECORD_RULES)
         return envs_good_rules(d, &in);
+    if (kind == ENV_RECORD_GRANT)
+        return envs_good_grant(d, &in);
     if (kind == ENV_RECORD_MIGRATION)
         return envs_good_migration(d, &in);
     return kind != FEDERATION_RECORD_TRUST && kind != FEDERATION_RECORD_VIEW &&
@@ -472,7 +474,8 @@ static bool goes_out(struct daemon *d, const struct gossip_record *r)
     if (r->kind == ENV_RECORD_DEFINITION)
         return !env_definition_decode(&e, r->bytes, r->len) && e.n_allowed &&
                !strcmp(e.home, d->me.cert.domain);
-    if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION)
+    if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION ||
+        r->kind == ENV_RECORD_GRANT)
         return rules_of(d, r, true);
     if (r->kind != FEDERATION_RECORD_PRESENCE ||
         decode_signed(federation_presence, &p, r->bytes, r->len) ||
@@ -495,7 +498,8 @@ static bool comes_in(struct daemon *d, const struct gossip_record *r)
     if (r->kind == ENV_RECORD_DEFINITION)
         return !env_definition_decode(&e, r->bytes, r->len) && strcmp(e.home, d->me.cert.domain) &&
                (env_allows(&e, d->me.cert.domain) || envs_by_id(d, &e.id));
-    if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION)
+    if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION ||
+        r->kind == ENV_RECORD_GRANT)
         return rules_of(d, r, false);
     if (r->kind != FEDERATION_RECORD_PRESENCE ||
         decode_signed(federation_presence, &p, r->bytes, r->len) ||

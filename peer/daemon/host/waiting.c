@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/net/net.h"
 
 /* For one list. `status` must answer while the agent hangs. */
 #define WAIT_MOST (2 * VI_SEC)
@@ -36,7 +37,12 @@ static bool never_waits(const struct rpc_entry *e)
 static bool takes(struct daemon *d, struct rpc_call *call, const struct rpc_entry *e)
 {
     struct waiting_call *w;
+    char why[200];
 
+    if (e->access & RPC_ENVS && net_check_env_right(d, why, sizeof why)) {
+        rpc_error(call, VI_EAUTH, "%s", why);
+        return true;
+    }
     if (e->access & RPC_GUESTS && !host_recovered(d) && daemon_now() - d->started < START_MAX) {
         rpc_error(call, VI_EAGAIN, "%s has only just started: try again in a moment", d->me.name);
         return true;

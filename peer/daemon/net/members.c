@@ -4,6 +4,7 @@
 #include "peer/daemon/net/internal.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/fail.h"
@@ -266,7 +267,20 @@ bool net_may_run_envs(const struct daemon *d, const struct vi_id *peer)
     struct gossip_member m;
     struct cert c;
     return gossip_member_find(d->gossip, peer, &m) && m.cert &&
-           !cert_decode(&c, m.cert, m.cert_len) && c.caps & CERT_ENV;
+           !cert_decode(&c, m.cert, m.cert_len) && keyring_may_change_envs(d->keyring, &c);
+}
+
+int net_check_env_right(const struct daemon *d, char *why, size_t cap)
+{
+#ifdef VIOLIN_FAULTS
+    if (getenv("VIOLIN_IGNORES_RIGHTS")) /* so that tests see the other hosts refuse */
+        return 0;
+#endif
+    if (keyring_may_change_envs(d->keyring, &d->me.cert))
+        return 0;
+    return vi_fail(VI_EAUTH, why, cap,
+                   "this host may not change environments: use another, or give it the "
+                   "capability `env` with `violin delegate`");
 }
 
 bool net_ours(const struct daemon *d, const struct cert *c)

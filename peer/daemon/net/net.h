@@ -107,8 +107,10 @@ int net_member_by_name(struct daemon *d, struct rpc_call *call, const char *name
 bool net_key_of(void *arg, const struct vi_id *peer, uint8_t pk[32]);
 /* What the member may do now in the authority's place: a mask of enum cert_cap. */
 uint32_t net_caps_of(const struct daemon *d, const struct vi_id *peer);
-/* Does the member's own certificate let it create environments, and make and start their guests? */
+/* May the member change environments, and make, start, stop and remove their guests? */
 bool net_may_run_envs(const struct daemon *d, const struct vi_id *peer);
+/* The same for this host: 0, or VI_EAUTH with why. */
+int net_check_env_right(const struct daemon *d, char *why, size_t cap);
 /* Is the certificate of this host's own domain? */
 bool net_ours(const struct daemon *d, const struct cert *c);
 /* Is there a session with this peer, and is it of another domain? Then c is its certificate. */

@@ -312,10 +312,8 @@ static struct env *ours(struct daemon *d, const char *name, char *why, size_t ca
         *err = vi_fail(VI_EAUTH, why, cap,
                        "%s belongs to the domain %s: only that domain makes rules for it",
                        e->def.name, e->def.home);
-    } else if (!(d->me.cert.caps & CERT_ENV)) {
-        *err = vi_fail(VI_EAUTH, why, cap,
-                       "this host may not change environments: use one whose certificate has the "
-                       "capability `env`");
+    } else {
+        *err = net_check_env_right(d, why, cap);
     }
     return *err ? NULL : e;
 }
@@ -400,8 +398,8 @@ void places_rules_resign(struct daemon *d, bool all)
     char why[200] = "";
     for (unsigned i = 0; i < envs_places(d) * ENV_PAGES; i++) {
         struct env *e = envs_at(d, i / ENV_PAGES);
-        if (!(d->me.cert.caps & CERT_ENV) || !e->used || strcmp(e->def.home, d->me.cert.domain) ||
-            !needs_signing(d, e, i % ENV_PAGES, all))
+        if (!keyring_may_change_envs(d->keyring, &d->me.cert) || !e->used ||
+            strcmp(e->def.home, d->me.cert.domain) || !needs_signing(d, e, i % ENV_PAGES, all))
             continue;
         page_of(e, i % ENV_PAGES, &page);
         if (publish(d, e, &page, why, sizeof why))

@@ -63,6 +63,13 @@ bool provision_ask(struct provision *m, const struct vi_id *peer, uint64_t token
     return n > 0;
 }
 
+bool provision_question_only_reads(const uint8_t *data, size_t len)
+{
+    struct provision_question q;
+    return !provision_question_decode(&q, data, len) &&
+           (q.ask == PROVISION_ASK_WHAT || q.ask == PROVISION_ASK_LIST);
+}
+
 int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, const uint8_t *data,
                     size_t len, uint8_t out[PROVISION_ANSWER_MAX])
 {

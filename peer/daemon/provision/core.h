@@ -97,6 +97,9 @@ struct provision_spec {
  * the new length. */
 size_t provision_question_plain(uint8_t *data, size_t len);
 
+/* Does an encoded question change nothing, so that any member may ask it? */
+bool provision_question_only_reads(const uint8_t *data, size_t len);
+
 /* Returns 0, or VI_EINVAL with a sentence in why. */
 int provision_spec_check(const struct provision_spec *s, char *why, size_t cap);
 /* Describes one guest for its host. Its UUID follows from the job and the number. Returns VI_EINVAL

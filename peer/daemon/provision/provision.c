@@ -531,7 +531,7 @@ vi_time provision_next_turn(const struct daemon *d)
 int provision_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
                           size_t len, uint8_t *out)
 {
-    if (!net_may_run_envs(d, from))
+    if (!net_may_run_envs(d, from) && !provision_question_only_reads(body, len))
         return VI_EREFUSED;
     return provision_asked(d->provision->core, daemon_now(), from, body, len, out);
 }

@@ -250,8 +250,8 @@ const struct cli_command cli_env_commands[] = {
              "For an environment that is an existing bridge, INTERFACE is this host's bridge for "
              "it, if that has another name.\n"
              "A host is not in its environments, and answers nothing there, even if the bridge has "
-             "an address. To let it take part, make a pair of virtual interfaces (`ip link add a "
-             "type veth peer name b`), attach one, and give the other an address.",
+             "an address. `man violin-cloud` shows how to log in from a host without opening it to "
+             "the guests.",
      .options = attach_options,
      .ask = do_attach},
     {.name = "env detach",

@@ -50,7 +50,7 @@ static struct token invite(unsigned uses, vi_time ttl)
     char text[TOKEN_TEXT];
     struct token t;
     vi_time expires;
-    assert_int_equal(invites_make(invites, &rng, wall, uses, ttl, false, "10.0.0.1:7411", text,
+    assert_int_equal(invites_make(invites, &rng, wall, uses, ttl, 0, "10.0.0.1:7411", text,
                                   &expires, why, sizeof why),
                      0);
     assert_int_equal(token_decode(&t, text, NULL), 0);
@@ -138,16 +138,16 @@ static void test_may_not(void **unused)
     (void)unused;
     inviter.has_delegation = false;
     assert_int_equal(
-        invites_make(invites, &rng, wall, 1, VI_HOUR, false, "a:1", text, &e, why, sizeof why),
+        invites_make(invites, &rng, wall, 1, VI_HOUR, 0, "a:1", text, &e, why, sizeof why),
         VI_EAUTH);
     inviter.has_delegation = true;
     for (int i = 0; i < INVITES_MAX; i++)
         invite(1, VI_HOUR);
     assert_int_equal(
-        invites_make(invites, &rng, wall, 1, VI_HOUR, false, "a:1", text, &e, why, sizeof why),
+        invites_make(invites, &rng, wall, 1, VI_HOUR, 0, "a:1", text, &e, why, sizeof why),
         VI_EFULL);
-    assert_int_equal(invites_make(invites, &rng, wall + 2 * VI_HOUR, 1, VI_HOUR, false, "a:1", text,
-                                  &e, why, sizeof why),
+    assert_int_equal(invites_make(invites, &rng, wall + 2 * VI_HOUR, 1, VI_HOUR, 0, "a:1", text, &e,
+                                  why, sizeof why),
                      0);
 }
 
@@ -185,23 +185,23 @@ static void test_right_to_admit(void **unused)
     uint8_t sk[64], pk[32];
     vi_time e;
     (void)unused;
-    assert_int_equal(invites_make(invites, &rng, wall + 9002 * VI_HOUR, 1, VI_HOUR, false, "a:1",
-                                  text, &e, why, sizeof why),
+    assert_int_equal(invites_make(invites, &rng, wall + 9002 * VI_HOUR, 1, VI_HOUR, 0, "a:1", text,
+                                  &e, why, sizeof why),
                      VI_EAUTH);
     cert_delegate(&inviter.delegation, "lab", inviter.ed_pk, wall, wall + VI_HOUR, CERT_RENEW,
                   authority_sk);
     assert_int_equal(
-        invites_make(invites, &rng, wall, 1, VI_HOUR, false, "a:1", text, &e, why, sizeof why),
+        invites_make(invites, &rng, wall, 1, VI_HOUR, 0, "a:1", text, &e, why, sizeof why),
         VI_EAUTH);
     crypto_sign_keypair(pk, sk);
     cert_delegate(&inviter.delegation, "lab", inviter.ed_pk, wall, wall + VI_HOUR, CERT_ADMIT, sk);
     assert_int_equal(
-        invites_make(invites, &rng, wall, 1, VI_HOUR, false, "a:1", text, &e, why, sizeof why),
+        invites_make(invites, &rng, wall, 1, VI_HOUR, 0, "a:1", text, &e, why, sizeof why),
         VI_EAUTH);
     cert_delegate(&inviter.delegation, "lab", inviter.ed_pk, wall, wall + VI_HOUR, CERT_ADMIT,
                   authority_sk);
     assert_int_equal(
-        invites_make(invites, &rng, wall, 1, VI_HOUR, false, "a:1", text, &e, why, sizeof why), 0);
+        invites_make(invites, &rng, wall, 1, VI_HOUR, 0, "a:1", text, &e, why, sizeof why), 0);
 }
 
 int main(void)

@@ -1,0 +1,94 @@
+/* Keeps, signs and publishes an environment's grant. peer/daemon/owners/ acts on it. */
+#include "peer/daemon/envs/internal.h"
+
+#include <string.h>
+
+#include "peer/base/fail.h"
+
+const char *envs_owner(const struct env *e)
+{
+    return e ? e->grant.owner : "";
+}
+
+/* A grant outlasts the end of its signer's delegation, but not its withdrawal. */
+bool envs_may_have_granted(const struct daemon *d, const struct cert *signer)
+{
+    const struct delegation *has = keyring_delegation(d->keyring, signer->ed);
+    return !net_ours(d, signer) || (has && caps_operate(has->d.caps));
+}
+
+void envs_grant_came(struct daemon *d, const struct gossip_record *r)
+{
+    struct env_grant_record g;
+    struct stored_annex s;
+    struct env *e =
+        decode_signed(env_grant_record, &g, r->bytes, r->len) ? NULL : envs_by_id(d, &g.head.env);
+
+    /* The gossip takes an older one again once it has forgotten a revoked host's. */
+    if (!e || (envs_annex_read(d, ENV_RECORD_GRANT, e, &s) && s.head.version > r->version))
+        return;
+
+    daemon_store_put(d, STORE_RECORD, &r->key, r->bytes, r->len);
+    e->grant = g.is;
+}
+
+void envs_grant_load(struct daemon *d, struct env *e)
+{
+    struct env_grant_record g;
+    struct stored_annex s;
+    if (envs_annex_load(d, ENV_RECORD_GRANT, e, &s) &&
+        !decode_signed(env_grant_record, &g, s.bytes, s.len))
+        e->grant = g.is;
+}
+
+/* again: only the signature is new, so any change that is still on its way must win. */
+static int publish(struct daemon *d, struct env *e, const struct env_grant *g, bool again)
+{
+    struct env_grant_record next = {.is = *g};
+    struct stored_annex s;
+    uint8_t b[ENV_RECORD_MAX];
+    int err = envs_annex_begin(d, ENV_RECORD_GRANT, e, &next.head);
+    if (err)
+        return err;
+
+    if (envs_annex_read(d, ENV_RECORD_GRANT, e, &s) &&
+        (again || s.head.version >= next.head.version))
+        next.head.version = s.head.version + 1;
+    return envs_annex_publish(d, ENV_RECORD_GRANT, e, next.head.version, b,
+                              encode_signed(env_grant_record, &next, d->me.ed_sk, b, sizeof b));
+}
+
+int envs_may_grant(const struct daemon *d, const struct env *e, char *why, size_t cap)
+{
+    if (strcmp(e->def.home, d->me.cert.domain))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "%s belongs to the domain %s: only that domain grants it", e->def.name,
+                       e->def.home);
+    if (!caps_operate(net_caps_of(d, &d->me.id)))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "this host may not change grants: use one with the capability `operate`");
+    return net_check_env_right(d, why, cap);
+}
+
+int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, char *why,
+                   size_t cap)
+{
+    int err = envs_may_grant(d, e, why, cap);
+    if (err || !(err = publish(d, e, g, false)))
+        return err;
+    return vi_fail(err, why, cap, "the grant of %s can't be published: %s", e->def.name,
+                   vi_strerror(err));
+}
+
+void envs_grant_resign(struct daemon *d, struct env *e, bool all)
+{
+    struct stored_annex s;
+    if (!envs_may_have_granted(d, &d->me.cert) || !envs_annex_read(d, ENV_RECORD_GRANT, e, &s) ||
+        (!envs_signature_outdated(d, &s.cert, all) && envs_may_have_granted(d, &s.cert)))
+        return;
+
+    int err = publish(d, e, &e->grant, true);
+    if (err)
+        daemon_warn(d, WARN_GUEST, "the grant of %s can't be signed again: %s", e->def.name,
+                    vi_strerror(err));
+}
