@@ -100,6 +100,8 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
         store_remove_file(s, r, VISITOR);
     if (is.kind != DISK_OLD)
         is.worth = DISK_MAY_BE_LAST;
+    if (is.kind != DISK_ARRIVING)
+        store_remove_file(s, r, FORMER);
     store_remove_file(s, r, is.kind == DISK_TRUE ? PARTIAL : SAVED);
     s->disks[there ? (size_t)(there - s->disks) : s->n++] = is;
     return 0;
@@ -118,6 +120,7 @@ void store_forget(struct disk_store *s, const struct disk_record *r)
     if (!r->below[0])
         store_remove_file(s, r, ".img");
     store_remove_file(s, r, ".disk");
+    store_remove_file(s, r, FORMER);
     store_remove_file(s, r, PARTIAL);
     store_remove_file(s, r, SAVED);
     store_remove_file(s, r, VISITOR);
@@ -126,15 +129,21 @@ void store_forget(struct disk_store *s, const struct disk_record *r)
     s->disks[r - s->disks] = s->disks[--s->n];
 }
 
-static void load(struct disk_store *s, const char *name)
+bool store_read_record(const struct disk_store *s, const char *file, struct disk_record *r)
 {
-    char text[DISK_RECORD_MAX], id[VI_ID_TEXT];
-    struct disk_record r;
-    int fd = openat(s->fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    char text[DISK_RECORD_MAX];
+    int fd = openat(s->fd, file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     ssize_t n = fd < 0 ? -1 : read(fd, text, sizeof text);
     if (fd >= 0)
         close(fd);
-    if (n < 0 || disk_record_decode(&r, text, (size_t)n) ||
+    return n >= 0 && !disk_record_decode(r, text, (size_t)n);
+}
+
+static void load(struct disk_store *s, const char *name)
+{
+    char id[VI_ID_TEXT];
+    struct disk_record r;
+    if (!store_read_record(s, name, &r) ||
         strncmp(name, vi_id_format(&r.id, id), VI_ID_TEXT - 1) != 0 || s->n >= DISKS_MAX) {
         vi_log(VI_LOG_WARN, "disk", "%s/%s isn't a valid record of a disk; it is left alone",
                s->folder, name);

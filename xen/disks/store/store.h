@@ -41,7 +41,8 @@ enum disk_swap {
 enum disk_worth {
     DISK_MAY_BE_LAST, /* no: it may be all that is left of the disk */
     DISK_IS_SPARE,    /* another host has the true copy; this isn't stored */
-    DISK_IS_VISITORS  /* its guest belongs to another domain, where nobody can be asked */
+    DISK_IS_VISITORS, /* its guest belongs to another domain, where nobody can be asked */
+    DISK_IS_ORPHAN    /* only as an order: its disk was restored, so it gets an id of its own */
 };
 
 struct disk_record {
@@ -63,12 +64,6 @@ struct disk_record {
     bool made; /* Violin has made `below`, and may remove it */
     enum disk_swap swap;
     enum disk_worth worth;
-    /* Of the copy that an arriving one builds on. It isn't stored. */
-    struct disk_former {
-        struct vi_id by;
-        uint64_t generation; /* 0: there was none */
-        int64_t since;
-    } former;
     unsigned replacements; /* how often a start has found another `below`; it isn't stored */
     uint64_t promised; /* sectors that a thin copy will take when it is whole; it isn't stored */
 };
@@ -239,7 +234,7 @@ const char *disk_growth_advice(const struct disk_record *r, uint64_t sectors,
 /* For handovers: HANDOVER_OP_MAKE, OWN, RETIRE and DISCARD. make makes an arriving copy, with
  * `base` from the old or standby copy that is here, which may be smaller. own makes an arriving
  * copy the true one, retire makes the true copy an old one, and discard removes an arriving copy,
- * unless that is still the old one.
+ * unless it has built on an old one: that stays, whole or partial.
  */
 int disk_store_make(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
                     const char *name, uint64_t sectors, bool base, char *why, size_t cap);

@@ -149,6 +149,19 @@ static int succeed(struct disk_store *s, const struct disk_record *there, struct
     return 0;
 }
 
+/* The source may die during the copy. A link keeps the record's time, which is the copy's age. */
+static void keep_former(const struct disk_store *s, const struct disk_record *there,
+                        const struct disk_record *r, bool base)
+{
+    bool builds_on_it =
+        r->below[0] ? !strcmp(r->below, there->below) && !disk_store_is_missing(s, there) : base;
+
+    store_remove_file(s, r, FORMER);
+    if (builds_on_it &&
+        linkat(s->fd, file_of(&r->id, ".disk").name, s->fd, file_of(&r->id, FORMER).name, 0))
+        vi_log(VI_LOG_WARN, "disk", "the old copy of %s is lost if this migration fails", r->name);
+}
+
 /* Makes a copy that another host will fill. `as` has its id, kind, size, generation and maker. */
 static int make(struct disk_store *s, struct disk_record as, const char *name, bool base,
                 const struct disk_placing *placing, char *why, size_t cap)
@@ -169,9 +182,6 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
     if (again && is_made(s, &f, as.sectors))
         return 0;
 
-    r.former = there && there->kind != DISK_ARRIVING
-                   ? (struct disk_former){r.by, r.generation, disk_store_since(s, &r.id)}
-                   : (struct disk_former){0};
     r.by = as.by;
     r.kind = as.kind;
     r.sector_size = r.sectors == as.sectors ? r.sector_size : 0;
@@ -186,6 +196,8 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
         err = store_admit(s, &r, placing, why, cap);
     if (!err && r.kind == DISK_ARRIVING)
         err = store_choose_caching(s, &r, placing, why, cap);
+    if (!err && r.kind == DISK_ARRIVING && there && there->kind != DISK_ARRIVING)
+        keep_former(s, there, &r, base);
     if (!err)
         err = store_put_record(s, &r, why, cap);
     if (!err && r.kind == DISK_ARRIVING)
@@ -277,14 +289,19 @@ int disk_store_retire(struct disk_store *s, const struct vi_id *handover, const 
     return err;
 }
 
-/* Nothing was written to it, and the source may have died. Its age is its record's. */
-static int put_back(struct disk_store *s, struct disk_record r, char *why, size_t cap)
+static int put_back(struct disk_store *s, struct disk_record r, const struct disk_record *former,
+                    char *why, size_t cap)
 {
-    const struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, {.tv_sec = r.former.since}};
+    struct timespec times[2] = {{.tv_nsec = UTIME_OMIT}, {.tv_nsec = UTIME_OMIT}};
+    struct stat st;
+
+    if (!fstatat(s->fd, file_of(&r.id, FORMER).name, &st, AT_SYMLINK_NOFOLLOW))
+        times[1] = st.st_mtim;
+    store_remove_note(s, &r);
 
     r.kind = DISK_OLD;
-    r.by = r.former.by;
-    r.generation = r.former.generation;
+    r.by = former->by;
+    r.generation = former->generation;
     int err = store_put_record(s, &r, why, cap);
     if (!err)
         (void)utimensat(s->fd, file_of(&r.id, ".disk").name, times, 0);
@@ -295,14 +312,15 @@ int disk_store_discard(struct disk_store *s, const struct vi_id *handover, const
                        char *why, size_t cap)
 {
     const struct disk_record *r = disk_store_find(s, id);
+    struct disk_record former;
     int err;
     if (r && r->kind == DISK_STANDBY)
         return store_end_swap(s, r, why, cap);
     if (!r || !disk_kind_has_device(r->kind) || !vi_id_equal(&r->by, handover))
         return 0;
     err = store_let_go(s, r, why, cap);
-    if (!err && r->kind == DISK_ARRIVING && r->former.generation && !disk_store_is_partial(s, id))
-        return put_back(s, *r, why, cap);
+    if (!err && r->kind == DISK_ARRIVING && store_read_record(s, file_of(id, FORMER).name, &former))
+        return put_back(s, *r, &former, why, cap);
     if (!err && disk_is_at_home(r))
         return store_home_discard(s, r, why, cap);
     if (!err)

@@ -20,6 +20,7 @@ struct disk_store {
 };
 
 /* Files beside a record: see store_identity.c and store_old.c. */
+#define FORMER   ".former"
 #define IDENTITY ".identity"
 #define PARTIAL  ".partial"
 #define SAVED    ".saved"
@@ -42,6 +43,7 @@ static inline struct file file_of(const struct vi_id *id, const char *suffix)
 
 /* Writes "disk NAME: what" to why, and returns err. */
 int store_said(char *why, size_t cap, int err, const struct disk_record *r, const char *what);
+bool store_read_record(const struct disk_store *s, const char *file, struct disk_record *r);
 /* Saves the record, and then takes it over into the table. */
 int store_put_record(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
 void store_forget(struct disk_store *s, const struct disk_record *r);

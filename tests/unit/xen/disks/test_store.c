@@ -173,6 +173,14 @@ static void a_handovers(void **state)
 
     assert_int_equal(disk_store_make(s, &c, &a, "web", 2048, true, why, sizeof why), 0);
     disk_store_set_partial(s, &a, true);
+    again();
+    for (int i = 0; i < 2; i++, again())
+        assert_int_equal(disk_store_discard(s, &c, &a, why, sizeof why), 0);
+    assert_int_equal(kind_of(&a), DISK_OLD); /* it may be all that is left */
+    assert_int_equal(disk_store_find(s, &a)->generation, 2);
+    assert_true(disk_store_is_partial(s, &a));
+
+    assert_int_equal(disk_store_make(s, &c, &a, "web", 2048, false, why, sizeof why), 0);
     for (int i = 0; i < 2; i++, again())
         assert_int_equal(disk_store_discard(s, &c, &a, why, sizeof why), 0);
     assert_int_equal(disk_store_count(s), 0);
