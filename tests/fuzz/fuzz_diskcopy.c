@@ -11,12 +11,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     uint8_t *exact = malloc(size ? size : 1), out[DISKCOPY_MAX];
     struct diskcopy c, again;
-    struct vi_id disk;
+    struct diskcopy_question q;
     int n;
     if (!exact)
         return 0;
     memcpy(exact, data, size);
-    if (diskcopy_asked(&disk, exact, size) == 0 && diskcopy_ask(&disk, out) < 0)
+    if (decode_as(diskcopy_question, &q, exact, size) == 0 && diskcopy_ask(&q.disk, out) < 0)
         abort();
     if (decode_as(diskcopy, &c, exact, size) == 0) {
         n = diskcopy_encode(&c, out);

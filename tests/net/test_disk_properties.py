@@ -45,8 +45,19 @@ def an_encrypted_disk_stays_encrypted():
     said = h3.violin("migrate", "g", plain.name, check=False, timeout=240)
     assert said.returncode == 1 and "--force" in said.stderr and plain.json("disk", "list")["disks"] == [], said
     settle(h3)
+    h3.violin("guest", "backup", "g", f"{lab.dir}/g.tar")
+    settle(h3)
     h3.violin("migrate", "--force", "g", plain.name, timeout=240)
     assert lab.where("g") == [plain]
+
+
+@test
+def a_restore_tells_what_is_lost():
+    order = "guest", "restore", f"{lab.dir}/g.tar", "--name"
+    assert "no longer" not in h1.violin(*order, "safe").stdout
+    assert "was encrypted" in plain.violin(*order, "bare", check=False).stderr
+    said = plain.violin(*order, "bare", "--storage", f"{plain.dir}/sim/disks").stdout
+    assert "xvda is no longer encrypted, redundant" in said, said
 
 
 with lab:

@@ -328,6 +328,24 @@ def a_detached_disk_stays():
     assert words(h1, [detached]) == [b"apart"]
 
 
+part("elsewhere", database)
+
+
+@test
+def copies_on_other_hosts_stay():
+    """true copies are an obstacle, and stale ones are set aside, so that a migration doesn't overwrite them"""
+    order("guest stop db-1 --force")
+    order("disk detach db-1-xvdb", h2)
+    order("guest remove db-1 --yes")
+    assert "host2 still has the guest's disks" in fails("guest restore db-1.tar host1")
+    assert restore("db-1.tar host2 --replace")["stale_copies_on"] == "host1"
+    wait_for("they are set aside", lambda: all("-old-" in name for name in disks(h1)))
+    former = list(disks(h1))
+    order("guest start db-1")
+    order("migrate db-1 host1")
+    assert words(h1) == [b"saved"] * 2 and words(h1, former) == [b"newer"] * 2
+
+
 if __name__ == "__main__":
     with lab:
         try:

@@ -178,7 +178,7 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_DISK_GROW] = {"disk.grow", ON_DISK, PARAMS(DISK, SECTORS)},
     [AGENT_DISK_REVIVE] = {"disk.revive", ON_DISK, PARAMS(DISK)},
     [AGENT_DISK_WORTH] = {"disk.worth", ON_DISK, PARAMS(DISK,
-        F_UINT(agent_request, worth, DISK_IS_VISITORS))},
+        F_UINT(agent_request, worth, DISK_IS_ORPHAN))},
     [AGENT_DISK_BACKUP] = {"disk.backup", ON_SET | HAS_STREAM, PARAMS(SET,
         F_UINT(agent_request, set.room, DISK_SECTORS_MAX))},
     [AGENT_DISK_RESTORE] = {"disk.restore", ON_SET | HAS_STREAM, PARAMS(SET,

@@ -7,10 +7,14 @@
 #include "peer/daemon/backup/backup.h"
 #include "peer/common/keeper/manifest.h"
 
-#define BACKUP_JOBS_MAX 32
-#define BACKUP_WHY      790
+#define BACKUP_JOBS_MAX   32
+#define BACKUP_WHY        790
+#define RESTORE_ASK_AGAIN (250 * VI_MSEC)
 #define BACKUP_NO_SUCH_DISKS                                                                       \
     "`%s` is not a list of its disks: name them as the guest does, like `xvdb,xvdc`"
+#define BACKUP_NEWER_COPIES                                                                        \
+    "%s has %s copies of its disks, which may be newer: see `violin disk list` there. `violin "    \
+    "env unprotect NAME --force` makes ordinary disks of standby copies"
 
 enum backup_role {
     JOB_RECEIVES, /* a command here waits for the bytes of a backup */
@@ -49,6 +53,9 @@ struct backup_job {
     bool shares_network; /* a new guest is in one of the original's */
     vi_time claimed_at;  /* other hosts see it in this host's roster; 0: they don't */
     vi_time asks_again;  /* it waits for other hosts; 0: it doesn't */
+    bool has_original;   /* some host lists it */
+    struct vi_id stale_host; /* the other host with the newest old copy; zero: none has one */
+    int64_t stale_since;
     int err;
     char why[BACKUP_WHY];
 };
@@ -95,5 +102,10 @@ void restore_keep(struct backup_job *j);
 /* restore_networks.c, restore_disks.c: complete the manifest of the guest to be, in this order. */
 bool restore_plan_networks(struct backup_job *j, bool has_peers); /* false: ask again */
 void restore_plan_disks(struct backup_job *j);
+
+/* restore_copies.c: asks the other hosts for their copies of the planned disks, and may have the
+ * job ask again instead of calling `then`. After the restore, has them set the old ones aside. */
+void restore_judge_copies(struct backup_job *j, void (*then)(struct backup_job *j));
+void restore_orphan_copies(struct backup_job *j, void (*then)(struct backup_job *j));
 
 #endif

@@ -8,8 +8,6 @@
 #include "peer/base/log.h"
 #include "peer/base/text.h"
 
-#define ASK_AGAIN (250 * VI_MSEC)
-
 static void write_interfaces(struct vi_writer *w, const struct manifest *m)
 {
     put_array_of(w, "interfaces", m->guest.n_vifs);
@@ -25,6 +23,19 @@ static void write_interfaces(struct vi_writer *w, const struct manifest *m)
     }
 }
 
+static void write_lost(struct vi_writer *w, const char *wish, const struct disk_info *k)
+{
+    struct disk_demand had = {0}, now = {0};
+    char text[DISK_PROPERTIES_TEXT];
+
+    (void)disk_demand_read(wish, &had);
+    (void)disk_demand_read(k->wish, &now);
+    /* A guest that boots sees the cache that there is. */
+    unsigned lost = had.has & ~now.has & ~DISK_WRITE_THROUGH;
+    if (lost)
+        put_text(w, "lost", disk_properties_text(lost, text));
+}
+
 static void write_storage(struct vi_writer *w, const struct backup_job *j)
 {
     put_array_of(w, "storage", j->m.disks.n);
@@ -37,6 +48,8 @@ static void write_storage(struct vi_writer *w, const struct backup_job *j)
         put_text_if_any(w, "path", k ? k->record.below : NULL);
         if (home_wish_decode(&was, j->m.disks.disk[i].wish))
             put_text(w, "former_path", was.home.path);
+        if (k)
+            write_lost(w, j->m.disks.disk[i].wish, k);
         vi_close(w);
     }
 }
@@ -76,6 +89,8 @@ static void answer(struct backup_job *j, struct rpc_call *call)
     if (j->phase == RESTORE_OVER) {
         write_storage(w, j);
         write_former_disks(w, j);
+        if (!vi_id_is_zero(&j->stale_host))
+            put_text(w, "stale_copies_on", net_member_name(j->d, &j->stale_host));
     }
     rpc_end(call);
 }
@@ -145,21 +160,29 @@ void backup_do_restore_part(struct daemon *d, struct rpc_call *call)
     rpc_answer_nothing(call);
 }
 
+static void on_judged(struct backup_job *j)
+{
+    j->awaits--;
+    tell(j);
+}
+
 static void on_roster(struct roster *r)
 {
     struct backup_job *j = r->call;
     bool placed = j->phase != RESTORE_OFFERED || restore_plan_networks(j, r->n_hosts > 1);
 
     if (!placed || (j->phase != RESTORE_OVER && !restore_judge(j, r))) {
-        j->asks_again = daemon_now() + ASK_AGAIN;
+        j->asks_again = daemon_now() + RESTORE_ASK_AGAIN;
         return;
     }
     if (j->phase == RESTORE_OFFERED) {
         restore_plan_disks(j);
         j->phase = RESTORE_PLANNED;
     }
-    j->awaits--;
-    tell(j);
+    if (j->phase == RESTORE_OVER || j->is_new || j->has_original)
+        on_judged(j);
+    else
+        restore_judge_copies(j, on_judged);
 }
 
 static void on_disks(void *arg, int err)
@@ -262,7 +285,7 @@ static void on_listed(void *arg, int err)
         restore_keep(j);
     for (unsigned i = 0; !err && j->err && !j->m.disks.replaces && i < j->m.disks.n; i++)
         (void)disks->ops->remove(disks, &j->m.disks.disk[i].id, on_removed, j->d);
-    end(j);
+    restore_orphan_copies(j, end);
 }
 
 static void on_written(void *arg, int err, const char *detail)

@@ -120,10 +120,8 @@ static void judge_copy(struct backup_job *j, const struct disk_info *copy)
     if (!copy || copy->record.kind == DISK_OLD)
         return;
     if (copy->record.kind != DISK_TRUE)
-        restore_obstacle(
-            j, VI_EEXIST,
-            "%s has %s copies of its disks, which may be newer: see `violin disk list`",
-            j->d->me.name, disk_kind_name(copy->record.kind));
+        restore_obstacle(j, VI_EEXIST, BACKUP_NEWER_COPIES, j->d->me.name,
+                         disk_kind_name(copy->record.kind));
     else if (!j->m.disks.replaces && !backup_uses_disk(&j->original, &copy->record.id))
         restore_obstacle(j, VI_EEXIST,
                          "%s still has the guest's disks: `--replace` sets them aside",

@@ -245,7 +245,8 @@ bool restore_judge(struct backup_job *j, const struct roster *r)
 {
     bool decided = judge_guests(j, r);
 
-    if (!j->is_new && !original_stays_known(j, r))
+    j->has_original = original_stays_known(j, r);
+    if (!j->is_new && !j->has_original)
         judge_silence(j, r);
     if (decided && !j->err && j->claimed_at && original_here(j))
         decided = release_original(j);

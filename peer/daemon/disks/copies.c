@@ -9,18 +9,20 @@ int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t
 {
     const struct disk_info *k;
     struct diskcopy c = {.here = false};
-    struct vi_id disk;
-    if (diskcopy_asked(&disk, body, len))
+    struct diskcopy_question q;
+    if (decode_as(diskcopy_question, &q, body, len))
         return VI_EPROTO;
     if (!host_disks(d)->known)
         return VI_EAGAIN;
-    if (host_disk_was_removed(d, &disk))
+    if (host_disk_was_removed(d, &q.disk))
         return DISKCOPY_REMOVED;
-    k = host_disk(d, &disk);
+    k = host_disk(d, &q.disk);
     if (k && !k->missing && !k->replaced)
         c = (struct diskcopy){
             true,     k->record.kind,        k->record.generation,
             k->since, disks_is_displaced(k), k->partial && k->record.kind == DISK_OLD};
+    if (q.restored && c.here && c.kind == DISK_OLD && !disks_tell_worth(d, &q.disk, DISK_IS_ORPHAN))
+        return VI_EAGAIN;
     return diskcopy_encode(&c, out);
 }
 

@@ -5,9 +5,10 @@
 #define LATEST  ((int64_t)1 << 40) /* seconds since 1970 */
 
 /* clang-format off */
-static const struct codec question_codec = CODEC(vi_id, DISKCOPY_MAX, F_TUPLE(
+const struct codec diskcopy_question_codec = CODEC(diskcopy_question, DISKCOPY_MAX, F_TUPLE(
     F_CONST(VERSION),
-    F_BYTES(vi_id, b)));
+    F_BYTES(diskcopy_question, disk.b),
+    F_OPTIONAL(F_BOOL(diskcopy_question, restored))));
 
 const struct codec diskcopy_codec = CODEC(diskcopy, DISKCOPY_MAX, F_TUPLE(
     F_CONST(VERSION),
@@ -20,12 +21,8 @@ const struct codec diskcopy_codec = CODEC(diskcopy, DISKCOPY_MAX, F_TUPLE(
 
 int diskcopy_ask(const struct vi_id *disk, uint8_t out[DISKCOPY_MAX])
 {
-    return codec_encode(&question_codec, disk, out, DISKCOPY_MAX);
-}
-
-int diskcopy_asked(struct vi_id *disk, const uint8_t *data, size_t len)
-{
-    return codec_decode(&question_codec, disk, data, len);
+    return codec_encode(&diskcopy_question_codec, &(struct diskcopy_question){.disk = *disk}, out,
+                        DISKCOPY_MAX);
 }
 
 int diskcopy_encode(const struct diskcopy *c, uint8_t out[DISKCOPY_MAX])

@@ -1,7 +1,8 @@
 /* The question which copy of a disk a host has (CALL_DISK_COPY). `violin disk show` asks it of the
  * domain's hosts. This file only encodes and decodes (no I/O), and trusts no input.
  *
- *   question [1, disk]   answer [1, [kind, generation, since, displaced?, partial?]], or [1, []] */
+ *   question [1, disk, restored?]
+ *   answer   [1, [kind, generation, since, displaced?, partial?]], or [1, []] */
 #ifndef PEER_DISKCOPY_H
 #define PEER_DISKCOPY_H
 
@@ -13,6 +14,11 @@
  * silence. */
 #define DISKCOPY_REMOVED VI_ESTATE
 
+struct diskcopy_question {
+    struct vi_id disk;
+    bool restored; /* from a backup, so an old copy may be newer and is to be set aside */
+};
+
 struct diskcopy {
     bool here; /* the host has a copy; otherwise the other fields mean nothing */
     enum disk_kind kind;
@@ -22,12 +28,10 @@ struct diskcopy {
     bool partial; /* an old copy that is half overwritten; earlier releases take that for silence */
 };
 
-extern const struct codec diskcopy_codec;
+extern const struct codec diskcopy_question_codec, diskcopy_codec;
 
-/* diskcopy_ask() and diskcopy_encode() return a length or a vi_err, diskcopy_asked() 0 or
- * VI_EPROTO. */
+/* Both return a length or a vi_err. */
 int diskcopy_ask(const struct vi_id *disk, uint8_t out[DISKCOPY_MAX]);
-int diskcopy_asked(struct vi_id *disk, const uint8_t *data, size_t len);
 int diskcopy_encode(const struct diskcopy *c, uint8_t out[DISKCOPY_MAX]);
 
 #endif

@@ -2,6 +2,7 @@
 #ifndef PEER_DISKS_DISKS_H
 #define PEER_DISKS_DISKS_H
 
+#include "peer/daemon/disks/copy_wire.h"
 #include "peer/daemon/guests/guests.h"
 
 /* ---- methods of the control socket ---- */

@@ -85,6 +85,8 @@ bool disks_supersedes(const struct diskcopy *other, const struct disk_record *ol
 /* spares.c */
 /* Begins an empty roll with the host that probably has the disk's true copy, if one is known. */
 void disks_roll_holder(struct daemon *d, const struct vi_id *disk, struct roll *roll);
+/* False: the agent can't be asked now. */
+bool disks_tell_worth(struct daemon *d, const struct vi_id *disk, enum disk_worth worth);
 
 /* orders.c */
 /* Until a migration is over, its records decide which copy of the disk is the true one, and nothing

@@ -153,9 +153,18 @@ static void on_told(void *daemon, int err, const char *detail)
     host_disks_changed(d);
 }
 
-static void look_at(struct daemon *d, const struct disk_record *old, vi_time now)
+bool disks_tell_worth(struct daemon *d, const struct vi_id *disk, enum disk_worth worth)
 {
     struct disks *agent = host_disks(d)->ops;
+    bool told = d->disk_orders->telling < TELLING_MAX &&
+                !agent->ops->set_worth(agent, disk, worth, on_told, d);
+
+    d->disk_orders->telling += told;
+    return told;
+}
+
+static void look_at(struct daemon *d, const struct disk_record *old, vi_time now)
+{
     struct disk_spare *s = spare_of(d, &old->id);
 
     if (!s)
@@ -164,10 +173,8 @@ static void look_at(struct daemon *d, const struct disk_record *old, vi_time now
         begin_search(d, s, old);
 
     bool known = s->asked || s->visitor;
-    if (known && !old->below[0] && worth_of(d, s) != old->worth &&
-        d->disk_orders->telling < TELLING_MAX)
-        d->disk_orders->telling +=
-            !agent->ops->set_worth(agent, &old->id, worth_of(d, s), on_told, d);
+    if (known && !old->below[0] && worth_of(d, s) != old->worth)
+        (void)disks_tell_worth(d, &old->id, worth_of(d, s));
 }
 
 void disks_spares_turn(struct daemon *d, vi_time now)

@@ -7,6 +7,7 @@
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/store/store_internal.h"
+#include "xen/disks/store/store_restore.h"
 
 bool disk_gives_way(const struct disk_record *r)
 {
@@ -96,6 +97,9 @@ int disk_store_set_worth(struct disk_store *s, const struct vi_id *id, enum disk
 
     if (!r)
         return VI_ESTATE;
+    if (worth == DISK_IS_ORPHAN)
+        return disk_store_orphan(s, id, why, cap);
+
     set_mark(s, id, VISITOR, worth == DISK_IS_VISITORS);
     s->disks[r - s->disks].worth = worth;
     return 0;

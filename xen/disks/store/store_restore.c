@@ -198,6 +198,16 @@ static int set_aside(struct disk_store *s, const struct disk_of_set *k, char *wh
     return move(s, &k->id, r, why, cap);
 }
 
+int disk_store_orphan(struct disk_store *s, const struct vi_id *id, char *why, size_t cap)
+{
+    const struct disk_record *there = disk_store_find(s, id);
+    struct disk_of_set k = {.id = *id};
+    int err = there ? check_former(s, there, false, why, cap) : 0;
+
+    randombytes_buf(k.aside.b, sizeof k.aside.b);
+    return err ? err : set_aside(s, &k, why, cap);
+}
+
 static bool is_free(const struct disk_store *s, const struct disk_home *h,
                     const struct home_entries *entries)
 {

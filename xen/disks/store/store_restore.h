@@ -16,5 +16,7 @@ int disk_store_settle_drafts(struct disk_store *s, const struct disk_set *set,
                              char *why, size_t cap);
 /* Call it for each draft in the end, settled or not. */
 void disk_store_drop_draft(struct disk_store *s, const struct disk_record *draft);
+/* Another host has restored that disk: sets its old copy aside here, as settling does there. */
+int disk_store_orphan(struct disk_store *s, const struct vi_id *id, char *why, size_t cap);
 
 #endif

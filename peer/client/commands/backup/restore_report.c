@@ -39,6 +39,9 @@ static void print_disks(const msgpack_object *r)
                    cli_text(k, "former_path"));
         else if (cli_get(k, "path"))
             printf("Its disk %s is %s\n", cli_text(k, "vdev"), path);
+        if (cli_get(k, "lost"))
+            printf("Its disk %s is no longer %s: `--storage` names another place.\n",
+                   cli_text(k, "vdev"), cli_text(k, "lost"));
     }
     if (cli_get(r, "without"))
         printf("It no longer has these disks: %s\n", cli_text(r, "without"));
@@ -49,6 +52,9 @@ static void print_disks(const msgpack_object *r)
         printf("Its former disks may have newer data, and stay on that host until you remove them: "
                "%s\n",
                list);
+    if (cli_get(r, "stale_copies_on"))
+        printf("Old copies of its disks on %s may have newer data: see `violin disk list` there.\n",
+               cli_text(r, "stale_copies_on"));
 }
 
 void restore_report(const msgpack_object *r, const struct manifest *m, bool reseeded)

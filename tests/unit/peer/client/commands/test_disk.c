@@ -273,15 +273,16 @@ static void test_missing(void **unused)
 static void test_copies(void **unused)
 {
     struct diskcopy a = {.here = true, .kind = DISK_OLD, .generation = 7, .since = 1700000000}, b;
-    struct vi_id id = {.b = {1, 2, 3}}, got;
+    struct vi_id id = {.b = {1, 2, 3}};
+    struct diskcopy_question got;
     uint8_t buf[DISKCOPY_MAX + 1];
     int n = diskcopy_ask(&id, buf);
     (void)unused;
-    assert_true(n > 0);
-    assert_int_equal(diskcopy_asked(&got, buf, (size_t)n), 0);
-    assert_true(vi_id_equal(&id, &got));
+    assert_int_equal(n, 20); /* [1, disk], as released hosts expect */
+    assert_int_equal(decode_as(diskcopy_question, &got, buf, (size_t)n), 0);
+    assert_true(vi_id_equal(&id, &got.disk) && !got.restored);
     for (int cut = 0; cut < n; cut++)
-        assert_int_equal(diskcopy_asked(&got, buf, (size_t)cut), VI_EPROTO);
+        assert_int_equal(decode_as(diskcopy_question, &got, buf, (size_t)cut), VI_EPROTO);
     n = diskcopy_encode(&a, buf);
     assert_true(n > 0);
     assert_int_equal(decode_as(diskcopy, &b, buf, (size_t)n), 0);
