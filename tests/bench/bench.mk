@@ -3,11 +3,12 @@
 BENCHES := $(patsubst tests/bench/bench_%.py,bench-%,$(wildcard tests/bench/bench_*.py))
 .PHONY: bench $(BENCHES)
 bench: $(BENCHES)
-$(filter-out bench-migrate bench-adapt,$(BENCHES)): $(BUILD)/violin-sim
+$(filter-out bench-migrate bench-adapt bench-downtime,$(BENCHES)): $(BUILD)/violin-sim
 $(BENCHES): bench-%: need $(BUILD)/violin
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/bench/bench_$*.py
 bench-standby: need-xen $(BUILD)/tests/standby_cost
 bench-disk: need-xen $(BUILD)/tests/copy_cost
+bench-downtime: need-xen
 bench-sleep: $(BUILD)/tests/nights
 bench-overlay: $(BUILD)/tests/overlay_probe
 # Days of guests' CPU use, which the repository doesn't carry; without any a generated day is used.
@@ -19,7 +20,7 @@ SAMPLES      ?= $(BUILD)/samples
 bench-migrate: need-migrate $(LAST_RELEASE) $(BUILD)/tests/line_relay $(BUILD)/tests/xl_stream
 bench-migrate: export LAST_RELEASE := $(abspath $(LAST_RELEASE))
 bench-migrate: export SAMPLES := $(SAMPLES)
-bench-migrate bench-adapt: export VIOLIN := $(abspath $(BUILD)/violin)
+bench-migrate bench-adapt bench-downtime: export VIOLIN := $(abspath $(BUILD)/violin)
 # The release before guests had an agent. Its speed doesn't count.
 bench-adapt: need-migrate $(BUILD)/released/0773e67/violin
 bench-adapt: export LAST_RELEASE := $(abspath $(BUILD)/released/0773e67/violin)

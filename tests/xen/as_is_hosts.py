@@ -153,8 +153,8 @@ class AsIsLab(XenLab):
     Host = AsIsHost
     machine = None
 
-    def __init__(self, program):
-        super().__init__(program, 2, "as-is", calm=True, mtu=JUMBO)
+    def __init__(self, program, name="as-is", calm=True):
+        super().__init__(program, 2, name, calm=calm, mtu=JUMBO)
         self.as_is = AsIsImages(self.images)
         self.as_is.build()
         self.machine = LanMachine(self)
