@@ -65,6 +65,7 @@ const struct rpc_entry methods[] = {
     {"env.start", provision_do_env_start, RPC_ROOT | RPC_ENVS | RPC_GUESTS, "name"},
     {"env.stop", provision_do_env_stop, RPC_ROOT | RPC_ENVS | RPC_GUESTS, "name force"},
     {"env.shrink", provision_do_env_shrink, RPC_ROOT | RPC_ENVS | RPC_GUESTS, "name from force"},
+    {"env.resize", provision_do_env_resize, RPC_ROOT | RPC_ENVS | RPC_GUESTS, "env guests force"},
     {"env.jobs", provision_do_env_jobs, RPC_READ, ""},
     {"env.job", provision_do_env_job, RPC_READ, "id"},
     {"env.job.cancel", provision_do_env_job_cancel, RPC_ROOT, "id"},

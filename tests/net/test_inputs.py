@@ -115,6 +115,8 @@ def every_difference_is_named():
     for was, now, what in (("64", "96", "memory"), ("128", "192", "max-memory"), ("s = 1", "s = 2", "vcpus"),
                            ("256", "300", "weight"), ("debian", "ubuntu", "image"), ("debian", "debian:2M", "other")):
         assert f"web-1 ({what}), web-2 ({what})\n" in apply(web.replace(was, now), "", 1)
+    for action in "destroy", "restart":
+        assert "web-1 (on-crash), web-2 (on-crash)\n" in apply(f"{web}on-crash = {action}\n", "", 1)
     assert "no rule spreads" in apply(web + "spread = yes\n", "", 1)
     assert "as the file says" in apply(web.replace("debian", "stable"))
 
@@ -129,7 +131,7 @@ def a_disc_is_ejected():
     said("guest stop desk-2")
     for name in "desk-1", "desk-2":
         assert "is ejected" in said(f"guest eject {name}") and "has no disc" in said(f"guest eject {name}")
-    assert "as the file says" in apply(desk + "cdrom = installer\n")
+    assert "desk-1 (cdrom), desk-2 (cdrom)" in apply(desk + "cdrom = installer\n", "", 1)
     wait_for("nobody uses the image", lambda: not h1.json("image", "show", "installer").get("users"))
     said("image remove installer")
 

@@ -1,6 +1,6 @@
 """cloud_image.py: an image like Debian's `genericcloud`, made from Debian's packages and saved as qcow2.
 
-It has Debian's cloud kernel, cloud-init, netplan, an SSH server, and GRUB for BIOS and UEFI on a GPT disk. It knows
+It has Debian's cloud kernel, cloud-init, netplan, an SSH server, Open MPI, and GRUB for BIOS and UEFI. It knows
 nothing of Violin. No loop device is needed. The image is kept below build/cloud until this file changes."""
 import hashlib
 import os
@@ -12,9 +12,9 @@ from images_debian import KEYS, NAMES, ROOT, Debian, sh
 
 RELEASE = 13
 PACKAGES = """linux-image-cloud-amd64 cloud-init cloud-guest-utils fdisk e2fsprogs netplan.io openssh-server sudo
-systemd-sysv udev dbus iproute2 grub-pc-bin grub-efi-amd64-bin""".split()
+systemd-sysv udev dbus iproute2 grub-pc-bin grub-efi-amd64-bin openmpi-bin systemd-resolved""".split()
 SECTOR, MIB = 512, 1 << 20
-CORE_AT, ESP_AT, ROOT_AT, SIZE_MIB = 1, 2, 18, 1024  # in MiB. The root comes last, so that cloud-init can grow it.
+CORE_AT, ESP_AT, ROOT_AT, SIZE_MIB = 1, 2, 18, 1536  # in MiB. The root comes last, so that cloud-init can grow it.
 ROOT_UUID = "0c10d000-0000-4000-8000-000000000001"
 PARTITIONS = f"""label: gpt
 start={ROOT_AT}MiB, type=linux

@@ -11,11 +11,11 @@ extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_
     cli_members_commands[], cli_reachability_commands[], cli_top_commands[], cli_explain_commands[],
     cli_plan_commands[], cli_history_commands[], cli_events_commands[], cli_migrate_commands[],
     cli_operation_commands[], cli_handover_commands[], cli_drain_commands[], cli_env_commands[],
-    cli_env_create_commands[], cli_env_apply_commands[], cli_env_rules_commands[],
-    cli_env_migration_commands[], cli_env_memory_commands[], cli_env_protect_commands[],
-    cli_env_protection_commands[], cli_env_rehearse_commands[], cli_env_move_commands[],
-    cli_image_commands[], cli_disk_commands[], cli_keys_commands[], cli_domains_commands[],
-    cli_wake_commands[], cli_guest_commands[];
+    cli_env_create_commands[], cli_env_apply_commands[], cli_env_resize_commands[],
+    cli_env_rules_commands[], cli_env_migration_commands[], cli_env_memory_commands[],
+    cli_env_protect_commands[], cli_env_protection_commands[], cli_env_rehearse_commands[],
+    cli_env_move_commands[], cli_image_commands[], cli_disk_commands[], cli_keys_commands[],
+    cli_domains_commands[], cli_wake_commands[], cli_guest_commands[];
 
 /* console/commands.c */
 extern const struct cli_command cli_guest_console_commands[];

@@ -28,6 +28,7 @@ static const struct operation_kind kinds[] = {
     {"env.start", "name", .accepted = op_job, .prepare = op_take_over},
     {"env.stop", "name", .accepted = op_job},
     {"env.shrink", "name", .accepted = op_job},
+    {"env.resize", "env", .accepted = op_job},
     {"env.remove", "name", .accepted = op_job},
     {"env.look", "name", .accepted = op_job, .unlisted = true},
     {"env.protect", "name", .accepted = op_protect},

@@ -9,7 +9,9 @@
 
 static void key_of(struct vi_id *key, unsigned kind, const struct env *e)
 {
-    if (kind == ENV_RECORD_PROTECTION)
+    if (env_is_template(kind))
+        env_template_key(key, &e->def.id, kind);
+    else if (kind == ENV_RECORD_PROTECTION)
         env_protection_key(key, &e->def.id);
     else if (kind == ENV_RECORD_GRANT)
         env_grant_key(key, &e->def.id);

@@ -157,6 +157,8 @@ static void forget_env(struct daemon *d, struct env *e)
     daemon_tell(d, EVENT_OF_ENV, e->def.name, "environment %s is removed", e->def.name);
     d->envs->hooks->closing(d, e);
     envs_annex_forget(d, ENV_RECORD_GRANT, e);
+    for (unsigned kind = ENV_RECORD_TEMPLATE; env_is_template(kind); kind++)
+        envs_annex_forget(d, kind, e);
     envs_annex_forget(d, ENV_RECORD_PROTECTION, e);
     envs_annex_forget(d, ENV_RECORD_MIGRATION, e);
     if (e->open)
@@ -245,6 +247,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         e->def = *def;
         envs_bridge_load(d, e);
         envs_grant_load(d, e);
+        envs_template_load(d, e);
         envs_protection_load(d, e);
         envs_migration_load(d, e);
         d->envs->hooks->known(d, e);
@@ -274,6 +277,8 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)
     }
     if (kind == ENV_RECORD_GRANT)
         envs_grant_came(d, &r);
+    if (env_is_template(kind))
+        envs_template_came(d, &r);
     if (kind == ENV_RECORD_PROTECTION)
         envs_protection_came(d, &r);
     if (kind == ENV_RECORD_MIGRATION)
@@ -299,7 +304,9 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)
 uint64_t envs_spent(void *d, uint8_t kind, const uint8_t *bytes, size_t len)
 {
     struct env_definition def;
-    (void)d;
+    struct env_annex head;
+    if (env_is_template(kind))
+        return !decode_signed(env_annex, &head, bytes, len) && !envs_by_id(d, &head.env);
     if (kind != ENV_RECORD_DEFINITION || env_definition_decode(&def, bytes, len) || !def.removed)
         return 0;
     /* The previous release counted its changes from 1. */
@@ -410,6 +417,7 @@ void envs_resign(struct daemon *d, bool all)
         if (cert_decode(&c, e->def.cert, e->def.cert_len) || strcmp(c.domain, d->me.cert.domain))
             continue;
         envs_grant_resign(d, e, all);
+        envs_template_resign(d, e, all);
         envs_protection_resign(d, e, all);
         envs_migration_resign(d, e, all);
         if (!envs_signature_outdated(d, &c, all))

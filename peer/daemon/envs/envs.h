@@ -21,6 +21,11 @@ struct env_lan {
     bool others_have; /* another host takes part, and isn't known to lack the LAN */
 };
 
+struct env_template {
+    size_t len; /* 0: there is none */
+    uint8_t bytes[ENV_TEMPLATE_MAX];
+};
+
 /* An environment as this host knows it. */
 struct env {
     bool used;          /* this place in the table is taken */
@@ -34,6 +39,7 @@ struct env {
     unsigned expecting;    /* migrations that bring a guest to this host */
     bool attached;         /* a LAN is connected to it on this host */
     struct env_lan lan;
+    struct env_template template;
     /* After its last guest has left, this host takes part until then, and passes on frames that
      * still arrive for the guest. */
     vi_time lingers_until;
@@ -110,6 +116,8 @@ unsigned envs_places(const struct daemon *d);
 struct env *envs_at(const struct daemon *d, unsigned i);
 
 /* ---- what operators order: 0, or a vi_err with why ---- */
+/* May this host sign records about environments? */
+int envs_may_sign(const struct daemon *d, char *why, size_t cap);
 /* For a host that goes on to make guests: no other host creates the same environment. */
 int envs_create(struct daemon *d, const char *name, unsigned shares, bool strict, char *why,
                 size_t cap);
@@ -145,6 +153,11 @@ vi_time envs_max_pause(const struct daemon *d, const struct env *e);
 /* Would a guest that can't migrate live stand still for longer, so that only an order or a drain
  * migrates it? */
 bool envs_stands_too_long(struct daemon *d, const struct hv_guest *g);
+
+/* ---- template.c ---- */
+int envs_set_template(struct daemon *d, struct env *e, const uint8_t *bytes, size_t len);
+/* Does any environment's template name this image? */
+bool envs_template_has(const struct daemon *d, const uint8_t hash[HV_HASH_SIZE]);
 
 /* ---- who takes part ---- */
 /* Does this host take part, so that other hosts send it the environment's frames? */

@@ -76,6 +76,11 @@ void envs_grant_came(struct daemon *d, const struct gossip_record *r);
 void envs_grant_load(struct daemon *d, struct env *e);
 void envs_grant_resign(struct daemon *d, struct env *e, bool all);
 
+/* template.c */
+void envs_template_came(struct daemon *d, const struct gossip_record *r);
+void envs_template_load(struct daemon *d, struct env *e);
+void envs_template_resign(struct daemon *d, struct env *e, bool all);
+
 /* participants.c */
 /* The gossip has a new list of another host. */
 void envs_list_came(struct daemon *d, const struct gossip_record *r);

@@ -105,6 +105,19 @@ static bool good_protection(struct daemon *d, const struct gossip_record *in)
            env_record_verify(in->bytes, in->len, c.ed) == 0;
 }
 
+static bool good_template(struct daemon *d, const struct gossip_record *in)
+{
+    struct env_template_part p;
+    struct vi_id its;
+    if (decode_signed(env_template_part, &p, in->bytes, in->len) ||
+        in->kind != ENV_RECORD_TEMPLATE + p.number)
+        return false;
+
+    env_template_key(&its, &p.head.env, in->kind);
+    return vi_id_equal(&its, &in->key) && p.head.version == in->version &&
+           signed_like_definition(d, &p.head.env, p.head.cert, p.head.cert_len, in);
+}
+
 /* A list of the environments in which a host takes part. Only lists of members are accepted:
  * anybody can make keys, and could fill the store with lists that these sign. */
 static bool good_list(const struct daemon *d, const struct gossip_record *in)
@@ -135,6 +148,6 @@ bool envs_accept(struct daemon *d, const struct gossip_record *in)
     case ENV_RECORD_MIGRATION: return envs_good_migration(d, in);
     case ENV_RECORD_TAKES_PART:
     case ENV_RECORD_ALSO_TAKES_PART: return good_list(d, in);
-    default: return false;
+    default: return env_is_template(in->kind) && good_template(d, in);
     }
 }

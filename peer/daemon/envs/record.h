@@ -16,6 +16,9 @@
  * ENV_RECORD_GRANT names its owner, with the owner's limits. It travels like ENV_RECORD_MIGRATION,
  * but its signer also needs the capability `operate`, since an owner gets consoles.
  *
+ * ENV_RECORD_TEMPLATE and the next kinds have the parts of what its new guests are made from. They
+ * are signed like a definition, and stay in the home domain.
+ *
  * ENV_RECORD_TAKES_PART lists the environments in which a peer takes part. Its key is the peer's
  * id, and that peer signs it. If they are too many for one record, ENV_RECORD_ALSO_TAKES_PART lists
  * the others. Its keys are those of env_list_key().
@@ -40,6 +43,11 @@
 #define ENV_RECORD_PROTECTION      5
 #define ENV_RECORD_MIGRATION       6
 #define ENV_RECORD_GRANT           9
+
+#define ENV_RECORD_TEMPLATE 12 /* to 15 */
+#define ENV_TEMPLATE_PARTS  4
+#define ENV_TEMPLATE_PART   160 /* bytes that fit beside the longest certificate */
+#define ENV_TEMPLATE_MAX    (ENV_TEMPLATE_PARTS * ENV_TEMPLATE_PART)
 
 #define ENV_NAME_MAX      32 /* with NUL; letters, digits, . _ - ; begins with a letter or digit */
 #define ENV_DOMAIN_MAX    64
@@ -176,6 +184,16 @@ bool grant_has_ended(const struct env_grant *g, vi_time wall);
 #define GRANT_LIMIT_TEXT 64
 bool grant_is_exceeded(const struct env_grant *g, unsigned number, const struct grant_size *s,
                        char limit[GRANT_LIMIT_TEXT]);
+
+struct env_template_part {
+    struct env_annex head;
+    struct vi_id whole; /* the hash of all parts' bytes */
+    unsigned number, len;
+    uint8_t bytes[ENV_TEMPLATE_PART];
+};
+extern const struct signed_codec env_template_part_signed;
+bool env_is_template(unsigned kind);
+void env_template_key(struct vi_id *out, const struct vi_id *env, unsigned kind);
 
 /* Are the environment's guests allowed in this domain? */
 bool env_allows(const struct env_definition *d, const char *domain);

@@ -1,5 +1,5 @@
-/* Encodes and decodes an environment's settings for migration: see record.h. The label tells them
- * from all other records in the store. */
+/* Encodes and decodes an environment's settings for migration, and its template: see record.h. The
+ * label tells them from all other records in the store. */
 #include "peer/daemon/envs/record.h"
 
 #include "peer/base/codec.h"
@@ -26,7 +26,27 @@ const struct signed_codec env_migration_record_signed = {ENV_LABEL, 0,
         F_BOOL(env_migration_record, is.sharing_off),
         F_OPTIONAL(F_UINT(env_migration_record, is.min_mib, ENV_MIN_MIB_MAX)),
         F_LATER))};
+
+const struct signed_codec env_template_part_signed = {ENV_LABEL, 0,
+    CODEC(env_template_part, ENV_BODY_MAX, F_TUPLE(
+        F_STRUCT(env_template_part, head, env_annex_head_codec),
+        F_LABEL("template"),
+        F_BYTES(env_template_part, whole),
+        F_UINT(env_template_part, number, ENV_TEMPLATE_PARTS - 1),
+        F_BIN(env_template_part, bytes, len),
+        F_LATER))};
 /* clang-format on */
+
+bool env_is_template(unsigned kind)
+{
+    return kind >= ENV_RECORD_TEMPLATE && kind < ENV_RECORD_TEMPLATE + ENV_TEMPLATE_PARTS;
+}
+
+void env_template_key(struct vi_id *out, const struct vi_id *env, unsigned kind)
+{
+    vi_id_hash(out, "violin template of an environment", env->b, sizeof env->b,
+               &(uint8_t){(uint8_t)kind}, 1);
+}
 
 void env_migration_key(struct vi_id *out, const struct vi_id *env)
 {

@@ -17,12 +17,11 @@ static bool has_vdev(const struct hv_description *d, const char *vdev)
 struct guest_record guests_made_record(const struct hv_description *desc,
                                        const struct handover_disk *disks, unsigned n)
 {
-    return (struct guest_record){
-        .uuid = desc->uuid,
-        .origin = ORIGIN_MADE,
-        .number = desc->n_vifs ? desc->vifs[0].mac[5] : 0,
-        .head = desc->n_vifs > 1 && vi_id_is_zero(&desc->vifs[1].environment), /* by a takeover */
-        .disks = provision_made_with(desc, disks, n)};
+    return (struct guest_record){.uuid = desc->uuid,
+                                 .origin = ORIGIN_MADE,
+                                 .number = desc->n_vifs ? desc->vifs[0].mac[5] : 0,
+                                 .head = desc->n_vifs > 1 && desc->vifs[0].mac[5] == 0,
+                                 .disks = provision_made_with(desc, disks, n)};
 }
 
 void guests_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)

@@ -16,7 +16,8 @@
 #include "peer/base/log.h"
 
 #define RECORD_MAX   1400 /* bytes of an image's record in the store */
-#define DIGITS_LEAST 8    /* of a hash that are enough to name an image */
+#define SMALL        (16 << 20)
+#define DIGITS_LEAST 8 /* of a hash that are enough to name an image */
 
 /* ---- the store ---- */
 
@@ -270,11 +271,11 @@ void image_users(struct daemon *d, const uint8_t hash[IMAGE_HASH], char *out, si
 /* ---- room ---- */
 
 /* Only downloaded images may be removed to make room. One that a person added may have no other
- * copy. */
+ * copy, and neither may a template's small ones, which images_put() has made. */
 static bool may_go(struct daemon *d, const struct image_file *f)
 {
     return f->cached && !f->added && vi_clock_wall() - f->used > IMAGE_KEEP &&
-           !image_used_by(d, f->hash);
+           !image_used_by(d, f->hash) && !(f->size <= SMALL && envs_template_has(d, f->hash));
 }
 
 uint64_t image_to_come(const struct daemon *d, const uint8_t *but)

@@ -79,12 +79,14 @@ int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, 
     if (err)
         return err;
     /* Without its records, the core would say that a job isn't known, which means: dropped. */
-    if (!m->loaded)
+    if (!m->loaded && q.ask < PROVISION_ASK_LOCK)
         return VI_EAGAIN;
     memset(&a, 0, sizeof a);
     m->due = now;
     if (q.ask == PROVISION_ASK_WHAT)
         provision_job_what(m, &q, &a);
+    else if (q.ask >= PROVISION_ASK_LOCK)
+        provision_lock_asked(m, now, from, &q, &a);
     else
         provision_guest_asked(m, now, from, &q, &a);
     return provision_answer_encode(&a, out, PROVISION_ANSWER_MAX);
@@ -172,7 +174,7 @@ int provision_load(struct provision *m, vi_time now, enum provision_record kind,
     err = provision_job_decode(j, data, len);
     j->used = !err && vi_id_equal(&j->id, key);
     j->since = now;
-    j->written = true;
+    j->written = j->counted = true;
     if (j->used && j->phase == JOB_DROPPING)
         provision_say(j->why, "this host was restarted before all guests were made");
     return j->used ? 0 : VI_EPROTO;

@@ -10,6 +10,8 @@
  * Reuter, "Transaction Processing", 1993, §10.3; Mohan, Lindsay, Obermarck, "Transaction Management
  * in the R* Distributed Database Management System", 1986, §3):
  *
+ *   CENSUS The job waits for its turn (core_lock.c), and leaves out guests that exist
+ *          (core_census.c).
  *   LEASE  The job writes that it has begun. Each host says whether it has room and the images.
  *   MAKE   The job writes PLANNED, with the guests' hosts. Each host writes its guest down, makes
  *          it, and leaves it paused.
@@ -33,12 +35,13 @@
 
 /* Guests of one environment have the numbers 1 to 64. It may also have a head, with the number 0: a
  * guest with a second network card that is outside of the environment. */
-#define PROVISION_GUESTS  64
-#define PROVISION_JOBS    8   /* at one host, with those that have just ended; then VI_EFULL */
-#define PROVISION_HERE    128 /* guests that are being made or promised on one host at a time */
-#define PROVISION_HOSTS   64  /* that one job looks at: those with the most room */
-#define PROVISION_CMDLINE 192 /* with NUL, before %n, %N, %a and %p are replaced */
-#define PROVISION_NAME    32  /* of an environment, with NUL */
+#define PROVISION_GUESTS   64
+#define PROVISION_JOBS     8   /* at one host, with those that have just ended; then VI_EFULL */
+#define PROVISION_HERE     128 /* guests that are being made or promised on one host at a time */
+#define PROVISION_HOSTS    64  /* that one job looks at: those with the most room */
+#define PROVISION_ARBITERS 5   /* hosts that grant one lock */
+#define PROVISION_CMDLINE  192 /* with NUL, before %n, %N, %a and %p are replaced */
+#define PROVISION_NAME     32  /* of an environment, with NUL */
 
 /* Bytes. A question with a guest's description must fit into a datagram. */
 #define PROVISION_DESCRIPTION  GUEST_MADE_DESCRIPTION
@@ -89,9 +92,17 @@ struct provision_spec {
     uint8_t net4[4]; /* the network's address */
     unsigned prefix; /* 8 to 28 */
     enum hv_action on_poweroff, on_reboot, on_crash;
-    bool crash_ends; /* see GUEST_CRASH_ENDS */
-    uint64_t source; /* see GUEST_SOURCE; 0: no disk is a copy */
+    bool crash_ends;  /* see GUEST_CRASH_ENDS */
+    uint64_t source;  /* see GUEST_SOURCE; 0: no disk is a copy */
+    bool spread;      /* a rule keeps the guests on different hosts */
+    bool on_lan;      /* the environment is an existing bridge */
+    bool cluster;     /* see SEED_CLUSTER; the job finds that out */
+    char gateway[16]; /* no guest may get this address */
 };
+
+/* As an environment's template. The encoder returns the length; the decoder 0 or an error. */
+int provision_spec_encode(const struct provision_spec *s, uint8_t *out, size_t cap);
+int provision_spec_decode(struct provision_spec *s, const uint8_t *data, size_t len);
 
 /* Takes from an encoded question the guest's options that an older release would refuse. Returns
  * the new length. */
@@ -132,6 +143,7 @@ enum provision_difference {
     DIFFERS_DISC,
     DIFFERS_SOURCE,
     DIFFERS_MAX_MEMORY,
+    DIFFERS_ON_CRASH,
     DIFFERS_OTHERWISE, /* in anything else that provision_spec_hash() has */
     DIFFERENCES
 };
@@ -168,6 +180,19 @@ struct provision_hooks {
     /* Further hosts, which a guest may have reached faster than the news of it. They are asked,
      * too, but need not answer. May be NULL. */
     unsigned (*others)(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most);
+    /* May it have guests where no job can ask? Then why says so. May be NULL. */
+    bool (*unsure)(void *arg, const struct vi_id *env, char *why, size_t cap);
+    /* Fills in, by their numbers, its guests that run, migrate or are restored here, with or
+     * without a record. May be NULL. */
+    void (*present)(void *arg, const struct vi_id *env, struct vi_id out[PROVISION_GUESTS + 1]);
+    /* The hosts that grant the lock with this provision_lock_key(): at least one, in an order that
+     * is the same everywhere. Without this hook and the next, jobs take no lock. */
+    unsigned (*arbiters)(void *arg, const struct vi_id *key, struct vi_id out[PROVISION_ARBITERS]);
+    /* Has the name of one of this domain's environments that key? */
+    bool (*named)(void *arg, const struct vi_id *key);
+    /* Adds guests to the environment's rule `spread`. Only a spec with `spread` needs it. */
+    int (*spread)(void *arg, const struct vi_id *env, const struct vi_id *guests, unsigned n,
+                  char *why, size_t cap);
     /* Reaches a named fault point, which may end the process. May be NULL. */
     void (*fault)(void *arg, const char *name);
     /* The environment's rules, and where its guests are; NULL: it has none. The pointer is valid
@@ -203,7 +228,8 @@ enum provision_kind {
     PROVISION_START,
     PROVISION_STOP,
     PROVISION_REMOVE,
-    PROVISION_LOOK
+    PROVISION_LOOK,
+    PROVISION_RESERVE
 };
 
 struct provision_effect {
@@ -253,20 +279,32 @@ int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, 
 
 /* ---- jobs ---- */
 
-/* Begins to make guests, numbered from `first` on, and with `head` also the environment's head: at
- * head_host, unless that is zero. fresh: the environment was created for this job, and is removed
- * if the job fails. Returns 0, or with why: VI_EINVAL, VI_EFULL, VI_EIO, VI_EEXIST (the environment
- * has a job already), or VI_ESTATE (before provision_loaded()). */
+struct vi_id provision_lock_key(const char *env_name);
+/* Begins a job that is over when this host alone may create an environment of that name, or when
+ * it knows one. The job that makes its guests takes the same id. */
+int provision_reserve(struct provision *m, vi_time now, const struct vi_id *id,
+                      const char *env_name, char *why, size_t cap);
+/* Begins to make the missing guests, numbered from `first` on, and with `head` also the
+ * environment's head: at head_host, unless that is zero. fresh: the environment was created for
+ * this job, and is removed if the job fails. Returns 0, or with why: VI_EINVAL, VI_EFULL, VI_EIO,
+ * VI_EEXIST (the environment has a job already), or VI_ESTATE (before provision_loaded()). */
 int provision_begin(struct provision *m, vi_time now, const struct vi_id *id,
                     const struct vi_id *env, const char *env_name,
                     const struct provision_spec *spec, unsigned first, unsigned guests, bool head,
                     const struct vi_id *head_host, bool fresh, char *why, size_t cap);
+/* Begins to make the missing ones of the guests 1 to `guests`, and then becomes a REMOVE of those
+ * beyond. It does nothing if one is missing and spec is NULL, or is beyond and force isn't set. */
+int provision_resize(struct provision *m, vi_time now, const struct vi_id *id,
+                     const struct vi_id *env, const char *env_name,
+                     const struct provision_spec *spec, unsigned guests, bool force, char *why,
+                     size_t cap);
 /* Begins another job for the guests that Violin made of an environment. Errors are the same.
  *   START   The head comes first.
  *   STOP    The head comes last. force: destroys guests that don't stop in PROVISION_STOP_MOST.
  *   REMOVE  Only guests with the number `least` or a higher one; 0: all. force: also those that
  * run. It ends a MAKE of the environment that isn't committed. LOOK    Lists the guests. With a
- * spec, it says which of them aren't made by that. */
+ * spec, it says which of them aren't made by that. force: it waits until no other host makes any.
+ */
 int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
                     const struct vi_id *env, const char *env_name, enum provision_kind kind,
                     bool force, unsigned least, const struct provision_spec *spec, char *why,
@@ -291,7 +329,9 @@ struct provision_job_view {
     char env_name[PROVISION_NAME];
     char why[PROVISION_WHY];
     bool over, committed;
-    bool part; /* REMOVE: only of some guests */
+    bool part;                             /* REMOVE: only of some guests */
+    bool surplus[PROVISION_GUESTS + 1];    /* by number: a resize has failed for want of `force` */
+    const struct provision_spec *template; /* what further guests should be made from, or NULL */
     int err;
     unsigned n, done;
     struct provision_item_view item[PROVISION_GUESTS + 1];

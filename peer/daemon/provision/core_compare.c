@@ -29,8 +29,13 @@ static bool source_differs(uint64_t has, uint64_t wanted)
 
 struct provision_traits provision_traits_of(const struct hv_description *d)
 {
-    struct provision_traits t = {(uint32_t)(d->target_kb / 1024), (uint32_t)(d->max_kb / 1024),
-                                 d->vcpus, d->weight, .source = guest_source(d->options)};
+    struct provision_traits t = {(uint32_t)(d->target_kb / 1024),
+                                 (uint32_t)(d->max_kb / 1024),
+                                 d->vcpus,
+                                 d->weight,
+                                 .source = guest_source(d->options),
+                                 .on_crash = d->on_crash,
+                                 .crash_ends = strstr(d->options, GUEST_CRASH_ENDS) != NULL};
 
     for (unsigned i = 0; d->type == HV_HVM && i < d->n_disks; i++) {
         if (d->disks[i].kind == HV_DISK_IMAGE)
@@ -46,7 +51,7 @@ static unsigned bit(enum provision_difference what, bool differs)
     return differs ? 1U << what : 0;
 }
 
-/* A guest whose disc was ejected is installed, which is what a spec with a disc is for. */
+/* An empty drive is as good as none. */
 static unsigned compare_traits(const struct provision_spec *s, const struct provision_traits *has,
                                struct provision_traits wanted)
 {
@@ -57,7 +62,10 @@ static unsigned compare_traits(const struct provision_spec *s, const struct prov
            bit(DIFFERS_MAX_MEMORY, has->max_mib != wanted.max_mib && !usual) |
            bit(DIFFERS_VCPUS, has->vcpus != wanted.vcpus) |
            bit(DIFFERS_WEIGHT, has->weight != wanted.weight) |
-           bit(DIFFERS_DISC, has->disc != wanted.disc && has->disc != EMPTY_DRIVE) |
+           bit(DIFFERS_DISC,
+               has->disc != wanted.disc && (wanted.disc || has->disc != EMPTY_DRIVE)) |
+           bit(DIFFERS_ON_CRASH,
+               has->on_crash != wanted.on_crash || has->crash_ends != wanted.crash_ends) |
            bit(DIFFERS_SOURCE, source_differs(has->source, s->source));
 }
 
@@ -75,6 +83,7 @@ unsigned provision_differences(const struct provision_job *j, const struct provi
         found = compare_traits(&j->spec, &l->traits, provision_traits_of(&d));
         d.max_kb = (uint64_t)l->traits.max_mib * 1024;
         d.vcpus = l->traits.vcpus;
+        d.on_crash = (enum hv_action)l->traits.on_crash;
     } else if (j->spec.usual_max && provision_spec_hash(&d, &disks) != l->print) {
         d.max_kb = 2 * j->spec.kb;
     }

@@ -69,6 +69,8 @@ uint64_t provision_spec_hash(const struct hv_description *d, const struct guest_
     /* A guest that was restored on a rebuilt site has the MACs of its former environment. */
     for (unsigned i = 0; i < c.n_vifs; i++)
         provision_mac(&c.vifs[0].environment, c.vifs[i].mac[5], c.vifs[i].mac);
+    /* A head's outside bridge may have been declared since. */
+    memset(&c.vifs[1].environment, 0, sizeof c.vifs[1].environment);
     c.n_disks = 0;
     /* Its other options aren't part of a spec. */
     snprintf(c.options, sizeof c.options, "%s", strstr(d->options, GUEST_UEFI) ? GUEST_UEFI : "");

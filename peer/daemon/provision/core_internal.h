@@ -6,7 +6,9 @@
 #include "peer/daemon/provision/core.h"
 
 #define PROVISION_EFFECTS 256
-#define PROVISION_AT_ONCE 8 /* questions of one job that may wait for an answer */
+#define PROVISION_GRANTS  64   /* locks at one arbiter; further jobs wait */
+#define PROVISION_COUNTED 1100 /* hosts of a census: more than can take part */
+#define PROVISION_AT_ONCE 8    /* questions of one job that may wait for an answer */
 /* Percent of one CPU that each vCPU of a guest is expected to use, until the guest was measured. */
 #define PROVISION_PCT_VCPU 20.0
 
@@ -17,7 +19,11 @@ enum provision_ask {
     PROVISION_ASK_DROP,
     PROVISION_ASK_LIST,
     PROVISION_ASK_SET,
-    PROVISION_ASK_WHAT
+    PROVISION_ASK_WHAT,
+    /* For these, `env` is a provision_lock_key(). The answer is GUEST_LEASED or GUEST_WAIT. */
+    PROVISION_ASK_LOCK,
+    PROVISION_ASK_RESERVE,
+    PROVISION_ASK_UNLOCK
 };
 
 /* The state of a guest, as its host tells it. The numbers are sent to other hosts. */
@@ -48,7 +54,7 @@ struct provision_question {
     enum provision_ask ask;
     struct vi_id job, guest, env;
     unsigned number; /* LIST: tell of guests from this number on */
-    bool head;
+    bool head;       /* LIST: it is for a census, so guests count that have no record */
     /* MAKE: the job is committed, so no lease is needed. LIST: the asker can read traits. */
     bool committed;
     enum guest_want want;
@@ -63,6 +69,8 @@ struct provision_traits {
     uint32_t mib, max_mib, vcpus, weight;
     uint32_t disc; /* 0: it has no drive; 1: that is empty; else from the image's hash */
     uint64_t source;
+    uint32_t on_crash; /* an hv_action */
+    bool crash_ends;
 };
 
 struct provision_listed {
@@ -126,7 +134,8 @@ struct provision_item {
     bool fixed; /* a person has chosen the host, so no other one is tried */
     bool done;  /* for the job's present phase */
     unsigned differs;
-    bool remake; /* the job is committed, and the host has lost the guest */
+    bool cleared; /* for `remake`: nobody else has made it meanwhile */
+    bool remake;  /* the job is committed, and the host has lost the guest */
     enum provision_state state;
     uint64_t token;   /* of the question under way; 0: none */
     vi_time again;    /* when to ask next */
@@ -147,6 +156,36 @@ struct provision_job_host {
     char unmade[HV_NAME_MAX]; /* a guest that runs there, and that Violin hasn't made */
     uint64_t token;
     vi_time again, since;
+};
+
+/* A lock, at one of its arbiters and at its job. */
+struct provision_grant {
+    struct vi_id key, host, job;
+    vi_time until;
+};
+
+struct provision_lock {
+    bool held;
+    unsigned n, at; /* the arbiter that is asked next */
+    struct vi_id arbiter[PROVISION_ARBITERS];
+    uint64_t token;
+    vi_time again;
+};
+
+/* A host that a census is asking. */
+struct provision_visit {
+    bool used;
+    unsigned host, from; /* the number at which its next page begins */
+    uint64_t token;
+};
+
+struct provision_census {
+    bool taken[PROVISION_GUESTS + 1];
+    unsigned round, n, next;
+    unsigned known; /* so many of the n hosts are known to take part */
+    vi_time again, doubted;
+    struct provision_visit visit[PROVISION_AT_ONCE];
+    struct vi_id host[PROVISION_COUNTED]; /* the last member */
 };
 
 enum provision_job_phase {
@@ -170,6 +209,10 @@ struct provision_job {
     bool killing; /* guests that didn't stop in time are being destroyed */
     bool fresh;   /* MAKE: the environment was created for this job; LOOK: there is a spec */
     bool written; /* there is a record of the job */
+    bool counted; /* what had to wait for the lock or the first census has begun */
+    bool surplus[PROVISION_GUESTS + 1]; /* a resize has found these guests, from `least` on */
+    struct provision_lock lock;
+    struct provision_census census;
     unsigned least;
     unsigned wave; /* 0 or 1: whether the head or the others come first depends on the kind */
     vi_time began, since, wave_since;
@@ -187,6 +230,7 @@ struct provision {
     uint64_t next_token;
     struct provision_guest guest[PROVISION_HERE];
     struct provision_job job[PROVISION_JOBS];
+    struct provision_grant grant[PROVISION_GRANTS];
     VI_QUEUE(struct provision_effect, PROVISION_EFFECTS) effects;
 };
 
@@ -234,6 +278,39 @@ void provision_order_answered(struct provision *m, vi_time now, struct provision
                               struct provision_item *i, const struct provision_answer *a);
 struct provision_job *provision_job_place(struct provision *m, const struct vi_id *env, bool any,
                                           char *why, size_t cap, int *err);
+
+/* Begins a MAKE whose spec and numbers are filled in. */
+int provision_job_begin(struct provision *m, vi_time now, struct provision_job *j,
+                        const struct vi_id *id, const struct vi_id *env, const char *env_name,
+                        char *why, size_t cap);
+const char *provision_host_name(const struct provision *m, const struct vi_id *host);
+/* Makes it a job that has just begun to look. */
+void provision_order_look(struct provision *m, vi_time now, struct provision_job *j);
+
+/* core_lock.c */
+/* Takes or renews the lock. False: the job must wait. */
+bool provision_lock(struct provision *m, vi_time now, struct provision_job *j);
+void provision_unlock(struct provision *m, struct provision_job *j);
+void provision_lock_asked(struct provision *m, vi_time now, const struct vi_id *from,
+                          const struct provision_question *q, struct provision_answer *a);
+void provision_lock_answered(vi_time now, struct provision_job *j, int err,
+                             const struct provision_answer *a);
+void provision_reserve_tick(struct provision *m, vi_time now, struct provision_job *j);
+
+/* core_census.c */
+/* Goes on with the census. 0: it is complete; VI_EAGAIN: not yet; else see the job's `why`. */
+int provision_census(struct provision *m, vi_time now, struct provision_job *j);
+void provision_census_reset(struct provision_job *j);
+void provision_census_answered(struct provision *m, vi_time now, struct provision_job *j,
+                               struct provision_visit *v, int err,
+                               const struct provision_answer *a);
+
+/* core_missing.c. The first two return as provision_census(). */
+int provision_find_missing(struct provision *m, vi_time now, struct provision_job *j);
+int provision_may_commit(struct provision *m, vi_time now, struct provision_job *j);
+void provision_clear_remakes(struct provision *m, vi_time now, struct provision_job *j);
+/* Makes a REMOVE of a resize whose missing guests are made. False: there is nothing to remove. */
+bool provision_trim(struct provision *m, vi_time now, struct provision_job *j);
 
 /* core_compare.c */
 struct provision_traits provision_traits_of(const struct hv_description *d);

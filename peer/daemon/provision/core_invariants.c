@@ -103,7 +103,7 @@ static bool asks_too_many(const struct provision_job *j)
  * would stay for ever. */
 static bool unwritten(const struct provision_job *j)
 {
-    return j->kind == PROVISION_MAKE && j->phase != JOB_OVER && !j->written;
+    return j->kind == PROVISION_MAKE && j->phase != JOB_OVER && j->n && !j->written;
 }
 
 /* A job that is being dropped doesn't count: a removal of the environment may begin beside it. */

@@ -56,6 +56,7 @@ static void forget(struct provision *m, struct provision_job *j)
 void provision_job_over(struct provision *m, struct provision_job *j, int err, const char *why)
 {
     struct provision_effect *fx = provision_push(m, PROVISION_FX_OVER);
+    provision_unlock(m, j);
     forget(m, j);
     provision_fault(m, "envmake.job.over");
     j->phase = JOB_OVER;
@@ -108,12 +109,42 @@ static void give_up(struct provision_job *j, vi_time now, const char *why)
         j->item[i].done = !j->item[i].placed;
 }
 
+int provision_job_begin(struct provision *m, vi_time now, struct provision_job *j,
+                        const struct vi_id *id, const struct vi_id *env, const char *env_name,
+                        char *why, size_t cap)
+{
+    struct hv_description d;
+
+    j->kind = PROVISION_MAKE;
+    j->phase = JOB_PLACING;
+    j->id = *id;
+    j->env = *env;
+    snprintf(j->name, sizeof j->name, "%s", env_name);
+    j->spec.cluster = j->spec.cloud; /* the longer description, until the census tells */
+    for (unsigned i = 0; i < j->n; i++) {
+        int err = provision_describe(&j->spec, id, env, env_name, j->item[i].number, &d);
+        if (err)
+            return vi_fail(err, why, cap,
+                           "the guests' description is too long: use a shorter command line, or "
+                           "fewer images and disks");
+        j->item[i].uuid = d.uuid;
+    }
+    if (j->n && write_down(m, j))
+        return vi_fail(
+            VI_EIO, why, cap,
+            "this host can't note in its state folder what is to be made: is the disk full?");
+
+    j->used = true;
+    m->due = j->since = j->began = now;
+    provision_fault(m, "envmake.job.begun");
+    return 0;
+}
+
 int provision_begin(struct provision *m, vi_time now, const struct vi_id *id,
                     const struct vi_id *env, const char *env_name,
                     const struct provision_spec *spec, unsigned first, unsigned guests, bool head,
                     const struct vi_id *head_host, bool fresh, char *why, size_t cap)
 {
-    struct hv_description d;
     struct provision_job *j;
     int err = provision_spec_check(spec, why, cap);
     if (!err && (first < 1 || guests > PROVISION_GUESTS || first + guests > PROVISION_GUESTS + 1 ||
@@ -121,47 +152,21 @@ int provision_begin(struct provision *m, vi_time now, const struct vi_id *id,
         err = vi_fail(VI_EINVAL, why, cap,
                       "an environment can have 1 to %d guests, with numbers from 1 to %d",
                       PROVISION_GUESTS, PROVISION_GUESTS);
-    if (!err && (err = provision_describe(spec, id, env, env_name, head ? 0 : first, &d)) != 0)
-        snprintf(why, cap,
-                 "the guests' description is too long: use a shorter command line, or fewer images "
-                 "and disks");
     if (err || !(j = provision_job_place(m, env, false, why, cap, &err)))
         return err;
-    m->due = now;
-    j->used = true;
-    j->kind = PROVISION_MAKE;
-    j->phase = JOB_PLACING;
-    j->id = *id;
-    j->env = *env;
-    snprintf(j->name, sizeof j->name, "%s", env_name);
+
     j->spec = *spec;
     j->fresh = fresh;
-    j->since = j->began = now;
     for (unsigned i = 0; i < guests + head; i++) {
         struct provision_item *t = &j->item[j->n++];
         t->head = head && i == 0;
         t->number = t->head ? 0 : first + i - head;
-        if ((err = provision_describe(spec, id, env, env_name, t->number, &d)) != 0) {
-            memset(j, 0, sizeof *j);
-            return vi_fail(
-                err, why, cap,
-                "the guests' description is too long: use a shorter command line, or fewer "
-                "images and disks");
-        }
-        t->uuid = d.uuid;
         if (t->head && head_host && !vi_id_is_zero(head_host)) {
             t->host = *head_host;
             t->placed = t->fixed = true;
         }
     }
-    if (write_down(m, j)) {
-        memset(j, 0, sizeof *j);
-        return vi_fail(
-            VI_EIO, why, cap,
-            "this host can't note in its state folder what is to be made: is the disk full?");
-    }
-    provision_fault(m, "envmake.job.begun");
-    return 0;
+    return provision_job_begin(m, now, j, id, env, env_name, why, cap);
 }
 
 /* ---- placing: each guest gets the host that is least utilised with it ---- */
@@ -310,6 +315,8 @@ static void ask(struct provision *m, vi_time now, struct provision_job *j, struc
     struct hv_description d;
     uint8_t b[HV_DESCRIPTION_MAX];
     int n;
+    if (t->remake && !t->cleared)
+        return;
     if (t->remake) {
         q.ask = PROVISION_ASK_MAKE;
         q.committed = true;
@@ -336,6 +343,7 @@ static void unanswered(struct provision *m, vi_time now, struct provision_job *j
     (void)m;
     t->since = t->since ? t->since : now;
     t->again = now + LATER;
+    t->cleared = false;
     provision_say(t->why, "its host doesn't answer");
     if (now - t->since < PROVISION_NO_ANSWER)
         return;
@@ -391,6 +399,7 @@ static void running(struct provision_job *j, vi_time now, struct provision_item 
               a->state == GUEST_STOPPED || a->state == GUEST_MOVING;
     t->remake = a->state == GUEST_NONE || a->state == GUEST_FAILED || a->state == GUEST_MAKING ||
                 a->state == GUEST_COPYING || a->state == GUEST_REFUSED;
+    t->cleared = a->state == GUEST_MAKING || a->state == GUEST_COPYING;
 }
 
 static void answered(struct provision *m, vi_time now, struct provision_job *j,
@@ -425,6 +434,12 @@ void provision_job_answered(struct provision *m, vi_time now, uint64_t token, in
 {
     for (unsigned i = 0; i < PROVISION_JOBS; i++) {
         struct provision_job *j = &m->job[i];
+        bool works = j->used && j->phase != JOB_OVER && j->phase != JOB_DROPPING;
+        if (works && j->lock.token == token)
+            provision_lock_answered(now, j, err, a);
+        for (unsigned k = 0; works && k < PROVISION_AT_ONCE; k++)
+            if (j->census.visit[k].token == token)
+                provision_census_answered(m, now, j, &j->census.visit[k], err, a);
         for (unsigned k = 0; j->used && j->phase != JOB_OVER && k < j->n; k++)
             if (j->item[k].token == token) {
                 answered(m, now, j, &j->item[k], err, a);
@@ -513,19 +528,31 @@ static void find_places(struct provision *m, vi_time now, struct provision_job *
         give_up(j, now, "the hosts didn't say in time whether they have room");
 }
 
+/* Takes the outcome of a census. */
+static bool may_go_on(struct provision_job *j, vi_time now, int err)
+{
+    if (err && err != VI_EAGAIN)
+        give_up(j, now, j->why);
+    return !err;
+}
+
 static void next_phase(struct provision *m, vi_time now, struct provision_job *j)
 {
     for (unsigned i = 0; i < j->n; i++)
         if (!j->item[i].done)
             return;
-    if (j->phase == JOB_RUNNING) {
-        provision_job_over(m, j, 0, "");
+    if (j->phase == JOB_RUNNING || (j->phase == JOB_PLACING && j->n == 0)) {
+        forget(m, j);
+        if (!provision_trim(m, now, j))
+            provision_job_over(m, j, 0, "");
         return;
     }
     if (j->phase == JOB_DROPPING) {
         provision_job_over(m, j, VI_EREFUSED, j->why);
         return;
     }
+    if (j->phase == JOB_MAKING && !may_go_on(j, now, provision_may_commit(m, now, j)))
+        return;
     provision_fault(m, j->phase == JOB_PLACING ? "envmake.job.leased" : "envmake.job.made");
     j->phase = j->phase == JOB_PLACING ? JOB_MAKING : JOB_RUNNING;
     if (write_down(m, j)) {
@@ -534,12 +561,21 @@ static void next_phase(struct provision *m, vi_time now, struct provision_job *j
         return;
     }
     provision_fault(m, j->phase == JOB_MAKING ? "envmake.job.planned" : "envmake.job.committed");
+    if (j->phase == JOB_RUNNING)
+        provision_unlock(m, j);
     ask_all_again(j, now);
 }
 
 static void tick(struct provision *m, vi_time now, struct provision_job *j)
 {
     unsigned asking = 0;
+    if ((j->phase == JOB_PLACING || j->phase == JOB_MAKING) && !provision_lock(m, now, j))
+        return;
+    if (j->phase == JOB_PLACING && !j->counted &&
+        !may_go_on(j, now, provision_find_missing(m, now, j)))
+        return;
+    if (j->phase == JOB_RUNNING)
+        provision_clear_remakes(m, now, j);
     if (j->phase == JOB_PLACING)
         find_places(m, now, j);
     if (j->phase == JOB_RUNNING && !m->cfg.hooks.env_open(m->cfg.hooks.arg, &j->env) &&
@@ -574,7 +610,9 @@ void provision_job_tick(struct provision *m, vi_time now)
             forget(m, j);
         if (!j->used || j->phase == JOB_OVER)
             continue;
-        if (j->phase == JOB_LOOKING || j->phase == JOB_SETTING)
+        if (j->kind == PROVISION_RESERVE)
+            provision_reserve_tick(m, now, j);
+        else if (j->phase == JOB_LOOKING || j->phase == JOB_SETTING)
             provision_order_tick(m, now, j);
         else
             tick(m, now, j);
@@ -597,6 +635,16 @@ static const char *phase_word(const struct provision_job *j)
     return j->err ? "failed" : "done";
 }
 
+/* Guests were made from it, or all are as a file says that is being applied. */
+static bool spec_holds(const struct provision_job *j)
+{
+    bool holds = j->kind == PROVISION_MAKE ? !j->least : j->kind == PROVISION_LOOK && j->force;
+
+    for (unsigned i = 0; i < j->n; i++)
+        holds &= !j->item[i].differs;
+    return holds && j->n && j->spec.vcpus && !j->err;
+}
+
 static void show(const struct provision_job *j, struct provision_job_view *out)
 {
     memset(out, 0, sizeof *out);
@@ -610,8 +658,11 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
     out->committed = j->phase == JOB_RUNNING;
     out->err = j->err;
     out->part = j->least > 0;
-    out->n = j->n;
-    for (unsigned i = 0; i < j->n; i++) {
+    out->template = spec_holds(j) ? &j->spec : NULL;
+    if (!j->force)
+        memcpy(out->surplus, j->surplus, sizeof out->surplus);
+    out->n = j->kind == PROVISION_MAKE && !j->counted ? 0 : j->n;
+    for (unsigned i = 0; i < out->n; i++) {
         const struct provision_item *t = &j->item[i];
         struct provision_item_view *v = &out->item[i];
         v->number = t->number;
@@ -644,7 +695,7 @@ bool provision_find_job(const struct provision *m, const struct vi_id *id,
 int provision_cancel(struct provision *m, vi_time now, const struct vi_id *id)
 {
     for (struct provision_job *j = m->job; j < m->job + PROVISION_JOBS; j++)
-        if (j->used && vi_id_equal(&j->id, id) &&
+        if (j->used && vi_id_equal(&j->id, id) && j->kind == PROVISION_MAKE &&
             (j->phase == JOB_PLACING || j->phase == JOB_MAKING)) {
             give_up(j, now, "an operator has cancelled it");
             m->due = now;

@@ -55,6 +55,16 @@ static void choose_hosts(struct provision *m, struct provision_job *j)
     }
 }
 
+void provision_order_look(struct provision *m, vi_time now, struct provision_job *j)
+{
+    memset(j->item, 0, sizeof j->item);
+    memset(j->host, 0, sizeof j->host);
+    j->n = 0;
+    j->phase = JOB_LOOKING;
+    j->since = j->began = now;
+    choose_hosts(m, j);
+}
+
 int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
                     const struct vi_id *env, const char *env_name, enum provision_kind kind,
                     bool force, unsigned least, const struct provision_spec *spec, char *why,
@@ -71,7 +81,6 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
     m->due = now;
     j->used = true;
     j->kind = kind;
-    j->phase = JOB_LOOKING;
     j->id = *id;
     j->env = *env;
     snprintf(j->name, sizeof j->name, "%s", env_name);
@@ -80,8 +89,7 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
         j->spec = *spec;
     j->fresh = kind == PROVISION_LOOK && spec;
     j->least = least;
-    j->since = j->began = now;
-    choose_hosts(m, j);
+    provision_order_look(m, now, j);
     return 0;
 }
 
@@ -122,7 +130,7 @@ static void take(struct provision_job *j, const struct provision_job_host *h,
     t = &j->item[j->n++];
     t->uuid = l->uuid;
     t->number = l->number;
-    t->head = l->head;
+    t->head = l->number == 0; /* earlier releases forget the flag at a migration */
     t->host = h->h.id;
     t->placed = true;
     t->state = l->state;
@@ -195,7 +203,7 @@ static const struct provision_item *next_running(const struct provision_job *j,
     return best;
 }
 
-static const char *name_of(const struct provision *m, const struct vi_id *host)
+const char *provision_host_name(const struct provision *m, const struct vi_id *host)
 {
     return m->cfg.hooks.name ? m->cfg.hooks.name(m->cfg.hooks.arg, host) : "a host";
 }
@@ -236,7 +244,7 @@ static void unmade_runs(struct provision *m, vi_time now, struct provision_job *
     char why[PROVISION_WHY];
 
     snprintf(why, sizeof why, "%.40s runs on %.40s, and Violin hasn't made it: stop it; %s",
-             h->unmade, name_of(m, &h->h.id),
+             h->unmade, provision_host_name(m, &h->h.id),
              waits ? "nothing is removed until then" : "nothing was removed");
     if (!waits) {
         provision_job_over(m, j, VI_ESTATE, why);
@@ -275,9 +283,10 @@ static void give_up_on(struct provision *m, vi_time now, struct provision_job *j
 {
     bool ends = j->kind == PROVISION_REMOVE || j->kind == PROVISION_LOOK;
     char why[PROVISION_WHY];
-    snprintf(
-        why, sizeof why, "%.40s may have guests of it and doesn't answer%s", name_of(m, silent),
-        ends ? ", so nothing was done; see `violin members`" : "; its guests are left as they are");
+    snprintf(why, sizeof why, "%.40s may have guests of it and doesn't answer%s",
+             provision_host_name(m, silent),
+             ends ? ", so nothing was done; see `violin members`"
+                  : "; its guests are left as they are");
     if (ends) {
         provision_job_over(m, j, VI_ETIMEDOUT, why);
         return;
@@ -366,6 +375,11 @@ void provision_order_tick(struct provision *m, vi_time now, struct provision_job
 {
     const struct provision_item *left = NULL;
     unsigned asking = 0;
+    if (j->kind == PROVISION_LOOK && j->force && !j->counted) {
+        if (!(j->counted = provision_lock(m, now, j)))
+            return;
+        provision_order_look(m, now, j);
+    }
     if (j->phase == JOB_LOOKING) {
         looking(m, now, j);
         return;

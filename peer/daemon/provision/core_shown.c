@@ -119,10 +119,41 @@ static void name_unmade(const struct provision *m, const struct vi_id *env, char
             provision_say(name, g->name);
 }
 
+static void list_for_census(const struct provision *m, const struct provision_question *q,
+                            struct provision_answer *a)
+{
+    struct provision_listed all[PROVISION_GUESTS + 1] = {0};
+    struct vi_id present[PROVISION_GUESTS + 1] = {0};
+    struct written g;
+
+    if (m->cfg.hooks.present)
+        m->cfg.hooks.present(m->cfg.hooks.arg, &q->env, present);
+    for (unsigned n = 0; n <= PROVISION_GUESTS; n++)
+        if (!vi_id_is_zero(&present[n]) && !has_made(m, &present[n]))
+            all[n] = (struct provision_listed){present[n], n, .state = GUEST_MOVING};
+
+    /* The job's own guest must not hide another of its number. */
+    for (unsigned pos = 0; next_written(m, &pos, &g);)
+        if (vi_id_equal(&g.is->env, &q->env) && g.is->number <= PROVISION_GUESTS &&
+            !vi_id_equal(&g.is->job, &q->job) && (g.kept || g.making->phase != PHASE_DROPPING))
+            all[g.is->number] = (struct provision_listed){
+                g.is->uuid, g.is->number,
+                .state = g.is->want == WANT_REMOVE ? GUEST_DROPPING : state_of(m, &g)};
+
+    for (unsigned n = q->number; n <= PROVISION_GUESTS && !a->more; n++)
+        if (all[n].state && !(a->more = a->n == PROVISION_LISTED))
+            a->listed[a->n++] = all[n];
+}
+
 void provision_list(const struct provision *m, const struct provision_question *q,
                     struct provision_answer *a)
 {
     struct written g;
+
+    if (q->head) {
+        list_for_census(m, q, a);
+        return;
+    }
 
     name_unmade(m, &q->env, a->why);
     for (unsigned least = q->number; lowest(m, &q->env, least, &g); least = g.is->number + 1) {

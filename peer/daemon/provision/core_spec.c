@@ -265,6 +265,8 @@ int provision_describe(const struct provision_spec *s, const struct vi_id *job,
     d->on_crash = s->on_crash;
     if (s->crash_ends)
         (void)hv_options_add(d->options, GUEST_CRASH_ENDS);
+    if (s->cluster)
+        (void)hv_options_add(d->options, SEED_CLUSTER);
     d->kept = true;
     n = hv_description_encode(d, encoded, sizeof encoded);
     if (n + GUEST_SOURCE_BYTES <= most)

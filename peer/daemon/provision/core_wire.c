@@ -21,7 +21,7 @@ struct stored_job {
 static const struct codec question_codec = CODEC(provision_question, PROVISION_QUESTION_MAX,
     F_TUPLE(
         F_CONST(KIND_QUESTION),
-        F_RANGE(provision_question, ask, 1, PROVISION_ASK_WHAT),
+        F_RANGE(provision_question, ask, 1, PROVISION_ASK_UNLOCK),
         F_BYTES(provision_question, job),
         F_BYTES(provision_question, guest),
         F_BYTES(provision_question, env),
@@ -50,7 +50,9 @@ static const struct codec answer_codec = CODEC(provision_answer, PROVISION_ANSWE
             F_ANY(provision_answer, listed[0].traits.vcpus),
             F_ANY(provision_answer, listed[0].traits.weight),
             F_ANY(provision_answer, listed[0].traits.disc),
-            F_ANY(provision_answer, listed[0].traits.source))))));
+            F_ANY(provision_answer, listed[0].traits.source),
+            F_UINT(provision_answer, listed[0].traits.on_crash, HV_ACT_PRESERVE),
+            F_BOOL(provision_answer, listed[0].traits.crash_ends))))));
 
 static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_TUPLE(
     F_CONST(KIND_JOB),
@@ -85,8 +87,51 @@ static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_
     F_OPTIONAL(F_BOOL(stored_job, is.spec.crash_ends), F_OPTIONAL(
         F_BOOL(stored_job, is.spec.uefi),
         F_BOOL(stored_job, is.spec.cloud),
-        F_BOOL(stored_job, is.spec.disc)))));
+        F_BOOL(stored_job, is.spec.disc),
+        F_OPTIONAL(F_BOOL(stored_job, is.spec.cluster))))));
+
+static const struct codec spec_codec = CODEC(provision_spec, CODEC_UNBOUNDED, F_TUPLE(
+    F_VERSION(1),
+    F_ANY(provision_spec, vcpus),
+    F_ANY(provision_spec, kb),
+    F_ANY(provision_spec, max_kb),
+    F_ANY(provision_spec, weight),
+    F_FLAGS(UINT16_MAX,
+        F_BOOL(provision_spec, hvm),
+        F_BOOL(provision_spec, uefi),
+        F_BOOL(provision_spec, cloud),
+        F_BOOL(provision_spec, disc),
+        F_BOOL(provision_spec, crash_ends),
+        F_BOOL(provision_spec, spread),
+        F_BOOL(provision_spec, on_lan)),
+    F_NIL_IF(provision_spec, no_kernel, F_BYTES(provision_spec, kernel)),
+    F_OR_NIL(provision_spec, has_ramdisk, F_BYTES(provision_spec, ramdisk)),
+    F_LIST(provision_spec, disk, n_disks, F_BYTES(provision_spec, disk[0])),
+    F_TUPLE(F_EACH(provision_spec, sectors, F_ANY(provision_spec, sectors[0]))),
+    F_TEXT(provision_spec, cmdline),
+    F_OR_NIL(provision_spec, net, F_BYTES(provision_spec, net4)),
+    F_UINT(provision_spec, prefix, 32),
+    F_TEXT(provision_spec, gateway),
+    F_UINT(provision_spec, on_poweroff, HV_ACT_PRESERVE),
+    F_UINT(provision_spec, on_reboot, HV_ACT_PRESERVE),
+    F_UINT(provision_spec, on_crash, HV_ACT_PRESERVE),
+    F_ANY(provision_spec, source)));
 /* clang-format on */
+
+int provision_spec_encode(const struct provision_spec *s, uint8_t *out, size_t cap)
+{
+    return codec_encode(&spec_codec, s, out, cap);
+}
+
+int provision_spec_decode(struct provision_spec *s, const uint8_t *data, size_t len)
+{
+    char why[PROVISION_WHY];
+    int err = codec_decode(&spec_codec, s, data, len);
+
+    if (!err && provision_spec_check(s, why, sizeof why))
+        return codec_refuse(&spec_codec, s, VI_EINVAL);
+    return err;
+}
 
 int provision_question_encode(const struct provision_question *q, uint8_t *out, size_t cap)
 {
@@ -162,7 +207,8 @@ int provision_wire_check(const uint8_t *data, size_t len)
     static struct provision_job j;
     struct provision_question q;
     struct provision_answer a;
-    if (!provision_question_decode(&q, data, len) || !provision_answer_decode(&a, data, len))
+    if (!provision_question_decode(&q, data, len) || !provision_answer_decode(&a, data, len) ||
+        !provision_spec_decode(&j.spec, data, len))
         return 0;
     return provision_job_decode(&j, data, len);
 }

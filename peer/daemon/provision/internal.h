@@ -26,6 +26,7 @@ struct left_disk {
 
 struct provision_daemon {
     struct provision *core;
+    struct making *reserving; /* the list of orders that wait for their names: rpc.c */
     unsigned next_closing;
     struct env_closing closing[PROVISION_JOBS];
     struct left_disk left[DISKS_MAX];
@@ -39,6 +40,19 @@ const struct env_closing *provision_closing(const struct daemon *d, const struct
 
 /* The hook `candidates` of core.h. */
 unsigned provision_candidates(void *daemon, struct provision_host *out, unsigned most);
+
+/* existing.c, resize.c: more of its hooks */
+unsigned provision_arbiters(void *daemon, const struct vi_id *key,
+                            struct vi_id out[PROVISION_ARBITERS]);
+bool provision_named(void *daemon, const struct vi_id *key);
+void provision_present(void *daemon, const struct vi_id *env,
+                       struct vi_id out[PROVISION_GUESTS + 1]);
+int provision_spread(void *daemon, const struct vi_id *env, const struct vi_id *guests, unsigned n,
+                     char *why, size_t cap);
+
+void provision_keep_template(struct daemon *d, struct env *e, const struct provision_spec *s);
+/* rpc.c: this PROVISION_RESERVE is over. NULL stands for all. */
+void provision_reserved(struct daemon *d, const struct vi_id *job, int err, const char *why);
 
 /* The guests that an order would make. */
 struct provision_wanted {

@@ -8,6 +8,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/daemon/host/witness.h"
 
 /* An environment's definition is removed once no host takes part in it any more. A host may still
  * do so for the length of a lease of an environment move. If no guest had to be removed, the hosts
@@ -41,7 +42,7 @@ static bool env_open(void *arg, const struct vi_id *id)
 {
     struct daemon *d = arg;
     const struct env *e = envs_by_id(d, id);
-    return e && e->open && !strcmp(e->def.home, d->me.cert.domain);
+    return e && (e->open || host_witness_only(d)) && !strcmp(e->def.home, d->me.cert.domain);
 }
 
 bool provision_env_gone(struct daemon *d, const struct vi_id *id)
@@ -162,6 +163,12 @@ bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t c
     return envs_say_absent(d, e, why, cap);
 }
 
+static bool unsure(void *arg, const struct vi_id *env, char *why, size_t cap)
+{
+    const struct env *e = envs_by_id(arg, env);
+    return e && provision_unsure(arg, e, why, cap);
+}
+
 /* ---- opening ---- */
 
 int provision_open(struct daemon *d, char *why, size_t cap)
@@ -176,6 +183,11 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .rules = places_rules_of,
                                        .hosts = hosts,
                                        .others = others,
+                                       .unsure = unsure,
+                                       .present = provision_present,
+                                       .arbiters = provision_arbiters,
+                                       .named = provision_named,
+                                       .spread = provision_spread,
                                        .next_user = next_user,
                                        .name = host_name,
                                        .fault = daemon_fault};
@@ -189,8 +201,11 @@ int provision_open(struct daemon *d, char *why, size_t cap)
 
 void provision_end(struct daemon *d)
 {
-    if (d->provision)
-        provision_free(d->provision->core);
+    if (!d->provision)
+        return;
+
+    provision_reserved(d, NULL, VI_ECANCELED, "the peer is stopping");
+    provision_free(d->provision->core);
     free(d->provision);
     d->provision = NULL;
 }
@@ -429,10 +444,12 @@ static void over(struct daemon *d, const struct provision_effect *fx)
                                          [PROVISION_STOP] = "not all of its guests are stopped",
                                          [PROVISION_REMOVE] = "its guests aren't removed",
                                          [PROVISION_LOOK] = "not looked at"};
-    const struct env *e = envs_by_id(d, &fx->env);
+    struct env *e = envs_by_id(d, &fx->env);
     const char *name = e ? e->def.name : "an environment";
     struct provision_job_view v;
     bool known = provision_find_job(d->provision->core, &fx->id, &v);
+    if (e && known && v.template)
+        provision_keep_template(d, e, v.template);
     if (fx->job != PROVISION_LOOK)
         daemon_tell(d, EVENT_OF_ENV, name, "%s: %s%s%s", name, (fx->err ? failed : done)[fx->job],
                     fx->err ? ": " : "", fx->err ? fx->text : "");
@@ -447,7 +464,12 @@ static void perform(struct daemon *d, const struct provision_effect *fx)
     switch (fx->kind) {
     case PROVISION_FX_ASK: ask(d, fx); break;
     case PROVISION_FX_HV: operate_made(d, fx); break;
-    case PROVISION_FX_OVER: over(d, fx); break;
+    case PROVISION_FX_OVER:
+        if (fx->job == PROVISION_RESERVE)
+            provision_reserved(d, &fx->id, fx->err, fx->text);
+        else
+            over(d, fx);
+        break;
     }
 }
 

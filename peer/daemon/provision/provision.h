@@ -68,6 +68,9 @@ void provision_remove(struct daemon *d, struct rpc_call *call, const char *name,
 void provision_write_env(struct daemon *d, struct vi_writer *w,
                          const struct env *e); /* `kept` in env.show */
 
+/* resize.c */
+void provision_do_env_resize(struct daemon *d, struct rpc_call *call);
+
 /* input/sizes.c. What is 0 isn't checked. certain: more memory than any host has is refused. */
 struct provision_size {
     uint64_t kb, max_kb;

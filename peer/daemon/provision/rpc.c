@@ -20,11 +20,12 @@ struct making {
     struct daemon *d;
     struct rpc_call *call;
     bool look;  /* only compares the guests with the order */
-    bool add;   /* the environment exists already */
+    bool add;   /* the environment exists already; with `look`: the order is being applied */
     bool check; /* only checks the order */
-    bool head, strict, spread;
+    bool head, strict;
     unsigned first, guests, shares, priority;
-    struct vi_id head_host;
+    struct vi_id job, head_host;
+    struct making *next; /* in `reserving` */
     char name[ENV_NAME_MAX];
     struct provision_spec spec;
     char file[FILES][FILE_TEXT]; /* names or hashes of the images; "": none */
@@ -291,7 +292,7 @@ static bool read_params(struct making *m)
     m->check = check == 1;
     m->shares = (unsigned)shares;
     m->strict = strict == 1;
-    m->spread = spread == 1;
+    m->spec.spread = spread == 1;
     m->priority = (unsigned)priority;
     if (check_spec(m, why, sizeof why))
         return rpc_refuse(call, VI_EINVAL, "%s", why);
@@ -337,76 +338,52 @@ static const struct env *environment(struct making *m, bool *fresh, int *err, ch
     return *err ? NULL : e;
 }
 
-/* Makes the rule that keeps the new guests on different hosts. If the environment has such a rule
- * already, *old is its number, and the new rule takes over its guests. */
-static int apart(struct making *m, const struct env *e, const struct vi_id *job,
-                 struct policy_rule *r, unsigned *old, char *why, size_t cap)
-{
-    struct hv_description d;
-    memset(r, 0, sizeof *r);
-    r->env = e->def.id;
-    r->kind = POLICY_RULE_SPREAD;
-    *old = 0;
-    for (unsigned i = 0; m->add && i < e->n_rules && !*old; i++)
-        if (e->rule[i].kind == POLICY_RULE_SPREAD)
-            *old = e->rule[i].number;
-    for (unsigned i = 0; *old && i < e->n_rules; i++)
-        for (unsigned k = 0; e->rule[i].number == *old && k < e->rule[i].n; k++)
-            if (places_rules_placed(m->d, e, e->rule[i].guest[k])) /* the guest still exists */
-                memcpy(r->guest[r->n++], e->rule[i].guest[k], POLICY_RULE_TAG);
-    if (m->guests > POLICY_RULE_GUESTS - r->n)
-        return vi_fail(VI_EFULL, why, cap, "a rule can keep at most %d guests on different hosts",
-                       POLICY_RULE_GUESTS);
-    for (unsigned i = 0; i < m->guests; i++) {
-        if (provision_describe(&m->spec, job, &e->def.id, e->def.name, m->first + i, &d))
-            return VI_EINVAL;
-        policy_rule_tag(&d.uuid, r->guest[r->n++]);
-    }
-    return 0;
-}
-
-/* Adds that rule before the guests are placed, so that they are placed by it. One guest alone needs
- * none. */
-static int keep_apart(struct making *m, const struct env *e, const struct vi_id *job,
-                      unsigned *number, char *why, size_t cap)
-{
-    struct policy_rule r;
-    unsigned old;
-    int err = apart(m, e, job, &r, &old, why, cap);
-    *number = 0;
-    if (err || r.n < 2)
-        return err;
-    err = places_rules_add(m->d, m->name, &r, why, cap);
-    if (!err && old)
-        (void)places_rules_remove(m->d, m->name, old, why, cap);
-    *number = err ? 0 : r.number;
-    return err;
-}
-
 static void begin(struct making *m)
 {
     struct provision *core = m->d->provision->core;
     char why[300] = "", gone[300];
-    struct vi_id job;
     bool fresh;
     int err;
     const struct env *e = environment(m, &fresh, &err, why, sizeof why);
-    unsigned rule = 0;
-    vi_rng_id(&m->d->rng, &job);
-    if (!err && m->spread && !m->look)
-        err = keep_apart(m, e, &job, &rule, why, sizeof why);
+
+    m->spec.on_lan = e && e->def.bridge[0];
+    snprintf(m->spec.gateway, sizeof m->spec.gateway, "%.15s", m->seed.gateway);
     if (!err && m->look)
-        err = provision_order(core, daemon_now(), &job, &e->def.id, e->def.name, PROVISION_LOOK,
-                              false, 0, &m->spec, why, sizeof why);
+        err = provision_order(core, daemon_now(), &m->job, &e->def.id, e->def.name, PROVISION_LOOK,
+                              m->add, 0, &m->spec, why, sizeof why);
     else if (!err)
-        err = provision_begin(core, daemon_now(), &job, &e->def.id, e->def.name, &m->spec, m->first,
-                              m->guests, m->head, &m->head_host, fresh, why, sizeof why);
-    if (err && rule)
-        (void)places_rules_remove(m->d, m->name, rule, gone, sizeof gone);
+        err = provision_begin(core, daemon_now(), &m->job, &e->def.id, e->def.name, &m->spec,
+                              m->first, m->guests, m->head, &m->head_host, fresh, why, sizeof why);
     if (err && fresh)
         (void)envs_remove(m->d, m->name, gone, sizeof gone);
     if (!rpc_failed(m->call, err, why))
-        answer_job(m->call, &job, &m->found);
+        answer_job(m->call, &m->job, &m->found);
+}
+
+/* Other hosts may be about to create an environment of the same name. */
+static void reserve(struct making *m)
+{
+    struct provision_daemon *p = m->d->provision;
+    char why[PROVISION_WHY];
+    int err = provision_reserve(p->core, daemon_now(), &m->job, m->name, why, sizeof why);
+
+    if (rpc_failed(m->call, err, why))
+        return;
+    m->next = p->reserving;
+    p->reserving = m;
+}
+
+void provision_reserved(struct daemon *d, const struct vi_id *job, int err, const char *why)
+{
+    for (struct making **at = &d->provision->reserving, *m; (m = *at);) {
+        if (job && !vi_id_equal(&m->job, job)) {
+            at = &m->next;
+            continue;
+        }
+        *at = m->next;
+        if (!rpc_failed(m->call, err, why))
+            begin(m);
+    }
 }
 
 static void checked(struct making *m)
@@ -435,10 +412,13 @@ static void go(struct making *m)
     if (might_double(m))
         return;
 
+    vi_rng_id(&m->d->rng, &m->job);
     if (m->check)
         checked(m);
-    else
+    else if (m->add || m->look)
         begin(m);
+    else
+        reserve(m);
 }
 
 /* The hosts have said whether they have a bridge for a head's second card. One that didn't answer
@@ -562,7 +542,8 @@ static bool can_work(struct making *m)
 {
     const struct provision_spec *s = &m->spec;
     const struct provision_wanted w = {
-        s, m->name, m->add ? envs_by_name(m->d, m->name) : NULL, m->first, m->guests, m->head};
+        s,        m->name,   m->add || m->look ? envs_by_name(m->d, m->name) : NULL,
+        m->first, m->guests, m->head};
     struct objections *f = &m->found;
 
     if (m->seed.keys[0])
@@ -595,7 +576,7 @@ static bool complete(struct making *m)
         if (m->copy[i])
             provision_source_add(&m->spec.source, i, m->file[2 + i], m->spec.disk[i]);
     return size_copies(m) && (!cloud || complete_cloud(m, false)) && can_work(m) &&
-           (!cloud || m->look || m->check || complete_cloud(m, true));
+           (!cloud || (m->look && !m->add) || m->check || complete_cloud(m, true));
 }
 
 /* Finds the hash of each image that the guests are made from, and then begins to make them. */

@@ -6,21 +6,19 @@
 
 static const char *kind_word(enum provision_kind k)
 {
-    static const char *const words[] = {[PROVISION_MAKE] = "make",
-                                        [PROVISION_START] = "start",
-                                        [PROVISION_STOP] = "stop",
-                                        [PROVISION_REMOVE] = "remove",
-                                        [PROVISION_LOOK] = "look"};
+    static const char *const words[] = {
+        [PROVISION_MAKE] = "make",     [PROVISION_START] = "start", [PROVISION_STOP] = "stop",
+        [PROVISION_REMOVE] = "remove", [PROVISION_LOOK] = "look",   [PROVISION_RESERVE] = "make"};
     return words[k];
 }
 
 static void write_differences(struct vi_writer *w, unsigned bits)
 {
     static const char *const words[DIFFERENCES] = {
-        [DIFFERS_MEMORY] = "memory",  [DIFFERS_VCPUS] = "vcpus",
-        [DIFFERS_WEIGHT] = "weight",  [DIFFERS_DISC] = "cdrom",
-        [DIFFERS_SOURCE] = "image",   [DIFFERS_MAX_MEMORY] = "max-memory",
-        [DIFFERS_OTHERWISE] = "other"};
+        [DIFFERS_MEMORY] = "memory",     [DIFFERS_VCPUS] = "vcpus",
+        [DIFFERS_WEIGHT] = "weight",     [DIFFERS_DISC] = "cdrom",
+        [DIFFERS_SOURCE] = "image",      [DIFFERS_MAX_MEMORY] = "max-memory",
+        [DIFFERS_ON_CRASH] = "on-crash", [DIFFERS_OTHERWISE] = "other"};
 
     put_array(w, "differences");
     for (unsigned i = 0; i < DIFFERENCES; i++)
@@ -74,6 +72,18 @@ static unsigned elsewhere(struct daemon *d, const struct provision_job_view *v, 
     return n;
 }
 
+static void write_surplus(struct vi_writer *w, const struct provision_job_view *v)
+{
+    char names[PROVISION_GUESTS][HV_NAME_MAX];
+    unsigned n = 0;
+
+    for (unsigned i = 1; i <= PROVISION_GUESTS; i++)
+        if (v->surplus[i])
+            provision_guest_name(v->env_name, i, names[n++]);
+    if (n)
+        put_texts(w, "surplus", names, n);
+}
+
 static void write_job(struct daemon *d, struct vi_writer *w, const struct provision_job_view *v,
                       bool guests)
 {
@@ -95,6 +105,7 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct provis
     put_text(w, "why", v->err || !c ? v->why : c->why);
     put_uint(w, "done", v->done);
     put_uint(w, "total", v->n);
+    write_surplus(w, v);
     if (guests && v->over && v->kind == PROVISION_LOOK && e &&
         provision_unsure(d, e, unsure, sizeof unsure))
         put_text(w, "unsure", unsure);

@@ -51,7 +51,7 @@ static void look_at_guest(struct plan *n, const msgpack_object *g, unsigned numb
         const char *what = cli_get(g, "differences") ? cli_text(g, "differences") : "other";
         vi_text_item(n->differing, sizeof n->differing, ", ", "%s (%s)", name, what);
         n->other |= strstr(what, "other") != NULL;
-        n->disc |= !f->cdrom[0] && strstr(what, "cdrom");
+        n->disc |= strstr(what, "cdrom") != NULL;
     }
     if (number == 0 && f->head_host[0] && !cli_text_is(g, "host", f->head_host))
         (void)cli_get_text(g, "host", n->head_on, sizeof n->head_on);
@@ -132,13 +132,13 @@ static bool exists(struct cli_client *c, const char *name, int *err)
 
 static bool stays_different(const struct plan *n)
 {
-    return n->differ || n->shares || n->strict || n->spread || n->head_on[0];
+    return n->differ || n->shares || n->strict || n->spread || n->more_head || n->head_on[0];
 }
 
 static bool changes(const struct plan *n)
 {
-    return n->create || n->head || n->missing || n->extra || n->more_head || stays_different(n) ||
-           n->priority || n->protection || n->migration || n->min_memory;
+    return n->create || n->head || n->missing || n->extra || stays_different(n) || n->priority ||
+           n->protection || n->migration || n->min_memory;
 }
 
 static void print_differences(const struct plan *n, const struct envfile *f)
@@ -152,12 +152,15 @@ static void print_differences(const struct plan *n, const struct envfile *f)
     if (n->differ)
         printf("%s: these guests differ from the file, and stay as they are: %s\n", f->name,
                n->differing);
-    if (n->disc)
+    if (n->disc && f->cdrom[0])
+        printf(
+            "  cdrom: another disc or none; after an installation, take `cdrom` out of the file\n");
+    else if (n->disc)
         printf("  cdrom: `violin guest eject GUEST` takes the disc out\n");
     if (n->other)
         printf(
             "  other: type, kernel, ramdisk, command line, size, disks, firmware, a cloud image's "
-            "keys, user data or network, or what follows a power-off, reboot or crash\n");
+            "keys, user data or network, or what follows a power-off or reboot\n");
 }
 
 static void print_plan(const struct plan *n, const struct envfile *f, bool json, bool did)
@@ -191,7 +194,9 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
     if (n->running[0] && !did)
         printf("%s: they run, and go with --force only: %s\n", f->name, n->running);
     if (n->more_head)
-        printf("%s: it has a head, which the file does not want; it stays\n", f->name);
+        printf("%s: it has a head, which the file does not want; it stays until `violin guest "
+               "remove %s-head`\n",
+               f->name, f->name);
     if (n->shares)
         printf("%s: it has %.0f shares, the file says %llu; shares can't be changed\n", f->name,
                n->has_shares, (unsigned long long)f->shares);
@@ -231,7 +236,7 @@ static int fill_up(struct cli_client *c, const struct args *a, const struct envf
             continue;
         cli_write_env(&p, f, !n->create, head, first, run, false);
         err = cli_run_job(c, a, "env.make", p.param, &job);
-        if (err == CLI_EXISTS) /* somebody else has made it meanwhile */
+        if (err == CLI_EXISTS && !n->create)
             err = cli_print_error(c);
         head = false;
     }
@@ -295,9 +300,19 @@ static bool too_unsure(const struct plan *n, const struct envfile *f)
     return n->unsure[0] && missing;
 }
 
-static int apply_file(struct cli_client *c, const struct args *a, const struct envfile *f)
+static int look(struct cli_client *c, const struct args *a, const struct envfile *f,
+                msgpack_object *job)
 {
     struct cli_env_params p;
+
+    cli_write_env(&p, f, !a->check, false, 1, 0, false);
+    int err = cli_run_job(c, a, "env.look", p.param, job);
+    return err == CLI_EXISTS ? cli_print_error(c) : err;
+}
+
+/* CLI_EXISTS: another host has created the environment meanwhile. */
+static int apply_file(struct cli_client *c, const struct args *a, const struct envfile *f)
+{
     struct plan n = {.create = false};
     msgpack_object job;
     int err;
@@ -310,8 +325,7 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
     n.min_memory = n.create && cli_min_memory_differs(NULL, f);
     n.missing = n.create ? (unsigned)f->guests : 0;
     if (!n.create) {
-        cli_write_env(&p, f, true, false, 1, 0, false);
-        err = cli_run_job(c, a, "env.look", p.param, &job);
+        err = look(c, a, f, &job);
         if (err)
             return err;
         look_at(&n, &job, f);
@@ -349,11 +363,9 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
 static int compare(struct cli_client *c, const struct args *a, const struct envfile *f,
                    struct plan *n, msgpack_object *job)
 {
-    struct cli_env_params p;
     int err = look_at_env(c, n, f);
-    cli_write_env(&p, f, true, false, 1, 0, false);
     if (!err)
-        err = cli_run_job(c, a, "env.look", p.param, job);
+        err = look(c, a, f, job);
     if (err)
         return err;
 
@@ -439,7 +451,9 @@ static int do_apply(struct cli_client *c, struct args *a)
 {
     struct envfile f;
     int err = read_file(a->arg[0], &f);
-    return err ? err : apply_file(c, a, &f);
+    if (!err && (err = apply_file(c, a, &f)) == CLI_EXISTS)
+        err = apply_file(c, a, &f);
+    return err == CLI_EXISTS ? cli_print_error(c) : err;
 }
 
 static const struct cli_option options[] = {

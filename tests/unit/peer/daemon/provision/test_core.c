@@ -394,6 +394,7 @@ static void test_promised_disks(void **state)
     (void)state;
     world_new();
     w.spec = &with_disks;
+    w.own_arbiters = true;
     begin(8, false);
     for (unsigned i = 0; i < 4; i++)
         turn();

@@ -91,6 +91,8 @@ static struct {
     int victim; /* a host; -1: whose point it is */
     struct vi_id env;
     bool env_known;
+    bool first_is_empty; /* the first host is known to take no part */
+    bool own_arbiters;   /* so the lock is worth nothing */
     const struct provision_spec *spec;
     unsigned over;
     int over_err;
@@ -286,9 +288,22 @@ static unsigned hosts(void *arg, const struct vi_id *env, struct vi_id *out, uns
 {
     (void)arg;
     (void)env;
-    for (unsigned i = 0; i < HOSTS && i < most; i++)
-        out[i] = w.host[i].id;
-    return HOSTS;
+    for (unsigned i = w.first_is_empty; i < HOSTS && i < most; i++)
+        *out++ = w.host[i].id;
+    return HOSTS - w.first_is_empty;
+}
+
+static unsigned arbiters(void *arg, const struct vi_id *key, struct vi_id out[PROVISION_ARBITERS])
+{
+    out[0] = ((struct host *)arg)->id;
+    return w.own_arbiters ? 1 : hosts(arg, key, out, PROVISION_ARBITERS);
+}
+
+static bool named(void *arg, const struct vi_id *key)
+{
+    (void)arg;
+    (void)key;
+    return w.env_known;
 }
 
 static void left(void *arg, const struct guest_record *g)
@@ -326,6 +341,8 @@ static void open_core(struct host *h)
                                            .can_take = can_take,
                                            .candidates = candidates,
                                            .hosts = hosts,
+                                           .arbiters = arbiters,
+                                           .named = named,
                                            .fault = fault}};
     h->keeper = c.keeper;
     h->core = provision_new(&c);

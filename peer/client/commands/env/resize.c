@@ -1,0 +1,54 @@
+/* `violin env resize`. The peer deletes nothing without `force`, and says what it would. */
+#include <unistd.h>
+
+#include "peer/client/commands/internal.h"
+
+static int resize(struct cli_client *c, const struct args *a, uint64_t guests, bool force,
+                  msgpack_object *job)
+{
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("env", a->arg[0]), P_NUMBER("guests", guests), P_FLAG("force", force));
+
+    job->type = MSGPACK_OBJECT_NIL;
+    int err = cli_run_job(c, a, "env.resize", p, job);
+    return err == CLI_EXISTS ? cli_print_error(c) : err;
+}
+
+static int do_resize(struct cli_client *c, struct args *a)
+{
+    msgpack_object job;
+    uint64_t guests = 0;
+    if (!cli_number("the number of guests", a->arg[1], 0, 64, &guests))
+        return CLI_USAGE;
+
+    int err = resize(c, a, guests, a->yes || a->force, &job);
+    if (err && cli_get(&job, "surplus") && !a->json && isatty(STDIN_FILENO)) {
+        fprintf(stderr, "Delete %s?", cli_text(&job, "surplus"));
+        err = cli_confirm() ? CLI_FAILED : resize(c, a, guests, true, &job);
+    }
+
+    if (a->json && job.type != MSGPACK_OBJECT_NIL)
+        cli_json(&job, true);
+    else if (!err)
+        printf("%s has %u guest(s)%s\n", a->arg[0], (unsigned)guests,
+               cli_get_number(&job, "total", 0) > 0 ? " now" : " already");
+    return err;
+}
+
+static const struct cli_option options[] = {
+    CLI_FLAG("yes", 'y', yes, "Don't ask before guests and their disks are deleted."),
+    CLI_FLAG("force", 'F', force, "The same as `--yes`."),
+    {0}};
+
+const struct cli_command cli_env_resize_commands[] = {
+    {.name = "env resize",
+     .args = "ENV N",
+     .what = "Grow or shrink an environment to N guests.",
+     .text =
+         "Makes those of the guests 1 to N that don't exist, like the ones that `env create` or "
+         "`env apply` made last. Guests with higher numbers are destroyed and their disks "
+         "deleted, after a question. The head doesn't count, and stays.",
+     .options = options,
+     .fails = "the deletion wasn't confirmed, the hosts lack capacity, or guests are out of reach",
+     .ask = do_resize},
+    {.name = NULL}};

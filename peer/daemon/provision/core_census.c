@@ -1,0 +1,143 @@
+/* Finds out which of an environment's numbers have a guest, apart from a job's own guests.
+ *
+ * A job takes a census before it places guests, before it commits, and before it has a lost guest
+ * made again. Its guests are on their hosts' disks before the second one, so of two jobs that make
+ * the same guest, at least one sees the other's.
+ *
+ * All hosts are asked twice, because a guest may migrate to one that has just answered. Any doubt
+ * begins the census anew. */
+#include "peer/daemon/provision/core_internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+
+#define ROUNDS     2
+#define DOUBT_MOST (30 * VI_SEC) /* by then the gossip says whether a silent host is dead */
+
+void provision_census_reset(struct provision_job *j)
+{
+    memset(&j->census, 0, offsetof(struct provision_census, host));
+}
+
+static void doubt(vi_time now, struct provision_job *j, const char *who, const char *what)
+{
+    vi_time since = j->census.doubted ? j->census.doubted : now;
+
+    provision_census_reset(j);
+    j->census.doubted = since;
+    j->census.again = now + VI_SEC;
+    snprintf(j->why, sizeof j->why, "%.40s %s", who, what);
+}
+
+static bool is_own(const struct provision_job *j, const struct vi_id *uuid)
+{
+    for (unsigned i = 0; i < j->n; i++)
+        if (vi_id_equal(&j->item[i].uuid, uuid))
+            return true;
+    return false;
+}
+
+/* False: it isn't decided yet whether the guest stays. */
+static bool count(vi_time now, struct provision_job *j, const struct provision_listed *l)
+{
+    char name[HV_NAME_MAX];
+
+    if (is_own(j, &l->uuid))
+        return true;
+    j->census.taken[l->number] = true;
+    if (l->state != GUEST_MAKING && l->state != GUEST_MADE && l->state != GUEST_DROPPING)
+        return true;
+
+    provision_guest_name(j->name, l->number, name);
+    doubt(now, j, name, "is being made or removed by another command; try again later");
+    return false;
+}
+
+void provision_census_answered(struct provision *m, vi_time now, struct provision_job *j,
+                               struct provision_visit *v, int err, const struct provision_answer *a)
+{
+    const struct provision_census *c = &j->census;
+
+    v->token = 0;
+    if (err == VI_EFULL)
+        return;
+    /* VI_EAGAIN: its hypervisor hasn't answered since its start, so no guest has come lately. */
+    if (err && (err != VI_EAGAIN || v->host < c->known)) {
+        doubt(now, j, provision_host_name(m, &c->host[v->host]),
+              "may have guests of it and doesn't answer; see `violin members`");
+        return;
+    }
+
+    for (unsigned i = 0; i < a->n; i++)
+        if (!count(now, j, &a->listed[i]))
+            return;
+    v->used = a->more && a->n && a->listed[a->n - 1].number >= v->from;
+    if (v->used)
+        v->from = a->listed[a->n - 1].number + 1;
+}
+
+static void visit(struct provision *m, vi_time now, struct provision_job *j,
+                  struct provision_visit *v)
+{
+    const struct vi_id *host = &j->census.host[v->host];
+    struct provision_question q = {PROVISION_ASK_LIST, j->id, .env = j->env, .head = true};
+
+    while (v->used && vi_id_equal(host, &m->cfg.self)) {
+        struct provision_answer a = {0};
+        q.number = v->from;
+        provision_list(m, &q, &a);
+        provision_census_answered(m, now, j, v, 0, &a);
+    }
+
+    q.number = v->from;
+    if (v->used && !provision_ask(m, host, v->token = ++m->next_token, &q))
+        v->token = 0;
+}
+
+/* True: all hosts have answered. */
+static bool go_round(struct provision *m, vi_time now, struct provision_job *j)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    struct provision_census *c = &j->census;
+    bool waits = false;
+
+    if (!c->n) {
+        c->n = c->known = h->hosts(h->arg, &j->env, c->host, PROVISION_COUNTED);
+        if (h->others)
+            c->n += h->others(h->arg, &j->env, c->host + c->n, PROVISION_COUNTED - c->n);
+    }
+
+    for (struct provision_visit *v = c->visit; v < c->visit + PROVISION_AT_ONCE; v++) {
+        if (!v->used && c->next < c->n)
+            *v = (struct provision_visit){true, .host = c->next++};
+        if (v->used && !v->token)
+            visit(m, now, j, v);
+        waits |= v->used;
+    }
+    return !waits && c->n && c->next == c->n;
+}
+
+int provision_census(struct provision *m, vi_time now, struct provision_job *j)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    struct provision_census *c = &j->census;
+
+    if (c->again > now)
+        return now - c->doubted > DOUBT_MOST ? VI_ETIMEDOUT : VI_EAGAIN;
+    for (; c->round < ROUNDS; c->round++) {
+        if (!go_round(m, now, j))
+            return VI_EAGAIN;
+        c->n = c->next = 0;
+    }
+
+    if (h->unsure && h->unsure(h->arg, &j->env, j->why, sizeof j->why)) {
+        provision_census_reset(j);
+        c->doubted = now;
+        c->again = now + VI_SEC;
+        return VI_ESTATE;
+    }
+    j->why[0] = '\0';
+    return 0;
+}

@@ -1,0 +1,130 @@
+/* What a job makes of a census: it makes only guests that are missing, and a resize removes those
+ * that are too many. Pure; see core.h. */
+#include "peer/daemon/provision/core_internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/fail.h"
+
+static unsigned count_surplus(const struct provision_job *j)
+{
+    unsigned n = 0;
+
+    for (unsigned i = 0; i <= PROVISION_GUESTS; i++)
+        n += j->surplus[i];
+    return n;
+}
+
+static int judge_resize(struct provision_job *j)
+{
+    for (unsigned i = 1; i < j->least; i++)
+        if (!j->census.taken[i] && !j->spec.vcpus)
+            return vi_fail(VI_ENOTFOUND, j->why, sizeof j->why,
+                           "%s has no template for new guests: repeat its `violin env create` or "
+                           "`violin env apply` once",
+                           j->name);
+
+    for (unsigned i = j->least; i <= PROVISION_GUESTS; i++)
+        j->surplus[i] = j->census.taken[i];
+    if (count_surplus(j) && !j->force)
+        return vi_fail(VI_ESTATE, j->why, sizeof j->why,
+                       "that would delete %u guest(s) of %s with their disks: `--yes` confirms it",
+                       count_surplus(j), j->name);
+    return 0;
+}
+
+static int spread(struct provision *m, struct provision_job *j)
+{
+    struct vi_id guests[PROVISION_GUESTS];
+    unsigned n = 0;
+
+    for (unsigned i = 0; i < j->n; i++)
+        if (!j->item[i].head)
+            guests[n++] = j->item[i].uuid;
+    return n ? m->cfg.hooks.spread(m->cfg.hooks.arg, &j->env, guests, n, j->why, sizeof j->why) : 0;
+}
+
+int provision_find_missing(struct provision *m, vi_time now, struct provision_job *j)
+{
+    int err = j->fresh ? 0 : provision_census(m, now, j);
+    unsigned n = 0;
+
+    if (!err && j->least)
+        err = judge_resize(j);
+    if (err)
+        return err;
+
+    j->spec.cluster =
+        j->spec.cloud && j->spec.net && !j->spec.on_lan && (j->item[0].head || j->census.taken[0]);
+    for (unsigned i = 0; i < j->n; i++)
+        if (!j->census.taken[j->item[i].number])
+            j->item[n++] = j->item[i];
+    j->n = n;
+    j->counted = true;
+    j->since = j->began = now;
+    provision_census_reset(j);
+    return j->spec.spread && spread(m, j) ? VI_EREFUSED : 0;
+}
+
+/* A new environment has no other guests as long as its name's lock can't have lapsed. */
+int provision_may_commit(struct provision *m, vi_time now, struct provision_job *j)
+{
+    int err = j->fresh && now - j->began < PROVISION_NO_ANSWER ? 0 : provision_census(m, now, j);
+
+    for (unsigned i = 0; !err && i < j->n; i++)
+        if (j->census.taken[j->item[i].number])
+            err = vi_fail(VI_EEXIST, j->why, sizeof j->why,
+                          "another command has made guests of %s meanwhile; try again", j->name);
+    if (!err)
+        provision_census_reset(j);
+    return err;
+}
+
+/* A host drops a paused guest if its job is silent for long. Another job may make it then. */
+void provision_clear_remakes(struct provision *m, vi_time now, struct provision_job *j)
+{
+    bool any = false, waits = false;
+
+    for (unsigned i = 0; i < j->n; i++) {
+        any |= j->item[i].remake;
+        waits |= j->item[i].remake && !j->item[i].cleared;
+    }
+    if (!any || !provision_lock(m, now, j) || !waits || provision_census(m, now, j))
+        return;
+
+    for (struct provision_item *t = j->item; t < j->item + j->n; t++) {
+        t->cleared = t->remake;
+        t->done |= t->remake && j->census.taken[t->number];
+    }
+    provision_census_reset(j);
+}
+
+int provision_resize(struct provision *m, vi_time now, const struct vi_id *id,
+                     const struct vi_id *env, const char *env_name,
+                     const struct provision_spec *spec, unsigned guests, bool force, char *why,
+                     size_t cap)
+{
+    int err;
+    struct provision_job *j = provision_job_place(m, env, false, why, cap, &err);
+    if (!j)
+        return err;
+
+    j->least = guests + 1;
+    j->force = force;
+    if (spec)
+        j->spec = *spec;
+    for (; spec && j->n < guests; j->n++)
+        j->item[j->n].number = j->n + 1;
+    return provision_job_begin(m, now, j, id, env, env_name, why, cap);
+}
+
+bool provision_trim(struct provision *m, vi_time now, struct provision_job *j)
+{
+    if (!count_surplus(j))
+        return false;
+
+    j->kind = PROVISION_REMOVE;
+    provision_order_look(m, now, j);
+    return true;
+}

@@ -1,0 +1,94 @@
+/* An environment's template, which says what its next guests are made from, and `env.resize`. */
+#include "peer/daemon/provision/internal.h"
+
+#include <string.h>
+
+#include "peer/base/fail.h"
+#include "peer/daemon/envs/named.h"
+
+void provision_keep_template(struct daemon *d, struct env *e, const struct provision_spec *s)
+{
+    uint8_t bytes[ENV_TEMPLATE_MAX];
+    int len = provision_spec_encode(s, bytes, sizeof bytes);
+    int err = len < 0 ? len : envs_set_template(d, e, bytes, (size_t)len);
+
+    if (err)
+        daemon_tell(d, EVENT_OF_ENV, e->def.name,
+                    "%s: its template for `env resize` isn't kept: %s", e->def.name,
+                    vi_strerror(err));
+}
+
+int provision_spread(void *daemon, const struct vi_id *env, const struct vi_id *guests, unsigned n,
+                     char *why, size_t cap)
+{
+    struct daemon *d = daemon;
+    const struct env *e = envs_by_id(d, env);
+    struct policy_rule r = {.env = *env, .kind = POLICY_RULE_SPREAD};
+    char bridge[ENV_BRIDGE_MAX];
+    unsigned old = 0;
+
+    for (unsigned i = 0; e && i < e->n_rules && !old; i++) {
+        old = e->rule[i].kind == POLICY_RULE_SPREAD ? e->rule[i].number : 0;
+        for (unsigned k = 0; old && k < e->rule[i].n; k++)
+            if (places_rules_placed(d, e, e->rule[i].guest[k])) /* the guest still exists */
+                memcpy(r.guest[r.n++], e->rule[i].guest[k], POLICY_RULE_TAG);
+    }
+    if (n > POLICY_RULE_GUESTS - r.n)
+        return vi_fail(VI_EFULL, why, cap, "a rule can keep at most %d guests on different hosts",
+                       POLICY_RULE_GUESTS);
+    for (unsigned i = 0; i < n; i++)
+        policy_rule_tag(&guests[i], r.guest[r.n++]);
+    if (r.n < 2)
+        return 0;
+
+    int err = places_rules_add(d, env_bridge_name(env, bridge), &r, why, cap);
+    if (!err && old)
+        (void)places_rules_remove(d, bridge, old, why, cap);
+    return err;
+}
+
+static int resize(struct daemon *d, const struct env *e, const struct vi_id *job, unsigned guests,
+                  bool force, char *why, size_t cap)
+{
+    struct seed_template seed = {.n_dns = 0};
+    struct objections found = {.n = 0};
+    struct provision_spec spec;
+    bool known = !provision_spec_decode(&spec, e->template.bytes, e->template.len);
+
+    if (strcmp(e->def.home, d->me.cert.domain))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "%s is at home in %s, and only that domain can resize it", e->def.name,
+                       e->def.home);
+
+    memcpy(seed.gateway, spec.gateway, sizeof spec.gateway);
+    provision_check_addresses(
+        d, &(struct provision_wanted){&spec, e->def.name, e, 1, guests, false}, &seed, &found);
+    if (found.refusal[0])
+        return vi_fail(VI_EINVAL, why, cap, "%s", found.refusal);
+    return provision_resize(d->provision->core, daemon_now(), job, &e->def.id, e->def.name,
+                            known ? &spec : NULL, guests, force, why, cap);
+}
+
+void provision_do_env_resize(struct daemon *d, struct rpc_call *call)
+{
+    uint64_t guests = UINT64_MAX, force = 0;
+    char name[DAEMON_NAME], why[300] = "";
+    struct vi_id job;
+    if (!rpc_param_text(call, "env", true, name, sizeof name) ||
+        !rpc_param_uint(call, "guests", PROVISION_GUESTS, &guests) ||
+        !rpc_param_uint(call, "force", 1, &force))
+        return;
+
+    const struct env *e = envs_by_name(d, name);
+    vi_rng_id(&d->rng, &job);
+    if (guests == UINT64_MAX) {
+        rpc_error(call, VI_EINVAL, "`guests` is missing: give 0 to %d", PROVISION_GUESTS);
+    } else if (!e) {
+        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`; `violin env list` shows them",
+                  name);
+    } else if (!rpc_failed(call, resize(d, e, &job, (unsigned)guests, force, why, sizeof why),
+                           why)) {
+        put_id(rpc_begin_map(call), "job", &job);
+        rpc_end(call);
+    }
+}

@@ -1,0 +1,102 @@
+#!/usr/bin/env python3
+"""A cluster is made once though all hosts are told to, and is resized from any host without its file."""
+import os
+import pty
+import subprocess
+
+from harness import main, test
+from lab import Lab, run, wait_for
+from seeds import disk_file, read_seed
+
+lab = Lab(hosts=3, memory=4096, settings={"settle-time": 0, "evaluation-period": 1},
+          conf=lambda n: {"outside-bridge": "out0"} if n < 3 else {"hypervisor": "none"})
+h1, h2, witness = lab.hosts
+FILE = 'name = job\ncloud = debian\nmemory = 128\nnetwork = "10.9.0.0/28"\non-crash = destroy\n'
+
+
+def write(name, text):
+    with open(path := os.path.join(lab.dir, name), "w") as f:
+        f.write(text)
+    return path
+
+
+def apply(guests, head="yes"):
+    return "env", "apply", write("job.env", f"{FILE}guests = {guests}\nhead = {head}\n")
+
+
+def at_once(hosts, *words):
+    for p in [lab.spawn(h.ns, h.program, "-c", h.conf, *words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+              for h in hosts]:
+        said = p.communicate(timeout=180)[0]
+        assert p.returncode == 0, said
+
+
+def fails(h, *words):
+    r = h.violin(*words, check=False, timeout=120)
+    assert r.returncode == 1, r
+    return r.stdout + r.stderr
+
+
+def has(guests):
+    names = [g["name"] for g in h1.json("guests", "--all")["guests"]]
+    assert names == [f"job-{n + 1}" for n in range(guests)] + ["job-head"], names
+
+
+@test
+def created_on_all_hosts_at_once():
+    """there is one environment, and each guest once"""
+    for h in h1, h2:
+        run("ip", "-n", h.ns, "link", "add", "out0", "up", "type", "bridge")
+    lab.form()
+    at_once([h1, h2], "image", "add", write("debian", "x" * (1 << 20)))
+    for h in lab.hosts:
+        wait_for("loads are known", lambda: sum(m.get("memory_free_mib", 0) > 0 for m in h.json("members")) == 2)
+    at_once([h1, h2], *apply(1))
+    has(1)
+    assert len(h2.json("env", "list")) == 1
+
+
+@test
+def grows_from_any_host():
+    """also from a witness that was restarted, and from all at once; the new guests match the file"""
+    at_once([h1, h2], *apply(2))
+    witness.stop()
+    witness.start()
+    lab.wait_members(3)
+    wait_for("loads are known", lambda: sum(m.get("memory_free_mib", 0) > 0 for m in witness.json("members")) == 2)
+    witness.violin("env", "resize", "job", "3", timeout=120)
+    at_once(lab.hosts, "env", "resize", "job", "4")
+    has(4)
+    assert h2.json(*apply(4))["as_it_says"]
+    assert read_seed(disk_file(lab, "job-3-xvdb"))["meta-data"]["local-hostname"] == "job-3"
+    assert "addresses for 4 guests" in fails(h1, "env", "resize", "job", "5")
+
+
+@test
+def asks_before_it_deletes():
+    """a script needs --yes, and a person can say no"""
+    def answer(word):
+        ours, theirs = pty.openpty()
+        with open(ours, "wb", 0) as keys, open(theirs) as terminal:
+            keys.write(word)
+            return subprocess.run([h2.program, "-c", h2.conf, "env", "resize", "job", "2"], stdin=terminal,
+                                  capture_output=True, text=True, timeout=120).stderr
+
+    assert "2 guest(s) of job with their disks" in fails(h1, "env", "resize", "job", "2", "--json")
+    assert "Delete job-3, job-4?" in answer(b"n\n")
+    has(4)
+    answer(b"y\n")
+    has(2)
+    witness.violin("env", "resize", "job", "1", "--yes", timeout=120)
+    has(1)
+
+
+@test
+def an_unwanted_head_is_a_difference():
+    """and stays"""
+    assert "does not want" in fails(h1, *apply(1, "no"))
+    has(1)
+
+
+with lab:
+    main()
