@@ -55,6 +55,7 @@ help:
 	@echo 'make check-sim, make check-net  only the simulators, or only the real peers'
 	@echo 'make check-slow, make check-net-slow  the simulations and the real peers that make check leaves out (some minutes)'
 	@echo 'make check-xen  the main job on real Xen: two hosts, then three, in QEMU (no Xen needed here; 45 minutes); FACTS="NAMES" plays only those'
+	@echo 'make check-xen-all  every check on real Xen (ten hours); it resumes with the facts that have not passed'
 	@echo 'make check-xen-create  an environment made from a root image over two real Xen hosts, and removed (5 to 10 minutes)'
 	@echo 'make check-xen-options  what becomes of each option of xl.cfg when its guest migrates: a table (half an hour)'
 	@echo 'make check-xen-adapt  mode auto on real Xen: a burst, hotplug, CPU shares, two MPI jobs (90 minutes)'

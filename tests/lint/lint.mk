@@ -5,7 +5,7 @@ ANALYSE   := cppcheck -q --std=c11 --enable=warning,portability --inline-suppr -
     --suppress=missingIncludeSystem --suppress=preprocessorErrorDirective -D_GNU_SOURCE '-DLIST_FOREACH(a,b,c)=for(;;)' -I.
 lint: need-analysis
 	$(Q)$(PYTHON) tests/lint/run.py
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) lint "$(PYTHON) tests/lint/test_lint.py"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) lint "$(PYTHON) tests/lint/test_lint.py" "$(PYTHON) tests/lint/test_facts.py"
 	$(Q)$(RUN) linters "$(PYTHON) tests/lint/tools.py"
 	$(Q)$(MAKE) -j2 linted
 	@mkdir -p $(BUILD)/lint/analysis

@@ -1,5 +1,15 @@
 # Part of the Makefile: the checks on hosts that QEMU emulates.
 
+# All checks on real Xen, one at a time. Those and their facts that have passed are left out until all have.
+.PHONY: check-xen-all
+XEN_CHECKS = $(filter-out %-all,$(shell sed -n 's/^\(check-xen[a-z-]*\):.*/\1/p' tests/xen/checks.mk)) check-shutdown
+PASSED    := $(abspath $(BUILD))/xen/passed
+check-xen-all:
+	$(Q)mkdir -p $(PASSED); failed=; for check in $(XEN_CHECKS); do \
+	    [ -e $(PASSED)/$$check ] || { XEN_PASSED=$(PASSED) $(MAKE) $$check FACTS= && touch $(PASSED)/$$check; } || failed="$$failed $$check"; \
+	done; [ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
+	$(Q)rm -r $(PASSED)
+
 # Two real Xen hosts in QEMU; what they need beside Debian packages is downloaded below build/xen. COMPARE=1: beside `xl migrate`.
 # FACTS="NAMES" plays only those.
 check-xen: need-xen

@@ -309,6 +309,21 @@ def play(f, scenes):
     return {**entry, "took_s": round(time.monotonic() - start, 1)}
 
 
+def note_of(file, name):
+    """Where `make check-xen-all` keeps the entry of a fact that has passed; None in any other run."""
+    return os.path.join(os.environ["XEN_PASSED"], f"{file}.{name}") if "XEN_PASSED" in os.environ else None
+
+
+def resume(file, wanted):
+    """The names of the facts that are still to be played. The others get into the report as they were."""
+    left = chosen(name for name in wanted if not os.path.exists(note_of(file, name) or ""))
+    for name in (f.__name__ for f in facts if f.__name__ in set(wanted) - left):
+        with open(note_of(file, name)) as f:
+            report.append(json.load(f))
+        print(f"ok    {name}: in an earlier run", flush=True)
+    return left
+
+
 def run(lab, file, only=(), needed=(), resumed=lambda: None):
     """Runs the facts (only these, if given), writes build/xen/FILE after each; how many failed. needed: without these, as
     without the first, there is nothing to try. resumed: waits until saved hosts are ready. If XEN_UNTIL is set, no fact
@@ -318,8 +333,9 @@ def run(lab, file, only=(), needed=(), resumed=lambda: None):
     for name in only - set(names):
         sys.exit(f"`{name}` is not a fact: use {', '.join(names)}")
 
+    left = resume(file, only or names)
     for f in facts:
-        if only and f.__name__ not in only:
+        if f.__name__ not in left:
             continue
         if hopeless:
             print(f"NOT RUN {f.__name__}: it needs {hopeless}", flush=True)
@@ -331,6 +347,9 @@ def run(lab, file, only=(), needed=(), resumed=lambda: None):
         failed += not entry["ok"]
         report.append(entry)
         write_report(lab.images.path(file))
+        if entry["ok"] and note_of(file, f.__name__):
+            with open(note_of(file, f.__name__), "w") as note:
+                json.dump(entry, note)
         figures = ", ".join(f"{k} {v}" for k, v in entry.items() if k not in ("name", "what", "ok"))
         print(f"{'ok   ' if entry['ok'] else 'FAIL '} {entry['name']}: {entry['what']}\n      {figures}", flush=True)
         if not entry["ok"] and (f is facts[0] or f.__name__ in needed):
