@@ -346,6 +346,17 @@ def copies_on_other_hosts_stay():
     assert words(h1) == [b"saved"] * 2 and words(h1, former) == [b"newer"] * 2
 
 
+@test
+def the_original_has_lost_a_disk():
+    """so the stale copy of that one is set aside"""
+    order("guest stop db-1 --force")
+    os.unlink(file_of(h1, "db-1-xvda"))
+    result = restore("db-1.tar --replace")
+    assert result["stale_copies_on"] == "host2" and len(result["former_disks"]) == 1, result
+    wait_for("it is set aside", lambda: "db-1-xvda" not in disks(h2))
+    assert "db-1-xvdb" in disks(h2)
+
+
 if __name__ == "__main__":
     with lab:
         try:

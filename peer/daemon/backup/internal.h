@@ -56,6 +56,7 @@ struct backup_job {
     bool has_original;   /* some host lists it */
     struct vi_id stale_host; /* the other host with the newest old copy; zero: none has one */
     int64_t stale_since;
+    uint32_t lost; /* a bit for each of m.disks that the original doesn't have here */
     int err;
     char why[BACKUP_WHY];
 };

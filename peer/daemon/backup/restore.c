@@ -60,7 +60,7 @@ static void write_former_disks(struct vi_writer *w, const struct backup_job *j)
 
     put_array(w, "former_disks");
     for (unsigned i = 0; i < j->m.disks.n; i++)
-        if ((k = host_disk(j->d, &j->m.disks.disk[i].aside)))
+        if ((k = host_disk(j->d, &j->m.disks.disk[i].aside)) && !k->missing)
             vi_write_str(w, k->record.name);
     for (unsigned i = 0; i < j->original.n_disks; i++)
         if ((k = host_disk(j->d, &j->original.disks[i].id)) &&
@@ -179,7 +179,7 @@ static void on_roster(struct roster *r)
         restore_plan_disks(j);
         j->phase = RESTORE_PLANNED;
     }
-    if (j->phase == RESTORE_OVER || j->is_new || j->has_original)
+    if (j->phase == RESTORE_OVER)
         on_judged(j);
     else
         restore_judge_copies(j, on_judged);

@@ -1,18 +1,19 @@
-/* A guest is restored without its original, but other hosts may still have copies of its disks.
+/* A guest's disks are lost and get restored, but other hosts may still have copies of them.
  * Those may be newer than the backup, so the restored disks must never supersede them. */
 #include "peer/daemon/backup/internal.h"
 
 #include <stdlib.h>
 
 #include "peer/daemon/disks/disks.h"
-#include "peer/daemon/net/gather.h"
 
-#define REMOVAL_MOST (8 * VI_SEC) /* for the copies of a guest that was just removed to go */
+#define REPEATS  8
+#define PATIENCE (8 * VI_SEC) /* for the copies of a guest that was just removed to go */
 
 /* A question's number stands for a host and a disk. */
 struct search {
     struct backup_job *j;
     bool restored, undecided;
+    unsigned repeats;
     void (*then)(struct backup_job *j);
     struct vi_id *hosts;
 };
@@ -23,6 +24,8 @@ static int ask(void *state, unsigned n, struct vi_id *to, uint8_t out[CALL_BODY_
     const struct disk_set *set = &s->j->m.disks;
     const struct diskcopy_question q = {set->disk[n % set->n].id, s->restored};
 
+    if (!(s->j->lost & 1U << n % set->n))
+        return GATHER_SKIP;
     *to = s->hosts[n / set->n];
     return codec_encode(&diskcopy_question_codec, &q, out, CALL_BODY_MAX);
 }
@@ -34,11 +37,19 @@ static bool take(void *state, unsigned n, int err, const uint8_t *body, size_t l
     const struct vi_id *id = &s->hosts[n / j->m.disks.n];
     const char *host = net_member_name(j->d, id);
     struct diskcopy c;
+    bool patient = !j->err && daemon_now() - j->used_at < PATIENCE;
+    bool unheard = err == VI_EAGAIN || err == VI_ETIMEDOUT;
 
-    if (s->restored || err || decode_as(diskcopy, &c, body, len) || !c.here)
+    if (s->restored)
+        return unheard && s->repeats++ < REPEATS;
+    s->undecided |= unheard && patient;
+    if (err || decode_as(diskcopy, &c, body, len) || !c.here)
         return false;
 
-    if (c.kind != DISK_OLD && !j->err && daemon_now() - j->used_at < REMOVAL_MOST) {
+    /* The original's standby copy becomes an old one when its protection ends. */
+    if (c.kind == DISK_STANDBY && j->has_original && !j->claimed_at)
+        return false;
+    if (c.kind != DISK_OLD && patient) {
         s->undecided = true;
     } else if (c.kind == DISK_TRUE) {
         restore_obstacle(j, VI_EEXIST,
@@ -110,6 +121,13 @@ static bool begin(struct search plan)
 
 void restore_judge_copies(struct backup_job *j, void (*then)(struct backup_job *j))
 {
+    j->lost = 0;
+    for (unsigned i = 0; i < j->m.disks.n && !j->is_new; i++) {
+        const struct disk_info *k = host_disk(j->d, &j->m.disks.disk[i].id);
+        if (!j->has_original || (!j->err && (!k || k->missing || k->replaced)))
+            j->lost |= 1U << i;
+    }
+
     if (!begin((struct search){.j = j, .then = then})) {
         restore_obstacle(j, VI_ENOMEM, "%s is out of memory", j->d->me.name);
         then(j);

@@ -95,18 +95,23 @@ int disk_store_draft(struct disk_store *s, const struct disk_set *set, unsigned 
                      size_t cap)
 {
     struct disk_demand had = {0};
+    char text[DISK_PROPERTIES_TEXT];
     int err = make_draft(s, set, i, entries, draft, why, cap);
 
     (void)disk_demand_read(set->disk[i].wish, &had);
-    if (err || set->storage[0] ||
-        !(had.has & DISK_ENCRYPTED & ~entries->declared & ~disk_store_properties(s, draft)))
+    if (err || set->storage[0])
         return err;
+
+    unsigned needs = had.has & (DISK_ENCRYPTED | (set->replaces ? DISK_RAID : 0));
+    unsigned lost = needs & ~entries->declared & ~disk_store_properties(s, draft);
+    if (!lost)
+        return 0;
 
     disk_store_drop_draft(s, draft);
     return vi_fail(VI_EREFUSED, why, cap,
-                   "disk %s was encrypted, and wouldn't be here: choose its place with "
+                   "disk %s was %s, and wouldn't be here: choose its place with "
                    "`--storage`, such as %s",
-                   set->disk[i].name, s->folder);
+                   set->disk[i].name, disk_properties_text(lost, text), s->folder);
 }
 
 void disk_store_drop_draft(struct disk_store *s, const struct disk_record *draft)
