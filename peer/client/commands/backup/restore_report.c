@@ -1,4 +1,5 @@
 /* What `violin guest restore` says in the end. */
+#include <ctype.h>
 #include <jansson.h>
 #include <string.h>
 
@@ -76,23 +77,51 @@ static const char *role_of(const struct hv_description *g, const uint8_t hash[HV
     return g->has_ramdisk && !memcmp(g->ramdisk, hash, HV_HASH_SIZE) ? "ramdisk" : "disk";
 }
 
-/* The disk with the first name is taken to have the system. */
+/* hda, sda and xvda are the same place. */
+static const char *place_of(const struct hv_disk *k)
+{
+    return k->vdev + strcspn(k->vdev, "d");
+}
+
+/* Is it what `root=` names, or has that as a partition? */
+static bool is_root(const struct hv_description *g, const struct hv_disk *k)
+{
+    char word[sizeof "root=/dev/" + sizeof k->vdev];
+    int len = snprintf(word, sizeof word, "root=/dev/%s", k->vdev);
+    const char *at = strstr(g->cmdline, word);
+
+    return at && (isdigit((unsigned char)word[len - 1]) ? !isalnum((unsigned char)at[len])
+                                                        : !isalpha((unsigned char)at[len]));
+}
+
+/* Without `root=`, the first disk is taken to have the system. NULL: it has none. */
+static const struct hv_disk *system_disk(const struct hv_description *g)
+{
+    const struct hv_disk *first = NULL;
+
+    for (const struct hv_disk *k = g->disks; k < g->disks + g->n_disks; k++) {
+        if (is_root(g, k))
+            return k;
+        if (!hv_drive_is_empty(k) && (!first || strcmp(place_of(k), place_of(first)) < 0))
+            first = k;
+    }
+    return first;
+}
+
 static void list_needs(const struct manifest *m, const bool *has_image, char out[LIST])
 {
     const struct hv_description *g = &m->guest;
     char hash[CHECKSUM_TEXT];
-    unsigned first = 0;
+    const struct hv_disk *system = system_disk(g);
 
     for (unsigned i = 0; i < m->n_images; i++)
         if (!has_image[i])
             vi_text_item(out, LIST, ", ", "the %s image %.8s", role_of(g, m->image[i].hash),
                          sodium_bin2hex(hash, sizeof hash, m->image[i].hash, HV_HASH_SIZE));
 
-    for (unsigned i = 1; i < g->n_disks; i++)
-        if (strcmp(g->disks[i].vdev, g->disks[first].vdev) < 0)
-            first = i;
-    if (g->n_disks && manifest_omits(m, first))
-        vi_text_item(out, LIST, ", ", "the first disk, %s", g->disks[first].vdev);
+    if (system && manifest_omits(m, (unsigned)(system - g->disks)))
+        vi_text_item(out, LIST, ", ", "the %s disk, %s", is_root(g, system) ? "root" : "first",
+                     system->vdev);
 }
 
 int restore_report_check(const struct args *a, const struct manifest *m, const bool *has_image)
@@ -101,7 +130,7 @@ int restore_report_check(const struct args *a, const struct manifest *m, const b
 
     list_needs(m, has_image, needs);
     for (unsigned i = 0; i < m->guest.n_disks; i++)
-        if (manifest_omits(m, i))
+        if (manifest_omits(m, i) && !hv_drive_is_empty(&m->guest.disks[i]))
             vi_text_item(without, sizeof without, ",", "%s", m->guest.disks[i].vdev);
 
     if (a->json) {

@@ -4,6 +4,7 @@
 
 #include "peer/base/rng.h"
 #include "peer/client/commands/backup/checksum.h"
+#include "peer/client/commands/backup/internal.h"
 #include "peer/client/commands/backup/reseed.h"
 #include "peer/common/keeper/manifest.h"
 #include "tests/unit/unit.h"
@@ -179,10 +180,30 @@ static void test_only_seeds_are_rewritten(void **unused)
     }
 }
 
+static bool is_whole_without(const char *omitted, const char *saved, const char *cmdline)
+{
+    make_manifest(2);
+    made.left_out = 1;
+    strcpy(made.guest.disks[0].vdev, omitted);
+    strcpy(made.guest.disks[1].vdev, saved);
+    strcpy(made.guest.cmdline, cmdline);
+    return !restore_report_check(&(struct args){.arg = {"web.tar"}}, &made, (const bool[]){true});
+}
+
+static void test_the_system_disk_is_needed(void **unused)
+{
+    (void)unused;
+    assert_true(is_whole_without("hdc", "xvda", ""));
+    assert_false(is_whole_without("xvda", "hdc", ""));
+    assert_true(is_whole_without("xvda1", "xvda12", "root=/dev/xvda12 ro"));
+    assert_false(is_whole_without("xvdb", "xvda", "root=/dev/xvdb2"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_manifests_come_back),
                                        cmocka_unit_test(test_manifests_are_refused),
+                                       cmocka_unit_test(test_the_system_disk_is_needed),
                                        cmocka_unit_test(test_records_stay_inside_their_disk),
                                        cmocka_unit_test(test_options_follow_their_disks),
                                        cmocka_unit_test(test_only_seeds_are_rewritten),
