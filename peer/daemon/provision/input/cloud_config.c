@@ -3,7 +3,9 @@
 #include "peer/daemon/provision/input/input.h"
 
 #include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
+#include <time.h>
 #include <yaml.h>
 
 #include "peer/base/array.h"
@@ -188,16 +190,66 @@ static bool is_cut_base64(const yaml_node_t *n)
     return digits % 4 != 0;
 }
 
+/* The list has a blank before and after each word. */
+static bool is_among(const char *word, const char *list)
+{
+    char padded[16];
+    return !strchr(word, ' ') &&
+           (size_t)snprintf(padded, sizeof padded, " %s ", word) < sizeof padded &&
+           strstr(list, padded);
+}
+
+static bool has_known_tag(const yaml_node_t *n)
+{
+    const char *tag = (const char *)n->tag;
+
+    return !strcmp(tag, OWN_TAGS "python/unicode") ||
+           (!strncmp(tag, OWN_TAGS, strlen(OWN_TAGS)) &&
+            is_among(tag + strlen(OWN_TAGS),
+                     " str seq map binary bool int float null timestamp set omap pairs merge "));
+}
+
+/* Its text if PyYAML guesses its type, which it doesn't with quotes or a tag. Otherwise "". */
+static const char *bare_text(const yaml_node_t *n)
+{
+    return strlen(text_of(n)) == n->end_mark.index - n->start_mark.index ? text_of(n) : "";
+}
+
+static bool is_impossible_date(const char *text)
+{
+    static const char form[] = "0000-00-00";
+
+    for (size_t i = 0; i < sizeof form; i++)
+        if ((isdigit((unsigned char)text[i]) ? '0' : text[i]) != form[i])
+            return false;
+
+    int year = atoi(text), month = atoi(text + 5) - 1;
+    struct tm day = {.tm_year = year - 1900, .tm_mon = month, .tm_mday = atoi(text + 8)};
+    (void)timegm(&day);
+    return !year || day.tm_mon != month;
+}
+
+static void check_value(const struct loaded *l, const yaml_node_t *n)
+{
+    if (is_among(bare_text(n), " = << "))
+        say(l->u, true, n->start_mark,
+            "cloud-init would ignore all of it: put quotes around `=` and `<<`");
+    if (is_impossible_date(bare_text(n)))
+        say(l->u, true, n->start_mark, "cloud-init would ignore all of it: there is no such date");
+}
+
 static void check_node(const struct loaded *l, const yaml_node_t *n)
 {
     const yaml_node_pair_t *p;
     const yaml_node_t *item;
 
-    if (strncmp((const char *)n->tag, OWN_TAGS, strlen(OWN_TAGS)) != 0)
+    if (!has_known_tag(n))
         say(l->u, true, n->start_mark,
             "cloud-init would ignore all of it: put quotes around a value that begins with `!`");
     if (is_cut_base64(n))
         say(l->u, false, n->start_mark, "cloud-init may ignore all of it: this base64 is damaged");
+    for (int i = 0; (item = item_of(l, n, i)); i++)
+        check_value(l, item);
     for (int i = 0; (item = item_of(l, n, i)); i++)
         if (n->data.sequence.style == YAML_FLOW_SEQUENCE_STYLE && strchr(text_of(item), '?') &&
             item->data.scalar.style == YAML_PLAIN_SCALAR_STYLE)
@@ -208,6 +260,7 @@ static void check_node(const struct loaded *l, const yaml_node_t *n)
     for (int i = 0; (p = pair_of(n, i)); i++) {
         const yaml_node_t *key = node_at(l, p->key), *value = node_at(l, p->value);
         const char *name = text_of(key);
+        check_value(l, value);
         if (key->type != YAML_SCALAR_NODE)
             say(l->u, true, key->start_mark,
                 "cloud-init would ignore all of it: brackets need quotes here, and `{{ }}` the "
@@ -235,6 +288,26 @@ static void check_name(const struct loaded *l, const yaml_node_t *key)
     warn_of_key(l, key, what);
 }
 
+static void check_item(const struct loaded *l, const char *list, const yaml_node_t *item)
+{
+    bool is_command = is_among(list, " runcmd bootcmd "),
+         is_mapping = item->type == YAML_MAPPING_NODE;
+
+    if (is_command && is_mapping)
+        say(l->u, true, item->start_mark,
+            "cloud-init would run no command of this list: put quotes around one that has `: `");
+    else if (is_command && is_among(bare_text(item), " true false yes no on off "))
+        say(l->u, true, item->start_mark,
+            "cloud-init would run no command of this list: put quotes around this one");
+    else if (!is_mapping || value_of(l, item, "<<"))
+        return;
+    else if (!strcmp(list, "write_files") && !value_of(l, item, "path"))
+        say(l->u, false, item->start_mark,
+            "cloud-init ignores a file without `path`: is there a `-` too many?");
+    else if (!strcmp(list, "users") && !value_of(l, item, "name") && !value_of(l, item, "snapuser"))
+        say(l->u, false, item->start_mark, "this user has no `name`: is there a `-` too many?");
+}
+
 static void check_setting(const struct loaded *l, const yaml_node_t *key, const yaml_node_t *value)
 {
     const char *name = text_of(key);
@@ -249,11 +322,8 @@ static void check_setting(const struct loaded *l, const yaml_node_t *key, const 
         (commands || packages || !strcmp(name, "write_files") || !strcmp(name, "mounts") ||
          !strcmp(name, "ssh_authorized_keys")))
         warn_of_key(l, key, "should be a list: begin each item with `- `");
-    for (int i = 0; commands && (item = item_of(l, value, i)); i++)
-        if (item->type == YAML_MAPPING_NODE)
-            say(l->u, true, item->start_mark,
-                "cloud-init would run no command of this list: put quotes around one that has `: "
-                "`");
+    for (int i = 0; (item = item_of(l, value, i)); i++)
+        check_item(l, name, item);
 }
 
 static bool keeps_default_user(const struct loaded *l, const yaml_node_t *users)
@@ -264,6 +334,25 @@ static bool keeps_default_user(const struct loaded *l, const yaml_node_t *users)
             !strcmp(text_of(value_of(l, item, "name")), "default"))
             return true;
     return strstr(text_of(users), "default") || value_of(l, users, "default");
+}
+
+static void check_archive(const struct loaded *l, const yaml_node_t *list)
+{
+    const yaml_node_t *item, *last = list; /* an alias isn't checked again */
+
+    for (int i = 0; (item = item_of(l, list, i)); i++) {
+        const yaml_node_t *content = value_of(l, item, "content");
+        const char *type = text_of(value_of(l, item, "type"));
+        struct user_data part = *l->u;
+
+        if (!content || content <= last)
+            continue;
+        last = content;
+        part.lines_above += (unsigned)content->start_mark.line + 1;
+        if (type[0] ? !strcmp(type, "text/cloud-config")
+                    : !strncmp(text_of(content), "#cloud-config\n", strlen("#cloud-config\n")))
+            cloud_config_check(&part, text_of(content), false);
+    }
 }
 
 static void check_document(const struct loaded *l, bool archive)
@@ -287,6 +376,8 @@ static void check_document(const struct loaded *l, bool archive)
 
     for (const yaml_node_t *n = root; n < l->doc.nodes.top; n++)
         check_node(l, n);
+    if (archive)
+        check_archive(l, root);
     for (int i = 0; l->u->objections->n < OBJECTIONS_WARNINGS && (p = pair_of(root, i)); i++)
         check_setting(l, node_at(l, p->key), node_at(l, p->value));
 }

@@ -150,7 +150,8 @@ void ssh_keys_check(const char *text, const char *where, struct objections *f)
     unsigned n = 0;
     size_t len;
 
-    if (strstr(text, "PRIVATE KEY") || strstr(text, "PuTTY-User-Key-File"))
+    if (strstr(text, "PRIVATE KEY--") || strstr(text, "PRIVATE KEY --") ||
+        strstr(text, "PuTTY-User-Key-File"))
         objections_refuse(f, "%s is a private key: use the public one, whose file ends with .pub",
                           where);
     else if (strstr(text, "BEGIN SSH2 PUBLIC KEY"))

@@ -58,7 +58,19 @@ static void ignored(const struct user_data *u, const char *advice)
 
 static void check_text(const struct user_data *u, char *text, enum format format);
 
-/* Only the guest can fill in a template, so one with variables isn't parsed. */
+/* Only the guest knows the values, so a word stands for each, and nothing is certain. */
+static void check_with_variables(struct user_data u, char *text, enum format format)
+{
+    struct objections found = {.n = 0}, *all = u.objections;
+
+    for (char *at = text, *end; (at = strstr(at, "{{")) && (end = strstr(at, "}}")); at = end + 2)
+        memset(at, 'x', (size_t)(end + 2 - at));
+    u.objections = &found;
+    check_text(&u, text, format);
+    if (found.refusal[0])
+        objections_warn(all, "%s", found.refusal);
+}
+
 static void check_template(struct user_data u, char *text)
 {
     if (format_of(text, false) == JINJA && text[0] != '#') {
@@ -77,11 +89,27 @@ static void check_template(struct user_data u, char *text)
     else if (format == SCRIPT ||
              (!strstr(body, "{{") && !strstr(body, "{%") && !strstr(body, "{#")))
         check_text(&u, body, format);
+    else if (!strstr(body, "{%") && !strstr(body, "{#"))
+        check_with_variables(u, body, format);
+}
+
+/* NULL: no program is known to read it from a seed. */
+static const char *other_reader(const char *text)
+{
+    if (begins(text, "#ps1") || begins(text, "rem cmd") || begins(text, "<powershell>") ||
+        begins(text, "<script>"))
+        return "Cloudbase-Init";
+    if (text[0] == '{' && strstr(text, "\"ignition\""))
+        return "Ignition";
+    return strstr(text, "version: v1alpha1") ? "Talos" : NULL;
 }
 
 static void check_text(const struct user_data *u, char *text, enum format format)
 {
-    if (format == UNKNOWN)
+    if (format == UNKNOWN && other_reader(text))
+        objections_warn(u->objections, "%s is for %s: cloud-init would ignore it", u->where,
+                        other_reader(text));
+    else if (format == UNKNOWN)
         ignored(u, "its first line must be `#cloud-config`, or begin with `#!`");
     else if (format == JINJA)
         check_template(*u, text);

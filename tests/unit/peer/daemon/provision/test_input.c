@@ -28,6 +28,7 @@ static const struct sample keys[] = {
     {"# team\r\n\r\n  " KEY " Jörg's \"old one\r\nssh-ed25519\t" BLOB, ""},
     {"No-Pty,command=\"echo \\\"a, b\\\"\" " KEY, ""},
     {KEY " a@b" KEY, "two keys"},
+    {"# NO PRIVATE KEY HERE\n" KEY, ""},
     {KEY KEY, "two keys"},
     {KEY "\nsh-ed25519 " BLOB, "key 2 "},
     {BLOB, "no public key"},
@@ -41,7 +42,7 @@ static const struct sample keys[] = {
 static const struct sample user_data[] = {
     {"\n #Cloud-Config\r\n---\r\nruncmd:\r\n- 'ä\tb' #\tc\r\n- |\r\n  a\r\n  \tb\r\n", ""},
     {YAML "users: [default, {name: a, ssh_authorized_keys: [" KEY "]}]\n", ""},
-    {YAML "write_files:\n- &a {content: !!binary YQ==}\n- <<: *a\n", ""},
+    {YAML "write_files:\n- &a {path: a, content: !!binary YQ==}\n- <<: *a\n", ""},
     {"#!/bin/sh\r\necho MIME-Version: 1.0\r\n", ""},
     {"## template: jinja\n" YAML "hostname: {{ v1.instance_id }}\n", ""},
     {"#cloud-config-archive\n- content: a\n", ""},
@@ -70,6 +71,16 @@ static const struct sample user_data[] = {
     {YAML "pakages: [a]\n", "?`packages`"},
     {YAML "users:\n- name: a\n", "?`- default`"},
     {YAML "ssh_authorized_keys: [ssh-rsa AAAAB3]\n", "?cut short"},
+    {YAML "runcmd: [[test, a, '=', !!str =], 'true']\nfqdn: 2028-02-29\n", ""},
+    {YAML "runcmd: [[test, a, =, b]]\n", "around `=`"},
+    {YAML "runcmd: [true]\n", "no command"},
+    {YAML "password: !!secret\n", "begins with `!`"},
+    {YAML "user: {expiredate: 2027-02-29}\n", "no such date"},
+    {YAML "write_files:\n- path: a\n- content: b\n", "?without `path`"},
+    {YAML "users: [default, shell: sh]\n", "?no `name`"},
+    {"#cloud-config-archive\n- content: |\n    " YAML "    a: b: c\n", "line 4 "},
+    {"## template: jinja\n" YAML "packages:\n\t- {{ a }}\n", "?not with a tab"},
+    {"#ps1_sysnative\n", "?Cloudbase-Init"},
     {YAML, "?does nothing"}};
 
 static void expect(const struct objections *f, const char *what, const char *said)
