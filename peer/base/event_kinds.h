@@ -33,6 +33,9 @@
       "Its protection has changed, or a guest was stopped, taken over or started again.") \
     X(GUEST, "guest", "a guest", \
       "It is on this host now, has gone, or reboots because its soft reset can't be done.") \
+    X(AUDIT, "audit", "what a command names", \
+      "A change, a console or a refusal. Words: `user`, `address`, `origin`, `method`, " \
+      "`environment`, `target`, `result`.") \
     X(CONFIG, "config", "this host", "Its configuration was read again.")
 
 #define ALL_EVENTS(X) HISTORY_EVENTS(X) \

@@ -581,6 +581,19 @@ struct store_rows store_rows(struct store *s, enum store_kind kind)
     return rows_of(s, st);
 }
 
+struct store_rows store_rows_after(struct store *s, enum store_kind kind, const struct vi_id *after,
+                                   unsigned most)
+{
+    sqlite3_stmt *st = prepare(
+        s, "SELECT key, value FROM records WHERE kind = ? AND key > ? ORDER BY key LIMIT ?");
+    if (st) {
+        sqlite3_bind_int(st, 1, kind);
+        sqlite3_bind_int64(st, 3, most);
+    }
+    bind_id(st, 2, after);
+    return rows_of(s, st);
+}
+
 unsigned store_count(struct store *s, enum store_kind kind)
 {
     unsigned n = 0;

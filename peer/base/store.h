@@ -82,6 +82,9 @@ enum store_kind {
     STORE_SLEEPER = 64,     /* the note of a host that sleeps: peer/daemon/sleep/record.h */
     STORE_DOMAIN_MODE = 72, /* peer/daemon/remote/mode_record.h */
     STORE_LOAD = 77,        /* of the past day: peer/daemon/answers/details/load_day.h */
+    STORE_USAGE = 78,       /* of an environment on one day: peer/daemon/usage/wire.h */
+    STORE_METER = 79,       /* up to where that is counted: peer/daemon/usage/meter.h */
+    STORE_WHEREABOUTS = 80, /* where an environment was last sent: policy/envmove/whereabouts.c */
     STORE_PACES = 15,       /* what the latest migrations have taken: policy/handover/pace.h */
     STORE_STANDS_IN = 18,   /* a copy that runs for its original: peer/daemon/handover/copies.c */
     STORE_AGES = 19,        /* since when the guests have run here: peer/daemon/host/ages.c */
@@ -114,6 +117,9 @@ struct store_rows {
     struct sqlite3_stmt *statement;
 };
 struct store_rows store_rows(struct store *s, enum store_kind kind);
+/* The first `most` of those with a greater key. *after must last until the loop ends. */
+struct store_rows store_rows_after(struct store *s, enum store_kind kind, const struct vi_id *after,
+                                   unsigned most);
 bool store_next(struct store_rows *r);
 unsigned store_count(struct store *s, enum store_kind kind); /* see store_unread() for a failure */
 

@@ -10,6 +10,7 @@
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/remote/remote.h"
 #include "peer/daemon/service/service.h"
+#include "peer/daemon/usage/usage.h"
 
 /* what guests are made from, and how many */
 #define GUESTS                                                                                     \
@@ -36,7 +37,7 @@ const struct rpc_entry methods[] = {
     {"operation.cancel", operations_do_cancel, RPC_OPERATE | RPC_UNROUTED, "id"},
     {"guest.console", remote_do_console, RPC_OPERATE, "guest position"},
     {"guest.screen", remote_do_screen, RPC_OPERATE, "guest"},
-    {"console.join", remote_do_console_join, RPC_ROOT, "host ticket"},
+    {"console.join", remote_do_console_join, RPC_ROOT | RPC_UNRECORDED, "host ticket"},
     {"guest.show", protect_do_guest_show, RPC_READ | RPC_GUESTS, "guest"},
     {"guest.file", guests_do_file, RPC_OPERATE | RPC_GUESTS, "guest here"},
     {"guest.start", protect_do_guest_start, RPC_OPERATE | RPC_GUESTS, "guest yes anywhere"},
@@ -48,11 +49,12 @@ const struct rpc_entry methods[] = {
     {"guest.remove", guests_do_remove, RPC_OPERATE | RPC_GUESTS, "guest check"},
     {"guest.forget", guests_do_forget, RPC_OPERATE | RPC_GUESTS, "guest"},
     {"guest.backup", backup_do_backup, RPC_OPERATE | RPC_GUESTS, "guest stream to room without"},
-    {"guest.restore.part", backup_do_restore_part, RPC_OPERATE, "stream text file"},
+    {"guest.restore.part", backup_do_restore_part, RPC_OPERATE | RPC_UNRECORDED,
+     "stream text file"},
     {"guest.restore", backup_do_restore, RPC_OPERATE | RPC_GUESTS,
      "stream name env replace storage without"},
     {"guest.restore.end", backup_do_restore_end, RPC_OPERATE, "stream"},
-    {"backup.stream", backup_do_stream, RPC_ROOT, "stream to"},
+    {"backup.stream", backup_do_stream, RPC_ROOT | RPC_UNRECORDED, "stream to"},
     {"domain.guests", answers_do_domain_guests, RPC_READ, "unmanaged"},
     {"domain.news", answers_do_domain_news, RPC_READ, "since_s"},
     {"domain.details", answers_do_domain_details, RPC_READ, ""},
@@ -69,7 +71,7 @@ const struct rpc_entry methods[] = {
     {"env.jobs", provision_do_env_jobs, RPC_READ, ""},
     {"env.job", provision_do_env_job, RPC_READ, "id"},
     {"env.job.cancel", provision_do_env_job_cancel, RPC_ROOT, "id"},
-    {"env.look", provision_do_env_look, RPC_ROOT | RPC_GUESTS, GUESTS},
+    {"env.look", provision_do_env_look, RPC_ROOT | RPC_UNRECORDED | RPC_GUESTS, GUESTS},
     {"env.move", envmove_do_env_move, RPC_ROOT | RPC_ENVS, "name domain"},
     {"env.moves", envmove_do_env_moves, RPC_READ, ""},
     {"env.move.show", envmove_do_env_move_show, RPC_READ, "id"},
@@ -82,7 +84,7 @@ const struct rpc_entry methods[] = {
     {"env.rules", places_do_env_rules, RPC_READ, "name"},
     {"env.priority", places_do_env_priority, RPC_ROOT, "name priority"},
     {"env.protect", answers_do_env_protect, RPC_ROOT, "name disks witnesses"},
-    {"env.takeover", answers_do_env_takeover, RPC_ROOT | RPC_ENVS, "name"},
+    {"env.takeover", answers_do_env_takeover, RPC_ROOT | RPC_UNRECORDED | RPC_ENVS, "name"},
     {"env.unprotect", answers_do_env_unprotect, RPC_ROOT, "name force"},
     {"env.rehearse", answers_do_env_rehearse, RPC_ROOT, "name host"},
     {"protection", answers_do_protection, RPC_READ, "name"},
@@ -90,9 +92,10 @@ const struct rpc_entry methods[] = {
     {"env.detach", ethernet_do_env_detach, RPC_OPERATE, "name"},
     {"events", answers_do_events, RPC_READ, "after limit"},
     {"events.follow", answers_do_follow, RPC_READ | RPC_LOCAL, ""},
-    {"trace", answers_do_trace, RPC_OPERATE, "limit"},
+    {"trace", answers_do_trace, RPC_OPERATE | RPC_UNRECORDED, "limit"},
     {"explain", answers_do_explain, RPC_READ, "guest on"},
     {"history", answers_do_history, RPC_READ, "subject since_s kind limit"},
+    {"usage", usage_do_usage, RPC_READ, "env by since until"},
     {"plan", answers_do_plan, RPC_READ, "guest memory cpu without env to"},
     {"todo", answers_do_todo, RPC_READ, ""},
     {"migrate", policy_do_migrate, RPC_OPERATE | RPC_GUESTS,

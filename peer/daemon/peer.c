@@ -25,6 +25,7 @@
 #include "peer/daemon/sleep/sleep.h"
 #include "peer/root/supervisor/supervisor.h"
 #include "peer/daemon/shared/shared.h"
+#include "peer/daemon/usage/usage.h"
 #include "peer/daemon/wiring.h"
 
 #define LAG_WORTH_SAYING (200 * VI_MSEC) /* the gossip makes allowances for a longer delay */
@@ -165,6 +166,8 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
 {
     int err = daemon_open(d, why, cap);
     if (!err)
+        err = usage_open(d);
+    if (!err)
         err = authority_open_invites(d);
     if (!err)
         err = authority_open(d, why, cap);
@@ -303,6 +306,7 @@ static void free_all(struct daemon *d)
     free(d->net);
     operations_free(d);
     remote_free(d);
+    usage_close(d);
     daemon_close(d);
 }
 

@@ -10,6 +10,7 @@
 #include "peer/daemon/answers/answers.h"
 #include "peer/daemon/backup/backup.h"
 #include "peer/base/err.h"
+#include "peer/daemon/core/audit.h"
 #include "peer/daemon/envmove/quota.h"
 #include "peer/daemon/methods.h"
 #include "peer/daemon/protect/protect.h"
@@ -17,6 +18,46 @@
 #include "peer/daemon/shared/shared.h"
 #include "peer/daemon/standby/standby.h"
 #include "peer/daemon/sleep/sleep.h"
+#include "peer/daemon/usage/usage.h"
+
+/* ---- core/ ---- */
+
+static const char *host_name(struct daemon *d, const struct vi_id *host)
+{
+    return net_member_name(d, host);
+}
+
+static const char *name_of(struct daemon *d, const struct vi_id *id)
+{
+    const struct kept_guest *kept = keeper_find(d->keeper, id);
+    uint8_t tag[POLICY_RULE_TAG];
+
+    if (kept && kept->is.name[0])
+        return kept->is.name;
+    if (envs_by_id(d, id))
+        return envs_by_id(d, id)->def.name;
+    if (host_disk(d, id))
+        return host_disk(d, id)->record.name;
+    policy_rule_tag(id, tag);
+    return places_guest_name(d, tag);
+}
+
+static const char *env_of(struct daemon *d, const char *guest)
+{
+    const struct hv_guest *g = host_guest_named(d, guest);
+    const struct env *e = g ? envs_of_guest(d, g) : NULL;
+    const struct kept_guest *kept;
+    struct vi_id id;
+    bool is_id = !vi_id_parse(&id, guest);
+
+    for (unsigned pos = 0; !e && (kept = keeper_next(d->keeper, &pos));)
+        if (is_id ? vi_id_equal(&kept->is.uuid, &id) : !strcmp(kept->is.name, guest))
+            e = envs_by_id(d, &kept->is.env);
+    return e ? e->def.name : NULL;
+}
+
+static const struct audit_hooks audit_hooks = {
+    .host_name = host_name, .name_of = name_of, .env_of = env_of};
 
 /* ---- net/: what other peers say and ask ---- */
 
@@ -68,6 +109,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_WHYNOT: return answers_whynot_answer(d, from, body, len, out);
     case CALL_NEWS: return answers_news_answer(d, body, len, out);
     case CALL_DETAILS: return answers_details_answer(d, body, len, out);
+    case CALL_USAGE: return usage_answer(d, body, len, out);
     case CALL_PROTECTION: return answers_protection_answer(d, from, body, len, out);
     case CALL_DRAIN: return policy_drain_asked(d, from, body, len, out);
     case CALL_REMOTE: return remote_answer_peer(d, methods, from, body, len, out);
@@ -203,6 +245,7 @@ static void guests_listed(struct daemon *d)
     envs_measure_unmanaged(d);
     ethernet_guests(d);
     handover_guests(d);
+    usage_count(d);
 }
 
 /* The beginning of a journal record says whether envmove/ or handover/ wrote it. */
@@ -359,6 +402,7 @@ static const struct handover_hooks handover_hooks = {
 
 int wire(struct daemon *d)
 {
+    audit_use(&audit_hooks);
     d->services = daemon_services_new();
     d->net = net_new(&net_hooks);
     d->authority = authority_new(&authority_hooks);

@@ -3,7 +3,7 @@ import os
 
 # From the ground up: a folder may include those above it in its list, itself, and what USES names.
 DAEMON = ["peer/daemon/" + f for f in """core net authority host envs ethernet places images shared handover standby federation
-          envmove provision guests disks policy power protect sleep remote operations backup answers service""".split()]
+          envmove provision guests disks policy power protect sleep remote operations backup usage answers service""".split()]
 PEER = ["peer/base", "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
         "peer/common/operation", "peer/root/supervisor", "peer/root/agent",
         "peer/client/setup", "peer/client/cli", "peer/client/watch", "peer/web", "peer/client/commands", *DAEMON,
@@ -36,7 +36,7 @@ PUBLIC = {
     "peer/root/supervisor": {"supervisor.h", "notify.h"}, "peer/root/agent": {"agent.h"}, "peer/client/setup": {"setup.h"},
     "peer/client/cli": {"cli.h", "client.h", "command.h", "operation.h", "print.h", "terminal.h"}, "peer/client/commands": set(),
     "peer/common/doctor": {"doctor.h", "hooks.h"}, "peer/client/watch": {"watch.h"}, "peer/web": {"web.h"},
-    "peer/daemon/core": {"daemon.h", "rpc.h", "rpc_fields.h", "events.h", "history.h"},
+    "peer/daemon/core": {"daemon.h", "rpc.h", "rpc_fields.h", "events.h", "history.h", "audit.h"},
     "peer/daemon/net": {"net.h"}, "peer/daemon/authority": {"authority.h"}, "peer/daemon/host": {"host.h", "witness.h"}, "peer/daemon/envs": {"envs.h", "named.h", "record.h"},
     "peer/daemon/ethernet": {"ethernet.h"}, "peer/daemon/places": {"places.h"}, "peer/daemon/images": {"images.h"}, "peer/daemon/handover": {"handover.h", "old_copies.h", "disk_line.h"},
     "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"keeper.h", "manifest.h", "may_run.h", "record.h", "settings.h"},
@@ -44,7 +44,7 @@ PUBLIC = {
     "peer/daemon/federation": {"federation.h"}, "peer/daemon/envmove": {"envmove.h", "quota.h"}, "peer/daemon/provision": {"provision.h"},
     "peer/daemon/disks": {"disks.h"}, "peer/daemon/policy": {"policy.h"}, "peer/daemon/power": {"power.h"}, "peer/daemon/answers": {"answers.h"}, "peer/daemon/service": {"service.h"},
     "peer/daemon/protect": {"protect.h"}, "peer/daemon/sleep": {"sleep.h"}, "peer/daemon/remote": {"remote.h"}, "policy/sleep": set(),
-    "peer/daemon/backup": {"backup.h"},
+    "peer/daemon/backup": {"backup.h"}, "peer/daemon/usage": {"usage.h"},
     "peer/daemon": {"peer.h"},
 }
 

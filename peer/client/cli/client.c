@@ -71,6 +71,30 @@ static bool try_connection(struct cli_client *c, const struct sockaddr_un *a)
     return good;
 }
 
+/* Tells the audit trail whose login this is: the confined daemon can't look at other processes. */
+static void name_caller(const struct cli_client *c)
+{
+    const char *login = getenv("SUDO_USER"), *ssh = getenv("SSH_CONNECTION");
+    uint8_t b[256];
+    struct vi_writer w;
+
+    login = login ? login : getlogin();
+    if (!login && !ssh)
+        return;
+
+    vi_writer_init(&w, b, sizeof b);
+    vi_write_array(&w, 3);
+    vi_write_uint(&w, 2);
+    vi_write_str(&w, "caller");
+    vi_write_map(&w, 2);
+    vi_write_str(&w, "login");
+    vi_write_str(&w, login);
+    vi_write_str(&w, "address");
+    vi_write_strn(&w, ssh ? ssh : "", ssh ? strcspn(ssh, " ") : 0);
+    if (!w.err)
+        (void)send(c->fd, b, w.len, MSG_NOSIGNAL); /* the first call finds a failure */
+}
+
 /* A peer that has only just been started is waited for. 0, or an exit status with the reason
  * printed. */
 static int open_connection(struct cli_client *c)
@@ -94,6 +118,7 @@ static int open_connection(struct cli_client *c)
             return nobody_answers(c, error);
         poll(NULL, 0, WAIT_EVERY_MS);
     }
+    name_caller(c);
     return 0;
 }
 

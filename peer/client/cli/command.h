@@ -26,6 +26,8 @@ struct args {
         *name, *network, *on, *on_crash, *on_poweroff, *on_reboot, *overlap, *packing,
         *passphrase_file, *priority, *ramdisk, *remove, *room, *shares, *sharing, *since, *state,
         *subject, *times, *to, *ttl, *type, *uses, *vcpus, *weight, *why, *without, *witnesses;
+    const char *by;
+    bool csv;
     const char *cdrom, *cloud, *firmware, *gateway, *min_memory, *user_data;
     struct {
         const char *key, *text; /* image, copy or disk, in the order in which they were given */

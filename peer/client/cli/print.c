@@ -170,6 +170,7 @@ char *cli_format_value(const msgpack_object *v, enum cli_format f, char *out, si
     switch (f) {
     case CLI_MIB: format_size(round(d), 2, 100000, out, cap); break;
     case CLI_PERCENT: snprintf(out, cap, "%.0f %%", d); break;
+    case CLI_DECIMAL: snprintf(out, cap, "%.2f", d); break;
     case CLI_RATIO: snprintf(out, cap, "%.0f %%", d * 100); break;
     case CLI_SECONDS: format_duration(d, out, cap); break;
     case CLI_BYTES: format_size(d, 0, 1024, out, cap); break;

@@ -18,6 +18,7 @@ enum cli_format {
     CLI_REACHED,  /* the state of the hypervisor: "there" or "not there" */
     CLI_SHORT_ID, /* the first eight digits */
     CLI_BYTES,
+    CLI_DECIMAL,   /* with two places */
     CLI_SPARE = 64 /* added to one of them: a narrow terminal's table does without the column */
 };
 

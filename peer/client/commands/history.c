@@ -146,6 +146,8 @@ const struct cli_command cli_history_commands[] = {
              "the guest left, with its figures, and as `arrived` where it came. An environment's "
              "move to another domain is in the history of the representative that led it, and its "
              "guests are in those of their hosts.\n"
+             "Each change, console and refusal has a record of the kind `audit`, with its user, "
+             "where the command was given and where it was carried out.\n"
              "Kinds are" HISTORY_EVENTS(
                  EVENT_WORD) "; `move` stands for the first five.\n"
                              "If several things have one name, say which is meant: `guest:NAME`, "
@@ -153,7 +155,7 @@ const struct cli_command cli_history_commands[] = {
                              "`host:NAME`.\n"
                              "20,000 records are kept for 90 days, and the newest 1,000 however "
                              "old they are. What "
-                             "repeats itself, like a refusal, is recorded once an hour.",
+                             "repeats itself, like a shortage, is recorded once an hour.",
      .options = options,
      .ask = do_history},
     {.name = NULL}};

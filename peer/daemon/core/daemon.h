@@ -66,6 +66,7 @@ struct daemon {
     struct news *news;                  /* answers/ */
     struct load_log *load_log;          /* answers/ */
     struct protection_surveys *surveys; /* answers/ */
+    struct usage *usage;
     struct service *service;
 };
 

@@ -63,6 +63,10 @@ static bool names(const struct event *ev, const char *who, unsigned what)
         !strcmp(ev->kind, "drain") || !strcmp(ev->kind, "mode") || !strcmp(ev->kind, "sleep");
     bool is[] = {subject && !env && !host, (subject && env) || word_is(ev, "environment", who),
                  (subject && host) || word_is(ev, "from", who) || word_is(ev, "to", who)};
+    if (!strcmp(ev->kind, "audit")) {
+        is[0] &= !is[1];
+        is[2] = subject || word_is(ev, "origin", who) || word_is(ev, "target", who);
+    }
     for (unsigned i = 0; i < 3; i++)
         if (is[i] && (!what || what & 1U << i))
             return true;
@@ -112,6 +116,29 @@ bool history_again(struct history_memory *m, vi_time now, const struct event *ev
     m->record[oldest].sum = sum;
     m->record[oldest].at = now;
     return false;
+}
+
+bool history_takes_refusal(struct history_refusals *r, vi_time now, struct event *ev)
+{
+    const char *user = event_word_of(ev, "user"), *origin = event_word_of(ev, "origin");
+    uint64_t sum = sum_of(user ? user : "", origin ? origin : "", "");
+    struct history_caller *c = r->caller;
+
+    /* A new caller takes over the place with most allowance, so new names gain nothing. */
+    for (unsigned i = 1; i < HISTORY_CALLERS && c->sum != sum; i++)
+        if (r->caller[i].sum == sum || r->caller[i].clear_at < c->clear_at)
+            c = &r->caller[i];
+    c->sum = sum;
+    if (c->clear_at - now > (HISTORY_REFUSALS - 1) * VI_MIN) {
+        c->omitted++;
+        return false;
+    }
+
+    c->clear_at = (c->clear_at > now ? c->clear_at : now) + VI_MIN;
+    if (c->omitted)
+        event_number(ev, "omitted", c->omitted);
+    c->omitted = 0;
+    return true;
 }
 
 static const struct event_number *number_of(const struct event *ev, const char *name)

@@ -43,6 +43,20 @@ struct history_memory {
 /* Tells whether the same event was stored within the last hour. If not, it is remembered now. */
 bool history_again(struct history_memory *m, vi_time now, const struct event *ev);
 
+/* Nobody may push other records out of the history by being refused. Of each caller, so many
+ * refusals are stored at once, and then one a minute. */
+#define HISTORY_REFUSALS 300
+#define HISTORY_CALLERS  64
+struct history_refusals {
+    struct history_caller {
+        uint64_t sum;
+        vi_time clear_at; /* it has all its allowance again */
+        unsigned omitted;
+    } caller[HISTORY_CALLERS];
+};
+/* If so, and earlier ones weren't stored, the event gets their number as `omitted`. */
+bool history_takes_refusal(struct history_refusals *r, vi_time now, struct event *ev);
+
 struct history_summary {
     unsigned records;
     unsigned moved, arrived, failed; /* migrations of guests */

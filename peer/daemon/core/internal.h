@@ -45,6 +45,9 @@ struct services {
     vi_time next_numbers;
     unsigned n_late;
     struct late_record *late[HISTORY_LATE_MOST];
+    struct history_refusals refusals;
+    uint64_t last_refusal; /* a hash of its text */
+    vi_time last_refusal_at;
     struct history_memory said; /* what the store needs no second record of */
 };
 

@@ -24,6 +24,7 @@
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
 #include "peer/base/log.h"
+#include "peer/daemon/core/audit.h"
 #include "peer/daemon/core/rpc_params.h"
 
 #define CALLS_PER_CLIENT 64
@@ -42,6 +43,7 @@ struct client {
     bool may_change, follows, closing;
     rpc_forward *forward; /* NULL: its calls are for this host */
     struct vi_id host;
+    struct rpc_caller caller;
 };
 
 struct rpc_call {
@@ -56,6 +58,8 @@ struct rpc_call {
     size_t result_at;
     rpc_done *done; /* of a call without a client */
     void *done_arg;
+    struct rpc_caller caller;
+    struct audit *audit;
 };
 
 TAILQ_HEAD(client_list, client);
@@ -216,6 +220,7 @@ void rpc_end(struct rpc_call *call)
         call->done(call->done_arg, 0, w->data + call->result_at, w->len - call->result_at);
     if (call->client)
         client_send(call->client, w->data, w->len);
+    audit_end(call->audit, 0, "");
     call_free(call);
 }
 
@@ -264,6 +269,7 @@ void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
         call->done(call->done_arg, code < 0 ? code : VI_EIO, text, strlen(text));
     if (call->client)
         send_error(call->client, call->id, code, text);
+    audit_end(call->audit, code, text);
     call_free(call);
 }
 
@@ -295,6 +301,27 @@ const struct vi_id *rpc_used_host(const struct rpc_call *call)
 bool rpc_may_change(const struct rpc_call *call)
 {
     return call->client && call->client->may_change;
+}
+
+const struct rpc_caller *rpc_caller(const struct rpc_call *call)
+{
+    return call->caller.user[0] || call->caller.host[0] ? &call->caller : NULL;
+}
+
+struct rpc_caller rpc_hand_caller_on(struct rpc_call *call)
+{
+    free(call->audit);
+    call->audit = NULL;
+    return call->caller;
+}
+
+void rpc_attribute(struct rpc_call *call, struct daemon *d, const struct rpc_caller *by,
+                   const struct rpc_entry *e, struct vi_reader params, const struct vi_id *target)
+{
+    if (by) {
+        call->caller = *by;
+        call->audit = audit_begin(d, by, e, params, target);
+    }
 }
 
 void rpc_follow(struct rpc_call *call)
@@ -391,6 +418,12 @@ struct rpc_call *rpc_call_new(rpc_done *done, void *done_arg)
 void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params, size_t len,
              rpc_done *done, void *done_arg)
 {
+    rpc_run_for(NULL, e, d, params, len, done, done_arg);
+}
+
+void rpc_run_for(const struct rpc_caller *by, const struct rpc_entry *e, struct daemon *d,
+                 const uint8_t *params, size_t len, rpc_done *done, void *done_arg)
+{
     struct rpc_call *call = rpc_call_new(done, done_arg);
     char why[RPC_PARAMS_WHY] = "the parameters can't be read";
     size_t used;
@@ -399,8 +432,10 @@ void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params,
 
     vi_reader_init(&call->params, params, len);
     /* A parameter that this version doesn't know must not be ignored. */
-    if (vi_wire_walk(params, len, VI_WIRE_DEPTH, REQUEST_VALUES, &used) ||
-        rpc_params_find(&call->params, e->name, e->takes, why) != RPC_PARAMS_GOOD)
+    bool bad = vi_wire_walk(params, len, VI_WIRE_DEPTH, REQUEST_VALUES, &used) ||
+               rpc_params_find(&call->params, e->name, e->takes, why) != RPC_PARAMS_GOOD;
+    rpc_attribute(call, d, by, e, call->params, NULL);
+    if (bad)
         rpc_error(call, VI_EINVAL, "%s", why);
     else
         begin(call, e, d);
@@ -438,6 +473,7 @@ static void dispatch(struct client *c, const char *method, size_t mlen, uint32_t
     }
     if (e->access & RPC_CHANGES && !c->may_change) {
         send_error(c, id, VI_EAUTH, "only root may do that");
+        audit_end(audit_begin(c->rpc->d, &c->caller, e, whole, NULL), VI_EAUTH, "it needs root");
         return;
     }
     if (c->n_calls >= CALLS_PER_CLIENT) {
@@ -457,7 +493,10 @@ static void dispatch(struct client *c, const char *method, size_t mlen, uint32_t
     call->params = *params;
     LIST_INSERT_HEAD(&c->calls, call, link);
     c->n_calls++;
-    if (c->forward && !(e->access & RPC_UNROUTED))
+
+    bool routed = c->forward && !(e->access & RPC_UNROUTED);
+    rpc_attribute(call, c->rpc->d, &c->caller, e, *params, routed ? &c->host : NULL);
+    if (routed)
         c->forward(c->rpc->d, call, &c->host, e, whole.p, (size_t)(whole.end - whole.p));
     else
         begin(call, e, c->rpc->d);
@@ -485,8 +524,10 @@ static int take_message(struct client *c, const uint8_t *data, size_t len)
                                              : vi_read_str(&r, 64, &mlen);
     if (r.err)
         return VI_EPROTO;
-    if (kind == 0) /* the server has no use for notifications */
+    if (kind == 0)
         dispatch(c, method, mlen, (uint32_t)id, &r);
+    else if (c->may_change && mlen == 6 && !memcmp(method, "caller", mlen))
+        audit_take_login(&c->caller, r);
     return 0;
 }
 
@@ -635,6 +676,7 @@ static void on_connection(uv_stream_t *s, int status)
         return;
     }
     c->may_change = may == 2;
+    c->caller = audit_identify(fd);
     if (uv_read_start((uv_stream_t *)&c->pipe, on_alloc, on_read) < 0)
         client_close(c);
 }

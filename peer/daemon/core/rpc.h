@@ -40,6 +40,7 @@ enum rpc_access {
     RPC_UNROUTED = 4, /* rpc_use() doesn't apply to it */
     RPC_GUESTS = 8,   /* a peer that has just started must know its guests first */
     RPC_ENVS = 256,   /* this host needs the right to change environments */
+    RPC_UNRECORDED = 128, /* it only reads, or is a step of a call that is audited */
 
     RPC_READ = 0,
     RPC_OPERATE = RPC_CHANGES,
@@ -51,6 +52,13 @@ struct rpc_entry {
     rpc_method *method;
     unsigned access;
     const char *takes; /* the names of its parameters, with spaces between */
+};
+
+/* Who has made a call, for the audit trail. Each text may be empty. */
+struct rpc_caller {
+    char user[96];
+    char address[48]; /* that the user has logged in from */
+    char host[80];    /* where the command was given; "": here */
 };
 
 /* Listens at path, with mode 0660; the socket belongs to the group if that exists and the process
@@ -107,6 +115,17 @@ void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params,
              rpc_done *done, void *done_arg);
 /* Such a call, for a caller that has it answered otherwise. NULL: `done` has got an error. */
 struct rpc_call *rpc_call_new(rpc_done *done, void *done_arg);
+
+/* NULL: the daemon itself has made the call, which then leaves no audit record. */
+const struct rpc_caller *rpc_caller(const struct rpc_call *call);
+/* Returns that caller, for further calls whose records stand for this one's. */
+struct rpc_caller rpc_hand_caller_on(struct rpc_call *call);
+/* As rpc_run(), on behalf of `by`, which may be NULL. */
+void rpc_run_for(const struct rpc_caller *by, const struct rpc_entry *e, struct daemon *d,
+                 const uint8_t *params, size_t len, rpc_done *done, void *done_arg);
+/* Says the same of a call from rpc_call_new() that goes to the host `target`. */
+void rpc_attribute(struct rpc_call *call, struct daemon *d, const struct rpc_caller *by,
+                   const struct rpc_entry *e, struct vi_reader params, const struct vi_id *target);
 
 /* The gate, one for the whole process, sees each call before its method runs. If it returns true it
  * holds the call, and must later answer it or pass it to rpc_go_on(). Calls that are forwarded to

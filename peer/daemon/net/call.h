@@ -51,6 +51,7 @@ enum call_method {
     CALL_GUEST_FILE = 38,  /* this guest's own file, by pages (guests/file_wire.h) */
     CALL_NEWS = 40,        /* your warnings and migrations, by pages (answers/news_wire.h) */
     CALL_DETAILS = 43,     /* your past load and your guests, by pages (answers/details/wire.h) */
+    CALL_USAGE = 45,       /* what have environments used, by pages? (usage/wire.h) */
     CALL_RECIPE = 48,      /* what is this protected guest started from? (protect/recipe.h) */
     CALL_HOME = 49,        /* where does this disk want to be? (protect/prepare.c) */
     CALL_PROTECTION = 51,  /* how are your guests protected? (answers/protection_wire.h) */

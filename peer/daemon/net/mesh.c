@@ -9,6 +9,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/daemon/core/audit.h"
 #include "peer/daemon/net/dial.h"
 #include "peer/common/config/config.h"
 
@@ -97,16 +98,32 @@ static void calls_send(void *arg, const struct vi_id *peer, const uint8_t *data,
         (void)mesh_io_send(d->mesh, peer, MESH_CHANNEL_CALL, data, len);
 }
 
+/* What the audit trail calls a question that carries an operator's command; else NULL. */
+static const char *order_name(unsigned method)
+{
+    switch (method) {
+    case CALL_ENVMAKE: return "env";
+    case CALL_ENVMOVE: return "env.move";
+    case CALL_TAKE_IN: return "migrate";
+    case CALL_DRAIN: return "drain";
+    case CALL_REMOTE: return RPC_USE;
+    default: return NULL;
+    }
+}
+
 static int answer(void *arg, const struct vi_id *from, unsigned method, const uint8_t *body,
                   size_t len, uint8_t *out)
 {
     struct daemon *d = arg;
-    int err = net_gate_call(d, from, method);
-    if (err)
-        return err;
-    return method == CALL_ECHO      ? net_check_answer(d, from, body, len, out)
-           : method == CALL_CHECKUP ? net_checkup_answer(d, from, body, len, out)
-                                    : d->net->hooks->question(d, from, method, body, len, out);
+    int n = net_gate_call(d, from, method);
+
+    if (!n)
+        n = method == CALL_ECHO      ? net_check_answer(d, from, body, len, out)
+            : method == CALL_CHECKUP ? net_checkup_answer(d, from, body, len, out)
+                                     : d->net->hooks->question(d, from, method, body, len, out);
+    if ((n == VI_EAUTH || n == VI_EREFUSED) && order_name(method))
+        audit_peer(d, from, order_name(method), NULL, VI_EAUTH);
+    return n;
 }
 
 static bool vouches(void *arg, const struct vi_id *peer, const struct cert *c, vi_time wall)

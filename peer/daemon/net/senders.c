@@ -59,6 +59,7 @@ unsigned senders_of_call(unsigned method)
     case CALL_WHOSE:
     case CALL_NEWS:
     case CALL_DETAILS:
+    case CALL_USAGE:
     case CALL_RECIPE:
     case CALL_HOME:
     case CALL_PROTECTION:

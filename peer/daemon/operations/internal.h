@@ -22,6 +22,7 @@ struct running {
     struct daemon *d;
     char id[OPERATION_ID];
     struct operation op;
+    struct rpc_caller caller;
     bool calling;                         /* its next call is under way */
     bool refused;                         /* its order was, so nobody has got its id */
     struct rpc_call *starter, *canceller; /* these wait for an answer, too */

@@ -66,14 +66,16 @@ void operations_call(struct running *r, const struct operation_call *c, rpc_done
     struct rpc_call *call;
     size_t len;
     const uint8_t *params = operation_params(&r->op, c, &len);
+    const struct rpc_caller *by = c == &r->op.cancel ? rpc_caller(r->canceller) : &r->caller;
 
     /* Not VI_ENOTFOUND, which would pass for that host's answer. */
     if (c->host[0] && vi_id_parse(&host, c->host) && net_member_by_name(d, NULL, c->host, &host)) {
         if ((call = rpc_call_new(done, r)))
             rpc_error(call, VI_ETIMEDOUT, "%s doesn't answer", c->host);
     } else if (vi_id_equal(&host, &d->me.id)) {
-        rpc_run(e, d, params, len, done, r);
+        rpc_run_for(by, e, d, params, len, done, r);
     } else if ((call = rpc_call_new(done, r))) {
+        rpc_attribute(call, d, by, e, (struct vi_reader){params, params + len, 0}, &host);
         remote_forward(d, call, &host, e, params, len);
     }
 }

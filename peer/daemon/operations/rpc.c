@@ -107,6 +107,7 @@ void operations_do_start(struct daemon *d, struct rpc_call *call)
     operation_begin(&r->op, daemon_now(), kind, host, params.p, (size_t)(params.end - params.p));
     r->op.with_disks = disks;
     r->starter = call;
+    r->caller = rpc_hand_caller_on(call);
 }
 
 /* ---- list ---- */

@@ -24,16 +24,16 @@ const char *places_guest_name(const struct daemon *d, const uint8_t tag[POLICY_R
     return NULL;
 }
 
-static void keep(struct daemon *d, const struct hostview_guest *g)
+void places_keep_guest_name(struct daemon *d, const struct vi_id *guest, const char *name)
 {
     uint8_t tag[POLICY_RULE_TAG];
     unsigned at = d->places->next_guest_name;
-    policy_rule_tag(&g->uuid, tag);
+    policy_rule_tag(guest, tag);
     for (unsigned i = 0; i < PLACES_GUEST_NAMES; i++)
         if (!memcmp(d->places->guest_name[i].tag, tag, sizeof tag))
             at = i; /* it may have been renamed */
     memcpy(d->places->guest_name[at].tag, tag, sizeof tag);
-    snprintf(d->places->guest_name[at].name, sizeof d->places->guest_name[at].name, "%s", g->name);
+    snprintf(d->places->guest_name[at].name, sizeof d->places->guest_name[at].name, "%s", name);
     if (at == d->places->next_guest_name)
         d->places->next_guest_name = (at + 1) % PLACES_GUEST_NAMES;
 }
@@ -61,7 +61,7 @@ static void named(struct places_hosts *v)
     for (unsigned i = 0; i < v->n; i++)
         for (unsigned k = 0; v->view[i].known && k < v->view[i].n; k++)
             if (vi_id_equal(&v->view[i].guest[k].env, &a->env))
-                keep(v->d, &v->view[i].guest[k]);
+                places_keep_guest_name(v->d, &v->view[i].guest[k].uuid, v->view[i].guest[k].name);
     go_on(v->d, a);
 }
 

@@ -26,6 +26,7 @@ bool places_rules_forced(const struct daemon *d, const struct vi_id *from,
 bool places_rules_pinned(struct daemon *d, const struct env *e, const struct vi_id *guest);
 /* Is a guest with this tag on any host, as far as this host knows? */
 bool places_rules_placed(struct daemon *d, const struct env *e, const uint8_t tag[POLICY_RULE_TAG]);
+void places_keep_guest_name(struct daemon *d, const struct vi_id *guest, const char *name);
 
 /* The rules as the cores want them. A result is valid until the same function is called again. */
 /* The rules of one environment and the places of its guests; NULL if it has no rules. */

@@ -70,6 +70,29 @@ bool provision_question_only_reads(const uint8_t *data, size_t len)
            (q.ask == PROVISION_ASK_WHAT || q.ask == PROVISION_ASK_LIST);
 }
 
+const char *provision_would_change(struct provision *m, const uint8_t *data, size_t len,
+                                   const char **guest)
+{
+    struct provision_question q;
+    if (!m->loaded || provision_question_decode(&q, data, len))
+        return NULL;
+
+    const struct provision_guest *made = provision_guest_find(m, &q.guest);
+    if (q.ask == PROVISION_ASK_RUN && made && made->phase == PHASE_MADE) {
+        *guest = made->is.name;
+        return "env.make";
+    }
+
+    const struct kept_guest *kept = keeper_kept(m->cfg.keeper, &q.guest, ORIGIN_MADE);
+    if (q.ask != PROVISION_ASK_SET || !kept || kept->is.want == q.want ||
+        kept->is.want == WANT_REMOVE || (kept->is.want == WANT_KILL && q.want == WANT_STOP))
+        return NULL;
+    *guest = kept->is.name;
+    return q.want == WANT_RUN      ? "guest.start"
+           : q.want == WANT_REMOVE ? "guest.remove"
+                                   : "guest.stop";
+}
+
 int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, const uint8_t *data,
                     size_t len, uint8_t out[PROVISION_ANSWER_MAX])
 {

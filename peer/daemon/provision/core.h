@@ -272,6 +272,10 @@ void provision_done(struct provision *m, vi_time now, const struct vi_id *guest,
 /* How far KEEPER_OP_DISKS is. */
 void provision_copied(struct provision *m, const struct vi_id *guest, unsigned percent);
 
+/* If the question would change a guest here, returns how, such as "guest.stop", and the guest's
+ * name. NULL: it only asks, or was followed already. */
+const char *provision_would_change(struct provision *m, const uint8_t *data, size_t len,
+                                   const char **guest);
 /* Answers a question of another member, whose right to ask the caller has checked. Returns the
  * answer's length, VI_EPROTO, or VI_EAGAIN before provision_loaded(). */
 int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, const uint8_t *data,

@@ -9,6 +9,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/daemon/host/witness.h"
+#include "peer/daemon/core/audit.h"
 
 /* An environment's definition is removed once no host takes part in it any more. A host may still
  * do so for the length of a lease of an environment move. If no guest had to be removed, the hosts
@@ -555,6 +556,10 @@ int provision_answer_peer(struct daemon *d, const struct vi_id *from, const uint
 {
     if (!net_may_run_envs(d, from) && !provision_question_only_reads(body, len))
         return VI_EREFUSED;
+
+    const char *guest, *change = provision_would_change(d->provision->core, body, len, &guest);
+    if (change)
+        audit_peer(d, from, change, guest, 0);
     return provision_asked(d->provision->core, daemon_now(), from, body, len, out);
 }
 

@@ -76,10 +76,26 @@ static void take_piece(struct remote_call *r, const struct remote_answer *a)
         pass_on(r, a);
 }
 
+/* If the question has no space for it, only this host's record names the user. */
+static void name_caller(struct remote_call *r)
+{
+    const struct rpc_caller *by = rpc_caller(r->call);
+    uint8_t b[CALL_BODY_MAX];
+    if (!by)
+        return;
+
+    snprintf(r->q.user, sizeof r->q.user, "%s", by->user);
+    snprintf(r->q.address, sizeof r->q.address, "%s", by->address);
+    if (encode_as(remote_question, &r->q, b, sizeof b) < 0)
+        r->q.user[0] = r->q.address[0] = '\0';
+}
+
 static void take_answer(struct remote_call *r, const struct remote_answer *a)
 {
     if (a->state == REMOTE_OTHER_RUN && vi_id_is_zero(&r->q.run) && !vi_id_is_zero(&a->run)) {
         r->q.run = a->run;
+        if (a->audits)
+            name_caller(r);
         return;
     }
 

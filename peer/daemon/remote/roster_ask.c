@@ -35,6 +35,7 @@ static void write_row(struct vi_writer *w, const struct roster *r, const struct 
     put_uuid(w, "uuid", &row->is.id);
     put_text(w, "host", net_member_name(r->arg, host));
     if (r->question.name[0]) {
+        places_keep_guest_name(r->arg, &row->is.id, row->is.name); /* for the audit trail */
         put_id(w, "host_id", host);
         put_bool(w, "here", vi_id_equal(host, &r->self));
     }

@@ -1,9 +1,11 @@
 /* Carries out a call of the control socket for another member: see wire.h. */
 #include "peer/daemon/remote/internal.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/daemon/core/audit.h"
 #include "peer/daemon/remote/wire.h"
 
 _Static_assert(REMOTE_RESULT_MAX >= RPC_RESULT_MAX, "every result can be fetched");
@@ -43,26 +45,37 @@ static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_en
     return 0;
 }
 
+static struct rpc_caller caller_of(struct daemon *d, const struct vi_id *from,
+                                   const struct remote_question *q)
+{
+    struct rpc_caller by;
+
+    snprintf(by.user, sizeof by.user, "%s", q->user);
+    snprintf(by.address, sizeof by.address, "%s", q->address);
+    snprintf(by.host, sizeof by.host, "%s", net_member_name(d, from));
+    return by;
+}
+
 /* NULL: *a has the refusal. */
 static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, const struct vi_id *from,
                              const struct remote_question *q, struct remote_answer *a)
 {
     char *why = (char *)a->piece;
     struct outcome *o = NULL;
+    const struct rpc_caller by = caller_of(d, from, q);
+    const struct vi_reader params = {q->params, q->params + q->n_params, 0};
     int err = judge(d, from, e, why, sizeof a->piece);
     if (!err && !(o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id,
                                     e->access & RPC_CHANGES)))
         err = vi_fail(VI_EFULL, why, sizeof a->piece,
                       "%s has too many commands of other hosts: try again later", d->me.name);
     if (err) {
+        audit_end(e ? audit_begin(d, &by, e, params, NULL) : NULL, err, why);
         refuse(a, err);
         return NULL;
     }
 
-    if (e->access & RPC_CHANGES)
-        daemon_tell(d, EVENT_OF_MEMBER, net_member_name(d, from), "%s orders `%s` here",
-                    net_member_name(d, from), e->name);
-    rpc_run(e, d, q->params, q->n_params, on_result, o);
+    rpc_run_for(&by, e, d, q->params, q->n_params, on_result, o);
     return o;
 }
 
@@ -80,7 +93,7 @@ static void tell(const struct outcome *o, uint32_t offset, struct remote_answer 
 int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const struct vi_id *from,
                        const uint8_t *body, size_t len, uint8_t *out)
 {
-    struct remote_answer a = {.state = REMOTE_OTHER_RUN, .run = d->remote->run};
+    struct remote_answer a = {.state = REMOTE_OTHER_RUN, .run = d->remote->run, .audits = true};
     struct remote_question q;
     struct outcome *o;
     if (decode_as(remote_question, &q, body, len))

@@ -19,6 +19,7 @@ struct remote_question {
     char method[REMOTE_METHOD]; /* "": the call has begun already */
     unsigned n_params;
     uint8_t params[REMOTE_PARAMS_MAX];
+    char user[96], address[48]; /* as in struct rpc_caller; only for a host that `audits` */
 };
 
 enum remote_state {
@@ -36,6 +37,7 @@ struct remote_answer {
     uint32_t total;
     unsigned n;
     uint8_t piece[REMOTE_PIECE];
+    bool audits;
 };
 
 extern const struct codec remote_question_codec, remote_answer_codec;

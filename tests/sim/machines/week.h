@@ -109,6 +109,9 @@ void week_follow_absence(struct week *w, struct machine *m);
 /* Does m's warning of an absent host name a machine that is off indeed? */
 bool week_misses_rightly(const struct week *w, const struct machine *m);
 
+/* usage.c: right after week_begin() */
+void week_play_usage(struct week *w);
+
 /* years.c */
 void week_keep_authority(struct week *w); /* and the delegation, after a host was installed anew */
 void week_follow_lapse(struct week *w, struct machine *m);

@@ -10,6 +10,7 @@
  *             none, but of a host that is still off
  *   keys      over years, all hosts keep valid certificates, and a delegate its rights
  *
+ * An hour before these checks `violin usage`; PART=usage plays only that.
  * YEARS=2 lets every seed go on for years.
  * SEEDS=10, SEED=1 (the first), DAYS=1. A failure prints its seed and all that had happened. One
  * seed, with the logs of all hosts: SEED=n TRACE=1. */
@@ -158,13 +159,26 @@ static uint64_t play_seed(unsigned seed)
     return hash;
 }
 
+static void play_usage(unsigned seed)
+{
+    struct week *w = zeroed(1, sizeof *w);
+
+    week_begin(w, seed, dir);
+    week_play_usage(w);
+    tally(!w->failed[0], "SEED=%u PART=usage: %s", seed, w->failed);
+    week_end(w);
+    free(w);
+}
+
 int main(void)
 {
     if (!mkdtemp(dir))
         return 1;
     setvbuf(stdout, NULL, _IOLBF, 0);
     vi_log_level(getenv("TRACE") ? "debug" : "error");
-    play_seeds(sample_of(10), 0, play_seed);
+    play_usage((unsigned)number("SEED", 1));
+    if (!getenv("PART"))
+        play_seeds(sample_of(10), 0, play_seed);
     (void)nftw(dir, remove_one, 16, FTW_DEPTH | FTW_PHYS);
     return tally_end("weeks");
 }

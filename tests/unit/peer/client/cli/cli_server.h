@@ -95,6 +95,10 @@ static inline void serve(int fd)
                 return;
             have += (size_t)n;
         }
+        if (in[0] == 0x93) { /* a notification */
+            memmove(in, in + used, have -= used);
+            continue;
+        }
         vi_reader_init(&r, in, used);
         if (vi_read_array(&r, 4) != 4 || vi_read_uint(&r, 0) != 0)
             note("not a request\n");

@@ -164,10 +164,30 @@ static void test_again(void **unused)
     assert_true(history_again(&m, now, make("short", "g1023", NULL, NULL, NULL)));
 }
 
+static void one_callers_refusals_are_bounded(void **state)
+{
+    struct history_refusals r = {0};
+    struct event alice = {0}, bob = {0};
+    unsigned taken = 0;
+    (void)state;
+
+    event_word(&alice, "user", "alice");
+    event_word(&bob, "user", "bob");
+    for (unsigned i = 0; i < HISTORY_REFUSALS + 7; i++)
+        taken += history_takes_refusal(&r, VI_HOUR, &alice);
+    assert_int_equal(taken, HISTORY_REFUSALS);
+    assert_true(history_takes_refusal(&r, VI_HOUR, &bob));
+    assert_true(history_takes_refusal(&r, VI_HOUR + VI_MIN, &alice));
+    assert_int_equal(alice.numbers[0].value, 7);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_read_back), cmocka_unit_test(test_kinds),
-        cmocka_unit_test(test_subjects), cmocka_unit_test(test_sums), cmocka_unit_test(test_again)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(one_callers_refusals_are_bounded),
+                                       cmocka_unit_test(test_read_back),
+                                       cmocka_unit_test(test_kinds),
+                                       cmocka_unit_test(test_subjects),
+                                       cmocka_unit_test(test_sums),
+                                       cmocka_unit_test(test_again)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,298 @@
+/* The method `usage`: asks every member for its rows, and adds them up. */
+#include "peer/daemon/usage/usage.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/base/err.h"
+#include "peer/daemon/usage/wire.h"
+
+#define LINES_MOST 16384
+#define PAGES_MOST 8192 /* of one host */
+#define HOUR_S     3600.0
+#define GIB_HOUR   (1024 * HOUR_S)
+
+enum grouping { BY_ENVIRONMENT, BY_OWNER, BY_DOMAIN };
+
+struct line {
+    struct usage_row is;
+    char domain[ENV_DOMAIN_MAX]; /* where it ran */
+};
+
+struct source {
+    struct vi_id id, after;
+    unsigned pages;
+    bool alive;
+    const char *why; /* its rows are missing; NULL: all have come */
+};
+
+struct report {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct usage_question question;
+    enum grouping by;
+    bool overflows;
+    unsigned n_lines, n_sources;
+    struct line *line; /* sorted */
+    struct source *source;
+};
+
+/* ---- the sums ---- */
+
+static int compare(const struct line *a, const struct line *b)
+{
+    int c = strcmp(a->is.name, b->is.name);
+
+    c = c ? c : strcmp(a->is.home, b->is.home);
+    c = c ? c : strcmp(a->is.owner, b->is.owner);
+    c = c ? c : strcmp(a->domain, b->domain);
+    return c ? c : vi_id_compare(&a->is.env, &b->is.env);
+}
+
+static struct line grouped(enum grouping by, const struct usage_row *row, const char *domain)
+{
+    struct line l = {.is = *row};
+
+    if (by != BY_ENVIRONMENT) {
+        l.is.env = (struct vi_id){0};
+        l.is.name[0] = '\0';
+    }
+    if (by == BY_DOMAIN)
+        l.is.owner[0] = '\0';
+    if (by != BY_OWNER)
+        snprintf(l.domain, sizeof l.domain, "%s", domain);
+    return l;
+}
+
+static void add_row(struct report *r, const struct usage_row *row, const char *domain)
+{
+    struct line l = grouped(r->by, row, domain), *all;
+    unsigned at = 0;
+
+    while (at < r->n_lines && compare(&r->line[at], &l) < 0)
+        at++;
+    if (at < r->n_lines && !compare(&r->line[at], &l)) {
+        usage_add(&r->line[at].is.used, &row->used, 1);
+        return;
+    }
+
+    if (r->n_lines == LINES_MOST || !(all = realloc(r->line, (r->n_lines + 1) * sizeof *all))) {
+        r->overflows = true;
+        return;
+    }
+    memmove(all + at + 1, all + at, (r->n_lines++ - at) * sizeof *all);
+    all[at] = l;
+    r->line = all;
+}
+
+/* ---- the result ---- */
+
+static void write_line(struct vi_writer *w, const struct line *l)
+{
+    vi_open_map(w);
+    put_text_if_any(w, "environment", l->is.name);
+    if (l->is.name[0])
+        put_id(w, "id", &l->is.env);
+    put_text_if_any(w, "owner", l->is.owner);
+    put_text(w, "home", l->is.home);
+    put_text_if_any(w, "domain", l->domain);
+    put_number(w, "cpu_hours", l->is.used.cpu_s / HOUR_S);
+    put_number(w, "memory_gib_hours", l->is.used.memory_mib_s / GIB_HOUR);
+    put_number(w, "disk_gib_hours", l->is.used.disk_mib_s / GIB_HOUR);
+    vi_close(w);
+}
+
+static void write_missing(struct vi_writer *w, const char *host, const char *why)
+{
+    vi_open_map(w);
+    put_text(w, "host", host);
+    put_text(w, "why", why);
+    vi_close(w);
+}
+
+static void answer_client(void *state)
+{
+    struct report *r = state;
+    char name[CERT_NAME_MAX + 1];
+    if (r->overflows) {
+        rpc_error(r->call, VI_EFULL, "the report has too many rows: ask for fewer days");
+        return;
+    }
+
+    struct vi_writer *w = rpc_begin_map(r->call);
+    put_array_of(w, "usage", r->n_lines);
+    for (unsigned i = 0; i < r->n_lines; i++)
+        write_line(w, &r->line[i]);
+
+    put_array(w, "missing");
+    for (unsigned i = 0; i < r->n_sources; i++)
+        if (r->source[i].why) {
+            envs_absent_name(r->d, &r->source[i].id, name);
+            write_missing(w, name, r->source[i].why);
+        }
+    vi_close(w);
+    rpc_end(r->call);
+}
+
+/* ---- members ---- */
+
+static bool take_page(void *state, unsigned host, int err, const uint8_t *body, size_t len)
+{
+    struct report *r = state;
+    struct source *s = &r->source[host];
+    struct usage_page p;
+
+    if (err == VI_EUNSUPPORTED)
+        s->why = roster_reply_text(ROSTER_OLDER);
+    if (err == VI_EIO)
+        s->why = "can't use its store";
+    if (err || decode_as(usage_page, &p, body, len))
+        return false;
+
+    for (unsigned i = 0; i < p.n; i++)
+        add_row(r, &p.row[i], r->d->me.cert.domain);
+    s->after = p.next;
+    if (vi_id_is_zero(&p.next))
+        s->why = NULL;
+    return s->why && ++s->pages < PAGES_MOST;
+}
+
+static int write_question(struct report *r, unsigned host, uint8_t *out)
+{
+    r->question.after = r->source[host].after;
+    return encode_as(usage_question, &r->question, out, CALL_BODY_MAX);
+}
+
+static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
+{
+    struct report *r = state;
+    uint8_t page[CALL_BODY_MAX];
+    int n;
+
+    *to = r->source[host].id;
+    if (!vi_id_equal(to, &r->d->me.id))
+        return r->source[host].alive ? write_question(r, host, out) : GATHER_SKIP;
+
+    do
+        n = usage_answer(r->d, out, (size_t)write_question(r, host, out), page);
+    while (take_page(r, host, n < 0 ? n : 0, page, (size_t)n));
+    return GATHER_SKIP;
+}
+
+static void add_source(struct report *r, const struct vi_id *id, bool alive)
+{
+    const char *why = roster_reply_text(alive ? ROSTER_SILENT : ROSTER_ABSENT);
+    if (keyring_revoked(r->d->keyring, id))
+        return;
+
+    struct source *all = realloc(r->source, (r->n_sources + 1) * sizeof *all);
+    r->overflows |= !all;
+    if (!all)
+        return;
+    r->source = all;
+    all[r->n_sources++] = (struct source){
+        .id = *id, .alive = alive, .why = host_member_sleeps(r->d, id) ? "is asleep" : why};
+}
+
+/* A host that has no guest now may have had some. The store still knows those that the gossip has
+ * forgotten. */
+static void list_sources(struct report *r)
+{
+    struct gossip_member m;
+
+    for (size_t pos = 0; gossip_member_next(r->d->gossip, &pos, &m);)
+        add_source(r, &m.id, member_may_live(&m));
+    for (struct store_rows row = store_rows(r->d->store, STORE_PEER); store_next(&row);)
+        if (!gossip_member_find(r->d->gossip, &row.key, &m))
+            add_source(r, &row.key, false);
+}
+
+static void release(void *state)
+{
+    struct report *r = state;
+    free(r->line);
+    free(r->source);
+}
+
+/* ---- the parameters; false: the call has its error ---- */
+
+static bool read_day(struct rpc_call *call, const char *key, uint32_t *day)
+{
+    char text[DAEMON_NAME];
+
+    return rpc_param_text(call, key, false, text, sizeof text) &&
+           (!text[0] || usage_parse_day(text, day) ||
+            rpc_refuse(call, VI_EINVAL, "`%s` is not a date: use one like 2026-12-01", text));
+}
+
+static bool read_grouping(struct rpc_call *call, enum grouping *by)
+{
+    static const char *const words[] = {"environment", "owner", "domain"};
+    char text[DAEMON_NAME];
+    if (!rpc_param_text(call, "by", false, text, sizeof text))
+        return false;
+
+    for (*by = 0; *by < ARRAY_SIZE(words); ++*by)
+        if (!text[0] || !strcmp(text, words[*by]))
+            return true;
+    return rpc_refuse(call, VI_EINVAL,
+                      "usage can't be added up by `%s`: use `environment`, `owner` or `domain`",
+                      text);
+}
+
+/* An earlier environment of the same name may have been somebody else's. */
+static bool read_env(struct daemon *d, struct rpc_call *call, struct usage_question *q)
+{
+    char text[DAEMON_NAME];
+    if (!rpc_param_name(call, "env", text, sizeof text))
+        return false;
+    if (!text[0] || !vi_id_parse(&q->env, text))
+        return true;
+
+    const struct env *e = envs_by_name(d, text);
+    if (e)
+        q->env = e->def.id;
+    else if (env_name_valid(text))
+        memcpy(q->name, text, strlen(text) + 1);
+    else
+        return rpc_refuse(call, VI_ENOTFOUND, "there is no environment `%s`", text);
+    return true;
+}
+
+static bool read_params(struct report *r)
+{
+    struct usage_question *q = &r->question;
+
+    q->last = UINT32_MAX;
+    return read_day(r->call, "since", &q->first) && read_day(r->call, "until", &q->last) &&
+           read_grouping(r->call, &r->by) && read_env(r->d, r->call, q) &&
+           (q->first <= q->last || rpc_refuse(r->call, VI_EINVAL, "`since` is after `until`"));
+}
+
+void usage_do_usage(struct daemon *d, struct rpc_call *call)
+{
+    static const struct gather_kind kind = {.method = CALL_USAGE,
+                                            .at_once = 8,
+                                            .open_max = 4,
+                                            .size = sizeof(struct report),
+                                            .question = ask_for_page,
+                                            .answer = take_page,
+                                            .done = answer_client,
+                                            .release = release};
+    struct report *r = gather_new(d->gathers, &kind);
+    if (!r) {
+        rpc_error(call, VI_EAGAIN, "too many reports are under way: try again in a moment");
+        return;
+    }
+
+    r->d = d;
+    r->call = call;
+    if (!read_params(r)) {
+        gather_cancel(r);
+        return;
+    }
+    list_sources(r);
+    gather_begin(r, r->n_sources);
+}

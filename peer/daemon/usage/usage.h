@@ -1,0 +1,20 @@
+/* Counts what each environment uses on this host, and adds that up over all hosts.
+ * deploy/doc/usage.md says what counts. */
+#ifndef PEER_USAGE_USAGE_H
+#define PEER_USAGE_USAGE_H
+
+#include "peer/daemon/remote/remote.h"
+
+/* ledger.c */
+int usage_open(struct daemon *d);
+/* After each new list of guests. */
+void usage_count(struct daemon *d);
+/* Stores what is counted, and frees the state. */
+void usage_close(struct daemon *d);
+/* CALL_USAGE */
+int usage_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
+
+/* report.c */
+void usage_do_usage(struct daemon *d, struct rpc_call *call);
+
+#endif

@@ -1,0 +1,44 @@
+/* Usage in the store (STORE_USAGE) and between hosts (CALL_USAGE). Pure. */
+#ifndef PEER_USAGE_WIRE_H
+#define PEER_USAGE_WIRE_H
+
+#include "peer/daemon/envs/record.h"
+#include "peer/daemon/usage/meter.h"
+
+#define USAGE_OWNER_MAX 65
+#define USAGE_ROW_MAX   230 /* bytes */
+#define USAGE_PAGE_ROWS 4
+
+/* What an environment has used under one owner. The names outlast the environment. */
+struct usage_row {
+    struct vi_id env;
+    char name[ENV_NAME_MAX], home[ENV_DOMAIN_MAX], owner[USAGE_OWNER_MAX];
+    struct usage_amount used;
+};
+bool usage_same_account(const struct usage_row *a, const struct usage_row *b);
+
+/* The store has a row for each day, counted from 1970 in UTC. Those of an account are adjacent. */
+struct vi_id usage_key(const struct usage_row *r, uint32_t day);
+uint32_t usage_day_of(const struct vi_id *key);
+/* Reads a date such as 2026-12-01. */
+bool usage_parse_day(const char *text, uint32_t *day);
+
+struct usage_question {
+    struct vi_id after;   /* a key */
+    uint32_t first, last; /* days */
+    /* Each of these narrows the answer, unless it is empty. */
+    struct vi_id env;
+    char name[ENV_NAME_MAX], home[ENV_DOMAIN_MAX];
+};
+bool usage_is_asked(const struct usage_question *q, const struct usage_row *r, uint32_t day);
+
+/* Sums over the days. An account may go on in the next page. */
+struct usage_page {
+    struct vi_id next; /* `after` of the next question; zero: this is the last page */
+    unsigned n;
+    struct usage_row row[USAGE_PAGE_ROWS];
+};
+
+extern const struct codec usage_row_codec, usage_question_codec, usage_page_codec;
+
+#endif

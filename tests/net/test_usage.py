@@ -1,0 +1,110 @@
+#!/usr/bin/env python3
+"""`violin usage`, and the audit records of the history."""
+import csv
+import json
+import os
+
+from harness import main, needs, test
+from lab import Lab, call, run, wait_for
+from mortal import running_on
+
+lab = Lab(hosts=2, settings={"settle-time": 0, "mode": "observe"})
+h1, h2 = lab.hosts
+ALICE = {**os.environ, "SUDO_USER": "alice", "SSH_CONNECTION": "192.0.2.7 40000 10.77.0.1 22"}
+ODD = ["1e5", "007", "mar-1", "true"]
+
+
+def used(name):
+    rows = call(h1.socket, "usage", {"env": name})["usage"]
+    return rows[0] if rows else {}
+
+
+def audit(host, method, *subject):
+    records = host.json("history", *subject, "--kind", "audit")["records"]
+    return [{"subject": r.get("subject"), **r["words"]} for r in records if r["words"]["method"] == method]
+
+
+@test
+def environments_run():
+    lab.form()
+    with open(kernel := os.path.join(lab.dir, "vmlinuz"), "w") as f:
+        f.write("a kernel")
+    h1.violin("image", "add", kernel)
+    wait_for("load is known", lambda: all("mode" in m for m in h1.json("members")), 60)
+    h1.violin("env", "create", "db", "--guests", "2", "--spread", "--kernel", "vmlinuz", "--memory", "64",
+              "--disk", "4M", "--append", "password=sesame", timeout=120)
+    for h in lab.hosts:
+        h.sim(f"load {next(iter(running_on(h)))} cpu=50")
+
+
+@test
+@needs(environments_run)
+def hours_are_in_proportion_also_over_a_restart():
+    wait_for("it counts", lambda: used("db").get("cpu_hours", 0) > 3 / 3600, 60)
+    before = used("db")
+    h1.stop()
+    h1.start()
+    wait_for("both answer", lambda: not h1.json("usage")["missing"], 60)
+    wait_for("it goes on", lambda: used("db")["cpu_hours"] > before["cpu_hours"] + 5 / 3600, 60)
+    after = used("db")
+    memory, disk = (after[k] - before[k] for k in ("memory_gib_hours", "disk_gib_hours"))
+    assert abs(memory / disk / 16 - 1) < 0.01, (before, after)
+    assert not h1.json("usage", "--until", "2020-01-01")["usage"] and h1.json("usage", "--since", "2d")["usage"]
+    for bad in ("--since", "2026-02-30"), ("--by", "colour"), ("--csv", "--json"):
+        assert h1.violin("usage", *bad, check=False).returncode
+
+
+@test
+@needs(environments_run)
+def both_hosts_record_who_opened_a_console():
+    name, = running_on(h2)
+    h1.violin("guest", "console", name, input="uptime\n", timeout=60, env=ALICE)
+    h1.violin("guest", "reboot", name, timeout=120, env=ALICE)
+    for method in "guest.console", "guest.reboot":
+        same = {"subject": name, "user": "root (alice)", "address": "192.0.2.7", "origin": "host1",
+                "method": method, "result": "accepted"}
+        assert audit(h1, method) == [{**same, "target": "host2"}], audit(h1, method)
+        assert audit(h2, method, "env:db") == [{**same, "environment": "db"}], audit(h2, method)
+    assert audit(h1, "env.make") and "sesame" not in json.dumps(h1.json("history")) and not audit(h1, "history")
+
+
+@test
+@needs(environments_run)
+def refusals_are_recorded():
+    reader = "setpriv", "--reuid=4242", "--regid=nogroup", "--clear-groups", h1.program, "-s", h1.socket
+    assert "only root" in run(*reader, "guest", "stop", "x\ny", check=False, env=ALICE).stderr
+    assert audit(h1, "guest.stop") == [
+        {"subject": "x?y", "user": "uid 4242", "origin": "host1", "method": "guest.stop", "result": "denied"}]
+    assert h2.violin("-H", "host1", "pause", check=False).returncode
+    assert h2.violin("drain", "host1", check=False).returncode
+    for h in lab.hosts:
+        for method in "pause", "drain":
+            assert [(r["origin"], r["result"]) for r in audit(h, method)] == [("host2", "denied")], (h.name, method)
+
+
+@test
+@needs(environments_run)
+def stopped_guests_use_only_disks_and_removed_ones_stay_on_record():
+    h1.violin("env", "stop", "db", timeout=120)
+    before = used("db")
+    wait_for("disks count", lambda: used("db")["disk_gib_hours"] > before["disk_gib_hours"] + 16 / 1024 / 3600, 60)
+    assert used("db")["memory_gib_hours"] == before["memory_gib_hours"]
+    h1.violin("env", "remove", "db", "--force", timeout=120)
+    assert used("db")["cpu_hours"] == before["cpu_hours"]
+    assert audit(h1, "env.remove", "env:db") and [r["origin"] for r in audit(h2, "guest.remove")] == ["host1"]
+
+
+@test
+@needs(environments_run)
+def an_absent_host_is_named_and_names_stay_text():
+    h2.stop()
+    for name in ODD:
+        h1.violin("env", "create", name, "--guests", "1", "--kernel", "vmlinuz", "--memory", "64", timeout=120)
+    r = h1.violin("usage", "--csv")
+    assert {row["environment"] for row in csv.DictReader(r.stdout.splitlines())} == {"db", *("'" + n for n in ODD)}
+    assert "host2 is absent" in r.stderr, r.stderr
+    assert len(h1.violin("usage", "--by", "domain").stdout.splitlines()) == 2
+
+
+with lab:
+    main()
