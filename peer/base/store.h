@@ -91,6 +91,7 @@ enum store_kind {
     STORE_FEDERATION = 20,  /* a domain that ours is or was federated with */
     STORE_FEDERATION_VIEW = 21, /* where to reach that domain */
     STORE_FEDERATION_KEYS = 22, /* what that domain said about its keys */
+    STORE_FEDERATION_HOST = 27, /* the presence of one of its hosts */
     STORE_OWN_CAP = 23, /* of a guest that a quota has capped: peer/daemon/envmove/quota.c */
     STORE_IMAGE = 24,   /* an image on this host, by its path: peer/daemon/images/images.c */
     /* a statement about keys: a byte with its kind, then peer/common/keys/statements.h */

@@ -72,7 +72,7 @@ const struct rpc_entry methods[] = {
     {"env.job", provision_do_env_job, RPC_READ, "id"},
     {"env.job.cancel", provision_do_env_job_cancel, RPC_ROOT, "id"},
     {"env.look", provision_do_env_look, RPC_ROOT | RPC_UNRECORDED | RPC_GUESTS, GUESTS},
-    {"env.move", envmove_do_env_move, RPC_ROOT | RPC_ENVS, "name domain"},
+    {"env.move", remote_do_env_move, RPC_ROOT | RPC_ENVS, "name domain"},
     {"env.moves", envmove_do_env_moves, RPC_READ, ""},
     {"env.move.show", envmove_do_env_move_show, RPC_READ, "id"},
     {"env.move.cancel", envmove_do_env_move_cancel, RPC_ROOT | RPC_ENVS, "id"},

@@ -18,6 +18,7 @@
 #include "peer/daemon/shared/shared.h"
 #include "peer/daemon/standby/standby.h"
 #include "peer/daemon/sleep/sleep.h"
+#include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/usage/usage.h"
 
 /* ---- core/ ---- */
@@ -81,6 +82,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     switch (method) {
     case CALL_DECLARE: return federation_declared(d, from) ? 0 : VI_ENOTFOUND;
     case CALL_REDIRECT: federation_redirected(d, from, body, len); return 0;
+    case CALL_RIGHTS: return visit_rights_answer(d, body, len, out);
     case CALL_LOAD: return policy_answer_probe(d, from, body, len, out);
     case CALL_CONNECT: return net_dial_connect(d, from, body, len);
     case CALL_SPLICE: return net_dial_splice(d, from, body, len);
@@ -91,7 +93,9 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_DISK_COPY: return disks_copy_answer(d, body, len, out);
     case CALL_ENVMOVE: return envmove_answer_peer(d, from, body, len, out);
     case CALL_QUOTA: return quotas_answer(d, body, len, out);
-    case CALL_ENVMAKE: return provision_answer_peer(d, from, body, len, out);
+    case CALL_ENVMAKE:
+        return (net_is_member(d, from) ? provision_answer_peer
+                                       : provision_answer_home)(d, from, body, len, out);
     case CALL_TAKE_IN: return places_rules_ordered(d, from, body, len);
     case CALL_GUEST: return places_rules_named(d, body, len, out);
     case CALL_MOVES: return policy_moves(d, body, len, out);
@@ -113,7 +117,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_PROTECTION: return answers_protection_answer(d, from, body, len, out);
     case CALL_DRAIN: return policy_drain_asked(d, from, body, len, out);
     case CALL_REMOTE: return remote_answer_peer(d, methods, from, body, len, out);
-    case CALL_ROSTER: return remote_roster_answer(d, body, len, out);
+    case CALL_ROSTER: return remote_roster_answer(d, from, body, len, out);
     case CALL_RENEW: return authority_renew_answer(d, from, body, len, out);
     case CALL_REVOKED: authority_told(d, body, len); return 0;
     default: return VI_EUNSUPPORTED;
@@ -382,10 +386,11 @@ static void arrived(struct daemon *d, const struct handover_guest *g, const stru
         policy_arrived(d, g, from);
 }
 
-static void describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
+static void describe(struct daemon *d, const struct vi_id *guest, struct hv_description *out)
 {
     guests_describe(d, guest, out);
     quotas_describe(d, guest, out);
+    visitor_describe(d, guest, out);
 }
 
 static const struct handover_hooks handover_hooks = {

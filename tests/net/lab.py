@@ -278,9 +278,9 @@ class Lab:
             run("ip", "-n", ns, "link", "set", "eth0", "up")
         return words
 
-    def spawn(self, ns, *cmd, env=None, **kw):
+    def spawn(self, ns, *cmd, env=None, stdin=subprocess.DEVNULL, **kw):
         """A process in any namespace, ended at the latest with the lab."""
-        p = subprocess.Popen(["ip", "netns", "exec", ns, *map(str, cmd)], start_new_session=True, stdin=subprocess.DEVNULL,
+        p = subprocess.Popen(["ip", "netns", "exec", ns, *map(str, cmd)], start_new_session=True, stdin=stdin,
                              env={**os.environ, **(env or {})}, **kw)
         self.procs.append(p)
         return p

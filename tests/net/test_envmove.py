@@ -210,7 +210,7 @@ def not_protected_from_afar():
 
 @test
 def not_stopped_from_afar():
-    """env stop says that guests in the other domain are left as they are, and what to do"""
+    """env stop says that guests of `xl` in the other domain are left as they are, and what to do"""
     r = earth[0].violin("env", "stop", "pair", check=False, timeout=60)
     assert r.returncode == 1 and "are in another domain" in r.stderr and "violin env move pair" in r.stderr, r
     [j] = [j for j in earth[0].json("env", "jobs") if j["kind"] == "stop"]

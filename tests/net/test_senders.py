@@ -9,8 +9,9 @@ from harness import main, test
 from lab import ROOT, Lab, run, wait_for
 
 # Besides these, a member may send all that has a name.
-FEDERATED = {"FEDERATION", "ENVMOVE", "CALL", "CALL_REDIRECT"}
-PARTNER = FEDERATED | {"SWITCH", "HANDOVER", "CALL_IMAGE_FIND", "CALL_IMAGE_SEND", "CALL_GUEST_FILE", "CALL_OFFERS"}
+FEDERATED = {"FEDERATION", "ENVMOVE", "CALL", "CALL_REDIRECT", "CALL_RIGHTS", "CALL_ROSTER"}
+HOME = FEDERATED | {"CALL_REMOTE", "CALL_ENVMAKE", "CALL_IMAGE_FIND", "CALL_IMAGE_SEND"}
+PARTNER = HOME | {"SWITCH", "HANDOVER", "CALL_GUEST_FILE", "CALL_OFFERS"}
 BRINGER = PARTNER | {"CALL_LOAD", "CALL_CPU"}
 
 
@@ -78,7 +79,7 @@ def a_member():
     wait_for("a later second", lambda: int(time.time()) > second)
     start(member)
     lab.wait_members(2, [earth, member])
-    may_send("member", member, set(NAMES.values()) - {"CALL_REDIRECT"})
+    may_send("member", member, set(NAMES.values()) - {"CALL_REDIRECT", "CALL_RIGHTS"})
 
 
 @test
@@ -116,9 +117,10 @@ def a_host_of_a_trusted_domain():
 
 @test
 def a_host_with_a_common_environment():
-    """also its Ethernet, images and handovers"""
+    """as its home, commands for its guests; with a guest, also its Ethernet, images and handovers"""
     bridge = venus.json("env", "create", "pair")["bridge"]
     venus.violin("env", "allow", "pair", "earth")
+    may_send("home", venus, HOME)
     lab.guest(venus, "a", bridge=bridge)
     may_send("partner", venus, PARTNER)
 

@@ -12,6 +12,7 @@
 
 #define LINE_SIZE  96
 #define MIN_MEMORY "min_memory="
+#define HOSTS_OWN  "hosts_own="
 
 /* `name` ends with its "=". NULL: there is no such line. */
 static const char *line_of(const char *options, const char *name)
@@ -72,9 +73,23 @@ bool guest_settings_write(const struct guest_settings *s, char options[HV_OPTION
     return true;
 }
 
+void guest_set_hosts_own(char options[HV_OPTIONS_MAX], bool own)
+{
+    drop(options, HOSTS_OWN);
+    if (own)
+        (void)hv_options_add(options, "~" HOSTS_OWN "1\n");
+}
+
+bool guest_is_hosts_own(const char *options)
+{
+    return line_of(options, HOSTS_OWN) != NULL;
+}
+
 void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from)
 {
     struct guest_settings s;
+    if (guest_is_hosts_own(from))
+        guest_set_hosts_own(to, true);
     if (guest_settings_read(&s, from))
         (void)guest_settings_write(&s, to);
 }

@@ -25,6 +25,11 @@ bool guest_settings_read(struct guest_settings *s, const char *options);
 bool guest_settings_write(const struct guest_settings *s, char options[HV_OPTIONS_MAX]);
 /* Gives `to` the line of `from`, if that has one. */
 void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from);
+
+/* Marks a guest that a hosting domain has started in another domain's environment. That domain gets
+ * no right over it. guest_settings_copy() takes the mark along. */
+void guest_set_hosts_own(char options[HV_OPTIONS_MAX], bool own);
+bool guest_is_hosts_own(const char *options);
 /* Makes it the description that the guest starts from, by its own line. */
 void guest_settings_apply(struct hv_description *d);
 

@@ -78,6 +78,7 @@ static void on_stopping(struct operation *o, const struct operation_answer *a)
 {
     if (a->err == VI_ENOTFOUND && o->work[0]) {
         op_ask(o, on_located, "locate", "guest", o->work);
+        o->next.host[0] = '\0';
         return;
     }
     if (a->err != VI_ENOTFOUND && !op_shows(o, a))

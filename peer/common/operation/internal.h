@@ -43,6 +43,9 @@ struct vi_reader op_read(const struct operation_value *v);
 
 /* migrations.c */
 operation_step op_migration, op_migration_cancelled, op_env_move;
+bool op_handover_has_ended(struct vi_reader handover);
+/* recall.c */
+operation_step op_recall;
 /* guests.c */
 operation_step op_start, op_stop, op_reboot, op_remove;
 /* The guest has migrated in order to start. */

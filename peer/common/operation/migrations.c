@@ -16,7 +16,7 @@
 #define NEWS_MAX    (15 * VI_SEC) /* until another domain knows that an environment may come */
 #define NO_LEAD_MAX VI_MIN        /* until another representative has taken a move over */
 
-static bool has_ended(struct vi_reader h)
+bool op_handover_has_ended(struct vi_reader h)
 {
     return vi_field_is(h, "state", "done") || vi_field_is(h, "state", "aborted") ||
            vi_field_is(h, "state", "refused") || vi_field_is(h, "state", "lost") ||
@@ -44,7 +44,7 @@ static void conclude(struct operation *o)
  * domain, changes nothing about the result. */
 static void on_destination(struct operation *o, const struct operation_answer *a)
 {
-    if (a->err || has_ended(a->is) || a->now >= o->until)
+    if (a->err || op_handover_has_ended(a->is) || a->now >= o->until)
         conclude(o);
     else
         op_again(o, LOOK_MIN);
@@ -64,7 +64,7 @@ static void on_source(struct operation *o, const struct operation_answer *a)
 
     o->cancelled |= vi_field_flag(a->is, "cancelled");
     count_copied(o, a->is);
-    if (!has_ended(a->is)) {
+    if (!op_handover_has_ended(a->is)) {
         op_again(o, vi_rest(age / LOOK_PART, 1, LOOK_MIN, LOOK_MAX));
     } else if (vi_field_flag(a->is, "again") && o->params.bytes && !o->cancelled &&
                age < IMAGES_MAX) {
@@ -132,6 +132,11 @@ static void on_move(struct operation *o, const struct operation_answer *a)
 
 void op_env_move(struct operation *o, const struct operation_answer *a)
 {
+    if (vi_has_field(a->is, "abroad")) {
+        op_recall(o, a);
+        return;
+    }
+
     vi_field_text(a->is, "id", o->work, sizeof o->work);
     op_cancels_by(o, "env.move.cancel", "id", o->work);
     op_ask(o, on_move, "env.move.show", "id", o->work);

@@ -6,6 +6,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/federation/abroad.h"
 
 /* The bridge that a new guest on this host belongs on. Returns out. */
 static const char *bridge_here(const struct env *e, char out[ENV_BRIDGE_MAX])
@@ -211,12 +212,21 @@ void answers_do_absent(struct daemon *d, struct rpc_call *call)
     rpc_end(call);
 }
 
+static bool may_be_abroad(struct daemon *d, const struct env *e, char *why, size_t cap)
+{
+    struct abroad_host h;
+    for (unsigned pos = 0; abroad_next(d, e, &pos, &h);)
+        if (!h.given_up)
+            return true;
+    return abroad_say_silent(d, e, why, cap);
+}
+
 /* To give up an existing bridge ends no guest. */
 static bool waits_for_absent(struct daemon *d, const char *name, char *why, size_t cap)
 {
     const struct env *e = envs_by_name(d, name);
     return e && !e->def.bridge[0] && !strcmp(e->def.home, d->me.cert.domain) &&
-           envs_say_absent(d, e, why, cap);
+           (envs_say_absent(d, e, why, cap) || may_be_abroad(d, e, why, cap));
 }
 
 void answers_do_env_remove(struct daemon *d, struct rpc_call *call)

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "peer/daemon/federation/visitors.h"
+
 #define UNUSED_MOST VI_MIN
 
 struct backups *backups_new(void)
@@ -116,7 +118,7 @@ void backups_turn(struct daemon *d, vi_time now)
             backup_restore_ask(j);
             continue;
         }
-        if (j->dial && net_may_live(d, &j->to))
+        if (j->dial && (net_may_live(d, &j->to) || visit_may(d, &j->to, RPC_OPERATE) == 0))
             j->used_at = now;
         if (j->dial && now - j->used_at > UNUSED_MOST) { /* TCP would try for much longer */
             j->used_at = now;

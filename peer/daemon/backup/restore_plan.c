@@ -8,6 +8,7 @@
 #include "peer/base/text.h"
 #include "peer/daemon/guests/guests.h"
 #include "peer/daemon/protect/protect.h"
+#include "peer/daemon/federation/abroad.h"
 
 #define NAME_WORD    "violin.name="
 #define RIVAL_MOST   (10 * VI_SEC) /* for another host to withdraw its claim */
@@ -186,11 +187,11 @@ static bool judge_guests(struct backup_job *j, const struct roster *r)
 static void judge_silence(struct backup_job *j, const struct roster *r)
 {
     const struct env *e = envs_by_id(j->d, &j->m.guest.vifs[0].environment);
-    char host[CERT_NAME_MAX + 1], id[VI_ID_TEXT];
+    char host[DAEMON_NAME], id[VI_ID_TEXT];
     bool unasked = r->unasked;
     unsigned n = 0;
 
-    for (unsigned i = 0; e && i < e->n_participants; i++)
+    for (unsigned i = 0; e && !abroad_is_ours(j->d, e) && i < e->n_participants; i++)
         unasked |= net_is_foreign(j->d, &e->participants[i]);
     if (unasked)
         restore_obstacle(j, VI_ESTATE,
@@ -200,9 +201,14 @@ static void judge_silence(struct backup_job *j, const struct roster *r)
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
         if (h->reply == ROSTER_ANSWERS)
             continue;
-        envs_absent_name(j->d, &h->id, host);
+        roster_host_name(r, h, host);
         if (n++)
             restore_obstacle(j, VI_ESTATE, "%s %s", host, roster_reply_text(h->reply));
+        else if (h->domain[0])
+            restore_obstacle(j, VI_ESTATE,
+                             "%s %s, and the original may be in another domain: restore the backup "
+                             "as a new guest with `--name`",
+                             host, roster_reply_text(h->reply));
         else
             restore_obstacle(
                 j, VI_ESTATE,

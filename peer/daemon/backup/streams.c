@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "peer/base/log.h"
+#include "peer/daemon/federation/abroad.h"
 
 #define LABEL   "violin backup"
 #define PURPOSE (sizeof LABEL + VI_ID_SIZE)
@@ -48,7 +49,8 @@ static void dial(struct backup_job *j, const struct vi_id *host, int fd)
 static struct backup_job *sender(struct daemon *d, struct rpc_call *call, const struct vi_id *host,
                                  const struct vi_id *stream)
 {
-    if (!vi_id_equal(host, &d->me.id) && net_is_member(d, host))
+    struct cert home;
+    if (!vi_id_equal(host, &d->me.id) && (net_is_member(d, host) || net_foreign(d, host, &home)))
         return backup_job_new(d, call, JOB_SENDS, stream);
     rpc_error(call, VI_EINVAL, "%s doesn't wait for this stream, or is no member",
               net_member_name(d, host));
@@ -100,8 +102,10 @@ static struct backup_job *expecting(struct daemon *d, const uint8_t *purpose)
 
 bool backup_expects(struct daemon *d, const struct vi_id *from, const uint8_t *purpose, size_t len)
 {
-    return len == PURPOSE && !memcmp(purpose, LABEL, sizeof LABEL) && net_is_member(d, from) &&
-           expecting(d, purpose);
+    const struct backup_job *j =
+        len == PURPOSE && !memcmp(purpose, LABEL, sizeof LABEL) ? expecting(d, purpose) : NULL;
+    return j &&
+           (net_is_member(d, from) || (j->role == JOB_RECEIVES && abroad_has_host(d, NULL, from)));
 }
 
 int backup_stream(struct daemon *d, const uint8_t *purpose, bulk_done **done, void **done_arg)

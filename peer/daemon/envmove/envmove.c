@@ -9,6 +9,8 @@
 #include "peer/base/fail.h"
 #include "peer/daemon/envmove/quota.h"
 #include "peer/base/log.h"
+#include "peer/daemon/envmove/recall.h"
+#include "peer/daemon/federation/visitors.h"
 
 static void step(struct daemon *d, struct envmove_event *ev)
 {
@@ -193,7 +195,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
     }
     survey_look(d->policy, daemon_now(), d->envmove->leased_kb, promised_pct, guests, n, env_id,
                 home, out);
-    out->of_home.kb += quotas_granted_kb(d, home);
+    quotas_add_granted(d, home, &out->of_home);
 }
 
 static int can_take(void *arg, uint64_t kb, double pct, uint64_t leased_kb, double leased_pct,
@@ -331,10 +333,24 @@ static void persist(struct daemon *d, const struct envmove_effect *fx)
         step(d, &ev);
 }
 
+/* A recall takes no guest that this domain's operators have started. */
+static bool is_withheld(struct daemon *d, const struct envmove_effect *fx)
+{
+    const struct hv_guest *g = host_guest(d, &fx->guest);
+    const struct env *e = g && !fx->shift ? envs_of_guest(d, g) : NULL;
+    return e && envmove_is_recall(&fx->id, e->def.home) && !visitor_env(d, &fx->guest);
+}
+
 static void hand_over(struct daemon *d, const struct envmove_effect *fx)
 {
     struct handover_wish wish = {.ordered = fx->ordered};
     char why[HANDOVER_WHY] = "";
+    if (is_withheld(d, fx)) {
+        envmove_moved(d, &fx->guest, &fx->peer, VI_EUNSUPPORTED,
+                      "it belongs to the hosting domain");
+        return;
+    }
+
     int err = handover_start(d, &fx->guest, &fx->peer,
                              fx->shift ? "it makes room for an environment of another domain"
                                        : "its environment moves to another domain",

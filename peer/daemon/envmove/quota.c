@@ -10,6 +10,8 @@
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
 #include "peer/daemon/envmove/internal.h"
+#include "peer/base/fail.h"
+#include "peer/daemon/federation/visitors.h"
 
 #define ROUND_EVERY  (2 * VI_SEC)
 #define HOSTS_MOST   512
@@ -18,6 +20,8 @@
 #define SECTORS_MIB  2048
 #define OWN_BYTES    16
 #define KB_MOST      ((uint64_t)1 << 40)
+#define CLAIMS       64
+#define CLAIM_LASTS  (2 * CALL_RETRY) /* after its verdict, for the repeated question */
 
 struct tenant {
     struct vi_id uuid, home;
@@ -25,7 +29,25 @@ struct tenant {
     struct quota_guest is;
 };
 
+enum claim_state { CLAIM_FREE, CLAIM_NEW, CLAIM_ASKING, CLAIM_GRANTED, CLAIM_FULL, CLAIM_UNSURE };
+
+/* A guest that its home wants started. Other hosts count it before they are asked, so of two
+ * claims at once, at least one sees the other. */
+struct claim {
+    enum claim_state state;
+    struct vi_id uuid, home;
+    vi_time decided;
+    uint64_t trust;       /* the version of the limits then */
+    unsigned guests, mib; /* of its domain, with it */
+};
+
+struct holding {
+    struct quota_use use;
+    uint32_t guests;
+};
+
 struct quotas {
+    struct claim claim[CLAIMS];
     vi_time next;
     unsigned asking; /* rounds under way */
     unsigned n;
@@ -37,15 +59,18 @@ struct round {
     struct vi_id home;
     char domain[CERT_NAME_MAX + 1];
     struct quota_use others;
-    bool incomplete;
+    unsigned guests; /* of the others, if there are claims */
+    bool incomplete, claims;
     unsigned n;
     struct vi_id hosts[HOSTS_MOST];
 };
 
-/* The question is the home domain's id. */
+/* The question is the home domain's id. One more byte asks for the number of guests, too: earlier
+ * releases know neither. */
 static const struct codec use_codec =
-    CODEC(quota_use, CALL_BODY_MAX,
-          F_TUPLE(F_UINT(quota_use, kb, KB_MOST), F_UINT(quota_use, pct, 1 << 22)));
+    CODEC(holding, CALL_BODY_MAX,
+          F_TUPLE(F_UINT(holding, use.kb, KB_MOST), F_UINT(holding, use.pct, 1 << 22),
+                  F_OPTIONAL(F_UINT(holding, guests, 1 << 16))));
 
 struct quotas *quotas_new(void)
 {
@@ -74,20 +99,54 @@ static uint64_t kb_of(const struct hv_guest *g)
     return g->target_kb > g->current_kb ? g->target_kb : g->current_kb;
 }
 
-static uint64_t leased_kb(struct daemon *d, const struct vi_id *home)
+static struct claim *claim_of(struct quotas *q, const struct vi_id *guest)
+{
+    for (struct claim *c = q->claim; c < q->claim + CLAIMS; c++)
+        if (c->state != CLAIM_FREE && vi_id_equal(&c->uuid, guest))
+            return c;
+    return NULL;
+}
+
+/* Adds the guests that don't run yet, but are about to. `least` is the first state of a claim that
+ * counts. */
+static void add_starting(struct daemon *d, const struct vi_id *home, enum claim_state least,
+                         struct envmove_limits *sum)
+{
+    const struct kept_guest *g;
+    struct hv_description desc;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
+        const struct env *e = visitor_env(d, &g->is.uuid);
+        const struct hv_guest *listed = e ? host_guest(d, &g->is.uuid) : NULL;
+        if (!e || !federation_is_key_of(home, e->def.home) || (listed && lessee_of(d, listed)))
+            continue;
+
+        const struct claim *c = claim_of(d->envmove->quotas, &g->is.uuid);
+        struct guest_status s = guest_status(d->keeper, &g->is.uuid);
+        bool starts = s.start_pending || (c && c->state >= least && c->state <= CLAIM_GRANTED);
+        sum->guests += starts || s.state == STATUS_REBOOTING;
+        if (starts && guest_described(&g->is, &desc))
+            sum->kb += desc.target_kb;
+    }
+}
+
+static struct envmove_limits promised(struct daemon *d, const struct vi_id *home,
+                                      enum claim_state least)
 {
     struct envmove_limits leased = {0};
 
     envmove_lease_of_home(d->envmove->core, home, &leased);
-    return leased.kb;
+    add_starting(d, home, least, &leased);
+    return leased;
 }
 
 /* ---- what others ask */
 
 /* A guest that has come since the latest round counts with what it has. */
-static struct quota_use use_here(struct daemon *d, const struct vi_id *home)
+static struct holding held_here(struct daemon *d, const struct vi_id *home, enum claim_state least)
 {
-    struct quota_use use = {.kb = leased_kb(d, home)};
+    struct envmove_limits coming = promised(d, home, least);
+    struct holding held = {{.kb = coming.kb}, coming.guests};
     struct vi_id key;
 
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
@@ -99,34 +158,83 @@ static struct quota_use use_here(struct daemon *d, const struct vi_id *home)
 
         federation_domain_key(&key, f->trust.with.domain);
         is.kb = kb_of(g);
-        if (vi_id_equal(&key, home))
-            quota_add(&use, &is);
+        if (vi_id_equal(&key, home)) {
+            quota_add(&held.use, &is);
+            held.guests++;
+        }
     }
-    return use;
+    return held;
 }
 
 int quotas_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
 {
     struct vi_id home;
 
-    if (len != sizeof home.b)
+    if (len != sizeof home.b && len != sizeof home.b + 1)
         return VI_EPROTO;
     if (host_guests_unknown(d))
         return VI_EAGAIN;
-    memcpy(home.b, body, len);
-    struct quota_use use = use_here(d, &home);
-    return codec_encode(&use_codec, &use, out, CALL_BODY_MAX);
+    memcpy(home.b, body, sizeof home.b);
+    struct holding held = held_here(d, &home, CLAIM_NEW);
+    if (len == sizeof home.b)
+        held.guests = 0;
+    return codec_encode(&use_codec, &held, out, CALL_BODY_MAX);
 }
 
-uint64_t quotas_granted_kb(struct daemon *d, const struct vi_id *home)
+void quotas_add_granted(struct daemon *d, const struct vi_id *home, struct envmove_limits *sum)
 {
     const struct quotas *q = d->envmove->quotas;
-    uint64_t kb = 0;
 
     for (unsigned i = 0; i < q->n; i++)
         if (vi_id_equal(&q->at[i].home, home) && q->at[i].is.wish_kb > q->at[i].is.kb)
-            kb += q->at[i].is.wish_kb - q->at[i].is.kb;
-    return kb;
+            sum->kb += q->at[i].is.wish_kb - q->at[i].is.kb;
+    add_starting(d, home, CLAIM_NEW, sum);
+}
+
+static void add_claim(struct quotas *q, const struct vi_id *guest, const char *home)
+{
+    for (struct claim *c = q->claim; c < q->claim + CLAIMS; c++)
+        if (c->state == CLAIM_FREE) {
+            *c = (struct claim){.state = CLAIM_NEW, .uuid = *guest};
+            federation_domain_key(&c->home, home);
+            q->next = 0;
+            return;
+        }
+}
+
+int quotas_may_start(struct daemon *d, const struct vi_id *guest, char *why, size_t cap)
+{
+    const char *home = visitor_env(d, guest)->def.home;
+    const struct federation_trust *trust = &federation_find(d, home)->trust;
+    struct guest_status s = guest_status(d->keeper, guest);
+    struct claim *c = claim_of(d->envmove->quotas, guest);
+
+    if (s.view.running || s.view.paused || s.start_pending)
+        return 0; /* it counts already */
+    if (c && c->state >= CLAIM_GRANTED &&
+        (c->trust != trust->version || daemon_now() - c->decided > CLAIM_LASTS)) {
+        c->state = CLAIM_FREE;
+        c = NULL;
+    }
+    if (!c)
+        add_claim(d->envmove->quotas, guest, home);
+    if (!c || c->state < CLAIM_GRANTED)
+        return CALL_LATER;
+
+    enum claim_state verdict = c->state;
+    c->state = CLAIM_FREE;
+    if (verdict == CLAIM_GRANTED)
+        return 0;
+    if (verdict == CLAIM_UNSURE)
+        return vi_fail(VI_ETIMEDOUT, why, cap,
+                       "%s stays off: a host of %s is silent or runs an older release, so the "
+                       "limits can't be checked",
+                       s.kept->is.name, d->me.cert.domain);
+    return vi_fail(VI_EREFUSED, why, cap,
+                   "%s stays off: %s allows %u guest(s) and %u MiB, and would have %u and %u. Stop "
+                   "another guest, or recall this one",
+                   s.kept->is.name, d->me.cert.domain, trust->limits.guests,
+                   trust->limits.memory_mib, c->guests, c->mib);
 }
 
 uint64_t quotas_max_kb(struct daemon *d, const struct hv_guest *g)
@@ -137,9 +245,26 @@ uint64_t quotas_max_kb(struct daemon *d, const struct hv_guest *g)
     return lessee_of(d, g) && kb < g->max_kb ? kb : g->max_kb;
 }
 
+static uint64_t sectors_of_stopped(struct daemon *d, const char *domain)
+{
+    const struct kept_guest *g;
+    struct hv_description desc;
+    uint64_t sectors = 0;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
+        const struct env *e = host_guest(d, &g->is.uuid) ? NULL : visitor_env(d, &g->is.uuid);
+        if (!e || strcmp(e->def.home, domain) || !guest_described(&g->is, &desc))
+            continue;
+        for (const struct hv_disk *k = desc.disks; k < desc.disks + desc.n_disks; k++)
+            if (k->kind == HV_DISK_MOVABLE && host_disk(d, &k->id))
+                sectors += host_disk(d, &k->id)->record.sectors;
+    }
+    return sectors;
+}
+
 bool quotas_disks_fit(struct daemon *d, const char *domain, uint64_t sectors, char *why, size_t cap)
 {
-    uint64_t has = 0;
+    uint64_t has = sectors_of_stopped(d, domain);
 
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         const struct env *e = envs_of_guest(d, g);
@@ -229,21 +354,23 @@ static int question(void *state, unsigned host, struct vi_id *to, uint8_t out[CA
 
     *to = r->hosts[host];
     memcpy(out, r->home.b, sizeof r->home.b);
-    return sizeof r->home.b;
+    out[sizeof r->home.b] = 0;
+    return (int)sizeof r->home.b + r->claims;
 }
 
 static bool answer(void *state, unsigned host, int err, const uint8_t *body, size_t len)
 {
     struct round *r = state;
-    struct quota_use use;
+    struct holding held;
 
     (void)host;
-    if (err || codec_decode(&use_codec, &use, body, len)) {
+    if (err || codec_decode(&use_codec, &held, body, len)) {
         r->incomplete = true;
         return false;
     }
-    r->others.kb += use.kb;
-    r->others.pct += use.pct;
+    r->others.kb += held.use.kb;
+    r->others.pct += held.use.pct;
+    r->guests += held.guests;
     return false;
 }
 
@@ -260,7 +387,29 @@ static void enforce(struct daemon *d, const struct tenant *t, const struct feder
         (void)h->ops->set_memory(h, g->domid, &g->uuid, t->is.most_kb, on_set, NULL);
 }
 
-/* While a host doesn't answer, no guest grows. */
+/* f is NULL if the domain isn't trusted any more. */
+static void decide_claims(const struct round *r, const struct federation_domain *f)
+{
+    struct quotas *q = r->d->envmove->quotas;
+
+    for (struct claim *c = q->claim; c < q->claim + CLAIMS; c++) {
+        if (c->state != CLAIM_ASKING || !vi_id_equal(&c->home, &r->home))
+            continue;
+
+        c->state = CLAIM_GRANTED;
+        c->decided = daemon_now();
+        struct holding here = held_here(r->d, &r->home, CLAIM_GRANTED);
+        c->trust = f ? f->trust.version : 0;
+        c->guests = here.guests + r->guests;
+        c->mib = (unsigned)((here.use.kb + r->others.kb) / 1024);
+        if (!f || r->incomplete)
+            c->state = CLAIM_UNSURE;
+        else if (c->guests > f->trust.limits.guests || c->mib > f->trust.limits.memory_mib)
+            c->state = CLAIM_FULL;
+    }
+}
+
+/* While a host doesn't answer, no guest grows or starts. */
 static void done(void *state)
 {
     struct round *r = state;
@@ -271,6 +420,7 @@ static void done(void *state)
     unsigned n = 0;
 
     q->asking--;
+    decide_claims(r, f);
     for (unsigned i = 0; i < q->n; i++)
         if (vi_id_equal(&q->at[i].home, &r->home)) {
             guests[n++] = &q->at[i].is;
@@ -281,7 +431,7 @@ static void done(void *state)
     if (!f)
         return;
 
-    r->others.kb += leased_kb(r->d, &r->home);
+    r->others.kb += promised(r->d, &r->home, CLAIM_GRANTED).kb;
     quota_grant(guests, n, (uint64_t)f->trust.limits.memory_mib * 1024, &r->others);
     for (unsigned i = 0; i < q->n; i++)
         if (vi_id_equal(&q->at[i].home, &r->home))
@@ -313,12 +463,18 @@ static void add_host(struct round *r, const struct vi_id *host)
 static void begin_round(struct daemon *d, const struct federation_domain *f)
 {
     struct round *r = gather_new(d->gathers, &asking);
+    struct claim *claims = d->envmove->quotas->claim;
 
     if (!r)
         return;
     r->d = d;
     snprintf(r->domain, sizeof r->domain, "%s", f->trust.with.domain);
     federation_domain_key(&r->home, r->domain);
+    for (struct claim *c = claims; c < claims + CLAIMS; c++)
+        if (c->state == CLAIM_NEW && vi_id_equal(&c->home, &r->home)) {
+            c->state = CLAIM_ASKING;
+            r->claims = true;
+        }
 
     for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
         for (unsigned k = 0; !strcmp(e->def.home, r->domain) && k < e->n_participants; k++)
@@ -362,6 +518,18 @@ static bool note_wish(struct daemon *d, const struct hv_guest *g, const struct f
     return first;
 }
 
+/* A domain without a running guest here has no round yet. */
+static void turn_claim(struct daemon *d, struct claim *c, vi_time now)
+{
+    const struct federation_domain *f =
+        c->state == CLAIM_NEW ? federation_find_key(d, &c->home) : NULL;
+
+    if (f)
+        begin_round(d, f);
+    else if (c->state != CLAIM_ASKING && now - c->decided > CLAIM_LASTS)
+        c->state = CLAIM_FREE;
+}
+
 void quotas_turn(struct daemon *d, vi_time now)
 {
     struct quotas *q = d->envmove->quotas;
@@ -379,6 +547,8 @@ void quotas_turn(struct daemon *d, vi_time now)
         else if (!f && g->cap && g->state == HV_RUNNING)
             set_cap(d, g, 0);
     }
+    for (unsigned i = 0; i < CLAIMS; i++)
+        turn_claim(d, &q->claim[i], now);
 
     /* A guest that reboots is gone for a while, and its memory is kept for it. */
     for (unsigned i = q->n; i-- > 0;) {

@@ -12,6 +12,7 @@
 #include "peer/base/phrases.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/named.h"
+#include "peer/daemon/envmove/recall.h"
 
 static const char *domain_name(struct daemon *d, const struct vi_id *id)
 {
@@ -212,6 +213,14 @@ static int show(const struct envmove_view *v, uint8_t *out)
     return encode_as(move_shown, &s, out, CALL_BODY_MAX);
 }
 
+/* Its home has asked this host itself, so this host's own rights don't matter. */
+static bool is_own_recall(struct daemon *d, const struct vi_id *from, const struct vi_id *move,
+                          const struct vi_id *env)
+{
+    const struct env *e = envs_by_id(d, env);
+    return e && vi_id_equal(from, &d->me.id) && envmove_is_recall(move, e->def.home);
+}
+
 int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
                         uint8_t *out)
 {
@@ -223,7 +232,7 @@ int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_
     bool leads = find_lead(d, &o.move, &v);
     if (o.what == ENVMOVE_ASK_SHOW)
         return leads ? show(&v, out) : VI_ENOTFOUND;
-    if (!net_may_run_envs(d, from))
+    if (!net_may_run_envs(d, from) && !is_own_recall(d, from, &o.move, leads ? &v.env : &o.env))
         return VI_EAUTH;
     if (o.what == ENVMOVE_ASK_START && leads)
         return 0; /* the question came twice */
@@ -366,9 +375,10 @@ void envmove_do_env_move(struct daemon *d, struct rpc_call *call)
                   "domain: use `violin env unprotect %s` first",
                   name, name);
     else if (!strcmp(domain, d->me.cert.domain))
-        rpc_error(call, VI_EINVAL,
-                  "%s is this domain; use the command on a host of the domain where the guests are",
-                  domain);
+        rpc_error(
+            call, VI_EINVAL,
+            "%s is this domain; use the command in the environment's home, or where the guests are",
+            domain);
     else if (!federation_find(d, domain))
         rpc_error(call, VI_ENOTFOUND,
                   "this domain is not federated with `%s`; `violin domains` shows its partners",
@@ -378,6 +388,28 @@ void envmove_do_env_move(struct daemon *d, struct rpc_call *call)
                   domain, name, domain);
     else
         pass_on(&(struct order){d, call, .is = new_move(d, &e->def.id, domain)});
+}
+
+/* The second half of a recall's id is that of its home's key. */
+static struct vi_id as_recall(const struct vi_id *move, const char *home)
+{
+    struct vi_id id;
+    federation_domain_key(&id, home);
+    memcpy(id.b, move->b, VI_ID_SIZE / 2);
+    return id;
+}
+
+bool envmove_is_recall(const struct vi_id *move, const char *home)
+{
+    struct vi_id id = as_recall(move, home);
+    return vi_id_equal(&id, move);
+}
+
+void envmove_recall(struct daemon *d, struct rpc_call *call, const struct env *e)
+{
+    struct order o = {d, call, .is = new_move(d, &e->def.id, e->def.home)};
+    o.is.move = as_recall(&o.is.move, e->def.home);
+    pass_on(&o);
 }
 
 /* Reads the id of a move: a whole one, or the first 4 digits or more of one that this host knows.

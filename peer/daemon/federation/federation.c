@@ -8,6 +8,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/daemon/federation/abroad.h"
 
 /* ---- tables ---- */
 
@@ -67,6 +68,7 @@ static struct federation_host *add_host(struct daemon *d, const struct vi_id *pe
         for (unsigned i = 1; i < f->n_hosts; i++)
             if (f->hosts[i].at < h->at)
                 h = &f->hosts[i];
+        (void)daemon_store_delete(d, STORE_FEDERATION_HOST, &h->id);
     } else {
         if (f->n_hosts == f->hosts_cap) {
             unsigned cap = f->hosts_cap + 16;
@@ -86,9 +88,16 @@ static struct federation_host *add_host(struct daemon *d, const struct vi_id *pe
 void federation_drop_host(struct daemon *d, struct federation_host *h)
 {
     struct gossip_event forget = {.kind = GOSSIP_EV_FORGET, .peer = h->id};
-    if (d->mesh)
-        mesh_io_forget(d->mesh, &h->id);
-    (void)gossip_step(d->gossip, daemon_now(), &forget);
+    if (!h->absent) {
+        if (d->mesh)
+            mesh_io_forget(d->mesh, &h->id);
+        (void)gossip_step(d->gossip, daemon_now(), &forget);
+    }
+    h->absent = true;
+    if (abroad_has_host(d, NULL, &h->id) && !federation_gone(d, &h->id))
+        return;
+
+    (void)daemon_store_delete(d, STORE_FEDERATION_HOST, &h->id);
     *h = d->federation->hosts[--d->federation->n_hosts];
 }
 
@@ -214,7 +223,7 @@ bool federation_definition(struct daemon *d, const struct env_definition *e, str
 bool federation_takes_part(struct daemon *d, const struct vi_id *peer)
 {
     const struct federation_host *h = federation_host_of(d, peer);
-    for (unsigned i = 0; h && i < h->said.n; i++)
+    for (unsigned i = 0; h && !h->absent && i < h->said.n; i++)
         for (unsigned k = 0; k < envs_places(d); k++)
             if (envs_at(d, k)->used &&
                 !memcmp(envs_at(d, k)->def.id.b, h->said.envs[i], ENV_TAG_SIZE) &&
@@ -223,10 +232,20 @@ bool federation_takes_part(struct daemon *d, const struct vi_id *peer)
     return false;
 }
 
-/* A host of another domain gets a session if it takes part in an environment that may be here, if a
- * decided handover with it isn't over, or if this host represents the domain. Elsewhere a few more
- * may connect, only to be told who represents us. A host of a domain that isn't trusted gets no
- * answer. */
+/* Is that domain the home of an environment that is known here, or in which this host takes part?
+ */
+static bool is_home(const struct daemon *d, const char *domain, bool taking_part)
+{
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        if (!strcmp(e->def.home, domain) && (!taking_part || envs_takes_part(e)))
+            return true;
+    return false;
+}
+
+/* A host of another domain gets a session if it takes part in an environment that may be here, if
+ * one of the two hosts may have guests of the other's domain, if a decided handover with it isn't
+ * over, or if this host represents the domain. Elsewhere a few more may connect, only to be told
+ * who represents us. A host of a domain that isn't trusted gets no answer. */
 bool federation_refuses(void *arg, const struct vi_id *peer, const struct cert *c)
 {
     struct daemon *d = arg;
@@ -234,8 +253,10 @@ bool federation_refuses(void *arg, const struct vi_id *peer, const struct cert *
         return keyring_refuses(d->keyring, peer, c);
     if (!d->federation || !federation_find(d, c->domain) || federation_gone(d, peer))
         return true;
-    if (federation_takes_part(d, peer) || handover_owes(d, peer))
+    if (federation_takes_part(d, peer) || handover_owes(d, peer) || abroad_has_host(d, NULL, peer))
         return false;
+    if (is_home(d, c->domain, true))
+        return federation_sessions(d, peer, c->domain) >= FEDERATION_HOSTS_EACH;
     return d->federation->rep.acting
                ? federation_sessions(d, peer, c->domain) >= FEDERATION_SESSIONS_EACH
                : federation_sessions(d, peer, NULL) >= FEDERATION_ASKERS;
@@ -253,6 +274,8 @@ unsigned federation_sender(struct daemon *d, const struct vi_id *peer, const str
         is |= SENDER_PARTNER | (f->trust.limits.guests ? SENDER_BRINGER : 0);
     if (asked & SENDER_OWED && handover_owes(d, peer))
         is |= SENDER_OWED;
+    if (asked & SENDER_HOME && is_home(d, c->domain, false))
+        is |= SENDER_HOME;
     return is;
 }
 
@@ -266,15 +289,31 @@ bool federation_has_ways(struct daemon *d, const struct vi_id *peer)
 bool federation_key_of(const struct daemon *d, const struct vi_id *peer, uint8_t pk[32])
 {
     const struct federation_host *h = federation_host_of(d, peer);
-    if (h)
-        memcpy(pk, h->cert.ed, 32);
-    return h != NULL;
+    if (!h || h->absent)
+        return false;
+    memcpy(pk, h->cert.ed, 32);
+    return true;
+}
+
+static bool introduce_representative(struct daemon *d, const struct vi_id *peer)
+{
+    struct mesh_addr a;
+    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++) {
+        const struct federation_domain *f = &d->federation->domain[i];
+        if (f->used && !f->trust.withdrawn && f->view.version &&
+            identity_is_key_of(f->view.rep.ed, peer) && !federation_gone(d, peer))
+            return !mesh_addr_parse(&a, f->view.rep.addr) &&
+                   !mesh_io_connect(d->mesh, peer, f->view.rep.x, &a);
+    }
+    return false;
 }
 
 bool federation_introduce(struct daemon *d, const struct vi_id *peer)
 {
     const struct federation_host *h = federation_host_of(d, peer);
-    return h && h->said.addr.family &&
+    if (!h)
+        return d->federation && introduce_representative(d, peer);
+    return h->said.addr.family && federation_find(d, h->cert.domain) &&
            mesh_io_connect(d->mesh, peer, h->cert.x, &h->said.addr) == 0;
 }
 
@@ -298,7 +337,7 @@ unsigned federation_participants(struct daemon *d, const struct env *e, struct v
         bool in = false;
         for (unsigned k = 0; k < h->said.n; k++)
             in |= !memcmp(e->def.id.b, h->said.envs[k], ENV_TAG_SIZE);
-        if (in && n < most && env_allows(&e->def, h->cert.domain))
+        if (in && !h->absent && n < most && env_allows(&e->def, h->cert.domain))
             out[n++] = h->id;
     }
     return n;
@@ -335,8 +374,17 @@ static void federation_say_presence(struct daemon *d, vi_time now)
     if (n > 0 && !net_gossip_record(d, FEDERATION_RECORD_PRESENCE, &d->me.id, &d->me.id, p.version,
                                     b, (size_t)n)) {
         d->federation->presence = p;
+        d->federation->publish_at = 0;
         d->federation->presence_at = now + FEDERATION_PRESENCE;
     }
+}
+
+static void load_presence(struct daemon *d, const struct store_rows *r)
+{
+    struct federation_host was = {.id = r->key, .absent = true}, *h;
+    if (!decode_signed(federation_presence, &was.said, r->value, r->len) &&
+        !cert_decode(&was.cert, was.said.cert, was.said.cert_len) && (h = add_host(d, &was.id)))
+        *h = was;
 }
 
 static void take_presence(struct daemon *d, const uint8_t *bytes, size_t len, vi_time age)
@@ -345,13 +393,22 @@ static void take_presence(struct daemon *d, const uint8_t *bytes, size_t len, vi
     struct federation_host *h;
     struct vi_id id;
     struct cert c;
-    if (decode_signed(federation_presence, &p, bytes, len) || cert_decode(&c, p.cert, p.cert_len) ||
-        net_ours(d, &c))
+    if (decode_signed(federation_presence, &p, bytes, len) || cert_decode(&c, p.cert, p.cert_len))
         return;
+    if (net_ours(d, &c)) { /* a representative passes it on soon */
+        if (d->federation->publish_at > daemon_now() + VI_SEC)
+            d->federation->publish_at = daemon_now() + VI_SEC;
+        return;
+    }
+
     cert_peer_id(&id, c.ed);
     h = p.n ? add_host(d, &id) : federation_host_of(d, &id);
     if (!h)
         return;
+    if (p.n != h->said.n || memcmp(p.envs, h->said.envs, p.n * sizeof p.envs[0]) ||
+        !mesh_addr_equal(&p.addr, &h->said.addr))
+        daemon_store_put(d, STORE_FEDERATION_HOST, &id, bytes, len);
+    h->absent = false;
     h->said = p;
     h->cert = c;
     h->at = daemon_now() - age;
@@ -494,6 +551,8 @@ void federation_load(struct daemon *d)
     for (struct store_rows r = store_rows(d->store, STORE_FEDERATION_VIEW); store_next(&r);)
         if (!read_view(&v, r.value, r.len) && (f = federation_find(d, v.summary.domain)))
             f->view = v; /* for the address; `heard` stays 0, so the old load isn't used */
+    for (struct store_rows r = store_rows(d->store, STORE_FEDERATION_HOST); store_next(&r);)
+        load_presence(d, &r);
     federation_publish_trust(d);
 }
 
@@ -502,7 +561,8 @@ void federation_turn(struct daemon *d, vi_time now)
     if (now >= d->federation->tidy_at) {
         d->federation->tidy_at = now + FEDERATION_TIDY;
         for (unsigned i = d->federation->n_hosts; i > 0; i--)
-            if (now - d->federation->hosts[i - 1].at > FEDERATION_FORGET)
+            if (d->federation->hosts[i - 1].absent ||
+                now - d->federation->hosts[i - 1].at > FEDERATION_FORGET)
                 federation_drop_host(d, &d->federation->hosts[i - 1]);
         federation_restate(d);
         if (d->federation->rep.acting)

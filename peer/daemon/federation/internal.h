@@ -21,6 +21,7 @@
  * domain, and at any other host with all that ask who represents us. */
 #define FEDERATION_SESSIONS_EACH 32
 #define FEDERATION_ASKERS        8
+#define FEDERATION_RIGHTS        16 /* hosts whose rights are remembered */
 #define FEDERATION_REDIRECTS     32 /* seeds that other domains' hosts have named */
 
 /* Versions are wall clocks. One that is further ahead than this is refused: no later version could
@@ -35,7 +36,19 @@ struct federation_host {
     struct vi_id id;
     struct federation_presence said;
     struct cert cert;
-    vi_time at; /* when it said so last */
+    vi_time at;  /* when it said so last */
+    bool absent; /* it takes part in nothing, and is only remembered: see abroad.h */
+};
+
+/* What rights.c knows of a host of another domain. */
+struct foreign_right {
+    struct daemon *d;
+    uint8_t key[CERT_KEY];
+    char domain[CERT_NAME_MAX + 1];
+    struct delegation newest;
+    bool operates;
+    unsigned asking;
+    vi_time answered; /* 0: never */
 };
 
 /* A revoked host of another domain. */
@@ -49,6 +62,7 @@ struct federation {
     unsigned n_hosts, hosts_cap;
     struct federation_gone gone[FEDERATION_GONE];
     unsigned n_gone;
+    struct foreign_right right[FEDERATION_RIGHTS];
     unsigned statements; /* how many about other domains' keys the store has */
 
     struct representative rep;
@@ -75,6 +89,7 @@ bool federation_gone(const struct daemon *d, const struct vi_id *peer);
 struct federation_host *federation_host_of(const struct daemon *d, const struct vi_id *peer);
 /* How the host with this certificate is reached. */
 void federation_seed(struct seed *s, const struct cert *c, const struct mesh_addr *a);
+/* One that may have guests of this domain stays as absent, unless it was revoked. */
 void federation_drop_host(struct daemon *d, struct federation_host *h);
 bool federation_judge_trust(struct daemon *d, const struct gossip_record *in);
 /* Judges a record that arrived by gossip g, the domain's or the representatives'. */

@@ -22,7 +22,7 @@ struct handover_hooks {
     bool (*allows)(void *d, const struct vi_id *id, const struct vi_id *guest,
                    enum handover_gate gate);
     /* Completes the description for the next host by what a guest that Violin made is made from. */
-    void (*describe)(const struct daemon *d, const struct vi_id *guest, struct hv_description *out);
+    void (*describe)(struct daemon *d, const struct vi_id *guest, struct hv_description *out);
     /* At the destination: the guest belongs to this host now. */
     void (*arrived)(struct daemon *d, const struct handover_guest *g, const struct vi_id *from);
     /* Writes the record of a guest that is off, and has come or stays after all. Returns 0 when it

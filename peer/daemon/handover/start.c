@@ -491,6 +491,15 @@ static void on_takes_off(void *arg, int err, const uint8_t *body, size_t len)
     not_begun(b, silent ? err : VI_EUNSUPPORTED, why);
 }
 
+/* The only other domain that gets a guest which is off is its home. */
+static bool may_get_off(struct daemon *d, const struct kept_guest *g, const struct vi_id *peer)
+{
+    const struct env *e = envs_by_id(d, &g->is.env);
+    struct cert c;
+    return net_is_member(d, peer) ||
+           (e && net_foreign(d, peer, &c) && !strcmp(c.domain, e->def.home));
+}
+
 int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
                        enum handover_off off, const char *reason, const struct handover_wish *wish,
                        char *why, size_t cap)
@@ -499,7 +508,7 @@ int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct
     const char *against = !g || !host_recovered(d)   ? "the guest is gone"
                           : host_is_moving(d, guest) ? "it is migrating already"
                           : host_in_backup(d, guest) ? HOST_IN_BACKUP
-                          : !net_is_member(d, peer)  ? "a guest that is off stays in this domain"
+                          : !may_get_off(d, g, peer) ? "a guest that is off stays in this domain"
                                                      : handover_off_obstacle(d, &g->is);
     struct beginning *b = against ? NULL : malloc(sizeof *b);
     if (!b) {

@@ -42,6 +42,26 @@ struct giving {
 
 /* ---- who may have it ---- */
 
+/* A guest's home needs its images for a backup or a recall, also while the guest is off. */
+static bool is_of_its_guest(struct daemon *d, const struct vi_id *peer,
+                            const uint8_t hash[IMAGE_HASH])
+{
+    uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
+    const struct hv_description *g;
+    struct cert c;
+    if (!net_foreign(d, peer, &c))
+        return false;
+
+    for (unsigned pos = 0; (g = d->images->hooks->kept_guest(d, &pos));) {
+        const struct env *e = envs_by_id(d, &g->vifs[0].environment);
+        unsigned n = e && !strcmp(e->def.home, c.domain) ? image_of_description(g, of) : 0;
+        for (unsigned k = 0; k < n; k++)
+            if (!memcmp(of[k], hash, IMAGE_HASH))
+                return true;
+    }
+    return false;
+}
+
 static bool may_have(struct daemon *d, const struct vi_id *peer, const uint8_t hash[IMAGE_HASH])
 {
     uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
@@ -55,7 +75,7 @@ static bool may_have(struct daemon *d, const struct vi_id *peer, const uint8_t h
             if (!memcmp(of[k], hash, IMAGE_HASH))
                 return true;
     }
-    return false;
+    return is_of_its_guest(d, peer, hash);
 }
 
 /* NULL also if two images have the name: then the other host must ask by hash. */

@@ -36,6 +36,7 @@ enum call_method {
     CALL_RENEW = 16,       /* renew this certificate (authority/renew.c) */
     CALL_REVOKED = 17,     /* told: the statement that revokes a key */
     CALL_QUOTA = 18,       /* what do that domain's guests hold at your host? (envmove/quota.c) */
+    CALL_RIGHTS = 20,      /* the newest delegation to this key (federation/rights.c) */
     CALL_PACE = 21,        /* what has this guest's migration to me taken? (handover/paces.c) */
     CALL_IMAGE_FIND = 24,  /* have you got this image? (images/image.h) */
     CALL_IMAGE_SEND = 25,  /* send me these chunks of it */

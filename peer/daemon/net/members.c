@@ -28,6 +28,7 @@ const char *net_member_name(struct daemon *d, const struct vi_id *peer)
     static char name[2 * CERT_NAME_MAX + 2];
     const struct doubted *gone;
     const char *foreign;
+    struct cert c;
     struct gossip_member m;
     if (gossip_member_find(d->gossip, peer, &m) && m.name[0])
         snprintf(name, sizeof name, "%s", m.name);
@@ -35,6 +36,8 @@ const char *net_member_name(struct daemon *d, const struct vi_id *peer)
         snprintf(name, sizeof name, "%s", gone->name);
     else if ((foreign = d->net->hooks->foreign.name(d, peer)))
         snprintf(name, sizeof name, "%s", foreign);
+    else if (d->mesh && net_foreign(d, peer, &c))
+        snprintf(name, sizeof name, "%s.%s", c.host, c.domain);
     else {
         vi_id_format(peer, name);
         name[VI_ID_SHORT] = 0;

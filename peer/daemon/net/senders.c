@@ -24,11 +24,18 @@ unsigned senders_of_channel(unsigned channel)
 unsigned senders_of_call(unsigned method)
 {
     switch ((enum call_method)method) {
+    case CALL_RIGHTS:
     case CALL_REDIRECT: return SENDER_FEDERATED;
 
-    case CALL_GUEST_FILE: /* their handlers judge which file or image */
+    /* Another domain gets only its own guests: federation/visitors.c has the table. */
+    case CALL_ROSTER: return SENDER_MEMBER | SENDER_FEDERATED;
+    case CALL_ENVMAKE:
+    case CALL_REMOTE: return SENDER_MEMBER | SENDER_HOME;
+
+    /* Their handlers judge which file or image. */
+    case CALL_GUEST_FILE: return SENDER_MEMBER | SENDER_PARTNER;
     case CALL_IMAGE_FIND:
-    case CALL_IMAGE_SEND: return SENDER_MEMBER | SENDER_PARTNER;
+    case CALL_IMAGE_SEND: return SENDER_MEMBER | SENDER_PARTNER | SENDER_HOME;
 
     /* Also of a domain that may bring nothing but our own guests, which come home. */
     case CALL_OFFERS: return SENDER_MEMBER | SENDER_PARTNER;
@@ -42,7 +49,6 @@ unsigned senders_of_call(unsigned method)
     case CALL_CONNECT:
     case CALL_SPLICE:
     case CALL_ENVMOVE:
-    case CALL_ENVMAKE:
     case CALL_TAKE_IN:
     case CALL_GUEST:
     case CALL_MOVES:
@@ -65,8 +71,6 @@ unsigned senders_of_call(unsigned method)
     case CALL_PROTECTION:
     case CALL_PROOFS:
     case CALL_WRITERS:
-    case CALL_REMOTE:
-    case CALL_ROSTER:
     case CALL_QUOTA: return SENDER_MEMBER;
     }
     return 0;

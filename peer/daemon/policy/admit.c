@@ -9,6 +9,7 @@
 #include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/host/witness.h"
 #include "xen/storage_id.h"
+#include "peer/daemon/federation/abroad.h"
 
 /* After that the latest figures count, however old they are. The source waits for 10 s. */
 #define LOOK_MOST (5 * VI_SEC)
@@ -52,9 +53,9 @@ static bool foreign_may(struct daemon *d, const struct handover_guest *g, const 
 
     if (!e || !net_foreign(d, from, &c) || !env_allows(&e->def, c.domain))
         fault = "its environment may not be in the domain that it comes from";
-    else if (!envmove_room_of(d, &g->uuid, &g->env, &kb))
+    else if (!g->off && !envmove_room_of(d, &g->uuid, &g->env, &kb))
         fault = "its domain has asked for room in another environment";
-    else if (desc->target_kb > kb + LEASE_SLACK_KB)
+    else if (!g->off && desc->target_kb > kb + LEASE_SLACK_KB)
         fault = "it has more memory than its domain has asked for; try again";
     else if (storage_count(desc->disks, desc->n_disks))
         fault = "a guest of another domain gets no disk on shared storage";
@@ -77,7 +78,8 @@ static const char *against_off(struct daemon *d, const struct handover_guest *g,
 {
     const struct kept_guest *other;
     unsigned kept = host_arrivals(d);
-    if (!net_is_member(d, from))
+    if (!net_is_member(d, from) &&
+        (g->off != HANDOVER_STAYS_OFF || !abroad_is_ours(d, envs_by_id(d, &g->env))))
         return "a guest that is off stays in its domain";
     if (host_draining(d))
         return "this host is being drained";
@@ -113,7 +115,7 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
         needs.kb = desc->target_kb;
     (void)host_promised(d, HOST_BY_HANDOVER | HOST_BY_PROVISION, &kb, &pct);
     policy_promised(d->policy, daemon_now(), from, &kb, &pct);
-    if (envmove_admit(d, &g->uuid, from, &needs, &kb, &pct, &leased))
+    if (envmove_admit(d, &g->uuid, from, &needs, &kb, &pct, &leased) && !g->off)
         return vi_fail(VI_EREFUSED, why, HANDOVER_WHY,
                        "the guest is of another domain, which has not asked for room for it first");
     if (!net_is_member(d, from) && !foreign_may(d, g, from, desc, why))

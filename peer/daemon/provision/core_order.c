@@ -144,6 +144,7 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
     (void)m;
     h->token = 0;
     if (err) {
+        h->refused = err == VI_EREFUSED;
         h->again = now + SOON;
         h->listed = h->other && !h->after;
         return;
@@ -279,12 +280,13 @@ static void all_listed(struct provision *m, vi_time now, struct provision_job *j
 }
 
 static void give_up_on(struct provision *m, vi_time now, struct provision_job *j,
-                       const struct vi_id *silent)
+                       const struct provision_job_host *silent)
 {
     bool ends = j->kind == PROVISION_REMOVE || j->kind == PROVISION_LOOK;
     char why[PROVISION_WHY];
-    snprintf(why, sizeof why, "%.40s may have guests of it and doesn't answer%s",
-             provision_host_name(m, silent),
+    snprintf(why, sizeof why, "%.40s may have guests of it and %s%s",
+             provision_host_name(m, &silent->h.id),
+             silent->refused ? "refuses this host, or runs an older release" : "doesn't answer",
              ends ? ", so nothing was done; see `violin members`"
                   : "; its guests are left as they are");
     if (ends) {
@@ -299,7 +301,7 @@ static void give_up_on(struct provision *m, vi_time now, struct provision_job *j
 
 static void looking(struct provision *m, vi_time now, struct provision_job *j)
 {
-    const struct vi_id *silent = NULL;
+    const struct provision_job_host *silent = NULL;
     unsigned asking = 0;
     for (unsigned i = 0; i < j->n_hosts; i++)
         asking += j->host[i].token != 0;
@@ -310,7 +312,7 @@ static void looking(struct provision *m, vi_time now, struct provision_job *j)
             asking += h->token != 0;
         }
         if (!h->listed && !(h->other && now - j->since > LOOK_MOST))
-            silent = &h->h.id;
+            silent = h;
     }
     if (!silent)
         all_listed(m, now, j);
@@ -331,6 +333,11 @@ void provision_order_answered(struct provision *m, vi_time now, struct provision
     (void)m;
     t->done = is_done(j, a->state);
     t->again = now + SOON;
+    if (a->state == GUEST_REFUSED) { /* by a host of another domain */
+        j->err = VI_EREFUSED;
+        provision_say(j->why, a->why);
+        t->done = true;
+    }
     if ((a->state == GUEST_NONE && !t->done) || a->state == GUEST_UNKNOWN) {
         provision_say(t->why, "it has migrated meanwhile; try again");
         j->err = VI_EAGAIN;

@@ -10,6 +10,8 @@
 #include "peer/base/log.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/core/audit.h"
+#include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/federation/visitors.h"
 
 /* An environment's definition is removed once no host takes part in it any more. A host may still
  * do so for the length of a lease of an environment move. If no guest had to be removed, the hosts
@@ -103,6 +105,17 @@ unsigned provision_candidates(void *arg, struct provision_host *out, unsigned mo
     return n;
 }
 
+static unsigned hosts_abroad(struct daemon *d, const struct env *e, bool given_up,
+                             struct vi_id *out, unsigned most)
+{
+    struct abroad_host h;
+    unsigned n = 0;
+    for (unsigned pos = 0; e && n < most && abroad_next(d, e, &pos, &h);)
+        if (h.given_up == given_up && federation_knows(d, h.domain))
+            out[n++] = h.id;
+    return n;
+}
+
 static unsigned hosts(void *arg, const struct vi_id *id, struct vi_id *out, unsigned most)
 {
     struct daemon *d = arg;
@@ -110,11 +123,10 @@ static unsigned hosts(void *arg, const struct vi_id *id, struct vi_id *out, unsi
     struct gossip_member m;
     unsigned n = 0;
     out[n++] = d->me.id;
-    /* Hosts of other domains aren't asked. */
     for (unsigned i = 0; e && i < e->n_participants && n < most; i++)
         if (gossip_member_find(d->gossip, &e->participants[i], &m))
             out[n++] = m.id;
-    return n;
+    return n + hosts_abroad(d, e, false, out + n, most - n);
 }
 
 /* None in a domain that has too many to ask them all. */
@@ -130,7 +142,7 @@ static unsigned others(void *arg, const struct vi_id *id, struct vi_id *out, uns
     for (size_t pos = 0; n < most && gossip_member_next(d->gossip, &pos, &m);)
         if (!m.self && m.state == GOSSIP_ALIVE && !(e && envs_has_host(e, &m.id)))
             out[n++] = m.id;
-    return n;
+    return n + hosts_abroad(d, e, true, out + n, most - n);
 }
 
 static const struct hv_guest *next_user(void *arg, const struct vi_id *env, unsigned *pos)
@@ -490,11 +502,23 @@ static void close_some(struct daemon *d, vi_time now)
     }
 }
 
+/* Their home must find them while they are off, too, whoever has made them. */
+static unsigned count_visitors(struct daemon *d, const struct env *e)
+{
+    const struct kept_guest *g;
+    unsigned n = 0;
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        n += vi_id_equal(&g->is.env, &e->def.id) && visitor_env(d, &g->is.uuid);
+    return n;
+}
+
 static void count_kept(struct daemon *d)
 {
     bool changed = false;
     for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
         unsigned n = provision_kept_of(d->provision->core, &e->def.id);
+        if (!n && !e->removed && federation_knows(d, e->def.home))
+            n = count_visitors(d, e);
         changed |= (n > 0) != (e->kept > 0);
         e->kept = n;
     }

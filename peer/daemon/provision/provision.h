@@ -23,6 +23,10 @@ struct provision *provision_core(const struct daemon *d);
 int provision_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
                           size_t len, uint8_t *out);
 
+/* visitors.c: the same from a host of another domain. */
+int provision_answer_home(struct daemon *d, const struct vi_id *from, const uint8_t *body,
+                          size_t len, uint8_t *out);
+
 /* Room that is promised to guests that are about to be made, or started. */
 unsigned provision_room_promised(const struct daemon *d, uint64_t *kb, double *pct);
 /* The same for disks that are about to be made, in sectors, without those of the guest `but` (NULL:

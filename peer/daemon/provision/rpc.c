@@ -10,6 +10,7 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/provision/input/input.h"
 #include "xen/disks/image/inspect.h"
+#include "peer/daemon/federation/abroad.h"
 
 #define FILES       (2 + GUEST_DISKS) /* kernel, ramdisk, images */
 #define FILE_TEXT   80
@@ -654,7 +655,7 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
     /* Protected guests are started without their host. */
     partial = !(kind == PROVISION_START && e->protection.on) &&
               envs_say_absent(d, e, absent, sizeof absent);
-    if (partial && kind == PROVISION_REMOVE) {
+    if (kind == PROVISION_REMOVE && (partial || abroad_say_silent(d, e, absent, sizeof absent))) {
         rpc_error(call, VI_ESTATE, "nothing of %s is removed: %s", e->def.name, absent);
         return;
     }

@@ -48,17 +48,25 @@ static void write_item(struct daemon *d, struct vi_writer *w, const struct provi
     vi_close(w);
 }
 
-/* Counts the environment's guests that are in other domains: a job can't start, stop or remove
- * them. *where is the host of one of them. */
+static bool has_item(const struct provision_job_view *v, const struct vi_id *guest)
+{
+    for (unsigned i = 0; i < v->n; i++)
+        if (vi_id_equal(&v->item[i].uuid, guest))
+            return true;
+    return false;
+}
+
+/* Counts the guests in other domains that a failed job hasn't reached. *where is the host of one of
+ * them. */
 static unsigned elsewhere(struct daemon *d, const struct provision_job_view *v, const char **where)
 {
     struct switch_place p, before;
     unsigned pos = 0, n = 0, k;
     *where = "";
-    while (v->kind != PROVISION_LOOK && v->kind != PROVISION_MAKE &&
+    while (v->err && !v->part && v->kind != PROVISION_LOOK && v->kind != PROVISION_MAKE &&
            switch_place_next(d->vswitch, &v->env, &pos, &p)) {
         if (p.learned || vi_id_is_zero(&p.guest) || vi_id_equal(&p.peer, &d->me.id) ||
-            net_is_listed(d, &p.peer))
+            net_is_listed(d, &p.peer) || has_item(v, &p.guest))
             continue;
         k = 0; /* a guest with several MACs counts once */
         while (switch_place_next(d->vswitch, &v->env, &k, &before) && k < pos &&

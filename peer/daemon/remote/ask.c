@@ -8,6 +8,7 @@
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/remote/wire.h"
+#include "peer/daemon/federation/abroad.h"
 
 #define CALLS_MOST   32
 #define WAIT_FIRST   (10 * VI_MSEC) /* until a host that works is asked again */
@@ -123,8 +124,11 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
 
     if (err == VI_ETIMEDOUT) {
         give_up(r, err, "doesn't answer");
-    } else if (err == VI_EUNSUPPORTED) {
+    } else if (err == VI_EUNSUPPORTED ||
+               (err == VI_EREFUSED && abroad_has_host(r->d, NULL, &r->host))) {
         give_up(r, VI_EVERSION, "runs an older release: use the command there");
+    } else if (err == VI_EREFUSED) {
+        give_up(r, VI_EAUTH, "takes no commands from this domain");
     } else if (err || remote_answer_decode(&a, body, len)) {
         give_up(r, VI_EPROTO, "gives an answer that can't be taken");
     } else {
@@ -201,12 +205,19 @@ void remote_forward(struct daemon *d, struct rpc_call *call, const struct vi_id 
     d->remote->n_calls++;
 }
 
+int remote_host_by_name(struct daemon *d, struct rpc_call *call, const char *name, struct vi_id *id)
+{
+    if (net_member_by_name(d, NULL, name, id) == VI_ENOTFOUND && abroad_by_name(d, name, id))
+        return 0;
+    return net_member_by_name(d, call, name, id);
+}
+
 void remote_do_use(struct daemon *d, struct rpc_call *call)
 {
     char name[DAEMON_NAME];
     struct vi_id host;
     if (!rpc_param_text(call, "host", true, name, sizeof name) ||
-        net_member_by_name(d, call, name, &host))
+        remote_host_by_name(d, call, name, &host))
         return;
 
     rpc_use(call, &host, vi_id_equal(&host, &d->me.id) ? NULL : remote_forward);

@@ -91,7 +91,7 @@ void remote_do_console_join(struct daemon *d, struct rpc_call *call)
     struct vi_id host, ticket;
     if (!rpc_param_text(call, "host", true, name, sizeof name) ||
         !rpc_param_text(call, "ticket", true, text, sizeof text) ||
-        net_member_by_name(d, call, name, &host))
+        remote_host_by_name(d, call, name, &host))
         return;
 
     if (vi_id_parse(&ticket, text))

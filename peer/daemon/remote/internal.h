@@ -6,6 +6,13 @@
 
 #include "peer/daemon/remote/outcomes.h"
 #include "peer/daemon/remote/remote.h"
+#include "peer/daemon/remote/wire.h"
+
+/* A disk of a guest that a host of another domain removes. */
+struct left_disk {
+    struct vi_id id, by;
+    vi_time until;
+};
 
 struct remote {
     struct vi_id run; /* of this process */
@@ -15,6 +22,8 @@ struct remote {
     uint64_t mode_version; /* of the domain's mode that is in force */
     vi_time next_sweep;
     struct outcomes outcomes;
+    struct left_disk left[4 * HV_DISKS_MAX]; /* a ring */
+    unsigned next_left;
 };
 
 /* remote.c */
@@ -33,7 +42,24 @@ void remote_tunnel_join(struct daemon *d, struct rpc_call *call, const struct vi
 void remote_tunnels_turn(struct daemon *d, vi_time now);
 void remote_tunnels_free(struct daemon *d);
 
+/* visitors.c: judges a call of another domain, and rewrites its parameters. Returns 0, CALL_LATER,
+ * or an error with why. */
+int remote_narrow(struct daemon *d, const struct vi_id *from, struct remote_question *q, char *why,
+                  size_t cap);
+/* recall.c: methods that only other domains call. */
+extern const struct rpc_entry remote_recall_methods[];
+
+/* roster_ask.c. NULL: there are too many. */
+struct roster_host *roster_add_host(struct roster *r, const struct vi_id *id,
+                                    enum roster_reply reply);
+/* roster_abroad.c */
+void roster_add_abroad(struct roster *r);
+void roster_judge_abroad(struct roster *r);
+
 /* ask.c */
+/* As net_member_by_name(), but also for a host of another domain. */
+int remote_host_by_name(struct daemon *d, struct rpc_call *call, const char *name,
+                        struct vi_id *id);
 void remote_calls_turn(struct daemon *d, vi_time now);
 
 #endif

@@ -17,7 +17,7 @@ vi_time remote_deadline(const struct daemon *d);
 
 /* ask.c: the connection's further calls go to another member. */
 void remote_do_use(struct daemon *d, struct rpc_call *call);
-/* Has that member answer one call. */
+/* Has that member answer one call, or a host of another domain: see federation/visitors.h. */
 rpc_forward remote_forward;
 
 /* serve.c: CALL_REMOTE */
@@ -25,15 +25,28 @@ int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const st
                        const uint8_t *body, size_t len, uint8_t *out);
 
 /* roster_tell.c: CALL_ROSTER */
-int remote_roster_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
+int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
+                         size_t len, uint8_t *out);
 /* roster_ask.c */
-/* Asks all members. `done` finds `call` in its roster. False: too many questions are under way. */
+/* Asks all members, and other domains for this one's guests. `done` finds `call` in its roster.
+ * False: too many questions are under way. */
 bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
                        void (*done)(struct roster *r), void *call);
+/* Asks only other domains, for the guests of one environment whose home is here. */
+bool remote_ask_abroad(struct daemon *d, const struct env *e, void (*done)(struct roster *r),
+                       void *call);
+/* A host or domain that may have guests beside the rows. NULL: all have answered. */
+const struct roster_host *roster_first_missing(const struct roster *r);
+/* HOST, HOST.DOMAIN or DOMAIN. Returns out. */
+const char *roster_host_name(const struct roster *r, const struct roster_host *h,
+                             char out[DAEMON_NAME]);
 /* Why a host's guests are missing, as in "host2 is absent". */
 const char *roster_reply_text(enum roster_reply reply);
 void remote_do_guests_all(struct daemon *d, struct rpc_call *call);
 void remote_do_locate(struct daemon *d, struct rpc_call *call);
+
+/* recall.c */
+void remote_do_env_move(struct daemon *d, struct rpc_call *call);
 
 /* console.c */
 void remote_do_console(struct daemon *d, struct rpc_call *call);

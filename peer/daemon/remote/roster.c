@@ -6,12 +6,14 @@
 
 #include "peer/base/err.h"
 
-#define AT_ONCE   32
-#define OPEN_MOST 8
+#define AT_ONCE      32
+#define OPEN_MOST    8
+#define FOREIGN_MOST 1024 /* rows of one host of another domain */
 
 static bool keep(struct roster *r, unsigned host, const struct roster_entry *e)
 {
-    if (r->n_rows == ROSTER_ENTRIES_MOST)
+    if (r->n_rows == ROSTER_ENTRIES_MOST ||
+        (r->host[host].domain[0] && r->host[host].n_rows++ == FOREIGN_MOST))
         return false;
     if (r->n_rows == r->room) {
         unsigned room = r->room ? 2 * r->room : ROSTER_PAGE;
@@ -31,11 +33,15 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
     struct roster *r = state;
     struct roster_host *h = &r->host[host];
     struct roster_page p;
-    if (err == VI_EUNSUPPORTED)
+    if (err == (h->domain[0] ? VI_EREFUSED : VI_EUNSUPPORTED))
         h->reply = ROSTER_OLDER;
     if (err || roster_page_decode(&p, &h->after, bytes, len))
         return false;
 
+    h->takes_part = p.takes_part;
+    h->hosting = p.hosting;
+    if (h->whole_domain)
+        p = (struct roster_page){0};
     for (unsigned i = 0; i < p.n; i++) {
         if (!keep(r, host, &p.entry[i]))
             return false;
@@ -48,8 +54,11 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
 
 static int page_question(struct roster *r, unsigned host, uint8_t out[CALL_BODY_MAX])
 {
-    r->question.after = r->host[host].after;
-    return encode_as(roster_question, &r->question, out, CALL_BODY_MAX);
+    struct roster_question q = r->question;
+    q.after = r->host[host].after;
+    if (!r->host[host].domain[0])
+        q.env = (struct vi_id){0};
+    return encode_as(roster_question, &q, out, CALL_BODY_MAX);
 }
 
 static void take_own_pages(struct roster *r, unsigned host)
@@ -82,6 +91,8 @@ static int by_name(const void *a, const void *b)
 static void finish(void *state)
 {
     struct roster *r = state;
+    if (r->judge)
+        r->judge(r);
     if (r->n_rows)
         qsort(r->row, r->n_rows, sizeof *r->row, by_name);
     r->done(r);

@@ -9,11 +9,22 @@
     30000 /* so that the result fits; a host with further ones is SILENT                           \
            */
 
-enum roster_reply { ROSTER_SILENT, ROSTER_ANSWERS, ROSTER_OLDER, ROSTER_UNKNOWN, ROSTER_ABSENT };
+enum roster_reply {
+    ROSTER_SILENT,
+    ROSTER_ANSWERS,
+    ROSTER_OLDER,
+    ROSTER_UNKNOWN,
+    ROSTER_ABSENT,
+    ROSTER_PARTLY
+};
 
 struct roster_host {
     struct vi_id id, after;
-    enum roster_reply reply; /* one that is ABSENT isn't asked */
+    enum roster_reply reply;        /* one that is ABSENT isn't asked */
+    char domain[CERT_NAME_MAX + 1]; /* "": this one */
+    bool whole_domain;              /* it stands for that domain, and has no rows */
+    bool takes_part;                /* this and the next are from its page */
+    unsigned hosting, n_rows;
 };
 
 struct roster_row {
@@ -29,6 +40,7 @@ struct roster {
     struct vi_id self;
     /* Answers for `self`, as for another host. */
     int (*own)(void *arg, const uint8_t *body, size_t len, uint8_t *out);
+    void (*judge)(struct roster *r); /* may change it before `done`; may be NULL */
     /* Rows are sorted by name then. */
     void (*done)(struct roster *r);
     void *arg, *call;

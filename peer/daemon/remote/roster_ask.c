@@ -34,6 +34,7 @@ static void write_row(struct vi_writer *w, const struct roster *r, const struct 
     put_text(w, "name", row->is.name);
     put_uuid(w, "uuid", &row->is.id);
     put_text(w, "host", net_member_name(r->arg, host));
+    put_text_if_any(w, "domain", r->host[row->host].domain);
     if (r->question.name[0]) {
         places_keep_guest_name(r->arg, &row->is.id, row->is.name); /* for the audit trail */
         put_id(w, "host_id", host);
@@ -58,21 +59,40 @@ const char *roster_reply_text(enum roster_reply reply)
     static const char *const why[] = {[ROSTER_SILENT] = "doesn't answer",
                                       [ROSTER_OLDER] = "runs an older release",
                                       [ROSTER_UNKNOWN] = "can't reach its hypervisor",
-                                      [ROSTER_ABSENT] = "is absent"};
+                                      [ROSTER_ABSENT] = "is absent",
+                                      [ROSTER_PARTLY] = "has hosts that can't be asked"};
     return why[reply];
+}
+
+const char *roster_host_name(const struct roster *r, const struct roster_host *h,
+                             char out[DAEMON_NAME])
+{
+    if (h->domain[0])
+        strcpy(out, h->whole_domain ? h->domain : net_member_name(r->arg, &h->id));
+    else
+        envs_absent_name(r->arg, &h->id, out);
+    return out;
+}
+
+const struct roster_host *roster_first_missing(const struct roster *r)
+{
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
+        if (h->reply != ROSTER_ANSWERS)
+            return h;
+    return NULL;
 }
 
 static void write_missing(struct vi_writer *w, const struct roster *r)
 {
-    char name[CERT_NAME_MAX + 1];
+    char name[DAEMON_NAME];
 
     put_array(w, "missing");
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
         if (h->reply == ROSTER_ANSWERS)
             continue;
-        envs_absent_name(r->arg, &h->id, name);
         vi_open_map(w);
-        put_text(w, "host", name);
+        put_text(w, "host", roster_host_name(r, h, name));
+        put_text_if_any(w, "domain", h->domain);
         put_text(w, "why", roster_reply_text(h->reply));
         vi_close(w);
     }
@@ -94,12 +114,15 @@ static void answer(struct roster *r)
 
 /* ---- whom to ask ---- */
 
-static void add_host(struct roster *r, const struct vi_id *id, enum roster_reply reply)
+struct roster_host *roster_add_host(struct roster *r, const struct vi_id *id,
+                                    enum roster_reply reply)
 {
-    if (r->n_hosts < HOSTS_MOST)
-        r->host[r->n_hosts++] = (struct roster_host){.id = *id, .reply = reply};
-    else
+    if (r->n_hosts == HOSTS_MOST) {
         r->unasked++;
+        return NULL;
+    }
+    r->host[r->n_hosts] = (struct roster_host){.id = *id, .reply = reply};
+    return &r->host[r->n_hosts++];
 }
 
 /* The gossip forgets a host that has been away for long. */
@@ -111,33 +134,53 @@ static void add_forgotten(void *arg, const struct absent_host *h, const struct e
         if (vi_id_equal(&r->host[i].id, &h->id))
             return;
     if (h->guests && !sleep_sleeps(r->arg, &h->id))
-        add_host(r, &h->id, ROSTER_ABSENT);
+        roster_add_host(r, &h->id, ROSTER_ABSENT);
 }
 
 static int own_page(void *arg, const uint8_t *body, size_t len, uint8_t *out)
 {
-    return remote_roster_answer(arg, body, len, out);
+    struct daemon *d = arg;
+    return remote_roster_answer(d, &d->me.id, body, len, out);
+}
+
+static struct roster plan(struct daemon *d, const struct roster_question *q,
+                          void (*done)(struct roster *r), void *call)
+{
+    return (struct roster){.question = *q,
+                           .host = calloc(HOSTS_MOST, sizeof(struct roster_host)),
+                           .self = d->me.id,
+                           .own = own_page,
+                           .judge = roster_judge_abroad,
+                           .done = done,
+                           .arg = d,
+                           .call = call};
+}
+
+bool remote_ask_abroad(struct daemon *d, const struct env *e, void (*done)(struct roster *r),
+                       void *call)
+{
+    struct roster r = plan(d, &(struct roster_question){.env = e->def.id}, done, call);
+    if (!r.host)
+        return false;
+
+    roster_add_abroad(&r);
+    return roster_begin(d->gathers, &r);
 }
 
 bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
                        void (*done)(struct roster *r), void *call)
 {
-    struct roster r = {.question = *q,
-                       .host = calloc(HOSTS_MOST, sizeof *r.host),
-                       .self = d->me.id,
-                       .own = own_page,
-                       .done = done,
-                       .arg = d,
-                       .call = call};
+    struct roster r = plan(d, q, done, call);
     struct gossip_member m;
     if (!r.host)
         return false;
 
-    add_host(&r, &d->me.id, ROSTER_SILENT);
+    roster_add_host(&r, &d->me.id, ROSTER_SILENT);
     for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
         if (!m.self && !sleep_sleeps(d, &m.id) && !keyring_revoked(d->keyring, &m.id))
-            add_host(&r, &m.id, member_may_live(&m) ? ROSTER_SILENT : ROSTER_ABSENT);
+            roster_add_host(&r, &m.id, member_may_live(&m) ? ROSTER_SILENT : ROSTER_ABSENT);
     (void)envs_absent(d, add_forgotten, &r);
+    roster_add_abroad(&r);
     return roster_begin(d->gathers, &r);
 }
 

@@ -1,4 +1,5 @@
-/* Tells a member this host's guests or disks: see roster_wire.h. */
+/* Tells a member this host's guests or disks, and another domain its own guests: see roster_wire.h.
+ */
 #include "peer/daemon/remote/internal.h"
 
 #include <stdio.h>
@@ -7,6 +8,7 @@
 #include "peer/base/err.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/remote/roster_wire.h"
+#include "peer/daemon/federation/visitors.h"
 
 _Static_assert(ROSTER_IP_BYTES == IP_BYTES, "addresses are as the switch has them");
 
@@ -17,13 +19,27 @@ static bool is_meant(const struct roster_question *q, const char *name, const st
            (!vi_id_parse(&wanted, q->name) && vi_id_equal(&wanted, id));
 }
 
-static void add_listed(struct daemon *d, const struct roster_question *q, struct roster_page *p)
+static bool is_asked_for(struct daemon *d, const struct vi_id *home,
+                         const struct roster_question *q, const struct env *e)
+{
+    return visit_from_home(d, home, e) &&
+           (vi_id_is_zero(&q->env) || vi_id_equal(&q->env, &e->def.id));
+}
+
+/* home: the host of another domain that asks, or NULL. A guest that migrates may have no record. */
+static void add_listed(struct daemon *d, const struct vi_id *home, const struct roster_question *q,
+                       struct roster_page *p)
 {
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         const struct env *env = envs_of_guest(d, g);
         struct roster_entry e = {
             .id = g->uuid, .vcpus = g->vcpus, .memory_mib = (uint32_t)(g->current_kb >> 10)};
         if (!is_meant(q, g->name, &g->uuid))
+            continue;
+        if (home &&
+            !is_asked_for(d, home, q,
+                          handover_has_guest(d->handovers, &g->uuid) ? env
+                                                                     : visitor_env(d, &g->uuid)))
             continue;
 
         if (env)
@@ -33,12 +49,15 @@ static void add_listed(struct daemon *d, const struct roster_question *q, struct
     }
 }
 
-static void add_kept(struct daemon *d, const struct roster_question *q, struct roster_page *p)
+static void add_kept(struct daemon *d, const struct vi_id *home, const struct roster_question *q,
+                     struct roster_page *p)
 {
     const struct kept_guest *g;
     for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
         struct roster_entry e = {.id = g->is.uuid, .env = g->is.env};
         if (g->is.want == WANT_NOTHING || !is_meant(q, g->is.name, &g->is.uuid))
+            continue;
+        if (home && !is_asked_for(d, home, q, visitor_env(d, &g->is.uuid)))
             continue;
 
         snprintf(e.name, sizeof e.name, "%s", g->is.name);
@@ -91,18 +110,62 @@ static void add_disks(struct daemon *d, const struct roster_question *q, struct 
     }
 }
 
-int remote_roster_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
+/* The other members that take part in what another domain asks for. */
+struct hosting {
+    struct daemon *d;
+    const struct vi_id *home;
+    const struct roster_question *q;
+    unsigned n;
+    struct vi_id host[ENV_PARTICIPANTS];
+};
+
+static void add_hosting(struct hosting *h, const struct vi_id *host)
+{
+    for (unsigned i = 0; i < h->n; i++)
+        if (vi_id_equal(&h->host[i], host))
+            return;
+    if (h->n < ENV_PARTICIPANTS)
+        h->host[h->n++] = *host;
+}
+
+static void add_absent(void *arg, const struct absent_host *absent, const struct env *e)
+{
+    struct hosting *h = arg;
+    if (absent->made && is_asked_for(h->d, h->home, h->q, e))
+        add_hosting(h, &absent->id);
+}
+
+static void count_hosting(struct hosting *h, struct roster_page *p)
+{
+    for (const struct env *e = envs_first(h->d); e; e = envs_next(h->d, e)) {
+        if (!is_asked_for(h->d, h->home, h->q, e))
+            continue;
+        p->takes_part |= envs_takes_part(e);
+        for (unsigned i = 0; i < e->n_participants; i++)
+            if (net_is_listed(h->d, &e->participants[i]))
+                add_hosting(h, &e->participants[i]);
+    }
+    (void)envs_absent(h->d, add_absent, h);
+    p->hosting = h->n + p->takes_part;
+}
+
+int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
+                         size_t len, uint8_t *out)
 {
     struct roster_question q;
     struct roster_page p = {.unknown = !host_witness_only(d) && host_guests_unknown(d)};
     if (decode_as(roster_question, &q, body, len))
         return VI_EPROTO;
 
-    if (q.disks) {
+    if (!vi_id_equal(from, &d->me.id) && !net_is_member(d, from)) {
+        add_listed(d, from, &q, &p);
+        add_kept(d, from, &q, &p);
+        count_hosting(&(struct hosting){.d = d, .home = from, .q = &q}, &p);
+    } else if (q.disks) {
         add_disks(d, &q, &p);
     } else if (!p.unknown) {
-        add_listed(d, &q, &p);
-        add_kept(d, &q, &p);
+        add_listed(d, NULL, &q, &p);
+        add_kept(d, NULL, &q, &p);
         add_restored(d, &q, &p);
     }
     for (unsigned i = 0; i < p.n && !q.disks; i++) {

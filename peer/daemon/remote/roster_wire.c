@@ -12,7 +12,8 @@ const struct codec roster_question_codec = CODEC(roster_question, CODEC_UNBOUNDE
     F_VERSION(VERSION),
     F_BOOL(roster_question, disks),
     F_TEXT(roster_question, name),
-    F_BYTES(roster_question, after)));
+    F_BYTES(roster_question, after),
+    F_OPTIONAL(F_BYTES(roster_question, env))));
 
 static const struct codec entry_codec = CODEC(roster_entry, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(roster_entry, id),
@@ -31,6 +32,7 @@ static const struct codec page_codec = CODEC(roster_page, CODEC_UNBOUNDED, F_TUP
     F_BOOL(roster_page, unknown),
     F_BOOL(roster_page, more),
     F_LIST(roster_page, entry, n, F_STRUCT(roster_page, entry[0], entry_codec)),
+    F_OPTIONAL(F_BOOL(roster_page, takes_part), F_ANY(roster_page, hosting)),
     F_LATER));
 /* clang-format on */
 

@@ -16,6 +16,7 @@ struct roster_question {
     bool disks;
     char name[2 * ROSTER_NAME]; /* only those with this name or id; "": all */
     struct vi_id after;
+    struct vi_id env; /* other domains are asked only for this one; zero: for all of ours */
 };
 
 struct roster_entry {
@@ -34,6 +35,10 @@ struct roster_page {
     bool more;
     unsigned n;
     struct roster_entry entry[ROSTER_PAGE];
+    /* For another domain: whether this host takes part in its environments, and how many hosts of
+     * this domain do. */
+    bool takes_part;
+    uint32_t hosting;
 };
 
 /* Keeps the first entries behind `after`, in their order. What is added first about an id stays. */

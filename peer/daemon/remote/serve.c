@@ -1,4 +1,5 @@
-/* Carries out a call of the control socket for another member: see wire.h. */
+/* Carries out a call of the control socket for another member, or for a guest's home: see wire.h.
+ */
 #include "peer/daemon/remote/internal.h"
 
 #include <stdio.h>
@@ -35,6 +36,8 @@ static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_en
     if (!e)
         return vi_fail(VI_EUNSUPPORTED, why, cap, "%s runs a version of Violin that can't do this",
                        d->me.name);
+    if (!net_is_member(d, from))
+        return 0; /* remote_narrow() has judged it */
     if (e->access & RPC_LOCAL)
         return vi_fail(VI_EREFUSED, why, cap, "%s does this only for a command that is used on it",
                        d->me.name);
@@ -56,15 +59,16 @@ static struct rpc_caller caller_of(struct daemon *d, const struct vi_id *from,
     return by;
 }
 
-/* NULL: *a has the refusal. */
+/* err: of an earlier judgement, whose sentence is in *a. NULL: *a has the refusal. */
 static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, const struct vi_id *from,
-                             const struct remote_question *q, struct remote_answer *a)
+                             const struct remote_question *q, int err, struct remote_answer *a)
 {
     char *why = (char *)a->piece;
     struct outcome *o = NULL;
     const struct rpc_caller by = caller_of(d, from, q);
     const struct vi_reader params = {q->params, q->params + q->n_params, 0};
-    int err = judge(d, from, e, why, sizeof a->piece);
+    if (!err)
+        err = judge(d, from, e, why, sizeof a->piece);
     if (!err && !(o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id,
                                     e->access & RPC_CHANGES)))
         err = vi_fail(VI_EFULL, why, sizeof a->piece,
@@ -107,7 +111,14 @@ int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const st
     o = outcome_find(&d->remote->outcomes, daemon_now(), from, &q.id);
     if (!o && q.method[0]) {
         const struct rpc_entry *e = rpc_find(table, q.method, strlen(q.method));
-        o = begin(d, e, from, &q, &a);
+        bool foreign = !net_is_member(d, from);
+        int err = foreign ? remote_narrow(d, from, &q, (char *)a.piece, sizeof a.piece) : 0;
+        if (err == CALL_LATER)
+            return err;
+
+        if (foreign && !e)
+            e = rpc_find(remote_recall_methods, q.method, strlen(q.method));
+        o = begin(d, e, from, &q, err, &a);
     }
     if (o)
         tell(o, q.offset, &a);

@@ -19,6 +19,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/remote/relay.h"
+#include "peer/daemon/federation/visitors.h"
 
 #define TUNNELS_MOST 32            /* of each role */
 #define TICKET_LASTS (30 * VI_SEC) /* also the wait for the stream back */
@@ -168,6 +169,12 @@ static void dial(struct tunnel *t)
         end(t, why);
 }
 
+/* A host of another domain has got its ticket only for a guest of that domain. */
+static bool may_view(struct daemon *d, const struct vi_id *host)
+{
+    return remote_member_operates(d, host) || visit_may(d, host, RPC_OPERATE) != VI_EAUTH;
+}
+
 static struct tunnel *meant_by(struct daemon *d, const struct vi_id *from, const uint8_t *purpose,
                                size_t len)
 {
@@ -177,7 +184,7 @@ static struct tunnel *meant_by(struct daemon *d, const struct vi_id *from, const
 
     memcpy(&p, purpose, sizeof p);
     struct tunnel *t = find(d, &p.ticket);
-    if (t && (t->role == AT_GUEST ? remote_member_operates(d, from) : vi_id_equal(from, &t->peer)))
+    if (t && (t->role == AT_GUEST ? may_view(d, from) : vi_id_equal(from, &t->peer)))
         return t;
     return NULL;
 }
@@ -259,11 +266,14 @@ void remote_tunnel_join(struct daemon *d, struct rpc_call *call, const struct vi
 static bool has_lost_its_peer(const struct tunnel *t)
 {
     struct gossip_member m;
+    struct cert c;
     if (vi_id_is_zero(&t->peer))
         return false;
 
-    return !gossip_member_find(t->d->gossip, &t->peer, &m) || !member_may_live(&m) ||
-           (t->role == AT_GUEST && !remote_may_operate(t->d, m.key));
+    if (t->role == AT_GUEST && !may_view(t->d, &t->peer))
+        return true;
+    return gossip_member_find(t->d->gossip, &t->peer, &m) ? !member_may_live(&m)
+                                                          : !net_foreign(t->d, &t->peer, &c);
 }
 
 void remote_tunnels_turn(struct daemon *d, vi_time now)

@@ -13,12 +13,12 @@ static const struct cli_field guest_fields[] = {{"name", "GUEST", CLI_TEXT},
                                                 {"why", "WHY", CLI_TEXT},
                                                 {NULL, NULL, CLI_TEXT}};
 
-/* Only the other domain starts and stops the guests that run there. */
+/* Violin hasn't made them, or their host is silent or runs an older release. */
 static int left_elsewhere(const msgpack_object *job)
 {
     const char *name = cli_text(job, "environment");
     return cli_fail("%.0f guest(s) of %s are in another domain (%s) and stay as they are: to bring "
-                    "them back, use `violin env move %s DOMAIN` on a host there",
+                    "them back, use `violin env move %s DOMAIN`",
                     cli_get_number(job, "elsewhere", 0), name, cli_text(job, "where"), name);
 }
 
@@ -360,7 +360,7 @@ const struct cli_command cli_env_create_commands[] = {
          "`violin status` warns of it. A guest that powered itself off stays off until `env "
          "start` or a reboot of the host.\n"
          "A protected guest that is off on an absent host is started on its standby.",
-     .fails = "guests are in another domain, or could not be started",
+     .fails = "guests are out of reach, or could not be started",
      .ask = do_start},
     {.name = "env stop",
      .args = "ENV",
@@ -369,15 +369,13 @@ const struct cli_command cli_env_create_commands[] = {
          "Asks them to power off, the head last. A guest that has not done so after 60 s stays, "
          "unless `--force` is given.",
      .options = stop_options,
-     .fails = "guests are in another domain, or still run",
+     .fails = "guests are out of reach, or still run",
      .ask = do_stop},
     {.name = "env remove",
      .args = "ENV",
      .what = "Remove an environment and the guests that violin made for it.",
      .text = "Guests that `xl create` made, or that were restored under a new name, are left "
-             "alone: stop those first. An environment that has "
-             "guests in another domain can't be removed: bring them back first with `violin env "
-             "move`.",
+             "alone: stop those first. Guests in another domain are removed there.",
      .options = remove_options,
      .ask = do_remove},
     {.name = "env jobs",

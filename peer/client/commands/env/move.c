@@ -44,6 +44,25 @@ static void print_progress(void *last, const msgpack_object *r, const msgpack_ob
     }
 }
 
+static void print_recall(void *last, const msgpack_object *r, const msgpack_object *operation)
+{
+    print_progress(last, r, operation);
+    if (!cli_text_is(operation, "step", "handover.show") || cli_text_is(r, "guest", last))
+        return;
+    if (cli_get_text(r, "guest", last, LINE))
+        fprintf(stderr, "%s is off, and migrates to this host\n", (const char *)last);
+}
+
+static int await_recall(struct cli_client *c, struct args *a)
+{
+    char last[LINE] = "";
+    msgpack_object r;
+    int err = cli_await(c, a->json ? NULL : print_recall, last, &r);
+    if (!err && !a->json)
+        printf("all guests of %s are in %s\n", a->arg[0], a->arg[1]);
+    return cli_conclude(c, a, err, &r);
+}
+
 static int do_move(struct cli_client *c, struct args *a)
 {
     char last[LINE] = "";
@@ -52,6 +71,8 @@ static int do_move(struct cli_client *c, struct args *a)
                         CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("domain", a->arg[1])), &r);
     if (err)
         return err;
+    if (cli_get(&r, "abroad"))
+        return await_recall(c, a);
 
     err = cli_await(c, a->json ? NULL : print_progress, last, &r);
     if (!cli_is_true(&r, "over"))
@@ -138,10 +159,12 @@ const struct cli_command cli_env_move_commands[] = {
      .ask = do_deny},
     {.name = "env move",
      .args = "ENV DOMAIN",
-     .what = "Move all guests of an environment to another domain.",
+     .what = "Move all guests of an environment to another domain, or recall them.",
      .text = "The environment must be allowed there. All of its guests in this domain migrate, "
              "except those that are `pinned` in the configuration of their host. The other domain "
              "reserves room for all of them before the first one leaves.\n"
+             "In the environment's home, the name of that domain recalls its guests from all "
+             "others. Those that are off come to this host.\n"
              "The command shows progress until the move is over. Guests that can't migrate stay "
              "where they are; the same command tries again.",
      .fails = "the other domain refused, or not all guests are there",

@@ -1,0 +1,101 @@
+/* See abroad.h. */
+#include "peer/daemon/federation/abroad.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/daemon/federation/internal.h"
+
+bool abroad_is_ours(const struct daemon *d, const struct env *e)
+{
+    return e && !e->removed && !strcmp(e->def.home, d->me.cert.domain);
+}
+
+static bool may_have(struct daemon *d, const struct federation_host *h, const struct env *e)
+{
+    for (unsigned i = 0; i < h->said.n; i++)
+        if (!memcmp(e->def.id.b, h->said.envs[i], ENV_TAG_SIZE))
+            return abroad_is_ours(d, e) &&
+                   (env_allows(&e->def, h->cert.domain) || federation_find(d, h->cert.domain));
+    return false;
+}
+
+/* The first environment of which it may have guests, or NULL. */
+static const struct env *hosted(struct daemon *d, const struct federation_host *h,
+                                const struct env *only)
+{
+    if (only)
+        return may_have(d, h, only) ? only : NULL;
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        if (may_have(d, h, e))
+            return e;
+    return NULL;
+}
+
+bool abroad_next(struct daemon *d, const struct env *e, unsigned *pos, struct abroad_host *out)
+{
+    while (*pos < d->federation->n_hosts) {
+        const struct federation_host *h = &d->federation->hosts[(*pos)++];
+        const struct env *of = hosted(d, h, e);
+        if (!of)
+            continue;
+
+        *out = (struct abroad_host){.id = h->id, .absent = h->absent};
+        memcpy(out->domain, h->cert.domain, sizeof out->domain);
+        out->given_up = !env_allows(&of->def, out->domain) || !federation_find(d, out->domain);
+        return true;
+    }
+    return false;
+}
+
+bool abroad_has_host(struct daemon *d, const struct env *e, const struct vi_id *host)
+{
+    const struct federation_host *h = federation_host_of(d, host);
+    return h && hosted(d, h, e);
+}
+
+bool abroad_by_name(struct daemon *d, const char *name, struct vi_id *id)
+{
+    unsigned found = 0;
+    if (!vi_id_parse(id, name))
+        return federation_host_of(d, id) != NULL;
+
+    for (unsigned i = 0; i < d->federation->n_hosts; i++)
+        if (!strcmp(federation_name(d, &d->federation->hosts[i].id), name) && !found++)
+            *id = d->federation->hosts[i].id;
+    return found == 1;
+}
+
+void abroad_forget(struct daemon *d, const struct vi_id *host)
+{
+    struct federation_host *h = federation_host_of(d, host);
+    if (h && h->absent)
+        h->said.n = 0; /* federation_turn() drops it */
+}
+
+bool abroad_may_be_in(struct daemon *d, const struct env *e, const struct federation_domain *f)
+{
+    if (!f->used || f->trust.withdrawn)
+        return false;
+    for (const struct env *o = envs_first(d); o; o = envs_next(d, o))
+        if ((!e || o == e) && abroad_is_ours(d, o) && env_allows(&o->def, f->trust.with.domain))
+            return true;
+    return false;
+}
+
+bool abroad_say_silent(struct daemon *d, const struct env *e, char *why, size_t cap)
+{
+    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++) {
+        const struct federation_domain *f = &d->federation->domain[i];
+        if (!abroad_may_be_in(d, e, f) || !f->view.version ||
+            (f->heard && daemon_now() - f->heard <= FEDERATION_STALE))
+            continue;
+
+        snprintf(why, cap,
+                 "the domain %.40s is silent and may have guests of it: wait for it, or give them "
+                 "up with `violin env deny`",
+                 f->trust.with.domain);
+        return true;
+    }
+    return false;
+}

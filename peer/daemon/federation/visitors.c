@@ -1,0 +1,87 @@
+/* See visitors.h. */
+#include "peer/daemon/federation/visitors.h"
+
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/base/fail.h"
+#include "peer/common/keeper/settings.h"
+
+/* All that an environment's home may call here. What has no row is refused. */
+static const struct visit_rule rules[] = {
+    {"guest.show", VISIT_GUEST, RPC_READ, "guest", "guest"},
+    {"guest.start", VISIT_GUEST, RPC_OPERATE, "guest", "guest yes anywhere"},
+    {"guest.stop", VISIT_GUEST, RPC_OPERATE, "guest", "guest force"},
+    {"guest.reboot", VISIT_GUEST, RPC_OPERATE, "guest", "guest"},
+    {"guest.remove", VISIT_GUEST, RPC_OPERATE, "guest", "guest check"},
+    {"guest.console", VISIT_GUEST, RPC_OPERATE, "guest", "guest position"},
+    {"guest.screen", VISIT_GUEST, RPC_OPERATE, "guest", "guest"},
+    {"guest.file", VISIT_GUEST, RPC_OPERATE, "guest", "guest here"},
+    {"guest.backup", VISIT_GUEST, RPC_OPERATE, "guest", "guest stream to room without"},
+    {"guest.recall", VISIT_GUEST, RPC_OPERATE | RPC_ENVS, "guest", "guest to"},
+    {"handover.show", VISIT_HANDOVER, RPC_READ, "id", "id"},
+    {"handover.cancel", VISIT_HANDOVER, RPC_OPERATE, "guest", "guest"},
+    {"disk.remove", VISIT_DISK, RPC_OPERATE, "disk", "disk force unused"},
+    {"env.recall", VISIT_ENV, RPC_OPERATE | RPC_ENVS, "env", "env"},
+    {"env.move.show", VISIT_RECALL, RPC_READ, "id", "id"},
+    {"env.move.cancel", VISIT_RECALL, RPC_OPERATE | RPC_ENVS, "id", "id"},
+    {"env.look", VISIT_JOB, RPC_READ, "", ""},
+    {"env.start", VISIT_JOB, RPC_OPERATE | RPC_ENVS, "", ""},
+    {"env.stop", VISIT_JOB, RPC_OPERATE | RPC_ENVS, "", ""},
+    {"env.remove", VISIT_JOB, RPC_OPERATE | RPC_ENVS, "", ""}};
+
+const struct visit_rule *visit_rule_of(const char *method)
+{
+    for (unsigned i = 0; i < ARRAY_SIZE(rules); i++)
+        if (!strcmp(rules[i].method, method))
+            return &rules[i];
+    return NULL;
+}
+
+int visit_judge(struct daemon *d, const struct vi_id *from, const struct visit_rule *r, char *why,
+                size_t cap)
+{
+    struct cert c;
+    if (!r || !net_foreign(d, from, &c))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "%s doesn't allow another domain this command: `violin env move` recalls "
+                       "its guests",
+                       d->me.cert.domain);
+
+    int err = r->access ? visit_may(d, from, r->access) : 0;
+    if (err != VI_EAUTH)
+        return err;
+    return vi_fail(err, why, cap, "%s needs the %s to change guests in %s: see `violin delegate`",
+                   c.host, r->access & RPC_ENVS ? "rights `operate` and `env`" : "right `operate`",
+                   d->me.cert.domain);
+}
+
+bool visit_from_home(struct daemon *d, const struct vi_id *from, const struct env *e)
+{
+    struct cert c;
+    return e && net_foreign(d, from, &c) && !strcmp(c.domain, e->def.home);
+}
+
+const struct env *visitor_env(struct daemon *d, const struct vi_id *guest)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
+    const struct hv_guest *listed = host_guest(d, guest);
+    const struct env *e = g && g->is.want != WANT_NOTHING ? envs_by_id(d, &g->is.env) : NULL;
+    struct hv_description desc;
+    if (!e || !strcmp(e->def.home, d->me.cert.domain) || !guest_described(&g->is, &desc) ||
+        guest_is_hosts_own(desc.options))
+        return NULL;
+
+    /* Another domain chooses its guests' UUIDs, so a domain with that UUID may be somebody else's.
+     * One that is being built or destroyed has no interfaces. */
+    return listed && listed->n_vifs && envs_of_guest(d, listed) != e ? NULL : e;
+}
+
+void visitor_describe(struct daemon *d, const struct vi_id *guest, struct hv_description *out)
+{
+    const struct hv_guest *listed = host_guest(d, guest);
+    const struct env *e = listed ? envs_of_guest(d, listed) : NULL;
+
+    guest_set_hosts_own(out->options,
+                        e && strcmp(e->def.home, d->me.cert.domain) && !visitor_env(d, guest));
+}

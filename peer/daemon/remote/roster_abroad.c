@@ -1,0 +1,89 @@
+/* The part of a roster that other domains answer: whom to ask, and what to believe.
+ *
+ * Each domain in which guests may be has an entry of its own, for which its representative is
+ * asked. Every answer says how many hosts of that domain take part. So a domain counts as missing
+ * if none of its hosts answers, or if it has more than are known here. */
+#include "peer/daemon/remote/internal.h"
+
+#include <string.h>
+
+#include "peer/daemon/federation/abroad.h"
+
+static struct roster_host *add(struct roster *r, const struct vi_id *id, const char *domain,
+                               enum roster_reply reply)
+{
+    struct roster_host *h = roster_add_host(r, id, reply);
+    if (h)
+        strcpy(h->domain, domain);
+    return h;
+}
+
+static void add_domain(struct roster *r, const struct federation_domain *f)
+{
+    bool silent = !f->view.version || (f->heard && daemon_now() - f->heard > FEDERATION_STALE);
+    struct vi_id representative;
+
+    cert_peer_id(&representative, f->view.rep.ed);
+    struct roster_host *h =
+        add(r, &representative, f->trust.with.domain, silent ? ROSTER_ABSENT : ROSTER_SILENT);
+    if (h)
+        h->whole_domain = true;
+}
+
+void roster_add_abroad(struct roster *r)
+{
+    struct daemon *d = r->arg;
+    const struct env *e = envs_by_id(d, &r->question.env);
+    struct abroad_host h;
+    if (r->question.disks || (!e && !vi_id_is_zero(&r->question.env)))
+        return;
+
+    for (unsigned pos = 0; abroad_next(d, e, &pos, &h);)
+        (void)add(r, &h.id, h.domain, federation_find(d, h.domain) ? ROSTER_SILENT : ROSTER_ABSENT);
+    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++)
+        if (abroad_may_be_in(d, e, federation_domain_at(d, i)))
+            add_domain(r, federation_domain_at(d, i));
+}
+
+/* Hosts of an older release tell by their presence that they take part, and are missing each. */
+static enum roster_reply reply_of_domain(const struct roster *r, const struct roster_host *whole)
+{
+    unsigned known = 0, told = 0;
+    bool heard = false;
+
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
+        if (strcmp(h->domain, whole->domain))
+            continue;
+        known += h != whole;
+        heard |= h->reply != ROSTER_SILENT && h->reply != ROSTER_ABSENT;
+        told = h->hosting > told ? h->hosting : told;
+    }
+    return !heard ? ROSTER_SILENT : told > known ? ROSTER_PARTLY : ROSTER_ANSWERS;
+}
+
+static bool is_believed(const struct roster *r, const struct roster_row *row)
+{
+    const struct roster_host *h = &r->host[row->host];
+    if (!h->domain[0])
+        return true;
+
+    const struct env *e = envs_by_id(r->arg, &row->is.env);
+    return abroad_is_ours(r->arg, e) &&
+           (env_allows(&e->def, h->domain) || abroad_has_host(r->arg, e, &h->id));
+}
+
+void roster_judge_abroad(struct roster *r)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < r->n_rows; i++)
+        if (is_believed(r, &r->row[i]))
+            r->row[n++] = r->row[i];
+    r->n_rows = n;
+
+    for (struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
+        if (h->whole_domain)
+            h->reply = reply_of_domain(r, h);
+        else if (h->domain[0] && h->reply == ROSTER_ANSWERS && !h->takes_part &&
+                 vi_id_is_zero(&r->question.env))
+            abroad_forget(r->arg, &h->id);
+}
