@@ -308,6 +308,8 @@ void envmove_lease_tick(struct envmoves *s, vi_time now)
         struct envmove_lease *e = &s->lease[i];
         if (!e->used || s->cfg.hooks.arriving(s->cfg.hooks.arg, &e->guest))
             continue;
+        if (here(s, &e->guest) && !e->came) /* it runs before its handover is over */
+            envmove_lease_came(s, now, &e->guest);
         if (here(s, &e->guest) || now >= e->until)
             let_go(s, e);
     }
