@@ -25,6 +25,8 @@
     X(SLEEP, "sleep", "a host", \
       "The word `change` is `asleep`, `waking`, `awake`, `failed` (to wake or to sleep) or " \
       "`unsignalled` (one attempt to wake it failed).") \
+    X(GRANT, "grant", "an environment", \
+      "Its grant ends soon, or has ended. Words: `environment`, `owner`.") \
     X(MODE, "mode", "this host", "Its mode has changed.") \
     X(DISK, "disk", "a disk", \
       "It was made or removed. Of a salvage, the subject is the guest and the word `disk` " \

@@ -54,6 +54,11 @@ bool vi_field_flag(struct vi_reader map, const char *key)
     return vi_read_bool(&r);
 }
 
+struct vi_reader vi_field_map(struct vi_reader map, const char *key)
+{
+    return find(map, key);
+}
+
 struct vi_items vi_field_items(struct vi_reader map, const char *key)
 {
     struct vi_items items = {.rest = find(map, key)};

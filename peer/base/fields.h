@@ -11,6 +11,7 @@ char *vi_field_text(struct vi_reader map, const char *key, char *out, size_t cap
 bool vi_field_is(struct vi_reader map, const char *key, const char *text);
 double vi_field_number(struct vi_reader map, const char *key);
 bool vi_field_flag(struct vi_reader map, const char *key);
+struct vi_reader vi_field_map(struct vi_reader map, const char *key);
 
 struct vi_items {
     struct vi_reader item, rest;

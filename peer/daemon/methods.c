@@ -6,6 +6,7 @@
 #include "peer/daemon/backup/backup.h"
 #include "peer/base/array.h"
 #include "peer/daemon/operations/operations.h"
+#include "peer/daemon/owners/owners.h"
 #include "peer/daemon/power/power.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/remote/remote.h"
@@ -76,6 +77,10 @@ const struct rpc_entry methods[] = {
     {"env.moves", envmove_do_env_moves, RPC_READ, ""},
     {"env.move.show", envmove_do_env_move_show, RPC_READ, "id"},
     {"env.move.cancel", envmove_do_env_move_cancel, RPC_ROOT | RPC_ENVS, "id"},
+    {"env.grant", owners_do_env_grant, RPC_ROOT,
+     "name owner ssh_keys max_guests max_mib max_vcpus max_disk_mib until"},
+    {"env.ungrant", owners_do_env_ungrant, RPC_ROOT, "name"},
+    {"env.grants", owners_do_env_grants, RPC_READ, ""},
     {"env.limit", answers_do_env_limit, RPC_ROOT, "name bandwidth_mib_s"},
     {"env.migration", answers_do_env_migration, RPC_ROOT, "name max_pause_ms packing sharing"},
     {"env.memory", answers_do_env_memory, RPC_ROOT, "name min_mib"},

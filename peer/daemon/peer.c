@@ -18,6 +18,7 @@
 #include "peer/base/log.h"
 #include "peer/daemon/methods.h"
 #include "peer/daemon/operations/operations.h"
+#include "peer/daemon/owners/owners.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/remote/remote.h"
 #include "peer/daemon/service/service.h"
@@ -86,6 +87,7 @@ static void turn(struct daemon *d)
         power_turn(d, now);
         envmove_turn(d, now);
         provision_turn(d, now);
+        owners_turn(d, now);
         guests_turn(d, now);
         images_turn(d, now);
         protect_turn(d, now); /* it may let a handover go on */
@@ -219,6 +221,8 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
         err = operations_open(d, methods);
     if (!err)
         err = daemon_rpc_open(d, methods, why, cap);
+    if (!err)
+        err = owners_open(d, methods);
     return err;
 }
 
@@ -252,6 +256,7 @@ static void close_all(struct peer *p)
     uv_timer_stop(&p->wake);
     service_close(d);
     daemon_rpc_close(d);
+    owners_close(d);
     remote_tunnels_close(d);
     images_close(d);
     backups_close(d);
@@ -306,6 +311,7 @@ static void free_all(struct daemon *d)
     free(d->net);
     operations_free(d);
     remote_free(d);
+    free(d->owners);
     usage_close(d);
     daemon_close(d);
 }

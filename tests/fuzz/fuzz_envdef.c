@@ -15,6 +15,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct env_protection_record p;
     struct env_migration_record m;
     struct env_annex a;
+    struct env_grant_record g;
+    if (!decode_signed(env_grant_record, &g, data, size) &&
+        (g.is.n_keys > GRANT_KEYS || (g.is.owner[0] && !grant_owner_valid(g.is.owner))))
+        __builtin_trap();
     if (!decode_signed(env_migration_record, &m, data, size) &&
         (m.is.max_pause_ms > ENV_PAUSE_MS_MAX || decode_signed(env_annex, &a, data, size)))
         __builtin_trap();

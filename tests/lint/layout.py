@@ -3,7 +3,7 @@ import os
 
 # From the ground up: a folder may include those above it in its list, itself, and what USES names.
 DAEMON = ["peer/daemon/" + f for f in """core net authority host envs ethernet places images shared handover standby federation
-          envmove provision guests disks policy power protect sleep remote operations backup usage answers service""".split()]
+          envmove provision guests disks policy power protect sleep remote operations owners backup usage answers service""".split()]
 PEER = ["peer/base", "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
         "peer/common/operation", "peer/root/supervisor", "peer/root/agent",
         "peer/client/setup", "peer/client/cli", "peer/client/watch", "peer/web", "peer/client/commands", *DAEMON,
@@ -42,7 +42,7 @@ PUBLIC = {
     "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"keeper.h", "manifest.h", "may_run.h", "record.h", "settings.h"},
     "peer/daemon/guests": {"guests.h"},
     "peer/daemon/federation": {"federation.h", "abroad.h", "visitors.h"},
-    "peer/daemon/envmove": {"envmove.h", "quota.h", "recall.h"}, "peer/daemon/provision": {"provision.h"},
+    "peer/daemon/envmove": {"envmove.h", "quota.h", "recall.h"}, "peer/daemon/provision": {"provision.h", "input.h"},
     "peer/daemon/disks": {"disks.h"}, "peer/daemon/policy": {"policy.h"}, "peer/daemon/power": {"power.h"}, "peer/daemon/answers": {"answers.h"}, "peer/daemon/service": {"service.h"},
     "peer/daemon/protect": {"protect.h"}, "peer/daemon/sleep": {"sleep.h"}, "peer/daemon/remote": {"remote.h"}, "policy/sleep": set(),
     "peer/daemon/backup": {"backup.h"}, "peer/daemon/usage": {"usage.h"},

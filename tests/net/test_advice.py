@@ -19,6 +19,8 @@ ELSEWHERE = {
     "crashed": "net/test_protect_off.py def crashes",
     "devices": "net/test_meddling.py no warning after what it says is done",
     "drain": "net/test_drain.py no warning",
+    "grant": "net/test_owners.py the warning ends",
+    "qemu": "net/test_owners.py no QEMU of an owner",
     "guarantee": "net/test_guarantees.py the warning ends",
     "oom": "net/test_growth.py a kill is an event and a warning",
     "halted": "net/test_survive.py is paused, because this host doesn't reach",

@@ -12,7 +12,7 @@
 #include "peer/base/text.h"
 #include "peer/client/cli/command.h"
 
-#define OPTIONS_MAX 48  /* of all commands of a family together */
+#define OPTIONS_MAX 64  /* of all commands of a family together */
 #define LONG_OPTION 256 /* what getopt returns for the first long option; letters are below */
 
 static const struct cli_option json_option =

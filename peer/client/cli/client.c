@@ -256,6 +256,8 @@ int cli_call_plain(struct cli_client *c, const char *method, const struct cli_pa
         return cli_usage("the arguments are too long");
     if (c->fd < 0) {
         int err = open_connection(c);
+        if (!err && c->login)
+            err = cli_call_plain(c, "owner.login", c->login, result);
         if (err)
             return err;
     }

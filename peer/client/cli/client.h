@@ -47,6 +47,7 @@ struct cli_client {
     char operation[40];    /* the id of the latest one: see operation.h */
     bool with_disks;       /* for the next one, as `disks` of `operation.start` */
     struct cli_own *own;
+    const struct cli_param *login; /* for an owner: each connection begins with `owner.login` */
 };
 
 /* Connects with the first call, so that a wrong argument is found without a peer. */

@@ -148,6 +148,8 @@ bool cli_duration(const char *what, const char *text, unsigned days, uint64_t *s
  * the text has another. */
 bool cli_since(const char *what, const char *text, uint64_t *seconds);
 bool cli_until(const char *what, const char *text, unsigned days, uint64_t *seconds);
+/* As cli_until(), in seconds since 1970. A day without a time of day counts whole. */
+bool cli_end_date(const char *what, const char *text, unsigned days, uint64_t *at);
 
 /* Ends the question that was just printed with "[y/N]", and reads the answer. Returns CLI_OK for
  * yes; otherwise it says that nothing was done. */

@@ -202,3 +202,23 @@ bool cli_until(const char *what, const char *text, unsigned days, uint64_t *seco
               text, what, days);
     return false;
 }
+
+bool cli_end_date(const char *what, const char *text, unsigned days, uint64_t *at)
+{
+    time_t now = time(NULL);
+    char whole_day[80];
+    uint64_t left;
+    double point;
+
+    snprintf(whole_day, sizeof whole_day, "%.64s 23:59:59", text);
+    if (text[0] &&
+        (read_point(whole_day, false, now, &point) || read_point(text, false, now, &point)) &&
+        whole_seconds(point - (double)now, days, &left)) {
+        *at = (uint64_t)point;
+        return true;
+    }
+    if (!cli_until(what, text, days, &left))
+        return false;
+    *at = (uint64_t)now + left;
+    return true;
+}

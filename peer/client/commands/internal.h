@@ -21,6 +21,8 @@ extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_
 extern const struct cli_command cli_usage_commands[];
 /* console/commands.c */
 extern const struct cli_command cli_guest_console_commands[];
+/* owners/grant.c */
+extern const struct cli_command cli_env_grant_commands[], cli_owners_commands[];
 /* backup/ */
 extern const struct cli_command cli_backup_commands[], cli_restore_commands[];
 
@@ -87,6 +89,8 @@ void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add
 /* Reads the files that f names for a cloud image. A relative path begins in the folder of the file
  * `beside`, which may be NULL. Returns 0, or CLI_USAGE with the reason printed. */
 int cli_env_read_seed(struct envfile *f, const char *beside);
+/* The same for one file of keys, which are added to `all`. */
+int cli_read_keys(const char *name, const char *beside, char all[ENVFILE_KEYS + 1]);
 extern const struct cli_field cli_move_fields[]; /* env/move.c: a migration to another domain */
 
 /* env/protect.c: calls env.protect. witnesses: "3", "5" or NULL. */

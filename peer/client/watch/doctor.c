@@ -27,6 +27,8 @@ static void read_status(struct doctor_facts *f, const msgpack_object *s)
         x->critical = cli_is_true(o, "critical");
     }
     f->outdated = !found;
+    f->root_qemus = (unsigned)cli_get_number(s, "root_qemu.guests", 0);
+    f->owned_root_qemus = (unsigned)cli_get_number(s, "root_qemu.owned", 0);
     for (uint32_t i = 0; !found && i < cli_length(old) && f->n_warnings < DOCTOR_LINES; i++) {
         struct finding *x = &f->warning[f->n_warnings++];
         const struct advice *other = doctor_advice("other");
@@ -154,6 +156,11 @@ static void write_json(const struct findings *found)
     vi_write_array(&w, found->n_unchecked);
     for (unsigned i = 0; i < found->n_unchecked; i++)
         vi_write_str(&w, found->unchecked[i]);
+    if (found->note) {
+        vi_write_str(&w, "notes");
+        vi_write_array(&w, 1);
+        vi_write_str(&w, found->note);
+    }
     vi_close(&w);
 
     msgpack_unpacked_init(&u);
@@ -172,6 +179,8 @@ static void print(const struct findings *found)
     }
     for (unsigned i = 0; i < found->n_unchecked; i++)
         printf("not checked: %s\n", found->unchecked[i]);
+    if (found->note)
+        printf("note: %s\n", found->note);
     if (found->n)
         printf("%u thing(s) found\n", found->n);
     else

@@ -50,6 +50,8 @@ static const struct key keys[] = {
     K_TEXT("group", group, "violin",
            "Group of the peer. Its members may read through the control socket; only root may "
            "change anything."),
+    K_TEXT("owner-user", owner_user, "violin-user",
+           "Account as which owners of environments log in. `violin owners enable` creates it."),
     K_WORD("log-level", log_level, "info", "error|warn|info|debug",
            "How much is logged. `debug` logs most."),
     K_WHOLE("events-kept", events_kept, 1000, 10, 100000, NULL,

@@ -17,10 +17,12 @@
 #define CONFIG_DOUBTS   2048
 #define CONFIG_SETTINGS 128 /* more than there are */
 
+#define CONFIG_OWNERS_SOCKET ".owners" /* added to `socket` */
+
 struct config {
     /* where things are */
     char state_dir[CONFIG_TEXT], agent_dir[CONFIG_TEXT], run_dir[CONFIG_TEXT], socket[CONFIG_TEXT];
-    char user[CONFIG_TEXT], group[CONFIG_TEXT];
+    char user[CONFIG_TEXT], group[CONFIG_TEXT], owner_user[CONFIG_TEXT];
     /* network */
     char listen[CONFIG_TEXT], advertise[CONFIG_TEXT];
     long port;

@@ -33,6 +33,10 @@ static const struct advice all[] = {
      "and `violin handover resolve ID keep-here` runs the guest here: see `man "
      "violin-troubleshooting`.",
      NULL},
+    {"grant", false, "From the end date on, the environment's guests are kept off.",
+     "`violin env grant ENV --until DAY` extends the grant, and `violin env ungrant ENV` withdraws "
+     "it.",
+     NULL},
     {"mac", true, "The guest is paused.",
      "Destroy it if it is a copy; give a clone another `mac=`, and start it again.", NULL},
     {"copy", false, "The copy starts no guest, and is in no domain.",

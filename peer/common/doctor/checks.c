@@ -436,6 +436,17 @@ static void check_members(const struct doctor_facts *f, struct findings *out)
         unchecked(out, "what other members see of this host: %s", f->members_why);
 }
 
+static void check_qemu(const struct doctor_facts *f, struct findings *out)
+{
+    if (f->owned_root_qemus)
+        advise(add(out, "qemu", DOCTOR_QEMU ", and %u such guest(s) here have an owner",
+                   f->owned_root_qemus),
+               "Through a bug in QEMU, that owner could take over this host and its guests.",
+               DOCTOR_QEMU_REMEDY ".");
+    else if (f->root_qemus)
+        out->note = DOCTOR_QEMU ". " DOCTOR_QEMU_REMEDY;
+}
+
 void doctor_check(const struct doctor_facts *f, struct findings *out)
 {
     memset(out, 0, sizeof *out);
@@ -444,6 +455,7 @@ void doctor_check(const struct doctor_facts *f, struct findings *out)
     check_warnings(f, out);
     check_xen(f, out);
     check_xendomains(f, out);
+    check_qemu(f, out);
     check_keys(f, out);
     check_clock(f, out);
     check_clocks(f, out);

@@ -25,6 +25,7 @@ struct findings {
     unsigned n, n_unchecked;
     struct finding finding[FINDINGS_MAX];
     char unchecked[UNCHECKED_MAX][240]; /* what could not be looked at, and why */
+    const char *note;                   /* worth knowing, but no fault; may be NULL */
 };
 
 /* ---- what to say of each kind of warning ---- */
@@ -43,6 +44,11 @@ const struct advice *doctor_advice(const char *check);
 #define DOCTOR_DOM0 "dom0 has all memory of this host"
 #define DOCTOR_DOM0_REMEDY                                                                         \
     "add GRUB_CMDLINE_XEN=\"dom0_mem=4G,max:4G\" to /etc/default/grub, run update-grub and reboot"
+
+#define DOCTOR_QEMU                                                                                \
+    "QEMU runs as root for an HVM guest with an emulated disk, as for a default cloud guest"
+#define DOCTOR_QEMU_REMEDY                                                                         \
+    "Restricting it breaks migration, so give other people PVH guests (`--type pvh`)"
 
 /* ---- what was read ---- */
 
@@ -119,6 +125,7 @@ struct doctor_facts {
     bool xendomains_restore;   /* it restores them at boot */
     unsigned saved;            /* guests that are saved there */
     char saved_name[64];       /* one of them */
+    unsigned root_qemus, owned_root_qemus; /* guests; those of them that have an owner */
     unsigned n_folders;
     struct doctor_folder folder[4];
     unsigned n_names; /* names that aren't found */

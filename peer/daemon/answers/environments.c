@@ -7,6 +7,7 @@
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/owners/owners.h"
 
 /* The bridge that a new guest on this host belongs on. Returns out. */
 static const char *bridge_here(const struct env *e, char out[ENV_BRIDGE_MAX])
@@ -70,6 +71,7 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
     put_bool(w, "packing", !e->migration.packing_off);
     put_bool(w, "sharing", !e->migration.sharing_off);
     write_env_people(d, w, e);
+    owners_write_grant(w, e);
     places_rules_write(d, w, e);
     answers_switch_write_env(d, w, e);
     answers_datapath_write_env(d, w, e);

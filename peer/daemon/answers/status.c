@@ -5,6 +5,7 @@
 #include "peer/base/trace.h"
 #include "peer/base/version.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/owners/owners.h"
 #include "peer/common/doctor/doctor.h"
 #include "peer/daemon/host/witness.h"
 
@@ -88,6 +89,7 @@ void answers_do_status(struct daemon *d, struct rpc_call *call)
     put_uint(w, "suggestions", answers_todo_count(d));
     write_mesh(d, w);
     protection_write_status(d, w);
+    owners_write_status(d, w);
     put_array_of(w, "warnings", warnings);
     for (unsigned i = 0; i < WARNINGS; i++)
         if (daemon_warning(d, i)[0])

@@ -217,6 +217,7 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_GUEST] = "guest",
                                                [WARN_ASIDE] = "network",
                                                [WARN_FEDERATION] = "federation",
+                                               [WARN_GRANT] = "grant",
                                                [WARN_ENVMOVE] = "envmove",
                                                [WARN_ENVMAKE] = "start",
                                                [WARN_CONFLICT] = "conflict",

@@ -61,6 +61,7 @@ struct daemon {
     struct sleep_daemon *sleep;
     struct remote *remote;
     struct operations *operations;
+    struct owners *owners;
     struct backups *backups;            /* backup/ */
     struct whynot *whynot;              /* answers/ */
     struct news *news;                  /* answers/ */
@@ -130,6 +131,7 @@ enum warning {
     WARN_SHORTAGE,   /* guests lack CPU, memory or bandwidth, and no migration relieves them */
     WARN_ROOM,       /* a file system that Violin writes to is full */
     WARN_WATCHDOG,   /* this host has protected guests, and no watchdog */
+    WARN_GRANT,      /* an owner's grant ends soon, or has ended */
     WARN_CONFIG,     /* the configuration may mean something else than it was read as */
     WARN_RESTART,    /* changed settings wait for a restart */
     WARNINGS

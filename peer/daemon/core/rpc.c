@@ -8,7 +8,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <grp.h>
-#include <pwd.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,6 +25,7 @@
 #include "peer/base/log.h"
 #include "peer/daemon/core/audit.h"
 #include "peer/daemon/core/rpc_params.h"
+#include "peer/daemon/core/unix.h"
 
 #define CALLS_PER_CLIENT 64
 #define REQUEST_VALUES   4096
@@ -44,13 +44,14 @@ struct client {
     rpc_forward *forward; /* NULL: its calls are for this host */
     struct vi_id host;
     struct rpc_caller caller;
+    max_align_t session[]; /* with a guard */
 };
 
 struct rpc_call {
     LIST_ENTRY(rpc_call) link;
     struct client *client; /* NULL once it went away */
     uint32_t id;
-    rpc_method *method;
+    const struct rpc_entry *entry;
     struct vi_reader params;
     uint8_t *own_params; /* a copy of them, for a call that may wait at the gate */
     void *state;
@@ -68,7 +69,8 @@ struct rpc {
     uv_pipe_t listener;
     uv_loop_t *loop;
     const struct rpc_entry *table;
-    vi_time warn_at; /* before then, no other ignored parameter is logged */
+    const struct rpc_guard *guard; /* may be NULL */
+    vi_time warn_at;               /* before then, no other ignored parameter is logged */
     struct daemon *d;
     struct client_list clients;
     unsigned n_clients, n_followers, open_handles;
@@ -324,6 +326,23 @@ void rpc_attribute(struct rpc_call *call, struct daemon *d, const struct rpc_cal
     }
 }
 
+void *rpc_session(const struct rpc_call *call)
+{
+    return call->client->session;
+}
+
+const struct rpc_entry *rpc_entry_of(const struct rpc_call *call)
+{
+    return call->entry;
+}
+
+void rpc_identify(struct rpc_call *call, const struct rpc_caller *by)
+{
+    call->client->caller = *by;
+    audit_end(call->audit, 0, "");
+    rpc_attribute(call, call->client->rpc->d, by, call->entry, call->params, NULL);
+}
+
 void rpc_follow(struct rpc_call *call)
 {
     if (call->client && !call->client->follows) {
@@ -385,7 +404,7 @@ void rpc_go_on(struct rpc_call *call, struct daemon *d)
     uint8_t *params = call->own_params; /* the method may read them after its answer */
 
     call->own_params = NULL;
-    call->method(d, call);
+    call->entry->method(d, call);
     free(params);
 }
 
@@ -393,7 +412,7 @@ static void begin(struct rpc_call *call, const struct rpc_entry *e, struct daemo
 {
     size_t len = (size_t)(call->params.end - call->params.p);
 
-    call->method = e->method;
+    call->entry = e;
     if (!(call->own_params = malloc(len + 1))) {
         rpc_error(call, VI_ENOMEM, "out of memory");
         return;
@@ -401,7 +420,8 @@ static void begin(struct rpc_call *call, const struct rpc_entry *e, struct daemo
 
     call->params.p = memcpy(call->own_params, call->params.p, len);
     call->params.end = call->params.p + len;
-    if (!the_gate || !the_gate(d, call, e))
+    const struct rpc_guard *guard = call->client ? call->client->rpc->guard : NULL;
+    if (guard ? guard->allows(d, call, e) : !the_gate || !the_gate(d, call, e))
         rpc_go_on(call, d);
 }
 
@@ -465,13 +485,22 @@ static void dispatch(struct client *c, const char *method, size_t mlen, uint32_t
     const struct rpc_entry *e = rpc_find(c->rpc->table, method, mlen);
     const struct vi_reader whole = *params;
     struct rpc_call *call;
+    if (!e && c->rpc->guard) {
+        char name[32];
+        snprintf(name, sizeof name, "%.*s", (int)mlen, method);
+        const struct rpc_entry lacking = {name, .takes = ""};
+        audit_end(audit_begin(c->rpc->d, &c->caller, &lacking, whole, NULL), VI_EAUTH,
+                  "it is not for owners");
+        send_error(c, id, VI_EAUTH, "an owner may not do that");
+        return;
+    }
     if (!e) {
         char text[128];
         snprintf(text, sizeof text, "`%.*s` is not a method of this peer", (int)mlen, method);
         send_error(c, id, VI_ENOTFOUND, text);
         return;
     }
-    if (e->access & RPC_CHANGES && !c->may_change) {
+    if (e->access & RPC_CHANGES && !c->may_change && !c->rpc->guard) {
         send_error(c, id, VI_EAUTH, "only root may do that");
         audit_end(audit_begin(c->rpc->d, &c->caller, e, whole, NULL), VI_EAUTH, "it needs root");
         return;
@@ -600,24 +629,6 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
 
 /* ---- rights ---- */
 
-static bool in_group(uid_t uid, gid_t gid, gid_t wanted)
-{
-    gid_t groups[256];
-    int n = 256;
-    struct passwd *pw;
-    if (gid == wanted)
-        return true;
-    pw = getpwuid(uid);
-    if (!pw)
-        return false;
-    if (getgrouplist(pw->pw_name, gid, groups, &n) < 0)
-        n = 256;
-    for (int i = 0; i < n; i++)
-        if (groups[i] == wanted)
-            return true;
-    return false;
-}
-
 /* What the client may do. 0: nothing, 1: read, 2: read and change. */
 static int rights(struct rpc *r, int fd)
 {
@@ -625,9 +636,11 @@ static int rights(struct rpc *r, int fd)
     socklen_t len = sizeof cred;
     if (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &len) < 0)
         return 0;
+    if (r->guard)
+        return r->guard->admits(r->d, cred.uid);
     if (cred.uid == 0 || cred.uid == geteuid())
         return 2;
-    return r->has_gid && in_group(cred.uid, cred.gid, r->gid) ? 1 : 0;
+    return r->has_gid && unix_user_in_group(cred.uid, cred.gid, r->gid) ? 1 : 0;
 }
 
 /* Closes one connection if there are too many: the one that was silent for longest, preferably one
@@ -655,7 +668,7 @@ static void on_connection(uv_stream_t *s, int status)
     if (status < 0)
         return;
     make_room(r);
-    c = calloc(1, sizeof *c);
+    c = calloc(1, sizeof *c + (r->guard ? r->guard->session_size : 0));
     if (!c)
         return;
     c->rpc = r;
@@ -671,7 +684,9 @@ static void on_connection(uv_stream_t *s, int status)
     }
     may = rights(r, fd);
     if (may == 0) {
-        send_error(c, 0, VI_EAUTH, "you are neither root nor in the peer's group");
+        send_error(c, 0, VI_EAUTH,
+                   r->guard ? "you are neither root nor `owner-user`"
+                            : "you are neither root nor in the peer's group");
         client_close(c);
         return;
     }
@@ -690,23 +705,6 @@ static void listener_closed(uv_handle_t *h)
     maybe_free(r);
 }
 
-/* If nobody listens, a peer that was killed left the socket file behind, and it can be replaced. */
-static bool somebody_listens(uv_loop_t *loop, const char *path)
-{
-    struct sockaddr_un {
-        sa_family_t family;
-        char path[108];
-    } a = {.family = AF_UNIX};
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0), err;
-    (void)loop;
-    if (fd < 0)
-        return false;
-    snprintf(a.path, sizeof a.path, "%s", path);
-    err = connect(fd, (const struct sockaddr *)&a, sizeof a);
-    close(fd);
-    return err == 0;
-}
-
 struct rpc *rpc_open(uv_loop_t *loop, const char *path, const char *group,
                      const struct rpc_entry *table, struct daemon *d, char *why, size_t why_cap)
 {
@@ -718,7 +716,7 @@ struct rpc *rpc_open(uv_loop_t *loop, const char *path, const char *group,
                  path, sizeof r->path - 1);
         return NULL;
     }
-    if (somebody_listens(loop, path)) {
+    if (unix_socket_listens(path)) {
         snprintf(why, why_cap, "control socket %s: another peer is running; stop it first", path);
         return NULL;
     }
@@ -755,6 +753,18 @@ struct rpc *rpc_open(uv_loop_t *loop, const char *path, const char *group,
     if (chmod(path, 0660) < 0 || (r->has_gid && chown(path, (uid_t)-1, r->gid) < 0))
         vi_log(VI_LOG_WARN, "socket", "%s: %s; only the peer's own user can use it", path,
                strerror(errno));
+    return r;
+}
+
+struct rpc *rpc_open_guarded(uv_loop_t *loop, const char *path, const struct rpc_guard *guard,
+                             const struct rpc_entry *table, struct daemon *d, char *why,
+                             size_t why_cap)
+{
+    struct rpc *r = rpc_open(loop, path, NULL, table, d, why, why_cap);
+    if (r) {
+        r->guard = guard;
+        (void)chmod(path, 0666); /* this process can't give it to another user */
+    }
     return r;
 }
 

@@ -66,6 +66,23 @@ struct rpc_caller {
  * in why, on failure. */
 struct rpc *rpc_open(uv_loop_t *loop, const char *path, const char *group,
                      const struct rpc_entry *table, struct daemon *d, char *why, size_t why_cap);
+/* A server for others than the operator, with connections of its own. The guard alone decides, and
+ * a method that the table lacks is refused with VI_EAUTH. */
+struct rpc_guard {
+    size_t session_size;
+    bool (*admits)(const struct daemon *d, uid_t uid);
+    /* False: it has answered the call. */
+    bool (*allows)(struct daemon *d, struct rpc_call *call, const struct rpc_entry *e);
+};
+struct rpc *rpc_open_guarded(uv_loop_t *loop, const char *path, const struct rpc_guard *guard,
+                             const struct rpc_entry *table, struct daemon *d, char *why,
+                             size_t why_cap);
+/* For its methods, until they return. The connection's session is zeroed at first. */
+void *rpc_session(const struct rpc_call *call);
+const struct rpc_entry *rpc_entry_of(const struct rpc_call *call);
+/* Says who makes this call, and the connection's later ones. */
+void rpc_identify(struct rpc_call *call, const struct rpc_caller *by);
+
 /* Closes every connection and removes the socket file. Methods may still answer their open calls;
  * those answers go nowhere. */
 void rpc_close(struct rpc *r);

@@ -73,6 +73,26 @@ static int check_size(struct daemon *d, const struct disk_info *k, uint64_t sect
     return 0;
 }
 
+/* False: the call has its error. */
+static bool fits_grant(struct daemon *d, struct rpc_call *call, const struct disk_info *k,
+                       uint64_t bytes)
+{
+    const struct grant_size size = {.disk_mib = (uint32_t)(bytes >> 20)};
+    const struct kept_guest *g;
+    struct hv_description desc;
+    char why[WHY];
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
+        if (!envs_check_grant(envs_by_id(d, &g->is.env), 0, &size, why, sizeof why) ||
+            !guest_described(&g->is, &desc))
+            continue;
+        for (unsigned i = 0; i < desc.n_disks; i++)
+            if (vi_id_equal(&desc.disks[i].id, &k->record.id))
+                return rpc_refuse(call, VI_EAUTH, "%s", why);
+    }
+    return true;
+}
+
 static int check(struct daemon *d, const struct disk_info *k, uint64_t sectors, char why[WHY])
 {
     if (!k)
@@ -255,7 +275,7 @@ void disks_do_disk_grow(struct daemon *d, struct rpc_call *call)
 
     if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
         !rpc_param_uint(call, "size", DISK_SECTORS_MAX * DISK_SECTOR, &size) ||
-        !(k = disks_named(d, call, text)))
+        !(k = disks_named(d, call, text)) || !fits_grant(d, call, k, size))
         return;
     if (!size)
         rpc_error(call, VI_EINVAL, "how large? Give the disk's new size, such as 20G");

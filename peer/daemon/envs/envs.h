@@ -142,6 +142,10 @@ int envs_set_migration(struct daemon *d, struct env *e, const struct env_migrati
 /* ---- grant.c ---- */
 /* The owner's name, also after the grant's end date; "": it has none. e may be NULL. */
 const char *envs_owner(const struct env *e);
+/* Does its grant, if it has one, let a guest of this number and size run? 0, or VI_EAUTH with why.
+ * e and size may be NULL. */
+int envs_check_grant(const struct env *e, unsigned number, const struct grant_size *size, char *why,
+                     size_t cap);
 /* Both return 0, or a vi_err with why. A grant of zeros withdraws it. */
 int envs_may_grant(const struct daemon *d, const struct env *e, char *why, size_t cap);
 int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, char *why,

@@ -10,6 +10,23 @@ const char *envs_owner(const struct env *e)
     return e ? e->grant.owner : "";
 }
 
+int envs_check_grant(const struct env *e, unsigned number, const struct grant_size *size, char *why,
+                     size_t cap)
+{
+    char limit[GRANT_LIMIT_TEXT];
+
+    if (e && grant_has_ended(&e->grant, vi_clock_wall()))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "the grant of %s has ended: extend it with `violin env grant`, or use "
+                       "`violin env ungrant`",
+                       e->def.name);
+    if (e && size && grant_is_exceeded(&e->grant, number, size, limit))
+        return vi_fail(VI_EAUTH, why, cap,
+                       "the grant of %s allows at most %s: raise that with `violin env grant`",
+                       e->def.name, limit);
+    return 0;
+}
+
 /* A grant outlasts the end of its signer's delegation, but not its withdrawal. */
 bool envs_may_have_granted(const struct daemon *d, const struct cert *signer)
 {

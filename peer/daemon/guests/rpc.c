@@ -297,7 +297,12 @@ void guests_do_reboot(struct daemon *d, struct rpc_call *call)
 
 static void start(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
-    int err;
+    const struct env *e = m->kept ? envs_by_id(d, &m->kept->is.env) : NULL;
+    char why[300] = "";
+    int err = envs_check_grant(e, 0, NULL, why, sizeof why);
+    if (rpc_failed(call, err, why))
+        return;
+
     if (is_made(m)) {
         want_of_made(d, call, m, WANT_RUN);
         return;

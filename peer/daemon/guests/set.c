@@ -266,6 +266,16 @@ static bool check_sizes(struct setting *s, const struct hv_guest *g,
            rpc_refuse(s->call, VI_EINVAL, "%s; `--force` sets it anyway", s->found.refusal);
 }
 
+static bool check_grant(struct setting *s, const struct kept_guest *g,
+                        const struct guest_settings *to)
+{
+    const struct grant_size size = {to->max_mib > to->mib ? to->max_mib : to->mib, to->vcpus, 0};
+    char why[300] = "";
+    int err = envs_check_grant(envs_by_id(s->d, &g->is.env), 0, &size, why, sizeof why);
+
+    return !rpc_failed(s->call, err, why);
+}
+
 static bool store(struct daemon *d, struct rpc_call *call, struct kept_guest *g,
                   struct hv_description *desc, const struct guest_settings *to)
 {
@@ -310,7 +320,8 @@ void guests_do_set(struct daemon *d, struct rpc_call *call)
     *s = (struct setting){d, call, desc.uuid, .domid = m.listed ? m.listed->domid : 0,
                           .made = m.kept->is.origin == ORIGIN_MADE};
     snprintf(s->name, sizeof s->name, "%s", m.name);
-    if (!check_sizes(s, m.listed, &desc, &to) || !store(d, call, m.kept, &desc, &to))
+    if (!check_grant(s, m.kept, &to) || !check_sizes(s, m.listed, &desc, &to) ||
+        !store(d, call, m.kept, &desc, &to))
         return;
 
     /* The memory needs a maximum that has been waiting for the next start. */

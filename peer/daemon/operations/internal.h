@@ -22,6 +22,7 @@ struct running {
     struct daemon *d;
     char id[OPERATION_ID];
     struct operation op;
+    struct vi_id env; /* whose owner has begun it; zero: nobody's */
     struct rpc_caller caller;
     bool calling;                         /* its next call is under way */
     bool refused;                         /* its order was, so nobody has got its id */

@@ -14,6 +14,18 @@ void operations_free(struct daemon *d);
 
 /* rpc.c */
 void operations_do_start(struct daemon *d, struct rpc_call *call);
+/* The same for an environment's owner. `done` gets the answer of `operation.start`. */
+struct owned_operation {
+    struct vi_id env;
+    const struct rpc_caller *by;
+    const struct vi_id *host; /* NULL: this one */
+    const char *method;
+    const uint8_t *params;
+    size_t len;
+};
+void operations_start_owned(struct daemon *d, const struct owned_operation *o, rpc_done *done,
+                            void *arg);
+bool operations_is_owned(struct daemon *d, const char *id, const struct vi_id *env);
 void operations_do_list(struct daemon *d, struct rpc_call *call);
 void operations_do_wait(struct daemon *d, struct rpc_call *call);
 void operations_do_cancel(struct daemon *d, struct rpc_call *call);

@@ -9,6 +9,7 @@
 
 #define WAIT_S      30
 #define WAIT_MAX_S  600 /* another host's call stays for so long, even if its client has gone */
+#define OWNED_MAX   8   /* of one environment's owner at a time */
 #define READERS_MAX (OPERATIONS_MAX / 2) /* the rest is left to root */
 
 static void write_one(const struct running *r, struct vi_writer *w, bool with_progress)
@@ -110,6 +111,30 @@ void operations_do_start(struct daemon *d, struct rpc_call *call)
     r->caller = rpc_hand_caller_on(call);
 }
 
+void operations_start_owned(struct daemon *d, const struct owned_operation *o, rpc_done *done,
+                            void *arg)
+{
+    struct rpc_call *call = rpc_call_new(done, arg);
+    char host[VI_ID_TEXT];
+    struct running *r;
+    unsigned n = 0;
+    if (!call)
+        return;
+
+    TAILQ_FOREACH (r, &d->operations->active, link)
+        n += vi_id_equal(&r->env, &o->env);
+    if (n >= OWNED_MAX || !(r = operations_add(d, READERS_MAX))) {
+        rpc_error(call, VI_EAGAIN, "too many operations are under way");
+        return;
+    }
+
+    operation_begin(&r->op, daemon_now(), operation_kind_of(o->method),
+                    o->host ? vi_id_format(o->host, host) : "", o->params, o->len);
+    r->env = o->env;
+    r->caller = *o->by;
+    r->starter = call;
+}
+
 /* ---- list ---- */
 
 /* By its own id, or by that of its work. */
@@ -124,6 +149,12 @@ static struct running *find(struct daemon *d, const char *id)
         if (!strcmp(r->id, id) || !strcmp(r->op.work, id))
             return r;
     return NULL;
+}
+
+bool operations_is_owned(struct daemon *d, const char *id, const struct vi_id *env)
+{
+    const struct running *r = find(d, id);
+    return r && !strcmp(r->id, id) && vi_id_equal(&r->env, env);
 }
 
 /* Those of the policy, of a drain or of another host get an id when somebody can first see it. */

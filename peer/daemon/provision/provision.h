@@ -74,6 +74,9 @@ void provision_write_env(struct daemon *d, struct vi_writer *w,
 
 /* resize.c */
 void provision_do_env_resize(struct daemon *d, struct rpc_call *call);
+/* What `env.resize` makes new guests from. False: the environment has no template. */
+bool provision_template(const struct env *e, struct provision_spec *out);
+struct grant_size provision_size_of(const struct provision_spec *s);
 
 /* input/sizes.c. What is 0 isn't checked. certain: more memory than any host has is refused. */
 struct provision_size {

@@ -6,6 +6,21 @@
 #include "peer/base/fail.h"
 #include "peer/daemon/envs/named.h"
 
+bool provision_template(const struct env *e, struct provision_spec *out)
+{
+    return !provision_spec_decode(out, e->template.bytes, e->template.len);
+}
+
+struct grant_size provision_size_of(const struct provision_spec *s)
+{
+    struct grant_size size = {(uint32_t)(s->max_kb >> 10), s->vcpus, 0};
+
+    for (unsigned i = 0; i < s->n_disks; i++)
+        if (s->sectors[i] >> 11 > size.disk_mib)
+            size.disk_mib = (uint32_t)(s->sectors[i] >> 11);
+    return size;
+}
+
 void provision_keep_template(struct daemon *d, struct env *e, const struct provision_spec *s)
 {
     uint8_t bytes[ENV_TEMPLATE_MAX];
@@ -53,12 +68,16 @@ static int resize(struct daemon *d, const struct env *e, const struct vi_id *job
     struct seed_template seed = {.n_dns = 0};
     struct objections found = {.n = 0};
     struct provision_spec spec;
-    bool known = !provision_spec_decode(&spec, e->template.bytes, e->template.len);
+    bool known = provision_template(e, &spec);
 
     if (strcmp(e->def.home, d->me.cert.domain))
         return vi_fail(VI_EAUTH, why, cap,
                        "%s is at home in %s, and only that domain can resize it", e->def.name,
                        e->def.home);
+
+    struct grant_size size = provision_size_of(&spec);
+    if (envs_check_grant(e, guests, &size, why, cap))
+        return VI_EAUTH;
 
     memcpy(seed.gateway, spec.gateway, sizeof spec.gateway);
     provision_check_addresses(

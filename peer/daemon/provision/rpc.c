@@ -408,9 +408,19 @@ static bool might_double(struct making *m)
     return true;
 }
 
+static bool exceeds_grant(struct making *m)
+{
+    const struct env *e = m->add && !m->look ? envs_by_name(m->d, m->name) : NULL;
+    struct grant_size size = provision_size_of(&m->spec);
+    unsigned last = m->guests ? m->first + m->guests - 1 : 0;
+    char why[300] = "";
+
+    return rpc_failed(m->call, envs_check_grant(e, last, &size, why, sizeof why), why);
+}
+
 static void go(struct making *m)
 {
-    if (might_double(m))
+    if (exceeds_grant(m) || might_double(m))
         return;
 
     vi_rng_id(&m->d->rng, &m->job);
@@ -652,6 +662,10 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
                   e->def.name, e->def.home);
         return;
     }
+    if (kind == PROVISION_START &&
+        rpc_failed(call, envs_check_grant(e, 0, NULL, why, sizeof why), why))
+        return;
+
     /* Protected guests are started without their host. */
     partial = !(kind == PROVISION_START && e->protection.on) &&
               envs_say_absent(d, e, absent, sizeof absent);

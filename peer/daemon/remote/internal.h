@@ -35,10 +35,8 @@ void remote_say_no_right(const char *host, char *out, size_t cap);
 bool remote_member_operates(const struct daemon *d, const struct vi_id *member);
 
 /* tunnel.c. offer takes ownership of the guest's socket, and keeps it for whoever brings the
- * ticket. False: the call has its error. join answers its call. */
+ * ticket. False: the call has its error. */
 bool remote_tunnel_offer(struct daemon *d, struct rpc_call *call, int guest, struct vi_id *ticket);
-void remote_tunnel_join(struct daemon *d, struct rpc_call *call, const struct vi_id *host,
-                        const struct vi_id *ticket);
 void remote_tunnels_turn(struct daemon *d, vi_time now);
 void remote_tunnels_free(struct daemon *d);
 

@@ -42,6 +42,8 @@ const char *roster_host_name(const struct roster *r, const struct roster_host *h
                              char out[DAEMON_NAME]);
 /* Why a host's guests are missing, as in "host2 is absent". */
 const char *roster_reply_text(enum roster_reply reply);
+/* The fields of these two methods' results, into an open map. */
+void roster_write(struct vi_writer *w, const struct roster *r);
 void remote_do_guests_all(struct daemon *d, struct rpc_call *call);
 void remote_do_locate(struct daemon *d, struct rpc_call *call);
 
@@ -58,6 +60,11 @@ bool remote_tunnel_expects(struct daemon *d, const struct vi_id *from, const uin
 int remote_tunnel_stream(struct daemon *d, const struct vi_id *from, const uint8_t *purpose,
                          size_t len, bulk_done **done, void **done_arg);
 void remote_tunnels_close(struct daemon *d);
+/* Answers the call, whose connection then carries the console. The next two are about that end. */
+void remote_tunnel_join(struct daemon *d, struct rpc_call *call, const struct vi_id *host,
+                        const struct vi_id *ticket);
+bool remote_tunnel_is_joined(const struct daemon *d, const struct vi_id *ticket);
+void remote_tunnel_cut(struct daemon *d, const struct vi_id *ticket);
 
 /* mode.c */
 void remote_do_domain_mode(struct daemon *d, struct rpc_call *call);

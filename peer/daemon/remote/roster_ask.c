@@ -101,14 +101,18 @@ static void write_missing(struct vi_writer *w, const struct roster *r)
         put_uint(w, "unasked", r->unasked);
 }
 
-static void answer(struct roster *r)
+void roster_write(struct vi_writer *w, const struct roster *r)
 {
-    struct vi_writer *w = rpc_begin_map(r->call);
     vi_write_str(w, r->question.name[0] ? "found" : "guests");
     vi_write_array(w, r->n_rows);
     for (unsigned i = 0; i < r->n_rows; i++)
         write_row(w, r, &r->row[i]);
     write_missing(w, r);
+}
+
+static void answer(struct roster *r)
+{
+    roster_write(rpc_begin_map(r->call), r);
     rpc_end(r->call);
 }
 

@@ -261,6 +261,27 @@ void remote_tunnel_join(struct daemon *d, struct rpc_call *call, const struct vi
     start_relay(t);
 }
 
+static struct tunnel *joined(const struct daemon *d, const struct vi_id *ticket)
+{
+    struct tunnel *t;
+    LIST_FOREACH (t, &d->remote->tunnels, link)
+        if (t->role == AT_CLIENT && !t->over && vi_id_equal(&t->ticket, ticket))
+            return t;
+    return NULL;
+}
+
+bool remote_tunnel_is_joined(const struct daemon *d, const struct vi_id *ticket)
+{
+    return joined(d, ticket) != NULL;
+}
+
+void remote_tunnel_cut(struct daemon *d, const struct vi_id *ticket)
+{
+    struct tunnel *t = joined(d, ticket);
+    if (t)
+        cut(t, "the right to it has ended");
+}
+
 /* ---- the turn ---- */
 
 static bool has_lost_its_peer(const struct tunnel *t)

@@ -151,6 +151,14 @@ STAND_IN(struct rpc *, rpc_open, uv_loop_t *loop, const char *path, const char *
     return (struct rpc *)process_here();
 }
 
+STAND_IN(struct rpc *, rpc_open_guarded, uv_loop_t *loop, const char *path,
+         const struct rpc_guard *guard, const struct rpc_entry *table, struct daemon *d, char *why,
+         size_t why_cap)
+{
+    (void)loop, (void)path, (void)guard, (void)table, (void)d, (void)why, (void)why_cap;
+    return (struct rpc *)process_here();
+}
+
 STAND_IN(void, rpc_close, struct rpc *r)
 {
     (void)r;

@@ -122,12 +122,13 @@ static enum reach_outcome open_at(struct reach *r, const struct place *at, struc
     int err;
 
     if (!strcmp(at->state, "off"))
-        return because(r, REACH_OFF, "%s is off on %s: `violin guest start %s` starts it", r->name,
-                       at->host, r->name);
+        return because(r, REACH_OFF, "%s is off on %s: `%sstart %s` starts it", r->name, at->host,
+                       r->c->login ? "" : "violin guest ", r->name);
     if (!strcmp(at->state, "starting") || !strcmp(at->state, "arriving"))
         return because(r, REACH_SOON, "%s is %s on %s", r->name, at->state, at->host);
 
-    if ((err = cli_call_plain(r->c, "host.use", CLI_PARAM("host", at->id), &answer)))
+    if (!r->c->login &&
+        (err = cli_call_plain(r->c, "host.use", CLI_PARAM("host", at->id), &answer)))
         return failed(r, err);
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("guest", at->uuid), P_NUMBER_IF(r->position, "position", r->position));

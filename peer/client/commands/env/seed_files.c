@@ -99,13 +99,20 @@ static int add_text(const char *key, const char *name, const char *beside, char 
     return CLI_OK;
 }
 
+int cli_read_keys(const char *name, const char *beside, char all[ENVFILE_KEYS + 1])
+{
+    int err = add_text("ssh-key", name, beside, all, ENVFILE_KEYS);
+
+    vi_text_make_utf8(all); /* a comment may be in any encoding */
+    return err;
+}
+
 int cli_env_read_seed(struct envfile *f, const char *beside)
 {
     int err = CLI_OK;
 
     for (unsigned i = 0; !err && i < f->n_key_files; i++)
-        err = add_text("ssh-key", f->ssh_key[i], beside, f->keys_text, ENVFILE_KEYS);
-    vi_text_make_utf8(f->keys_text); /* a comment may be in any encoding */
+        err = cli_read_keys(f->ssh_key[i], beside, f->keys_text);
     if (!err && f->user_data[0])
         err = add_text("user-data", f->user_data, beside, f->user_data_text, ENVFILE_USER_DATA);
 

@@ -11,6 +11,8 @@
 const char *ssh_key_next(const char **text, size_t *len);
 /* text: as in authorized_keys. where: how messages name it. */
 void ssh_keys_check(const char *text, const char *where, struct objections *f);
+/* The SHA-256 of the key on a checked line. False: the line begins with options. */
+bool ssh_key_hash(const char *line, unsigned char hash[32]);
 
 /* User data, or a part of it. */
 struct user_data {

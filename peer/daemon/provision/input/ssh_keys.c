@@ -144,6 +144,18 @@ static const char *line_fault(char *rest, bool *certain)
     return key_fault(type, base64, certain);
 }
 
+bool ssh_key_hash(const char *line, unsigned char hash[32])
+{
+    size_t type = strcspn(line, BLANKS "\"\r\n"), len;
+    const char *base64 = line + type + strspn(line + type, BLANKS);
+    uint8_t key[KEY_BYTES];
+
+    return begins_key(base64) &&
+           !sodium_base642bin(key, sizeof key, base64, strcspn(base64, BLANKS "\r\n"), NULL, &len,
+                              NULL, sodium_base64_VARIANT_ORIGINAL) &&
+           !crypto_hash_sha256(hash, key, len);
+}
+
 void ssh_keys_check(const char *text, const char *where, struct objections *f)
 {
     const char *line;

@@ -1,0 +1,146 @@
+/* The operator's commands about owners: `env grant`, `env ungrant` and `owners`. */
+#include <string.h>
+
+#include "peer/client/commands/owners/owners.h"
+
+#define DAYS_MOST 18300
+
+const struct cli_field cli_grant_fields[] = {{"name", "environment", CLI_TEXT},
+                                             {"grant.owner", "owner", CLI_TEXT},
+                                             {"grant.keys", "keys", CLI_TEXT},
+                                             {"grant.max_guests", "nodes at most", CLI_COUNT},
+                                             {"grant.max_mib", "  memory of each", CLI_MIB},
+                                             {"grant.max_vcpus", "  vCPUs of each", CLI_COUNT},
+                                             {"grant.max_disk_mib", "  size of a disk", CLI_MIB},
+                                             {"grant.until", "until", CLI_TIME},
+                                             {"grant.ended", "  ended", CLI_YESNO},
+                                             {NULL, NULL, CLI_TEXT}};
+
+static bool read_end(const char *text, uint64_t *until)
+{
+    if (!text || !strcmp(text, "never"))
+        return true;
+    return cli_end_date("`--until`", text, DAYS_MOST, until);
+}
+
+static void say_if_disabled(const struct cli_client *c, const struct args *a)
+{
+    fflush(stdout);
+    if (!a->json && !c->other[0] && !cli_owners_enabled())
+        fprintf(stderr, "Owners can't log in on this host: `violin owners enable` allows it.\n");
+}
+
+static int do_grant(struct cli_client *c, struct args *a)
+{
+    uint64_t guests = 0, mib = 0, vcpus = 0, disk = 0, until = 0;
+    char keys[ENVFILE_KEYS + 1] = "";
+    msgpack_object r;
+    if (!cli_number("`--max-guests`", a->guests, 0, 64, &guests) ||
+        !cli_amount("`--max-memory`", a->max_memory, "MiB", 0, UINT32_MAX, &mib) ||
+        !cli_number("`--max-vcpus`", a->vcpus, 0, 128, &vcpus) ||
+        !cli_amount("`--max-disk`", a->max_disk, "MiB", 0, UINT32_MAX, &disk) ||
+        !read_end(a->deadline, &until))
+        return CLI_USAGE;
+    for (unsigned i = 0; i < a->n_listed; i++)
+        if (cli_read_keys(a->listed[i].text, NULL, keys))
+            return CLI_USAGE;
+
+    const struct cli_param *p = CLI_PARAMS(
+        P_TEXT("name", a->arg[0]), P_TEXT("owner", a->owner), P_TEXT("ssh_keys", keys),
+        P_NUMBER_IF(a->guests, "max_guests", guests), P_NUMBER_IF(a->max_memory, "max_mib", mib),
+        P_NUMBER_IF(a->vcpus, "max_vcpus", vcpus), P_NUMBER_IF(a->max_disk, "max_disk_mib", disk),
+        P_NUMBER_IF(a->deadline, "until", until));
+    int err = cli_order(c, a, "env.grant", p, &r);
+    if (err)
+        return err;
+
+    cli_print_doubts(&r);
+    if (!a->json)
+        cli_list(&r, cli_grant_fields);
+    say_if_disabled(c, a);
+    return CLI_OK;
+}
+
+static void print_withdrawn(const msgpack_object *r)
+{
+    printf("%s has no owner now. Its guests stay as they are, and so do the keys in them.\n",
+           cli_text(r, "name"));
+}
+
+static int do_owners(struct cli_client *c, struct args *a)
+{
+    static const struct cli_field fields[] = {
+        {"name", "ENVIRONMENT", CLI_TEXT},       {"home", "HOME", CLI_TEXT | CLI_SPARE},
+        {"grant.owner", "OWNER", CLI_TEXT},      {"grant.max_guests", "GUESTS", CLI_COUNT},
+        {"grant.max_mib", "MEMORY", CLI_MIB},    {"grant.max_vcpus", "VCPUS", CLI_COUNT},
+        {"grant.max_disk_mib", "DISK", CLI_MIB}, {"grant.until", "UNTIL", CLI_TIME},
+        {"grant.ended", "ENDED", CLI_YESNO},     {NULL, NULL, CLI_TEXT}};
+    int err = cli_ask(c, a, "env.grants", NULL, fields, "no owners: `violin env grant` names one");
+    if (!err)
+        say_if_disabled(c, a);
+    return err;
+}
+
+static const struct cli_option grant_options[] = {
+    CLI_VALUE("owner", 0, "NAME", owner, "The owner's name, for usage and history."),
+    CLI_VALUE("ssh-key", 0, "FILE", listed,
+              "The owner's public keys, 4 at most. It may be repeated."),
+    CLI_VALUE("max-guests", 0, "N", guests,
+              "The most guests beside the head; the default is their present number."),
+    CLI_VALUE("max-memory", 0, "MIB", max_memory,
+              "The most memory that a guest can grow to. 0 means no limit."),
+    CLI_VALUE("max-vcpus", 0, "N", vcpus, "The most vCPUs of a guest. 0 means no limit."),
+    CLI_VALUE("max-disk", 0, "SIZE", max_disk,
+              "The size of the largest disk, like 40G. 0 means no limit."),
+    CLI_VALUE("until", 0, "TIME", deadline,
+              "The last day, like 2027-06-30, or a time like 90d; the default is `never`."),
+    {0}};
+
+const struct cli_command cli_env_grant_commands[] = {
+    {.name = "env grant",
+     .args = "ENV",
+     .what = "Give an environment an owner, or change the grant.",
+     .text = "The owner can show, resize, start, stop and reboot it by ssh, and use its consoles. "
+             "At the end date its guests stop, and nothing is deleted. For the same owner, options "
+             "that are left out keep their values.\n"
+             "Give other people PVH guests: the QEMU of a default cloud guest runs as root.",
+     .options = grant_options,
+     .fails = "this host lacks `operate`, or the guests exceed the limits already",
+     .ask = do_grant},
+    {.name = "env ungrant",
+     .args = "ENV",
+     .what = "Withdraw an environment's grant.",
+     .text = "The owner's consoles close. The guests run on, without limits or an end date.",
+     .call = {"env.ungrant", "name", print_withdrawn}},
+    {.name = NULL}};
+
+const struct cli_command cli_owners_commands[] = {
+    {.name = "owners",
+     .args = "",
+     .what = "List the environments' owners and their limits.",
+     .ask = do_owners},
+    {.name = "owners enable",
+     .args = "",
+     .what = "Let owners log in on this host by ssh.",
+     .text = "It creates the account `owner-user`, adds a file to /etc/ssh/sshd_config.d, and "
+             "reloads sshd. The account runs only owners' commands, and forwards nothing.",
+     .only_here = true,
+     .ask = cli_owners_enable},
+    {.name = "owners disable",
+     .args = "",
+     .what = "Let no more owners log in on this host.",
+     .text = "Grants and open connections stay.",
+     .here = cli_owners_disable},
+    {.name = "owner-keys",
+     .args = "TYPE KEY",
+     .what = "Tell sshd whether a key has a grant.",
+     .hidden = true,
+     .only_here = true,
+     .ask = cli_owner_keys},
+    {.name = "owner-shell",
+     .args = "HASH",
+     .what = "Carry out an owner's command for sshd.",
+     .hidden = true,
+     .only_here = true,
+     .ask = cli_owner_shell},
+    {.name = NULL}};

@@ -1,0 +1,137 @@
+/* See line.h. */
+#include "peer/client/commands/owners/line.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/array.h"
+
+#define DIGITS  "0123456789"
+#define PLAIN   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-+" DIGITS
+#define BETWEEN " \t\r\n="
+
+#define refuse(l, ...) (snprintf((l)->why, sizeof(l)->why, __VA_ARGS__), false)
+
+const char owner_help[] =
+    "Add one of these commands to your ssh command:\n\n"
+    "  show                    list your guests, their addresses and your limits\n"
+    "  resize N [--yes]        grow or shrink to N nodes; shrinking deletes disks\n"
+    "  start [GUEST]           start one guest, or all\n"
+    "  stop [GUEST] [--force]  shut down; --force cuts the power\n"
+    "  reboot [GUEST]          reboot one guest, or all in turn\n"
+    "  console GUEST           use its console, with `ssh -t`; Ctrl-] leaves it\n"
+    "  usage [--since DAY] [--until DAY] [--csv]\n"
+    "                          show CPU, memory and disk hours\n\n"
+    "GUEST is a name, a node's number, or `head`. --json prints for programs.\n"
+    "If you own several environments, add --env NAME.\n";
+
+static const struct {
+    const char *name, *usage;
+    bool needs_argument;
+} verbs[OWNER_VERBS] = {[OWNER_HELP] = {"help", "help", false},
+                        [OWNER_SHOW] = {"show", "show", false},
+                        [OWNER_RESIZE] = {"resize", "resize N", true},
+                        [OWNER_START] = {"start", "start [GUEST]", false},
+                        [OWNER_STOP] = {"stop", "stop [GUEST]", false},
+                        [OWNER_REBOOT] = {"reboot", "reboot [GUEST]", false},
+                        [OWNER_CONSOLE] = {"console", "console GUEST", true},
+                        [OWNER_USAGE] = {"usage", "usage", false}};
+
+struct reading {
+    char *rest;
+    bool help;
+    unsigned n;
+    const char *word[2];
+    const char *misfit[OWNER_VERBS]; /* an option that was given, and that this verb lacks */
+};
+
+static bool copy(struct owner_line *l, char to[OWNER_WORD], const char *word)
+{
+    if (strlen(word) >= OWNER_WORD)
+        return refuse(l, "`%.20s...` is too long", word);
+    strcpy(to, word);
+    return true;
+}
+
+static bool take_option(struct owner_line *l, struct reading *r, const char *word)
+{
+    const struct {
+        const char *name, *letter;
+        unsigned verbs;
+        bool *flag;
+        char *value;
+    } options[] = {{"--help", "-h", ~0U, &r->help, NULL},
+                   {"--env", "-e", ~0U, NULL, l->env},
+                   {"--json", "-j", ~(1U << OWNER_CONSOLE), &l->json, NULL},
+                   {"--yes", "-y", 1U << OWNER_RESIZE, &l->yes, NULL},
+                   {"--force", "-F", 1U << OWNER_STOP | 1U << OWNER_RESIZE, &l->force, NULL},
+                   {"--csv", "", 1U << OWNER_USAGE, &l->csv, NULL},
+                   {"--since", "", 1U << OWNER_USAGE, NULL, l->since},
+                   {"--until", "", 1U << OWNER_USAGE, NULL, l->until}};
+
+    for (unsigned i = 0; i < ARRAY_SIZE(options); i++) {
+        if (strcmp(word, options[i].name) && strcmp(word, options[i].letter))
+            continue;
+
+        for (unsigned v = 0; v < OWNER_VERBS; v++)
+            if (!(options[i].verbs >> v & 1))
+                r->misfit[v] = word;
+        if (options[i].flag)
+            return *options[i].flag = true;
+
+        const char *value = strtok_r(NULL, BETWEEN, &r->rest);
+        return value ? copy(l, options[i].value, value) : refuse(l, "`%s` needs a value", word);
+    }
+    return refuse(l, "`%.40s` is not an option: `help` lists them", word);
+}
+
+static bool take_words(struct owner_line *l, const struct reading *r)
+{
+    while (l->verb < OWNER_VERBS && strcmp(verbs[l->verb].name, r->word[0]))
+        l->verb++;
+    if (l->verb == OWNER_VERBS)
+        return refuse(l,
+                      "`%.40s` is not a command: use show, resize, start, stop, reboot, "
+                      "console, usage or help",
+                      r->word[0]);
+    if (r->misfit[l->verb])
+        return refuse(l, "`%s` has no option `%s`", r->word[0], r->misfit[l->verb]);
+    if (r->n > 2 || (r->n == 1 && verbs[l->verb].needs_argument))
+        return refuse(l, "%s: use `%s`",
+                      r->n == 1 ? "an argument is missing" : "too many arguments",
+                      verbs[l->verb].usage);
+
+    bool names_env = l->verb == OWNER_SHOW || l->verb == OWNER_USAGE;
+    if (r->n > 1 && !copy(l, names_env ? l->env : l->arg, r->word[1]))
+        return false;
+    if (l->verb != OWNER_RESIZE)
+        return true;
+
+    if (l->arg[strspn(l->arg, DIGITS)] || strlen(l->arg) > 9)
+        return refuse(l, "`%s` is not a number of nodes: give the new total, as in `resize 8`",
+                      l->arg);
+    l->guests = (unsigned)strtoul(l->arg, NULL, 10);
+    return true;
+}
+
+bool owner_line_parse(struct owner_line *l, const char *text)
+{
+    char words[OWNER_LINE_MAX + 1];
+    struct reading r = {0};
+
+    *l = (struct owner_line){.verb = OWNER_HELP};
+    if (strnlen(text, sizeof words) > OWNER_LINE_MAX)
+        return refuse(l, "a command has at most %d bytes", OWNER_LINE_MAX);
+    if (text[strspn(text, PLAIN BETWEEN)])
+        return refuse(l, "this account has no shell and no files: `help` lists its commands");
+
+    strcpy(words, text);
+    for (char *w = strtok_r(words, BETWEEN, &r.rest); w; w = strtok_r(NULL, BETWEEN, &r.rest)) {
+        if (w[0] == '-' && !take_option(l, &r, w))
+            return false;
+        if (w[0] != '-' && r.n++ < ARRAY_SIZE(r.word))
+            r.word[r.n - 1] = w;
+    }
+    return r.help || !r.n || take_words(l, &r);
+}

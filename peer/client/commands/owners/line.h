@@ -1,0 +1,35 @@
+/* The command line that an owner gives to ssh. No shell sees it. Pure. */
+#ifndef PEER_COMMANDS_OWNERS_LINE_H
+#define PEER_COMMANDS_OWNERS_LINE_H
+
+#include <stdbool.h>
+
+#define OWNER_LINE_MAX 512 /* bytes */
+#define OWNER_WORD     64  /* with NUL */
+
+enum owner_verb {
+    OWNER_HELP,
+    OWNER_SHOW,
+    OWNER_RESIZE,
+    OWNER_START,
+    OWNER_STOP,
+    OWNER_REBOOT,
+    OWNER_CONSOLE,
+    OWNER_USAGE,
+    OWNER_VERBS
+};
+
+/* Its words have only letters, digits and . _ - +, so none is a path. */
+struct owner_line {
+    enum owner_verb verb;
+    char arg[OWNER_WORD], env[OWNER_WORD], since[OWNER_WORD], until[OWNER_WORD];
+    unsigned guests;
+    bool json, csv, yes, force;
+    char why[200];
+};
+
+/* False: `why` says what is wrong with it, in printable characters. */
+bool owner_line_parse(struct owner_line *l, const char *text);
+extern const char owner_help[];
+
+#endif

@@ -1,0 +1,243 @@
+/* `violin owner-shell`: what sshd runs for an owner, whatever the owner has typed. It only asks and
+ * prints; the daemon decides what is allowed. */
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "peer/base/err.h"
+#include "peer/client/commands/console/reach.h"
+#include "peer/client/commands/owners/line.h"
+#include "peer/client/commands/owners/owners.h"
+
+#define REBOOTS_MOST 256
+
+struct shell {
+    struct cli_client *c;
+    struct owner_line line;
+    char env[OWNER_WORD], guest[2 * OWNER_WORD]; /* guest: "" means all */
+    msgpack_object answer;
+};
+
+static int show(struct shell *s)
+{
+    static const struct cli_field fields[] = {
+        {"name", "GUEST", CLI_TEXT},          {"state", "STATE", CLI_TEXT},
+        {"vcpus", "VCPUS", CLI_COUNT},        {"memory_mib", "MEMORY", CLI_MIB},
+        {"addresses", "ADDRESSES", CLI_TEXT}, {NULL, NULL, CLI_TEXT}};
+    int err = cli_call(s->c, "env.show", CLI_PARAM("name", s->env), &s->answer);
+    if (err)
+        return cli_ended(s->c, err);
+
+    if (s->line.json) {
+        cli_json(&s->answer, true);
+        return CLI_OK;
+    }
+    cli_list(&s->answer, cli_grant_fields);
+    printf("\n");
+    cli_table(cli_get(&s->answer, "guests"), fields, "no guests");
+    fflush(stdout);
+    if (cli_length(cli_get(&s->answer, "missing")))
+        fprintf(stderr, "violin: warning: some hosts don't answer, so guests may be missing\n");
+    return CLI_OK;
+}
+
+/* ---- operations ---- */
+
+static void show_progress(const struct shell *s, char said[CLI_TEXT_MAX])
+{
+    char line[CLI_TEXT_MAX];
+    if (s->line.json || cli_is_over(&s->answer) || !cli_get_number(&s->answer, "total", 0))
+        return;
+
+    snprintf(line, sizeof line, "%.40s: %.0f of %.0f guests", cli_text(&s->answer, "phase"),
+             cli_get_number(&s->answer, "done", 0), cli_get_number(&s->answer, "total", 0));
+    if (strcmp(line, said))
+        fprintf(stderr, "%s\n", strcpy(said, line));
+}
+
+/* Waits for its end. The error isn't printed. */
+static int operate(struct shell *s, const char *method, const struct cli_param *params)
+{
+    struct cli_client *c = s->c;
+    char said[CLI_TEXT_MAX] = "";
+    int err = cli_call(c, method, params, &s->answer);
+    if (!err)
+        cli_get_text(&s->answer, "operation", c->operation, sizeof c->operation);
+
+    for (uint64_t seen = 0; !err; seen = (uint64_t)cli_get_number(&s->answer, "version", 0)) {
+        err = cli_call(c, "operation.wait",
+                       CLI_PARAMS(P_TEXT("id", c->operation), P_NUMBER("after", seen)), &s->answer);
+        if (err || cli_is_over(&s->answer))
+            break;
+        show_progress(s, said);
+    }
+    if (err) {
+        s->answer.type = MSGPACK_OBJECT_NIL;
+        return err;
+    }
+
+    c->code = (int)cli_get_number(&s->answer, "error.code", 0);
+    return cli_get_text(&s->answer, "error.message", c->error, sizeof c->error) ? CLI_FAILED
+                                                                                : CLI_OK;
+}
+
+static int conclude(struct shell *s, int err, const char *outcome)
+{
+    if (!err && s->line.json)
+        cli_json(&s->answer, true);
+    else if (!err)
+        printf("%s %s\n", s->guest[0] ? s->guest : s->env, outcome);
+    return cli_ended(s->c, err);
+}
+
+static int order(struct shell *s, const char *verb, const char *outcome)
+{
+    bool one = s->guest[0];
+    char method[32];
+
+    snprintf(method, sizeof method, "%s.%s", one ? "guest" : "env", verb);
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT_IF(one, "guest", s->guest), P_TEXT_IF(!one, "name", s->env),
+                   P_FLAG("force", s->line.force));
+    return conclude(s, operate(s, method, p), outcome);
+}
+
+static int reboot_all(struct shell *s)
+{
+    char names[REBOOTS_MOST][OWNER_WORD];
+    unsigned n = 0;
+    int err = cli_call(s->c, "env.show", CLI_PARAM("name", s->env), &s->answer);
+    if (err)
+        return cli_ended(s->c, err);
+
+    bool incomplete = cli_length(cli_get(&s->answer, "missing"));
+    for (const msgpack_object *g = NULL; cli_each(cli_get(&s->answer, "guests"), &g);) {
+        if (n == REBOOTS_MOST)
+            return cli_fail("%s has too many guests for that: use `reboot GUEST`", s->env);
+        n += cli_text_is(g, "state", "running") && cli_get_text(g, "name", names[n], OWNER_WORD);
+    }
+    if (incomplete)
+        fprintf(stderr, "violin: warning: some hosts don't answer, so guests may be left out\n");
+
+    for (unsigned i = 0; i < n && !err; i++) {
+        memcpy(s->guest, names[i], OWNER_WORD);
+        err = order(s, "reboot", "has rebooted");
+    }
+    return n ? err : cli_fail("no guest of %s runs: use `start`", s->env);
+}
+
+static int resize(struct shell *s, bool confirmed)
+{
+    char outcome[CLI_TEXT_MAX + 80];
+    int err = operate(s, "env.resize",
+                      CLI_PARAMS(P_TEXT("env", s->env), P_NUMBER("guests", s->line.guests),
+                                 P_FLAG("force", confirmed)));
+
+    if (!err || confirmed || !cli_get(&s->answer, "surplus")) {
+        snprintf(outcome, sizeof outcome, "has %u node(s)", s->line.guests);
+        return conclude(s, err, outcome);
+    }
+    if (s->line.json || !isatty(STDIN_FILENO)) {
+        snprintf(outcome, sizeof outcome, "that would delete %s, with the disks: add `--yes`",
+                 cli_text(&s->answer, "surplus"));
+        return cli_fail_with(VI_ESTATE, outcome);
+    }
+    fprintf(stderr, "Delete %s, with the disks?", cli_text(&s->answer, "surplus"));
+    return cli_confirm() ? CLI_FAILED : resize(s, true);
+}
+
+/* ---- the operator's commands that an owner shares ---- */
+
+static int console(struct shell *s)
+{
+    if (!isatty(STDIN_FILENO))
+        fprintf(stderr, "[there is no terminal: use `ssh -t` to type at the console]\n");
+    return cli_do_guest_console(s->c, &(struct args){.n = 1, .arg = {s->guest}});
+}
+
+static int usage(struct shell *s)
+{
+    const struct owner_line *l = &s->line;
+
+    s->c->quiet = false;
+    return cli_usage_commands->ask(s->c, &(struct args){.n = 1,
+                                                        .arg = {s->env},
+                                                        .json = l->json,
+                                                        .csv = l->csv,
+                                                        .since = l->since[0] ? l->since : NULL,
+                                                        .deadline = l->until[0] ? l->until : NULL});
+}
+
+/* ---- the session ---- */
+
+static void name_guest(struct shell *s)
+{
+    const char *arg = s->line.arg;
+    if (!arg[0] || s->line.verb == OWNER_RESIZE)
+        return;
+
+    if (!strcmp(arg, "head") || !arg[strspn(arg, "0123456789")])
+        snprintf(s->guest, sizeof s->guest, "%.40s-%.20s", s->env, arg);
+    else
+        memcpy(s->guest, arg, OWNER_WORD);
+}
+
+static int run(struct shell *s, const struct cli_param *login)
+{
+    int err = cli_call(s->c, "owner.login", login, &s->answer);
+    if (err)
+        return cli_ended(s->c, err);
+
+    s->c->login = login;
+    cli_get_text(&s->answer, "name", s->env, sizeof s->env);
+    cli_print_doubts(&s->answer);
+    name_guest(s);
+
+    switch (s->line.verb) {
+    case OWNER_RESIZE: return resize(s, s->line.yes || s->line.force);
+    case OWNER_START: return order(s, "start", "runs");
+    case OWNER_STOP: return order(s, "stop", "is off");
+    case OWNER_REBOOT: return s->guest[0] ? order(s, "reboot", "has rebooted") : reboot_all(s);
+    case OWNER_CONSOLE: return console(s);
+    case OWNER_USAGE: return usage(s);
+    default: return show(s);
+    }
+}
+
+/* The daemon refuses and records every method that it doesn't have. */
+static void leave_record(struct shell *s, const struct cli_param *login, const char *text)
+{
+    char typed[OWNER_WORD];
+
+    snprintf(typed, sizeof typed, "%s", text);
+    s->c->silent = true;
+    (void)cli_call(s->c, "owner.login", login, &s->answer);
+    (void)cli_call(s->c, "ssh", CLI_PARAM("command", typed), &s->answer);
+}
+
+int cli_owner_shell(struct cli_client *c, struct args *a)
+{
+    const char *text = getenv("SSH_ORIGINAL_COMMAND"), *from = getenv("SSH_CONNECTION");
+    struct shell s = {.c = c};
+    char address[48] = "";
+    int err = CLI_OK;
+
+    if (from)
+        snprintf(address, sizeof address, "%.*s", (int)strcspn(from, " "), from);
+    const struct cli_param *login = CLI_PARAMS(P_TEXT("key", a->arg[0]), P_TEXT("name", s.line.env),
+                                               P_TEXT("address", address));
+
+    c->quiet = true;
+    text = text ? text : "";
+    if (!owner_line_parse(&s.line, text)) {
+        leave_record(&s, login, text);
+        err = cli_usage("%s", s.line.why);
+    } else if (s.line.verb == OWNER_HELP) {
+        fputs(owner_help, stdout);
+    } else {
+        err = run(&s, login);
+    }
+    c->login = NULL;
+    a->json = s.line.json; /* for the error */
+    return err;
+}

@@ -1,0 +1,105 @@
+/* Owners' consoles. A ticket opens one only for the key that got it, and only while its grant
+ * holds. */
+#include "peer/daemon/owners/internal.h"
+
+#include <string.h>
+
+#define JOIN_WITHIN (30 * VI_SEC)
+
+/* NULL: the call has its error. */
+static struct owner_console *free_place(struct owner_request *q)
+{
+    struct owner_console *all = q->d->owners->console, *found = NULL;
+    unsigned own = 0;
+
+    for (struct owner_console *c = all; c < all + OWNER_CONSOLES; c++) {
+        own += vi_id_equal(&c->is.env, &q->is.env);
+        if (vi_id_is_zero(&c->is.env))
+            found = c;
+    }
+    if (found && own < OWNER_CONSOLES_EACH)
+        return found;
+
+    rpc_error(q->call, VI_EFULL,
+              "too many consoles are open: an environment has at most %d, and "
+              "all owners on this host %d",
+              OWNER_CONSOLES_EACH, OWNER_CONSOLES);
+    return NULL;
+}
+
+static void on_ticket(void *arg, int err, const void *bytes, size_t len)
+{
+    struct owner_request *q = arg;
+    struct owner_console *c;
+    struct vi_reader result;
+    struct vi_id ticket;
+    char text[VI_ID_TEXT];
+
+    vi_reader_init(&result, bytes, len);
+    if (!err)
+        err = vi_id_parse(&ticket, vi_field_text(result, "ticket", text, sizeof text));
+    if (owner_failed(q, err) || !(c = free_place(q)))
+        return;
+
+    *c = (struct owner_console){q->is, ticket, q->host, daemon_now() + JOIN_WITHIN};
+    rpc_pass(q->call, bytes, len);
+}
+
+static void ask_for_ticket(struct owner_request *q)
+{
+    const struct rpc_entry *m = owners_method(q->d, "guest.console");
+    const struct rpc_caller *by = rpc_caller(q->call);
+    uint8_t params[OWNER_PARAMS];
+    struct rpc_call *call;
+    struct vi_writer w;
+    if (!free_place(q))
+        return;
+
+    vi_writer_init(&w, params, sizeof params);
+    vi_write_map(&w, 2);
+    put_uuid(&w, "guest", &q->guest);
+    put_uint(&w, "position", q->position);
+    if (vi_id_equal(&q->host, &q->d->me.id)) {
+        rpc_run_for(by, m, q->d, params, w.len, on_ticket, q);
+    } else if ((call = rpc_call_new(on_ticket, q))) {
+        rpc_attribute(call, q->d, by, m, (struct vi_reader){params, params + w.len, 0}, &q->host);
+        remote_forward(q->d, call, &q->host, m, params, w.len);
+    }
+}
+
+void owner_do_console(struct daemon *d, struct rpc_call *call)
+{
+    struct owner_request *q = owner_request_new(d, call);
+    if (q && rpc_param_uint(call, "position", INT64_MAX, &q->position))
+        owner_find_guest(q, ask_for_ticket);
+}
+
+void owner_do_join(struct daemon *d, struct rpc_call *call)
+{
+    struct owner_console *all = d->owners->console;
+    char text[VI_ID_TEXT];
+
+    for (struct owner_console *c = all; c < all + OWNER_CONSOLES; c++)
+        if (c->join_until && !memcmp(&c->is, rpc_session(call), sizeof c->is) &&
+            vi_field_is(rpc_params(call), "ticket", vi_id_format(&c->ticket, text))) {
+            c->join_until = 0;
+            remote_tunnel_join(d, call, &c->host, &c->ticket);
+            return;
+        }
+    rpc_error(call, VI_EAUTH, "you have no such ticket");
+}
+
+void owner_consoles_turn(struct daemon *d, vi_time now)
+{
+    struct owner_console *all = d->owners->console;
+
+    for (struct owner_console *c = all; c < all + OWNER_CONSOLES; c++) {
+        if (vi_id_is_zero(&c->is.env) || now < c->join_until)
+            continue;
+
+        if (!owner_env(d, &c->is, true))
+            remote_tunnel_cut(d, &c->ticket);
+        if (!remote_tunnel_is_joined(d, &c->ticket))
+            *c = (struct owner_console){0};
+    }
+}

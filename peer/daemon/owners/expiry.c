@@ -1,0 +1,157 @@
+/* A grant's end date. Each host warns, and then stops its own guests of the environment: also
+ * abroad, or when it is cut off. */
+#include "peer/daemon/owners/internal.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "peer/base/array.h"
+#include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/federation/visitors.h"
+
+#define SHUTDOWN_MOST (5 * VI_MIN) /* then a guest is destroyed */
+/* If the end has come without the last warning, the clock may be wrong and about to be set. */
+#define SURPRISE_WAIT VI_MIN
+#define SURVEY_AFTER  VI_MIN
+
+static const vi_time warn_before[] = {7 * 24 * VI_HOUR, 24 * VI_HOUR, VI_HOUR, 0};
+#define ENDED ARRAY_SIZE(warn_before)
+
+/* 0: no end is near. */
+static unsigned stage_of(const struct env_grant *g)
+{
+    unsigned stage = 0;
+    while (g->until && stage < ENDED && g->until * VI_SEC - vi_clock_wall() <= warn_before[stage])
+        stage++;
+    return stage;
+}
+
+bool grant_say_end(const struct env *e, char *out, size_t cap)
+{
+    unsigned stage = stage_of(&e->grant);
+    time_t until = e->grant.until;
+    char when[48] = "";
+    struct tm tm;
+    if (!stage)
+        return false;
+
+    if (localtime_r(&until, &tm))
+        strftime(when, sizeof when, "%Y-%m-%d %H:%M %Z", &tm);
+    snprintf(out, cap, "the grant of %s to %s %s at %s: %s, and their disks stay", e->def.name,
+             e->grant.owner, stage == ENDED ? "ended" : "ends", when,
+             stage == ENDED ? "its guests may not run" : "its guests stop then");
+    return true;
+}
+
+/* ---- stopping ---- */
+
+/* What fails is tried again at the next look. */
+static void ignore(void *arg, int err, const void *bytes, size_t len)
+{
+    (void)arg, (void)err, (void)bytes, (void)len;
+}
+
+static void stop(struct daemon *d, const struct env *e, const struct vi_id *guest)
+{
+    uint8_t params[OWNER_PARAMS];
+    char bridge[ENV_BRIDGE_MAX];
+    struct vi_writer w;
+
+    vi_writer_init(&w, params, sizeof params);
+    vi_write_map(&w, 2);
+    if (guest)
+        put_uuid(&w, "guest", guest);
+    else
+        put_text(&w, "name", owners_env_name(d, e, bridge));
+    put_uint(&w, "force", daemon_now() >= d->owners->watch[e->place].stop_at + SHUTDOWN_MOST);
+    rpc_run(owners_method(d, guest ? "guest.stop" : "env.stop"), d, params, w.len, ignore, NULL);
+}
+
+/* Another domain's grant doesn't stop a guest that this domain has put on its bridge. */
+static void stop_here(struct daemon *d, const struct env *e, bool running_too)
+{
+    const struct kept_guest *k;
+
+    for (unsigned pos = 0; (k = keeper_next(d->keeper, &pos));)
+        if (k->is.want == WANT_RUN && vi_id_equal(&k->is.env, &e->def.id) &&
+            !host_guest(d, &k->is.uuid))
+            stop(d, e, &k->is.uuid);
+    for (const struct hv_guest *g = host_first(d); g && running_too; g = host_next(d, g))
+        if (envs_of_guest(d, g) == e && (abroad_is_ours(d, e) || visitor_env(d, &g->uuid) == e))
+            stop(d, e, &g->uuid);
+}
+
+/* Hosts of release 0.3 know no grants, so the signer looks for guests that still run. */
+static void on_survey(struct roster *r)
+{
+    const struct grant_watch *w = r->call;
+    struct daemon *d = r->arg;
+    const struct env *e = envs_by_id(d, &w->env);
+    bool any = false;
+
+    for (unsigned i = 0; i < r->n_rows; i++)
+        any |= vi_id_equal(&r->row[i].is.env, &w->env) && r->row[i].is.vcpus;
+    if (any && !d->stopping && e && stage_of(&e->grant) == ENDED)
+        stop(d, e, NULL);
+}
+
+/* ---- watching ---- */
+
+static bool is_signed_here(const struct daemon *d, const struct env *e)
+{
+    struct gossip_record r;
+    struct vi_id key;
+
+    env_grant_key(&key, &e->def.id);
+    return gossip_record_get(d->gossip, ENV_RECORD_GRANT, &key, &r) &&
+           vi_id_equal(&r.origin, &d->me.id);
+}
+
+/* Returns whether this host has to warn of it. */
+static bool watch(struct daemon *d, const struct env *e, vi_time now)
+{
+    struct grant_watch *w = &d->owners->watch[e->place];
+    unsigned stage = stage_of(&e->grant);
+    char text[WARNING_TEXT];
+
+    if (!stage || w->until != e->grant.until || !vi_id_equal(&w->env, &e->def.id))
+        *w = (struct grant_watch){.env = e->def.id, .until = e->grant.until};
+    if (!stage)
+        return false;
+
+    bool signer = is_signed_here(d, e), concerned = signer || e->local_guests || e->kept;
+    if (stage != w->stage) {
+        w->stop_at = w->stage == ENDED - 1 ? now : now + SURPRISE_WAIT;
+        w->survey_at = w->stop_at + SURVEY_AFTER;
+        w->stage = stage;
+        if (concerned && grant_say_end(e, text, sizeof text)) {
+            struct event *ev = daemon_event(d, EVENT_OF_GRANT, e->def.name, "%s", text);
+            event_word(ev, "environment", e->def.name);
+            event_word(ev, "owner", e->grant.owner);
+            daemon_history(d, ev);
+        }
+    }
+
+    if (stage == ENDED && host_recovered(d))
+        stop_here(d, e, now >= w->stop_at);
+    if (stage == ENDED && signer && e->n_participants && now >= w->survey_at &&
+        remote_ask_roster(d, &(struct roster_question){0}, on_survey, w))
+        w->survey_at = now + SHUTDOWN_MOST;
+    return concerned;
+}
+
+void grant_expiry_turn(struct daemon *d, vi_time now)
+{
+    const struct env *last = NULL; /* a grant that ended long ago must not hide the next */
+    char text[WARNING_TEXT];
+    unsigned n = 0;
+
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        if (watch(d, e, now) && (!n++ || e->grant.until > last->grant.until))
+            last = e;
+
+    if (last && grant_say_end(last, text, sizeof text))
+        daemon_warn(d, WARN_GRANT, "%s%s", text, n > 1 ? "; `violin owners` shows others" : "");
+    else
+        daemon_warn(d, WARN_GRANT, NULL);
+}

@@ -1,0 +1,266 @@
+/* The operator's methods that give, change, withdraw and list grants. */
+#include "peer/daemon/owners/internal.h"
+
+#include <sodium.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/common/doctor/doctor.h"
+#include "peer/daemon/envs/named.h"
+#include "peer/daemon/provision/input/input.h"
+
+#define KEYS_TEXT 16384
+#define UNSAID    UINT32_MAX
+
+struct granting {
+    struct rpc_call *call;
+    struct vi_id env;
+    struct env_grant before, is;
+    struct objections found;
+};
+
+/* ---- showing ---- */
+
+const char *grant_fingerprint(const uint8_t key[GRANT_KEY_SIZE], char out[FINGERPRINT_TEXT])
+{
+    size_t at = (size_t)snprintf(out, FINGERPRINT_TEXT, "SHA256:");
+    sodium_bin2base64(out + at, FINGERPRINT_TEXT - at, key, GRANT_KEY_SIZE,
+                      sodium_base64_VARIANT_ORIGINAL_NO_PADDING);
+    return out;
+}
+
+static void put_limit(struct vi_writer *w, const char *key, uint32_t limit)
+{
+    if (limit)
+        put_uint(w, key, limit);
+}
+
+void owners_write_grant(struct vi_writer *w, const struct env *e)
+{
+    const struct env_grant *g = &e->grant;
+    char text[FINGERPRINT_TEXT];
+    if (!g->owner[0])
+        return;
+
+    put_map(w, "grant");
+    put_text(w, "owner", g->owner);
+    put_array_of(w, "keys", g->n_keys);
+    for (unsigned i = 0; i < g->n_keys; i++)
+        vi_write_str(w, grant_fingerprint(g->key[i], text));
+
+    put_uint(w, "max_guests", g->max_guests);
+    put_limit(w, "max_mib", g->max.memory_mib);
+    put_limit(w, "max_vcpus", g->max.vcpus);
+    put_limit(w, "max_disk_mib", g->max.disk_mib);
+    put_limit(w, "until", g->until);
+    put_flag(w, "ended", grant_has_ended(g, vi_clock_wall()));
+    vi_close(w);
+}
+
+void owners_do_env_grants(struct daemon *d, struct rpc_call *call)
+{
+    struct vi_writer *w = rpc_begin_array(call);
+
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
+        if (!e->grant.owner[0])
+            continue;
+        vi_open_map(w);
+        put_text(w, "name", e->def.name);
+        put_text(w, "home", e->def.home);
+        owners_write_grant(w, e);
+        vi_close(w);
+    }
+    rpc_end(call);
+}
+
+/* QEMU emulates the disks up to xvdd, and Violin restricts it only without such a disk. */
+static bool has_root_qemu(const struct hv_guest *g)
+{
+    for (unsigned i = 0; g->type == HV_HVM && i < g->n_disks; i++)
+        if (strcmp(g->disks[i].vdev, "xvde") < 0)
+            return true;
+    return false;
+}
+
+void owners_write_status(struct daemon *d, struct vi_writer *w)
+{
+    unsigned all = 0, owned = 0;
+
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
+        const struct env *e = has_root_qemu(g) ? envs_of_guest(d, g) : NULL;
+        all += e != NULL;
+        owned += e && e->grant.owner[0];
+    }
+    if (!all)
+        return;
+
+    put_map(w, "root_qemu");
+    put_uint(w, "guests", all);
+    put_uint(w, "owned", owned);
+    vi_close(w);
+}
+
+/* ---- the parameters; false: the call has its error ---- */
+
+static bool read_keys(struct granting *g, const char *text)
+{
+    uint8_t key[GRANT_KEY_SIZE];
+    const char *line;
+    size_t len;
+
+    ssh_keys_check(text, "`ssh-key`", &g->found);
+    if (g->found.refusal[0] || g->found.n)
+        return rpc_refuse(g->call, VI_EINVAL, "%s",
+                          g->found.refusal[0] ? g->found.refusal : g->found.warning[0]);
+
+    for (g->is.n_keys = 0; (line = ssh_key_next(&text, &len));) {
+        if (!ssh_key_hash(line, key))
+            return rpc_refuse(g->call, VI_EINVAL,
+                              "a grant can't keep options such as `from=`: give the key alone");
+        if (grant_has_key(&g->is, key))
+            continue;
+        if (g->is.n_keys == GRANT_KEYS)
+            return rpc_refuse(g->call, VI_EFULL, "a grant has at most %d keys", GRANT_KEYS);
+        memcpy(g->is.key[g->is.n_keys++], key, sizeof key);
+    }
+    return true;
+}
+
+static bool read_owner(struct granting *g)
+{
+    char owner[DAEMON_NAME], keys[KEYS_TEXT + 1];
+    if (!rpc_param_name(g->call, "owner", owner, sizeof owner) ||
+        !rpc_param_text(g->call, "ssh_keys", false, keys, sizeof keys))
+        return false;
+
+    if (owner[0] && !grant_owner_valid(owner))
+        return rpc_refuse(g->call, VI_EINVAL,
+                          "`%s` can't be an owner's name: use 1 to %d letters, digits and `._-@+`, "
+                          "and begin with a letter or digit",
+                          owner, GRANT_OWNER - 1);
+    if (owner[0] && strcmp(owner, g->is.owner)) { /* nothing of another owner's grant stays */
+        g->is = (struct env_grant){.max_guests = UNSAID};
+        memcpy(g->is.owner, owner, strlen(owner) + 1);
+    }
+    if (!g->is.owner[0] || (!g->is.n_keys && !keys[0]))
+        return rpc_refuse(g->call, VI_EINVAL,
+                          "a new grant needs `--owner NAME` and `--ssh-key FILE`");
+    return !keys[0] || read_keys(g, keys);
+}
+
+static bool read_limit(struct rpc_call *call, const char *key, uint32_t most, uint32_t *limit)
+{
+    uint64_t n = *limit;
+    if (!rpc_param_uint(call, key, most, &n))
+        return false;
+    *limit = (uint32_t)n;
+    return true;
+}
+
+/* ---- giving and withdrawing ---- */
+
+/* 0 for a head, and for a guest that Violin hasn't made. */
+static unsigned number_of(const struct env *e, const char *guest)
+{
+    char name[HV_NAME_MAX];
+
+    for (unsigned n = 1; n <= PROVISION_GUESTS; n++) {
+        provision_guest_name(e->def.name, n, name);
+        if (!strcmp(name, guest))
+            return n;
+    }
+    return 0;
+}
+
+/* A grant must cover what is there. From then on, nothing grows beyond it. */
+static void compare(struct granting *g, const struct env *e, const struct roster *r)
+{
+    struct provision_spec spec;
+    bool known = provision_template(e, &spec);
+    struct grant_size size = known ? provision_size_of(&spec) : (struct grant_size){0};
+    char limit[GRANT_LIMIT_TEXT];
+    unsigned highest = 0;
+
+    for (unsigned i = 0; i < r->n_rows; i++) {
+        const struct roster_entry *guest = &r->row[i].is;
+        if (!vi_id_equal(&guest->env, &g->env))
+            continue;
+        unsigned number = number_of(e, guest->name);
+        highest = number > highest ? number : highest;
+        size.vcpus = guest->vcpus > size.vcpus ? guest->vcpus : size.vcpus;
+    }
+    if (g->is.max_guests == UNSAID)
+        g->is.max_guests = highest;
+
+    if (grant_is_exceeded(&g->is, highest, &size, limit))
+        objections_refuse(&g->found,
+                          "%s exceeds %s already: raise that limit, or shrink it first "
+                          "(a guest's `max-memory` counts)",
+                          e->def.name, limit);
+    if (!known)
+        objections_warn(&g->found,
+                        "%s has no template, so its owner can't grow it: `violin env "
+                        "apply` stores one",
+                        e->def.name);
+    if (!known || spec.hvm)
+        objections_warn(&g->found, DOCTOR_QEMU ". " DOCTOR_QEMU_REMEDY);
+    if (e->def.bridge[0] && !env_is_cardless(&e->def))
+        objections_warn(&g->found,
+                        "the owner gets every guest on the bridge %s, and reaches the "
+                        "hosts on that LAN",
+                        e->def.bridge);
+}
+
+static void on_roster(struct roster *r)
+{
+    struct granting *g = r->call;
+    struct daemon *d = r->arg;
+    struct env *e = d->stopping ? NULL : envs_by_id(d, &g->env);
+    char why[300] = "";
+    if (!e || memcmp(&e->grant, &g->before, sizeof g->before)) {
+        rpc_error(g->call, VI_EAGAIN, "the environment has changed meanwhile: try again");
+        return;
+    }
+
+    compare(g, e, r);
+    if (rpc_failed(g->call, g->found.refusal[0] ? VI_EINVAL : 0, g->found.refusal) ||
+        rpc_failed(g->call, envs_set_grant(d, e, &g->is, why, sizeof why), why))
+        return;
+
+    struct vi_writer *w = rpc_begin_map(g->call);
+    put_text(w, "name", e->def.name);
+    owners_write_grant(w, e);
+    put_texts(w, "warnings", g->found.warning, g->found.n);
+    d->owners->next_look = 0;
+    rpc_end(g->call);
+}
+
+void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
+{
+    const struct env *e = envs_named(d, call);
+    struct granting *g;
+    char why[300] = "";
+    if (!e || rpc_failed(call, envs_may_grant(d, e, why, sizeof why), why) ||
+        !(g = rpc_state(call, sizeof *g)))
+        return;
+
+    *g = (struct granting){.call = call, .env = e->def.id, .before = e->grant, .is = e->grant};
+    if (read_owner(g) && read_limit(call, "max_guests", GRANT_GUESTS_MAX, &g->is.max_guests) &&
+        read_limit(call, "max_mib", UINT32_MAX, &g->is.max.memory_mib) &&
+        read_limit(call, "max_vcpus", GRANT_VCPUS_MAX, &g->is.max.vcpus) &&
+        read_limit(call, "max_disk_mib", UINT32_MAX, &g->is.max.disk_mib) &&
+        read_limit(call, "until", GRANT_UNTIL_MAX, &g->is.until) &&
+        !remote_ask_roster(d, &(struct roster_question){0}, on_roster, g))
+        rpc_error(call, VI_EAGAIN, "too many questions are under way: try again in a moment");
+}
+
+void owners_do_env_ungrant(struct daemon *d, struct rpc_call *call)
+{
+    struct env *e = envs_named(d, call);
+    char why[300] = "";
+    if (!e || rpc_failed(call, envs_set_grant(d, e, &(struct env_grant){0}, why, sizeof why), why))
+        return;
+
+    put_text(rpc_begin_map(call), "name", e->def.name);
+    rpc_end(call);
+}

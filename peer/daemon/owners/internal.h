@@ -1,0 +1,94 @@
+/* What the files of owners/ share. */
+#ifndef PEER_OWNERS_INTERNAL_H
+#define PEER_OWNERS_INTERNAL_H
+
+#include "peer/base/err.h"
+#include "peer/base/fields.h"
+#include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/owners/owners.h"
+
+/* All owners together leave the operator some of what a host can do at a time. */
+#define OWNER_REQUESTS      4
+#define OWNER_REQUESTS_EACH 2
+#define OWNER_CONSOLES      16
+#define OWNER_CONSOLES_EACH 4
+
+#define OWNER_PARAMS     256 /* bytes of a call that is made for an owner */
+#define FINGERPRINT_TEXT 52
+
+/* Who is at a connection. It is compared with the grant at each use. */
+struct owner_session {
+    struct vi_id env;
+    uint8_t key[GRANT_KEY_SIZE];
+};
+
+/* An owner's call that waits for an answer of this host or others. */
+struct owner_request {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct owner_session is;
+    const struct rpc_entry *entry;
+    struct vi_id *place; /* in `asking`, or NULL */
+    uint64_t force, position;
+    struct vi_id guest, host;
+    void (*found)(struct owner_request *q); /* when those two are known */
+};
+
+struct owner_console {
+    struct owner_session is; /* zeros: this place is free */
+    struct vi_id ticket, host;
+    vi_time join_until; /* 0: it is joined */
+};
+
+/* How near a grant's end is. */
+struct grant_watch {
+    struct vi_id env;
+    uint32_t until;
+    unsigned stage;
+    vi_time stop_at, survey_at;
+};
+
+struct owners {
+    const struct rpc_entry *methods; /* the operator's */
+    struct rpc *socket;
+    vi_time next_look;
+    bool saw_guests;
+    struct vi_id asking[OWNER_REQUESTS]; /* environments; zero: free */
+    struct owner_console console[OWNER_CONSOLES];
+    struct grant_watch watch[ENV_MAX]; /* by the environment's place */
+};
+
+/* owners.c */
+const struct rpc_entry *owners_method(const struct daemon *d, const char *name);
+/* A text by which methods find this very environment, even if another has its name. */
+const char *owners_env_name(struct daemon *d, const struct env *e, char out[ENV_BRIDGE_MAX]);
+
+/* socket.c */
+extern const struct rpc_entry owner_methods[];
+extern const struct rpc_guard owner_guard;
+/* NULL: the session has no right, or none to change something. */
+const struct env *owner_env(struct daemon *d, const struct owner_session *s, bool changes);
+
+/* requests.c */
+rpc_method owner_do_show, owner_do_locate, owner_do_usage, owner_do_env, owner_do_resize,
+    owner_do_guest, owner_do_wait;
+/* NULL: the call has its error. */
+struct owner_request *owner_request_new(struct daemon *d, struct rpc_call *call);
+/* Looks for the parameter `guest` among the owner's guests. */
+void owner_find_guest(struct owner_request *q, void (*found)(struct owner_request *q));
+/* If err isn't 0, answers with it, and returns true. */
+bool owner_failed(struct owner_request *q, int err);
+
+/* consoles.c */
+rpc_method owner_do_console, owner_do_join;
+void owner_consoles_turn(struct daemon *d, vi_time now);
+
+/* grants.c */
+const char *grant_fingerprint(const uint8_t key[GRANT_KEY_SIZE], char out[FINGERPRINT_TEXT]);
+
+/* expiry.c */
+void grant_expiry_turn(struct daemon *d, vi_time now);
+/* Is the end near, or past? Then `out` says so. */
+bool grant_say_end(const struct env *e, char *out, size_t cap);
+
+#endif

@@ -1,0 +1,369 @@
+/* Carries out an owner's calls. Each is made anew from ids and numbers, and each answer from chosen
+ * fields. The operator's sentences stay behind, since they may name paths and others' guests. */
+#include "peer/daemon/owners/internal.h"
+
+#include <string.h>
+
+#define BUSY "this host is busy: try again in a moment"
+
+/* ---- a request ---- */
+
+struct owner_request *owner_request_new(struct daemon *d, struct rpc_call *call)
+{
+    struct owner_request *q = rpc_state(call, sizeof *q);
+    if (!q)
+        return NULL;
+
+    *q = (struct owner_request){d, call, *(struct owner_session *)rpc_session(call),
+                                .entry = rpc_entry_of(call)};
+    return rpc_param_uint(call, "force", 1, &q->force) ? q : NULL;
+}
+
+/* For a question to all hosts. False: the call has its error. */
+static bool take_place(struct owner_request *q)
+{
+    struct vi_id *asking = q->d->owners->asking;
+    unsigned own = 0;
+
+    for (unsigned i = 0; i < OWNER_REQUESTS; i++) {
+        own += vi_id_equal(&asking[i], &q->is.env);
+        if (vi_id_is_zero(&asking[i]))
+            q->place = &asking[i];
+    }
+    if (!q->place || own == OWNER_REQUESTS_EACH)
+        return rpc_refuse(q->call, VI_EAGAIN, BUSY);
+    *q->place = q->is.env;
+    return true;
+}
+
+/* After that question. NULL: the grant has changed meanwhile, and the call has its error. */
+static const struct env *leave_place(struct owner_request *q)
+{
+    const struct env *e = owner_env(q->d, &q->is, q->entry->access & RPC_CHANGES);
+
+    *q->place = (struct vi_id){0};
+    if (!e)
+        rpc_error(q->call, VI_EAUTH, "your grant has just ended");
+    return e;
+}
+
+static const char *sentence_for(const char *method, int err)
+{
+    bool stops = !strcmp(method, "env.stop") || !strcmp(method, "guest.stop");
+
+    if (err == VI_EAGAIN || err == VI_EEXIST)
+        return "an earlier command or a migration is still under way: try again in a moment";
+    if (!strcmp(method, "usage"))
+        return "there is no such report: check `--since` and `--until`";
+    if (!strcmp(method, "guest.console"))
+        return "the console can't be opened: `show` says whether the guest runs";
+    if (stops || !strcmp(method, "guest.reboot"))
+        return "a guest didn't shut down, migrates, or is out of reach: see `show`. `stop --force` "
+               "cuts its power";
+    return "that has failed, perhaps because the hosts lack capacity or don't answer: try again "
+           "later, or ask the operator, who can see the reason";
+}
+
+bool owner_failed(struct owner_request *q, int err)
+{
+    return rpc_failed(q->call, err, sentence_for(q->entry->name, err));
+}
+
+/* ---- the owner's guests ---- */
+
+static const struct env *keep_own(struct roster *r)
+{
+    const struct env *e = leave_place(r->call);
+    unsigned n = 0;
+
+    for (unsigned i = 0; e && i < r->n_rows; i++)
+        if (vi_id_equal(&r->row[i].is.env, &e->def.id))
+            r->row[n++] = r->row[i];
+    r->n_rows = n;
+
+    for (struct roster_host *h = r->host; e && h < r->host + r->n_hosts; h++)
+        if (h->domain[0] && !env_allows(&e->def, h->domain))
+            h->reply = ROSTER_ANSWERS;
+    return e;
+}
+
+static void ask_roster(struct owner_request *q, bool one_guest, void (*done)(struct roster *r))
+{
+    struct roster_question question = {0};
+    if (!q || (one_guest && !rpc_param_text(q->call, "guest", true, question.name, ROSTER_NAME)))
+        return;
+
+    if (one_guest && !question.name[0])
+        rpc_error(q->call, VI_EINVAL, "which guest? `show` lists them");
+    else if (take_place(q) && !remote_ask_roster(q->d, &question, done, q) && leave_place(q))
+        rpc_error(q->call, VI_EAGAIN, BUSY);
+}
+
+static void on_all(struct roster *r)
+{
+    struct owner_request *q = r->call;
+    const struct env *e = keep_own(r);
+    if (!e)
+        return;
+
+    struct vi_writer *w = rpc_begin_map(q->call);
+    put_text(w, "name", e->def.name);
+    owners_write_grant(w, e);
+    roster_write(w, r);
+    rpc_end(q->call);
+}
+
+void owner_do_show(struct daemon *d, struct rpc_call *call)
+{
+    ask_roster(owner_request_new(d, call), false, on_all);
+}
+
+/* The same for somebody else's guest as for none. */
+static void refuse_guest(struct owner_request *q, const struct roster *r)
+{
+    rpc_error(q->call, VI_EAUTH, "you have no guest `%s`%s: `show` lists yours", r->question.name,
+              roster_first_missing(r) ? " on the hosts that answer" : "");
+}
+
+/* A console follows its guest by the UUID, also while no host lists that. */
+static void on_located(struct roster *r)
+{
+    struct owner_request *q = r->call;
+    if (!keep_own(r))
+        return;
+
+    if (!r->n_rows && vi_id_parse(&q->guest, r->question.name)) {
+        refuse_guest(q, r);
+        return;
+    }
+    roster_write(rpc_begin_map(q->call), r);
+    rpc_end(q->call);
+}
+
+void owner_do_locate(struct daemon *d, struct rpc_call *call)
+{
+    ask_roster(owner_request_new(d, call), true, on_located);
+}
+
+static void on_found(struct roster *r)
+{
+    struct owner_request *q = r->call;
+    const struct roster_row *best = NULL;
+    if (!keep_own(r))
+        return;
+
+    for (unsigned i = 0; i < r->n_rows; i++)
+        if (!best || !strcmp(r->row[i].is.state, "running"))
+            best = &r->row[i];
+
+    if (!best) {
+        refuse_guest(q, r);
+    } else if (best->is.status == STATUS_OFF && !strcmp(q->entry->name, "guest.reboot")) {
+        rpc_error(q->call, VI_ESTATE, "%s is off: use `start`", best->is.name);
+    } else {
+        q->guest = best->is.id;
+        q->host = r->host[best->host].id;
+        q->found(q);
+    }
+}
+
+void owner_find_guest(struct owner_request *q, void (*found)(struct owner_request *q))
+{
+    q->found = found;
+    ask_roster(q, true, on_found);
+}
+
+/* ---- operations ---- */
+
+static void on_begun(void *arg, int err, const void *bytes, size_t len)
+{
+    struct owner_request *q = arg;
+    struct vi_reader result;
+    char id[DAEMON_NAME];
+    if (owner_failed(q, err))
+        return;
+
+    vi_reader_init(&result, bytes, len);
+    put_text(rpc_begin_map(q->call), "operation",
+             vi_field_text(result, "operation", id, sizeof id));
+    rpc_end(q->call);
+}
+
+/* Begins the operator's method of the same name. guests: NULL unless it is `env.resize`. */
+static void begin(struct owner_request *q, const uint64_t *guests)
+{
+    const char *method = q->entry->name;
+    char bridge[ENV_BRIDGE_MAX];
+    uint8_t params[OWNER_PARAMS];
+    struct vi_writer w;
+
+    vi_writer_init(&w, params, sizeof params);
+    vi_open_map(&w);
+    if (q->found)
+        put_uuid(&w, "guest", &q->guest);
+    else
+        put_text(&w, guests ? "env" : "name",
+                 owners_env_name(q->d, envs_by_id(q->d, &q->is.env), bridge));
+    if (guests)
+        put_uint(&w, "guests", *guests);
+    if (q->force && strstr(q->entry->takes, "force"))
+        put_uint(&w, "force", 1);
+    if (!strcmp(method, "guest.start"))
+        put_uint(&w, "anywhere", 1);
+    vi_close(&w);
+
+    const struct owned_operation o = {
+        q->is.env, rpc_caller(q->call), q->found ? &q->host : NULL, method, params, w.len};
+    operations_start_owned(q->d, &o, on_begun, q);
+}
+
+static void begin_for_guest(struct owner_request *q)
+{
+    begin(q, NULL);
+}
+
+void owner_do_guest(struct daemon *d, struct rpc_call *call)
+{
+    struct owner_request *q = owner_request_new(d, call);
+    if (q)
+        owner_find_guest(q, begin_for_guest);
+}
+
+void owner_do_env(struct daemon *d, struct rpc_call *call)
+{
+    struct owner_request *q = owner_request_new(d, call);
+    if (q)
+        begin(q, NULL);
+}
+
+void owner_do_resize(struct daemon *d, struct rpc_call *call)
+{
+    struct owner_request *q = owner_request_new(d, call);
+    char limit[GRANT_LIMIT_TEXT];
+    uint64_t guests = UINT64_MAX;
+    if (!q || !rpc_param_uint(call, "guests", UINT32_MAX, &guests))
+        return;
+
+    const struct env *e = envs_by_id(d, &q->is.env);
+    struct provision_spec spec;
+    struct grant_size size = {0};
+    if (provision_template(e, &spec))
+        size = provision_size_of(&spec);
+
+    if (guests == UINT64_MAX)
+        rpc_error(call, VI_EINVAL, "`guests` is missing");
+    else if (grant_is_exceeded(&e->grant, (unsigned)guests, &size, limit))
+        rpc_error(call, VI_EAUTH, "your grant allows at most %s: ask the operator for more", limit);
+    else
+        begin(q, &guests);
+}
+
+static void write_surplus(struct vi_writer *w, struct vi_items names)
+{
+    char name[HV_NAME_MAX];
+
+    put_array(w, "surplus");
+    while (vi_items_next(&names)) {
+        vi_read_cstr(&names.item, name, sizeof name);
+        vi_write_str(w, name);
+    }
+    vi_close(w);
+}
+
+static void on_waited(void *arg, int err, const void *bytes, size_t len)
+{
+    struct owner_request *q = arg;
+    struct vi_reader op;
+    char text[DAEMON_NAME];
+    if (owner_failed(q, err))
+        return;
+
+    vi_reader_init(&op, bytes, len);
+    struct vi_reader job = vi_field_map(op, "progress");
+    struct vi_items surplus = vi_field_items(job, "surplus");
+    int code = (int)vi_field_number(vi_field_map(op, "error"), "code");
+
+    struct vi_writer *w = rpc_begin_map(q->call);
+    put_text(w, "state", vi_field_text(op, "state", text, sizeof text));
+    put_uint(w, "version", (uint64_t)vi_field_number(op, "version"));
+    if (vi_field_is(op, "step", "env.job")) {
+        put_text(w, "phase", vi_field_text(job, "phase", text, sizeof text));
+        put_uint(w, "done", (uint64_t)vi_field_number(job, "done"));
+        put_uint(w, "total", (uint64_t)vi_field_number(job, "total"));
+    }
+    if (surplus.left)
+        write_surplus(w, surplus);
+    if (code) {
+        vi_write_str(w, "error");
+        vi_write_error(w, code, sentence_for(vi_field_text(op, "kind", text, sizeof text), code));
+    }
+    rpc_end(q->call);
+}
+
+void owner_do_wait(struct daemon *d, struct rpc_call *call)
+{
+    struct owner_request *q = owner_request_new(d, call);
+    uint64_t after = UINT64_MAX;
+    uint8_t params[OWNER_PARAMS];
+    struct vi_writer w;
+    char id[DAEMON_NAME];
+    if (!q || !rpc_param_text(call, "id", true, id, sizeof id) ||
+        !rpc_param_uint(call, "after", UINT64_MAX, &after))
+        return;
+    if (!operations_is_owned(d, id, &q->is.env)) {
+        rpc_error(call, VI_EAUTH, "you have no such operation");
+        return;
+    }
+
+    vi_writer_init(&w, params, sizeof params);
+    vi_write_map(&w, 2);
+    put_text(&w, "id", id);
+    put_uint(&w, "after", after);
+    rpc_run(owners_method(d, "operation.wait"), d, params, w.len, on_waited, q);
+}
+
+/* ---- usage ---- */
+
+/* Leaves out what the environment's earlier owners have used. */
+static void copy_rows(struct vi_writer *w, struct vi_reader report, const char *key,
+                      const char *owner)
+{
+    put_array(w, key);
+    for (struct vi_items row = vi_field_items(report, key); vi_items_next(&row);)
+        if (!vi_has_field(row.item, "owner") || vi_field_is(row.item, "owner", owner))
+            vi_write_encoded(w, row.item.p, (size_t)(row.rest.p - row.item.p));
+    vi_close(w);
+}
+
+static void on_usage(void *arg, int err, const void *bytes, size_t len)
+{
+    struct owner_request *q = arg;
+    const struct env *e = leave_place(q);
+    struct vi_reader report;
+    if (!e || owner_failed(q, err))
+        return;
+
+    vi_reader_init(&report, bytes, len);
+    struct vi_writer *w = rpc_begin_map(q->call);
+    copy_rows(w, report, "usage", e->grant.owner);
+    copy_rows(w, report, "missing", "");
+    rpc_end(q->call);
+}
+
+void owner_do_usage(struct daemon *d, struct rpc_call *call)
+{
+    struct owner_request *q = owner_request_new(d, call);
+    char since[16], until[16];
+    uint8_t params[OWNER_PARAMS];
+    struct vi_writer w;
+    if (!q || !rpc_param_text(call, "since", false, since, sizeof since) ||
+        !rpc_param_text(call, "until", false, until, sizeof until) || !take_place(q))
+        return;
+
+    vi_writer_init(&w, params, sizeof params);
+    vi_write_map(&w, 3);
+    put_id(&w, "env", &q->is.env);
+    put_text(&w, "since", since);
+    put_text(&w, "until", until);
+    rpc_run(owners_method(d, "usage"), d, params, w.len, on_usage, q);
+}

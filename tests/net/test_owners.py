@@ -1,0 +1,205 @@
+#!/usr/bin/env python3
+"""An owner's commands through a real sshd: within the grant, until its end, and nothing else."""
+import json
+import os
+import signal
+import subprocess
+import time
+
+from harness import main, needs, part, test
+from lab import Lab, run, wait_for
+from sshd import SETTINGS, Sshd, make_key, read
+
+lab = Lab(hosts=2, settings={"settle-time": 0, "mode": "observe", **SETTINGS})
+h1, h2 = lab.hosts
+ada, bob = make_key(lab, "ada"), make_key(lab, "bob", "ecdsa")
+SMALL = "--kernel vmlinuz --memory 64 --disk 4M".split()
+
+
+def owner(line, key=ada, **kw):
+    return sshd.ssh(key, line, **kw).stdout
+
+
+def refused(line, status=1, key=ada, **kw):
+    r = sshd.ssh(key, line, check=False, **kw)
+    assert r.returncode == status and not r.stdout, r
+    return r.stderr
+
+
+def fails(h, line, status=1):
+    r = h.violin(*line.split(), check=False, timeout=120)
+    assert r.returncode == status, r
+    return r.stderr
+
+
+def grant(line):
+    return h1.violin("env", "grant", *line.split())
+
+
+def running():
+    return [n for n in (1, 2, 3) if lab.where(f"physics-{n}")]
+
+
+def disks():
+    return sorted(d["name"] for h in lab.hosts for d in h.json("disk", "list")["disks"])
+
+
+def open_console(guest):
+    with open(path := f"{lab.dir}/console", "w") as out:
+        p = subprocess.Popen(sshd.command(ada, "console", guest, options=["-tt"]), stdin=subprocess.PIPE, stdout=out,
+                             stderr=out, start_new_session=True, bufsize=0)
+    lab.procs.append(p)
+    wait_for("the console is open", lambda: "Ctrl-]" in read(path))
+    p.stdin.write(b"hello\n")
+    wait_for("the guest answers", lambda: "has read: hello" in read(path))
+    return p
+
+
+def guest_on(h):
+    return next(str(n) for n in (1, 2) if lab.where(f"physics-{n}") == [h])
+
+
+def form():
+    """ada owns physics, with a guest on each host"""
+    global sshd
+    lab.form()
+    with open(kernel := lab.dir + "/vmlinuz", "w") as f:
+        f.write("a kernel")
+    h1.violin("image", "add", kernel)
+    wait_for("load is known", lambda: all("mode" in m for m in h1.json("members")))
+    h1.violin("env", "create", "physics", "--guests", "2", *SMALL)
+    h1.violin("env", "create", "secret", "--guests", "1", "--type", "hvm", *SMALL)
+    year = time.localtime().tm_year + 2
+    r = grant(f"physics --owner ada --ssh-key {ada}.pub --max-guests 3 --max-memory 128 --max-disk 8M "
+              f"--until {year}-06-30")
+    assert f"{year}-06-30 23:59:59" in r.stdout and "QEMU" not in r.stderr, r
+    sshd = Sshd(h1)
+
+
+part("first", form)
+
+
+@test
+@needs()
+def the_commands():
+    """of the manual's page, and their records"""
+    shown = owner("show")
+    fingerprint = run("ssh-keygen", "-lf", ada).stdout.split()[1]
+    assert "physics-2" in shown and fingerprint in shown and "secret" not in shown + owner("show --json")
+    assert "resize N" in owner("")
+
+    for line, after in ("resize 3", [1, 2, 3]), ("stop 2", [1, 3]), ("start physics-2", [1, 2, 3]):
+        owner(line)
+        assert running() == after, line
+    assert "physics-3, with the disks: add `--yes`" in refused("resize 2") and running() == [1, 2, 3]
+    for line, after in ("resize 2 --yes", [1, 2]), ("stop", []), ("start", [1, 2]):
+        owner(line)
+        assert running() == after, line
+    assert owner("reboot").count("has rebooted") == 2 and "physics-3-xvda" not in disks()
+
+    assert {r["environment"] for r in json.loads(owner("usage --json"))["usage"]} == {"physics"}
+    assert '"physics","ada"' in owner("usage --csv --since yesterday")
+    for h in lab.hosts:
+        assert f"ada ({fingerprint}) from {h1.ip} on host1 orders `guest.reboot`" in h.violin("history").stdout
+
+
+@test
+@needs()
+def nothing_else():
+    """no shell, path, forwarding or other guest, and no more than the grant"""
+    assert "Permission denied" in refused("show", 255, bob)
+    for line in "sh", "show; id", "console ../x", "show --socket x", "env remove physics", "resize -1":
+        assert "violin:" in refused(line, 2), line
+    refused("sftp", 2, options=["-s"])
+    assert "forwarding failed" in refused("", 255, options=["-W", f"{h1.ip}:22"])
+    assert refused("stop secret-1").replace("secret", "nosuch") == refused("stop nosuch-1")
+    assert "you have no environment" in refused("show --env secret")
+    assert "at most 3 guest" in refused("resize 4")
+    history = h1.violin("history").stdout
+    assert "command=show; id" in history and "`guest.stop` for secret-1: denied" in history, history
+
+    for user, socket in ("daemon", h1.socket + ".owners"), (SETTINGS["owner-user"], h1.socket):
+        r = run("nsenter", "-t", sshd.process.pid, "--mount", "-S", run("id", "-u", user).stdout.strip(), "-G", 100,
+                "/run/violin", "-s", socket, "owner-keys", *read(ada + ".pub").split()[:2], check=False)
+        assert r.returncode and not r.stdout and "root" in r.stderr, r
+
+
+@test
+@needs()
+def the_operators_side():
+    """wrong grants are refused, the limits hold on every host, and HVM guests get a warning"""
+    with open(restricted := lab.dir + "/restricted.pub", "w") as f:
+        f.write('from="10.0.0.1" ' + read(bob + ".pub"))
+    for line, words in (("physics --max-guests 1", "exceeds 1 guest"), ("physics --max-memory 64", "exceeds 64 MiB"),
+                        ("physics --owner bob", "needs"), ("secret --max-guests 1", "needs"),
+                        (f"secret --owner =1 --ssh-key {bob}.pub", "owner's name"),
+                        (f"physics --ssh-key {bob}", "private key"), (f"physics --ssh-key {restricted}", "options")):
+        assert words in fails(h1, "env grant " + line), line
+    assert "time to come" in fails(h1, "env grant physics --until 2020-01-01", 2)
+    wait_for("host2 knows the grant", lambda: h2.json("env", "show", "physics")["grant"]["max_guests"] == 3)
+    assert "operate" in fails(h2, "env ungrant physics")
+    there = f"physics-{guest_on(h2)}"
+    for line in "env resize physics 4", f"guest set {there} --memory 256", f"disk grow {there}-xvda 16M":
+        assert "grant" in fails(h2, line), line
+
+    def doctor():
+        return json.loads(lab.where("secret-1")[0].violin("doctor", "--json", check=False).stdout)
+
+    assert "PVH" in doctor()["notes"][0]
+    assert "PVH" in grant(f"secret --owner ada --ssh-key {ada}.pub --ssh-key {bob}.pub").stderr
+    wait_for("a finding", lambda: "qemu" in [f["check"] for f in doctor()["findings"]])
+    assert "--env" in refused("show") and "secret-1" in owner("show --env secret") and "secret-1" in owner("show", bob)
+    h1.violin("env", "ungrant", "secret")
+    wait_for("no QEMU of an owner", lambda: "qemu" not in [f["check"] for f in doctor()["findings"]])
+
+
+@test
+@needs()
+def the_end_date():
+    """warnings, then guests stop on each host, also after its restart, and the disks stay"""
+    before, console = disks(), open_console(guest_on(h2))
+    grant("physics --until 2d")
+    assert "its guests stop then" in sshd.ssh(ada, "show").stderr
+    wait_for("host2 warns", lambda: "its guests stop then" in str(h2.status()["warnings"]))
+    assert running() == [1, 2]
+
+    grant("physics --until 6s")
+    wait_for("they stop", lambda: not running(), 180)
+    assert console.wait(60) == 1 and disks() == before and lab.where("secret-1")
+    assert "has ended" in refused("start") and "physics-1" in owner("show")
+    h2.stop()
+    h2.start()
+    assert "has ended" in fails(h2, "env start physics") and "has ended" in fails(h1, "guest start physics-1")
+    assert "ended at" in h2.violin("history", "--kind", "grant").stdout
+
+    grant("physics --until never")
+    for h in lab.hosts:
+        wait_for("the warning ends", lambda: "grant" not in str(h.status()["warnings"]))
+    lab.wait_members(2)
+    owner("start")
+    assert running() == [1, 2]
+
+
+@test
+@needs()
+def withdrawn_and_switched_off():
+    """an open console ends with its grant"""
+    console = open_console(guest_on(h1))
+    h1.violin("env", "ungrant", "physics")
+    assert console.wait(60) == 1 and "Permission denied" in refused("show", 255) and running() == [1, 2]
+
+    assert grant(f"physics --owner bob --ssh-key {bob}.pub") and h1.json("owners")[0]["grant"]["max_guests"] == 2
+    assert "ada" not in owner("usage", bob)
+    sshd.violin("owners", "enable")
+    sshd.violin("owners", "disable")
+    sshd.process.send_signal(signal.SIGHUP)
+    wait_for("nobody gets in", lambda: "Permission denied" in sshd.ssh(bob, "show", check=False).stderr)
+
+    with open(sshd.dir + "/etc/ssh/sshd_config", "a") as f:
+        f.write("NoSuchOption yes\n")
+    assert "removed again" in sshd.violin("owners", "enable", check=False).stderr
+    assert not os.listdir(sshd.dir + "/etc/ssh/sshd_config.d")
+
+
+with lab:
+    main()

@@ -1,0 +1,28 @@
+/* What holds for any text that an owner sends. The fuzz target checks it, too. */
+#ifndef TESTS_OWNER_LINE_HOLDS_H
+#define TESTS_OWNER_LINE_HOLDS_H
+
+#include <string.h>
+
+#include "peer/base/text.h"
+#include "peer/client/commands/owners/line.h"
+
+static inline bool is_harmless(const char word[OWNER_WORD], const char *text)
+{
+    return memchr(word, 0, OWNER_WORD) && vi_text_is_printable(word) &&
+           !strpbrk(word, "/~$`'\"\\;&|<>*? ") && strstr(text, word);
+}
+
+static inline bool owner_line_holds(const char *text)
+{
+    struct owner_line l;
+    if (!owner_line_parse(&l, text))
+        return l.why[0] && vi_text_is_printable(l.why);
+
+    return l.verb < OWNER_VERBS && strlen(text) <= OWNER_LINE_MAX && is_harmless(l.arg, text) &&
+           is_harmless(l.env, text) && is_harmless(l.since, text) && is_harmless(l.until, text) &&
+           (!l.yes || strstr(text, "-y")) &&
+           (l.arg[0] || (l.verb != OWNER_RESIZE && l.verb != OWNER_CONSOLE));
+}
+
+#endif

@@ -1,0 +1,65 @@
+/* An owner's command line. */
+#include "tests/unit/unit.h"
+
+#include <stdlib.h>
+
+#include "peer/base/array.h"
+#include "tests/unit/peer/client/commands/owners/line_holds.h"
+
+static void test_options_stand_anywhere(void **state)
+{
+    struct owner_line l;
+    (void)state;
+
+    assert_true(owner_line_parse(&l, " --env=physics resize\t8 -y\r\n"));
+    assert_true(l.verb == OWNER_RESIZE && l.guests == 8 && l.yes && !l.force);
+    assert_string_equal(l.env, "physics");
+    assert_true(owner_line_parse(&l, "stop --help") && l.verb == OWNER_HELP);
+}
+
+static void test_what_is_refused(void **state)
+{
+    static const char *const lines[] = {
+        "resize",   "resize +2",     "resize 4294967297", "resize 1 2", "console",    "stop ''",
+        "stop a/b", "start --force", "show --env",        "bash",       "show\033[2J"};
+    struct owner_line l;
+    (void)state;
+
+    for (unsigned i = 0; i < ARRAY_SIZE(lines); i++)
+        assert_false(owner_line_parse(&l, lines[i]));
+}
+
+static void test_random_lines(void **state)
+{
+    static const char *const parts[] = {"resize ",
+                                        "console ",
+                                        "usage ",
+                                        "stop ",
+                                        "--env",
+                                        "--since ",
+                                        "-y ",
+                                        "=",
+                                        " ",
+                                        "8",
+                                        "/",
+                                        "\xff",
+                                        "a-name-of-which-two-are-too-long-for-a-word"};
+    unsigned seed = 1;
+    (void)state;
+
+    for (unsigned i = 0; i < 20000; i++) {
+        char text[2 * OWNER_LINE_MAX] = "";
+        for (int n = rand_r(&seed) % (i % 50 ? 6 : 200); n > 0; n--)
+            vi_text_add(text, sizeof text, "%s", parts[(size_t)rand_r(&seed) % ARRAY_SIZE(parts)]);
+        if (!owner_line_holds(text))
+            fail_msg("%s", text);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_options_stand_anywhere),
+                                       cmocka_unit_test(test_what_is_refused),
+                                       cmocka_unit_test(test_random_lines)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
