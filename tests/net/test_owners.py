@@ -92,15 +92,17 @@ def the_commands():
         owner(line)
         assert running() == after, line
     assert "physics-3, with the disks: add `--yes`" in refused("resize 2") and running() == [1, 2, 3]
-    for line, after in ("resize 2 --yes", [1, 2]), ("stop", []), ("start", [1, 2]):
+    for line, after in ("resize 2 --yes", [1, 2]), ("stop", []), ("start physics", [1, 2]):
         owner(line)
         assert running() == after, line
     assert owner("reboot").count("has rebooted") == 2 and "physics-3-xvda" not in disks()
 
     assert {r["environment"] for r in json.loads(owner("usage --json"))["usage"]} == {"physics"}
     assert '"physics","ada"' in owner("usage --csv --since yesterday")
+    who = f"ada ({fingerprint}) from {h1.ip} on host1"
+    assert f"{who} orders `env.resize` for physics" in h1.violin("history", "physics").stdout
     for h in lab.hosts:
-        assert f"ada ({fingerprint}) from {h1.ip} on host1 orders `guest.reboot`" in h.violin("history").stdout
+        assert f"{who} orders `guest.reboot` for physics-{guest_on(h)}" in h.violin("history").stdout
 
 
 @test

@@ -82,7 +82,8 @@ static bool is_secret(const char *key)
 /* Returns the name of the parameter that has it, or "". */
 static const char *find_subject(struct audit *a, struct vi_reader params)
 {
-    static const char *const keys[] = {"guest", "name", "disk", "image", "host", "domain", "id"};
+    static const char *const keys[] = {"guest", "name",   "disk", "image",
+                                       "host",  "domain", "id",   "env"};
     for (unsigned i = 0; i < ARRAY_SIZE(keys); i++)
         if (*vi_field_text(params, keys[i], a->subject, sizeof a->subject))
             return keys[i];
@@ -174,7 +175,7 @@ struct audit *audit_begin(struct daemon *d, const struct rpc_caller *by, const s
     if (!strcmp(key, "guest"))
         find_env(a);
     name_subject(a);
-    if (!strcmp(key, "name") && !strncmp(a->method, "env.", 4))
+    if (!strcmp(key, "env") || (!strcmp(key, "name") && !strncmp(a->method, "env.", 4)))
         memcpy(a->env, a->subject, sizeof a->env);
     return a;
 }

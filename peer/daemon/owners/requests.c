@@ -57,6 +57,10 @@ static const char *sentence_for(const char *method, int err)
         return "there is no such report: check `--since` and `--until`";
     if (!strcmp(method, "guest.console"))
         return "the console can't be opened: `show` says whether the guest runs";
+    if (!strcmp(method, "env.resize"))
+        return "the resize has failed, perhaps because the hosts lack capacity or don't answer: "
+               "see "
+               "`show`, and try fewer nodes, or ask the operator, who can see the reason";
     if (stops || !strcmp(method, "guest.reboot"))
         return "a guest didn't shut down, migrates, or is out of reach: see `show`. `stop --force` "
                "cuts its power";

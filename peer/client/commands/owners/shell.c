@@ -173,7 +173,8 @@ static int usage(struct shell *s)
 static void name_guest(struct shell *s)
 {
     const char *arg = s->line.arg;
-    if (!arg[0] || s->line.verb == OWNER_RESIZE)
+    bool all = s->line.verb != OWNER_CONSOLE && (!strcmp(arg, "all") || !strcmp(arg, s->env));
+    if (!arg[0] || all || s->line.verb == OWNER_RESIZE)
         return;
 
     if (!strcmp(arg, "head") || !arg[strspn(arg, "0123456789")])

@@ -140,7 +140,7 @@ int cli_owners_enable(struct cli_client *c, struct args *a)
     char program[PATH_MAX] = "";
     msgpack_object r;
     if (!c->host)
-        return cli_usage("this command reads the configuration: use `-c` instead of `-s`");
+        return cli_fail("this command reads the configuration: use `-c` instead of `-s`");
     if (geteuid())
         return cli_fail("only root may do that");
 
