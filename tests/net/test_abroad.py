@@ -114,7 +114,7 @@ def nothing_else_is_reached():
     calls += [("handover.show", {"id": h["id"]}) for h in venus.json("handover", "list")]
     for call, error in zip(calls, errors_at(venus, calls)):
         assert "of your domain" in error, (call, error)
-    assert "takes no commands" in fails(venus, "-H", earth.status()["peer"], "guest", "stop", "job-1")
+    assert "no living member" in fails(venus, "-H", earth.status()["peer"], "guest", "stop", "job-1")
     venus.violin("guest", "stop", "lodger", "--force")
     venus.violin("guest", "stop", "private", "--force")
 

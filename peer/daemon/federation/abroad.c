@@ -58,12 +58,12 @@ bool abroad_by_name(struct daemon *d, const char *name, struct vi_id *id)
 {
     unsigned found = 0;
     if (!vi_id_parse(id, name))
-        return federation_host_of(d, id) != NULL;
+        return abroad_has_host(d, NULL, id);
 
     for (unsigned i = 0; i < d->federation->n_hosts; i++)
         if (!strcmp(federation_name(d, &d->federation->hosts[i].id), name) && !found++)
             *id = d->federation->hosts[i].id;
-    return found == 1;
+    return found == 1 && abroad_has_host(d, NULL, id);
 }
 
 void abroad_forget(struct daemon *d, const struct vi_id *host)

@@ -19,7 +19,7 @@ bool abroad_is_ours(const struct daemon *d, const struct env *e);
 /* *pos begins at 0. False: there is no further one. */
 bool abroad_next(struct daemon *d, const struct env *e, unsigned *pos, struct abroad_host *out);
 bool abroad_has_host(struct daemon *d, const struct env *e, const struct vi_id *host);
-/* Finds a host of another domain by HOST.DOMAIN, or by its whole id. */
+/* Finds one by HOST.DOMAIN, or by its whole id. */
 bool abroad_by_name(struct daemon *d, const char *name, struct vi_id *id);
 /* An absent host has answered that it takes part in none of this domain's environments. */
 void abroad_forget(struct daemon *d, const struct vi_id *host);
