@@ -46,4 +46,38 @@ def before_the_peer_restarts():
     operate(upgraded=0)
 
 
+@test
+def in_a_released_domain():
+    """guests there are named as missing, and obey their home once that host is upgraded"""
+    with Lab(hosts=2, settings={"settle-time": 0}) as lab:
+        earth, venus = lab.hosts
+        venus.program = os.environ["RELEASED"]
+        with open(kernel := f"{lab.dir}/vmlinuz", "w") as f:
+            f.write("a kernel")
+        for h, domain in (earth, "earth"), (venus, "venus"):
+            h.violin("init", "--domain", domain, "--host", h.name)
+            h.start()
+            h.violin("image", "add", kernel)
+        earth.violin("env", "create", "job", "--guests", "1", "--kernel", "vmlinuz", "--memory", "64")
+        earth.violin("env", "allow", "job", "venus")
+        for h, other in (earth, venus), (venus, earth):
+            h.violin("federate", other.json("federate", "--card")["card"], *"--guests 1 --memory 256 --cpu 200".split())
+        for h in lab.hosts:
+            wait_for("federated", lambda: [d["state"] for d in h.json("domains")["domains"]] == ["federated"], 90)
+        assert not earth.json("guests", "--all")["missing"]
+
+        earth.violin("env", "move", "job", "venus")
+        assert [m["host"] for m in earth.json("guests", "--all")["missing"]] == ["host2.venus"]
+        for words in ("guest", "stop", "job-1"), ("env", "move", "job", "earth"), ("env", "remove", "job", "--force"):
+            r = earth.violin(*words, check=False)
+            assert r.returncode == 1 and "older release" in r.stderr, r
+
+        venus.stop()
+        venus.program = lab.program
+        venus.start()
+        wait_for("it is listed", lambda: earth.json("guests", "--all")["guests"])
+        earth.violin("env", "stop", "job")
+        assert not lab.where("job-1")
+
+
 main()
