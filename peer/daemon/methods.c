@@ -33,6 +33,9 @@ const struct rpc_entry methods[] = {
     {RPC_USE, remote_do_use, RPC_READ | RPC_LOCAL | RPC_UNROUTED, "host"},
     {"operation.start", operations_do_start, RPC_READ | RPC_LOCAL | RPC_UNROUTED,
      "method params disks"}, /* and the method's own right */
+    {"operation.attach", operations_do_attach, RPC_ROOT | RPC_UNRECORDED, "method subject"},
+    {"operation.report", operations_do_report, RPC_ROOT | RPC_UNRECORDED,
+     "id host done_pct final over code message"},
     {"operation.list", operations_do_list, RPC_READ, ""},
     {"operation.wait", operations_do_wait, RPC_READ | RPC_UNROUTED, "id after timeout_s"},
     {"operation.cancel", operations_do_cancel, RPC_OPERATE | RPC_UNROUTED, "id"},

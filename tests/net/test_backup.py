@@ -253,6 +253,35 @@ def its_command_ends():
 
 
 @test
+def they_are_operations():
+    """another host lists, awaits and cancels them, even while their pipe is blocked"""
+    def latest():
+        return max(h3.json("operation", "list"), key=lambda o: o["since"])
+
+    wait_for("the last backup is over", lambda: call(h2.socket, "guest.backup", {"guest": "web"}))
+    assert "File too large" in fails(h1, "operation", "wait", latest()["id"])
+    backup, before = stalled(h3, h2)
+    wait_for("it is listed", lambda: [latest()[k] for k in ("kind", "subject", "host", "state")] ==
+             ["guest.backup", "web", "host2", "running"])
+    h1.violin("operation", "cancel", latest()["id"])
+    assert "cancelled" in ends(backup, 1)[1] and latest()["state"] == "cancelled"
+    wait_for("the snapshots are removed", lambda: files(h2) == before)
+
+    wait_for("that backup is over", lambda: call(h2.socket, "guest.backup", {"guest": "web"}))
+    h3.violin("guest", "backup", "web", whole := f"{lab.dir}/whole.tar")
+    h1.violin("operation", "wait", latest()["id"])
+    before = files(h3)
+    restore = lab.spawn(h3.ns, h3.program, "-c", h3.conf, "guest", "restore", "-", "--name", "never",
+                        stdin=subprocess.PIPE, stderr=subprocess.DEVNULL)
+    restore.stdin.write(read(whole)[:-MIB])
+    wait_for("it writes", lambda: latest()["kind"] == "guest.restore" and latest().get("done_pct"))
+    h1.violin("operation", "cancel", latest()["id"])
+    assert restore.wait(60) == 1
+    wait_for("nothing is left", lambda: files(h3) == before)
+    assert "never" not in states(h1)
+
+
+@test
 def its_agent_dies():
     """the next one removes what is left"""
     wait_for("the last backup is over", lambda: call(h2.socket, "guest.backup", {"guest": "web"}))

@@ -180,6 +180,8 @@ uint32_t cli_length(const msgpack_object *list); /* 0 if it is no list */
 bool cli_each(const msgpack_object *list, const msgpack_object **item);
 double cli_seconds_now(void); /* for durations */
 void cli_pause(unsigned ms);
+/* Copies the latest error that was printed, and returns its code. */
+int cli_latest_error(char *text, size_t cap);
 
 /* A map of numbers, on one line after lead; nothing when it is empty. */
 void cli_print_numbers(const msgpack_object *map, const char *lead);

@@ -92,7 +92,7 @@ static void say_note(const msgpack_object *operation, char said[CLI_TEXT_MAX])
 
 int cli_await(struct cli_client *c, cli_progress *show, void *arg, msgpack_object *last)
 {
-    bool explains = !c->own && explain_interrupts(c->operation);
+    bool explains = !c->own && !c->silent && explain_interrupts(c->operation);
     msgpack_object r = {.type = MSGPACK_OBJECT_NIL};
     char said[CLI_TEXT_MAX] = "";
     int err;
@@ -120,6 +120,24 @@ int cli_await(struct cli_client *c, cli_progress *show, void *arg, msgpack_objec
         *last = *cli_get(&r, "progress");
     c->code = (int)cli_get_number(&r, "error.code", 0);
     return cli_get_text(&r, "error.message", c->error, sizeof c->error) ? CLI_FAILED : CLI_OK;
+}
+
+bool cli_await_guest(const struct cli_client *c, const char *guest)
+{
+    struct cli_client here;
+    msgpack_object r;
+
+    cli_client_init(&here, c->path);
+    here.login = c->login;
+    here.silent = here.quiet = true;
+    /* An owner may not begin this operation in the peer. */
+    int err =
+        (c->login ? cli_own_start : cli_begin)(&here, "locate", CLI_PARAM("guest", guest), &r);
+    if (!err)
+        err = cli_await(&here, NULL, NULL, &r);
+    cli_own_free(&here);
+    cli_disconnect(&here);
+    return !err;
 }
 
 int cli_ended(const struct cli_client *c, int status)

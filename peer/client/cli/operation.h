@@ -16,6 +16,8 @@ typedef void cli_progress(void *arg, const msgpack_object *progress,
 /* Waits for c->operation. Returns as cli_try(), so the caller passes the status to cli_ended().
  * *last is the last progress, or nil if the work was lost sight of. show may be NULL. */
 int cli_await(struct cli_client *c, cli_progress *show, void *arg, msgpack_object *last);
+/* Waits while a guest migrates or starts, for three minutes at most. False: it can't. */
+bool cli_await_guest(const struct cli_client *c, const char *guest);
 /* Prints the error if the operation has failed. Returns the status. */
 int cli_ended(const struct cli_client *c, int status);
 bool cli_is_over(const msgpack_object *operation);

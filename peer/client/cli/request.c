@@ -41,6 +41,12 @@ int cli_fail_with(int code, const char *text)
     return CLI_FAILED;
 }
 
+int cli_latest_error(char *text, size_t cap)
+{
+    snprintf(text, cap, "%s", latest_error.text);
+    return latest_error.code;
+}
+
 void cli_error_as_json(void)
 {
     char bytes[sizeof latest_error + 64];

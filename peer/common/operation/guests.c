@@ -1,11 +1,12 @@
 /* Operations that start, stop, reboot and remove a guest. */
 #include "peer/common/operation/internal.h"
 
-#define START_MAX  (3 * VI_MIN)
-#define STOP_MAX   (3 * VI_MIN)
-#define GONE_MAX   VI_MIN /* a boot loader runs before the new domain is there */
-#define MIRROR_MAX (20 * VI_SEC)
-#define REMOVE_MAX (2 * VI_MIN) /* a protected guest's witnesses are told first */
+#define START_MAX    (3 * VI_MIN)
+#define STOP_MAX     (3 * VI_MIN)
+#define LOCATE_EVERY (500 * VI_MSEC)
+#define GONE_MAX     VI_MIN /* a boot loader runs before the new domain is there */
+#define MIRROR_MAX   (20 * VI_SEC)
+#define REMOVE_MAX   (2 * VI_MIN) /* a protected guest's witnesses are told first */
 
 static void watch(struct operation *o, operation_step *then, const char *guest, vi_time bound)
 {
@@ -18,6 +19,32 @@ static bool is_there(struct vi_reader guest)
 {
     return vi_field_is(guest, "state", "running") || vi_field_is(guest, "state", "paused") ||
            vi_field_is(guest, "state", "suspended");
+}
+
+/* ---- waiting until it neither migrates nor starts ---- */
+
+static void on_settling(struct operation *o, const struct operation_answer *a)
+{
+    bool waits = false;
+    if (!op_shows(o, a))
+        return;
+
+    for (struct vi_items g = vi_field_items(a->is, "found"); vi_items_next(&g);)
+        waits |= vi_field_is(g.item, "state", "migrating") ||
+                 vi_field_is(g.item, "state", "arriving") ||
+                 vi_field_is(g.item, "state", "starting");
+    if (waits && a->now - o->began < START_MAX)
+        op_again(o, LOCATE_EVERY);
+    else
+        op_done(o);
+}
+
+/* The first answer doesn't count: a host may refuse a command before its list shows why. */
+void op_settle(struct operation *o, const struct operation_answer *a)
+{
+    (void)a;
+    op_ask(o, on_settling, "locate", "guest", o->subject);
+    op_again(o, LOCATE_EVERY);
 }
 
 /* ---- start ---- */

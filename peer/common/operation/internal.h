@@ -47,7 +47,7 @@ bool op_handover_has_ended(struct vi_reader handover);
 /* recall.c */
 operation_step op_recall;
 /* guests.c */
-operation_step op_start, op_stop, op_reboot, op_remove;
+operation_step op_start, op_stop, op_reboot, op_remove, op_settle;
 /* The guest has migrated in order to start. */
 void op_start_after(struct operation *o, struct vi_reader handover);
 /* environments.c */

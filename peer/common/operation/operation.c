@@ -20,6 +20,7 @@ static const struct operation_kind kinds[] = {
     {"migrate", "guest", .accepted = op_migration},
     {"handover.cancel", "guest", .accepted = op_migration_cancelled},
     {"env.move", "name", .accepted = op_env_move},
+    {"locate", "guest", .accepted = op_settle, .unlisted = true},
     {"guest.start", "guest", .accepted = op_start},
     {"guest.stop", "guest", .accepted = op_stop},
     {"guest.reboot", "guest", .accepted = op_reboot},

@@ -27,6 +27,8 @@ struct running {
     bool calling;                         /* its next call is under way */
     bool refused;                         /* its order was, so nobody has got its id */
     struct rpc_call *starter, *canceller; /* these wait for an answer, too */
+    bool attached;                        /* a command does its work, */
+    int command;                          /* at this socket; -1: that was lost */
     LIST_HEAD(, waiter) waiters;
 };
 
@@ -41,7 +43,13 @@ struct operations {
 struct running *operations_add(struct daemon *d, unsigned most);
 void operations_call(struct running *r, const struct operation_call *c, rpc_done *done);
 
-/* rpc.c: answers the calls that have waited for what has happened by now. */
+/* commands.c */
+void operations_cancel_command(struct running *r);
+void operations_watch_command(struct running *r);
+
+/* rpc.c */
+struct running *operations_find(struct daemon *d, const char *id);
+/* Answers the calls that have waited for what has happened by now. */
 void operations_tell(struct running *r, vi_time now);
 
 #endif

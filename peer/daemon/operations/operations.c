@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "peer/base/err.h"
 
@@ -35,6 +36,8 @@ static void retire(struct operations *all, struct running *r)
     TAILQ_INSERT_TAIL(&all->ended, r, link);
     all->n_active--;
     all->n_ended++;
+    if (r->attached && r->command >= 0)
+        close(r->command);
     if (r->refused)
         forget(all, r);
 }
@@ -104,7 +107,7 @@ static vi_time due(const struct running *r)
     bool attended = r->starter || !LIST_EMPTY(&r->waiters);
     vi_time rest = r->op.rest;
 
-    if (r->op.over || r->calling || r->canceller || is_queued(r))
+    if (r->op.over || r->attached || r->calling || r->canceller || is_queued(r))
         return VI_NEVER;
     if (rest && rest < UNATTENDED_REST && !attended)
         rest = UNATTENDED_REST;
@@ -117,6 +120,8 @@ void operations_turn(struct daemon *d, vi_time now)
     struct running *r, *next;
 
     for (r = TAILQ_FIRST(&all->active); r; r = next) {
+        if (r->attached)
+            operations_watch_command(r);
         if (due(r) <= now) {
             r->calling = true;
             operations_call(r, &r->op.next, on_answer);

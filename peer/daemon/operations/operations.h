@@ -30,4 +30,8 @@ void operations_do_list(struct daemon *d, struct rpc_call *call);
 void operations_do_wait(struct daemon *d, struct rpc_call *call);
 void operations_do_cancel(struct daemon *d, struct rpc_call *call);
 
+/* commands.c */
+void operations_do_attach(struct daemon *d, struct rpc_call *call);
+void operations_do_report(struct daemon *d, struct rpc_call *call);
+
 #endif

@@ -138,7 +138,7 @@ void operations_start_owned(struct daemon *d, const struct owned_operation *o, r
 /* ---- list ---- */
 
 /* By its own id, or by that of its work. */
-static struct running *find(struct daemon *d, const char *id)
+struct running *operations_find(struct daemon *d, const char *id)
 {
     struct running *r;
 
@@ -153,7 +153,7 @@ static struct running *find(struct daemon *d, const char *id)
 
 bool operations_is_owned(struct daemon *d, const char *id, const struct vi_id *env)
 {
-    const struct running *r = find(d, id);
+    const struct running *r = operations_find(d, id);
     return r && !strcmp(r->id, id) && vi_id_equal(&r->env, env);
 }
 
@@ -165,7 +165,7 @@ static void follow_migrations(struct daemon *d)
     char id[VI_ID_TEXT];
 
     for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
-        if (!v.over && v.role == HANDOVER_SOURCE && !find(d, vi_id_format(&v.id, id)) &&
+        if (!v.over && v.role == HANDOVER_SOURCE && !operations_find(d, vi_id_format(&v.id, id)) &&
             (r = operations_add(d, READERS_MAX)))
             operation_follow_migration(&r->op, v.since, v.guest->name, id);
 }
@@ -204,7 +204,7 @@ static struct running *find_meant(struct daemon *d, struct rpc_call *call, const
         return NULL;
 
     bool own = has_issued(&d->me.id, id);
-    if (own && (r = find(d, id)))
+    if (own && (r = operations_find(d, id)))
         return r;
     for (size_t pos = 0; !own && gossip_member_next(d->gossip, &pos, &m);)
         if (has_issued(&m.id, id)) {
@@ -263,6 +263,9 @@ void operations_do_cancel(struct daemon *d, struct rpc_call *call)
         rpc_error(call, VI_EAGAIN, "the operation waits for an answer: try again in a moment");
     } else if (!r->op.cancel.method) {
         rpc_error(call, VI_EEXPIRED, "the operation is past the point of no return");
+    } else if (r->attached) {
+        operations_cancel_command(r);
+        rpc_answer_nothing(call);
     } else {
         r->canceller = call;
         operations_call(r, &r->op.cancel, on_cancelled);

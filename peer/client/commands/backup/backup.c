@@ -12,7 +12,6 @@
 #include "peer/base/file.h"
 #include "peer/client/commands/backup/internal.h"
 
-#define RETRY_MS    500
 #define MIGRATION_S 3600 /* a guest that migrates is waited for so long */
 #define SEARCHES    5    /* for one that has just left its host */
 #define SILENCE_S   600
@@ -128,7 +127,7 @@ static int order(struct saving *s, const struct cli_param *p, struct manifest *m
     int err;
 
     for (unsigned waits = 0, searches = 0;;) {
-        c->impatient = true;
+        c->impatient = !waits;
         err = cli_try(c, "guest.backup", p, &r);
         c->impatient = false;
         if (err && c->code == VI_EAGAIN && cli_seconds_now() < until) {
@@ -140,7 +139,8 @@ static int order(struct saving *s, const struct cli_param *p, struct manifest *m
         } else {
             break;
         }
-        cli_pause(RETRY_MS);
+        if (!cli_await_guest(c, s->a->arg[0]))
+            break;
     }
     if (err)
         return c->code ? cli_print_error(c) : err;
@@ -289,6 +289,7 @@ static int take_record(struct saving *s, const struct backup_record *r)
     if (r->kind != BACKUP_DATA || (err = skip_to(s, r->offset)))
         return err;
 
+    attached_progress(&s->m.disks, s->disk, r->offset);
     checksum_add(&s->sum, r->offset, s->data, r->length);
     s->at += r->length;
     return put_data(s, s->data, r->length);
@@ -354,6 +355,7 @@ static int put_disks(struct saving *s, uint64_t room)
     if (!has_same_disks(&s->m, &s->again))
         return cli_fail("the disks of %s have just changed: try again", s->m.guest.name);
     s->taken_at = time(NULL);
+    attached_progress(&s->m.disks, 0, 0);
     return receive_disks(s);
 }
 
@@ -386,6 +388,8 @@ static int save(struct saving *s, uint64_t room)
         err = put_image(s, &s->m.image[i]);
     if (!err)
         err = put_disks(s, room);
+    if (!err)
+        attached_commit();
     return err ? err : put_end(s);
 }
 
@@ -415,6 +419,7 @@ static int write_backup(struct saving *s, uint64_t room)
 
     s->disks = json_array();
     cli_client_init(&s->line, NULL);
+    attached_begin(s->c, s->a, "guest.backup", s->a->arg[0], s->host);
     err = save(s, room);
     s->failed = err;
     cli_disconnect(&s->line);
@@ -423,7 +428,7 @@ static int write_backup(struct saving *s, uint64_t room)
     if (s->archive)
         tar.write_free(s->archive);
 
-    if (!(err = output_close(&s->out, err)))
+    if (!(err = attached_end(output_close(&s->out, err))))
         report(s);
     json_decref(s->disks);
     return err;

@@ -28,6 +28,15 @@ int backup_open_stream(const struct cli_client *c, struct cli_client *line, cons
 bool backup_fetch_image(struct cli_client *c, const struct args *a, const char *hash,
                         char path[PATH_MAX]);
 
+/* attached.c. `host` is read at each report. A cancellation ends the process. */
+void attached_begin(const struct cli_client *c, const struct args *a, const char *method,
+                    const char *subject, const char *host);
+void attached_progress(const struct disk_set *disks, unsigned disk, uint64_t at);
+/* The point of no return. */
+void attached_commit(void);
+/* Returns the status. */
+int attached_end(int status);
+
 /* output.c: a file that gets its name only when it is whole; or a pipe or a device. */
 struct output {
     int fd;
@@ -38,6 +47,8 @@ struct output {
 int output_open(struct output *o, const char *path, bool replace);
 /* Ends it, and removes a file unless `status` is 0. Returns that, or a failure of its own. */
 int output_close(struct output *o, int status);
+/* For a signal's handler that ends the process. */
+void output_abandon(void);
 
 /* input.c: the members of a backup. These return as those of output.c do. */
 struct input {

@@ -15,9 +15,15 @@
 
 static const char *to_remove;
 
+void output_abandon(void)
+{
+    if (to_remove)
+        unlink(to_remove);
+}
+
 static void on_signal(int number)
 {
-    unlink(to_remove);
+    output_abandon();
     signal(number, SIG_DFL);
     raise(number);
 }

@@ -188,6 +188,7 @@ static int read_disk(struct restoring *s, unsigned i, uint8_t *held)
             memcpy(held + at, data, len);
         else
             err = send_data(s, i, (uint64_t)at, data, len);
+        attached_progress(&s->m.disks, i, end);
         cli_bar_show(&bar, (double)end, (double)size);
     }
     checksum_end(&sum, s->sum[i]);
@@ -309,6 +310,8 @@ static int restore(struct restoring *s)
 {
     msgpack_object r;
 
+    attached_begin(s->c, s->a, "guest.restore", s->a->name ? s->a->name : s->m.guest.name,
+                   s->c->other);
     if (s->a->replace && !s->c->other[0])
         go_to_original(s);
     int err = offer(s);
@@ -316,6 +319,8 @@ static int restore(struct restoring *s)
         err = take_members(s);
     if (!err)
         err = send_text(s, s->file, true);
+    if (!err)
+        attached_commit();
     if (!err)
         err = ask(s, "guest.restore", &r);
     if (!err)
@@ -356,7 +361,7 @@ static int do_restore(struct cli_client *c, struct args *a)
     cli_client_init(&s.line, NULL);
     int err = read_manifest(&s);
     if (!err)
-        err = (a->check ? only_check : restore)(&s);
+        err = a->check ? only_check(&s) : attached_end(restore(&s));
     input_close(&s.in);
     return err;
 }

@@ -9,8 +9,7 @@
 #include "peer/base/text.h"
 
 #define PLACES_MOST 8
-#define POLL_MS     500
-#define SOON_POLLS  (180000 / POLL_MS)
+#define SOON_S      180
 
 /* A host that lists the guest. Both do while it migrates. */
 struct place {
@@ -180,11 +179,14 @@ enum reach_outcome reach_try(struct reach *r, struct flow *output)
 
 int reach_open(struct reach *r, struct flow *output)
 {
+    double until = cli_seconds_now() + SOON_S;
     enum reach_outcome outcome;
-    for (unsigned i = 0; (outcome = reach_try(r, output)) == REACH_SOON && i < SOON_POLLS; i++) {
+    for (unsigned i = 0;
+         (outcome = reach_try(r, output)) == REACH_SOON && cli_seconds_now() < until; i++) {
         if (i == 0)
             fprintf(stderr, "%s; waiting for it\n", r->why);
-        cli_pause(POLL_MS);
+        if (!cli_await_guest(r->c, r->uuid))
+            break;
     }
 
     if (outcome != REACH_OPEN && r->status == CLI_FAILED) /* else the client has said why */
