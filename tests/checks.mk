@@ -12,7 +12,7 @@ check: need
 SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests/hostile tests/oom tests/trace \
     unit/sim/test_scale unit/sim/test_adapt unit/policy/handover/test_model)
 # These have many hosts, or wait for minutes. It leaves them to check-net-slow.
-NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice copies federation images isolation many nat protect_off quota rules same_env sleep)
+NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice copies federation images isolation many nat protect_off quota rules same_env sleep whole)
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)

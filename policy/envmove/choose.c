@@ -58,17 +58,24 @@ static unsigned gather(struct envmove_choice *all, const struct envmove_config *
     for (unsigned i = 0; i < n_hosts; i++)
         for (unsigned k = 0; k < h[i].n; k++) {
             const struct envmove_guest *g = &h[i].guest[k];
-            struct envmove_choice *c = g->movable && g->running ? entry(all, &n, &g->env) : NULL;
-            if (!c)
+            bool goes = g->movable && g->running;
+            struct envmove_choice *c =
+                goes || g->traffic_behind > 0 ? entry(all, &n, &g->env) : NULL;
+            if (c)
+                c->traffic_behind += g->traffic_behind;
+            if (!c || !goes)
                 continue;
-            c->guests++;
+
+            unsigned guests = 1 + g->others;
+            c->guests += guests;
+            c->traffic += g->traffic;
             c->kb += g->kb;
             c->size_kb += g->size_kb;
             c->pct += g->pct;
             c->served_pct += g->pct * served(&h[i]);
             c->age = g->age > c->age ? g->age : c->age;
-            c->cost_s +=
-                ((double)g->size_kb / cfg->bandwidth_kbps / 2 + cfg->pause_s) * (g->pct + 5) / 100;
+            c->cost_s += ((double)g->size_kb / guests / cfg->bandwidth_kbps / 2 + cfg->pause_s) *
+                         (g->pct + 5 * guests) / 100;
         }
     return n;
 }
@@ -96,6 +103,17 @@ static void judge(struct envmove_choice *c, const struct envmove_config *cfg, co
     if ((double)c->size_kb / cfg->bandwidth_kbps > (double)cfg->horizon / 1e6)
         c->gain_s = 0; /* the shortage would be over before the copy */
     c->solves = after_pct < 1 && after_kb < 1;
+}
+
+/* What would cross the link is at most the traffic of either side. The guests wait for it, for that
+ * part of the time in which it fills the link. */
+static void count_traffic(struct envmove_choice *c, const struct envmove_config *cfg)
+{
+    double filled = fmin(c->traffic, c->traffic_behind) / cfg->bandwidth_kbps;
+
+    c->cost_s += filled * (c->pct + 5 * c->guests) / 100 * (double)cfg->horizon / 1e6;
+    if (filled >= 1)
+        c->gain_s = 0;
 }
 
 /* What a move costs for each second in which it is expected to be useful. What has run for long is
@@ -130,8 +148,9 @@ unsigned envmove_choose(const struct envmove_config *cfg, const struct envmove_s
     unsigned n = gather(all, cfg, hosts, n_hosts), kept = 0;
     for (unsigned i = 0; i < n; i++) {
         judge(&all[i], cfg, &s, n_hosts);
-        if (all[i].gain_s > all[i].cost_s && !stays(hosts, n_hosts, &all[i].env) &&
-            may(arg, &all[i].env))
+        count_traffic(&all[i], cfg);
+        if (all[i].guests && all[i].guests <= ENVMOVE_GUESTS && all[i].gain_s > all[i].cost_s &&
+            !stays(hosts, n_hosts, &all[i].env) && may(arg, &all[i].env))
             all[kept++] = all[i];
     }
     qsort(all, kept, sizeof all[0], better);

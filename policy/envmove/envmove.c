@@ -76,7 +76,7 @@ struct envmove_effect *envmove_push(struct envmoves *s, enum envmove_effect_kind
     if (!fx)
         return NULL;
 
-    memset(fx, 0, sizeof *fx);
+    memset(fx, 0, offsetof(struct envmove_effect, data));
     fx->kind = kind;
     return fx;
 }
@@ -138,35 +138,45 @@ static const char *fault_name(enum envmove_kind k)
     }
 }
 
+/* If a queue is full, it is lost, as may happen on the network. */
+static void send_datagram(struct envmoves *s, const struct vi_id *to, const struct vi_id *move,
+                          const uint8_t *data, size_t len)
+{
+    bool to_self = vi_id_equal(to, &s->cfg.self);
+    struct own_message *own = to_self ? queue_push(&s->own, "envmove") : NULL;
+    struct envmove_effect *fx = to_self ? NULL : envmove_push(s, ENVMOVE_FX_SEND);
+
+    if (own) {
+        own->len = len;
+        memcpy(own->data, data, len);
+    } else if (fx) {
+        fx->peer = *to;
+        fx->id = *move;
+        fx->len = len;
+        memcpy(fx->data, data, len);
+    }
+}
+
 void envmove_send(struct envmoves *s, vi_time now, const struct vi_id *to,
                   const struct envmove_msg *m)
 {
-    struct envmove_effect *fx;
     const char *name = fault_name(m->kind);
-    int n;
+    uint8_t whole[ENVMOVE_WHOLE_MAX], part[ENVMOVE_MESSAGE_MAX];
+    int n = envmove_encode(m, whole, sizeof whole);
+    size_t len;
     (void)now;
-    if (vi_id_equal(to, &s->cfg.self)) {
-        struct own_message *own = queue_push(&s->own, "envmove");
-        if (!own)
-            return; /* the message is lost, as may happen on the network */
-        n = envmove_encode(m, own->data, sizeof own->data);
-        own->len = n > 0 ? (size_t)n : 0;
-    } else {
-        fx = envmove_push(s, ENVMOVE_FX_SEND);
-        if (!fx)
-            return;
-        fx->peer = *to;
-        fx->id = m->move;
-        n = envmove_encode(m, fx->data, ENVMOVE_MESSAGE_MAX);
-        fx->len = n > 0 ? (size_t)n : 0;
-    }
+
+    if (n <= ENVMOVE_MESSAGE_MAX)
+        send_datagram(s, to, &m->move, whole, n > 0 ? (size_t)n : 0);
+    else
+        for (unsigned i = 0; (len = envmove_part(whole, (size_t)n, i, part)); i++)
+            send_datagram(s, to, &m->move, part, len);
     if (name)
         envmove_fault(s, name);
 }
 
 /* Passes a message to the part that it is for, if the sender may say this. */
-static void take(struct envmoves *s, vi_time now, const struct vi_id *from,
-                 const struct envmove_msg *m)
+static void take(struct envmoves *s, vi_time now, const struct vi_id *from, struct envmove_msg *m)
 {
     struct vi_id domain;
     enum envmove_kin kin = vi_id_equal(from, &s->cfg.self)
@@ -174,6 +184,12 @@ static void take(struct envmoves *s, vi_time now, const struct vi_id *from,
                                : s->cfg.hooks.kin(s->cfg.hooks.arg, from, &domain);
     if (kin == ENVMOVE_STRANGER)
         return;
+    if (m->kind == ENVMOVE_MSG_PART) {
+        const struct envmove_partial *whole = envmove_join(s, now, from, m);
+        if (!whole || envmove_decode(m, whole->data, whole->len))
+            return;
+    }
+
     switch (m->kind) {
     case ENVMOVE_MSG_ASK:
     case ENVMOVE_MSG_BACK:
@@ -185,6 +201,12 @@ static void take(struct envmoves *s, vi_time now, const struct vi_id *from,
     case ENVMOVE_MSG_REFUSE:
         if (kin == ENVMOVE_FOREIGN)
             envmove_lead_message(s, now, from, m);
+        return;
+    case ENVMOVE_MSG_COUNT:
+    case ENVMOVE_MSG_SEND: envmove_hosting_message(s, now, from, m); return;
+    case ENVMOVE_MSG_COUNTED:
+        if (kin == ENVMOVE_FOREIGN)
+            envmove_census_message(s, &domain, m);
         return;
     case ENVMOVE_MSG_RENEW_LEASE: envmove_lease_message(s, now, from, m); return;
     case ENVMOVE_MSG_LEASED:
@@ -200,6 +222,7 @@ static void take(struct envmoves *s, vi_time now, const struct vi_id *from,
     switch (m->kind) {
     case ENVMOVE_MSG_LOOK:
     case ENVMOVE_MSG_SEEN: envmove_look_message(s, now, from, m); break;
+    case ENVMOVE_MSG_WHEREABOUTS: envmove_whereabouts_heard(s, now, &m->whereabouts); break;
     case ENVMOVE_MSG_SHORT: envmove_decide_short(s, now, from); break;
     case ENVMOVE_MSG_GRANTED:
     case ENVMOVE_MSG_BUSY:
@@ -235,14 +258,9 @@ struct envmoves *envmoves_new(const struct envmove_config *cfg, struct vi_rng *r
     s = calloc(1, sizeof *s);
     if (!s)
         return NULL;
-    s->looks = calloc(ENVMOVE_LOOKS, sizeof *s->looks);
-    if (!s->looks) {
-        free(s);
-        return NULL;
-    }
     s->cfg = *cfg;
     s->rng = rng;
-    s->deciding = -1;
+    s->deciding = s->census.look = s->counting.look = -1;
     s->decide_wait = VI_MIN;
     s->decide_at = now;
     s->said_short = now - VI_MIN;
@@ -261,8 +279,10 @@ bool envmoves_configure(struct envmoves *s, const struct envmove_config *cfg)
 
 void envmoves_free(struct envmoves *s)
 {
-    if (s)
-        free(s->looks);
+    for (unsigned i = 0; s && i < ENVMOVE_LOOKS; i++)
+        free(s->looks[i].seen);
+    for (unsigned i = 0; s && i < ENVMOVE_PARTIALS; i++)
+        free(s->partial[i].data);
     free(s);
 }
 
@@ -296,6 +316,8 @@ static void tick(struct envmoves *s, vi_time now)
     envmove_room_tick(s, now);
     envmove_lead_tick(s, now);
     envmove_decide_tick(s, now);
+    envmove_census_tick(s, now);
+    envmove_hosting_tick(s, now);
 }
 
 static void take_short(struct envmoves *s, vi_time now, const struct envmove_event *ev)
@@ -370,6 +392,7 @@ static int step(struct envmoves *s, vi_time now, const struct envmove_event *ev)
     case ENVMOVE_EV_CAME: envmove_lease_came(s, now, &ev->guest); return 0;
     case ENVMOVE_EV_RECORD: return take_record(s, now, ev);
     case ENVMOVE_EV_RECORDS_END: return 0;
+    case ENVMOVE_EV_KEPT: return envmove_whereabouts_load(s, now, ev->data, ev->len);
     }
     return VI_EINVAL;
 }
@@ -387,6 +410,9 @@ static int all_of(struct envmoves *s, vi_time now, const struct envmove_event *e
 
 int envmoves_step(struct envmoves *s, vi_time now, const struct envmove_event *ev)
 {
+    queue_rewind(&s->effects);
+    queue_rewind(&s->own);
+
     int err = all_of(s, now, ev);
     struct envmove_event tick = {.kind = ENVMOVE_EV_TICK};
     /* If an answer allows something, do it at once, and don't wait for the next tick. */
@@ -400,7 +426,8 @@ int envmoves_step(struct envmoves *s, vi_time now, const struct envmove_event *e
  * exact. */
 vi_time envmoves_deadline(const struct envmoves *s)
 {
-    bool busy = s->grant.used || s->last.used || s->deciding >= 0;
+    bool busy =
+        s->grant.used || s->last.used || s->deciding >= 0 || s->census.of || s->counting.look >= 0;
     vi_time t = VI_NEVER, shown, soon = s->ticked + VI_SEC / 2;
     for (unsigned i = 0; i < ENVMOVE_LEADS; i++)
         if (s->lead[i].used) {
@@ -417,6 +444,8 @@ vi_time envmoves_deadline(const struct envmoves *s)
         busy |= s->shifting[i].used;
     for (unsigned i = 0; s->represents && i < ENVMOVE_SHORTS; i++)
         busy |= s->shorts[i].used;
+    for (unsigned i = 0; i < s->n_tracked; i++)
+        t = s->tracked[i].next < t ? s->tracked[i].next : t;
     return busy || t < soon ? soon : t;
 }
 

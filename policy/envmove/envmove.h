@@ -26,20 +26,23 @@
 #include "peer/base/rng.h"
 #include "policy/host/rules.h"
 
-/* Most guests of one move. If an environment has more, they follow in another move. */
-#define ENVMOVE_GUESTS 16
+/* Most guests of one move. The policy leaves an environment with more; after an order they follow
+ * in another move. */
+#define ENVMOVE_GUESTS        64
+#define ENVMOVE_GUESTS_BEFORE 16 /* the same for earlier releases */
 /* moves that this host leads, with those that ended recently; no further one begins */
 #define ENVMOVE_LEADS       8
 #define ENVMOVE_ROOMS       8  /* environments that other domains may ask us to take at a time */
 #define ENVMOVE_ROOMS_EACH  2  /* the same for one domain; further ones are refused for now */
 #define ENVMOVE_LEASES      64 /* most leases that a host gives; further ones are refused */
-#define ENVMOVE_HOSTS       64 /* hosts of a domain that are looked at at a time */
+#define ENVMOVE_HOSTS       68 /* hosts of a domain that are looked at at a time */
 #define ENVMOVE_SEEN        20 /* guests that a host tells of, the smallest first */
+#define ENVMOVE_LISTED      72 /* the same, of one environment; or environments that it sums up */
 #define ENVMOVE_DOMAINS     8  /* domains that are asked in one move */
 #define ENVMOVE_SHIFTS      16 /* most guests of its own that a domain moves to make room */
 #define ENVMOVE_SHORTS      64 /* hosts whose shortage is remembered; further ones are ignored */
 #define ENVMOVE_MESSAGE_MAX 1200
-#define ENVMOVE_RECORD_MAX  1400
+#define ENVMOVE_RECORD_MAX  4800
 #define ENVMOVE_WHY         160
 
 /* how long a lease or a grant lasts, by the clock of the host that gives it */
@@ -62,6 +65,7 @@ struct envmove_env {
     struct vi_id home; /* the id of its home domain */
     bool at_home;      /* our domain is its home */
     bool allowed;      /* it may have guests here */
+    bool only_here;    /* no host of another domain takes part in it */
     /* For all guests here whose home domain is the same, together. Not used at home. */
     struct envmove_limits limits;
 };
@@ -78,6 +82,14 @@ struct envmove_guest {
     bool stays;
     bool movable; /* it isn't pinned, and nothing else prevents its migration */
     bool running;
+    bool by_order; /* `stays`, for the last of those reasons */
+    /* Seconds since an operator started it by hand on that host; 0: Violin put it there. */
+    uint32_t placed_s;
+    /* To choose an environment, a host sums each one up as a single guest. That stands for
+     * `others` movable guests more. */
+    unsigned others;
+    /* The network traffic of those, and of whatever would stay behind, in KiB/s. */
+    double traffic, traffic_behind;
 };
 
 /* What a host tells about itself. */
@@ -92,7 +104,7 @@ struct envmove_seen {
     struct envmove_limits of_home;
     unsigned more; /* how many guests it has beside those that it tells of */
     unsigned n;
-    struct envmove_guest guest[ENVMOVE_SEEN];
+    struct envmove_guest guest[ENVMOVE_LISTED];
 };
 
 struct envmove_hooks {
@@ -130,6 +142,8 @@ struct envmove_hooks {
     /* Returns the known rules of all environments, valid until the next call. The places in them
      * aren't used. NULL: there are none. */
     const struct policy_rules *(*rules)(void *arg);
+    /* A clock that the hosts of a domain share. NULL: `now` is one. */
+    vi_time (*wall)(void *arg);
 };
 
 struct envmove_config {
@@ -179,7 +193,8 @@ enum envmove_event_kind {
     ENVMOVE_EV_MOVED,
     ENVMOVE_EV_CAME,   /* a handover has brought `guest` here, and has ended */
     ENVMOVE_EV_RECORD, /* at start: a record with id and data */
-    ENVMOVE_EV_RECORDS_END
+    ENVMOVE_EV_RECORDS_END,
+    ENVMOVE_EV_KEPT /* at start: the data of an ENVMOVE_FX_KEEP */
 };
 
 struct envmove_event {
@@ -208,7 +223,8 @@ enum envmove_effect_kind {
     ENVMOVE_FX_EXPECT,
     /* A message for people: env, id, why. If it only tells what would be done, `peer` is the domain
      * where env would move; otherwise zero. */
-    ENVMOVE_FX_NOTE
+    ENVMOVE_FX_NOTE,
+    ENVMOVE_FX_KEEP /* store `data` under `id`, in place of what is there; none: delete that */
 };
 
 struct envmove_effect {
@@ -234,7 +250,7 @@ void envmoves_set_automatic(struct envmoves *s, bool automatic);
  * environment is moving already), VI_EFULL, VI_ENOTFOUND (no such environment or domain). CANCEL:
  * VI_ENOTFOUND, VI_ESTATE (GO was said). RECORD: VI_EPROTO, VI_EVERSION, VI_EFULL. */
 int envmoves_step(struct envmoves *s, vi_time now, const struct envmove_event *ev);
-/* Takes the oldest waiting effect, or returns NULL. It is valid until the next call. At most 1024
+/* Takes the oldest waiting effect, or returns NULL. It is valid until the next call. At most 640
  * wait. Further messages are lost, as may happen on the network, and writing a further record
  * counts as failed. */
 const struct envmove_effect *envmoves_effect(struct envmoves *s);
@@ -261,6 +277,13 @@ void envmove_lease_of_home(const struct envmoves *s, const struct vi_id *home,
 /* Is this guest in a move for which its host has given a grant? Then nothing else may migrate
  * it. */
 bool envmove_holds(const struct envmoves *s, const struct vi_id *guest);
+
+/* At the representative of their home: environments whose movable guests are in several domains. */
+struct envmove_split {
+    struct vi_id env;
+    unsigned at_home, abroad;
+};
+bool envmove_split_next(const struct envmoves *s, unsigned *pos, struct envmove_split *out);
 
 enum envmove_part { ENVMOVE_LEAD = 1, ENVMOVE_ROOM, ENVMOVE_GRANT, ENVMOVE_LEASE };
 enum envmove_phase {
@@ -358,11 +381,12 @@ int envmove_plan(struct envmove_plan *out, struct envmove_bin *bins, unsigned n_
 struct envmove_choice {
     struct vi_id env;
     unsigned guests;
-    uint64_t kb, size_kb;   /* what it needs there, and what the migrations carry */
-    double pct, served_pct; /* the CPU time that it wants, and about what it gets here */
-    double gain_s, cost_s;  /* in CPU seconds */
-    vi_time age;            /* how long the environment's first guest has been in this domain */
-    bool solves;            /* nothing would be short any more */
+    uint64_t kb, size_kb;           /* what it needs there, and what the migrations carry */
+    double pct, served_pct;         /* the CPU time that it wants, and about what it gets here */
+    double traffic, traffic_behind; /* as of a guest */
+    double gain_s, cost_s;          /* in CPU seconds */
+    vi_time age; /* how long the environment's first guest has been in this domain */
+    bool solves; /* nothing would be short any more */
 };
 /* Lists the environments whose leaving helps the domain, the best first, and only those for which a
  * move pays. `hosts` describes the domain's hosts; guests of an environment on several hosts count

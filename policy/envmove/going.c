@@ -52,6 +52,8 @@ static void say_go(struct envmoves *s, vi_time now, struct envmove_lead *l)
     struct envmove_msg m = {.kind = ENVMOVE_MSG_GO, .move = l->id, .n = l->ballot, .plan = l->plan};
     for (unsigned i = 0; i < l->n_hosts; i++) {
         m.round = l->host[i].slots;
+        if (!l->host[i].went)
+            envmove_whereabouts_tell(s, now, &l->plan.env, &l->host[i].id);
         envmove_send(s, now, &l->host[i].id, &m);
     }
 }
@@ -66,6 +68,9 @@ static void all_again(struct envmove_lead *l, vi_time now)
 
 void envmove_going_begin(struct envmoves *s, vi_time now, struct envmove_lead *l)
 {
+    if (!l->for_home)
+        envmove_whereabouts_note(s, now, &l->id, &l->plan.env, &l->plan.domain,
+                                 !envmove_is_ordered(l->ballot));
     l->again = false;
     all_again(l, now);
     envmove_lead_phase(s, now, l, LEAD_GOING, "");
@@ -79,13 +84,17 @@ void envmove_going_begin(struct envmoves *s, vi_time now, struct envmove_lead *l
 
 static void follow(struct envmoves *s, vi_time now, const struct envmove_lead *l)
 {
-    struct vi_id id, env = l->plan.env, domain = l->plan.domain;
-    bool by_operator = envmove_is_ordered(l->ballot);
-    double cpu_part = l->cpu_part;
-    vi_rng_id(s->rng, &id);
-    if (envmove_lead_start(s, now, &id, &env, &domain, 1, by_operator))
+    const struct envmove_lead before = *l; /* the next move may take its place */
+    struct vi_id id = l->id, env = l->plan.env;
+
+    vi_rng_bytes(s->rng, id.b, VI_ID_SIZE / 2); /* the other half may tell who has ordered it */
+    if (envmove_lead_start(s, now, &id, &env, &before.plan.domain, 1, true))
         return;
-    envmove_lead_find(s, &id)->cpu_part = cpu_part;
+
+    struct envmove_lead *next = envmove_lead_find(s, &id);
+    next->older = before.older;
+    next->for_home = before.for_home;
+    next->placed_s = before.placed_s;
     envmove_tell(s, &id, &env, "its other guests follow in another move");
 }
 

@@ -2,15 +2,16 @@
 #ifndef POLICY_ENVMOVE_INTERNAL_H
 #define POLICY_ENVMOVE_INTERNAL_H
 
+#include "peer/base/codec.h"
 #include "peer/base/queue.h"
 #include "policy/envmove/envmove.h"
 
-#define ENVMOVE_EFFECTS  1024
-#define ENVMOVE_OWN_MSGS 128
+#define ENVMOVE_EFFECTS  640
+#define ENVMOVE_OWN_MSGS 192
 #define ENVMOVE_RELEASED 16 /* a new one replaces the oldest */
 /* guests that recently came with a lease; a new one replaces the oldest */
 #define ENVMOVE_CAME     64
-#define ENVMOVE_LOOKS    4 /* looks at a time; if none is free, the caller tries again later */
+#define ENVMOVE_LOOKS    6 /* looks at a time; if none is free, the caller tries again later */
 #define ENVMOVE_SHIFTING 8 /* guests of this host that make room at a time */
 #define ENVMOVE_CHOICES  8
 #define ENVMOVE_RECENT   64 /* environments that moved recently; a new one replaces the oldest */
@@ -18,6 +19,13 @@
 #define ENVMOVE_BUDGETS 32
 #define ENVMOVE_ROUNDS  4 /* how often another place is requested for guests that got stuck */
 #define ENVMOVE_TRIES   3
+#define ENVMOVE_TRACKED 128 /* environments whose whereabouts a host remembers */
+
+#define ENVMOVE_WHOLE_MAX 6900 /* bytes of a message */
+#define ENVMOVE_PART      1150 /* of them in one datagram */
+#define ENVMOVE_PARTIALS  96   /* messages that lack parts; a new one replaces the oldest */
+/* The round of an ASK that only an earlier release answers: it refuses. */
+#define ENVMOVE_PROBE 60000
 
 #define ENVMOVE_AGAIN    (1 * VI_SEC) /* between two repetitions of a message */
 #define ENVMOVE_LOOK_FOR (4 * VI_SEC)
@@ -85,7 +93,29 @@ enum envmove_kind {
     ENVMOVE_MSG_RENEW_LEASE,
     ENVMOVE_MSG_DROP,
     ENVMOVE_MSG_SHIFT,
-    ENVMOVE_MSG_SHIFTED
+    ENVMOVE_MSG_SHIFTED,
+    /* Earlier releases ignore these. */
+    ENVMOVE_MSG_PART,
+    ENVMOVE_MSG_WHEREABOUTS,
+    ENVMOVE_MSG_COUNT,
+    ENVMOVE_MSG_COUNTED,
+    ENVMOVE_MSG_SEND
+};
+
+struct envmove_whereabouts {
+    struct vi_id env, move, domain;
+    vi_time at; /* by the wall clock */
+    bool by_policy;
+};
+extern const struct codec envmove_whereabouts_codec;
+
+/* The guests of an environment that a move would take from one domain. */
+struct envmove_tally {
+    unsigned guests;
+    uint64_t kb, size_kb;
+    double pct;
+    bool by_order;
+    bool moving; /* or a host is silent: the numbers can't be trusted */
 };
 
 /* Recent questions and when they were asked, so that an answer's time is counted from its own
@@ -118,14 +148,19 @@ struct envmove_msg {
     uint64_t n; /* a ballot, or the number of a question */
     /* ASK and its answers: the round; GO: number of turns; GRANT, GRANTED: the question's number */
     unsigned round;
-    bool flag; /* HELD: the host has GO; NONE: its guests are gone */
+    bool flag; /* HELD: the host has GO; NONE: its guests are gone; COUNT: it was found whole */
     struct vi_id env, home, guest, peer;
     uint64_t kb;
     double pct;
     vi_time left;
     int err;
     char why[ENVMOVE_WHY];
-    bool more; /* SEEN: the host that asks understands ages, and which guests stay */
+    bool more;  /* SEEN: the host that asks understands ages, and which guests stay */
+    bool large; /* LOOK, SEEN: its sender also knows ENVMOVE_GUESTS, and all fields of a guest */
+    const uint8_t *part; /* PART: `n` is the whole length, and `round` the part's number */
+    size_t part_len;
+    struct envmove_whereabouts whereabouts;
+    struct envmove_tally tally;
     struct envmove_places plan;
     struct envmove_seen seen;
 };
@@ -138,7 +173,8 @@ struct envmove_look {
     unsigned n_hosts;
     struct vi_id host[ENVMOVE_HOSTS];
     bool answered[ENVMOVE_HOSTS];
-    struct envmove_seen seen[ENVMOVE_HOSTS];
+    bool older;                /* a host with guests runs an earlier release */
+    struct envmove_seen *seen; /* of each host; zeros until it has answered */
 };
 
 struct envmove_lead_host {
@@ -154,8 +190,11 @@ struct envmove_lead {
     bool used, over, by_operator, moved_any;
     /* the environment has more guests than one move takes, so another move follows */
     bool more;
-    bool incomplete; /* a host didn't tell which guests it has */
-    double cpu_part; /* room is asked for this part of each guest's demand */
+    bool incomplete;   /* a host didn't tell which guests it has */
+    bool older;        /* a host of the move runs an earlier release */
+    bool for_home;     /* it reunites the environment, or returns it */
+    uint32_t placed_s; /* guests stay that were placed by hand within so many seconds */
+    double cpu_part;   /* room is asked for this part of each guest's demand */
     unsigned looks;
     enum envmove_phase phase, then; /* then: the phase after GIVING_BACK */
     struct vi_id id;
@@ -255,6 +294,42 @@ struct envmove_short {
     vi_time since, at; /* its first report, and its latest */
 };
 
+struct envmove_partial {
+    struct vi_id from, hash;
+    vi_time since;
+    unsigned have; /* a bit for each part; 0: this place is free */
+    size_t len;
+    uint8_t *data;
+};
+
+struct envmove_tracked {
+    struct envmove_whereabouts is;
+    vi_time next; /* its guests are counted, or the representative is told */
+    /* The rest is the representative's. */
+    bool whole;
+    unsigned splits, at_home, abroad; /* how often in a row it was found split, and how */
+    vi_time fits_since; /* home has had capacity for the guests abroad; 0: it hasn't */
+    unsigned tries;
+    vi_time retry_at;
+};
+
+struct envmove_census {
+    struct envmove_tracked *of; /* NULL: none is under way */
+    int look;
+    uint64_t question;
+    vi_time next, until;
+    unsigned n, answered; /* a bit for each domain */
+    struct vi_id domain[1 + ENVMOVE_DOMAINS];
+    struct envmove_tally tally[1 + ENVMOVE_DOMAINS];
+};
+
+struct envmove_counting { /* for another domain's census */
+    int look;
+    struct vi_id asker;
+    uint64_t question;
+    vi_time next;
+};
+
 struct own_message {
     size_t len;
     uint8_t data[ENVMOVE_MESSAGE_MAX];
@@ -278,7 +353,12 @@ struct envmoves {
     struct envmove_grant grant, last; /* last: one that has ended, kept for hosts that ask again */
     struct envmove_lease lease[ENVMOVE_LEASES];
     struct envmove_shifting shifting[ENVMOVE_SHIFTING];
-    struct envmove_look *looks;
+    struct envmove_look looks[ENVMOVE_LOOKS];
+    struct envmove_partial partial[ENVMOVE_PARTIALS];
+    unsigned n_tracked, next_tracked;
+    struct envmove_tracked tracked[ENVMOVE_TRACKED];
+    struct envmove_census census;
+    struct envmove_counting counting;
     struct envmove_short shorts[ENVMOVE_SHORTS];
     vi_time said_short, ticked;
     struct {
@@ -315,6 +395,45 @@ void envmove_would(struct envmoves *s, const struct vi_id *domain);
 void envmove_send(struct envmoves *s, vi_time now, const struct vi_id *to,
                   const struct envmove_msg *m);
 
+/* parts.c */
+/* Writes the datagram with part i of a message. Returns its length; 0 after the last. */
+size_t envmove_part(const uint8_t *data, size_t len, unsigned i, uint8_t out[ENVMOVE_MESSAGE_MAX]);
+/* Returns the message that this part completes, valid until the next call; else NULL. */
+const struct envmove_partial *envmove_join(struct envmoves *s, vi_time now,
+                                           const struct vi_id *from, const struct envmove_msg *m);
+
+/* whereabouts.c */
+/* A destination doesn't see a move's ballot, so the id tells it that home's policy wants the move.
+ */
+void envmove_mark_by_policy(struct vi_id *move, const struct vi_id *env);
+bool envmove_is_marked(const struct vi_id *move, const struct vi_id *env);
+vi_time envmove_wall(const struct envmoves *s, vi_time now);
+struct envmove_tracked *envmove_tracked(struct envmoves *s, const struct vi_id *env);
+/* Is this its home, while another domain takes part in it? */
+bool envmove_may_be_abroad(const struct envmoves *s, const struct vi_id *env);
+/* A move takes the environment to that domain. Only its home notes that. */
+void envmove_whereabouts_note(struct envmoves *s, vi_time now, const struct vi_id *move,
+                              const struct vi_id *env, const struct vi_id *domain, bool by_policy);
+void envmove_whereabouts_tell(struct envmoves *s, vi_time now, const struct vi_id *env,
+                              const struct vi_id *to);
+void envmove_whereabouts_heard(struct envmoves *s, vi_time now,
+                               const struct envmove_whereabouts *w);
+int envmove_whereabouts_load(struct envmoves *s, vi_time now, const uint8_t *data, size_t len);
+
+/* census.c */
+vi_time envmove_census_period(const struct envmoves *s);
+void envmove_census_tick(struct envmoves *s, vi_time now);
+void envmove_census_message(struct envmoves *s, const struct vi_id *domain,
+                            const struct envmove_msg *m);
+void envmove_census_end(struct envmoves *s);
+
+/* hosting.c */
+struct envmove_tally envmove_count(const struct envmoves *s, const struct envmove_look *k,
+                                   uint32_t placed_s);
+void envmove_hosting_message(struct envmoves *s, vi_time now, const struct vi_id *from,
+                             const struct envmove_msg *m);
+void envmove_hosting_tick(struct envmoves *s, vi_time now);
+
 /* look.c */
 int envmove_look_begin(struct envmoves *s, vi_time now, const struct vi_id *env,
                        const struct vi_id *home);
@@ -334,6 +453,13 @@ bool envmove_recent(const struct envmoves *s, vi_time now, const struct vi_id *e
 int envmove_lead_start(struct envmoves *s, vi_time now, const struct vi_id *id,
                        const struct vi_id *env, const struct vi_id *domains, unsigned n,
                        bool by_operator);
+/* Begins the move that an ENVMOVE_MSG_SEND describes, if it can. */
+void envmove_lead_for_home(struct envmoves *s, vi_time now, const struct envmove_msg *m,
+                           uint32_t placed_s);
+/* Does the guest belong in a move of env? placed_s: as in struct envmove_lead. */
+bool envmove_goes_along(const struct envmove_guest *g, const struct vi_id *env, uint32_t placed_s);
+/* The environment is whole, so a move that once left guests behind is shown no longer. */
+void envmove_lead_forget_split(struct envmoves *s, vi_time now, const struct vi_id *env);
 int envmove_lead_cancel(struct envmoves *s, vi_time now, const struct vi_id *id);
 void envmove_lead_message(struct envmoves *s, vi_time now, const struct vi_id *from,
                           const struct envmove_msg *m);
@@ -390,7 +516,8 @@ int envmove_lease_recover(struct envmoves *s, vi_time now, const struct envmove_
 /* wire.c */
 /* A flag in LOOK's move field. It says that the sender understands what SEEN can tell of guests
  * beyond the first version. */
-#define ENVMOVE_SEEN_MORE 1
+#define ENVMOVE_SEEN_MORE  1
+#define ENVMOVE_SEEN_LARGE 2
 void envmove_grant_key(struct vi_id *key, const struct vi_id *move);
 void envmove_lease_key(struct vi_id *key, const struct vi_id *move, const struct vi_id *guest);
 int envmove_encode(const struct envmove_msg *m, uint8_t *out, size_t cap);

@@ -163,7 +163,8 @@ static const char *leases_broken(const struct envmoves *s)
 /* A forgotten look keeps its place. After a few of them nobody could look any more. */
 static bool look_forgotten(const struct envmoves *s)
 {
-    unsigned asked = 0, wait = s->deciding >= 0;
+    unsigned asked = 0,
+             wait = 0U + (s->deciding >= 0) + (s->census.look >= 0) + (s->counting.look >= 0);
     for (unsigned i = 0; i < ENVMOVE_LOOKS; i++)
         asked += s->looks[i].used;
     for (unsigned i = 0; i < ENVMOVE_LEADS; i++)

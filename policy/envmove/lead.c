@@ -14,6 +14,7 @@
 #include "peer/base/move_words.h"
 
 #define ATTEMPTS 6
+#define TOO_OLD  "a host runs an older release, which can't move so many guests together"
 
 struct envmove_lead *envmove_lead_find(struct envmoves *s, const struct vi_id *id)
 {
@@ -95,6 +96,26 @@ int envmove_lead_start(struct envmoves *s, vi_time now, const struct vi_id *id,
     l->look = -1;
     envmove_lead_phase(s, now, l, LEAD_LOOKING, "");
     return 0;
+}
+
+void envmove_lead_for_home(struct envmoves *s, vi_time now, const struct envmove_msg *m,
+                           uint32_t placed_s)
+{
+    bool ordered = !envmove_is_marked(&m->move, &m->env);
+    if (envmove_lead_start(s, now, &m->move, &m->env, &m->peer, 1, ordered))
+        return;
+
+    struct envmove_lead *l = envmove_lead_find(s, &m->move);
+    l->for_home = true;
+    l->placed_s = placed_s;
+}
+
+void envmove_lead_forget_split(struct envmoves *s, vi_time now, const struct vi_id *env)
+{
+    for (struct envmove_lead *l = s->lead; l < s->lead + ENVMOVE_LEADS; l++)
+        if (l->phase == LEAD_SPLIT && vi_id_equal(&l->plan.env, env) &&
+            now - l->entered > 2 * envmove_census_period(s))
+            l->used = false;
 }
 
 /* ---- hosts ---- */
@@ -196,23 +217,51 @@ int envmove_lead_cancel(struct envmoves *s, vi_time now, const struct vi_id *id)
 
 /* ---- looking, granting ---- */
 
+bool envmove_goes_along(const struct envmove_guest *g, const struct vi_id *env, uint32_t placed_s)
+{
+    return g->movable && vi_id_equal(&g->env, env) && (!g->placed_s || g->placed_s > placed_s);
+}
+
+static unsigned most_guests(const struct envmove_lead *l)
+{
+    return l->older ? ENVMOVE_GUESTS_BEFORE : ENVMOVE_GUESTS;
+}
+
 static void take_guests(struct envmove_lead *l, const struct envmove_look *k)
 {
     l->plan.n = 0;
     l->more = false;
+    l->older |= k->older;
     for (unsigned i = 0; i < k->n_hosts; i++)
         for (unsigned n = 0; k->answered[i] && n < k->seen[i].n; n++) {
             const struct envmove_guest *g = &k->seen[i].guest[n];
-            if (!g->movable || !g->running || !vi_id_equal(&g->env, &l->plan.env))
+            if (!g->running || !envmove_goes_along(g, &l->plan.env, l->placed_s))
                 continue;
-            if (l->plan.n == ENVMOVE_GUESTS) {
+            if (l->plan.n == most_guests(l)) {
                 l->more = true;
                 break;
             }
             l->plan.g[l->plan.n++] = (struct envmove_moving){
                 .uuid = g->uuid, .from = k->host[i], .kb = g->kb, .pct = g->pct * l->cpu_part};
         }
+    for (unsigned i = 0; i < k->n_hosts; i++)
+        l->more |= k->seen[i].more > 0;
     envmove_lead_hosts(l);
+}
+
+/* Why the policy can't move all of it; NULL: it can. */
+static const char *why_not_whole(const struct envmoves *s, const struct envmove_lead *l,
+                                 const struct envmove_look *k)
+{
+    struct envmove_tally all = envmove_count(s, k, l->placed_s);
+
+    if (l->more)
+        return l->older ? TOO_OLD : "it has more guests than one move takes";
+    if (l->incomplete || k->n_hosts == ENVMOVE_HOSTS)
+        return "not all hosts have said which of its guests they have";
+    if (all.by_order)
+        return "one of its guests would have too much downtime";
+    return all.guests > l->plan.n ? "one of its guests is paused or migrating" : NULL;
 }
 
 static void looking(struct envmoves *s, vi_time now, struct envmove_lead *l)
@@ -230,9 +279,13 @@ static void looking(struct envmoves *s, vi_time now, struct envmove_lead *l)
         return;
     }
     take_guests(l, &s->looks[l->look]);
+
+    const char *why = !l->plan.n                      ? "no guest of it in this domain may move"
+                      : envmove_is_ordered(l->ballot) ? NULL
+                                                      : why_not_whole(s, l, &s->looks[l->look]);
     envmove_look_end(s, &l->look);
-    if (l->plan.n == 0) {
-        snprintf(l->why, sizeof l->why, "no guest of it in this domain may move");
+    if (why) {
+        snprintf(l->why, sizeof l->why, "%s", why);
         envmove_lead_over(s, now, l, LEAD_REFUSED);
         return;
     }
@@ -296,6 +349,13 @@ void envmove_lead_ask(struct envmoves *s, vi_time now, struct envmove_lead *l)
             return;
     }
     envmove_send(s, now, &rep, &m);
+
+    if (l->phase == LEAD_ASKING && l->plan.n > ENVMOVE_GUESTS_BEFORE) {
+        m.round = ENVMOVE_PROBE;
+        m.plan.env = (struct vi_id){0};
+        m.plan.n = 1;
+        envmove_send(s, now, &rep, &m);
+    }
 }
 
 static void next_domain(struct envmoves *s, vi_time now, struct envmove_lead *l, const char *why)
@@ -385,13 +445,28 @@ static void grant_answered(struct envmoves *s, vi_time now, struct envmove_lead 
     }
 }
 
+/* An order then takes several moves, as it does in that release. */
+static void room_is_older(struct envmoves *s, vi_time now, struct envmove_lead *l)
+{
+    if (!envmove_is_ordered(l->ballot)) {
+        next_domain(s, now, l, TOO_OLD);
+        return;
+    }
+    l->older = true;
+    again_or_refused(s, now, l, TOO_OLD);
+}
+
 static void room_answered(struct envmoves *s, vi_time now, struct envmove_lead *l,
                           const struct vi_id *from, const struct envmove_msg *m)
 {
     struct vi_id domain;
     if (s->cfg.hooks.kin(s->cfg.hooks.arg, from, &domain) != ENVMOVE_FOREIGN ||
-        !vi_id_equal(&domain, &l->plan.domain) || m->round != l->round)
+        !vi_id_equal(&domain, &l->plan.domain))
         return; /* only that domain's representative may answer for it */
+    if (m->round == ENVMOVE_PROBE && l->phase == LEAD_ASKING && !l->older)
+        room_is_older(s, now, l);
+    if (m->round != l->round)
+        return;
     l->heard = now;
     if (l->phase == LEAD_GOING) {
         if (m->kind == ENVMOVE_MSG_ROOM)

@@ -294,6 +294,8 @@ void envmove_lease_came(struct envmoves *s, vi_time now, const struct vi_id *gue
     if (!e || e->phase != LEASE_LEASED)
         return;
     envmove_remember(s, now, &e->env);
+    envmove_whereabouts_note(s, now, &e->move, &e->env, &e->home,
+                             envmove_is_marked(&e->move, &e->env));
     s->came[s->next_came].move = e->move;
     s->came[s->next_came].guest = e->guest;
     s->next_came = (s->next_came + 1) % ENVMOVE_CAME;

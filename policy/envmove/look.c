@@ -2,6 +2,7 @@
  * should leave an overloaded domain. */
 #include "policy/envmove/internal.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/err.h"
@@ -12,8 +13,12 @@
 
 static void ask_all(struct envmoves *s, vi_time now, struct envmove_look *k)
 {
-    struct envmove_msg m = {
-        .kind = ENVMOVE_MSG_LOOK, .n = k->n, .env = k->env, .home = k->home, .more = true};
+    struct envmove_msg m = {.kind = ENVMOVE_MSG_LOOK,
+                            .n = k->n,
+                            .env = k->env,
+                            .home = k->home,
+                            .more = true,
+                            .large = true};
     k->next = now + ENVMOVE_AGAIN;
     for (unsigned i = 0; i < k->n_hosts; i++)
         if (!k->answered[i])
@@ -51,7 +56,6 @@ int envmove_look_begin(struct envmoves *s, vi_time now, const struct vi_id *env,
         if (k->used)
             continue;
         memset(k, 0, sizeof *k);
-        k->used = true;
         k->n = vi_rng_u64(s->rng);
         if (env)
             k->env = *env;
@@ -61,6 +65,9 @@ int envmove_look_begin(struct envmoves *s, vi_time now, const struct vi_id *env,
         k->n_hosts = s->cfg.hooks.hosts(s->cfg.hooks.arg, env, home, k->host, ENVMOVE_HOSTS);
         if (!env && !home)
             put_short_first(s, now, k);
+        if (!(k->seen = calloc(k->n_hosts + 1, sizeof *k->seen)))
+            return -1;
+        k->used = true;
         ask_all(s, now, k);
         return i;
     }
@@ -69,8 +76,11 @@ int envmove_look_begin(struct envmoves *s, vi_time now, const struct vi_id *env,
 
 void envmove_look_end(struct envmoves *s, int *look)
 {
-    if (*look >= 0)
+    if (*look >= 0) {
+        free(s->looks[*look].seen);
+        s->looks[*look].seen = NULL;
         s->looks[*look].used = false;
+    }
     *look = -1;
 }
 
@@ -98,10 +108,15 @@ void envmove_look_tick(struct envmoves *s, vi_time now)
 static void answer(struct envmoves *s, vi_time now, const struct vi_id *from,
                    const struct envmove_msg *m)
 {
-    struct envmove_msg a = {.kind = ENVMOVE_MSG_SEEN, .n = m->n, .more = m->more};
+    struct envmove_msg a = {
+        .kind = ENVMOVE_MSG_SEEN, .n = m->n, .more = m->more, .large = m->large};
     uint64_t kb;
     double pct;
     s->cfg.hooks.look(s->cfg.hooks.arg, &m->env, &m->home, &a.seen);
+    if (!m->large && a.seen.n > ENVMOVE_SEEN) {
+        a.seen.more += a.seen.n - ENVMOVE_SEEN;
+        a.seen.n = ENVMOVE_SEEN;
+    }
     for (unsigned i = 0; i < a.seen.n; i++)
         a.seen.guest[i].stays |= envmove_recent(s, now, &a.seen.guest[i].env);
     (void)envmove_leased(s, &kb, &pct);
@@ -128,6 +143,7 @@ void envmove_look_message(struct envmoves *s, vi_time now, const struct vi_id *f
             if (vi_id_equal(&k->host[h], from) && !k->answered[h]) {
                 k->answered[h] = true;
                 k->seen[h] = m->seen;
+                k->older |= !m->large && m->seen.n;
             }
             left += !k->answered[h];
         }
@@ -278,6 +294,10 @@ static void next_choice(struct envmoves *s, vi_time now)
 /* A move that was decided here has ended. */
 void envmove_decide_ended(struct envmoves *s, vi_time now, const struct envmove_lead *l)
 {
+    struct envmove_tracked *t = envmove_tracked(s, &l->plan.env);
+    if (t && l->phase == LEAD_MOVED && t->splits)
+        t->next = now; /* so that its warning ends */
+
     if (l->phase == LEAD_MOVED || l->phase == LEAD_SPLIT) {
         envmove_remember(s, now, &l->plan.env);
         memset(s->shorts, 0, sizeof s->shorts); /* hosts report again if it didn't help */
@@ -286,7 +306,7 @@ void envmove_decide_ended(struct envmoves *s, vi_time now, const struct envmove_
         s->look_early = false;
         s->decide_wait = VI_MIN;
         s->decide_at = now + VI_MIN;
-    } else if (!l->by_operator && s->represents)
+    } else if (!l->by_operator && !l->for_home && s->represents)
         next_choice(s, now);
 }
 

@@ -184,9 +184,9 @@ static unsigned bins_of(const struct envmoves *s, struct envmove_room *r,
         b->free_kb = e->free_kb > 0 ? (uint64_t)e->free_kb : 0;
         b->free_pct = e->free_pct;
         b->arrivals = s->cfg.arrivals;
-        b->n = e->n;
-        memcpy(b->guest, e->guest, e->n * sizeof e->guest[0]);
-        for (unsigned g = 0; g < e->n; g++) {
+        b->n = e->n < ENVMOVE_SEEN ? e->n : ENVMOVE_SEEN;
+        memcpy(b->guest, e->guest, b->n * sizeof e->guest[0]);
+        for (unsigned g = 0; g < b->n; g++) {
             b->guest[g].pct = policy_level(e->guest[g].pct, s->cfg.range_high);
             b->free_pct -= b->guest[g].pct - e->guest[g].pct;
         }
@@ -498,7 +498,8 @@ static void asked(struct envmoves *s, vi_time now, const struct vi_id *from,
 {
     struct envmove_room *r = find(s, &m->move);
     struct vi_id domain;
-    if (s->cfg.hooks.kin(s->cfg.hooks.arg, from, &domain) != ENVMOVE_FOREIGN)
+    if (s->cfg.hooks.kin(s->cfg.hooks.arg, from, &domain) != ENVMOVE_FOREIGN ||
+        m->round == ENVMOVE_PROBE)
         return;
     if (r && !vi_id_equal(&r->domain, &domain))
         return; /* only the domain that asked may use it */

@@ -100,7 +100,9 @@ static struct envmove_guest of_guest(const struct policy *p, vi_time now,
                                 .env = g->env,
                                 .size_kb = needs.kb,
                                 .movable = g->movable,
-                                .running = g->running};
+                                .running = g->running,
+                                .by_order = needs_order(p, g),
+                                .placed_s = g->placed_s};
     (void)policy_needs(p, &g->uuid, &needs);
     out.kb = needs.kb > out.size_kb ? needs.kb : out.size_kb;
     out.pct = needs.pct;
@@ -110,10 +112,10 @@ static struct envmove_guest of_guest(const struct policy *p, vi_time now,
 }
 
 /* Lists the smallest guests first, and only counts the others. */
-static void tell_of(struct envmove_seen *out, const struct envmove_guest *g)
+static void tell_of(struct envmove_seen *out, const struct envmove_guest *g, unsigned most)
 {
     unsigned at = out->n;
-    if (out->n == ENVMOVE_SEEN) {
+    if (out->n == most) {
         out->more++;
         if (out->guest[--at].size_kb <= g->size_kb)
             return;
@@ -122,6 +124,37 @@ static void tell_of(struct envmove_seen *out, const struct envmove_guest *g)
     for (; at > 0 && out->guest[at - 1].size_kb > g->size_kb; at--)
         out->guest[at] = out->guest[at - 1];
     out->guest[at] = *g;
+}
+
+static void sum_up(struct envmove_seen *out, const struct envmove_guest *g, struct policy_traffic t,
+                   bool on_lan)
+{
+    struct envmove_guest *sum = out->guest;
+
+    while (sum < out->guest + out->n && !vi_id_equal(&sum->env, &g->env))
+        sum++;
+    if (sum == out->guest + ENVMOVE_LISTED) {
+        out->more++;
+        return;
+    }
+    if (sum == out->guest + out->n)
+        out->guest[out->n++] = (struct envmove_guest){.uuid = g->uuid, .env = g->env};
+
+    sum->stays |= g->stays;
+    if (!g->movable || !g->running) {
+        sum->traffic_behind += t.all / 1024;
+        return;
+    }
+
+    sum->others += sum->movable;
+    sum->movable = sum->running = true;
+    sum->kb += g->kb;
+    sum->size_kb += g->size_kb;
+    sum->pct += g->pct;
+    sum->age = g->age > sum->age ? g->age : sum->age;
+    sum->traffic += t.all / 1024;
+    if (on_lan)
+        sum->traffic_behind += (t.all - t.with_guests) / 1024;
 }
 
 /* All listed guests of the environment say so, because the one that keeps it may not be listed. */
@@ -154,11 +187,13 @@ void survey_look(const struct policy *p, vi_time now, uint64_t leased_kb, double
             out->of_home.pct += x.pct;
         }
         x.size_kb += policy_disk_kb(p, &x.uuid);
-        if (vi_id_is_zero(env) || vi_id_equal(env, &guests[i].env))
-            tell_of(out, &x);
+        if (vi_id_is_zero(env) && !for_room)
+            sum_up(out, &x, policy_traffic(p, &x.uuid), guests[i].on_lan);
+        else if (vi_id_is_zero(env) || vi_id_equal(env, &guests[i].env))
+            tell_of(out, &x, for_room ? ENVMOVE_SEEN : ENVMOVE_LISTED);
     }
     for (unsigned i = 0; i < n; i++)
-        if (needs_order(p, &guests[i]))
+        if (guests[i].movable && needs_order(p, &guests[i]))
             keep_environment(out, &guests[i].env);
 }
 

@@ -122,7 +122,7 @@ static void write_ages(struct vi_writer *w, const void *seen)
 static void read_ages(struct vi_reader *r, void *seen)
 {
     struct envmove_seen *s = seen;
-    uint32_t n = vi_read_array(r, ENVMOVE_SEEN);
+    uint32_t n = vi_read_array(r, ENVMOVE_LISTED);
     if (!r->err && n != s->n)
         r->err = VI_EPROTO;
     for (unsigned i = 0; !r->err && i < n; i++) {
@@ -166,14 +166,64 @@ static const struct codec seen_fields = CODEC(envmove_seen, CODEC_UNBOUNDED,
         F_PARTS(envmove_seen, guest[0].pct, 100, 0, PCT_MAX),
         F_CUSTOM(envmove_seen, guest[0], write_flags, read_flags)));
 
+static const struct codec further_fields = CODEC(envmove_guest, CODEC_UNBOUNDED, F_TUPLE(
+    F_BOOL(envmove_guest, by_order),
+    F_ANY(envmove_guest, placed_s),
+    F_UINT(envmove_guest, others, UINT16_MAX),
+    F_ROUNDED(envmove_guest, traffic, 1, UINT32_MAX),
+    F_ROUNDED(envmove_guest, traffic_behind, 1, UINT32_MAX),
+    F_LATER));
+
+static void write_further(struct vi_writer *w, const void *seen)
+{
+    const struct envmove_seen *s = seen;
+    vi_write_array(w, s->n);
+    for (unsigned i = 0; i < s->n; i++)
+        codec_write(w, &further_fields, &s->guest[i]);
+}
+
+static void read_further(struct vi_reader *r, void *seen)
+{
+    struct envmove_seen *s = seen;
+    if (vi_read_array(r, ENVMOVE_LISTED) != s->n)
+        r->err = VI_EPROTO;
+    for (struct envmove_guest *g = s->guest, x; !r->err && g < s->guest + s->n; g++) {
+        codec_read(r, &further_fields, &x);
+        g->by_order = x.by_order;
+        g->placed_s = x.placed_s;
+        g->others = x.others;
+        g->traffic = x.traffic;
+        g->traffic_behind = x.traffic_behind;
+    }
+}
+
+/* ---- where an environment is ---- */
+
+const struct codec envmove_whereabouts_codec = CODEC(envmove_whereabouts, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(envmove_whereabouts, env),
+    F_BYTES(envmove_whereabouts, move),
+    F_BYTES(envmove_whereabouts, domain),
+    F_CLAMPED(envmove_whereabouts, at, INT64_MAX / 2),
+    F_BOOL(envmove_whereabouts, by_policy),
+    F_LATER));
+
+static const struct codec tally_codec = CODEC(envmove_tally, CODEC_UNBOUNDED, F_TUPLE(
+    F_UINT(envmove_tally, guests, 100000),
+    F_CLAMPED(envmove_tally, kb, KB_MAX),
+    F_CLAMPED(envmove_tally, size_kb, KB_MAX),
+    F_PARTS(envmove_tally, pct, 100, 0, PCT_MAX),
+    F_BOOL(envmove_tally, by_order),
+    F_BOOL(envmove_tally, moving),
+    F_LATER));
+
 /* ---- messages ---- */
 
 #define MSG(kind)      IS(ENVMOVE_MSG_##kind)
 #define IN(kinds, ...) F_WHEN(envmove_msg, kind, kinds, __VA_ARGS__)
 
-static const struct codec message_codec = CODEC(envmove_msg, ENVMOVE_MESSAGE_MAX, F_TUPLE(
+static const struct codec message_codec = CODEC(envmove_msg, ENVMOVE_WHOLE_MAX, F_TUPLE(
     F_VERSION(VERSION),
-    F_RANGE(envmove_msg, kind, ENVMOVE_MSG_LOOK, ENVMOVE_MSG_SHIFTED),
+    F_RANGE(envmove_msg, kind, ENVMOVE_MSG_LOOK, ENVMOVE_MSG_SEND),
     F_BYTES(envmove_msg, move),
     F_ANY(envmove_msg, n),
     IN(MSG(LOOK) | MSG(SHORT) | MSG(LEASE), F_BYTES(envmove_msg, env)),
@@ -192,9 +242,18 @@ static const struct codec message_codec = CODEC(envmove_msg, ENVMOVE_MESSAGE_MAX
     IN(MSG(GRANT) | MSG(GRANTED) | MSG(GO) | MSG(ASK) | MSG(WAIT) | MSG(ROOM) | MSG(REFUSE),
         F_ANY(envmove_msg, round)),
     IN(MSG(HELD) | MSG(NONE), F_BOOL(envmove_msg, flag)),
+    IN(MSG(PART),
+        F_UINT(envmove_msg, round, 31),
+        F_VIEW(envmove_msg, part, part_len, ENVMOVE_PART)),
+    IN(MSG(WHEREABOUTS), F_STRUCT(envmove_msg, whereabouts, envmove_whereabouts_codec)),
+    IN(MSG(COUNT), F_BYTES(envmove_msg, env), F_BOOL(envmove_msg, flag)),
+    IN(MSG(COUNTED), F_STRUCT(envmove_msg, tally, tally_codec)),
+    IN(MSG(SEND), F_BYTES(envmove_msg, env), F_BYTES(envmove_msg, peer)),
     IN(MSG(SEEN),
         F_STRUCT(envmove_msg, seen, seen_fields),
-        F_OPTIONAL_IF(envmove_msg, more, F_CUSTOM(envmove_msg, seen, write_ages, read_ages)))));
+        F_OPTIONAL_IF(envmove_msg, more, F_CUSTOM(envmove_msg, seen, write_ages, read_ages),
+            F_OPTIONAL_IF(envmove_msg, large,
+                F_CUSTOM(envmove_msg, seen, write_further, read_further))))));
 /* clang-format on */
 
 int envmove_encode(const struct envmove_msg *m, uint8_t *out, size_t cap)
@@ -204,15 +263,17 @@ int envmove_encode(const struct envmove_msg *m, uint8_t *out, size_t cap)
         return codec_encode(&message_codec, m, out, cap);
 
     look = *m;
-    look.move.b[0] = m->more ? ENVMOVE_SEEN_MORE : 0;
+    look.move.b[0] = m->large ? ENVMOVE_SEEN_LARGE : m->more ? ENVMOVE_SEEN_MORE : 0;
     return codec_encode(&message_codec, &look, out, cap);
 }
 
 int envmove_decode(struct envmove_msg *m, const uint8_t *data, size_t len)
 {
     int err = codec_decode(&message_codec, m, data, len);
-    if (m->kind == ENVMOVE_MSG_LOOK)
+    if (m->kind == ENVMOVE_MSG_LOOK) {
         m->more = m->move.b[0] >= ENVMOVE_SEEN_MORE;
+        m->large = m->move.b[0] >= ENVMOVE_SEEN_LARGE;
+    }
     return err;
 }
 

@@ -389,6 +389,12 @@ vi_time policy_age(const struct policy *p, vi_time now, const struct vi_id *gues
 bool policy_in_need(const struct policy *p, vi_time now, const struct vi_id *guest);
 /* Returns how much of a guest's disks its migration copies; 0 if it isn't known here. */
 uint64_t policy_disk_kb(const struct policy *p, const struct vi_id *guest);
+/* Bytes per second that a guest sends and receives, and how many of them are known to be exchanged
+ * with other guests. */
+struct policy_traffic {
+    double all, with_guests;
+};
+struct policy_traffic policy_traffic(const struct policy *p, const struct vi_id *guest);
 
 /* Why a shortage goes on. Of several obstacles, people are told the last in this list. */
 enum policy_obstacle {

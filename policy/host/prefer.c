@@ -41,6 +41,20 @@ static const struct vi_id *other_of(const struct policy_talk *t, const struct gu
     return vi_id_equal(&t->a, &g->in.uuid) ? &t->b : vi_id_equal(&t->b, &g->in.uuid) ? &t->a : NULL;
 }
 
+struct policy_traffic policy_traffic(const struct policy *p, const struct vi_id *guest)
+{
+    const struct guest_state *g = policy_guest_find(p, guest);
+    struct policy_traffic t = {0};
+    if (!g)
+        return t;
+
+    for (unsigned i = 0; i < p->n_talks; i++)
+        if (other_of(&p->talks[i], g))
+            t.with_guests += p->talks[i].bytes_s;
+    t.all = fmax(t.with_guests, g->io.rate[IO_SENT] + g->io.rate[IO_RECEIVED]);
+    return t;
+}
+
 double policy_talk_with(const struct policy *p, const struct guest_state *g,
                         const struct vi_id *host)
 {

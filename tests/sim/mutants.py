@@ -52,6 +52,9 @@ HANDOVER = [
      "dest_decided(s, now, h, false, \"decided by an operator at the source\");"),
 ]
 ENVMOVE = [
+    ("an ordered move is undone", "policy/envmove/census.c", "t->is.by_policy && !abroad.by_order", "!abroad.by_order"),
+    ("a moment of capacity is enough", "policy/envmove/census.c", "fmax((double)s->cfg.cooldown, copy)", "0 * copy"),
+    ("the policy moves a part", "policy/envmove/lead.c", "all.guests > l->plan.n ?", "false ?"),
     ("leases are not counted against each other", "policy/envmove/lease.c",
      "(void)envmove_leased(s, &kb, &pct);\n    return s->cfg.hooks.can_take(", "kb = 0, pct = 0;\n    return s->cfg.hooks.can_take("),
     ("a lease without a term", "policy/envmove/lease.c", "here(s, &e->guest) || now >= e->until", "here(s, &e->guest)"),

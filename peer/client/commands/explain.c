@@ -288,7 +288,7 @@ static void print_domains(const msgpack_object *r)
     for (const msgpack_object *d = NULL; cli_each(cli_get(r, "domains"), &d);) {
         printf("  %s ", cli_text(d, "domain"));
         if (cli_is_true(d, "fits"))
-            printf("has room for all of it, as far as is known here\n");
+            printf("has room for all of it, unless its limits for this domain are lower\n");
         else
             printf("can't take all of it: %s\n", cli_text(d, "why"));
     }

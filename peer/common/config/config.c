@@ -284,8 +284,10 @@ static const struct key keys[] = {
             "How long a host may take to wake before it is reported. After half of this time "
             "other hosts are woken, too."),
     K_PART("Environments that move to another domain"),
-    K_WHOLE("env-cooldown", env_cooldown, 600, 0, 86400, "s",
-            "How long an environment stays at least in the domain to which it moved."),
+    K_WHOLE(
+        "env-cooldown", env_cooldown, 600, 0, 86400, "s",
+        "How long an environment stays at least in the domain to which it moved, and how long its "
+        "home must have capacity before it returns."),
     K_WHOLE("foreign-disk-size", foreign_disk_size, 0, 0, 1 << 30, "MiB",
             "How much room the disks of one other domain's guests may take on this host. 0 means "
             "half of the room for disks."),

@@ -54,6 +54,7 @@ static bool env(void *arg, const struct vi_id *id, struct envmove_env *out)
     federation_domain_key(&out->home, e->def.home);
     out->at_home = !strcmp(e->def.home, d->me.cert.domain);
     out->allowed = env_allows(&e->def, d->me.cert.domain);
+    out->only_here = !federation_participants(d, e, &(struct vi_id){0}, 1);
     f = federation_find(d, e->def.home);
     if (f) {
         out->limits.guests = f->trust.limits.guests;
@@ -165,6 +166,19 @@ static bool too_busy(void *arg, const struct vi_id *uuid)
     return policy_pace(d->policy, uuid, NULL).too_busy;
 }
 
+static vi_time wall(void *arg)
+{
+    (void)arg;
+    return vi_clock_wall();
+}
+
+/* Violin keeps each guest that it has made or migrated. */
+static uint32_t placed_s(const struct daemon *d, const struct hv_guest *g)
+{
+    const struct kept_guest *kept = keeper_find(d->keeper, &g->uuid);
+    return kept && kept->is.want != WANT_NOTHING ? 0 : host_guest_for(d, &g->uuid) / 1000 + 1;
+}
+
 static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home,
                  struct envmove_seen *out)
 {
@@ -190,6 +204,8 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
                                                      !e->protection.on && !envs_joined_by(d, g) &&
                                                      !places_rules_pinned(d, e, &g->uuid),
                                           .by_order = envs_stands_too_long(d, g),
+                                          .on_lan = env_is_lan(&e->def) || e->attached,
+                                          .placed_s = placed_s(d, g),
                                           .running = g->state == HV_RUNNING};
         federation_domain_key(&guests[n++].home, e->def.home);
     }
@@ -241,6 +257,7 @@ static void configured(struct daemon *d, struct envmove_config *to)
                                      .too_busy = too_busy,
                                      .arriving = arriving,
                                      .can_take = can_take,
+                                     .wall = wall,
                                      .rules = places_rules_all};
     *to = c;
 }
@@ -294,6 +311,8 @@ bool envmove_record(struct daemon *d, const struct vi_id *id, const uint8_t *rec
 void envmove_boot(struct daemon *d)
 {
     envmoves_set_boot(d->envmove->core, &host_machine(d)->boot_id);
+    for (struct store_rows r = store_rows(d->store, STORE_WHEREABOUTS); store_next(&r);)
+        step(d, &(struct envmove_event){.kind = ENVMOVE_EV_KEPT, .data = r.value, .len = r.len});
 }
 
 /* ---- effects ---- */
@@ -428,6 +447,14 @@ static void note(struct daemon *d, const struct envmove_effect *fx)
     daemon_history(d, ev);
 }
 
+static void keep(struct daemon *d, const struct envmove_effect *fx)
+{
+    if (fx->len)
+        daemon_store_put(d, STORE_WHEREABOUTS, &fx->id, fx->data, fx->len);
+    else
+        daemon_store_delete(d, STORE_WHEREABOUTS, &fx->id);
+}
+
 static void perform(struct daemon *d, const struct envmove_effect *fx)
 {
     switch (fx->kind) {
@@ -437,15 +464,24 @@ static void perform(struct daemon *d, const struct envmove_effect *fx)
     case ENVMOVE_FX_MOVE: hand_over(d, fx); break;
     case ENVMOVE_FX_EXPECT: expect(d, fx); break;
     case ENVMOVE_FX_NOTE: note(d, fx); break;
+    case ENVMOVE_FX_KEEP: keep(d, fx); break;
     }
 }
 
-/* Warns of an environment of which a move has left some guests behind. */
+/* Warns of an environment whose guests are in several domains. */
 static void warn(struct daemon *d, vi_time now)
 {
     static struct envmove_view v;
     unsigned pos = 0;
+    struct envmove_split split;
     d->envmove->warn_at = now + VI_SEC;
+    if (envmove_split_next(d->envmove->core, &(unsigned){0}, &split)) {
+        const struct env *e = envs_by_id(d, &split.env);
+        daemon_warn(d, WARN_ENVMOVE,
+                    "environment %s is split between domains: %u of its guests at home, %u abroad",
+                    e ? e->def.name : "?", split.at_home, split.abroad);
+        return;
+    }
     while (envmove_next(d->envmove->core, &pos, &v))
         if (v.phase == LEAD_SPLIT) {
             const struct env *e = envs_by_id(d, &v.env);
@@ -464,7 +500,7 @@ void envmove_turn(struct daemon *d, vi_time now)
     const struct envmove_effect *fx;
     if (!host_recovered(d))
         return; /* the journal isn't read yet */
-    envmoves_set_automatic(d->envmove->core, !strcmp(d->cfg.mode, "auto"));
+    envmoves_set_automatic(d->envmove->core, !strcmp(d->cfg.mode, "auto") && !host_paused(d));
     quotas_turn(d, now);
     if (now >= d->envmove->warn_at)
         warn(d, now);

@@ -131,12 +131,16 @@ void envmove_counts(struct daemon *d, struct vi_writer *w)
         n[v.part] += !v.over;
         split += v.phase == LEAD_SPLIT;
     }
+    unsigned counted = 0;
+    for (pos = 0; envmove_split_next(d->envmove->core, &pos, &(struct envmove_split){0});)
+        counted++;
+
     put_map(w, "env_moves");
     put_uint(w, "leading", n[ENVMOVE_LEAD]);
     put_uint(w, "asked", n[ENVMOVE_ROOM]);
     put_uint(w, "granted", n[ENVMOVE_GRANT]);
     put_uint(w, "leases", n[ENVMOVE_LEASE]);
-    put_uint(w, "split", split);
+    put_uint(w, "split", split > counted ? split : counted);
     vi_close(w);
 }
 
@@ -202,12 +206,19 @@ static bool find_lead(struct daemon *d, const struct vi_id *id, struct envmove_v
     return false;
 }
 
-static int show(const struct envmove_view *v, uint8_t *out)
+/* An earlier release leaves `domain` zero in its question, and reads no greater numbers than it
+ * knows. */
+static int show(const struct envmove_view *v, bool older, uint8_t *out)
 {
     struct move_shown s = {.over = v->over,
                            .moved = count(v, ENVMOVE_MOVED),
                            .left = count(v, ENVMOVE_LEFT),
                            .of = v->n};
+    if (older && s.of > ENVMOVE_GUESTS_BEFORE) {
+        s.moved = s.moved * ENVMOVE_GUESTS_BEFORE / s.of;
+        s.left = (s.left * ENVMOVE_GUESTS_BEFORE + s.of - 1) / s.of;
+        s.of = ENVMOVE_GUESTS_BEFORE;
+    }
     snprintf(s.phase, sizeof s.phase, "%s", envmove_phase_text(v->phase));
     snprintf(s.why, sizeof s.why, "%s", v->why);
     return encode_as(move_shown, &s, out, CALL_BODY_MAX);
@@ -231,7 +242,7 @@ int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_
 
     bool leads = find_lead(d, &o.move, &v);
     if (o.what == ENVMOVE_ASK_SHOW)
-        return leads ? show(&v, out) : VI_ENOTFOUND;
+        return leads ? show(&v, vi_id_is_zero(&o.domain), out) : VI_ENOTFOUND;
     if (!net_may_run_envs(d, from) && !is_own_recall(d, from, &o.move, leads ? &v.env : &o.env))
         return VI_EAUTH;
     if (o.what == ENVMOVE_ASK_START && leads)
@@ -437,7 +448,7 @@ static bool move_param(struct daemon *d, struct rpc_call *call, struct vi_id *id
 
 void envmove_do_env_move_show(struct daemon *d, struct rpc_call *call)
 {
-    struct order o = {d, call, .is.what = ENVMOVE_ASK_SHOW};
+    struct order o = {d, call, .is = {ENVMOVE_ASK_SHOW, .domain = {{1}}}};
     if (move_param(d, call, &o.is.move))
         pass_on(&o);
 }

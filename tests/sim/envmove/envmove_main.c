@@ -13,6 +13,8 @@
  * somewhere (but for a host's death with the only copy), nothing is open, no lease or grant is
  * left; and an operator's order to move what was left works where there is room.
  *
+ * large.c has the largest environment.
+ *
  * SEEDS=100, SEED=1 (the first); one seed alone, with what happens: SEED=n TRACE=1. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,18 +27,6 @@
 static struct {
     unsigned moved, splits, refused, taken_over, shifts, undecided, struck[EW_FAULTS];
 } sum;
-
-static void shortage(void)
-{
-    for (unsigned i = 0; i < 12; i++) {
-        for (unsigned n = 0; n < ew->n_hosts; n++) {
-            struct envmove_event ev = {.kind = ENVMOVE_EV_SHORT, .env = ew->env[0].id, .pct = 50};
-            if (ew->host[n].domain == 0)
-                (void)simhost_tell_moves(ew_host(n), &ev);
-        }
-        site_run(&ew->site, 5 * VI_SEC);
-    }
-}
 
 /* Rooms and leases that domain 1 has for domain 0's environments. */
 static void look_at_hostile(void)
@@ -74,7 +64,7 @@ static void hostile(void)
             m.kind = ENVMOVE_MSG_ASK;
             vi_rng_id(&ew->rng, &m.move);
             m.plan.env = ew->env[0].id;
-            m.plan.n = 1 + vi_rng_below(&ew->rng, ENVMOVE_GUESTS);
+            m.plan.n = 1 + vi_rng_below(&ew->rng, ENVMOVE_GUESTS_BEFORE);
             for (unsigned k = 0; k < m.plan.n; k++) {
                 vi_rng_id(&ew->rng, &m.plan.g[k].uuid);
                 m.plan.g[k].from = ew_host(0)->who->id;
@@ -145,17 +135,10 @@ static void resolve(unsigned domain)
     judge();
 }
 
-/* An operator decides by where the guest runs. */
-static int keeps(struct simhost *h, const struct handover_view *v)
-{
-    (void)h;
-    return v->role == HANDOVER_SOURCE && ew_running(ew_guest_of(&v->guest->uuid), NULL) == 0;
-}
-
 static void play(uint64_t seed)
 {
     unsigned to;
-    ew_begin(seed);
+    ew_begin(seed, 0);
     ew->trace = getenv("TRACE");
     to = 1 + vi_rng_below(&ew->rng, ew->n_domains - 1);
     site_run(&ew->site, 2 * VI_SEC);
@@ -163,7 +146,8 @@ static void play(uint64_t seed)
     if (seed % 7 == 3)
         hostile();
     else if (seed % 5 == 4)
-        shortage();
+        for (unsigned i = 0; i < 12; i++)
+            ew_say_short();
     else {
         (void)ew_order(0, to);
         if (seed % 2)
@@ -171,7 +155,7 @@ static void play(uint64_t seed)
                 1, to != ew->env[1].home ? to : 0); /* to the same domain, if that isn't its own */
     }
     site_run(&ew->site, 1800 * VI_SEC);
-    sum.undecided += site_decide(&ew->site, keeps);
+    sum.undecided += ew_decide();
     site_run(&ew->site, 1000 * VI_SEC);
     judge();
     if (ew->roomy && !ew->site.failure[0])
@@ -198,7 +182,10 @@ static uint64_t one(unsigned seed)
 
 int main(void)
 {
-    unsigned n = play_seeds(100, 0, one);
+    if (!getenv("SEED"))
+        ew_play_large();
+
+    unsigned n = getenv("CASE") ? 0 : play_seeds(100, 0, one);
     printf("faults that struck:");
     for (unsigned f = 1; f < EW_FAULTS; f++)
         printf(" %s %u%s", ew_fault_names[f], sum.struck[f], f + 1 < EW_FAULTS ? "," : "\n");

@@ -110,7 +110,7 @@ void ew_populate(void)
     for (unsigned e = first; e <= second; e++) {
         unsigned n = ew->seed % 12 == 0 && e == first
                          ? 18
-                         : 2 + vi_rng_below(&ew->rng, 4); /* more than one move takes */
+                         : 2 + vi_rng_below(&ew->rng, 4); /* more than earlier releases move */
         add_guest(e, ew->env[e].home, true, GIB / 2, 20);
         while (n-- > 0)
             add_guest(e, ew->env[e].home, false,
@@ -124,6 +124,31 @@ void ew_populate(void)
                       20 + vi_rng_below(&ew->rng, 100));
     }
     add_faults();
+}
+
+void ew_populate_large(unsigned hosts)
+{
+    struct world_net *net = world_net(ew->site.w);
+    unsigned each = (ENVMOVE_GUESTS + hosts - 1) / hosts;
+
+    net->loss = .02;
+    net->duplicate = .02;
+    net->delay_min = VI_MSEC;
+    net->delay_max = 40 * VI_MSEC;
+    ew->n_domains = 2;
+    ew->limits[1] = ENVMOVE_GUESTS;
+    for (unsigned n = 0; n < 2 * hosts; n++) {
+        add_host(n / hosts);
+        ew->host[n].capacity_kb = (each + 1) * 4 * GIB;
+        ew->host[n].capacity_pct = (each + 1) * 400;
+    }
+
+    (void)add_env(0, true);
+    for (; ew->n_guests <= ENVMOVE_GUESTS; ew->n_guests++) {
+        ew->guest[ew->n_guests] =
+            (struct ew_guest){.kb = 4 * GIB, .pct = 400, .pinned = !ew->n_guests};
+        simhost_create(ew_host(ew->n_guests % hosts), ew->n_guests, COPY_RUNS);
+    }
 }
 
 /* ---- what the cores ask ---- */
@@ -167,7 +192,7 @@ static bool env(void *arg, const struct vi_id *id, struct envmove_env *out)
     domain_id(&out->home, ew->env[e].home);
     out->at_home = ew->env[e].home == d;
     out->allowed = ew->env[e].allowed[d];
-    out->limits = (struct envmove_limits){.guests = ew->limits[d], .kb = 64 * GIB, .pct = 10000};
+    out->limits = (struct envmove_limits){.guests = ew->limits[d], .kb = 256 * GIB, .pct = 25600};
     return true;
 }
 
@@ -234,7 +259,7 @@ static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
     out->total_kb = h->capacity_kb;
     out->capacity_pct = h->capacity_pct;
     out->free_kb = (int64_t)h->capacity_kb - (int64_t)taken(arg, &pct);
-    out->free_pct = h->capacity_pct - pct;
+    out->free_pct = h->capacity_pct - pct - (h->domain ? 0 : ew->taken_pct);
     for (unsigned g = 0; g < ew->n_guests; g++) {
         const struct ew_guest *x = &ew->guest[g];
         struct vi_id uuid = numbered_id('g', g), of;
@@ -247,7 +272,7 @@ static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
             out->of_home.pct += x->pct;
         }
         if (arriving(arg, &uuid) || (!vi_id_is_zero(id) && !vi_id_equal(id, &ew->env[x->env].id)) ||
-            out->n >= ENVMOVE_SEEN)
+            out->n >= ENVMOVE_LISTED)
             continue;
         out->guest[out->n++] =
             (struct envmove_guest){.uuid = uuid,
@@ -281,6 +306,10 @@ static bool allows(void *arg, const struct vi_id *id, const struct vi_id *domain
 
 void ew_configure(struct simhost *h, struct envmove_config *c)
 {
+    if (ew->n_guests > ENVMOVE_GUESTS) {
+        c->bandwidth_kbps = 3e6;
+        c->cooldown = 2 * VI_MIN;
+    }
     c->hooks = (struct envmove_hooks){.arg = h,
                                       .kin = kin,
                                       .representative = representative,
@@ -320,6 +349,8 @@ int ew_admit(struct simhost *h, const struct handover_view *v, struct handover_e
     }
     if (simhost_copy(h, ew_guest_of(&v->guest->uuid)))
         return VI_EEXIST;
+    if (ew->unwanted && self(h)->domain && ew_guest_of(&v->guest->uuid) == ew->unwanted)
+        return VI_EREFUSED;
 
     (void)envmove_leased(h->moves, &leased_kb, &leased_pct);
     return can_take(h, v->guest->kb, v->guest->pct, leased_kb - kb, leased_pct - pct, why,
@@ -400,9 +431,14 @@ void ew_look_at_host(struct simhost *h)
     const struct ew_host *has = self(h);
     uint64_t kb, have;
     double pct, have_pct;
-    for (const struct guest_copy *c = h->copy; c < h->copy + h->n_copies; c++)
-        if (c->is == COPY_RUNS && ew_running(c->guest, NULL) > 1)
-            ew_bad("guest %u runs twice", c->guest);
+    bool runs[EW_GUESTS] = {0};
+    for (const struct simhost *o = ew_host(0); o < ew_host(ew->n_hosts); o++)
+        for (unsigned k = 0; k < o->n_copies; k++) {
+            const struct guest_copy *c = &o->copy[k];
+            if (c->is == COPY_RUNS && runs[c->guest])
+                ew_bad("guest %u runs twice", c->guest);
+            runs[c->guest] |= c->is == COPY_RUNS;
+        }
     look_at_limits(has->domain);
     if (!h->moves)
         return;

@@ -4,7 +4,9 @@
 
 #include "tests/sim/envmove/world.h"
 
-void ew_populate(void); /* domains, hosts, environments, guests, faults: by the seed */
+void ew_populate(void);
+void ew_populate_large(
+    unsigned hosts); /* domains, hosts, environments, guests, faults: by the seed */
 void ew_configure(struct simhost *h, struct envmove_config *c);
 int ew_describe(struct simhost *h, unsigned guest, struct handover_guest *offer);
 int ew_admit(struct simhost *h, const struct handover_view *v, struct handover_event *answer,

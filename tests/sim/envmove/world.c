@@ -143,9 +143,9 @@ static bool look_at_message(struct simhost *h, const struct handover_effect *fx)
     return false;
 }
 
-void ew_begin(uint64_t seed)
+void ew_begin(uint64_t seed, unsigned large)
 {
-    struct site_config cfg = {.world = {.seed = seed, .nodes = EW_HOSTS},
+    struct site_config cfg = {.world = {.seed = seed, .nodes = large ? 2 * large : 5 * EW_DOMAINS},
                               .hooks = {.pump = pump,
                                         .handover_effect = look_at_message,
                                         .move_effect = ew_look_at_effect,
@@ -162,7 +162,10 @@ void ew_begin(uint64_t seed)
     vi_rng_seed(&ew->rng, seed);
     site_open(&ew->site, &cfg);
     world_run(ew->site.w, 100 * VI_SEC);
-    ew_populate();
+    if (large)
+        ew_populate_large(large);
+    else
+        ew_populate();
 
     for (unsigned n = 0; n < ew->n_hosts; n++)
         simhost_start(ew_host(n));
@@ -172,6 +175,28 @@ void ew_begin(uint64_t seed)
 }
 
 /* ---- operators ---- */
+
+/* An operator decides by where the guest runs. */
+static int keeps(struct simhost *h, const struct handover_view *v)
+{
+    (void)h;
+    return v->role == HANDOVER_SOURCE && ew_running(ew_guest_of(&v->guest->uuid), NULL) == 0;
+}
+
+unsigned ew_decide(void)
+{
+    return site_decide(&ew->site, keeps);
+}
+
+void ew_say_short(void)
+{
+    const struct envmove_event ev = {.kind = ENVMOVE_EV_SHORT, .env = ew->env[0].id, .pct = 50};
+
+    for (unsigned n = 0; n < ew->n_hosts; n++)
+        if (ew->host[n].domain == 0)
+            (void)simhost_tell_moves(ew_host(n), &ev);
+    site_run(&ew->site, 5 * VI_SEC);
+}
 
 int ew_order(unsigned env, unsigned domain)
 {

@@ -8,8 +8,8 @@
 #include "tests/sim/host/host.h"
 
 #define EW_DOMAINS 4
-#define EW_HOSTS   24
-#define EW_GUESTS  40
+#define EW_HOSTS   130
+#define EW_GUESTS  70
 #define EW_ENVS    8
 #define EW_MOVES   64
 
@@ -67,8 +67,10 @@ struct ew {
     vi_time representative_changes[EW_DOMAINS];
     vi_time cut_until[EW_DOMAINS]; /* from all others */
     bool trace;
-    bool tight; /* small guests have to make room */
-    bool roomy; /* there is room for everything: a move that nothing disturbs succeeds */
+    bool tight;        /* small guests have to make room */
+    bool roomy;        /* there is room for everything: a move that nothing disturbs succeeds */
+    double taken_pct;  /* of each host of domain 0, by other load */
+    unsigned unwanted; /* this guest is refused abroad; 0: none */
     unsigned n_moves;
     struct ew_move move[EW_MOVES];
     unsigned shifts, moved, splits, refused, taken_over; /* what happened at all */
@@ -77,12 +79,20 @@ extern struct ew *ew;
 
 #define ew_bad(...) fail_once(ew->site.failure, __VA_ARGS__)
 
-/* The caller closes ew->site. */
-void ew_begin(uint64_t seed);
+/* The caller closes ew->site. large: 0 for a random world; else two domains of so many hosts each,
+ * with one environment of a head and ENVMOVE_GUESTS guests. */
+void ew_begin(uint64_t seed, unsigned large);
 struct simhost *ew_host(unsigned n);
 /* An operator at the representative of the environment's guests; 0 or an error. */
 int ew_order(unsigned env, unsigned domain);
 unsigned ew_running(unsigned guest, int *where);
 unsigned ew_guest_of(const struct vi_id *uuid);
+/* An operator decides the undecided handovers. Returns how many. */
+unsigned ew_decide(void);
+/* The hosts of domain 0 say that they are short, and 5 s pass. */
+void ew_say_short(void);
+
+/* large.c: plays its cases, and tallies them */
+void ew_play_large(void);
 
 #endif

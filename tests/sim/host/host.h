@@ -11,8 +11,9 @@
 #include "tests/sim/host/directory.h"
 #include "tests/sim/host/records.h"
 
-#define RECORD_MOVE (RECORD_HANDOVER + 1) /* a grant or a lease */
-#define SITE_FAULTS 3
+#define RECORD_MOVE        (RECORD_HANDOVER + 1) /* a grant or a lease */
+#define RECORD_WHEREABOUTS (RECORD_MOVE + 1)
+#define SITE_FAULTS        3
 
 enum copy_state { COPY_ABSENT, COPY_RUNS, COPY_PAUSED, COPY_SUSPENDED, COPY_ENDED };
 

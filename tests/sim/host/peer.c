@@ -180,6 +180,10 @@ static void for_move(struct simhost *h, const struct envmove_effect *fx)
     case ENVMOVE_FX_SEND: send_to(h, SITE_MOVE, &fx->peer, fx->data, fx->len); break;
     case ENVMOVE_FX_PERSIST: persist(h, RECORD_MOVE, &fx->id, fx->data, fx->len); break;
     case ENVMOVE_FX_FORGET: records_forget(&h->records, RECORD_MOVE, &fx->id); break;
+    case ENVMOVE_FX_KEEP:
+        if (site_now(h->site) >= h->disk_fails_until)
+            records_put(&h->records, RECORD_WHEREABOUTS, &fx->id, fx->data, fx->len);
+        break;
     case ENVMOVE_FX_MOVE:
         failed.err = simhost_migrate(h, &fx->guest, &fx->peer);
         if (failed.err)
@@ -296,6 +300,11 @@ static bool key_of(void *arg, const struct vi_id *peer, uint8_t pk[32])
     return other;
 }
 
+static vi_time wall(void *arg)
+{
+    return site_now(((struct simhost *)arg)->site);
+}
+
 /* False: the core has refused a record. */
 static bool open_moves(struct simhost *h)
 {
@@ -307,15 +316,20 @@ static bool open_moves(struct simhost *h)
     c.boot = h->boot;
     h->site->cfg.hooks.configure_moves(h, &c);
     c.hooks.arg = h;
+    c.hooks.wall = wall;
     c.fault = reach_point;
     h->moves = must_have(envmoves_new(&c, &h->who->rng, simhost_now(h)));
 
     for (unsigned i = 0; i < h->records.n; i++) {
         const struct record *r = &h->records.all[i];
-        struct envmove_event ev = {
-            .kind = ENVMOVE_EV_RECORD, .id = r->key, .data = r->data, .len = r->len};
+        struct envmove_event ev = {.kind =
+                                       r->kind == RECORD_MOVE ? ENVMOVE_EV_RECORD : ENVMOVE_EV_KEPT,
+                                   .id = r->key,
+                                   .data = r->data,
+                                   .len = r->len};
 
-        if (r->kind == RECORD_MOVE && envmoves_step(h->moves, simhost_now(h), &ev))
+        if ((r->kind == RECORD_MOVE || r->kind == RECORD_WHEREABOUTS) &&
+            envmoves_step(h->moves, simhost_now(h), &ev))
             taken = false;
     }
     return taken;

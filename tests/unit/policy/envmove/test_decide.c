@@ -241,7 +241,7 @@ static int decided(void)
     return -1;
 }
 
-/* Of a hundred hosts it looks at 64: those that are short are among them, and what they have is
+/* Of a hundred hosts it looks at 68: those that are short are among them, and what they have is
  * what counts. */
 static void test_the_short_ones_are_looked_at(void **state)
 {
@@ -347,7 +347,7 @@ static void test_guests_that_cant_be_counted(void **state)
     tear_down(NULL);
     set_up(NULL);
     assert_non_null(strstr(asked_for_room(1),
-                           "can't be counted")); /* on all 64 that are looked at, of a hundred */
+                           "can't be counted")); /* on all 68 that are looked at, of a hundred */
 }
 
 /* ---- leases ---- */

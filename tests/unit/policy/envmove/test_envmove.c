@@ -348,30 +348,33 @@ static void test_largest_messages(void **state)
     static struct envmove_msg m, back;
     static struct envmove_grant g, g2;
     struct envmove_lease e2;
-    uint8_t b[ENVMOVE_RECORD_MAX];
+    uint8_t b[ENVMOVE_WHOLE_MAX];
     struct vi_id boot = {{7}}, boot2;
     bool is_lease;
     int n;
     (void)state;
-    for (unsigned k = ENVMOVE_MSG_LOOK; k <= ENVMOVE_MSG_SHIFTED; k++) {
+    for (unsigned k = ENVMOVE_MSG_LOOK; k <= ENVMOVE_MSG_SEND; k++) {
         memset(&m, 0, sizeof m);
         m.kind = (enum envmove_kind)k;
         m.n = UINT64_MAX;
-        m.round = UINT32_MAX;
+        m.round = k == ENVMOVE_MSG_PART ? 5 : UINT32_MAX;
+        m.part = boot.b;
         full_plan(&m.plan);
         memset(m.why, 'w', sizeof m.why - 1);
         m.seen.total_kb = (uint64_t)1 << 33;
         m.seen.free_kb = -(int64_t)m.seen.total_kb;
         m.seen.free_pct = -100000;
-        m.seen.n = ENVMOVE_SEEN;
-        m.more = true;
-        for (unsigned i = 0; i < ENVMOVE_SEEN; i++) {
+        m.seen.n = ENVMOVE_LISTED;
+        m.more = m.large = true;
+        for (unsigned i = 0; i < ENVMOVE_LISTED; i++) {
+            m.seen.guest[i].traffic = m.seen.guest[i].traffic_behind = 1e9;
+            m.seen.guest[i].placed_s = UINT32_MAX;
             m.seen.guest[i].kb = m.seen.guest[i].size_kb = ((uint64_t)1 << 32) - 1;
             m.seen.guest[i].age = i ? VI_NEVER : 129 * VI_SEC;
             m.seen.guest[i].stays = i == 1;
         }
         n = envmove_encode(&m, b, sizeof b);
-        assert_true(n > 0 && n <= ENVMOVE_MESSAGE_MAX);
+        assert_true(n > 0);
         assert_int_equal(envmove_decode(&back, b, (size_t)n), 0);
         assert_int_equal(back.kind, k);
         assert_true(back.n == UINT64_MAX);
@@ -384,6 +387,11 @@ static void test_largest_messages(void **state)
             assert_memory_equal(&back.plan, &m.plan, sizeof m.plan);
         for (int cut = 0; cut < n; cut++)
             assert_int_not_equal(envmove_decode(&back, b, (size_t)cut), 0);
+
+        m.plan.n = ENVMOVE_GUESTS_BEFORE; /* an earlier release takes no parts */
+        m.seen.n = ENVMOVE_SEEN;
+        m.large = false;
+        assert_in_range(envmove_encode(&m, b, sizeof b), 1, ENVMOVE_MESSAGE_MAX);
     }
     g.move = boot;
     g.phase = GRANT_GO;
@@ -454,14 +462,88 @@ static void test_an_older_peer(void **state)
     assert_int_equal(read_as_before(b, (size_t)n, &move, &flags), VI_EPROTO);
 }
 
+static bool anywhere(void *arg, const struct vi_id *env)
+{
+    (void)arg, (void)env;
+    return true;
+}
+
+/* The smaller of two environments leaves, unless it talks with its head on another host. */
+static void test_traffic_over_the_link_counts(void **state)
+{
+    struct envmove_seen h[2] = {{.capacity_pct = 400, .free_pct = -400, .n = 2}, {.n = 1}};
+    struct envmove_guest *head = &h[1].guest[0];
+    struct envmove_choice c[2];
+    struct envmove_config cfg;
+    (void)state;
+
+    envmove_config_init(&cfg);
+    for (uint8_t e = 0; e < 2; e++)
+        h[0].guest[e] = (struct envmove_guest){.env = {{e}},
+                                               .size_kb = 1U << (20 + e),
+                                               .pct = 400,
+                                               .others = 3,
+                                               .traffic = 5e5,
+                                               .movable = true,
+                                               .running = true};
+    assert_int_equal(envmove_choose(&cfg, h, 2, anywhere, NULL, c, 2), 2);
+    assert_true(c[0].env.b[0] == 0 && c[0].guests == 4);
+
+    head->traffic_behind = cfg.bandwidth_kbps / 10;
+    assert_int_equal(envmove_choose(&cfg, h, 2, anywhere, NULL, c, 2), 2);
+    assert_int_equal(c[0].env.b[0], 1);
+    head->traffic_behind = cfg.bandwidth_kbps;
+    assert_int_equal(envmove_choose(&cfg, h, 2, anywhere, NULL, c, 2), 1);
+    h[0].guest[1].others = ENVMOVE_GUESTS;
+    assert_int_equal(envmove_choose(&cfg, h, 2, anywhere, NULL, c, 2), 0);
+}
+
+/* In any order, repeated, and among parts that lie about their place. */
+static void test_parts_make_their_message(void **state)
+{
+    uint8_t whole[ENVMOVE_WHOLE_MAX], b[ENVMOVE_MESSAGE_MAX];
+    const struct vi_id from = {{1}}, liar = {{2}};
+    struct envmove_config cfg;
+    struct envmove_msg m;
+    struct vi_rng rng;
+    (void)state;
+
+    vi_rng_seed(&rng, 1);
+    envmove_config_init(&cfg);
+    struct envmoves *s = envmoves_new(&cfg, &rng, 0);
+    for (unsigned round = 0; round < 200; round++) {
+        size_t len = sizeof whole - vi_rng_below(&rng, 5000);
+        const struct envmove_partial *p = NULL;
+
+        vi_rng_bytes(&rng, whole, len);
+        for (unsigned tries = 0; !p; tries++) {
+            size_t n = envmove_part(whole, len, vi_rng_below(&rng, 7), b);
+            assert_true(tries < 500 && (!n || !envmove_decode(&m, b, n)));
+            if (!n || (p = envmove_join(s, round, &from, &m)))
+                continue;
+            m.n = vi_rng_below(&rng, 2 * sizeof whole);
+            m.round = vi_rng_below(&rng, 12);
+            (void)envmove_join(s, round, &liar, &m);
+        }
+        assert_true(p->len == len && !memcmp(p->data, whole, len));
+    }
+    envmoves_free(s);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_by_rules),       cmocka_unit_test(test_who_makes_room_by_rules),
-        cmocka_unit_test(test_spreads),        cmocka_unit_test(test_second_scenario),
-        cmocka_unit_test(test_pinned_stay),    cmocka_unit_test(test_random_plans),
-        cmocka_unit_test(test_first_scenario), cmocka_unit_test(test_does_not_pay),
-        cmocka_unit_test(test_the_older_goes), cmocka_unit_test(test_largest_messages),
-        cmocka_unit_test(test_an_older_peer)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_by_rules),
+                                       cmocka_unit_test(test_who_makes_room_by_rules),
+                                       cmocka_unit_test(test_spreads),
+                                       cmocka_unit_test(test_second_scenario),
+                                       cmocka_unit_test(test_pinned_stay),
+                                       cmocka_unit_test(test_random_plans),
+                                       cmocka_unit_test(test_first_scenario),
+                                       cmocka_unit_test(test_does_not_pay),
+                                       cmocka_unit_test(test_the_older_goes),
+                                       cmocka_unit_test(test_largest_messages),
+                                       cmocka_unit_test(test_an_older_peer),
+                                       cmocka_unit_test(test_traffic_over_the_link_counts),
+                                       cmocka_unit_test(test_parts_make_their_message)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -105,6 +105,15 @@ static void test_this_host(void **unused)
     assert_int_equal(seen.n, 15);
     assert_int_equal(seen.more, 0);
     assert_int_equal(seen.of_home.guests, 0);
+
+    for (unsigned round = 0; round < 30; round++) {
+        h.guest[4].io_bytes[IO_SENT] += 1024000 * (uint64_t)(h.cfg.period / VI_SEC);
+        ph_run(&h, 1);
+    }
+    survey_look(h.p, h.now, 0, 0, g, 30, &none, &none, &seen);
+    assert_true(seen.n == 2 && seen.guest[0].others == 13 && seen.guest[1].others == 14);
+    assert_in_range(seen.guest[0].traffic_behind, 990, 1000);
+    assert_int_equal(seen.guest[1].traffic_behind, 0);
     ph_close(&h);
 }
 
@@ -141,7 +150,8 @@ static void test_a_guest_that_was_too_busy(void **unused)
     for (unsigned busy = 0; busy <= ENVMOVE_SEEN; busy += ENVMOVE_SEEN) {
         busy_guest = g[busy].uuid;
         survey_look(h.p, h.now, 0, 0, g, ENVMOVE_SEEN + 1, &none, &none, &seen);
-        for (unsigned i = 0; i < ENVMOVE_SEEN; i++)
+        assert_int_equal(seen.n, 2);
+        for (unsigned i = 0; i < seen.n; i++)
             assert_true(seen.guest[i].movable && seen.guest[i].stays == (i % 2 == 0));
         survey_look(h.p, h.now, 0, 0, g, ENVMOVE_SEEN + 1, &none, &home, &seen);
         for (unsigned i = 0; i < ENVMOVE_SEEN; i++)

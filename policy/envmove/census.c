@@ -1,0 +1,264 @@
+/* The representative of an environment's home counts its guests in all domains, again and again.
+ * It reunites an environment that is split, and brings one back that the policy has sent away.
+ * Both are ordinary moves, led where the guests are. hosting.c is the other domains' part. */
+#include "policy/envmove/internal.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "policy/host/host.h"
+
+#define CENSUS_FOR  (2 * ENVMOVE_LOOK_FOR)
+#define SPLIT_AFTER 2 /* counts in a row, since one may straddle the end of a move */
+#define COPIES      3 /* hosts that are told the whereabouts with each count */
+#define RETRY_MOST  (6 * VI_HOUR)
+#define HOME        0 /* its place in a census */
+
+vi_time envmove_census_period(const struct envmoves *s)
+{
+    return (vi_time)fmin(fmax((double)s->cfg.cooldown / 4, 5 * VI_SEC), 30 * VI_SEC);
+}
+
+/* Guests that an operator has started since the move are where they should be. */
+static uint32_t seconds_since_move(const struct envmoves *s, vi_time now,
+                                   const struct envmove_tracked *t)
+{
+    return (uint32_t)fmin(fmax((double)(envmove_wall(s, now) - t->is.at) / VI_SEC, 0), UINT32_MAX);
+}
+
+/* ---- capacity at home ---- */
+
+/* Without moving any other guest, and with each one in its range. */
+static bool fits(const struct envmoves *s, const struct envmove_look *k,
+                 const struct envmove_tally *need)
+{
+    double kb = fmax((double)need->kb / need->guests, 1);
+    double pct = fmax(policy_level(need->pct / need->guests, s->cfg.range_high), 0.01);
+    double places = 0, free_kb = 0, free_pct = 0;
+
+    for (const struct envmove_seen *h = k->seen; h < k->seen + k->n_hosts; h++) {
+        places += fmax(floor(fmin((double)h->free_kb / kb, h->free_pct / pct)), 0);
+        free_kb += (double)h->free_kb;
+        free_pct += h->free_pct;
+    }
+    return places >= need->guests && free_kb >= (double)need->kb && free_pct >= need->pct;
+}
+
+/* Capacity is expected to last for as long again, which must be longer than the copy takes. */
+static bool has_lasted(const struct envmoves *s, vi_time now, const struct envmove_tracked *t,
+                       const struct envmove_tally *abroad)
+{
+    double copy = (double)abroad->size_kb / s->cfg.bandwidth_kbps * VI_SEC;
+    return t->fits_since && (double)(now - t->fits_since) > fmax((double)s->cfg.cooldown, copy);
+}
+
+/* ---- acting ---- */
+
+static void gather_at(struct envmoves *s, vi_time now, unsigned target, const char *why)
+{
+    struct envmove_census *c = &s->census;
+    struct envmove_tracked *t = c->of;
+    struct envmove_msg m = {.kind = ENVMOVE_MSG_SEND, .env = t->is.env, .peer = c->domain[target]};
+    struct vi_id rep;
+
+    t->retry_at = now + vi_backoff(t->tries++, 2 * envmove_census_period(s), RETRY_MOST);
+    for (unsigned i = 0; i < c->n; i++) {
+        if (i == target || !c->tally[i].guests)
+            continue;
+
+        vi_rng_id(s->rng, &m.move);
+        if (t->is.by_policy)
+            envmove_mark_by_policy(&m.move, &m.env);
+        envmove_tell(s, &m.move, &m.env, "%s", why);
+        if (i == HOME)
+            envmove_lead_for_home(s, now, &m, seconds_since_move(s, now, t));
+        else if (s->cfg.hooks.representative(s->cfg.hooks.arg, &c->domain[i], &rep))
+            envmove_send(s, now, &rep, &m);
+    }
+}
+
+/* An order is completed, and never undone. The policy tries both ways in turn. */
+static unsigned meeting_place(const struct envmove_census *c)
+{
+    const struct envmove_tracked *t = c->of;
+    unsigned largest = HOME + 1;
+
+    for (unsigned i = 0; i < c->n; i++) {
+        if (!t->is.by_policy && vi_id_equal(&c->domain[i], &t->is.domain) && c->tally[i].guests)
+            return i;
+        if (i != HOME && c->tally[i].guests > c->tally[largest].guests)
+            largest = i;
+    }
+    return t->is.by_policy && t->tries % 2 == !t->fits_since ? HOME : largest;
+}
+
+static struct envmove_tally sum_abroad(const struct envmove_census *c, unsigned *domains)
+{
+    struct envmove_tally sum = {0};
+
+    for (const struct envmove_tally *x = c->tally + 1; x < c->tally + c->n; x++) {
+        sum.guests += x->guests;
+        sum.kb += x->kb;
+        sum.size_kb += x->size_kb;
+        sum.pct += x->pct;
+        sum.by_order |= x->by_order;
+        sum.moving |= x->moving;
+        *domains += x->guests > 0;
+    }
+    return sum;
+}
+
+static void is_whole(struct envmoves *s, vi_time now, struct envmove_tracked *t, bool at_home)
+{
+    if (at_home || t->splits >= SPLIT_AFTER) {
+        t->tries = 0;
+        t->retry_at = 0;
+    }
+    t->splits = 0;
+    t->whole = true;
+    envmove_lead_forget_split(s, now, &t->is.env);
+}
+
+static void judge(struct envmoves *s, vi_time now, const struct envmove_look *capacity)
+{
+    const struct envmove_census *c = &s->census;
+    struct envmove_tracked *t = c->of;
+    unsigned domains = c->tally[HOME].guests > 0;
+    struct envmove_tally abroad = sum_abroad(c, &domains);
+    bool complete = c->answered == (1U << c->n) - 1;
+
+    t->whole = false;
+    if (abroad.moving || c->tally[HOME].moving || envmove_lead_busy(s, &t->is.env))
+        return;
+    if (abroad.guests && !fits(s, capacity, &abroad))
+        t->fits_since = 0;
+    else if (abroad.guests && !t->fits_since)
+        t->fits_since = now;
+
+    if (domains > 1) {
+        t->splits++;
+        t->at_home = c->tally[HOME].guests;
+        t->abroad = abroad.guests;
+    } else if (complete) {
+        is_whole(s, now, t, !abroad.guests);
+    }
+
+    if (!s->cfg.automatic || now < t->retry_at || !abroad.guests)
+        return;
+    if (domains > 1 && t->splits >= SPLIT_AFTER)
+        gather_at(s, now, meeting_place(c), "it is split, and is being reunited");
+    else if (t->is.by_policy && !abroad.by_order && has_lasted(s, now, t, &abroad))
+        gather_at(s, now, HOME, "its home has capacity again, so it returns");
+}
+
+/* ---- counting: first the guests here, then this domain's capacity; meanwhile other domains ----
+ */
+
+void envmove_census_end(struct envmoves *s)
+{
+    envmove_look_end(s, &s->census.look);
+    s->census.of = NULL;
+}
+
+static void begin(struct envmoves *s, vi_time now, struct envmove_tracked *t)
+{
+    struct envmove_census *c = &s->census;
+    struct envmove_env e;
+
+    *c = (struct envmove_census){
+        .question = vi_rng_u64(s->rng), .until = now + CENSUS_FOR, .look = -1};
+    c->n = 1 + s->cfg.hooks.domains(s->cfg.hooks.arg, &t->is.env, 0, -INFINITY, c->domain + 1,
+                                    ENVMOVE_DOMAINS);
+    if (c->n == 1 || !s->cfg.hooks.env(s->cfg.hooks.arg, &t->is.env, &e)) {
+        t->fits_since = 0;
+        return;
+    }
+
+    c->domain[HOME] = e.home;
+    if ((c->look = envmove_look_begin(s, now, &t->is.env, NULL)) >= 0)
+        c->of = t;
+}
+
+static void ask_domains(struct envmoves *s, vi_time now, struct envmove_census *c)
+{
+    const struct envmove_msg m = {
+        .kind = ENVMOVE_MSG_COUNT, .n = c->question, .env = c->of->is.env, .flag = c->of->whole};
+    struct vi_id rep;
+
+    c->next = now + ENVMOVE_AGAIN;
+    for (unsigned i = HOME + 1; i < c->n; i++)
+        if (!(c->answered >> i & 1) &&
+            s->cfg.hooks.representative(s->cfg.hooks.arg, &c->domain[i], &rep))
+            envmove_send(s, now, &rep, &m);
+}
+
+void envmove_census_message(struct envmoves *s, const struct vi_id *domain,
+                            const struct envmove_msg *m)
+{
+    struct envmove_census *c = &s->census;
+
+    for (unsigned i = HOME + 1; c->of && m->n == c->question && i < c->n; i++)
+        if (vi_id_equal(&c->domain[i], domain)) {
+            c->tally[i] = m->tally;
+            c->answered |= 1U << i;
+        }
+}
+
+static void go_on(struct envmoves *s, vi_time now, struct envmove_census *c)
+{
+    const struct envmove_look *k = &s->looks[c->look];
+
+    if (now >= c->next)
+        ask_domains(s, now, c);
+    if (k->done && !(c->answered & 1U << HOME)) {
+        c->tally[HOME] = envmove_count(s, k, seconds_since_move(s, now, c->of));
+        c->answered |= 1U << HOME;
+        envmove_look_end(s, &c->look);
+        if ((c->look = envmove_look_begin(s, now, NULL, NULL)) < 0)
+            envmove_census_end(s);
+    } else if (k->done && (c->answered == (1U << c->n) - 1 || now >= c->until)) {
+        for (unsigned i = 0; i < k->n_hosts && i < COPIES; i++)
+            envmove_whereabouts_tell(s, now, &c->of->is.env, &k->host[i]);
+        judge(s, now, k);
+        envmove_census_end(s);
+    }
+}
+
+static void attend(struct envmoves *s, vi_time now, struct envmove_tracked *t)
+{
+    struct vi_id rep;
+
+    t->next = now + envmove_census_period(s);
+    if (!envmove_may_be_abroad(s, &t->is.env)) {
+        t->fits_since = 0;
+        is_whole(s, now, t, true);
+    } else if (s->represents) {
+        begin(s, now, t);
+    } else {
+        *t = (struct envmove_tracked){.is = t->is, .next = t->next};
+        if (s->cfg.hooks.representative(s->cfg.hooks.arg, NULL, &rep))
+            envmove_whereabouts_tell(s, now, &t->is.env, &rep);
+    }
+}
+
+void envmove_census_tick(struct envmoves *s, vi_time now)
+{
+    if (s->census.of)
+        go_on(s, now, &s->census);
+    for (unsigned i = 0; i < s->n_tracked && !s->census.of; i++) {
+        struct envmove_tracked *t = &s->tracked[s->next_tracked++ % s->n_tracked];
+        if (now >= t->next)
+            attend(s, now, t);
+    }
+}
+
+bool envmove_split_next(const struct envmoves *s, unsigned *pos, struct envmove_split *out)
+{
+    while (*pos < s->n_tracked) {
+        const struct envmove_tracked *t = &s->tracked[(*pos)++];
+        *out = (struct envmove_split){t->is.env, t->at_home, t->abroad};
+        if (t->splits >= SPLIT_AFTER)
+            return true;
+    }
+    return false;
+}

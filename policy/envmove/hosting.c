@@ -1,0 +1,67 @@
+/* A representative tells an environment's home how many of its guests this domain has, and sends
+ * them where that home wants them. census.c asks. */
+#include "policy/envmove/internal.h"
+
+#define COUNT_GAP  (250 * VI_MSEC) /* between two looks, however often other domains ask */
+#define ANY_PLACED UINT32_MAX      /* guests that this domain's operators have started stay here */
+
+struct envmove_tally envmove_count(const struct envmoves *s, const struct envmove_look *k,
+                                   uint32_t placed_s)
+{
+    struct envmove_tally t = {.moving = !envmove_look_whole(k) || envmove_lead_busy(s, &k->env)};
+
+    for (const struct envmove_seen *h = k->seen; h < k->seen + k->n_hosts; h++)
+        for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++) {
+            if (!envmove_goes_along(g, &k->env, placed_s))
+                continue;
+
+            t.guests++;
+            t.kb += g->kb;
+            t.size_kb += g->size_kb;
+            t.pct += g->pct;
+            t.by_order |= g->by_order;
+        }
+    return t;
+}
+
+static bool speaks_for_home(struct envmoves *s, const struct vi_id *from, const struct vi_id *env)
+{
+    struct envmove_env e;
+    struct vi_id rep;
+
+    return s->cfg.hooks.env(s->cfg.hooks.arg, env, &e) && !e.at_home &&
+           s->cfg.hooks.representative(s->cfg.hooks.arg, &e.home, &rep) && vi_id_equal(&rep, from);
+}
+
+void envmove_hosting_message(struct envmoves *s, vi_time now, const struct vi_id *from,
+                             const struct envmove_msg *m)
+{
+    struct envmove_counting *c = &s->counting;
+    if (!s->represents || !speaks_for_home(s, from, &m->env))
+        return;
+
+    if (m->kind == ENVMOVE_MSG_SEND) {
+        if (!s->cfg.hooks.allows || s->cfg.hooks.allows(s->cfg.hooks.arg, &m->env, &m->peer))
+            envmove_lead_for_home(s, now, m, ANY_PLACED);
+        return;
+    }
+
+    if (m->flag)
+        envmove_lead_forget_split(s, now, &m->env);
+    if (c->look < 0 && now >= c->next)
+        *c = (struct envmove_counting){envmove_look_begin(s, now, &m->env, NULL), *from, m->n,
+                                       now + COUNT_GAP};
+}
+
+void envmove_hosting_tick(struct envmoves *s, vi_time now)
+{
+    struct envmove_counting *c = &s->counting;
+    if (c->look < 0 || !s->looks[c->look].done)
+        return;
+
+    const struct envmove_msg m = {.kind = ENVMOVE_MSG_COUNTED,
+                                  .n = c->question,
+                                  .tally = envmove_count(s, &s->looks[c->look], ANY_PLACED)};
+    envmove_send(s, now, &c->asker, &m);
+    envmove_look_end(s, &c->look);
+}
