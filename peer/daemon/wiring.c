@@ -113,7 +113,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_WHYNOT: return answers_whynot_answer(d, from, body, len, out);
     case CALL_NEWS: return answers_news_answer(d, body, len, out);
     case CALL_DETAILS: return answers_details_answer(d, body, len, out);
-    case CALL_USAGE: return usage_answer(d, body, len, out);
+    case CALL_USAGE: return usage_answer(d, from, body, len, out);
     case CALL_PROTECTION: return answers_protection_answer(d, from, body, len, out);
     case CALL_DRAIN: return policy_drain_asked(d, from, body, len, out);
     case CALL_REMOTE: return remote_answer_peer(d, methods, from, body, len, out);

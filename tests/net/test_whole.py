@@ -78,5 +78,18 @@ def it_returns_when_it_fits():
     assert not splits()
 
 
+@test
+def each_domain_sees_only_its_own_usage():
+    def rows(host):
+        return {(r["environment"], r["domain"]): r["cpu_hours"] for r in host.json("usage")["usage"]}
+
+    venus.violin("env", "create", "private", "--guests", "1", "--kernel", "vmlinuz", "--memory", "64", timeout=120)
+    assert set(rows(earth)) == {("job", "earth"), ("job", "venus")}
+    assert set(rows(venus)) == {("job", "venus"), ("private", "venus")}
+    assert rows(earth)["job", "venus"] == rows(venus)["job", "venus"] > 0
+    venus.stop()
+    assert [m["host"] for m in earth.json("usage")["missing"]] == ["venus"]
+
+
 with lab:
     main()

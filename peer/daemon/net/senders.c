@@ -28,6 +28,7 @@ unsigned senders_of_call(unsigned method)
     case CALL_REDIRECT: return SENDER_FEDERATED;
 
     /* Another domain gets only its own guests: federation/visitors.c has the table. */
+    case CALL_USAGE:
     case CALL_ROSTER: return SENDER_MEMBER | SENDER_FEDERATED;
     case CALL_ENVMAKE:
     case CALL_REMOTE: return SENDER_MEMBER | SENDER_HOME;
@@ -65,7 +66,6 @@ unsigned senders_of_call(unsigned method)
     case CALL_WHOSE:
     case CALL_NEWS:
     case CALL_DETAILS:
-    case CALL_USAGE:
     case CALL_RECIPE:
     case CALL_HOME:
     case CALL_PROTECTION:

@@ -1,12 +1,11 @@
 /* Books this host's usage by environment, owner and day, stores it, and tells it to members. */
-#include "peer/daemon/usage/usage.h"
+#include "peer/daemon/usage/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/err.h"
-#include "peer/daemon/usage/wire.h"
 
 #define STORE_EVERY  VI_MIN         /* a power cut loses so much */
 #define STORE_SOON   (3 * VI_SEC)   /* after a guest has come or gone */
@@ -19,14 +18,6 @@ _Static_assert(32 + USAGE_PAGE_ROWS * USAGE_ROW_MAX <= CALL_BODY_MAX, "a page is
 struct pending {
     uint32_t day;
     struct usage_row row;
-};
-
-struct usage {
-    struct usage_meter meter;
-    vi_time store_at;
-    bool unsaved;
-    unsigned n;
-    struct pending *pending; /* not in the store yet */
 };
 
 static const struct vi_id only_key;
@@ -91,6 +82,8 @@ void usage_close(struct daemon *d)
         return;
 
     (void)store_all(d);
+    for (unsigned i = 0; i < USAGE_EXPORTS; i++)
+        free(d->usage->exports[i].line);
     free(d->usage->pending);
     free(d->usage);
 }
@@ -232,21 +225,20 @@ static bool add_to_page(struct usage_page *p, const struct usage_row *row)
     return true;
 }
 
-int usage_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
+int usage_own_page(struct daemon *d, const struct usage_question *q, uint8_t *out)
 {
-    struct usage_question q;
     struct usage_page p = {.n = 0};
     struct usage_row row;
     unsigned read = 0;
     bool full = false;
-    int err = decode_as(usage_question, &q, body, len);
-    if (err || (vi_id_is_zero(&q.after) && (err = store_all(d))))
+    int err = vi_id_is_zero(&q->after) ? store_all(d) : 0;
+    if (err)
         return err;
 
-    struct store_rows r = store_rows_after(d->store, STORE_USAGE, &q.after, ROWS_AT_ONCE);
+    struct store_rows r = store_rows_after(d->store, STORE_USAGE, &q->after, ROWS_AT_ONCE);
     for (; store_next(&r); read++) {
         if (!full && !decode_as(usage_row, &row, r.value, r.len) &&
-            usage_is_asked(&q, &row, usage_day_of(&r.key)))
+            usage_is_asked(q, &row, usage_day_of(&r.key)))
             full = !add_to_page(&p, &row);
         if (!full)
             p.next = r.key;

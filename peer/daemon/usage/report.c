@@ -1,5 +1,5 @@
-/* The method `usage`: asks every member for its rows, and adds them up. */
-#include "peer/daemon/usage/usage.h"
+/* The method `usage`: asks every member and every other domain for its rows, and adds them up. */
+#include "peer/daemon/usage/internal.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -7,12 +7,14 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
-#include "peer/daemon/usage/wire.h"
+#include "peer/base/text.h"
 
-#define LINES_MOST 16384
-#define PAGES_MOST 8192 /* of one host */
-#define HOUR_S     3600.0
-#define GIB_HOUR   (1024 * HOUR_S)
+#define LINES_MOST   16384
+#define PAGES_MOST   8192         /* of one host */
+#define ABROAD_WAIT  (8 * VI_SEC) /* another domain may wait for a silent host itself */
+#define EXPORTS_EACH 2            /* that are gathered for one domain at a time */
+#define HOUR_S       3600.0
+#define GIB_HOUR     (1024 * HOUR_S)
 
 enum grouping { BY_ENVIRONMENT, BY_OWNER, BY_DOMAIN };
 
@@ -25,12 +27,16 @@ struct source {
     struct vi_id id, after;
     unsigned pages;
     bool alive;
+    char domain[ENV_DOMAIN_MAX];     /* that it represents; "": it is a member */
+    char missing[USAGE_MISSING_MAX]; /* hosts of that domain */
+    vi_time asked;
     const char *why; /* its rows are missing; NULL: all have come */
 };
 
 struct report {
     struct daemon *d;
-    struct rpc_call *call;
+    struct rpc_call *call; /* gets the result, or else `export` does */
+    struct usage_export *export;
     struct usage_question question;
     enum grouping by;
     bool overflows;
@@ -127,16 +133,20 @@ static void answer_client(void *state)
         write_line(w, &r->line[i]);
 
     put_array(w, "missing");
-    for (unsigned i = 0; i < r->n_sources; i++)
-        if (r->source[i].why) {
-            envs_absent_name(r->d, &r->source[i].id, name);
-            write_missing(w, name, r->source[i].why);
-        }
+    for (unsigned i = 0; i < r->n_sources; i++) {
+        struct source *s = &r->source[i];
+
+        envs_absent_name(r->d, &s->id, name);
+        if (s->why)
+            write_missing(w, s->domain[0] ? s->domain : name, s->why);
+        for (char *rest = s->missing, *host; (host = strtok_r(rest, " ", &rest));)
+            write_missing(w, host, roster_reply_text(ROSTER_SILENT));
+    }
     vi_close(w);
     rpc_end(r->call);
 }
 
-/* ---- members ---- */
+/* ---- asking ---- */
 
 static bool take_page(void *state, unsigned host, int err, const uint8_t *body, size_t len)
 {
@@ -144,7 +154,9 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *body, 
     struct source *s = &r->source[host];
     struct usage_page p;
 
-    if (err == VI_EUNSUPPORTED)
+    if (err == VI_ETIMEDOUT && s->domain[0] && daemon_now() - s->asked < ABROAD_WAIT)
+        return true;
+    if (err == VI_EUNSUPPORTED || err == VI_EREFUSED)
         s->why = roster_reply_text(ROSTER_OLDER);
     if (err == VI_EIO)
         s->why = "can't use its store";
@@ -152,32 +164,34 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *body, 
         return false;
 
     for (unsigned i = 0; i < p.n; i++)
-        add_row(r, &p.row[i], r->d->me.cert.domain);
+        if (!s->domain[0])
+            add_row(r, &p.row[i], r->d->me.cert.domain);
+        else if (!strcmp(p.row[i].home, r->d->me.cert.domain) &&
+                 usage_is_asked(&r->question, &p.row[i], r->question.first))
+            add_row(r, &p.row[i], s->domain);
+    memcpy(s->missing, p.missing, sizeof s->missing);
     s->after = p.next;
     if (vi_id_is_zero(&p.next))
         s->why = NULL;
     return s->why && ++s->pages < PAGES_MOST;
 }
 
-static int write_question(struct report *r, unsigned host, uint8_t *out)
-{
-    r->question.after = r->source[host].after;
-    return encode_as(usage_question, &r->question, out, CALL_BODY_MAX);
-}
-
 static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
 {
     struct report *r = state;
-    uint8_t page[CALL_BODY_MAX];
+    struct source *s = &r->source[host];
+    struct usage_question q = r->question;
     int n;
 
-    *to = r->source[host].id;
-    if (!vi_id_equal(to, &r->d->me.id))
-        return r->source[host].alive ? write_question(r, host, out) : GATHER_SKIP;
-
-    do
-        n = usage_answer(r->d, out, (size_t)write_question(r, host, out), page);
-    while (take_page(r, host, n < 0 ? n : 0, page, (size_t)n));
+    *to = s->id;
+    s->asked = s->asked ? s->asked : daemon_now();
+    do {
+        q.after = s->after;
+        q.page = s->pages;
+        if (!vi_id_equal(to, &r->d->me.id))
+            return s->alive ? encode_as(usage_question, &q, out, CALL_BODY_MAX) : GATHER_SKIP;
+        n = usage_own_page(r->d, &q, out);
+    } while (take_page(r, host, n < 0 ? n : 0, out, (size_t)n));
     return GATHER_SKIP;
 }
 
@@ -209,11 +223,123 @@ static void list_sources(struct report *r)
             add_source(r, &row.key, false);
 }
 
+/* Also those that have no guest of ours any more. */
+static void list_domains(struct report *r)
+{
+    for (unsigned i = 0; i < FEDERATION_DOMAINS; i++) {
+        const struct federation_domain *f = federation_domain_at(r->d, i);
+        unsigned at = r->n_sources;
+        struct vi_id representative;
+        if (!f->used || f->trust.withdrawn || !f->view.version)
+            continue;
+
+        cert_peer_id(&representative, f->view.rep.ed);
+        add_source(r, &representative, true);
+        if (at < r->n_sources)
+            memcpy(r->source[at].domain, f->trust.with.domain, ENV_DOMAIN_MAX);
+    }
+}
+
 static void release(void *state)
 {
     struct report *r = state;
     free(r->line);
     free(r->source);
+}
+
+/* ---- for other domains ---- */
+
+static void export_done(void *state)
+{
+    struct report *r = state;
+    struct usage_export *x = r->export;
+    const char *domain = r->d->me.cert.domain;
+    char name[CERT_NAME_MAX + 1];
+    bool named = !r->overflows;
+
+    for (unsigned i = 0; i < r->n_sources; i++)
+        if (r->source[i].why) {
+            envs_absent_name(r->d, &r->source[i].id, name);
+            named &= vi_text_item(x->missing, sizeof x->missing, " ", "%s.%s", name, domain);
+        }
+    if (!named)
+        snprintf(x->missing, sizeof x->missing, "%s", domain);
+
+    x->gathering = false;
+    x->n = r->n_lines;
+    x->line = r->line;
+    r->line = NULL;
+}
+
+static void export_begin(struct daemon *d, struct usage_export *x, const struct usage_question *q)
+{
+    static const struct gather_kind kind = {.method = CALL_USAGE,
+                                            .at_once = 4,
+                                            .size = sizeof(struct report),
+                                            .question = ask_for_page,
+                                            .answer = take_page,
+                                            .done = export_done,
+                                            .release = release};
+    struct report *r = gather_new(d->gathers, &kind);
+    if (!r)
+        return;
+
+    free(x->line);
+    *x = (struct usage_export){.ticket = q->ticket, .asked = daemon_now(), .gathering = true};
+    memcpy(x->home, q->home, sizeof x->home);
+    *r = (struct report){.d = d, .export = x, .question = *q};
+    list_sources(r);
+    gather_begin(r, r->n_sources);
+}
+
+static int export_page(struct usage_export *x, unsigned page, uint8_t *out)
+{
+    struct usage_page p = {.n = 0};
+
+    x->asked = daemon_now();
+    for (unsigned i = page * USAGE_PAGE_ROWS; i < x->n && p.n < USAGE_PAGE_ROWS; i++)
+        p.row[p.n++] = x->line[i].is;
+    p.next.b[0] = p.n > 0;
+    if (!p.n)
+        memcpy(p.missing, x->missing, sizeof p.missing);
+    return encode_as(usage_page, &p, out, CALL_BODY_MAX);
+}
+
+static int answer_domain(struct daemon *d, const struct usage_question *q, uint8_t *out)
+{
+    struct usage_export *all = d->usage->exports, *oldest = NULL;
+    unsigned gathering = 0;
+
+    for (struct usage_export *x = all; x < all + USAGE_EXPORTS; x++) {
+        bool theirs = !strcmp(x->home, q->home);
+        if (theirs && x->ticket == q->ticket)
+            return x->gathering ? CALL_LATER : export_page(x, q->page, out);
+
+        gathering += theirs && x->gathering;
+        if (!x->gathering && (!oldest || x->asked < oldest->asked))
+            oldest = x;
+    }
+
+    if (q->page)
+        return VI_EEXPIRED;
+    if (oldest && gathering < EXPORTS_EACH)
+        export_begin(d, oldest, q);
+    return CALL_LATER;
+}
+
+int usage_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
+                 uint8_t *out)
+{
+    struct usage_question q;
+    struct cert c;
+    int err = decode_as(usage_question, &q, body, len);
+    if (err || net_is_member(d, from))
+        return err ? err : usage_own_page(d, &q, out);
+    if (!net_foreign(d, from, &c))
+        return VI_EAUTH;
+
+    snprintf(q.home, sizeof q.home, "%s", c.domain);
+    return answer_domain(d, &q, out);
 }
 
 /* ---- the parameters; false: the call has its error ---- */
@@ -293,6 +419,8 @@ void usage_do_usage(struct daemon *d, struct rpc_call *call)
         gather_cancel(r);
         return;
     }
+    r->question.ticket = vi_rng_u64(&d->rng);
     list_sources(r);
+    list_domains(r);
     gather_begin(r, r->n_sources);
 }

@@ -11,10 +11,11 @@ int usage_open(struct daemon *d);
 void usage_count(struct daemon *d);
 /* Stores what is counted, and frees the state. */
 void usage_close(struct daemon *d);
-/* CALL_USAGE */
-int usage_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 
 /* report.c */
+/* CALL_USAGE. Another domain gets only what its own environments have used. */
+int usage_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
+                 uint8_t *out);
 void usage_do_usage(struct daemon *d, struct rpc_call *call);
 
 #endif

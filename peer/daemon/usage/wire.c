@@ -27,12 +27,14 @@ const struct codec usage_question_codec = CODEC(usage_question, CODEC_UNBOUNDED,
     F_ANY(usage_question, last),
     F_BYTES(usage_question, env),
     F_TEXT(usage_question, name),
-    F_TEXT(usage_question, home)));
+    F_TEXT(usage_question, home),
+    F_OPTIONAL(F_ANY(usage_question, ticket), F_UINT(usage_question, page, UINT16_MAX))));
 
 const struct codec usage_page_codec = CODEC(usage_page, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(1),
     F_BYTES(usage_page, next),
     F_LIST(usage_page, row, n, F_STRUCT(usage_page, row[0], usage_row_codec)),
+    F_OPTIONAL(F_NAME(usage_page, missing, vi_text_is_printable)),
     F_LATER));
 /* clang-format on */
 

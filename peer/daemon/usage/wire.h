@@ -5,9 +5,10 @@
 #include "peer/daemon/envs/record.h"
 #include "peer/daemon/usage/meter.h"
 
-#define USAGE_OWNER_MAX 65
-#define USAGE_ROW_MAX   230 /* bytes */
-#define USAGE_PAGE_ROWS 4
+#define USAGE_OWNER_MAX   65
+#define USAGE_ROW_MAX     230 /* bytes */
+#define USAGE_MISSING_MAX 200
+#define USAGE_PAGE_ROWS   4
 
 /* What an environment has used under one owner. The names outlast the environment. */
 struct usage_row {
@@ -29,6 +30,10 @@ struct usage_question {
     /* Each of these narrows the answer, unless it is empty. */
     struct vi_id env;
     char name[ENV_NAME_MAX], home[ENV_DOMAIN_MAX];
+    /* Another domain asks one host for the sums of all. The ticket names that report, and `after`
+     * isn't used. */
+    uint64_t ticket;
+    unsigned page;
 };
 bool usage_is_asked(const struct usage_question *q, const struct usage_row *r, uint32_t day);
 
@@ -37,6 +42,8 @@ struct usage_page {
     struct vi_id next; /* `after` of the next question; zero: this is the last page */
     unsigned n;
     struct usage_row row[USAGE_PAGE_ROWS];
+    char missing[USAGE_MISSING_MAX]; /* names of hosts, on another domain's last page, which has no
+                                        rows */
 };
 
 extern const struct codec usage_row_codec, usage_question_codec, usage_page_codec;
