@@ -184,6 +184,7 @@ def whole():
     """the environment moves to the other domain, all but its head, and every connection goes on"""
     wait_for("it can be asked", lambda: rep_of(earth) and rep_of(venus), 60)
     at = next(h for h in earth if h is not rep_of(earth))  # any host passes it on
+    wait_for("it knows where pair may be", lambda: at.json("explain", "pair")["allowed"], 60)
     r = move(at, "venus")
     assert r.returncode == 0, (r.stdout, r.stderr)
     out = json.loads(r.stdout)
