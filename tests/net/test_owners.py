@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """An owner's commands through a real sshd: within the grant, until its end, and nothing else."""
+import glob
 import json
 import os
 import signal
@@ -8,6 +9,7 @@ import time
 
 from harness import main, needs, part, test
 from lab import Lab, run, wait_for
+from mortal import kill
 from sshd import SETTINGS, Sshd, make_key, read
 
 lab = Lab(hosts=2, settings={"settle-time": 0, "mode": "observe", **SETTINGS})
@@ -158,19 +160,24 @@ def the_operators_side():
 @test
 @needs()
 def the_end_date():
-    """warnings, then guests stop on each host, also after its restart, and the disks stay"""
-    before, console = disks(), open_console(guest_on(h2))
+    """warnings, then guests stop, a host that was off doesn't start its own, and the disks stay"""
+    before, console = disks(), open_console(guest_on(h1))
     grant("physics --until 2d")
     assert "its guests stop then" in sshd.ssh(ada, "show").stderr
     wait_for("host2 warns", lambda: "its guests stop then" in str(h2.status()["warnings"]))
     assert running() == [1, 2]
 
-    grant("physics --until 6s")
-    wait_for("they stop", lambda: not running(), 180)
-    assert console.wait(60) == 1 and disks() == before and lab.where("secret-1")
-    assert "has ended" in refused("start") and "physics-1" in owner("show")
-    h2.stop()
+    until = json.loads(grant("physics --until 8s --json").stdout)["grant"]["until"]
+    wait_for("host2 knows", lambda: h2.json("env", "show", "physics")["grant"]["until"] == until)
+    kill(h2)
+    for path in glob.glob(h2.dir + "/sim/guests/*") + glob.glob(h2.dir + "/sim/boot*"):
+        os.unlink(path)
+    wait_for("host1's guest stops", lambda: not running(), 180)
     h2.start()
+    wait_for("host2's stays off", lambda: [g["run"] for g in h2.json("env", "show", "physics")["kept"]] == [False])
+    assert console.wait(60) == 1 and not running()
+    wait_for("all else is there", lambda: disks() == before and lab.where("secret-1"))
+    assert "has ended" in refused("start") and "physics-1" in owner("show")
     assert "has ended" in fails(h2, "env start physics") and "has ended" in fails(h1, "guest start physics-1")
     assert "ended at" in h2.violin("history", "--kind", "grant").stdout
 
@@ -186,7 +193,7 @@ def the_end_date():
 @needs()
 def withdrawn_and_switched_off():
     """an open console ends with its grant"""
-    console = open_console(guest_on(h1))
+    console = open_console(guest_on(h2))
     h1.violin("env", "ungrant", "physics")
     assert console.wait(60) == 1 and "Permission denied" in refused("show", 255) and running() == [1, 2]
 

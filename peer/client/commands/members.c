@@ -29,11 +29,11 @@ static const struct cli_field member_fields[] = {
     {"summary_age_s", "AGE", CLI_SECONDS | CLI_SPARE},
     {"reason", "WHY", CLI_TEXT},
     {"capabilities", "MAY", CLI_TEXT | CLI_SPARE},
-    {"may_change_environments", "ENV", CLI_YESNO | CLI_SPARE},
     {"ordered", "ORDERED", CLI_TEXT},
     {"saturated", "SATURATED", CLI_TEXT | CLI_SPARE},
     {"sleep.for_s", "ASLEEP", CLI_SECONDS},
     {"version", "VERSION", CLI_TEXT | CLI_SPARE},
+    {"may_change_environments", "ENV", CLI_YESNO | CLI_SPARE},
     {NULL, NULL, CLI_TEXT}};
 
 /* "accused by host1 (a member said so), heard from host1 itself" */
