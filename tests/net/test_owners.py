@@ -179,7 +179,7 @@ def the_end_date():
     wait_for("all else is there", lambda: disks() == before and lab.where("secret-1"))
     assert "has ended" in refused("start") and "physics-1" in owner("show")
     assert "has ended" in fails(h2, "env start physics") and "has ended" in fails(h1, "guest start physics-1")
-    assert "ended at" in h2.violin("history", "--kind", "grant").stdout
+    wait_for("its record", lambda: "ended at" in h2.violin("history", "--kind", "grant").stdout)
 
     grant("physics --until never")
     for h in lab.hosts:

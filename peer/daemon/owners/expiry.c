@@ -124,12 +124,13 @@ static bool watch(struct daemon *d, const struct env *e, vi_time now)
         w->stop_at = w->stage == ENDED - 1 ? now : now + SURPRISE_WAIT;
         w->survey_at = w->stop_at + SURVEY_AFTER;
         w->stage = stage;
-        if (concerned && grant_say_end(e, text, sizeof text)) {
-            struct event *ev = daemon_event(d, EVENT_OF_GRANT, e->def.name, "%s", text);
-            event_word(ev, "environment", e->def.name);
-            event_word(ev, "owner", e->grant.owner);
-            daemon_history(d, ev);
-        }
+    }
+    if (concerned && stage != w->told && grant_say_end(e, text, sizeof text)) {
+        struct event *ev = daemon_event(d, EVENT_OF_GRANT, e->def.name, "%s", text);
+        event_word(ev, "environment", e->def.name);
+        event_word(ev, "owner", e->grant.owner);
+        daemon_history(d, ev);
+        w->told = stage;
     }
 
     if (stage == ENDED && host_recovered(d))

@@ -44,7 +44,7 @@ struct owner_console {
 struct grant_watch {
     struct vi_id env;
     uint32_t until;
-    unsigned stage;
+    unsigned stage, told;
     vi_time stop_at, survey_at;
 };
 
