@@ -23,7 +23,7 @@ MAKEFLAGS += --no-print-directory
 endif
 
 comma     := ,
-HOOK      := xen/libxl/hook/rounds.c
+HOOK      := xen/libxl/hook/rounds.c xen/libxl/hook/logdirty.c
 AGENT     := $(wildcard deploy/guest/agent/*.c)
 SRC       := $(filter-out peer/main.c $(HOOK),$(sort $(shell find gossip overlay policy xen peer -name '*.c')))
 OBJ       := $(SRC:%.c=$(BUILD)/obj/%.o)
@@ -74,6 +74,7 @@ help:
 	@echo 'make check-xen-as-is  guests that ran before Violin leave a real Xen host as they are, with their disks (one hour)'
 	@echo 'make check-xen-mishaps  a guest on real Xen does not boot, crashes or hangs; an agent dies (40 minutes)'
 	@echo 'make check-xen-pause  on real Xen, a migration is packed, and a guest that is too busy is slowed (20 minutes)'
+	@echo 'make check-xen-pv  a PV guest migrates live on real Xen, and every page is compared; RELEASE=13 for Xen 4.20 (20 minutes)'
 	@echo 'make check-xen-operate  guests on real Xen are run from any host; FACTS="NAMES" plays only those (half an hour)'
 	@echo 'make check-cloud  the cloud image of Debian, made from its packages, boots with the seed that Violin made; no Xen (15 minutes)'
 	@echo 'make check-lintian  make deb, and lintian finds nothing in the packages'
@@ -123,10 +124,11 @@ $(BUILD)/violin: $(BUILD)/obj/peer/main.o $(BUILD)/libviolin.a | $(BUILD)/rounds
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS)
 
 # It is loaded into a program of Xen, which has no sanitizer.
-$(BUILD)/rounds.so: $(HOOK) $(HOOK:.c=.h)
+$(BUILD)/rounds.so: $(wildcard xen/libxl/hook/*.[ch])
 	@echo '  LINK   $@'
 	@mkdir -p $(@D)
-	$(Q)$(CC) $(VCFLAGS) $(filter-out -fsanitize%,$(CFLAGS) $(LDFLAGS)) -fPIC -shared -o $@ $< -ldl
+	$(Q)$(CC) $(VCFLAGS) $(filter-out -fsanitize%,$(CFLAGS) $(LDFLAGS)) -O2 -fPIC -fvisibility=hidden -shared \
+	    -o $@ $(filter %.c,$^) -lxenctrl -lsodium -ldl
 
 $(BUILD)/violin-sim: $(BUILD)/obj/tests/sim/violin_sim_main.o $(BUILD)/libsim.a $(BUILD)/libviolin.a
 	@echo '  LINK   $@'

@@ -174,11 +174,11 @@ long-xen-memory: need-xen faults
 long-xen-guests:
 	$(Q)TIMES=20 $(MAKE) check-xen-guests
 long-xen-pause:
-	$(Q)RELEASE=13 $(MAKE) check-xen-pause
+	$(Q)RELEASE=13 $(MAKE) check-xen-pause check-xen-pv
 long-xen-adapt:
 	$(Q)$(MAKE) check-xen-adapt
 long-xen:
-	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-mishaps check-xen-pause check-xen-operate check-xen-disks check-xen-survive check-xen-domains || exit 1; done
+	$(Q)for i in $$(seq $(XEN_RUNS)); do COMPARE=1 $(MAKE) check-xen check-xen-traffic check-xen-create check-xen-options check-xen-mishaps check-xen-pause check-xen-pv check-xen-operate check-xen-disks check-xen-survive check-xen-domains || exit 1; done
 
 # The paper's experiments under every system, on virtual time: text, build/scenarios/{index.html,report.json}.
 .PHONY: scenarios

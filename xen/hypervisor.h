@@ -56,6 +56,18 @@ enum hv_action { HV_ACT_DESTROY, HV_ACT_RESTART, HV_ACT_PRESERVE };
 
 enum hv_type { HV_PVH, HV_HVM, HV_PV };
 
+/* Why a PV guest can't migrate live on a Xen without shadow paging: see hv_not_live_text(). */
+enum hv_not_live {
+    HV_LIVE,
+    HV_NOT_LIVE_XEN,
+    HV_NOT_LIVE_HOOK,
+    HV_NOT_LIVE_32_BIT,
+    HV_NOT_LIVE_KERNEL,
+    HV_NOT_LIVE_SIZE,
+    HV_NOT_LIVE_DOM0,
+    HV_NOT_LIVE_FAILED
+};
+
 enum hv_disk_kind {
     HV_DISK_IMAGE,  /* read-only file in one of the host's image folders, known by its hash */
     HV_DISK_SHARED, /* storage that several hosts can reach, known by its storage id */
@@ -139,9 +151,11 @@ struct hv_guest {
     bool movable;
     char why_not[96]; /* the first of its obstacles, as far as it fits */
     struct obstacles obstacles;
-    /* It can't migrate live, but stands still while all of its memory is copied: a PV guest on a
-     * Xen without shadow paging. */
-    bool pauses;
+    bool pauses; /* it can't migrate live, but stands still while all of its memory is copied */
+    enum hv_not_live not_live;
+    /* Only a scan of its memory finds its changed pages, and one scan is part of its downtime. This
+     * is the expected time; 0: it needs none, or it `pauses`. */
+    uint32_t scan_ms;
     struct hv_cpu cpu;
     uint32_t tsc_khz;  /* of its time stamp counter; 0: no host changes how fast it reads that */
     uint64_t extra_kb; /* memory that a host needs for it in addition to its own */
@@ -282,6 +296,9 @@ struct hv_event {
     enum hv_reason reason;
     uint64_t changed_kb;     /* HV_EV_ROUND: memory that would have to be sent again */
     struct hv_report report; /* HV_EV_REPORT */
+    /* HV_EV_ROUND of a guest that is scanned: how long that takes, and its page tables, which only
+     * the last round sends again. Only HV_STEP_COUNT renews these and changed_kb. */
+    uint64_t scan_us, tables_kb;
 };
 
 enum hv_step {
@@ -432,6 +449,7 @@ void hv_guest_judge(struct hv_guest *g);
 const char *hv_state_name(enum hv_guest_state s); /* "running" and so on */
 const char *hv_reason_name(enum hv_reason r);     /* "poweroff" and so on; "" for none */
 const char *hv_type_name(enum hv_type t);
+const char *hv_not_live_text(enum hv_not_live why);
 /* Is it a valid name for a guest's disk device, such as xvdb? Lower-case letters and digits,
  * beginning with a letter. */
 bool hv_vdev_ok(const char *vdev);

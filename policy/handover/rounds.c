@@ -55,6 +55,12 @@ void rounds_counted(struct rounds *r, vi_time now, uint64_t bytes)
     r->counted_at = now;
 }
 
+void rounds_scanned(struct rounds *r, vi_time took, uint64_t tables)
+{
+    r->scan = took;
+    r->tables = tables;
+}
+
 void rounds_suspended(struct rounds *r, vi_time now)
 {
     if (r->stage == ROUNDS_UNUSED || r->stage >= ROUNDS_SUSPENDED)
@@ -78,6 +84,11 @@ void rounds_end(struct rounds *r)
 
 /* ---- predicting ---- */
 
+vi_time rounds_scan_time(const struct rounds *r)
+{
+    return r->scan + time_of((double)r->tables * r->cost);
+}
+
 /* After the last byte, the hosts exchange two round trips' messages, and two more about disks. */
 static vi_time beside(const struct rounds *r)
 {
@@ -96,6 +107,7 @@ static vi_time budget(const struct rounds *r)
 {
     double limit = seconds_of(r->cfg.limit), rest = r->cfg.copy_only ? 0 : seconds_of(beside(r));
 
+    rest += seconds_of(rounds_scan_time(r));
     return time_of(MARGIN * fmax(limit - rest, limit / 4));
 }
 
@@ -151,6 +163,8 @@ static enum rounds_order choose(struct rounds *r, vi_time before)
     bool helps =
         r->number == 1 || (double)r->copy < SHRINKS * fmax((double)r->took, (double)before);
 
+    if (r->cfg.firm && r->cfg.limit && r->scan > r->cfg.limit) /* one scan may be disturbed */
+        return r->number == 1 ? ROUNDS_GO_ON : ROUNDS_TOO_LARGE;
     if (r->left <= LITTLE || is_short(r))
         return ROUNDS_STOP;
     if (fits)
@@ -189,7 +203,9 @@ static enum rounds_order decide(struct rounds *r, vi_time now)
 
 static vi_time overrun_at(const struct rounds *r)
 {
-    return r->cfg.limit ? r->suspended_at + r->cfg.limit + (r->stopped ? GRACE : 0) : VI_NEVER;
+    return r->cfg.limit
+               ? r->suspended_at + r->cfg.limit + (r->stopped ? GRACE + rounds_scan_time(r) : 0)
+               : VI_NEVER;
 }
 
 enum rounds_order rounds_step(struct rounds *r, vi_time now, const struct rounds_line *line)
@@ -202,7 +218,7 @@ enum rounds_order rounds_step(struct rounds *r, vi_time now, const struct rounds
     /* A line that hasn't taken its first byte looks as empty as one that has delivered all. */
     if (r->stage == ROUNDS_DRAINING && r->began && line->delivered >= line->written) {
         measure(r, now);
-        r->stage = now - r->counted_at > STALE ? ROUNDS_COUNTING : ROUNDS_COUNTED;
+        r->stage = r->scan || now - r->counted_at > STALE ? ROUNDS_COUNTING : ROUNDS_COUNTED;
         if (r->stage == ROUNDS_COUNTING)
             return ROUNDS_COUNT;
     }
@@ -245,7 +261,8 @@ void rounds_outlook(const struct rounds *r, vi_time now, struct rounds_outlook *
     }
 
     if (r->first_took)
-        out->pause = r->copy + beside(r);
+        out->pause = r->copy + rounds_scan_time(r) + beside(r);
     if (cost > 0 && r->stage != ROUNDS_OVER)
-        out->left = time_of(fmax(size - taken, 0) * cost) + (r->stopped ? 0 : r->copy) + beside(r);
+        out->left = time_of(fmax(size - taken, 0) * cost) +
+                    (r->stopped ? 0 : r->copy + 2 * r->scan) + beside(r);
 }

@@ -23,6 +23,7 @@ struct rounds_config {
     vi_time limit;  /* of the pause; 0: none, so the guest is never slowed and always migrates */
     vi_time beside; /* what a pause takes beside the copy; 0: it hasn't been measured */
     bool copy_only; /* the limit isn't for that part */
+    bool firm;      /* the guest stays if its scan alone takes longer than the limit */
     bool has_disks;
     bool swaps;      /* the guest also waits until its disks here follow as its standby copy */
     uint64_t memory; /* bytes */
@@ -42,11 +43,12 @@ struct rounds_line {
 
 enum rounds_order {
     ROUNDS_WAIT,
-    ROUNDS_COUNT,    /* count the changed pages again, and answer with rounds_counted() */
-    ROUNDS_GO_ON,    /* another round, with the guest slowed to `cap` */
-    ROUNDS_STOP,     /* suspend the guest, and send the rest */
-    ROUNDS_TOO_BUSY, /* give up: the pause would be too long */
-    ROUNDS_OVERRUN   /* give up: the pause is too long already */
+    ROUNDS_COUNT,     /* count the changed pages again, and answer with rounds_counted() */
+    ROUNDS_GO_ON,     /* another round, with the guest slowed to `cap` */
+    ROUNDS_STOP,      /* suspend the guest, and send the rest */
+    ROUNDS_TOO_BUSY,  /* give up: the pause would be too long */
+    ROUNDS_TOO_LARGE, /* the same, however little the guest changes */
+    ROUNDS_OVERRUN    /* give up: the pause is too long already */
 };
 
 enum rounds_stage {
@@ -79,11 +81,19 @@ struct rounds {
     vi_time first_took; /* 0: the first round hasn't ended */
     vi_time copy;       /* what the rest would take, as of the last decision */
     unsigned in_vain;   /* rounds of the slowest guest that didn't help */
+    vi_time scan;       /* these two are of rounds_scanned() */
+    uint64_t tables;
 };
 
 void rounds_begin(struct rounds *r, const struct rounds_config *cfg);
 /* A round has ended, or ROUNDS_COUNT is answered: so many bytes have changed. */
 void rounds_counted(struct rounds *r, vi_time now, uint64_t bytes);
+/* Call it before that, if the hypervisor finds changed pages by a scan, which it only makes at
+ * ROUNDS_COUNT and in the pause. tables: bytes that the last round sends beside the changed ones.
+ */
+void rounds_scanned(struct rounds *r, vi_time took, uint64_t tables);
+/* What those two add to the pause. */
+vi_time rounds_scan_time(const struct rounds *r);
 void rounds_suspended(struct rounds *r, vi_time now);
 /* The hypervisor has written all of the suspended guest. */
 void rounds_written(struct rounds *r);

@@ -117,7 +117,7 @@ struct policy_guest {
     struct vi_id swaps_with;
     uint64_t disk_kb;  /* the data on its disks that migrate with it, without holes */
     uint64_t extra_kb; /* memory that a host needs for it in addition to its own */
-    double pause_s;    /* it can't migrate live, and would stand still so long; 0: it can */
+    double pause_s;    /* its expected downtime, if that grows with its memory; else 0 */
     vi_time max_pause; /* its environment's, instead of the host's; 0: that has none */
     char why_not[96];
 };

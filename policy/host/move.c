@@ -50,7 +50,7 @@ const char *policy_stays(struct policy *p, vi_time now, const struct guest_state
     if (rule)
         return rule;
     if (g->in.pause_s > (double)(g->in.max_pause ? g->in.max_pause : p->cfg.max_pause) / 1e6)
-        return "it can't migrate live, and would stand still for longer than `max-pause`";
+        return "it would stand still for longer than `max-pause`";
     if (!g->measured)
         return "it has not been measured yet";
     if ((g->moved_at && now - g->moved_at < p->cfg.cooldown) ||

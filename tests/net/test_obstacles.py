@@ -112,6 +112,7 @@ def pv_pauses():
     assert told["movable"] and told["only_by_order"] and 64 / SPEED <= told["pause_s"] < 80, told
     wait_for("the plan has it", lambda: "stands still" in h2.violin("plan", "--without", "host1").stdout, 30)
     assert "stands still for about" in h1.violin("guests").stdout
+    assert not told["live"] and told["why_not_live"] in " ".join(h1.violin("guests").stdout.split()), told
 
     done = migrate("pv", h1, h2)
     assert done.returncode == 0 and done.stderr.startswith("pv can't migrate live"), done

@@ -76,6 +76,12 @@ check-xen-pause: need-xen
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-pause "$(PYTHON) tests/xen/check_pause.py $(BUILD)/violin $(FACTS)"
 
+# Two real Xen hosts: a PV guest migrates live, and every page is compared. RELEASE=13: with Xen 4.20.
+.PHONY: check-xen-pv
+check-xen-pv: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-pv "$(PYTHON) tests/xen/check_pv.py $(BUILD)/violin $(FACTS)"
+
 # Two real Xen hosts: five guests that `xl create` started before Violin are drained, with their bridges and disks.
 .PHONY: check-xen-as-is
 check-xen-as-is: need-xen

@@ -32,11 +32,6 @@ static enum hv_type type_of(const libxl_domain_config *c)
                                                     : HV_HVM;
 }
 
-bool backend_pauses(const struct backend *lx, enum hv_type type)
-{
-    return type == HV_PV && !lx->shadow;
-}
-
 static void read_disk(struct backend *lx, const libxl_device_disk *k, struct hv_disk *out)
 {
     memset(out, 0, sizeof *out);

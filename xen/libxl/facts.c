@@ -268,7 +268,7 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     backend_report_read(lx, dom, g);
     g->n_files = st->n_files;
     memcpy(g->files, st->files, sizeof g->files);
-    g->pauses = backend_pauses(lx, st->type);
+    backend_scanning_list(lx, dom, g);
     g->obstacles = st->obstacles;
     hv_guest_judge(g);
     g->cpu = st->cpu;

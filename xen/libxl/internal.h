@@ -68,6 +68,14 @@ struct report_watch {
     vi_time until; /* so long `writes` counts, or the watch isn't set again */
 };
 
+/* Whether a PV guest can migrate live without shadow paging. */
+struct backend_scanning {
+    enum hv_not_live why_not;
+    vi_time good_until, failed_until;
+    uint64_t generation; /* of its p2m list */
+    bool promised;       /* it could when it was last described */
+};
+
 struct backend_dom {
     uint32_t domid;
     struct vi_id uuid;
@@ -92,6 +100,7 @@ struct backend_dom {
     struct guest_own own; /* all zeros until own.c has seen the domain */
     struct steal steal;
     struct report_watch reports;
+    struct backend_scanning scanning;
     struct backend_static st;
 };
 
@@ -176,6 +185,11 @@ struct backend_op {
     bool late;                     /* libxl has given up waiting for the guest to suspend */
     struct backend_rounds *rounds; /* NULL: they aren't steered */
     bool slows;
+    struct {
+        bool wanted, hooked, failed, cut;
+        uint64_t pages; /* that the hook tracks; 0: Xen finds the changed ones */
+        uint64_t changed_kb, tables_kb, took_us; /* of the last scan */
+    } scan;
 
     enum hv_step round_step; /* steer */
 
@@ -211,12 +225,14 @@ struct backend {
     char root[256]; /* before the paths of this host's own files; "" except in tests */
     uv_uid_t uid;   /* the peer's */
     uv_gid_t gid;
-    bool shadow; /* the hypervisor has shadow paging, which PV guests need to migrate live */
+    bool shadow; /* the hypervisor has shadow paging, which finds PV guests' changed pages */
     bool hvm;    /* the CPU can run PVH and HVM guests */
     struct xc_interface_core *xc; /* for what libxl doesn't tell; NULL: it can't be opened */
     uint32_t xen;                 /* its version, as in struct hv_cpu */
     struct hv_offer offer;
     struct hv_tsc tsc;
+    double scan_kb_s;   /* of the last scan of a guest's memory */
+    vi_time scan_holds; /* until then it is believed */
     /* What a guest's description may have as cpu_features: see backend_cpu_suits(). */
     uint8_t cpu_features[32], cpu_features_417[32], offer_hash[HV_OFFER_HASH];
 
@@ -341,9 +357,6 @@ bool backend_nic_script_is_usual(const char *script);
 int backend_nics_build(struct backend *lx, const struct hv_description *d, libxl_domain_config *c,
                        enum backend_purpose purpose, char *why, size_t cap);
 
-/* Must a guest of this type stand still while all of its memory is copied? */
-bool backend_pauses(const struct backend *lx, enum hv_type type);
-
 /* ---- boot.c: kernels, boot loaders and read-only files */
 /* The kernel (0) or the ramdisk (1), or NULL. With a boot loader they are no files of this host. */
 const char *backend_boot_file(const libxl_domain_config *c, unsigned i);
@@ -440,6 +453,20 @@ pid_t backend_rounds_fork(void *backend); /* fork() for libxl */
 void backend_rounds_begin(struct backend_op *op);
 void backend_rounds_end(struct backend_op *op);
 void backend_step_steer(struct backend_op *op);
+
+/* ---- scanning.c: PV guests on a Xen without shadow paging */
+bool backend_needs_scanning(const struct backend *lx, enum hv_type type);
+/* pages: the length of the p2m list, which the guest chooses. available_kb: of dom0. */
+enum hv_not_live backend_scanning_size(uint64_t pages, uint64_t max_kb, uint64_t available_kb);
+/* Fills in pauses, not_live and scan_ms. */
+void backend_scanning_list(struct backend *lx, struct backend_dom *dom, struct hv_guest *g);
+/* Sets op->scan.wanted. False: op is finished, since nobody expects a suspended copy. */
+bool backend_scanning_begin(struct backend_op *op, struct backend_dom *dom);
+bool backend_scanning_allows(struct backend_op *op, uint64_t pages);
+void backend_scanning_measured(struct backend_op *op, uint64_t took_us);
+/* Call it when a copy has failed. If a suspended one wouldn't have, this returns the cause, and the
+ * guest `pauses` for a while. Else NULL. */
+const char *backend_scanning_failure(struct backend_op *op);
 
 /* ---- slow.c: the cap of a guest that changes its memory too fast */
 void backend_slow(struct backend *lx, struct backend_dom *dom, uint32_t cap);
@@ -607,6 +634,7 @@ void backend_rest_then(struct backend_op *op, backend_step *then);
 bool backend_set_memory(struct backend_op *op);
 bool backend_rested(struct backend_op *op, uint64_t kb);
 void backend_unwatch_target(struct backend_op *op);
+bool backend_nobody_reads(int fd); /* has the other end of the stream gone? */
 void backend_target_touched(struct backend *lx, const char *path);
 /* Gives a guest that runs and isn't being sent the memory target that it had before. */
 void backend_let_go(struct backend *lx, struct backend_dom *dom);

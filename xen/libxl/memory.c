@@ -344,8 +344,7 @@ static int hold(struct backend *lx, struct backend_dom *dom, uint64_t target, ui
     return 0;
 }
 
-/* Has the other end of the stream gone? */
-static bool nobody_reads(int fd)
+bool backend_nobody_reads(int fd)
 {
     struct pollfd p = {.fd = fd};
     return poll(&p, 1, 0) > 0 && p.revents & (POLLHUP | POLLERR | POLLNVAL);
@@ -382,7 +381,7 @@ static void rest_look(struct backend_op *op)
     uint64_t kb = info.current_memkb, video = video_kb(lx, op->domid),
              target = backend_memory_target(lx, op->domid);
     libxl_dominfo_dispose(&info);
-    if (!dom || state != HV_RUNNING || nobody_reads(op->fd)) {
+    if (!dom || state != HV_RUNNING || backend_nobody_reads(op->fd)) {
         backend_finish(op, VI_ESTATE,
                        state != HV_RUNNING ? "the guest is %s" : "the other host has given up",
                        hv_state_name(state));

@@ -126,8 +126,10 @@ void backend_step_describe(struct backend_op *op)
 {
     struct backend_dom *dom = backend_find(op->lx, op->domid);
 
-    if (dom) /* so that its files are hashed, too */
-        (void)backend_static_of(op->lx, dom);
+    if (dom) {
+        (void)backend_static_of(op->lx, dom); /* so that its files are hashed, too */
+        dom->scanning.promised = dom->scanning.why_not == HV_LIVE;
+    }
     backend_refresh_then(op, describe_now);
 }
 
@@ -217,7 +219,9 @@ static void suspended(struct backend_op *op)
     enum hv_reason reason;
     int rc = op->rc, err;
     bool same = true;
+    const char *why;
 
+    op->scan.cut = backend_nobody_reads(op->fd);
     backend_close_fd(&op->fd);
     err = backend_lookup(op->lx, op->domid, &op->uuid, &info);
     if (!err) {
@@ -240,6 +244,9 @@ static void suspended(struct backend_op *op)
         backend_finish(op, 0, "%s", "");
     else if (rc == 0)
         backend_finish(op, VI_ESTATE, "the guest was sent, but somebody started it again here");
+    else if ((why = backend_scanning_failure(op)))
+        backend_finish(op, VI_EAGAIN, "%s; for an hour, it is suspended for the whole copy instead",
+                       why);
     /* libxl returns this for every failure before the guest has answered */
     else if (rc == ERROR_GUEST_TIMEDOUT)
         backend_finish(
@@ -263,16 +270,18 @@ static void blocking(int fd)
         fcntl(fd, F_SETFL, flags & ~O_NONBLOCK);
 }
 
-/* Only a live copy needs to know which pages a guest changes, and for a PV guest only shadow
- * paging can tell that. */
 static void send_now(struct backend_op *op)
 {
     struct backend_dom *dom = backend_find(op->lx, op->domid);
-    bool pauses = dom && backend_pauses(op->lx, backend_static_of(op->lx, dom)->type);
+    bool scans = dom && backend_needs_scanning(op->lx, backend_static_of(op->lx, dom)->type);
 
+    if (scans && !backend_scanning_begin(op, dom))
+        return;
     blocking(op->fd);
-    if (!pauses)
+    if (!scans || op->scan.wanted)
         backend_rounds_begin(op);
+
+    bool pauses = scans && !op->scan.wanted;
     backend_started(op,
                     libxl_domain_suspend(op->lx->ctx, op->domid, op->fd,
                                          pauses ? 0 : LIBXL_SUSPEND_LIVE, backend_how(op, sent)),

@@ -5,6 +5,7 @@
  *      doesn't tell which child is the helper, and the hook does nothing in the others.
  *   3. The hook connects, and reports the end of each round. The peer gets HV_EV_ROUND, and its
  *      order goes back to the hook.
+ *   4. Where Xen can't count the changed pages, HV_STEP_COUNT has the hook scan for them.
  *
  * If the hook is missing or never connects, Xen makes its own five rounds. If the agent or the
  * stream ends while the hook waits, the copy fails, and the guest runs on. */
@@ -128,7 +129,8 @@ static void tell_round(struct backend_op *op)
     struct hv_event ev = {.kind = HV_EV_ROUND, .domid = op->domid, .uuid = op->uuid};
     xc_shadow_op_stats_t stats = {0};
 
-    if (xc_logdirty_control(lx->xc, op->domid, XEN_DOMCTL_SHADOW_OP_PEEK, NULL, 0, 0, &stats) < 0) {
+    if (!op->scan.pages &&
+        xc_logdirty_control(lx->xc, op->domid, XEN_DOMCTL_SHADOW_OP_PEEK, NULL, 0, 0, &stats) < 0) {
         vi_log(VI_LOG_ERROR, "xen", "domain %u: its changed pages can't be counted: %s", op->domid,
                strerror(errno));
         close_socket(op);
@@ -136,22 +138,51 @@ static void tell_round(struct backend_op *op)
     }
 
     ev.changed_kb = (uint64_t)stats.dirty_count * PAGE_KB;
+    if (op->scan.pages) {
+        ev.changed_kb = op->scan.took_us ? op->scan.changed_kb : op->kb;
+        ev.tables_kb = op->scan.tables_kb;
+        ev.scan_us = op->scan.took_us ? op->scan.took_us : 1;
+    }
     if (lx->base.on_event && !lx->closing)
         lx->base.on_event(lx->base.event_arg, &ev);
+}
+
+static void answer(struct backend_op *op, char word)
+{
+    op->rounds->waits = false;
+    if (send(op->rounds->fd, &word, 1, MSG_NOSIGNAL) != 1)
+        close_socket(op);
+}
+
+static void take_report(struct backend_op *op, const struct hook_report *report)
+{
+    if (report->word == HOOK_MAY_SCAN) {
+        answer(op, backend_scanning_allows(op, report->pages) ? HOOK_GO_ON : HOOK_STOP);
+    } else if (report->word == HOOK_SCANNED) {
+        op->scan.changed_kb = report->pages * PAGE_KB;
+        op->scan.tables_kb = report->tables * PAGE_KB;
+        backend_scanning_measured(op, report->took_us);
+        tell_round(op);
+    } else {
+        op->scan.failed = true;
+        answer(op, HOOK_STOP);
+    }
 }
 
 static void on_word(uv_poll_t *poll, int status, int events)
 {
     struct backend_rounds *r = poll->data;
-    char word;
-    ssize_t n = status < 0 ? 0 : read(r->fd, &word, 1);
+    struct hook_report report;
+    ssize_t n = status < 0 ? 0 : read(r->fd, &report, sizeof report);
     (void)events;
 
     if (n < 0 && (errno == EAGAIN || errno == EINTR))
         return;
-    r->waits = n == 1 && word == HOOK_ROUND_ENDED;
-    if (r->waits)
+    r->waits = true;
+    if (n == 1 && report.word == HOOK_ROUND_ENDED)
         tell_round(r->op);
+    else if (n == sizeof report)
+        take_report(r->op, &report);
     else
         close_socket(r->op);
 }
@@ -166,7 +197,7 @@ static void on_connection(uv_poll_t *poll, int status, int events)
 
     close_socket(op);
     if (watch(op, fd, on_word))
-        op->rounds->connected = true;
+        op->scan.hooked = op->rounds->connected = true;
 }
 
 void backend_rounds_begin(struct backend_op *op)
@@ -218,17 +249,12 @@ static struct backend_op *waiting_copy(const struct backend_op *order)
 /* The guest gets its speed back before it is suspended, because it has to do that itself. */
 static void release(struct backend_op *copy, struct backend_dom *dom, bool stops, uint32_t cap)
 {
-    char word = stops ? HOOK_STOP : HOOK_GO_ON;
-
     copy->slows = !stops && cap;
     if (copy->slows)
         backend_slow(copy->lx, dom, cap);
     else
         backend_unslow(copy->lx, dom);
-
-    copy->rounds->waits = false;
-    if (send(copy->rounds->fd, &word, 1, MSG_NOSIGNAL) != 1)
-        close_socket(copy);
+    answer(copy, stops ? HOOK_STOP : HOOK_GO_ON);
 }
 
 void backend_step_steer(struct backend_op *op)
@@ -247,6 +273,8 @@ void backend_step_steer(struct backend_op *op)
 
     if (op->round_step == HV_STEP_ASK)
         dom->steered = true;
+    else if (op->round_step == HV_STEP_COUNT && copy->scan.pages)
+        answer(copy, HOOK_SCAN);
     else if (op->round_step == HV_STEP_COUNT)
         tell_round(copy);
     else

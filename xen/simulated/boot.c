@@ -20,9 +20,16 @@ static int read_kernel(struct sim *s, struct sim_guest_config *c)
     return err;
 }
 
+uint32_t sim_scan_ms(const struct sim *s, const struct sim_guest *g)
+{
+    if (g->cfg.type != HV_PV || s->shadow || s->no_hook || !s->scan_mib_s)
+        return 0;
+    return 1 + (uint32_t)(g->current_kb * 1000 / 1024 / s->scan_mib_s);
+}
+
 bool sim_pauses(const struct sim *s, const struct sim_guest *g)
 {
-    return g->cfg.type == HV_PV && !s->shadow;
+    return g->cfg.type == HV_PV && !s->shadow && !sim_scan_ms(s, g);
 }
 
 void sim_boot_view(struct sim *s, struct sim_guest *g, struct hv_guest *out)
@@ -30,6 +37,9 @@ void sim_boot_view(struct sim *s, struct sim_guest *g, struct hv_guest *out)
     struct sim_guest_config *c = &g->cfg;
 
     out->pauses = sim_pauses(s, g);
+    if (out->pauses)
+        out->not_live = s->no_hook ? HV_NOT_LIVE_HOOK : HV_NOT_LIVE_XEN;
+    out->scan_ms = sim_scan_ms(s, g);
     if (c->pygrub && !allowed_has(&s->allowed.boot_loaders, "pygrub"))
         obstacles_allow(&out->obstacles, "boot-loaders", "pygrub",
                         "it boots by pygrub, which root must allow");

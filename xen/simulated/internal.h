@@ -34,6 +34,7 @@ bool sim_name_ok(const char *name); /* [A-Za-z0-9_.+-], as hv_description_decode
 
 struct sim_store_host {
     bool shadow, no_hook;
+    unsigned scan_mib_s;
     struct sim_host_config host;
     vi_time late;
     uint64_t stream_max_kb;
@@ -91,6 +92,7 @@ struct sim {
     const struct hypervisor_ops *plain; /* the operations, and what shared.c makes of them */
     struct hypervisor_ops ops;
     bool shadow, no_hook;
+    unsigned scan_mib_s;
     struct sim_disk *open_disks;
     struct vi_rng rng; /* chooses the blocks that guests write to */
     vi_time wrote_at;
@@ -163,6 +165,7 @@ void sim_jobs_rested(struct sim *s, vi_time now);
 /* ---- boot.c ---- */
 
 bool sim_pauses(const struct sim *s, const struct sim_guest *g);
+uint32_t sim_scan_ms(const struct sim *s, const struct sim_guest *g); /* as in struct hv_guest */
 /* Adds the guest's pause, its kernel's file and their obstacles to what the model says of it. */
 void sim_boot_view(struct sim *s, struct sim_guest *g, struct hv_guest *out);
 /* May a guest boot here as its description says? 0, or an error with a sentence in *why. */

@@ -632,6 +632,7 @@ struct hypervisor *hypervisor_simulated_open(uv_loop_t *loop,
         goto fail;
     s->stream_max_kb = host.stream_max_kb;
     s->shadow = host.shadow;
+    s->scan_mib_s = host.scan_mib_s;
     s->no_hook = host.no_hook;
     s->late_list = s->late_domain = host.late;
     snprintf(s->netns_prefix, sizeof s->netns_prefix, "%s", host.netns_prefix);

@@ -12,6 +12,7 @@
  *                            uplink=120 disk=120   their speeds in MiB/s
  *                            no-dom0-mem    Xen was started without `dom0_mem=`
  *                            shadow         Xen has shadow paging, so PV guests migrate live
+ *                            scan=1000      they do so without it; the MiB/s that scans report
  *                            no-hook        the rounds of a copy can't be steered
  *                            late=MS        begins with `late-lists` and `late-domains`
  *                            netns=PREFIX   a guest that Violin makes gets its interface in the

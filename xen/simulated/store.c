@@ -79,6 +79,8 @@ static int read_host(const char *path, struct sim_store_host *out, char *why, si
                 out->host.disk_mib_s = n;
             else if (sscanf(w, "late=%u", &n) == 1 && n <= 60000)
                 out->late = n * VI_MSEC;
+            else if (sscanf(w, "scan=%u", &n) == 1)
+                out->scan_mib_s = n;
             else if (!strcmp(w, "shadow"))
                 out->shadow = true;
             else if (!strcmp(w, "no-hook"))

@@ -208,7 +208,8 @@ static void tell_round(struct sim_stream *t, const struct sim_guest *g)
     struct hv_event ev = {.kind = HV_EV_ROUND,
                           .domid = t->domid,
                           .uuid = t->uuid,
-                          .changed_kb = dirtied(t, g) / 1024};
+                          .changed_kb = dirtied(t, g) / 1024,
+                          .scan_us = sim_scan_ms(t->sim, g) * UINT64_C(1000)};
 
     if (t->sim->hv.on_event)
         t->sim->hv.on_event(t->sim->hv.event_arg, &ev);

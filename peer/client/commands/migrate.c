@@ -83,7 +83,7 @@ void cli_show_handover(void *arg, const msgpack_object *h, const msgpack_object 
 static int do_migrate(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    char pause[128], why[200];
+    char pause[256], why[200];
     struct envfile f;
     int err;
     if (a->max_pause && envfile_set(&f, "max-pause", a->max_pause, why, sizeof why))

@@ -19,6 +19,20 @@ bool cli_pause_text(const msgpack_object *guest, char *out, size_t cap)
         return false;
     snprintf(out, cap, "can't migrate live, and stands still for about %s while it migrates",
              cli_shown(guest, "pause_s", CLI_SECONDS));
+    if (cli_get(guest, "why_not_live"))
+        vi_text_add(out, cap, " (%s)", cli_text(guest, "why_not_live"));
+    return true;
+}
+
+/* Only PV guests have these fields. */
+static bool live_text(const msgpack_object *guest, char *out, size_t cap)
+{
+    if (!cli_is_true(guest, "live"))
+        return false;
+    snprintf(out, cap, "is a PV guest that migrates live");
+    if (cli_get(guest, "live_pause_s"))
+        vi_text_add(out, cap, ", with a downtime of about %.1f s",
+                    cli_get_number(guest, "live_pause_s", 0));
     return true;
 }
 
@@ -51,7 +65,7 @@ static void print_guest(const msgpack_object *guest, const char *name_key)
         printf("  - and %.0f more, which are shown when these are gone\n",
                cli_get_number(guest, "more_obstacles", 0));
 
-    if (!cli_pause_text(guest, text, sizeof text))
+    if (!cli_pause_text(guest, text, sizeof text) && !live_text(guest, text, sizeof text))
         return;
     if (!cli_length(list))
         printf("\n");

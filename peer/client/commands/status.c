@@ -197,7 +197,7 @@ const struct cli_command cli_status_commands[] = {
              "itself reports. DEMAND is the CPU that it would use "
              "if it had all of it, and ENTITLED the part that the policy gives it.\n"
              "Below the table stands all that keeps each guest on this host, with its remedy, and "
-             "how long a guest stands still that can't migrate live. The lines that root must "
+             "whether a PV guest migrates live, with its downtime. The lines that root must "
              "add to the configuration come last.",
      .options = guests_options,
      .ask = do_guests},

@@ -119,7 +119,9 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(hv_guest, steal_ns),
     F_UINT(hv_guest, own_kb, KB_MAX),
     F_UINT(hv_guest, own_weight, HV_WEIGHT_MAX),
-    F_BOOL(hv_guest, restarts_at_crash)));
+    F_BOOL(hv_guest, restarts_at_crash),
+    F_UINT(hv_guest, not_live, HV_NOT_LIVE_FAILED),
+    F_ANY(hv_guest, scan_ms)));
 
 const struct codec link_event = CODEC(hv_event, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(hv_event, kind, HV_EV_REPORT),
@@ -128,7 +130,9 @@ const struct codec link_event = CODEC(hv_event, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(hv_event, reason, HV_WATCHDOG),
     F_ADDED(
         F_UINT(hv_event, changed_kb, UINT64_C(1) << 40),
-        F_OR_NIL(hv_event, report.present, REPORT(hv_event)))));
+        F_OR_NIL(hv_event, report.present, REPORT(hv_event)),
+        F_UINT(hv_event, scan_us, UINT64_C(1) << 40),
+        F_UINT(hv_event, tables_kb, UINT64_C(1) << 40))));
 
 const struct codec link_description = CODEC(hv_description, CODEC_UNBOUNDED,
     F_CUSTOM_ALL(link_write_description, link_read_description));

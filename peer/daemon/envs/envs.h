@@ -154,8 +154,9 @@ int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, c
 /* ---- migration.c ---- */
 /* The environment's `max-pause`, or else this host's; 0: neither has one. e may be NULL. */
 vi_time envs_max_pause(const struct daemon *d, const struct env *e);
-/* Would a guest that can't migrate live stand still for longer, so that only an order or a drain
- * migrates it? */
+/* What the policy allows as the guest's host_standstill_of(). */
+vi_time envs_standstill_limit(struct daemon *d, const struct hv_guest *g);
+/* Would it stand still for longer, so that only an order or a drain migrates it? */
 bool envs_stands_too_long(struct daemon *d, const struct hv_guest *g);
 
 /* ---- template.c ---- */

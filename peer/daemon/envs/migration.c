@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "policy/policy.h"
 
 void envs_migration_came(struct daemon *d, const struct gossip_record *r)
 {
@@ -78,8 +79,16 @@ vi_time envs_max_pause(const struct daemon *d, const struct env *e)
     return (vi_time)(d->cfg.max_pause * VI_SEC);
 }
 
+vi_time envs_standstill_limit(struct daemon *d, const struct hv_guest *g)
+{
+    vi_time limit = envs_max_pause(d, envs_of_guest(d, g));
+
+    return limit || g->pauses ? limit : ROUNDS_DEFAULT_LIMIT;
+}
+
 bool envs_stands_too_long(struct daemon *d, const struct hv_guest *g)
 {
-    return g->pauses &&
-           host_standstill_of(d, g) * VI_SEC > (double)envs_max_pause(d, envs_of_guest(d, g));
+    double seconds = host_standstill_of(d, g);
+
+    return seconds > 0 && seconds > (double)envs_standstill_limit(d, g) / VI_SEC;
 }

@@ -108,7 +108,7 @@ static void measured(struct daemon *d, const struct handover_effect *fx, const s
     if (!fx->err)
         s.pause_ms = milliseconds(t->pause);
     if (!fx->err && r->stopped && r->copy < SHORT_COPY)
-        s.beside_ms = milliseconds(t->pause - r->copy);
+        s.beside_ms = milliseconds(t->pause - r->copy - rounds_scan_time(r));
     learn(d, &s, &fx->peer);
 }
 

@@ -103,7 +103,7 @@ static void carry_out(struct daemon *d, struct transit *t, enum rounds_order ord
     case ROUNDS_GO_ON: go_on(d, t, name, seconds(o.pause)); break;
     case ROUNDS_STOP:
         steer(d, t, HV_STEP_STOP);
-        if (r->copy >= LONG_PAUSE)
+        if (r->copy + rounds_scan_time(r) >= LONG_PAUSE)
             daemon_event_done(d, daemon_event(d, EVENT_OF_HANDOVER, name,
                                               "%s will stand still for about %.0f s", name,
                                               seconds(o.pause)));
@@ -114,6 +114,14 @@ static void carry_out(struct daemon *d, struct transit *t, enum rounds_order ord
             "it changes its memory too fast: it would stand still for %.1f s, and the limit is "
             "%g s; `violin migrate --max-pause 0` accepts that",
             seconds(o.pause), seconds(r->cfg.limit));
+        give_up(d, t, why);
+        break;
+    case ROUNDS_TOO_LARGE:
+        snprintf(
+            why, sizeof why,
+            "it would stand still for %.1f s only to have its memory scanned, and the limit is "
+            "%g s; `violin migrate --max-pause 0` accepts that",
+            seconds(r->scan), seconds(r->cfg.limit));
         give_up(d, t, why);
         break;
     case ROUNDS_OVERRUN:
@@ -205,6 +213,8 @@ void handover_copied(struct daemon *d, const struct hv_event *ev)
     for (struct transit *t = d->streams->transits; t < d->streams->transits + HANDOVERS_MAX; t++) {
         if (!is_copied(t) || t->copying.domid != ev->domid)
             continue;
+        if (ev->scan_us)
+            rounds_scanned(&t->copying.rounds, (vi_time)ev->scan_us, ev->tables_kb * 1024);
         if (ev->kind == HV_EV_ROUND)
             rounds_counted(&t->copying.rounds, daemon_now(), ev->changed_kb * 1024);
         else
@@ -219,6 +229,7 @@ void handover_copied(struct daemon *d, const struct hv_event *ev)
 static void set_limit(struct daemon *d, const struct handover_wish *wish, bool is_live,
                       const struct vi_id *env, struct rounds_config *cfg)
 {
+    cfg->firm = wish->has_limit || !wish->ordered;
     if (wish->has_limit || !is_live) {
         cfg->limit = wish->limit;
         return;

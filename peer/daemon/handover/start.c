@@ -52,8 +52,10 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct vi_id *
     char text[VI_ID_TEXT];
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "handover", vi_id_format(id, text));
-    if (g && g->pauses)
+    if (g && g->pauses) {
         put_number(w, "pause_s", host_standstill_of(d, g));
+        put_text_if_any(w, "why_not_live", hv_not_live_text(g->not_live));
+    }
     rpc_end(call);
 }
 

@@ -106,7 +106,7 @@ const struct hv_guest *host_guest_named(const struct daemon *d, const char *name
  * before Violin, or has been for weeks. */
 uint32_t host_guest_for(const struct daemon *d, const struct vi_id *uuid);
 /* standstill.c: seconds for which a guest with so much memory is expected to stand still, if it
- * can't migrate live. For a guest that can, they are 0. */
+ * can't migrate live. For a guest that can, they are 0, unless its memory must be scanned. */
 double host_standstill_s(const struct daemon *d, uint64_t kb);
 double host_standstill_of(const struct daemon *d, const struct hv_guest *g);
 /* Such a guest has left. Others are expected to be copied as fast. */

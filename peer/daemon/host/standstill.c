@@ -4,9 +4,10 @@
 
 #include <math.h>
 
-#define SPEED_KEY   "standstill-speed"
-#define UNKNOWN_KBS (50.0 * 1024) /* until such a guest has left this host */
-#define BESIDE_S    2.0           /* to suspend the guest, and to connect its devices again */
+#define SPEED_KEY      "standstill-speed"
+#define UNKNOWN_KBS    (50.0 * 1024) /* until such a guest has left this host */
+#define BESIDE_S       2.0           /* to suspend the guest, and to connect its devices again */
+#define LIVE_BESIDE_MS 200.0         /* beside the scan of a guest that migrates live */
 
 static double at_most(double speed, double limit)
 {
@@ -30,6 +31,8 @@ double host_standstill_s(const struct daemon *d, uint64_t kb)
 
 double host_standstill_of(const struct daemon *d, const struct hv_guest *g)
 {
+    if (g->scan_ms)
+        return ceil((g->scan_ms + LIVE_BESIDE_MS) / 100) / 10;
     return g->pauses ? host_standstill_s(d, g->current_kb) : 0;
 }
 

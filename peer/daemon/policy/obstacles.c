@@ -32,8 +32,11 @@ void policy_write_obstacles(struct daemon *d, struct vi_writer *w, const struct 
     if (all.left_out)
         put_uint(w, "more_obstacles", all.left_out);
 
-    if (g->pauses) {
-        put_number(w, "pause_s", host_standstill_of(d, g));
+    if (g->type == HV_PV)
+        put_bool(w, "live", !g->pauses);
+    put_text_if_any(w, "why_not_live", hv_not_live_text(g->not_live));
+    if (g->pauses || g->scan_ms) {
+        put_number(w, g->pauses ? "pause_s" : "live_pause_s", host_standstill_of(d, g));
         put_bool(w, "only_by_order", envs_stands_too_long(d, g));
     }
 }

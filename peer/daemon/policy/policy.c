@@ -189,7 +189,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
         p->swaps_with = protection.swaps_with;
     p->extra_kb = g->extra_kb;
     p->pause_s = host_standstill_of(d, g);
-    p->max_pause = e->migration.max_pause_ms * VI_MSEC;
+    p->max_pause = p->pause_s > 0 ? envs_standstill_limit(d, g) : 0;
     p->movable = g->movable && !host_pinned(d, g->name) && !host_in_backup(d, &g->uuid);
     snprintf(p->why_not, sizeof p->why_not, "%s",
              !g->movable                   ? g->why_not

@@ -3,7 +3,6 @@
  *
  * If no agent listens for the domain, Xen's own policy holds. In other programs this does nothing.
  * The helper's standard input and output belong to libxl. */
-#include <dlfcn.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -12,16 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-/* Xen's headers want GNU C, and would otherwise not compile. */
-#undef __STRICT_ANSI__
-#include <xenctrl.h>
-#include <xenguest.h>
-
-#include "xen/libxl/hook/rounds.h"
-
-typedef int save_function(xc_interface *xch, int io_fd, uint32_t dom, uint32_t flags,
-                          struct save_callbacks *callbacks, xc_stream_type_t stream_type,
-                          int recv_fd);
+#include "xen/libxl/hook/internal.h"
 
 static int agent = -1, stream = -1;
 
@@ -41,13 +31,12 @@ static int connect_to_agent(uint32_t domid)
     return -1;
 }
 
-/* The agent's answer; 0 if the agent is gone, or the migration has lost its stream. */
-static char ask_agent(void)
+char hook_ask(const void *message, size_t len)
 {
     struct pollfd fds[] = {{.fd = agent, .events = POLLIN}, {.fd = stream}};
-    char word = HOOK_ROUND_ENDED;
+    char word;
 
-    if (send(agent, &word, 1, MSG_NOSIGNAL) != 1)
+    if (send(agent, message, len, MSG_NOSIGNAL) != (ssize_t)len)
         return 0;
 
     while (poll(fds, 2, -1) < 0)
@@ -66,29 +55,37 @@ static int policy(struct precopy_stats stats, void *data)
     if (stats.dirty_count >= 0)
         return XGS_POLICY_CONTINUE_PRECOPY;
 
-    switch (ask_agent()) {
+    char order = hook_ask(&(char){HOOK_ROUND_ENDED}, 1);
+    while (order == HOOK_SCAN)
+        order = logdirty_scan();
+
+    switch (order) {
     case HOOK_GO_ON: return XGS_POLICY_CONTINUE_PRECOPY;
     case HOOK_STOP: return XGS_POLICY_STOP_AND_COPY;
     default: return XGS_POLICY_ABORT;
     }
 }
 
-int xc_domain_save(xc_interface *xch, int io_fd, uint32_t dom, uint32_t flags,
-                   struct save_callbacks *callbacks, xc_stream_type_t stream_type, int recv_fd)
+REPLACES int xc_domain_save(xc_interface *xch, int io_fd, uint32_t dom, uint32_t flags,
+                            struct save_callbacks *callbacks, xc_stream_type_t stream_type,
+                            int recv_fd)
 {
-    union {
-        void *address;
-        save_function *call;
-    } xens = {dlsym(RTLD_NEXT, "xc_domain_save")};
+    __typeof__(xc_domain_save) *xens = XENS(xc_domain_save);
 
-    if (!xens.address) {
+    if (!xens) {
         errno = ENOSYS;
         return -1;
     }
 
     stream = io_fd;
     agent = connect_to_agent(dom);
-    if (agent >= 0)
+    if (agent >= 0) {
         callbacks->precopy_policy = policy;
-    return xens.call(xch, io_fd, dom, flags, callbacks, stream_type, recv_fd);
+        logdirty_begin(dom, io_fd);
+    }
+
+    int rc = xens(xch, io_fd, dom, flags, callbacks, stream_type, recv_fd), cause = errno;
+    logdirty_end();
+    errno = cause;
+    return rc;
 }

@@ -15,7 +15,7 @@ struct world {
     double hot;       /* bytes that the guest writes to */
     double packs[3];  /* what is left of the first, the second and later rounds; 0: all */
     bool without_cpu; /* slowing it changes nothing */
-    vi_time round_trip;
+    vi_time round_trip, scan;
 };
 
 struct outcome {
@@ -48,6 +48,7 @@ static enum rounds_order play_round(const struct world *w, struct rounds *r, vi_
     assert_int_equal(rounds_step(r, *now, &line), ROUNDS_WAIT);
 
     *now += (vi_time)(seconds * VI_SEC);
+    rounds_scanned(r, w->scan, w->scan ? w->cfg.memory / 512 : 0);
     rounds_counted(r, *now, (uint64_t)fmin(w->hot, w->dirties * speed * seconds));
     assert_int_equal(rounds_step(r, *now, &line), ROUNDS_WAIT);
     assert_true(rounds_deadline(r) < *now + VI_SEC);
@@ -56,9 +57,12 @@ static enum rounds_order play_round(const struct world *w, struct rounds *r, vi_
     *left = fmin(w->hot, w->dirties * speed * (seconds + (double)w->round_trip / VI_SEC));
     line.delivered = line.written;
     order = rounds_step(r, *now, &line);
+    assert_true(!w->scan || order == ROUNDS_COUNT);
     if (order != ROUNDS_COUNT)
         return order;
 
+    *now += w->scan;
+    *left = fmin(w->hot, *left + w->dirties * speed * (double)w->scan / VI_SEC);
     rounds_counted(r, *now, (uint64_t)*left);
     return rounds_step(r, *now, &line);
 }
@@ -140,6 +144,32 @@ static void test_slowed_until_it_fits(void **unused)
     assert_int_equal(o.order, ROUNDS_STOP);
     assert_in_range(o.slowest, 12, 25);
     assert_true(o.copy_s + 0.08 < 0.5);
+}
+
+static void test_a_scan_is_part_of_the_pause(void **unused)
+{
+    struct world w = busy(2 * VI_SEC);
+    struct rounds_outlook outlook;
+    struct outcome o;
+    (void)unused;
+
+    w.scan = VI_SEC;
+    w.round_trip = 0;
+    w.cfg.firm = true;
+    o = play(&w);
+    rounds_outlook(&o.core, o.core.began, &outlook);
+    assert_int_equal(o.order, ROUNDS_STOP);
+    assert_in_range(outlook.pause, w.scan + (vi_time)(o.copy_s * VI_SEC), w.cfg.limit);
+    assert_true(fabs(outlook.line_bytes_s / w.line - 1) < 0.01);
+
+    w.scan = 3 * VI_SEC;
+    o = play(&w);
+    assert_true(o.order == ROUNDS_TOO_LARGE && o.rounds == 2 && !o.slowest);
+
+    w.cfg.firm = false;
+    w.dirties = 0.1 * MB;
+    o = play(&w);
+    assert_true(o.order == ROUNDS_STOP && !o.slowest);
 }
 
 static void test_differences_are_tried_before_slowing(void **unused)
@@ -280,6 +310,7 @@ int main(void)
         cmocka_unit_test(test_the_default_is_only_for_the_copy),
         cmocka_unit_test(test_without_a_limit_it_always_goes),
         cmocka_unit_test(test_slowed_until_it_fits),
+        cmocka_unit_test(test_a_scan_is_part_of_the_pause),
         cmocka_unit_test(test_differences_are_tried_before_slowing),
         cmocka_unit_test(test_a_cheap_first_round_promises_nothing),
         cmocka_unit_test(test_given_up_if_slowing_does_not_help),

@@ -89,10 +89,10 @@ static void test_pause(void **state)
     start(w, "pv", KERNEL "'device_model':'/opt/qemu'," PV, "");
     moves(w);
     assert_null(w->there->device_model);
-    assert_true(backend_pauses(w->t->from, HV_PV));
-    assert_false(backend_pauses(w->t->from, HV_PVH));
+    assert_true(backend_needs_scanning(w->t->from, HV_PV));
+    assert_false(backend_needs_scanning(w->t->from, HV_PVH));
     w->t->from->shadow = true;
-    assert_false(backend_pauses(w->t->from, HV_PV));
+    assert_false(backend_needs_scanning(w->t->from, HV_PV));
 }
 
 static void test_defaults_that_are_spelled_out(void **state)

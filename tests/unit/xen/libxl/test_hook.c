@@ -14,7 +14,23 @@ static char folder[] = "/tmp/violin-hook-XXXXXX";
 static int listener;
 static const char *orders; /* of the agent */
 static bool agent_ends;    /* after them */
-static unsigned rounds;
+static unsigned rounds, scans;
+
+void logdirty_begin(uint32_t domid, int stream_fd)
+{
+    (void)domid, (void)stream_fd;
+    scans = 0;
+}
+
+void logdirty_end(void)
+{
+}
+
+char logdirty_scan(void)
+{
+    scans++;
+    return hook_ask("", 0);
+}
 
 /* Calls the policy as libxc does. Returns its last decision. */
 static int save(xc_interface *xch, int io_fd, uint32_t dom, uint32_t flags,
@@ -46,7 +62,7 @@ static int save(xc_interface *xch, int io_fd, uint32_t dom, uint32_t flags,
 static void *stand_in(void)
 {
     union {
-        save_function *call;
+        __typeof__(save) *call;
         void *address;
     } f = {save};
 
@@ -84,6 +100,8 @@ static void test_rounds(void **unused)
 
     assert_int_equal(play(DOMID, "gggggggs", false, false), XGS_POLICY_STOP_AND_COPY);
     assert_int_equal(rounds, 8);
+    assert_int_equal(play(DOMID, "cgccs", false, false), XGS_POLICY_STOP_AND_COPY);
+    assert_true(rounds == 2 && scans == 3);
     assert_int_equal(play(DOMID, "g", true, false), XGS_POLICY_ABORT);
     assert_int_equal(play(DOMID, "", false, true), XGS_POLICY_ABORT);
     assert_int_equal(play(DOMID + 1, "", false, false),

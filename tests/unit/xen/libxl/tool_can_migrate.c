@@ -1,6 +1,7 @@
 /* can_migrate FILE.json…: each file is a guest's configuration as libxl writes it, such as `config`
- * of `xl list -l`. Prints `NAME: live`, `NAME: paused` or `NAME: stays: REASONS`, for two equal
- * hosts whose operator has allowed what `violin guests` asks for. It needs no Xen: see two_hosts.h.
+ * of `xl list -l`. Prints `NAME: live`, `NAME: live if its kernel allows` (PV) or `NAME: stays:
+ * REASONS`, for two equal hosts whose operator has allowed what `violin guests` asks for. It needs
+ * no Xen: see two_hosts.h.
  */
 #include <jansson.h>
 
@@ -23,7 +24,8 @@ static void judge(struct two_hosts *t, libxl_domain_config *c)
     start_guest(t, c);
     if (allow_all(t, c) && offer(t, c))
         printf("%s: %s\n", c->c_info.name,
-               backend_pauses(t->from, t->description.type) ? "paused" : "live");
+               backend_needs_scanning(t->from, t->description.type) ? "live if its kernel allows"
+                                                                    : "live");
     else
         printf("%s: stays: %s\n", c->c_info.name, t->reasons);
 }

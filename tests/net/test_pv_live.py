@@ -1,0 +1,54 @@
+#!/usr/bin/env python3
+"""A PV guest whose memory is scanned migrates live, and the scan counts against `max-pause`."""
+import os
+
+from harness import main, test
+from lab import Lab, wait_for
+
+lab = Lab(hosts=2, cpus=2, settings={"evaluation-period": 1, "settle-time": 0, "cooldown": 0, "no-return": 0})
+h1, h2 = lab.hosts
+for host in lab.hosts:
+    with open(os.path.join(host.dir, "sim", "host.conf"), "a") as f:
+        f.write("stream=1 scan=32\n")
+lab.form()
+bridge = h1.json("env", "create", "cell")["bridge"]
+wait_for("host2 knows the environment", lambda: h2.json("env", "list"), 30)
+
+
+def configure(lines):
+    with open(h1.conf, "a") as f:
+        f.write(lines + "\n")
+    h1.violin("config", "reload")
+
+
+@test
+def told_beforehand():
+    """its downtime is predicted, and an order with a lower limit leaves it running at home"""
+    lab.guest(h1, "pv", bridge=bridge, type="pv", memory=64, maxmem=64, used=32, cpu=100)
+    told = wait_for("it is listed", lambda: h1.json("guests"), 30)[0]
+    assert told["live"] and not told["only_by_order"] and 2 < told["live_pause_s"] < 4 and "pause_s" not in told, told
+    assert "pv is a PV guest that migrates live, with a downtime of about" in h1.violin("guests").stdout
+
+    done = h1.violin("migrate", "pv", "host2", "--force", "--max-pause", "1", check=False)
+    assert done.returncode == 1 and "2.0 s only to have its memory scanned" in done.stderr, done
+    assert h1.sim_guest("pv")["state"] == "running"
+    h1.sim("destroy pv")
+
+
+@test
+def balanced_if_it_fits():
+    """the policy leaves it while `max-pause` is below its scan, and migrates it under the default limit"""
+    configure('mode = "auto"\nmax-pause = 1')
+    lab.guest(h1, "web", bridge=bridge, type="pv", memory=64, maxmem=64, used=32, cpu=100)
+    lab.guest(h1, "busy", bridge=bridge, movable="no", vcpus=2, cpu=160, memory=64, maxmem=64, used=32)
+    wait_for("it is listed", lambda: any(g["name"] == "web" and g["only_by_order"] for g in h1.json("guests")), 30)
+    wait_for("it is refused",
+             lambda: any("`max-pause`" in d["text"] for d in h1.json("explain", "web")["decisions"]), 90)
+    assert lab.where("web") == [h1]
+
+    configure("max-pause = 0")
+    wait_for("it has left", lambda: lab.where("web") == [h2], 90)
+
+
+with lab:
+    main()
