@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "peer/base/fail.h"
@@ -15,7 +16,8 @@
 #define BUSY_MS      5000          /* that the other connection's write may take */
 #define STALLS_AFTER (10 * VI_SEC) /* for a caller without a patience of its own */
 #define BUSY_STEP_MS 10
-#define BUSY_TRIES   25 /* steps; then the disk is tried */
+#define BUSY_TRIES   25        /* steps; then the disk is tried */
+#define LOG_NEEDS    (2 << 20) /* free bytes, for a write-ahead log of 256 pages and its index */
 
 struct store {
     sqlite3 *db;
@@ -27,6 +29,8 @@ struct store {
     vi_time patience;    /* 0: it waits for the disk */
     int cause;           /* of the last failure, as store_open_whole() returns it */
     int unread;          /* the cause of the last read that failed; 0: none did */
+    bool logs;           /* this connection has begun the write-ahead log */
+    bool defers, unsynced;
 };
 
 static const char schema[] = "CREATE TABLE meta (name TEXT PRIMARY KEY, value BLOB) WITHOUT ROWID;"
@@ -155,7 +159,8 @@ bool store_stalls(struct store *s)
 
 bool store_would_stall(struct store *s)
 {
-    if (!s->patience || !sqlite3_get_autocommit(s->db) || stall_answers(s->stall, s->patience))
+    if (!s->patience || s->unsynced || !sqlite3_get_autocommit(s->db) ||
+        stall_answers(s->stall, s->patience))
         return false;
 
     snprintf(s->error, sizeof s->error, "%s: can't be written: its disk stalls; see `dmesg`",
@@ -189,6 +194,14 @@ void store_patience(struct store *s, vi_time patience)
 
 /* ---- writing and reading ---- */
 
+/* The first read after a commit writes to the log's index, which is a mapped file. That must happen
+ * now, while the disk answers, so that later reads don't wait for one that stalls. */
+static void committed(struct store *s)
+{
+    s->unsynced = s->defers;
+    (void)sqlite3_exec(s->db, "PRAGMA user_version", NULL, NULL, NULL);
+}
+
 /* Runs a statement that changes something, and frees it. */
 static int finish_write(struct store *s, sqlite3_stmt *st)
 {
@@ -200,6 +213,8 @@ static int finish_write(struct store *s, sqlite3_stmt *st)
     else if (sqlite3_step(st) != SQLITE_DONE)
         err = failed(s, "can't be written");
     sqlite3_finalize(st);
+    if (!err && sqlite3_get_autocommit(s->db))
+        committed(s);
     return err;
 }
 
@@ -323,7 +338,8 @@ static int set_up(struct store *s)
     sqlite3_busy_timeout(s->db, BUSY_MS);
     /* EXTRA also syncs the folder after the rollback journal was removed. With FULL, a power cut
      * could undo that removal, and with it a committed record. */
-    err = exec(s, "PRAGMA journal_mode = DELETE; PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON;"
+    err = exec(s, "PRAGMA synchronous = EXTRA; PRAGMA fullfsync = ON;"
+                  "PRAGMA wal_autocheckpoint = 256; PRAGMA journal_size_limit = 1500000;"
                   "PRAGMA cache_size = -512; PRAGMA trusted_schema = OFF;");
     if (err)
         return err;
@@ -377,12 +393,30 @@ static int open_file(struct store *s)
     return set_up(s);
 }
 
+static bool has_room_for_log(const struct store *s)
+{
+    struct statvfs v;
+    return statvfs(s->path, &v) || (uint64_t)v.f_bavail * v.f_frsize >= LOG_NEEDS;
+}
+
+/* After a crash, a full disk has no room for the log's index. A sole user needs none. */
+static void end_log_alone(const struct store *s)
+{
+    sqlite3 *db;
+    if (sqlite3_open_v2(s->path, &db, SQLITE_OPEN_READWRITE, NULL) == SQLITE_OK)
+        (void)sqlite3_exec(db, "PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = DELETE",
+                           NULL, NULL, NULL);
+    sqlite3_close(db);
+}
+
 static int open_whole(struct store *s)
 {
     int err;
     if (was_emptied(s))
         return failed_with(s, "is empty", SQLITE_CORRUPT);
 
+    if (!has_room_for_log(s))
+        end_log_alone(s);
     err = open_file(s);
     if (err && was_emptied(s)) /* it was just made, on a full disk for example */
         (void)unlink(s->path);
@@ -426,10 +460,43 @@ int store_open_whole(struct store **s, const char *dir, char *why, size_t cap)
     return open_with(open_whole, s, dir, why, cap);
 }
 
+void store_use_log(struct store *s)
+{
+    sqlite3_stmt *st = has_room_for_log(s) ? prepare(s, "PRAGMA journal_mode = WAL") : NULL;
+    const unsigned char *mode =
+        st && sqlite3_step(st) == SQLITE_ROW ? sqlite3_column_text(st, 0) : NULL;
+    bool agrees = mode && !strcmp((const char *)mode, "wal");
+
+    s->logs = sqlite3_finalize(st) == SQLITE_OK && agrees;
+    committed(s);
+}
+
+/* With a rollback journal, a commit without its syncs could damage the file. */
+void store_defer_sync(struct store *s)
+{
+    s->defers = s->logs && !exec(s, "PRAGMA synchronous = NORMAL");
+}
+
+int store_sync(struct store *s)
+{
+    sqlite3_file *log = NULL;
+    int code = SQLITE_OK;
+
+    if (s->unsynced)
+        code = sqlite3_file_control(s->db, "main", SQLITE_FCNTL_JOURNAL_POINTER, (void *)&log);
+    if (log && log->pMethods)
+        code = log->pMethods->xSync(log, SQLITE_SYNC_FULL);
+    s->unsynced = false;
+    s->defers = s->defers && exec(s, "PRAGMA synchronous = EXTRA");
+    return code ? failed_with(s, "can't be written", code) : s->defers ? VI_EIO : 0;
+}
+
 void store_close(struct store *s)
 {
     if (!s)
         return;
+    if (s->logs) /* it fails while others have it open */
+        (void)sqlite3_exec(s->db, "PRAGMA journal_mode = DELETE", NULL, NULL, NULL);
     sqlite3_close_v2(s->db);
     stall_close(s->stall);
     free(s);

@@ -1,9 +1,8 @@
 /* The store: one SQLite database in the state folder, for everything that must outlive the process.
  *
- * It uses a rollback journal and synchronous=EXTRA, which also syncs the folder: when a function
- * returns 0, the change is on the disk. Two threads may open the same file, each with its own
- * `struct store`; a writer waits up to 5 s for the other. Functions block, so a worker thread
- * writes the handover journal (peer/daemon/core/journal.h).
+ * When a function returns 0, the change is on the disk. Two threads may open the same file, each
+ * with its own `struct store`; a writer waits up to 5 s for the other. Functions block, so a worker
+ * thread writes the handover journal (peer/daemon/core/journal.h).
  *
  * Every failure is VI_EIO. store_error() then says in a sentence what failed and what to do. */
 #ifndef PEER_BASE_STORE_H
@@ -45,6 +44,13 @@ uint64_t store_life(struct store *s);
  * does, and store_end() returns it. Call store_end() also if store_begin() has failed. */
 int store_begin(struct store *s);
 int store_end(struct store *s, int err);
+
+/* Until this connection is closed, all use a write-ahead log: a change then costs one sync instead
+ * of five. On a disk that is nearly full it does nothing. */
+void store_use_log(struct store *s);
+/* After that, the changes between these two share one sync. Each succeeds or fails by itself. */
+void store_defer_sync(struct store *s);
+int store_sync(struct store *s);
 
 /* ---- the handover journal: records of one handover in the order they were written ---- */
 int store_journal_put(struct store *s, const struct vi_id *handover, const void *record,

@@ -12,10 +12,19 @@
 int setup_put_aside(const struct setup *s, char *why, size_t cap)
 {
     /* The images stay: they belong to nobody. */
-    static const char *const files[] = {
-        "violin.db", "violin.db-journal", "cert",          "delegation", "authority.pub",
-        "authority", "authority.next",    "authority.old", "seeds",      "copy-of",
-        "key"};
+    static const char *const files[] = {"violin.db",
+                                        "violin.db-journal",
+                                        "violin.db-wal",
+                                        "violin.db-shm",
+                                        "cert",
+                                        "delegation",
+                                        "authority.pub",
+                                        "authority",
+                                        "authority.next",
+                                        "authority.old",
+                                        "seeds",
+                                        "copy-of",
+                                        "key"};
     char to[600], from[600], aside[512];
     time_t now = time(NULL);
     struct tm tm;

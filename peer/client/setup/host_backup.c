@@ -163,7 +163,13 @@ int setup_backup(const struct setup *s, const char *file, const char *passphrase
 
 static int write_all(const struct setup *s, const struct archive *a, char *why, size_t cap)
 {
+    char log[600];
     int err = setup_folder(s, why, cap);
+
+    /* SQLite would apply a former store's log to this one. */
+    snprintf(log, sizeof log, "%s/violin.db-wal", s->state_dir);
+    if (!err)
+        (void)unlink(log);
     /* The certificate comes last: without it, the folder is nobody's. */
     for (unsigned last = 0; last < 2; last++)
         for (unsigned i = 0; i < a->n && !err; i++)

@@ -272,7 +272,11 @@ int daemon_open(struct daemon *d, char *why, size_t cap)
     if (!d->services->events)
         return VI_ENOMEM;
     err = store_open_whole(&d->store, d->cfg.state_dir, why, cap);
-    return err ? err : daemon_journal_open(d, why, cap);
+    if (err)
+        return err;
+
+    store_use_log(d->store);
+    return daemon_journal_open(d, why, cap);
 }
 
 int daemon_rpc_open(struct daemon *d, const struct rpc_entry *methods, char *why, size_t cap)

@@ -8,6 +8,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 #include <sqlite3.h>
 
@@ -302,6 +303,61 @@ static void test_killed(void **unused)
     }
 }
 
+static _Atomic unsigned syncs;
+
+int fdatasync(int fd)
+{
+    syncs++;
+    return (int)syscall(SYS_fdatasync, fd);
+}
+
+int fsync(int fd)
+{
+    syncs++;
+    return (int)syscall(SYS_fsync, fd);
+}
+
+static void test_a_record_costs_one_sync(void **unused)
+{
+    struct vi_id a = {{1}};
+    struct store *s = must_open();
+    (void)unused;
+    store_use_log(s);
+    struct store *journal = must_open();
+    assert_int_equal(store_journal_put(journal, &a, "1", 1) | store_set_number(s, "n", 1), 0);
+
+    syncs = 0;
+    assert_int_equal(store_journal_put(journal, &a, "2", 1), 0);
+    assert_int_equal(syncs, 1);
+    store_defer_sync(s);
+    assert_int_equal(store_set_number(s, "n", 2) | store_put(s, STORE_OWNER, &a, "o", 1), 0);
+    assert_int_equal(syncs, 1);
+    assert_int_equal(store_sync(s), 0);
+    assert_int_equal(syncs, 2);
+    assert_int_equal(store_set_number(s, "n", 3), 0);
+    assert_int_equal(syncs, 3);
+    store_close(journal);
+    store_close(s);
+}
+
+/* The tear-down finds no other file than the database. */
+static void test_the_log_outlives_a_crash(void **unused)
+{
+    struct store *s;
+    char why[600];
+    (void)unused;
+    pid_t pid = fork();
+    if (pid == 0) {
+        store_use_log(s = must_open());
+        _exit(store_set_number(s, "n", 7));
+    }
+
+    waitpid(pid, NULL, 0);
+    assert_int_equal(store_open_whole(&s, dir, why, sizeof why), 0);
+    assert_int_equal(store_number(s, "n", 0), 7);
+    store_close(s);
+}
+
 static void test_damaged_inside(void **unused)
 {
     static uint8_t big[STORE_RECORD_MAX], junk[4096];
@@ -484,6 +540,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_no_room, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_two_threads, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_killed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_record_costs_one_sync, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_the_log_outlives_a_crash, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_damaged_inside, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_not_ours, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_history_bound, set_up, tear_down),
