@@ -209,7 +209,7 @@ static int dispatch(const struct cli_context *x, int argc, char **argv)
     if (!strcmp(command, "hooks"))
         return run_hooks(x->config_file);
     if (!strcmp(command, "stream-check"))
-        return stream_check_main(0, 1, argc == 2 && !strcmp(argv[1], STREAM_CHECK_HOLD));
+        return stream_check_command(argc, argv);
     if (!strcmp(command, "soft-reset") && argc == 2)
         return hypervisor_libxl_soft_reset_main(argv[1]);
     if (!strcmp(command, "pygrub") && argc > 2)

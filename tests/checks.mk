@@ -174,7 +174,8 @@ long-xen-memory: need-xen faults
 long-xen-guests:
 	$(Q)TIMES=20 $(MAKE) check-xen-guests
 long-xen-pause:
-	$(Q)RELEASE=13 $(MAKE) check-xen-pause check-xen-pv
+	$(Q)RELEASE=13 $(MAKE) check-xen-pause check-xen-pv check-xen-early
+	$(Q)$(MAKE) check-xen-early
 long-xen-adapt:
 	$(Q)$(MAKE) check-xen-adapt
 long-xen:

@@ -382,7 +382,7 @@ struct hypervisor_ops {
     int (*restore)(struct hypervisor *h, const struct hv_description *d, int fd,
                    hv_restore_done *done, void *arg);
     /* Lets a paused guest run. An incoming copy gets its proper name and is no longer marked.
-     * May be repeated. */
+     * `done` waits some seconds for it to reconnect its devices. May be repeated. */
     int (*unpause)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
                    void *arg);
     int (*pause)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,

@@ -10,6 +10,8 @@
  *   crash     of either peer at any step, CRASHES in all, each perhaps a reboot of its host (REBOOTS); what its agent
  *             had begun may still be done, or not; JLOSS: a journal that is lost with it, and with its sessions
  *             what was on its way to it
+ *   devices   are added to the destination's empty domain while the stream arrives, and the source stops the guest only then.
+ *             An agent that ends leaves them to the next one. UNPAUSE is answered some time after the guest runs
  *   timers    may run out at any time; with LIVE only when nothing else can happen
  *   people    cancel on either side at any time; decide what is undecided, having looked
  *   disks     DISKS: the guest's disk moves with it. It writes whenever it runs; a mirror can break at any time; a write
@@ -18,7 +20,7 @@
  * Never (process never_so): two running copies; a copy that runs though the other has run since they were the
  * same; none left unless a host died with it (or a
  * journal); undecided though no host died and no journal was lost; and when all
- * is over, exactly one runs and no other is left. With a disk: it never runs on a copy that lacks a write, or isn't the
+ * is over, exactly one runs and no other is left, nor a device. With a disk: it never runs on a copy that lacks a write, or isn't the
  * true one; when all is over there is one true copy, also where no guest is left.
  * Every variant BREAK_... takes one rule away: spin must see it. */
 
@@ -149,6 +151,7 @@ bool d_id;
 /* the hosts */
 byte s_dom = RUNS, d_dom, s_left, d_left;
 bool s_saving, s_booted, d_booted;
+bool d_early; /* a domain that is still being restored has its devices */
 /* the disk; lacks: a write that the guest was told of isn't in the destination's copy; late: one is under way at the source */
 byte mirror, s_copy = TRUE_ONE, d_copy;
 bool lacks = true, late_write, d_synced;
@@ -622,6 +625,7 @@ inline d_restored(ok)
 {
 	d_wait = NOTHING;
 	if :: ok -> d_domid = 1; d_dom = STOPPED :: else fi;
+	d_early = 0;
 	if
 	:: d_st == HANDOVER_DEST_ABORTING -> D_WRITE(HANDOVER_DEST_ABORTED)
 	:: d_st != HANDOVER_DEST_ABORTING && !ok -> d_aborting()
@@ -786,7 +790,7 @@ inline d_reboot()
 {
 	reboots++;
 	if :: d_dom == RUNS || s_dom == ABSENT || d_disk == HANDOVER_DEST_OWNED || d_disk == HANDOVER_DEST_RUNNING -> died = 1 :: else fi;
-	d_booted = 1; d_left = 0; d_dom = ABSENT;
+	d_booted = 1; d_left = 0; d_early = 0; d_dom = ABSENT;
 	if :: stream != NONE -> stream = BROKEN :: else fi;
 	if :: d_copy == ARRIVING -> lacks = 1 :: else fi
 }
@@ -850,6 +854,7 @@ inline d_reboot()
 #define CANCEL_LATE false
 #endif
 
+#define GATE_IS_OPEN (d_early || d_wait != HV || d_op != RESTORE) /* the source may not know yet that it has failed */
 #define S_TICKS (s_up && s_st != 0 && !s_over && s_wait == NOTHING)
 #define D_TICKS (d_up && d_st != 0 && !d_over && d_wait == NOTHING)
 #define S_END (s_up && (s_st == 0 || s_over))
@@ -877,10 +882,11 @@ end:	do
 	:: d_step { stream == BEGUN && d_up && d_st == HANDOVER_DEST_READY && d_wait == NOTHING ->
 		stream = LET_IN; D_TO(HANDOVER_DEST_RESTORING); D_HV(RESTORE) }
 	:: d_step { stream == BEGUN || stream == LET_IN -> stream = BROKEN }
-	:: d_step { stream == LET_IN && s_dom == RUNS && ((s_wait == HV && s_op == SUSPEND) || (s_left & SUSPEND)) ->
+	:: d_step { stream == LET_IN && d_wait == HV && d_op == RESTORE && !d_early -> d_early = 1 }
+	:: d_step { stream == LET_IN && GATE_IS_OPEN && s_dom == RUNS && ((s_wait == HV && s_op == SUSPEND) || (s_left & SUSPEND)) ->
 		s_dom = STOPPED; s_saving = 1 }
 #if DISKS
-	:: d_step { stream == LET_IN && s_dom == RUNS && ((s_wait == HV && s_op == SUSPEND) || (s_left & SUSPEND)) ->
+	:: d_step { stream == LET_IN && GATE_IS_OPEN && s_dom == RUNS && ((s_wait == HV && s_op == SUSPEND) || (s_left & SUSPEND)) ->
 		s_dom = STOPPED; s_saving = 1; late_write = 1 }
 
 	/* the mirror, and what its operations come to */
@@ -963,12 +969,17 @@ end:	do
 	:: d_step { d_up && d_wait == HV && d_op == RESTORE && stream == WHOLE -> d_restored(1) }
 	:: d_step { d_up && d_wait == HV && d_op == RESTORE -> d_restored(0) }
 	:: d_step { d_up && d_wait == HV && d_op == QUERY -> d_looked() }
+	:: d_step { d_up && d_wait == HV && d_op == UNPAUSE && d_dom == STOPPED -> d_unpauses() }
 	:: d_step { d_up && d_wait == HV && d_op == UNPAUSE -> d_unpauses(); D_HV(QUERY) }
 	:: d_step { d_up && d_wait == HV && d_op == DESTROY ->
 		if :: d_domid && d_dom != ABSENT -> d_dom = ABSENT :: else fi;
-		d_left = d_left & ~RESTORE; d_domid = 0; d_nothing_stays() }
-	:: d_step { (d_left & RESTORE) && stream == WHOLE -> d_left = d_left & ~RESTORE; d_dom = STOPPED }
+		d_left = d_left & ~RESTORE; d_early = 0; d_domid = 0; d_nothing_stays() }
+	:: d_step { (d_left & RESTORE) && stream == WHOLE -> d_left = d_left & ~RESTORE; d_early = 0; d_dom = STOPPED }
+#ifdef BREAK_UNFINISHED_STAYS
 	:: d_step { d_left & RESTORE -> d_left = d_left & ~RESTORE }
+#else
+	:: d_step { d_left & RESTORE -> d_left = d_left & ~RESTORE; d_early = 0 } /* xen/libxl/unfinished.c */
+#endif
 	:: d_step { d_left & UNPAUSE -> d_left = d_left & ~UNPAUSE; d_unpauses() }
 	:: d_step { d_left & UNPAUSE -> d_left = d_left & ~UNPAUSE }
 	:: d_step { d_left & DESTROY -> d_left = d_left & ~DESTROY; d_dom = ABSENT }
@@ -1038,6 +1049,7 @@ ltl ends { <> (ALL_OVER || s_undecided || d_undecided) }
 #define WELL_OVER (!ALL_OVER || died || jloss || decided || (ONE && s_dom != STOPPED && d_dom != STOPPED))
 #define ONE_DISK (!DISKS || !ALL_OVER || jloss || ((s_copy == TRUE_ONE) + (d_copy == TRUE_ONE) == 1 && \
                   (d_copy == OLD || d_copy == TRUE_ONE)))
+#define NO_DEVICE_LEFT (!d_early || !ALL_OVER)
 active proctype never_so()
 {
 end:	if
@@ -1045,6 +1057,7 @@ end:	if
 	:: atomic { !NOT_LOST -> assert(NOT_LOST) }
 	:: atomic { !FOR_A_REASON -> assert(FOR_A_REASON) }
 	:: atomic { !WELL_OVER -> assert(WELL_OVER) }
+	:: atomic { !NO_DEVICE_LEFT -> assert(NO_DEVICE_LEFT) }
 	:: atomic { !ONE_DISK -> assert(ONE_DISK) }
 	fi
 }

@@ -82,6 +82,12 @@ check-xen-pv: need-xen
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-pv "$(PYTHON) tests/xen/check_pv.py $(BUILD)/violin $(FACTS)"
 
+# Two real Xen hosts: devices are added while the guest still runs, and go when its migration fails. RELEASE=13: on Xen 4.20.
+.PHONY: check-xen-early
+check-xen-early: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-early "$(PYTHON) tests/xen/check_early.py $(BUILD)/violin $(FACTS)"
+
 # Two real Xen hosts: five guests that `xl create` started before Violin are drained, with their bridges and disks.
 .PHONY: check-xen-as-is
 check-xen-as-is: need-xen

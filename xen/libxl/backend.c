@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "xen/disks/copy/ring.h"
+#include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
 
 #define NOBODY 65534
@@ -364,6 +365,7 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
     backend_scan(lx, true);
     backend_sampler_open(lx);
     backend_destroy_unfinished(lx);
+    backend_taps_sweep(lx);
     backend_reboot_leftovers(lx);
     backend_look_through(lx);
     lx->looked_at -= BACKEND_LOOK_AGAIN; /* guests' own files are only known after the first list */

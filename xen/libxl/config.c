@@ -109,13 +109,10 @@ static uint32_t vcpus_of(const libxl_domain_build_info *b)
     return b->max_vcpus > 0 ? (uint32_t)b->max_vcpus : 1;
 }
 
-void backend_static_read(struct backend *lx, const struct backend_dom *dom, libxl_domain_config *c,
-                         struct backend_static *st)
+void backend_static_devices(struct backend *lx, const libxl_domain_config *c,
+                            struct backend_static *st)
 {
-    char options[HV_OPTIONS_MAX];
-
     memset(st, 0, sizeof *st);
-    backend_spell_plainly(c);
     st->type = type_of(c);
     st->vcpus = vcpus_of(&c->b_info);
     st->max_kb = c->b_info.max_memkb;
@@ -123,6 +120,15 @@ void backend_static_read(struct backend *lx, const struct backend_dom *dom, libx
     for (int i = 0; i < c->num_disks && st->n_disks < HV_DISKS_MAX; i++)
         read_disk(lx, &c->disks[i], &st->disks[st->n_disks++]);
     backend_boot_read(lx, c, st);
+}
+
+void backend_static_read(struct backend *lx, const struct backend_dom *dom, libxl_domain_config *c,
+                         struct backend_static *st)
+{
+    char options[HV_OPTIONS_MAX];
+
+    backend_spell_plainly(c);
+    backend_static_devices(lx, c, st);
     judge(lx, dom->domid, c, options, &st->obstacles);
 }
 

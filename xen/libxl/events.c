@@ -8,6 +8,7 @@
 
 #include "peer/base/log.h"
 #include "xen/consoles.h"
+#include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
 
 /* from a scan to the next by the timer, which finds pauses, renames, and lost watches */
@@ -49,7 +50,7 @@ static void note_change(struct backend *lx, struct backend_dom *dom, struct back
     if (!state && !other)
         return;
     if (strcmp(dom->name, now->name) != 0)
-        dom->st.read_at = 0;
+        dom->st.good_until = 0;
     if (state)
         dom->acted = false;
     dom->state = now->state;
@@ -102,6 +103,7 @@ static void drop_gone(struct backend *lx)
         lx->doms[i] = lx->doms[--lx->n_doms];
         if (gone.state == HV_SHUTDOWN && gone.reason == HV_POWEROFF)
             backend_own_forget(lx, &gone.uuid);
+        backend_taps_sweep(lx);
         tell(lx, HV_EV_GONE, &gone);
     }
 }

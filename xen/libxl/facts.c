@@ -119,7 +119,7 @@ struct backend_static *backend_static_of(struct backend *lx, struct backend_dom 
     vi_time now = vi_clock_boottime();
     libxl_domain_config c;
 
-    if (dom->st.read_at && now < dom->st.good_until)
+    if (dom->st.read_at && (now < dom->st.good_until || now < lx->quiet_until))
         return &dom->st;
     libxl_domain_config_init(&c);
     if (backend_present(lx, dom->domid, &dom->uuid, &c) == 0) {

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "peer/base/log.h"
+#include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
 
 bool backend_guest_state(struct backend_op *op, enum hv_guest_state *state, libxl_dominfo *out)
@@ -92,6 +93,18 @@ static int activate_name(struct backend_op *op)
     return libxl_domain_rename(op->lx->ctx, op->domid, now, other) ? VI_EIO : 0;
 }
 
+static void unpaused(struct backend_op *op)
+{
+    struct backend_dom *dom = backend_find(op->lx, op->domid);
+
+    if (op->rc || !dom || !dom->restored) {
+        ended(op);
+        return;
+    }
+    dom->restored = false;
+    backend_reconnected_then(op, ended);
+}
+
 void backend_step_unpause(struct backend_op *op)
 {
     struct backend *lx = op->lx;
@@ -118,7 +131,7 @@ void backend_step_unpause(struct backend_op *op)
         backend_finish(op, 0, "%s", "");
         return;
     }
-    backend_started(op, libxl_domain_unpause(lx->ctx, op->domid, backend_how(op, ended)),
+    backend_started(op, libxl_domain_unpause(lx->ctx, op->domid, backend_how(op, unpaused)),
                     "unpausing");
 }
 

@@ -85,6 +85,7 @@ struct backend_dom {
     enum backend_mark mark;
     bool acted; /* what this shutdown or suspension calls for has begun */
     bool seen;
+    bool restored; /* from a stream, and not unpaused yet */
     /* its memory target was changed for a migration, and must be set back if the guest goes on
      * here */
     bool held;
@@ -153,6 +154,7 @@ struct backend_op {
     int64_t child_status;
     int child_signal;
     int pipe;
+    struct backend_early *early;
     libxl_domain_config config;
     bool restricts; /* its `dm_restrict` is Violin's choice, and not the operator's */
 
@@ -193,11 +195,13 @@ struct backend_op {
 
     enum hv_step round_step; /* steer */
 
+    vi_time unpaused_at; /* unpause */
+
     /* reboot */
     unsigned attempts, refused;
     bool restart;
     bool given_up;          /* its guest may be another host's by now */
-    backend_step *unpaused; /* follows backend_unpause_then() */
+    backend_step *unpaused; /* follows backend_unpause_then(), backend_reconnected_then() */
     bool dumps;             /* its memory is written to a file first */
     bool resets;            /* a soft reset is tried first */
     struct guest_start start;
@@ -244,6 +248,7 @@ struct backend {
     struct backend_op *ops, *queue, **queue_end;
     bool closing, lost;
     vi_time swept_at;
+    vi_time quiet_until;   /* see backend_downtime_begins() */
     struct guest_own dom0; /* only its weight */
 
     struct backend_dom doms[BACKEND_DOMS_MAX];
@@ -338,6 +343,9 @@ void backend_cpu_close(struct backend *lx);
 /* ---- config.c: between libxl configurations and descriptions */
 void backend_static_read(struct backend *lx, const struct backend_dom *dom, libxl_domain_config *c,
                          struct backend_static *st);
+/* The same without its obstacles, which need a domain. */
+void backend_static_devices(struct backend *lx, const libxl_domain_config *c,
+                            struct backend_static *st);
 /* Returns 0, or VI_EUNSUPPORTED with the first obstacle in why. */
 int backend_describe_config(struct backend *lx, uint32_t domid, libxl_domain_config *c,
                             struct hv_description *d, char *why, size_t cap);
@@ -499,7 +507,7 @@ void backend_step_image(struct backend_op *op);
 /* ---- unfinished.c: domains that are left half built or half destroyed */
 /* Call them before and after the call with which libxl begins to build op->uuid. */
 void backend_will_build(struct backend_op *op);
-void backend_is_building(struct backend_op *op);
+uint32_t backend_is_building(struct backend_op *op); /* its domain, or INVALID_DOMID_VALUE */
 /* Call it before libxl begins to destroy op->domid for good. */
 void backend_will_destroy(struct backend_op *op);
 /* Call it when any operation ends. */

@@ -5,7 +5,7 @@
  *   2. A child `violin stream-check` is started. The stream goes through it: descriptor → child →
  *      pipe → libxl.
  *   3. Once the stream has begun, libxl_domain_create_restore() makes the guest asynchronously,
- *      with the name X--incoming.
+ *      with the name X--incoming. Its devices are added meanwhile (early.c).
  *   4. When both have ended well, the domain is marked `incoming`, its balloon gets its target, and
  *      the callback gets the domain id.
  *
@@ -14,6 +14,7 @@
  * killed. If libxl succeeded but the child didn't, the copy is destroyed. */
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,12 +23,15 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
 #include "xen/stream/check.h"
 
 #define HEAD_BYTES   24 /* libxl's header, and the record at which it starts its helper */
 #define HEAD_LOOK_MS 50
-#define READS_MS     9000 /* a source waits for 10 s for the answer to its offer */
+#define GATE_PARTS                                                                                 \
+    2 /* one of so many parts of the memory may arrive before the devices are there */
+#define READS_MS 9000 /* a source waits for 10 s for the answer to its offer */
 
 static void refresh_work(struct backend_op *op)
 {
@@ -260,6 +264,7 @@ static void suspended(struct backend_op *op)
 static void sent(struct backend_op *op)
 {
     backend_rounds_end(op);
+    backend_downtime_begins(op->lx);
     backend_shared_leave_then(op, suspended);
 }
 
@@ -322,9 +327,15 @@ static void restore_failed(struct backend_op *op)
 {
     int status = (int)op->child_status;
 
+    backend_taps_sweep(op->lx);
     if (backend_shared_failed(op))
         return;
-    if (status > STREAM_CHECK_EXIT && status < STREAM_CHECK_EXIT + STREAM_REASONS)
+    if (backend_early_failure(op))
+        backend_finish(
+            op, VI_EIO,
+            "a %s could not be added at the destination: see /var/log/xen/xen-hotplug.log there",
+            backend_early_failure(op));
+    else if (status > STREAM_CHECK_EXIT && status < STREAM_CHECK_EXIT + STREAM_REASONS)
         backend_finish(
             op, VI_EPROTO, "the stream was refused: %s",
             stream_check_reason_name((enum stream_check_reason)(status - STREAM_CHECK_EXIT)));
@@ -333,7 +344,8 @@ static void restore_failed(struct backend_op *op)
     else if (op->rc)
         backend_finish(op, VI_EIO, "libxl could not restore it (error %d)", op->rc);
     else if (status == 0 && op->child_signal == 0)
-        backend_finish(op, VI_EIO, "it was copied, but xenstore here could not be written");
+        backend_finish(op, VI_EIO,
+                       "it was copied, but xenstore or /var/lib/xen here could not be written");
     else
         backend_finish(op, VI_EIO, "the stream checker died (status %d, signal %d)", status,
                        op->child_signal);
@@ -357,12 +369,12 @@ static int take_memory(struct backend_op *op)
     return 0;
 }
 
-/* Runs when libxl has ended, and when the child has. Either may be first. */
+/* Runs when libxl has ended, when the child has, and when the early devices are there. */
 static void restore_ended(struct backend_op *op)
 {
     struct backend *lx = op->lx;
 
-    if (op->ao)
+    if (op->ao || backend_early_pending(op))
         return;
     backend_close_fd(&op->pipe);
     if (op->child_running) {
@@ -370,13 +382,13 @@ static void restore_ended(struct backend_op *op)
             uv_process_kill(&op->child, SIGKILL);
         return;
     }
-    bool whole = op->rc == 0 && op->child_status == 0 && op->child_signal == 0;
+    bool whole =
+        op->rc == 0 && op->child_status == 0 && op->child_signal == 0 && !backend_early_failure(op);
     if (whole && backend_shared_arrives(op, restore_ended))
         return;
-    if (whole && backend_shared_fine(op) && take_memory(op) == 0 &&
+    if (whole && backend_shared_fine(op) && take_memory(op) == 0 && backend_early_finish(op) &&
         backend_mark_set(lx, op->domid, BACKEND_MARK_INCOMING) == 0) {
         backend_dm_started(op);
-        backend_scan(lx, false);
         backend_finish(op, 0, "%s", "");
         return;
     }
@@ -401,25 +413,36 @@ static int start_checker(struct backend_op *op)
 {
     struct backend *lx = op->lx;
     int ends[2], err;
-    char *args[] = {lx->self, "stream-check", op->shared ? STREAM_CHECK_HOLD : NULL, NULL};
-    uv_stdio_container_t stdio[3] = {
+    char gate_at[24];
+    char *args[] = {lx->self, "stream-check", op->shared ? STREAM_CHECK_HOLD : "-", gate_at, NULL};
+    uv_stdio_container_t stdio[] = {
         {.flags = UV_INHERIT_FD, .data.fd = op->fd},
         {.flags = UV_INHERIT_FD},
         {.flags = UV_INHERIT_FD, .data.fd = 2},
+        [STREAM_CHECK_GATE] = {.flags = UV_INHERIT_FD},
     };
     uv_process_options_t o = {
-        .exit_cb = child_ended, .file = lx->self, .args = args, .stdio = stdio, .stdio_count = 3};
+        .exit_cb = child_ended, .file = lx->self, .args = args, .stdio = stdio, .stdio_count = 4};
 
     if (pipe2(ends, O_CLOEXEC) < 0)
         return VI_EIO;
+    op->pipe = ends[0];
+    int gate = backend_early_choose(op, ends[1]);
+    if (gate < 0) {
+        close(ends[1]);
+        return VI_EIO;
+    }
+
+    snprintf(gate_at, sizeof gate_at, "%" PRIu64, op->d->target_kb * 1024 / GATE_PARTS);
     stdio[1].data.fd = ends[1];
+    stdio[STREAM_CHECK_GATE].data.fd = gate;
     blocking(op->fd);
     op->child.data = op;
     op->child_open = true; /* uv_spawn() opens the handle even if it fails */
     err = uv_spawn(lx->loop, &op->child, &o);
     close(ends[1]);
+    close(gate);
     backend_close_fd(&op->fd);
-    op->pipe = ends[0];
     op->child_running = err == 0;
     return err ? VI_EIO : 0;
 }
@@ -436,12 +459,12 @@ static void read_stream(struct backend_op *op)
     rc = libxl_domain_create_restore(lx->ctx, &op->config, &op->domid, op->pipe, -1, &params,
                                      backend_how(op, restore_ended), NULL);
     libxl_domain_restore_params_dispose(&params);
-    backend_is_building(op);
+    uint32_t domid = backend_is_building(op);
     if (rc) {
         op->ao = false;
         op->rc = rc;
-        restore_ended(op);
     }
+    backend_early_add(op, op->ao ? domid : INVALID_DOMID_VALUE, restore_ended);
 }
 
 /* libxl crashes if a stream ends before it has started its helper, as when the source gives up

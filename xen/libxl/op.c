@@ -10,6 +10,7 @@
 #include "peer/base/array.h"
 #include "peer/base/log.h"
 #include "xen/consoles.h"
+#include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
 
 #define OPS_MAX 256 /* one more is refused with VI_EFULL */
@@ -119,7 +120,7 @@ void backend_work(struct backend_op *op, backend_step *work, backend_step *then)
 
 static void abandon(struct backend_op *op)
 {
-    if (op->ao)
+    if (op->ao || backend_early_pending(op))
         return; /* libxl will still report its end */
     if (op->child_running)
         uv_process_kill(&op->child, SIGKILL);
@@ -208,6 +209,7 @@ static void op_free(struct backend_op *op)
     if (op->disk_set)
         libxl_device_disk_dispose(&op->disk);
     backend_shared_free(op);
+    backend_early_free(op);
     free(op->d);
     free(op);
     backend_release_if_idle(lx);

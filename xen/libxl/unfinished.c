@@ -54,17 +54,21 @@ void backend_will_build(struct backend_op *op)
     note(op, BUILD);
 }
 
-void backend_is_building(struct backend_op *op)
+uint32_t backend_is_building(struct backend_op *op)
 {
+    uint32_t domid = INVALID_DOMID_VALUE;
     char text[NOTE_MAX];
     int n = 0;
     libxl_dominfo *info = libxl_list_domain(op->lx->ctx, &n);
 
     for (int i = 0; info && i < n; i++)
         if (has_uuid(&info[i], &op->uuid))
-            note(op, note_text(BUILD, info[i].domid, text));
+            domid = info[i].domid;
     if (info)
         libxl_dominfo_list_free(info, n);
+    if (domid != INVALID_DOMID_VALUE)
+        note(op, note_text(BUILD, domid, text));
+    return domid;
 }
 
 void backend_will_destroy(struct backend_op *op)

@@ -71,14 +71,14 @@ static int leave_root(void)
     return setgroups(0, NULL) < 0 ? -1 : setresuid(NOBODY, NOBODY, NOBODY);
 }
 
-static int lock_up(void)
+static int lock_up(bool has_gate)
 {
     if (leave_root() < 0 || prctl(PR_SET_DUMPABLE, 0, 0, 0, 0) < 0)
         return -1;
     if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) < 0 || limit(RLIMIT_CORE, 0) < 0 ||
         limit(RLIMIT_FSIZE, 0) < 0 || limit(RLIMIT_NPROC, 0) < 0)
         return -1;
-    for (int fd = 3; fd < 256; fd++)
+    for (int fd = STREAM_CHECK_GATE + has_gate; fd < 256; fd++)
         close(fd);
     if (limit(RLIMIT_NOFILE, 3) < 0)
         return -1;
@@ -98,7 +98,7 @@ static int hold_end(int in, int out, uint8_t *chunk, size_t len)
     return n == 0 && file_write_all(out, &last, 1) ? 0 : 1;
 }
 
-static int walk(int in, int out, uint8_t *chunk, bool hold)
+static int walk(int in, int out, uint8_t *chunk, bool hold, uint64_t gate_at)
 {
     struct stream_check s;
 
@@ -121,21 +121,33 @@ static int walk(int in, int out, uint8_t *chunk, bool hold)
             return 0;
         if (status == STREAM_BAD)
             return STREAM_CHECK_EXIT + (int)s.reason;
+
+        while (gate_at && gate_at <= used && read(STREAM_CHECK_GATE, chunk, 1) < 0 &&
+               errno == EINTR)
+            ;
+        gate_at -= gate_at < used ? gate_at : used;
     }
 }
 
-int stream_check_main(int in, int out, bool hold)
+int stream_check_main(int in, int out, bool hold, uint64_t gate_at)
 {
     uint8_t *chunk;
 
-    /* Only descriptors 0 to 2 are needed from here on, so that all others can be closed. */
+    /* Only descriptors 0 to 2 and the gate are needed from here on, so all others can be closed. */
     if ((in != 0 && dup2(in, 0) < 0) || (out != 1 && dup2(out, 1) < 0))
         return 1;
     signal(SIGPIPE, SIG_IGN);
     chunk = malloc(CHUNK);
-    if (!chunk || lock_up() < 0) {
+    if (!chunk || lock_up(gate_at > 0) < 0) {
         free(chunk);
         return 1;
     }
-    _exit(walk(0, 1, chunk, hold)); /* exit() would run handlers that need forbidden system calls */
+    /* exit() would run handlers that need forbidden system calls */
+    _exit(walk(0, 1, chunk, hold, gate_at));
+}
+
+int stream_check_command(int argc, char **argv)
+{
+    return stream_check_main(0, 1, argc > 1 && !strcmp(argv[1], STREAM_CHECK_HOLD),
+                             argc > 2 ? strtoull(argv[2], NULL, 10) : 0);
 }

@@ -91,6 +91,7 @@ static void judge_copies(void)
     for (int n = 0; n < 2; n++)
         hw_never(hw_state(n) == COPY_PAUSED || hw_state(n) == COPY_SUSPENDED,
                  n ? "a copy is left at the destination" : "a copy is left at the source");
+    hw_never(hw->h[1].has_devices && hw_state(1) == COPY_ABSENT, "an early device is left");
     if (hw_options.disk)
         hwd_judge(hw_runs_at());
 }

@@ -147,7 +147,7 @@ static void no_domain(int n)
     hwd_all_land(n);
     simhost_destroy(hw_host(n), GUEST);
     hw->h[n].request = HW_NOTHING;
-    hw->h[n].rebuilding = false;
+    hw->h[n].rebuilding = hw->h[n].has_devices = false;
 }
 
 static void reboot(int n)
@@ -316,6 +316,31 @@ static void begin_mirror(struct simhost *h, const struct handover_effect *fx)
         simjob_after(job, VI_SEC, mirror_step);
 }
 
+/* The guest still runs at the source. */
+static void devices_added(const struct simjob *job)
+{
+    if (job->crashes != job->h->crashes)
+        return;
+    hw->h[job->h->n].has_devices = true;
+    simhost_reaches(job->h, "handover.devices.added");
+}
+
+static void reconnected(const struct simjob *job)
+{
+    simjob_answer(job, &(struct handover_event){.kind = HANDOVER_EV_HV, .err = job->err});
+}
+
+/* The guest runs for a while before its peer is told. */
+static void unpaused(const struct simjob *job)
+{
+    struct simjob rest = *job;
+
+    rest.err = hw->site.cfg.hooks.operate(job, &(struct handover_event){0});
+    simjob_after(rest, rest.err ? 0 : below(5000) * VI_MSEC, reconnected);
+    if (!rest.err && job->crashes == job->h->crashes)
+        simhost_reaches(job->h, "handover.guest.reconnects");
+}
+
 /* Whether it has come in parts or from the journal. */
 static bool is_as_offered(const struct handover_guest *g)
 {
@@ -347,10 +372,15 @@ static bool effect(struct simhost *h, const struct handover_effect *fx)
     if (fx->kind == HANDOVER_FX_STATE && hw_options.states)
         hw_options.states(fx);
 
-    if (fx->kind != HANDOVER_FX_HV || fx->op != HANDOVER_OP_MIRROR)
+    if (fx->kind != HANDOVER_FX_HV)
         return false;
-    begin_mirror(h, fx);
-    return true;
+    if (fx->op == HANDOVER_OP_RESTORE)
+        simjob_after(simjob_for(h, fx), 300 * VI_MSEC, devices_added);
+    if (fx->op == HANDOVER_OP_UNPAUSE)
+        simjob_after(simjob_for(h, fx), hw->site.cfg.operation, unpaused);
+    if (fx->op == HANDOVER_OP_MIRROR)
+        begin_mirror(h, fx);
+    return fx->op == HANDOVER_OP_UNPAUSE || fx->op == HANDOVER_OP_MIRROR;
 }
 
 static void pump(struct simhost *h)
@@ -399,6 +429,11 @@ static int operate(const struct simjob *job, struct handover_event *answer)
                   ? operate_on_guest(job, answer)
                   : hwd_op((int)job->h->n, job->op, &job->id, now() < hw->cut_until, now());
 
+    if (job->op == HANDOVER_OP_RESTORE && err)
+        hw->h[job->h->n].has_devices = false;
+    hw_never(job->op == HANDOVER_OP_DISCARD && hw->h[job->h->n].has_devices &&
+                 hw_state((int)job->h->n) == COPY_ABSENT,
+             "a disk is discarded while an early device has it");
     check_one_runs();
     take_request((int)job->h->n);
     return err;

@@ -47,7 +47,8 @@ enum hw_request { HW_NOTHING, HW_REBOOT, HW_SHUTDOWN };
 /* What is known of the guest at one host, beside its copy there. */
 struct hw_host {
     char name[32];
-    bool rebuilding; /* `xl reboot`'s old domain has gone, its new one comes */
+    bool rebuilding;  /* `xl reboot`'s old domain has gone, its new one comes */
+    bool has_devices; /* that a restore has added */
     enum hw_request request;
     bool moved, go, complete, owned; /* go: on the source's disk; the rest: on the destination's */
 };

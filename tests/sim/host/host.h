@@ -165,6 +165,8 @@ vi_time simhost_deadline(const struct simhost *h);
 bool simhost_carry_out(struct simhost *h);
 /* Lets the peer do all that its cores want now. */
 void simhost_settle(struct simhost *h);
+/* A fault point within an operation of the hypervisor. */
+void simhost_reaches(struct simhost *h, const char *point);
 /* These step a core and settle. They return the step's result, or VI_ESTATE without a peer. */
 int simhost_tell(struct simhost *h, const struct handover_event *ev);
 int simhost_tell_moves(struct simhost *h, const struct envmove_event *ev);

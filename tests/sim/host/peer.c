@@ -291,6 +291,12 @@ static void reach_point(void *arg, const char *name)
     s->points++;
 }
 
+void simhost_reaches(struct simhost *h, const char *point)
+{
+    reach_point(h, point);
+    simhost_settle(h);
+}
+
 static bool key_of(void *arg, const struct vi_id *peer, uint8_t pk[32])
 {
     const struct simhost *other = site_host(((struct simhost *)arg)->site, peer);

@@ -294,7 +294,7 @@ int main(int argc, char **argv)
     int status;
 
     if (argc >= 2 && !strcmp(argv[1], "stream-check"))
-        return stream_check_main(0, 1, argc == 3);
+        return stream_check_command(argc - 1, argv + 1);
     if (argc == 3 && !strcmp(argv[1], "soft-reset"))
         return hypervisor_libxl_soft_reset_main(argv[2]);
     for (argc--, argv++; argc >= 2 && !strcmp(argv[0], "-i"); argc -= 2, argv += 2)

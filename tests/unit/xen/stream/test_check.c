@@ -227,7 +227,7 @@ static int in_child(const uint8_t *data, size_t len, uint8_t *out, size_t cap, s
     if (child == 0) {
         close(in[1]);
         close(back[0]);
-        _exit(stream_check_main(in[0], back[1], false));
+        _exit(stream_check_main(in[0], back[1], false, 0));
     }
     close(in[0]);
     close(in[1]);
@@ -269,7 +269,7 @@ static void test_child_holds_the_end(void **state)
         _exit(file_write_all(in[1], real, real_len) ? 0 : 1);
     pid_t child = fork();
     if (child == 0)
-        _exit(stream_check_main(in[0], back[1], true));
+        _exit(stream_check_main(in[0], back[1], true, 0));
     close(back[1]);
 
     assert_true(file_read_all(back[0], out, real_len - 1));
@@ -285,6 +285,31 @@ static void test_child_holds_the_end(void **state)
     close(back[0]);
 }
 
+static void test_child_waits_at_the_gate(void **state)
+{
+    uint8_t out[200];
+    int in[2], back[2], gate[2];
+    (void)state;
+    assert_int_equal(pipe(in) | pipe(back) | pipe(gate), 0);
+    pid_t child = fork();
+    if (child == 0) {
+        int input = dup(in[0]);
+        dup2(gate[0], STREAM_CHECK_GATE);
+        _exit(stream_check_main(input, back[1], false, 100));
+    }
+
+    assert_true(file_write_all(in[1], real, 100) && file_read_all(back[0], out, 100));
+    assert_true(file_write_all(in[1], real + 100, 100));
+    assert_int_equal(poll(&(struct pollfd){.fd = back[0], .events = POLLIN}, 1, 100), 0);
+
+    close(gate[1]);
+    assert_true(file_read_all(back[0], out + 100, 100));
+    assert_memory_equal(out, real, sizeof out);
+    assert_int_equal(close(in[0]) | close(in[1]) | close(back[0]) | close(back[1]) | close(gate[0]),
+                     0);
+    assert_int_equal(waitpid(child, NULL, 0), child);
+}
+
 /* The kernel gives the entries in /proc to root if a process's own user may not trace it. */
 static void test_child_is_out_of_reach(void **state)
 {
@@ -297,7 +322,7 @@ static void test_child_is_out_of_reach(void **state)
     assert_int_equal(pipe(in) | pipe(back), 0);
     pid_t child = fork();
     if (child == 0)
-        _exit(stream_check_main(in[0], back[1], false));
+        _exit(stream_check_main(in[0], back[1], false, 0));
     close(back[1]);
     assert_true(file_write_all(in[1], real, 100));
     assert_int_equal(file_read(back[0], path, 1), 1);
@@ -363,6 +388,7 @@ int main(void)
         cmocka_unit_test(test_twice_and_order),
         cmocka_unit_test(test_child_process),
         cmocka_unit_test(test_child_holds_the_end),
+        cmocka_unit_test(test_child_waits_at_the_gate),
         cmocka_unit_test(test_child_is_out_of_reach),
     };
     return cmocka_run_group_tests(tests, load, NULL);
