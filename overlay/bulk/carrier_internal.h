@@ -36,6 +36,7 @@ void plain_receive_step(struct carrier *c);
 /* ---- packed.c: what both ends of a packed stream do ---- */
 
 struct packed {
+    struct packed *next; /* among the leftovers */
     struct outbox outbox;
     uint64_t got, got_told; /* bytes of the other end's messages */
     vi_time told, heard;    /* when the last note went, and when anything came */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "overlay/bulk/connection.h"
+#include "overlay/bulk/leftovers.h"
 #include "overlay/pack/spares.h"
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
@@ -37,19 +38,36 @@ int packed_open(struct carrier *c)
     return p->packer || p->unpacker ? 0 : VI_ENOMEM;
 }
 
+static _Thread_local struct packed *leftovers;
+static _Thread_local bool keeps_leftovers;
+
+void bulk_free_leftovers(bool keep)
+{
+    keeps_leftovers = keep;
+    for (struct packed *p; (p = leftovers);) {
+        leftovers = p->next;
+        outbox_free(&p->outbox);
+        packer_free(p->packer);
+        unpacker_free(p->unpacker);
+        stream_free(p->former);
+        free(p);
+        spares_close();
+    }
+}
+
 void packed_close(struct carrier *c)
 {
     struct packed *p = c->packed;
 
     if (!p)
         return;
-    outbox_free(&p->outbox);
-    packer_free(p->packer);
-    unpacker_free(p->unpacker);
-    stream_free(p->former);
-    free(p);
-    spares_close();
+    if (p->unpacker)
+        unpacker_stop(p->unpacker);
     c->packed = NULL;
+    p->next = leftovers;
+    leftovers = p;
+    if (!keeps_leftovers || !c->done || c->err)
+        bulk_free_leftovers(keeps_leftovers);
 }
 
 void packed_resume(struct carrier *c, struct stream *old)

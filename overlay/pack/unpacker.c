@@ -47,13 +47,19 @@ struct unpacker *unpacker_new(const struct unpack_options *o, int wake)
     return u;
 }
 
+void unpacker_stop(struct unpacker *u)
+{
+    for (; u->used < u->asked; u->used++)
+        lookup_end(u->questions[u->used % PACK_ASKS].lookup);
+    library_release(u->o.library);
+    u->o.library = NULL;
+}
+
 void unpacker_free(struct unpacker *u)
 {
     if (!u)
         return;
-    for (; u->used < u->asked; u->used++)
-        lookup_end(u->questions[u->used % PACK_ASKS].lookup);
-    library_release(u->o.library);
+    unpacker_stop(u);
     pack_reader_free(&u->reader);
     slots_close(&u->slots);
     ZSTD_freeDCtx(u->zstd);

@@ -16,6 +16,8 @@ struct unpacker;
 
 /* wake: an eventfd that is written when an answer may be ready. NULL: no memory. */
 struct unpacker *unpacker_new(const struct unpack_options *o, int wake);
+/* After this it holds nothing but memory, and can only be freed. */
+void unpacker_stop(struct unpacker *u);
 void unpacker_free(struct unpacker *u);
 
 /* Uses some of the bytes, and says how many. *out_len may be 0. What comes out is valid until the

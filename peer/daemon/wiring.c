@@ -335,6 +335,7 @@ static const struct host_hooks host_hooks = {
     .shut_down = guests_shut_down,
     .reported = policy_reported,
     .copied = handover_copied,
+    .in_downtime = handover_in_downtime,
 };
 
 /* ---- envs/ ---- */

@@ -135,7 +135,8 @@ static void expect_pause(const struct paces *t, const struct pace_question *q,
     if (best)
         pace->pause_s = best->pause_ms / 1000.0;
     else if (q->host)
-        pace->pause_s = fmax(pace->pause_s, (double)paces_beside(t, q->now, q->host) / VI_SEC);
+        pace->pause_s =
+            fmax(pace->pause_s, (double)paces_beside(t, q->now, NULL, q->host) / VI_SEC);
 }
 
 void paces_expect(const struct paces *t, const struct pace_question *q, struct policy_pace *pace)
@@ -145,14 +146,15 @@ void paces_expect(const struct paces *t, const struct pace_question *q, struct p
 }
 
 /* The least of the latest: one slow journal must not slow all guests that follow. */
-vi_time paces_beside(const struct paces *t, vi_time now, const struct vi_id *host)
+vi_time paces_beside(const struct paces *t, vi_time now, const struct vi_id *guest,
+                     const struct vi_id *host)
 {
     uint32_t least = 0;
     unsigned n = 0;
 
     for (const struct pace_sample *s = t->sample; s < t->sample + t->n && n < MEAN_OF; s++)
         if (s->beside_ms && vi_id_equal(&s->host, host) && is_within(s, now, PACE_HOLDS) &&
-            (n++ == 0 || s->beside_ms < least))
+            (!guest || vi_id_equal(&s->guest, guest)) && (n++ == 0 || s->beside_ms < least))
             least = s->beside_ms;
     return (vi_time)least * VI_MSEC;
 }

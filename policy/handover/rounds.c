@@ -20,8 +20,9 @@
 #define IDLE_PCT    10 /* a guest that uses less isn't known to change its memory with its CPU */
 #define IN_VAIN_MAX 2
 
-#define USUAL_BESIDE (100 * VI_MSEC) /* the journals, and the hypervisors' own work */
-#define SWAP_TRIPS   16 /* for the witnesses, and for the streams and greetings of a new mirror */
+#define USUAL_BESIDE                                                                               \
+    (100 * VI_MSEC)   /* the journals, the hypervisors' work, and the guest's resume */
+#define SWAP_TRIPS 16 /* for the witnesses, and for the streams and greetings of a new mirror */
 /* A prediction may be wrong. Once the guest stands still, waiting is better than beginning anew. */
 #define GRACE (30 * VI_SEC)
 
@@ -90,25 +91,31 @@ vi_time rounds_scan_time(const struct rounds *r)
 }
 
 /* After the last byte, the hosts exchange two round trips' messages, and two more about disks. */
-static vi_time beside(const struct rounds *r)
+static vi_time beside_by(const struct rounds *r, vi_time measured)
 {
     vi_time least = (r->cfg.has_disks ? 4 : 2) * r->line.round_trip;
 
     if (r->cfg.swaps)
         least += SWAP_TRIPS * r->line.round_trip + USUAL_BESIDE;
-    if (!r->cfg.beside)
+    if (!measured)
         return least + USUAL_BESIDE;
-    return r->cfg.beside > least ? r->cfg.beside : least;
+    return measured > least ? measured : least;
+}
+
+static vi_time beside(const struct rounds *r)
+{
+    return beside_by(r, r->cfg.beside ? r->cfg.beside : r->cfg.others_beside);
 }
 
 /* How long the last copy may take. Slowing the guest doesn't shorten the rest of the pause, so a
- * quarter of the limit is always left. */
+ * quarter of the limit is always left, or of a rest that exceeds the limit by itself. */
 static vi_time budget(const struct rounds *r)
 {
-    double limit = seconds_of(r->cfg.limit), rest = r->cfg.copy_only ? 0 : seconds_of(beside(r));
+    double limit = seconds_of(r->cfg.limit),
+           rest = r->cfg.copy_only ? 0 : seconds_of(beside_by(r, r->cfg.beside));
 
     rest += seconds_of(rounds_scan_time(r));
-    return time_of(MARGIN * fmax(limit - rest, limit / 4));
+    return time_of(MARGIN * fmax(limit - rest, fmax(limit, rest) / 4));
 }
 
 /* The line is empty. The last acknowledgement took a round trip that no byte has used. */
@@ -132,6 +139,11 @@ static void measure(struct rounds *r, vi_time now)
 static uint32_t slowest(const struct rounds *r)
 {
     return r->cfg.vcpus > SLOWEST_PCT ? r->cfg.vcpus : SLOWEST_PCT;
+}
+
+void rounds_cpu_used(struct rounds *r, double pct)
+{
+    r->idle = !r->cap && pct < slowest(r);
 }
 
 /* Half of the CPU that the guest gets now. */
@@ -174,9 +186,10 @@ static enum rounds_order choose(struct rounds *r, vi_time before)
     if (helps || r->number < WARM_ROUNDS)
         return ROUNDS_GO_ON;
 
-    if (slower(r) == r->cap && ++r->in_vain >= IN_VAIN_MAX)
+    if ((r->idle || slower(r) == r->cap) && ++r->in_vain >= IN_VAIN_MAX)
         return ROUNDS_TOO_BUSY;
-    r->cap = slower(r);
+    if (!r->idle)
+        r->cap = slower(r);
     return ROUNDS_GO_ON;
 }
 

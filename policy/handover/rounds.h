@@ -21,9 +21,10 @@
 
 struct rounds_config {
     vi_time limit;  /* of the pause; 0: none, so the guest is never slowed and always migrates */
-    vi_time beside; /* what a pause takes beside the copy; 0: it hasn't been measured */
+    vi_time beside; /* what its pause takes beside the copy; 0: it hasn't been measured */
     bool copy_only; /* the limit isn't for that part */
     bool firm;      /* the guest stays if its scan alone takes longer than the limit */
+    vi_time others_beside; /* of other guests, whose devices differ: it only serves the outlook */
     bool has_disks;
     bool swaps;      /* the guest also waits until its disks here follow as its standby copy */
     uint64_t memory; /* bytes */
@@ -68,6 +69,7 @@ struct rounds {
     enum rounds_stage stage;
     unsigned number; /* of the present round, from 1 */
     uint32_t cap;    /* in percent of one CPU; 0: the guest isn't slowed */
+    bool idle;       /* it uses less CPU than the lowest cap allows */
     bool stopped;    /* this core has ordered the suspend */
     bool written;    /* the hypervisor has written all of the guest */
     vi_time began;   /* the present round; 0: no byte has come yet */
@@ -94,6 +96,8 @@ void rounds_counted(struct rounds *r, vi_time now, uint64_t bytes);
 void rounds_scanned(struct rounds *r, vi_time took, uint64_t tables);
 /* What those two add to the pause. */
 vi_time rounds_scan_time(const struct rounds *r);
+/* The guest has just used so many percent of one CPU. */
+void rounds_cpu_used(struct rounds *r, double pct);
 void rounds_suspended(struct rounds *r, vi_time now);
 /* The hypervisor has written all of the suspended guest. */
 void rounds_written(struct rounds *r);

@@ -27,7 +27,7 @@ NOT_OF_THE_DAEMON = ("peer/root/", "peer/client/", "peer/web")
 PUBLIC = {
     "gossip": {"gossip.h", "member_meta.h"},
     "overlay": {"overlay.h"}, "overlay/session": set(), "overlay/switch": set(), "overlay/datapath": set(), "overlay/pack": set(),
-    "overlay/bulk": set(),
+    "overlay/bulk": {"leftovers.h"},
     "policy": {"policy.h"}, "policy/host": set(), "policy/handover": set(), "policy/envmove": set(),
     "policy/survive": {"survive.h"},
     "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "inspect.h", "disk.h", "disks.h", "store.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},

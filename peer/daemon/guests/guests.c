@@ -208,10 +208,16 @@ void guests_turn(struct daemon *d, vi_time now)
         perform(d, *fx);
     guests_whose_turn(d, now);
     guests_file_turn(d, now);
+    if (d->guests->untold && !host_polls_wait(d)) {
+        d->guests->untold = false;
+        guests_tell(d);
+    }
 
     if (now < d->guests->next_look || !host_hypervisor_there(d) || !host_guests(d)->known)
         return;
     d->guests->next_look = now + LOOK_EVERY;
+    if (host_polls_wait(d))
+        return;
     guests_look(d, now);
     warn(d);
     guests_warn_of_crashes(d, now);

@@ -56,6 +56,7 @@ struct guests {
 
     /* told.c */
     uint64_t told;        /* a hash of what is in the file; 0: it was not written yet */
+    bool untold;          /* that file waits until an arriving guest runs */
     char text[TOLD_MOST]; /* of that file, while it is put together */
 };
 

@@ -120,7 +120,9 @@ static void keep(struct daemon *d, const struct handover_guest *offered, bool ca
     guest_detached_copy(desc.options, offered->options);
     if (!desc.kept || keep_made(d, offered, &desc, came) == VI_EFULL)
         keep_migrated(d, offered, &desc, came);
-    guests_tell(d);
+    d->guests->untold = came && host_polls_wait(d);
+    if (!d->guests->untold)
+        guests_tell(d);
 }
 
 void guests_arrived(struct daemon *d, const struct handover_guest *offered)

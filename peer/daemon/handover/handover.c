@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "overlay/bulk/leftovers.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/daemon/images/images.h"
@@ -151,7 +152,19 @@ static void on_destroyed(void *arg, int err, const char *detail)
 
 static void on_restored(void *arg, int err, const char *detail, uint32_t domid, uint64_t kb)
 {
-    hv_made(arg, err, detail, domid, kb);
+    struct waiting *w = arg;
+    handover_downtime_begins(handover_transit(w->d, &w->id));
+    hv_made(w, err, detail, domid, kb);
+}
+
+/* The hypervisor answers when the guest has reconnected its devices. */
+static void on_unpaused(void *arg, int err, const char *detail)
+{
+    struct waiting *w = arg;
+    struct transit *t = handover_transit(w->d, &w->id);
+    if (t)
+        t->quiet_until = daemon_now();
+    hv_ended(w, err, detail);
 }
 
 static bool has_mac(const struct hv_guest *g, const struct waiting *w)
@@ -222,6 +235,8 @@ static void on_stream_done(void *arg, int err, const char *why, uint64_t bytes)
     struct transit *t = transit_of(w->d, &w->id, false);
     struct handover_event ev = {.kind = HANDOVER_EV_STREAM, .id = w->id, .err = err, .why = why};
     if (t) {
+        if (t->incoming && !err)
+            handover_downtime_begins(t);
         t->dial = NULL;
         t->incoming = NULL;
         handover_rounds_stream_ended(t);
@@ -342,8 +357,8 @@ static void do_hv(struct daemon *d, const struct handover_effect *fx)
                                               w);
         break;
     case HANDOVER_OP_UNPAUSE:
-        err = host_hypervisor(d)->ops->unpause(host_hypervisor(d), fx->domid, &w->guest, on_hv_done,
-                                               w);
+        err = host_hypervisor(d)->ops->unpause(host_hypervisor(d), fx->domid, &w->guest,
+                                               on_unpaused, w);
         break;
     case HANDOVER_OP_DESTROY:
         err = host_hypervisor(d)->ops->destroy(host_hypervisor(d), fx->domid, &w->guest,
@@ -374,15 +389,18 @@ static void prepare(struct daemon *d, const struct handover_effect *fx, bool on)
 
 static void transferred(struct daemon *d, const struct handover_effect *fx, bool to_us)
 {
+    store_defer_sync(d->store); /* the guest waits */
     host_owner_set(d, &fx->guest->uuid, to_us ? &d->me.id : &fx->peer, fx->epoch);
     if (!fx->guest->off) { /* else no host states its addresses until it starts */
         ethernet_transferred(d, &fx->guest->env, to_us, fx->data, fx->len);
         handover_other_cards(d, fx, to_us);
+        ethernet_turn(d, daemon_now()); /* stores the transfers */
     }
     if (to_us)
         d->streams->hooks->arrived(d, fx->guest, &fx->peer);
     else
         d->streams->hooks->given(d, &fx->guest->uuid);
+    (void)daemon_store_check(d, store_sync(d->store));
 }
 
 /* Without this, the guest would be started here although the source has it. */
@@ -441,7 +459,9 @@ static void timed(struct daemon *d, const struct handover_effect *fx)
         t->stopped_at = now;
     if (fx->state != HANDOVER_SOURCE_DESTROYING || !t->stopped_at)
         return;
-    if (t->copying.rounds.suspended_at) /* the last round belongs to the pause */
+    if (t->copying.rounds.stopped) /* its suspend and the last round belong to the pause */
+        t->stopped_at = t->copying.rounds.began;
+    else if (t->copying.rounds.suspended_at)
         t->stopped_at = t->copying.rounds.suspended_at;
     t->pause = now - t->stopped_at;
     if (t->stood_kb)
@@ -583,6 +603,8 @@ void handover_turn(struct daemon *d, vi_time now)
         perform(d, &copy);
     }
     handover_warn(d, now);
+    if (!handover_in_downtime(d))
+        bulk_free_leftovers(true);
 }
 
 vi_time handover_deadline(const struct daemon *d)
@@ -648,6 +670,7 @@ void handover_close(struct daemon *d)
         }
     disk_streams_close(d);
     packing_tidy(d, true);
+    bulk_free_leftovers(false);
 }
 
 void handover_free(struct daemon *d)

@@ -187,6 +187,9 @@ const char *handover_off_obstacle(struct daemon *d, const struct guest_record *g
 /* Looks at a new list of guests, and pauses those that run although another host has them. */
 void handover_guests(struct daemon *d);
 
+/* waits.c: for host_hooks.in_downtime */
+bool handover_in_downtime(const struct daemon *d);
+
 /* rpc.c: the control socket */
 /* Returns why the guest of this handover migrates, "" if that isn't known here, and puts the bytes
  * that went over into *bytes. */

@@ -16,6 +16,8 @@ struct copying {
     bool too_busy;      /* the migration was given up for its pause */
     uint32_t slowest;   /* the least cap that it has had; 0: none */
     vi_time written_at; /* the hypervisor was done */
+    vi_time listed_at;  /* of the list that had cpu_time_ns */
+    uint64_t cpu_time_ns;
     vi_time disks_began, disks_took; /* 0: not yet */
     uint64_t disks_kb;               /* the data on them when they were copied */
 };
@@ -50,6 +52,7 @@ struct transit {
     vi_time stopped_at;   /* when the guest was suspended; 0: not yet, or not known */
     uint64_t stood_kb;    /* memory of a guest that stands still during the whole copy; else 0 */
     vi_time pause;        /* from then until the other host said that the guest runs there */
+    vi_time quiet_until;  /* polls wait for the guest until then; 0: it hasn't stopped yet */
     char reason[POLICY_TEXT]; /* why the guest migrates, for the history */
     bool by_itself;           /* nobody waits for it, and it is tried again if it fails */
     struct handover_wish wish;
@@ -236,6 +239,7 @@ void disk_streams_close(struct daemon *d);
 unsigned handover_disk_streams(const struct daemon *d);
 
 /* waits.c */
+void handover_downtime_begins(struct transit *t); /* t may be NULL */
 void handover_warn(struct daemon *d, vi_time now);
 /* Has the handover stood still for a while, and is the other host not known to live? */
 bool handover_peer_is_absent(const struct daemon *d, const struct handover_view *v);

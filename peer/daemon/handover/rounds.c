@@ -12,6 +12,7 @@
 #include "peer/base/log.h"
 
 #define AGAIN      (100 * VI_MSEC)
+#define CPU_OVER   (500 * VI_MSEC)
 #define LONG_PAUSE VI_SEC /* from which an event announces it */
 
 struct step_order {
@@ -103,6 +104,7 @@ static void carry_out(struct daemon *d, struct transit *t, enum rounds_order ord
     case ROUNDS_GO_ON: go_on(d, t, name, seconds(o.pause)); break;
     case ROUNDS_STOP:
         steer(d, t, HV_STEP_STOP);
+        handover_downtime_begins(t);
         if (r->copy + rounds_scan_time(r) >= LONG_PAUSE)
             daemon_event_done(d, daemon_event(d, EVENT_OF_HANDOVER, name,
                                               "%s will stand still for about %.0f s", name,
@@ -167,6 +169,21 @@ static bool may_give_up(const struct daemon *d, const struct transit *t)
            (v.state < HANDOVER_SOURCE_GO || v.state >= HANDOVER_SOURCE_MIRRORING);
 }
 
+/* What the guest used before the migration says little about now. */
+static void read_cpu(const struct daemon *d, struct copying *c)
+{
+    const struct hv_guest *g = host_guest(d, &c->guest);
+    vi_time at = host_guests(d)->at;
+
+    if (!g || at - c->listed_at < CPU_OVER)
+        return;
+    if (c->listed_at)
+        rounds_cpu_used(&c->rounds, 100 * (double)(g->cpu_time_ns - c->cpu_time_ns) / 1e9 /
+                                        seconds(at - c->listed_at));
+    c->listed_at = at;
+    c->cpu_time_ns = g->cpu_time_ns;
+}
+
 static void turn_of(struct daemon *d, struct transit *t, vi_time now)
 {
     struct copying *c = &t->copying;
@@ -180,6 +197,7 @@ static void turn_of(struct daemon *d, struct transit *t, vi_time now)
     if (c->again_at && now >= c->again_at)
         steer(d, t, c->step);
 
+    read_cpu(d, c);
     read_line(t, &line);
     order = rounds_step(&c->rounds, now, &line);
     if (order != ROUNDS_WAIT)
@@ -247,7 +265,8 @@ void handover_rounds_begin(struct daemon *d, struct transit *t, const struct han
     const struct hv_guest *g = host_guest(d, &fx->guest->uuid);
     struct copying *c = &t->copying;
     struct rounds_config cfg = {
-        .beside = paces_beside(&d->streams->paces, vi_clock_wall(), &fx->peer),
+        .beside = paces_beside(&d->streams->paces, vi_clock_wall(), &fx->guest->uuid, &fx->peer),
+        .others_beside = paces_beside(&d->streams->paces, vi_clock_wall(), NULL, &fx->peer),
         .has_disks = fx->guest->n_disks > 0,
         .swaps = fx->guest->n_disks && host_guest_protected(d, &fx->guest->uuid),
         .memory = (g ? g->current_kb : fx->guest->kb) * 1024,
@@ -274,6 +293,8 @@ void handover_rounds_written(struct transit *t, int err)
     }
 
     c->written_at = daemon_now();
+    t->quiet_until = 0; /* the last round may have used it up */
+    handover_downtime_begins(t);
     rounds_suspended(&c->rounds, c->written_at); /* unless an event has said so */
     rounds_written(&c->rounds);
 }

@@ -1,5 +1,6 @@
 /* Handovers that stand still, because they wait for another host or for a person. */
 #include "peer/daemon/handover/internal.h"
+#include "policy/survive/survive.h"
 
 #define WAIT_WORTH_SAYING (15 * VI_SEC)
 #define FOREIGN_SILENT    VI_MIN
@@ -82,4 +83,41 @@ void handover_warn(struct daemon *d, vi_time now)
                     w.guest->name, net_member_name(d, &w.peer));
     else
         daemon_warn(d, WARN_HANDOVER, NULL);
+}
+
+/* ---- what waits for a guest ---- */
+
+#define QUIET_FOR (3 * VI_SEC)
+
+void handover_downtime_begins(struct transit *t)
+{
+    if (t && !t->quiet_until)
+        t->quiet_until = daemon_now() + QUIET_FOR;
+}
+
+static bool leads_to_unpause(enum handover_state s)
+{
+    return (s >= HANDOVER_SOURCE_STREAMING && s <= HANDOVER_SOURCE_GO) ||
+           s == HANDOVER_SOURCE_SYNCING || s == HANDOVER_SOURCE_SYNCED ||
+           (s >= HANDOVER_DEST_RESTORING && s <= HANDOVER_DEST_OWNED) ||
+           s == HANDOVER_DEST_COMPLETING || s == HANDOVER_DEST_COMPLETE;
+}
+
+/* A handover that is about to end needs new lists, and so does that of a protected guest. */
+bool handover_in_downtime(const struct daemon *d)
+{
+    struct handover_view v;
+    struct survive_view protected;
+    bool any = false;
+
+    for (const struct transit *t = d->streams->transits; t < d->streams->transits + HANDOVERS_MAX;
+         t++) {
+        if (!t->used || !t->quiet_until || !handover_find(d->handovers, &t->id, &v))
+            continue;
+        if (daemon_now() >= t->quiet_until || !leads_to_unpause(v.state) ||
+            survive_find(d->survive, &v.guest->uuid, &protected))
+            return false;
+        any = true;
+    }
+    return any;
 }

@@ -100,6 +100,8 @@ void host_disks_turn(struct daemon *d, vi_time now)
     struct host_disks *k = d->host->disks;
     if (!k->ops || k->looking || (!k->again && now < k->next_look))
         return;
+    if (host_polls_wait(d)) /* the agent renames volumes when it lists them */
+        return;
     k->again = false;
     k->next_look = now + LOOK_EVERY;
     k->looking = k->ops->ops->list(k->ops, on_list, d) == 0;

@@ -235,12 +235,20 @@ void host_guests_turn(struct daemon *d, vi_time now)
         d->host->machine_asked++;
 }
 
+bool host_polls_wait(const struct daemon *d)
+{
+    return d->host->hooks->in_downtime(d);
+}
+
 vi_time host_guests_deadline(const struct daemon *d)
 {
     const struct host *h = d->host;
 
     if (h->listing)
         return VI_NEVER;
+    if (host_polls_wait(d) && STAILQ_EMPTY(&h->waiting) && host_guests_are_current(d) &&
+        !host_memory_comes(d))
+        return daemon_now() + LIST_EVERY;
     return !h->next_list && host_memory_comes(d) ? h->look + LIST_GAP : h->next_list;
 }
 

@@ -86,6 +86,7 @@ struct host_hooks {
     void (*reported)(struct daemon *d); /* the list has got a guest's urgent report */
     /* A round of a guest's copy has ended, or the guest was suspended. */
     void (*copied)(struct daemon *d, const struct hv_event *ev);
+    bool (*in_downtime)(const struct daemon *d); /* has a migrating guest just stopped? */
 };
 
 /* ---- room.c: the file systems that Violin writes to ---- */
@@ -130,6 +131,8 @@ bool host_guests_are_current(const struct daemon *d);
 bool host_guests_are_behind(const struct daemon *d);
 /* The figures of guests and machine are of this time or later. */
 vi_time host_figures_of(const struct daemon *d);
+/* Should periodic work wait, because a migrating guest is down? For some seconds at most. */
+bool host_polls_wait(const struct daemon *d);
 /* Pauses a guest that must not run here. */
 void host_pause(struct daemon *d, const struct hv_guest *g);
 struct hypervisor *host_hypervisor(const struct daemon *d);

@@ -56,8 +56,10 @@ static void test_pauses(void **unused)
     assert_false(EXPECT(.guest = &db, .host = &far).pause_measured);
 
     paces_learn(&t, &(struct pace_sample){db, near, NOW, .pause_ms = 3000, .beside_ms = 2900});
-    assert_int_equal(paces_beside(&t, NOW, &near), 150 * VI_MSEC);
-    assert_int_equal(paces_beside(&t, NOW, &far), 0);
+    assert_int_equal(paces_beside(&t, NOW, NULL, &near), 150 * VI_MSEC);
+    assert_int_equal(paces_beside(&t, NOW, &db, &near), 2900 * VI_MSEC);
+    assert_int_equal(paces_beside(&t, NOW, &mail, &near), 0);
+    assert_int_equal(paces_beside(&t, NOW, NULL, &far), 0);
 
     paces_learn(&t, &(struct pace_sample){mail, far, NOW, .too_busy = true});
     assert_true(EXPECT(.guest = &mail).too_busy);

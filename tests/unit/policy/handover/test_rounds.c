@@ -15,6 +15,7 @@ struct world {
     double hot;       /* bytes that the guest writes to */
     double packs[3];  /* what is left of the first, the second and later rounds; 0: all */
     bool without_cpu; /* slowing it changes nothing */
+    bool idle;
     vi_time round_trip, scan;
 };
 
@@ -74,6 +75,7 @@ static struct outcome play(const struct world *w)
     vi_time now = VI_SEC;
 
     rounds_begin(&o.core, &w->cfg);
+    rounds_cpu_used(&o.core, w->idle ? 1 : 100);
     while (o.order == ROUNDS_GO_ON) {
         assert_true(++o.rounds <= ROUNDS_MAX);
         assert_true(!o.slowest || (o.core.cap && o.core.cap <= o.slowest));
@@ -115,7 +117,7 @@ static void test_the_default_is_only_for_the_copy(void **unused)
     (void)unused;
 
     w.hot = 30 * MB;
-    w.cfg.beside = 30 * VI_SEC;
+    w.cfg.beside = 4 * VI_SEC;
     assert_int_not_equal(play(&w).slowest, 0);
     w.cfg.copy_only = true;
     assert_int_equal(play(&w).slowest, 0);
@@ -207,6 +209,31 @@ static void test_given_up_if_slowing_does_not_help(void **unused)
     assert_int_equal(o.order, ROUNDS_TOO_BUSY);
     assert_int_equal(o.slowest, 3);
     assert_true(o.rounds <= 10);
+}
+
+static void test_slowed_only_if_that_shortens_the_pause(void **unused)
+{
+    struct world w = busy(500 * VI_MSEC);
+    struct rounds_outlook outlook;
+    (void)unused;
+
+    w.hot = 2 * MB;
+    w.cfg.others_beside = 450 * VI_MSEC;
+    struct outcome o = play(&w);
+    assert_true(o.order == ROUNDS_STOP && !o.slowest);
+    rounds_outlook(&o.core, o.core.began, &outlook);
+    assert_true(outlook.pause > w.cfg.others_beside);
+
+    w.cfg.beside = w.cfg.others_beside;
+    assert_int_not_equal(play(&w).slowest, 0);
+    w.cfg.beside = 16 * VI_SEC; /* the copy is a hundredth of its pause */
+    o = play(&w);
+    assert_true(o.order == ROUNDS_STOP && !o.slowest);
+
+    w = busy(500 * VI_MSEC);
+    w.idle = w.without_cpu = true;
+    o = play(&w);
+    assert_true(o.order == ROUNDS_TOO_BUSY && !o.slowest);
 }
 
 static void test_a_pause_that_runs_over(void **unused)
@@ -314,6 +341,7 @@ int main(void)
         cmocka_unit_test(test_differences_are_tried_before_slowing),
         cmocka_unit_test(test_a_cheap_first_round_promises_nothing),
         cmocka_unit_test(test_given_up_if_slowing_does_not_help),
+        cmocka_unit_test(test_slowed_only_if_that_shortens_the_pause),
         cmocka_unit_test(test_a_pause_that_runs_over),
         cmocka_unit_test(test_the_line_stalls_with_the_last_bytes),
         cmocka_unit_test(test_a_round_is_counted_before_its_first_byte_is_taken),
