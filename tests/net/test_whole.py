@@ -7,7 +7,7 @@ from lab import Lab, wait_for
 from mortal import running_on
 
 N = int(os.environ.get("GUESTS", 22))
-lab = Lab(hosts=2, memory=8192, conf=lambda n: {"cpus": 12 if n == 1 else 128},
+lab = Lab(hosts=2, memory=8192, conf=lambda n: {"cpus": N // 2 + 1 if n == 1 else 128},
           settings={"settle-time": 0, "evaluation-period": 1, "mode": "observe", "env-cooldown": 10})
 earth, venus = lab.hosts
 
