@@ -21,7 +21,7 @@ from sshd import make_key, read
 # `home` is the environment's domain, when the guest is abroad. The calls are made in this order.
 TABLE = {
     "env.show": "owner expired",
-    "locate": "owner expired",
+    "locate": "owner",
     "usage": "owner expired",
     "env.resize": "owner",
     "env.stop": "owner",

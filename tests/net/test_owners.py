@@ -176,6 +176,7 @@ def the_end_date():
     h2.start()
     wait_for("host2's stays off", lambda: [g["run"] for g in h2.json("env", "show", "physics")["kept"]] == [False])
     assert console.wait(60) == 1 and not running()
+    assert "of physics is on this host now" not in h2.violin("events").stdout
     wait_for("all else is there", lambda: disks() == before and lab.where("secret-1"))
     assert "has ended" in refused("start") and "physics-1" in owner("show")
     assert "has ended" in fails(h2, "env start physics") and "has ended" in fails(h1, "guest start physics-1")

@@ -74,7 +74,7 @@ static void stop_here(struct daemon *d, const struct env *e, bool running_too)
 
     for (unsigned pos = 0; (k = keeper_next(d->keeper, &pos));)
         if (k->is.want == WANT_RUN && vi_id_equal(&k->is.env, &e->def.id) &&
-            !host_guest(d, &k->is.uuid))
+            (k->starting || !host_guest(d, &k->is.uuid)))
             stop(d, e, &k->is.uuid);
     for (const struct hv_guest *g = host_first(d); g && running_too; g = host_next(d, g))
         if (envs_of_guest(d, g) == e && (abroad_is_ours(d, e) || visitor_env(d, &g->uuid) == e))
@@ -133,7 +133,7 @@ static bool watch(struct daemon *d, const struct env *e, vi_time now)
         w->told = stage;
     }
 
-    if (stage == ENDED && host_recovered(d))
+    if (stage == ENDED && d->owners->saw_guests)
         stop_here(d, e, now >= w->stop_at);
     if (stage == ENDED && signer && e->n_participants && now >= w->survey_at &&
         remote_ask_roster(d, &(struct roster_question){0}, on_survey, w))

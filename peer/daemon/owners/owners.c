@@ -35,10 +35,11 @@ void owners_turn(struct daemon *d, vi_time now)
     owner_consoles_turn(d, now);
 
     /* After a boot, a look at the guests must come before the keeper starts them. */
-    if (now < d->owners->next_look && d->owners->saw_guests == host_recovered(d))
+    bool sees_guests = host_recovered(d) && !host_guests_unknown(d);
+    if (now < d->owners->next_look && d->owners->saw_guests == sees_guests)
         return;
     d->owners->next_look = now + LOOK_EVERY;
-    d->owners->saw_guests = host_recovered(d);
+    d->owners->saw_guests = sees_guests;
     grant_expiry_turn(d, now);
 }
 

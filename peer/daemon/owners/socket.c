@@ -115,7 +115,7 @@ const struct rpc_entry owner_methods[] = {
     {"owner.key", do_key, RPC_READ, "key"},
     {"owner.login", do_login, RPC_READ, "key name address"},
     {"env.show", owner_do_show, RPC_READ, "name"},
-    {"locate", owner_do_locate, RPC_READ, "guest"},
+    {"locate", owner_do_locate, CHANGES, "guest"}, /* a console waits by it */
     {"usage", owner_do_usage, RPC_READ, "env since until"},
     {"operation.wait", owner_do_wait, RPC_READ, "id after"},
     {"env.resize", owner_do_resize, CHANGES, "env guests force"},
