@@ -162,8 +162,8 @@ $(BUILD)/violin-report.base64: $(BUILD)/violin-report
 	$(Q)gzip -9n <$< | base64 >$@
 
 # It is put into this file, for the seeds of cloud images.
-SEEDERS := $(patsubst %,$(BUILD)/%/peer/daemon/provision/seed.o,obj faults/obj fuzz/obj)
-$(SEEDERS): $(wildcard deploy/guest/violin-report*) $(BUILD)/violin-report.base64
+SEEDERS := $(patsubst %,$(BUILD)/%/peer/daemon/provision/seed_vendor.o,obj faults/obj fuzz/obj)
+$(SEEDERS): $(wildcard deploy/guest/violin-* deploy/guest/*.sh) $(BUILD)/violin-report.base64
 $(SEEDERS): private VCFLAGS += -Wa,-I$(BUILD)
 
 $(BUILD)/obj/%.o: %.c

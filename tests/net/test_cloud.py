@@ -87,7 +87,9 @@ def each_guest_has_the_disk_and_its_own_seed():
         assert guest["max_mib"] == 1024, guest
 
     installs = seed["vendor-data"].partition("if [ -d /run/systemd")[0].replace("/usr/lib/", f"{lab.dir}/lib/")
-    run("sh", "-e", input=installs.replace("/usr/local/", f"{lab.dir}/local/"))
+    hosts = file("hosts", "")
+    run("sh", "-e", input=installs.replace("/usr/local/", f"{lab.dir}/local/").replace(" /etc/", f" {lab.dir}/"))
+    assert bytes_of(hosts).decode().split("\n")[1:-1] == [f"10.9.0.{10 + n} web-{n}" for n in range(1, 65)]
     assert bytes_of(lab.dir + "/local/share/violin/guest/violin-report").startswith(b"\x7fELF")
     assert not glob.glob(lab.dir + "/**/seed-*", recursive=True)
 

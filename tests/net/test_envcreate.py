@@ -99,7 +99,8 @@ def one_command():
     assert len({h.name for v in found.values() for h in v}) == 3, found
     reachable()
     head = next(g for g in h2.json("guests") if g["name"] == "web-head")
-    assert not head["movable"] and "leg outside" in head["why_not"], head
+    assert head["movable"], head
+    assert "outside-bridge" in h2.violin("migrate", "web-head", "host1", check=False).stderr
     assert "exists already, with 5 guest(s)" in h1.violin(*CREATE, timeout=120).stdout
     r = h1.violin(*[w.replace("256", "128") for w in CREATE], check=False, timeout=120)
     assert r.returncode == 1 and "there is an environment" in r.stderr, r.stderr

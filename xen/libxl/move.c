@@ -166,7 +166,7 @@ int backend_receivable(struct backend_op *op, enum backend_purpose purpose, char
     for (unsigned i = 0; i < d->n_vifs; i++)
         if (mac_in_use(lx, d->vifs[i].mac))
             return vi_fail(VI_EEXIST, why, cap, "another guest here has the same MAC address");
-    for (unsigned i = 0; comes && i < d->n_vifs; i++)
+    for (unsigned i = 0; comes && !d->kept && i < d->n_vifs; i++)
         if (vi_id_is_zero(&d->vifs[i].environment))
             return vi_fail(
                 VI_EUNSUPPORTED, why, cap,

@@ -243,7 +243,11 @@ int envs_bridge_set(struct daemon *d, struct env *e, const char *bridge, bool pr
 
 /* ---- unmanaged.c: guests that are in no environment ---- */
 
-/* Adds an obstacle for each card outside all environments, as a head has one: its network is only
+/* Is it a head whose second card is on `outside-bridge`, which nobody has declared? Its next host
+ * puts that card on its own. */
+bool envs_leads_outside(struct daemon *d, const struct hv_guest *g);
+bool envs_described_outside(const struct hv_description *g);
+/* Adds an obstacle for each other card outside all environments: its network is only
  * on this host. Also for a guest without any, until such guests are declared. */
 void envs_pin_undeclared(struct daemon *d, struct hv_guest *guests, unsigned n);
 bool envs_is_unmanaged(struct daemon *d, const struct hv_guest *g);

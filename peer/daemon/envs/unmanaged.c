@@ -96,6 +96,18 @@ static void add_undeclared(struct daemon *d, struct hv_guest *g, const char *bri
     hv_guest_judge(g);
 }
 
+bool envs_leads_outside(struct daemon *d, const struct hv_guest *g)
+{
+    return g->n_vifs == 2 && d->cfg.outside_bridge[0] &&
+           !strcmp(g->vifs[1].bridge, d->cfg.outside_bridge) &&
+           !envs_by_bridge(d, g->vifs[1].bridge) && keeper_kept(d->keeper, &g->uuid, ORIGIN_MADE);
+}
+
+bool envs_described_outside(const struct hv_description *g)
+{
+    return g->kept && g->n_vifs == 2 && vi_id_is_zero(&g->vifs[1].environment);
+}
+
 void envs_pin_undeclared(struct daemon *d, struct hv_guest *guests, unsigned n)
 {
     char what[OBSTACLE_PART];
@@ -104,7 +116,7 @@ void envs_pin_undeclared(struct daemon *d, struct hv_guest *guests, unsigned n)
         if (!managed && (g->n_vifs || !g->unread))
             add_undeclared(d, g, g->n_vifs ? g->vifs[0].bridge : IFACE_NO_BRIDGE,
                            envs_why_unmanaged(g, what, sizeof what));
-        for (unsigned k = 1; k < g->n_vifs; k++) {
+        for (unsigned k = 1; k < g->n_vifs && !envs_leads_outside(d, g); k++) {
             const char *bridge = g->vifs[k].bridge;
             if (envs_by_bridge(d, bridge) || !strcmp(bridge, g->vifs[0].bridge))
                 continue;

@@ -129,6 +129,8 @@ void ethernet_close(struct daemon *d)
 {
     for (unsigned i = 0; d->envs && d->ethernet && i < envs_places(d); i++)
         ethernet_declared_close(d, &envs_at(d, i)->def.id);
+    if (d->ethernet)
+        ethernet_outside_close(d);
     datapath_stop(d->datapath);
     d->datapath = NULL;
     if (net_sockets(d)->control > 0 || net_sockets(d)->n > 0)
@@ -350,6 +352,7 @@ void ethernet_turn(struct daemon *d, vi_time now)
         look_at_conflicts(d);
         ethernet_limits_turn(d, now);
         fetch_taps(d);
+        ethernet_outside_turn(d, now);
     }
     while ((fx = switch_effect(d->vswitch))) {
         struct switch_effect copy = *fx;

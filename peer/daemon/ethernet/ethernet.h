@@ -82,4 +82,7 @@ int ethernet_may_take(struct daemon *d, const struct env *e, const struct vi_id 
 /* Fills in s->talks and s->n_talks, which are valid until the next call. */
 void ethernet_traffic_snapshot(struct daemon *d, vi_time now, struct policy_snapshot *s);
 
+/* outside.c: the IP_BYTES that a head's outside card has last claimed, or NULL. */
+const uint8_t *ethernet_outside_address(struct daemon *d, const uint8_t mac[6]);
+
 #endif

@@ -9,6 +9,15 @@ struct declared; /* declared.h */
 
 #define ETHERNET_LIMITS 3 /* limits.c */
 
+struct outside {
+    int fd; /* 0: there is none */
+    vi_time ask_at;
+    unsigned heard;
+    struct outside_head {
+        uint8_t mac[6], ip[IP_BYTES];
+    } head[ENV_MAX];
+};
+
 struct ethernet {
     uv_async_t datapath_wake; /* the data path's threads have something for the event loop */
     vi_time next_used;        /* when to ask them next which sessions were used */
@@ -22,9 +31,14 @@ struct ethernet {
         uint64_t frames[ETHERNET_LIMITS];
     } dropped[ENV_MAX];
     vi_time next_limits;
+    struct outside outside;
 };
 
 void ethernet_limits_turn(struct daemon *d, vi_time now);
+
+/* outside.c */
+void ethernet_outside_turn(struct daemon *d, vi_time now);
+void ethernet_outside_close(struct daemon *d);
 
 /* ethernet.c */
 /* A guest with this address is on this host now: tells its bridges, and the switches of its LAN. */

@@ -18,7 +18,7 @@ static bool cards_in(const struct handover_effect *fx, const struct hv_descripti
 
     *t = (struct transfer){
         .handover = fx->id, .guest = fx->guest->uuid, .env = *env, .epoch = fx->epoch};
-    if (vi_id_equal(env, &fx->guest->env))
+    if (vi_id_equal(env, &fx->guest->env) || vi_id_is_zero(env))
         return false;
     for (unsigned k = 0; k < desc->n_vifs && t->n_macs < TRANSFER_MACS; k++) {
         if (!vi_id_equal(&desc->vifs[k].environment, env))

@@ -13,7 +13,7 @@ static const char *obstacle_in(struct daemon *d, const struct hv_description *de
     if (!envs_by_id(d, &desc->vifs[0].environment))
         return "it is in no environment";
     for (unsigned i = 1; i < desc->n_vifs; i++)
-        if (!envs_by_id(d, &desc->vifs[i].environment))
+        if (!envs_by_id(d, &desc->vifs[i].environment) && !envs_described_outside(desc))
             return "one of its network interfaces is not in an environment";
 
     /* Only the description of a running guest has a proof that tells its disk from a clone. */

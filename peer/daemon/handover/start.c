@@ -101,9 +101,9 @@ int handover_describe(struct daemon *d, const struct vi_id *uuid, const struct h
     for (unsigned i = 0; i < full.n_vifs; i++) {
         const struct env *of = i < have->n_vifs ? envs_by_bridge(d, have->vifs[i].bridge) : NULL;
         *why = "one of its network interfaces is not in an environment, so it can't migrate";
-        if (!of)
+        if (!of && !envs_leads_outside(d, have))
             return VI_EUNSUPPORTED;
-        full.vifs[i].environment = of->def.id;
+        full.vifs[i].environment = of ? of->def.id : (struct vi_id){0};
     }
     /* The previous release refuses a description that has these. */
     full.boot_kb = full.wanted_kb = 0;

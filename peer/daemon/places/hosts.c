@@ -39,7 +39,7 @@ static void own_guest(struct daemon *d, struct hostview_guest *out, const struct
     out->moving = s.view.migrating;
     out->movable = g->movable && !host_pinned(d, g->name);
     out->pauses = g->pauses;
-    out->by_order = envs_stands_too_long(d, g);
+    out->by_order = envs_stands_too_long(d, g) || envs_leads_outside(d, g);
     out->more_obstacles = has_several_obstacles(g);
     if (!out->movable)
         vi_text_add(out->why_not, sizeof out->why_not, "%s",

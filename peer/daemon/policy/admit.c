@@ -25,6 +25,11 @@ static int environments_here(struct daemon *d, const struct handover_guest *g,
     bool foreign = !net_is_member(d, from);
     for (unsigned i = 0; i < desc->n_vifs || i == 0; i++) {
         const struct env *e = envs_by_id(d, &desc->vifs[i].environment);
+        if (i == 1 && !foreign && envs_described_outside(desc))
+            return d->cfg.outside_bridge[0]
+                       ? 0
+                       : vi_fail(VI_EUNSUPPORTED, why, HANDOVER_WHY,
+                                 "it is a head, and this host has no `outside-bridge`");
         if (!e || (foreign && !vi_id_equal(&e->def.id, &g->env)))
             return vi_fail(VI_ENOTFOUND, why, HANDOVER_WHY,
                            "the environment of its interface %u isn't known here", i);

@@ -472,7 +472,7 @@ static bool can_stay(const struct protected_guest *pg)
 /* Environments by their priority, and in each the head first. */
 static unsigned start_order(const struct env *e, const struct hv_description *desc)
 {
-    bool head = desc->n_vifs > 1 && vi_id_is_zero(&desc->vifs[1].environment);
+    bool head = desc->n_vifs > 1 && (desc->kept || vi_id_is_zero(&desc->vifs[1].environment));
     unsigned steps = SURVIVE_ORDER_LAST / 2;
     return (ENV_PRIORITY_MAX - e->priority) * steps / ENV_PRIORITY_MAX * 2 + !head;
 }

@@ -3,6 +3,7 @@
 #include "peer/daemon/provision/seed.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,38 +16,7 @@
 
 #define LABEL "CIDATA"
 
-/* The Makefile builds this file again when one of those in deploy/guest/ changes. */
-#define TEXT(lines) ".ascii \"" lines "\"\n"
-#define HERE_DOCUMENT(to, file)                                                                    \
-    TEXT("cat >" to " <<'END_OF_FILE'\\n")                                                         \
-    ".incbin \"deploy/guest/" file "\"\n" TEXT("END_OF_FILE\\n")
-#define REPORTER "/usr/local/share/violin/guest/violin-report"
-#define AGENT    REPORTER ".new"
-
 /* clang-format off */
-__asm__(".section .rodata\n.global seed_vendor_data\nseed_vendor_data:\n"
-    TEXT("#!/bin/sh -e\\n")
-    TEXT("[ ! -e /usr/lib/violin-guest/violin-report ] || exit 0 # the package violin-guest\\n")
-    TEXT("mkdir -p /usr/local/share/violin/guest\\n")
-    HERE_DOCUMENT(REPORTER, "violin-report")
-    TEXT("chmod 755 " REPORTER "\\n")
-    TEXT("# The script stays only where the agent doesn't run.\\n")
-    TEXT("base64 -d <<'END_OF_FILE' | gzip -d >" AGENT " && chmod 755 " AGENT " &&\\n")
-    ".incbin \"violin-report.base64\"\n"
-    TEXT("END_OF_FILE\\n")
-    TEXT(AGENT " --help >/dev/null && mv " AGENT " " REPORTER " || rm -f " AGENT "\\n")
-    TEXT("if [ -d /run/systemd/system ]; then\\n")
-    HERE_DOCUMENT("/etc/systemd/system/violin-report.service", "violin-report.service")
-    TEXT("systemctl enable --now --no-block violin-report\\n")
-    TEXT("elif command -v rc-update >/dev/null; then\\n")
-    HERE_DOCUMENT("/etc/init.d/violin-report", "violin-report.openrc")
-    TEXT("chmod 755 /etc/init.d/violin-report\\n")
-    TEXT("rc-update add violin-report\\n")
-    TEXT("rc-service violin-report start\\n")
-    TEXT("fi\\n")
-    ".byte 0\n.previous\n");
-extern const char seed_vendor_data[];
-
 static const struct codec template_codec = CODEC(seed_template, SEED_TEMPLATE_MAX, F_TUPLE(
     F_LABEL("violin seed"),
     F_VERSION(1),
@@ -95,6 +65,14 @@ bool seed_belongs_to(const struct hv_description *d)
     return strstr(d->cmdline, SEED_WORD) != NULL;
 }
 
+void seed_host_name(const struct hv_description *d, char out[HV_NAME_MAX])
+{
+    memcpy(out, d->name, HV_NAME_MAX);
+    for (char *c = out; *c; c++)
+        if (!isalnum((unsigned char)*c))
+            *c = '-';
+}
+
 static json_t *meta_data(const struct seed_template *t, const struct hv_description *d)
 {
     char id[VI_UUID_TEXT], name[HV_NAME_MAX];
@@ -105,9 +83,7 @@ static json_t *meta_data(const struct seed_template *t, const struct hv_descript
     while ((line = ssh_key_next(&text, &len)))
         json_array_append_new(keys, json_stringn(line, len));
 
-    memcpy(name, d->name, sizeof name);
-    for (char *c = name; (c = strpbrk(c, "._"));) /* a host name has neither */
-        *c = '-';
+    seed_host_name(d, name);
     return json_pack("{s:s, s:s, s:o}", "instance-id", vi_uuid_format(&d->uuid, id),
                      "local-hostname", name, "public-keys", keys);
 }
@@ -120,12 +96,13 @@ static json_t *subnet(const struct seed_template *t, const struct hv_description
         return json_pack("{s:s}", "type", "dhcp");
 
     const char *address = word + strlen(SEED_WORD_ADDRESS);
-    const char *gateway = t->gateway[0] && d->n_vifs == 1 ? t->gateway : NULL;
+    char head[SEED_ADDRESS];
+    const char *gateway = t->gateway[0] ? t->gateway : seed_head_address(d, head);
     json_t *dns = t->n_dns ? json_array() : NULL;
     for (unsigned i = 0; i < t->n_dns; i++)
         json_array_append_new(dns, json_string(t->dns[i]));
     return json_pack("{s:s, s:s%, s:s*, s:o*}", "type", "static", "address", address,
-                     strcspn(address, " "), "gateway", gateway, "dns_nameservers", dns);
+                     strcspn(address, " "), "gateway", d->n_vifs == 1 ? gateway : NULL, "dns_nameservers", dns);
 }
 
 /* In version 1, which cloud-init can give to the network tools of every distribution. */
@@ -157,14 +134,16 @@ int seed_write(uint8_t out[FAT_BYTES], const struct seed_template *t,
                const struct hv_description *d)
 {
     char *meta = text_of(meta_data(t, d)), *network = text_of(network_config(t, d));
+    char *vendor = seed_vendor_data(d);
     const struct fat_file files[] = {
         {"meta-data", meta},
         {"network-config", network},
         {"user-data", t->user_data[0] ? t->user_data : "#cloud-config\n{}\n"},
-        {"vendor-data", seed_vendor_data}};
-    bool written = meta && network && fat_write(out, LABEL, files, ARRAY_SIZE(files));
+        {"vendor-data", vendor}};
+    bool written = meta && network && vendor && fat_write(out, LABEL, files, ARRAY_SIZE(files));
 
     free(meta);
     free(network);
+    free(vendor);
     return written ? 0 : VI_ENOMEM;
 }

@@ -47,5 +47,12 @@ bool seed_belongs_to(const struct hv_description *d);
 /* Returns 0 or VI_ENOMEM. */
 int seed_write(uint8_t out[FAT_BYTES], const struct seed_template *t,
                const struct hv_description *d);
+void seed_host_name(const struct hv_description *d, char out[HV_NAME_MAX]);
+
+/* seed_vendor.c */
+/* Returns out, or NULL if the guest is in no cluster. */
+const char *seed_head_address(const struct hv_description *d, char out[SEED_ADDRESS]);
+/* The caller frees it. NULL: there is no memory. */
+char *seed_vendor_data(const struct hv_description *d);
 
 #endif

@@ -35,6 +35,8 @@ static bool may_send(const struct relay *r, const uint8_t *frame, size_t len)
     uint8_t own[FRAME_ANNOUNCEMENT];
     struct attach_beacon b;
 
+    if (!r->iface[0]) /* it only listens */
+        return false;
     if (attach_beacon_decode(&b, frame, len))
         return attach_beacon_has_addresses(&b, frame);
     if (len != sizeof own)

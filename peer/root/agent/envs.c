@@ -154,6 +154,11 @@ static int may_attach(struct agent *a, const struct agent_request *q, struct age
 
 int agent_lan_listen(struct agent *a, const struct agent_request *q, char *why, size_t why_size)
 {
+    if (vi_id_is_zero(&q->uuid) && a->options->outside_bridge) {
+        int heads = agent_iface_hear_heads(a->options->outside_bridge, why, why_size);
+        return heads < 0 ? heads : agent_beacons_open(heads, "", NULL);
+    }
+
     char port[AGENT_IFNAME], end[AGENT_IFNAME];
     struct agent_env *e = agent_env_find(a, &q->uuid);
     iface_pair_names(&q->uuid, port, end);

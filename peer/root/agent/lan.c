@@ -95,6 +95,25 @@ static int put_up(int fd, const char *iface)
     return ioctl(fd, SIOCSIFFLAGS, &r);
 }
 
+/* An interface that is heard in full is also set up. */
+static int listen_to(const char *iface, uint16_t protocol, struct sock_fprog filter, char *why,
+                     size_t why_size)
+{
+    struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_protocol = htons(protocol)};
+    int fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return agent_cant(why, why_size, iface, "make a packet socket");
+    at.sll_ifindex = (int)if_nametoindex(iface);
+    if (!at.sll_ifindex || (protocol == ETH_P_ALL && put_up(fd, iface)) ||
+        setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) ||
+        bind(fd, (struct sockaddr *)&at, sizeof at)) {
+        int err = agent_cant(why, why_size, iface, "listen on it");
+        close(fd);
+        return err;
+    }
+    return fd;
+}
+
 int agent_iface_listen(const char *iface, char *why, size_t why_size)
 {
     struct sock_filter only[] = {
@@ -103,20 +122,21 @@ int agent_iface_listen(const char *iface, char *why, size_t why_size)
         BPF_STMT(BPF_RET | BPF_K, ATTACH_FRAME),
         BPF_STMT(BPF_RET | BPF_K, 0),
     };
-    struct sock_fprog filter = {ARRAY_SIZE(only), only};
-    struct sockaddr_ll at = {.sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ALL)};
-    int fd = socket(AF_PACKET, SOCK_RAW | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0)
-        return agent_cant(why, why_size, iface, "make a packet socket");
-    at.sll_ifindex = (int)if_nametoindex(iface);
-    if (!at.sll_ifindex || put_up(fd, iface) ||
-        setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) ||
-        bind(fd, (struct sockaddr *)&at, sizeof at)) {
-        int err = agent_cant(why, why_size, iface, "listen on it");
-        close(fd);
-        return err;
-    }
-    return fd;
+    return listen_to(iface, ETH_P_ALL, (struct sock_fprog){ARRAY_SIZE(only), only}, why, why_size);
+}
+
+/* The MAC address of a head's outside card begins with 06 and ends with ff. */
+int agent_iface_hear_heads(const char *bridge, char *why, size_t why_size)
+{
+    struct sock_filter only[] = {
+        BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 6),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0x06, 0, 3),
+        BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 11),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0xff, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, ETH_ZLEN),
+        BPF_STMT(BPF_RET | BPF_K, 0),
+    };
+    return listen_to(bridge, ETH_P_ARP, (struct sock_fprog){ARRAY_SIZE(only), only}, why, why_size);
 }
 
 /* Keeps errno. */

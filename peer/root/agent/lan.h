@@ -13,6 +13,8 @@ int agent_iface_check(const char *iface, char *why, size_t why_size);
  * (overlay/switch/attachment.h), also while the interface is in a bridge. It can send anything, so
  * the peer never gets it (beacons.h). Returns the descriptor or a vi_err. */
 int agent_iface_listen(const char *iface, char *why, size_t why_size);
+/* The same for the ARP frames of heads. */
+int agent_iface_hear_heads(const char *bridge, char *why, size_t why_size);
 /* join puts the interface into the bridge, and up. part takes it out. Both return 0 if that is
  * already so, or VI_EIO. VI_ESTATE: the interface is in another bridge. */
 int agent_iface_join(const char *iface, const char *bridge, char *why, size_t why_size);

@@ -392,13 +392,17 @@ static void go_on_guest(struct agent_job *j)
 /* Guests are received or made only in environments that are open here. */
 static int check_description(struct agent_job *j, const char **why)
 {
-    const struct hv_description *d = &j->q.description;
+    struct hv_description *d = &j->q.description;
+    const char *outside = j->a->options->outside_bridge;
     bool create = j->q.method == AGENT_CREATE || j->q.method == AGENT_CAN_CREATE;
     for (unsigned i = 0; i < d->n_vifs; i++) {
-        /* Only a new guest may have an interface to the outside. It is the second one, and this
-         * host chooses its bridge. */
-        if (create && i == 1 && d->n_vifs == 2 && vi_id_is_zero(&d->vifs[i].environment))
+        /* Only a guest that Violin makes or has made may have an interface to the outside. It is
+         * the second one, and this host chooses its bridge. */
+        if ((create || (d->kept && outside)) && i == 1 && d->n_vifs == 2 &&
+            vi_id_is_zero(&d->vifs[i].environment)) {
+            snprintf(d->vifs[i].bridge, sizeof d->vifs[i].bridge, "%s", outside ? outside : "");
             continue;
+        }
         if (!agent_env_find(j->a, &d->vifs[i].environment)) {
             *why = "one of its environments isn't open on this host";
             return VI_ESTATE;
