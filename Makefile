@@ -78,6 +78,7 @@ help:
 	@echo 'make check-xen-pv  a PV guest migrates live on real Xen, and every page is compared; RELEASE=13 for Xen 4.20 (20 minutes)'
 	@echo 'make check-xen-operate  guests on real Xen are run from any host; FACTS="NAMES" plays only those (half an hour)'
 	@echo 'make check-cloud  the cloud image of Debian, made from its packages, boots with the seed that Violin made; no Xen (15 minutes)'
+	@echo 'make check-cluster  an owner runs MPI on a head and nodes from that image, and adds a node; no Xen (20 minutes)'
 	@echo 'make check-lintian  make deb, and lintian finds nothing in the packages'
 	@echo 'make check-package  the Debian packages on two fresh systems with their own systemd: installed, upgraded, removed (5 minutes)'
 	@echo 'make check-shutdown  hosts shut down and start beside the xendomains scripts of Debian: simulated, then on real Xen (half an hour)'

@@ -3,14 +3,17 @@
 import os
 import pty
 import subprocess
+import sys
 
-from harness import main, test
-from lab import Lab, run, wait_for
+from harness import main, needs, test
+from lab import ROOT, Lab, run, wait_for
+from lans import Lan
 from seeds import disk_file, read_seed
 
 lab = Lab(hosts=3, memory=4096, settings={"settle-time": 0, "evaluation-period": 1},
           conf=lambda n: {"outside-bridge": "out0"} if n < 3 else {"hypervisor": "none"})
 h1, h2, witness = lab.hosts
+campus = Lan(lab, "campus", "192.0.2.10")
 FILE = 'name = job\ncloud = debian\nmemory = 128\nnetwork = "10.9.0.0/28"\non-crash = destroy\n'
 
 
@@ -46,7 +49,7 @@ def has(guests):
 def created_on_all_hosts_at_once():
     """there is one environment, and each guest once"""
     for h in h1, h2:
-        run("ip", "-n", h.ns, "link", "add", "out0", "up", "type", "bridge")
+        campus.bridge(h, "out0")
     lab.form()
     at_once([h1, h2], "image", "add", write("debian", "x" * (1 << 20)))
     for h in lab.hosts:
@@ -68,7 +71,8 @@ def grows_from_any_host():
     at_once(lab.hosts, "env", "resize", "job", "4")
     has(4)
     assert h2.json(*apply(4))["as_it_says"]
-    assert read_seed(disk_file(lab, "job-3-xvdb"))["meta-data"]["local-hostname"] == "job-3"
+    assert read_seed(disk_file(lab, "job-3-xvdb"))["network-config"]["config"][0]["subnets"] == [
+        {"type": "static", "address": "10.9.0.13/28", "gateway": "10.9.0.1"}]
     assert "addresses for 4 guests" in fails(h1, "env", "resize", "job", "5")
 
 
@@ -95,6 +99,32 @@ def asks_before_it_deletes():
 def an_unwanted_head_is_a_difference():
     """and stays"""
     assert "does not want" in fails(h1, *apply(1, "no"))
+    has(1)
+
+
+@test
+@needs(created_on_all_hosts_at_once)
+def the_head_is_found_and_drained():
+    """with its outside address; it migrates also while it is off, and stays the head"""
+    mac = read_seed(disk_file(lab, "job-head-xvdb"))["network-config"]["config"][1]["mac_address"]
+    campus.ip("link", "add", "eth1", "address", mac, "up", "type", "veth", "peer", "name", "head")
+    campus.ip("link", "set", "head", "master", "sw", "up")
+    campus.ip("addr", "add", "192.0.2.77/32", "dev", "eth1")
+    run("ip", "netns", "exec", campus.ns, sys.executable, "-c",
+        f"import runpy; runpy.run_path('{ROOT}/deploy/guest/violin-cluster.py')['announce']()")
+
+    source, = lab.where("job-head")
+    source.violin("drain", "--wait", timeout=150)
+    source.violin("undrain")
+    target, = lab.where("job-head")
+    assert target is not source
+    wait_for("the addresses are shown", lambda: [["10.9.0.11"], ["10.9.0.1", "192.0.2.77"]] == [
+        g["addresses"] for g in witness.json("env", "show", "job")["cluster"]["guests"]])
+
+    target.violin("guest", "stop", "job-head")
+    target.violin("migrate", "job-head", source.name, timeout=120)
+    source.violin("guest", "start", "job-head")
+    assert h1.json(*apply(1))["as_it_says"]
     has(1)
 
 

@@ -100,6 +100,12 @@ check-cloud: need-cloud
 	$(Q)$(MAKE) all
 	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 cloud "$(PYTHON) tests/xen/check_cloud.py"
 
+# A head and its nodes boot that image on Violin's Ethernet. Their owner runs MPI, and adds a node.
+.PHONY: check-cluster
+check-cluster: need-cloud
+	$(Q)$(MAKE) all
+	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 cluster "$(PYTHON) tests/xen/check_cluster.py"
+
 # Hosts shut down and start beside Debian's xendomains: each guest runs once, with its newest disks.
 .PHONY: check-shutdown
 check-shutdown: need-xen

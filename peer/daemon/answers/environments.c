@@ -77,6 +77,7 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
     answers_datapath_write_env(d, w, e);
     ethernet_lan_write_env(d, w, e);
     provision_write_env(d, w, e);
+    put_flag(w, "made", e->template.len || e->kept);
     protection_write_order(w, e);
     if (e->protection.on)
         put_uint(w, "witnesses", e->protection.witnesses);
@@ -162,7 +163,7 @@ void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
         return;
 
     m = (struct env_migration){(uint32_t)pause, .packing_off = !packing, .sharing_off = !sharing,
-                               .min_mib = e->migration.min_mib};
+                               .min_mib = e->migration.min_mib, .lost = e->migration.lost};
     err = envs_set_migration(d, e, &m, why, sizeof why);
     if (!rpc_failed(call, err, why))
         answer_env(d, call, e, NULL);

@@ -130,6 +130,7 @@ struct env_migration {
     uint32_t max_pause_ms; /* 0: each host's `max-pause` counts */
     bool packing_off, sharing_off;
     uint32_t min_mib; /* its `min-memory`; 0: each host's counts */
+    uint64_t lost;    /* see abroad_lose() */
 };
 
 /* What the records of an environment's protection and migration begin with. */

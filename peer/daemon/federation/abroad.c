@@ -16,7 +16,8 @@ static bool may_have(struct daemon *d, const struct federation_host *h, const st
     for (unsigned i = 0; i < h->said.n; i++)
         if (!memcmp(e->def.id.b, h->said.envs[i], ENV_TAG_SIZE))
             return abroad_is_ours(d, e) &&
-                   (env_allows(&e->def, h->cert.domain) || federation_find(d, h->cert.domain));
+                   (env_allows(&e->def, h->cert.domain) ||
+                    (federation_find(d, h->cert.domain) && h->said.version > e->migration.lost));
     return false;
 }
 
@@ -71,6 +72,18 @@ void abroad_forget(struct daemon *d, const struct vi_id *host)
     struct federation_host *h = federation_host_of(d, host);
     if (h && h->absent)
         h->said.n = 0; /* federation_turn() drops it */
+}
+
+int abroad_lose(struct daemon *d, struct env *e, const char *domain, char *why, size_t cap)
+{
+    struct env_migration next = e->migration;
+
+    for (unsigned i = 0; i < d->federation->n_hosts; i++) {
+        const struct federation_host *h = &d->federation->hosts[i];
+        if (!strcmp(h->cert.domain, domain) && may_have(d, h, e) && h->said.version > next.lost)
+            next.lost = h->said.version;
+    }
+    return next.lost == e->migration.lost ? 0 : envs_set_migration(d, e, &next, why, cap);
 }
 
 bool abroad_may_be_in(struct daemon *d, const struct env *e, const struct federation_domain *f)

@@ -23,6 +23,9 @@ bool abroad_has_host(struct daemon *d, const struct env *e, const struct vi_id *
 bool abroad_by_name(struct daemon *d, const char *name, struct vi_id *id);
 /* An absent host has answered that it takes part in none of this domain's environments. */
 void abroad_forget(struct daemon *d, const struct vi_id *host);
+/* The operator says that e's guests in this denied domain are lost. Its hosts count again only if
+ * they repeat their presence. */
+int abroad_lose(struct daemon *d, struct env *e, const char *domain, char *why, size_t cap);
 
 /* Is the domain trusted, and may the environment be there? */
 bool abroad_may_be_in(struct daemon *d, const struct env *e, const struct federation_domain *f);

@@ -6,6 +6,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/federation/abroad.h"
 
 /* If nothing was ever heard, the other domain may not trust this one yet. */
 static const char *state_of(const struct federation_domain *f, vi_time now)
@@ -156,13 +157,15 @@ void federation_do_unfederate(struct daemon *d, struct rpc_call *call)
 void federation_do_env_allow(struct daemon *d, struct rpc_call *call)
 {
     char name[128], domain[CERT_NAME_MAX + 1], why[400] = "";
-    uint64_t allow = 1;
+    uint64_t allow = 1, lost = 0;
     int err;
     if (!rpc_param_text(call, "name", true, name, sizeof name) ||
         !rpc_param_text(call, "domain", true, domain, sizeof domain) ||
-        !rpc_param_uint(call, "allow", 1, &allow))
+        !rpc_param_uint(call, "allow", 1, &allow) || !rpc_param_uint(call, "lost", 1, &lost))
         return;
     err = envs_allow(d, name, domain, allow, why, sizeof why);
+    if (!err && lost && !allow)
+        err = abroad_lose(d, envs_by_name(d, name), domain, why, sizeof why);
     if (!rpc_failed(call, err, why))
         rpc_answer_nothing(call);
 }

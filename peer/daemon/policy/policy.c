@@ -198,7 +198,8 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
                                            : "pinned by the configuration of this host");
     /* Nothing has proved that the hosts' outside bridges are one LAN. */
     if (p->movable && envs_leads_outside(d, g))
-        strcpy(p->why_not, "only a command or a drain migrates a head, until its outside bridge is declared");
+        strcpy(p->why_not,
+               "only a command or a drain migrates a head, until its outside bridge is declared");
 }
 
 static void list_guests(struct daemon *d, struct policy_snapshot *s)

@@ -120,6 +120,8 @@ int provision_describe(const struct provision_spec *s, const struct vi_id *job,
                        struct hv_description *out);
 /* A guest's IPv4 address, in the host's byte order. The spec must have a network. */
 uint32_t provision_address(const struct provision_spec *s, unsigned number);
+/* The one in a guest's record. False: it has none. */
+bool provision_given_address(const struct guest_record *g, uint8_t out[4]);
 /* The MAC of a guest's first network card. It follows from the environment and the number, so that
  * a guest which is made anew has the old one. */
 void provision_mac(const struct vi_id *env, unsigned number, uint8_t mac[6]);
@@ -183,8 +185,9 @@ struct provision_hooks {
     /* May it have guests where no job can ask? Then why says so. May be NULL. */
     bool (*unsure)(void *arg, const struct vi_id *env, char *why, size_t cap);
     /* Fills in, by their numbers, its guests that run, migrate or are restored here, with or
-     * without a record. May be NULL. */
-    void (*present)(void *arg, const struct vi_id *env, struct vi_id out[PROVISION_GUESTS + 1]);
+     * without a record. False: one has just left for a host that others may not know to ask yet.
+     * May be NULL. */
+    bool (*present)(void *arg, const struct vi_id *env, struct vi_id out[PROVISION_GUESTS + 1]);
     /* The hosts that grant the lock with this provision_lock_key(): at least one, in an order that
      * is the same everywhere. Without this hook and the next, jobs take no lock. */
     unsigned (*arbiters)(void *arg, const struct vi_id *key, struct vi_id out[PROVISION_ARBITERS]);

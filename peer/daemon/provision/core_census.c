@@ -28,7 +28,7 @@ static void doubt(vi_time now, struct provision_job *j, const char *who, const c
     provision_census_reset(j);
     j->census.doubted = since;
     j->census.again = now + VI_SEC;
-    snprintf(j->why, sizeof j->why, "%.40s %s", who, what);
+    snprintf(j->why, sizeof j->why, "%.40s%s%s", who, who[0] ? " " : "", what);
 }
 
 static bool is_own(const struct provision_job *j, const struct vi_id *uuid)
@@ -66,7 +66,12 @@ void provision_census_answered(struct provision *m, vi_time now, struct provisio
     /* VI_EAGAIN: its hypervisor hasn't answered since its start, so no guest has come lately. */
     if (err && (err != VI_EAGAIN || v->host < c->known)) {
         doubt(now, j, provision_host_name(m, &c->host[v->host]),
-              "may have guests of it and doesn't answer; see `violin members`");
+              "may have guests of it, and doesn't answer or runs an older release");
+        return;
+    }
+
+    if (a->state != GUEST_NONE) {
+        doubt(now, j, "", a->why);
         return;
     }
 
@@ -126,18 +131,17 @@ int provision_census(struct provision *m, vi_time now, struct provision_job *j)
 
     if (c->again > now)
         return now - c->doubted > DOUBT_MOST ? VI_ETIMEDOUT : VI_EAGAIN;
+    if (!c->n && h->unsure && h->unsure(h->arg, &j->env, j->why, sizeof j->why)) {
+        c->again = now + VI_SEC;
+        return VI_ESTATE;
+    }
+
     for (; c->round < ROUNDS; c->round++) {
         if (!go_round(m, now, j))
             return VI_EAGAIN;
         c->n = c->next = 0;
     }
 
-    if (h->unsure && h->unsure(h->arg, &j->env, j->why, sizeof j->why)) {
-        provision_census_reset(j);
-        c->doubted = now;
-        c->again = now + VI_SEC;
-        return VI_ESTATE;
-    }
     j->why[0] = '\0';
     return 0;
 }

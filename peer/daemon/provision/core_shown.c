@@ -122,12 +122,19 @@ static void name_unmade(const struct provision *m, const struct vi_id *env, char
 static void list_for_census(const struct provision *m, const struct provision_question *q,
                             struct provision_answer *a)
 {
+    const struct provision_hooks *h = &m->cfg.hooks;
     struct provision_listed all[PROVISION_GUESTS + 1] = {0};
     struct vi_id present[PROVISION_GUESTS + 1] = {0};
     struct written g;
 
-    if (m->cfg.hooks.present)
-        m->cfg.hooks.present(m->cfg.hooks.arg, &q->env, present);
+    /* This host may know of an absent one that the asker has never heard of. */
+    if (h->present && !h->present(h->arg, &q->env, present))
+        provision_say(a->why, "guests of it have only just migrated; try again in a moment");
+    if (a->why[0] || (h->unsure && h->unsure(h->arg, &q->env, a->why, sizeof a->why))) {
+        a->state = GUEST_WAIT;
+        return;
+    }
+
     for (unsigned n = 0; n <= PROVISION_GUESTS; n++)
         if (!vi_id_is_zero(&present[n]) && !has_made(m, &present[n]))
             all[n] = (struct provision_listed){present[n], n, .state = GUEST_MOVING};

@@ -45,7 +45,7 @@ unsigned provision_candidates(void *daemon, struct provision_host *out, unsigned
 unsigned provision_arbiters(void *daemon, const struct vi_id *key,
                             struct vi_id out[PROVISION_ARBITERS]);
 bool provision_named(void *daemon, const struct vi_id *key);
-void provision_present(void *daemon, const struct vi_id *env,
+bool provision_present(void *daemon, const struct vi_id *env,
                        struct vi_id out[PROVISION_GUESTS + 1]);
 int provision_spread(void *daemon, const struct vi_id *env, const struct vi_id *guests, unsigned n,
                      char *why, size_t cap);

@@ -165,15 +165,17 @@ static const char *host_name(void *arg, const struct vi_id *host)
 
 bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t cap)
 {
-    for (unsigned i = 0; i < e->n_participants; i++)
-        if (!net_is_listed(d, &e->participants[i])) {
+    struct abroad_host h;
+
+    for (unsigned pos = 0; abroad_next(d, e, &pos, &h);)
+        if (h.given_up || h.absent) {
             snprintf(why, cap,
-                     "%.40s of another domain has guests of it, or had them a moment ago: bring "
-                     "them back with `violin env move` there",
-                     net_member_name(d, &e->participants[i]));
+                     "guests of it may be out of reach in %.24s: recall them, or use `violin env "
+                     "deny %s %.24s --lost`",
+                     h.domain, e->def.name, h.domain);
             return true;
         }
-    return envs_say_absent(d, e, why, cap);
+    return abroad_say_silent(d, e, why, cap) || envs_say_absent(d, e, why, cap);
 }
 
 static bool unsure(void *arg, const struct vi_id *env, char *why, size_t cap)

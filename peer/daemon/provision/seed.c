@@ -102,7 +102,8 @@ static json_t *subnet(const struct seed_template *t, const struct hv_description
     for (unsigned i = 0; i < t->n_dns; i++)
         json_array_append_new(dns, json_string(t->dns[i]));
     return json_pack("{s:s, s:s%, s:s*, s:o*}", "type", "static", "address", address,
-                     strcspn(address, " "), "gateway", d->n_vifs == 1 ? gateway : NULL, "dns_nameservers", dns);
+                     strcspn(address, " "), "gateway", d->n_vifs == 1 ? gateway : NULL,
+                     "dns_nameservers", dns);
 }
 
 /* In version 1, which cloud-init can give to the network tools of every distribution. */

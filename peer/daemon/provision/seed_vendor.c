@@ -13,7 +13,7 @@
 #define BOUNDARY "violin-vendor-data"
 
 /* The Makefile builds this file again when one of those in deploy/guest/ changes. */
-#define TEXT(lines) ".ascii \"" lines "\"\n"
+#define TEXT(lines)  ".ascii \"" lines "\"\n"
 #define SCRIPT(name) ".global " name "\n" name ":\n"
 #define HERE_DOCUMENT(to, file)                                                                    \
     TEXT("cat >" to " <<'END_OF_FILE'\\n")                                                         \
@@ -60,6 +60,17 @@ static bool read_network(const struct hv_description *d, struct provision_spec *
            sscanf(word, SEED_WORD_ADDRESS "%3hhu.%3hhu.%3hhu.%3hhu/%2u", &s->net4[0], &s->net4[1],
                   &s->net4[2], &s->net4[3], &s->prefix) == 5 &&
            s->prefix >= 8 && s->prefix <= 28;
+}
+
+bool provision_given_address(const struct guest_record *g, uint8_t out[4])
+{
+    struct hv_description d;
+    struct provision_spec s;
+    if (!guest_described(g, &d) || !read_network(&d, &s))
+        return false;
+
+    memcpy(out, s.net4, sizeof s.net4);
+    return true;
 }
 
 static const char *format(uint32_t a, char out[SEED_ADDRESS])

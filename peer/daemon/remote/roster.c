@@ -12,6 +12,9 @@
 
 static bool keep(struct roster *r, unsigned host, const struct roster_entry *e)
 {
+    if (!r->host[host].domain[0] && !vi_id_is_zero(&r->question.env) &&
+        !vi_id_equal(&e->env, &r->question.env))
+        return true;
     if (r->n_rows == ROSTER_ENTRIES_MOST ||
         (r->host[host].domain[0] && r->host[host].n_rows++ == FOREIGN_MOST))
         return false;

@@ -133,7 +133,8 @@ struct roster_host *roster_add_host(struct roster *r, const struct vi_id *id,
 static void add_forgotten(void *arg, const struct absent_host *h, const struct env *e)
 {
     struct roster *r = arg;
-    (void)e;
+    if (!vi_id_is_zero(&r->question.env) && !vi_id_equal(&e->def.id, &r->question.env))
+        return;
     for (unsigned i = 0; i < r->n_hosts; i++)
         if (vi_id_equal(&r->host[i].id, &h->id))
             return;
@@ -175,13 +176,15 @@ bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
                        void (*done)(struct roster *r), void *call)
 {
     struct roster r = plan(d, q, done, call);
+    const struct env *e = envs_by_id(d, &q->env);
     struct gossip_member m;
     if (!r.host)
         return false;
 
     roster_add_host(&r, &d->me.id, ROSTER_SILENT);
     for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
-        if (!m.self && !sleep_sleeps(d, &m.id) && !keyring_revoked(d->keyring, &m.id))
+        if (!m.self && !sleep_sleeps(d, &m.id) && !keyring_revoked(d->keyring, &m.id) &&
+            (!e || envs_has_host(e, &m.id)))
             roster_add_host(&r, &m.id, member_may_live(&m) ? ROSTER_SILENT : ROSTER_ABSENT);
     (void)envs_absent(d, add_forgotten, &r);
     roster_add_abroad(&r);
@@ -196,7 +199,15 @@ static void ask(struct daemon *d, struct rpc_call *call, const struct roster_que
 
 void remote_do_guests_all(struct daemon *d, struct rpc_call *call)
 {
-    ask(d, call, &(struct roster_question){0});
+    char name[DAEMON_NAME];
+    if (!rpc_param_name(call, "env", name, sizeof name))
+        return;
+
+    const struct env *e = name[0] ? envs_by_name(d, name) : NULL;
+    if (name[0] && !e)
+        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`", name);
+    else
+        ask(d, call, &(struct roster_question){.env = e ? e->def.id : (struct vi_id){{0}}});
 }
 
 void remote_do_locate(struct daemon *d, struct rpc_call *call)

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/remote/roster_wire.h"
 #include "peer/daemon/federation/visitors.h"
@@ -89,14 +90,33 @@ static void add_restored(struct daemon *d, const struct roster_question *q, stru
     }
 }
 
-/* The switch knows those that the guest has claimed in its environment. */
+static void add_address(struct roster_entry *e, const uint8_t *ip)
+{
+    for (unsigned i = 0; i < e->n_ips; i++)
+        if (!memcmp(e->ip[i], ip, IP_BYTES))
+            return;
+    if (e->n_ips < ROSTER_ADDRESSES)
+        memcpy(e->ip[e->n_ips++], ip, IP_BYTES);
+}
+
+/* The one that Violin gave it, a head's outside one, and those that it has claimed inside. */
 static void add_addresses(struct daemon *d, struct roster_entry *e)
 {
+    const struct kept_guest *made = keeper_kept(d->keeper, &e->id, ORIGIN_MADE);
+    const struct hv_guest *g = host_guest(d, &e->id);
+    const uint8_t *outside =
+        g && g->n_vifs > 1 ? ethernet_outside_address(d, g->vifs[1].mac) : NULL;
+    uint8_t given[IP_BYTES] = {[10] = 0xff, 0xff};
     struct switch_place place;
+
+    if (made && provision_given_address(&made->is, given + 12))
+        add_address(e, given);
+    if (outside)
+        add_address(e, outside);
     for (unsigned pos = 0; switch_place_next(d->vswitch, &e->env, &pos, &place);)
-        for (unsigned i = 0; i < place.n_ips && e->n_ips < ROSTER_ADDRESSES; i++)
+        for (unsigned i = 0; i < place.n_ips; i++)
             if (!place.learned && vi_id_equal(&place.guest, &e->id))
-                memcpy(e->ip[e->n_ips++], place.ips[i], IP_BYTES);
+                add_address(e, place.ips[i]);
 }
 
 static void add_disks(struct daemon *d, const struct roster_question *q, struct roster_page *p)

@@ -16,7 +16,7 @@ struct roster_question {
     bool disks;
     char name[2 * ROSTER_NAME]; /* only those with this name or id; "": all */
     struct vi_id after;
-    struct vi_id env; /* other domains are asked only for this one; zero: for all of ours */
+    struct vi_id env; /* only guests of this one; zero: all, and from other domains all of ours */
 };
 
 struct roster_entry {

@@ -129,12 +129,9 @@ int agent_iface_listen(const char *iface, char *why, size_t why_size)
 int agent_iface_hear_heads(const char *bridge, char *why, size_t why_size)
 {
     struct sock_filter only[] = {
-        BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 6),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0x06, 0, 3),
-        BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 11),
-        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0xff, 0, 1),
-        BPF_STMT(BPF_RET | BPF_K, ETH_ZLEN),
-        BPF_STMT(BPF_RET | BPF_K, 0),
+        BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 6),  BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0x06, 0, 3),
+        BPF_STMT(BPF_LD | BPF_B | BPF_ABS, 11), BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, 0xff, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, ETH_ZLEN),    BPF_STMT(BPF_RET | BPF_K, 0),
     };
     return listen_to(bridge, ETH_P_ARP, (struct sock_fprog){ARRAY_SIZE(only), only}, why, why_size);
 }

@@ -337,7 +337,7 @@ const struct cli_command cli_env_create_commands[] = {
          "cloud-init takes its name, address, keys, user data and violin-report. These are two of "
          "the 4 disks. The hosts need `qemu-img`. See violin-cloud(7).\n"
          "Head\tA guest called NAME-head. Its second network card is in the bridge that "
-         "`outside-bridge` names in its host's configuration, and it stays on that host. If no "
+         "`outside-bridge` names in its host's configuration, and it stays in its domain. If no "
          "host has such a bridge, nothing is made.\n"
          "Command line\tAt most 191 characters. `%n` is the guest's number, `%N` its name, `%a` "
          "its address, `%p` the prefix of NET, and `%%` a percent sign. Violin adds "

@@ -1,4 +1,7 @@
 /* `violin env`: lists and shows environments, and sets what belongs to their Ethernet. */
+#include <string.h>
+
+#include "peer/base/array.h"
 #include "peer/client/commands/internal.h"
 
 static const struct cli_field env_fields[] = {
@@ -137,11 +140,39 @@ static void show_guests_elsewhere(struct cli_client *c, const char *env)
         printf("these hosts did not answer: %s\n", cli_text(r, "silent"));
 }
 
+/* With the guests of all hosts, which come over a second connection so that `env` stays valid. */
+static bool show_cluster(const char *path, const struct args *a, const msgpack_object *env)
+{
+    static const struct cli_field fields[] = {{"name", "GUEST", CLI_TEXT},
+                                              {"host", "HOST", CLI_TEXT},
+                                              {"state", "STATE", CLI_TEXT},
+                                              {"addresses", "ADDRESSES", CLI_TEXT},
+                                              {NULL, NULL, CLI_TEXT}};
+    msgpack_object_kv all[64] = {{.key = {MSGPACK_OBJECT_STR, .via.str = {7, "cluster"}}}};
+    uint32_t n = env->via.map.size;
+    struct cli_client c;
+
+    cli_client_init(&c, path);
+    const msgpack_object *r =
+        n < ARRAY_SIZE(all) ? cli_peek(&c, "guests.all", CLI_PARAM("env", a->arg[0])) : NULL;
+    if (r) {
+        all[0].val = *r;
+        memcpy(all + 1, env->via.map.ptr, n * sizeof *all);
+        cli_env_print(a, &(msgpack_object){MSGPACK_OBJECT_MAP, .via.map = {n + 1, all}});
+    }
+    if (r && !a->json) {
+        cli_table_below(r, "guests", fields);
+        cli_print_lacking(r, "its guests aren't shown");
+    }
+    cli_disconnect(&c);
+    return r != NULL;
+}
+
 static int do_show(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
     int err = cli_call(c, "env.show", CLI_PARAM("name", a->arg[0]), &r);
-    if (err)
+    if (err || (cli_is_true(&r, "made") && show_cluster(c->path, a, &r)))
         return err;
 
     cli_env_print(a, &r);

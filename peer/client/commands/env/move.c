@@ -117,7 +117,7 @@ static bool maybe_federated(struct cli_client *c, const char *domain)
 static int set_allowed(struct cli_client *c, const struct args *a, bool allow)
 {
     const struct cli_param *p = CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("domain", a->arg[1]),
-                                           P_NUMBER("allow", allow));
+                                           P_NUMBER("allow", allow), P_FLAG("lost", a->force));
     return cli_order(c, a, "env.allow", p, NULL);
 }
 
@@ -146,6 +146,9 @@ static int do_deny(struct cli_client *c, struct args *a)
     return err;
 }
 
+static const struct cli_option deny_options[] = {
+    CLI_FLAG("lost", 0, force, "Its guests there are lost for good, and may be made again."), {0}};
+
 const struct cli_command cli_env_move_commands[] = {
     {.name = "env allow",
      .args = "ENV DOMAIN",
@@ -156,6 +159,7 @@ const struct cli_command cli_env_move_commands[] = {
      .args = "ENV DOMAIN",
      .what = "Deny an environment's guests another domain again.",
      .text = "Guests that run there lose the environment's Ethernet.",
+     .options = deny_options,
      .ask = do_deny},
     {.name = "env move",
      .args = "ENV DOMAIN",
