@@ -128,5 +128,16 @@ def the_head_is_found_and_drained():
     has(1)
 
 
+@test
+@needs(created_on_all_hosts_at_once)
+def spread_holds():
+    """also if the host that resizes has none of the guests"""
+    at_once([h1, h2], *"env create apart --guests 1 --spread --cloud debian --memory 128".split())
+    wait_for("the witness has the template", lambda: witness.json("env", "show", "apart")["made"])
+    witness.violin("env", "resize", "apart", "2", timeout=120)
+    assert lab.where("apart-1") != lab.where("apart-2")
+    assert "spread" in fails(witness, "env", "resize", "apart", "3")
+
+
 with lab:
     main()

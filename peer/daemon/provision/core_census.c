@@ -40,13 +40,16 @@ static bool is_own(const struct provision_job *j, const struct vi_id *uuid)
 }
 
 /* False: it isn't decided yet whether the guest stays. */
-static bool count(vi_time now, struct provision_job *j, const struct provision_listed *l)
+static bool count(vi_time now, struct provision_job *j, unsigned host,
+                  const struct provision_listed *l)
 {
     char name[HV_NAME_MAX];
 
     if (is_own(j, &l->uuid))
         return true;
     j->census.taken[l->number] = true;
+    j->census.by[l->number].uuid = l->uuid;
+    j->census.by[l->number].host = j->census.host[host];
     if (l->state != GUEST_MAKING && l->state != GUEST_MADE && l->state != GUEST_DROPPING)
         return true;
 
@@ -76,7 +79,7 @@ void provision_census_answered(struct provision *m, vi_time now, struct provisio
     }
 
     for (unsigned i = 0; i < a->n; i++)
-        if (!count(now, j, &a->listed[i]))
+        if (!count(now, j, v->host, &a->listed[i]))
             return;
     v->used = a->more && a->n && a->listed[a->n - 1].number >= v->from;
     if (v->used)

@@ -181,6 +181,9 @@ struct provision_visit {
 
 struct provision_census {
     bool taken[PROVISION_GUESTS + 1];
+    struct {
+        struct vi_id uuid, host;
+    } by[PROVISION_GUESTS + 1];
     unsigned round, n, next;
     unsigned known; /* so many of the n hosts are known to take part */
     vi_time again, doubted;

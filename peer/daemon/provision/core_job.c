@@ -227,6 +227,13 @@ static const struct policy_rule *ruled_out(const struct provision *m, const stru
                 .env = j->env, .guest = j->item[i].uuid, .host = j->item[i].host};
             policy_rule_tag(&p->guest, p->tag);
         }
+    for (unsigned i = 0; i <= PROVISION_GUESTS; i++)
+        if (j->census.taken[i]) { /* a host without guests of it knows no places */
+            struct policy_place *p = &at[v.n_places++];
+            *p = (struct policy_place){
+                .env = j->env, .guest = j->census.by[i].uuid, .host = j->census.by[i].host};
+            policy_rule_tag(&p->guest, p->tag);
+        }
     for (unsigned i = 0; i < r->n_places && i < POLICY_PLACES; i++)
         at[v.n_places++] = r->place[i];
     policy_rule_tag(&t->uuid, tag);
@@ -561,6 +568,7 @@ static void next_phase(struct provision *m, vi_time now, struct provision_job *j
         return;
     }
     provision_fault(m, j->phase == JOB_MAKING ? "envmake.job.planned" : "envmake.job.committed");
+    provision_census_reset(j);
     if (j->phase == JOB_RUNNING)
         provision_unlock(m, j);
     ask_all_again(j, now);

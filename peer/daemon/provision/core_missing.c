@@ -42,6 +42,9 @@ static int spread(struct provision *m, struct provision_job *j)
     for (unsigned i = 0; i < j->n; i++)
         if (!j->item[i].head)
             guests[n++] = j->item[i].uuid;
+    for (unsigned i = 1; n && i <= PROVISION_GUESTS; i++)
+        if (j->census.taken[i] && !j->surplus[i])
+            guests[n++] = j->census.by[i].uuid;
     return n ? m->cfg.hooks.spread(m->cfg.hooks.arg, &j->env, guests, n, j->why, sizeof j->why) : 0;
 }
 
@@ -63,7 +66,6 @@ int provision_find_missing(struct provision *m, vi_time now, struct provision_jo
     j->n = n;
     j->counted = true;
     j->since = j->began = now;
-    provision_census_reset(j);
     return j->spec.spread && spread(m, j) ? VI_EREFUSED : 0;
 }
 
@@ -76,8 +78,6 @@ int provision_may_commit(struct provision *m, vi_time now, struct provision_job 
         if (j->census.taken[j->item[i].number])
             err = vi_fail(VI_EEXIST, j->why, sizeof j->why,
                           "another command has made guests of %s meanwhile; try again", j->name);
-    if (!err)
-        provision_census_reset(j);
     return err;
 }
 

@@ -33,6 +33,20 @@ void provision_keep_template(struct daemon *d, struct env *e, const struct provi
                     vi_strerror(err));
 }
 
+static bool add_guest(struct policy_rule *r, const struct vi_id *guest)
+{
+    uint8_t tag[POLICY_RULE_TAG];
+
+    policy_rule_tag(guest, tag);
+    for (unsigned i = 0; i < r->n; i++)
+        if (!memcmp(r->guest[i], tag, sizeof tag))
+            return true;
+    if (r->n == POLICY_RULE_GUESTS)
+        return false;
+    memcpy(r->guest[r->n++], tag, sizeof tag);
+    return true;
+}
+
 int provision_spread(void *daemon, const struct vi_id *env, const struct vi_id *guests, unsigned n,
                      char *why, size_t cap)
 {
@@ -48,11 +62,11 @@ int provision_spread(void *daemon, const struct vi_id *env, const struct vi_id *
             if (places_rules_placed(d, e, e->rule[i].guest[k])) /* the guest still exists */
                 memcpy(r.guest[r.n++], e->rule[i].guest[k], POLICY_RULE_TAG);
     }
-    if (n > POLICY_RULE_GUESTS - r.n)
-        return vi_fail(VI_EFULL, why, cap, "a rule can keep at most %d guests on different hosts",
-                       POLICY_RULE_GUESTS);
     for (unsigned i = 0; i < n; i++)
-        policy_rule_tag(&guests[i], r.guest[r.n++]);
+        if (!add_guest(&r, &guests[i]))
+            return vi_fail(VI_EFULL, why, cap,
+                           "a rule can keep at most %d guests on different hosts",
+                           POLICY_RULE_GUESTS);
     if (r.n < 2)
         return 0;
 
