@@ -75,10 +75,10 @@ class Connection:
         assert not error, (method, error)
         return result
 
-    def finish(self, operation, must_succeed=True):
+    def finish(self, operation):
         while (result := self.must("operation.wait", id=operation))["state"] == "running":
             pass
-        assert "error" not in result or not must_succeed, result
+        assert "error" not in result, result
 
 
 def login(key):
@@ -110,7 +110,7 @@ def call_all(who, c):
         assert "chemistry" not in str(result) and lab.dir not in str(result), result
         if "operation" in result:
             given["id"] = result["operation"]
-            c.finish(given["id"], method != "env.resize" or lab.where("physics-1") == [earth])
+            c.finish(given["id"])
         given["ticket"] = result.get("ticket", given["ticket"])
     compare(who, allowed)
 
