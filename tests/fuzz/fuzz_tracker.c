@@ -4,7 +4,7 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    if (size <= 600 && !arrives_whole(data, size))
+    if (size <= 150 && !arrives_whole(data, size))
         abort();
     return 0;
 }

@@ -39,6 +39,8 @@ static void learn(struct daemon *d, struct pace_sample *s, const struct vi_id *h
     s->at = vi_clock_wall();
     s->foreign = !net_is_member(d, host);
     paces_learn(&d->streams->paces, s);
+    if (s->beside_ms && !s->foreign)
+        host_standstill_rest_measured(d, s->beside_ms * VI_MSEC);
 
     len = paces_encode(&d->streams->paces, bytes, sizeof bytes);
     if (len > 0 && store_put(d->store, STORE_PACES, &the_key, bytes, (size_t)len))

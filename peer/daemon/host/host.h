@@ -112,6 +112,9 @@ double host_standstill_s(const struct daemon *d, uint64_t kb);
 double host_standstill_of(const struct daemon *d, const struct hv_guest *g);
 /* Such a guest has left. Others are expected to be copied as fast. */
 void host_standstill_measured(struct daemon *d, uint64_t kb, vi_time took);
+/* What a live migration's downtime takes beside the last round and its scan, with the resume. */
+vi_time host_standstill_rest(const struct daemon *d);
+void host_standstill_rest_measured(struct daemon *d, vi_time rest);
 /* Does the configuration forbid the guest to migrate? */
 bool host_pinned(const struct daemon *d, const char *name);
 /* The entry in the witnesses' register, if they decide whether this host may run the guest; else

@@ -22,6 +22,7 @@ struct host {
     struct hypervisor *hv;
     bool hv_there;
     double standstill_kbs; /* how fast the last guest left that stood still; 0: none has */
+    vi_time live_rest, live_rest_until; /* host_standstill_rest() */
     struct hv_host machine;
     struct host_guests guests;
     struct host_ages ages;

@@ -1,13 +1,14 @@
-/* How long a guest stands still that can't migrate live: for as long as all of its memory is
- * copied. Operators decide by this figure, so it rather is too high. */
+/* A guest's expected downtime, where that grows with its memory: all of it is copied meanwhile, or
+ * scanned. Operators decide by this figure, so it rather is too high. */
 #include "peer/daemon/host/internal.h"
 
 #include <math.h>
 
-#define SPEED_KEY      "standstill-speed"
-#define UNKNOWN_KBS    (50.0 * 1024) /* until such a guest has left this host */
-#define BESIDE_S       2.0           /* to suspend the guest, and to connect its devices again */
-#define LIVE_BESIDE_MS 200.0         /* beside the scan of a guest that migrates live */
+#define SPEED_KEY   "standstill-speed"
+#define UNKNOWN_KBS (50.0 * 1024)   /* until such a guest has left this host */
+#define BESIDE_S    2.0             /* to suspend the guest, and to connect its devices again */
+#define LIVE_REST   (200 * VI_MSEC) /* until a guest has migrated live */
+#define REST_HOLDS  (24 * 60 * VI_MIN)
 
 static double at_most(double speed, double limit)
 {
@@ -29,10 +30,24 @@ double host_standstill_s(const struct daemon *d, uint64_t kb)
     return ceil(BESIDE_S + (double)kb / speed);
 }
 
+vi_time host_standstill_rest(const struct daemon *d)
+{
+    return daemon_now() < d->host->live_rest_until ? d->host->live_rest : LIVE_REST;
+}
+
+/* The least counts: one slow migration must not keep other guests here. */
+void host_standstill_rest_measured(struct daemon *d, vi_time rest)
+{
+    if (daemon_now() < d->host->live_rest_until && rest > d->host->live_rest)
+        return;
+    d->host->live_rest = rest;
+    d->host->live_rest_until = daemon_now() + REST_HOLDS;
+}
+
 double host_standstill_of(const struct daemon *d, const struct hv_guest *g)
 {
     if (g->scan_ms)
-        return ceil((g->scan_ms + LIVE_BESIDE_MS) / 100) / 10;
+        return ceil((g->scan_ms + (double)host_standstill_rest(d) / VI_MSEC) / 100) / 10;
     return g->pauses ? host_standstill_s(d, g->current_kb) : 0;
 }
 
