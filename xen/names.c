@@ -40,7 +40,7 @@ const char *hv_not_live_text(enum hv_not_live why)
     switch (why) {
     case HV_LIVE: break;
     case HV_NOT_LIVE_XEN:
-        return "this Xen has no shadow paging, and Violin can do without it only on 4.17";
+        return "this Xen has no shadow paging, and Violin can do without it only on 4.17 and 4.20";
     case HV_NOT_LIVE_HOOK: return "rounds.so is missing on this host; install Violin again";
     case HV_NOT_LIVE_32_BIT: return "it is a 32-bit PV guest";
     case HV_NOT_LIVE_KERNEL: return "its kernel has no linear p2m list, or hasn't booted yet";

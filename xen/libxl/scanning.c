@@ -28,7 +28,8 @@
  * `make check-xen-pv` has passed with it. */
 static bool library_fits(void)
 {
-    return dlvsym(RTLD_DEFAULT, "xc_domain_save", "VERS_4.17.0") != NULL;
+    return dlvsym(RTLD_DEFAULT, "xc_domain_save", "VERS_4.17.0") ||
+           dlvsym(RTLD_DEFAULT, "xc_domain_save", "libxenguest_4.20.0");
 }
 
 enum hv_not_live backend_scanning_size(uint64_t pages, uint64_t max_kb, uint64_t available_kb)
