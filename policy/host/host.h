@@ -119,6 +119,7 @@ struct policy_guest {
     uint64_t extra_kb; /* memory that a host needs for it in addition to its own */
     double pause_s;    /* its expected downtime, if that grows with its memory; else 0 */
     vi_time max_pause; /* its environment's, instead of the host's; 0: that has none */
+    bool by_order;     /* only an order or a drain migrates it, for the reason in why_not */
     char why_not[96];
 };
 

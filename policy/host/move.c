@@ -45,7 +45,7 @@ const char *policy_stays(struct policy *p, vi_time now, const struct guest_state
     const char *rule = policy_ruled_here(p, g);
     if (g->in.frozen)
         return "it is being moved";
-    if (!g->in.movable || g->in.why_not[0]) /* a drain may still take a movable one */
+    if (!g->in.movable || g->in.by_order)
         return g->in.why_not;
     if (rule)
         return rule;

@@ -197,7 +197,8 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
              : host_in_backup(d, &g->uuid) ? HOST_IN_BACKUP
                                            : "pinned by the configuration of this host");
     /* Nothing has proved that the hosts' outside bridges are one LAN. */
-    if (p->movable && envs_leads_outside(d, g))
+    p->by_order = p->movable && envs_leads_outside(d, g);
+    if (p->by_order)
         strcpy(p->why_not,
                "only a command or a drain migrates a head, until its outside bridge is declared");
 }
