@@ -67,6 +67,7 @@ help:
 	@echo 'make check-disk-actions  disks and copies are written, mounted, replaced and deleted between commands, in kernels of their own (2 minutes)'
 	@echo 'make check-disk-operator  the same by a random operator, with power cuts; SECONDS=120, SEED=1; FAULTS=1 must find old faults'
 	@echo 'make check-disk-homes  LVM volumes, raw files and qcow2 move as they are while a guest writes to slow storage (5 minutes)'
+	@echo 'make check-disk-pool  disks in a thin pool: reservations, clones, discards and moves, in kernels of their own (3 minutes)'
 	@echo 'make check-xen-disks  disks move with their guests between two real Xen hosts, out and back, and with faults (three quarters of an hour)'
 	@echo 'make check-xen-survive  a protected guest outlives a power cut, a hang and a cut link on three real Xen hosts (20 minutes)'
 	@echo 'make check-xen-domains  two domains of two real Xen hosts: an environment moves to the other (half an hour on a busy machine)'

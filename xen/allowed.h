@@ -21,6 +21,8 @@ struct allowed {
     struct allowed_list vif_scripts, lan_bridges;
     struct allowed_list boot_loaders;
     char vnc_listen[ALLOWED_TEXT];
+    char disk_pool[ALLOWED_TEXT];
+    unsigned disk_overcommit;
 };
 
 bool allowed_has(const struct allowed_list *l, const char *value);

@@ -133,6 +133,8 @@ const struct rpc_entry methods[] = {
     {"disk.detach", disks_do_disk_detach, RPC_OPERATE, "disk"},
     {"disk.remove", disks_do_disk_remove, RPC_OPERATE, "disk force unused"},
     {"disk.grow", disks_do_disk_grow, RPC_OPERATE, "disk size"},
+    {"disk.move", disks_do_disk_move, RPC_OPERATE, "disk force"},
+    {"disk.cancel", disks_do_disk_cancel, RPC_OPERATE, "id"},
     {"disk.revive", disks_do_disk_revive, RPC_OPERATE, "disk check force"},
     {"wake", sleep_do_wake, RPC_OPERATE, "host"},
     {"wake.show", sleep_do_wake_show, RPC_READ, "host"},

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """check_actions.py BUILD [TEST…]: what operators do to disks between Violin's commands, in user-mode Linux.
 
-Each test of action_cases.py gets a kernel of its own, with real LVM, loop devices and qemu-nbd."""
+Each test of action_cases.py gets a kernel of its own, with real LVM, loop devices and qemu-nbd. With SUITE=pool, they
+are those of pool_cases.py."""
 import concurrent.futures
 import os
 import re
@@ -10,7 +11,8 @@ import sys
 
 import uml
 
-CASES = os.path.join(os.path.dirname(os.path.abspath(__file__)), "action_cases.py")
+SUITE = os.environ.get("SUITE", "action") + "_cases"
+CASES = os.path.join(os.path.dirname(os.path.abspath(__file__)), SUITE + ".py")
 PACKAGES = ["lvm2", "dmsetup", "libaio1", "libdevmapper-event1.02.1", "libedit2"]
 SECONDS = 400
 SCRIPT = """exec 2>&1
@@ -45,15 +47,15 @@ def main(build, *chosen):
     def play(number, name):
         case = shlex.join(["env", f"PROBE={build}/tests/action_probe", sys.executable, "-B", CASES, name])
         lines = uml.run(kernel, SCRIPT.format(tools=tools, case=case), SECONDS, number,
-                        lambda line: line.startswith("action_cases: "))
-        good = lines[-1] == "action_cases: 1 passed, 0 failed"
+                        lambda line: line.startswith(SUITE + ": "))
+        good = lines[-1] == SUITE + ": 1 passed, 0 failed"
         print("\n".join([line for line in lines if line.startswith("ok ")] if good else [*lines[-30:-1], name]),
               flush=True)
         return good
 
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         results = list(pool.map(play, range(len(names)), names))
-    print(f"disk-actions: {sum(results)} passed, {results.count(False)} failed")
+    print(f"{SUITE}: {sum(results)} passed, {results.count(False)} failed")
     return 0 if results and all(results) else 1
 
 

@@ -34,6 +34,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (!disk_counts_parse(&c, text) &&
         (c.id < 0 || !c.sectors || !c.step || !strstr(text, DISK_COUNTER)))
         abort();
+    char pool[POOL_NAME];
+    if (pool_name_parse(pool, text) && (pool[0] == '-' || strchr(pool, '/') != strrchr(pool, '/')))
+        abort();
     struct home_wish wish;
     if (home_wish_decode(&wish, text) &&
         (wish.home.path[0] != '/' || strstr(wish.home.path, "/../")))

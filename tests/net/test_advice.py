@@ -30,6 +30,7 @@ ELSEWHERE = {
     "namesake": "net/test_shutdown.py no warning",
     "network": "net/test_apart.py the warning goes",
     "revoked": "net/test_keys.py host4 says that it was revoked",
+    "pool": "disks/pool_cases.py the_commands",
     "room": "net/test_room.py the_destination_cannot_write",
     "session": "net/test_years.py it is refused",
     "shortage": "net/test_shortage.py the warning ends",

@@ -86,7 +86,7 @@ def a_file_arrives_under_its_name():
 def a_host_without_that_folder_keeps_it_in_its_own():
     """and from there it returns to the very file that it had at first"""
     first = os.stat(os.path.join(h1.dir, "xen", files_on(h1)[0])).st_ino
-    assert "is now a file in the `disk-folder` of host3" in migrate(h2, h3).stderr
+    assert "is now in the `disk-pool` or `disk-folder` of host3" in migrate(h2, h3).stderr
     assert files_on(h3) == []
     wait_for("it says so", lambda: "in disk-folder instead of" in h3.violin("disk", "list").stdout, 30)
     open(h1.dir + "/xen/web/root.img", "x").close()

@@ -43,6 +43,9 @@ enum disk_step {
     DISK_STEP_SWITCH
 };
 
+#define DISK_MOVES_NOT_DIRECT                                                                      \
+    "its guest uses %s directly: migrate it once, or shut it down and use `violin disk adopt`"
+
 #define DISK_SETS_MAX 8 /* backups and restores at once; one more gets VI_EFULL */
 
 /* The writable disks of a guest, for a backup or a restore. */
@@ -73,14 +76,20 @@ struct disk_info {
     char adopted[HOME_WISH]; /* a wish with only an adopted disk's place, for its backups */
     bool in_file;            /* its bytes are in a raw file, which grow() can enlarge */
     uint64_t capacity;       /* of a true copy that Violin has a record of: disk_store_capacity() */
+    char volume[DISK_PATH];  /* in a pool; "": it is elsewhere */
+    uint64_t used;           /* sectors that this volume has mapped */
     enum disk_hold hold;
     /* when it became what it is now, in seconds since 1970; 0: not known */
     int64_t since;
 };
 
-/* room: free sectors for new disks, counting the old copies that may be removed. */
+struct disk_space {
+    uint64_t room; /* free sectors for new disks, counting the old copies that may be removed */
+    struct pool_budget pool;
+};
+
 typedef void disks_list_done(void *arg, int err, const char *detail, const struct disk_info *disks,
-                             unsigned n, uint64_t room);
+                             unsigned n, const struct disk_space *space);
 /* Called now and then while a disk is being mirrored. in_sync: sectors that are equal on both
  * hosts. to_copy: how many weren't at the beginning. While the disk is still being compared with an
  * old copy, both count only the sectors that have been compared: those that are equal, and those
@@ -134,6 +143,12 @@ struct disks_ops {
     /* See disk_store_grow(). VI_EAGAIN while the disk is being copied, or holds. */
     int (*grow)(struct disks *s, const struct vi_id *id, uint64_t sectors, hv_done *done,
                 void *arg);
+
+    /* Brings a true copy into the pool while its guest writes. unmirror() with the id `move`
+     * cancels it. VI_EEXIST: it is there. VI_EREFUSED: it would lose a property, and isn't
+     * `forced`. */
+    int (*move)(struct disks *s, const struct vi_id *move, const struct vi_id *id, bool forced,
+                disks_progress *progress, hv_done *done, void *arg);
 
     /* Sends the disks as they are at one instant over the stream socket fd, while their guest goes
      * on writing: see backup_wire.h. Meanwhile they can't be mirrored, grown or removed, and a

@@ -52,6 +52,9 @@ int dm_number(const char *path, dev_t *number, char *why, size_t cap);
 /* Replaces the device's table by one with this single target. flush: as for dm_suspend(). */
 int dm_table(const char *name, const char *target, uint64_t sectors, const char *params, bool flush,
              char *why, size_t cap);
+/* Only loads it. The next dm_resume() puts it to work. */
+int dm_load(const char *name, const char *target, uint64_t sectors, const char *params, char *why,
+            size_t cap);
 /* Drops a table that was loaded and never put to work, and so keeps its devices open. */
 int dm_clear(const char *name, char *why, size_t cap);
 /* Waits for pending I/O. New I/O waits until dm_resume(). What a mirror holds back fails with
@@ -86,8 +89,9 @@ bool dm_caches(const char *path);
 /* ---- loop.c */
 
 /* Makes a loop device on the file, which goes when nobody has it open any more. The caller closes
- * *held. */
-int loop_open_held(const char *file, int *held, char path[DISK_PATH], char *why, size_t cap);
+ * *held. With a sector size, it has no cache of its own. */
+int loop_open_held(const char *file, unsigned sector_size, int *held, char path[DISK_PATH],
+                   char *why, size_t cap);
 /* Has each write to the file synced, or ends that. can asks a file or its directory. */
 bool loop_set_write_through(const char *file, bool on);
 bool loop_can_write_through(const char *path);
@@ -107,6 +111,8 @@ bool loop_has_untold_loss(const char *loop);
 /* ---- qcow2.c */
 
 int qcow2_open(const char *file, char device[DISK_PATH], char *why, size_t cap);
+/* Serves a raw volume, and flushes it before each write is done. The rest works for it, too. */
+int through_open(const char *volume, char device[DISK_PATH], char *why, size_t cap);
 int qcow2_flush(const char *device);
 /* What wasn't flushed may be lost. */
 int qcow2_close(const char *device, const char *file);

@@ -178,13 +178,13 @@ static bool taken(const struct backend_op *op, const struct vi_id *disk, char *w
 
 /* ---- building */
 
-static int fill(libxl_device_disk *k, const char *vdev, const char *path)
+static int fill(libxl_device_disk *k, const char *vdev, const char *path, bool discards)
 {
     k->backend = LIBXL_DISK_BACKEND_PHY;
     k->format = LIBXL_DISK_FORMAT_RAW;
     k->readwrite = 1;
-    /* A mirror can't pass on discards, so the two copies would differ. */
-    libxl_defbool_set(&k->discard_enable, false);
+    /* While the disk is mirrored, its device refuses them. */
+    libxl_defbool_set(&k->discard_enable, discards);
     free(k->vdev);
     free(k->pdev_path);
     k->vdev = strdup(vdev);
@@ -217,7 +217,7 @@ int backend_disk_build(struct backend_op *op, enum backend_purpose purpose, cons
     if (purpose == BACKEND_ASK_RECEIVE) {
         /* The disk will be made here later; the handover checks the room for it. */
         if (disk_host_device(lx->disks, disk, false, path, problem, sizeof problem))
-            return fill(k, vdev, "");
+            return fill(k, vdev, "", false);
         return vi_fail(VI_EEXIST, why, cap,
                        "disk %s: this host already has the disk that is in use", vdev);
     }
@@ -230,7 +230,7 @@ int backend_disk_build(struct backend_op *op, enum backend_purpose purpose, cons
                                sizeof problem);
     if (err)
         return vi_fail(err, why, cap, "disk %s: %s", vdev, problem);
-    err = fill(k, vdev, path);
+    err = fill(k, vdev, path, disk_host_discards(lx->disks, disk));
     return err ? err : note(op, vdev, disk);
 }
 
@@ -268,7 +268,8 @@ int backend_disk_find_again(struct backend_op *op, char *why, size_t cap)
             err = disk_host_device(op->lx->disks, &op->moving[i].id, false, path, problem,
                                    sizeof problem);
         if (!err && k)
-            err = fill(k, op->moving[i].vdev, path);
+            err = fill(k, op->moving[i].vdev, path,
+                       disk_host_discards(op->lx->disks, &op->moving[i].id));
         if (err)
             return vi_fail(err, why, cap, "disk %s: %s", op->moving[i].vdev, problem);
     }

@@ -312,7 +312,7 @@ static const struct option table[] = {
     NUMBER(D "removable", "removable", "0", 0, 1),
     NUMBER(D "is_cdrom", "cdrom", "0", 0, 1),
     TRUTH(D "direct_io_safe", "direct-io-safe"),
-    HARMLESS(D "discard_enable", "disks that migrate never pass discards on"),
+    HARMLESS(D "discard_enable", "disks that migrate have discards only in a pool"),
     REFUSED(D "specification", "specification", OPTION_WORD, "unknown xen",
             "virtio disks can't migrate"),
     UNUSED(D "transport", "specification"),

@@ -20,6 +20,8 @@ static const struct cli_field show_fields[] = {{"name", "name", CLI_TEXT},
                                                {"guest", "guest", CLI_TEXT},
                                                {"device", "device", CLI_TEXT},
                                                {"adopted", "adopted", CLI_TEXT},
+                                               {"volume", "volume", CLI_TEXT},
+                                               {"used", "used", CLI_BYTES},
                                                {"generation", "generation", CLI_COUNT},
                                                {"since", "since", CLI_TIME},
                                                {"properties", "properties", CLI_TEXT},
@@ -177,7 +179,42 @@ static int do_grow(struct cli_client *c, struct args *a)
     return err;
 }
 
+/* ---- move ---- */
+
+static int do_move(struct cli_client *c, struct args *a)
+{
+    char former[PATH_MAX];
+    msgpack_object r;
+    int err = cli_begin(c, "disk.move",
+                        CLI_PARAMS(P_TEXT("disk", a->arg[0]), P_FLAG("force", a->force)), &r);
+
+    if (err)
+        return err;
+    snprintf(former, sizeof former, "%s", or_empty(cli_text(&r, "former")));
+    err = cli_await_copy(c, a, "moving", &r);
+    if (!err && !a->json)
+        printf("disk %s is in the pool\n", cli_text(&r, "name"));
+    if (!err && !a->json && former[0])
+        printf("%s is an old copy now, and stays until you remove it: see `violin disk list`\n"
+               "your backup jobs and guests' files must name %s instead\n",
+               former, cli_text(&r, "device"));
+    return cli_conclude(c, a, err, &r);
+}
+
 /* ---- the rest ---- */
+
+static void print_pool(const msgpack_object *p)
+{
+    printf("pool %s: %s\n", cli_text(p, "name"), cli_text(p, "state"));
+    if (cli_get_number(p, "size", 0) <= 0)
+        return;
+    printf("  data:     %s of %s\n", cli_shown(p, "used", CLI_BYTES),
+           cli_shown(p, "size", CLI_BYTES));
+    printf("  metadata: %s of %s\n", cli_shown(p, "metadata_used", CLI_BYTES),
+           cli_shown(p, "metadata_size", CLI_BYTES));
+    printf("  reserved: %s of %s\n", cli_shown(p, "reserved", CLI_BYTES),
+           cli_shown(p, "limit", CLI_BYTES));
+}
 
 static void print_disks(const msgpack_object *r)
 {
@@ -185,6 +222,8 @@ static void print_disks(const msgpack_object *r)
     if (disks)
         cli_table(disks, list_fields,
                   "no disks on this host: `violin disk create NAME SIZE` makes one");
+    if (cli_get(r, "pool"))
+        print_pool(cli_get(r, "pool"));
     printf("room for more: %s\n", cli_shown(r, "room", CLI_BYTES));
 }
 
@@ -351,6 +390,9 @@ static const struct cli_option create_options[] = {
     CLI_VALUE("copy", 0, "IMAGE[:SIZE]", disk,
               "Copy an image, with zeros after it up to SIZE, like root.img:4G."),
     {0}};
+static const struct cli_option move_options[] = {
+    CLI_FLAG("force", 'F', force, "Move it although the pool has less redundancy or encryption."),
+    {0}};
 static const struct cli_option remove_options[] = {
     CLI_FLAG("force", 'F', force,
              "Remove it although it is the true copy or may be the last one, and what is on it is "
@@ -381,7 +423,7 @@ const struct cli_command cli_disk_commands[] = {
     {.name = "disk create",
      .args = "NAME [SIZE]",
      .what = "Create a disk on this host, empty or as a copy of an image.",
-     .text = "All of its room is taken at once, in `disk-folder` of the configuration. The command "
+     .text = "All of its room is reserved at once, in `disk-pool` or `disk-folder`. The command "
              "prints how a guest gets the disk: with `violin disk attach`, or by a line in its "
              "configuration file if `xl create` starts it.",
      .options = create_options,
@@ -399,10 +441,19 @@ const struct cli_command cli_disk_commands[] = {
          "A disk that was made with its guest is named after it, like web-1-xvda. `violin -H HOST "
          "disk list` shows those of another host.\n"
          "SIZE is the whole new size. A disk never shrinks, and doesn't grow while it migrates. "
-         "Enlarge a volume with its own tool, such as `lvextend`: Violin notices that.\n"
+         "Enlarge a volume of your own with its tool, such as `lvextend`: Violin notices that.\n"
          "A protected guest's standby copy is made anew, and the guest isn't protected until "
          "that is whole.",
      .ask = do_grow},
+    {.name = "disk move",
+     .finds = "disk",
+     .args = "DISK",
+     .what = "Move a disk into its host's pool, also while its guest runs.",
+     .text = "The setting `disk-pool` names the pool. The disk keeps its name and its device. A "
+             "former file in `disk-folder` is deleted, and a volume or file of your own stays as "
+             "an old copy. A protected guest's disk can't move.",
+     .options = move_options,
+     .ask = do_move},
     {.name = "disk attach",
      .args = "DISK GUEST [DEVICE]",
      .what = "Give a disk to a guest that runs.",

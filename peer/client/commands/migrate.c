@@ -35,11 +35,11 @@ static void say_if_displaced(struct cli_client *c, const char *disk)
     const msgpack_object *r = cli_peek(c, "disk.show", CLI_PARAM("disk", disk));
     for (const msgpack_object *copy = NULL; cli_each(cli_get(r, "copies"), &copy);)
         if (cli_is_true(copy, "displaced") && cli_get(copy, "host") && cli_get(r, "name"))
-            fprintf(
-                stderr,
-                "disk %s is now a file in the `disk-folder` of %s: its `disk-adopt` allows no "
-                "place like the disk's own, or the guest went to a standby copy in that folder\n",
-                cli_text(r, "name"), cli_text(copy, "host"));
+            fprintf(stderr,
+                    "disk %s is now in the `disk-pool` or `disk-folder` of %s: its `disk-adopt` "
+                    "allows no "
+                    "place like the disk's own, or the guest went to a standby copy there\n",
+                    cli_text(r, "name"), cli_text(copy, "host"));
 }
 
 /* Names the disks of a handover that have not arrived as the volumes or files that they were. */

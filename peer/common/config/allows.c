@@ -26,4 +26,6 @@ void config_allows(const struct config *c, const char *image_cache, struct allow
             add_all(allowed_list_named(out, k->name), c, k);
     }
     snprintf(out->vnc_listen, sizeof out->vnc_listen, "%s", c->vnc_listen);
+    snprintf(out->disk_pool, sizeof out->disk_pool, "%s", c->disk_pool);
+    out->disk_overcommit = (unsigned)c->disk_overcommit;
 }

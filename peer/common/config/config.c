@@ -168,6 +168,12 @@ static const struct key keys[] = {
            "Folder of the writable disks that migrate with their guests. It must belong to root "
            "alone. If the setting is empty, the folder `disks` in `agent-dir` is used, or in "
            "`simulated-dir` if the hypervisor is simulated."),
+    K_TEXT("disk-pool", disk_pool, "",
+           "LVM thin pool, as GROUP/POOL, that takes new disks instead of `disk-folder`. If it is "
+           "missing, `violin doctor` prints the command that makes it."),
+    K_WHOLE("disk-overcommit", disk_overcommit, 0, 0, 10000, "%",
+            "How much more than its capacity `disk-pool` may promise. Above 0, guests can fill the "
+            "pool, and then their writes fail."),
     K_LIST("disk-adopt", disk_adopt, n_disk_adopt,
            "Folders, volume groups as /dev/GROUP, and single devices. Guests' disks there may be "
            "copied to other hosts and adopted, and disks that arrive get their own names there. "

@@ -50,6 +50,8 @@ struct config {
     char vif_scripts[CONFIG_LIST][CONFIG_TEXT];
     unsigned n_vif_scripts;
     char disk_folder[CONFIG_TEXT];
+    char disk_pool[CONFIG_TEXT];
+    long disk_overcommit; /* percent */
     char disk_adopt[CONFIG_LIST][CONFIG_TEXT];
     unsigned n_disk_adopt;
     char disk_shared[CONFIG_LIST][CONFIG_TEXT], disk_scripts[CONFIG_LIST][CONFIG_TEXT];

@@ -196,6 +196,10 @@ static unsigned guests(const struct config *c, FILE *out)
                               "disk-properties: `%s` is not a property: use `redundant`, "
                               "`doubly-redundant` or `encrypted`",
                               c->disk_properties[i]);
+    if (c->disk_pool[0] && !pool_name_parse((char[POOL_NAME]){""}, c->disk_pool))
+        wrong += complain(
+            out, "disk-pool: `%s` is not a thin pool's name: use GROUP/POOL, like vg0/violin",
+            c->disk_pool);
     if (!is_address(c->vnc_listen))
         wrong += complain(
             out,

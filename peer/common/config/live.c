@@ -11,7 +11,7 @@ static const char *const live[] = {
     "image-bandwidth", "pinned",
     /* what root allows; the agent reads them itself */
     "image-dirs", "disk-adopt", "disk-shared", "disk-scripts", "vif-scripts", "boot-loaders",
-    "vnc-listen", "lan-bridges", "disk-properties",
+    "vnc-listen", "lan-bridges", "disk-properties", "disk-pool", "disk-overcommit",
     /* hosts that sleep */
     "sleep-after", "sleep-headroom", "sleep-exempt", "wake-timeout",
     /* the policy */

@@ -44,7 +44,7 @@ static void call_back(const struct call *k, int err, const char *text, const uni
     case R_DONE: k->cb.done(k->arg, err, text); break;
     case R_HOST: k->cb.host(k->arg, err, &v->host); break;
     case R_LIST: k->cb.list(k->arg, err, listed, n); break;
-    case R_DISKS: k->cb.disks(k->arg, err, text, listed, n, v->disks.room); break;
+    case R_DISKS: k->cb.disks(k->arg, err, text, listed, n, &v->disks.space); break;
     case R_DESCRIBE: k->cb.describe(k->arg, err, text, &v->description); break;
     case R_RESTORE: k->cb.restore(k->arg, err, text, v->built.domid, v->built.kb); break;
     case R_QUEUE: k->cb.queue(k->arg, err, text, &k->env, fd); break;

@@ -71,6 +71,16 @@ static int op_grow(struct disks *s, const struct vi_id *id, uint64_t sectors, hv
     return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
 }
 
+static int op_move(struct disks *s, const struct vi_id *move, const struct vi_id *id, bool forced,
+                   disks_progress *progress, hv_done *done, void *arg)
+{
+    struct agent_request q = {
+        .method = AGENT_DISK_MOVE, .handover = *move, .disk = *id, .forced = forced};
+    return agent_call(client_of(s), &q,
+                      &(struct call){R_DONE, .cb.done = done, .arg = arg, .progress = progress},
+                      -1);
+}
+
 static int op_revive(struct disks *s, const struct vi_id *id, hv_done *done, void *arg)
 {
     struct agent_request q = {.method = AGENT_DISK_REVIVE, .disk = *id};
@@ -263,6 +273,7 @@ const struct disks_ops agent_disks_ops = {
     .adopt = op_adopt,
     .remove = op_remove,
     .grow = op_grow,
+    .move = op_move,
     .revive = op_revive,
     .set_worth = op_set_worth,
     .backup = op_backup,

@@ -55,6 +55,7 @@ enum agent_method {
     AGENT_DISK_ADOPT,
     AGENT_DISK_REMOVE,
     AGENT_DISK_GROW,
+    AGENT_DISK_MOVE,
     AGENT_DISK_REVIVE,
     AGENT_DISK_WORTH,
     AGENT_DISK_BACKUP,
@@ -102,7 +103,7 @@ struct agent_request {
     char wish[HOME_WISH];         /* MAKE, STANDBY_MAKE: another host wrote it */
     char path[DISK_PATH];         /* ADOPT: absolute, without `..` */
     uint64_t sectors, generation; /* never 0 */
-    bool base, hashes, has_image, converts;
+    bool base, hashes, has_image, converts, forced;
     enum disk_step step;
     enum disk_worth worth;
     struct hv_view view;

@@ -159,6 +159,8 @@ const struct codec link_disk = CODEC(disk_info, CODEC_UNBOUNDED, F_TUPLE(
     F_TEXT(disk_info, device),
     F_BOOL(disk_info, busy),
     F_BOOL(disk_info, in_file),
+    F_TEXT(disk_info, volume),
+    F_ANY(disk_info, used),
     F_UINT(disk_info, capacity, DISK_SECTORS_MAX),
     F_CLAMPED(disk_info, since, INT64_MAX),
     F_UINT(disk_info, hold, DISK_OWN_FAILED)));
@@ -203,7 +205,16 @@ const struct codec link_guests_listed = CODEC(link_guests_listed, CODEC_UNBOUNDE
 
 const struct codec link_disks_listed = CODEC(link_disks_listed, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(link_disks_listed, n, DISKS_MAX),
-    F_ANY(link_disks_listed, room)));
+    F_ANY(link_disks_listed, space.room),
+    F_TEXT(link_disks_listed, space.pool.name),
+    F_UINT(link_disks_listed, space.pool.health, POOL_SIMULATED),
+    F_ANY(link_disks_listed, space.pool.size),
+    F_ANY(link_disks_listed, space.pool.used),
+    F_ANY(link_disks_listed, space.pool.metadata_size),
+    F_ANY(link_disks_listed, space.pool.metadata_used),
+    F_ANY(link_disks_listed, space.pool.reserved),
+    F_ANY(link_disks_listed, space.pool.capacity),
+    F_ANY(link_disks_listed, space.pool.limit)));
 
 const struct codec link_progress = CODEC(link_progress, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(link_progress, id),

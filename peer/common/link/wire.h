@@ -47,7 +47,7 @@ struct link_guests_listed {
 
 struct link_disks_listed {
     unsigned n;
-    uint64_t room;
+    struct disk_space space;
 };
 
 /* Notifications about the request `id`. */

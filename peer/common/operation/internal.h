@@ -56,6 +56,6 @@ void op_take_over(struct operation *o);
 /* hosts.c */
 operation_step op_drain, op_clear, op_wake, op_reach;
 /* storage.c */
-operation_step op_image_fetch, op_image_add, op_disk_create;
+operation_step op_image_fetch, op_image_add, op_disk_create, op_disk_move;
 
 #endif

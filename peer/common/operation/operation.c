@@ -41,6 +41,7 @@ static const struct operation_kind kinds[] = {
     {"image.fetch", "image", .accepted = op_image_fetch},
     {"image.add", "name", .accepted = op_image_add, .alone = true},
     {"disk.create", "name", .accepted = op_disk_create},
+    {"disk.move", "disk", .accepted = op_disk_move},
     {"disk.grow", "disk", .accepted = done_at_once}};
 
 const struct operation_kind *operation_kind_of(const char *method)

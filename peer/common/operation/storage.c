@@ -64,3 +64,9 @@ void op_disk_create(struct operation *o, const struct operation_answer *a)
 {
     op_ask(o, on_copying, "disk.making", "id", op_text(a->is, "id"));
 }
+
+void op_disk_move(struct operation *o, const struct operation_answer *a)
+{
+    op_cancels_by(o, "disk.cancel", "id", op_text(a->is, "id"));
+    op_ask(o, on_copying, "disk.making", "id", op_text(a->is, "id"));
+}

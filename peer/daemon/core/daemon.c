@@ -242,6 +242,7 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_SLOW] = "standby",
                                                [WARN_SHORTAGE] = "shortage",
                                                [WARN_ROOM] = "room",
+                                               [WARN_POOL] = "pool",
                                                [WARN_WATCHDOG] = "watchdog",
                                                [WARN_CONFIG] = "settings",
                                                [WARN_RESTART] = "settings"};

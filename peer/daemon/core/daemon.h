@@ -130,6 +130,7 @@ enum warning {
     WARN_SLOW,       /* a standby holds a guest's writes up */
     WARN_SHORTAGE,   /* guests lack CPU, memory or bandwidth, and no migration relieves them */
     WARN_ROOM,       /* a file system that Violin writes to is full */
+    WARN_POOL,       /* `disk-pool` fills up, or can't be used */
     WARN_WATCHDOG,   /* this host has protected guests, and no watchdog */
     WARN_GRANT,      /* an owner's grant ends soon, or has ended */
     WARN_CONFIG,     /* the configuration may mean something else than it was read as */

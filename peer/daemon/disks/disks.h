@@ -17,6 +17,9 @@ void disks_do_disk_adopt(struct daemon *d, struct rpc_call *call);
 void disks_do_disk_remove(struct daemon *d, struct rpc_call *call);
 void disks_do_disk_attach(struct daemon *d, struct rpc_call *call);
 void disks_do_disk_detach(struct daemon *d, struct rpc_call *call);
+/* move.c */
+void disks_do_disk_move(struct daemon *d, struct rpc_call *call);
+void disks_do_disk_cancel(struct daemon *d, struct rpc_call *call);
 /* revive.c */
 void disks_do_disk_revive(struct daemon *d, struct rpc_call *call);
 /* growth.c */

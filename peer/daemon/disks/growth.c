@@ -59,16 +59,19 @@ static int check_size(struct daemon *d, const struct disk_info *k, uint64_t sect
         return vi_fail(VI_EINVAL, why, WHY,
                        "%s has %llu MiB, and a disk never shrinks: give its new, larger size",
                        r->name, (unsigned long long)r->sectors / SECTORS_MIB);
-    if (sectors > r->sectors && (k->direct || (!k->in_file && sectors > k->capacity)))
+    if (sectors > r->sectors &&
+        (k->direct || (!k->in_file && !k->volume[0] && sectors > k->capacity)))
         return vi_fail(VI_EUNSUPPORTED, why, WHY, "Violin can't enlarge %s%s: %s, and %s", r->name,
                        k->direct ? ", which its guest uses directly" : "",
                        disk_growth_advice(r, sectors, advice),
                        k->direct || disk_is_qcow2(r) ? "Violin notices the new size"
                                                      : "then repeat this command");
-    if (!r->below[0] && sectors > k->capacity + room)
-        return vi_fail(VI_EFULL, why, WHY,
-                       "%s needs %llu MiB more, and `disk-folder` has room for %llu MiB", r->name,
-                       (unsigned long long)(sectors - k->capacity) / SECTORS_MIB,
+    /* `room` is that of the storage for new disks. The agent judges any other. */
+    if (!r->below[0] && !k->volume[0] == !host_disks(d)->pool.name[0] &&
+        sectors > k->capacity + room)
+        return vi_fail(VI_EFULL, why, WHY, "%s needs %llu MiB more, and `%s` has room for %llu MiB",
+                       r->name, (unsigned long long)(sectors - k->capacity) / SECTORS_MIB,
+                       k->volume[0] ? "disk-pool" : "disk-folder",
                        (unsigned long long)room / SECTORS_MIB);
     return 0;
 }

@@ -7,12 +7,12 @@
 
 #define DISK_MAKINGS 8 /* disks that are being made; a further one is refused with VI_EFULL */
 
-/* A disk that is being made, or was made lately. */
+/* A disk that is being made or moved, or was lately. */
 struct disk_making {
     bool used, over;
     struct daemon *d;
-    struct vi_id id;
-    char name[DISK_NAME], why[200];
+    struct vi_id id, disk; /* they differ for a move */
+    char name[DISK_NAME], why[256];
     uint64_t sectors;     /* its size */
     uint64_t written, of; /* progress: sectors of the image; of is 0 for an empty disk */
     int err;
@@ -89,6 +89,11 @@ void disks_roll_holder(struct daemon *d, const struct vi_id *disk, struct roll *
 bool disks_tell_worth(struct daemon *d, const struct vi_id *disk, enum disk_worth worth);
 
 /* orders.c */
+/* Both return NULL when the call has its error. The second reads its parameter `id`. */
+struct disk_making *disks_making_new(struct daemon *d, struct rpc_call *call, const char *name,
+                                     uint64_t sectors);
+const struct disk_making *disks_making_named(struct daemon *d, struct rpc_call *call);
+disks_progress disks_making_progress;
 /* Until a migration is over, its records decide which copy of the disk is the true one, and nothing
  * else may touch any copy. Returns true in that case, after it has answered the call. */
 bool disks_in_hand(struct daemon *d, struct rpc_call *call, const struct disk_info *k);

@@ -99,7 +99,7 @@ static struct disk_making *making_place(struct daemon *d)
 static void on_created(void *arg, int err, const char *detail)
 {
     struct disk_making *m = arg;
-    char text[300];
+    char text[400];
     m->over = true;
     m->ended = daemon_now();
     m->err = err;
@@ -112,7 +112,7 @@ static void on_created(void *arg, int err, const char *detail)
     host_disks_changed(m->d);
 }
 
-static void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t to_copy)
+void disks_making_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t to_copy)
 {
     struct disk_making *m = arg;
     (void)sectors;
@@ -120,28 +120,37 @@ static void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t 
     m->of = to_copy;
 }
 
+struct disk_making *disks_making_new(struct daemon *d, struct rpc_call *call, const char *name,
+                                     uint64_t sectors)
+{
+    struct disk_making *m = making_place(d);
+
+    if (!m) {
+        rpc_error(
+            call, VI_EFULL,
+            "%d disks are being created or moved, which is the most: try again when one is done",
+            DISK_MAKINGS);
+        return NULL;
+    }
+    *m = (struct disk_making){.used = true, .d = d, .sectors = sectors};
+    vi_rng_id(&d->rng, &m->id);
+    m->disk = m->id;
+    snprintf(m->name, sizeof m->name, "%s", name);
+    return m;
+}
+
 static void create(struct order *o)
 {
     struct disks *all = host_disks(o->d)->ops;
-    struct disk_making *m = making_place(o->d);
-    int err = m ? 0 : VI_EFULL;
-    if (m) {
-        memset(m, 0, sizeof *m);
-        m->used = true;
-        m->d = o->d;
-        vi_rng_id(&o->d->rng, &m->id);
-        snprintf(m->name, sizeof m->name, "%s", o->name);
-        m->sectors = disks_sectors_for(o->bytes);
-        err = all->ops->create(all, &m->id, m->name, m->sectors, o->has_image ? o->image : NULL,
-                               on_progress, on_created, m);
-        m->used = !err;
-    }
+    struct disk_making *m = disks_making_new(o->d, o->call, o->name, disks_sectors_for(o->bytes));
+    if (!m)
+        return;
+
+    int err = all->ops->create(all, &m->id, m->name, m->sectors, o->has_image ? o->image : NULL,
+                               disks_making_progress, on_created, m);
+    m->used = !err;
     if (err) {
-        char full[96];
-        snprintf(full, sizeof full,
-                 "%d disks are being created, which is the most: try again when one is done",
-                 DISK_MAKINGS);
-        failed(o, err, m ? "the agent can't be asked now: try again in a moment" : full);
+        failed(o, err, "the agent can't be asked now: try again in a moment");
         return;
     }
 
@@ -244,29 +253,34 @@ void disks_do_disk_create(struct daemon *d, struct rpc_call *call)
         create(o);
 }
 
-void disks_do_disk_making(struct daemon *d, struct rpc_call *call)
+const struct disk_making *disks_making_named(struct daemon *d, struct rpc_call *call)
 {
-    const struct disk_making *m = NULL;
-    const struct disk_info *k;
     struct vi_id id;
     char text[VI_ID_TEXT];
-    bool over;
+
     if (!rpc_param_text(call, "id", true, text, sizeof text))
-        return;
+        return NULL;
     for (unsigned i = 0; vi_id_parse(&id, text) == 0 && i < DISK_MAKINGS; i++)
         if (d->disk_orders->making[i].used && vi_id_equal(&d->disk_orders->making[i].id, &id))
-            m = &d->disk_orders->making[i];
-    if (!m) {
-        rpc_error(call, VI_ENOTFOUND,
-                  "no disk with this id was created lately: `violin disk list` shows those that "
-                  "are here");
+            return &d->disk_orders->making[i];
+    rpc_error(
+        call, VI_ENOTFOUND,
+        "no disk with this id was created lately: `violin disk list` shows those that are here");
+    return NULL;
+}
+
+void disks_do_disk_making(struct daemon *d, struct rpc_call *call)
+{
+    const struct disk_making *m = disks_making_named(d, call);
+    if (!m)
         return;
-    }
-    k = host_disk(d, &id);
-    over = m->over && (m->err || k ||
-                       daemon_now() - m->ended > SEEN_MOST); /* in the new list, with its device */
+
+    const struct disk_info *k = host_disk(d, &m->disk);
+    bool over =
+        m->over &&
+        (m->err || k || daemon_now() - m->ended > SEEN_MOST); /* in the new list, with its device */
     struct vi_writer *w = rpc_begin_map(call);
-    put_text(w, "id", text);
+    put_id(w, "id", &m->id);
     put_text(w, "name", m->name);
     put_uint(w, "size", m->sectors * 512);
     put_uint(w, "done_bytes", m->written * 512);
@@ -281,11 +295,11 @@ void disks_do_disk_making(struct daemon *d, struct rpc_call *call)
 /* ---- adopt ---- */
 
 static void on_adopted_list(void *arg, int err, const char *detail, const struct disk_info *all,
-                            unsigned n, uint64_t room)
+                            unsigned n, const struct disk_space *space)
 {
     struct order *o = arg;
     const struct disk_info *k = NULL;
-    (void)room;
+    (void)space;
     for (unsigned i = 0; i < n; i++)
         if (vi_id_equal(&all[i].record.id, &o->disk))
             k = &all[i];

@@ -170,12 +170,14 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
     size_t at;
     if (k->missing && k->record.kind != DISK_ARRIVING) {
         snprintf(out, cap, "%s copy, but %s is missing", disk_kind_name(k->record.kind),
-                 k->record.below[0] ? k->record.below : "its file in disk-folder");
+                 k->record.below[0] ? k->record.below
+                 : k->volume[0]     ? k->volume
+                                    : "its file in disk-folder");
         return out;
     }
     if (k->replaced && !k->direct) {
         snprintf(out, cap, "%s copy, but %s was replaced: %s", disk_kind_name(k->record.kind),
-                 k->record.below,
+                 k->volume[0] ? k->volume : k->record.below,
                  k->record.kind == DISK_TRUE ? "its guest gets the new one at its next start"
                                              : "Violin leaves the new one alone");
         return out;
@@ -208,7 +210,8 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
     else if (k->record.kind == DISK_STANDBY && !k->busy)
         vi_text_add(out, cap, ", not connected");
     else if (disks_is_displaced(k) && k->hold == DISK_FREE)
-        vi_text_add(out, cap, ", in disk-folder instead of %s", k->record.home.path);
+        vi_text_add(out, cap, ", in %s instead of %s", k->volume[0] ? "disk-pool" : "disk-folder",
+                    k->record.home.path);
     else if (k->direct)
         vi_text_add(out, cap, ", used directly");
     else if (k->record.kind == DISK_TRUE)
@@ -237,6 +240,9 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
     put_flag(w, "spare", disk_gives_way(&k->record));
     put_text_if_any(w, "device", k->device);
     put_text_if_any(w, "adopted", k->record.below);
+    put_text_if_any(w, "volume", k->volume);
+    if (k->volume[0])
+        put_uint(w, "used", k->used * DISK_SECTOR);
     put_text_if_any(w, "properties", disk_properties_text(demand.has, properties));
     if (disk_is_at_home(&k->record))
         put_text(w, "storage", home_kind_name(k->record.home.kind));
@@ -248,12 +254,28 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
         put_text(w, "guest", user);
 }
 
+static void write_pool(struct vi_writer *w, const struct pool_budget *b)
+{
+    put_map(w, "pool");
+    put_text(w, "name", b->name);
+    put_text(w, "state", pool_health_name(b->health));
+    put_uint(w, "size", b->size * DISK_SECTOR);
+    put_uint(w, "used", b->used * DISK_SECTOR);
+    put_uint(w, "metadata_size", b->metadata_size * DISK_SECTOR);
+    put_uint(w, "metadata_used", b->metadata_used * DISK_SECTOR);
+    put_uint(w, "reserved", b->reserved * DISK_SECTOR);
+    put_uint(w, "limit", b->limit * DISK_SECTOR);
+    vi_close(w);
+}
+
 static void answer_list(struct daemon *d, struct rpc_call *call)
 {
     const struct host_disks *all = host_disks(d);
     uint64_t promised = host_disk_room_promised(d, NULL);
     struct vi_writer *w = rpc_begin_map(call);
     put_uint(w, "room", all->known && all->room > promised ? (all->room - promised) * 512 : 0);
+    if (all->pool.name[0])
+        write_pool(w, &all->pool);
     put_array_of(w, "disks", all->n);
     for (unsigned i = 0; i < all->n; i++) {
         vi_open_map(w);

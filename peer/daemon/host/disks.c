@@ -24,8 +24,9 @@ void host_disks_free(struct daemon *d)
     d->host->disks = NULL;
 }
 
-static void tell_change(struct daemon *d, unsigned place, const struct disk_record *r)
+static void tell_change(struct daemon *d, unsigned place, const struct disk_info *is)
 {
+    const struct disk_record *r = &is->record;
     const struct disk_info *was = &d->host->disks->disk[place];
 
     if ((place >= d->host->disks->n || !vi_id_equal(&was->record.id, &r->id)) &&
@@ -34,35 +35,41 @@ static void tell_change(struct daemon *d, unsigned place, const struct disk_reco
     if (was->record.replacements < r->replacements)
         daemon_record(d, EVENT_OF_DISK, r->name,
                       "disk %s: %s was replaced, and its guest has the new one", r->name, r->below);
-    if (was->record.below[0] && !r->below[0])
+    if (was->record.below[0] && !r->below[0] && was->record.kind != DISK_TRUE)
         daemon_record(d, EVENT_OF_DISK, r->name,
-                      "disk %s: %s can't be used again, so its new copy is in disk-folder", r->name,
-                      was->record.below);
+                      "disk %s: %s can't be used again, so its new copy is in %s", r->name,
+                      was->record.below, is->volume[0] ? "disk-pool" : "disk-folder");
 }
 
 static void take(struct daemon *d, int err, const struct disk_info *disks, unsigned n,
-                 uint64_t room)
+                 const struct disk_space *space)
 {
     struct host_disks *k = d->host->disks;
+    char warning[300];
 
     if (err)
         return;
     for (unsigned i = 0; i < n && i < DISKS_MAX; i++)
-        tell_change(d, i, &disks[i].record);
+        tell_change(d, i, &disks[i]);
     k->known = true;
-    k->room = room;
+    k->room = space->room;
+    k->pool = space->pool;
+    if (pool_warning(&k->pool, warning, sizeof warning))
+        daemon_warn(d, WARN_POOL, "%s", warning);
+    else
+        daemon_warn(d, WARN_POOL, NULL);
     k->n = n < DISKS_MAX ? n : DISKS_MAX;
     if (k->n)
         memcpy(k->disk, disks, k->n * sizeof *disks);
 }
 
 static void on_list(void *arg, int err, const char *detail, const struct disk_info *disks,
-                    unsigned n, uint64_t room)
+                    unsigned n, const struct disk_space *space)
 {
     struct host_disks *k = ((struct daemon *)arg)->host->disks;
     (void)detail;
     k->looking = false;
-    take(arg, err, disks, n, room);
+    take(arg, err, disks, n, space);
 }
 
 struct asking {
@@ -72,11 +79,11 @@ struct asking {
 };
 
 static void on_asked(void *arg, int err, const char *detail, const struct disk_info *disks,
-                     unsigned n, uint64_t room)
+                     unsigned n, const struct disk_space *space)
 {
     struct asking *a = arg;
     (void)detail;
-    take(a->d, err, disks, n, room);
+    take(a->d, err, disks, n, space);
     a->then(a->arg, err);
     free(a);
 }
@@ -173,6 +180,8 @@ const struct hv_guest *host_disk_guest(const struct daemon *d, const struct vi_i
 static uint64_t sectors_of(const struct disk_info *k, bool used)
 {
     struct home_wish wish;
+    if (used && k->volume[0])
+        return k->used;
     return used && home_wish_decode(&wish, k->wish) ? wish.used : k->record.sectors;
 }
 

@@ -35,6 +35,7 @@ struct host_disks {
     /* Sectors (512 bytes) that new disks may take once all spare copies are removed. What is
      * promised to arriving disks is still part of it: see host_disk_room_promised(). */
     uint64_t room;
+    struct pool_budget pool;
     /* The disk that is about to grow, or has grown and may still be listed with its former size. No
      * copy of it may begin. Zero: none. */
     struct vi_id growing;

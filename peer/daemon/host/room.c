@@ -43,7 +43,9 @@ static void warn(struct daemon *d)
         return;
 
     for (unsigned i = 0; i < all->n; i++)
-        disks += all->disk[i].record.below[0] ? 0 : all->disk[i].record.sectors * 512;
+        disks += all->disk[i].record.below[0] || all->disk[i].volume[0]
+                     ? 0
+                     : all->disk[i].record.sectors * 512;
     daemon_warn(d, WARN_ROOM,
                 "the file system of %.100s is full: make room there. Violin has %llu MiB of "
                 "records and %llu MiB of images (`violin image list`) on it, and %llu MiB in "

@@ -211,7 +211,7 @@ static void there(struct envdisks *t, const struct disk_info *all, unsigned n)
 }
 
 static void on_list(void *arg, int err, const char *detail, const struct disk_info *all, unsigned n,
-                    uint64_t sectors)
+                    const struct disk_space *space)
 {
     struct envdisks *t = arg;
     if (err)
@@ -219,7 +219,7 @@ static void on_list(void *arg, int err, const char *detail, const struct disk_in
     else if (t->task == MAKE)
         make(t, all, n);
     else if (t->task == ROOM)
-        room(t, sectors);
+        room(t, space->room);
     else
         there(t, all, n);
 }

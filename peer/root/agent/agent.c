@@ -130,6 +130,9 @@ static void open_disks(struct agent *a)
                                      allowed_pointers(&a->allowed.image_dirs, images),
                                  .files = !strcmp(o->hypervisor, "simulated")};
     c.users = c.files ? NULL : &disk_users_of_xen;
+#ifdef VIOLIN_FAULTS
+    c.files &= !getenv("VIOLIN_DEVICES"); /* for tests of commands on real LVM, without guests */
+#endif
     snprintf(a->no_disks, sizeof a->no_disks, "there is no folder for disks; set disk-folder");
     if (disk_folder(o, c.files, folder, sizeof folder))
         a->disks = disk_host_open(&a->loop, &c, a->no_disks, sizeof a->no_disks);

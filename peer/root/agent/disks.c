@@ -88,7 +88,7 @@ static void on_lost(void *arg, const struct disk_damage *damage)
 }
 
 static void on_list(void *arg, int err, const char *detail, const struct disk_info *disks,
-                    unsigned n, uint64_t room)
+                    unsigned n, const struct disk_space *space)
 {
     struct agent_job *j = arg;
     if (err) {
@@ -96,7 +96,7 @@ static void on_list(void *arg, int err, const char *detail, const struct disk_in
         return;
     }
     agent_send_pages(j, "disk.page", &link_disk, disks, n);
-    agent_result(j, &link_disks_listed, &(struct link_disks_listed){n, room}, -1);
+    agent_result(j, &link_disks_listed, &(struct link_disks_listed){n, *space}, -1);
 }
 
 /* ---- carrying out */
@@ -152,6 +152,8 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
     case AGENT_DISK_ADOPT: return o->adopt(d, &q->disk, q->name, q->path, agent_done, j);
     case AGENT_DISK_REMOVE: return o->remove(d, &q->disk, agent_done, j);
     case AGENT_DISK_GROW: return o->grow(d, &q->disk, q->sectors, agent_done, j);
+    case AGENT_DISK_MOVE:
+        return o->move(d, &q->handover, &q->disk, q->forced, on_progress, agent_done, j);
     case AGENT_DISK_REVIVE: return o->revive(d, &q->disk, agent_done, j);
     case AGENT_DISK_WORTH: return o->set_worth(d, &q->disk, q->worth, agent_done, j);
     case AGENT_DISK_STANDBY_MAKE:

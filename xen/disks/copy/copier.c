@@ -91,16 +91,22 @@ struct copier *copier_new(const struct disk_source *from)
     return NULL;
 }
 
-void copier_free(struct copier *c)
+void copier_close(struct copier *c)
 {
-    if (!c)
-        return;
     if (c->disk >= 0)
         close(c->disk);
     if (c->file >= 0)
         close(c->file);
     if (c->holes >= 0)
         close(c->holes);
+    c->disk = c->file = c->holes = -1;
+}
+
+void copier_free(struct copier *c)
+{
+    if (!c)
+        return;
+    copier_close(c);
     pthread_mutex_destroy(&c->lock);
     disk_hasher_clear(&c->hasher);
     marks_free(&c->marks);

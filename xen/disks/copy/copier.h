@@ -20,6 +20,7 @@ bool copier_answered(struct copier *c);
 /* Opens the disk. Fails at once if the damage that an earlier copy found is still there, so that a
  * disk which ails isn't read through again and again. */
 int copier_open(struct copier *c, char *why, size_t cap);
+void copier_close(struct copier *c);
 /* Marks what differs from the other side's hashes, or everything if `hashes` is -1. relay is NULL
  * if writes are reported. */
 int copier_begin(struct copier *c, struct sender *sender, struct relay *relay, int hashes,

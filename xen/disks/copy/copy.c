@@ -441,4 +441,5 @@ void disk_copy_end(struct disk_copy *c)
         vi_log(VI_LOG_ERROR, "disk", "%s: its mirror can't be ended: %s", c->routes.name, why);
     c->routed = false;
     stop_sending(c);
+    copier_close(c->copier);
 }

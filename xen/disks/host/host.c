@@ -118,7 +118,7 @@ void disk_job_done(struct disk_job *j)
     const char *why = j->why[0] || !j->err ? j->why : vi_strerror(j->err);
     j->host->n_jobs--;
     if (j->list_done)
-        j->list_done(j->arg, j->err, why, j->list, j->n, j->room);
+        j->list_done(j->arg, j->err, why, j->list, j->n, &j->space);
     else
         j->done(j->arg, j->err, why);
     free(j->list);
@@ -164,7 +164,7 @@ static bool wants_device(const struct disk_host *h, const struct disk_record *r)
 }
 
 /* A known device isn't looked up again, until disk_host_lost_device(). */
-static void look_at_store(struct disk_host *h)
+void disk_host_look(struct disk_host *h)
 {
     unsigned n = disk_store_count(h->store);
 
@@ -173,6 +173,8 @@ static void look_at_store(struct disk_host *h)
         char *device = h->next[i].device, below[DISK_PATH], why[DISK_WHY] = "";
 
         h->next[i] = (struct disk_seen){.record = *r};
+        if (!r->below[0])
+            h->next[i].volume = disk_store_outside(h->store, r);
         if (disk_has_device(r) && !h->files)
             memcpy(device, seen_before(h, i, &r->id)->device, DISK_PATH);
         if (!device[0] && wants_device(h, r) &&
@@ -206,6 +208,7 @@ static void *run_store(void *arg)
             pthread_cond_wait(&h->work, &h->lock);
         j = h->queue;
         end = h->end;
+        const struct pool_setting pool = h->pool;
         if (j && !(h->queue = j->next))
             h->queue_last = &h->queue;
         if (!j)
@@ -217,8 +220,9 @@ static void *run_store(void *arg)
             j->err = VI_ECANCELED;
         } else {
             pthread_mutex_lock(&h->store_lock);
+            disk_store_set_pool(h->store, &pool);
             j->work(j);
-            look_at_store(h);
+            disk_host_look(h);
             pthread_mutex_unlock(&h->store_lock);
         }
         pthread_mutex_lock(&h->lock);
@@ -237,7 +241,7 @@ void disk_host_lost_device(struct disk_host *h, const struct vi_id *id)
         if (vi_id_equal(&h->seen[i].record.id, id))
             h->seen[i].device[0] = '\0';
     pthread_mutex_unlock(&h->lock);
-    look_at_store(h);
+    disk_host_look(h);
 }
 
 int disk_host_set_sector_size(struct disk_host *h, const struct vi_id *by, const struct vi_id *id,
@@ -259,107 +263,6 @@ void disk_host_entries(struct disk_host *h, struct home_entries *out)
 }
 
 /* ---- operations that the store does */
-
-static void add_demands(struct disk_job *j)
-{
-    struct home_entries entries;
-
-    disk_host_entries(j->host, &entries);
-    for (struct disk_info *d = j->list; d < j->list + j->n; d++) {
-        if (d->record.kind != DISK_TRUE)
-            continue;
-        unsigned has = disk_store_properties(j->host->store, &d->record) | entries.declared;
-        disk_demand_write(d->wish, sizeof d->wish, (struct disk_demand){has, has & ~DISK_THIN});
-    }
-}
-
-static void wish_for(struct disk_info *d)
-{
-    const struct disk_record *r = &d->record;
-    struct home_wish wish = {.home = r->home, .used = r->sectors};
-    uint64_t sectors;
-
-    if (r->kind != DISK_TRUE)
-        return;
-    if (r->below[0] &&
-        (r->home.kind == HOME_THIN || r->home.kind == HOME_QCOW2 || r->home.kind == HOME_FILE))
-        (void)home_measure(r->home.kind, r->below, &sectors, &wish.used);
-    home_wish_encode(&wish, d->wish);
-}
-
-static void describe_adopted(struct disk_info *d)
-{
-    struct disk_info at_home = *d;
-    struct disk_record *r = &at_home.record;
-
-    if (r->home.kind != HOME_NONE || !r->below[0] || !home_of_path(&r->home, r->below, false))
-        return;
-    wish_for(&at_home);
-    memcpy(d->adopted, at_home.wish, sizeof d->adopted);
-}
-
-/* The peer asks when a migration has brought all its disks. So no guest waits for their names. */
-static void list_work(struct disk_job *j)
-{
-    struct disk_host *h = j->host;
-    disk_store_refresh(h->store);
-    disk_store_tidy(h->store);
-    look_at_store(h);
-    disk_uses_tend(h);
-
-    unsigned n = disk_store_count(h->store);
-    j->room = disk_store_room(h->store);
-    j->list = calloc(DISKS_MAX, sizeof *j->list);
-    if (!j->list) {
-        j->err = VI_ENOMEM;
-        return;
-    }
-    j->n = n;
-    for (unsigned i = 0; i < n; i++) {
-        struct disk_info *d = &j->list[i];
-        char why[DISK_WHY];
-        d->record = *disk_store_at(h->store, i);
-        d->busy = disk_store_used(h->store, &d->record.id);
-        (void)disk_store_holds(h->store, &d->record.id, &d->hold, why, sizeof why);
-        d->in_file = disk_store_in_file(h->store, &d->record);
-
-        d->partial = disk_store_is_partial(h->store, &d->record.id);
-        d->missing = disk_store_is_missing(h->store, &d->record);
-        d->replaced = disk_store_seems_replaced(h->store, &d->record);
-        if (d->record.kind == DISK_TRUE)
-            d->capacity = d->replaced && !d->busy ? d->record.sectors
-                                                  : disk_store_capacity(h->store, &d->record);
-        d->since = disk_store_since(h->store, &d->record.id);
-        describe_adopted(d);
-        for (unsigned k = 0; k < h->n_seen; k++)
-            if (vi_id_equal(&h->seen[k].record.id, &d->record.id))
-                memcpy(d->device, h->seen[k].device, sizeof d->device);
-    }
-
-    disk_found_list(j);
-    for (unsigned i = 0; i < j->n; i++)
-        wish_for(&j->list[i]);
-    add_demands(j);
-}
-
-static void listed(struct disk_job *j)
-{
-    for (unsigned i = 0; i < j->n; i++)
-        j->list[i].busy |= disk_way_running(j->host, &j->list[i].record.id);
-    disk_job_done(j);
-}
-
-static int op_list(struct disks *s, disks_list_done *done, void *arg)
-{
-    int err;
-    struct disk_job *j = disk_job_new((struct disk_host *)s, NULL, arg, &err);
-    if (!j)
-        return err;
-    j->list_done = done;
-    disk_uses_note_copies(j->host);
-    disk_job_submit(j, list_work, listed);
-    return 0;
-}
 
 struct disk_job *disk_job_of(struct disks *s, const struct vi_id *handover, const struct vi_id *id,
                              hv_done *done, void *arg, int *err)
@@ -611,12 +514,13 @@ static void op_close(struct disks *s)
 }
 
 static const struct disks_ops ops = {
-    .list = op_list,
+    .list = disk_list,
     .create = disk_make_create,
     .convert = disk_make_convert,
     .adopt = disk_make_adopt,
     .remove = op_remove,
     .grow = disk_make_grow,
+    .move = disk_way_move,
     .revive = disk_make_revive,
     .set_worth = disk_make_set_worth,
     .backup = disk_backup,
@@ -675,6 +579,8 @@ void disk_host_allow(struct disks *s, const struct allowed *allowed)
     images_set_folders(h->images, folders, allowed_pointers(&allowed->image_dirs, folders));
 
     pthread_mutex_lock(&h->lock);
+    (void)pool_name_parse(h->pool.name, allowed->disk_pool);
+    h->pool.overcommit = allowed->disk_overcommit;
     h->adopt.declared = 0;
     for (unsigned i = 0; i < allowed->disk_properties.n; i++)
         h->adopt.declared |= disk_properties_declared(allowed->disk_properties.at[i]);
@@ -726,9 +632,10 @@ static void open_devices(struct disk_host *h)
     else
         await_suspensions(h);
     disk_store_set_users(h->store, h->users);
+    disk_store_recover_moves(h->store);
     disk_store_learn_identities(h->store);
     disk_store_tidy(h->store);
-    look_at_store(h);
+    disk_host_look(h);
     for (unsigned i = 0; i < h->n_seen && !h->files; i++) {
         char name[DISK_NAME], why[DISK_WHY] = "";
         enum disk_hold hold;

@@ -28,8 +28,8 @@ struct disk_host_config {
  * NULL with a sentence in why if it fails. */
 struct disks *disk_host_open(uv_loop_t *loop, const struct disk_host_config *cfg, char *why,
                              size_t cap);
-/* Replaces the configuration's adopt_folders and image_folders, and applies `disk-properties`.
- * Disks that exist stay. */
+/* Replaces the configuration's adopt_folders and image_folders, and applies `disk-properties` and
+ * `disk-pool`. Disks that exist stay. */
 void disk_host_allow(struct disks *s, const struct allowed *allowed);
 /* For the hypervisor in the same process: gives the device of a disk. With `arriving`, for a guest
  * that is being received, it may be an arriving copy; otherwise only a true copy. VI_ENOTFOUND: no
@@ -37,6 +37,9 @@ void disk_host_allow(struct disks *s, const struct allowed *allowed);
  * migrated, or one that isn't complete yet. Doesn't block for long. */
 int disk_host_device(struct disks *s, const struct vi_id *id, bool arriving, char path[DISK_PATH],
                      char *why, size_t cap);
+
+/* May its guest be offered discards? Only a pool keeps their space reserved. */
+bool disk_host_discards(struct disks *s, const struct vi_id *id);
 
 /* For the hypervisor, too, about a volume or file that a guest uses directly as `vdev`. Gives it an
  * id if it can migrate. Otherwise o gets the reasons. Nothing is changed or stored. */

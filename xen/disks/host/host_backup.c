@@ -16,6 +16,7 @@
 
 #include "peer/base/file.h"
 #include "xen/disks/host/host_set.h"
+#include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/zeros.h"
 
 #define ROOM_LEAST  ((uint64_t)(1 << 30) / DISK_SECTOR)
@@ -78,9 +79,8 @@ static bool make_room(struct disk_set_work *w, unsigned i, uint64_t available)
         make_room_in_memory(&w->saving[i], in_memory))
         return true;
     if (err == VI_EFULL)
-        return fail_disk(
-            w, i, err,
-            "`disk-folder` has no room for its snapshot: try a smaller `--room`, or none");
+        return fail_disk(w, i, err,
+                         "this host has no room for its snapshot: try a smaller `--room`, or none");
     if (err)
         return fail_disk(w, i, err, why);
 
@@ -95,9 +95,10 @@ static bool has_no_direct_user(struct disk_set_work *w, unsigned i, const struct
     struct disk_user user;
     char why[DISK_WHY];
 
-    if (!users || !r->below[0] || users->find(r->below, &user, why, sizeof why) == VI_ENOTFOUND)
+    const struct disk_place at = disk_store_outside(w->job->host->store, r);
+    if (!users || !at.path[0] || users->find(at.path, &user, why, sizeof why) == VI_ENOTFOUND)
         return true;
-    snprintf(why, sizeof why, "a guest uses %s directly", r->below);
+    snprintf(why, sizeof why, "a guest uses %s directly", at.path);
     return fail_disk(w, i, VI_EUNSUPPORTED, why);
 }
 
@@ -169,6 +170,9 @@ static bool check_snapshots(struct disk_set_work *w)
     for (unsigned i = 0; i < w->set.n; i++) {
         struct snapshot *s = &w->saving[i].snapshot;
         int err;
+        if (pool_is_exhausted(s->room, s->room_fd))
+            return fail_disk(w, i, VI_EFULL,
+                             "`disk-pool` is nearly full, so its snapshot gives way");
         if (w->job->host->files) {
             pthread_mutex_lock(&w->plain);
             err = s->lost ? VI_EFULL : 0;

@@ -276,7 +276,7 @@ static void look_at(struct disk_way *w)
     if (ended) {
         pthread_join(w->thread, NULL);
         w->threaded = false;
-        if (w->spoiled)
+        if (w->spoiled && (err || !w->moves))
             err = vi_fail(VI_EIO, why, sizeof why, "disk %s: " FOREIGN_TEXT, w->name);
         end_way(w, err, why);
     }
@@ -343,6 +343,8 @@ static int look_up_device(struct disk_job *j, const struct disk_record *r)
     struct disk_record found;
 
     disk_device_name(r->name, w->device);
+    if (w->moves && disk_found_get(j->host, &r->id, &found))
+        return vi_fail(VI_EUNSUPPORTED, j->why, sizeof j->why, DISK_MOVES_NOT_DIRECT, found.below);
     if (!w->serves && j->host->users && disk_found_get(j->host, &r->id, &found))
         return look_up_user(j, &found);
 
@@ -367,8 +369,8 @@ static void look_up(struct disk_job *j)
         disk_store_bytes(j->host->store, r, w->bytes);
         w->in_file = disk_store_in_file(j->host->store, r);
         if (disk_store_is_thin(j->host->store, r))
-            memcpy(w->pooled, r->below, sizeof w->pooled);
-        w->thin = w->pooled[0] && !disk_is_qcow2(r) && home_keeps_zeros(r->below);
+            memcpy(w->pooled, disk_store_outside(j->host->store, r).path, sizeof w->pooled);
+        w->thin = w->pooled[0] && !disk_is_qcow2(r) && home_keeps_zeros(w->pooled);
         w->sector_size = disk_store_sector_size(j->host->store, r);
     }
     if (!r) {
@@ -430,7 +432,11 @@ static void looked_up(struct disk_job *j)
     if (!j->err && !w->serves)
         j->err = new_copy(w);
     if (!j->err)
-        j->err = disk_thread(&w->thread, w->serves ? disk_way_run_serve : disk_way_run_mirror, w);
+        j->err = disk_thread(&w->thread,
+                             w->serves  ? disk_way_run_serve
+                             : w->moves ? disk_way_run_move
+                                        : disk_way_run_mirror,
+                             w);
     if (j->err) {
         char why[DISK_WHY];
         memcpy(why, j->why, sizeof why);
@@ -492,6 +498,7 @@ static void begin_way(struct disk_job *j)
                        : old      ? VI_ESTATE
                                   : VI_EFULL,
                        old ? (old->standby ? "it is being mirrored to a standby"
+                              : old->moves ? "it is being moved into the pool"
                                            : "another migration is copying it")
                            : "this host is copying as many disks as it can; try again later");
         return;
@@ -526,7 +533,7 @@ static struct disk_way *new_way(struct disk_host *h, struct disk_job *j, int fd,
     return w;
 }
 
-enum { SERVES = 1, STANDBY = 2 };
+enum { SERVES = 1, STANDBY = 2, MOVES = 4, FORCED = 8 };
 
 static int start(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
                  int hashes, unsigned how, disks_progress *progress, disks_lost *lost,
@@ -545,6 +552,8 @@ static int start(struct disks *s, const struct vi_id *handover, const struct vi_
         return j ? 0 : err;
     }
     j->way->standby = how & STANDBY;
+    j->way->moves = how & MOVES;
+    j->way->forced = how & FORCED;
     j->progress = progress;
     j->lost = lost;
     begin_way(j);
@@ -582,6 +591,17 @@ int disk_way_salvage(struct disks *s, const struct vi_id *handover, const struct
                      void *arg)
 {
     return start(s, handover, id, fd, hashes, 0, progress, lost, done, arg);
+}
+
+int disk_way_move(struct disks *s, const struct vi_id *move, const struct vi_id *id, bool forced,
+                  disks_progress *progress, hv_done *done, void *arg)
+{
+    int pair[2];
+
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair))
+        return VI_ENOMEM;
+    return start(s, move, id, pair[0], pair[1], MOVES | (forced ? FORCED : 0), progress, NULL, done,
+                 arg);
 }
 
 int disk_way_serve(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,

@@ -66,7 +66,7 @@ static void identify(struct disk_host *h, struct disk_record *r, const struct st
         if (!strcmp(h->found[i].record.below, r->below))
             r->id = h->found[i].record.id;
     for (unsigned i = 0; i < h->n_seen; i++)
-        if (is_at(&h->seen[i].record, &r->home, st)) {
+        if (is_at(&h->seen[i].record, &r->home, st) || !strcmp(h->seen[i].volume.path, r->below)) {
             *known = h->seen[i].record;
             r->id = known->id;
         }
@@ -89,6 +89,9 @@ static bool judge_known(const struct disk_record *known, const struct disk_home 
     if (known->kind != DISK_TRUE)
         obstacles_add(o, remedy, "disk %s is on %s, which isn't the true copy of %s", vdev,
                       home->path, known->name);
+    else if (!known->below[0])
+        obstacles_add(o, "start the guest on the device that `violin disk show` names",
+                      "disk %s is on the pool's volume of %s", vdev, known->name);
     else if (known->home.kind == HOME_NONE && home->kind == HOME_QCOW2)
         obstacles_add(o, remedy, "disk %s is qcow2, but was adopted as raw", vdev);
     else

@@ -8,6 +8,7 @@
 #include <pthread.h>
 
 #include "xen/disks/host/host.h"
+#include "xen/disks/store/store_pool.h"
 #include "xen/images.h"
 
 #define DISK_WHY      256
@@ -33,6 +34,9 @@ struct disk_job {
     char name[DISK_NAME], path[DISK_PATH];
     uint64_t sectors, generation;
     bool base, has_image, converts;
+    enum { IMAGE_UNKNOWN, IMAGE_WAITS, IMAGE_HAS_TURN, IMAGE_PASSED } turn; /* for its template */
+    uint64_t image_sectors;
+    bool fills; /* `record` is to get the image */
     char wish[HOME_WISH];
     enum disk_step step;
     enum disk_worth worth;
@@ -42,7 +46,7 @@ struct disk_job {
     uint64_t written, to_write, told; /* sectors of the image; protected by the lock */
     struct disk_info *list;
     unsigned n;
-    uint64_t room;
+    struct disk_space space;
     struct disk_set_work *set; /* backup, restore */
     struct disk_way *way;      /* mirror, serve */
     uint64_t deadline;         /* complete: as uv_now(); 0: none */
@@ -55,13 +59,14 @@ struct disk_job {
 struct disk_way {
     struct disk_way *next;
     struct disk_host *host;
-    bool serves;   /* destination's side; otherwise the source's */
-    bool standby;  /* of a standby copy, whose id is `handover`; its signs come over `hashes` */
-    bool succeeds; /* it runs beside the disk's mirror that holds, until DISK_STEP_SWITCH */
-    bool beside;   /* the same, as its thread sees it */
-    bool held;     /* DISK_STEP_HOLD has succeeded */
-    bool stands;   /* its successor has stopped the guest's writes */
-    bool spoiled;  /* it was stopped because of another program's write */
+    bool serves;  /* destination's side; otherwise the source's */
+    bool standby; /* of a standby copy, whose id is `handover`; its signs come over `hashes` */
+    bool moves, forced; /* into the pool: `hashes` is the other end of `fd` */
+    bool succeeds;      /* it runs beside the disk's mirror that holds, until DISK_STEP_SWITCH */
+    bool beside;        /* the same, as its thread sees it */
+    bool held;          /* DISK_STEP_HOLD has succeeded */
+    bool stands;        /* its successor has stopped the guest's writes */
+    bool spoiled;       /* it was stopped because of another program's write */
     struct vi_id id, handover;
     int fd, hashes; /* -1: closed */
     bool running, threaded;
@@ -120,7 +125,8 @@ struct disk_use {
 /* What is known about a disk without asking the store, whose thread may be busy. */
 struct disk_seen {
     struct disk_record record;
-    char device[DISK_PATH]; /* "": none */
+    char device[DISK_PATH];   /* "": none */
+    struct disk_place volume; /* in a pool, or "" */
     struct disk_use use;
 };
 
@@ -162,6 +168,7 @@ struct disk_host {
     unsigned n_found;
     struct disk_found found[DISKS_MAX];
     struct home_entries adopt;
+    struct pool_setting pool;
 };
 
 /* ---- host.c */
@@ -190,7 +197,12 @@ int disk_host_set_sector_size(struct disk_host *h, const struct vi_id *by, const
 
 /* Looks up the disk's device anew. Call it with store_lock. */
 void disk_host_lost_device(struct disk_host *h, const struct vi_id *id);
+/* Notes in `seen` which disks exist now. Call it with store_lock. */
+void disk_host_look(struct disk_host *h);
 void disk_host_entries(struct disk_host *h, struct home_entries *out);
+
+/* ---- host_list.c */
+int disk_list(struct disks *s, disks_list_done *done, void *arg);
 
 /* ---- host_socket.c */
 /* Sends or receives all bytes on a socket. Before each wait, which lasts look_ms at most, may_wait
@@ -220,10 +232,14 @@ int disk_host_check_source(struct disk_host *h, const struct disk_record *r, boo
 /* ---- host_threads.c */
 void *disk_way_run_mirror(void *way);
 void *disk_way_run_serve(void *way);
+void *disk_way_run_move(void *way); /* in host_move.c */
+void disk_way_tell_end(struct disk_way *w, int err, const char *why);
 /* disk_source.told of a mirror. */
 void disk_way_told(void *way, uint64_t in_sync, uint64_t to_copy);
 
 /* ---- host_copy.c */
+int disk_way_move(struct disks *s, const struct vi_id *move, const struct vi_id *id, bool forced,
+                  disks_progress *progress, hv_done *done, void *arg);
 int disk_way_salvage(struct disks *s, const struct vi_id *handover, const struct vi_id *id, int fd,
                      int hashes, disks_progress *progress, disks_lost *lost, hv_done *done,
                      void *arg);

@@ -84,3 +84,15 @@ bool disk_host_named(struct disks *s, const char *name, struct vi_id *id)
     pthread_mutex_unlock(&h->lock);
     return found;
 }
+
+bool disk_host_discards(struct disks *s, const struct vi_id *id)
+{
+    struct disk_host *h = (struct disk_host *)s;
+    bool may = false;
+
+    pthread_mutex_lock(&h->lock);
+    for (unsigned i = 0; i < h->n_seen; i++)
+        may |= vi_id_equal(&h->seen[i].record.id, id) && h->seen[i].volume.path[0];
+    pthread_mutex_unlock(&h->lock);
+    return may;
+}

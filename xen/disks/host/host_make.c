@@ -3,7 +3,8 @@
  *
  * From an image: the store's thread allocates the file. A thread of its own copies the image, which
  * may take long, and checks its hash meanwhile. The record is written last. Without a record there
- * is no disk, so a crash leaves nothing.
+ * is no disk, so a crash leaves nothing. In a pool the image is copied to a template in that way,
+ * by one job at a time, and the disk is its clone.
  *
  * From then on root writes to an adopted device or file for a guest. So nobody else may be able to
  * replace it, be it with a link, a second name, or write access to its folder. And nobody else may
@@ -24,9 +25,13 @@
 #include "xen/disks/image/convert.h"
 #include "xen/disks/host/host_internal.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/zeros.h"
 
 #define CHUNK (1 << 20)
+#define TEMPLATE_LEAST                                                                             \
+    ((8 << 20) / DISK_SECTOR) /* a smaller image is copied faster than cloned                      \
+                               */
 
 static int said(struct disk_job *j, int err, const char *what)
 {
@@ -71,7 +76,7 @@ static bool put(int to, const uint8_t *data, size_t len, uint64_t at)
     return vi_all_zeros(data, len) || file_write_all_at(to, data, len, at);
 }
 
-/* Reports the progress. False: the host's disks are being closed. */
+/* Reports the progress. False: the host's disks are being closed, or the pool is nearly full. */
 static bool go_on(struct disk_job *j, uint64_t written, uint64_t of)
 {
     struct disk_host *h = j->host;
@@ -82,7 +87,7 @@ static bool go_on(struct disk_job *j, uint64_t written, uint64_t of)
     on = !h->end;
     uv_async_send(&h->wake);
     pthread_mutex_unlock(&h->lock);
-    return on;
+    return on && !pool_is_exhausted(disk_store_outside(h->store, &j->record).path, j->fd);
 }
 
 static int copy_bytes(struct disk_job *j, int from, int to, uint64_t size)
@@ -144,29 +149,62 @@ static int convert(struct disk_job *j, int from, int to)
     return err;
 }
 
-static void fill_work(struct disk_job *j)
+/* Returns the image's descriptor, or an error. */
+static int open_checked(struct disk_job *j, struct cloud_image *image, uint64_t *size)
 {
-    char path[DISK_PATH * 2];
+    int from = open_image(j, size);
+    if (from < 0)
+        return from;
+
+    *image = (struct cloud_image){.bytes = *size};
+    int err = check_image(j, from, *size, image);
+    if (err)
+        close(from);
+    return err ? err : from;
+}
+
+static void measure_work(struct disk_job *j)
+{
+    struct cloud_image image;
     uint64_t size = 0;
-    int from = open_image(j, &size), to;
+    int from = open_checked(j, &image, &size);
+
     if (from < 0) {
         j->err = from;
         return;
     }
-    struct cloud_image image = {.bytes = size};
-    j->err = check_image(j, from, size, &image);
-    if (j->err) {
-        close(from);
-        return;
-    }
-    disk_store_bytes(j->host->store, &j->record, path); /* uses only fields that never change */
-    to = open(path, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
-    j->err = to < 0        ? said(j, VI_EIO, strerror(errno))
-             : image.qcow2 ? convert(j, from, to)
-                           : copy_bytes(j, from, to, size);
-    if (to >= 0)
-        close(to);
+    j->image_sectors = (image.bytes + DISK_SECTOR - 1) / DISK_SECTOR;
     close(from);
+}
+
+static int fill(struct disk_job *j, int from, const struct cloud_image *image, uint64_t size)
+{
+    bool pooled = disk_store_in_pool(j->host->store, &j->record);
+    char path[DISK_PATH * 2];
+    struct pool pool;
+
+    disk_store_bytes(j->host->store, &j->record, path); /* uses only fields that never change */
+    if (pooled && pool_of_path(&pool, path) && pool.free < j->image_sectors)
+        return said(j, VI_EFULL, "`disk-pool` is too full for the image");
+    if ((j->fd = open(path, O_WRONLY | O_CLOEXEC | (pooled ? 0 : O_NOFOLLOW))) < 0)
+        return said(j, VI_EIO, strerror(errno));
+
+    int err = image->qcow2 ? convert(j, from, j->fd) : copy_bytes(j, from, j->fd, size);
+    if (err && pool_is_exhausted(path, j->fd))
+        err = said(j, VI_EFULL, "`disk-pool` is too full for the image");
+    close(j->fd);
+    return err;
+}
+
+static void fill_work(struct disk_job *j)
+{
+    struct cloud_image image;
+    uint64_t size = 0;
+    int from = open_checked(j, &image, &size);
+
+    j->err = from < 0 ? from : fill(j, from, &image, size);
+    if (from >= 0)
+        close(from);
 }
 
 /* ---- create */
@@ -186,10 +224,23 @@ static void create_work(struct disk_job *j)
     j->err = disk_store_create(j->host->store, &j->id, j->name, j->sectors, j->why, sizeof j->why);
 }
 
+static struct vi_id template_key(const struct disk_job *j)
+{
+    struct vi_id key;
+
+    vi_id_hash(&key, "violin disk's template", j->hash, sizeof j->hash, &j->converts,
+               sizeof j->converts);
+    return key;
+}
+
 static void begin_work(struct disk_job *j)
 {
-    j->err = disk_store_begin(j->host->store, &j->record, &j->id, j->name, j->sectors, j->why,
-                              sizeof j->why);
+    const struct vi_id key = template_key(j);
+    bool cloned;
+
+    j->err = disk_store_begin_clone(j->host->store, &j->record, &j->id, j->name, j->sectors, &key,
+                                    &cloned, j->why, sizeof j->why);
+    j->fills = !cloned;
 }
 
 static void end_work(struct disk_job *j)
@@ -209,9 +260,87 @@ static void begun(struct disk_job *j)
 {
     if (j->err)
         made(j);
-    else
+    else if (j->fills)
         disk_job_apart(j, fill_work, filled);
+    else
+        filled(j);
 }
+
+/* ---- before that, the template */
+
+static void next_turn(struct disk_host *h, const uint8_t hash[HV_HASH_SIZE]);
+
+static void template_ended(struct disk_job *j)
+{
+    j->turn = IMAGE_PASSED;
+    next_turn(j->host, j->hash);
+    if (j->err)
+        made(j);
+    else
+        disk_job_submit(j, begin_work, begun);
+}
+
+static void end_template(struct disk_job *j)
+{
+    const struct vi_id key = template_key(j);
+
+    if (!j->err)
+        j->err =
+            disk_store_commit_template(j->host->store, &j->record, &key, j->why, sizeof j->why);
+    disk_store_abandon(j->host->store, &j->record);
+}
+
+static void template_filled(struct disk_job *j)
+{
+    disk_job_submit(j, end_template, template_ended);
+}
+
+static void template_begun(struct disk_job *j)
+{
+    if (j->fills)
+        disk_job_apart(j, fill_work, template_filled);
+    else
+        template_ended(j);
+}
+
+static void begin_template(struct disk_job *j)
+{
+    const struct vi_id key = template_key(j);
+
+    j->fills =
+        j->image_sectors >= TEMPLATE_LEAST &&
+        disk_store_begin_template(j->host->store, &j->record, &key, j->image_sectors, j->sectors);
+}
+
+static void next_turn(struct disk_host *h, const uint8_t hash[HV_HASH_SIZE])
+{
+    struct disk_job *next = NULL;
+
+    for (struct disk_job *j = h->making; j; j = j->next_making) {
+        if (memcmp(j->hash, hash, HV_HASH_SIZE) != 0)
+            continue;
+        if (j->turn == IMAGE_HAS_TURN)
+            return;
+        if (j->turn == IMAGE_WAITS)
+            next = j;
+    }
+    if (next) {
+        next->turn = IMAGE_HAS_TURN;
+        disk_job_submit(next, begin_template, template_begun);
+    }
+}
+
+static void measured(struct disk_job *j)
+{
+    if (j->err) {
+        made(j);
+        return;
+    }
+    j->turn = IMAGE_WAITS;
+    next_turn(j->host, j->hash);
+}
+
+/* ---- the request */
 
 bool disk_being_made(struct disk_host *h, const struct vi_id *id)
 {
@@ -261,7 +390,10 @@ static int create(struct disks *s, const struct vi_id *id, const char *name, uin
     j->converts = converts;
     if (image)
         memcpy(j->hash, image, sizeof j->hash);
-    disk_job_submit(j, image ? begin_work : create_work, image ? begun : made);
+    if (image && h->pool.name[0])
+        disk_job_apart(j, measure_work, measured);
+    else
+        disk_job_submit(j, image ? begin_work : create_work, image ? begun : made);
     return 0;
 }
 

@@ -18,6 +18,7 @@
 struct target {
     int fd;
     bool thin;
+    struct disk_place at;
     struct pool pool; /* `free`: what may be taken before the next look */
     uint64_t clean;   /* bytes; from here on it may show what a removed volume had */
 };
@@ -73,7 +74,7 @@ static bool pool_allows(struct target *t, const char *path, size_t len)
 
 static bool write_data(struct disk_set_work *w, struct target *t, const struct backup_record *r)
 {
-    if (t->thin && !pool_allows(t, w->made[r->disk].below, r->length))
+    if (t->thin && !pool_allows(t, t->at.path, r->length))
         return disk_set_fail(
             w, VI_EFULL,
             "the storage for disk %s is nearly full, or fails: name another with `--storage`",
@@ -120,11 +121,13 @@ static void fill(struct disk_job *j)
     unsigned n = w->n_made;
 
     for (unsigned i = 0; i < n; i++) {
-        enum home_kind kind = w->made[i].home.kind;
+        enum home_kind kind =
+            disk_store_in_pool(j->host->store, &w->made[i]) ? HOME_THIN : w->made[i].home.kind;
         bool volume = kind != HOME_NONE && kind != HOME_FILE;
 
         disk_store_bytes(j->host->store, &w->made[i], path); /* uses only what never changes */
         targets[i].clean = volume && (kind == HOME_LVM || !home_keeps_zeros(path)) ? 0 : UINT64_MAX;
+        targets[i].at = disk_store_outside(j->host->store, &w->made[i]);
         targets[i].thin = kind == HOME_THIN || (kind == HOME_FILE && zeros_is_sparse(path));
         targets[i].fd = open(path, O_RDWR | O_CLOEXEC | (volume ? O_EXCL : O_NOFOLLOW));
         if (targets[i].fd < 0)

@@ -19,7 +19,7 @@ static void tell(struct disk_way *w, bool *what)
     pthread_mutex_unlock(&w->host->lock);
 }
 
-static void tell_end(struct disk_way *w, int err, const char *why)
+void disk_way_tell_end(struct disk_way *w, int err, const char *why)
 {
     pthread_mutex_lock(&w->host->lock);
     w->err = w->stop && err ? VI_ECANCELED : err;
@@ -154,7 +154,7 @@ void *disk_way_run_mirror(void *way)
 
     disk_copy_end(w->copy);
     snprintf(named, sizeof named, "disk %s: %s", w->name, why);
-    tell_end(w, err, err ? named : "");
+    disk_way_tell_end(w, err, err ? named : "");
     return NULL;
 }
 
@@ -250,6 +250,6 @@ void *disk_way_run_serve(void *way)
         leave_standby(w);
     else
         disk_drop_cache(w->path);
-    tell_end(w, err, err ? why : "");
+    disk_way_tell_end(w, err, err ? why : "");
     return NULL;
 }

@@ -5,6 +5,7 @@
 #include "peer/base/fail.h"
 #include "xen/disks/host/host_internal.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/kernel/written.h"
 
 #define CLAIM_S 2
 /* From a claim until Xen opens the device. A boot loader and a large guest's memory come first. */
@@ -59,7 +60,7 @@ static void tend_true(struct disk_host *h, struct disk_seen *d, bool copied)
     (void)disk_store_review(h->store, &d->record, copied, why, sizeof why);
     if (h->files || !d->device[0])
         return;
-    if (d->record.below[0])
+    if (d->record.below[0] || d->volume.path[0])
         rest_if_idle(h, d);
     forget_missing_device(h, &d->record);
 }
@@ -215,10 +216,11 @@ static int make_device(struct disk_host *h, const struct disk_record *r, char *w
 {
     char device[DISK_PATH], below[DISK_PATH];
     struct disk_user user;
-    int err = h->users && r->below[0] ? h->users->find(r->below, &user, why, cap) : VI_ENOTFOUND;
+    const struct disk_place at = disk_store_outside(h->store, r);
+    int err = h->users && at.path[0] ? h->users->find(at.path, &user, why, cap) : VI_ENOTFOUND;
 
     if (!err)
-        snprintf(why, cap, "the domain %u has %s", user.domid, r->below);
+        snprintf(why, cap, "the domain %u has %s", user.domid, at.path);
     if (err != VI_ENOTFOUND)
         return err ? err : VI_ESTATE;
 
@@ -230,6 +232,23 @@ static int make_device(struct disk_host *h, const struct disk_record *r, char *w
     if (!err)
         disk_host_reserve(&h->disks, &r->id);
     return err;
+}
+
+/* LVM keeps the store's thread busy just when new guests start. Theirs have no shortcuts to lose.
+ */
+static bool volume_needs_review(struct disk_host *h, const struct disk_record *r,
+                                const char *volume)
+{
+    char name[DISK_NAME], own[DISK_PATH];
+    struct dm_info info;
+    dev_t number;
+
+    disk_device_name(r->name, name);
+    return disk_way_running(h, &r->id) || !disk_is_claimed(volume) ||
+           written_since(name, r->sectors).token || disk_store_seems_replaced(h->store, r) ||
+           dm_number(volume, &number, NULL, 0) ||
+           !disk_attribute(number, "dm/name", own, sizeof own) || dm_info(own, &info, NULL, 0) ||
+           info.users != 1;
 }
 
 /* Most guests needn't wait for the store's thread. */
@@ -244,8 +263,9 @@ static bool needs_store(struct disk_host *h, const struct vi_id *id)
     pthread_mutex_unlock(&h->lock);
 
     disk_store_bytes(h->store, &r, bytes);
-    return r.below[0] || disk_store_writes_through(h->store, id) ||
-           foreign_writes(f, id) == FOREIGN_SEEN || foreign_moved(f, id, bytes);
+    return r.below[0] || (disk_store_in_pool(h->store, &r) && volume_needs_review(h, &r, bytes)) ||
+           disk_store_writes_through(h->store, id) || foreign_writes(f, id) == FOREIGN_SEEN ||
+           foreign_moved(f, id, bytes);
 }
 
 int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t cap)

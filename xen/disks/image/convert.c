@@ -17,6 +17,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include "peer/base/array.h"
@@ -156,7 +157,7 @@ static int run(const char *path, const int files[FILES], convert_progress *progr
     pid_t pid = fstat(files[DISK], &disk) ? -1 : fork();
 
     if (pid == 0)
-        become_converter(path, files, (rlim_t)disk.st_size);
+        become_converter(path, files, (rlim_t)lseek(files[DISK], 0, SEEK_END));
     if (pid < 0) {
         snprintf(why, cap, "qemu-img can't be started: %s", strerror(errno));
         return VI_EIO;
@@ -164,6 +165,7 @@ static int run(const char *path, const int files[FILES], convert_progress *progr
 
     int err = await(pid, files, progress, arg, why, cap);
     end_its_processes(pid);
+    (void)fremovexattr(files[DISK], "system.posix_acl_access"); /* a volume's node is in /dev */
     if (!err && (fchown(files[DISK], disk.st_uid, disk.st_gid) ||
                  fchmod(files[DISK], disk.st_mode & ALLPERMS) || fsync(files[DISK]))) {
         snprintf(why, cap, "the disk can't be written: %s", strerror(errno));

@@ -11,8 +11,8 @@
 /* Is told how far it is. False ends the conversion. */
 typedef bool convert_progress(void *arg, unsigned percent);
 
-/* from: an image that everybody may read. to: a file full of zeros, in a folder that only this
- * process's user can enter. Blocks. Returns 0, or an error with its reason. */
+/* from: an image that everybody may read. to: a volume full of zeros, or such a file in a folder
+ * that only this process's user can enter. Blocks. Returns 0, or an error with its reason. */
 int convert_qcow2(int from, int to, convert_progress *progress, void *arg, char *why, size_t cap);
 
 #endif

@@ -203,12 +203,11 @@ int dm_clear(const char *name, char *why, size_t cap)
     return plain(DM_TABLE_CLEAR, name, 0, why, cap);
 }
 
-int dm_table(const char *name, const char *target, uint64_t sectors, const char *params, bool flush,
-             char *why, size_t cap)
+int dm_load(const char *name, const char *target, uint64_t sectors, const char *params, char *why,
+            size_t cap)
 {
     struct request r;
     struct dm_target_spec spec = {.length = sectors};
-    int err;
     if (!begin(&r, name) || sizeof spec + strlen(params) + 1 > sizeof r.data ||
         strlen(target) >= sizeof spec.target_type)
         return VI_EINVAL;
@@ -216,7 +215,13 @@ int dm_table(const char *name, const char *target, uint64_t sectors, const char 
     memcpy(r.data, &spec, sizeof spec);
     strcpy(r.data + sizeof spec, params);
     r.head.target_count = 1;
-    err = control(DM_TABLE_LOAD, &r, why, cap);
+    return control(DM_TABLE_LOAD, &r, why, cap);
+}
+
+int dm_table(const char *name, const char *target, uint64_t sectors, const char *params, bool flush,
+             char *why, size_t cap)
+{
+    int err = dm_load(name, target, sectors, params, why, cap);
     if (err)
         return err;
     err = dm_suspend(name, flush, why, cap);

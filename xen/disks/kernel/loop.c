@@ -37,7 +37,7 @@ bool disk_lies_on(const char *device, const char *path)
     struct loop_info64 loop;
     if (stat(path, &it) || stat(device, &dev) || !S_ISBLK(dev.st_mode))
         return false;
-    return S_ISBLK(it.st_mode) ? it.st_rdev == dev.st_rdev : is_loop_on(device, &it, &loop);
+    return (S_ISBLK(it.st_mode) && it.st_rdev == dev.st_rdev) || is_loop_on(device, &it, &loop);
 }
 
 bool loop_shows(const char *loop, const struct stat *file)
@@ -48,9 +48,10 @@ bool loop_shows(const char *loop, const struct stat *file)
 
 static int loop_on(int control_fd, int file, unsigned sector_size, int *held, char path[DISK_PATH])
 {
-    struct loop_config c = {.fd = (uint32_t)file,
-                            .block_size = sector_size,
-                            .info.lo_flags = held ? LO_FLAGS_AUTOCLEAR : 0};
+    struct loop_config c = {
+        .fd = (uint32_t)file,
+        .block_size = sector_size,
+        .info.lo_flags = held ? LO_FLAGS_AUTOCLEAR | (sector_size ? LO_FLAGS_DIRECT_IO : 0) : 0};
     int number = ioctl(control_fd, LOOP_CTL_GET_FREE), loop, err;
     if (number < 0)
         return VI_EIO;
@@ -87,9 +88,10 @@ static int loop_open(const char *file, unsigned sector_size, int *held, char pat
     return err;
 }
 
-int loop_open_held(const char *file, int *held, char path[DISK_PATH], char *why, size_t cap)
+int loop_open_held(const char *file, unsigned sector_size, int *held, char path[DISK_PATH],
+                   char *why, size_t cap)
 {
-    return loop_open(file, 0, held, path, why, cap);
+    return loop_open(file, sector_size, held, path, why, cap);
 }
 
 static void limit_path(const char *loop, const char *name, char out[128])

@@ -2,6 +2,7 @@
  * and the status. */
 #include "xen/disks/kernel/pool.h"
 
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 
 #include "xen/disks/internal.h"
 
+#define METADATA_BLOCK    8 /* sectors */
 #define RESERVE_PART      20
 #define POOL_RESERVE_MOST (((uint64_t)8 << 30) / DISK_SECTOR)
 #define FILES_RESERVE_MOST                                                                         \
@@ -47,11 +49,18 @@ bool pool_of_device(struct pool *p, dev_t device)
         return false;
     *p = (struct pool){.id = device, .chunk = 1, .zeroes = !strstr(table, "skip_block_zeroing")};
 
-    if (sscanf(table, "%*s %*s %" SCNu64, &p->chunk) == 1 &&
-        sscanf(status, "%*s %" SCNu64 "/%" SCNu64 " %" SCNu64 "/%" SCNu64, &metadata_used,
-               &metadata, &used, &chunks) == 4 &&
-        pool_usable(metadata, metadata - metadata_used))
-        p->free = pool_usable(chunks * p->chunk, (chunks - used) * p->chunk);
+    if (sscanf(table, "%*s %*s %" SCNu64, &p->chunk) != 1 ||
+        sscanf(status, "%" SCNu64 " %" SCNu64 "/%" SCNu64 " %" SCNu64 "/%" SCNu64, &p->transaction,
+               &metadata_used, &metadata, &used, &chunks) != 5)
+        return true;
+
+    p->works = !strstr(status, " ro ") && !strstr(status, "needs_check");
+    p->size = chunks * p->chunk;
+    p->used = used * p->chunk;
+    p->metadata_size = metadata * METADATA_BLOCK;
+    p->metadata_used = metadata_used * METADATA_BLOCK;
+    if (p->works && pool_usable(metadata, metadata - metadata_used))
+        p->free = pool_usable(p->size, p->size - p->used);
     return true;
 }
 
@@ -78,4 +87,16 @@ bool pool_of_path(struct pool *p, const char *path)
         .chunk = FILES_CHUNK,
         .zeroes = true};
     return true;
+}
+
+/* A pool counts a write only when that has left the cache. This takes no error away from fd. */
+bool pool_is_exhausted(const char *path, int fd)
+{
+    struct pool p;
+    struct stat st;
+
+    if (fstat(fd, &st) || !S_ISBLK(st.st_mode))
+        return false;
+    (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+    return pool_of_path(&p, path) && !p.free;
 }

@@ -12,12 +12,18 @@ struct pool {
     uint64_t free;  /* sectors, without the reserve */
     uint64_t chunk; /* sectors that are allocated at once */
     bool zeroes;    /* new chunks */
+    /* Only of a thin pool. */
+    bool works; /* it has neither failed nor become read-only */
+    uint64_t size, used, metadata_size, metadata_used; /* sectors */
+    uint64_t transaction; /* LVM raises it when a volume comes or goes */
 };
 
 /* False: it is no active thin pool. */
 bool pool_of_device(struct pool *p, dev_t device);
 /* False: the path has neither a thin volume nor a file or directory. */
 bool pool_of_path(struct pool *p, const char *path);
+/* Is it a thin volume whose pool is down to its reserve? fd is open on it, or -1. */
+bool pool_is_exhausted(const char *path, int fd);
 /* What is left of a thin pool's free sectors beside its reserve. */
 uint64_t pool_usable(uint64_t size, uint64_t unused);
 

@@ -1,5 +1,5 @@
-/* A qcow2 file as a block device, served by qemu-nbd. That process outlives the agent, as the guest
- * does. See internal.h. */
+/* A qcow2 file, or a volume that writes through, as a block device, served by qemu-nbd. That
+ * process outlives the agent, as the guest does. See internal.h. */
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
@@ -37,6 +37,7 @@ bool qcow2_lies_on(const char *device, const char *file)
 
 struct opening {
     const char *file;
+    bool through;
     char *why;
     size_t cap;
 };
@@ -46,8 +47,11 @@ static int serve(void *arg, const char *device)
 {
     const struct opening *o = arg;
     uint64_t sectors = 0;
-    int err = tool_run(TOOL_WORDS("qemu-nbd", "--format=qcow2", DESCRIPTION, "--discard=unmap",
-                                  "--detect-zeroes=unmap", "--connect", device, o->file),
+    int err = tool_run(o->through ? TOOL_WORDS("qemu-nbd", "--format=raw", DESCRIPTION,
+                                               "--cache=directsync", "--connect", device, o->file)
+                                  : TOOL_WORDS("qemu-nbd", "--format=qcow2", DESCRIPTION,
+                                               "--discard=unmap", "--detect-zeroes=unmap",
+                                               "--connect", device, o->file),
                        NULL, 0, o->why, o->cap);
 
     for (int i = 0; !err && i < LOOKS_MOST; i++) {
@@ -63,7 +67,13 @@ static int serve(void *arg, const char *device)
 int qcow2_open(const char *file, char device[DISK_PATH], char *why, size_t cap)
 {
     snprintf(why, cap, "no nbd device is free; load the module nbd");
-    return nbd_lend(serve, &(struct opening){file, why, cap}, device);
+    return nbd_lend(serve, &(struct opening){file, false, why, cap}, device);
+}
+
+int through_open(const char *volume, char device[DISK_PATH], char *why, size_t cap)
+{
+    snprintf(why, cap, "no nbd device is free; load the module nbd");
+    return nbd_lend(serve, &(struct opening){volume, true, why, cap}, device);
 }
 
 /* QEMU locks some bytes of a file that it has open. */

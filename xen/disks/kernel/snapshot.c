@@ -96,7 +96,7 @@ static int make_frozen(struct snapshot *s, const char *real, char *why, size_t c
 {
     char path[DISK_PATH], room[NUMBER], params[DM_TEXT];
     dev_t number;
-    int loop, err = loop_open_held(s->room, &loop, path, why, cap);
+    int loop, err = loop_open_held(s->room, 0, &loop, path, why, cap);
     if (err)
         return err;
 

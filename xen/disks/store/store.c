@@ -13,7 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
@@ -23,9 +22,6 @@
 
 /* characters that stay of a disk's name if another disk here has the same; the rest is a suffix */
 #define NAME_KEPT 40
-#define GIB       ((uint64_t)(1 << 30) / 512) /* sectors */
-/* sectors that no disk may take, so that a record can always be written */
-#define KEPT_FREE ((4 << 20) / 512)
 
 int store_said(char *why, size_t cap, int err, const struct disk_record *r, const char *what)
 {
@@ -67,14 +63,12 @@ static int check_unknown(const struct disk_store *s, const struct disk_record *r
                       "this host has a record of it that can't be read; see the log");
 }
 
-static bool drop_old(struct disk_store *s);
-
 int store_put_record(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
 {
     const struct disk_record *there = disk_store_find(s, &r->id);
     int err;
     /* An existing disk needs no new slot, and must not be removed to make room for itself. */
-    if (!there && s->n >= DISKS_MAX && !drop_old(s))
+    if (!there && s->n >= DISKS_MAX && !storage_drop_spare(s, NULL))
         return store_said(why, cap, VI_EFULL, r, "this host can't have more disks");
     if (there && there->kind != DISK_TRUE && r->kind == DISK_TRUE &&
         !store_apply_caching(s, r, true))
@@ -117,8 +111,7 @@ void store_forget(struct disk_store *s, const struct disk_record *r)
     store_remove_note(s, r);
     (void)store_apply_caching(s, r, false);
     foreign_unwatch(s->foreign, &r->id);
-    if (!r->below[0])
-        store_remove_file(s, r, ".img");
+    pool_unlink(s, file_of(&r->id, BYTES).name);
     store_remove_file(s, r, ".disk");
     store_remove_file(s, r, FORMER);
     store_remove_file(s, r, PARTIAL);
@@ -169,7 +162,7 @@ static void sweep(struct disk_store *s, const char *name)
         return;
     vi_log(VI_LOG_INFO, "disk", "%s/%s belongs to a disk that was never finished; it is removed",
            s->folder, name);
-    unlinkat(s->fd, name, 0);
+    pool_unlink(s, name);
 }
 
 static void read_folder(struct disk_store *s, DIR *d)
@@ -199,13 +192,16 @@ struct disk_store *disk_store_open(const char *folder, char *why, size_t cap)
                 ? -1
                 : open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     s->foreign = s->fd < 0 ? NULL : foreign_new();
-    d = s->foreign ? opendir(folder) : NULL;
+    s->pool = calloc(1, sizeof *s->pool);
+    d = s->foreign && s->pool ? opendir(folder) : NULL;
     if (!d) {
         snprintf(why, cap, "%s: %s", folder, strerror(errno));
         disk_store_close(s);
         return NULL;
     }
+    s->opens = true;
     read_folder(s, d);
+    s->opens = false;
     closedir(d);
     return s;
 }
@@ -224,8 +220,10 @@ void disk_store_close(struct disk_store *s)
 {
     if (s && s->fd >= 0)
         close(s->fd);
-    if (s)
+    if (s) {
         foreign_free(s->foreign);
+        free(s->pool);
+    }
     free(s);
 }
 
@@ -247,49 +245,7 @@ const struct disk_record *disk_store_find(const struct disk_store *s, const stru
     return NULL;
 }
 
-/* ---- room */
-
-static uint64_t free_now(const struct disk_store *s)
-{
-    struct statvfs v;
-    return fstatvfs(s->fd, &v) ? 0 : (uint64_t)v.f_bavail * v.f_frsize / 512;
-}
-
-uint64_t disk_store_room(const struct disk_store *s)
-{
-    uint64_t sectors = free_now(s);
-    for (unsigned i = 0; i < s->n; i++)
-        if (disk_gives_way(&s->disks[i]))
-            sectors += s->disks[i].sectors;
-    return sectors > KEPT_FREE ? sectors - KEPT_FREE : 0;
-}
-
-/* Removes the oldest copy that gives way. A copy whose migrated guest is still here is left
- * alone. */
-static bool drop_old(struct disk_store *s)
-{
-    const struct disk_record *oldest = NULL;
-    time_t since = 0;
-    char why[160];
-    for (unsigned i = 0; i < s->n; i++) {
-        const struct disk_record *r = &s->disks[i];
-        struct file f = file_of(&r->id, ".disk");
-        struct stat st;
-        if (!disk_gives_way(r) || fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW))
-            continue;
-        if ((!oldest || st.st_mtime < since) && !store_let_go(s, r, why, sizeof why) &&
-            !store_may_overwrite(s, r, why, sizeof why)) {
-            oldest = r;
-            since = st.st_mtime;
-        }
-    }
-    if (oldest) {
-        vi_log(VI_LOG_INFO, "disk", "the old copy of %s is removed: its room is needed",
-               oldest->name);
-        store_forget(s, oldest);
-    }
-    return oldest != NULL;
-}
+/* ---- a folder that changes */
 
 static bool has_only_spares(const struct disk_store *s)
 {
@@ -320,71 +276,8 @@ static void follow_folder(struct disk_store *s)
 
 void disk_store_refresh(struct disk_store *s)
 {
-    struct statvfs v;
     follow_folder(s);
-    while (!fstatvfs(s->fd, &v) && !(v.f_flag & ST_RDONLY) && free_now(s) < KEPT_FREE / 2 &&
-           drop_old(s))
-        ;
-}
-
-/* Below 10 GiB the size is in MiB, so that two similar sizes don't look the same. */
-static void size_text(uint64_t sectors, char out[24])
-{
-    bool gib = sectors >= 10 * GIB;
-    snprintf(out, 24, "%llu %s", (unsigned long long)(sectors / (gib ? GIB : GIB / 1024)),
-             gib ? "GiB" : "MiB");
-}
-
-static int no_room(const struct disk_store *s, const struct disk_record *r, uint64_t sectors,
-                   char *why, size_t cap)
-{
-    char wanted[24], there[24], text[160];
-    size_text(sectors, wanted);
-    size_text(disk_store_room(s), there);
-    snprintf(text, sizeof text,
-             "there is no room for it: %s are wanted, %s are left in the disks' folder (violin "
-             "disk list)",
-             wanted, there);
-    return store_said(why, cap, VI_EFULL, r, text);
-}
-
-int store_make_room(struct disk_store *s, const struct disk_record *r, uint64_t sectors, char *why,
-                    size_t cap)
-{
-    while (free_now(s) < sectors + KEPT_FREE)
-        if (disk_store_room(s) < sectors ||
-            !drop_old(s)) /* removes no copy in vain if there won't be enough room anyway */
-            return no_room(s, r, sectors, why, cap);
-    return 0;
-}
-
-int store_allocate(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
-{
-    struct file f = file_of(&r->id, ".img");
-    int fd, err;
-    unlinkat(s->fd, f.name, 0);
-    err = store_make_room(s, r, r->sectors, why, cap);
-    if (err)
-        return err;
-    fd = openat(s->fd, f.name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (fd < 0)
-        return store_said(why, cap, VI_EIO, r, strerror(errno));
-    /* posix_fallocate() would write the whole file if the file system can't allocate room, and
-     * other operations would wait for that. */
-    do
-        err = fallocate(fd, 0, 0, (off_t)(r->sectors * 512)) ? errno : 0;
-    while (err == EINTR);
-    if (!err && fsync(fd))
-        err = EIO;
-    close(fd);
-    if (!err)
-        return 0;
-    unlinkat(s->fd, f.name, 0);
-    if (err == EOPNOTSUPP)
-        return store_said(
-            why, cap, VI_EUNSUPPORTED, r,
-            "the file system of disk-folder can't allocate room in advance; use ext4 or xfs");
-    return store_said(why, cap, err == ENOSPC ? VI_EFULL : VI_EIO, r, strerror(err));
+    storage_relieve(s);
 }
 
 /* ---- for operators */
@@ -420,11 +313,18 @@ int disk_store_create(struct disk_store *s, const struct vi_id *id, const char *
 int disk_store_begin(struct disk_store *s, struct disk_record *r, const struct vi_id *id,
                      const char *name, uint64_t sectors, char *why, size_t cap)
 {
+    return store_begin_in(s, storage_for(s, 0), r, id, name, sectors, why, cap);
+}
+
+int store_begin_in(struct disk_store *s, const struct storage *in, struct disk_record *r,
+                   const struct vi_id *id, const char *name, uint64_t sectors, char *why,
+                   size_t cap)
+{
     int err = begin(s, r, id, name, why, cap);
     if (!err && (sectors == 0 || sectors > DISK_SECTORS_MAX))
         err = store_said(why, cap, VI_EINVAL, r, "its size isn't valid");
     r->sectors = sectors;
-    return err ? err : store_allocate(s, r, why, cap);
+    return err || !in ? err : storage_allocate(s, in, r, why, cap);
 }
 
 int disk_store_commit(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
@@ -444,7 +344,7 @@ void disk_store_abandon(struct disk_store *s, const struct disk_record *r)
     struct file bytes = file_of(&r->id, ".img"), new = file_of(&r->id, ".new");
     if (disk_store_find(s, &r->id))
         return;
-    unlinkat(s->fd, bytes.name, 0);
+    pool_unlink(s, bytes.name);
     unlinkat(s->fd, new.name, 0);
 }
 
@@ -482,6 +382,8 @@ int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, s
     err = store_let_go(s, r, why, cap);
     if (!err && r->below[0] && disk_is_deleted_by_remove(r))
         err = store_destroy(s, r, why, cap);
+    else if (!err && disk_store_in_pool(s, r))
+        err = disk_store_seems_replaced(s, r) ? 0 : store_check_unused(s, r, why, cap);
     else if (!err && !r->below[0] && r->kind != DISK_TRUE)
         err = store_may_overwrite(s, r, why, cap);
     if (!err)

@@ -12,6 +12,7 @@
 
 #include "peer/base/id.h"
 #include "xen/disks/kernel/foreign.h"
+#include "xen/disks/pool/budget.h"
 #include "xen/disks/store/home.h"
 #include "xen/disks/copy/note.h"
 #include "xen/disks/copy/user.h"
@@ -54,7 +55,7 @@ struct disk_record {
     /* The handover that made this copy, or that took the guest away from it. Zero: an operator made
      * the disk here. A standby copy has its own id here, and keeps it when its kind changes. */
     struct vi_id by;
-    /* The adopted block device or raw file. "": the bytes are in a file of the folder. */
+    /* The adopted block device or raw file. "": the bytes are in the folder or the pool. */
     char below[DISK_PATH];
     /* Bytes in a sector of the loop device on the file. 0: 512, or the bytes are on a device. */
     unsigned sector_size;
@@ -111,6 +112,17 @@ const struct disk_record *disk_store_at(const struct disk_store *s, unsigned i);
 const struct disk_record *disk_store_find(const struct disk_store *s, const struct vi_id *id);
 /* Free sectors for new disks, counting the old copies that may be removed. */
 uint64_t disk_store_room(const struct disk_store *s);
+
+#define DISK_NO_POOL "this host has no pool: set `disk-pool`, and use `violin config reload`"
+/* New copies go to this pool instead of the folder. Those that exist stay where they are. */
+void disk_store_set_pool(struct disk_store *s, const struct pool_setting *setting);
+struct pool_budget disk_store_pool(const struct disk_store *s);
+/* Any thread may ask these two. outside gives `below`, or the volume in a pool, or "". */
+struct disk_place {
+    char path[DISK_PATH];
+};
+struct disk_place disk_store_outside(const struct disk_store *s, const struct disk_record *r);
+bool disk_store_in_pool(const struct disk_store *s, const struct disk_record *r);
 
 /* Does a guest use it? */
 bool disk_store_used(struct disk_store *s, const struct vi_id *id);
@@ -210,7 +222,7 @@ bool disk_store_is_partial(const struct disk_store *s, const struct vi_id *id);
 void disk_store_set_saved(const struct disk_store *s, const struct vi_id *id, bool saved);
 bool disk_store_is_saved(const struct disk_store *s, const struct disk_record *r);
 
-/* Is each write to its file synced, since its guest has come from storage without a cache? Any
+/* Is each write to it synced, since its guest has come from storage without a cache? Any
  * thread may ask. */
 bool disk_store_writes_through(const struct disk_store *s, const struct vi_id *id);
 
@@ -220,8 +232,8 @@ unsigned disk_store_properties(const struct disk_store *s, const struct disk_rec
 bool disk_store_is_thin(const struct disk_store *s, const struct disk_record *r);
 
 /* Enlarges a true copy and its device, also while a guest uses it. No copy of it may be under way.
- * A raw file gets zeros at its end. VI_EUNSUPPORTED: anything else must be large enough already.
- * VI_EAGAIN: it holds. VI_EINVAL: it would shrink. */
+ * A raw file or a volume of the pool gets zeros at its end. VI_EUNSUPPORTED: anything else must be
+ * large enough already. VI_EAGAIN: it holds. VI_EINVAL: it would shrink. */
 int disk_store_grow(struct disk_store *s, const struct vi_id *id, uint64_t sectors, char *why,
                     size_t cap);
 /* The sectors that its volume or file has room for, and at least those of the record. */

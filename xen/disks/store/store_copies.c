@@ -46,20 +46,20 @@ static int make_bytes(struct disk_store *s, const struct disk_record *r, bool ba
 {
     if (!base && !r->below[0]) {
         disk_store_set_partial(s, &r->id, true);
-        return store_allocate(s, r, why, cap);
+        return storage_allocate(s, store_storage_of(s, r, false, placing), r, why, cap);
     }
     int err = disk_is_at_home(r) ? store_home_make(s, r, placing, why, cap) : 0;
-    return err || !disk_store_in_file(s, r) ? err : store_enlarge_file(s, r, why, cap);
+    return err ? err : store_enlarge(s, r, why, cap);
 }
 
 /* Where such a volume has no chunk, it reads as zeros until something is written nearby. Then it
  * shows a removed volume's bytes. Writing all of it instead could fill the pool. */
-static int check_zeros(const struct disk_record *r, char *why, size_t cap)
+static int check_zeros(const char *path, char *why, size_t cap)
 {
-    if (!r->below[0] || home_keeps_zeros(r->below))
+    if (!path[0] || home_keeps_zeros(path))
         return 0;
     return vi_fail(VI_EREFUSED, why, cap,
-                   "the thin pool of %s doesn't zero new chunks (`lvchange -Zy`)", r->below);
+                   "the thin pool of %s doesn't zero new chunks (`lvchange -Zy`)", path);
 }
 
 /* VI_EREFUSED: a new copy must go elsewhere than to the bytes of this one. */
@@ -69,14 +69,15 @@ static int check_reuse(const struct disk_store *s, const struct disk_record *the
     if (disk_is_at_home(there) && there->home.kind == HOME_DEVICE) /* see store_home_reuse() */
         return 0;
 
+    const struct disk_place at = disk_store_outside(s, there);
     int err = store_may_overwrite(s, there, why, cap);
-    if (err != VI_ENOTFOUND && there->below[0] && disk_store_is_missing(s, there) &&
+    if (err != VI_ENOTFOUND && at.path[0] && disk_store_is_missing(s, there) &&
         store_identify(s, there) != COPY_REPLACED)
         return vi_fail(VI_ESTATE, why, cap,
-                       "its old copy %s isn't active there: use `lvchange -ay`", there->below);
+                       "its old copy %s isn't active there: use `lvchange -ay`", at.path);
     if (err == VI_ENOTFOUND)
         return disk_is_at_home(there) ? 0 : VI_EREFUSED;
-    return err ? err : check_zeros(there, why, cap);
+    return err ? err : check_zeros(at.path, why, cap);
 }
 
 /* why comes with the reason. */
@@ -110,7 +111,7 @@ int disk_store_check_target(struct disk_store *s, const struct disk_record *r, c
 
     int err = store_may_overwrite(s, r, why, cap);
     if (!err)
-        err = check_zeros(r, why, cap);
+        err = check_zeros(disk_store_outside(s, r).path, why, cap);
     if (err && err != VI_ESTATE)
         lose_standby(s, r);
     return err;
@@ -122,9 +123,10 @@ static int make_again(struct disk_store *s, struct disk_record r,
     enum copy_identity is = store_identify(s, &r);
 
     if (is == COPY_SAME || (is == COPY_GONE && r.kind == DISK_ARRIVING))
-        return make_bytes(s, &r, true, placing, why, cap);
+        return make_bytes(s, &r, is == COPY_SAME, placing, why, cap);
     lose_standby(s, &r);
-    return vi_fail(VI_ESTATE, why, cap, "%s was deleted or replaced", r.below);
+    return vi_fail(VI_ESTATE, why, cap, "%s was deleted or replaced",
+                   disk_store_outside(s, &r).path);
 }
 
 /* Decides where the bytes of r go, which takes the place of `there`. */
@@ -177,7 +179,7 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
         return err;
 
     struct disk_record r = there ? *there : as;
-    if (again && r.below[0])
+    if (again && disk_store_outside(s, &r).path[0])
         return make_again(s, r, placing, why, cap);
     if (again && is_made(s, &f, as.sectors))
         return 0;
@@ -193,9 +195,9 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
     if (!err && !there)
         err = store_home_choose(s, &r, placing, why, cap);
     if (!err)
-        err = store_admit(s, &r, placing, why, cap);
+        err = store_admit(s, &r, base, placing, why, cap);
     if (!err && r.kind == DISK_ARRIVING)
-        err = store_choose_caching(s, &r, placing, why, cap);
+        err = store_choose_caching(s, &r, base, placing, why, cap);
     if (!err && r.kind == DISK_ARRIVING && there && there->kind != DISK_ARRIVING)
         keep_former(s, there, &r, base);
     if (!err)
@@ -238,10 +240,13 @@ int disk_store_set_sector_size(struct disk_store *s, const struct vi_id *by, con
     if (there->made && !disk_store_in_file(s, there))
         return store_said(why, cap, VI_EUNSUPPORTED, there,
                           "the volumes of that host have sectors of another size");
-    if (!disk_store_in_file(s, there))
+    if (!disk_store_in_file(s, there) && !disk_store_in_pool(s, there))
         return store_said(
             why, cap, VI_EUNSUPPORTED, there,
             "its old copy there has sectors of another size: `violin disk remove` it");
+
+    if (disk_store_in_pool(s, there) && disk_store_writes_through(s, id))
+        return store_said(why, cap, VI_EUNSUPPORTED, there, POOL_NOT_THROUGH);
 
     r = *there;
     r.sector_size = size == DISK_SECTOR ? 0 : size;
@@ -333,7 +338,7 @@ int disk_store_discard(struct disk_store *s, const struct vi_id *handover, const
 static bool has_bytes(const struct disk_store *s, const struct disk_record *r)
 {
     struct file f = file_of(&r->id, ".img");
-    return r->below[0] || is_made(s, &f, r->sectors);
+    return disk_store_outside(s, r).path[0] || is_made(s, &f, r->sectors);
 }
 
 int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const struct vi_id *id,

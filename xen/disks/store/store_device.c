@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/store/store_internal.h"
@@ -16,8 +16,9 @@ void disk_store_bytes(const struct disk_store *s, const struct disk_record *r,
                       char path[DISK_PATH * 2])
 {
     struct file f = file_of(&r->id, ".img");
-    if (r->below[0])
-        snprintf(path, DISK_PATH * 2, "%s", r->below);
+    const struct disk_place at = disk_store_outside(s, r);
+    if (at.path[0])
+        snprintf(path, DISK_PATH * 2, "%s", at.path);
     else
         snprintf(path, DISK_PATH * 2, "%s/%s", s->folder, f.name);
 }
@@ -82,6 +83,14 @@ bool disk_store_used(struct disk_store *s, const struct vi_id *id)
     return disk_users(name, &n, why, sizeof why) == 0 && n > 0;
 }
 
+bool store_is_served(const struct disk_store *s, const struct disk_record *r)
+{
+    char name[DISK_NAME], below[DISK_PATH];
+
+    disk_device_name(r->name, name);
+    return disk_store_in_pool(s, r) && !disk_below(name, below, NULL, 0) && strstr(below, "/nbd");
+}
+
 enum device_state store_device_state(const struct disk_store *s, const struct disk_record *r)
 {
     char name[DISK_NAME], below[DISK_PATH], bytes[DISK_PATH * 2];
@@ -90,8 +99,9 @@ enum device_state store_device_state(const struct disk_store *s, const struct di
     if (s->plain || disk_below(name, below, NULL, 0))
         return DEVICE_NONE;
     disk_store_bytes(s, r, bytes);
-    return (disk_is_qcow2(r) ? qcow2_lies_on : disk_lies_on)(below, bytes) ? DEVICE_FITS
-                                                                           : DEVICE_STRAY;
+    return (disk_is_qcow2(r) || store_is_served(s, r) ? qcow2_lies_on : disk_lies_on)(below, bytes)
+               ? DEVICE_FITS
+               : DEVICE_STRAY;
 }
 
 static int open_file(const struct disk_record *r, const char *bytes, char below[DISK_PATH],
@@ -106,13 +116,31 @@ static int close_file(const struct disk_record *r, const char *bytes, const char
     return disk_is_qcow2(r) ? qcow2_close(below, bytes) : disk_loop_close(below);
 }
 
+/* A pool stores where a write went only at a flush, or a second later. Its sectors have 512 bytes.
+ * A loop device makes larger ones, and goes with its last user. */
+int store_open_volume(const struct disk_store *s, const struct disk_record *r, bool through,
+                      char below[DISK_PATH], int *held, char *why, size_t cap)
+{
+    const struct disk_place at = disk_store_outside(s, r);
+
+    *held = -1;
+    memcpy(below, at.path, DISK_PATH);
+    if (access(at.path, F_OK))
+        return vi_fail(VI_ENOTFOUND, why, cap, "%s is missing, or needs `lvchange -ay`", at.path);
+    if (through && r->sector_size)
+        return vi_fail(VI_EUNSUPPORTED, why, cap, POOL_NOT_THROUGH);
+    if (through)
+        return through_open(at.path, below, why, cap);
+    return r->sector_size ? loop_open_held(at.path, r->sector_size, held, below, why, cap) : 0;
+}
+
 int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DISK_PATH],
                       char below[DISK_PATH], char *why, size_t cap)
 {
     const struct disk_record *r = disk_store_find(s, id);
     char name[DISK_NAME], bytes[DISK_PATH * 2];
     bool file;
-    int err;
+    int err, held = -1;
     if (r && r->kind == DISK_STANDBY && !disk_has_device(r))
         return store_said(why, cap, VI_ESTATE, r, "this host has only a standby copy");
     if (!r || r->kind == DISK_OLD) {
@@ -139,12 +167,19 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
 
     foreign_lock_out(s->foreign, id, NULL); /* the device mapper locks it instead */
     file = store_is_file(bytes);
-    if (!file && !r->below[0])
+    bool pooled = disk_store_in_pool(s, r), through = pooled && disk_store_writes_through(s, id);
+    if (!file && !pooled && !r->below[0])
         return store_said(why, cap, VI_ENOTFOUND, r, "its file in disk-folder is missing");
     snprintf(below, DISK_PATH, "%s", r->below);
     if (file && (err = open_file(r, bytes, below, why, cap)) != 0)
         return err;
+    if (pooled && (err = store_open_volume(s, r, through, below, &held, why, cap)) != 0)
+        return err;
     err = disk_open(name, below, r->sectors, path, why, cap);
+    if (held >= 0)
+        close(held);
+    if (err && through)
+        (void)qcow2_close(below, bytes);
     if (err && file)
         (void)close_file(r, bytes, below);
     if (!err && (r->kind == DISK_TRUE || disk_is_qcow2(r)))
@@ -157,8 +192,9 @@ static bool is_used_directly(const struct disk_store *s, const struct disk_recor
     struct disk_user user;
     char why[160];
 
-    return s->users && r->below[0] &&
-           s->users->find(r->below, &user, why, sizeof why) != VI_ENOTFOUND;
+    const struct disk_place at = disk_store_outside(s, r);
+    return s->users && at.path[0] &&
+           s->users->find(at.path, &user, why, sizeof why) != VI_ENOTFOUND;
 }
 
 static void flush_server(const struct disk_store *s, const struct disk_record *r, const char *below)
@@ -198,13 +234,16 @@ static int remove_device(const struct disk_store *s, const struct disk_record *r
     int err = disk_below(name, below, why, cap);
     if (err == VI_ENOTFOUND || err == VI_EUNSUPPORTED)
         return 0;
-    bool has_file = !err && was_file(bytes);
+    bool has_file = !err && was_file(bytes), served = store_is_served(s, r);
 
+    unsigned users;
+    if (r->sector_size && disk_store_in_pool(s, r) && !disk_users(name, &users, NULL, 0) && !users)
+        foreign_expect_close(s->foreign, &r->id);
     err = disk_close(name, why, cap);
-    if (!err && has_file) {
+    if (!err && (has_file || served)) {
         flush_server(s, r, below);
         foreign_expect_close(s->foreign, &r->id);
-        err = close_file(r, bytes, below);
+        err = served ? qcow2_close(below, bytes) : close_file(r, bytes, below);
     }
     return err ? store_said(why, cap, VI_ESTATE, r, "a guest still uses it") : 0;
 }

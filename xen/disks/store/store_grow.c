@@ -30,7 +30,7 @@ uint64_t disk_store_capacity(const struct disk_store *s, const struct disk_recor
     disk_store_bytes(s, r, bytes);
     if (disk_store_in_file(s, r))
         sectors = sectors_of_file(bytes);
-    else if (disk_is_qcow2(r) || disk_sectors(bytes, &sectors))
+    else if (disk_is_qcow2(r) || !r->below[0] || disk_sectors(bytes, &sectors))
         return r->sectors;
 
     if (sectors <= r->sectors)
@@ -71,8 +71,9 @@ int store_enlarge_file(struct disk_store *s, const struct disk_record *r, char *
     uint64_t has = sectors_of_file(bytes);
     if (has >= r->sectors && r->kind != DISK_TRUE) /* a true copy's size must be synced anyway */
         return 0;
-    int err =
-        r->below[0] || has >= r->sectors ? 0 : store_make_room(s, r, r->sectors - has, why, cap);
+    int err = r->below[0] || has >= r->sectors
+                  ? 0
+                  : storage_make_room(s, &storage_folder, r, r->sectors - has, why, cap);
     if (err)
         return err;
 
@@ -84,6 +85,12 @@ int store_enlarge_file(struct disk_store *s, const struct disk_record *r, char *
         foreign_close(s->foreign, &r->id, fd);
     return error ? store_said(why, cap, error == ENOSPC ? VI_EFULL : VI_EIO, r, strerror(error))
                  : 0;
+}
+
+int store_enlarge(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    bool can = disk_store_in_file(s, r) || disk_store_in_pool(s, r);
+    return can ? storage_of(s, r)->enlarge(s, r, why, cap) : 0;
 }
 
 /* ---- a true copy */
@@ -100,7 +107,8 @@ static int check_growth(struct disk_store *s, const struct disk_record *r, uint6
         return store_said(why, cap, VI_EINVAL, r, "it is larger already, and never shrinks");
     if (sectors > DISK_SECTORS_MAX || !disk_sector_size_ok(disk_store_sector_size(s, r), sectors))
         return store_said(why, cap, VI_EINVAL, r, "that size isn't valid");
-    if (!disk_store_in_file(s, r) && disk_store_capacity(s, r) < sectors)
+    if (!disk_store_in_file(s, r) && !disk_store_in_pool(s, r) &&
+        disk_store_capacity(s, r) < sectors)
         return store_said(why, cap, VI_EUNSUPPORTED, r, disk_growth_advice(r, sectors, advice));
 
     int err = disk_store_holds(s, &r->id, &hold, why, cap);
@@ -140,8 +148,7 @@ int disk_store_grow(struct disk_store *s, const struct vi_id *id, uint64_t secto
         return err;
 
     r.sectors = sectors;
-    if (disk_store_in_file(s, &r))
-        err = store_enlarge_file(s, &r, why, cap);
+    err = store_enlarge(s, &r, why, cap);
     if (!err)
         err = store_put_record(s, &r, why, cap);
     return err ? err : fit_device(s, &r, why, cap);

@@ -99,7 +99,9 @@ static uint64_t token_if_untouched(const struct disk_store *s, const struct disk
     if (seal == NOTE_BROKEN || disk_kind_has_device(r->kind) ||
         foreign_writes(s->foreign, &r->id) == FOREIGN_SEEN)
         return 0;
-    return !r->below[0] || (r->kind == DISK_STANDBY && seal == NOTE_INTACT) ? note_read(note) : 0;
+    return !disk_store_outside(s, r).path[0] || (r->kind == DISK_STANDBY && seal == NOTE_INTACT)
+               ? note_read(note)
+               : 0;
 }
 
 uint64_t store_pass_note_on(const struct disk_store *s, const struct disk_record *r,

@@ -1,7 +1,8 @@
 /* Proves that a volume or file outside the folder is still the copy that its record means. See
  * store_internal.h.
  *
- * The proof is in the file ID.identity beside the record, which earlier releases ignore. */
+ * The proof is in the file ID.identity beside the record, which earlier releases ignore. A volume
+ * of the pool has VOLUME.identity, since it may outlast its record. */
 #include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
@@ -19,9 +20,15 @@ struct proof {
     struct vi_id contents; /* see looks_unused() */
 };
 
-static bool read_proof(const struct disk_store *s, const struct disk_record *r, struct proof *out)
+static struct file proof_file(const struct disk_store *s, const struct disk_record *r)
 {
-    int fd = openat(s->fd, file_of(&r->id, IDENTITY).name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    return r->below[0] ? file_of(&r->id, IDENTITY)
+                       : file_of_volume(disk_store_outside(s, r).path, IDENTITY);
+}
+
+static bool read_file(const struct disk_store *s, struct file f, struct proof *out)
+{
+    int fd = openat(s->fd, f.name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     bool known = fd >= 0 && file_read_all(fd, out, sizeof *out);
 
     if (fd >= 0)
@@ -29,13 +36,19 @@ static bool read_proof(const struct disk_store *s, const struct disk_record *r, 
     return known;
 }
 
-static void write_proof(const struct disk_store *s, const struct disk_record *r,
+static bool read_proof(const struct disk_store *s, const struct disk_record *r, struct proof *out)
+{
+    return read_file(s, proof_file(s, r), out);
+}
+
+static bool write_proof(const struct disk_store *s, const struct disk_record *r,
                         const struct proof *p)
 {
-    if (!file_replace_at(s->fd, file_of(&r->id, IDENTITY).name, p, sizeof *p, FILE_DURABLE))
-        return;
-    vi_log(VI_LOG_WARN, "disk", "the identity of %s can't be stored; check disk-folder", r->below);
+    if (!file_replace_at(s->fd, proof_file(s, r).name, p, sizeof *p, FILE_DURABLE))
+        return true;
+    vi_log(VI_LOG_WARN, "disk", "the identity of %s can't be stored; check disk-folder", r->name);
     store_remove_file(s, r, IDENTITY);
+    return false;
 }
 
 /* The old copy of an adopted disk keeps its name, so its operator may well put it to another use.
@@ -45,12 +58,11 @@ static bool looks_unused(const struct disk_record *r)
     return r->kind == DISK_OLD && r->below[0] && r->home.kind == HOME_NONE;
 }
 
-void store_record_identity(const struct disk_store *s, const struct disk_record *r)
+bool store_record_identity(const struct disk_store *s, const struct disk_record *r)
 {
     struct proof p = {0};
 
-    if (identity_of(r->below, &p.object))
-        write_proof(s, r, &p);
+    return identity_of(disk_store_outside(s, r).path, &p.object) && write_proof(s, r, &p);
 }
 
 void store_record_contents(const struct disk_store *s, const struct disk_record *r)
@@ -126,10 +138,23 @@ void disk_store_learn_identities(const struct disk_store *s)
 
 /* ---- proving */
 
+enum copy_identity store_identify_volume(const struct disk_store *s, const char *volume)
+{
+    struct proof was, is;
+
+    if (!identity_of(volume, &is.object))
+        return thin_is_gone(volume) ? COPY_GONE : COPY_UNPROVEN;
+    if (!read_file(s, file_of_volume(volume, IDENTITY), &was))
+        return COPY_UNPROVEN;
+    return vi_id_equal(&was.object, &is.object) ? COPY_SAME : COPY_REPLACED;
+}
+
 enum copy_identity store_identify(const struct disk_store *s, const struct disk_record *r)
 {
     struct proof was, is;
 
+    if (disk_store_in_pool(s, r))
+        return store_identify_volume(s, disk_store_outside(s, r).path);
     if (!r->below[0])
         return COPY_SAME;
     if (!identity_of(r->below, &is.object))
@@ -151,10 +176,11 @@ bool disk_store_seems_replaced(const struct disk_store *s, const struct disk_rec
 {
     struct proof was, is;
 
-    if (!r->below[0] || !strncmp(r->below, "/dev/zvol/", strlen("/dev/zvol/")) ||
-        access(r->below, F_OK))
+    const struct disk_place at = disk_store_outside(s, r);
+    if (!at.path[0] || !strncmp(at.path, "/dev/zvol/", strlen("/dev/zvol/")) ||
+        access(at.path, F_OK))
         return false;
-    return read_proof(s, r, &was) && identity_of(r->below, &is.object) &&
+    return read_proof(s, r, &was) && identity_of(at.path, &is.object) &&
            !vi_id_equal(&was.object, &is.object);
 }
 
@@ -167,8 +193,9 @@ int store_check_unused(const struct disk_store *s, const struct disk_record *r, 
     foreign_lock_out(s->foreign, &r->id, NULL);
 
     /* A backup of this host must not keep a guest from its standby. */
-    enum disk_whose whose =
-        r->kind == DISK_STANDBY || !r->below[0] ? USE_BY_WRITERS : USE_BY_OTHERS;
+    enum disk_whose whose = r->kind == DISK_STANDBY || !disk_store_outside(s, r).path[0]
+                                ? USE_BY_WRITERS
+                                : USE_BY_OTHERS;
     const char *use = store_device_state(s, r) == DEVICE_FITS ? NULL : disk_in_use(bytes, whose);
     return use ? vi_fail(VI_ESTATE, why, cap, "%s: %s", bytes, use) : 0;
 }
@@ -178,10 +205,11 @@ int store_may_overwrite(const struct disk_store *s, const struct disk_record *r,
 {
     switch (store_identify(s, r)) {
     case COPY_SAME: return store_check_unused(s, r, why, cap);
-    case COPY_GONE: return vi_fail(VI_ENOTFOUND, why, cap, "%s is gone", r->below);
+    case COPY_GONE:
+        return vi_fail(VI_ENOTFOUND, why, cap, "%s is gone", disk_store_outside(s, r).path);
     default:
-        return vi_fail(VI_EREFUSED, why, cap, "%s may no longer be the copy of %s", r->below,
-                       r->name);
+        return vi_fail(VI_EREFUSED, why, cap, "%s may no longer be the copy of %s",
+                       disk_store_outside(s, r).path, r->name);
     }
 }
 
@@ -214,7 +242,7 @@ int store_accept(struct disk_store *s, const struct disk_record *there, char *wh
         if (err)
             return err;
         vi_log(VI_LOG_WARN, "disk", "%s was replaced; the new one is the disk %s from now on",
-               r.below, r.name);
+               disk_store_outside(s, &r).path, r.name);
     }
     if (is == COPY_REPLACED || is == COPY_UNPROVEN)
         store_record_identity(s, &r);
@@ -227,6 +255,7 @@ int disk_store_check_true(struct disk_store *s, const struct disk_record *r, cha
 
     if (!started && store_identify(s, r) == COPY_REPLACED)
         return vi_fail(VI_ESTATE, why, cap,
-                       "%s was replaced: start its guest anew to accept the new one", r->below);
+                       "%s was replaced: start its guest anew to accept the new one",
+                       disk_store_outside(s, r).path);
     return store_accept(s, r, why, cap);
 }

@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "peer/base/clock.h"
-#include "xen/disks/store/store.h"
+#include "xen/disks/store/storage.h"
 
 struct disk_store {
     char folder[DISK_PATH];
@@ -13,6 +13,8 @@ struct disk_store {
     bool plain;                     /* disks are plain files without devices */
     const struct disk_users *users; /* NULL: no guest uses a disk directly */
     struct foreign *foreign;
+    struct store_pool *pool;
+    bool opens;         /* the devices of an earlier agent aren't settled yet */
     vi_time tidy_again; /* after a renaming that has failed */
     bool untidy;        /* a copy has changed its kind since */
     unsigned n;
@@ -22,13 +24,14 @@ struct disk_store {
 /* Files beside a record: see store_identity.c and store_old.c. */
 #define FORMER   ".former"
 #define IDENTITY ".identity"
+#define MOVING   ".moving"
 #define PARTIAL  ".partial"
 #define SAVED    ".saved"
 #define THROUGH  ".through"
 #define VISITOR  ".visitor"
 
 struct file {
-    char name[VI_ID_TEXT + 12];
+    char name[DISK_PATH - 16];
 };
 
 static inline struct file file_of(const struct vi_id *id, const char *suffix)
@@ -36,6 +39,13 @@ static inline struct file file_of(const struct vi_id *id, const char *suffix)
     char text[VI_ID_TEXT];
     struct file f;
     snprintf(f.name, sizeof f.name, "%s%s", vi_id_format(id, text), suffix);
+    return f;
+}
+
+static inline struct file file_of_volume(const char *volume, const char *suffix)
+{
+    struct file f;
+    snprintf(f.name, sizeof f.name, "%.96s%s", home_leaf(volume), suffix);
     return f;
 }
 
@@ -51,11 +61,10 @@ void store_forget(struct disk_store *s, const struct disk_record *r);
 void store_remove_file(const struct disk_store *s, const struct disk_record *r, const char *suffix);
 /* Gives a new disk a suffix if its name is taken. */
 int store_name(const struct disk_store *s, struct disk_record *r, char *why, size_t cap);
-/* Makes the file of the disk's bytes, full of zeros and with all of its room allocated. */
-int store_allocate(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
-/* Removes old copies until the folder has so many free sectors for r. That moves the records. */
-int store_make_room(struct disk_store *s, const struct disk_record *r, uint64_t sectors, char *why,
-                    size_t cap);
+/* disk_store_begin() in that storage. With NULL the disk gets no bytes yet. */
+int store_begin_in(struct disk_store *s, const struct storage *in, struct disk_record *r,
+                   const struct vi_id *id, const char *name, uint64_t sectors, char *why,
+                   size_t cap);
 
 /* ---- store_identity.c */
 
@@ -63,8 +72,9 @@ int store_make_room(struct disk_store *s, const struct disk_record *r, uint64_t 
 enum copy_identity { COPY_SAME, COPY_GONE, COPY_REPLACED, COPY_UNPROVEN };
 
 enum copy_identity store_identify(const struct disk_store *s, const struct disk_record *r);
-/* What is at r->below is the copy from now on. */
-void store_record_identity(const struct disk_store *s, const struct disk_record *r);
+enum copy_identity store_identify_volume(const struct disk_store *s, const char *volume);
+/* What is at its path is the copy from now on. False: that can't be stored. */
+bool store_record_identity(const struct disk_store *s, const struct disk_record *r);
 /* Call it when r has become an old copy. */
 void store_record_contents(const struct disk_store *s, const struct disk_record *r);
 /* A guest is started on this true copy, so what is at its path is the disk. */
@@ -102,11 +112,14 @@ struct store_need {
 
 struct store_need store_need_of(const struct disk_store *s, const struct disk_record *r,
                                 const struct disk_placing *p);
+/* Where the bytes of a copy without `below` are going to be. base: it keeps those that it has. */
+const struct storage *store_storage_of(const struct disk_store *s, const struct disk_record *r,
+                                       bool base, const struct disk_placing *p);
 /* May the disk come to the place that r names? A missing volume is judged when it is made. */
-int store_admit(const struct disk_store *s, const struct disk_record *r,
+int store_admit(const struct disk_store *s, const struct disk_record *r, bool base,
                 const struct disk_placing *p, char *why, size_t cap);
 /* Notes whether the copy is to write through once it is the true one. */
-int store_choose_caching(const struct disk_store *s, const struct disk_record *r,
+int store_choose_caching(const struct disk_store *s, const struct disk_record *r, bool base,
                          const struct disk_placing *p, char *why, size_t cap);
 /* Makes it so, or ends it for good. False: the file refuses. */
 bool store_apply_caching(const struct disk_store *s, const struct disk_record *r, bool begins);
@@ -124,6 +137,8 @@ void store_write_note(const struct disk_store *s, const struct disk_record *r, u
 
 /* Gives a raw file at least the record's size. r must not point into the store. */
 int store_enlarge_file(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+/* The same for any copy. One that Violin can't enlarge stays as it is. */
+int store_enlarge(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
 /* Call it before a copy that isn't the true one gets a larger size. A volume or qcow2 file that is
  * too small is removed if Violin has made it, and refused otherwise. */
 int store_outgrow(const struct disk_store *s, const struct disk_record *r, uint64_t sectors,
@@ -132,6 +147,12 @@ int store_outgrow(const struct disk_store *s, const struct disk_record *r, uint6
 /* ---- store_device.c */
 
 bool store_is_file(const char *path);
+/* Gives the device for a copy in the pool to lie on. The caller then closes *held, unless it is -1.
+ */
+int store_open_volume(const struct disk_store *s, const struct disk_record *r, bool through,
+                      char below[DISK_PATH], int *held, char *why, size_t cap);
+/* Is it in the pool, with a device that flushes each write? */
+bool store_is_served(const struct disk_store *s, const struct disk_record *r);
 /* A stray device lies on something else than what is at the copy's path now. */
 enum device_state { DEVICE_NONE, DEVICE_FITS, DEVICE_STRAY };
 enum device_state store_device_state(const struct disk_store *s, const struct disk_record *r);

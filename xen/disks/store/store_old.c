@@ -113,7 +113,7 @@ static int check_revival(struct disk_store *s, const struct disk_record *r, char
     if (access(bytes, F_OK) || store_identify(s, r) == COPY_REPLACED)
         return vi_fail(VI_ENOTFOUND, why, cap, "%s is missing, or is no longer the copy of %s",
                        bytes, r->name);
-    if (r->home.kind == HOME_NONE && store_identify(s, r) == COPY_UNPROVEN)
+    if (r->below[0] && r->home.kind == HOME_NONE && store_identify(s, r) == COPY_UNPROVEN)
         return vi_fail(VI_ESTATE, why, cap,
                        "%s may have been changed since. If it is still that disk, `violin disk "
                        "remove` it, which keeps its bytes, and adopt it anew",

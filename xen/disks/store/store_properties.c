@@ -18,7 +18,8 @@ unsigned disk_store_properties(const struct disk_store *s, const struct disk_rec
 {
     if (s->plain)
         return 0;
-    return home_properties(r->below[0] ? r->below : s->folder) |
+    const struct disk_place at = disk_store_outside(s, r);
+    return home_properties(at.path[0] ? at.path : s->folder) |
            (disk_store_writes_through(s, &r->id) ? DISK_WRITE_THROUGH : 0);
 }
 
@@ -28,6 +29,8 @@ bool disk_store_is_thin(const struct disk_store *s, const struct disk_record *r)
 {
     struct pool pool;
 
+    if (disk_store_in_pool(s, r))
+        return true;
     return r->below[0] &&
            (is_raw_file(s, r) ? zeros_is_sparse(r->below) : pool_of_path(&pool, r->below));
 }
@@ -60,11 +63,22 @@ static uint64_t promised_to_others(const struct home_need *need, dev_t id)
     return sum;
 }
 
+/* A volume at its home may lie in `disk-pool`, too, and must not take what is reserved there. */
+static uint64_t withheld(const struct home_need *need, dev_t id)
+{
+    const struct disk_store *s = ((const struct store_need *)need)->store;
+    uint64_t room = storage_pool.room(s, 0);
+
+    if (id == s->pool->thin.kernel.id && room < need->sectors)
+        return s->pool->thin.kernel.size;
+    return promised_to_others(need, id);
+}
+
 struct store_need store_need_of(const struct disk_store *s, const struct disk_record *r,
                                 const struct disk_placing *p)
 {
     struct home_need need = {r->sectors, store_wishes_home(p) ? p->wish.used : r->sectors,
-                             .promised = promised_to_others};
+                             .promised = withheld};
 
     if (p) {
         need.demand.has = p->wish.demand.has & ~p->entries->declared;
@@ -86,20 +100,36 @@ static bool has_space(const struct disk_record *r, const struct home_need *need)
 
 /* ---- a disk that comes */
 
-static bool can_write_through(const struct disk_store *s, const struct disk_record *r)
+const struct storage *store_storage_of(const struct disk_store *s, const struct disk_record *r,
+                                       bool base, const struct disk_placing *p)
+{
+    return base || r->below[0] ? storage_of(s, r)
+                               : storage_for(s, store_need_of(s, r, p).is.demand.has);
+}
+
+static bool can_write_through(const struct disk_store *s, const struct disk_record *r,
+                              const struct storage *in)
 {
     char nearest[DISK_PATH];
 
+    if (in == &storage_pool)
+        return !r->sector_size && in->properties(s) & DISK_WRITE_THROUGH;
     return is_raw_file(s, r) &&
            loop_can_write_through(r->below[0] ? disk_nearest(r->below, nearest) : s->folder);
 }
 
-int store_admit(const struct disk_store *s, const struct disk_record *r,
+int store_admit(const struct disk_store *s, const struct disk_record *r, bool base,
                 const struct disk_placing *p, char *why, size_t cap)
 {
     const struct store_need need = store_need_of(s, r, p);
     bool exists = r->below[0] && !access(r->below, F_OK);
+    const struct storage *in = store_storage_of(s, r, base, p);
+    bool is_new = !base && !r->below[0];
     char text[WHY];
+
+    int err = is_new && in == &storage_pool ? pool_check(s, r, why, cap) : 0;
+    if (err)
+        return err;
 
     if (!exists && !is_raw_file(s, r) && !disk_is_qcow2(r))
         return 0;
@@ -108,23 +138,30 @@ int store_admit(const struct disk_store *s, const struct disk_record *r,
             why, cap, VI_EFULL, r,
             "the thin pool or file system of its old copy there has no room for what is new");
 
-    unsigned lost = need.is.demand.needs & ~disk_store_properties(s, r) &
-                    ~(can_write_through(s, r) ? DISK_WRITE_THROUGH : 0);
+    unsigned lost = need.is.demand.needs &
+                    ~(is_new ? in->properties(s) : disk_store_properties(s, r)) &
+                    ~(can_write_through(s, r, in) ? DISK_WRITE_THROUGH : 0);
     if (lost == DISK_ENCRYPTED && r->kind == DISK_STANDBY)
         return store_said(why, cap, VI_EREFUSED, r, "its standby copy wouldn't be encrypted");
 
-    const char *place = exists        ? "its copy there"
-                        : r->below[0] ? "its directory there"
-                                      : "`disk-folder` there";
-    int err = disk_properties_refuse(lost, place, text, sizeof text);
+    const char *place = exists                ? "its copy there"
+                        : r->below[0]         ? "its directory there"
+                        : in == &storage_pool ? "`disk-pool` there"
+                                              : "`disk-folder` there";
+    err = disk_properties_refuse(lost, place, text, sizeof text);
     return err ? store_said(why, cap, err, r, text) : 0;
 }
 
-int store_choose_caching(const struct disk_store *s, const struct disk_record *r,
+int store_choose_caching(const struct disk_store *s, const struct disk_record *r, bool base,
                          const struct disk_placing *p, char *why, size_t cap)
 {
-    bool through = p && p->wish.demand.has & DISK_WRITE_THROUGH && can_write_through(s, r);
+    bool through = p && p->wish.demand.has & DISK_WRITE_THROUGH &&
+                   can_write_through(s, r, store_storage_of(s, r, base, p));
 
+    /* An earlier migration may have left a device that doesn't. */
+    if (through && disk_store_in_pool(s, r) && !store_is_served(s, r) &&
+        store_release(s, r, why, cap))
+        return VI_ESTATE;
     if (store_set_writes_through(s, &r->id, through))
         return 0;
     return store_said(why, cap, VI_EIO, r, "disk-folder can't be written to");
@@ -140,5 +177,5 @@ bool store_apply_caching(const struct disk_store *s, const struct disk_record *r
     disk_store_bytes(s, r, bytes);
     if (!begins)
         store_remove_file(s, r, THROUGH);
-    return loop_set_write_through(bytes, begins);
+    return disk_store_in_pool(s, r) || loop_set_write_through(bytes, begins);
 }

@@ -84,7 +84,11 @@ static int make_draft(struct disk_store *s, const struct disk_set *set, unsigned
             return 0;
     }
 
-    int err = disk_store_begin(s, draft, &blank.id, blank.name, k->sectors, why, cap);
+    const struct storage *in =
+        set->storage[0]
+            ? &storage_folder
+            : storage_for(s, p.wish.demand.has & ~(DISK_WRITE_THROUGH | entries->declared));
+    int err = store_begin_in(s, in, draft, &blank.id, blank.name, k->sectors, why, cap);
     if (err == VI_EFULL)
         vi_text_add(why, cap, "; `--storage` names another place");
     return err;
@@ -163,7 +167,7 @@ static int move(struct disk_store *s, const struct vi_id *from, struct disk_reco
 
 static int check_draft(struct disk_store *s, const struct disk_record *draft, char *why, size_t cap)
 {
-    if (!draft->below[0])
+    if (!draft->below[0] && store_identify(s, draft) == COPY_SAME)
         return 0;
     if (!disk_store_find(s, &draft->id) || store_identify(s, draft) != COPY_SAME)
         return store_said(why, cap, VI_ENOTFOUND, draft, "it was removed or replaced meanwhile");

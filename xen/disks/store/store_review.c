@@ -54,7 +54,7 @@ static bool is_outdated(struct disk_store *s, const struct disk_record *r, const
     if (foreign_moved(s->foreign, &r->id, bytes))
         return true;
     if (device == DEVICE_STRAY)
-        return r->below[0] && store_identify(s, r) != COPY_SAME;
+        return store_identify(s, r) != COPY_SAME;
     return disk_is_qcow2(r) && (!foreign_knows(s->foreign, &r->id) ||
                                 foreign_writes(s->foreign, &r->id) == FOREIGN_SEEN);
 }
@@ -65,7 +65,8 @@ static void count_if_idle(struct disk_store *s, const struct disk_record *r)
     struct dm_info info;
 
     disk_device_name(r->name, name);
-    if (!s->plain && r->below[0] && !dm_info(name, &info, NULL, 0) && !info.users)
+    if (!s->plain && disk_store_outside(s, r).path[0] && !dm_info(name, &info, NULL, 0) &&
+        !info.users)
         foreign_count(s->foreign, &r->id, info.number);
 }
 
@@ -83,7 +84,8 @@ int disk_store_review(struct disk_store *s, const struct disk_record *r, bool co
     bool idle = !disk_store_used(s, &r->id);
     disk_store_bytes(s, r, bytes);
 
-    if (writes == FOREIGN_SEEN || (writes == FOREIGN_UNKNOWN && idle && r->below[0]))
+    if (writes == FOREIGN_SEEN ||
+        (writes == FOREIGN_UNKNOWN && idle && disk_store_outside(s, r).path[0]))
         drop_shortcuts(s, r, bytes);
 
     if (idle && is_outdated(s, r, bytes, device)) {
@@ -110,13 +112,14 @@ int disk_store_review(struct disk_store *s, const struct disk_record *r, bool co
 static int check_replacement(struct disk_store *s, const struct disk_record *r, char *why,
                              size_t cap)
 {
-    int fd = open(r->below, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    int fd = open(disk_store_outside(s, r).path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     const char *format = fd < 0 || disk_is_qcow2(r) ? NULL : home_other_format(fd);
 
     if (fd >= 0)
         close(fd);
     if (format)
-        return vi_fail(VI_EINVAL, why, cap, "%s was raw, and looks like %s now", r->below, format);
+        return vi_fail(VI_EINVAL, why, cap, "%s was raw, and looks like %s now",
+                       disk_store_outside(s, r).path, format);
     return store_check_unused(s, r, why, cap);
 }
 
@@ -135,21 +138,23 @@ static bool has_other_size(const struct disk_record *r, bool replaced)
 int disk_store_start(struct disk_store *s, const struct disk_record *r, bool copied, char *why,
                      size_t cap)
 {
-    if (r->below[0] && copied && foreign_writes(s->foreign, &r->id) == FOREIGN_UNKNOWN)
+    const struct disk_place at = disk_store_outside(s, r);
+
+    if (at.path[0] && copied && foreign_writes(s->foreign, &r->id) == FOREIGN_UNKNOWN)
         foreign_note(s->foreign, &r->id);
 
     int err = disk_store_review(s, r, copied, why, cap);
     /* A guest that boots sees the cache, and flushes. */
     if (!err && !disk_store_used(s, &r->id))
         (void)store_apply_caching(s, r, false);
-    if (err || !r->below[0])
+    if (err || !at.path[0])
         return err;
-    disk_drop_cache(r->below);
+    disk_drop_cache(at.path);
     if (copied || holds(s, r))
         return 0;
 
     bool replaced = store_identify(s, r) == COPY_REPLACED;
-    if (disk_is_qcow2(r) || replaced)
+    if (disk_is_qcow2(r) || replaced || store_is_served(s, r))
         (void)store_release(s, r, why, cap);
     if (replaced && (err = check_replacement(s, r, why, cap)) != 0)
         return err;
@@ -181,7 +186,7 @@ void disk_store_rest(struct disk_store *s, const struct disk_record *r, bool kee
 
     if (keeps_device || !disk_is_at_home(r) || holds(s, r)) {
         store_flush_server(s, r);
-        disk_drop_cache(r->below);
+        disk_drop_cache(disk_store_outside(s, r).path);
     } else if (store_release(s, r, why, sizeof why)) {
         vi_log(VI_LOG_INFO, "disk", "%s keeps its device: %s", r->name, why);
     }

@@ -51,9 +51,9 @@ int store_await_guest(struct disk_store *s, const struct disk_record *there, uin
     struct disk_record as_arriving = r;
     as_arriving.kind = DISK_ARRIVING;
     as_arriving.promised = 0;
-    int err = store_admit(s, &as_arriving, placing, why, cap);
+    int err = store_admit(s, &as_arriving, true, placing, why, cap);
     if (!err)
-        err = store_choose_caching(s, &r, placing, why, cap);
+        err = store_choose_caching(s, &r, true, placing, why, cap);
 
     if (!err && store_wishes_home(placing) &&
         !r.below[0]) { /* the next host may have a place for it */

@@ -20,7 +20,7 @@ struct result {
     char why[256];
     uint64_t to_copy;
     unsigned n;
-    struct disk_info disks[4];
+    struct disk_info disks[12];
 };
 
 static uv_loop_t loop;
@@ -42,13 +42,13 @@ static inline void on_done(void *arg, int err, const char *detail)
 }
 
 static inline void on_list(void *arg, int err, const char *detail, const struct disk_info *d,
-                           unsigned n, uint64_t room)
+                           unsigned n, const struct disk_space *space)
 {
     struct result *r = arg;
-    (void)room;
+    (void)space;
     on_done(arg, err, detail);
     r->n = n;
-    for (unsigned i = 0; i < n && i < 4; i++)
+    for (unsigned i = 0; i < n && i < 12; i++)
         r->disks[i] = d[i];
 }
 

@@ -4,6 +4,7 @@
  * plays the operator beside it. */
 #include <poll.h>
 #include <sodium.h>
+#include <sys/syscall.h>
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
@@ -16,8 +17,10 @@ static struct result r, ignored;
 static struct line *data;
 static double delay;
 static bool forced;
+static struct allowed settings[2];
 
 #define OP(h, op, ...) ASK(r, hosts[h]->ops->op(hosts[h], __VA_ARGS__, on_done, &r))
+#define IMAGES         "/media/images"
 #define UNDO(h, op)    ASK(ignored, hosts[h]->ops->op(hosts[h], &by, &id, on_done, &ignored))
 #define SAY(...)       vi_fail(0, r.why, sizeof r.why, __VA_ARGS__)
 
@@ -36,7 +39,12 @@ static int start_agent(int h, const char *word)
                                        .users = &users};
 
     (void)word;
-    return !(hosts[h] = disk_host_open(&loop, &c, r.why, sizeof r.why)) || SAY("open");
+    if (!(hosts[h] = disk_host_open(&loop, &c, r.why, sizeof r.why)))
+        return 1;
+    allowed_add(&settings[h].disk_adopt, entries[h]);
+    allowed_add(&settings[h].image_dirs, IMAGES);
+    disk_host_allow(hosts[h], &settings[h]);
+    return SAY("open");
 }
 
 static int stop_agent(int h, const char *word)
@@ -63,8 +71,10 @@ static int list(int h, const char *word)
 
     (void)word;
     return SAY("%s %s%s%s%s", k.record.sectors ? disk_kind_name(k.record.kind) : "none",
-               k.record.below[0] ? k.record.below : "folder", k.busy ? " busy" : "",
-               k.partial ? " partial" : "", k.replaced ? " replaced" : "");
+               k.record.below[0] ? k.record.below
+               : k.volume[0]     ? k.volume
+                                 : "folder",
+               k.busy ? " busy" : "", k.partial ? " partial" : "", k.replaced ? " replaced" : "");
 }
 
 static int properties(int h, const char *word)
@@ -253,6 +263,104 @@ static int grow(int h, const char *bytes)
     return OP(h, grow, &id, strtoull(bytes, NULL, 10) / DISK_SECTOR);
 }
 
+/* ---- the pool */
+
+/* GROUP/POOL[,OVERCOMMIT] */
+static int set_pool(int h, const char *word)
+{
+    settings[h].disk_pool[0] = '\0';
+    sscanf(word, "%99[^,],%u", settings[h].disk_pool, &settings[h].disk_overcommit);
+    disk_host_allow(hosts[h], &settings[h]);
+    return 0;
+}
+
+static void on_space(void *arg, int err, const char *detail, const struct disk_info *all,
+                     unsigned n, const struct disk_space *space)
+{
+    char warning[200] = "";
+
+    (void)all, (void)n;
+    on_done(arg, err, detail);
+    pool_warning(&space->pool, warning, sizeof warning);
+    (void)SAY("%u %s %s", (unsigned)(space->room / 2048), pool_health_name(space->pool.health),
+              warning);
+}
+
+/* Answers the room in MiB, the pool's health, and the warning. */
+static int show_space(int h, const char *word)
+{
+    (void)word;
+    return ASK(r, hosts[h]->ops->list(hosts[h], on_space, &r));
+}
+
+static int offers_discards(int h, const char *word)
+{
+    (void)word;
+    return !disk_host_discards(hosts[h], &id);
+}
+
+/* Further lines are about the disk of this name. */
+static int choose(int h, const char *name)
+{
+    return !disk_host_named(hosts[h], name, &id);
+}
+
+/* NAME,MIB[,HASH[,COUNT]]: several are made at once, as NAME, NAME1 and so on. */
+static int create(int h, const char *word)
+{
+    static struct result made[8];
+    char name[DISK_NAME], first[20], hex[65] = "";
+    uint8_t hash[HV_HASH_SIZE];
+    unsigned mib = 0, n = 1;
+
+    sscanf(word, "%19[^,],%u,%64[^,],%u", first, &mib, hex, &n);
+    sodium_hex2bin(hash, sizeof hash, hex, strlen(hex), NULL, NULL, NULL);
+    memset(made, 0, sizeof made);
+    for (unsigned i = 0; i < n; i++) {
+        struct vi_id fresh;
+        randombytes_buf(&fresh, sizeof fresh);
+        snprintf(name, sizeof name, "%s%.0u", first, i);
+        hosts[h]->ops->convert(hosts[h], &fresh, name, mib * 2048ULL, hex[0] ? hash : NULL, NULL,
+                               on_done, &made[i]);
+    }
+    for (unsigned i = 0; i < n; i++) {
+        while (!made[i].done)
+            uv_run(&loop, UV_RUN_ONCE);
+        if (!i || made[i].err)
+            r = made[i];
+    }
+    return r.err || choose(h, first) || say_device(h);
+}
+
+static char dies[DISK_PATH];
+
+/* Only a move's switch calls it. */
+int renameat2(int from_at, const char *from, int to_at, const char *to, unsigned flags)
+{
+    if (!strcmp(dies, "before"))
+        _exit(1);
+    int result = (int)syscall(SYS_renameat2, from_at, from, to_at, to, flags);
+    if (!strcmp(dies, "after"))
+        _exit(1);
+    return result;
+}
+
+/* The agents die "before" or "after" its switch, or it is cancelled. */
+static int move(int h, const char *word)
+{
+    struct vi_id of_move;
+
+    strcpy(dies, word);
+    randombytes_buf(&of_move, sizeof of_move);
+    int err = hosts[h]->ops->move(hosts[h], &of_move, &id, forced, on_progress, on_done,
+                                  memset(&r, 0, sizeof r));
+    while (!strcmp(word, "cancel") && !r.to_copy && !r.done)
+        uv_run(&loop, UV_RUN_ONCE);
+    if (!strcmp(word, "cancel"))
+        ASK(ignored, hosts[h]->ops->unmirror(hosts[h], &of_move, &id, on_done, &ignored));
+    return answer(err, &r);
+}
+
 /* What a daemon reads from its journal after a boot. */
 static int recall(int h, const char *word)
 {
@@ -340,17 +448,33 @@ static int obey(const char *line)
     static const struct {
         const char *name;
         int (*run)(int h, const char *word);
-    } verbs[] = {{"open", start_agent},  {"close", stop_agent},
-                 {"list", list},         {"xl", xl},
-                 {"start", start},       {"guest", guest_is},
-                 {"migrate", migrate},   {"protect", protect},
-                 {"step", take_step},    {"stay", stay},
-                 {"delay", set_delay},   {"adopt", adopt},
-                 {"disk", command},      {"place", place},
-                 {"force", force},       {"grow", grow},
-                 {"recall", recall},     {"backup", back_up},
-                 {"restore", restore},   {"properties", properties},
-                 {"rollback", roll_back}};
+    } verbs[] = {{"open", start_agent},
+                 {"close", stop_agent},
+                 {"list", list},
+                 {"xl", xl},
+                 {"start", start},
+                 {"guest", guest_is},
+                 {"migrate", migrate},
+                 {"protect", protect},
+                 {"step", take_step},
+                 {"stay", stay},
+                 {"delay", set_delay},
+                 {"adopt", adopt},
+                 {"disk", command},
+                 {"place", place},
+                 {"force", force},
+                 {"grow", grow},
+                 {"recall", recall},
+                 {"backup", back_up},
+                 {"restore", restore},
+                 {"properties", properties},
+                 {"rollback", roll_back},
+                 {"pool", set_pool},
+                 {"space", show_space},
+                 {"choose", choose},
+                 {"create", create},
+                 {"move", move},
+                 {"discards", offers_discards}};
     char verb[20] = "", word[DISK_PATH] = "";
     int h = 0;
 

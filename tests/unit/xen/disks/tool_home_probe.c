@@ -170,9 +170,9 @@ static void open_as(int i, const char *entry)
 static struct disk_info listed, many[DISKS_MAX];
 
 static void on_all(void *arg, int err, const char *detail, const struct disk_info *d, unsigned n,
-                   uint64_t room)
+                   const struct disk_space *space)
 {
-    (void)room;
+    (void)space;
     memcpy(many, d, n * sizeof *d);
     ((struct result *)arg)->n = n;
     on_done(arg, err, detail);

@@ -49,12 +49,12 @@ static void on_done(void *arg, int err, const char *detail)
 }
 
 static inline void on_list(void *arg, int err, const char *detail, const struct disk_info *d,
-                           unsigned n, uint64_t room)
+                           unsigned n, const struct disk_space *space)
 {
     struct result *r = arg;
     on_done(arg, err, detail);
     r->n = n;
-    r->room = room;
+    r->room = space->room;
     for (unsigned i = 0; i < n && i < 8; i++)
         r->disks[i] = d[i];
 }

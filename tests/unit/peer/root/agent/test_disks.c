@@ -17,12 +17,12 @@ static const struct vi_id web = {.b = {0xd1}}, out = {.b = {0x71}}, back = {.b =
 /* ---- what came back */
 
 static void on_disks(void *arg, int err, const char *detail, const struct disk_info *d, unsigned n,
-                     uint64_t room)
+                     const struct disk_space *space)
 {
     struct listing *l = arg;
     on_done(arg, err, detail);
     l->r.n = n;
-    l->room = room;
+    l->room = space->room;
     memcpy(l->disks, d, n * sizeof *d);
 }
 

@@ -1,0 +1,102 @@
+/* `violin disk move`: the agent brings a disk into the pool, and `disk.making` shows how far it is.
+ */
+#include "peer/daemon/disks/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/daemon/core/rpc_fields.h"
+
+#define AGENT_BUSY "the agent can't be asked now: try again in a moment"
+
+static void on_listed(void *making, int err)
+{
+    struct disk_making *m = making;
+
+    (void)err;
+    m->over = true;
+    m->ended = daemon_now();
+}
+
+/* A repeated command finds its work done. */
+static void on_moved(void *making, int err, const char *detail)
+{
+    struct disk_making *m = making;
+
+    m->err = err == VI_EEXIST ? 0 : err;
+    if (m->err)
+        snprintf(m->why, sizeof m->why, "%s",
+                 detail[0] && err != VI_ECANCELED ? detail : vi_strerror(err));
+    if (!err)
+        daemon_record(m->d, EVENT_OF_DISK, m->name, "disk %s has moved into the pool", m->name);
+    if (err || host_disks_ask(m->d, on_listed, m))
+        on_listed(m, err);
+}
+
+static bool may_move(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
+{
+    const char *name = k->record.name;
+
+    if (!d->cfg.disk_pool[0])
+        return rpc_refuse(call, VI_ESTATE, DISK_NO_POOL);
+    if (k->record.kind != DISK_TRUE)
+        return rpc_refuse(
+            call, VI_ESTATE,
+            "only the true copy of %s can move: `violin disk show %s` says where it is", name,
+            name);
+    if (k->hold != DISK_FREE)
+        return rpc_refuse(call, VI_ESTATE,
+                          "%s has a standby copy: use `violin env unprotect` for the move", name);
+    if (k->direct)
+        return rpc_refuse(call, VI_EUNSUPPORTED, DISK_MOVES_NOT_DIRECT, k->record.below);
+    return !disks_in_hand(d, call, k);
+}
+
+void disks_do_disk_move(struct daemon *d, struct rpc_call *call)
+{
+    struct disks *agent = host_disks(d)->ops;
+    const struct disk_info *k;
+    struct disk_making *m;
+    char text[DISK_NAME];
+    uint64_t force = 0;
+
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
+        !rpc_param_uint(call, "force", 1, &force) || !(k = disks_named(d, call, text)) ||
+        !may_move(d, call, k) ||
+        !(m = disks_making_new(d, call, k->record.name, k->record.sectors)))
+        return;
+
+    m->disk = k->record.id;
+    int err = agent->ops->move(agent, &m->id, &m->disk, force, disks_making_progress, on_moved, m);
+    m->used = !err;
+    if (err) {
+        rpc_error(call, err, AGENT_BUSY);
+        return;
+    }
+
+    struct vi_writer *w = rpc_begin_map(call);
+    put_id(w, "id", &m->id);
+    put_text_if_any(w, "former", k->record.below);
+    rpc_end(call);
+}
+
+static void on_cancelled(void *call, int err, const char *detail)
+{
+    if (err)
+        rpc_error(call, err, "%s", detail[0] ? detail : vi_strerror(err));
+    else
+        rpc_answer_nothing(call);
+}
+
+void disks_do_disk_cancel(struct daemon *d, struct rpc_call *call)
+{
+    struct disks *agent = host_disks(d)->ops;
+    const struct disk_making *m = disks_making_named(d, call);
+    int err;
+
+    if (m && (m->over || vi_id_equal(&m->id, &m->disk)))
+        rpc_error(call, VI_ESTATE, "%s isn't being moved", m->name);
+    else if (m && (err = agent->ops->unmirror(agent, &m->id, &m->disk, on_cancelled, call)) != 0)
+        rpc_error(call, err, AGENT_BUSY);
+}

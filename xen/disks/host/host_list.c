@@ -1,0 +1,119 @@
+/* The list of this host's disks, and its space. See disks.h. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "xen/disks/host/host_internal.h"
+
+static void add_demands(struct disk_job *j)
+{
+    struct home_entries entries;
+
+    disk_host_entries(j->host, &entries);
+    for (struct disk_info *d = j->list; d < j->list + j->n; d++) {
+        if (d->record.kind != DISK_TRUE)
+            continue;
+        unsigned has = disk_store_properties(j->host->store, &d->record) | entries.declared;
+        if (d->volume[0]) /* hosts without a pool take it, too */
+            has &= ~DISK_THIN;
+        disk_demand_write(d->wish, sizeof d->wish, (struct disk_demand){has, has & ~DISK_THIN});
+    }
+}
+
+static void wish_for(struct disk_info *d)
+{
+    const struct disk_record *r = &d->record;
+    struct home_wish wish = {.home = r->home, .used = r->sectors};
+    uint64_t sectors;
+
+    if (r->kind != DISK_TRUE)
+        return;
+    if (r->below[0] &&
+        (r->home.kind == HOME_THIN || r->home.kind == HOME_QCOW2 || r->home.kind == HOME_FILE))
+        (void)home_measure(r->home.kind, r->below, &sectors, &wish.used);
+    home_wish_encode(&wish, d->wish);
+}
+
+static void describe_adopted(struct disk_info *d)
+{
+    struct disk_info at_home = *d;
+    struct disk_record *r = &at_home.record;
+
+    if (r->home.kind != HOME_NONE || !r->below[0] || !home_of_path(&r->home, r->below, false))
+        return;
+    wish_for(&at_home);
+    memcpy(d->adopted, at_home.wish, sizeof d->adopted);
+}
+
+static void describe_volume(const struct disk_store *s, struct disk_info *d)
+{
+    uint64_t sectors;
+
+    if (!disk_store_in_pool(s, &d->record))
+        return;
+    memcpy(d->volume, disk_store_outside(s, &d->record).path, sizeof d->volume);
+    (void)home_measure(HOME_THIN, d->volume, &sectors, &d->used);
+}
+
+/* The peer asks when a migration has brought all its disks. So no guest waits for their names. */
+static void list_work(struct disk_job *j)
+{
+    struct disk_host *h = j->host;
+    disk_store_refresh(h->store);
+    disk_store_tidy(h->store);
+    disk_host_look(h);
+    disk_uses_tend(h);
+
+    unsigned n = disk_store_count(h->store);
+    j->space = (struct disk_space){disk_store_room(h->store), disk_store_pool(h->store)};
+    j->list = calloc(DISKS_MAX, sizeof *j->list);
+    if (!j->list) {
+        j->err = VI_ENOMEM;
+        return;
+    }
+    j->n = n;
+    for (unsigned i = 0; i < n; i++) {
+        struct disk_info *d = &j->list[i];
+        char why[DISK_WHY];
+        d->record = *disk_store_at(h->store, i);
+        d->busy = disk_store_used(h->store, &d->record.id);
+        (void)disk_store_holds(h->store, &d->record.id, &d->hold, why, sizeof why);
+        d->in_file = disk_store_in_file(h->store, &d->record);
+
+        d->partial = disk_store_is_partial(h->store, &d->record.id);
+        d->missing = disk_store_is_missing(h->store, &d->record);
+        d->replaced = disk_store_seems_replaced(h->store, &d->record);
+        if (d->record.kind == DISK_TRUE)
+            d->capacity = d->replaced && !d->busy ? d->record.sectors
+                                                  : disk_store_capacity(h->store, &d->record);
+        d->since = disk_store_since(h->store, &d->record.id);
+        describe_adopted(d);
+        describe_volume(h->store, d);
+        for (unsigned k = 0; k < h->n_seen; k++)
+            if (vi_id_equal(&h->seen[k].record.id, &d->record.id))
+                memcpy(d->device, h->seen[k].device, sizeof d->device);
+    }
+
+    disk_found_list(j);
+    for (unsigned i = 0; i < j->n; i++)
+        wish_for(&j->list[i]);
+    add_demands(j);
+}
+
+static void listed(struct disk_job *j)
+{
+    for (unsigned i = 0; i < j->n; i++)
+        j->list[i].busy |= disk_way_running(j->host, &j->list[i].record.id);
+    disk_job_done(j);
+}
+
+int disk_list(struct disks *s, disks_list_done *done, void *arg)
+{
+    int err;
+    struct disk_job *j = disk_job_new((struct disk_host *)s, NULL, arg, &err);
+    if (!j)
+        return err;
+    j->list_done = done;
+    disk_uses_note_copies(j->host);
+    disk_job_submit(j, list_work, listed);
+    return 0;
+}

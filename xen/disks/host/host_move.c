@@ -1,0 +1,96 @@
+/* The thread that moves a disk into the pool. It is a migration's mirror whose other end is on this
+ * host, and which ends with disk_store_switch(). See disks.h. */
+#include <string.h>
+#include <sys/socket.h>
+
+#include "peer/base/fail.h"
+#include "xen/disks/host/host_internal.h"
+#include "xen/disks/internal.h"
+
+#define WHY (DISK_WHY - DISK_NAME - 8)
+
+struct server {
+    int fd, err;
+    struct disk_place volume;
+    uint64_t sectors;
+    char why[WHY];
+};
+
+/* The draft has the disk's sector size already. */
+static int take_any_size(void *arg, unsigned size, char *why, size_t cap)
+{
+    (void)arg, (void)size, (void)why, (void)cap;
+    return 0;
+}
+
+static void *serve(void *arg)
+{
+    struct server *s = arg;
+    const struct disk_target to = {.path = s->volume.path,
+                                   .sectors = s->sectors,
+                                   .thin = true,
+                                   .pooled = s->volume.path,
+                                   .sized = take_any_size};
+
+    s->err = disk_serve(s->fd, &to, s->why, sizeof s->why);
+    shutdown(s->fd, SHUT_RDWR);
+    disk_drop_cache(s->volume.path);
+    return NULL;
+}
+
+/* Has store_lock when it is called and when it returns: a suspended guest must not wait for it. */
+static int copy_and_switch(struct disk_way *w, struct pool_move *m, char *why)
+{
+    struct disk_host *h = w->host;
+    struct server s = {w->hashes, .volume = disk_store_outside(h->store, &m->draft),
+                       .sectors = w->sectors};
+    enum disk_copy_state state = DISK_COPY_BUSY;
+    pthread_t thread;
+
+    if (disk_thread(&thread, serve, &s))
+        return vi_fail(VI_ENOMEM, why, WHY, "the agent has no thread left");
+
+    pthread_mutex_unlock(&h->store_lock);
+    int err = disk_copy_begin(w->copy, -1, why, WHY);
+    while (!err && state != DISK_COPY_WHOLE)
+        err = disk_copy_step(w->copy, &state, why, WHY);
+    disk_drop_cache(s.volume.path); /* writes most of it out before the guest has to wait */
+    pthread_mutex_lock(&h->store_lock);
+
+    if (err || (err = disk_copy_finish(w->copy, why, WHY)))
+        shutdown(w->fd, SHUT_RDWR);
+    pthread_join(thread, NULL);
+
+    if (s.err == VI_EFULL)
+        err = vi_fail(VI_EFULL, why, WHY, "`disk-pool` is nearly full");
+    else if (s.err && !err)
+        err = vi_fail(s.err, why, WHY, "%s", s.why);
+    if (!err)
+        err = disk_store_switch(h->store, m, why, WHY);
+    disk_copy_end(w->copy);
+    return err;
+}
+
+void *disk_way_run_move(void *way)
+{
+    struct disk_way *w = way;
+    struct disk_host *h = w->host;
+    char why[WHY] = "", named[DISK_WHY];
+    struct home_entries entries;
+    struct pool_move m;
+
+    disk_host_entries(h, &entries);
+    pthread_mutex_lock(&h->store_lock);
+    int err = disk_store_begin_move(
+        h->store, &m, &w->id, w->forced ? DISK_PROPERTIES : entries.declared, named, sizeof named);
+    if (!err) {
+        err = copy_and_switch(w, &m, why);
+        snprintf(named, sizeof named, "disk %s: %s", w->name, why);
+        disk_store_end_move(h->store, &m);
+        disk_host_look(h);
+    }
+    pthread_mutex_unlock(&h->store_lock);
+
+    disk_way_tell_end(w, err, err ? named : "");
+    return NULL;
+}

@@ -1,0 +1,51 @@
+/* How much the thin pool of `disk-pool` may promise, and when its operator is warned. Pure. */
+#ifndef XEN_DISK_BUDGET_H
+#define XEN_DISK_BUDGET_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define POOL_NAME_PART 48 /* characters of a group's name, and of a pool's */
+#define POOL_NAME      (2 * POOL_NAME_PART + 2)
+
+struct pool_setting {
+    char name[POOL_NAME]; /* GROUP/POOL; "": this host has none */
+    unsigned overcommit;  /* percent that may be promised beyond its capacity */
+};
+
+enum pool_health {
+    POOL_OK,
+    POOL_FULL, /* its data or metadata are down to the guests' reserve */
+    POOL_MISSING,
+    POOL_UNLISTED, /* LVM doesn't answer */
+    POOL_NO_ZEROING,
+    POOL_LARGE_SECTORS,
+    POOL_FAILED,
+    POOL_SIMULATED
+};
+
+/* All sizes are in sectors. */
+struct pool_budget {
+    char name[POOL_NAME];
+    enum pool_health health;
+    uint64_t size, used, metadata_size, metadata_used;
+    uint64_t reserved; /* the sizes of all its volumes, also the operator's */
+    uint64_t capacity; /* volumes of this size can't fill it */
+    uint64_t limit;    /* for `reserved` */
+};
+
+/* Takes GROUP/POOL or /dev/GROUP/POOL. False: it is neither, and out is "". */
+bool pool_name_parse(char out[POOL_NAME], const char *text);
+/* Sets capacity and limit. usable: the size without the reserve. */
+void pool_set_limit(struct pool_budget *b, uint64_t usable, uint64_t chunk, unsigned overcommit);
+/* What new volumes may have, once volumes of `yielding` sectors are removed. */
+uint64_t pool_room(const struct pool_budget *b, uint64_t yielding);
+/* Must Violin remove what it can do without? */
+bool pool_is_tight(const struct pool_budget *b);
+/* One word, for programs. */
+const char *pool_health_name(enum pool_health health);
+/* Says what is wrong, and the command that fixes it. False: all is well. */
+bool pool_warning(const struct pool_budget *b, char *out, size_t cap);
+
+#endif

@@ -1,0 +1,80 @@
+/* The storage that Violin manages, for the copies without `below`: the folder, and the pool.
+ *
+ * Such a copy's bytes are ID.img in the folder. That is a file, or a symbolic link to a volume of
+ * the pool. So records don't differ, and one rename changes a copy's storage. */
+#ifndef XEN_DISK_STORAGE_H
+#define XEN_DISK_STORAGE_H
+
+#include "xen/disks/pool/thin.h"
+#include "xen/disks/store/store_pool.h"
+
+/* Sizes are in sectors. allocate and enlarge may remove other copies, which moves the records. */
+struct storage {
+    const char *name; /* for messages */
+    /* What may be allocated once `yielding` is removed. */
+    uint64_t (*room)(const struct disk_store *s, uint64_t yielding);
+    /* What the removal of a copy gives back here. */
+    uint64_t (*share)(const struct disk_store *s, const struct disk_record *r);
+    unsigned (*properties)(const struct disk_store *s);
+    /* Makes ID.img, which reads as zeros and has all of its space reserved. */
+    int (*allocate)(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+    /* Gives it at least the record's size. */
+    int (*enlarge)(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+};
+
+extern const struct storage storage_folder, storage_pool;
+
+struct store_pool {
+    struct thin_pool thin;
+    vi_time tidy_again;
+};
+
+/* ---- storage.c */
+
+const struct storage *storage_of(const struct disk_store *s, const struct disk_record *r);
+/* For a new copy: the pool, unless the folder keeps more of these properties. */
+const struct storage *storage_for(const struct disk_store *s, unsigned properties);
+/* Replaces whatever bytes the copy has. */
+int storage_allocate(struct disk_store *s, const struct storage *in, const struct disk_record *r,
+                     char *why, size_t cap);
+/* Removes what gives way until so many sectors are free for r. That moves the records. */
+int storage_make_room(struct disk_store *s, const struct storage *in, const struct disk_record *r,
+                      uint64_t sectors, char *why, size_t cap);
+/* Removes the oldest copy that gives way. in: NULL for any storage. */
+bool storage_drop_spare(struct disk_store *s, const struct storage *in);
+/* Removes what gives way where space is about to run out. */
+void storage_relieve(struct disk_store *s);
+
+/* ---- storage_pool.c. A link is named by its name in the folder. */
+
+#define POOL_NOT_THROUGH                                                                           \
+    "a pool can't write through for sectors above 512 bytes: shut its guest down first"
+
+#define BYTES    ".img"
+#define TEMPLATE ".template"
+
+/* VI_EFULL or VI_ESTATE: the pool takes no volume now. */
+int pool_check(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+/* The two steps of allocate. origin: as for thin_create(). */
+int pool_reserve(struct disk_store *s, const struct disk_record *r, uint64_t sectors, char *why,
+                 size_t cap);
+int pool_make(struct disk_store *s, const struct disk_record *r, const char *origin, char *why,
+              size_t cap);
+/* False: it is no link to a volume. */
+bool pool_read_link(const struct disk_store *s, const char *link, char volume[DISK_PATH]);
+/* Visits the links whose names end so. False: some may have been missed. */
+typedef void pool_visitor(const struct disk_store *s, const char *link, const char *volume,
+                          void *arg);
+bool pool_each_link(const struct disk_store *s, const char *ending, pool_visitor *visit, void *arg);
+/* Removes a file of the folder. A link's volume is removed now, or by a later pool_empty_trash().
+ */
+void pool_unlink(const struct disk_store *s, const char *name);
+void pool_empty_trash(const struct disk_store *s);
+
+/* ---- store_template.c */
+
+uint64_t templates_sectors(const struct disk_store *s);
+/* Removes the one that is unused for longest, if that is so many seconds. */
+bool templates_drop_oldest(const struct disk_store *s, int64_t unused);
+
+#endif

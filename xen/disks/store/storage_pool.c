@@ -1,0 +1,247 @@
+/* Copies in the pool. See storage.h.
+ *
+ * A link is made before its volume, and becomes VOLUME.trash before that is removed. So a crash
+ * leaks no volume, and none is removed only because the folder doesn't know it. */
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "peer/base/fail.h"
+#include "peer/base/log.h"
+#include "peer/base/text.h"
+#include "xen/disks/internal.h"
+#include "xen/disks/kernel/stack.h"
+#include "xen/disks/kernel/tool.h"
+#include "xen/disks/store/store_internal.h"
+
+#define WHY   256
+#define TRASH ".trash"
+
+void disk_store_set_pool(struct disk_store *s, const struct pool_setting *setting)
+{
+    if (strcmp(s->pool->thin.setting.name, setting->name) != 0)
+        *s->pool = (struct store_pool){0};
+    s->pool->thin.setting = *setting;
+}
+
+struct pool_budget disk_store_pool(const struct disk_store *s)
+{
+    struct pool_budget simulated = {.health = POOL_SIMULATED};
+
+    memcpy(simulated.name, s->pool->thin.setting.name, sizeof simulated.name);
+    return s->plain && simulated.name[0] ? simulated : thin_look(&s->pool->thin);
+}
+
+int pool_check(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    const struct pool_budget b = disk_store_pool(s);
+    char text[WHY];
+
+    if (!b.name[0])
+        return store_said(why, cap, VI_ESTATE, r, DISK_NO_POOL);
+    if (b.health == POOL_OK || !pool_warning(&b, text, sizeof text))
+        return 0;
+    return store_said(why, cap, b.health == POOL_FULL ? VI_EFULL : VI_ESTATE, r, text);
+}
+
+/* ---- links */
+
+bool pool_read_link(const struct disk_store *s, const char *link, char volume[DISK_PATH])
+{
+    ssize_t n = readlinkat(s->fd, link, volume, DISK_PATH - 1);
+
+    volume[n > 0 ? n : 0] = '\0';
+    return thin_has_our_form(volume);
+}
+
+struct disk_place disk_store_outside(const struct disk_store *s, const struct disk_record *r)
+{
+    struct disk_place at;
+
+    if (r->below[0] || !pool_read_link(s, file_of(&r->id, BYTES).name, at.path))
+        memcpy(at.path, r->below, sizeof at.path);
+    return at;
+}
+
+bool disk_store_in_pool(const struct disk_store *s, const struct disk_record *r)
+{
+    return !r->below[0] && disk_store_outside(s, r).path[0];
+}
+
+bool pool_each_link(const struct disk_store *s, const char *ending, pool_visitor *visit, void *arg)
+{
+    char volume[DISK_PATH];
+    struct dirent **all;
+    int n = scandirat(s->fd, ".", &all, NULL, NULL);
+    bool whole = n >= 0;
+
+    for (int i = 0; i < n; i++) {
+        errno = 0;
+        if (vi_text_ending(all[i]->d_name, ending) && pool_read_link(s, all[i]->d_name, volume))
+            visit(s, all[i]->d_name, volume, arg);
+        else if (errno && errno != EINVAL)
+            whole = false;
+        free(all[i]);
+    }
+    if (n >= 0)
+        free(all);
+    return whole;
+}
+
+/* ---- removing */
+
+struct search {
+    const char *volume;
+    bool found;
+};
+
+static void compare_link(const struct disk_store *s, const char *link, const char *volume,
+                         void *arg)
+{
+    struct search *q = arg;
+
+    (void)s, (void)link;
+    q->found |= !strcmp(volume, q->volume);
+}
+
+/* Only a crash while it was made leaves a volume without a proof. Its random name speaks for it. */
+static int destroy(const struct disk_store *s, const char *volume, char *why, size_t cap)
+{
+    enum copy_identity is = store_identify_volume(s, volume);
+
+    if (is == COPY_REPLACED) {
+        vi_log(VI_LOG_WARN, "disk", "%s was replaced; it is left alone", volume);
+        return 0;
+    }
+    if (is == COPY_GONE)
+        return 0;
+    if (is == COPY_UNPROVEN && !faccessat(s->fd, file_of_volume(volume, IDENTITY).name, F_OK, 0))
+        return vi_fail(VI_EAGAIN, why, cap, "it can't be identified");
+
+    const char *use = disk_in_use(volume, USE_BY_OTHERS);
+    return use ? vi_fail(VI_ESTATE, why, cap, "%s", use) : thin_remove(volume, why, cap);
+}
+
+/* A restore gives a copy another id by a second link. */
+static void dispose(const struct disk_store *s, const char *link, const char *volume, void *arg)
+{
+    struct search other = {.volume = volume};
+    char why[WHY];
+
+    (void)arg;
+    if (!pool_each_link(s, BYTES, compare_link, &other))
+        return;
+    if (!other.found && destroy(s, volume, why, sizeof why)) {
+        vi_log(VI_LOG_WARN, "disk", "%s can't be removed yet: %s", volume, why);
+        return;
+    }
+
+    unlinkat(s->fd, link, 0);
+    if (!other.found)
+        unlinkat(s->fd, file_of_volume(volume, IDENTITY).name, 0);
+}
+
+void pool_unlink(const struct disk_store *s, const char *name)
+{
+    char volume[DISK_PATH];
+
+    if (!pool_read_link(s, name, volume)) {
+        unlinkat(s->fd, name, 0);
+        return;
+    }
+
+    const struct file trash = file_of_volume(volume, TRASH);
+    unlinkat(s->fd, trash.name, 0);
+    /* While the store opens, LVM could wait for a device that an earlier agent has left. */
+    if (!renameat(s->fd, name, s->fd, trash.name) && !fsync(s->fd) && !s->opens)
+        dispose(s, trash.name, volume, NULL);
+}
+
+void pool_empty_trash(const struct disk_store *s)
+{
+    (void)pool_each_link(s, TRASH, dispose, NULL);
+}
+
+/* ---- struct storage */
+
+static uint64_t room(const struct disk_store *s, uint64_t yielding)
+{
+    const struct pool_budget b = disk_store_pool(s);
+    return pool_room(&b, yielding);
+}
+
+static uint64_t share(const struct disk_store *s, const struct disk_record *r)
+{
+    if (!disk_store_in_pool(s, r) || disk_store_seems_replaced(s, r))
+        return 0;
+    return thin_sectors(&s->pool->thin, disk_store_outside(s, r).path);
+}
+
+static unsigned properties(const struct disk_store *s)
+{
+    char path[TOOL_PATH];
+
+    (void)disk_store_pool(s);
+    return stack_of_device(s->pool->thin.kernel.id) | DISK_THIN |
+           (tool_find("qemu-nbd", path) ? DISK_WRITE_THROUGH : 0);
+}
+
+int pool_reserve(struct disk_store *s, const struct disk_record *r, uint64_t sectors, char *why,
+                 size_t cap)
+{
+    s->pool->thin.list_again = 0;
+    int err = pool_check(s, r, why, cap);
+    return err ? err
+               : storage_make_room(s, &storage_pool, r, thin_round_up(&s->pool->thin, sectors), why,
+                                   cap);
+}
+
+int pool_make(struct disk_store *s, const struct disk_record *r, const char *origin, char *why,
+              size_t cap)
+{
+    const struct file link = file_of(&r->id, BYTES);
+    char volume[DISK_PATH], text[WHY];
+
+    thin_new_path(&s->pool->thin, r->name, volume);
+    if (symlinkat(volume, s->fd, link.name) || fsync(s->fd))
+        return store_said(why, cap, VI_EIO, r, "disk-folder can't be written to");
+
+    int err = thin_create(&s->pool->thin, volume, origin, r->sectors, text, sizeof text);
+    if (!err && !store_record_identity(s, r))
+        err = vi_fail(VI_EIO, text, sizeof text, "disk-folder can't be written to");
+    if (err)
+        pool_unlink(s, link.name);
+    return err ? store_said(why, cap, err, r, text) : 0;
+}
+
+static int allocate(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    int err = pool_reserve(s, r, r->sectors, why, cap);
+    return err ? err : pool_make(s, r, NULL, why, cap);
+}
+
+static int enlarge(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
+{
+    const struct disk_place at = disk_store_outside(s, r);
+    uint64_t has = 0;
+
+    if (r->kind == DISK_TRUE && store_is_served(s, r))
+        return store_said(
+            why, cap, VI_ESTATE, r,
+            "it writes through, and grows only after Violin has started its guest anew");
+    if (!disk_sectors(at.path, &has) && has >= r->sectors)
+        return 0;
+    (void)disk_store_pool(s);
+    if (!share(s, r))
+        return vi_fail(VI_ESTATE, why, cap,
+                       "%s is no active volume of `disk-pool`: enlarge it with `lvextend` first",
+                       at.path);
+
+    int err = pool_reserve(s, r, r->sectors - has, why, cap);
+    return err ? err : thin_extend(&s->pool->thin, at.path, r->sectors, why, cap);
+}
+
+const struct storage storage_pool = {"`disk-pool`", room, share, properties, allocate, enlarge};
