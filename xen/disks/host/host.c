@@ -15,8 +15,7 @@
 #include <unistd.h>
 
 #include "peer/base/log.h"
-#include "xen/disks/copy/hold.h"
-#include "xen/disks/host/host_internal.h"
+#include "xen/disks/host/devices.h"
 
 #define TICK_MS 1000
 
@@ -155,12 +154,9 @@ static const struct disk_seen *seen_before(const struct disk_host *h, unsigned l
 /* A volume or file at its home stays the operator's to use until Violin starts a guest from it. */
 static bool wants_device(const struct disk_host *h, const struct disk_record *r)
 {
-    char name[DISK_NAME], below[DISK_PATH], why[DISK_WHY];
-
-    if (r->kind != DISK_TRUE || !disk_is_at_home(r) || h->files)
+    if (r->kind != DISK_TRUE || !disk_is_at_home(r))
         return disk_has_device(r);
-    disk_device_name(r->name, name);
-    return !disk_below(name, below, why, sizeof why) || disk_store_is_saved(h->store, r);
+    return h->devices->exists(r) || disk_store_is_saved(h->store, r);
 }
 
 /* A known device isn't looked up again, until disk_host_lost_device(). */
@@ -175,7 +171,7 @@ void disk_host_look(struct disk_host *h)
         h->next[i] = (struct disk_seen){.record = *r};
         if (!r->below[0])
             h->next[i].volume = disk_store_outside(h->store, r);
-        if (disk_has_device(r) && !h->files)
+        if (disk_has_device(r) && h->devices->are_blocks)
             memcpy(device, seen_before(h, i, &r->id)->device, DISK_PATH);
         if (!device[0] && wants_device(h, r) &&
             disk_store_device(h->store, &r->id, device, below, why, sizeof why)) {
@@ -595,7 +591,7 @@ static int take_config(struct disk_host *h, const struct disk_host_config *cfg, 
         sizeof h->folder - VI_ID_TEXT - 8)
         return VI_EINVAL;
     set_adopt(h, cfg->adopt_folders, cfg->n_adopt_folders);
-    h->files = cfg->files;
+    h->devices = cfg->files ? &disk_devices_plain : &disk_devices_kernel;
     h->users = cfg->users;
     h->images = images_new(cfg->image_folders, cfg->n_image_folders);
     if (!h->images) {
@@ -605,52 +601,16 @@ static int take_config(struct disk_host *h, const struct disk_host_config *cfg, 
     return check_folder(h->folder, why, cap);
 }
 
-/* Waits for the suspensions that an earlier agent has begun, and frees what they wait for. */
-static void await_suspensions(const struct disk_host *h)
-{
-    const useconds_t look_again = 50 * VI_MSEC;
-
-    if (dm_is_suspending())
-        vi_log(VI_LOG_INFO, "disk", "waiting for a disk that an earlier agent was suspending");
-    for (; dm_is_suspending(); usleep(look_again))
-        for (unsigned i = 0; i < disk_store_count(h->store); i++) {
-            const struct disk_record *r = disk_store_at(h->store, i);
-            char name[DISK_NAME];
-
-            disk_device_name(r->name, name);
-            if (disk_has_device(r))
-                hold_unblock(name, r->sectors);
-        }
-}
-
-/* Makes the devices. If an earlier agent has left a mirror, its other end is lost, so it is
- * ended. One that holds stays: its standby copy may still count as whole. */
 static void open_devices(struct disk_host *h)
 {
-    if (h->files)
-        disk_store_plain_files(h->store);
-    else
-        await_suspensions(h);
+    h->devices->prepare(h);
     disk_store_set_users(h->store, h->users);
     disk_store_recover_moves(h->store);
     disk_store_learn_identities(h->store);
     disk_store_tidy(h->store);
     disk_host_look(h);
-    for (unsigned i = 0; i < h->n_seen && !h->files; i++) {
-        char name[DISK_NAME], why[DISK_WHY] = "";
-        enum disk_hold hold;
-        disk_device_name(h->seen[i].record.name, name);
-        if (h->seen[i].device[0] && (disk_holds(name, &hold, why, sizeof why) ||
-                                     (hold == DISK_FREE ? disk_settle : routes_inherit_hold)(
-                                         name, h->seen[i].record.sectors, why, sizeof why)))
-            vi_log(VI_LOG_WARN, "disk", "%s: a mirror can't be ended: %s", h->seen[i].record.name,
-                   why);
-    }
-
-    /* Simulated guests haven't opened their files yet. */
     disk_uses_note_copies(h);
-    if (!h->files)
-        disk_uses_tend(h);
+    h->devices->inherit(h);
 }
 
 /* Without it, the next tick or list notices the same. */

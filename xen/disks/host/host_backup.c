@@ -14,8 +14,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "peer/base/file.h"
-#include "xen/disks/host/host_set.h"
+#include "xen/disks/host/devices.h"
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/zeros.h"
 
@@ -107,7 +106,7 @@ static bool look_up(struct disk_set_work *w, unsigned i)
     struct disk_host *h = w->job->host;
     const struct disk_record *r = disk_store_find(h->store, &w->set.disk[i].id);
     struct disk_saving *k = &w->saving[i];
-    char why[DISK_WHY], device[DISK_PATH], bytes[DISK_PATH * 2];
+    char why[DISK_WHY], bytes[DISK_PATH * 2];
     enum disk_hold hold;
 
     if (!r || r->kind != DISK_TRUE)
@@ -131,15 +130,7 @@ static bool look_up(struct disk_set_work *w, unsigned i)
     disk_store_bytes(h->store, r, bytes);
     if (disk_store_in_file(h->store, r))
         k->file = zeros_open_holes(bytes, NULL);
-    if (h->files) {
-        memcpy(k->snapshot.below, bytes, sizeof bytes);
-        return true;
-    }
-
-    disk_device_name(r->name, k->snapshot.device);
-    k->own_device =
-        disk_is_at_home(r) && disk_below(k->snapshot.device, device, why, sizeof why) != 0;
-    err = disk_store_device(h->store, &r->id, device, k->snapshot.below, why, sizeof why);
+    err = h->devices->find_origin(h, r, k, why, sizeof why);
     return !err || fail_disk(w, i, err, why);
 }
 
@@ -153,8 +144,7 @@ static void prepare(struct disk_job *j)
         if (!make_room(w, i, available))
             return;
         w->saving[i].begun = true;
-        int err = (j->host->files ? snapshot_plain_open : snapshot_prepare)(&w->saving[i].snapshot,
-                                                                            why, sizeof why);
+        int err = j->host->devices->open_snapshot(&w->saving[i].snapshot, why, sizeof why);
         if (err)
             fail_disk(w, i, err, why);
     }
@@ -173,13 +163,7 @@ static bool check_snapshots(struct disk_set_work *w)
         if (pool_is_exhausted(s->room, s->room_fd))
             return fail_disk(w, i, VI_EFULL,
                              "`disk-pool` is nearly full, so its snapshot gives way");
-        if (w->job->host->files) {
-            pthread_mutex_lock(&w->plain);
-            err = s->lost ? VI_EFULL : 0;
-            pthread_mutex_unlock(&w->plain);
-        } else {
-            err = snapshot_check(s, why, sizeof why);
-        }
+        err = w->job->host->devices->check_snapshot(w, s, why, sizeof why);
         if (err)
             return fail_disk(w, i, err, why);
     }
@@ -202,13 +186,7 @@ static bool read_at(struct disk_set_work *w, unsigned i, size_t len, uint64_t at
     if (!may_go_on(w))
         return false;
 
-    if (w->job->host->files) {
-        pthread_mutex_lock(&w->plain);
-        well = snapshot_plain_read(s, w->data, len, at);
-        pthread_mutex_unlock(&w->plain);
-    } else {
-        well = file_read_all_at(s->fd, w->data, len, at);
-    }
+    well = w->job->host->devices->read_snapshot(w, s, len, at);
     if (!well && check_snapshots(w))
         disk_set_fail(w, VI_EIO, "disk %s can't be read at %llu MiB", w->saving[i].name,
                       (unsigned long long)(at >> 20));
@@ -226,13 +204,8 @@ static void end_snapshots(struct disk_set_work *w)
         return;
     for (unsigned i = 0; i < w->set.n; i++) {
         struct disk_saving *k = &w->saving[i];
-        if (k->begun && h->files) {
-            pthread_mutex_lock(&w->plain);
-            snapshot_plain_close(&k->snapshot);
-            pthread_mutex_unlock(&w->plain);
-        } else if (k->begun) {
-            snapshot_end(&k->snapshot, &h->store_lock, disk_set_agent_ends(w));
-        }
+        if (k->begun)
+            h->devices->end_snapshot(w, &k->snapshot);
         if (k->file >= 0)
             close(k->file);
         if (k->memory >= 0)
@@ -351,18 +324,6 @@ static bool send_disk(struct disk_set_work *w, unsigned i)
     return well;
 }
 
-static bool take(struct disk_set_work *w)
-{
-    struct disk_host *h = w->job->host;
-    struct snapshot *all[BACKUP_DISKS_MAX];
-    char why[DISK_WHY];
-
-    for (unsigned i = 0; i < w->set.n; i++)
-        all[i] = &w->saving[i].snapshot;
-    int err = h->files ? 0 : snapshots_take(all, w->set.n, &h->store_lock, why, sizeof why);
-    return !err || disk_set_fail(w, err, "%s", why);
-}
-
 /* A stopped guest may have been started with `xl` meanwhile. */
 static void check_users(struct disk_set_work *w)
 {
@@ -379,7 +340,7 @@ static void check_users(struct disk_set_work *w)
 static void run(struct disk_job *j)
 {
     struct disk_set_work *w = j->set;
-    bool well = !j->err && take(w);
+    bool well = !j->err && j->host->devices->take_apart(w);
 
     for (unsigned i = 0; i < w->set.n && well; i++)
         well = send_disk(w, i);
@@ -395,11 +356,10 @@ static void run(struct disk_job *j)
 
 /* ---- in the loop's thread */
 
-/* Simulated guests write in this thread, so this is one instant for them. */
 static void prepared(struct disk_job *j)
 {
-    for (unsigned i = 0; i < j->set->set.n && j->host->files && !j->err; i++)
-        snapshot_plain_take(&j->set->saving[i].snapshot);
+    if (!j->err)
+        j->host->devices->take_in_loop(j->set);
     disk_job_apart(j, run, disk_set_end);
 }
 

@@ -24,8 +24,7 @@
 #include "peer/base/assert.h"
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
-#include "xen/disks/host/host_internal.h"
-#include "xen/disks/kernel/written.h"
+#include "xen/disks/host/devices.h"
 
 #define COMPLETE_MS 30000
 #define WAYS_MAX    (DISK_COPIES_MAX + 2 * DISK_STANDBYS_MAX)
@@ -397,25 +396,22 @@ static void look_up(struct disk_job *j)
 static int new_copy(struct disk_way *w)
 {
     const struct disk_ailing *before = *ailing_of(w->host, &w->id);
-    bool real = !w->host->files;
 
     randombytes_buf(&w->token, sizeof w->token);
     w->token |= 1;
 
-    const struct disk_source from = {.device = real && !w->user.of ? w->device : NULL,
-                                     .user = w->user.of ? &w->user : NULL,
-                                     .below = real ? w->below : w->bytes,
-                                     .file = real && w->in_file ? w->bytes : NULL,
-                                     .sectors = w->sectors,
-                                     .fd = w->fd,
-                                     .standby = w->standby,
-                                     .succeeds = w->beside,
-                                     .token = w->token,
-                                     .written = w->writes.path,
-                                     .salvage = w->job->lost != NULL,
-                                     .damage = &w->damage,
-                                     .told = disk_way_told,
-                                     .arg = w};
+    struct disk_source from = {.user = w->user.of ? &w->user : NULL,
+                               .sectors = w->sectors,
+                               .fd = w->fd,
+                               .standby = w->standby,
+                               .succeeds = w->beside,
+                               .token = w->token,
+                               .written = w->writes.path,
+                               .salvage = w->job->lost != NULL,
+                               .damage = &w->damage,
+                               .told = disk_way_told,
+                               .arg = w};
+    w->host->devices->source(w, &from);
     if (before)
         w->damage = before->damage;
     w->copy = disk_copy_new(&from);
@@ -655,7 +651,7 @@ void disk_way_switch(struct disk_job *j)
         disk_job_later(j, VI_EIO, "its successor isn't whole");
     } else if (former != w) {
         disk_way_stop_then(former, j, disk_way_switch);
-    } else if (j->host->files && !written_plain_name_hold(w->writes.path, w->sectors, w->token)) {
+    } else if (!j->host->devices->will_switch(w)) {
         disk_job_later(j, VI_EIO, "disk-folder can't be written to");
     } else {
         w->succeeds = w->stands = false;

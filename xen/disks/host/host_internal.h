@@ -146,7 +146,8 @@ struct disk_host {
     unsigned handles;
     char folder[DISK_PATH];
     const struct disk_users *users; /* may be NULL */
-    bool files, closing;
+    const struct disk_devices *devices;
+    bool closing;
     struct images *images;
     pthread_mutex_t images_lock;
     struct disk_store *store;   /* used by the store's thread, and by disk_host_set_sector_size() */

@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "xen/disks/host/host_internal.h"
+#include "xen/disks/host/devices.h"
 
 int disk_host_device(struct disks *s, const struct vi_id *id, bool arriving, char path[DISK_PATH],
                      char *why, size_t cap)
@@ -55,13 +55,8 @@ bool disk_host_find(struct disks *s, const char *device, struct vi_id *id)
     bool found = false, block = stat(device, &it) == 0 && S_ISBLK(it.st_mode);
     pthread_mutex_lock(&h->lock);
     for (unsigned i = 0; i < h->n_seen && !found; i++) {
-        char name[DISK_NAME], path[DISK_PATH] = "";
-        disk_device_name(h->seen[i].record.name, name);
-        if (h->files)
-            snprintf(path, sizeof path, "%s", h->seen[i].device);
-        else
-            snprintf(path, sizeof path, "/dev/mapper/%s",
-                     name); /* also for an old copy, because a guest may still use it */
+        char path[DISK_PATH];
+        h->devices->path(&h->seen[i], path);
         found = path[0] && (strcmp(path, device) == 0 ||
                             (block && stat(path, &one) == 0 && one.st_rdev == it.st_rdev));
         if (found)

@@ -23,7 +23,7 @@
 #include "peer/base/file.h"
 #include "xen/disks/image/cloud_image.h"
 #include "xen/disks/image/convert.h"
-#include "xen/disks/host/host_internal.h"
+#include "xen/disks/host/devices.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/zeros.h"
@@ -576,8 +576,9 @@ static int check_kind(struct disk_job *j, const char *path, struct stat *st)
                     "after a boot that name may be another device's; adopt it by one that stays, "
                     "of /dev/disk/by-id or its "
                     "volume group");
-    return j->host->files ? said(j, VI_EUNSUPPORTED, "simulated guests can only use files as disks")
-                          : 0;
+    return j->host->devices->are_blocks
+               ? 0
+               : said(j, VI_EUNSUPPORTED, "simulated guests can only use files as disks");
 }
 
 static int check_free(struct disk_job *j, const char *path)

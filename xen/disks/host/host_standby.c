@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "peer/base/log.h"
-#include "xen/disks/host/host_internal.h"
+#include "xen/disks/host/devices.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/written.h"
 
@@ -58,29 +58,10 @@ int disk_standby_make(struct disks *s, const struct vi_id *copy, const struct vi
     return disk_standby_place(s, copy, id, name, sectors, generation, "", done, arg);
 }
 
-/* The file is opened first, so that it hears of each write that is lost from the release on. */
-static void restart_counts(struct disk_job *j, const struct disk_record *r)
-{
-    char bytes[DISK_PATH * 2];
-
-    disk_device_name(r->name, j->name);
-    disk_store_bytes(j->host->store, r, bytes);
-    bool in_file = disk_store_in_file(j->host->store, r);
-    j->fd = in_file ? open(bytes, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
-
-    j->token = written_restart(j->name, r->sectors);
-    if ((in_file && j->fd < 0) || disk_below(j->name, j->path, NULL, 0))
-        j->token = 0;
-}
-
 static void release_work(struct disk_job *j)
 {
-    struct disk_store *s = j->host->store;
-    enum disk_hold hold;
-
-    if (!j->host->files && !disk_store_holds(s, &j->id, &hold, NULL, 0) && hold != DISK_FREE)
-        restart_counts(j, disk_store_find(s, &j->id));
-    j->err = disk_store_unhold(s, &j->id, j->why, sizeof j->why);
+    j->host->devices->will_release(j);
+    j->err = disk_store_unhold(j->host->store, &j->id, j->why, sizeof j->why);
 }
 
 /* A write that the file's cache loses is still on the standby, in an area that isn't counted. The
@@ -177,26 +158,4 @@ void disk_standby_failed(struct disk_job *j, const char *why)
 {
     snprintf(j->why, sizeof j->why, "%s", why);
     disk_job_submit(j, failed_work, NULL);
-}
-
-/* ---- plain files */
-
-bool disk_host_waits(struct disks *s, const struct vi_id *id)
-{
-    struct disk_host *h = (struct disk_host *)s;
-    struct disk_way *w = disk_way_of_standby(h, id, false);
-    enum disk_hold hold = disk_store_file_hold(h->store, id);
-    bool answered = hold == DISK_HELD && w && w->copy && !w->succeeds && !w->stands &&
-                    disk_copy_answered(w->copy);
-
-    if (answered)
-        written_plain_restart(w->writes.path);
-    return hold != DISK_FREE && !answered;
-}
-
-bool disk_host_write_failed(struct disks *s, const struct vi_id *id)
-{
-    const struct disk_store *store = ((struct disk_host *)s)->store;
-    return disk_store_file_hold(store, id) != DISK_FREE &&
-           !disk_store_set_file_hold(store, id, DISK_OWN_FAILED);
 }

@@ -4,9 +4,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "xen/disks/host/host_internal.h"
+#include "xen/disks/host/devices.h"
 #include "xen/disks/internal.h"
-#include "xen/disks/kernel/written.h"
 
 #define LOOK_MS 250
 
@@ -69,21 +68,13 @@ static void hear(struct disk_way *w, long ms, bool *stop, bool *finish)
     pthread_mutex_unlock(&w->host->lock);
 }
 
-/* A device that holds has a cache in any case, but its guest may have seen it without. */
-static bool guest_flushes(const struct disk_way *w)
-{
-    if (disk_store_writes_through(w->host->store, &w->id))
-        return false;
-    return w->host->files || dm_caches(w->beside ? w->below : w->path);
-}
-
 static int begin(struct disk_way *w, char *why, size_t cap)
 {
     enum disk_base base = DISK_BASE_HASHES;
 
-    if (w->standby && w->host->files)
-        written_plain_count(w->writes.path);
-    if (w->standby && disk_standby_greet(w->fd, w->hashes, guest_flushes(w), &base, why, cap))
+    bool flushes = w->standby && w->host->devices->begin_standby(w) &&
+                   !disk_store_writes_through(w->host->store, &w->id);
+    if (w->standby && disk_standby_greet(w->fd, w->hashes, flushes, &base, why, cap))
         return VI_EIO;
     if (base == DISK_BASE_EQUAL)
         return disk_copy_begin(w->copy, DISK_NOTHING_DIFFERS, why, cap);
@@ -101,31 +92,18 @@ static int step(struct disk_way *w, enum disk_copy_state *state, char *why, size
     return err;
 }
 
-static int hold_or_switch(struct disk_way *w, char *why, size_t cap)
-{
-    pthread_mutex_lock(&w->host->lock);
-    w->beside = !w->switches;
-    pthread_mutex_unlock(&w->host->lock);
-
-    if (!w->beside)
-        return disk_copy_switch(w->copy, why, cap);
-    if (w->host->files && disk_store_file_hold(w->host->store, &w->id) != DISK_HELD) {
-        snprintf(why, cap, DISK_OWN_FAILED_TEXT);
-        return VI_EIO;
-    }
-    return disk_copy_hold(w->copy, why, cap);
-}
-
 static int hold(struct disk_way *w, char *why, size_t cap)
 {
-    if (w->beside)
-        return hold_or_switch(w, why, cap);
-    if (w->host->files && (!written_plain_name_hold(w->writes.path, w->sectors, w->token) ||
-                           disk_store_set_file_hold(w->host->store, &w->id, DISK_HELD))) {
-        snprintf(why, cap, "disk-folder can't be written to");
-        return VI_EIO;
+    if (w->beside) {
+        pthread_mutex_lock(&w->host->lock);
+        w->beside = !w->switches;
+        pthread_mutex_unlock(&w->host->lock);
+
+        if (!w->beside)
+            return disk_copy_switch(w->copy, why, cap);
     }
-    return disk_copy_hold(w->copy, why, cap);
+    int err = w->host->devices->will_hold(w, why, cap);
+    return err ? err : disk_copy_hold(w->copy, why, cap);
 }
 
 void *disk_way_run_mirror(void *way)
@@ -230,10 +208,7 @@ void *disk_way_run_serve(void *way)
     bool telling = !w->standby && w->hashes >= 0 && disk_thread(&hashes, run_hashes, &to) == 0;
     int err = VI_ENOMEM;
 
-    if (w->host->files)
-        unlink(w->writes.path);
-    else
-        written_forget(w->device);
+    w->host->devices->forget_writes(w);
 
     if (w->standby)
         err = disk_serve_standby(w->fd, w->hashes, &to, &w->disk_failed, why, sizeof why);

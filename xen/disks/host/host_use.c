@@ -3,7 +3,7 @@
 #include <time.h>
 
 #include "peer/base/fail.h"
-#include "xen/disks/host/host_internal.h"
+#include "xen/disks/host/devices.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/written.h"
 
@@ -45,11 +45,7 @@ static void rest_if_idle(struct disk_host *h, struct disk_seen *d)
 
 static void forget_missing_device(struct disk_host *h, const struct disk_record *r)
 {
-    char name[DISK_NAME];
-    struct dm_info info;
-
-    disk_device_name(r->name, name);
-    if (!h->files && dm_info(name, &info, NULL, 0) == VI_ENOTFOUND)
+    if (!h->devices->exists(r))
         disk_host_lost_device(h, &r->id);
 }
 
@@ -58,7 +54,7 @@ static void tend_true(struct disk_host *h, struct disk_seen *d, bool copied)
     char why[DISK_WHY];
 
     (void)disk_store_review(h->store, &d->record, copied, why, sizeof why);
-    if (h->files || !d->device[0])
+    if (!h->devices->are_blocks || !d->device[0])
         return;
     if (d->record.below[0] || d->volume.path[0])
         rest_if_idle(h, d);
