@@ -40,6 +40,7 @@ def play(lab, probe, seed):
     tools, lines = uml.unpack(lab.build + "/uml", PACKAGES), []
     with tempfile.TemporaryDirectory(dir=uml.in_memory_or(lab.build)) as lasting:
         case = (f"sh -c 'mkdir /media/lasting; mount -t hostfs -o {lasting} none /media/lasting;"
+                f"POOL={os.environ.get('POOL', '')} "
                 f"PROBE={probe} {sys.executable} -uB {OPERATOR} {seed}; echo operator: failed'")
         while not lines or lines[-1] == "operator: power cut":
             lines += uml.run(lab.kernel, SCRIPT.format(tools=tools, case=case), SECONDS, seed,

@@ -2,12 +2,15 @@
 
 The model is the bytes that the guest must read, and those of the bystanders' volumes and files. Violin may refuse to
 copy the disk, but only until the operator has cleared the other host."""
+import contextlib
+import fcntl
 import glob
 import mmap
 import os
 import pickle
 import random
 import signal
+import struct
 import sys
 import time
 
@@ -17,6 +20,8 @@ LASTING = "/media/lasting"
 STATE, BACKUP = LASTING + "/state", LASTING + "/backup"
 BLOCK, MIB, STEPS = 4096, 1 << 20, 40
 STEP_SECONDS = 300
+POOL = bool(os.environ.get("POOL"))
+BLKDISCARD = 0x1277
 ACTIONS = []
 
 
@@ -40,6 +45,10 @@ def store(path, data, at=0):
 
 def is_volume(path):
     return path.startswith("/dev/")
+
+
+def is_pooled(path):
+    return path.endswith(".disk")
 
 
 def is_raw(path):
@@ -68,6 +77,7 @@ class World:
         self.data = self.saved = self.guest = None
         self.protected = False
         self.bystanders = {}
+        self.pools = [] if not POOL else [1] if self.sector != 512 else rng.choice([[0], [1], [0, 1], [0, 1]])
 
     # ---- the hosts
 
@@ -79,14 +89,18 @@ class World:
                 sh(f"truncate -s 96M {medium}.fs {medium}.pv; mke2fs -t ext4 -b 4096 {medium}.fs")
             sh(f"set -e; mkdir {root}; mount {medium}.fs {root}; mkdir -p {root}/disks {root}/files; sync -f {root};"
                f"mount --bind {root}/disks /media/{host}; mount --bind {root}/files {files}")
-            if is_volume(place):
-                name, loop = place[-1], f"/dev/loop{6 + host}"
-                sh(f"losetup -b {self.sector} {loop} {medium}.pv")
+            if is_volume(place) or host in self.pools:
+                name, loop = "ab"[host], f"/dev/loop{6 + host}"
+                if new and host in self.pools:
+                    sh(f"truncate -s 192M {medium}.pv")
+                sh(f"losetup -b {self.sector if is_volume(place) else 512} {loop} {medium}.pv")
                 sh(f"vgcreate -s {self.extents[host]} {name} {loop}" if new else f"vgchange -ay {name}")
                 if new and self.kind == "thin":
                     sh(f"lvcreate -T {name}/pool -L 48M")
+                if new and host in self.pools:
+                    sh(f"lvcreate -T {name}/violin -L 40M")
         agents(*self.places)
-        ask("recall 0", "recall 1")
+        ask(*[f"pool {host} {'ab'[host]}/violin,400" for host in self.pools], "recall 0", "recall 1")
         if new:
             self.begin()
         elif self.protected and self.rng.random() < 0.8:
@@ -107,7 +121,8 @@ class World:
         """A volume or file with random bytes, which are returned."""
         data = self.rng.randbytes(size)
         if is_volume(path):
-            sh(f"lvcreate -y -n {path} {'--thinpool pool -V' if self.kind == 'thin' else '-L'} {size}b {path[5]}")
+            how = "--thinpool violin -V" if is_pooled(path) else "--thinpool pool -V" if self.kind == "thin" else "-L"
+            sh(f"lvcreate -y -n {path} {how} {size}b {path[5]}")
             data = self.rng.randbytes(len(read(path)))
         self.overwrite(path, data)
         return bytearray(data)
@@ -130,6 +145,7 @@ class World:
         if not ask(f"list {host}").startswith("none"):
             ask(f"disk {host} remove")
         self.check_bystanders()
+        assert not (path and is_pooled(path) and os.path.exists(path)), "a volume of the pool is left"
         for gone in [p for p in [path, *self.bystanders] if p and p.startswith(self.places[host])]:
             self.bystanders.pop(gone, None)
             if os.path.exists(gone):
@@ -252,7 +268,7 @@ class World:
             self.stop()
             sh(f"qemu-img resize {path} {size}")
             return self.start()
-        if is_volume(path) and (was := len(read(path))) < size:
+        if is_volume(path) and not is_pooled(path) and (was := len(read(path))) < size:
             sh(f"lvextend -L {size}b {path}")
             store(path, bytes(len(read(path)) - was), was)
         ask(f"grow {self.owner} {size}")
@@ -292,6 +308,35 @@ class World:
         print("operator: power cut")
         time.sleep(3600)
 
+    # ---- the pool
+
+    def is_in_pool(self):
+        return self.owner in self.pools and is_pooled(self.path_on(self.owner))
+
+    @action(6, lambda w: w.owner in w.pools and not w.is_in_pool())
+    def move(self):
+        self.lose_standby()
+        ask(f"move {self.owner}")
+        former = ask(f"other {self.owner}")
+        if former and os.path.exists(former):
+            delete(former)
+
+    @action(6, lambda w: w.guest and w.is_in_pool())
+    def discard(self):
+        at, size = self.rng.randrange(len(self.data) >> 17) << 17, 1 << 17
+        with contextlib.suppress(OSError):  # then nothing may have changed
+            fcntl.ioctl(self.guest, BLKDISCARD, struct.pack("QQ", at, size))
+            self.data[at:at + size] = bytes(size)
+
+    @action(2, lambda w: w.other in w.pools and not w.protected)
+    def fill_the_other_pool(self):
+        hog = f"/dev/{'ab'[self.other]}/hog"
+        sh(f"lvchange --errorwhenfull y {hog[5]}/violin; lvcreate -T {hog[5]}/violin -V 40M -n hog")
+        assert not sh(f"dd if=/dev/zero of={hog} bs=1M oflag=direct", check=False)
+        answer_to(f"protect {self.owner}")
+        self.unprotect()
+        delete(hog)
+
     # ---- what other programs do
 
     @action(3)
@@ -310,7 +355,7 @@ class World:
         self.stop()
         self.lose_standby()
         path = self.path_on(self.owner)
-        if is_volume(path) and self.adopted:
+        if is_volume(path) and (self.adopted or is_pooled(path)):
             return
         if is_volume(path):
             delete(path)

@@ -299,6 +299,19 @@ static int offers_discards(int h, const char *word)
     return !disk_host_discards(hosts[h], &id);
 }
 
+/* Removes the old copy that a move has left, and answers its path. */
+static int remove_other(int h, const char *word)
+{
+    struct result l;
+
+    (void)word;
+    ASK(l, hosts[h]->ops->list(hosts[h], on_list, &l));
+    for (unsigned i = 0; i < l.n; i++)
+        if (!vi_id_equal(&l.disks[i].record.id, &id))
+            return OP(h, remove, &l.disks[i].record.id) || SAY("%s", l.disks[i].record.below);
+    return 0;
+}
+
 /* Further lines are about the disk of this name. */
 static int choose(int h, const char *name)
 {
@@ -448,33 +461,20 @@ static int obey(const char *line)
     static const struct {
         const char *name;
         int (*run)(int h, const char *word);
-    } verbs[] = {{"open", start_agent},
-                 {"close", stop_agent},
-                 {"list", list},
-                 {"xl", xl},
-                 {"start", start},
-                 {"guest", guest_is},
-                 {"migrate", migrate},
-                 {"protect", protect},
-                 {"step", take_step},
-                 {"stay", stay},
-                 {"delay", set_delay},
-                 {"adopt", adopt},
-                 {"disk", command},
-                 {"place", place},
-                 {"force", force},
-                 {"grow", grow},
-                 {"recall", recall},
-                 {"backup", back_up},
-                 {"restore", restore},
-                 {"properties", properties},
-                 {"rollback", roll_back},
-                 {"pool", set_pool},
-                 {"space", show_space},
-                 {"choose", choose},
-                 {"create", create},
-                 {"move", move},
-                 {"discards", offers_discards}};
+    } verbs[] = {{"open", start_agent},   {"close", stop_agent},
+                 {"list", list},          {"xl", xl},
+                 {"start", start},        {"guest", guest_is},
+                 {"migrate", migrate},    {"protect", protect},
+                 {"step", take_step},     {"stay", stay},
+                 {"delay", set_delay},    {"adopt", adopt},
+                 {"disk", command},       {"place", place},
+                 {"force", force},        {"grow", grow},
+                 {"recall", recall},      {"backup", back_up},
+                 {"restore", restore},    {"properties", properties},
+                 {"rollback", roll_back}, {"pool", set_pool},
+                 {"space", show_space},   {"choose", choose},
+                 {"create", create},      {"move", move},
+                 {"other", remove_other}, {"discards", offers_discards}};
     char verb[20] = "", word[DISK_PATH] = "";
     int h = 0;
 
