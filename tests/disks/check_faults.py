@@ -56,7 +56,7 @@ UDEV_MIRRORS = """{probe} /run/disks 4 'udevadm trigger -s block && udevadm sett
 """
 # Disks outside the folder, each with a file system that has its name. Those of the host have no record.
 UDEV_OUTSIDE = """ln -s /run/disks /run/violin-disks; cd /run
-for name in adopted home 'with blank' mapped volume host-file host-volume; do
+for name in adopted home 'with blank' mapped volume vg-violin.a.1.disk host-file host-volume; do
     mke2fs -q -F -L "$name" "$name" 1M
 done
 for record in 'below /run/adopted' 'home file /run/home' 'below /run/with blank' 'below /dev/mapper/mapped' \\
@@ -64,10 +64,11 @@ for record in 'below /run/adopted' 'home file /run/home' 'below /run/with blank'
     echo "$record" >"$(mktemp -p disks XXXXXX.disk)"
 done
 for name in adopted home 'with blank' host-file; do losetup -f "/run/$name"; done
-for name in mapped volume host-volume; do
+for name in mapped volume vg-violin.a.1.disk host-volume; do
     echo "below /run/$name" >"$(mktemp -p disks XXXXXX.disk)"
     dmsetup --noudevsync create $name --table "0 2048 linear $(losetup --show -f /run/$name) 0"
 done
+losetup -f /dev/dm-2
 echo 'ENV{DM_NAME}=="*volume", ENV{DM_VG_NAME}="vg", ENV{DM_LV_NAME}="$env{DM_NAME}"' >udev/rules.d/56-lvm.rules
 udevadm control --reload; udevadm trigger -s block; udevadm settle
 udevadm info -e | sed -n 's/^E: ID_FS_LABEL=/found: /p'

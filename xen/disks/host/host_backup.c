@@ -7,7 +7,6 @@
  * A room is a disk that is never committed, so the next agent removes one that this one leaves. */
 #include <errno.h>
 #include <fcntl.h>
-#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -62,8 +61,7 @@ static bool make_room(struct disk_set_work *w, unsigned i, uint64_t available)
 {
     struct disk_store *store = w->job->host->store;
     struct snapshot *s = &w->saving[i].snapshot;
-    char name[VI_ID_TEXT], why[DISK_WHY];
-    struct vi_id id;
+    char why[DISK_WHY];
 
     uint64_t memory = (uint64_t)(sysconf(_SC_PHYS_PAGES) * sysconf(_SC_PAGESIZE)) / DISK_SECTOR;
     uint64_t in_memory = room_for(w, i, memory / MEMORY_PART);
@@ -71,9 +69,8 @@ static bool make_room(struct disk_set_work *w, unsigned i, uint64_t available)
     if (in_memory > s->room_sectors && make_room_in_memory(&w->saving[i], in_memory))
         return true;
 
-    randombytes_buf(id.b, sizeof id.b);
-    int err = disk_store_begin(store, &w->made[w->n_made], &id, vi_id_format(&id, name),
-                               s->room_sectors, why, sizeof why);
+    int err = disk_store_begin_beside(store, &w->set.disk[i].id, &w->made[w->n_made],
+                                      s->room_sectors, why, sizeof why);
     if (err && !w->set.room && w->saving[i].memory < 0 &&
         make_room_in_memory(&w->saving[i], in_memory))
         return true;

@@ -1,6 +1,7 @@
 /* Files in the folder, and how space is made in either storage. See storage.h. */
 #include <errno.h>
 #include <fcntl.h>
+#include <sodium.h>
 #include <string.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -91,6 +92,18 @@ int storage_allocate(struct disk_store *s, const struct storage *in, const struc
 {
     pool_unlink(s, file_of(&r->id, BYTES).name);
     return in->allocate(s, r, why, cap);
+}
+
+int disk_store_begin_beside(struct disk_store *s, const struct vi_id *of, struct disk_record *r,
+                            uint64_t sectors, char *why, size_t cap)
+{
+    unsigned secrecy = disk_store_properties(s, disk_store_find(s, of)) & DISK_ENCRYPTED;
+    char name[VI_ID_TEXT];
+    struct vi_id id;
+
+    randombytes_buf(id.b, sizeof id.b);
+    return store_begin_in(s, storage_for(s, secrecy), r, &id, vi_id_format(&id, name), sectors, why,
+                          cap);
 }
 
 static uint64_t room_at_most(const struct disk_store *s, const struct storage *in)

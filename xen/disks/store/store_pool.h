@@ -4,6 +4,10 @@
 
 #include "xen/disks/store/store.h"
 
+/* disk_store_begin() for bytes of the disk `of`, which stay encrypted if either storage is. */
+int disk_store_begin_beside(struct disk_store *s, const struct vi_id *of, struct disk_record *r,
+                            uint64_t sectors, char *why, size_t cap);
+
 /* Clones, in xen/disks/store/store_template.c. `key` stands for an image's contents.
  *
  * begin_template returns true if the pool lacks that template, and has space for it and a clone.

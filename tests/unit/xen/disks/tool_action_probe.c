@@ -321,7 +321,7 @@ static int choose(int h, const char *name)
 /* NAME,MIB[,HASH[,COUNT]]: several are made at once, as NAME, NAME1 and so on. */
 static int create(int h, const char *word)
 {
-    static struct result made[8];
+    struct result made[8];
     char name[DISK_NAME], first[20], hex[65] = "";
     uint8_t hash[HV_HASH_SIZE];
     unsigned mib = 0, n = 1;
