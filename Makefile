@@ -96,7 +96,7 @@ help:
 	@echo 'make model      handovers, environment moves and protected guests in Promela: all states with spin, and broken variants that it must catch (not with VARIANTS=0)'
 	@echo 'make scenarios  experiments of the paper, whole peers in the simulator, SEEDS=10: a table, build/scenarios/index.html'
 	@echo 'make soak       random mixed faults in the simulator, SECONDS=60 of them, JOBS=2; a failing seed is printed'
-	@echo 'make bench      all benchmarks, or make bench-NAME (idle, gossip, scale, sleep, standby, disk, policy: TRACES=FILE...; image, bulk, overlay, move: INSTALL=0 installs nothing to compare with)'
+	@echo 'make bench      all benchmarks, or make bench-NAME (idle, gossip, scale, sleep, standby, disk, pool, policy: TRACES=FILE...; image, bulk, overlay, move: INSTALL=0 installs nothing to compare with)'
 	@echo 'make bench-migrate  real guests migrate over real lines, beside xl migrate; QUICK=1 (15 minutes), CASES=, SYSTEMS=, SAMPLES='
 	@echo 'make bench-downtime  downtime on emulated Xen hosts, beside xl migrate (an hour); CASES=, SYSTEMS=, RUNS='
 	@echo 'make bench-adapt  real programs in real guests gain from mode auto, beside fixed sizes; QUICK=1 (25 minutes), CASES=, SYSTEMS='

@@ -3,12 +3,13 @@
 BENCHES := $(patsubst tests/bench/bench_%.py,bench-%,$(wildcard tests/bench/bench_*.py))
 .PHONY: bench $(BENCHES)
 bench: $(BENCHES)
-$(filter-out bench-migrate bench-adapt bench-downtime,$(BENCHES)): $(BUILD)/violin-sim
+$(filter-out bench-pool bench-migrate bench-adapt bench-downtime,$(BENCHES)): $(BUILD)/violin-sim
 $(BENCHES): bench-%: need $(BUILD)/violin
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/bench/bench_$*.py
 bench-standby: need-xen $(BUILD)/tests/standby_cost
 bench-disk: need-xen $(BUILD)/tests/copy_cost
 bench-downtime: need-xen
+bench-pool: need-disk-faults $(BUILD)/tests/action_probe
 bench-sleep: $(BUILD)/tests/nights
 bench-overlay: $(BUILD)/tests/overlay_probe
 # Days of guests' CPU use, which the repository doesn't carry; without any a generated day is used.
