@@ -14,7 +14,8 @@ from xenlab import JUMBO, OBSERVE, XenLab  # noqa: E402
 NAME = "writer"
 BACKENDS = "/local/domain/0/backend"
 LEFTOVERS = f"""xl list | tail -n +3; ls /sys/bus/xen-backend/devices; ls /sys/class/net | grep ^vif
-xenstore-ls -f {BACKENDS} 2>/dev/null | grep '/v[a-z]*/[0-9]*/'; xenstore-ls -f /tool/violin | grep 'unfinished/\\|taps/'
+xenstore-ls -f {BACKENDS} 2>/dev/null | grep '/v[a-z]*/[0-9]*/'
+xenstore-ls -f /tool/violin | grep 'unfinished/\\|taps/'
 ls /dev/mapper | grep violin; ls /var/lib/xen | grep 'userdata-d.[1-9]'; ps | grep '[s]tream-check\\|[s]ave-helper'"""
 lab = h1 = h2 = None
 
@@ -23,6 +24,11 @@ def hook(line):
     """The operator's own addition to host2's vif-bridge."""
     h2.sh("mkdir -p /etc/xen/scripts/vif-post.d; cd /etc/xen/scripts/vif-post.d; "
           f"echo 'if [ $command = online ]; then {line}; fi' >lab.hook; chmod +x lab.hook")
+
+
+def ready():
+    facts.know_each_other(lab.hosts)
+    wait_for("host1 has read its kernel", lambda: (facts.guest(h1, NAME) or {}).get("movable"))
 
 
 def stops_with_devices():
@@ -116,7 +122,7 @@ def main():
     release = int(os.environ.get("RELEASE", "12"))
     lab = XenLab(sys.argv[1], [release] * 2, f"early-{release}", calm=True, mtu=JUMBO)
     h1, h2 = lab.hosts
-    failed = facts.run(lab, "early.json", sys.argv[2:], resumed=lambda: facts.know_each_other(lab.hosts))
+    failed = facts.run(lab, "early.json", sys.argv[2:], resumed=ready)
     facts.ends("check_early", failed)
 
 
