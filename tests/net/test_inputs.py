@@ -51,15 +51,24 @@ said("image add " + file("debian", SYSTEM))
 @test
 def downloads_that_failed():
     """each kind of qcow2 is taken whole, and refused if it is cut short; so are a web page and a list of sums"""
-    for n, options in enumerate(("", "-c", "-o extended_l2=on", "-o compat=0.10,cluster_size=4096")):
+    for n, options in enumerate(("", "-c", "-c -o compression_type=zstd", "-o extended_l2=on",
+                                 "-o compat=0.10,cluster_size=4096")):
         run("qemu-img", "convert", "-O", "qcow2", *options.split(), f"{lab.dir}/debian", path := f"{lab.dir}/q{n}")
         assert "warning" not in said(f"image add {path}")
+        if "cluster_size" not in options:
+            assert "no EFI system" in apply(f"name = no\nguests = 1\ncloud = q{n}\ntype = hvm\nfirmware = uefi\n")
         for size in os.path.getsize(path) - 70000, 200000, 1000:
             os.truncate(path, size)
             assert "is cut short" in said(f"image add {path} --name cut", 1)
     assert "a web page" in said("image add " + file("page", "<!DOCTYPE HTML>\n<title>404</title>"), 1)
     said("image add " + file("sums", "00ff  debian.qcow2\n"))
     assert "but a text" in said("env create no --guests 1 --cloud sums", 1)
+    assert "is a text" in apply("name = no\nguests = 1\nkernel = sums\n")
+    ramdisk = gzip.compress(SYSTEM)
+    said("image add " + file("ramdisk", ramdisk))
+    assert "a compressed file" in said("disk create unpacked --copy ramdisk")
+    for whole in ramdisk, pathlib.Path("/bin/sh").read_bytes():
+        assert "is cut short" in said("image add " + file("cut", whole[:-1]), 1)
     os.truncate(huge := file("huge", ""), 70 << 30)
     assert "at most 64 GiB" in said("image add " + huge, 1)
 
@@ -140,6 +149,7 @@ def a_disc_is_ejected():
     assert "as the file says" in apply(desk)
     said(f"guest backup desk-1 {lab.dir}/desk.tar")
     assert os.path.getsize(f"{lab.dir}/desk.tar") < MIB
+    assert said(f"guest restore {lab.dir}/desk.tar --check").endswith("a whole backup of desk-1\n")
     said(f"guest restore {lab.dir}/desk.tar --name copy")
     said("guest start copy")
 

@@ -7,6 +7,7 @@
 #include "peer/base/text.h"
 #include "peer/client/commands/env/file.h"
 #include "peer/client/commands/internal.h"
+#include "xen/disks/image/inspect.h"
 
 static const struct cli_field list_fields[] = {{"name", "NAME", CLI_TEXT},
                                                {"size", "SIZE", CLI_BYTES},
@@ -92,6 +93,7 @@ static int do_create(struct cli_client *c, struct args *a)
         return err == CLI_EXISTS ? exists(c, a, d.mib, NULL) : err;
     err = cli_await_copy(c, a, "copying", &r);
     if (!err && !a->json) {
+        cli_print_doubts(&r);
         printf("disk %s of %s is made\n", name, cli_shown(&r, "size", CLI_BYTES));
         say_how(name, or_empty(cli_text(&r, "device")));
     }
@@ -115,6 +117,16 @@ static bool absolute_path(const char *path, char out[PATH_MAX])
     return snprintf(out + n, PATH_MAX - n, "%s", path) < (int)(PATH_MAX - n);
 }
 
+/* An operator may adopt a damaged file in order to mend it. */
+static void warn_of_contents(const char *path)
+{
+    struct objections f = {.n = 0};
+
+    image_inspect(path, path, IMAGE_FOR_DATA, &f);
+    if (f.refusal[0] || f.n)
+        fprintf(stderr, "violin: warning: %s\n", f.refusal[0] ? f.refusal : f.warning[0]);
+}
+
 static int do_adopt(struct cli_client *c, struct args *a)
 {
     char path[PATH_MAX];
@@ -126,6 +138,8 @@ static int do_adopt(struct cli_client *c, struct args *a)
                         CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("path", path)), &r);
     if (err)
         return err == CLI_EXISTS ? exists(c, a, 0, path) : err;
+    if (!c->uses_other)
+        warn_of_contents(path);
     if (a->json) {
         cli_json(&r, true);
         return CLI_OK;

@@ -2,6 +2,7 @@
 #ifndef PEER_DISKS_INTERNAL_H
 #define PEER_DISKS_INTERNAL_H
 
+#include "peer/base/objections.h"
 #include "peer/daemon/disks/copy_wire.h"
 #include "peer/daemon/disks/disks.h"
 
@@ -17,6 +18,7 @@ struct disk_making {
     uint64_t written, of; /* progress: sectors of the image; of is 0 for an empty disk */
     int err;
     vi_time ended;
+    char warning[OBJECTION_TEXT]; /* about its image */
 };
 
 #define DISK_GROWTHS 32 /* disks that wait to grow; a further one is refused with VI_EFULL */

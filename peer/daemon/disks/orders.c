@@ -26,6 +26,7 @@ struct order {
     uint64_t bytes;
     uint8_t image[HV_HASH_SIZE];
     bool has_image;
+    char warning[OBJECTION_TEXT];
     bool unused; /* no guest has the disk, so what still holds it will let go */
 };
 
@@ -154,6 +155,7 @@ static void create(struct order *o)
         return;
     }
 
+    strcpy(m->warning, o->warning);
     struct vi_writer *w = rpc_begin_map(o->call);
     put_id(w, "id", &m->id);
     rpc_end(o->call);
@@ -166,7 +168,8 @@ static void size_and_create(struct order *o)
     const struct image_file *f = image_here(o->d, o->image);
     struct objections found = {.n = 0};
     if (f)
-        image_inspect(f->path, f->name, IMAGE_FOR_ANYTHING, &found);
+        image_inspect(f->path, f->name, IMAGE_FOR_DATA, &found);
+    strcpy(o->warning, found.warning[0]);
 
     if (found.refusal[0]) {
         failed(o, VI_EINVAL, found.refusal);
@@ -287,6 +290,8 @@ void disks_do_disk_making(struct daemon *d, struct rpc_call *call)
     put_uint(w, "of_bytes", m->of * 512);
     put_bool(w, "over", over);
     put_text(w, "why", m->why);
+    if (m->warning[0])
+        put_texts(w, "warnings", &m->warning, 1);
     if (over && k && k->device[0])
         put_text(w, "device", k->device);
     rpc_end(call);

@@ -10,13 +10,15 @@
 #include "peer/base/array.h"
 #include "peer/base/file.h"
 #include "xen/disks/image/cloud_image.h"
+#include "xen/disks/image/compressed.h"
 #include "xen/disks/store/home.h"
 
-#define SECTOR      512
-#define ISO_AT      32768
-#define ISO_PADDING (150 * 2048) /* which a copy of a real disc may lack */
-#define HEAD        (ISO_AT + 2048)
-#define TABLES_MOST (32 << 20) /* bytes of qcow2's tables that are read: enough for 256 GiB */
+#define SECTOR       512
+#define ISO_AT       32768
+#define ISO_PADDING  (150 * 2048) /* which a copy of a real disc may lack */
+#define HEAD         (ISO_AT + 2048)
+#define TABLES_MOST  (32 << 20) /* bytes of qcow2's tables that are read: enough for 256 GiB */
+#define RAMDISK_MOST (512 << 20)
 
 #define QCOW2_OFFSET     UINT64_C(0x00fffffffffffe00)
 #define QCOW2_COMPRESSED (UINT64_C(1) << 62)
@@ -97,6 +99,16 @@ static uint64_t file_system_size(const struct contents *c)
     return has(c, 0, "hsqs") && little(c->head + 28, 2) == 4 ? little(c->head + 40, 8) : 0;
 }
 
+/* The table of sections comes last. */
+static void measure_elf(struct contents *c)
+{
+    bool wide = c->head[4] == 2;
+    const uint8_t *sizes = c->head + (wide ? 58 : 46);
+
+    if (little(sizes, 2) == (wide ? 64 : 40))
+        c->needs = little(c->head + (wide ? 40 : 32), 4) + little(sizes, 2) * little(sizes + 2, 2);
+}
+
 static void measure_raw(struct contents *c)
 {
     const uint8_t *blocks = c->head + ISO_AT + 80; /* in both byte orders */
@@ -109,6 +121,8 @@ static void measure_raw(struct contents *c)
                little(blocks, 4) == cloud_image_number(blocks + 4, 4)) {
         c->usual = little(blocks, 4) * 2048;
         c->needs = c->usual > ISO_PADDING ? c->usual - ISO_PADDING : 0;
+    } else if (has(c, 0, "\177ELF") && has(c, 5, "\1\1")) {
+        measure_elf(c);
     } else if (has(c, SECTOR, "EFI PART")) {
         measure_gpt(c);
     } else if (has(c, 510, "\x55\xaa")) {
@@ -193,8 +207,11 @@ static bool measure_qcow2(int fd, struct contents *file, struct contents *disk)
     measure_table(&q, cloud_image_number(h + 40, 8) & QCOW2_OFFSET, cloud_image_number(h + 36, 4),
                   true, 0);
 
-    if (q.first & QCOW2_COMPRESSED || 1U << q.bits < HEAD)
+    if (1U << q.bits < HEAD)
         return false;
+    if (q.first & QCOW2_COMPRESSED)
+        return compressed_cluster(fd, q.first & ((UINT64_C(1) << (70 - q.bits)) - 1), disk->head,
+                                  HEAD);
     return !(q.first & QCOW2_OFFSET) || q.first & QCOW2_ZEROS ||
            file_read_all_at(fd, disk->head, HEAD, q.first & QCOW2_OFFSET);
 }
@@ -207,6 +224,11 @@ static bool is_text(const struct contents *c)
         if (c->head[i] < '\t')
             return false;
     return true;
+}
+
+static bool is_message(const struct contents *c)
+{
+    return c->size % SECTOR && is_text(c) && strpbrk((const char *)c->head, "\n{:");
 }
 
 static void judge_download(const struct contents *c, const char *name, struct objections *f)
@@ -237,8 +259,7 @@ static const char *other_than_disk(const struct contents *c)
         return "in another format: convert it with `qemu-img convert -O raw`";
     if (has(c, 0, "d8:announce"))
         return "a torrent: download the file itself";
-    return c->size % SECTOR && is_text(c) && strpbrk((const char *)c->head, "\n{") ? "a text"
-                                                                                   : NULL;
+    return is_message(c) ? "a text" : NULL;
 }
 
 static const char *boot_doubt(const struct contents *c, enum image_use use)
@@ -267,6 +288,8 @@ static void judge_raw(struct contents *c, const char *name, enum image_use use,
     if (use == IMAGE_FOR_KERNEL && (c->disc || c->partitions || home_format_of(c->head)))
         objections_warn(
             f, "the image %s is a disk, and no kernel or ramdisk: use `cloud` or `cdrom`", name);
+    else if (use == IMAGE_FOR_KERNEL && is_message(c))
+        objections_warn(f, "the image %s is a text, and no kernel or ramdisk", name);
     else if (use >= IMAGE_FOR_DATA && other_than_disk(c))
         objections_add(f, use != IMAGE_FOR_DATA, "the image %s is no raw disk, but %s", name,
                        other_than_disk(c));
@@ -280,6 +303,10 @@ static void inspect(int fd, uint64_t size, const char *name, enum image_use use,
     struct contents file = {.size = size}, disk = {.size = 0};
 
     (void)file_read(fd, file.head, HEAD);
+    if (use == IMAGE_FOR_ANYTHING && size <= RAMDISK_MOST && compressed_is_cut(fd))
+        objections_refuse(
+            f, "the image %s is cut short: it ends amid its compressed data; download it again",
+            name);
     if (!has(&file, 0, "QFI\xfb") || (use != IMAGE_FOR_ANYTHING && use < IMAGE_FOR_GRUB)) {
         judge_raw(&file, name, use, f);
         return;

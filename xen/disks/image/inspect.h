@@ -17,8 +17,8 @@ enum image_use {
     IMAGE_FOR_UEFI
 };
 
-/* Reads only headers and tables. Messages call the image `name`. Of a file that can't be opened,
- * nothing is said. */
+/* Reads only headers and tables; for IMAGE_FOR_ANYTHING also a compressed ramdisk, which takes
+ * seconds. Messages call the image `name`. Of a file that can't be opened, nothing is said. */
 void image_inspect(const char *path, const char *name, enum image_use use, struct objections *f);
 
 #endif
