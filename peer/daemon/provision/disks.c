@@ -12,6 +12,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "xen/disks/store/orphan.h"
 
 #define SWEEP_EVERY (5 * VI_SEC)
 
@@ -375,6 +376,16 @@ static void forget_left(struct daemon *d, struct left_disk *l)
     l->used = false;
 }
 
+static const struct disk_info *orphan_of(const struct daemon *d, const struct vi_id *disk)
+{
+    const struct host_disks *all = host_disks(d);
+
+    for (const struct disk_info *k = all->disk; k < all->disk + all->n; k++)
+        if (disk_is_orphan_of(&k->record, disk))
+            return k;
+    return NULL;
+}
+
 void provision_disk_back(struct daemon *d, const struct vi_id *guest)
 {
     for (unsigned i = 0; i < GUEST_DISKS; i++) {
@@ -382,7 +393,7 @@ void provision_disk_back(struct daemon *d, const struct vi_id *guest)
         struct vi_id id;
         guest_disk_id(guest, i, &id);
         l = left_place(d->provision, &id);
-        if (l && l->used)
+        if (l && l->used && !orphan_of(d, &id))
             forget_left(d, l);
     }
 }
@@ -409,7 +420,8 @@ static void on_removed(void *arg, int err, const char *detail)
 /* Removes a disk if it is an old copy. A true copy, or one that is arriving, belongs to a guest. */
 static void sweep(struct daemon *d, struct left_disk *l)
 {
-    const struct disk_info *k = host_disk(d, &l->disk);
+    const struct disk_info *orphan = orphan_of(d, &l->disk),
+                           *k = orphan ? orphan : host_disk(d, &l->disk);
     struct disks *all = host_disks(d)->ops;
     struct sweeping *s;
     if (!k) {
@@ -421,8 +433,8 @@ static void sweep(struct daemon *d, struct left_disk *l)
     s = malloc(sizeof *s);
     if (!s)
         return;
-    *s = (struct sweeping){d, l->disk};
-    if (all->ops->remove(all, &l->disk, on_removed, s))
+    *s = (struct sweeping){d, k->record.id};
+    if (all->ops->remove(all, &k->record.id, on_removed, s))
         free(s);
     else
         d->provision->sweeping++;

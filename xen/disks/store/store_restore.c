@@ -12,6 +12,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
+#include "xen/disks/store/orphan.h"
 #include "xen/disks/store/store_internal.h"
 
 #define WHY       200
@@ -210,10 +211,10 @@ static int set_aside(struct disk_store *s, const struct disk_of_set *k, char *wh
 int disk_store_orphan(struct disk_store *s, const struct vi_id *id, char *why, size_t cap)
 {
     const struct disk_record *there = disk_store_find(s, id);
-    struct disk_of_set k = {.id = *id};
+    struct disk_of_set k = {.id = *id, .aside = *id};
     int err = there ? check_former(s, there, false, why, cap) : 0;
 
-    randombytes_buf(k.aside.b, sizeof k.aside.b);
+    randombytes_buf(k.aside.b, DISK_ORPHAN_BYTES);
     return err ? err : set_aside(s, &k, why, cap);
 }
 
