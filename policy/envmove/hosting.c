@@ -2,6 +2,8 @@
  * them where that home wants them. census.c asks. */
 #include "policy/envmove/internal.h"
 
+#include <string.h>
+
 #define COUNT_GAP  (250 * VI_MSEC) /* between two looks, however often other domains ask */
 #define ANY_PLACED UINT32_MAX      /* guests that this domain's operators have started stay here */
 
@@ -33,6 +35,17 @@ static bool speaks_for_home(struct envmoves *s, const struct vi_id *from, const 
            s->cfg.hooks.representative(s->cfg.hooks.arg, &e.home, &rep) && vi_id_equal(&rep, from);
 }
 
+/* An id that ends with home's key is a recall's, which leaves this domain's own guests alone. */
+static void recall(struct envmoves *s, vi_time now, struct envmove_msg m)
+{
+    struct envmove_env e;
+
+    if (!s->cfg.hooks.env(s->cfg.hooks.arg, &m.env, &e))
+        return;
+    memcpy(m.move.b + VI_ID_SIZE / 2, e.home.b + VI_ID_SIZE / 2, VI_ID_SIZE / 2);
+    envmove_lead_for_home(s, now, &m, ANY_PLACED);
+}
+
 void envmove_hosting_message(struct envmoves *s, vi_time now, const struct vi_id *from,
                              const struct envmove_msg *m)
 {
@@ -42,7 +55,7 @@ void envmove_hosting_message(struct envmoves *s, vi_time now, const struct vi_id
 
     if (m->kind == ENVMOVE_MSG_SEND) {
         if (!s->cfg.hooks.allows || s->cfg.hooks.allows(s->cfg.hooks.arg, &m->env, &m->peer))
-            envmove_lead_for_home(s, now, m, ANY_PLACED);
+            recall(s, now, *m);
         return;
     }
 
