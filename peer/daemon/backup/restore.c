@@ -188,8 +188,7 @@ static void on_roster(struct roster *r)
 static void on_disks(void *arg, int err)
 {
     struct backup_job *j = arg;
-    struct roster_question q = {.env = j->m.guest.vifs[0].environment};
-    if (!err && remote_ask_roster(j->d, &q, on_roster, j))
+    if (!err && remote_ask_roster(j->d, &(struct roster_question){0}, on_roster, j))
         return;
 
     j->awaits--;

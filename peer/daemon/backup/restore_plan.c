@@ -183,6 +183,14 @@ static bool judge_guests(struct backup_job *j, const struct roster *r)
     return decided;
 }
 
+static bool may_have(struct daemon *d, const struct roster_host *h, const struct env *e)
+{
+    if (!h->domain[0])
+        return true;
+    return e && (h->whole_domain ? abroad_may_be_in(d, e, federation_find(d, h->domain))
+                                 : abroad_has_host(d, e, &h->id));
+}
+
 /* Silence proves nothing: the original may run behind a cut link. */
 static void judge_silence(struct backup_job *j, const struct roster *r)
 {
@@ -199,7 +207,7 @@ static void judge_silence(struct backup_job *j, const struct roster *r)
                          "restore the backup as a new guest with `--name`");
 
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
-        if (h->reply == ROSTER_ANSWERS)
+        if (h->reply == ROSTER_ANSWERS || !may_have(j->d, h, e))
             continue;
         roster_host_name(r, h, host);
         if (n++)
