@@ -187,8 +187,9 @@ static bool may_have(struct daemon *d, const struct roster_host *h, const struct
 {
     if (!h->domain[0])
         return true;
-    return e && (h->whole_domain ? abroad_may_be_in(d, e, federation_find(d, h->domain))
-                                 : abroad_has_host(d, e, &h->id));
+
+    const struct federation_domain *f = federation_find(d, h->domain);
+    return e && (h->whole_domain ? f && abroad_may_be_in(d, e, f) : abroad_has_host(d, e, &h->id));
 }
 
 /* Silence proves nothing: the original may run behind a cut link. */
