@@ -44,7 +44,7 @@ def versions():
     for h in lab.hosts:
         assert [m.get("version") for m in h.json("members")] == [version] * 3, h.json("members")
     table = witness.violin("members").stdout.splitlines()
-    assert [line.split()[-1] for line in table[:4]] == ["VERSION"] + [version] * 3, table
+    assert [line[table[0].index("VERSION"):].split()[0] for line in table[:4]] == ["VERSION"] + [version] * 3, table
 
 
 @test
