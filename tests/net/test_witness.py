@@ -39,7 +39,7 @@ def shown():
 
 @test
 def versions():
-    """all hosts know the release and commit of each member, also of the witness; the table has them last"""
+    """all hosts know the release and commit of each member, also of the witness; the table has them"""
     version = h1.violin("--version").stdout.split()[1]
     for h in lab.hosts:
         assert [m.get("version") for m in h.json("members")] == [version] * 3, h.json("members")
