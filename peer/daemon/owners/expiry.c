@@ -74,7 +74,8 @@ static void stop_here(struct daemon *d, const struct env *e, bool running_too)
 
     for (unsigned pos = 0; (k = keeper_next(d->keeper, &pos));)
         if (k->is.want == WANT_RUN && vi_id_equal(&k->is.env, &e->def.id) &&
-            (k->starting || !host_guest(d, &k->is.uuid)))
+            (k->starting || !host_guest(d, &k->is.uuid)) &&
+            (abroad_is_ours(d, e) || visitor_env(d, &k->is.uuid) == e))
             stop(d, e, &k->is.uuid);
     for (const struct hv_guest *g = host_first(d); g && running_too; g = host_next(d, g))
         if (envs_of_guest(d, g) == e && (abroad_is_ours(d, e) || visitor_env(d, &g->uuid) == e))

@@ -10,7 +10,7 @@
 
 /* A disk of a guest that a host of another domain removes. */
 struct left_disk {
-    struct vi_id id, by;
+    struct vi_id id, guest, by;
     vi_time until;
 };
 

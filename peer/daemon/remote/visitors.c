@@ -52,14 +52,15 @@ static void note_disks(struct daemon *d, const struct vi_id *from, const struct 
     for (unsigned i = 0; i < desc.n_disks; i++)
         if (desc.disks[i].kind == HV_DISK_MOVABLE)
             r->left[r->next_left++ % ARRAY_SIZE(r->left)] =
-                (struct left_disk){desc.disks[i].id, *from, daemon_now() + DISK_OPEN};
+                (struct left_disk){desc.disks[i].id, *guest, *from, daemon_now() + DISK_OPEN};
 }
 
 static bool was_left_by(struct daemon *d, const struct vi_id *from, const struct vi_id *disk)
 {
     for (unsigned i = 0; i < ARRAY_SIZE(d->remote->left); i++) {
         const struct left_disk *k = &d->remote->left[i];
-        if (vi_id_equal(&k->id, disk) && vi_id_equal(&k->by, from) && daemon_now() < k->until)
+        if (vi_id_equal(&k->id, disk) && vi_id_equal(&k->by, from) && daemon_now() < k->until &&
+            !visitor_env(d, &k->guest))
             return true;
     }
     return false;
