@@ -145,7 +145,8 @@ plan
 plan --guest g --memory x2 --cpu +50% --json
 plan --without here --json
 plan --env e --to nosuch
-events --json
+events
+events --limit 1000 --json
 events --after 1 --limit 3 --json
 events --follow
 monitor --kind guest --subject g --json
