@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "xen/disks/snap.h"
 #include "xen/disks/store/store.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -47,6 +48,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         abort();
     if (home_of_spelling(&wish.home, text, false))
         home_aside(&wish.home, &(struct vi_id){0}, text);
+    struct disk_snap snap;
+    if (snap_decode(&snap, (const char *)data, size) && (!snap.sectors || strchr(snap.name, '/')))
+        abort();
     struct disk_record r, again;
     if (!disk_record_decode(&r, (const char *)data, size)) {
         char record[DISK_RECORD_MAX];

@@ -138,15 +138,14 @@ uint64_t thin_round_up(const struct thin_pool *p, uint64_t sectors)
 /* ---- volumes */
 
 /* LVM reserves names that contain words such as `_tmeta`. */
-void thin_new_path(const struct thin_pool *p, const char *label, char out[DISK_PATH])
+void thin_new_path(const char *beside, const char *label, char out[DISK_PATH])
 {
     char plain[LABEL + 1] = "";
 
     for (size_t i = 0; i < LABEL && label[i]; i++)
         plain[i] = isalnum((unsigned char)label[i]) ? label[i] : '-';
     snprintf(out, DISK_PATH, "/dev/%.*s/violin.%s.%08x%04x.disk", POOL_NAME_PART,
-             split(p->setting.name).group, plain, randombytes_random(),
-             randombytes_uniform(1 << 16));
+             split(beside).group, plain, randombytes_random(), randombytes_uniform(1 << 16));
 }
 
 bool thin_has_our_form(const char *path)
@@ -166,6 +165,13 @@ int thin_create(struct thin_pool *p, const char *volume, const char *origin, uin
                         : LVM("lvcreate", "-y", "-n", n.volume, "-V", size, "-T", p->setting.name),
                  NULL, 0, why, cap);
     return err ? err : thin_extend(p, volume, sectors, why, cap);
+}
+
+int thin_snapshot(const char *volume, const char *origin, char *why, size_t cap)
+{
+    const struct names n = split(volume);
+    return tool_run(LVM("lvcreate", "-y", "-n", n.volume, "-kn", "-ay", "-pr", "-s", origin), NULL,
+                    0, why, cap);
 }
 
 int thin_extend(struct thin_pool *p, const char *volume, uint64_t sectors, char *why, size_t cap)
@@ -192,6 +198,17 @@ bool thin_is_read_only(const char *volume)
 
     return !dm_number(volume, &device, NULL, 0) && disk_attribute(device, "ro", is, sizeof is) &&
            is[0] == '1';
+}
+
+bool thin_is_open(const char *volume)
+{
+    char name[DM_TEXT];
+    struct dm_info info;
+    dev_t device;
+
+    return !dm_number(volume, &device, NULL, 0) &&
+           disk_attribute(device, "dm/name", name, sizeof name) && !dm_info(name, &info, NULL, 0) &&
+           info.users;
 }
 
 /* Has the volume's group one whose field is this volume's name? Returns 1, 0 or an error. */

@@ -23,16 +23,20 @@ uint64_t thin_sectors(const struct thin_pool *p, const char *volume);
 /* The size that LVM gives a volume. */
 uint64_t thin_round_up(const struct thin_pool *p, uint64_t sectors);
 
-/* A path that nothing has had, which shows the label. deploy/violin.rules knows its form. */
-void thin_new_path(const struct thin_pool *p, const char *label, char out[DISK_PATH]);
+/* A path that nothing has had, in the group of `beside`, which shows the label. deploy/violin.rules
+ * knows its form. */
+void thin_new_path(const char *beside, const char *label, char out[DISK_PATH]);
 bool thin_has_our_form(const char *path);
 
 /* The volume reads as zeros, or as `origin` followed by zeros. origin may be NULL. */
 int thin_create(struct thin_pool *p, const char *volume, const char *origin, uint64_t sectors,
                 char *why, size_t cap);
+/* It is read-only. */
+int thin_snapshot(const char *volume, const char *origin, char *why, size_t cap);
 int thin_extend(struct thin_pool *p, const char *volume, uint64_t sectors, char *why, size_t cap);
 int thin_make_read_only(const char *volume, char *why, size_t cap);
 bool thin_is_read_only(const char *volume);
+bool thin_is_open(const char *volume);
 /* Only if its group answers. */
 bool thin_is_gone(const char *volume);
 /* VI_ESTATE: LVM would remove a snapshot with it. */

@@ -94,6 +94,37 @@ int storage_allocate(struct disk_store *s, const struct storage *in, const struc
     return in->allocate(s, r, why, cap);
 }
 
+static bool copy_data(int from, int to)
+{
+    for (off_t at = 0; (at = lseek(from, at, SEEK_DATA)) >= 0;) {
+        off_t end = lseek(from, at, SEEK_HOLE), there = at;
+        if (end < 0 || copy_file_range(from, &at, to, &there, (size_t)(end - at), 0) <= 0)
+            return false;
+    }
+    return errno == ENXIO;
+}
+
+int storage_clone(struct disk_store *s, const struct disk_record *draft, const char *origin,
+                  char *why, size_t cap)
+{
+    if (!s->plain)
+        return pool_make(s, draft, origin, why, cap);
+
+    int err = allocate(s, draft, why, cap);
+    if (err)
+        return err;
+
+    int from = open(origin, O_RDONLY | O_CLOEXEC);
+    int to = openat(s->fd, file_of(&draft->id, BYTES).name, O_WRONLY | O_CLOEXEC);
+    if (from < 0 || to < 0 || !copy_data(from, to))
+        err = store_said(why, cap, VI_EIO, draft, "its file can't be copied");
+    if (from >= 0)
+        close(from);
+    if (to >= 0)
+        close(to);
+    return err;
+}
+
 int disk_store_begin_beside(struct disk_store *s, const struct vi_id *of, struct disk_record *r,
                             uint64_t sectors, char *why, size_t cap)
 {
@@ -108,7 +139,7 @@ int disk_store_begin_beside(struct disk_store *s, const struct vi_id *of, struct
 
 static uint64_t room_at_most(const struct disk_store *s, const struct storage *in)
 {
-    uint64_t yielding = in == &storage_pool ? templates_sectors(s) : 0;
+    uint64_t yielding = in == &storage_pool ? templates_sectors(s) + snaps_yielding(s) : 0;
 
     for (unsigned i = 0; i < s->n; i++)
         if (disk_gives_way(&s->disks[i]))
@@ -150,7 +181,8 @@ bool storage_drop_spare(struct disk_store *s, const struct storage *in)
 
 static bool give_way(struct disk_store *s, const struct storage *in)
 {
-    return (in == &storage_pool && templates_drop_oldest(s, 0)) || storage_drop_spare(s, in);
+    return (in == &storage_pool && (templates_drop_oldest(s, 0) || snaps_drop_oldest(s))) ||
+           storage_drop_spare(s, in);
 }
 
 /* Below 10 GiB the size is in MiB, so that two similar sizes don't look the same. */

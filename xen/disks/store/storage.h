@@ -37,6 +37,9 @@ const struct storage *storage_for(const struct disk_store *s, unsigned propertie
 /* Replaces whatever bytes the copy has. */
 int storage_allocate(struct disk_store *s, const struct storage *in, const struct disk_record *r,
                      char *why, size_t cap);
+/* Gives a draft the bytes at `origin`, and then zeros. It reserves nothing in the pool. */
+int storage_clone(struct disk_store *s, const struct disk_record *draft, const char *origin,
+                  char *why, size_t cap);
 /* Removes what gives way until so many sectors are free for r. That moves the records. */
 int storage_make_room(struct disk_store *s, const struct storage *in, const struct disk_record *r,
                       uint64_t sectors, char *why, size_t cap);
@@ -60,6 +63,9 @@ int pool_reserve(struct disk_store *s, const struct disk_record *r, uint64_t sec
                  size_t cap);
 int pool_make(struct disk_store *s, const struct disk_record *r, const char *origin, char *why,
               size_t cap);
+/* The same, but read-only. */
+int pool_make_snapshot(struct disk_store *s, const struct disk_record *r, const char *origin,
+                       char *why, size_t cap);
 /* False: it is no link to a volume. */
 bool pool_read_link(const struct disk_store *s, const char *link, char volume[DISK_PATH]);
 /* Visits the links whose names end so. False: some may have been missed. */

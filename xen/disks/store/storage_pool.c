@@ -199,22 +199,36 @@ int pool_reserve(struct disk_store *s, const struct disk_record *r, uint64_t sec
                                    cap);
 }
 
-int pool_make(struct disk_store *s, const struct disk_record *r, const char *origin, char *why,
-              size_t cap)
+static int make(struct disk_store *s, const struct disk_record *r, const char *origin,
+                bool read_only, char *why, size_t cap)
 {
     const struct file link = file_of(&r->id, BYTES);
     char volume[DISK_PATH], text[WHY];
 
-    thin_new_path(&s->pool->thin, r->name, volume);
+    thin_new_path(origin ? origin : s->pool->thin.setting.name, r->name, volume);
     if (symlinkat(volume, s->fd, link.name) || fsync(s->fd))
         return store_said(why, cap, VI_EIO, r, "disk-folder can't be written to");
 
-    int err = thin_create(&s->pool->thin, volume, origin, r->sectors, text, sizeof text);
+    int err = read_only
+                  ? thin_snapshot(volume, origin, text, sizeof text)
+                  : thin_create(&s->pool->thin, volume, origin, r->sectors, text, sizeof text);
     if (!err && !store_record_identity(s, r))
         err = vi_fail(VI_EIO, text, sizeof text, "disk-folder can't be written to");
     if (err)
         pool_unlink(s, link.name);
     return err ? store_said(why, cap, err, r, text) : 0;
+}
+
+int pool_make(struct disk_store *s, const struct disk_record *r, const char *origin, char *why,
+              size_t cap)
+{
+    return make(s, r, origin, false, why, cap);
+}
+
+int pool_make_snapshot(struct disk_store *s, const struct disk_record *r, const char *origin,
+                       char *why, size_t cap)
+{
+    return make(s, r, origin, true, why, cap);
 }
 
 static int allocate(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)

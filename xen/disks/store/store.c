@@ -9,6 +9,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,7 +30,22 @@ int store_said(char *why, size_t cap, int err, const struct disk_record *r, cons
     return err;
 }
 
+bool store_lacks(const struct disk_store *s, const char *name)
+{
+    struct stat st;
+    return fstatat(s->fd, name, &st, AT_SYMLINK_NOFOLLOW) && errno == ENOENT;
+}
+
 /* ---- records */
+
+struct disk_record store_draft_for(const struct disk_record *r, uint64_t sectors)
+{
+    struct disk_record draft = {.sectors = sectors};
+
+    memcpy(draft.name, r->name, sizeof draft.name);
+    randombytes_buf(&draft.id, sizeof draft.id);
+    return draft;
+}
 
 static int save(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
 {
@@ -54,10 +70,7 @@ static bool named(const struct disk_store *s, const char *name)
 static int check_unknown(const struct disk_store *s, const struct disk_record *r, char *why,
                          size_t cap)
 {
-    struct file f = file_of(&r->id, ".disk");
-    struct stat st;
-    if (disk_store_find(s, &r->id) ||
-        (fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW) && errno == ENOENT))
+    if (disk_store_find(s, &r->id) || store_lacks(s, file_of(&r->id, ".disk").name))
         return 0;
     return store_said(why, cap, VI_EEXIST, r,
                       "this host has a record of it that can't be read; see the log");
@@ -73,6 +86,8 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
     if (there && there->kind != DISK_TRUE && r->kind == DISK_TRUE &&
         !store_apply_caching(s, r, true))
         return store_said(why, cap, VI_EIO, r, "its file can't be made to write through");
+    if (there && r->kind == DISK_TRUE)
+        snaps_disown(s, there);
     s->untidy |= disk_is_misnamed(r);
     err = save(s, r, why, cap);
     if (err && !there) /* it may have got its name, without being synced */
@@ -111,6 +126,7 @@ void store_forget(struct disk_store *s, const struct disk_record *r)
     store_remove_note(s, r);
     (void)store_apply_caching(s, r, false);
     foreign_unwatch(s->foreign, &r->id);
+    snaps_forget(s, &r->id);
     pool_unlink(s, file_of(&r->id, BYTES).name);
     store_remove_file(s, r, ".disk");
     store_remove_file(s, r, FORMER);
@@ -168,14 +184,22 @@ static void sweep(struct disk_store *s, const char *name)
 static void read_folder(struct disk_store *s, DIR *d)
 {
     struct dirent *e;
+    char text[VI_ID_TEXT];
+    struct vi_id key;
+
     while ((e = readdir(d))) {
+        snprintf(text, sizeof text, "%.*s", VI_ID_TEXT - 1, e->d_name);
         const char *ending = e->d_name + strnlen(e->d_name, VI_ID_TEXT - 1);
         if (!strcmp(ending, ".disk"))
             load(s, e->d_name);
         else if (!strcmp(ending, ".img") || !strcmp(ending, ".disk" FILE_UNFINISHED) ||
                  !strcmp(ending, FILE_UNFINISHED) /* of release 0.2 */)
             sweep(s, e->d_name);
+        else if (!vi_id_parse(&key, text))
+            snaps_read_file(s, &key, ending);
     }
+    snaps_recover(s);
+    (void)store_settle_rollback(s);
 }
 
 struct disk_store *disk_store_open(const char *folder, char *why, size_t cap)
@@ -268,7 +292,7 @@ static void follow_folder(struct disk_store *s)
     /* The descriptor keeps its number, because other threads use it. */
     if (dup3(dirfd(d), s->fd, O_CLOEXEC) >= 0) {
         vi_log(VI_LOG_INFO, "disk", "%s is another folder now, and is read anew", s->folder);
-        s->n = 0;
+        s->n = s->n_snaps = 0;
         read_folder(s, d);
     }
     closedir(d);
@@ -277,6 +301,8 @@ static void follow_folder(struct disk_store *s)
 void disk_store_refresh(struct disk_store *s)
 {
     follow_folder(s);
+    if (s->rolls_back)
+        (void)store_settle_rollback(s);
     storage_relieve(s);
 }
 

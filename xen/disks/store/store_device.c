@@ -150,6 +150,8 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
                  r ? r->name : "");
         return r ? VI_ESTATE : VI_ENOTFOUND;
     }
+    if (store_rolls_back(s, id))
+        return store_said(why, cap, VI_EIO, r, "its rollback isn't finished: " FOLDER_FAILS);
     disk_store_bytes(s, r, bytes);
     if (s->plain) {
         below[0] = '\0';

@@ -5,7 +5,16 @@
 #include <stdio.h>
 
 #include "peer/base/clock.h"
+#include "xen/disks/snap.h"
 #include "xen/disks/store/storage.h"
+
+#define FOLDER_FAILS "disk-folder can't be written to"
+#define NO_SNAPSHOT  "this host has no such snapshot"
+
+struct store_snap {
+    struct disk_snap is; /* first */
+    struct vi_id key;    /* names its files */
+};
 
 struct disk_store {
     char folder[DISK_PATH];
@@ -17,8 +26,10 @@ struct disk_store {
     bool opens;         /* the devices of an earlier agent aren't settled yet */
     vi_time tidy_again; /* after a renaming that has failed */
     bool untidy;        /* a copy has changed its kind since */
-    unsigned n;
+    bool rolls_back;    /* a rollback isn't settled */
+    unsigned n, n_snaps;
     struct disk_record disks[DISKS_MAX];
+    struct store_snap snaps[SNAPS_MAX];
 };
 
 /* Files beside a record: see store_identity.c and store_old.c. */
@@ -65,6 +76,30 @@ int store_name(const struct disk_store *s, struct disk_record *r, char *why, siz
 int store_begin_in(struct disk_store *s, const struct storage *in, struct disk_record *r,
                    const struct vi_id *id, const char *name, uint64_t sectors, char *why,
                    size_t cap);
+/* A record for further bytes of r, with a random id. */
+struct disk_record store_draft_for(const struct disk_record *r, uint64_t sectors);
+/* Is it certain that the folder has no such file or link? */
+bool store_lacks(const struct disk_store *s, const char *name);
+
+/* ---- store_snaps.c */
+
+/* Call the first for each file of the folder, and then the second. */
+void snaps_read_file(struct disk_store *s, const struct vi_id *key, const char *ending);
+void snaps_recover(struct disk_store *s);
+void snaps_forget(struct disk_store *s, const struct vi_id *disk);
+/* Their copy has got another id. */
+void snaps_follow(struct disk_store *s, const struct vi_id *from, const struct vi_id *to);
+/* Call it before the copy becomes the true one: see disk_snap.by. */
+void snaps_disown(struct disk_store *s, const struct disk_record *copy);
+/* For those that give way. */
+uint64_t snaps_yielding(const struct disk_store *s);
+bool snaps_drop_oldest(struct disk_store *s);
+
+/* ---- store_rollback.c */
+
+/* Finishes or undoes one that was cut short. False: its disks still wait for that. */
+bool store_settle_rollback(struct disk_store *s);
+bool store_rolls_back(const struct disk_store *s, const struct vi_id *id);
 
 /* ---- store_identity.c */
 

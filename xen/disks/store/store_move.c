@@ -15,6 +15,7 @@
 #include "peer/base/log.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/store/store_internal.h"
+#include "xen/disks/store/store_snaps.h"
 
 #define WHY 200
 
@@ -45,6 +46,10 @@ int disk_store_begin_move(struct disk_store *s, struct pool_move *m, const struc
         return vi_fail(VI_EREFUSED, why, cap,
                        "disk %s is %s, unlike `disk-pool`; `--force` accepts that", r->name,
                        disk_properties_text(lost, text));
+
+    if (disk_snaps_named(s, id))
+        return store_said(why, cap, VI_ESTATE, r,
+                          "its snapshots can't follow it to another pool: remove them first");
 
     unsigned size = disk_store_sector_size(s, r);
     if (gets_no_flushes(s, r) && size != DISK_SECTOR)
@@ -195,6 +200,8 @@ static void end(struct disk_store *s, const struct pool_move *m)
 void disk_store_end_move(struct disk_store *s, const struct pool_move *m)
 {
     end(s, m);
+    if (m->switched)
+        snaps_forget(s, &m->former.id);
     disk_store_abandon(s, &m->draft);
     disk_store_tidy(s);
 }

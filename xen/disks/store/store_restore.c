@@ -157,6 +157,7 @@ static int move(struct disk_store *s, const struct vi_id *from, struct disk_reco
     }
 
     (void)link_file(s, from, &to, IDENTITY);
+    snaps_follow(s, from, &to.id);
     if (to.kind == DISK_OLD)
         (void)utimensat(s->fd, file_of(&to.id, ".disk").name, age, 0);
     if (disk_store_find(s, from))

@@ -1,0 +1,382 @@
+/* See store_snaps.h.
+ *
+ * A draft's bytes are KEY.img. A commit writes all KEY.snapshot, and then renames the bytes to
+ * KEY.frozen. A removal begins with the record. So a record without bytes means a commit that was
+ * cut short, and bytes without a record are left over. */
+#include "xen/disks/store/store_snaps.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "peer/base/fail.h"
+#include "peer/base/file.h"
+#include "peer/base/log.h"
+#include "xen/disks/internal.h"
+#include "xen/disks/store/store_internal.h"
+
+#define RECORD ".snapshot"
+#define FROZEN ".frozen"
+
+/* ---- the table */
+
+static const struct store_snap *entry_of(const struct disk_snap *snap)
+{
+    return (const struct store_snap *)snap;
+}
+
+const struct disk_snap *disk_snap_at(const struct disk_store *s, unsigned i)
+{
+    return i < s->n_snaps ? &s->snaps[i].is : NULL;
+}
+
+const struct disk_snap *disk_snap_find(const struct disk_store *s, const struct vi_id *disk,
+                                       const struct vi_id *id)
+{
+    for (const struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++)
+        if (vi_id_equal(&e->is.disk, disk) && vi_id_equal(&e->is.id, id))
+            return &e->is;
+    return NULL;
+}
+
+unsigned disk_snaps_named(const struct disk_store *s, const struct vi_id *disk)
+{
+    unsigned n = 0;
+
+    for (const struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++)
+        n += e->is.name[0] && vi_id_equal(&e->is.disk, disk);
+    return n;
+}
+
+static void insert(struct disk_store *s, const struct store_snap *e)
+{
+    unsigned at = s->n_snaps++;
+
+    for (; at && s->snaps[at - 1].is.taken > e->is.taken; at--)
+        s->snaps[at] = s->snaps[at - 1];
+    s->snaps[at] = *e;
+}
+
+static void take_out(struct disk_store *s, const struct store_snap *e)
+{
+    size_t at = (size_t)(e - s->snaps);
+    memmove(&s->snaps[at], e + 1, (--s->n_snaps - at) * sizeof *e);
+}
+
+static bool save(const struct disk_store *s, const struct store_snap *e)
+{
+    char text[SNAP_TEXT];
+    int n = snap_encode(&e->is, text);
+
+    return n > 0 &&
+           !file_replace_at(s->fd, file_of(&e->key, RECORD).name, text, (size_t)n, FILE_DURABLE);
+}
+
+static bool remove_files(const struct disk_store *s, const struct vi_id *key)
+{
+    if ((unlinkat(s->fd, file_of(key, RECORD).name, 0) && errno != ENOENT) || fsync(s->fd))
+        return false;
+    pool_unlink(s, file_of(key, FROZEN).name);
+    return true;
+}
+
+static bool drop(struct disk_store *s, const struct store_snap *e)
+{
+    if (!remove_files(s, &e->key))
+        return false;
+    take_out(s, e);
+    return true;
+}
+
+int disk_snap_remove(struct disk_store *s, const struct vi_id *disk, const struct vi_id *id,
+                     char *why, size_t cap)
+{
+    const struct disk_snap *snap = disk_snap_find(s, disk, id);
+    return !snap || drop(s, entry_of(snap)) ? 0 : vi_fail(VI_EIO, why, cap, FOLDER_FAILS);
+}
+
+int disk_snap_relabel(struct disk_store *s, const struct disk_snap *as, char *why, size_t cap)
+{
+    const struct disk_snap *snap = disk_snap_find(s, &as->disk, &as->id);
+
+    if (!snap || snap->sectors != as->sectors)
+        return vi_fail(VI_ENOTFOUND, why, cap, NO_SNAPSHOT);
+
+    const struct store_snap e = {*as, entry_of(snap)->key};
+    if (!save(s, &e))
+        return vi_fail(VI_EIO, why, cap, FOLDER_FAILS);
+    take_out(s, entry_of(snap));
+    insert(s, &e);
+    return 0;
+}
+
+int disk_snap_path(const struct disk_store *s, const struct disk_snap *snap,
+                   char path[DISK_PATH * 2], char *why, size_t cap)
+{
+    const struct file link = file_of(&entry_of(snap)->key, FROZEN);
+
+    if (s->plain) {
+        snprintf(path, DISK_PATH * 2, "%s/%s", s->folder, link.name);
+        return 0;
+    }
+    if (!pool_read_link(s, link.name, path) || access(path, F_OK))
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "the snapshot %s is missing, or needs `lvchange -ay`", path);
+    if (store_identify_volume(s, path) != COPY_SAME || !thin_is_read_only(path))
+        return vi_fail(VI_ESTATE, why, cap, "the snapshot %s was replaced, or made writable", path);
+    return 0;
+}
+
+/* ---- the store opens */
+
+void snaps_read_file(struct disk_store *s, const struct vi_id *key, const char *ending)
+{
+    struct store_snap e = {.key = *key};
+    char text[SNAP_TEXT];
+
+    if (!strcmp(ending, FROZEN) && store_lacks(s, file_of(key, RECORD).name))
+        pool_unlink(s, file_of(key, FROZEN).name);
+    if (!strcmp(ending, RECORD FILE_UNFINISHED))
+        unlinkat(s->fd, file_of(key, ending).name, 0);
+    if (strcmp(ending, RECORD) != 0)
+        return;
+
+    int fd = openat(s->fd, file_of(key, RECORD).name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (fd >= 0 && snap_decode(&e.is, text, file_read(fd, text, sizeof text)) &&
+        s->n_snaps < SNAPS_MAX)
+        insert(s, &e);
+    else
+        vi_log(VI_LOG_WARN, "disk", "%s/%s isn't a valid record of a snapshot; it is left alone",
+               s->folder, file_of(key, RECORD).name);
+    if (fd >= 0)
+        close(fd);
+}
+
+static bool lacks_bytes(const struct disk_store *s, const struct store_snap *e)
+{
+    return store_lacks(s, file_of(&e->key, FROZEN).name);
+}
+
+static bool was_cut_short(const struct disk_store *s, const struct disk_snap *snap)
+{
+    for (const struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++)
+        if (vi_id_equal(&e->is.id, &snap->id) && vi_id_equal(&e->is.guest, &snap->guest) &&
+            lacks_bytes(s, e))
+            return true;
+    return false;
+}
+
+/* The records without bytes go last, since this may be cut short, too. An earlier release removes a
+ * disk without its snapshots. */
+void snaps_recover(struct disk_store *s)
+{
+    for (unsigned i = s->n_snaps; i-- > 0;)
+        if (!lacks_bytes(s, &s->snaps[i]) && was_cut_short(s, &s->snaps[i].is))
+            (void)drop(s, &s->snaps[i]);
+
+    for (unsigned i = s->n_snaps; i-- > 0;)
+        if (lacks_bytes(s, &s->snaps[i]) ||
+            store_lacks(s, file_of(&s->snaps[i].is.disk, ".disk").name))
+            (void)drop(s, &s->snaps[i]);
+}
+
+/* ---- what happens to their copy */
+
+void snaps_forget(struct disk_store *s, const struct vi_id *disk)
+{
+    for (unsigned i = s->n_snaps; i-- > 0;)
+        if (vi_id_equal(&s->snaps[i].is.disk, disk))
+            (void)drop(s, &s->snaps[i]);
+}
+
+void snaps_follow(struct disk_store *s, const struct vi_id *from, const struct vi_id *to)
+{
+    for (struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++) {
+        if (!vi_id_equal(&e->is.disk, from))
+            continue;
+        e->is.disk = *to;
+        if (!save(s, e))
+            vi_log(VI_LOG_WARN, "disk", "a snapshot can't follow its disk: " FOLDER_FAILS);
+    }
+}
+
+static bool is_unconfirmed(const struct disk_snap *snap, const struct disk_record *copy)
+{
+    return (copy->kind == DISK_ARRIVING || copy->kind == DISK_STANDBY) &&
+           !vi_id_equal(&snap->by, &copy->by);
+}
+
+void snaps_disown(struct disk_store *s, const struct disk_record *copy)
+{
+    for (struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++) {
+        if (!e->is.name[0] || !vi_id_equal(&e->is.disk, &copy->id) || !is_unconfirmed(&e->is, copy))
+            continue;
+        e->is.name[0] = '\0';
+        if (!save(s, e))
+            vi_log(VI_LOG_WARN, "disk", "a former snapshot of %s stays: " FOLDER_FAILS, copy->name);
+    }
+}
+
+/* ---- giving way */
+
+static uint64_t yields(const struct disk_store *s, const struct store_snap *e)
+{
+    const struct disk_record *copy = disk_store_find(s, &e->is.disk);
+    char volume[DISK_PATH];
+
+    if (e->is.name[0] && !(copy && (disk_gives_way(copy) || is_unconfirmed(&e->is, copy))))
+        return 0;
+    if (!pool_read_link(s, file_of(&e->key, FROZEN).name, volume) || thin_is_open(volume))
+        return 0;
+    return thin_sectors(&s->pool->thin, volume);
+}
+
+uint64_t snaps_yielding(const struct disk_store *s)
+{
+    uint64_t sum = 0;
+
+    for (unsigned i = 0; i < s->n_snaps; i++)
+        sum += yields(s, &s->snaps[i]);
+    return sum;
+}
+
+bool snaps_drop_oldest(struct disk_store *s)
+{
+    for (unsigned i = 0; i < s->n_snaps; i++)
+        if (yields(s, &s->snaps[i]))
+            return drop(s, &s->snaps[i]);
+    return false;
+}
+
+/* ---- making */
+
+static int check_name(const struct disk_store *s, const struct disk_record *r,
+                      const struct disk_snap *snap, char *why, size_t cap)
+{
+    unsigned n = 0;
+
+    for (const struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++) {
+        if (!e->is.name[0] || !vi_id_equal(&e->is.disk, &r->id) || is_unconfirmed(&e->is, r))
+            continue;
+        if (!strcmp(e->is.name, snap->name))
+            return vi_fail(VI_EEXIST, why, cap, "disk %s has a snapshot `%s` already", r->name,
+                           snap->name);
+        n++;
+    }
+    return n < SNAPS_A_DISK ? 0
+                            : vi_fail(VI_EFULL, why, cap,
+                                      "disk %s has %d snapshots, which is the limit: remove one",
+                                      r->name, SNAPS_A_DISK);
+}
+
+static uint64_t next_time(const struct disk_store *s, const struct vi_id *disk, uint64_t now)
+{
+    for (const struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++)
+        if (vi_id_equal(&e->is.disk, disk))
+            now = MAX(now, e->is.taken + 1);
+    return now;
+}
+
+static int prepare(struct disk_store *s, struct snap_draft *d, uint64_t now, char *why, size_t cap)
+{
+    const struct disk_record *r = disk_store_find(s, &d->snap.disk);
+    char text[SNAP_TEXT];
+
+    if (!r)
+        return vi_fail(VI_ENOTFOUND, why, cap, "this host has no such disk");
+    int err = s->plain ? 0 : pool_check(s, r, why, cap);
+    if (err)
+        return err;
+    if (s->plain ? r->below[0] != '\0' : !storage_pool.share(s, r))
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "disk %s isn't in `disk-pool`: use `violin disk move %s`", r->name, r->name);
+    if (disk_snap_find(s, &r->id, &d->snap.id))
+        return store_said(why, cap, VI_EEXIST, r, "it has that snapshot already");
+
+    if (!d->snap.sectors)
+        d->snap.sectors = r->sectors;
+    if (!d->snap.taken)
+        d->snap.taken = next_time(s, &r->id, now);
+    if (snap_encode(&d->snap, text) < 0 || d->snap.sectors > r->sectors)
+        return store_said(why, cap, VI_EINVAL, r, "its snapshot's name or size isn't valid");
+
+    d->bytes = store_draft_for(r, d->snap.sectors);
+    snprintf(d->bytes.name, sizeof d->bytes.name, "%s-%.40s", d->snap.name[0] ? "snap" : "base",
+             r->name);
+    return d->snap.name[0] ? check_name(s, r, &d->snap, why, cap) : 0;
+}
+
+static int check_count(const struct disk_store *s, unsigned more, char *why, size_t cap)
+{
+    return s->n_snaps + more > SNAPS_MAX
+               ? vi_fail(VI_EFULL, why, cap, "this host can't have more snapshots: remove some")
+               : 0;
+}
+
+int disk_snaps_prepare(struct disk_store *s, struct snap_draft *drafts, unsigned n, char *why,
+                       size_t cap)
+{
+    uint64_t now = (uint64_t)vi_clock_wall(), sectors = 0;
+    int err = check_count(s, n, why, cap);
+
+    for (unsigned i = 0; i < n && !err; i++)
+        if (!(err = prepare(s, &drafts[i], now, why, cap)))
+            sectors += storage_pool.share(s, disk_store_find(s, &drafts[i].snap.disk));
+    if (err || !sectors)
+        return err;
+    return pool_reserve(s, &(struct disk_record){.name = "snapshot"}, sectors, why, cap);
+}
+
+int disk_snap_take(struct disk_store *s, struct snap_draft *d, char *why, size_t cap)
+{
+    const struct disk_record *r = disk_store_find(s, &d->snap.disk);
+    char origin[DISK_PATH * 2];
+
+    if (!r || store_identify(s, r) != COPY_SAME)
+        return store_said(why, cap, VI_ESTATE, &d->bytes, "it was removed or replaced");
+    disk_store_bytes(s, r, origin);
+    disk_drop_cache(origin);
+    return s->plain ? storage_clone(s, &d->bytes, origin, why, cap)
+                    : pool_make_snapshot(s, &d->bytes, origin, why, cap);
+}
+
+static bool write_files(const struct disk_store *s, const struct snap_draft *drafts, unsigned n)
+{
+    for (const struct snap_draft *d = drafts; d < drafts + n; d++)
+        if (!save(s, &(struct store_snap){d->snap, d->bytes.id}))
+            return false;
+
+    for (const struct snap_draft *d = drafts; d < drafts + n; d++)
+        if (renameat(s->fd, file_of(&d->bytes.id, BYTES).name, s->fd,
+                     file_of(&d->bytes.id, FROZEN).name))
+            return false;
+    return !fsync(s->fd);
+}
+
+int disk_snaps_commit(struct disk_store *s, const struct snap_draft *drafts, unsigned n, char *why,
+                      size_t cap)
+{
+    int err = check_count(s, n, why, cap);
+
+    for (const struct snap_draft *d = drafts; d < drafts + n && !err; d++)
+        if (!disk_store_find(s, &d->snap.disk) || disk_snap_find(s, &d->snap.disk, &d->snap.id))
+            err = store_said(why, cap, VI_ESTATE, &d->bytes, "it is gone, or has that snapshot");
+    if (err)
+        return err;
+
+    bool written = write_files(s, drafts, n);
+    for (const struct snap_draft *d = drafts; d < drafts + n; d++)
+        if (written)
+            insert(s, &(struct store_snap){d->snap, d->bytes.id});
+        else
+            (void)remove_files(s, &d->bytes.id);
+    return written ? 0 : vi_fail(VI_EIO, why, cap, FOLDER_FAILS);
+}
+
+void disk_snaps_abandon(struct disk_store *s, const struct snap_draft *drafts, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++)
+        disk_store_abandon(s, &drafts[i].bytes);
+}
