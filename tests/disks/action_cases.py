@@ -1,7 +1,9 @@
 """The tests of check_actions.py. Each needs a fresh kernel; tool_action_probe.c has what the agents can be asked."""
+import contextlib
 import glob
 import mmap
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -515,6 +517,31 @@ def a_qcow2_guest_that_never_flushes():
     ask("guest 1 gone", "list 1")
     sh(f"qemu-img check {QCOW2} && qemu-img resize {QCOW2} 16M")
     assert kib_of("october", ask("start 1")) == 1024 and len(content(device)) == 16 << 20
+
+
+@contextlib.contextmanager
+def late_agents():
+    probe.send_signal(signal.SIGSTOP)
+    os.waitpid(probe.pid, os.WUNTRACED)
+    yield
+    probe.send_signal(signal.SIGCONT)
+
+
+@test
+def a_late_agent_knows_who_wrote_to_a_qcow2_file():
+    device = on_qcow2()
+    sh(f"qemu-img create -f qcow2 /media/backup {KIB}k")
+    with late_agents():
+        assert not sh(f"qemu-img resize {QCOW2} 16M", check=False)
+        put(device, "october", kib=64, flush=False)
+    device = ask("start 1")
+    assert kib_of("october", device) == 64
+
+    with late_agents():
+        put(device, "january", 4096, 64, flush=False)
+        sh(f"cp /media/backup {QCOW2}; sleep 1")
+    ask("start 1")
+    assert content(QCOW2) == content("/media/backup")
 
 
 @test

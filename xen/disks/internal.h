@@ -117,6 +117,8 @@ int qcow2_flush(const char *device);
 /* What wasn't flushed may be lost. */
 int qcow2_close(const char *device, const char *file);
 bool qcow2_lies_on(const char *device, const char *file);
+/* The thread that serves the device, or 0. */
+pid_t qcow2_server(const char *device);
 
 /* ---- nbd.c: a kernel nbd device whose requests travel over fd, which stays the caller's */
 

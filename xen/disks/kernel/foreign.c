@@ -1,4 +1,4 @@
-/* See foreign.h, and inotify(7). */
+/* See foreign.h, inotify(7) and fanotify(7). */
 #include "xen/disks/kernel/foreign.h"
 
 #include <errno.h>
@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <stdio.h>
 #include <sys/epoll.h>
+#include <sys/fanotify.h>
 #include <sys/inotify.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "peer/base/clock.h"
@@ -16,22 +16,20 @@
 #include "xen/disks/internal.h"
 
 /* The last two only wake the caller: the file may have lost its name. */
-#define EVENTS        (IN_CLOSE_WRITE | IN_ATTRIB | IN_MOVE_SELF)
-#define CLOSES_WITHIN 250000000 /* nanoseconds after its last write */
-#define EXPECTED_FOR  (10 * VI_SEC)
-#define UNLOCK_LOOKS  100
-#define LOOK_US       10000
+#define EVENTS       (IN_CLOSE_WRITE | IN_ATTRIB | IN_MOVE_SELF)
+#define EXPECTED_FOR (10 * VI_SEC)
+#define UNLOCK_LOOKS 100
+#define LOOK_US      10000
 
 struct watched {
     struct watched *next;
     struct vi_id id;
-    int watch, lock; /* -1: none */
+    int watch, lock, writers; /* -1: none */
     struct stat what;
     unsigned expected; /* closes of our own */
     vi_time expected_until;
-    bool noted, counted;
-    int64_t surplus;   /* sectors; see foreign_count() */
-    int64_t closed_at; /* by the wall clock, as a file's times; 0: never */
+    bool noted, counted, closed;
+    int64_t surplus; /* sectors; see foreign_count() */
 };
 
 struct foreign {
@@ -97,9 +95,6 @@ static unsigned expected_of(const struct watched *w)
 
 static void take_event(struct foreign *f, const struct inotify_event *e)
 {
-    struct timespec now;
-
-    clock_gettime(CLOCK_REALTIME, &now);
     for (struct watched *w = f->all; w; w = w->next) {
         bool lost = e->mask & IN_Q_OVERFLOW || (w->watch == e->wd && e->mask & IN_IGNORED);
         bool closed = w->watch == e->wd && e->mask & IN_CLOSE_WRITE;
@@ -108,8 +103,7 @@ static void take_event(struct foreign *f, const struct inotify_event *e)
             w->expected--;
             continue;
         }
-        if (lost || closed)
-            w->closed_at = disk_nanoseconds(now);
+        w->closed |= lost || closed;
         f->news |= lost || w->watch == e->wd;
     }
 }
@@ -138,7 +132,7 @@ static struct watched *find_or_add(struct foreign *f, const struct vi_id *id)
     struct watched **p = place_of(f, id);
 
     if (!*p && (*p = malloc(sizeof **p)))
-        **p = (struct watched){.id = *id, .watch = -1, .lock = -1};
+        **p = (struct watched){.id = *id, .watch = -1, .lock = -1, .writers = -1};
     return *p;
 }
 
@@ -176,8 +170,7 @@ void foreign_watch(struct foreign *f, const struct vi_id *id, const char *path)
             w->expected = 0;
         w->watch = watch;
         w->what = what;
-        w->noted = w->counted = false;
-        w->closed_at = 0;
+        w->noted = w->counted = w->closed = false;
     }
     pthread_mutex_unlock(&f->mutex);
 }
@@ -192,6 +185,8 @@ void foreign_unwatch(struct foreign *f, const struct vi_id *id)
         (void)inotify_rm_watch(f->inotify, w->watch);
     pthread_mutex_unlock(&f->mutex);
 
+    if (w && w->writers >= 0)
+        close(w->writers);
     if (w)
         unlock(w->lock);
     free(w);
@@ -281,20 +276,47 @@ enum foreign_writes foreign_writes(struct foreign *f, const struct vi_id *id)
 {
     struct watched w = copy_of(f, id);
 
-    if (w.noted || w.closed_at)
+    if (w.noted || w.closed)
         return FOREIGN_SEEN;
     return w.watch < 0 ? FOREIGN_UNKNOWN : FOREIGN_NONE;
 }
 
-bool foreign_wrote_last(struct foreign *f, const struct vi_id *id, const char *path)
+/* The kernel merges the unread events of one process, so the guest's writes wake nobody. */
+void foreign_track_writers(struct foreign *f, const struct vi_id *id, const char *path)
 {
-    struct watched w = copy_of(f, id);
-    struct stat st;
+    int fd = path ? fanotify_init(FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY | O_CLOEXEC) : -1;
 
-    if (w.noted || stat(path, &st))
-        return w.noted;
-    int64_t since_write = w.closed_at - disk_nanoseconds(st.st_ctim);
-    return since_write >= 0 && since_write < CLOSES_WITHIN;
+    if (fd >= 0 && fanotify_mark(fd, FAN_MARK_ADD, FAN_MODIFY, AT_FDCWD, path)) {
+        close(fd);
+        fd = -1;
+    }
+
+    enter(f);
+    struct watched *w = *place_of(f, id);
+    int unneeded = w ? w->writers : fd;
+    if (w)
+        w->writers = fd;
+    pthread_mutex_unlock(&f->mutex);
+    if (unneeded >= 0)
+        close(unneeded);
+}
+
+bool foreign_wrote_beside(struct foreign *f, const struct vi_id *id, pid_t thread)
+{
+    struct fanotify_event_metadata e;
+    char task[48];
+
+    enter(f);
+    struct watched *w = *place_of(f, id);
+    while (w && w->writers >= 0 && file_read_all(w->writers, &e, sizeof e)) {
+        snprintf(task, sizeof task, "/proc/%d/task/%d", e.pid, thread);
+        w->noted |= e.pid != getpid() && access(task, F_OK);
+        if (e.fd >= 0)
+            close(e.fd);
+    }
+    bool wrote = w && (w->noted || (w->writers < 0 && w->closed));
+    pthread_mutex_unlock(&f->mutex);
+    return wrote;
 }
 
 bool foreign_moved(struct foreign *f, const struct vi_id *id, const char *path)

@@ -44,9 +44,12 @@ void foreign_lock_out(struct foreign *f, const struct vi_id *id, const char *pat
 /* Has this process tried to watch it? */
 bool foreign_knows(struct foreign *f, const struct vi_id *id);
 enum foreign_writes foreign_writes(struct foreign *f, const struct vi_id *id);
-/* Has another program really written to the file, and nobody after it? One that has only failed to
- * get QEMU's lock hasn't. */
-bool foreign_wrote_last(struct foreign *f, const struct vi_id *id, const char *path);
+/* Begins anew to record which processes write to a watched file. That keeps its file system busy,
+ * until a path of NULL ends it. */
+void foreign_track_writers(struct foreign *f, const struct vi_id *id, const char *path);
+/* Has a program other than this thread's really written to the file? One that has only failed to
+ * get QEMU's lock hasn't, unless the kernel refused to track writers. */
+bool foreign_wrote_beside(struct foreign *f, const struct vi_id *id, pid_t thread);
 /* Is something else at path than what is watched, or nothing? */
 bool foreign_moved(struct foreign *f, const struct vi_id *id, const char *path);
 

@@ -17,8 +17,7 @@
 #define LOOKS_MOST  4000
 #define DESCRIPTION "--description=violin-nbd"
 
-/* The thread that serves the device, or 0. */
-static pid_t server_of(const char *device)
+pid_t qcow2_server(const char *device)
 {
     char path[64], text[16];
 
@@ -31,7 +30,7 @@ bool qcow2_lies_on(const char *device, const char *file)
     char folder[32];
     struct stat st;
 
-    snprintf(folder, sizeof folder, "/proc/%d/fd", server_of(device));
+    snprintf(folder, sizeof folder, "/proc/%d/fd", qcow2_server(device));
     return stat(file, &st) == 0 && disk_is_in_folder(folder, &st, false);
 }
 
@@ -55,7 +54,7 @@ static int serve(void *arg, const char *device)
                        NULL, 0, o->why, o->cap);
 
     for (int i = 0; !err && i < LOOKS_MOST; i++) {
-        if (server_of(device) && !disk_sectors(device, &sectors) && sectors)
+        if (qcow2_server(device) && !disk_sectors(device, &sectors) && sectors)
             return 0;
         usleep(LOOK_US);
     }
@@ -112,14 +111,14 @@ static bool is_abandoned(const char *device, pid_t server)
  * another QEMU by now, which takes no lock. So the caller decides about a flush. */
 int qcow2_close(const char *device, const char *file)
 {
-    pid_t server = server_of(device);
+    pid_t server = qcow2_server(device);
     bool has_file = qcow2_lies_on(device, file);
 
     if (!server || !(has_file || is_abandoned(device, server)))
         return 0;
     kill(server, SIGKILL);
     for (int i = 0; i < LOOKS_MOST; i++) {
-        if (server_of(device) != server && !(has_file && is_locked(file)))
+        if (qcow2_server(device) != server && !(has_file && is_locked(file)))
             return 0;
         usleep(LOOK_US);
     }

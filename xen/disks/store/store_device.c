@@ -186,6 +186,8 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
         (void)close_file(r, bytes, below);
     if (!err && (r->kind == DISK_TRUE || disk_is_qcow2(r)))
         foreign_watch(s->foreign, id, bytes);
+    if (!err && disk_is_qcow2(r))
+        foreign_track_writers(s->foreign, id, bytes);
     return err;
 }
 
@@ -204,7 +206,7 @@ static void flush_server(const struct disk_store *s, const struct disk_record *r
     if (!disk_is_qcow2(r))
         return;
     if (qcow2_lies_on(below, r->below) &&
-        (is_used_directly(s, r) || foreign_wrote_last(s->foreign, &r->id, r->below)))
+        (is_used_directly(s, r) || foreign_wrote_beside(s->foreign, &r->id, qcow2_server(below))))
         return;
     if (qcow2_flush(below))
         vi_log(VI_LOG_ERROR, "disk", "%s may lack the last writes that its guest didn't flush",
@@ -244,6 +246,7 @@ static int remove_device(const struct disk_store *s, const struct disk_record *r
     err = disk_close(name, why, cap);
     if (!err && (has_file || served)) {
         flush_server(s, r, below);
+        foreign_track_writers(s->foreign, &r->id, NULL);
         foreign_expect_close(s->foreign, &r->id);
         err = served ? qcow2_close(below, bytes) : close_file(r, bytes, below);
     }

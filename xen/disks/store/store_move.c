@@ -154,6 +154,7 @@ int disk_store_switch(struct disk_store *s, struct pool_move *m, char *why, size
         vi_log(VI_LOG_ERROR, "disk", "%s waits until disk-folder can be written to", r.name);
         sleep(5);
     }
+    foreign_track_writers(s->foreign, &r.id, NULL);
     foreign_watch(s->foreign, &r.id, disk_store_outside(s, &r).path);
     m->switched = true;
     return 0;

@@ -102,6 +102,8 @@ int disk_store_review(struct disk_store *s, const struct disk_record *r, bool co
         (void)store_accept(s, r, why, cap);
     if (device != DEVICE_STRAY && writes != FOREIGN_NONE && !copied) {
         foreign_watch(s->foreign, &r->id, bytes);
+        if (disk_is_qcow2(r))
+            foreign_track_writers(s->foreign, &r->id, bytes);
         count_if_idle(s, r);
     }
     return 0;
