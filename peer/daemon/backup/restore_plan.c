@@ -163,7 +163,7 @@ static bool judge_guests(struct backup_job *j, const struct roster *r)
     bool may_wait = j->claimed_at && daemon_now() - j->claimed_at < RIVAL_MOST, decided = true;
 
     LIST_FOREACH (other, &j->d->backups->jobs, link)
-        if (other != j && other->claimed_at &&
+        if (other != j && other->claimed_at && !other->err &&
             collides(j, &other->m.guest.uuid, other->m.guest.name))
             restore_obstacle(j, VI_EEXIST, "%s is restoring `%s` already", j->d->me.name,
                              other->m.guest.name);
