@@ -42,7 +42,7 @@ def failures(output, status):
             found.append(": ".join([m[1]] + errors[-2:]))
         elif m := re.match(r"FAIL  (\S+)", line):
             trace = lines[i + 1:i + 1 + next((n for n, l in enumerate(lines[i + 1:]) if not l), len(lines))]
-            at = [t[1] for l in trace if (t := re.search(r"test_\w+\.py\", (line \d+)", l))]
+            at = [t[1] for l in trace if (t := re.search(r"(?:test_\w+|_cases)\.py\", (line \d+)", l))]
             found.append(": ".join([m[1]] + at[:1] + trace[-1:]))
     if not found:
         bad = [l for l in lines if re.search(r"ERROR: \w+Sanitizer|runtime error|WARNING: ThreadSanitizer|^FAIL", l)]

@@ -64,7 +64,11 @@ def play_seeds(lab):
     end = time.monotonic() + float(os.environ.get("SECONDS", 120))
     for seed in itertools.count(SEED):
         failure = play(lab, lab.probe("action"), seed)
-        print(*failure or [], f"{'FAIL' if failure else '  ok'}  SEED={seed}", sep="\n", flush=True)
+        if failure:
+            print(f"FAIL  SEED={seed}", *[line for line in failure if line and line != "operator: failed"], "",
+                  sep="\n", flush=True)
+        else:
+            print(f"  ok  SEED={seed}", flush=True)
         yield not failure
         if time.monotonic() > end:
             return
