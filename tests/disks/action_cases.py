@@ -30,8 +30,12 @@ def agents(first=ONE, second=TWO):
 
 
 def answer_to(line):
-    print(line, file=probe.stdin)
-    return probe.stdout.readline().strip().partition(" ")[::2]
+    for _ in range(30):
+        print(line, file=probe.stdin)
+        answer = probe.stdout.readline().strip()
+        if not answer.endswith("busy with other disks; try again"):
+            break
+    return answer.partition(" ")[::2]
 
 
 def ask(*lines, expect="ok"):
@@ -631,6 +635,20 @@ def a_file_is_replaced():
 
     sh(f"qemu-img create -f qcow2 {ONE}/new 8M && mv {ONE}/new {FILE}")
     assert "qcow2" in refused("start 0")
+
+
+@test
+def a_guest_starts_while_its_device_is_replaced():
+    put(FILE, "january")
+    agents(second="/dev/none")
+    ask(f"adopt 0 {FILE}", "migrate 0")
+    path, = glob.glob("/media/1/*.img")
+    for ms in range(0, 120, 10):
+        sh(f"echo {ms} >/media/new; truncate -s {KIB}k /media/new")
+        os.rename("/media/new", path)
+        time.sleep(ms / 1000)
+        with open(ask("start 1"), "rb") as device:
+            assert int(device.readline(8)) == ms
 
 
 @test

@@ -247,11 +247,12 @@ static bool volume_needs_review(struct disk_host *h, const struct disk_record *r
            info.users != 1;
 }
 
-/* Most guests needn't wait for the store's thread. */
+/* Most guests needn't wait for the store's thread. That thread may just be replacing the device: it
+ * removes it, forgets the changes, forgets its path, and makes it anew. Hence this order. */
 static bool needs_store(struct disk_host *h, const struct vi_id *id)
 {
     struct foreign *f = disk_store_foreign(h->store);
-    char bytes[DISK_PATH * 2];
+    char bytes[DISK_PATH * 2], device[DISK_PATH];
 
     pthread_mutex_lock(&h->lock);
     const struct disk_seen *d = seen_of(h, id);
@@ -261,7 +262,9 @@ static bool needs_store(struct disk_host *h, const struct vi_id *id)
     disk_store_bytes(h->store, &r, bytes);
     return r.below[0] || (disk_store_in_pool(h->store, &r) && volume_needs_review(h, &r, bytes)) ||
            disk_store_writes_through(h->store, id) || foreign_writes(f, id) == FOREIGN_SEEN ||
-           foreign_moved(f, id, bytes);
+           foreign_moved(f, id, bytes) ||
+           (d && r.kind == DISK_TRUE &&
+            (!h->devices->exists(&r) || disk_host_device(&h->disks, id, false, device, NULL, 0)));
 }
 
 int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t cap)
