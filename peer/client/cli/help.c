@@ -102,7 +102,7 @@ void cli_print_help(const struct cli_command *c, FILE *out)
         fprintf(out, "\n`violin %s --help` says more of that one, and so on.\n", first->name);
     if (c->fails) {
         char text[300];
-        snprintf(text, sizeof text, "\nIt ends with 1 if %s.", c->fails);
+        snprintf(text, sizeof text, "\nThe exit status is 1 if %s.", c->fails);
         cli_print_text(out, text, 0);
     }
 }

@@ -139,7 +139,7 @@ static void print_command(FILE *out, const struct cli_command *c)
     }
     if (c->fails) {
         char text[300];
-        snprintf(text, sizeof text, "It ends with 1 if %s.", c->fails);
+        snprintf(text, sizeof text, "The exit status is 1 if %s.", c->fails);
         print_paragraphs(out, text, ".PP");
     }
 }

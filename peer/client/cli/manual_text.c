@@ -23,14 +23,13 @@ const struct manual_section manual_before[] = {
      "`--json`, which prints the answer for programs."},
     {"Output and times",
      "On a terminal, tables fit its width, and states have colours unless `NO_COLOR` is set. In a "
-     "file or a pipe nothing is cut. A command whose output can't be written ends with 1.\n"
+     "file or a pipe nothing is cut. A command whose output can't be written exits with status 1.\n"
      "Times are shown in the local zone. Where a command takes a past TIME, it may be a duration "
      "(90m, 7d, \"2 hours\"), a time of day (18:30), a date (yesterday, 2026-12-21, 21.12.2026) or "
      "both (\"2026-12-21 18:30\"). The local zone counts unless a time ends with another, like Z "
      "or +01:00.\n"
-     "In JSON, a point in time is a number of seconds since 1970. Beside it stands the same time "
-     "as text (RFC 3339): `time` beside `at`, `used_time` beside `used_at`, `until_time` beside "
-     "`until`.\n"
+     "In JSON, a point in time is a number of seconds since 1970. The same time follows as text "
+     "(RFC 3339): `time` beside `at`, `used_time` beside `used_at`, `until_time` beside `until`.\n"
      "With `--json`, an error is repeated as JSON, in the last line of standard error.\n"
      "A script may repeat a command that makes something, such as `violin join`, `violin env "
      "create` or `violin image add`. With the same arguments it succeeds, and says that the thing "
@@ -62,27 +61,26 @@ const struct manual_section manual_after[] = {
      "more with `xl mem-set` before you reboot it."},
     {"Guests made from images",
      "`violin env create --guests` and `violin env apply` boot guests from an image. A stock cloud "
-     "image needs nothing: see violin-cloud(7). Any other image's "
-     "own init must do this:\n"
+     "image needs nothing: see violin-cloud(7). Any other image's own init must do this:\n"
      "Root file system\tMount it read-only, with a tmpfs for what is written, if "
      "`violin.root=tmpfs` is on the kernel's command line.\n"
      "Network\tGive eth0 the address of `violin.address`, and at a head eth1 what the network "
      "outside wants.\n"
      "Power\tHave /sbin/poweroff, which the kernel runs when it is asked to power off.\n"
-     "Memory\tRun the agent violin-report, or Xen's guest tools. What memory a guest uses only "
-     "the guest "
-     "knows; without reports, violin never takes memory from it."},
-    {"Exit status", "0\tThe command was carried out.\n"
-                    "1\tIt was refused, or it failed. A line on standard error says why.\n"
-                    "2\tThe command line is wrong. Nothing was changed.\n"
-                    "3\tNo peer answers at the control socket.\n"
-                    "78\tThe configuration can't work, or a file in the state folder is damaged."},
+     "Memory\tRun the agent violin-report, or Xen's guest tools. Only the guest knows how much "
+     "memory it uses; without reports, violin never takes memory from it."},
+    {"Exit status",
+     "0\tThe command was carried out.\n"
+     "1\tIt was refused, or it failed. A line on standard error says why.\n"
+     "2\tThe command line is wrong. Nothing was changed.\n"
+     "3\tNo peer answers at the control socket.\n"
+     "78\tThe configuration can't work, or a file in the state directory is damaged."},
     {"Signals",
      "SIGTERM and SIGINT end `violin peer` in order: first the peer, then the agent. Guests go on "
      "running. SIGHUP does what `violin config reload` does."},
     {"Files", "/etc/violin/violin.conf\tThe configuration; see violin.conf(5).\n"
               "/var/lib/violin\tThe host's keys, its journal, its members and environments. The "
-              "folder belongs to the peer alone.\n"
+              "directory belongs to the peer alone.\n"
               "/run/violin/violin.sock\tThe control socket. It speaks msgpack-RPC. Root and "
               "members of the group violin may read; only root may change anything.\n"
               "/usr/lib/modules-load.d/violin.conf\tThe kernel modules that violin needs, which "

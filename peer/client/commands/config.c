@@ -64,8 +64,8 @@ const struct cli_command cli_config_commands[] = {
     {.name = "config check",
      .args = "",
      .what = "Check the configuration file, and whether it fits this host.",
-     .text = "It checks each setting, and whether the addresses, seeds, bridges, folders, user and "
-             "group exist. It tries whether the peer and `violin web` can open their ports and "
+     .text = "It checks each setting, and whether the addresses, seeds, bridges, directories, user "
+             "and group exist. It tries whether the peer and `violin web` can open their ports and "
              "files. `violin -c FILE config check` checks another file.",
      .fails = "a setting is wrong, or does not fit this host",
      .here = do_check},

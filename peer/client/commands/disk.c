@@ -396,7 +396,7 @@ static int do_revive(struct cli_client *c, struct args *a)
 }
 
 static const struct cli_option revive_options[] = {
-    CLI_FLAG("yes", 'y', yes, "Don't ask whether the true copy is lost for good."),
+    CLI_FLAG("yes", 'y', yes, "Don't ask whether the primary copy is lost for good."),
     CLI_FLAG("force", 'F', force,
              "Revive it although another host has a newer copy, or it is half overwritten."),
     {0}};
@@ -409,35 +409,35 @@ static const struct cli_option move_options[] = {
     {0}};
 static const struct cli_option remove_options[] = {
     CLI_FLAG("force", 'F', force,
-             "Remove it although it is the true copy or may be the last one, and what is on it is "
-             "lost."),
+             "Remove it although it is the primary copy or may be the last one, and what is on it "
+             "is lost."),
     {0}};
 
 const struct cli_command cli_disk_commands[] = {
     {.name = "disk",
      .args = "COMMAND",
      .what = "Manage disks that migrate with their guests.",
-     .text = "The hosts need no shared storage. While a disk is copied to another host the guest "
-             "runs on, and its writes go to both hosts. The true copy changes hosts at the same "
-             "moment as the guest; if anything fails before that, the guest goes on where it was.\n"
-             "true copy\tThe one on which the guest runs, or from which it is started.\n"
-             "arriving\tA copy that is not complete yet.\n"
-             "old copy\tWhat a disk was when its guest migrated away. Violin starts no guest from "
-             "it. A migration back copies only what has changed since; when room is needed, the "
-             "oldest is removed first, but only while another host has the true copy. As long as "
-             "the host remembers the migration, `violin disk "
-             "list` says where the disk went.\n"
-             "Where a command takes a DISK, that is its name or its id. SIZE is like 512M, 10G or "
-             "64T. At most 16 writable disks of a guest can migrate. Swap is a disk like any "
-             "other."},
+     .text =
+         "The hosts need no shared storage. While a disk is copied to another host the guest runs "
+         "on, and its writes go to both hosts. The primary copy changes hosts at the same moment "
+         "as the guest; if anything fails before that, the guest goes on where it was.\n"
+         "true copy\tThe primary copy, on which the guest runs, or from which it is started.\n"
+         "arriving\tA copy that is not complete yet.\n"
+         "old copy\tA stale copy: what a disk was when its guest migrated away. Violin starts no "
+         "guest from it. A migration back copies only what has changed since; when space is "
+         "needed, the oldest is removed first, but only while another host has the primary copy. "
+         "As long as the host remembers the migration, `violin disk list` says where the disk "
+         "went.\n"
+         "Where a command takes a DISK, that is its name or its id. SIZE is like 512M, 10G or 64T. "
+         "At most 16 writable disks of a guest can migrate. Swap is a disk like any other."},
     {.name = "disk list",
      .args = "",
-     .what = "List the disks on this host, and the room that is left.",
+     .what = "List the disks on this host, and the space that is left.",
      .call = {"disk.list", NULL, print_disks}},
     {.name = "disk create",
      .args = "NAME [SIZE]",
      .what = "Create a disk on this host, empty or as a copy of an image.",
-     .text = "All of its room is reserved at once, in `disk-pool` or `disk-folder`. The command "
+     .text = "All of its space is reserved at once, in `disk-pool` or `disk-folder`. The command "
              "prints how a guest gets the disk: with `violin disk attach`, or by a line in its "
              "configuration file if `xl create` starts it.",
      .options = create_options,
@@ -464,8 +464,8 @@ const struct cli_command cli_disk_commands[] = {
      .args = "DISK",
      .what = "Move a disk into its host's pool, also while its guest runs.",
      .text = "The setting `disk-pool` names the pool. The disk keeps its name and its device. A "
-             "former file in `disk-folder` is deleted, and a volume or file of your own stays as "
-             "an old copy. A protected guest's disk can't move.",
+             "former file in `disk-folder` is deleted, and a volume or file of your own stays as a "
+             "stale copy. A protected guest's disk can't move.",
      .options = move_options,
      .ask = do_move},
     {.name = "disk attach",
@@ -485,29 +485,27 @@ const struct cli_command cli_disk_commands[] = {
     {.name = "disk adopt",
      .args = "NAME PATH",
      .what = "Let a disk that exists already migrate with its guest.",
-     .text =
-         "PATH is a block device, like a volume of LVM, or a raw file. It is used as it is. Shut "
-         "the guest down, adopt the disk, put the line that is printed into the place of the old "
-         "one in the guest's configuration file, and start the guest.\n"
-         "The disk must be below a folder that `disk-adopt` in the configuration names, and must "
-         "be neither mounted nor in use. A device needs a name that stays the same after a boot, "
-         "as in a volume group or in `/dev/disk/by-id`.",
+     .text = "PATH is a block device, like a volume of LVM, or a raw file. It is used as it is. "
+             "Shut the guest down, adopt the disk, put the line that is printed into the place of "
+             "the old one in the guest's configuration file, and start the guest.\n"
+             "The disk must be below a directory that `disk-adopt` in the configuration names, and "
+             "must be neither mounted nor in use. A device needs a name that stays the same after "
+             "a boot, as in a volume group or in `/dev/disk/by-id`.",
      .ask = do_adopt},
     {.name = "disk revive",
      .args = "DISK",
-     .what = "Make this host's old copy the true one, when that is lost.",
+     .what = "Make this host's stale copy the primary one, when that is lost.",
      .text = "It says how old the copy is, and asks first. It refuses while another host of the "
-             "domain has the true copy. Afterwards, give the disk to a guest with `xl create` or "
-             "`violin disk attach`.",
+             "domain has the primary copy. Afterwards, give the disk to a guest with `xl create` "
+             "or `violin disk attach`.",
      .options = revive_options,
      .ask = do_revive},
     {.name = "disk remove",
      .args = "DISK",
      .what = "Remove a disk that no guest has.",
-     .text =
-         "It refuses a disk that a guest has or is started from, and a copy that is arriving. An "
-         "adopted disk keeps its bytes in any case. An old copy needs `--force` unless another "
-         "host confirms that it has the true one.",
+     .text = "It refuses a disk that a guest has or is started from, and a copy that is arriving. "
+             "An adopted disk keeps its bytes in any case. A stale copy needs `--force` unless "
+             "another host confirms that it has the primary one.",
      .options = remove_options,
      .ask = do_remove},
     {.name = NULL}};

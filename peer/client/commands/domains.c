@@ -86,7 +86,7 @@ static const struct cli_option federate_options[] = {
     CLI_FLAG("card", 'c', card, "Print this domain's card, for the operator of the other domain."),
     CLI_FLAG("by-name", 'y', by_name,
              "The card has the host name of `advertise`, so that it stays right when addresses "
-             "change. Hosts of the other domain must have this release."),
+             "change. No host of the other domain may run the first release of 0.2."),
     CLI_VALUE(
         "guests", 'G', "N", guests,
         "Take in up to N of its guests; the default is 0, which only carries their Ethernet."),

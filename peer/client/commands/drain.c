@@ -12,14 +12,13 @@ static const struct cli_option drain_options[] = {
               "Time until which the host should be empty, like 2h, 18:30 or tomorrow. When it is "
               "near, and after it, `violin status` warns with the guests that are left."),
     CLI_FLAG("within-domain", 'x', within_domain, "Let no environment leave for another domain."),
-    CLI_FLAG(
-        "wait", 'f', wait,
-        "Wait until the host is empty, and show how far it is. If no guest could leave for two "
-        "minutes, the command ends with the commands that would make room. However it ends, "
-        "also by Ctrl-C, the draining goes on."),
+    CLI_FLAG("wait", 'f', wait,
+             "Wait until the host is empty, and show how far it is. If no guest could leave for "
+             "two minutes, the command ends with the commands that would free capacity. However it "
+             "ends, also by Ctrl-C, the draining goes on."),
     CLI_FLAG("empty", 0, empty,
              "As `--wait`, but also fail if anything is left that a drain doesn't take: a guest "
-             "that Violin doesn't manage, one that is off and that no host takes, or the true "
+             "that Violin doesn't manage, one that is off and that no host takes, or the primary "
              "copy of a disk."),
     {0}};
 static const struct cli_option leave_options[] = {
@@ -261,19 +260,18 @@ const struct cli_command cli_drain_commands[] = {
     {.name = "drain",
      .args = "[HOST]",
      .what = "Empty a host before maintenance.",
-     .text =
-         "The host is this one, or another of the domain. Its guests migrate to other hosts of "
-         "the domain, a few at a time and the largest first, even in mode `observe`. No guest "
-         "comes until `violin undrain`, even if the peer is restarted. Guests that are off "
-         "migrate, too. Those that no host takes are named in the end, and the next `violin drain` "
-         "tries them again.\n"
-         "If no host of the domain has room for a guest, its whole environment leaves for "
-         "another domain that may have it and takes it in, unless `--within-domain` is given. "
-         "No guest is ever ended or suspended for it. The command shows which guests are still "
-         "there, and why.\n"
-         "The warnings of `--deadline` begin ten minutes before it, or when a fifth of a "
-         "shorter time is left. Another host obeys only a host that may operate, admit or revoke; "
-         "see `violin delegate`.",
+     .text = "The host is this one, or another of the domain. Its guests migrate to other hosts of "
+             "the domain, a few at a time and the largest first, even in mode `observe`. No guest "
+             "comes until `violin undrain`, even if the peer is restarted. Guests that are off "
+             "migrate, too. Those that no host takes are named in the end, and the next `violin "
+             "drain` tries them again.\n"
+             "If no host of the domain has capacity for a guest, its whole environment leaves for "
+             "another domain that may have it and takes it in, unless `--within-domain` is given. "
+             "No guest is ever ended or suspended for it. The command shows which guests are still "
+             "there, and why.\n"
+             "The warnings of `--deadline` begin ten minutes before it, or when a fifth of a "
+             "shorter time is left. Another host obeys only a host that may operate, admit or "
+             "revoke; see `violin delegate`.",
      .options = drain_options,
      .fails =
          "the host refused; or with `--wait`: no guest could leave for two minutes, or `violin "
@@ -298,12 +296,12 @@ const struct cli_command cli_drain_commands[] = {
      .ask = do_leave},
     {.name = "pause",
      .args = "",
-     .what = "Stop the policy on this host for a while.",
-     .text = "Until then it changes and migrates nothing by itself, as in mode `observe`. What an "
-             "operator orders is done. `violin resume` ends it sooner.",
+     .what = "Stop load balancing on this host for a while.",
+     .text = "Until then it changes and migrates nothing by itself, as in mode `observe`. Your own "
+             "commands still work, and guests keep running. `violin resume` ends it sooner.",
      .options = pause_options,
      .ask = do_pause},
-    {.name = "resume", .args = "", .what = "End a pause.", .ask = do_resume},
+    {.name = "resume", .args = "", .what = "Resume load balancing on this host.", .ask = do_resume},
     {.name = "mode",
      .args = "[observe|auto]",
      .what = "Show or set whether the policy acts.",

@@ -49,7 +49,7 @@ const struct cli_command cli_handover_commands[] = {
      .args = "COMMAND",
      .what = "List and cancel migrations, and decide undecided ones.",
      .text = "A handover is the migration of one guest: it passes the guest from one host to the "
-             "other so that never two copies of it run. If a link or a host fails at the wrong "
+             "other so that two copies of it never run. If a link or a host fails at the wrong "
              "moment, a copy may stay suspended until a person decides."},
     {.name = "handover list",
      .args = "",

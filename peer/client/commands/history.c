@@ -138,10 +138,10 @@ static int do_history(struct cli_client *c, struct args *a)
 const struct cli_command cli_history_commands[] = {
     {.name = "history",
      .args = "[GUEST|ENV|HOST]",
-     .what = "Show what was decided and done, over restarts.",
+     .what = "Show past decisions, migrations and failovers.",
      .text = "Each record has its time, kind, reason, and where a guest came from and went. A "
-             "migration also has how much was sent, how long it took, and how long the guest stood "
-             "still. A summary of all that was asked for follows.\n"
+             "migration also has how much was sent, how long it took, and the guest's downtime. A "
+             "summary of all that was asked for follows.\n"
              "A migration within the domain is in the histories of both hosts, as `moved` where "
              "the guest left, with its figures, and as `arrived` where it came. An environment's "
              "move to another domain is in the history of the representative that led it, and its "

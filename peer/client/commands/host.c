@@ -92,47 +92,44 @@ static const struct cli_option init_options[] = {
     {0}};
 static const struct cli_option join_options[] = {
     CLI_VALUE("host", 'n', "NAME", host, "Name of this host; the default is its host name."),
-    CLI_FLAG(
-        "new", 0, anew,
-        "Join as a new host, though this one has an identity: it is a copy of another host, or "
-        "leaves its domain for good. The old identity goes to `former-TIME` in the state "
-        "folder."),
+    CLI_FLAG("new", 0, anew,
+             "Join as a new host, though this one has an identity: it is a copy of another host, "
+             "or leaves its domain for good. The old identity goes to `former-TIME` in the state "
+             "directory."),
     {0}};
 
 const struct cli_command cli_host_commands[] = {
     {.name = "init",
      .args = "[DOMAIN]",
-     .what = "Make a domain, with this host as its first member.",
+     .what = "Create a domain with this host as first member.",
      .text = "If this host is in that domain already, the command says so and succeeds. So does "
              "`violin join`.\n"
-             "The domain's secret key is written to the state folder as `authority`. It is needed "
-             "only to let further hosts admit others, and to make a new authority. Keep a copy off "
-             "line; see `violin authority export`.",
+             "The domain's secret key is written to the state directory as `authority`. It is "
+             "needed only to let further hosts admit others, and to make a new authority. Keep a "
+             "copy offline; see `violin authority export`.",
      .options = init_options,
      .here = do_init},
     {.name = "join",
      .args = "TOKEN",
      .what = "Make this host a member of a domain.",
-     .text = "`violin invite` on a member prints TOKEN. In its place may stand a file that holds "
-             "it, or "
+     .text = "`violin invite` on a member prints TOKEN. You can also give a file that holds it, or "
              "`-` for standard input, which keeps it out of the list of processes.\n"
-             "A host that is in that domain already stays "
-             "what it is, and only learns of the members that the token names.",
+             "A host that is in that domain already stays what it is, and only learns of the "
+             "members that the token names.",
      .options = join_options,
      .here = do_join},
     {.name = "backup",
      .args = "FILE",
-     .what = "Write this host's identity and what it knows into a file.",
+     .what = "Back up this host's keys and state, without guests.",
      .text = "The file is encrypted with a passphrase, and must not exist yet. The peer may run. "
-             "Guests' disks and images aren't in it.",
+             "Guests' disks and images aren't in it: see `violin guest backup`.",
      .options = cli_passphrase_options,
      .here = do_backup},
     {.name = "restore",
      .args = "FILE",
-     .what = "Make this machine the host of a backup.",
-     .text =
-         "The state folder must have no identity. If the original still runs, this machine stays "
-         "silent once its peer is started, and `violin status` says so.",
+     .what = "Restore a host's keys and state on this machine.",
+     .text = "The state directory must have no identity. If the original still runs, this machine "
+             "stays silent once its peer is started, and `violin status` says so.",
      .options = cli_passphrase_options,
      .here = do_restore},
     {.name = "peer",

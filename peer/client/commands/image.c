@@ -260,16 +260,15 @@ const struct cli_command cli_image_commands[] = {
     {.name = "image",
      .args = "COMMAND",
      .what = "Manage kernels, ramdisks and read-only disks.",
-     .text =
-         "An image is known by the BLAKE2b-256 hash of its bytes. Where a command takes an "
-         "IMAGE, that is its name, its hash, or at least 8 digits of the hash.\n"
-         "A host that lacks an image of an arriving guest fetches it first. `violin migrate` waits "
-         "ten minutes for that.\n"
-         "An image that was fetched, is not in use and has been unused for longest is removed "
-         "when room is needed. One that was added stays until `violin image remove`.\n"
-         "Files in `image-dirs` that the peer's user can read are given to other hosts, too. In "
-         "a folder into which others than root may write, links are not images. Hosts of other "
-         "domains get only the images of guests in whose environment they take part."},
+     .text = "An image is known by the BLAKE2b-256 hash of its bytes. Where a command takes an "
+             "IMAGE, that is its name, its hash, or at least 8 digits of the hash.\n"
+             "A host that lacks an image of an arriving guest fetches it first. `violin migrate` "
+             "waits ten minutes for that.\n"
+             "An image that was fetched, is not in use and has been unused for longest is removed "
+             "when space is needed. One that was added stays until `violin image remove`.\n"
+             "Files in `image-dirs` that the peer's user can read are given to other hosts, too. "
+             "In a directory into which others than root may write, links are not images. Hosts of "
+             "other domains get only the images of guests in whose environment they take part."},
     {.name = "image list",
      .args = "",
      .what = "List the images on this host.",

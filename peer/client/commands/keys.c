@@ -207,8 +207,8 @@ const struct cli_command cli_keys_commands[] = {
      .text = "Every peer that hears of it ends its sessions with the host and refuses it from then "
              "on. The host can join again with new keys, even under the same name. This host needs "
              "the authority's key, or the capability `revoke`.\n"
-             "The command first names the guests and true copies of disks that are on the host. If "
-             "there are any, it asks at a terminal.",
+             "The command first names the guests and primary copies of disks that are on the host. "
+             "If there are any, it asks at a terminal.",
      .options = revoke_options,
      .ask = do_revoke},
     {.name = "revocations",
@@ -218,7 +218,7 @@ const struct cli_command cli_keys_commands[] = {
     {.name = "delegate",
      .args = "HOST CAPABILITIES",
      .what = "Let a host act for the domain's authority.",
-     .text = "CAPABILITIES are one or more of these, with commas between:\n"
+     .text = "CAPABILITIES are one or more of these, separated by commas:\n"
              "admit\tInvite and admit hosts.\n"
              "renew\tRenew certificates.\n"
              "revoke\tRevoke keys.\n"
@@ -226,13 +226,13 @@ const struct cli_command cli_keys_commands[] = {
              "federate\tSpeak for the domain to other domains.\n"
              "operate\tChange something on other hosts. The five others together include it.\n"
              "none\tTake all of these back, and the right to change environments.\n"
-             "The authority's key must be on this host. Afterwards it may be kept off line.",
+             "The authority's key must be on this host. Afterwards it may be kept offline.",
      .options = delegate_options,
      .ask = do_delegate},
     {.name = "authority",
      .args = "COMMAND",
-     .what = "Manage the key that the domain rests on.",
-     .text = "To keep the key off line, export it and remove `authority` from the state folder. "
+     .what = "Manage the domain's certificate authority.",
+     .text = "To keep the key offline, export it and remove `authority` from the state directory. "
              "Hosts with delegations go on admitting, renewing and revoking."},
     {.name = "authority rollover",
      .args = "",

@@ -115,8 +115,8 @@ static const struct cli_option options[] = {
              "Migrate it although its disks have sectors that can't be read. These become zeros, "
              "and are named."),
     CLI_VALUE("max-pause", 0, "TIME", max_pause,
-              "The longest pause, like 0.5 or 300ms, instead of `max-pause` of its environment or "
-              "host. 0 accepts any pause."),
+              "The longest downtime, like 0.5 or 300ms, instead of `max-pause` of its environment "
+              "or host. 0 accepts any pause."),
     {0}};
 
 const struct cli_command cli_migrate_commands[] = {
@@ -124,23 +124,22 @@ const struct cli_command cli_migrate_commands[] = {
      .finds = "guest",
      .args = "GUEST [HOST]",
      .what = "Migrate a guest live to another host.",
-     .text =
-         "Without HOST, violin takes the least loaded host that fits. The command shows "
-         "progress until the migration is over. If the guest can't migrate live, it first says how "
-         "long "
-         "the guest will stand still; `violin guests` says that, too.\n"
-         "The migration goes on after Ctrl-C. `violin handover cancel GUEST` calls it off.\n"
-         "A guest that is off migrates with its disks, and stays off. Without HOST it goes to the "
-         "host with the most free memory.\n"
-         "The progress line has what was copied, the part that packing saved, the speed on the "
-         "line, the time left and the expected pause. If the pause has a limit, a guest that "
-         "changes its memory too fast is slowed, and stays if that doesn't help.\n"
-         "A guest that this host gave away comes back by this command on its present host, or "
-         "by `violin env move`. Do not bring it back with `xl migrate`, or with `xl create` and "
-         "the same uuid: violin takes such a copy for an old one, pauses it whenever it runs, "
-         "and `violin status` warns of it.\n"
-         "If that happened, stop violin on this host, `xl unpause` the guest and `xl migrate` it "
-         "back to where it was. Then start violin, and use `violin migrate` there.",
+     .text = "Without HOST, violin takes the least loaded host that fits. The command shows "
+             "progress until the migration is over. If the guest can't migrate live, it first says "
+             "how long the downtime will be; `violin guests` says that, too.\n"
+             "The migration goes on after Ctrl-C. `violin handover cancel GUEST` cancels it.\n"
+             "A guest that is off migrates with its disks, and stays off. Without HOST it goes to "
+             "the host with the most free memory.\n"
+             "The progress line has what was copied, the part that compression and deduplication "
+             "saved, the speed on the link, the time left and the expected downtime. If the "
+             "downtime has a limit, a guest that changes its memory too fast is throttled, and "
+             "stays if that doesn't help.\n"
+             "A guest that this host gave away comes back by this command on its present host, or "
+             "by `violin env move`. Do not bring it back with `xl migrate`, or with `xl create` "
+             "and the same uuid: violin takes such a copy for a stale one, pauses it whenever it "
+             "runs, and `violin status` warns of it.\n"
+             "If that happened, stop violin on this host, `xl unpause` the guest and `xl migrate` "
+             "it back to where it was. Then start violin, and use `violin migrate` there.",
      .options = options,
      .fails = "the guest was not moved, and is where it was",
      .ask = do_migrate},

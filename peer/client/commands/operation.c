@@ -72,13 +72,13 @@ static const struct cli_option list_options[] = {
 const struct cli_command cli_operation_commands[] = {
     {.name = "operation",
      .args = "COMMAND",
-     .what = "List, await and cancel orders that take time.",
+     .what = "List, await and cancel long-running commands.",
      .text = "A migration, a start, a drain and the like go on if their command is interrupted. "
              "Each has an ID, which works on every host of the domain."},
     {.name = "operation list",
      .args = "",
      .what = "Show the operations that run, or have ended within an hour.",
-     .text = "These are the ones that were ordered on this host, and the migrations from it.",
+     .text = "These are the ones that were started on this host, and the migrations from it.",
      .options = list_options,
      .ask = do_list},
     {.name = "operation wait",

@@ -132,9 +132,9 @@ const struct cli_command cli_plan_commands[] = {
      .args = "",
      .what = "Show who would migrate if something changed.",
      .text = "It asks the domain's hosts for their state and applies the policy's own rules. It "
-             "shows which guests would migrate, in which order, which would find no room, what "
-             "would make room for them, and how full each host would be. Hosts that don't answer "
-             "are named. Nothing is changed.\n"
+             "shows which guests would migrate, in which order, which would find no host, what "
+             "would free capacity for them, and how full each host would be. Hosts that don't "
+             "answer are named. Nothing is changed.\n"
              "Several questions at once are answered together. Whether another domain takes an "
              "environment is certain only when `violin env move` asks it.",
      .options = options,

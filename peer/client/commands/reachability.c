@@ -26,8 +26,8 @@ static int do_reachability(struct cli_client *c, struct args *a)
 const struct cli_command cli_reachability_commands[] = {
     {.name = "reachability",
      .args = "[PEER]",
-     .what = "Show which way other peers are reached.",
-     .text = "A way is `direct`, `punched` (through NATs), `relayed` by another peer, which can't "
+     .what = "Show the network path to each other host.",
+     .text = "A path is `direct`, `punched` (through NATs), `relayed` by another peer, which can't "
              "read what it passes on, or `none`. It is shown with the round-trip time, the loss of "
              "the latest probes, and the reason if it isn't direct.\n"
              "PEER is a name or an id. If there is no session with it, the peer tries to open one "

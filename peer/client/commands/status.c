@@ -177,7 +177,7 @@ static const struct cli_option guests_options[] = {
 
 static const struct cli_option status_options[] = {
     CLI_FLAG("check", 'c', check,
-             "Print one line for a monitoring system such as Nagios or Icinga, and end with 0 if "
+             "Print one line for a monitoring system such as Nagios or Icinga, and exit with 0 if "
              "all is well, 1 for a warning, 2 if it is critical or no peer runs, and 3 if that "
              "can't be found out."),
     {0}};
@@ -194,10 +194,10 @@ const struct cli_command cli_status_commands[] = {
      .args = "",
      .what = "Show this host's guests, and all that keeps them here.",
      .text = "It shows what each guest has, uses and demands. USED is the memory that the guest "
-             "itself reports. DEMAND is the CPU that it would use "
-             "if it had all of it, and ENTITLED the part that the policy gives it.\n"
-             "Below the table stands all that keeps each guest on this host, with its remedy, and "
-             "whether a PV guest migrates live, with its downtime. The lines that root must "
+             "itself reports. DEMAND is the CPU that it would use if it had all of it, and "
+             "ENTITLED the part that the policy gives it.\n"
+             "Below the table it lists all that keeps each guest on this host, with its remedy, "
+             "and whether a PV guest migrates live, with its downtime. The lines that root must "
              "add to the configuration come last.",
      .options = guests_options,
      .ask = do_guests},

@@ -511,7 +511,7 @@ static int do_top(struct cli_client *c, struct args *a)
 const struct cli_command cli_top_commands[] = {
     {.name = "top",
      .args = "",
-     .what = "Show hosts and guests as bars, again and again.",
+     .what = "Show the load of hosts and guests, live.",
      .text = "It shows all hosts of the domain, the guests of this one, and below them all others. "
              "With `--json` each "
              "picture is one line.\n"

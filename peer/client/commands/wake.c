@@ -27,7 +27,7 @@ const struct cli_command cli_wake_commands[] = {
     {.name = "wake",
      .args = "HOST",
      .what = "Wake a host that sleeps.",
-     .text = "Any host of the domain takes this order. Those that can reach HOST send it a "
+     .text = "Any host of the domain takes this command. Those that can reach HOST send it a "
              "Wake-on-LAN packet, or run their `power-on` command. It then stays awake for "
              "`sleep-after` at least; `violin drain HOST` keeps it awake and empty for longer.",
      .options = options,

@@ -38,11 +38,11 @@
 static const struct key keys[] = {
     K_PART("Files, users and log"),
     K_TEXT("state-dir", state_dir, "/var/lib/violin",
-           "Folder with the peer's keys and its database. It belongs to the peer's user."),
+           "Directory with the peer's keys and its database. It belongs to the peer's user."),
     K_TEXT("agent-dir", agent_dir, "/var/lib/violin-agent",
-           "Folder with the state of the agent, the process that keeps root's rights. It belongs "
-           "to root."),
-    K_TEXT("run-dir", run_dir, "/run/violin", "Folder with locks and sockets."),
+           "Directory with the state of the agent, the process that keeps root's rights. It "
+           "belongs to root."),
+    K_TEXT("run-dir", run_dir, "/run/violin", "Directory with locks and sockets."),
     K_TEXT("socket", socket, "/run/violin/violin.sock",
            "Control socket of the peer, to which the commands of `violin` connect."),
     K_TEXT("user", user, "violin",
@@ -57,7 +57,7 @@ static const struct key keys[] = {
     K_WHOLE("events-kept", events_kept, 1000, 10, 100000, NULL,
             "Number of events that the peer keeps for `violin events`."),
     K_TEXT("hooks-dir", hooks_dir, "/etc/violin/hooks.d",
-           "Folder with hooks: executables that are run on each event. Only root may be able to "
+           "Directory with hooks: executables that are run on each event. Only root may be able to "
            "change them."),
     K_TEXT("hooks-user", hooks_user, "",
            "User as which hooks run. If it is empty, that is the peer's user."),
@@ -131,7 +131,7 @@ static const struct key keys[] = {
            "With `no`, other hosts wait much longer before they start these guests, and can't be "
            "sure that they have stopped here."),
     K_TEXT("simulated-dir", simulated_dir, "/var/lib/violin-simulated",
-           "Folder with the state of the simulated hypervisor."),
+           "Directory with the state of the simulated hypervisor."),
     K_TEXT("simulated-limbo", simulated_limbo, "",
            "Network namespace that holds the interfaces of suspended simulated guests."),
     K_WORD("start-guests", start_guests, "yes", "yes|no",
@@ -143,21 +143,21 @@ static const struct key keys[] = {
     K_WHOLE("migration-bandwidth", migration_bandwidth, 0, 0, 100000, "MiB/s",
             "Highest speed at which each migrating guest is sent. 0 means no limit."),
     K_TEXT("outside-bridge", outside_bridge, "",
-           "Bridge of this host for the second network card of an environment's head. If it is "
-           "empty, no head is made on this host."),
+           "Bridge of this host for the second network interface of an environment's head. If it "
+           "is empty, no head is made on this host."),
     K_LIST("lan-bridges", lan_bridges, n_lan_bridges,
            "Bridges of this host that `violin env create --bridge` may take, by name or by a "
            "pattern like `xenbr*`. If the list is empty, it may take any."),
     K_LIST("vif-scripts", vif_scripts, n_vif_scripts,
-           "Scripts in /etc/xen/scripts that connect network cards, by their file names. A guest "
-           "whose network card has another one than these, `vif-bridge` or `vif-openvswitch` can't "
-           "migrate to this host."),
+           "Scripts in /etc/xen/scripts that connect network interfaces, by their file names. A "
+           "guest whose network interface has another one than these, `vif-bridge` or "
+           "`vif-openvswitch` can't migrate to this host."),
     K_LIST("image-dirs", image_dirs, n_image_dirs,
-           "Folders with kernels, ramdisks and read-only disk images. Other hosts may fetch the "
-           "files that the peer's user can read."),
+           "Directories with kernels, ramdisks and read-only disk images. Other hosts may fetch "
+           "the files that the peer's user can read."),
     K_TEXT("image-cache", image_cache, "",
-           "Folder of images that were added or fetched. If it is empty, that is `image-cache` in "
-           "`state-dir`."),
+           "Directory of images that were added or fetched. If it is empty, that is `image-cache` "
+           "in `state-dir`."),
     K_WHOLE(
         "image-cache-size", image_cache_size, 20480, 0, 16777216, "MiB",
         "How much disk space the image cache may take. When it is full, the fetched images that "
@@ -165,8 +165,8 @@ static const struct key keys[] = {
     K_WHOLE("image-bandwidth", image_bandwidth, 0, 0, 100000, "MiB/s",
             "How fast this host sends images to all others together. 0 means no limit."),
     K_TEXT("disk-folder", disk_folder, "",
-           "Folder of the writable disks that migrate with their guests. It must belong to root "
-           "alone. If the setting is empty, the folder `disks` in `agent-dir` is used, or in "
+           "Directory of the writable disks that migrate with their guests. It must belong to root "
+           "alone. If the setting is empty, the directory `disks` in `agent-dir` is used, or in "
            "`simulated-dir` if the hypervisor is simulated."),
     K_TEXT("disk-pool", disk_pool, "",
            "LVM thin pool, as GROUP/POOL, that takes new disks instead of `disk-folder`. If it is "
@@ -175,12 +175,12 @@ static const struct key keys[] = {
             "How much more than its capacity `disk-pool` may promise. Above 0, guests can fill the "
             "pool, and then their writes fail."),
     K_LIST("disk-adopt", disk_adopt, n_disk_adopt,
-           "Folders, volume groups as /dev/GROUP, and single devices. Guests' disks there may be "
-           "copied to other hosts and adopted, and disks that arrive get their own names there. "
-           "Folders must belong to root alone."),
+           "Directories, volume groups as /dev/GROUP, and single devices. Guests' disks there may "
+           "be copied to other hosts and adopted, and disks that arrive get their own names there. "
+           "Directories must belong to root alone."),
     K_LIST("disk-shared", disk_shared, n_disk_shared,
-           "Storage that other hosts have, too: folders, volume groups as /dev/GROUP, devices, and "
-           "DRBD's resources as drbd:NAME. Disks there are handed over without a copy."),
+           "Storage that other hosts have, too: directories, volume groups as /dev/GROUP, devices, "
+           "and DRBD's resources as drbd:NAME. Disks there are handed over without a copy."),
     K_LIST("disk-scripts", disk_scripts, n_disk_scripts,
            "Scripts in /etc/xen/scripts that may connect the disks of guests that migrate, by "
            "their file names, such as `block-drbd`."),
@@ -223,10 +223,9 @@ static const struct key keys[] = {
     K_REAL("saturation", saturation, 0.90, 0, 0.99, NULL,
            "Part of its capacity from which this host's uplink or disk counts as saturated. Then "
            "guests leave, and none comes. 0 turns this off."),
-    K_WHOLE(
-        "uplink-speed", uplink_speed, 0, 0, 1000000, "MiB/s",
-        "What this host's network cards can carry together, in each direction, like `10 Gbit/s`. "
-        "0 uses the speeds that the cards tell."),
+    K_WHOLE("uplink-speed", uplink_speed, 0, 0, 1000000, "MiB/s",
+            "What this host's network interfaces can carry together, in each direction, like `10 "
+            "Gbit/s`. 0 uses the speeds that the interfaces report."),
     K_WHOLE("disk-speed", disk_speed, 0, 0, 1000000, "MiB/s",
             "What one of this host's disks can read and write. 0 judges disks by how many requests "
             "wait for them."),
@@ -255,24 +254,25 @@ static const struct key keys[] = {
             "sixfold for a precaution. A shortage that has lasted longer extends it."),
     K_REAL(
         "max-pause", max_pause, 0, 0, 86400, "s",
-        "Longest pause of a guest that migrates from this host, such as 0.5. A guest that changes "
-        "its memory too fast for that is slowed, and stays if that doesn't help. With 0, the "
-        "limit is 5 s for the policy, and there is none for an order. The policy migrates a "
-        "guest that can't migrate live only if a limit is set, and its pause is within that."),
+        "Longest downtime of a guest that migrates from this host, such as 0.5. A guest that "
+        "changes its memory too fast for that is throttled, and stays if that doesn't help. With "
+        "0, the limit is 5 s for the policy, and there is none for a command. The policy migrates "
+        "a guest that can't migrate live only if a limit is set, and its downtime is within that."),
     K_WHOLE("forecast-after", forecast_after, 600, 1, 86400, "s",
-            "How long load is watched before its forecast counts. Packing waits a fifth of this."),
+            "How long load is watched before its forecast counts. Consolidation (`pack`) waits a "
+            "fifth of this."),
     K_WHOLE("report-stale", report_stale, 20, 5, 3600, "s",
             "Age at which a guest's report of its memory use no longer counts. For Xen's guest "
             "tools it is 5 minutes at least."),
     K_PART("Hosts that sleep"),
     K_WORD("sleep", sleep, "off", "off|poweroff|suspend",
            "Whether this host is switched off or suspended while it is empty and the domain "
-           "doesn't need its room. That also takes `placement` `pack` and `mode` `auto`."),
+           "doesn't need its capacity. That also takes `placement` `pack` and `mode` `auto`."),
     K_WHOLE("sleep-after", sleep_after, 1800, 1, 604800, "s",
-            "How long a host must be empty, and its room not needed, before it sleeps."),
+            "How long a host must be empty, and its capacity not needed, before it sleeps."),
     K_REAL("sleep-headroom", sleep_headroom, 0.20, 0, 4, NULL,
            "Sudden rise of all guests' CPU and memory for which empty hosts stay awake: 0.2 is a "
-           "fifth. Room for the guests of the fullest host is kept in addition."),
+           "fifth. Capacity for the guests of the fullest host is kept in addition."),
     K_LIST("sleep-exempt", sleep_exempt, n_sleep_exempt,
            "Names of hosts that never sleep. Each host looks for its own name in its own list."),
     K_TEXT("power-off", power_off, "",
@@ -282,10 +282,10 @@ static const struct key keys[] = {
         "power-on", power_on, "",
         "Shell command that wakes the host whose name is in `$VIOLIN_HOST`, run as root. Hosts "
         "that have this setting wake each other with it. It must do no harm to a host that is on."),
-    K_TEXT(
-        "wake-on-lan", wake_on_lan, "auto",
-        "Whether neighbours can wake this host by Wake-on-LAN. `auto` finds the network card and "
-        "makes it listen, a MAC address names a card that listens already, and `off` uses none."),
+    K_TEXT("wake-on-lan", wake_on_lan, "auto",
+           "Whether neighbours can wake this host by Wake-on-LAN. `auto` finds the network "
+           "interface and makes it listen, a MAC address names an interface that listens already, "
+           "and `off` uses none."),
     K_WHOLE("wake-timeout", wake_timeout, 600, 10, 7200, "s",
             "How long a host may take to wake before it is reported. After half of this time "
             "other hosts are woken, too."),
@@ -295,8 +295,8 @@ static const struct key keys[] = {
         "How long an environment stays at least in the domain to which it moved, and how long its "
         "home must have capacity before it returns."),
     K_WHOLE("foreign-disk-size", foreign_disk_size, 0, 0, 1 << 30, "MiB",
-            "How much room the disks of one other domain's guests may take on this host. 0 means "
-            "half of the room for disks."),
+            "How much space the disks of one other domain's guests may take on this host. 0 means "
+            "half of the space for disks."),
     K_WHOLE("env-moves-at-once", env_moves_at_once, 4, 1, 64, NULL,
             "How many guests of one environment migrate to another domain at the same time."),
     K_LIST(

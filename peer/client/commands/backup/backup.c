@@ -455,10 +455,11 @@ static int do_backup(struct cli_client *c, struct args *a)
 
 static const struct cli_option options[] = {
     CLI_FLAG("force", 'F', force, "Replace FILE once the new backup is whole."),
-    CLI_VALUE("room", 0, "SIZE", room,
-              "Keep so much room in `disk-folder` for each disk, for what the guest overwrites "
-              "meanwhile. The default is a fifth of the disk and at least 1G, if that leaves half "
-              "of the folder's room free. Memory stands in for a folder that is full."),
+    CLI_VALUE(
+        "room", 0, "SIZE", room,
+        "Reserve this much space in `disk-folder` for each disk, for what the guest overwrites "
+        "meanwhile. The default is a fifth of the disk and at least 1G, if that leaves half of the "
+        "directory's space free. Memory stands in for a directory that is full."),
     CLI_VALUE("without", 0, "DISKS", without, "Leave out these disks, like `xvdb,xvdc`."),
     {0}};
 

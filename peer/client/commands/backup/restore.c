@@ -371,7 +371,7 @@ static const struct cli_option options[] = {
               "Make a new guest of this name, with a UUID and MAC addresses of its own."),
     CLI_VALUE("env", 0, "NAME", env,
               "Put the guest into this environment instead of its own; a new guest with all of its "
-              "network cards. A list like `inside,outside` names one for each card."),
+              "network interfaces. A list like `inside,outside` names one for each interface."),
     CLI_FLAG(
         "replace", 0, replace,
         "Replace the original, which must be off, on its host. Its disks stay as stale copies."),

@@ -468,26 +468,24 @@ const struct cli_command cli_env_apply_commands[] = {
      .args = "FILE",
      .what = "Make an environment as a file describes it.",
      .text =
-         "Makes the environment, or the guests that it lacks, and removes guests beyond the "
-         "wanted number; those that run only with `--force`. The priority becomes what the file "
-         "says. A guest that was made of something else is named and left as it is. So are the "
+         "Makes the environment, or the guests that it lacks, and removes guests beyond the wanted "
+         "number; those that run only with `--force`. The priority becomes what the file says. A "
+         "guest that was made of something else is named and left as it is. So are the "
          "environment's shares, its head's host, and whether it is strict or spread. `-` is the "
          "standard input.\n"
-         "The file has lines like `key = value`, with double quotes around a text that has "
-         "blanks. `#` begins a comment. `image`, `copy`, `disk`, `ssh-key` and `dns` may be lists, "
-         "like `{\"a\", "
-         "\"b\"}`; their order counts.\n"
+         "The file has lines like `key = value`, with double quotes around a text that has blanks. "
+         "`#` begins a comment. `image`, `copy`, `disk`, `ssh-key` and `dns` may be lists, like "
+         "`{\"a\", \"b\"}`; their order counts.\n"
          "The keys are `name`, `guests`, `head` (yes, no or a host), `type`, `kernel`, `ramdisk`, "
          "`image`, `copy`, `disk`, `cloud`, `ssh-key`, `user-data`, `gateway`, `dns`, `cdrom`, "
-         "`firmware`, `memory`, `max-memory`, `vcpus`, `weight`, `command-line`, "
-         "`network`, `on-poweroff`, `on-reboot`, `on-crash`, `shares`, `priority`, `strict` and "
-         "`spread` (yes or no). They mean what the options of `violin env create` mean; "
-         "`command-line` is `--append`. Paths begin in the file's folder.\n"
+         "`firmware`, `memory`, `max-memory`, `vcpus`, `weight`, `command-line`, `network`, "
+         "`on-poweroff`, `on-reboot`, `on-crash`, `shares`, `priority`, `strict` and `spread` (yes "
+         "or no). They mean what the options of `violin env create` mean; `command-line` is "
+         "`--append`. Paths begin in the file's directory.\n"
          "`protect` (no, yes or disks) and `witnesses` (3 or 5) do what `violin env protect` and "
          "`env unprotect` do. Without them the protection stays as it is. So it is with "
-         "`max-pause`, "
-         "`packing` and `sharing`, which do what `violin env migration` does, and with "
-         "`min-memory` of `violin env memory`.",
+         "`max-pause`, `packing` and `sharing`, which do what `violin env migration` does, and "
+         "with `min-memory` of `violin env memory`.",
      .options = options,
      .fails = "the peer refused, or the environment still differs from the file",
      .ask = do_apply},

@@ -248,7 +248,7 @@ static const struct cli_option create_options[] = {
     CLI_FLAG("strict", 'x', strict, "Let guests send only with their own MAC and IP addresses."),
     CLI_VALUE("bridge", 0, "BRIDGE", bridge,
               "Take the guests on this existing bridge, like xenbr0; `none` takes those without a "
-              "network card."),
+              "network interface."),
     CLI_VALUE("guests", 'G', "N", guests, "Make this many guests from images, at most 64."),
     CLI_VALUE("cloud", 0, "IMAGE[:SIZE]", cloud,
               "Boot a stock cloud image, qcow2 or raw. Each guest gets a copy of SIZE, like 20G."),
@@ -273,7 +273,7 @@ static const struct cli_option create_options[] = {
     CLI_VALUE("disk", 0, "SIZE", disk, "Give each guest an empty writable disk, like 10G."),
     CLI_VALUE(
         "head", 0, "[HOST]", head,
-        "Make one more guest, the head, with a second network card outside; use --head=HOST."),
+        "Make one more guest, the head, with a second network interface outside; use --head=HOST."),
     CLI_VALUE("memory", 'M', "MIB", memory,
               "Memory of each guest, in MiB or like 512M or 2G; the default is 256, and 1024 with "
               "`--cloud` or `--cdrom`."),
@@ -287,7 +287,7 @@ static const struct cli_option create_options[] = {
               "An IPv4 network like 10.9.0.0/24, from which violin gives each guest an address."),
     CLI_VALUE("gateway", 0, "ADDRESS", gateway,
               "The router in NET, for guests from a cloud image."),
-    CLI_VALUE("dns", 0, "ADDRESSES", listed, "Up to 3 name servers for them, with commas between."),
+    CLI_VALUE("dns", 0, "ADDRESSES", listed, "Up to 3 name servers for them, separated by commas."),
     CLI_CHOICE("on-poweroff", 0, "ACTION", on_poweroff,
                "What happens when a guest powers off: destroy, restart or preserve; the default is "
                "destroy.",
@@ -313,30 +313,29 @@ const struct cli_command cli_env_create_commands[] = {
      .text =
          "With `--bridge`, the guests on that bridge are the environment, on all hosts, and run on "
          "as they are. Give the command on a host that has the bridge. Other hosts use theirs once "
-         "a frame has proved that it is the same LAN, and get that LAN over the overlay "
-         "otherwise. To make new guests there, use the command again without `--bridge`.\n"
+         "a frame has proved that it is the same LAN, and get that LAN over the overlay otherwise. "
+         "To make new guests there, use the command again without `--bridge`.\n"
          "Without it, `--guests` and the options after that, the environment has no guests yet. "
-         "The "
-         "command prints the line for the configuration files of guests that `xl create` "
+         "The command prints the line for the configuration files of guests that `xl create` "
          "makes.\n"
-         "With them, violin makes the guests on the hosts that fit best: all of them or none, "
-         "even if hosts or peers fail midway. They are called NAME-1 to NAME-N, and have MAC "
-         "addresses that follow from the environment and their number. The command shows "
-         "progress; the work goes on without it.\n"
+         "With them, violin makes the guests on the hosts that fit best: all of them or none, even "
+         "if hosts or peers fail midway. They are called NAME-1 to NAME-N, and have MAC addresses "
+         "that follow from the environment and their number. The command shows progress; the work "
+         "goes on without it.\n"
          "If the environment exists already and is as described here, the command says so and "
          "succeeds. `violin env apply` changes one.\n"
          "IMAGE\tA name that `violin image list` shows, the name of a file in this host's "
          "`image-dirs`, or its BLAKE2b-256 in hexadecimal digits. A host that doesn't have it "
          "fetches it first, for up to 30 minutes.\n"
-         "Disks\tAt most 4 of `--image`, `--copy` and `--disk`, which become xvda, xvdb and so "
-         "on in the order in which they are given. An `--image` is the same for all guests, and "
-         "can't be written to: the image's own init keeps changes in memory (tmpfs). Writable "
-         "disks migrate with their guest and are removed with it (see `violin disk`); its host "
-         "starts it, even after a reboot, only from the true copy.\n"
+         "Disks\tAt most 4 of `--image`, `--copy` and `--disk`, which become xvda, xvdb and so on "
+         "in the order in which they are given. An `--image` is the same for all guests, and can't "
+         "be written to: the image's own init keeps changes in memory (tmpfs). Writable disks "
+         "migrate with their guest and are removed with it (see `violin disk`); its host starts "
+         "it, even after a reboot, only from the primary copy.\n"
          "Cloud images\tThe image becomes xvda. The last disk is the guest's own seed, from which "
          "cloud-init takes its name, address, keys, user data and violin-report. These are two of "
          "the 4 disks. The hosts need `qemu-img`. See violin-cloud(7).\n"
-         "Head\tA guest called NAME-head. Its second network card is in the bridge that "
+         "Head\tA guest called NAME-head. Its second network interface is in the bridge that "
          "`outside-bridge` names in its host's configuration, and it stays in its domain. If no "
          "host has such a bridge, nothing is made.\n"
          "Command line\tAt most 191 characters. `%n` is the guest's number, `%N` its name, `%a` "
@@ -351,15 +350,14 @@ const struct cli_command cli_env_create_commands[] = {
     {.name = "env start",
      .args = "ENV",
      .what = "Start the guests that violin made for an environment.",
-     .text =
-         "`env start`, `env stop` and `env remove` reach the guests on all hosts of this domain. "
-         "Guests in another domain are named and stay as they are.\n"
-         "The host on which a guest runs keeps what it was made from. After a reboot it starts "
-         "those that it owns and that were not stopped, unless the configuration has "
-         "`start-guests = \"no\"`. A guest whose migration is undecided is not started, and "
-         "`violin status` warns of it. A guest that powered itself off stays off until `env "
-         "start` or a reboot of the host.\n"
-         "A protected guest that is off on an absent host is started on its standby.",
+     .text = "`env start`, `env stop` and `env remove` reach the guests on all hosts of this "
+             "domain. In the environment's home, they also reach those in other domains.\n"
+             "The host on which a guest runs keeps what it was made from. After a reboot it starts "
+             "those that it owns and that were not stopped, unless the configuration has "
+             "`start-guests = \"no\"`. A guest whose migration is undecided is not started, and "
+             "`violin status` warns of it. A guest that powered itself off stays off until `env "
+             "start` or a reboot of the host.\n"
+             "A protected guest that is off on an absent host is started on its standby.",
      .fails = "guests are out of reach, or could not be started",
      .ask = do_start},
     {.name = "env stop",

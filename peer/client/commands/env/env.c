@@ -258,7 +258,7 @@ static const struct cli_option attach_options[] = {
 const struct cli_command cli_env_commands[] = {
     {.name = "env",
      .args = "COMMAND",
-     .what = "Manage environments and their guests.",
+     .what = "Manage environments: their guests, networks, affinity rules and high availability.",
      .text = "An environment is a private cluster of guests with a virtual Ethernet of its own, "
              "which reaches them on whatever hosts they run.\n"
              "Violin makes guests from images with `env create --guests` and `env apply`, and then "

@@ -59,21 +59,21 @@ static int do_migration(struct cli_client *c, struct args *a)
 
 static const struct cli_option options[] = {
     CLI_VALUE("max-pause", 0, "TIME", max_pause,
-              "The longest pause of a guest that migrates, like 0.5 or 300ms. With 0, each host's "
-              "`max-pause` counts."),
+              "The longest downtime of a guest that migrates, like 0.5 or 300ms. With 0, each "
+              "host's `max-pause` counts."),
     CLI_CHOICE("packing", 0, "yes|no", packing,
                "Whether memory and disks may be compressed on their way; the default is yes.",
                "yes no"),
     CLI_CHOICE("sharing", 0, "yes|no", sharing,
-               "Whether pages and blocks that the other host has already may be left out; the "
-               "default is yes.",
+               "Whether pages and blocks that the other host has already may be left out "
+               "(deduplication); the default is yes.",
                "yes no"),
     {0}};
 
 const struct cli_command cli_env_migration_commands[] = {
     {.name = "env migration",
      .args = "ENV",
-     .what = "Show or set how an environment's guests migrate.",
+     .what = "Show or set the downtime limit, compression and deduplication of migrations.",
      .text = "What you leave out stays as it is. The settings hold on all hosts, also in the other "
              "domains that the environment is allowed in, from the next migration on.",
      .options = options,

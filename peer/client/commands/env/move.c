@@ -166,7 +166,7 @@ const struct cli_command cli_env_move_commands[] = {
      .what = "Move all guests of an environment to another domain, or recall them.",
      .text = "The environment must be allowed there. All of its guests in this domain migrate, "
              "except those that are `pinned` in the configuration of their host. The other domain "
-             "reserves room for all of them before the first one leaves.\n"
+             "reserves capacity for all of them before the first one leaves.\n"
              "In the environment's home, the name of that domain recalls its guests from all "
              "others. Those that are off come to this host.\n"
              "The command shows progress until the move is over. Guests that can't migrate stay "

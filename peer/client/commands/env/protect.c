@@ -105,7 +105,9 @@ static int do_unprotect(struct cli_client *c, struct args *a)
 }
 
 static const struct cli_option protect_options[] = {
-    CLI_FLAG("disks", 0, disks, "Keep a standby copy of each writable disk on another host."),
+    CLI_FLAG(
+        "disks", 0, disks,
+        "Keep a standby copy of each writable disk on another host, by synchronous replication."),
     CLI_CHOICE("witnesses", 0, "N", witnesses,
                "Use 3 or 5 witnesses. The default is 3, or as many as the environment has.", "3 5"),
     CLI_FLAG("wait", 'w', wait,
@@ -122,7 +124,7 @@ static const struct cli_option unprotect_options[] = {
 const struct cli_command cli_env_protect_commands[] = {
     {.name = "env protect",
      .args = "ENV",
-     .what = "Restart an environment's guests elsewhere when their host dies.",
+     .what = "Turn on high availability: restart guests elsewhere when their host dies.",
      .text = "A majority of three or five hosts, the witnesses, decides who may run each guest. A "
              "host that doesn't reach them pauses its protected guests, and a host that hangs is "
              "reset by Xen's watchdog, with all of its guests.\n"
@@ -133,8 +135,8 @@ const struct cli_command cli_env_protect_commands[] = {
      .ask = do_protect},
     {.name = "env unprotect",
      .args = "ENV",
-     .what = "End an environment's protection.",
-     .text = "The guests run on. The standby copies of their disks become old copies.",
+     .what = "Turn off high availability for an environment.",
+     .text = "The guests run on. The standby copies of their disks become stale copies.",
      .options = unprotect_options,
      .ask = do_unprotect},
     {.name = NULL}};

@@ -133,7 +133,7 @@ static void print_all(const msgpack_object *r)
 const struct cli_command cli_env_protection_commands[] = {
     {.name = "env protection",
      .args = "[ENV]",
-     .what = "Show which guests would outlive their host, and what is missing.",
+     .what = "Show which guests are ready for a failover, and what is missing.",
      .text = "It asks the domain's hosts about one environment, or about all protected ones. A "
              "guest is PROTECTED if another host would restart it if its own died now. RESTART "
              "AFTER is the time from that death until the guest is started.",

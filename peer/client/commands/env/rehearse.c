@@ -162,7 +162,7 @@ static const struct cli_option options[] = {
 const struct cli_command cli_env_rehearse_commands[] = {
     {.name = "env rehearse",
      .args = "ENV [HOST]",
-     .what = "Rehearse a host's death for one protected environment.",
+     .what = "Test a failover of one protected environment.",
      .text =
          "HOST, or else this host, gives up its right to run the environment's guests. They lose "
          "their memory as in a power cut, and other hosts restart them. The command shows where "

@@ -85,7 +85,7 @@ static const struct cli_option options[] = {
 const struct cli_command cli_env_rules_commands[] = {
     {.name = "env rule",
      .args = "ENV [spread|together|pin|never] [GUEST|HOST...]",
-     .what = "Say on which hosts an environment's guests may run, or list its rules.",
+     .what = "Add, list or remove affinity and anti-affinity rules.",
      .text =
          "spread GUEST...\tNever run two of these guests on one host; at most 16 guests.\n"
          "together GUEST...\tRun these guests on one host where that is possible.\n"

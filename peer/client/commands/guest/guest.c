@@ -160,7 +160,8 @@ static const struct cli_option start_options[] = {
     CLI_FLAG("yes", 'y', yes,
              "Confirm that the guest's host is off for good, and start the guest from the copy "
              "here even if that lacks writes. They are lost then."),
-    CLI_FLAG("here", 0, here, "Start it only on the host that has it, and wait for room there."),
+    CLI_FLAG("here", 0, here,
+             "Start it only on the host that has it, and wait for capacity there."),
     {0}};
 
 static const struct cli_option stop_options[] = {
@@ -169,7 +170,7 @@ static const struct cli_option stop_options[] = {
 const struct cli_command cli_guest_commands[] = {
     {.name = "guest",
      .args = "COMMAND",
-     .what = "Start, stop, change, back up or remove a guest.",
+     .what = "Start, stop, change, back up or remove a guest, or open its console.",
      .text = "GUEST is a name or a UUID. The guest may be on any host: `violin guests --all` lists "
              "them, also those that are off.\n"
              "A guest that Violin has migrated has no file in /etc/xen on its new host. So Violin "
@@ -194,12 +195,12 @@ const struct cli_command cli_guest_commands[] = {
      .args = "GUEST",
      .what = "Start a guest that is off.",
      .text = "It starts as it last ran, with the same disks and MAC addresses. If its host has too "
-             "little memory or is being drained, or a rule forbids it there, it first migrates "
-             "to the host with the most free memory.\n"
-             "If no host has room, it stays `starting`, and the command waits for three minutes. "
-             "`violin guest stop` ends that.\n"
-             "The other hosts are asked first whether they have a guest of its name, or one with "
-             "a shared disk of it. One that doesn't answer isn't waited for.\n"
+             "little memory or is being drained, or a rule forbids it there, it first migrates to "
+             "the host with the most free memory.\n"
+             "If no host has capacity, it stays `starting`, and the command waits for three "
+             "minutes. `violin guest stop` ends that.\n"
+             "The other hosts are asked first whether they have a guest of its name, or one with a "
+             "shared disk of it. One that doesn't answer isn't waited for.\n"
              "A protected guest whose host is absent is started on its standby: use the command on "
              "the host whose `violin status` names it.",
      .options = start_options,
