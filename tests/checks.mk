@@ -101,6 +101,10 @@ check-disk-actions: need-disk-faults $(BUILD)/tests/action_probe
 check-disk-pool: need-disk-faults $(BUILD)/tests/action_probe $(BUILD)/faults/violin
 	$(Q)SUITE=pool PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-pool "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
 
+.PHONY: check-disk-snapshots
+check-disk-snapshots: need-disk-faults $(BUILD)/tests/action_probe
+	$(Q)SUITE=snapshot PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-snapshots "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
+
 # The same at random, with power cuts. FAULTS=1 puts old faults back instead, which it must find.
 .PHONY: check-disk-operator
 check-disk-operator: need-disk-faults $(BUILD)/tests/action_probe
@@ -158,7 +162,7 @@ LONG := $(addprefix long-,sim survive weeks net faults fuzz xen-memory xen-guest
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-asan-net check-web check-address check-openvswitch check-neighbours \
-	    check-disk-backup check-disk-actions check-disk-pool check-disk-operator check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants soak bench-sleep \
+	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-operator check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is $(LONG)
 long-sim:
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"

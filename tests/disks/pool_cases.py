@@ -373,6 +373,7 @@ def holds_row(kind, device, host=0, direct=False):
 
     found = {"discards": discard(device) if direct else works(f"discards {host}") and discard(device)}
     with open(device):
+        found["snapshots"] = works(f"snap {host} all,x") and works(f"snap {host} remove,x")
         found["live backup"] = works(f"backup {host} /media/backup")
         found["standby copy"] = works(f"protect {host}")
         ask(f"step {host} release")

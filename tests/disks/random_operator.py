@@ -5,6 +5,7 @@ copy the disk, but only until the operator has cleared the other host."""
 import contextlib
 import fcntl
 import glob
+import hashlib
 import mmap
 import os
 import pickle
@@ -15,6 +16,7 @@ import sys
 import time
 
 from action_cases import MNT, ONE, TWO, agents, answer_to, ask, sh, wait_for
+from pool_cases import IMAGES, dm_message
 
 LASTING = "/media/lasting"
 STATE, BACKUP = LASTING + "/state", LASTING + "/backup"
@@ -76,7 +78,7 @@ class World:
         self.step, self.owner, self.adopted = 0, 0, False
         self.data = self.saved = self.guest = None
         self.protected = False
-        self.bystanders = {}
+        self.bystanders, self.snapshots = {}, {}
         self.pools = [] if not POOL else [1] if self.sector != 512 else rng.choice([[0], [1], [0, 1], [0, 1]])
 
     # ---- the hosts
@@ -92,13 +94,13 @@ class World:
             if is_volume(place) or host in self.pools:
                 name, loop = "ab"[host], f"/dev/loop{6 + host}"
                 if new and host in self.pools:
-                    sh(f"truncate -s 192M {medium}.pv")
+                    sh(f"truncate -s 224M {medium}.pv")
                 sh(f"losetup -b {self.sector if is_volume(place) else 512} {loop} {medium}.pv")
                 sh(f"vgcreate -s {self.extents[host]} {name} {loop}" if new else f"vgchange -ay {name}")
                 if new and self.kind == "thin":
                     sh(f"lvcreate -T {name}/pool -L 48M")
                 if new and host in self.pools:
-                    sh(f"lvcreate -T {name}/violin -L 40M")
+                    sh(f"lvcreate -T {name}/violin -L 64M")
         agents(*self.places)
         ask(*[f"pool {host} {'ab'[host]}/violin,400" for host in self.pools], "recall 0", "recall 1")
         if new:
@@ -171,6 +173,8 @@ class World:
             compare("the bystander " + path, read(path), data)
 
     def check(self):
+        if self.pools:
+            assert ask(f"snaps {self.owner}").split() == list(self.snapshots), "wrong bytes: it has other snapshots"
         if self.guest:
             with mmap.mmap(-1, len(self.data) + BLOCK) as found:
                 assert os.preadv(self.guest, [found], 0) == len(self.data), "the guest's disk has another size"
@@ -229,7 +233,7 @@ class World:
         verdict, device = answer_to(f"migrate {self.owner} {self.rng.choice([0, 0, 50000])}")
         if verdict != "ok":
             device = self.insist(f"migrate {self.owner}")
-        self.owner = self.other
+        self.owner, self.snapshots = self.other, {}
         self.attach(device)
         self.check()
         if not runs:
@@ -256,7 +260,7 @@ class World:
     def take_over(self):
         self.stop()
         ask(f"step {self.other} promote", f"step {self.owner} release", f"step {self.owner} retire")
-        self.owner, self.protected = self.other, False
+        self.owner, self.protected, self.snapshots = self.other, False, {}
         self.start()
 
     @action(2, lambda w: len(w.data) < 6 * MIB)
@@ -278,12 +282,17 @@ class World:
         ask(f"backup {self.owner} {BACKUP}")
         self.saved = bytes(self.data)
 
-    @action(1)
-    def remove_and_restore(self):
+    def remove(self):
         self.stop()
         self.unprotect()
         self.clear(0)
         self.clear(1)
+        self.snapshots = {}
+        assert not glob.glob("/dev/[ab]/violin.snap-*"), "a snapshot's volume is left"
+
+    @action(1)
+    def remove_and_restore(self):
+        self.remove()
         if not self.saved:
             return self.begin()
         self.owner, self.data, self.saved = self.rng.randrange(2), bytearray(self.saved), None
@@ -328,14 +337,93 @@ class World:
             fcntl.ioctl(self.guest, BLKDISCARD, struct.pack("QQ", at, size))
             self.data[at:at + size] = bytes(size)
 
+    @action(1.5, lambda w: w.pools)
+    def clone(self):
+        """What its sibling writes mustn't show."""
+        self.remove()
+        self.owner, self.saved, self.adopted = self.rng.choice(self.pools), None, False
+        image, name = bytes(510) + b"\x55\xaa" + random.Random(0).randbytes(MIB - 512), "host-" + "ab"[self.owner]
+        os.makedirs(IMAGES, exist_ok=True)
+        store(IMAGES + "/raw", image)
+        ask(f"create {self.owner} {name},2,{hashlib.blake2b(image, digest_size=32).hexdigest()},2")
+        store(f"/dev/mapper/violin-{name}1", self.rng.randbytes(MIB))
+        ask(f"choose {self.owner} {name}1", f"disk {self.owner} remove", f"choose {self.owner} {name}")
+        self.data = bytearray(image + bytes(MIB))
+        self.start()
+
+    @contextlib.contextmanager
+    def full_data(self, host):
+        hog = f"/dev/{'ab'[host]}/hog"
+        sh(f"lvchange --errorwhenfull y {hog[5]}/violin; lvcreate -T {hog[5]}/violin -V 64M -n hog")
+        assert not sh(f"dd if=/dev/zero of={hog} bs=1M oflag=direct", check=False)
+        yield
+        delete(hog)
+
+    @contextlib.contextmanager
+    def full_metadata(self, host):
+        """Down to the guests' reserve. Each empty volume takes a block."""
+        hog, pool, numbers = f"/dev/{'ab'[host]}/hog", f"{'ab'[host]}-violin-tpool", []
+        sh(f"lvcreate -T {hog[5]}/violin -V 1M -n hog")  # LVM makes that device for the first volume
+        while len(numbers) % 8 or ask(f"space {host}").split()[1] != "full":
+            numbers.append(10000 + len(numbers))
+            dm_message(pool, f"create_thin {numbers[-1]}")
+        yield
+        for number in numbers:
+            dm_message(pool, f"delete {number}")
+        delete(hog)
+
+    def full(self, host):
+        how = self.rng.choice([self.full_data, self.full_metadata])
+        print("   ", how.__name__)
+        return how(host)
+
     @action(2, lambda w: w.other in w.pools and not w.protected)
     def fill_the_other_pool(self):
-        hog = f"/dev/{'ab'[self.other]}/hog"
-        sh(f"lvchange --errorwhenfull y {hog[5]}/violin; lvcreate -T {hog[5]}/violin -V 40M -n hog")
-        assert not sh(f"dd if=/dev/zero of={hog} bs=1M oflag=direct", check=False)
-        answer_to(f"protect {self.owner}")
-        self.unprotect()
-        delete(hog)
+        with self.full(self.other):
+            answer_to(f"protect {self.owner}")
+            self.unprotect()
+
+    @action(2, lambda w: w.is_in_pool())
+    def fill_its_own_pool(self):
+        """Violin may make space, or refuse."""
+        with self.full(self.owner):
+            answer_to(f"snap {self.owner} all,full{self.step}")
+            if self.snapshots:
+                self.roll_back(may_fail=True)
+        ask(f"snap {self.owner} remove,full{self.step}")
+
+    # ---- snapshots
+
+    @action(10, lambda w: w.is_in_pool() and len(w.snapshots) < 3)
+    def snapshot(self):
+        ask(f"snap {self.owner} all,s{self.step}")
+        self.snapshots[f"s{self.step}"] = bytes(self.data)
+        if self.guest:
+            self.write()
+
+    @action(1, lambda w: w.is_in_pool())
+    def cut_power_in_a_snapshot(self):
+        ask(*[f"snap {self.owner} {step},cut" for step in ("prepare", "freeze", "take")])
+        self.cut_power()
+
+    @action(8, lambda w: w.snapshots)
+    def roll_back(self, may_fail=False):
+        name = self.rng.choice(list(self.snapshots))
+        self.stop()
+        self.lose_standby()
+        verdict, text = answer_to(f"snap {self.owner} rollback,{name}")
+        if verdict == "ok":
+            self.data = bytearray(self.snapshots[name].ljust(len(self.data), b"\0"))
+        else:
+            print("    refused:", text)
+            assert may_fail
+        self.start()
+
+    @action(2, lambda w: w.snapshots)
+    def remove_snapshot(self):
+        name = self.rng.choice(list(self.snapshots))
+        ask(f"snap {self.owner} remove,{name}")
+        del self.snapshots[name]
 
     # ---- what other programs do
 

@@ -19,6 +19,7 @@
 #define XEN_DISKS_H
 
 #include "xen/disks/backup_wire.h"
+#include "xen/disks/snap.h"
 #include "xen/disks/store/store.h"
 #include "xen/hypervisor.h"
 
@@ -78,6 +79,7 @@ struct disk_info {
     uint64_t capacity;       /* of a true copy that Violin has a record of: disk_store_capacity() */
     char volume[DISK_PATH];  /* in a pool; "": it is elsewhere */
     uint64_t used;           /* sectors that this volume has mapped */
+    unsigned snapshots;      /* the operator's */
     enum disk_hold hold;
     /* when it became what it is now, in seconds since 1970; 0: not known */
     int64_t since;
@@ -90,6 +92,8 @@ struct disk_space {
 
 typedef void disks_list_done(void *arg, int err, const char *detail, const struct disk_info *disks,
                              unsigned n, const struct disk_space *space);
+typedef void disks_snaps_done(void *arg, int err, const char *detail, const struct disk_snap *snaps,
+                              unsigned n);
 /* Called now and then while a disk is being mirrored. in_sync: sectors that are equal on both
  * hosts. to_copy: how many weren't at the beginning. While the disk is still being compared with an
  * old copy, both count only the sectors that have been compared: those that are equal, and those
@@ -149,6 +153,10 @@ struct disks_ops {
      * `forced`. */
     int (*move)(struct disks *s, const struct vi_id *move, const struct vi_id *id, bool forced,
                 disks_progress *progress, hv_done *done, void *arg);
+
+    /* The operator's snapshots of true copies: one step, and their list. */
+    int (*snapshot)(struct disks *s, const struct snap_order *order, hv_done *done, void *arg);
+    int (*snapshots)(struct disks *s, disks_snaps_done *done, void *arg);
 
     /* Sends the disks as they are at one instant over the stream socket fd, while their guest goes
      * on writing: see backup_wire.h. Meanwhile they can't be mirrored, grown or removed, and a

@@ -1,4 +1,4 @@
-/* The record of one disk's lasting snapshot. Pure. */
+/* The record of one disk's lasting snapshot, and the orders for snapshots. Pure. */
 #ifndef XEN_DISK_SNAP_H
 #define XEN_DISK_SNAP_H
 
@@ -21,6 +21,38 @@ struct disk_snap {
     struct vi_id guest;
     uint32_t disks;  /* that the guest had */
     uint32_t guests; /* in an environment's snapshot; 0: it is one guest's */
+};
+
+#define SNAP_PARTS     256 /* disks of one order */
+#define SNAP_SESSION_S 120 /* for which a host waits for the next step, unless it is frozen */
+
+/* The first four take a snapshot, in this order. */
+enum snap_step {
+    SNAP_PREPARE, /* checks the disks, and makes space */
+    SNAP_FREEZE,  /* no request to them is done any more, for some seconds */
+    SNAP_TAKE,    /* is answered at once; each disk goes on when it has its snapshot */
+    SNAP_COMMIT,  /* fails unless each was frozen until then */
+    SNAP_UNDO,    /* after any of these */
+    SNAP_REMOVE,
+    SNAP_CHECK, /* whether a rollback can be done */
+    SNAP_ROLL_BACK
+};
+
+/* Such a step needs only the `id` of its SNAP_PREPARE. */
+static inline bool snap_step_follows(enum snap_step step)
+{
+    return step > SNAP_PREPARE && step <= SNAP_UNDO;
+}
+
+struct snap_order {
+    enum snap_step step;
+    struct vi_id id;
+    char name[SNAP_NAME];
+    uint32_t guests;
+    unsigned n;
+    struct snap_part {
+        struct vi_id guest, disk;
+    } part[SNAP_PARTS];
 };
 
 /* [A-Za-z0-9_.-], beginning with a letter or digit */

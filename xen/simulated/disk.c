@@ -341,7 +341,7 @@ void sim_disks_write(struct sim *s)
     for (struct sim_disk *d = s->open_disks; d; d = d->next) {
         struct sim_guest *g = sim_model_by_uuid(s->model, &d->guest);
         if (!g || g->state != HV_RUNNING || still_waits(s, d) || !g->cfg.load.writes ||
-            !d->blocks) {
+            !d->blocks || (!d->shared && disk_host_is_stopped(s->disks, &d->id))) {
             d->due = 0;
             continue;
         }

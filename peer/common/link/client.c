@@ -45,6 +45,7 @@ static void call_back(const struct call *k, int err, const char *text, const uni
     case R_HOST: k->cb.host(k->arg, err, &v->host); break;
     case R_LIST: k->cb.list(k->arg, err, listed, n); break;
     case R_DISKS: k->cb.disks(k->arg, err, text, listed, n, &v->disks.space); break;
+    case R_SNAPS: k->cb.snaps(k->arg, err, text, listed, n); break;
     case R_DESCRIBE: k->cb.describe(k->arg, err, text, &v->description); break;
     case R_RESTORE: k->cb.restore(k->arg, err, text, v->built.domid, v->built.kb); break;
     case R_QUEUE: k->cb.queue(k->arg, err, text, &k->env, fd); break;
@@ -170,6 +171,8 @@ static void take_notification(struct agent_client *c, const char *method, struct
         take_page(c, r, R_LIST, &link_guest, HV_GUESTS_MAX);
     else if (!strcmp(method, "disk.page"))
         take_page(c, r, R_DISKS, &link_disk, DISKS_MAX);
+    else if (!strcmp(method, "snapshot.page"))
+        take_page(c, r, R_SNAPS, &link_snap, SNAPS_MAX);
     else if (!strcmp(method, "disk.progress"))
         take_progress(c, r);
     else if (!strcmp(method, "disk.lost"))

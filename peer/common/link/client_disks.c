@@ -94,6 +94,18 @@ static int op_set_worth(struct disks *s, const struct vi_id *id, enum disk_worth
     return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
 }
 
+static int op_snapshot(struct disks *s, const struct snap_order *order, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_SNAPSHOT, .snap = *order};
+    return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
+}
+
+static int op_snapshots(struct disks *s, disks_snaps_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_SNAPSHOTS};
+    return agent_call(client_of(s), &q, &(struct call){R_SNAPS, .cb.snaps = done, .arg = arg}, -1);
+}
+
 static int op_backup(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg)
 {
     struct agent_request q = {.method = AGENT_DISK_BACKUP, .set = *set};
@@ -276,6 +288,8 @@ const struct disks_ops agent_disks_ops = {
     .move = op_move,
     .revive = op_revive,
     .set_worth = op_set_worth,
+    .snapshot = op_snapshot,
+    .snapshots = op_snapshots,
     .backup = op_backup,
     .restore = op_restore,
     .mirror = op_mirror,

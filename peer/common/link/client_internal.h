@@ -25,6 +25,7 @@ enum result {
     R_VIEW,
     R_CARD,
     R_DISKS,
+    R_SNAPS,
     R_IGNORED
 };
 
@@ -47,10 +48,11 @@ struct call {
         hv_view_done *view;
         agent_card_done *card;
         disks_list_done *disks;
+        disks_snaps_done *snaps;
     } cb;
     void *arg;
     struct vi_id env; /* R_QUEUE */
-    void *listed;     /* R_LIST, R_DISKS: the guests or disks that have arrived so far */
+    void *listed;     /* R_LIST, R_DISKS, R_SNAPS: what has arrived so far */
     unsigned n_listed;
     bool no_memory;           /* there was no memory for some of them */
     disks_progress *progress; /* R_DONE of a copy; NULL: the caller doesn't want progress */

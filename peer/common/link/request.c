@@ -72,7 +72,7 @@ enum {
     ON_DISK = 2,     /* an operation of disks.h on the disk `disk` */
     BY_HANDOVER = 4, /* `handover` says who asks */
     HAS_STREAM = 8,  /* a descriptor comes with it */
-    ON_SET = 16      /* an operation of disks.h on the disks of `set` */
+    ON_SET = 16      /* an operation of disks.h on several disks */
 };
 
 struct method {
@@ -180,6 +180,13 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_DISK_REVIVE] = {"disk.revive", ON_DISK, PARAMS(DISK)},
     [AGENT_DISK_WORTH] = {"disk.worth", ON_DISK, PARAMS(DISK,
         F_UINT(agent_request, worth, DISK_IS_ORPHAN))},
+    [AGENT_DISK_SNAPSHOTS] = {"disk.snapshots", ON_SET, NO_PARAMS},
+    [AGENT_DISK_SNAPSHOT] = {"disk.snapshot", ON_SET, PARAMS(
+        F_UINT(agent_request, snap.step, SNAP_ROLL_BACK),
+        F_BYTES(agent_request, snap.id),
+        F_NAME(agent_request, snap.name, is_printable_word),
+        F_ANY(agent_request, snap.guests),
+        F_LIST(agent_request, snap.part, snap.n, F_BYTES(agent_request, snap.part[0])))},
     [AGENT_DISK_BACKUP] = {"disk.backup", ON_SET | HAS_STREAM, PARAMS(SET,
         F_UINT(agent_request, set.room, DISK_SECTORS_MAX))},
     [AGENT_DISK_RESTORE] = {"disk.restore", ON_SET | HAS_STREAM, PARAMS(SET,

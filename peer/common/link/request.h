@@ -58,6 +58,8 @@ enum agent_method {
     AGENT_DISK_MOVE,
     AGENT_DISK_REVIVE,
     AGENT_DISK_WORTH,
+    AGENT_DISK_SNAPSHOT,
+    AGENT_DISK_SNAPSHOTS,
     AGENT_DISK_BACKUP,
     AGENT_DISK_RESTORE,
     AGENT_DISK_HASHES,
@@ -108,6 +110,7 @@ struct agent_request {
     enum disk_worth worth;
     struct hv_view view;
     struct disk_set set;
+    struct snap_order snap;
     uint8_t hash[HV_HASH_SIZE];
     struct hv_description description;
     /* FENCE: `list` is written. After decoding, `tenures` reads so many valid ones, as long as the

@@ -161,9 +161,20 @@ const struct codec link_disk = CODEC(disk_info, CODEC_UNBOUNDED, F_TUPLE(
     F_BOOL(disk_info, in_file),
     F_TEXT(disk_info, volume),
     F_ANY(disk_info, used),
+    F_ANY(disk_info, snapshots),
     F_UINT(disk_info, capacity, DISK_SECTORS_MAX),
     F_CLAMPED(disk_info, since, INT64_MAX),
     F_UINT(disk_info, hold, DISK_OWN_FAILED)));
+
+const struct codec link_snap = CODEC(disk_snap, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(disk_snap, disk),
+    F_BYTES(disk_snap, id),
+    F_TEXT(disk_snap, name),
+    F_UINT(disk_snap, sectors, DISK_SECTORS_MAX),
+    F_ANY(disk_snap, taken),
+    F_BYTES(disk_snap, guest),
+    F_ANY(disk_snap, disks),
+    F_ANY(disk_snap, guests)));
 
 const struct codec link_tenure = CODEC(fence_tenure, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(fence_tenure, guest),

@@ -10,7 +10,7 @@
 
 /* For the structs hv_host, hv_guest, hv_event, hv_description, disk_info, fence_tenure, fence_facts
  * and agent_facts. */
-extern const struct codec link_host, link_guest, link_event, link_description, link_disk,
+extern const struct codec link_host, link_guest, link_event, link_description, link_disk, link_snap,
     link_tenure, link_fence_facts, link_facts;
 
 /* For these structs, each under its name. */

@@ -99,6 +99,13 @@ static void on_list(void *arg, int err, const char *detail, const struct disk_in
     agent_result(j, &link_disks_listed, &(struct link_disks_listed){n, *space}, -1);
 }
 
+static void on_snapshots(void *arg, int err, const char *detail, const struct disk_snap *snaps,
+                         unsigned n)
+{
+    agent_send_pages(arg, "snapshot.page", &link_snap, snaps, n);
+    agent_answer(arg, err, detail);
+}
+
 /* ---- carrying out */
 
 static int copy(struct agent_job *j, struct disks *d, const char **why)
@@ -154,6 +161,8 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
     case AGENT_DISK_GROW: return o->grow(d, &q->disk, q->sectors, agent_done, j);
     case AGENT_DISK_MOVE:
         return o->move(d, &q->handover, &q->disk, q->forced, on_progress, agent_done, j);
+    case AGENT_DISK_SNAPSHOT: return o->snapshot(d, &q->snap, agent_done, j);
+    case AGENT_DISK_SNAPSHOTS: return o->snapshots(d, on_snapshots, j);
     case AGENT_DISK_REVIVE: return o->revive(d, &q->disk, agent_done, j);
     case AGENT_DISK_WORTH: return o->set_worth(d, &q->disk, q->worth, agent_done, j);
     case AGENT_DISK_STANDBY_MAKE:

@@ -481,6 +481,7 @@ static void on_wake(uv_async_t *wake)
 static void on_tick(uv_timer_t *tick)
 {
     disk_ways_late(tick->data);
+    disk_snaps_expire(tick->data);
     disk_ways_check_foreign(tick->data);
 }
 
@@ -503,6 +504,7 @@ static void op_close(struct disks *s)
         return;
     h->closing = true;
     disk_ways_stop(h);
+    disk_snaps_expire(h);
     pthread_mutex_lock(&h->lock);
     h->end = true;
     pthread_cond_signal(&h->work);
@@ -519,6 +521,8 @@ static const struct disks_ops ops = {
     .move = disk_way_move,
     .revive = disk_make_revive,
     .set_worth = disk_make_set_worth,
+    .snapshot = disk_snapshot,
+    .snapshots = disk_snapshots,
     .backup = disk_backup,
     .restore = disk_restore,
     .mirror = disk_way_mirror,

@@ -73,6 +73,8 @@ void disk_host_close_file(struct disks *s, const struct vi_id *id, int fd);
 uint64_t disk_host_sectors(struct disks *s, const struct vi_id *id);
 /* For plain files, too: must the writes so far still wait for a standby, before they are done? */
 bool disk_host_waits(struct disks *s, const struct vi_id *id);
+/* Is it frozen for a snapshot, or being rolled back? Nobody may write to a plain file then. */
+bool disk_host_is_stopped(struct disks *s, const struct vi_id *id);
 /* A write to a plain file has failed. True: the disk holds, so the writer waits and gets no error.
  */
 bool disk_host_write_failed(struct disks *s, const struct vi_id *id);

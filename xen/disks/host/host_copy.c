@@ -478,12 +478,14 @@ static void begin_way(struct disk_job *j)
         wait_for(old, j, begin_way);
         return;
     }
-    if (disk_in_set(h, &j->id, false)) {
+    if (disk_in_set(h, &j->id, false) || disk_host_is_stopped(&h->disks, &j->id)) {
         if (w->standby)
             disk_backup_give_way(h, &j->id);
         j->way = NULL;
         free_way(w);
-        disk_job_later(j, VI_ESTATE, "it is being backed up");
+        disk_job_later(j, VI_ESTATE,
+                       disk_in_set(h, &j->id, false) ? "it is being backed up"
+                                                     : "its snapshot is being taken");
         return;
     }
     if (old || !has_place(w) || h->closing) {

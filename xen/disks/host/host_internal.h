@@ -48,10 +48,11 @@ struct disk_job {
     unsigned n;
     struct disk_space space;
     struct disk_set_work *set; /* backup, restore */
-    struct disk_way *way;      /* mirror, serve */
-    uint64_t deadline;         /* complete: as uv_now(); 0: none */
-    int fd;                    /* lend; a release has the disk's file here, or -1 */
-    uint64_t token;            /* release: see written_restart() */
+    struct snap_session *snaps;
+    struct disk_way *way; /* mirror, serve */
+    uint64_t deadline;    /* complete: as uv_now(); 0: none */
+    int fd;               /* lend; a release has the disk's file here, or -1 */
+    uint64_t token;       /* release: see written_restart() */
 };
 
 /* One side of a copy. After it has ended, its result is remembered until something else is done to
@@ -155,6 +156,7 @@ struct disk_host {
     struct disk_way *ways;
     struct disk_ailing *ailing;
     struct disk_set_work *sets;
+    struct snap_session *snaps;
     unsigned n_running, n_jobs, n_lenders;
     struct disk_job *making; /* disks that are being made */
     pthread_t thread;
@@ -303,6 +305,13 @@ int disk_restore(struct disks *s, const struct disk_set *set, int fd, hv_done *d
 bool disk_in_set(struct disk_host *h, const struct vi_id *id, bool restored);
 /* Has the disk's backup end soon. */
 void disk_backup_give_way(struct disk_host *h, const struct vi_id *id);
+
+/* ---- host_snaps.c */
+int disk_snapshot(struct disks *s, const struct snap_order *order, hv_done *done, void *arg);
+int disk_snapshots(struct disks *s, disks_snaps_done *done, void *arg);
+bool disk_rolls_back(struct disk_host *h, const struct vi_id *id);
+/* Ends the sessions that have waited too long, or all idle ones when the host closes. */
+void disk_snaps_expire(struct disk_host *h);
 
 /* ---- host_lend.c */
 int disk_lend(struct disks *s, int fd, hv_done *done, void *arg);

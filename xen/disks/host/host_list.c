@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "xen/disks/host/host_internal.h"
+#include "xen/disks/store/store_snaps.h"
 
 static void add_demands(struct disk_job *j)
 {
@@ -86,6 +87,7 @@ static void list_work(struct disk_job *j)
             d->capacity = d->replaced && !d->busy ? d->record.sectors
                                                   : disk_store_capacity(h->store, &d->record);
         d->since = disk_store_since(h->store, &d->record.id);
+        d->snapshots = disk_snaps_named(h->store, &d->record.id);
         describe_adopted(d);
         describe_volume(h->store, d);
         for (unsigned k = 0; k < h->n_seen; k++)

@@ -347,7 +347,7 @@ bool disk_being_made(struct disk_host *h, const struct vi_id *id)
     for (struct disk_job *j = h->making; j; j = j->next_making)
         if (vi_id_equal(&j->id, id))
             return true;
-    return disk_in_set(h, id, true);
+    return disk_in_set(h, id, true) || disk_host_is_stopped(&h->disks, id);
 }
 
 static bool name_being_made(struct disk_host *h, const char *name)

@@ -274,6 +274,8 @@ int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t c
     struct timespec until;
     bool met = disk_found_get(h, id, &found);
 
+    if (disk_rolls_back(h, id))
+        return vi_fail(VI_EAGAIN, why, cap, "its disk is being rolled back; try again");
     if (!met && !needs_store(h, id))
         return 0;
     clock_gettime(CLOCK_REALTIME, &until);

@@ -10,6 +10,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "tests/unit/xen/disks/agents_world.h"
+#include "tests/unit/xen/disks/probe_snaps.h"
 
 static struct vi_id id, by;
 static char direct[DISK_PATH], **entries;
@@ -345,6 +346,17 @@ static int create(int h, const char *word)
     return r.err || choose(h, first) || say_device(h);
 }
 
+static int snap(int h, const char *word)
+{
+    return snap_steps(h, word, &r);
+}
+
+static int list_snaps(int h, const char *word)
+{
+    (void)word;
+    return ASK(r, hosts[h]->ops->snapshots(hosts[h], on_snaps, &r));
+}
+
 static char dies[DISK_PATH];
 
 /* Only a move's switch calls it. */
@@ -472,6 +484,7 @@ static int obey(const char *line)
                  {"recall", recall},      {"backup", back_up},
                  {"restore", restore},    {"properties", properties},
                  {"rollback", roll_back}, {"pool", set_pool},
+                 {"snap", snap},          {"snaps", list_snaps},
                  {"space", show_space},   {"choose", choose},
                  {"create", create},      {"move", move},
                  {"other", remove_other}, {"discards", offers_discards}};

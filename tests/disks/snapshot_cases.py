@@ -1,0 +1,164 @@
+"""The operator's snapshots on real LVM, for `make check-disk-snapshots`. They are played as action_cases.py."""
+import contextlib
+import itertools
+import mmap
+import os
+import signal
+import threading
+import time
+
+import action_cases
+from action_cases import (KIB, MNT, agents, ask, content, copy_on, kib_of, lose_standby, main, put, refused, sh,
+                          standby_equals, test, wait_for)
+from pool_cases import MIB, flushes_for_20_writes, in_pool, pool, room, volumes, writing
+
+
+def is_frozen(device):
+    return content(f"/sys/block/{os.path.basename(os.path.realpath(device))}/dm/suspended") == b"1\n"
+
+
+def number_in(path):
+    return int.from_bytes(content(path)[:8], "big")
+
+
+@contextlib.contextmanager
+def counting(devices):
+    """Each number is written to the next disk when the one before is done."""
+    fds, ends = [os.open(d, os.O_RDWR | os.O_DIRECT) for d in devices], threading.Event()
+
+    def count():
+        block = mmap.mmap(-1, 4096)
+        for number, fd in enumerate(itertools.cycle(fds), 1):
+            block[:8] = number.to_bytes(8, "big")
+            os.pwrite(fd, block, 0)
+            if ends.wait(0.005):
+                return
+
+    guest = threading.Thread(target=count, daemon=True)
+    guest.start()
+    wait_for("it counts", lambda: number_in(devices[-1]))
+    yield
+    assert guest.is_alive(), "a write has failed"
+    ends.set()
+    guest.join()
+    for fd in fds:
+        os.close(fd)
+
+
+@test
+def two_hosts_at_one_instant():
+    agents()
+    pool(0)
+    pool(1)
+    devices = [ask("create 0 one,4"), ask("create 1 two,4"), ask("create 0 three,4")]
+    with counting(devices):
+        ask(*[f"snap {host} {step},x" for step in ("prepare", "freeze", "take", "commit") for host in (0, 1)])
+        taken = sorted(map(number_in, volumes(0, "snap-*") + volumes(1, "snap-*")))
+        wait_for("it goes on", lambda: number_in(devices[0]) > taken[-1])
+    assert taken == [taken[0], taken[0] + 1, taken[0] + 2], taken
+    ask("close 0", "open 0", "snap 0 rollback,x", "snap 1 rollback,x")
+    assert sorted(map(number_in, devices)) == taken and len(volumes(0)) == 4
+
+
+@test
+def guests_go_on_without_their_agent():
+    """whether the snapshot is undone, or the agent ends, hangs or is killed"""
+    device = in_pool(0)
+
+    def thaws(how, cause):
+        ask(f"snap 0 prepare,{how}", f"snap 0 freeze,{how}")
+        assert is_frozen(device)
+        began = time.monotonic()
+        cause()
+        wait_for("it goes on", lambda: not is_frozen(device))
+        print(f"ok    {how}: after {time.monotonic() - began:.1f} s")
+
+    with writing(device):
+        thaws("undone", lambda: ask("snap 0 undo,undone"))
+        thaws("ended", lambda: ask("close 0", "open 0"))
+        thaws("hung", lambda: action_cases.probe.send_signal(signal.SIGSTOP))
+        action_cases.probe.send_signal(signal.SIGCONT)
+        action_cases.answer_to("snap 0 take,hung")
+        assert "had to go on" in refused("snap 0 commit,hung") and not volumes(0, "snap-*")
+        thaws("killed", action_cases.probe.kill)
+
+
+@test
+def an_interrupted_snapshot_leaves_nothing():
+    device = in_pool(0)
+    ask("snap 0 prepare,x", "snap 0 freeze,x")
+    sh(f"dmsetup resume {device}")
+    ask("snap 0 take,x")
+    assert "had to go on" in refused("snap 0 commit,x")
+    ask("snap 0 prepare,y", "snap 0 freeze,y", "snap 0 take,y", "list 0")
+    assert volumes(0, "snap-*")
+    assert not ask("close 0", "open 0", "list 0", "snaps 0") and not volumes(0, "snap-*")
+
+
+@test
+def snapshots_are_reserved_and_never_give_way():
+    device = in_pool(0)
+    put(device, "round-0")
+    for number in range(1, 5):
+        ask(f"snap 0 all,s{number}")
+        put(device, f"round-{number}")
+    assert "no room" in refused("snap 0 all,s5") and "no room" in refused("create 0 db,1")
+    ask("choose 0 web", "snap 0 rollback,s2")
+    assert kib_of("round-1", device) == KIB and ask("space 0") == "0 ok" and ask("snaps 0") == "s1 s2 s3 s4"
+    ask("snap 0 remove,s2")
+    assert room(0) == 8 and kib_of("round-1", device) == KIB
+    ask("disk 0 remove")
+    assert not volumes(0) and not os.listdir("/media/0")
+
+
+@test
+def a_protected_disk_that_has_grown():
+    """its hold outlasts the snapshot, and its standby gets the rollback"""
+    device = in_pool(0)
+    ask("protect 0")
+    with writing(device):
+        ask("snap 0 all,x")
+    assert "busy" in ask("list 1") and "standby" in refused("snap 0 rollback,x")
+    lose_standby()
+    ask(f"grow 0 {12 * MIB}", "protect 0")
+    put(device, "ordered", kib=12 * 1024)
+    lose_standby()
+    assert ask("snap 0 rollback,x", "protect 0") == "hashes"
+    assert content(device) == content(*volumes(0, "snap-*")) + bytes(4 * MIB)
+    standby_equals(device)
+
+
+@test
+def a_rollback_trusts_nothing():
+    sh(f"mke2fs -F -t ext4 {(device := in_pool(0))}")
+    ask("snap 0 all,x")
+    sh(f"mount {device} {MNT}")
+    assert "uses it" in refused("snap 0 rollback,x")
+    sh(f"umount {MNT}")
+    was, (snapshot,) = copy_on(0), volumes(0, "snap-*")
+    pool(1)
+    ask("pool 0 b/the-pool")
+    assert "snapshots" in refused("move 0")
+    ask("pool 0 a/the-pool")
+
+    sh(f"lvchange -prw {snapshot}")
+    assert "writable" in refused("snap 0 rollback,x")
+    sh(f"lvremove -f {snapshot}; lvcreate -T a/the-pool -V 8M -pr -n {snapshot}")
+    assert "replaced" in refused("snap 0 rollback,x")
+    ask("snap 0 remove,x")
+    assert os.path.exists(snapshot) and copy_on(0) == was
+
+
+@test
+def a_disk_that_writes_through():
+    sh("modprobe -d /run/kernel brd")
+    agents("/dev/ram0")
+    pool(0)
+    with writing(device := ask("xl 0 /dev/ram0", "start 0")):
+        ask("move 0", "snap 0 all,x")
+    assert flushes_for_20_writes(device, "loop6") >= 20
+    assert content(ask("snap 0 rollback,x", "start 0")) == content(*volumes(0, "snap-*"))
+
+
+if __name__ == "__main__":
+    main()
