@@ -11,6 +11,7 @@
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/remote/remote.h"
 #include "peer/daemon/service/service.h"
+#include "peer/daemon/snapshots/snapshots.h"
 #include "peer/daemon/usage/usage.h"
 
 /* what guests are made from, and how many */
@@ -59,6 +60,22 @@ const struct rpc_entry methods[] = {
      "stream name env replace storage without"},
     {"guest.restore.end", backup_do_restore_end, RPC_OPERATE, "stream"},
     {"backup.stream", backup_do_stream, RPC_ROOT | RPC_UNRECORDED, "stream to"},
+    {"guest.snapshots", snapshots_do_guest_list, RPC_READ | RPC_GUESTS, "guest"},
+    {"guest.snapshot", snapshots_do_guest_take, RPC_OPERATE | RPC_GUESTS, "guest snapshot"},
+    {"guest.snapshot.remove", snapshots_do_guest_remove, RPC_OPERATE | RPC_GUESTS,
+     "guest snapshot"},
+    {"guest.rollback", snapshots_do_guest_roll_back, RPC_OPERATE | RPC_GUESTS,
+     "guest snapshot force check"},
+    {"env.snapshots", snapshots_do_env_list, RPC_READ | RPC_GUESTS, "env"},
+    {"env.snapshot", snapshots_do_env_take, RPC_ROOT | RPC_ENVS | RPC_GUESTS, "env snapshot"},
+    {"env.snapshot.remove", snapshots_do_env_remove, RPC_ROOT | RPC_ENVS | RPC_GUESTS,
+     "env snapshot"},
+    {"env.rollback", snapshots_do_env_roll_back, RPC_ROOT | RPC_ENVS | RPC_GUESTS,
+     "env snapshot force check"},
+    {"snapshot.tally", snapshots_do_tally, RPC_READ | RPC_GUESTS, "guest env"},
+    {"snapshot.part", snapshots_do_part, RPC_OPERATE | RPC_GUESTS,
+     "step snapshot_id snapshot guest env here guests"},
+    {"snapshot.step", snapshots_do_step, RPC_OPERATE | RPC_UNRECORDED, "step snapshot_id"},
     {"domain.guests", answers_do_domain_guests, RPC_READ, "unmanaged"},
     {"domain.news", answers_do_domain_news, RPC_READ, "since_s"},
     {"domain.details", answers_do_domain_details, RPC_READ, ""},
@@ -107,7 +124,7 @@ const struct rpc_entry methods[] = {
     {"plan", answers_do_plan, RPC_READ, "guest memory cpu without env to"},
     {"todo", answers_do_todo, RPC_READ, ""},
     {"migrate", policy_do_migrate, RPC_OPERATE | RPC_GUESTS,
-     "guest host force salvage max_pause_ms"},
+     "guest host force salvage max_pause_ms drop_snapshots"},
     {"handover.list", handover_do_list, RPC_READ, ""},
     {"handover.show", handover_do_show, RPC_READ, "id"},
     {"handover.cancel", handover_do_cancel, RPC_OPERATE, "guest"},

@@ -26,6 +26,7 @@
 #include "peer/daemon/sleep/sleep.h"
 #include "peer/root/supervisor/supervisor.h"
 #include "peer/daemon/shared/shared.h"
+#include "peer/daemon/snapshots/snapshots.h"
 #include "peer/daemon/usage/usage.h"
 #include "peer/daemon/wiring.h"
 
@@ -97,6 +98,7 @@ static void turn(struct daemon *d)
         envs_warn_of_absent(d, now, sleep_sleeps);
         remote_turn(d, now);
         backups_turn(d, now);
+        snapshots_turn(d, now);
         daemon_warnings_turn(d, now);
         daemon_store_turn(d, now);
     }
@@ -169,6 +171,8 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
     int err = daemon_open(d, why, cap);
     if (!err)
         err = usage_open(d);
+    if (!err)
+        err = snapshots_open(d, methods);
     if (!err)
         err = authority_open_invites(d);
     if (!err)
@@ -260,6 +264,7 @@ static void close_all(struct peer *p)
     remote_tunnels_close(d);
     images_close(d);
     backups_close(d);
+    snapshots_close(d);
     standby_close(d);
     disks_growth_close(d);
     handover_close(d);
@@ -312,6 +317,7 @@ static void free_all(struct daemon *d)
     operations_free(d);
     remote_free(d);
     free(d->owners);
+    free(d->snapshots);
     usage_close(d);
     daemon_close(d);
 }

@@ -19,6 +19,7 @@
 #include "peer/daemon/standby/standby.h"
 #include "peer/daemon/sleep/sleep.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/snapshots/snapshots.h"
 #include "peer/daemon/usage/usage.h"
 
 /* ---- core/ ---- */
@@ -297,6 +298,11 @@ static bool is_moving(const struct daemon *d, const struct vi_id *guest)
            envmove_is_moving(d, guest);
 }
 
+static bool in_backup(const struct daemon *d, const struct vi_id *guest)
+{
+    return backups_have(d, guest) || snapshots_have(d, guest);
+}
+
 static bool clears_up(const struct daemon *d)
 {
     struct handover_view v;
@@ -327,7 +333,8 @@ static const struct host_hooks host_hooks = {
     .disk_room_promised = disk_room_promised,
     .is_moving = is_moving,
     .next_restored = backups_next_restored,
-    .in_backup = backups_have,
+    .in_backup = in_backup,
+    .rolls_back = snapshots_roll_back,
     .sleeps = sleep_sleeps,
     .clears_up = clears_up,
     .relieved_next = protect_relieved_next,

@@ -1,10 +1,11 @@
-/* Who has which copy of a disk: what one host says to another. */
+/* Who has which copy of a disk, and which snapshots: what one host says to another. */
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "peer/daemon/disks/copy_wire.h"
+#include "peer/daemon/snapshots/tally.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -24,6 +25,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             again.generation != c.generation)
             abort();
     }
+
+    struct tally one, sum = {0};
+    if (decode_as(tally, &one, exact, size) == 0)
+        tally_merge(&sum, &one);
     free(exact);
     return 0;
 }

@@ -3,7 +3,8 @@ import os
 
 # From the ground up: a folder may include those above it in its list, itself, and what USES names.
 DAEMON = ["peer/daemon/" + f for f in """core net authority host envs ethernet places images shared handover standby federation
-          envmove provision guests disks policy power protect sleep remote operations owners backup usage answers service""".split()]
+          envmove provision guests disks policy power protect sleep remote operations owners snapshots
+          backup usage answers service""".split()]
 PEER = ["peer/base", "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
         "peer/common/operation", "peer/root/supervisor", "peer/root/agent",
         "peer/client/setup", "peer/client/cli", "peer/client/watch", "peer/web", "peer/client/commands", *DAEMON,
@@ -30,7 +31,7 @@ PUBLIC = {
     "overlay/bulk": {"leftovers.h"},
     "policy": {"policy.h"}, "policy/host": set(), "policy/handover": set(), "policy/envmove": set(),
     "policy/survive": {"survive.h"},
-    "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "inspect.h", "orphan.h", "disk.h", "disks.h", "store.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},
+    "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "inspect.h", "orphan.h", "snap.h", "disk.h", "disks.h", "store.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},
     "xen/shared": {"shared.h"}, "xen/libxl": {"backend.h"}, "xen/simulated": {"simulated.h"},
     "peer/common/keys": {"keys.h"}, "peer/common/config": {"config.h", "characters.h"}, "peer/common/link": {"fence.h", "client.h", "iface.h", "link.h", "request.h", "wire.h"},
     "peer/root/supervisor": {"supervisor.h", "notify.h"}, "peer/root/agent": {"agent.h"}, "peer/client/setup": {"setup.h"},
@@ -45,7 +46,7 @@ PUBLIC = {
     "peer/daemon/envmove": {"envmove.h", "quota.h", "recall.h"}, "peer/daemon/provision": {"provision.h", "input.h"},
     "peer/daemon/disks": {"disks.h"}, "peer/daemon/policy": {"policy.h"}, "peer/daemon/power": {"power.h"}, "peer/daemon/answers": {"answers.h"}, "peer/daemon/service": {"service.h"},
     "peer/daemon/protect": {"protect.h"}, "peer/daemon/sleep": {"sleep.h"}, "peer/daemon/remote": {"remote.h"}, "policy/sleep": set(),
-    "peer/daemon/backup": {"backup.h"}, "peer/daemon/usage": {"usage.h"},
+    "peer/daemon/snapshots": {"snapshots.h"}, "peer/daemon/backup": {"backup.h"}, "peer/daemon/usage": {"usage.h"},
     "peer/daemon": {"peer.h"},
 }
 

@@ -40,7 +40,7 @@ struct args {
     const char *owner, *max_disk;
     bool no_env;
     const char *storage;
-    bool replace;
+    bool replace, drop_snapshots;
 };
 
 /* One option of a command. */

@@ -133,4 +133,10 @@ int cli_before_revoke(struct cli_client *c, const struct args *a);
 int cli_everywhere(struct cli_client *c, const struct args *a, const char *method,
                    const struct cli_param *p, const struct cli_field *fields, const char *none);
 
+/* guest/snapshot.c */
+extern const struct cli_command cli_guest_snapshot_commands[], cli_env_snapshot_commands[];
+bool cli_env_has_snapshots(struct cli_client *c, const char *env);
+/* Says that a failover loses the snapshots in this environment, if it has any. */
+void cli_warn_of_snapshots(struct cli_client *c, const char *env);
+
 #endif

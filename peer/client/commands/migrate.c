@@ -91,6 +91,7 @@ static int do_migrate(struct cli_client *c, struct args *a)
 
     const struct cli_param *p = CLI_PARAMS(
         P_TEXT("guest", a->arg[0]), P_FLAG("force", a->force), P_FLAG("salvage", a->salvage),
+        P_FLAG("drop_snapshots", a->drop_snapshots),
         P_NUMBER_IF(a->max_pause, "max_pause_ms", f.max_pause_ms), P_TEXT("host", a->arg[1]));
     err = cli_begin(c, "migrate", p, &r);
     if (err)
@@ -114,6 +115,8 @@ static const struct cli_option options[] = {
     CLI_FLAG("salvage", 0, salvage,
              "Migrate it although its disks have sectors that can't be read. These become zeros, "
              "and are named."),
+    CLI_FLAG("drop-snapshots", 0, drop_snapshots,
+             "Migrate it without its snapshots, which it loses."),
     CLI_VALUE("max-pause", 0, "TIME", max_pause,
               "The longest downtime, like 0.5 or 300ms, instead of `max-pause` of its environment "
               "or host. 0 accepts any pause."),

@@ -126,6 +126,11 @@ static void judge_copy(struct backup_job *j, const struct disk_info *copy)
         restore_obstacle(j, VI_EEXIST,
                          "%s still has the guest's disks: `--replace` sets them aside",
                          j->d->me.name);
+    else if (j->m.disks.replaces && copy->snapshots)
+        restore_obstacle(j, VI_ESTATE,
+                         "the guest would lose the %u snapshot(s) of %s: remove them with `violin "
+                         "guest snapshot --remove`, or restore it under another `--name`",
+                         copy->snapshots, copy->record.name);
 }
 
 /* Only the agent knows the space of other places than its folder. */

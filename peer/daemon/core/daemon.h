@@ -62,6 +62,7 @@ struct daemon {
     struct remote *remote;
     struct operations *operations;
     struct owners *owners;
+    struct snapshots *snapshots;
     struct backups *backups;            /* backup/ */
     struct whynot *whynot;              /* answers/ */
     struct news *news;                  /* answers/ */

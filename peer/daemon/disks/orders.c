@@ -441,10 +441,11 @@ static bool may_remove(struct daemon *d, struct rpc_call *call, const struct dis
             "%s is the standby copy of a protected guest: use `violin env unprotect` first%s", name,
             k->busy ? "" : ". It may be the last copy; to remove it all the same, use --force");
     else if (k->record.kind == DISK_TRUE && !k->record.below[0] && !force)
-        rpc_error(call, VI_ESTATE,
-                  "%s is the true copy: its data would be lost, and a guest that isn't running may "
-                  "need it. To remove it all the same, use --force",
-                  name);
+        rpc_error(
+            call, VI_ESTATE,
+            "%s is the true copy: its data%s would be lost, and a guest that isn't running may "
+            "need it. To remove it all the same, use --force",
+            name, k->snapshots ? " and snapshots" : "");
     else
         return true;
     return false;

@@ -243,6 +243,8 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
     put_text_if_any(w, "volume", k->volume);
     if (k->volume[0])
         put_uint(w, "used", k->used * DISK_SECTOR);
+    if (k->snapshots)
+        put_uint(w, "snapshots", k->snapshots);
     put_text_if_any(w, "properties", disk_properties_text(demand.has, properties));
     if (disk_is_at_home(&k->record))
         put_text(w, "storage", home_kind_name(k->record.home.kind));

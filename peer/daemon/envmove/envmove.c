@@ -200,6 +200,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
                                           .current_kb = g->current_kb,
                                           .target_kb = g->target_kb,
                                           .movable = g->movable && !keeps_guests &&
+                                                     !host_has_snapshots(d, g->disks, g->n_disks) &&
                                                      !host_pinned(d, g->name) &&
                                                      !e->protection.on && !envs_joined_by(d, g) &&
                                                      !places_rules_pinned(d, e, &g->uuid),

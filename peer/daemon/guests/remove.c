@@ -33,6 +33,8 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct guest_r
         vi_open_map(w);
         put_text(w, "name", k->record.name);
         put_id(w, "id", &k->record.id);
+        if (k->snapshots)
+            put_uint(w, "snapshots", k->snapshots);
         put_bool(w, "made_with", was_made_with(g, &k->record.id));
         vi_close(w);
     }

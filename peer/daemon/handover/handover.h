@@ -46,6 +46,7 @@ struct handover_wish {
     bool salvage;    /* sectors of its disks that can't be read don't keep it here */
     bool forced;     /* its disks may lose their properties */
     bool keeps_thin; /* an operator waits for the answer, so even thinness is worth a refusal */
+    bool drops_snapshots;
     bool has_limit;
     vi_time limit; /* of its pause, instead of `max-pause`; 0: none */
 };

@@ -199,13 +199,21 @@ static int set_demand(const struct beginning *b, struct handover_disk *k, char *
                    host, k->name, disk_properties_text(demand.needs, text));
 }
 
+static int check_snapshots(const struct beginning *b, char *why, size_t cap)
+{
+    if (b->wish.drops_snapshots ||
+        !host_has_snapshots(b->d, b->description.disks, b->description.n_disks))
+        return 0;
+    return vi_fail(VI_EUNSUPPORTED, why, cap, HOST_HAS_SNAPSHOTS);
+}
+
 static int offer_disks(const struct beginning *b, struct handover_guest *g, char *why, size_t cap)
 {
     int err = handover_disk_offer(b->d, &b->description, g, why, cap);
 
     for (unsigned i = 0; !err && i < g->n_disks; i++)
         err = set_demand(b, &g->disks[i], why, cap);
-    return err;
+    return err ? err : check_snapshots(b, why, cap);
 }
 
 /* Leaves out what a host can do without that takes no offer in parts. False: the rest is still too

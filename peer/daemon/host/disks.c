@@ -205,3 +205,19 @@ uint64_t host_disk_used_kb(const struct daemon *d, const struct hv_guest *g)
 {
     return disks_kb(d, g, true);
 }
+
+bool host_has_snapshots(const struct daemon *d, const struct hv_disk *disks, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++) {
+        const struct disk_info *k =
+            disks[i].kind == HV_DISK_MOVABLE ? host_disk(d, &disks[i].id) : NULL;
+        if (k && k->snapshots)
+            return true;
+    }
+    return false;
+}
+
+bool host_snapshots_pin(const struct daemon *d, const struct hv_guest *g)
+{
+    return host_has_snapshots(d, g->disks, g->n_disks);
+}

@@ -76,6 +76,7 @@ struct host_hooks {
     bool (*is_moving)(const struct daemon *d, const struct vi_id *guest);
     const struct hv_description *(*next_restored)(const struct daemon *d, unsigned *pos);
     bool (*in_backup)(const struct daemon *d, const struct vi_id *guest);
+    bool (*rolls_back)(const struct daemon *d, const struct vi_id *guest);
     bool (*sleeps)(const struct daemon *d, const struct vi_id *member);
     /* A guest has left, but what it leaves behind isn't destroyed or set aside yet. Or one that is
      * off has still to leave. */
@@ -184,6 +185,12 @@ const struct hv_guest *host_disk_guest(const struct daemon *d, const struct vi_i
 uint64_t host_disk_kb(const struct daemon *d, const struct hv_guest *g);
 /* The part of that which a migration copies: all but the holes of sparse files and thin volumes. */
 uint64_t host_disk_used_kb(const struct daemon *d, const struct hv_guest *g);
+/* Has the operator taken a snapshot of one of these disks? */
+bool host_has_snapshots(const struct daemon *d, const struct hv_disk *disks, unsigned n);
+/* Would any migration within the domain lose them? */
+bool host_snapshots_pin(const struct daemon *d, const struct hv_guest *g);
+#define HOST_HAS_SNAPSHOTS                                                                         \
+    "its snapshots would be lost: remove them, or use `violin migrate --drop-snapshots`"
 /* Asks the agent for a new list, and calls then when it has come, but never before this function
  * has returned. If this returns an error, then is never called. */
 int host_disks_ask(struct daemon *d, void (*then)(void *arg, int err), void *arg);
@@ -296,10 +303,12 @@ uint64_t host_disk_room_promised(const struct daemon *d, const struct vi_id *but
 bool host_is_moving(const struct daemon *d, const struct vi_id *guest);
 /* The guests whose restore is about to end here, from *pos = 0 on; NULL is the end. */
 const struct hv_description *host_next_restored(const struct daemon *d, unsigned *pos);
-/* Is the guest being backed up? Then it stays here. NULL asks for any backup or restore that needs
- * this host. */
+/* Is a backup, snapshot or rollback of the guest under way? Then it stays here. NULL asks for any
+ * backup or restore that needs this host. */
 bool host_in_backup(const struct daemon *d, const struct vi_id *guest);
 #define HOST_IN_BACKUP "it is being backed up"
+/* Are its disks about to be rolled back? They can have no standby copy then. */
+bool host_rolls_back(const struct daemon *d, const struct vi_id *guest);
 /* Has Violin put that member to sleep? Then it has no guests. */
 bool host_member_sleeps(const struct daemon *d, const struct vi_id *member);
 

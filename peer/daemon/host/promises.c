@@ -67,6 +67,11 @@ bool host_in_backup(const struct daemon *d, const struct vi_id *guest)
     return d->host->hooks->in_backup(d, guest);
 }
 
+bool host_rolls_back(const struct daemon *d, const struct vi_id *guest)
+{
+    return d->host->hooks->rolls_back(d, guest);
+}
+
 bool host_is_moving(const struct daemon *d, const struct vi_id *guest)
 {
     return d->host->hooks->is_moving(d, guest);

@@ -65,6 +65,8 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
         why = HOST_IN_BACKUP;
     else if (!g->movable)
         why = g->why_not;
+    else if (host_snapshots_pin(d, g))
+        why = HOST_HAS_SNAPSHOTS;
     else if (host_pinned(d, g->name))
         why = "pinned by the configuration of this host";
     else if (!s.view.running) {

@@ -38,7 +38,7 @@ struct errand {
     struct rpc_call *call; /* NULL: nobody waits for an answer */
     struct vi_id guest, peer;
     bool named; /* the operator has chosen `peer` */
-    bool force, salvage;
+    bool force, salvage, drops_snapshots;
     vi_time began, again;
     unsigned n_failed;
     struct vi_id failed[8];     /* hosts that didn't take it */

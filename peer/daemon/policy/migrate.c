@@ -190,11 +190,12 @@ void policy_do_migrate(struct daemon *d, struct rpc_call *call)
     const struct kept_guest *off;
     struct vi_id peer;
     struct policy_choosing c;
-    uint64_t force = 0, salvage = 0, max_pause_ms = UINT64_MAX;
+    uint64_t force = 0, salvage = 0, drops = 0, max_pause_ms = UINT64_MAX;
     if (!rpc_param_text(call, "guest", true, name, sizeof name) ||
         !rpc_param_name(call, "host", host, sizeof host) ||
         !rpc_param_uint(call, "force", 1, &force) ||
         !rpc_param_uint(call, "salvage", 1, &salvage) ||
+        !rpc_param_uint(call, "drop_snapshots", 1, &drops) ||
         !rpc_param_uint(call, "max_pause_ms", ENV_PAUSE_MS_MAX, &max_pause_ms))
         return;
     g = host_guest_named(d, name);
@@ -233,6 +234,7 @@ void policy_do_migrate(struct daemon *d, struct rpc_call *call)
         .force = force,
         .wish = {.ordered = true, .salvage = salvage, .forced = force, .keeps_thin = true},
         .until = daemon_now() + CHOOSE_FOR};
+    c.wish.drops_snapshots = drops;
     c.wish.has_limit = max_pause_ms != UINT64_MAX;
     c.wish.limit = c.wish.has_limit ? (vi_time)max_pause_ms * VI_MSEC : 0;
     if (!salvage && handover_join(d, &c.guest, host[0] ? &peer : NULL, call))

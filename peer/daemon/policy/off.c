@@ -108,6 +108,8 @@ static void offer(struct daemon *d, struct errand *e)
         [ERRAND_MIGRATE] = "ordered by an operator",
         [ERRAND_START] = "an operator starts it, and its host has no room"};
     const struct handover_wish wish = {.salvage = e->salvage,
+                                       .drops_snapshots =
+                                           e->drops_snapshots && e->kind == ERRAND_MIGRATE,
                                        .forced = e->force && e->kind == ERRAND_MIGRATE,
                                        .keeps_thin = e->kind == ERRAND_MIGRATE};
     char why[HANDOVER_WHY];
@@ -313,6 +315,7 @@ void policy_off_migrate(struct daemon *d, const struct policy_choosing *c, const
     e->kind = ERRAND_MIGRATE;
     e->force = c->force;
     e->salvage = c->wish.salvage;
+    e->drops_snapshots = c->wish.drops_snapshots;
     e->named = peer != NULL;
     if (peer)
         e->peer = *peer;

@@ -190,11 +190,14 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->extra_kb = g->extra_kb;
     p->pause_s = host_standstill_of(d, g);
     p->max_pause = p->pause_s > 0 ? envs_standstill_limit(d, g) : 0;
-    p->movable = g->movable && !host_pinned(d, g->name) && !host_in_backup(d, &g->uuid);
+    bool keeps_snapshots = host_snapshots_pin(d, g);
+    p->movable =
+        g->movable && !keeps_snapshots && !host_pinned(d, g->name) && !host_in_backup(d, &g->uuid);
     snprintf(p->why_not, sizeof p->why_not, "%s",
              !g->movable                   ? g->why_not
              : p->movable                  ? ""
              : host_in_backup(d, &g->uuid) ? HOST_IN_BACKUP
+             : keeps_snapshots             ? HOST_HAS_SNAPSHOTS
                                            : "pinned by the configuration of this host");
     /* Nothing has proved that the hosts' outside bridges are one LAN. */
     p->by_order = p->movable && envs_leads_outside(d, g);

@@ -54,8 +54,8 @@ static bool is_refused(const struct daemon *d, const struct vi_id *guest)
 
 static bool is_hopeless(struct daemon *d, vi_time now, const struct hv_guest *g)
 {
-    return !g->movable || host_pinned(d, g->name) || gossip_alive(d->gossip) < 2 ||
-           !envs_of_guest(d, g) ||
+    return !g->movable || host_snapshots_pin(d, g) || host_pinned(d, g->name) ||
+           gossip_alive(d->gossip) < 2 || !envs_of_guest(d, g) ||
            (now - d->power->time.since > HOPE && !any_migrates(d) && is_refused(d, &g->uuid));
 }
 

@@ -520,7 +520,7 @@ void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *o
     out->needs_copy = handover_needs_copy(d, guest);
     out->cannot_stay = !can_stay(pg);
     out->disk_grows = !out->disk_failed && (protected_has_disk(pg, &host_disks(d)->growing) ||
-                                            has_other_sizes(pg, NULL));
+                                            has_other_sizes(pg, NULL) || host_rolls_back(d, guest));
     out->env = e->def.id;
     out->witnesses = e->protection.witnesses;
     out->order = start_order(e, &pg->recipe.description);

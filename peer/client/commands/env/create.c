@@ -217,6 +217,9 @@ static int do_remove(struct cli_client *c, struct args *a)
 {
     bool of_bridge = cli_get(cli_peek(c, "env.show", CLI_PARAM("name", a->arg[0])), "lan");
     int err;
+    if (!a->force && !of_bridge && cli_env_has_snapshots(c, a->arg[0]))
+        return cli_fail("the guests of %s have snapshots, which go with their disks: add `--force`",
+                        a->arg[0]);
     name_absent(c, a->arg[0]);
     err = by_name(c, a, "env.remove", "removed");
     if (!err && of_bridge && !a->json)

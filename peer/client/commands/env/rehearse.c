@@ -142,6 +142,8 @@ static int conclude(const struct args *a, const struct rehearsal *x)
 static int do_rehearse(struct cli_client *c, struct args *a)
 {
     struct rehearsal x = {.json = a->json};
+
+    cli_warn_of_snapshots(c, a->arg[0]);
     int err = confirm(a);
     if (!err)
         err = begin(c, a, &x);

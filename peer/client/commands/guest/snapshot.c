@@ -1,0 +1,191 @@
+/* `snapshot`, `snapshots` and `rollback`, of `violin guest` and of `violin env`. */
+#include <time.h>
+#include <unistd.h>
+
+#include "peer/client/commands/internal.h"
+
+#define NAMES 32 /* bytes for a method, or a date */
+
+static const char *family_of(const struct args *a)
+{
+    return cli_in_family(a->command, "env") ? "env" : "guest";
+}
+
+static const char *method_of(const struct args *a, const char *verb, char out[NAMES])
+{
+    snprintf(out, NAMES, "%s.%s", family_of(a), verb);
+    return out;
+}
+
+static const char *date_of(const msgpack_object *snapshot, char out[NAMES])
+{
+    time_t at = (time_t)cli_get_number(snapshot, "at", 0);
+    struct tm local;
+
+    return localtime_r(&at, &local) && strftime(out, NAMES, "%Y-%m-%d %H:%M:%S", &local) ? out
+                                                                                         : "?";
+}
+
+static void warn_of_failover(const char *subject)
+{
+    fprintf(stderr, "warning: standby copies have no snapshots, so a failover loses those of %s\n",
+            subject);
+}
+
+bool cli_env_has_snapshots(struct cli_client *c, const char *env)
+{
+    const msgpack_object *r = cli_peek(c, "env.snapshots", CLI_PARAM("env", env));
+    return cli_length(cli_get(r, "snapshots")) || cli_get(r, "guest_snapshots");
+}
+
+void cli_warn_of_snapshots(struct cli_client *c, const char *env)
+{
+    if (cli_env_has_snapshots(c, env))
+        warn_of_failover(env);
+}
+
+static int order(struct cli_client *c, const struct args *a, const char *verb, const char *name,
+                 msgpack_object *r)
+{
+    char method[NAMES];
+    int err = cli_begin(c, method_of(a, verb, method),
+                        CLI_PARAMS(P_TEXT(family_of(a), a->arg[0]), P_TEXT("snapshot", name),
+                                   P_FLAG("force", a->force)),
+                        r);
+
+    if (!err && a->json)
+        cli_json(r, true);
+    return err;
+}
+
+static int do_snapshot(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+
+    if (a->remove && a->arg[1])
+        return cli_usage("give either a new snapshot's name or `--remove NAME`");
+    int err = a->remove ? order(c, a, "snapshot.remove", a->remove, &r)
+                        : order(c, a, "snapshot", a->arg[1], &r);
+    if (err || a->json)
+        return err;
+
+    if (a->remove)
+        printf("the snapshot %s of %s is removed\n", cli_text(&r, "name"), a->arg[0]);
+    else
+        printf("%s has the snapshot %s, of %s disk(s)\n", a->arg[0], cli_text(&r, "name"),
+               cli_shown(&r, "disks", CLI_COUNT));
+    if (!a->remove && cli_is_true(&r, "protected"))
+        warn_of_failover(a->arg[0]);
+    return CLI_OK;
+}
+
+static int do_list(struct cli_client *c, struct args *a)
+{
+    static const struct cli_field fields[] = {
+        {"name", "SNAPSHOT", CLI_TEXT},   {"age_s", "AGE", CLI_SECONDS},
+        {"scope", "SCOPE", CLI_TEXT},     {"guests", "GUESTS", CLI_COUNT},
+        {"disks", "DISKS", CLI_COUNT},    {"size", "RESERVED", CLI_BYTES},
+        {"partial", "PARTIAL", CLI_TEXT}, {NULL, NULL, CLI_TEXT}};
+    char method[NAMES];
+    msgpack_object r;
+    int err =
+        cli_order(c, a, method_of(a, "snapshots", method), CLI_PARAM(family_of(a), a->arg[0]), &r);
+
+    if (err || a->json)
+        return err;
+    cli_table(cli_get(&r, "snapshots"), fields, "no snapshots");
+    if (cli_get(&r, "guest_snapshots"))
+        printf("single guests have %s more: see `violin guest snapshots GUEST`\n",
+               cli_shown(&r, "guest_snapshots", CLI_COUNT));
+    if (cli_get(&r, "missing"))
+        cli_warn(cli_text(&r, "missing"));
+    if (cli_is_true(&r, "protected") && cli_length(cli_get(&r, "snapshots")))
+        warn_of_failover(a->arg[0]);
+    return CLI_OK;
+}
+
+static int confirm_rollback(struct cli_client *c, const struct args *a)
+{
+    char method[NAMES], date[NAMES];
+    msgpack_object r;
+    int err = cli_call(c, method_of(a, "rollback", method),
+                       CLI_PARAMS(P_TEXT(family_of(a), a->arg[0]), P_TEXT("snapshot", a->arg[1]),
+                                  P_FLAG("force", a->force), P_NUMBER("check", 1)),
+                       &r);
+
+    if (err)
+        return err;
+    if (a->json || !isatty(STDIN_FILENO))
+        return cli_fail("this discards all that %s has written since %s: add `--yes`", a->arg[0],
+                        date_of(&r, date));
+    fprintf(stderr, "Discard all that %s has written since %s?", a->arg[0], date_of(&r, date));
+    return cli_confirm();
+}
+
+static int do_rollback(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+    int err = a->yes ? CLI_OK : confirm_rollback(c, a);
+
+    if (!err)
+        err = order(c, a, "rollback", a->arg[1], &r);
+    if (!err && !a->json)
+        printf("%s disk(s) are rolled back to %s: use `violin %s start %s`\n",
+               cli_shown(&r, "disks", CLI_COUNT), cli_text(&r, "name"), family_of(a), a->arg[0]);
+    return err;
+}
+
+static const struct cli_option snapshot_options[] = {
+    CLI_VALUE("remove", 0, "NAME", remove, "Remove this snapshot instead."), {0}};
+
+static const struct cli_option rollback_options[] = {
+    CLI_FLAG("yes", 'y', yes, "Confirm that all later writes are lost."),
+    CLI_FLAG("force", 'F', force,
+             "Accept a partial snapshot. Disks that lack it, or are detached, stay as they are."),
+    {0}};
+
+const struct cli_command cli_guest_snapshot_commands[] = {
+    {.name = "guest snapshot",
+     .finds = "guest",
+     .args = "GUEST [NAME]",
+     .what = "Take a snapshot of a guest's disks, or remove one.",
+     .text = "It has all writable disks at one instant, as after a power cut, and no memory. They "
+             "must be in `disk-pool`, where it reserves their size again. NAME defaults to the "
+             "date and time.",
+     .options = snapshot_options,
+     .ask = do_snapshot},
+    {.name = "guest snapshots",
+     .finds = "guest",
+     .args = "GUEST",
+     .what = "List a guest's snapshots.",
+     .ask = do_list},
+    {.name = "guest rollback",
+     .finds = "guest",
+     .args = "GUEST NAME",
+     .what = "Roll a guest's disks back to a snapshot.",
+     .text = "The guest must be off. All snapshots stay, also later ones. A disk that has grown "
+             "keeps its size.",
+     .options = rollback_options,
+     .ask = do_rollback},
+    {.name = NULL}};
+
+const struct cli_command cli_env_snapshot_commands[] = {
+    {.name = "env snapshot",
+     .args = "ENV [NAME]",
+     .what = "Take a snapshot of all guests at once, or remove one.",
+     .text = "As `violin guest snapshot`, at one instant on all hosts. The guests' disk requests "
+             "wait meanwhile. If a host fails, they go on within 8 seconds.",
+     .options = snapshot_options,
+     .ask = do_snapshot},
+    {.name = "env snapshots",
+     .args = "ENV",
+     .what = "List an environment's snapshots.",
+     .ask = do_list},
+    {.name = "env rollback",
+     .args = "ENV NAME",
+     .what = "Roll all guests' disks back to a snapshot.",
+     .text = "All guests must be off. If a host fails meanwhile, repeat the command before you "
+             "start them.",
+     .options = rollback_options,
+     .ask = do_rollback},
+    {.name = NULL}};

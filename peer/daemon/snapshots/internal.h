@@ -1,0 +1,24 @@
+/* What the files of snapshots/ share. */
+#ifndef PEER_SNAPSHOTS_INTERNAL_H
+#define PEER_SNAPSHOTS_INTERNAL_H
+
+#include <sys/queue.h>
+
+#include "peer/daemon/snapshots/snapshots.h"
+#include "peer/daemon/snapshots/tally.h"
+
+struct snapshots {
+    const struct rpc_entry *methods;
+    LIST_HEAD(, part) waiting; /* rollbacks, for the end of standby copies */
+    unsigned n;
+    struct snapshot_pin {
+        struct vi_id guest, snapshot;
+        vi_time until;
+        bool rolls_back;
+    } pin[HV_GUESTS_MAX];
+};
+
+/* The values of the parameter `step`. */
+extern const char *const snapshots_steps[SNAP_ROLL_BACK + 1];
+
+#endif

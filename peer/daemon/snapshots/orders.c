@@ -1,0 +1,403 @@
+/* The commands for snapshots. Each finds the hosts, adds up their tallies in a first round, and
+ * then leads them through its steps. A guest's command has only this host. */
+#include "peer/daemon/snapshots/internal.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "peer/base/fail.h"
+#include "peer/daemon/snapshots/round.h"
+
+#define WHY 500
+
+enum verb { LISTS, TAKES, REMOVES, ROLLS_BACK };
+
+struct order {
+    struct daemon *d;
+    struct rpc_call *call;
+    enum verb verb;
+    bool of_env, tallied, pumps;
+    uint64_t force, check;
+    char subject[DAEMON_NAME], name[DAEMON_NAME];
+    char why[WHY];     /* of the round's error */
+    char lacking[WHY]; /* why some guests can't be reached */
+    struct tally_row snapshot;
+    struct tally tally, answer;
+    struct round round;
+    struct order_host {
+        struct order *order;
+        struct vi_id id;
+        uint32_t guests;
+        bool answers;
+    } host[ROUND_HOSTS];
+};
+
+static void pump(struct order *o);
+
+/* ---- the result ---- */
+
+static void write_row(struct vi_writer *w, const struct order *o, const struct tally_row *row)
+{
+    put_text(w, "name", row->name);
+    put_id(w, "id", &row->id);
+    put_number(w, "at", (double)row->taken / VI_SEC);
+    put_number(w, "age_s", fmax(0, (double)vi_clock_wall() - (double)row->taken) / VI_SEC);
+    put_text(w, "scope", row->of_guests ? "environment" : "guest");
+    put_uint(w, "guests", row->guests);
+    put_uint(w, "disks", row->disks);
+    if (row->sectors)
+        put_uint(w, "size", row->sectors * DISK_SECTOR);
+    put_text_if_any(w, "partial", tally_gap(&o->tally, row, o->of_env));
+}
+
+static void answer(struct order *o, unsigned of_guests)
+{
+    struct vi_writer *w = rpc_begin_map(o->call);
+
+    if (o->verb == LISTS) {
+        put_array(w, "snapshots");
+        for (unsigned i = 0; i < o->tally.n; i++) {
+            vi_open_map(w);
+            write_row(w, o, &o->tally.row[i]);
+            vi_close(w);
+        }
+        vi_close(w);
+        if (of_guests)
+            put_uint(w, "guest_snapshots", of_guests);
+    } else {
+        write_row(w, o, &o->snapshot);
+    }
+    put_flag(w, "protected", o->tally.protected);
+    put_text_if_any(w, "missing", o->lacking);
+    rpc_end(o->call);
+}
+
+static void conclude(struct order *o)
+{
+    if (o->round.err && o->of_env && o->round.step == SNAP_ROLL_BACK)
+        rpc_error(o->call, VI_EIO,
+                  "%s. Some guests may be rolled back and others not: repeat the command before "
+                  "you start them",
+                  o->why);
+    else if (o->round.err)
+        rpc_error(o->call, o->round.err, "%s", o->why);
+    else if (o->lacking[0])
+        rpc_error(o->call, VI_ETIMEDOUT, "`%s` is removed on the other hosts, but %s", o->name,
+                  o->lacking);
+    else
+        answer(o, 0);
+}
+
+/* ---- between the rounds. After false the call has its answer. ---- */
+
+static bool plan_new(struct order *o)
+{
+    const struct tally *t = &o->tally;
+
+    if (!t->disks)
+        return rpc_refuse(o->call, VI_ESTATE, "%s has no writable disk", o->subject);
+    o->snapshot = (struct tally_row){.taken = (uint64_t)vi_clock_wall(),
+                                     .guests = t->with_disks,
+                                     .of_guests = o->of_env ? t->with_disks : 0,
+                                     .disks = t->disks};
+    memcpy(o->snapshot.name, o->name, SNAP_NAME);
+    vi_rng_id(&o->d->rng, &o->snapshot.id);
+    return true;
+}
+
+static bool choose(struct order *o)
+{
+    const char *family = o->of_env ? "env" : "guest";
+    const struct tally_row *row = NULL;
+    unsigned found = tally_find(&o->tally, o->name, &row);
+
+    if (o->lacking[0] && (o->verb != REMOVES || !found))
+        return rpc_refuse(o->call, VI_ESTATE, "nothing was done, because %s", o->lacking);
+    if (o->verb == TAKES)
+        return found ? rpc_refuse(o->call, VI_EEXIST, "%s has a snapshot `%s` already", o->subject,
+                                  o->name)
+                     : plan_new(o);
+
+    /* Not VI_ENOTFOUND, which has the command look for the guest on other hosts. */
+    if (!found)
+        return rpc_refuse(o->call, VI_ESTATE,
+                          "%s has no snapshot `%s`: see `violin %s snapshots %s`", o->subject,
+                          o->name, family, o->subject);
+    if (found > 1)
+        return rpc_refuse(
+            o->call, VI_ESTATE,
+            "several snapshots are called `%s`: use an id of `violin %s snapshots %s --json`",
+            o->name, family, o->subject);
+
+    const char *gap = tally_gap(&o->tally, row, o->of_env);
+    if (o->verb == ROLLS_BACK && gap && !o->force)
+        return rpc_refuse(o->call, VI_EREFUSED,
+                          "the snapshot `%s` is partial: %s. `--force` rolls back the %u attached "
+                          "disk(s) that have it",
+                          o->name, gap, row->disks);
+    o->snapshot = *row;
+    return true;
+}
+
+/* Returns how many snapshots are of single guests. */
+static unsigned keep_those_of_env(struct tally *t)
+{
+    unsigned all = t->n;
+
+    t->n = 0;
+    for (unsigned i = 0; i < all; i++)
+        if (t->row[i].of_guests)
+            t->row[t->n++] = t->row[i];
+    return all - t->n;
+}
+
+static bool begin_steps(struct order *o)
+{
+    static const enum snap_step steps[][2] = {[TAKES] = {SNAP_PREPARE, SNAP_COMMIT},
+                                              [REMOVES] = {SNAP_REMOVE, SNAP_REMOVE},
+                                              [ROLLS_BACK] = {SNAP_CHECK, SNAP_ROLL_BACK}};
+    unsigned others = o->of_env ? keep_those_of_env(&o->tally) : 0, n = 0;
+
+    if (o->round.err && (!o->of_env || (o->round.err == VI_EAGAIN && o->verb != LISTS)))
+        return rpc_refuse(o->call, o->round.err, "%s", o->why);
+    if (o->round.err)
+        memcpy(o->lacking, o->why, WHY);
+    if (o->verb == LISTS) {
+        answer(o, others);
+        return false;
+    }
+    if (!choose(o))
+        return false;
+
+    for (unsigned i = 0; i < o->round.n; i++)
+        if (o->host[i].answers)
+            o->host[n++] = o->host[i];
+    o->round = (struct round){.n = n, .step = steps[o->verb][0], .last = steps[o->verb][!o->check]};
+    o->tallied = true;
+    return true;
+}
+
+/* ---- asking hosts ---- */
+
+static int take_tally(struct order_host *h, const void *bytes, size_t len, char why[WHY])
+{
+    struct order *o = h->order;
+    struct vi_reader r;
+
+    vi_reader_init(&r, bytes, len);
+    codec_read(&r, &tally_codec, &o->answer);
+    if (r.err)
+        return vi_fail(VI_EPROTO, why, WHY, "its answer can't be read");
+    if (o->answer.guests != h->guests && o->verb != LISTS)
+        return vi_fail(VI_EAGAIN, why, WHY, "guests have come or gone meanwhile: try again");
+
+    tally_merge(&o->tally, &o->answer);
+    h->answers = true;
+    return 0;
+}
+
+static void on_answer(void *arg, int err, const void *bytes, size_t len)
+{
+    struct order_host *h = arg;
+    struct order *o = h->order;
+    char why[WHY] = "";
+
+    if (err)
+        memcpy(why, bytes, len < WHY ? len : WHY - 1);
+    else if (!o->tallied)
+        err = take_tally(h, bytes, len, why);
+
+    if (err && !o->round.err) {
+        const char *host = o->of_env && !o->d->stopping ? net_member_name(o->d, &h->id) : "";
+        bool named = !strncmp(why, host, strlen(host));
+        snprintf(o->why, WHY, "%.80s%s%.400s", named ? "" : host, named ? "" : ": ", why);
+    }
+    round_answered(&o->round, (unsigned)(h - o->host), err);
+    pump(o);
+}
+
+/* Returns the method. */
+static const char *write_params(struct vi_writer *w, const struct order_host *h,
+                                enum snap_step step)
+{
+    const struct order *o = h->order;
+
+    if (o->tallied) {
+        put_text(w, "step", snapshots_steps[step]);
+        put_id(w, "snapshot_id", &o->snapshot.id);
+    }
+    if (snap_step_follows(step))
+        return "snapshot.step";
+
+    put_text(w, o->of_env ? "env" : "guest", o->subject);
+    if (!o->tallied)
+        return "snapshot.tally";
+
+    put_text(w, "snapshot", o->snapshot.name);
+    put_uint(w, "here", h->guests);
+    put_uint(w, "guests", o->snapshot.of_guests);
+    return "snapshot.part";
+}
+
+static void ask(struct order_host *h, enum snap_step step)
+{
+    struct daemon *d = h->order->d;
+    const struct rpc_caller *by = rpc_caller(h->order->call);
+    uint8_t params[3 * DAEMON_NAME];
+    struct rpc_call *call;
+    struct vi_writer w;
+
+    vi_writer_init(&w, params, sizeof params);
+    vi_open_map(&w);
+    const char *method = write_params(&w, h, step);
+    vi_close(&w);
+
+    const struct rpc_entry *e = rpc_find(d->snapshots->methods, method, strlen(method));
+    if (!d->stopping && vi_id_equal(&h->id, &d->me.id)) {
+        rpc_run(e, d, params, w.len, on_answer, h);
+    } else if ((call = rpc_call_new(on_answer, h)) && d->stopping) {
+        rpc_error(call, VI_ECANCELED, "the peer is stopping");
+    } else if (call) {
+        if (by)
+            rpc_attribute(call, d, by, e, (struct vi_reader){params, params + w.len, 0}, &h->id);
+        remote_forward(d, call, &h->id, e, params, w.len);
+    }
+}
+
+/* An answer may come from inside ask(). */
+static void pump(struct order *o)
+{
+    enum snap_step step;
+    unsigned host;
+
+    if (o->pumps)
+        return;
+    o->pumps = true;
+    while (round_next(&o->round, &host, &step))
+        ask(&o->host[host], step);
+    o->pumps = false;
+
+    if (!round_is_over(&o->round))
+        return;
+    if (o->tallied)
+        conclude(o);
+    else if (begin_steps(o))
+        pump(o);
+}
+
+/* ---- finding the hosts ---- */
+
+static void on_roster(struct roster *r)
+{
+    const struct roster_host *missing = roster_first_missing(r);
+    struct order *o = r->call;
+    char name[DAEMON_NAME];
+
+    if (missing)
+        snprintf(o->lacking, WHY, "%s %s, and may have guests of %s",
+                 roster_host_name(r, missing, name), roster_reply_text(missing->reply), o->subject);
+
+    for (unsigned i = 0; i < r->n_hosts; i++) {
+        struct order_host h = {.order = o, .id = r->host[i].id};
+
+        for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
+            h.guests += row->host == i && vi_id_equal(&row->is.env, &r->question.env);
+        if (h.guests && r->host[i].domain[0])
+            snprintf(o->lacking, WHY, "%s has guests in the domain %s", o->subject,
+                     r->host[i].domain);
+        else if (h.guests && o->round.n == ROUND_HOSTS)
+            snprintf(o->lacking, WHY, "%s has guests on more than %d hosts", o->subject,
+                     ROUND_HOSTS);
+        else if (h.guests)
+            o->host[o->round.n++] = h;
+    }
+    pump(o);
+}
+
+static bool read_order(struct order *o)
+{
+    struct rpc_call *call = o->call;
+    time_t now = (time_t)(vi_clock_wall() / VI_SEC);
+    struct tm local;
+
+    if (!rpc_param_text(call, o->of_env ? "env" : "guest", true, o->subject, sizeof o->subject) ||
+        !rpc_param_name(call, "snapshot", o->name, sizeof o->name))
+        return false;
+    if (o->verb == ROLLS_BACK && (!rpc_param_uint(call, "force", 1, &o->force) ||
+                                  !rpc_param_uint(call, "check", 1, &o->check)))
+        return false;
+
+    if (o->verb == TAKES && !o->name[0] && localtime_r(&now, &local))
+        strftime(o->name, sizeof o->name, "%Y%m%d-%H%M%S", &local);
+    return o->verb == LISTS || snap_name_ok(o->name) ||
+           rpc_refuse(call, VI_EINVAL,
+                      "`%s` is not a snapshot's name: use up to %d letters, digits, `_`, `.` and "
+                      "`-`, and begin with a letter or digit",
+                      o->name, SNAP_NAME - 1);
+}
+
+static void begin(struct daemon *d, struct rpc_call *call, enum verb verb, bool of_env)
+{
+    struct order *o = rpc_state(call, sizeof *o);
+    const struct env *e;
+
+    if (!o)
+        return;
+    o->d = d;
+    o->call = call;
+    o->verb = verb;
+    o->of_env = of_env;
+    if (!read_order(o))
+        return;
+
+    if (!of_env) {
+        o->host[o->round.n++] = (struct order_host){.order = o, .id = d->me.id, .guests = 1};
+        pump(o);
+    } else if (!(e = envs_by_name(d, o->subject))) {
+        rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`", o->subject);
+    } else if (!remote_ask_roster(d, &(struct roster_question){.env = e->def.id}, on_roster, o)) {
+        rpc_error(call, VI_EAGAIN, "too many questions are under way; try again in a moment");
+    }
+}
+
+void snapshots_do_guest_list(struct daemon *d, struct rpc_call *call)
+{
+    begin(d, call, LISTS, false);
+}
+
+void snapshots_do_guest_take(struct daemon *d, struct rpc_call *call)
+{
+    begin(d, call, TAKES, false);
+}
+
+void snapshots_do_guest_remove(struct daemon *d, struct rpc_call *call)
+{
+    begin(d, call, REMOVES, false);
+}
+
+void snapshots_do_guest_roll_back(struct daemon *d, struct rpc_call *call)
+{
+    begin(d, call, ROLLS_BACK, false);
+}
+
+void snapshots_do_env_list(struct daemon *d, struct rpc_call *call)
+{
+    begin(d, call, LISTS, true);
+}
+
+void snapshots_do_env_take(struct daemon *d, struct rpc_call *call)
+{
+    begin(d, call, TAKES, true);
+}
+
+void snapshots_do_env_remove(struct daemon *d, struct rpc_call *call)
+{
+    begin(d, call, REMOVES, true);
+}
+
+void snapshots_do_env_roll_back(struct daemon *d, struct rpc_call *call)
+{
+    begin(d, call, ROLLS_BACK, true);
+}

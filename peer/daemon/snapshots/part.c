@@ -1,0 +1,441 @@
+/* This host's part of a snapshot: finds the guests' disks, keeps the guests here, and passes the
+ * steps to the agent. */
+#include "peer/daemon/snapshots/internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/daemon/protect/protect.h"
+
+#define STANDBY_WAIT (30 * VI_SEC)
+
+const char *const snapshots_steps[] = {"prepare", "freeze", "take",  "commit",
+                                       "undo",    "remove", "check", "rollback"};
+
+struct part {
+    LIST_ENTRY(part) link;
+    vi_time again, until;
+    struct daemon *d;
+    struct rpc_call *call;
+    char guest[DAEMON_NAME], env[DAEMON_NAME];
+    uint64_t expected; /* guests, as in this host's tally */
+    unsigned n;
+    struct vi_id guests[HV_GUESTS_MAX];
+    struct snap_order order;
+    struct tally tally;
+};
+
+int snapshots_open(struct daemon *d, const struct rpc_entry *methods)
+{
+    if (!(d->snapshots = calloc(1, sizeof *d->snapshots)))
+        return VI_ENOMEM;
+    d->snapshots->methods = methods;
+    return 0;
+}
+
+/* ---- guests that stay here ---- */
+
+bool snapshots_have(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct snapshots *s = d->snapshots;
+
+    for (unsigned i = 0; s && i < s->n; i++)
+        if ((!guest || vi_id_equal(&s->pin[i].guest, guest)) && daemon_now() < s->pin[i].until)
+            return true;
+    return false;
+}
+
+bool snapshots_roll_back(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct snapshots *s = d->snapshots;
+
+    for (unsigned i = 0; s && i < s->n; i++)
+        if (s->pin[i].rolls_back && s->pin[i].until && vi_id_equal(&s->pin[i].guest, guest))
+            return true;
+    return false;
+}
+
+/* Returns whether the snapshot had pins. */
+static bool renew_pins(struct snapshots *s, const struct vi_id *snapshot, vi_time until)
+{
+    bool had = false;
+
+    for (unsigned i = s->n; i-- > 0;) {
+        if (s->pin[i].until <= daemon_now()) {
+            s->pin[i] = s->pin[--s->n];
+        } else if (vi_id_equal(&s->pin[i].snapshot, snapshot)) {
+            s->pin[i].until = until;
+            had = true;
+        }
+    }
+    return had;
+}
+
+static bool pin_guests(struct part *p)
+{
+    struct snapshots *s = p->d->snapshots;
+
+    if (renew_pins(s, &p->order.id, daemon_now() + SNAP_SESSION_S * VI_SEC) ||
+        s->n + p->n > ARRAY_SIZE(s->pin))
+        return rpc_refuse(p->call, VI_EAGAIN,
+                          "another command works on snapshots: try again later");
+    for (unsigned i = 0; i < p->n; i++)
+        s->pin[s->n++] = (struct snapshot_pin){p->guests[i], p->order.id, VI_NEVER,
+                                               p->order.step == SNAP_ROLL_BACK};
+    return true;
+}
+
+/* ---- which guests and disks. After false the call has its error. ---- */
+
+static void add_guest(struct part *p, const struct vi_id *guest)
+{
+    for (unsigned i = 0; i < p->n; i++)
+        if (vi_id_equal(&p->guests[i], guest))
+            return;
+    if (p->n < ARRAY_SIZE(p->guests))
+        p->guests[p->n++] = *guest;
+}
+
+static bool find_named(struct part *p)
+{
+    const struct hv_guest *listed = host_guest_named(p->d, p->guest);
+    const struct kept_guest *kept = guests_unlisted_named(p->d, p->guest);
+
+    if (!listed && !kept)
+        return rpc_refuse(
+            p->call, VI_ENOTFOUND,
+            "%s has no guest `%s`, or several: `violin guests --all` shows all guests",
+            p->d->me.name, p->guest);
+    add_guest(p, listed ? &listed->uuid : &kept->is.uuid);
+    return true;
+}
+
+static bool find_guests(struct part *p)
+{
+    struct daemon *d = p->d;
+    const struct env *e = envs_by_name(d, p->env);
+    const struct kept_guest *kept;
+
+    if (host_guests_unknown(d) || !host_recovered(d))
+        return rpc_refuse(p->call, VI_EAGAIN, "%s doesn't know its guests now", d->me.name);
+    if (p->guest[0])
+        return find_named(p);
+    if (!e)
+        return rpc_refuse(p->call, VI_ENOTFOUND, "there is no environment `%s`", p->env);
+
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (envs_of_guest(d, g) == e)
+            add_guest(p, &g->uuid);
+    for (unsigned pos = 0; (kept = keeper_next(d->keeper, &pos));)
+        if (kept->is.want != WANT_NOTHING && vi_id_equal(&kept->is.env, &e->def.id) &&
+            !host_guest(d, &kept->is.uuid))
+            add_guest(p, &kept->is.uuid);
+    return true;
+}
+
+/* Gives the guest's name and its writable disks. */
+static void describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
+{
+    const struct hv_guest *listed = host_guest(d, guest);
+    const struct kept_guest *kept = keeper_find(d->keeper, guest);
+    unsigned n = listed ? listed->n_disks : guest_described(&kept->is, out) ? out->n_disks : 0;
+    const struct hv_disk *disks = listed ? listed->disks : out->disks;
+
+    memcpy(out->name, listed ? listed->name : kept->is.name, sizeof out->name);
+    out->uuid = *guest;
+    out->n_disks = 0;
+    for (unsigned i = 0; i < n; i++)
+        if (disks[i].kind == HV_DISK_MOVABLE ||
+            (!disks[i].readonly && disks[i].kind != HV_DISK_IMAGE))
+            out->disks[out->n_disks++] = disks[i];
+}
+
+static bool has_disk(const struct hv_description *g, const struct vi_id *disk)
+{
+    for (unsigned i = 0; i < g->n_disks; i++)
+        if (g->disks[i].kind == HV_DISK_MOVABLE && vi_id_equal(&g->disks[i].id, disk))
+            return true;
+    return false;
+}
+
+static bool belongs_to(const struct disk_snap *snap, const struct hv_description *g)
+{
+    return has_disk(g, &snap->disk) || vi_id_equal(&snap->guest, &g->uuid);
+}
+
+static struct part *part_new(struct daemon *d, struct rpc_call *call)
+{
+    struct part *p = rpc_state(call, sizeof *p);
+
+    if (!p || !rpc_param_name(call, "guest", p->guest, sizeof p->guest) ||
+        !rpc_param_name(call, "env", p->env, sizeof p->env))
+        return NULL;
+    p->d = d;
+    p->call = call;
+    return p;
+}
+
+static void list_snapshots(struct part *p, disks_snaps_done *then)
+{
+    struct disks *agent = host_disks(p->d)->ops;
+
+    if (p->d->stopping || agent->ops->snapshots(agent, then, p))
+        rpc_error(p->call, VI_EAGAIN, "the agent can't be asked now: try again in a moment");
+}
+
+/* ---- snapshot.tally ---- */
+
+static void answer_tally(void *arg, int err, const char *detail, const struct disk_snap *snaps,
+                         unsigned n)
+{
+    struct part *p = arg;
+    struct tally *t = &p->tally;
+    struct hv_description g;
+
+    /* A host without a directory for disks may have guests without disks. */
+    if ((err != VI_EUNSUPPORTED && rpc_failed(p->call, err, detail)) || !find_guests(p))
+        return;
+
+    for (t->guests = 0; t->guests < p->n; t->guests++) {
+        describe(p->d, &p->guests[t->guests], &g);
+        t->disks += g.n_disks;
+        t->with_disks += g.n_disks > 0;
+        t->protected += g.n_disks && host_guest_protected(p->d, &g.uuid);
+        for (const struct disk_snap *s = snaps; s < snaps + n; s++)
+            if (belongs_to(s, &g))
+                tally_add(t, &g.uuid, s, has_disk(&g, &s->disk));
+    }
+    codec_write(rpc_begin(p->call), &tally_codec, t);
+    rpc_end(p->call);
+}
+
+void snapshots_do_tally(struct daemon *d, struct rpc_call *call)
+{
+    struct part *p = part_new(d, call);
+
+    if (p)
+        list_snapshots(p, answer_tally);
+}
+
+/* ---- steps ---- */
+
+static void record_rollback(const struct part *p)
+{
+    const char *subject = p->guest[0] ? p->guest : p->env;
+
+    daemon_record(p->d, p->guest[0] ? EVENT_OF_GUEST : EVENT_OF_ENV, subject,
+                  "%s: %u disk(s) on %s are rolled back to `%s`", subject, p->order.n,
+                  p->d->me.name, p->order.name);
+}
+
+static void answer_step(void *arg, int err)
+{
+    (void)err;
+    rpc_answer_nothing(arg);
+}
+
+/* The policy must see the new count of snapshots, and so must the operator's next command. */
+static void on_stepped(void *arg, int err, const char *detail)
+{
+    struct part *p = arg;
+    enum snap_step step = p->order.step;
+    bool goes_on = !err && step < SNAP_COMMIT;
+
+    if (step == SNAP_ROLL_BACK && err == VI_EAGAIN && daemon_now() < p->until && !p->d->stopping) {
+        p->again = daemon_now() + VI_SEC / 2;
+        LIST_INSERT_HEAD(&p->d->snapshots->waiting, p, link);
+        return;
+    }
+    (void)renew_pins(p->d->snapshots, &p->order.id,
+                     goes_on ? daemon_now() + SNAP_SESSION_S * VI_SEC : 0);
+    if (rpc_failed(p->call, err, detail))
+        return;
+    if (step == SNAP_ROLL_BACK && p->order.n)
+        record_rollback(p);
+    if (goes_on || host_disks_ask(p->d, answer_step, p->call))
+        answer_step(p->call, 0);
+}
+
+static void tell_agent(struct part *p)
+{
+    struct disks *agent = host_disks(p->d)->ops;
+
+    if (p->d->stopping || agent->ops->snapshot(agent, &p->order, on_stepped, p))
+        on_stepped(p, VI_EIO, "the agent can't be asked now");
+}
+
+/* Until the witnesses have recorded that a standby copy no longer counts, a failover would undo the
+ * rollback. */
+static void try_rollback(struct part *p)
+{
+    bool off = true, waits = false;
+
+    for (const struct snap_part *k = p->order.part; k < p->order.part + p->order.n; k++) {
+        const struct guest_status s = guest_status(p->d->keeper, &k->guest);
+        off &= guest_stays_off(&s) || !s.view.known;
+        waits |= !s.view.known || protect_has_standby(p->d, &k->disk);
+    }
+
+    if (!off)
+        on_stepped(p, VI_ESTATE, "a guest was started meanwhile");
+    else if (waits)
+        on_stepped(p, VI_EAGAIN, "a standby copy can't be given up yet: see `violin status`");
+    else
+        tell_agent(p);
+}
+
+void snapshots_turn(struct daemon *d, vi_time now)
+{
+    for (struct part *p = LIST_FIRST(&d->snapshots->waiting), *next; p; p = next) {
+        next = LIST_NEXT(p, link);
+        if (now < p->again)
+            continue;
+        LIST_REMOVE(p, link);
+        try_rollback(p);
+    }
+}
+
+void snapshots_close(struct daemon *d)
+{
+    for (struct part *p; d->snapshots && (p = LIST_FIRST(&d->snapshots->waiting));) {
+        LIST_REMOVE(p, link);
+        on_stepped(p, VI_ECANCELED, "the peer is stopping");
+    }
+}
+
+static bool add_disk(struct part *p, const struct vi_id *guest, const struct vi_id *disk)
+{
+    for (unsigned i = 0; i < p->order.n; i++)
+        if (vi_id_equal(&p->order.part[i].disk, disk))
+            return true;
+    if (p->order.n == SNAP_PARTS)
+        return rpc_refuse(p->call, VI_EFULL, "a snapshot has at most %d disks on one host",
+                          SNAP_PARTS);
+    p->order.part[p->order.n++] = (struct snap_part){*guest, *disk};
+    return true;
+}
+
+static bool add_all_disks(struct part *p, const struct hv_description *g)
+{
+    for (const struct hv_disk *k = g->disks; k < g->disks + g->n_disks; k++) {
+        const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(p->d, &k->id) : NULL;
+
+        if (k->kind != HV_DISK_MOVABLE)
+            return rpc_refuse(
+                p->call, VI_EUNSUPPORTED,
+                "the disk %s of %s %s, and only disks in `disk-pool` have snapshots", k->vdev,
+                g->name, k->kind == HV_DISK_SHARED ? "is on shared storage" : "isn't Violin's");
+        if (copy && copy->direct)
+            return rpc_refuse(p->call, VI_EUNSUPPORTED,
+                              "disk %s isn't in `disk-pool`, and " DISK_MOVES_NOT_DIRECT,
+                              copy->record.name, copy->record.below);
+        if (!add_disk(p, &g->uuid, &k->id))
+            return false;
+    }
+    return true;
+}
+
+static bool may_roll_back(struct part *p, const struct hv_description *g)
+{
+    const struct guest_status s = guest_status(p->d->keeper, &g->uuid);
+
+    if (!guest_stays_off(&s))
+        return rpc_refuse(p->call, s.state == STATUS_OFF || !s.view.known ? VI_EAGAIN : VI_ESTATE,
+                          "%s isn't off: use `violin %s stop %s` first", g->name,
+                          p->guest[0] ? "guest" : "env", p->guest[0] ? g->name : p->env);
+    return true;
+}
+
+static bool add_disks(struct part *p, const struct vi_id *guest, const struct disk_snap *snaps,
+                      unsigned n)
+{
+    const struct guest_status status = guest_status(p->d->keeper, guest);
+    bool removes = p->order.step == SNAP_REMOVE;
+    struct hv_description g;
+
+    describe(p->d, guest, &g);
+    if (status.view.migrating || guest_is_in_transit(&status))
+        return rpc_refuse(p->call, VI_EAGAIN, "%s is migrating: see `violin handover list`",
+                          g.name);
+    if (status.state == STATUS_REBOOTING || (status.state == STATUS_STARTING && status.view.here))
+        return rpc_refuse(p->call, VI_EAGAIN, "%s is just starting: try again", g.name);
+    if (p->order.step == SNAP_PREPARE)
+        return add_all_disks(p, &g);
+    if (!removes && !may_roll_back(p, &g))
+        return false;
+
+    for (const struct disk_snap *s = snaps; s < snaps + n; s++)
+        if (vi_id_equal(&s->id, &p->order.id) &&
+            (removes ? belongs_to(s, &g) : has_disk(&g, &s->disk)) && !add_disk(p, guest, &s->disk))
+            return false;
+    return true;
+}
+
+static void begin_part(void *arg, int err, const char *detail, const struct disk_snap *snaps,
+                       unsigned n)
+{
+    struct part *p = arg;
+
+    if (rpc_failed(p->call, err, detail) || !find_guests(p))
+        return;
+    if (p->n != p->expected) {
+        rpc_error(p->call, VI_EAGAIN, "guests have come or gone meanwhile: try again");
+        return;
+    }
+
+    for (unsigned i = 0; i < p->n; i++)
+        if (!add_disks(p, &p->guests[i], snaps, n))
+            return;
+    p->until = daemon_now() + STANDBY_WAIT;
+    if (pin_guests(p))
+        (p->order.step == SNAP_ROLL_BACK ? try_rollback : tell_agent)(p);
+}
+
+static bool read_step(struct part *p, bool follows)
+{
+    char step[DAEMON_NAME], id[DAEMON_NAME];
+
+    if (!rpc_param_text(p->call, "step", true, step, sizeof step) ||
+        !rpc_param_text(p->call, "snapshot_id", true, id, sizeof id))
+        return false;
+    if (vi_id_parse(&p->order.id, id))
+        return rpc_refuse(p->call, VI_EINVAL, "`%s` is not a snapshot's id", id);
+
+    for (p->order.step = 0; p->order.step <= SNAP_ROLL_BACK; p->order.step++)
+        if (!strcmp(step, snapshots_steps[p->order.step]) &&
+            snap_step_follows(p->order.step) == follows)
+            return true;
+    return rpc_refuse(p->call, VI_EINVAL, "`%s` is not a step of this method", step);
+}
+
+void snapshots_do_part(struct daemon *d, struct rpc_call *call)
+{
+    struct part *p = part_new(d, call);
+    uint64_t guests = 0;
+
+    if (!p || !read_step(p, false) ||
+        !rpc_param_text(call, "snapshot", true, p->order.name, sizeof p->order.name) ||
+        !rpc_param_uint(call, "here", HV_GUESTS_MAX, &p->expected) ||
+        !rpc_param_uint(call, "guests", UINT32_MAX, &guests))
+        return;
+    p->order.guests = (uint32_t)guests;
+    if (snap_name_ok(p->order.name))
+        list_snapshots(p, begin_part);
+    else
+        rpc_error(call, VI_EINVAL, "that is not a snapshot's name");
+}
+
+/* Without its pins, a guest may have begun to migrate. */
+void snapshots_do_step(struct daemon *d, struct rpc_call *call)
+{
+    struct part *p = part_new(d, call);
+
+    if (!p || !read_step(p, true))
+        return;
+    if (renew_pins(d->snapshots, &p->order.id, VI_NEVER) || p->order.step == SNAP_UNDO)
+        tell_agent(p);
+    else
+        rpc_error(call, VI_ETIMEDOUT,
+                  "it has given the snapshot up, or Violin was restarted there");
+}

@@ -1,0 +1,168 @@
+#!/usr/bin/env python3
+"""Snapshots of guests and environments. Those of simulated guests are files; tests/disks/ has real ones."""
+import glob
+import os
+import re
+
+from harness import main, needs, test
+from lab import Lab, call, wait_for
+from mortal import kill
+
+MIB = 1 << 20
+lab = Lab(hosts=3, memory=4096, settings={"protect-tenure": 60, "settle-time": 0, "mode": "observe"})
+h1, h2, h3 = lab.hosts
+lab.form()
+GUESTS = ["shop-1", "shop-2", "shop-3"]
+homes = {}
+
+
+def violin(words, host=h1):
+    r = host.violin(*words.split(), timeout=180)
+    return r.stdout + r.stderr
+
+
+def refused(words, says, host=h1):
+    r = host.violin(*words.split(), check=False, timeout=180)
+    assert r.returncode == 1 and says in r.stderr, (words, r.returncode, r.stderr)
+
+
+def disk(h, name):
+    return next((d for d in h.json("disk", "list")["disks"] if d["name"] == name), {})
+
+
+def content(guest, h=None):
+    h = h or homes[guest]
+    with open(*glob.glob(f"{h.dir}/**/{disk(h, guest + '-xvda')['id']}.img", recursive=True), "rb") as f:
+        return f.read()
+
+
+def write(guest):
+    """Returns the disk's new bytes."""
+    was = content(guest)
+    homes[guest].sim(f"load {guest} writes=50")
+    wait_for(f"{guest} writes", lambda: content(guest) != was)
+    homes[guest].sim(f"load {guest} writes=0")
+    return content(guest)
+
+
+def names(family, subject):
+    return [s["name"] for s in h1.json(family, "snapshots", subject)["snapshots"]]
+
+
+def guest_on(h):
+    return next(g for g in GUESTS if homes[g] is h)
+
+
+@test
+def an_environment_is_rolled_back():
+    with open(kernel := os.path.join(h1.dir, "vmlinuz"), "w") as f:
+        f.write("a kernel")
+    h1.violin("image", "add", kernel)
+    for h in lab.hosts:
+        wait_for("load is known", lambda: all("memory_free_mib" in m for m in h.json("members")))
+    violin("env create shop --guests 3 --spread --kernel vmlinuz --memory 64 --disk 1M")
+    homes.update({g: lab.where(g)[0] for g in GUESTS})
+    assert len(set(homes.values())) == 3, homes
+    wait_for("all guests are known", lambda: len(call(h1.socket, "guests.all", {"env": "shop"})["guests"]) == 3)
+
+    before = [write(g) for g in GUESTS]
+    assert "of 3 disk(s)" in violin("env snapshot shop first")
+    for g in GUESTS:
+        write(g)
+    assert re.search(r"first .* environment +3 +3 ", violin("env snapshots shop"))
+    refused("env rollback shop first --yes", "isn't off")
+    violin("env stop shop")
+    refused("env rollback shop first", "add `--yes`")
+    refused("env remove shop", "snapshots")
+    refused("guest remove shop-1", "with its snapshots")
+    violin("env rollback shop first --yes")
+    assert [content(g) for g in GUESTS] == before
+    violin("env start shop")
+    violin("env rule shop --remove 1")
+    wait_for("it is audited", lambda: "step=rollback" in violin("history --kind audit", h2))
+
+
+@test
+@needs(an_environment_is_rolled_back)
+def refusals_leave_nothing():
+    refused("env snapshot shop first", "already")
+    refused("env snapshot shop a/b", "not a snapshot's name")
+    refused("guest snapshot shop-1 --remove none", "no snapshot `none`")
+    refused(f"guest snapshot {guest_on(h3)}", "operate", host=h2)
+
+    violin(f"guest snapshot {guest_on(h3)} mine")
+    refused("env snapshot shop mine", "host3: ")
+    assert names("env", "shop") == ["first"] and names("guest", guest_on(h3)) == ["first", "mine"]
+    violin(f"guest snapshot {guest_on(h3)} --remove mine")
+    assert names("guest", guest_on(h3)) == ["first"]
+
+
+@test
+@needs(an_environment_is_rolled_back)
+def disks_come_and_go():
+    guest = guest_on(h1)
+    violin("disk create more 1M")
+    violin(f"disk attach more {guest}")
+    wait_for("it has the disk", lambda: h1.json("guest", "snapshots", guest)["snapshots"][0].get("partial"))
+    refused(f"guest rollback {guest} first --yes", "added since")
+    before = write(guest)
+    assert "of 2 disk(s)" in violin(f"guest snapshot {guest} both")
+    violin("disk detach more")
+    violin(f"disk grow {guest}-xvda 2M")
+    write(guest)
+
+    violin(f"guest stop {guest}")
+    refused("disk remove more", "snapshots")
+    refused(f"guest rollback {guest} both --yes", "detached")
+    assert "1 disk(s)" in violin(f"guest rollback {guest} both --yes --force")
+    assert content(guest) == before + bytes(MIB)
+    violin(f"guest snapshot {guest} --remove both")
+    assert "snapshots" not in disk(h1, "more")
+
+    violin(f"guest backup {guest} {h1.dir}/backup.tar")
+    refused(f"guest restore {h1.dir}/backup.tar --replace", "would lose the 1 snapshot(s)")
+    violin(f"guest start {guest}")
+
+
+def standby_of(guest):
+    def whole():
+        states = call(h1.socket, "protection", {"name": "shop"})["guests"]
+        return len(states) == 3 and all(g["holds"] for g in states) and next(
+            (h for h in lab.hosts
+             if disk(homes[guest], guest + "-xvda")["state"] == f"true copy, mirrored to {h.name}"), None)
+    return wait_for("the protection holds", whole, 180)
+
+
+@test
+@needs(an_environment_is_rolled_back)
+def a_protected_guest():
+    """its standby gets the rollback, and it leaves its snapshots only by an order"""
+    guest = guest_on(h2)
+    assert "a failover loses" in violin("env protect shop --disks")
+    standby_of(guest)
+    before = write(guest)
+    assert "a failover loses" in violin(f"guest snapshot {guest} safe")
+    write(guest)
+    violin(f"guest stop {guest}")
+    violin(f"guest rollback {guest} safe --yes")
+    violin(f"guest start {guest}")
+    standby = standby_of(guest)
+    assert content(guest) == before == content(guest, standby)
+
+    refused(f"migrate {guest} {standby.name}", "--drop-snapshots")
+    violin(f"migrate {guest} {standby.name} --drop-snapshots")
+    assert call(standby.socket, "guest.snapshots", {"guest": guest})["snapshots"] == []
+    wait_for("it is partial", lambda: "no longer have it" in violin("env snapshots shop"))
+
+
+@test
+@needs(an_environment_is_rolled_back)
+def a_host_is_lost():
+    kill(h3)
+    refused("env snapshot shop late", "host3")
+    assert "host3" in violin("env snapshots shop") and "late" not in names("guest", guest_on(h1))
+
+
+if __name__ == "__main__":
+    with lab:
+        main()
