@@ -117,6 +117,9 @@ const struct cli_option *cli_option_at(const struct cli_command *c, unsigned i);
 /* Its value; NULL if it wasn't given, has none, or is one of `disk`. */
 const char *cli_option_text(const struct args *a, const struct cli_option *o);
 
+/* abbreviations.c: did these `len` letters mean that option in a release's command `word`? */
+bool cli_abbreviated(const char *word, const char *letters, size_t len, const char *option);
+
 /* help.c */
 void cli_print_help(const struct cli_command *c, FILE *out);
 /* A line for it and for each command of its family, with their options. */
