@@ -36,6 +36,15 @@ static bool speaks_for_home(struct envmoves *s, const struct vi_id *from, const 
 }
 
 /* An id that ends with home's key is a recall's, which leaves this domain's own guests alone. */
+uint32_t envmove_placed_limit(const struct envmoves *s, const struct vi_id *move,
+                              const struct vi_id *env)
+{
+    struct envmove_env e = {0};
+    bool recalls = s->cfg.hooks.env(s->cfg.hooks.arg, env, &e) && !e.at_home &&
+                   !memcmp(move->b + VI_ID_SIZE / 2, e.home.b + VI_ID_SIZE / 2, VI_ID_SIZE / 2);
+    return recalls ? ANY_PLACED : 0;
+}
+
 static void recall(struct envmoves *s, vi_time now, struct envmove_msg m)
 {
     struct envmove_env e;

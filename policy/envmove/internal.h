@@ -432,6 +432,9 @@ struct envmove_tally envmove_count(const struct envmoves *s, const struct envmov
                                    uint32_t placed_s);
 void envmove_hosting_message(struct envmoves *s, vi_time now, const struct vi_id *from,
                              const struct envmove_msg *m);
+/* The `placed_s` with which a lead of this move begins. */
+uint32_t envmove_placed_limit(const struct envmoves *s, const struct vi_id *move,
+                              const struct vi_id *env);
 void envmove_hosting_tick(struct envmoves *s, vi_time now);
 
 /* look.c */

@@ -84,6 +84,7 @@ int envmove_lead_start(struct envmoves *s, vi_time now, const struct vi_id *id,
     l->used = true;
     l->by_operator = by_operator;
     l->cpu_part = 1;
+    l->placed_s = envmove_placed_limit(s, id, env);
     l->id = *id;
     l->ballot = by_operator ? (uint64_t)1 << 16 : ENVMOVE_UNORDERED;
     l->ballot |= (uint64_t)(s->cfg.self.b[0] << 8 | s->cfg.self.b[1]);

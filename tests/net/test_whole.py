@@ -73,9 +73,12 @@ def one_that_starts_later_follows():
 
 @test
 def it_returns_when_it_fits():
+    """without a guest that the hosting domain has started in it"""
+    lab.guest(venus, "lodger", bridge=venus.json("env", "show", "job")["bridge"], memory=64, used=32)
     load(venus, 2)
-    has(N + 1, 0)
-    assert not splits()
+    has(N + 1, 1)
+    assert lab.where("lodger") == [venus] and not splits()
+    venus.violin("guest", "stop", "lodger", "--force")
 
 
 @test

@@ -172,11 +172,14 @@ static vi_time wall(void *arg)
     return vi_clock_wall();
 }
 
-/* Violin keeps each guest that it has made or migrated. */
-static uint32_t placed_s(const struct daemon *d, const struct hv_guest *g)
+/* Violin keeps each guest that it has made or migrated. This domain's own guest in another's
+ * environment stays a placed one when it migrates. */
+static uint32_t placed_s(struct daemon *d, const struct hv_guest *g)
 {
     const struct kept_guest *kept = keeper_find(d->keeper, &g->uuid);
-    return kept && kept->is.want != WANT_NOTHING ? 0 : host_guest_for(d, &g->uuid) / 1000 + 1;
+    bool by_violin = kept && kept->is.want != WANT_NOTHING && visitor_or_own_env(d, &g->uuid);
+
+    return by_violin ? 0 : host_guest_for(d, &g->uuid) / 1000 + 1;
 }
 
 static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home,

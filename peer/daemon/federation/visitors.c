@@ -85,3 +85,14 @@ void visitor_describe(struct daemon *d, const struct vi_id *guest, struct hv_des
     guest_set_hosts_own(out->options,
                         e && strcmp(e->def.home, d->me.cert.domain) && !visitor_env(d, guest));
 }
+
+const struct env *visitor_or_own_env(struct daemon *d, const struct vi_id *guest)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
+    const struct hv_guest *listed = host_guest(d, guest);
+    const struct env *e = listed ? envs_of_guest(d, listed) : NULL;
+
+    if (!e && g)
+        e = envs_by_id(d, &g->is.env);
+    return e && !strcmp(e->def.home, d->me.cert.domain) ? e : visitor_env(d, guest);
+}

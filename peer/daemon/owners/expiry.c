@@ -6,7 +6,6 @@
 #include <time.h>
 
 #include "peer/base/array.h"
-#include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/federation/visitors.h"
 
 #define SHUTDOWN_MOST (5 * VI_MIN) /* then a guest is destroyed */
@@ -74,11 +73,10 @@ static void stop_here(struct daemon *d, const struct env *e, bool running_too)
 
     for (unsigned pos = 0; (k = keeper_next(d->keeper, &pos));)
         if (k->is.want == WANT_RUN && vi_id_equal(&k->is.env, &e->def.id) &&
-            (k->starting || !host_guest(d, &k->is.uuid)) &&
-            (abroad_is_ours(d, e) || visitor_env(d, &k->is.uuid) == e))
+            (k->starting || !host_guest(d, &k->is.uuid)) && visitor_or_own_env(d, &k->is.uuid) == e)
             stop(d, e, &k->is.uuid);
     for (const struct hv_guest *g = host_first(d); g && running_too; g = host_next(d, g))
-        if (envs_of_guest(d, g) == e && (abroad_is_ours(d, e) || visitor_env(d, &g->uuid) == e))
+        if (envs_of_guest(d, g) == e && visitor_or_own_env(d, &g->uuid) == e)
             stop(d, e, &g->uuid);
 }
 

@@ -79,6 +79,8 @@ static void ask(struct recall *c, const struct vi_id *host)
         return;
 
     c->host = *host;
+    rpc_attribute(call, c->d, rpc_caller(c->call), &remote_recall_methods[c->off],
+                  (struct vi_reader){c->params, c->params + c->len, 0}, host);
     remote_forward(c->d, call, host, &remote_recall_methods[c->off], c->params, c->len);
 }
 
@@ -150,6 +152,9 @@ static void on_roster(struct roster *r)
     char name[DAEMON_NAME];
     if (!row)
         row = first_that_is(r, STATUS_OFF);
+
+    if (e && !r->n_rows && !missing) /* each recall ends so, and that is no failure to record */
+        (void)rpc_hand_caller_on(c->call);
 
     if (!e)
         rpc_error(c->call, VI_ENOTFOUND, "the environment was removed meanwhile");
