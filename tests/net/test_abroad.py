@@ -9,8 +9,9 @@ import tarfile
 import msgpack
 
 from harness import main, needs, test
-from lab import ROOT, Lab, wait_for
+from lab import ROOT, Lab, call, wait_for
 from mortal import running_on
+from sshd import make_key
 
 lab = Lab(hosts=4, settings={"settle-time": 0, "evaluation-period": 1, "mode": "observe"})
 earth, clerk, venus, second = lab.hosts  # the clerk joins earth when the guests have left
@@ -39,6 +40,16 @@ def running(*hosts):
 def limit(guests=3, memory=4096):
     venus.violin("federate", earth.json("federate", "--card")["card"], "--guests", str(guests),
                  "--memory", str(memory), "--cpu", "800")
+    if second.proc:
+        wait_for("both hosts have the limits", lambda: [(guests, memory)] == [
+            (d.get("limit_guests", 0), d.get("limit_memory_mib", 0)) for d in second.json("domains")["domains"]])
+
+
+def lodge(name):
+    """A guest of venus in earth's environment. It has migrated, so Violin keeps it."""
+    lab.guest(second, name, bridge=venus.json("env", "show", "job")["bridge"], memory=64, used=32)
+    wait_for("it may migrate", lambda: any(g["name"] == name and g["movable"] for g in second.json("guests")))
+    second.violin("migrate", name, venus.name)
 
 
 def join(host, founder):
@@ -81,6 +92,7 @@ def they_are_listed():
     earth.violin("env", "move", "job", "venus", timeout=200)
     join(clerk, earth)
     join(second, venus)
+    wait_for("it knows the environment", lambda: second.json("env", "list"))
     venus.violin("migrate", "job-2", second.name)
 
     wanted = {"job-1": "host3.venus", "job-2": "host4.venus", "plain": "host3.venus"}
@@ -95,8 +107,8 @@ def they_are_listed():
 def nothing_else_is_reached():
     """no other method, and no guest of the hosting domain, even in the visitors' environment"""
     lab.guest(venus, "private", bridge=venus.json("env", "create", "own")["bridge"], memory=64)
-    lab.guest(second, "lodger", bridge=venus.json("env", "show", "job")["bridge"], memory=64)
-    second.violin("migrate", "lodger", venus.name)
+    lodge("lodger")
+    wait_for("venus lists all", lambda: len(venus.json("guests", "--all")["guests"]) == len(ALL) + 2)
     wait_for("only its own are listed", lambda: set(listed()) == ALL)
 
     with open(os.path.join(ROOT, "peer/daemon/methods.c")) as f:
@@ -112,8 +124,12 @@ def nothing_else_is_reached():
     calls = [(m, {"guest": g}) for m in of_guests for g in theirs]
     calls += [("disk.remove", {"disk": k["id"], "force": 1}) for k in venus.json("disk", "list")["disks"]]
     calls += [("handover.show", {"id": h["id"]}) for h in venus.json("handover", "list")]
-    for call, error in zip(calls, errors_at(venus, calls)):
-        assert "of your domain" in error, (call, error)
+    for asked, error in zip(calls, errors_at(venus, calls)):
+        assert "of your domain" in error, (asked, error)
+
+    data = next(k["id"] for k in venus.json("disk", "list")["disks"] if k["name"] == "data")
+    assert errors_at(venus, [("guest.remove", {"guest": "plain"})])[0], "it runs"
+    assert "of your domain" in errors_at(venus, [("disk.remove", {"disk": data, "force": 1})])[0]
     assert "no living member" in fails(venus, "-H", earth.status()["peer"], "guest", "stop", "job-1")
     venus.violin("guest", "stop", "lodger", "--force")
     venus.violin("guest", "stop", "private", "--force")
@@ -177,6 +193,7 @@ def silence_is_not_emptiness():
     assert "venus" in fails(earth, "env", "move", "job", "earth")
     for h in clerk, venus, second:
         h.start()
+    lab.wait_members(2)
     wait_for("all answer", lambda: set(listed()) == ALL and not missing(), 120)
     for h in lab.hosts:
         wait_for("federated", lambda: [d["state"] for d in h.json("domains")["domains"]] == ["federated"], 90)
@@ -185,18 +202,50 @@ def silence_is_not_emptiness():
 @test
 @needs(they_are_listed)
 def they_are_recalled():
-    """one that is off too, and even if the hosting domain takes no guests any more"""
+    """one that is off too, and even if the hosting domain takes no guests any more; its own guest stays"""
     earth.violin("guest", "stop", "job-2")
+    lodge("resident")
     venus.violin("migrate", "job-1", second.name)
     venus.violin("delegate", second.name, "none")  # so it can't order the move
     limit(guests=0, memory=0)
     assert "all guests of job are in earth" in earth.violin("env", "move", "job", "earth", timeout=300).stdout
-    assert running(earth, clerk) == ALL - {"job-2"} and not running(venus, second)
+    assert running(earth, clerk) == ALL - {"job-2"} and running(venus, second) == {"resident"}
+    assert "split" not in [m["phase"] for h in (venus, second) for m in h.json("env", "moves")]
+    assert re.search("root.* on host1.earth orders `guest.recall`", second.violin("history").stdout)
+    assert "is this domain" not in earth.violin("history").stdout
+    venus.violin("guest", "stop", "resident", "--force")
     assert listed()["job-2"]["host"] == earth.name
     earth.violin("guest", "start", "job-2")
     assert "no guest of job is in another one" in fails(earth, "env", "move", "job", "earth")
     limit()
     earth.violin("env", "move", "job", "venus", timeout=200)
+    wait_for("all are listed", lambda: [g.get("domain") for g in listed().values()] == ["venus"] * 3 and not missing())
+
+
+@test
+@needs(they_are_listed)
+def a_grant_binds_only_visitors():
+    """after its end, the hosting domain still changes and starts its own guest"""
+    def end_at(until):
+        call(earth.socket, "env.grant", {"name": "job", "until": until})
+        for h in venus, second:
+            wait_for("it knows", lambda: h.json("env", "show", "job")["grant"].get("until", 0) == until, 120)
+
+    limit(guests=4)
+    lodge("tenant")
+    venus.violin("guest", "stop", "tenant", "--force")
+    earth.violin("env", "stop", "job")
+    earth.violin("env", "grant", "job", "--owner", "ada", "--ssh-key", make_key(lab, "ada") + ".pub",
+                 "--max-memory", "128")
+    end_at(1)
+    assert "has ended" in fails(earth, "guest", "start", "job-1")
+    venus.violin("guest", "set", "tenant", "--memory", "256")
+    venus.violin("guest", "start", "tenant")
+    assert "tenant" in running(venus, second)
+
+    venus.violin("guest", "stop", "tenant", "--force")
+    end_at(0)
+    earth.violin("env", "start", "job")
 
 
 @test

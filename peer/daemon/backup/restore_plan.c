@@ -9,6 +9,7 @@
 #include "peer/daemon/guests/guests.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/federation/abroad.h"
+#include "peer/common/keeper/settings.h"
 
 #define NAME_WORD    "violin.name="
 #define RIVAL_MOST   (10 * VI_SEC) /* for another host to withdraw its claim */
@@ -256,10 +257,31 @@ static bool release_original(struct backup_job *j)
     return ended && !busy;
 }
 
+/* A new guest in another domain's environment is this domain's own, and outside of that grant. */
+static void judge_grant(struct backup_job *j)
+{
+    struct hv_description *g = &j->m.guest;
+    const struct env *e = envs_by_id(j->d, &g->vifs[0].environment);
+    struct grant_size size = {(uint32_t)(g->max_kb >> 10), g->vcpus, 0};
+    char why[300];
+
+    if (e && !abroad_is_ours(j->d, e) && (j->is_new || guest_is_hosts_own(g->options))) {
+        guest_set_hosts_own(g->options, true);
+        return;
+    }
+    for (unsigned i = 0; i < j->m.disks.n; i++)
+        if (j->m.disks.disk[i].sectors >> 11 > size.disk_mib)
+            size.disk_mib = (uint32_t)(j->m.disks.disk[i].sectors >> 11);
+    if (envs_check_limits(e, g->kept ? g->vifs[0].mac[5] : 0, &size, why, sizeof why))
+        restore_obstacle(j, VI_EAUTH, "%s", why);
+}
+
 bool restore_judge(struct backup_job *j, const struct roster *r)
 {
     bool decided = judge_guests(j, r);
 
+    if (j->phase == RESTORE_OFFERED)
+        judge_grant(j);
     j->has_original = original_stays_known(j, r);
     if (!j->is_new && !j->has_original)
         judge_silence(j, r);

@@ -12,6 +12,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/federation/visitors.h"
 
 #define WHY         400
 #define SECTORS_MIB 2048
@@ -86,7 +87,7 @@ static bool fits_grant(struct daemon *d, struct rpc_call *call, const struct dis
     char why[WHY];
 
     for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
-        if (!envs_check_grant(envs_by_id(d, &g->is.env), 0, &size, why, sizeof why) ||
+        if (!envs_check_limits(visitor_or_own_env(d, &g->is.uuid), 0, &size, why, sizeof why) ||
             !guest_described(&g->is, &desc))
             continue;
         for (unsigned i = 0; i < desc.n_disks; i++)

@@ -9,6 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "xen/disks/image/inspect.h"
+#include "peer/daemon/federation/visitors.h"
 
 /* Longer than a disk's name may be, so that new_name() can say what is wrong with a long one. */
 #define NAME_ASKED 256
@@ -560,7 +561,8 @@ static void on_detached(void *arg, int err, const char *detail)
 static bool may_attach(struct daemon *d, struct rpc_call *call, const struct disk_info *k,
                        const struct hv_guest *g)
 {
-    char user[HV_NAME_MAX + 32];
+    const struct grant_size size = {.disk_mib = (uint32_t)(k->record.sectors >> 11)};
+    char user[HV_NAME_MAX + 32], why[300];
     const char *name = k->record.name;
     unsigned writable = 0;
     for (unsigned i = 0; i < g->n_disks; i++)
@@ -592,6 +594,8 @@ static bool may_attach(struct daemon *d, struct rpc_call *call, const struct dis
         rpc_error(call, VI_ESTATE,
                   "%s has %d writable disks already: with more it could no longer migrate", g->name,
                   HANDOVER_DISKS);
+    else if (envs_check_limits(visitor_or_own_env(d, &g->uuid), 0, &size, why, sizeof why))
+        rpc_error(call, VI_EAUTH, "%s", why);
     else if (!host_hypervisor(d)->ops->attach)
         rpc_error(call, VI_EUNSUPPORTED,
                   "this host's hypervisor can't attach disks to running guests");

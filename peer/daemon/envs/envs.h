@@ -146,6 +146,9 @@ const char *envs_owner(const struct env *e);
  * e and size may be NULL. */
 int envs_check_grant(const struct env *e, unsigned number, const struct grant_size *size, char *why,
                      size_t cap);
+/* The same whatever its end date is, for a change that starts nothing. */
+int envs_check_limits(const struct env *e, unsigned number, const struct grant_size *size,
+                      char *why, size_t cap);
 /* Both return 0, or a vi_err with why. A grant of zeros withdraws it. */
 int envs_may_grant(const struct daemon *d, const struct env *e, char *why, size_t cap);
 int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, char *why,

@@ -13,13 +13,19 @@ const char *envs_owner(const struct env *e)
 int envs_check_grant(const struct env *e, unsigned number, const struct grant_size *size, char *why,
                      size_t cap)
 {
-    char limit[GRANT_LIMIT_TEXT];
-
     if (e && grant_has_ended(&e->grant, vi_clock_wall()))
         return vi_fail(VI_EAUTH, why, cap,
                        "the grant of %s has ended: extend it with `violin env grant`, or use "
                        "`violin env ungrant`",
                        e->def.name);
+    return envs_check_limits(e, number, size, why, cap);
+}
+
+int envs_check_limits(const struct env *e, unsigned number, const struct grant_size *size,
+                      char *why, size_t cap)
+{
+    char limit[GRANT_LIMIT_TEXT];
+
     if (e && size && grant_is_exceeded(&e->grant, number, size, limit))
         return vi_fail(VI_EAUTH, why, cap,
                        "the grant of %s allows at most %s: raise that with `violin env grant`",

@@ -7,6 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/guests/file_here.h"
+#include "peer/daemon/federation/visitors.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 
@@ -297,7 +298,7 @@ void guests_do_reboot(struct daemon *d, struct rpc_call *call)
 
 static void start(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
-    const struct env *e = m->kept ? envs_by_id(d, &m->kept->is.env) : NULL;
+    const struct env *e = m->kept ? visitor_or_own_env(d, &m->kept->is.uuid) : NULL;
     char why[300] = "";
     int err = envs_check_grant(e, 0, NULL, why, sizeof why);
     if (rpc_failed(call, err, why))

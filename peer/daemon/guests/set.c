@@ -7,6 +7,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/daemon/federation/visitors.h"
 
 const char *const guests_action_names[] = {
     [HV_ACT_DESTROY] = "destroy", [HV_ACT_RESTART] = "restart", [HV_ACT_PRESERVE] = "preserve"};
@@ -271,7 +272,7 @@ static bool check_grant(struct setting *s, const struct kept_guest *g,
 {
     const struct grant_size size = {to->max_mib > to->mib ? to->max_mib : to->mib, to->vcpus, 0};
     char why[300] = "";
-    int err = envs_check_grant(envs_by_id(s->d, &g->is.env), 0, &size, why, sizeof why);
+    int err = envs_check_limits(visitor_or_own_env(s->d, &g->is.uuid), 0, &size, why, sizeof why);
 
     return !rpc_failed(s->call, err, why);
 }
