@@ -15,7 +15,11 @@ ODD = ["1e5", "007", "mar-1", "true"]
 
 
 def used(name):
-    rows = call(h1.socket, "usage", {"env": name})["usage"]
+    def whole():
+        report = call(h1.socket, "usage", {"env": name})
+        return not report["missing"] and report
+
+    rows = wait_for("both answer", whole)["usage"]
     return rows[0] if rows else {}
 
 
@@ -65,6 +69,7 @@ def both_hosts_record_who_opened_a_console():
                 "method": method, "result": "accepted"}
         assert audit(h1, method) == [{**same, "target": "host2"}], audit(h1, method)
         assert audit(h2, method, "env:db") == [{**same, "environment": "db"}], audit(h2, method)
+    assert "host1 orders `guest.reboot` here" in h2.violin("events").stdout  # as release 0.3 said it
     assert audit(h1, "env.make") and "sesame" not in json.dumps(h1.json("history")) and not audit(h1, "history")
 
 

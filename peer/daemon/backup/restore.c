@@ -237,6 +237,7 @@ void backup_do_restore(struct daemon *d, struct rpc_call *call)
         return;
 
     j->call = call;
+    rpc_set_subject(call, j->m.guest.name);
     if (j->err) {
         tell(j);
         return;
@@ -318,6 +319,7 @@ void backup_do_restore_end(struct daemon *d, struct rpc_call *call)
         return;
 
     j->call = call;
+    rpc_set_subject(call, j->m.guest.name);
     if (j->phase == RESTORE_OVER)
         tell(j);
 }

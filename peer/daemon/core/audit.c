@@ -79,6 +79,13 @@ static bool is_secret(const char *key)
     return false;
 }
 
+/* For the others, 0 is the same as leaving them out. */
+static bool zero_matters(const char *key)
+{
+    return !strcmp(key, "allow") || !strcmp(key, "guests") || !strcmp(key, "max_guests") ||
+           !strcmp(key, "until") || !strcmp(key, "priority");
+}
+
 /* Returns the name of the parameter that has it, or "". */
 static const char *find_subject(struct audit *a, struct vi_reader params)
 {
@@ -88,6 +95,20 @@ static const char *find_subject(struct audit *a, struct vi_reader params)
         if (*vi_field_text(params, keys[i], a->subject, sizeof a->subject))
             return keys[i];
     return "";
+}
+
+/* Such as the guests of a rule. */
+static char *join_texts(struct vi_items items, char *out, size_t cap)
+{
+    out[0] = '\0';
+    while (vi_items_next(&items)) {
+        char text[EVENT_SUBJECT];
+
+        vi_read_cstr(&items.item, text, sizeof text);
+        if (!items.item.err)
+            vi_text_item(out, cap, ",", "%s", text);
+    }
+    return out;
 }
 
 static void list_details(struct audit *a, struct vi_reader params, const char *but)
@@ -103,9 +124,10 @@ static void list_details(struct audit *a, struct vi_reader params, const char *b
             continue;
 
         double number = vi_field_flag(params, key) ? 1 : vi_field_number(params, key);
-        if (*vi_field_text(params, key, text, sizeof text))
+        if (*vi_field_text(params, key, text, sizeof text) ||
+            *join_texts(vi_field_items(params, key), text, sizeof text))
             vi_text_item(a->details, sizeof a->details, " ", "%s=%s", key, text);
-        else if (number || !strcmp(key, "allow"))
+        else if (number || zero_matters(key))
             vi_text_item(a->details, sizeof a->details, " ", "%s=%.15g", key, number);
     }
 }
@@ -178,6 +200,12 @@ struct audit *audit_begin(struct daemon *d, const struct rpc_caller *by, const s
     if (!strcmp(key, "env") || (!strcmp(key, "name") && !strncmp(a->method, "env.", 4)))
         memcpy(a->env, a->subject, sizeof a->env);
     return a;
+}
+
+void audit_set_subject(struct audit *a, const char *subject)
+{
+    if (a && !a->subject[0])
+        snprintf(a->subject, sizeof a->subject, "%s", subject);
 }
 
 /* ---- the record ---- */

@@ -21,6 +21,7 @@ struct audit *audit_begin(struct daemon *d, const struct rpc_caller *by, const s
                           struct vi_reader params, const struct vi_id *target);
 /* Records it, unless it was allowed and has only read. Frees `a`. */
 void audit_end(struct audit *a, int err, const char *why);
+void audit_set_subject(struct audit *a, const char *subject);
 
 /* Records what another host has ordered by other means than a method. guest may be NULL. Hosts
  * repeat their questions, so the same refusal is recorded only once a minute. */

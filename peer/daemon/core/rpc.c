@@ -317,6 +317,11 @@ struct rpc_caller rpc_hand_caller_on(struct rpc_call *call)
     return call->caller;
 }
 
+void rpc_set_subject(struct rpc_call *call, const char *subject)
+{
+    audit_set_subject(call->audit, subject);
+}
+
 void rpc_attribute(struct rpc_call *call, struct daemon *d, const struct rpc_caller *by,
                    const struct rpc_entry *e, struct vi_reader params, const struct vi_id *target)
 {

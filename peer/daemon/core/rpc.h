@@ -40,6 +40,7 @@ enum rpc_access {
     RPC_UNROUTED = 4, /* rpc_use() doesn't apply to it */
     RPC_GUESTS = 8,   /* a peer that has just started must know its guests first */
     RPC_ENVS = 256,   /* this host needs the right to change environments */
+    RPC_ENVS_KEPT = 512,  /* releases allowed it without that right, so only a withdrawal bars it */
     RPC_UNRECORDED = 128, /* it only reads, or is a step of a call that is audited */
 
     RPC_READ = 0,
@@ -137,6 +138,8 @@ struct rpc_call *rpc_call_new(rpc_done *done, void *done_arg);
 const struct rpc_caller *rpc_caller(const struct rpc_call *call);
 /* Returns that caller, for further calls whose records stand for this one's. */
 struct rpc_caller rpc_hand_caller_on(struct rpc_call *call);
+/* Tells the audit record what the call is about, if its parameters don't. */
+void rpc_set_subject(struct rpc_call *call, const char *subject);
 /* As rpc_run(), on behalf of `by`, which may be NULL. */
 void rpc_run_for(const struct rpc_caller *by, const struct rpc_entry *e, struct daemon *d,
                  const uint8_t *params, size_t len, rpc_done *done, void *done_arg);

@@ -79,6 +79,8 @@ static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, const 
         return NULL;
     }
 
+    if (e->access & RPC_CHANGES) /* hooks of release 0.3 know only this event */
+        daemon_tell(d, EVENT_OF_MEMBER, by.host, "%s orders `%s` here", by.host, e->name);
     rpc_run_for(&by, e, d, q->params, q->n_params, on_result, o);
     return o;
 }
