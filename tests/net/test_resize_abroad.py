@@ -41,13 +41,17 @@ def they_count():
 
 @test
 def until_they_are_declared_lost():
-    """neither silence, nor a restart, nor `env deny` alone is enough"""
+    """neither silence, nor a restart, nor `env deny`, nor `unfederate` is enough"""
     for h in earth, venus:
         h.stop()
     earth.start()
     assert "venus" in earth.violin("env", "apply", FILE, check=False, timeout=120).stderr
     earth.violin("env", "deny", "job", "venus")
     advice = earth.violin("env", "resize", "job", "2", check=False, timeout=120).stderr.split("`")[-2].split()
+    earth.violin("unfederate", "venus")
+    earth.stop()
+    earth.start()
+    assert "--lost" in earth.violin("env", "apply", FILE, check=False, timeout=120).stderr
     assert not running_on(earth)
 
     earth.violin(*advice[1:])

@@ -16,8 +16,7 @@ static bool may_have(struct daemon *d, const struct federation_host *h, const st
     for (unsigned i = 0; i < h->said.n; i++)
         if (!memcmp(e->def.id.b, h->said.envs[i], ENV_TAG_SIZE))
             return abroad_is_ours(d, e) &&
-                   (env_allows(&e->def, h->cert.domain) ||
-                    (federation_find(d, h->cert.domain) && h->said.version > e->migration.lost));
+                   (env_allows(&e->def, h->cert.domain) || h->said.version > e->migration.lost);
     return false;
 }
 
@@ -106,7 +105,7 @@ bool abroad_say_silent(struct daemon *d, const struct env *e, char *why, size_t 
 
         snprintf(why, cap,
                  "the domain %.40s is silent and may have guests of it: wait for it, or give them "
-                 "up with `violin env deny`",
+                 "up with `violin env deny --lost`",
                  f->trust.with.domain);
         return true;
     }

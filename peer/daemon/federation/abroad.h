@@ -11,7 +11,7 @@ struct abroad_host {
     struct vi_id id;
     char domain[CERT_NAME_MAX + 1];
     bool absent;   /* it hasn't repeated its presence */
-    bool given_up; /* by `violin env deny` or `unfederate`; after both, it is forgotten */
+    bool given_up; /* by `violin env deny` or `unfederate` */
 };
 
 /* Is this domain the environment's home? False for NULL. */
