@@ -175,8 +175,9 @@ def abroad():
     earth.violin("env", "allow", "physics", "venus")
     bridge = earth.json("env", "show", "physics")["bridge"]
     wait_for("venus has the bridge", lambda: run("ip", "-n", venus.ns, "link", "show", bridge), 120)
-    wait_for("it has moved", lambda: lab.where("physics-1") == [venus] or
-             not earth.violin("env", "move", "physics", "venus", timeout=200), 300, every=2)
+    for h in lab.hosts:
+        wait_for("federated", lambda: [d["state"] for d in h.json("domains")["domains"]] == ["federated"], 90)
+    earth.violin("env", "move", "physics", "venus", timeout=200)
     wait_for("home sees it", lambda: [g["host"] for g in login(ada).must("env.show")["guests"]] == ["host2.venus"])
     call_all("owner", login(ada))
     call_all("other", login(bob))

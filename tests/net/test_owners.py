@@ -8,7 +8,7 @@ import subprocess
 import time
 
 from harness import main, needs, part, test
-from lab import Lab, run, wait_for
+from lab import Lab, call, run, wait_for
 from mortal import kill
 from sshd import SETTINGS, Sshd, make_key, read
 
@@ -90,10 +90,12 @@ def the_commands():
     assert "physics-2" in shown and fingerprint in shown and "secret" not in shown + owner("show --json")
     assert "resize N" in owner("")
 
-    for line, after in ("resize 3", [1, 2, 3]), ("stop 2", [1, 3]), ("start physics-2", [1, 2, 3]):
+    for line, after in ("resize 3", [1, 2, 3]), ("stop 2 3", [1]), ("start physics-2 3", [1, 2, 3]):
         owner(line)
         assert running() == after, line
     assert "physics-3, with the disks: add `--yes`" in refused("resize 2") and running() == [1, 2, 3]
+    wait_for("its record", lambda: "that would delete" in h1.violin("history", "physics").stdout)
+    assert "Delete physics-3" in owner("resize 2", options=["-tt"], input="y\n") and running() == [1, 2]
     for line, after in ("resize 2 --yes", [1, 2]), ("stop", []), ("start physics", [1, 2]):
         owner(line)
         assert running() == after, line
@@ -101,6 +103,11 @@ def the_commands():
 
     assert {r["environment"] for r in json.loads(owner("usage --json"))["usage"]} == {"physics"}
     assert '"physics","ada"' in owner("usage --csv --since yesterday")
+    rows = h1.json("usage", "--by", "owner")["usage"]  # secret, and physics before its grant, have none
+    assert [(r.get("owner"), "environment" in r) for r in rows] == [(None, False), ("ada", False)], rows
+    later = sum(r["memory_gib_hours"] for r in h1.json("usage")["usage"] if r.get("owner"))
+    assert 0 < rows[1]["memory_gib_hours"] <= later
+    assert h1.violin("usage", "--by", "owner", "--csv").stdout.startswith("owner,home,cpu_hours,")
     who = f"ada ({fingerprint}) from {h1.ip} on host1"
     assert f"{who} orders `env.resize` for physics" in h1.violin("history", "physics").stdout
     for h in lab.hosts:
@@ -118,7 +125,7 @@ def nothing_else():
     assert "forwarding failed" in refused("", 255, options=["-W", f"{h1.ip}:22"])
     assert refused("stop secret-1").replace("secret", "nosuch") == refused("stop nosuch-1")
     assert "you have no environment" in refused("show --env secret")
-    assert "at most 3 guest" in refused("resize 4")
+    assert "at most 3 nodes" in refused("resize 4")
     history = h1.violin("history").stdout
     assert "command=show; id" in history and "`guest.stop` for secret-1: denied" in history, history
 
@@ -143,7 +150,9 @@ def the_operators_side():
     wait_for("host2 knows the grant", lambda: h2.json("env", "show", "physics")["grant"]["max_guests"] == 3)
     assert "operate" in fails(h2, "env ungrant physics")
     there = f"physics-{guest_on(h2)}"
-    for line in "env resize physics 4", f"guest set {there} --memory 256", f"disk grow {there}-xvda 16M":
+    h2.violin("disk", "create", "large", "16M")
+    for line in ("env resize physics 4", f"guest set {there} --memory 256", f"disk grow {there}-xvda 16M",
+                 f"disk attach large {there}"):
         assert "grant" in fails(h2, line), line
 
     def doctor():
@@ -155,6 +164,27 @@ def the_operators_side():
     assert "--env" in refused("show") and "secret-1" in owner("show --env secret") and "secret-1" in owner("show", bob)
     h1.violin("env", "ungrant", "secret")
     wait_for("no QEMU of an owner", lambda: "qemu" not in [f["check"] for f in doctor()["findings"]])
+
+
+@test
+@needs()
+def the_operator_cleans_up():
+    """after the end date a cluster shrinks and doesn't grow, and a restore keeps to the limits"""
+    h1.violin("env", "create", "old", "--guests", "2", *SMALL)
+    h1.violin("guest", "backup", "old-2", archive := lab.dir + "/old-2.tar")
+    grant(f"old --owner eve --ssh-key {make_key(lab, 'eve')}.pub")
+    call(h1.socket, "env.grant", {"name": "old", "until": 1})
+    h1.violin("env", "resize", "old", "1", "--yes", timeout=120)
+    assert "has ended" in fails(h1, "env resize old 2") and not lab.where("old-2")
+
+    grant("old --max-guests 1 --until never")
+    assert "at most 1 guest" in fails(h1, f"guest restore {archive}")
+    wait_for("its record", lambda: "`guest.restore` for old-2" in h1.violin("history").stdout)
+    h1.violin("env", "create", "small")
+    grant(f"small --owner eve --ssh-key {lab.dir}/eve.pub --max-disk 2M")
+    assert "2 MiB for a disk" in fails(h1, f"guest restore {archive} --name copy --env small")
+    h1.violin("env", "remove", "old", "--force", timeout=180)
+    wait_for("its disks are gone", lambda: "old-" not in str(disks()))
 
 
 @test
@@ -198,7 +228,8 @@ def withdrawn_and_switched_off():
     h1.violin("env", "ungrant", "physics")
     assert console.wait(60) == 1 and "Permission denied" in refused("show", 255) and running() == [1, 2]
 
-    assert grant(f"physics --owner bob --ssh-key {bob}.pub") and h1.json("owners")[0]["grant"]["max_guests"] == 2
+    grant(f"physics --owner bob --ssh-key {bob}.pub")
+    assert [e["grant"]["max_guests"] for e in h1.json("owners") if e["name"] == "physics"] == [2]
     assert "ada" not in owner("usage", bob)
     sshd.violin("owners", "enable")
     sshd.violin("owners", "disable")

@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """A cluster is made once though all hosts are told to, and is resized from any host without its file."""
+import json
 import os
 import pty
+import signal
 import subprocess
 import sys
 
 from harness import main, needs, test
-from lab import ROOT, Lab, run, wait_for
+from lab import ROOT, Lab, call, run, wait_for
 from lans import Lan
 from seeds import disk_file, read_seed
 
@@ -67,6 +69,8 @@ def grows_from_any_host():
     witness.start()
     lab.wait_members(3)
     wait_for("loads are known", lambda: sum(m.get("memory_free_mib", 0) > 0 for m in witness.json("members")) == 2)
+    for h in lab.hosts:
+        wait_for("it has the template", lambda: h.json("env", "show", "job")["made"])
     witness.violin("env", "resize", "job", "3", timeout=120)
     at_once(lab.hosts, "env", "resize", "job", "4")
     has(4)
@@ -110,16 +114,25 @@ def the_head_is_found_and_drained():
     campus.ip("link", "add", "eth1", "address", mac, "up", "type", "veth", "peer", "name", "head")
     campus.ip("link", "set", "head", "master", "sw", "up")
     campus.ip("addr", "add", "192.0.2.77/32", "dev", "eth1")
-    run("ip", "netns", "exec", campus.ns, sys.executable, "-c",
-        f"import runpy; runpy.run_path('{ROOT}/deploy/guest/violin-cluster.py')['announce']()")
 
+    def shown():
+        guests = json.loads(witness.violin("env", "show", "job", "--json").stdout)["cluster"]["guests"]
+        return [g["addresses"] for g in guests] == [["10.9.0.11"], ["10.9.0.1", "192.0.2.77"]]
+
+    def announce():
+        """A head repeats that. The first one may find its new port not forwarding yet."""
+        return run("ip", "netns", "exec", campus.ns, sys.executable, "-c",
+                   f"import runpy; runpy.run_path('{ROOT}/deploy/guest/violin-cluster.py')['announce']()")
+
+    wait_for("the addresses are shown", lambda: announce() and shown(), every=1)
     source, = lab.where("job-head")
     source.violin("drain", "--wait", timeout=150)
     source.violin("undrain")
     target, = lab.where("job-head")
     assert target is not source
-    wait_for("the addresses are shown", lambda: [["10.9.0.11"], ["10.9.0.1", "192.0.2.77"]] == [
-        g["addresses"] for g in witness.json("env", "show", "job")["cluster"]["guests"]])
+    wait_for("they are shown again", shown)
+    for h in lab.hosts:
+        wait_for("the drain is over", lambda: not any(m.get("ordered") for m in h.json("members")))
 
     target.violin("guest", "stop", "job-head")
     target.violin("migrate", "job-head", source.name, timeout=120)
@@ -137,6 +150,18 @@ def spread_holds():
     witness.violin("env", "resize", "apart", "2", timeout=120)
     assert lab.where("apart-1") != lab.where("apart-2")
     assert "spread" in fails(witness, "env", "resize", "apart", "3")
+
+
+@test
+@needs(created_on_all_hosts_at_once)
+def all_living_hosts_are_asked():
+    """also one that isn't known to have guests of it"""
+    os.kill(pid := witness.pid_of("peer-child"), signal.SIGSTOP)
+    try:
+        missing = call(h1.socket, "guests.all", {"env": "job"})["missing"]
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    assert witness.name in [m["host"] for m in missing], missing
 
 
 with lab:

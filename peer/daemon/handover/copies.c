@@ -454,6 +454,13 @@ static void forget_gone(struct daemon *d)
 
 /* ---- what the operator should know ---- */
 
+static bool is_made_twice(struct daemon *d, const struct host_copy *c, const struct hv_guest *g)
+{
+    const struct kept_guest *k = keeper_find(d->keeper, &g->uuid);
+    return k && k->is.origin == ORIGIN_MADE && !vi_id_equal(&c->guest, &c->original) &&
+           !strcmp(g->name, c->name);
+}
+
 static void warn_of(struct daemon *d, const struct host_copy *c, const struct hv_guest *g,
                     unsigned more)
 {
@@ -462,7 +469,13 @@ static void warn_of(struct daemon *d, const struct host_copy *c, const struct hv
     snprintf(host, sizeof host, "%s", net_member_name(d, &c->host));
     if (more)
         snprintf(others, sizeof others, " (%u more are paused for the same reason)", more);
-    if (!vi_id_equal(&c->guest, &c->original))
+    if (is_made_twice(d, c, g))
+        daemon_warn(d, WARN_MAC,
+                    "%s was made twice: it runs on %s, and is paused on %s. On the host of the one "
+                    "that you don't need, use "
+                    "`violin guest stop %s --force` and `violin guest remove`%s",
+                    g->name, host, d->me.name, g->name, others);
+    else if (!vi_id_equal(&c->guest, &c->original))
         daemon_warn(d, WARN_MAC,
                     "%s on %s is paused, because it has the MAC %02x:%02x:%02x:%02x:%02x:%02x of "
                     "%s on %s: give it another `mac=` in its configuration, and start it again%s",

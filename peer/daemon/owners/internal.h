@@ -32,6 +32,7 @@ struct owner_request {
     uint64_t force, position;
     struct vi_id guest, host;
     void (*found)(struct owner_request *q); /* when those two are known */
+    char surplus_id[VI_ID_TEXT];
 };
 
 struct owner_console {

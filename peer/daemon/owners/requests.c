@@ -210,6 +210,7 @@ static void begin(struct owner_request *q, const uint64_t *guests)
                  owners_env_name(q->d, envs_by_id(q->d, &q->is.env), bridge));
     if (guests)
         put_uint(&w, "guests", *guests);
+    put_text_if_any(&w, "surplus_id", q->surplus_id);
     if (q->force && strstr(q->entry->takes, "force"))
         put_uint(&w, "force", 1);
     if (!strcmp(method, "guest.start"))
@@ -243,21 +244,17 @@ void owner_do_env(struct daemon *d, struct rpc_call *call)
 void owner_do_resize(struct daemon *d, struct rpc_call *call)
 {
     struct owner_request *q = owner_request_new(d, call);
-    char limit[GRANT_LIMIT_TEXT];
     uint64_t guests = UINT64_MAX;
-    if (!q || !rpc_param_uint(call, "guests", UINT32_MAX, &guests))
+    if (!q || !rpc_param_uint(call, "guests", UINT32_MAX, &guests) ||
+        !rpc_param_text(call, "surplus_id", false, q->surplus_id, sizeof q->surplus_id))
         return;
 
-    const struct env *e = envs_by_id(d, &q->is.env);
-    struct provision_spec spec;
-    struct grant_size size = {0};
-    if (provision_template(e, &spec))
-        size = provision_size_of(&spec);
-
+    unsigned most = envs_by_id(d, &q->is.env)->grant.max_guests;
     if (guests == UINT64_MAX)
         rpc_error(call, VI_EINVAL, "`guests` is missing");
-    else if (grant_is_exceeded(&e->grant, (unsigned)guests, &size, limit))
-        rpc_error(call, VI_EAUTH, "your grant allows at most %s: ask the operator for more", limit);
+    else if (guests > most)
+        rpc_error(call, VI_EAUTH, "your grant allows at most %u node%s: ask the operator for more",
+                  most, most == 1 ? "" : "s");
     else
         begin(q, &guests);
 }
@@ -295,8 +292,10 @@ static void on_waited(void *arg, int err, const void *bytes, size_t len)
         put_uint(w, "done", (uint64_t)vi_field_number(job, "done"));
         put_uint(w, "total", (uint64_t)vi_field_number(job, "total"));
     }
-    if (surplus.left)
+    if (surplus.left) {
         write_surplus(w, surplus);
+        put_text(w, "surplus_id", vi_field_text(job, "surplus_id", text, sizeof text));
+    }
     if (code) {
         vi_write_str(w, "error");
         vi_write_error(w, code, sentence_for(vi_field_text(op, "kind", text, sizeof text), code));

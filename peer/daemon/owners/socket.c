@@ -118,7 +118,7 @@ const struct rpc_entry owner_methods[] = {
     {"locate", owner_do_locate, CHANGES, "guest"}, /* a console waits by it */
     {"usage", owner_do_usage, RPC_READ, "env since until"},
     {"operation.wait", owner_do_wait, RPC_READ, "id after"},
-    {"env.resize", owner_do_resize, CHANGES, "env guests force"},
+    {"env.resize", owner_do_resize, CHANGES, "env guests force surplus_id"},
     {"env.start", owner_do_env, CHANGES, "name"},
     {"env.stop", owner_do_env, CHANGES, "name force"},
     {"guest.start", owner_do_guest, CHANGES, "guest"},

@@ -193,6 +193,9 @@ struct provision_hooks {
     unsigned (*arbiters)(void *arg, const struct vi_id *key, struct vi_id out[PROVISION_ARBITERS]);
     /* Has the name of one of this domain's environments that key? */
     bool (*named)(void *arg, const struct vi_id *key);
+    /* May a resize make the guest with this number? 0, or an error with why. May be NULL. */
+    int (*may_make)(void *arg, const struct vi_id *env, const struct provision_spec *s,
+                    unsigned number, char *why, size_t cap);
     /* Adds guests to the environment's rule `spread`. Only a spec with `spread` needs it. */
     int (*spread)(void *arg, const struct vi_id *env, const struct vi_id *guests, unsigned n,
                   char *why, size_t cap);
@@ -288,7 +291,8 @@ int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, 
 
 struct vi_id provision_lock_key(const char *env_name);
 /* Begins a job that is over when this host alone may create an environment of that name, or when
- * it knows one. The job that makes its guests takes the same id. */
+ * it knows one. The job that makes its guests takes the same id. The `peer` of its OVER is an
+ * arbiter that didn't answer, or zero. */
 int provision_reserve(struct provision *m, vi_time now, const struct vi_id *id,
                       const char *env_name, char *why, size_t cap);
 /* Begins to make the missing guests, numbered from `first` on, and with `head` also the
@@ -300,11 +304,12 @@ int provision_begin(struct provision *m, vi_time now, const struct vi_id *id,
                     const struct provision_spec *spec, unsigned first, unsigned guests, bool head,
                     const struct vi_id *head_host, bool fresh, char *why, size_t cap);
 /* Begins to make the missing ones of the guests 1 to `guests`, and then becomes a REMOVE of those
- * beyond. It does nothing if one is missing and spec is NULL, or is beyond and force isn't set. */
+ * beyond. It does nothing if one is missing and spec is NULL, or is beyond and force isn't set.
+ * Unless `confirmed` is zero, force counts only for the guests with that `surplus_id`. */
 int provision_resize(struct provision *m, vi_time now, const struct vi_id *id,
                      const struct vi_id *env, const char *env_name,
-                     const struct provision_spec *spec, unsigned guests, bool force, char *why,
-                     size_t cap);
+                     const struct provision_spec *spec, unsigned guests, bool force,
+                     const struct vi_id *confirmed, char *why, size_t cap);
 /* Begins another job for the guests that Violin made of an environment. Errors are the same.
  *   START   The head comes first.
  *   STOP    The head comes last. force: destroys guests that don't stop in PROVISION_STOP_MOST.
@@ -338,6 +343,7 @@ struct provision_job_view {
     bool over, committed;
     bool part;                             /* REMOVE: only of some guests */
     bool surplus[PROVISION_GUESTS + 1];    /* by number: a resize has failed for want of `force` */
+    struct vi_id surplus_id;               /* a hash of those guests' UUIDs */
     const struct provision_spec *template; /* what further guests should be made from, or NULL */
     int err;
     unsigned n, done;

@@ -166,7 +166,8 @@ struct provision_grant {
 
 struct provision_lock {
     bool held;
-    unsigned n, at; /* the arbiter that is asked next */
+    unsigned n, at;      /* the arbiter that is asked next */
+    struct vi_id silent; /* one that was passed over, or zero */
     struct vi_id arbiter[PROVISION_ARBITERS];
     uint64_t token;
     vi_time again;
@@ -213,7 +214,8 @@ struct provision_job {
     bool fresh;   /* MAKE: the environment was created for this job; LOOK: there is a spec */
     bool written; /* there is a record of the job */
     bool counted; /* what had to wait for the lock or the first census has begun */
-    bool surplus[PROVISION_GUESTS + 1]; /* a resize has found these guests, from `least` on */
+    struct vi_id surplus[PROVISION_GUESTS + 1]; /* a resize has found these, from `least` on */
+    struct vi_id surplus_id, confirmed; /* their hash, or zero; the one that was agreed to */
     struct provision_lock lock;
     struct provision_census census;
     unsigned least;

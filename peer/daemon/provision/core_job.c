@@ -412,12 +412,19 @@ static void running(struct provision_job *j, vi_time now, struct provision_item 
 static void answered(struct provision *m, vi_time now, struct provision_job *j,
                      struct provision_item *t, int err, const struct provision_answer *a)
 {
+    static const struct provision_answer no_right = {
+        .state = GUEST_REFUSED, .why = "a guest's host refuses this host: see `violin cert`"};
+
     t->token = 0;
     if (err == VI_EPROTO && j->phase == JOB_PLACING && j->spec.cloud) {
         refused(j, t, "its host's Violin is too old for cloud images");
         return;
     }
-    if (err) {
+    /* A host that has just started refuses members that it doesn't know yet. */
+    if (err == VI_EREFUSED && j->phase == JOB_SETTING && t->since &&
+        now - t->since > PROVISION_SILENT) {
+        a = &no_right;
+    } else if (err) {
         unanswered(m, now, j, t);
         return;
     }
@@ -667,8 +674,9 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
     out->err = j->err;
     out->part = j->least > 0;
     out->template = spec_holds(j) ? &j->spec : NULL;
-    if (!j->force)
-        memcpy(out->surplus, j->surplus, sizeof out->surplus);
+    for (unsigned i = 0; !j->force && i <= PROVISION_GUESTS; i++)
+        out->surplus[i] = !vi_id_is_zero(&j->surplus[i]);
+    out->surplus_id = j->surplus_id;
     out->n = j->kind == PROVISION_MAKE && !j->counted ? 0 : j->n;
     for (unsigned i = 0; i < out->n; i++) {
         const struct provision_item *t = &j->item[i];

@@ -63,6 +63,8 @@ void provision_lock_answered(vi_time now, struct provision_job *j, int err,
     struct provision_lock *l = &j->lock;
 
     l->token = 0;
+    if (err == VI_ETIMEDOUT)
+        l->silent = l->arbiter[l->at];
     if (err == VI_EFULL || (!err && a->state != GUEST_LEASED)) {
         l->again = now + AGAIN;
         if (!l->held && !err)
@@ -143,6 +145,7 @@ void provision_reserve_tick(struct provision *m, vi_time now, struct provision_j
         return;
     fx->id = j->id;
     fx->job = j->kind;
+    fx->peer = j->lock.silent;
     fx->err = decided ? 0 : VI_ETIMEDOUT;
     provision_say(fx->text, "another host has an environment of that name, which isn't known here");
     if (named)

@@ -12,22 +12,42 @@ static unsigned count_surplus(const struct provision_job *j)
     unsigned n = 0;
 
     for (unsigned i = 0; i <= PROVISION_GUESTS; i++)
-        n += j->surplus[i];
+        n += !vi_id_is_zero(&j->surplus[i]);
     return n;
 }
 
-static int judge_resize(struct provision_job *j)
+static int judge_growth(struct provision *m, struct provision_job *j)
 {
-    for (unsigned i = 1; i < j->least; i++)
-        if (!j->census.taken[i] && !j->spec.vcpus)
-            return vi_fail(VI_ENOTFOUND, j->why, sizeof j->why,
-                           "%s has no template for new guests: repeat its `violin env create` or "
-                           "`violin env apply` once",
-                           j->name);
+    const struct provision_hooks *h = &m->cfg.hooks;
+    unsigned last = j->least - 1;
 
+    while (last && j->census.taken[last])
+        last--;
+    if (last && h->may_make && h->may_make(h->arg, &j->env, &j->spec, last, j->why, sizeof j->why))
+        return VI_EAUTH;
+    if (last && !j->spec.vcpus)
+        return vi_fail(VI_ENOTFOUND, j->why, sizeof j->why,
+                       "%s has no template for new guests: repeat its `violin env create` or "
+                       "`violin env apply` once",
+                       j->name);
+    return 0;
+}
+
+static int judge_surplus(struct provision_job *j)
+{
     for (unsigned i = j->least; i <= PROVISION_GUESTS; i++)
-        j->surplus[i] = j->census.taken[i];
-    if (count_surplus(j) && !j->force)
+        j->surplus[i] = j->census.by[i].uuid;
+    if (!count_surplus(j))
+        return 0;
+
+    vi_id_hash(&j->surplus_id, "violin surplus guests", j->surplus, sizeof j->surplus, NULL, 0);
+    if (!vi_id_is_zero(&j->confirmed) && !vi_id_equal(&j->confirmed, &j->surplus_id)) {
+        j->force = false;
+        return vi_fail(VI_ESTATE, j->why, sizeof j->why,
+                       "nothing is deleted, since the guests of %s have changed after the question",
+                       j->name);
+    }
+    if (!j->force)
         return vi_fail(VI_ESTATE, j->why, sizeof j->why,
                        "that would delete %u guest(s) of %s with their disks: `--yes` confirms it",
                        count_surplus(j), j->name);
@@ -43,7 +63,7 @@ static int spread(struct provision *m, struct provision_job *j)
         if (!j->item[i].head)
             guests[n++] = j->item[i].uuid;
     for (unsigned i = 1; n && i <= PROVISION_GUESTS; i++)
-        if (j->census.taken[i] && !j->surplus[i])
+        if (j->census.taken[i] && vi_id_is_zero(&j->surplus[i]))
             guests[n++] = j->census.by[i].uuid;
     return n ? m->cfg.hooks.spread(m->cfg.hooks.arg, &j->env, guests, n, j->why, sizeof j->why) : 0;
 }
@@ -53,8 +73,8 @@ int provision_find_missing(struct provision *m, vi_time now, struct provision_jo
     int err = j->fresh ? 0 : provision_census(m, now, j);
     unsigned n = 0;
 
-    if (!err && j->least)
-        err = judge_resize(j);
+    if (!err && j->least && !(err = judge_growth(m, j)))
+        err = judge_surplus(j);
     if (err)
         return err;
 
@@ -102,8 +122,8 @@ void provision_clear_remakes(struct provision *m, vi_time now, struct provision_
 
 int provision_resize(struct provision *m, vi_time now, const struct vi_id *id,
                      const struct vi_id *env, const char *env_name,
-                     const struct provision_spec *spec, unsigned guests, bool force, char *why,
-                     size_t cap)
+                     const struct provision_spec *spec, unsigned guests, bool force,
+                     const struct vi_id *confirmed, char *why, size_t cap)
 {
     int err;
     struct provision_job *j = provision_job_place(m, env, false, why, cap, &err);
@@ -112,6 +132,7 @@ int provision_resize(struct provision *m, vi_time now, const struct vi_id *id,
 
     j->least = guests + 1;
     j->force = force;
+    j->confirmed = *confirmed;
     if (spec)
         j->spec = *spec;
     for (; spec && j->n < guests; j->n++)

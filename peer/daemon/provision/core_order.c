@@ -127,6 +127,9 @@ static void take(struct provision_job *j, const struct provision_job_host *h,
     struct provision_item *t;
     if (l->number < j->least || item_of(j, &l->uuid) || j->n == PROVISION_GUESTS + 1)
         return;
+    if (!vi_id_is_zero(&j->confirmed) && !vi_id_equal(&l->uuid, &j->surplus[l->number]))
+        return; /* nobody was asked about it */
+
     t = &j->item[j->n++];
     t->uuid = l->uuid;
     t->number = l->number;
@@ -333,7 +336,7 @@ void provision_order_answered(struct provision *m, vi_time now, struct provision
     (void)m;
     t->done = is_done(j, a->state);
     t->again = now + SOON;
-    if (a->state == GUEST_REFUSED) { /* by a host of another domain */
+    if (a->state == GUEST_REFUSED) {
         j->err = VI_EREFUSED;
         provision_say(j->why, a->why);
         t->done = true;

@@ -45,6 +45,39 @@ bool provision_named(void *daemon, const struct vi_id *key)
     return false;
 }
 
+static bool is_missed(struct daemon *d, const struct vi_id *host)
+{
+    return !vi_id_equal(host, &d->me.id) && !net_may_live(d, host) &&
+           !keyring_revoked(d->keyring, host) && !host_member_sleeps(d, host);
+}
+
+/* A guest on a member keeps hosts that are cut off from making any, since they miss that member.
+ * Before the first one, nothing tells a host that is cut off from one that is switched off, and
+ * that must not stop the domain. The store still knows the members that the gossip has forgotten.
+ */
+void provision_warn_of_unasked(struct daemon *d, const char *env, const struct vi_id *silent,
+                               struct objections *f)
+{
+    char name[CERT_NAME_MAX + 1];
+    struct vi_id host = *silent;
+    struct gossip_member m;
+
+    for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
+        if (is_missed(d, &m.id))
+            host = m.id;
+    for (struct store_rows row = store_rows(d->store, STORE_PEER); store_next(&row);)
+        if (is_missed(d, &row.key))
+            host = row.key;
+    if (vi_id_is_zero(&host))
+        return;
+
+    envs_absent_name(d, &host, name);
+    objections_warn(f,
+                    "%s can't be asked: if it has made guests of %s, too, `violin status` says so "
+                    "when it is back",
+                    name, env);
+}
+
 static void note_described(const struct hv_description *g, const struct vi_id *env,
                            struct vi_id out[PROVISION_GUESTS + 1])
 {

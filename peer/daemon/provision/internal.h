@@ -47,12 +47,17 @@ unsigned provision_arbiters(void *daemon, const struct vi_id *key,
 bool provision_named(void *daemon, const struct vi_id *key);
 bool provision_present(void *daemon, const struct vi_id *env,
                        struct vi_id out[PROVISION_GUESTS + 1]);
+/* For an environment's first guests. silent: a member that seems alive and didn't answer, or zero.
+ */
+void provision_warn_of_unasked(struct daemon *d, const char *env, const struct vi_id *silent,
+                               struct objections *f);
 int provision_spread(void *daemon, const struct vi_id *env, const struct vi_id *guests, unsigned n,
                      char *why, size_t cap);
 
 void provision_keep_template(struct daemon *d, struct env *e, const struct provision_spec *s);
 /* rpc.c: this PROVISION_RESERVE is over. NULL stands for all. */
-void provision_reserved(struct daemon *d, const struct vi_id *job, int err, const char *why);
+void provision_reserved(struct daemon *d, const struct vi_id *job, const struct vi_id *silent,
+                        int err, const char *why);
 
 /* The guests that an order would make. */
 struct provision_wanted {

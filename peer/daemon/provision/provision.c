@@ -184,6 +184,13 @@ static bool unsure(void *arg, const struct vi_id *env, char *why, size_t cap)
     return e && provision_unsure(arg, e, why, cap);
 }
 
+static int may_make(void *arg, const struct vi_id *env, const struct provision_spec *s,
+                    unsigned number, char *why, size_t cap)
+{
+    struct grant_size size = provision_size_of(s);
+    return envs_check_grant(envs_by_id(arg, env), number, &size, why, cap);
+}
+
 /* ---- opening ---- */
 
 int provision_open(struct daemon *d, char *why, size_t cap)
@@ -202,6 +209,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .present = provision_present,
                                        .arbiters = provision_arbiters,
                                        .named = provision_named,
+                                       .may_make = may_make,
                                        .spread = provision_spread,
                                        .next_user = next_user,
                                        .name = host_name,
@@ -219,7 +227,7 @@ void provision_end(struct daemon *d)
     if (!d->provision)
         return;
 
-    provision_reserved(d, NULL, VI_ECANCELED, "the peer is stopping");
+    provision_reserved(d, NULL, NULL, VI_ECANCELED, "the peer is stopping");
     provision_free(d->provision->core);
     free(d->provision);
     d->provision = NULL;
@@ -465,9 +473,14 @@ static void over(struct daemon *d, const struct provision_effect *fx)
     bool known = provision_find_job(d->provision->core, &fx->id, &v);
     if (e && known && v.template)
         provision_keep_template(d, e, v.template);
-    if (fx->job != PROVISION_LOOK)
-        daemon_tell(d, EVENT_OF_ENV, name, "%s: %s%s%s", name, (fx->err ? failed : done)[fx->job],
-                    fx->err ? ": " : "", fx->err ? fx->text : "");
+    if (fx->job != PROVISION_LOOK && fx->err) { /* its audit record only says that it has begun */
+        struct event *ev =
+            daemon_event(d, EVENT_OF_ENV, name, "%s: %s: %s", name, failed[fx->job], fx->text);
+        event_word(ev, "environment", name);
+        daemon_history(d, ev);
+    } else if (fx->job != PROVISION_LOOK) {
+        daemon_tell(d, EVENT_OF_ENV, name, "%s: %s", name, done[fx->job]);
+    }
     if (fx->job == PROVISION_REMOVE && !fx->err && known && !v.part)
         close_env(d, fx, v.n ? CLOSE_MOST : CLOSE_SOON);
     else if (fx->job == PROVISION_MAKE && fx->err && fx->fresh)
@@ -481,7 +494,7 @@ static void perform(struct daemon *d, const struct provision_effect *fx)
     case PROVISION_FX_HV: operate_made(d, fx); break;
     case PROVISION_FX_OVER:
         if (fx->job == PROVISION_RESERVE)
-            provision_reserved(d, &fx->id, fx->err, fx->text);
+            provision_reserved(d, &fx->id, &fx->peer, fx->err, fx->text);
         else
             over(d, fx);
         break;

@@ -77,7 +77,7 @@ int provision_spread(void *daemon, const struct vi_id *env, const struct vi_id *
 }
 
 static int resize(struct daemon *d, const struct env *e, const struct vi_id *job, unsigned guests,
-                  bool force, char *why, size_t cap)
+                  bool force, const struct vi_id *confirmed, char *why, size_t cap)
 {
     struct seed_template seed = {.n_dns = 0};
     struct objections found = {.n = 0};
@@ -89,26 +89,23 @@ static int resize(struct daemon *d, const struct env *e, const struct vi_id *job
                        "%s is at home in %s, and only that domain can resize it", e->def.name,
                        e->def.home);
 
-    struct grant_size size = provision_size_of(&spec);
-    if (envs_check_grant(e, guests, &size, why, cap))
-        return VI_EAUTH;
-
     memcpy(seed.gateway, spec.gateway, sizeof spec.gateway);
     provision_check_addresses(
         d, &(struct provision_wanted){&spec, e->def.name, e, 1, guests, false}, &seed, &found);
     if (found.refusal[0])
         return vi_fail(VI_EINVAL, why, cap, "%s", found.refusal);
     return provision_resize(d->provision->core, daemon_now(), job, &e->def.id, e->def.name,
-                            known ? &spec : NULL, guests, force, why, cap);
+                            known ? &spec : NULL, guests, force, confirmed, why, cap);
 }
 
 void provision_do_env_resize(struct daemon *d, struct rpc_call *call)
 {
     uint64_t guests = UINT64_MAX, force = 0;
-    char name[DAEMON_NAME], why[300] = "";
-    struct vi_id job;
+    char name[DAEMON_NAME], surplus[DAEMON_NAME], why[300] = "";
+    struct vi_id job, confirmed = {0};
     if (!rpc_param_text(call, "env", true, name, sizeof name) ||
         !rpc_param_uint(call, "guests", PROVISION_GUESTS, &guests) ||
+        !rpc_param_text(call, "surplus_id", false, surplus, sizeof surplus) ||
         !rpc_param_uint(call, "force", 1, &force))
         return;
 
@@ -116,10 +113,13 @@ void provision_do_env_resize(struct daemon *d, struct rpc_call *call)
     vi_rng_id(&d->rng, &job);
     if (guests == UINT64_MAX) {
         rpc_error(call, VI_EINVAL, "`guests` is missing: give 0 to %d", PROVISION_GUESTS);
+    } else if (surplus[0] && vi_id_parse(&confirmed, surplus)) {
+        rpc_error(call, VI_EINVAL, "`%s` is not the `surplus_id` of a job", surplus);
     } else if (!e) {
         rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`; `violin env list` shows them",
                   name);
-    } else if (!rpc_failed(call, resize(d, e, &job, (unsigned)guests, force, why, sizeof why),
+    } else if (!rpc_failed(call,
+                           resize(d, e, &job, (unsigned)guests, force, &confirmed, why, sizeof why),
                            why)) {
         put_id(rpc_begin_map(call), "job", &job);
         rpc_end(call);

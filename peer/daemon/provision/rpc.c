@@ -374,7 +374,8 @@ static void reserve(struct making *m)
     p->reserving = m;
 }
 
-void provision_reserved(struct daemon *d, const struct vi_id *job, int err, const char *why)
+void provision_reserved(struct daemon *d, const struct vi_id *job, const struct vi_id *silent,
+                        int err, const char *why)
 {
     for (struct making **at = &d->provision->reserving, *m; (m = *at);) {
         if (job && !vi_id_equal(&m->job, job)) {
@@ -382,8 +383,11 @@ void provision_reserved(struct daemon *d, const struct vi_id *job, int err, cons
             continue;
         }
         *at = m->next;
-        if (!rpc_failed(m->call, err, why))
-            begin(m);
+        if (rpc_failed(m->call, err, why))
+            continue;
+
+        provision_warn_of_unasked(d, m->name, silent, &m->found);
+        begin(m);
     }
 }
 
@@ -422,6 +426,9 @@ static void go(struct making *m)
 {
     if (exceeds_grant(m) || might_double(m))
         return;
+
+    if (!m->look && (m->add || m->check) && m->first == 1)
+        provision_warn_of_unasked(m->d, m->name, &(struct vi_id){0}, &m->found);
 
     vi_rng_id(&m->d->rng, &m->job);
     if (m->check)

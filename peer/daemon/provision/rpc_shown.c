@@ -88,8 +88,10 @@ static void write_surplus(struct vi_writer *w, const struct provision_job_view *
     for (unsigned i = 1; i <= PROVISION_GUESTS; i++)
         if (v->surplus[i])
             provision_guest_name(v->env_name, i, names[n++]);
-    if (n)
+    if (n) {
         put_texts(w, "surplus", names, n);
+        put_id(w, "surplus_id", &v->surplus_id);
+    }
 }
 
 static void write_job(struct daemon *d, struct vi_writer *w, const struct provision_job_view *v,

@@ -181,10 +181,13 @@ bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
     if (!r.host)
         return false;
 
+    /* A guest reaches a host before the news that this takes part. */
+    bool all_living = !gossip_is_large(d->gossip);
+
     roster_add_host(&r, &d->me.id, ROSTER_SILENT);
     for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
         if (!m.self && !sleep_sleeps(d, &m.id) && !keyring_revoked(d->keyring, &m.id) &&
-            (!e || envs_has_host(e, &m.id)))
+            (!e || envs_has_host(e, &m.id) || (all_living && member_may_live(&m))))
             roster_add_host(&r, &m.id, member_may_live(&m) ? ROSTER_SILENT : ROSTER_ABSENT);
     (void)envs_absent(d, add_forgotten, &r);
     roster_add_abroad(&r);

@@ -44,6 +44,12 @@ static void look_at_guest(struct plan *n, const msgpack_object *g, unsigned numb
                           const struct envfile *f)
 {
     const char *name = cli_text(g, "name");
+    if (n->there[number])
+        fprintf(stderr,
+                "violin: warning: %s was made twice: `violin guests --all` shows both; remove one "
+                "on its host\n",
+                name);
+
     n->there[number] = true;
     n->extra += number > f->guests;
     if (cli_is_true(g, "differs") && number <= f->guests) {

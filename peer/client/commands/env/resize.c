@@ -3,11 +3,13 @@
 
 #include "peer/client/commands/internal.h"
 
-static int resize(struct cli_client *c, const struct args *a, uint64_t guests, bool force,
-                  msgpack_object *job)
+/* surplus_id: of the guests whose deletion a person has confirmed, or "". */
+static int resize(struct cli_client *c, const struct args *a, uint64_t guests,
+                  const char *surplus_id, msgpack_object *job)
 {
-    const struct cli_param *p =
-        CLI_PARAMS(P_TEXT("env", a->arg[0]), P_NUMBER("guests", guests), P_FLAG("force", force));
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("env", a->arg[0]), P_NUMBER("guests", guests),
+                                           P_FLAG("force", a->yes || a->force || surplus_id[0]),
+                                           P_TEXT_IF(surplus_id[0], "surplus_id", surplus_id));
 
     job->type = MSGPACK_OBJECT_NIL;
     int err = cli_run_job(c, a, "env.resize", p, job);
@@ -16,15 +18,17 @@ static int resize(struct cli_client *c, const struct args *a, uint64_t guests, b
 
 static int do_resize(struct cli_client *c, struct args *a)
 {
+    char surplus_id[CLI_TEXT_MAX];
     msgpack_object job;
     uint64_t guests = 0;
     if (!cli_number("the number of guests", a->arg[1], 0, 64, &guests))
         return CLI_USAGE;
 
-    int err = resize(c, a, guests, a->yes || a->force, &job);
-    if (err && cli_get(&job, "surplus") && !a->json && isatty(STDIN_FILENO)) {
+    int err = resize(c, a, guests, "", &job);
+    if (err && cli_get_text(&job, "surplus_id", surplus_id, sizeof surplus_id) && !a->json &&
+        isatty(STDIN_FILENO)) {
         fprintf(stderr, "Delete %s?", cli_text(&job, "surplus"));
-        err = cli_confirm() ? CLI_FAILED : resize(c, a, guests, true, &job);
+        err = cli_confirm() ? CLI_FAILED : resize(c, a, guests, surplus_id, &job);
     }
 
     if (a->json && job.type != MSGPACK_OBJECT_NIL)

@@ -17,32 +17,32 @@ const char owner_help[] =
     "Add one of these commands to your ssh command:\n\n"
     "  show                    list your guests, their addresses and your limits\n"
     "  resize N [--yes]        grow or shrink to N nodes; shrinking deletes disks\n"
-    "  start [GUEST]           start one guest, or all\n"
-    "  stop [GUEST] [--force]  shut down; --force cuts the power\n"
-    "  reboot [GUEST]          reboot one guest, or all in turn\n"
+    "  start [GUEST...]        start these guests, or all\n"
+    "  stop [GUEST...]         shut down; --force cuts the power if need be\n"
+    "  reboot [GUEST...]       reboot these guests, or all, in turn\n"
     "  console GUEST           use its console, with `ssh -t`; Ctrl-] leaves it\n"
     "  usage [--since DAY] [--until DAY] [--csv]\n"
     "                          show CPU, memory and disk hours\n\n"
-    "GUEST is a name, a node's number, or `head`. --json prints for programs.\n"
-    "If you own several environments, add --env NAME.\n";
+    "GUEST is a name, a node's number, or `head`. DAY is like 2027-06-30 or 7d.\n"
+    "--json prints for programs. If you own several environments, add --env NAME.\n";
 
 static const struct {
     const char *name, *usage;
-    bool needs_argument;
-} verbs[OWNER_VERBS] = {[OWNER_HELP] = {"help", "help", false},
-                        [OWNER_SHOW] = {"show", "show", false},
-                        [OWNER_RESIZE] = {"resize", "resize N", true},
-                        [OWNER_START] = {"start", "start [GUEST]", false},
-                        [OWNER_STOP] = {"stop", "stop [GUEST]", false},
-                        [OWNER_REBOOT] = {"reboot", "reboot [GUEST]", false},
-                        [OWNER_CONSOLE] = {"console", "console GUEST", true},
-                        [OWNER_USAGE] = {"usage", "usage", false}};
+    unsigned least, most; /* arguments */
+} verbs[OWNER_VERBS] = {[OWNER_HELP] = {"help", "help", 0, 1},
+                        [OWNER_SHOW] = {"show", "show", 0, 1},
+                        [OWNER_RESIZE] = {"resize", "resize N", 1, 1},
+                        [OWNER_START] = {"start", "start [GUEST...]", 0, OWNER_ARGS},
+                        [OWNER_STOP] = {"stop", "stop [GUEST...]", 0, OWNER_ARGS},
+                        [OWNER_REBOOT] = {"reboot", "reboot [GUEST...]", 0, OWNER_ARGS},
+                        [OWNER_CONSOLE] = {"console", "console GUEST", 1, 1},
+                        [OWNER_USAGE] = {"usage", "usage", 0, 1}};
 
 struct reading {
     char *rest;
     bool help;
     unsigned n;
-    const char *word[2];
+    const char *word[1 + OWNER_ARGS];
     const char *misfit[OWNER_VERBS]; /* an option that was given, and that this verb lacks */
 };
 
@@ -97,21 +97,29 @@ static bool take_words(struct owner_line *l, const struct reading *r)
                       r->word[0]);
     if (r->misfit[l->verb])
         return refuse(l, "`%s` has no option `%s`", r->word[0], r->misfit[l->verb]);
-    if (r->n > 2 || (r->n == 1 && verbs[l->verb].needs_argument))
-        return refuse(l, "%s: use `%s`",
-                      r->n == 1 ? "an argument is missing" : "too many arguments",
-                      verbs[l->verb].usage);
 
-    bool names_env = l->verb == OWNER_SHOW || l->verb == OWNER_USAGE;
-    if (r->n > 1 && !copy(l, names_env ? l->env : l->arg, r->word[1]))
+    const char *const *arg = r->word + 1;
+    unsigned n = r->n - 1;
+    bool names_env = l->verb == OWNER_RESIZE
+                         ? n == 2 && arg[0][strspn(arg[0], DIGITS)]
+                         : n == 1 && (l->verb == OWNER_SHOW || l->verb == OWNER_USAGE);
+    if (names_env && !copy(l, l->env, *arg++))
         return false;
+
+    n -= names_env;
+    if (n < verbs[l->verb].least || n > verbs[l->verb].most)
+        return refuse(l, "%s: use `%s`", n ? "too many arguments" : "an argument is missing",
+                      verbs[l->verb].usage);
+    for (; l->n_args < n; l->n_args++)
+        if (!copy(l, l->arg[l->n_args], arg[l->n_args]))
+            return false;
     if (l->verb != OWNER_RESIZE)
         return true;
 
-    if (l->arg[strspn(l->arg, DIGITS)] || strlen(l->arg) > 9)
+    if (arg[0][strspn(arg[0], DIGITS)] || strlen(arg[0]) > 9)
         return refuse(l, "`%s` is not a number of nodes: give the new total, as in `resize 8`",
-                      l->arg);
-    l->guests = (unsigned)strtoul(l->arg, NULL, 10);
+                      arg[0]);
+    l->guests = (unsigned)strtoul(arg[0], NULL, 10);
     return true;
 }
 
@@ -128,6 +136,8 @@ bool owner_line_parse(struct owner_line *l, const char *text)
 
     strcpy(words, text);
     for (char *w = strtok_r(words, BETWEEN, &r.rest); w; w = strtok_r(NULL, BETWEEN, &r.rest)) {
+        if (!r.n && !strcmp(w, "violin"))
+            continue;
         if (w[0] == '-' && !take_option(l, &r, w))
             return false;
         if (w[0] != '-' && r.n++ < ARRAY_SIZE(r.word))

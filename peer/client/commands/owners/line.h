@@ -5,6 +5,7 @@
 #include <stdbool.h>
 
 #define OWNER_LINE_MAX 512 /* bytes */
+#define OWNER_ARGS     65  /* all nodes and the head */
 #define OWNER_WORD     64  /* with NUL */
 
 enum owner_verb {
@@ -22,8 +23,8 @@ enum owner_verb {
 /* Its words have only letters, digits and . _ - +, so none is a path. */
 struct owner_line {
     enum owner_verb verb;
-    char arg[OWNER_WORD], env[OWNER_WORD], since[OWNER_WORD], until[OWNER_WORD];
-    unsigned guests;
+    char arg[OWNER_ARGS][OWNER_WORD], env[OWNER_WORD], since[OWNER_WORD], until[OWNER_WORD];
+    unsigned n_args, guests;
     bool json, csv, yes, force;
     char why[200];
 };

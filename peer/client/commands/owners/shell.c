@@ -18,6 +18,23 @@ struct shell {
     msgpack_object answer;
 };
 
+/* A head's first address is the cluster's own. */
+static void say_how_to_enter(const struct shell *s)
+{
+    char head[2 * OWNER_WORD];
+
+    snprintf(head, sizeof head, "%s-head", s->env);
+    for (const msgpack_object *g = NULL; cli_each(cli_get(&s->answer, "guests"), &g);) {
+        if (!cli_text_is(g, "name", head))
+            continue;
+        if (cli_text_is(g, "state", "off"))
+            printf("\nThe head is off, so the nodes have no route out: use `start head`.\n");
+        else if (cli_length(cli_get(g, "addresses")) < 2)
+            printf("\nThe head's outside address appears here once it has booted. If it doesn't,\n"
+                   "look at `console head`, or ask the operator.\n");
+    }
+}
+
 static int show(struct shell *s)
 {
     static const struct cli_field fields[] = {
@@ -35,6 +52,7 @@ static int show(struct shell *s)
     cli_list(&s->answer, cli_grant_fields);
     printf("\n");
     cli_table(cli_get(&s->answer, "guests"), fields, "no guests");
+    say_how_to_enter(s);
     fflush(stdout);
     if (cli_length(cli_get(&s->answer, "missing")))
         fprintf(stderr, "violin: warning: some hosts don't answer, so guests may be missing\n");
@@ -126,24 +144,29 @@ static int reboot_all(struct shell *s)
     return n ? err : cli_fail("no guest of %s runs: use `start`", s->env);
 }
 
-static int resize(struct shell *s, bool confirmed)
+/* confirmed: the id of the guests whose deletion the owner has agreed to, or "". */
+static int resize(struct shell *s, const char *confirmed)
 {
-    char outcome[CLI_TEXT_MAX + 80];
+    const struct owner_line *l = &s->line;
+    char outcome[CLI_TEXT_MAX + 80], surplus_id[OWNER_WORD];
     int err = operate(s, "env.resize",
-                      CLI_PARAMS(P_TEXT("env", s->env), P_NUMBER("guests", s->line.guests),
-                                 P_FLAG("force", confirmed)));
+                      CLI_PARAMS(P_TEXT("env", s->env), P_NUMBER("guests", l->guests),
+                                 P_FLAG("force", l->yes || l->force || confirmed[0]),
+                                 P_TEXT_IF(confirmed[0], "surplus_id", confirmed)));
 
-    if (!err || confirmed || !cli_get(&s->answer, "surplus")) {
-        snprintf(outcome, sizeof outcome, "has %u node(s)", s->line.guests);
+    if (!err || !cli_get_text(&s->answer, "surplus_id", surplus_id, sizeof surplus_id)) {
+        snprintf(outcome, sizeof outcome, "has %u node%s", l->guests, l->guests == 1 ? "" : "s");
         return conclude(s, err, outcome);
     }
+    if (confirmed[0])
+        fprintf(stderr, "Nothing is deleted yet, since the nodes have changed meanwhile.\n");
     if (s->line.json || !isatty(STDIN_FILENO)) {
         snprintf(outcome, sizeof outcome, "that would delete %s, with the disks: add `--yes`",
                  cli_text(&s->answer, "surplus"));
         return cli_fail_with(VI_ESTATE, outcome);
     }
     fprintf(stderr, "Delete %s, with the disks?", cli_text(&s->answer, "surplus"));
-    return cli_confirm() ? CLI_FAILED : resize(s, true);
+    return cli_confirm() ? CLI_FAILED : resize(s, surplus_id);
 }
 
 /* ---- the operator's commands that an owner shares ---- */
@@ -170,10 +193,11 @@ static int usage(struct shell *s)
 
 /* ---- the session ---- */
 
-static void name_guest(struct shell *s)
+static void name_guest(struct shell *s, const char *arg)
 {
-    const char *arg = s->line.arg;
     bool all = s->line.verb != OWNER_CONSOLE && (!strcmp(arg, "all") || !strcmp(arg, s->env));
+
+    s->guest[0] = '\0';
     if (!arg[0] || all || s->line.verb == OWNER_RESIZE)
         return;
 
@@ -181,6 +205,20 @@ static void name_guest(struct shell *s)
         snprintf(s->guest, sizeof s->guest, "%.40s-%.20s", s->env, arg);
     else
         memcpy(s->guest, arg, OWNER_WORD);
+}
+
+static int run_for(struct shell *s, const char *arg)
+{
+    name_guest(s, arg);
+    switch (s->line.verb) {
+    case OWNER_RESIZE: return resize(s, "");
+    case OWNER_START: return order(s, "start", "runs");
+    case OWNER_STOP: return order(s, "stop", "is off");
+    case OWNER_REBOOT: return s->guest[0] ? order(s, "reboot", "has rebooted") : reboot_all(s);
+    case OWNER_CONSOLE: return console(s);
+    case OWNER_USAGE: return usage(s);
+    default: return show(s);
+    }
 }
 
 static int run(struct shell *s, const struct cli_param *login)
@@ -192,17 +230,10 @@ static int run(struct shell *s, const struct cli_param *login)
     s->c->login = login;
     cli_get_text(&s->answer, "name", s->env, sizeof s->env);
     cli_print_doubts(&s->answer);
-    name_guest(s);
 
-    switch (s->line.verb) {
-    case OWNER_RESIZE: return resize(s, s->line.yes || s->line.force);
-    case OWNER_START: return order(s, "start", "runs");
-    case OWNER_STOP: return order(s, "stop", "is off");
-    case OWNER_REBOOT: return s->guest[0] ? order(s, "reboot", "has rebooted") : reboot_all(s);
-    case OWNER_CONSOLE: return console(s);
-    case OWNER_USAGE: return usage(s);
-    default: return show(s);
-    }
+    for (unsigned i = 0; !err && (!i || i < s->line.n_args); i++)
+        err = run_for(s, s->line.arg[i]);
+    return err;
 }
 
 /* The daemon refuses and records every method that it doesn't have. */

@@ -115,6 +115,7 @@ static int configure_sshd(const char *user, const char *program, const char *soc
                  "    ForceCommand none\n"
                  "    AcceptEnv LANG\n"
                  "    DisableForwarding yes\n"
+                 "    PermitTTY yes\n"
                  "    PermitTunnel no\n"
                  "    PermitUserRC no\n"
                  "    ClientAliveInterval 60\n",

@@ -4,6 +4,7 @@
 #include "peer/daemon/envs/record.h"
 
 static unsigned jobs;
+static struct vi_id confirmed;
 
 static void resize(unsigned host, const struct provision_spec *s, unsigned guests, bool force)
 {
@@ -11,7 +12,7 @@ static void resize(unsigned host, const struct provision_spec *s, unsigned guest
     char why[PROVISION_WHY];
 
     assert_int_equal(provision_resize(w.host[host].core, w.now, &job, &w.env, "web", s, guests,
-                                      force, why, sizeof why),
+                                      force, &confirmed, why, sizeof why),
                      0);
 }
 
@@ -110,6 +111,38 @@ static void test_resize(void **state)
     world_free();
 }
 
+static struct vi_id asked_to_shrink(unsigned guests)
+{
+    struct provision_job_view v;
+    struct vi_id job = an_id(3000 + jobs);
+
+    assert_int_not_equal(resized(0, &spec, guests, false), 0);
+    assert_true(provision_find_job(w.host[0].core, &job, &v) && v.surplus[guests + 1]);
+    return v.surplus_id;
+}
+
+/* Before the answer, somebody makes guest 2 anew, or adds guest 3. */
+static void test_an_answer_binds(void **state)
+{
+    (void)state;
+    for (unsigned guests = 2; guests <= 3; guests++) {
+        world_new();
+        assert_int_equal(resized(0, &spec, 2, false), 0);
+        struct vi_id asked = asked_to_shrink(1);
+        assert_int_equal(resized(1, &spec, guests - 1, true), 0);
+        assert_int_equal(resized(1, &spec, guests, false), 0);
+
+        confirmed = asked;
+        assert_int_not_equal(resized(0, &spec, 1, true), 0);
+        assert_int_equal(domains(false), guests);
+        confirmed = asked_to_shrink(1);
+        assert_int_equal(resized(0, &spec, 1, true), 0);
+        assert_int_equal(domains(false), 1);
+        confirmed = (struct vi_id){0};
+        world_free();
+    }
+}
+
 static void test_the_largest_template(void **state)
 {
     struct provision_spec s = {128,
@@ -150,6 +183,7 @@ int main(void)
                                        cmocka_unit_test(test_a_host_is_silent),
                                        cmocka_unit_test(test_a_job_returns_late),
                                        cmocka_unit_test(test_resize),
+                                       cmocka_unit_test(test_an_answer_binds),
                                        cmocka_unit_test(test_the_largest_template)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

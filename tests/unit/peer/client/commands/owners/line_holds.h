@@ -19,10 +19,13 @@ static inline bool owner_line_holds(const char *text)
     if (!owner_line_parse(&l, text))
         return l.why[0] && vi_text_is_printable(l.why);
 
-    return l.verb < OWNER_VERBS && strlen(text) <= OWNER_LINE_MAX && is_harmless(l.arg, text) &&
+    for (unsigned i = 0; i < OWNER_ARGS; i++)
+        if (!is_harmless(l.arg[i], text))
+            return false;
+    return l.verb < OWNER_VERBS && strlen(text) <= OWNER_LINE_MAX && l.n_args <= OWNER_ARGS &&
            is_harmless(l.env, text) && is_harmless(l.since, text) && is_harmless(l.until, text) &&
            (!l.yes || strstr(text, "-y")) &&
-           (l.arg[0] || (l.verb != OWNER_RESIZE && l.verb != OWNER_CONSOLE));
+           (l.arg[0][0] || (l.verb != OWNER_RESIZE && l.verb != OWNER_CONSOLE));
 }
 
 #endif

@@ -15,6 +15,11 @@ static void test_options_stand_anywhere(void **state)
     assert_true(l.verb == OWNER_RESIZE && l.guests == 8 && l.yes && !l.force);
     assert_string_equal(l.env, "physics");
     assert_true(owner_line_parse(&l, "stop --help") && l.verb == OWNER_HELP);
+
+    assert_true(owner_line_parse(&l, "violin resize physics 3") && l.guests == 3);
+    assert_string_equal(l.env, "physics");
+    assert_true(owner_line_parse(&l, "stop 1 --force head") && l.n_args == 2);
+    assert_string_equal(l.arg[1], "head");
 }
 
 static void test_what_is_refused(void **state)
