@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
 """Operations act on hosts of a release that has none (RELEASED=PROGRAM), and today's commands work with its peer."""
 import os
+import re
 
 from harness import main, test
-from lab import Lab, wait_for
+from lab import ROOT, Lab, run, wait_for
 
 
 def operate(upgraded):
@@ -32,6 +33,9 @@ def operate(upgraded):
             assert lab.where("shop-1") == places, order
         h1.violin("guest", "remove", "shop-1", "--yes")
         assert not h1.json("guests", "--all")["guests"] and h1.json("clear")["clear"]
+        if upgraded:
+            warning = h1.violin("delegate", h2.name, "none").stderr
+            assert "ignore the withdrawal" in warning and h3.name in warning and h1.name not in warning, warning
 
 
 @test
@@ -78,6 +82,23 @@ def in_a_released_domain():
         wait_for("it is listed", lambda: earth.json("guests", "--all")["guests"])
         earth.violin("env", "stop", "job")
         assert not lab.where("job-1")
+
+
+@test
+def abbreviations_keep_their_meaning():
+    """each option is given wrongly, so that nothing runs and the error has its whole name"""
+    old, new = os.environ["RELEASED"], os.environ.get("VIOLIN") or ROOT + "/build/violin"
+    tried = 0
+    for word in set(re.findall(r"^  ([a-z]+)\b", run(old, "help").stdout, re.M)):
+        options = dict(re.findall(r"--([a-z-]+)([] =])", run(old, word, "--usage").stdout))
+        for name, after in options.items():
+            others = {*options, "help", "head"} - {name}
+            short = name[:1 + max(len(os.path.commonprefix([name, o])) for o in others)]
+            typed = f"--{short}=x" if after == "]" else f"--{short}"
+            if f"`--{name}`" in run(old, word, typed, check=False).stderr:
+                assert f"`--{name}`" in run(new, word, typed, check=False).stderr, (word, typed)
+                tried += 1
+    assert tried > 120, tried
 
 
 main()

@@ -6,8 +6,8 @@ import sys
 from harness import main, needs, part, test
 from lab import ROOT, Lab, run, wait_for
 
-lab = Lab(hosts=3, settings={"settle-time": 0})
-h1, h2, late = lab.hosts
+lab = Lab(hosts=4, settings={"settle-time": 0})
+h1, h2, late, plain = lab.hosts
 NO_RIGHT = "may not change environments"
 
 
@@ -17,8 +17,8 @@ def fails(h, *words):
     return r.stderr
 
 
-def join(h, *options):
-    h.violin("join", "--host", h.name, h1.json("invite", *options)["token"])
+def join(h, *options, by=h1):
+    h.violin("join", "--host", h.name, by.json("invite", *options)["token"])
     h.start()
 
 
@@ -73,7 +73,7 @@ def the_others_enforce_it():
     wait_for("host2 knows where db is", lambda: h2.json("env", "show", "db")["hosts"])
     h2.violin("env", "create", "forbidden")
     h2.violin("env", "priority", "db", "1")
-    fails(h2, "env", "remove", "db", "--force")
+    assert "refuses this host" in fails(h2, "env", "remove", "db", "--force")
 
     lab.guest(h2, "own", "10.5.0.2", h2.json("env", "show", "early")["bridge"], memory=64, used=32)
     wait_for("a later record of host2 has come", lambda: h1.json("env", "show", "early")["hosts"])
@@ -90,12 +90,29 @@ def an_invitation_without_it():
     has_right(late, False)
     wait_for("host2's environment", lambda: late.json("env", "show", "early")["priority"] == 70)
     assert NO_RIGHT in fails(late, "env", "remove", "db", "--force")
+    wait_for("its withdrawal has come", lambda: NO_RIGHT in fails(late, "env", "move", "db", "venus"))
 
     for words, wanted in ("env", True), ("operate --no-env", False), ("operate", True):
         h1.violin("delegate", late.name, *words.split())
         has_right(late, wanted)
     late.violin("env", "create", "allowed")
     wait_for("its change counts", lambda: "allowed" in environments(h1))
+
+
+@test
+@needs(an_invitation_without_it)
+def hosts_keep_what_they_could_do():
+    """one that never had the right orders moves until that is withdrawn"""
+    h1.violin("delegate", late.name, "admit")
+    wait_for("it may admit", lambda: late.json("cert")["capabilities"] == "admit")
+    assert "can still move" in late.violin("invite", "--no-env").stderr
+    join(plain, by=late)
+    has_right(plain, False)
+    wait_for("it knows db", lambda: "db" in environments(plain))
+    assert "not federated" in fails(plain, "env", "move", "db", "venus")
+
+    h1.violin("delegate", plain.name, "none")
+    wait_for("its withdrawal has come", lambda: NO_RIGHT in fails(plain, "env", "move", "db", "venus"))
 
 
 @test

@@ -38,7 +38,8 @@ static int do_invite(struct cli_client *c, struct args *a)
     const struct cli_param *p =
         CLI_PARAMS(P_NUMBER("uses", uses), P_NUMBER("ttl_s", ttl), P_FLAG("operate", a->operate),
                    P_FLAG("no_env", a->no_env));
-    err = cli_order(c, a, "invite", p, &r);
+    if (!(err = cli_order(c, a, "invite", p, &r)))
+        cli_print_doubts(&r);
     if (err || a->json)
         return err;
     const char *when = cli_shown(&r, "expires_at", CLI_TIME);
@@ -101,7 +102,9 @@ static int do_delegate(struct cli_client *c, struct args *a)
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("host", a->arg[0]), P_TEXT("capabilities", a->arg[1]),
                    P_NUMBER("ttl_s", ttl), P_FLAG("no_env", a->no_env));
-    err = cli_order(c, a, "delegate", p, NULL);
+    msgpack_object r;
+    if (!(err = cli_order(c, a, "delegate", p, &r)))
+        cli_print_doubts(&r);
     if (err || a->json)
         return err;
     if (strcmp(a->arg[1], "none"))

@@ -465,7 +465,7 @@ void authority_configure(struct daemon *d)
 {
     invites_rules(d->authority->invites, (vi_time)d->cfg.cert_lifetime * VI_SEC,
                   authority_refuses_join, d);
-    invites_on_operator(d->authority->invites, authority_let_operate);
+    invites_on_rights(d->authority->invites, authority_give_rights);
 }
 
 bool authority_psk(void *arg, const struct vi_id *token, uint8_t psk[32])

@@ -232,6 +232,13 @@ static bool is_own_recall(struct daemon *d, const struct vi_id *from, const stru
     return e && vi_id_equal(from, &d->me.id) && envmove_is_recall(move, e->def.home);
 }
 
+/* See RPC_ENVS_KEPT. */
+static bool may_order(struct daemon *d, const struct vi_id *host)
+{
+    uint8_t key[CERT_KEY];
+    return net_key_of(d, host, key) && !keyring_env_withdrawn(d->keyring, key);
+}
+
 int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
                         uint8_t *out)
 {
@@ -243,7 +250,7 @@ int envmove_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_
     bool leads = find_lead(d, &o.move, &v);
     if (o.what == ENVMOVE_ASK_SHOW)
         return leads ? show(&v, vi_id_is_zero(&o.domain), out) : VI_ENOTFOUND;
-    if (!net_may_run_envs(d, from) && !is_own_recall(d, from, &o.move, leads ? &v.env : &o.env))
+    if (!may_order(d, from) && !is_own_recall(d, from, &o.move, leads ? &v.env : &o.env))
         return VI_EAUTH;
     if (o.what == ENVMOVE_ASK_START && leads)
         return 0; /* the question came twice */
