@@ -42,6 +42,8 @@ FUZZERS   := $(patsubst tests/fuzz/%.c,$(BUILD)/fuzz/%,$(wildcard tests/fuzz/fuz
 # Every test program calls these through tests/sim/engine/invariants_*.c, which ask after each step whether all holds that must.
 CHECKED   := $(foreach f,gossip_step mesh_step switch_step handovers_step envmoves_step policy_step \
     provision_asked provision_answered provision_done provision_tick keeper_tick,-Wl$(comma)--wrap=$(f)$(comma)-u$(comma)__wrap_$(f))
+# There are hundreds of test programs, and gold links them in a third of the time.
+TESTLINK  := $(CHECKED) $(if $(shell command -v ld.gold),-fuse-ld=gold)
 
 .PHONY: all demo check check-xen check-long check-unit check-sim check-net check-asan check-asan-run check-tsan-run fuzz lint soak \
         format deps install clean help need need-build
@@ -179,7 +181,7 @@ $(UNIT:$(BUILD)/unit/%=$(BUILD)/obj/tests/unit/%.o): override CFLAGS += -Og
 $(UNIT): $(BUILD)/unit/%: $(BUILD)/obj/tests/unit/%.o $(BUILD)/libsim.a $(BUILD)/libviolin.a
 	@echo '  LINK   $@'
 	@mkdir -p $(@D)
-	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) $(CHECKED) -o $@ $^ -lcmocka -ljansson $(LDLIBS) -lm
+	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) $(TESTLINK) -o $@ $^ -lcmocka -ljansson $(LDLIBS) -lm
 # Tools and simulators: the program is called after its source, wherever that stands.
 define program
 $(BUILD)/tests/$(1): $(BUILD)/obj/$(2:.c=.o) $(BUILD)/libsim.a $(BUILD)/libviolin.a

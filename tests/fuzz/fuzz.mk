@@ -1,7 +1,9 @@
 # Part of the Makefile: the fuzz targets.
 
 SECONDS_EACH = $(or $(SECONDS),30)
-FUZZFLAGS := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=undefined
+# For a run of seconds, optimising takes longer than fuzzing.
+FUZZ_OPT  ?= -O1
+FUZZFLAGS := $(FUZZ_OPT) -g1 -fsanitize=address,undefined -fno-sanitize-recover=undefined
 $(BUILD)/fuzz/obj/%.o: %.c
 	@echo '  CLANG  $<'
 	@mkdir -p $(@D)
@@ -11,7 +13,7 @@ $(BUILD)/fuzz/libviolin.a: $(SRC:%.c=$(BUILD)/fuzz/obj/%.o)
 	$(Q)rm -f $@ && ar qcs $@ $^
 $(BUILD)/fuzz/fuzz_%: $(BUILD)/fuzz/obj/tests/fuzz/fuzz_%.o $(BUILD)/fuzz/libviolin.a
 	@echo '  LINK   $@'
-	$(Q)$(CLANG) $(FUZZFLAGS) $(CHECKED) -fsanitize=fuzzer -o $@ $(filter %.o,$^) $(filter %.a,$^) $(LDLIBS) -lm
+	$(Q)$(CLANG) $(FUZZFLAGS) $(TESTLINK) -fsanitize=fuzzer -o $@ $(filter %.o,$^) $(filter %.a,$^) $(LDLIBS) -lm
 $(FUZZERS): $(patsubst %.c,$(BUILD)/fuzz/obj/%.o,$(wildcard tests/sim/engine/invariants_*.c))
 # What these targets need of the simulator, by the files' names.
 simobj = $(foreach n,$(1),$(patsubst %.c,$(BUILD)/fuzz/obj/%.o,$(filter %/$(n).c,$(SIMLIB))))
