@@ -141,7 +141,7 @@ UPGRADE  = VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3
 .PHONY: check-upgrade-last
 check-upgrade: check-upgrade-first check-upgrade-protected check-upgrade-last
 check-upgrade-last: need $(BUILD)/violin $(call released,0773e67)
-	$(Q)$(UPGRADE) upgrade-last $(call upgrades,0773e67,protected_upgrade operations_upgrade)
+	$(Q)$(UPGRADE) upgrade-last $(call upgrades,0773e67,protected_upgrade operations_upgrade site_upgrade)
 check-upgrade-first: need $(BUILD)/violin $(call released,$(FIRST))
 	$(Q)$(UPGRADE) upgrade $(call upgrades,$(FIRST),interface domain_upgrade upgrade auto_upgrade)
 check-upgrade-protected: need $(BUILD)/violin $(call released,$(PROTECTING))
