@@ -137,13 +137,13 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
         return vi_fail(VI_EAGAIN, why, HANDOVER_WHY,
                        "this host still waits for the word of the guest's witnesses");
     err = environments_here(d, g, from, offered, desc, why);
-    /* A peer that has just started has its bridges in a moment, and a LAN its proof. */
+    if (!err && !host_hypervisor_there(d))
+        err = vi_fail(VI_EAGAIN, why, HANDOVER_WHY, "this host's hypervisor can't be reached");
+    /* A peer that has just started has its agent and bridges in a moment, and a LAN its proof. */
     if (err == VI_EAGAIN && daemon_now() - offered < LOOK_MOST)
         return HANDOVER_LOOKS;
     if (err)
         return err;
-    if (!host_hypervisor_there(d))
-        return vi_fail(VI_EAGAIN, why, HANDOVER_WHY, "this host's hypervisor can't be reached");
     if (places_rules_refuse(d, e, &g->uuid, from, why))
         return VI_EREFUSED;
     if (g->off == HANDOVER_STAYS_OFF)
