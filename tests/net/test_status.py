@@ -73,5 +73,24 @@ def two_hosts_start_one_guest():
     assert lab.where("db-1") == [old]
 
 
+@test
+@needs()
+def a_stopping_guest_stays():
+    """elsewhere it would run on; once it is off, it migrates"""
+    home, other = make("slow")
+    home.sim("load slow-1 deaf=yes")
+    call(home.socket, "guest.stop", {"guest": "slow-1"})
+    assert status(home, "slow-1") == ("stopping", None)
+    try:
+        said = call(home.socket, "migrate", {"guest": "slow-1", "host": other.name})
+    except RuntimeError as e:
+        said = str(e)
+    assert "is stopping" in said, said
+
+    home.sim("shutdown slow-1")
+    home.violin("migrate", "slow-1", other.name)
+    assert status(other, "slow-1") == ("off", None)
+
+
 with lab:
     main()

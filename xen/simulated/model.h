@@ -50,6 +50,7 @@ struct sim_load {
     double cpu;       /* percent of one CPU that the guest wants; only up to 100 × vcpus counts */
     uint64_t used_kb; /* memory that the guest needs */
     bool hotplug;     /* as in its report */
+    bool deaf;        /* to requests to shut down or reboot */
     /* With any of these, or with the agent, kernel.h manages its memory. */
     uint64_t rate_kb_s;                  /* how fast it takes used_kb */
     uint64_t working_set_kb, reads_kb_s; /* files that it reads again and again */

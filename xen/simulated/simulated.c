@@ -432,7 +432,8 @@ static int ask_to_end(struct hypervisor *h, uint32_t domid, const struct vi_id *
         return j ? 0 : VI_ENOMEM;
     if (g->state != HV_RUNNING)
         return sim_job_finish(j, VI_ESTATE, "the guest isn't running");
-    sim_guest_shutdown(j->sim, g, reason);
+    if (!g->cfg.load.deaf)
+        sim_guest_shutdown(j->sim, g, reason);
     return sim_job_finish(j, 0, "");
 }
 

@@ -66,6 +66,7 @@
  *   dumps=NAME             it has real memory and changes, and its stream has Xen's format
  *   reporter=violin|agent|tools|none|outside   who reports its memory; `violin` is the script
  *   hotplug=yes            it reports that it can take memory beyond its maximum
+ *   deaf=yes               it ignores requests to shut down or reboot; also for `load`
  *   rate=MIB working-set=MIB reads=MIB scans=MIB   its programs and its page cache (kernel.h);
  *                          all but the working set are per second; also for `load`
  *   rest=SECONDS           time until its balloon is at rest and the guest can be described

@@ -67,6 +67,7 @@ static const struct key keys[] = {
     {"writes", NUMBER, AT(cfg.load.writes), .optional = true, .most = SIM_WRITES_MAX},
     {"reporter", CHOICE, AT(cfg.load.reporter), .optional = true, .words = reporters},
     {"hotplug", YESNO, AT(cfg.load.hotplug), .optional = true},
+    {"deaf", YESNO, AT(cfg.load.deaf), .optional = true},
     {"rate", MIB, AT(cfg.load.rate_kb_s), .optional = true},
     {"working-set", MIB, AT(cfg.load.working_set_kb), .optional = true},
     {"reads", MIB, AT(cfg.load.reads_kb_s), .optional = true},

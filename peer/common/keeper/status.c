@@ -91,6 +91,12 @@ bool guest_is_in_transit(const struct guest_status *s)
     return s->view.migrating || s->view.incoming;
 }
 
+bool guest_is_ending(const struct guest_status *s)
+{
+    return s->state == STATUS_STOPPING || s->state == STATUS_REBOOTING ||
+           s->state == STATUS_REMOVING;
+}
+
 bool guest_stays_off(const struct guest_status *s)
 {
     return s->state == STATUS_OFF && s->reason != REASON_JUST_ENDED && s->view.known &&

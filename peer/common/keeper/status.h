@@ -75,6 +75,8 @@ struct guest_status guest_status(const struct keeper *k, const struct vi_id *gue
 
 /* Is it migrating or arriving? */
 bool guest_is_in_transit(const struct guest_status *s);
+/* Is its domain to go, because it stops, reboots or is removed? Then it doesn't migrate. */
+bool guest_is_ending(const struct guest_status *s);
 /* Is it certain that it has no domain, and gets none without a command? */
 bool guest_stays_off(const struct guest_status *s);
 

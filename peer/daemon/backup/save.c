@@ -25,8 +25,8 @@ __attribute__((format(printf, 3, 4))) static bool refuse(struct backup_job *j, i
 
 static bool stays_here(struct backup_job *j)
 {
-    const struct hv_guest *listed = host_guest(j->d, &j->m.guest.uuid);
-    if (host_is_moving(j->d, &j->m.guest.uuid) || (listed && listed->incoming))
+    struct guest_status s = guest_status(j->d->keeper, &j->m.guest.uuid);
+    if (guest_is_in_transit(&s))
         return refuse(j, VI_EAGAIN, "it is migrating: see `violin handover list`");
     return host_owns(j->d, &j->m.guest.uuid) ||
            refuse(j, VI_ENOTFOUND, "it belongs to another host");

@@ -198,6 +198,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
         const struct env *e = envs_of_guest(d, g);
         if (!e || g->state == HV_SHUTDOWN || g->incoming)
             continue;
+        struct guest_status s = guest_status(d->keeper, &g->uuid);
         guests[n] = (struct survey_guest){.uuid = g->uuid,
                                           .env = e->def.id,
                                           .current_kb = g->current_kb,
@@ -210,7 +211,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
                                           .by_order = envs_stands_too_long(d, g),
                                           .on_lan = env_is_lan(&e->def) || e->attached,
                                           .placed_s = placed_s(d, g),
-                                          .running = g->state == HV_RUNNING};
+                                          .running = s.view.running && !guest_is_ending(&s)};
         federation_domain_key(&guests[n++].home, e->def.home);
     }
     survey_look(d->policy, daemon_now(), d->envmove->leased_kb, promised_pct, guests, n, env_id,

@@ -434,10 +434,13 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
                                       : "it is migrating already");
         return VI_ESTATE;
     }
-    if (host_in_backup(d, guest)) {
-        snprintf(why, cap, "%s can't migrate now: " HOST_IN_BACKUP, g->name);
-        return VI_ESTATE;
-    }
+
+    struct guest_status s = guest_status(d->keeper, guest);
+    if (guest_is_ending(&s))
+        return vi_fail(call ? VI_EAGAIN : VI_ESTATE, why, cap, "%s is %s: try again in a moment",
+                       g->name, guest_state_name(s.state));
+    if (host_in_backup(d, guest))
+        return vi_fail(VI_ESTATE, why, cap, "%s can't migrate now: " HOST_IN_BACKUP, g->name);
     if (!g->movable) {
         snprintf(why, cap, "%s can't migrate: %s", g->name[0] ? g->name : "the guest",
                  g->why_not[0] ? g->why_not

@@ -69,9 +69,9 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
         why = HOST_HAS_SNAPSHOTS;
     else if (host_pinned(d, g->name))
         why = "pinned by the configuration of this host";
-    else if (!s.view.running) {
+    else if (!s.view.running || guest_is_ending(&s)) {
         snprintf(out, cap, "it is %s, and only running guests migrate",
-                 g->state == HV_SHUTDOWN ? "shut down" : hv_state_name(g->state));
+                 s.state == STATUS_OFF ? "shut down" : guest_state_name(s.state));
         return;
     } else if (stuck && !d->orders->drain_within &&
                policy_evacuate_word(d, g, elsewhere, sizeof elsewhere)) {

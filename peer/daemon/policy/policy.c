@@ -179,8 +179,10 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->swap_kb = g->report.swap_used_kb;
     p->pressure = g->report.pressure;
     p->steal_ms = g->steal_ns / 1000000;
-    p->running = g->state == HV_RUNNING && !g->incoming;
-    p->frozen = host_is_moving(d, &g->uuid);
+
+    struct guest_status s = guest_status(d->keeper, &g->uuid);
+    p->running = s.view.running;
+    p->frozen = s.view.migrating;
     p->waits =
         p->frozen && !handover_has_guest(d->handovers, &g->uuid) && !handover_begins(d, &g->uuid);
     p->disk_kb = host_disk_used_kb(d, g);
@@ -199,6 +201,10 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
              : host_in_backup(d, &g->uuid) ? HOST_IN_BACKUP
              : keeps_snapshots             ? HOST_HAS_SNAPSHOTS
                                            : "pinned by the configuration of this host");
+    if (p->movable && guest_is_ending(&s)) {
+        p->movable = false;
+        snprintf(p->why_not, sizeof p->why_not, "it is %s", guest_state_name(s.state));
+    }
     /* Nothing has proved that the hosts' outside bridges are one LAN. */
     p->by_order = p->movable && envs_leads_outside(d, g);
     if (p->by_order)

@@ -85,10 +85,11 @@ static struct power_asked *asked(const struct daemon *d, const struct vi_id *gue
 static struct leaving_guest look(struct daemon *d, vi_time now, const struct hv_guest *g)
 {
     const struct power_asked *a = asked(d, &g->uuid);
+    struct guest_status s = guest_status(d->keeper, &g->uuid);
 
-    return (struct leaving_guest){.migrating = host_is_moving(d, &g->uuid),
-                                  .hopeless = is_hopeless(d, now, g),
-                                  .running = g->state == HV_RUNNING,
+    return (struct leaving_guest){.migrating = s.view.migrating,
+                                  .hopeless = s.state == STATUS_STOPPING || is_hopeless(d, now, g),
+                                  .running = s.view.running,
                                   .head = is_head_of_others(d, g),
                                   .again = a && a->domid != g->domid,
                                   .asked = a ? a->at : 0};
