@@ -86,9 +86,9 @@ def a_guest_that_has_just_come():
     """counts on a host that had none"""
     h1.violin("env", "rule", "web", "--remove", "1")
     name = kept(h3)[0]
-    wait_for("it leaves", lambda: h3.violin("migrate", name, "host1", timeout=120), 120)
+    h3.violin("migrate", name, "host1")
     wait_for("host3 keeps none", lambda: not kept(h3))
-    wait_for("it comes back", lambda: h1.violin("migrate", name, "host3", timeout=120), 120)
+    h1.violin("migrate", name, "host3")
     wait_for("host3 keeps it", lambda: kept(h3))
     h3.stop()
     is_gone(h3)

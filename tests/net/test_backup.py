@@ -104,8 +104,8 @@ def states(h):
 
 
 def migrate(guest, to):
-    wait_for("it migrates",
-             lambda: lab.where(guest) == [to] or not h1.violin("migrate", guest, to.name, timeout=180), 180)
+    if lab.where(guest) != [to]:
+        h1.violin("migrate", guest, to.name)
 
 
 def form():

@@ -105,7 +105,7 @@ def why_it_moved():
 def where_it_went():
     """`migrate` without a host names the one that it chose"""
     for source, to in ((b, a), (a, b)):
-        r = wait_for("it migrates", lambda: source.violin("migrate", "web", timeout=60), 90)
+        r = source.violin("migrate", "web")
         assert f"web is on {to.name} now" in r.stderr and lab.where("web") == [to], r
 
 

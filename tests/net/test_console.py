@@ -82,7 +82,7 @@ def add(host, name, **more):
 
 
 def migrate(name, to):
-    wait_for("it migrates", lambda: h3.violin("migrate", name, to.name, timeout=120), 120)
+    h3.violin("migrate", name, to.name)
 
 
 def form():
@@ -356,7 +356,7 @@ def its_host_is_away():
 def it_is_off():
     """an open console waits until it is started"""
     c = console(h3, "pc", terminal=True)
-    wait_for("it stops", lambda: h3.violin("guest", "stop", "pc", timeout=240))
+    h3.violin("guest", "stop", "pc")
     c.shows("pc is off on host2")
     assert "`violin guest start pc`" in fails(h3, "guest", "console", "pc")
     h3.violin("guest", "start", "pc", timeout=240)

@@ -131,8 +131,7 @@ def attached():
 def moved():
     """with its guest; both hosts say which copy is which, each knows of the other's, and nothing is attached from the old one"""
     wait_for("it may move", lambda: [g for g in h1.json("guests") if g["name"] == "g" and g["movable"]], 60)
-    # known there isn't open there: refused until then
-    wait_for("it is let in", lambda: h1.violin("migrate", "g", h2.name, check=False, timeout=240).returncode == 0, 120)
+    h1.violin("migrate", "g", h2.name)
     wait_for("it has moved", lambda: lab.where("g") == [h2] and disks(h2).get("data", {}).get("kind") == "true" and
              disks(h1)["data"]["kind"] == "old", 60)
     d = disks(h1)["data"]

@@ -73,7 +73,7 @@ def outlives_a_restart():
     assert "takes guests" in r.stdout, r
     assert "draining" not in h1.status()
     there = lab.where("g0")[0]
-    wait_for("host1 takes g0 again", lambda: there.violin("migrate", "g0", "host1", check=False, timeout=60).returncode == 0, 60)
+    there.violin("migrate", "g0", "host1")
     assert [h.name for h in lab.where("g0")] == ["host1"]
 
 
@@ -114,7 +114,7 @@ def from_another_host():
     left = {"g0", "g1", "g2"}
     wait_for("the others are gone", lambda: {g["name"] for h in lab.hosts for g in h.json("guests")} == left, 60)
     if lab.where("g0")[0] is not h2:
-        wait_for("g0 moves", lambda: lab.where("g0")[0].violin("migrate", "g0", "host2", check=False, timeout=60).returncode == 0, 60)
+        lab.where("g0")[0].violin("migrate", "g0", "host2")
     wait_for("host2 has g0", lambda: "g0" in [g["name"] for g in h2.json("guests")], 30)
     wait_for("all know how much room there is", lambda: sum(m["memory_free_mib"] for h in [h2] for m in h.json("members")) > 3000, 60)
     r = h1.violin("drain", "host2", "--wait", "--deadline", "1h", timeout=120)

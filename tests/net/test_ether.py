@@ -128,7 +128,7 @@ def a_moved_guest_is_in_one_place():
         assert len(every) == len(set(every)), every
     wait_for("p2", lambda: reaches("p1", "10.5.0.2"), 20)
     wait_for("nobody warns of anything", lambda: not [w for h in lab.hosts for w in h.status()["warnings"]], 60)
-    wait_for("host2 takes it back", lambda: h3.violin("migrate", "p2", "host2", timeout=120), 60)
+    h3.violin("migrate", "p2", "host2")
     wait_for("p2 runs on host2 alone", lambda: lab.where("p2") == [h2], 30)
     wait_for("p2", lambda: reaches("p1", "10.5.0.2"), 20)
 

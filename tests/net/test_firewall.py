@@ -44,7 +44,7 @@ def only_udp():
     r = h1.violin("migrate", "a", "host2", check=False, timeout=60)
     assert r.returncode and "host2 can't be reached by TCP at 10.77.0.2:7411" in r.stdout + r.stderr, r
     drop(None)
-    wait_for("it migrates", lambda: h1.violin("migrate", "a", "host2", check=False, timeout=60).returncode == 0, 60)
+    h1.violin("migrate", "a", "host2")
 
 
 @test

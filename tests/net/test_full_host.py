@@ -46,7 +46,7 @@ def the_last_one_comes_and_leaves():
     wait_for("the last one has come", lambda: other.violin("migrate", "last", full.name, timeout=180), 180)
     wait_for("the host is full", lambda: f"{MOST} guests" in refused("migrate", "surplus", full.name), 180)
     assert lab.where("last") == [full]
-    wait_for("it has left", lambda: full.violin("migrate", "last", other.name, timeout=180), 180)
+    full.violin("migrate", "last", other.name)
 
 
 with lab:

@@ -129,7 +129,7 @@ def for_a_guest_that_arrives():
     h2.violin("migrate", "comer", "host1", timeout=120)
     assert lab.where("comer") == [h1] and target(h1, "comer") == 5000
     assert 1900 < target(h1, "idle") < 3000
-    wait_for("it is stopped", lambda: h1.violin("guest", "stop", "comer", timeout=120))
+    h1.violin("guest", "stop", "comer")
     has(h1, "idle", memory_mib=6000)
 
 

@@ -63,7 +63,7 @@ def begin():
     order("env create shop --guests 1 --kernel vmlinuz --memory 128 --vcpus 2 --disk 4M")
     bridge = h1.json("env", "show", "shop")["bridge"]
     if lab.where("shop-1") != [h2]:
-        wait_for("it is on host2", lambda: order("migrate shop-1 host2") or True)
+        order("migrate shop-1 host2")
 
 
 part("first", begin)
@@ -82,13 +82,13 @@ def at_once_and_later():
     assert [(c["setting"], c["value"], c["at_once"]) for c in changes] == [
         ("memory_mib", 512, False), ("max_mib", 512, False), ("vcpus", 3, False)]
     assert "maximum of 256 MiB" in changes[0]["why"] and "hotplug" in changes[1]["why"]
-    wait_for("it has migrated", lambda: order("migrate shop-1 host3") or True)
+    order("migrate shop-1 host3")
     has_size("shop-1", 192, 256, 1)
     order("guest stop shop-1")
     order("migrate shop-1 host2")
     h2.stop()
     h2.start()
-    wait_for("it is started", lambda: order("guest start shop-1"))
+    order("guest start shop-1")
     has_size("shop-1", 512, 512, 3)
     crashes_and_returns("shop-1")
 
@@ -109,7 +109,7 @@ def a_guest_that_hotplugs():
     assert "at once" in order("guest set db --max-memory 512")
     crashes_and_returns("db")
     has_size("db", 128, 512, 1)
-    wait_for("it has migrated", lambda: order("migrate db host2") or True)
+    order("migrate db host2")
     has_size("db", 128, 512, 1)
 
     order(f"guest backup db {lab.dir}/db.tar")
@@ -130,7 +130,7 @@ def one_that_xl_has_made():
     lab.guest(h3, "web", bridge=bridge, memory=64, maxmem=64, used=16, disk="data")
     said = wait_for("it is found", lambda: order("guest set web --max-memory 128 --vcpus 2"))
     assert "Its file isn't changed" in said
-    wait_for("it has migrated", lambda: order("migrate web host2") or True)
+    order("migrate web host2")
     assert "isn't off" in fails(h1, "guest remove web")
     order("guest stop web")
     assert "memory 96 MiB, from its next start\n" in order("guest set web --memory 96")

@@ -103,12 +103,12 @@ def an_old_copy_can_be_deleted_by_hand_or_by_violin():
     os.remove(os.path.join(h2.dir, "xen", files_on(h2)[0]))
     migrate(h1, h2)
     wait_for("host1 has an old copy", lambda: h1.json("disk", "list")["disks"][0]["kind"] == "old", 30)
-    wait_for("which is removed", lambda: h1.violin("disk", "remove", "root"), 30)
+    h1.violin("disk", "remove", "root")
     assert [is_aside(n) for n in files_on(h1)] == [True]
 
     migrate(h2, h3)
     wait_for("host2 has an old copy", lambda: h2.json("disk", "list")["disks"][0]["kind"] == "old", 30)
-    wait_for("which is removed", lambda: h2.violin("disk", "remove", "root"), 30)
+    h2.violin("disk", "remove", "root")
     assert files_on(h2) == []
 
 

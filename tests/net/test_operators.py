@@ -33,7 +33,7 @@ def there(h, *names):
 @test
 def history_outlives_restarts():
     """a move is in both hosts' histories, with its figures, also after their peers were restarted"""
-    r = wait_for("g0 moves", lambda: h1.violin("migrate", "g0", "host2", check=False, timeout=60).returncode == 0, 60)
+    h1.violin("migrate", "g0", "host2")
     there(h2, "g0")
     for h in (h1, h2):
         h.stop()

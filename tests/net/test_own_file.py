@@ -34,7 +34,7 @@ def refused(host, text, *command):
 def move(source, target):
     wait_for("it is listed", lambda: listed(source).get("movable"))
     wait_for("nothing is under way", lambda: not any(h.status()["handovers"]["active"] for h in (source, target)))
-    wait_for("it migrates", lambda: not source.violin("migrate", "web", target.name, check=False).returncode, 120)
+    source.violin("migrate", "web", target.name)
 
 
 def restart(host):

@@ -76,7 +76,8 @@ def networks(name):
 
 
 def migrate(guest, to):
-    wait_for("it migrates", lambda: lab.where(guest) == [to] or order(f"migrate {guest} {to.name}") and False, 180)
+    if lab.where(guest) != [to]:
+        order(f"migrate {guest} {to.name}")
 
 
 def form(domain="lab"):
@@ -310,7 +311,7 @@ def stale_copies_stay():
     """whether the restore fails or not"""
     h2.sim("destroy db-1")
     h2.stop()
-    wait_for("it is revoked", lambda: order("revoke host2"))
+    order("revoke host2")
     before = files(h1)
     assert "no whole" in fails("guest restore db-cut.tar") and files(h1) == before
     former = restore("db-1.tar")["former_disks"]

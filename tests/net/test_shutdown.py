@@ -39,7 +39,7 @@ def told(host):
 
 def migrate(guest, there, here):
     if guest in running(there):
-        wait_for(f"{guest} migrates", lambda: there.violin("migrate", guest, here.name, check=False, timeout=60).returncode == 0, 60)
+        there.violin("migrate", guest, here.name)
     wait_for(f"{guest} is on {here.name}", lambda: guest in running(here) and guest not in running(there), 30)
 
 

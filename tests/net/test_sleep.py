@@ -130,7 +130,7 @@ def woken_by_load():
         h.violin("pause")  # or host4 might be called while the guest is on two hosts
     h3.violin("pause")
     wait_for("a guest goes there", lambda: h1.violin("migrate", "g1", "host3"), 60)
-    wait_for("and on to host2", lambda: h3.violin("migrate", "g1", "host2"), 60)
+    h3.violin("migrate", "g1", "host2")
     for h in (h1, h2, h3):
         wait_for("host1 is known to be empty", lambda: member(h1, h)["guests"] == 0, 60)
         h.violin("resume")

@@ -90,7 +90,7 @@ def at_once():
         s.goes_on()
     for i in range(MOVES):
         source, target = (h3, h1) if i % 2 == 0 else (h1, h3)
-        wait_for("the guest may move", lambda: source.violin("migrate", "g3", target.name, timeout=120), 60)
+        source.violin("migrate", "g3", target.name)
         wait_for(f"it is on {target.name}", lambda: lab.where("g3") == [target], 60)
         other = h2.json("env", "create", f"other{i}")
         wait_for("a second environment", lambda: len(target.json("env", "list")) == 2, 30)

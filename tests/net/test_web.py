@@ -58,7 +58,7 @@ def tells_of_all_hosts():
         return {g["name"]: h["host"] for h in call(h1.socket, "domain.guests", {})["hosts"] for g in h["guests"]}
 
     wait_for("till is listed", lambda: guests() == {"till": "host2"}, 30)
-    wait_for("it moves", lambda: h2.violin("migrate", "till", "host3", check=False, timeout=60).returncode == 0, 60)
+    h2.violin("migrate", "till", "host3")
     wait_for("it is listed there", lambda: guests() == {"till": "host3"}, 30)
     news = wait_for("both hosts tell of it", lambda: [n for n in [call(h1.socket, "domain.news", {})] if sum(len(h["past"]) for h in n["hosts"]) == 2], 30)[0]
     assert not news["silent"] and not news["unasked"] and len(news["hosts"]) == 3, news
