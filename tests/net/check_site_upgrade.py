@@ -33,7 +33,7 @@ def settle():
     for h in lab.hosts:
         wait_for("loads are known", lambda: all("memory_free_mib" in m for m in h.json("members")))
         wait_for("nothing migrates", lambda: not h.status()["handovers"]["active"])
-        wait_for("guests are known", lambda: sum(g["movable"] for g in h.json("guests")) == h.sim("list").count("uuid="))
+        wait_for("guests are read", lambda: sum(g["movable"] for g in h.json("guests")) == h.sim("list").count("uuid="))
 
 
 def mail_is_whole(h):

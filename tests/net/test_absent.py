@@ -85,6 +85,7 @@ def revoke_names_what_is_lost():
 def a_guest_that_has_just_come():
     """counts on a host that had none"""
     h1.violin("env", "rule", "web", "--remove", "1")
+    wait_for("host3 knows that", lambda: not h3.json("env", "rule", "web")["rules"])
     name = kept(h3)[0]
     h3.violin("migrate", name, "host1")
     wait_for("host3 keeps none", lambda: not kept(h3))

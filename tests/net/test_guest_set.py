@@ -88,6 +88,7 @@ def at_once_and_later():
     order("migrate shop-1 host2")
     h2.stop()
     h2.start()
+    lab.wait_members(3)
     order("guest start shop-1")
     has_size("shop-1", 512, 512, 3)
     crashes_and_returns("shop-1")

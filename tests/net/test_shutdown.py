@@ -39,6 +39,7 @@ def told(host):
 
 def migrate(guest, there, here):
     if guest in running(there):
+        wait_for("it is back", lambda: any(m["name"] == here.name and m["state"] == "alive" for m in there.json("members")))
         there.violin("migrate", guest, here.name)
     wait_for(f"{guest} is on {here.name}", lambda: guest in running(here) and guest not in running(there), 30)
 
