@@ -68,6 +68,7 @@ help:
 	@echo 'make check-disk-backup  backups of disks that are written to, and their failures, in a kernel of its own (a minute)'
 	@echo 'make check-disk-actions  disks and copies are written, mounted, replaced and deleted between commands, in kernels of their own (2 minutes)'
 	@echo 'make check-disk-snapshots  the same for snapshots and rollbacks; CASES=...'
+	@echo 'make check-disk-history  copies between pools by common snapshots'
 	@echo 'make check-disk-operator  the same by a random operator, with power cuts; SECONDS=120, SEED=1; FAULTS=1 must find old faults'
 	@echo 'make check-disk-homes  LVM volumes, raw files and qcow2 move as they are while a guest writes to slow storage (5 minutes)'
 	@echo 'make check-disk-pool  disks in a thin pool: reservations, clones, discards and moves, in kernels of their own (3 minutes)'

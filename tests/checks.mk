@@ -83,7 +83,7 @@ check-neighbours:
 .PHONY: check-disk-faults
 check-disk-faults: need-disk-faults
 	$(Q)$(MAKE) $(patsubst %,$(BUILD)/tests/%_probe,fault damage flush resume successor udev)
-	$(Q)LINK="$(CC) $(VCFLAGS) $(CFLAGS) $(LDFLAGS)" LIBS="$(LDLIBS)" PYTHONDONTWRITEBYTECODE=1 $(RUN) --show disk-faults \
+	$(Q)LINK="$(CC) $(VCFLAGS) $(CFLAGS) $(LDFLAGS)" LIBS="$(LDLIBS)" PYTHONDONTWRITEBYTECODE=1 $(RUN) --show $(if $(POOL),--timeout 7200) disk-faults \
 	    "$(PYTHON) tests/disks/check_faults.py $(BUILD)$(if $(CASES), '$(CASES)')"
 
 # Backups over the kernel's snapshots, in user-mode Linux.
@@ -104,6 +104,10 @@ check-disk-pool: need-disk-faults $(BUILD)/tests/action_probe $(BUILD)/faults/vi
 .PHONY: check-disk-snapshots
 check-disk-snapshots: need-disk-faults $(BUILD)/tests/action_probe
 	$(Q)SUITE=snapshot PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-snapshots "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
+
+.PHONY: check-disk-history
+check-disk-history: need-disk-faults $(BUILD)/tests/action_probe
+	$(Q)SUITE=history PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-history "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
 
 # The same at random, with power cuts. FAULTS=1 puts old faults back instead, which it must find.
 .PHONY: check-disk-operator
@@ -162,7 +166,7 @@ LONG := $(addprefix long-,sim survive weeks net faults fuzz xen-memory xen-guest
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-asan-net check-web check-address check-openvswitch check-neighbours \
-	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-operator check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants soak bench-sleep \
+	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-operator check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is $(LONG)
 long-sim:
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"
@@ -176,6 +180,7 @@ long-net: faults
 	    "env SIZE=300 $(PYTHON) tests/net/test_images.py" "env LONG=1 $(PYTHON) tests/net/test_standby.py"
 long-faults:
 	$(Q)for seed in 1 2 3 4 5; do SEED=$$seed $(MAKE) check-disk-faults || exit 1; done
+	$(Q)for part in 1 2 3 4; do $(MAKE) check-disk-faults POOL=$$part/4 || exit 1; done
 long-fuzz:
 	$(Q)$(MAKE) fuzz SECONDS=600
 long-xen-memory: need-xen faults

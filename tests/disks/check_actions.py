@@ -13,7 +13,7 @@ import uml
 
 SUITE = os.environ.get("SUITE", "action") + "_cases"
 CASES = os.path.join(os.path.dirname(os.path.abspath(__file__)), SUITE + ".py")
-PACKAGES = ["lvm2", "dmsetup", "libaio1", "libdevmapper-event1.02.1", "libedit2"]
+PACKAGES = ["lvm2", "dmsetup", "libaio1", "libdevmapper-event1.02.1", "libedit2", "thin-provisioning-tools"]
 SECONDS = 400
 SCRIPT = """exec 2>&1
 modprobe -d /run/kernel dm-thin-pool
@@ -26,7 +26,8 @@ backup {{ backup=0 archive=0 }}
 devices {{ obtain_device_list_from_udev=0 multipath_component_detection=0 filter=["a|^/dev/loop[67]|", "a|/pv.$|",
            "r|.*|"] }}
 END
-for program in lvs lvcreate lvrename lvremove lvchange lvconvert lvextend vgs vgchange vgcreate vgextend dmsetup; do
+for program in lvs lvcreate lvrename lvremove lvchange lvconvert lvextend vgs vgchange vgcreate vgextend dmsetup \
+        thin_delta; do
     cat >/usr/local/sbin/$program <<END
 #!/bin/sh
 export LD_LIBRARY_PATH={tools}/lib/x86_64-linux-gnu:{tools}/usr/lib/x86_64-linux-gnu

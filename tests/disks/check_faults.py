@@ -4,7 +4,9 @@
 fault_probe plays each fault in each phase, and damage_probe what else may be wrong. flush_probe watches the
 caches under a hold, resume_probe kills agents, and successor_probe replaces a standby. Then faults are put into the
 program, most of which it once had, and the cases must find each. With WORDS, only the cases that have them in
-their name are played, and all that they say is shown. SEED=1 chooses what the guests do."""
+their name are played, and all that they say is shown. SEED=1 chooses what the guests do.
+
+POOL=1 plays fault_probe between two pools instead, and POOL=2/8 the second of eight parts of that."""
 import concurrent.futures
 import json
 import os
@@ -13,11 +15,13 @@ import subprocess
 import sys
 
 import uml
+from check_actions import PACKAGES, SCRIPT
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SEED = int(os.environ.get("SEED", "1"))
 KERNELS = 4  # at once; they often wait
 SECONDS = 1500  # for one of them; a case that hangs ends it much sooner
+POOL_SECONDS = 7200
 CASES = 540
 NOT_MET = "fault not met"
 ENDS = ("the probe has ended", "the probe gives up", '{"failed"')
@@ -82,9 +86,12 @@ class Lab:
         self.kernel = uml.unpack(self.build + "/uml", ["user-mode-linux"])
         self.udev = uml.unpack(self.build + "/uml", ["udev", "dmsetup"])
 
-    def play(self, cpu, program, *words, ends=ENDS):
+    def play(self, cpu, program, *words, ends=ENDS, pool=False):
         """The cases that a probe has played, and its console. A probe that doesn't get to its end is a bad case."""
-        lines = uml.run(self.kernel, shlex.join([program, *map(str, words)]), SECONDS, cpu,
+        script = shlex.join([program, *map(str, words)])
+        if pool:
+            script = SCRIPT.format(tools=uml.unpack(self.build + "/uml", PACKAGES), case="POOL=1 " + script)
+        lines = uml.run(self.kernel, script, POOL_SECONDS if pool else SECONDS, cpu,
                         lambda line: any(end in line for end in ends))
         cases = [json.loads(line) for line in lines if line.startswith('{"scenario"')]
         if "the probe has ended" not in lines:
@@ -154,6 +161,25 @@ def play_some(lab, words):
     return cases
 
 
+def judge_unmet(matrix):
+    """A fault that nothing meets proves nothing. Only a host that doesn't read can't meet its bad sectors."""
+    unmet = [c for c in matrix if NOT_MET in c["why"]]
+    for case in unmet:
+        case["good"] = "read error at the destination" in case["scenario"]
+    return unmet
+
+
+def play_pools(lab, words=""):
+    part, _, parts = os.environ["POOL"].partition("/")
+    cases, lines = lab.play(int(part), lab.probe("fault"), SEED, int(part) - 1, parts or 1, words, pool=True)
+    judge_unmet(cases)
+    if not all(case["good"] for case in cases):
+        print("\n".join(lines))
+    for case in cases:
+        show(case)
+    return cases
+
+
 def play_all(lab):
     with concurrent.futures.ThreadPoolExecutor(KERNELS + 1) as pool:
         parts = [pool.submit(lab.play, n, lab.probe("fault"), SEED, n, KERNELS) for n in range(KERNELS)]
@@ -165,10 +191,7 @@ def play_all(lab):
         others = [case for probe in probes for case in probe.result()[0]]
         others += [single.result() for single in [*udev, *old]]
 
-    # A fault that nothing meets proves nothing. Only a host that doesn't read can't meet its bad sectors.
-    unmet = [c for c in matrix if NOT_MET in c["why"]]
-    for case in unmet:
-        case["good"] = "read error at the destination" in case["scenario"]
+    unmet = judge_unmet(matrix)
     if len(matrix) != CASES:
         others.append({"scenario": "all cases are played", "good": False, "why": f"{len(matrix)} of {CASES}"})
 
@@ -183,7 +206,8 @@ def main():
     if len(sys.argv) not in (2, 3):
         sys.exit(__doc__)
     lab = Lab(sys.argv[1])
-    cases = play_some(lab, sys.argv[2]) if len(sys.argv) == 3 else play_all(lab)
+    play = play_pools if os.environ.get("POOL") else play_some if sys.argv[2:] else play_all
+    cases = play(lab, *sys.argv[2:])
     failed = sum(not case["good"] for case in cases)
     print(f"disk-faults: {len(cases) - failed} passed, {failed} failed")
     return 1 if failed or not cases else 0

@@ -41,7 +41,9 @@ def in_pool(*hosts, overcommit=0):
 
 
 def volumes(host, label="*"):
-    return glob.glob(f"/dev/{'ab'[host]}/violin.{label}.*.disk")
+    """Violin's own snapshots only with the label `base-*`, or if nothing else is left."""
+    found = glob.glob(f"/dev/{'ab'[host]}/violin.{label}.*.disk")
+    return [path for path in found if "violin.base-" not in path] or found
 
 
 def mapped_kib(volume):
@@ -344,6 +346,20 @@ def the_agent_dies_in_a_move():
         ask("choose 0 host-a")
         die_in_move("after", "host-a")
     assert copy_on(0) == FILE and content(FILE) == content(adopted) and len(volumes(0)) == 1
+
+
+@test
+def a_move_that_dies_leaves_no_loop_device_or_server():
+    sh("modprobe -d /run/kernel brd")
+    agents("/dev/ram0")
+    device = ask("create 0 web,8")
+    pool(0)
+    with writing(ask("xl 0 /dev/ram0", "start 0")):
+        die_in_move("before", "web")
+    assert not volumes(0) and not glob.glob("/sys/block/nbd*/pid")
+    with writing(device):
+        die_in_move("later", "web")
+    assert content(*volumes(0)) == content(device) and len(glob.glob("/sys/block/loop*/loop")) == 1
 
 
 @test

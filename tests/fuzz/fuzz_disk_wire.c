@@ -1,11 +1,12 @@
 /* A request of another host's nbd, the kernel's word on a mirror, a table or its statistics, a
- * disk's record, a wish. */
+ * disk's record, a wish, a line of thin_delta. */
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "xen/disks/snap.h"
+#include "xen/disks/pool/delta.h"
 #include "xen/disks/store/store.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -34,6 +35,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct disk_counts c;
     if (!disk_counts_parse(&c, text) &&
         (c.id < 0 || !c.sectors || !c.step || !strstr(text, DISK_COUNTER)))
+        abort();
+    struct disk_range range;
+    (void)delta_parse(&(struct delta_parser){0}, text, &range);
+    if (delta_parse(&(struct delta_parser){128, .in_list = true}, text, &range) >= DELTA_SAME &&
+        (!range.sectors || range.first + range.sectors > DISK_SECTORS_MAX))
         abort();
     char pool[POOL_NAME];
     if (pool_name_parse(pool, text) && (pool[0] == '-' || strchr(pool, '/') != strrchr(pool, '/')))

@@ -47,7 +47,9 @@ enum disk_command {
      * second names a region, and is followed by the hashes of its blocks. Its answer has a bit for
      * each block that is equal there, the lowest for the first. */
     DISK_ZEROS,
-    DISK_COMPARE
+    DISK_COMPARE,
+    /* Only for a host that has DISK_KNOWS_HISTORY: a question of copy/history.h. */
+    DISK_HISTORY
 };
 
 #define DISK_FLAG_FUA 0x0001
@@ -69,6 +71,11 @@ enum disk_command {
  * On a DISK_COMPARE: its hashes are made with that key. */
 #define DISK_FLAG_KEYED 0x1000
 #define DISK_KEY_MARK   "violin: keyed by" /* DISK_HASH bytes */
+/* Violin's own, beside DISK_FLAG_HELLO: the source can copy by snapshots. If the other host knows
+ * that, too, it ends its hashes. */
+#define DISK_FLAG_HISTORY    0x0800
+#define DISK_KNOWS_HISTORY   0x4
+#define DISK_WANTS_SNAPSHOTS 0x8 /* the operator's */
 
 struct disk_request {
     enum disk_command command;
@@ -76,7 +83,7 @@ struct disk_request {
     uint64_t handle;
     uint64_t offset; /* in bytes; offset and length are inside the device */
     uint32_t length; /* a WRITE is followed by its bytes */
-    uint64_t token;  /* a FLUSH has it in the place of the offset */
+    uint64_t token;  /* a FLUSH and a HISTORY have it in the place of the offset */
 };
 
 /* data has DISK_REQUEST_SIZE bytes, and size is the device's size in bytes. VI_EPROTO: the request
@@ -197,12 +204,14 @@ unsigned disk_sector_size(const char *path);
  * --------------------- */
 
 struct note;
+struct history_store;
 
 /* The server makes it if the source wants one, while another thread tells the hashes. It begins as
  * zeros. */
 struct disk_key {
     atomic_bool is_made;
     uint8_t bytes[DISK_KEY];
+    atomic_bool wanted, unwanted; /* the hashes, once the source's requests have shown that */
 };
 
 struct disk_target {
@@ -225,6 +234,9 @@ struct disk_target {
     void *arg;
     const struct note *note; /* a standby copy's */
     struct disk_key *key;    /* NULL: hashes have none */
+    /* NULL: the copy can have no snapshots. Otherwise it needs `key` and `sectors`. */
+    const struct history_store *history;
+    bool wants_snapshots;
 };
 
 /* Answers the requests that come over fd. Returns 0 when the source ends the copy, or VI_EIO when
@@ -274,6 +286,7 @@ struct disk_source {
     bool salvage;        /* damage doesn't end the copy: what can't be read is sent as zeros */
     /* What an earlier copy of the disk has found, or zeros. It becomes what this one finds. */
     struct disk_damage *damage;
+    const struct history_store *history; /* NULL: it isn't copied by snapshots */
     /* Sectors that are equal on both hosts, and how many weren't at the beginning. While the disk
      * is compared, both count only what has been compared. May be NULL. */
     void (*told)(void *arg, uint64_t in_sync, uint64_t to_copy);
@@ -301,6 +314,7 @@ bool disk_copy_answered(struct disk_copy *c);
 /* From now on the guest's writes go to the other host, too. hashes is a descriptor from which the
  * hashes of that host's old copy are read, or -1 to copy everything. It stays the caller's. */
 #define DISK_NOTHING_DIFFERS (-2) /* in its place: only further writes are sent */
+#define DISK_MARKED_DIFFERS  (-3) /* only for copier_begin(): what it has been told of */
 int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap);
 /* Sends some more, and checks that all is well. Call it a few times a second even when the copy is
  * whole, or holds. */

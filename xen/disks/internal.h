@@ -113,6 +113,8 @@ bool loop_has_untold_loss(const char *loop);
 int qcow2_open(const char *file, char device[DISK_PATH], char *why, size_t cap);
 /* Serves a raw volume, and flushes it before each write is done. The rest works for it, too. */
 int through_open(const char *volume, char device[DISK_PATH], char *why, size_t cap);
+/* Ends such a server that a crash has left without a guest's device. */
+void through_close_abandoned(const char *volume);
 int qcow2_flush(const char *device);
 /* What wasn't flushed may be lost. */
 int qcow2_close(const char *device, const char *file);
@@ -178,6 +180,8 @@ int disk_compare(const struct disk_source *from, int hashes, struct disk_hasher 
 enum disk_whose { USE_BY_ANYBODY, USE_BY_OTHERS, USE_BY_WRITERS };
 /* Says how a volume or file is in use, or returns NULL. */
 const char *disk_in_use(const char *path, enum disk_whose whose);
+/* Has another process or a loop device opened it for writing? */
+bool disk_has_other_writer(const char *path);
 bool disk_has_writable_loop(const char *path);
 /* Is a block device mounted, or otherwise open exclusively? */
 bool disk_is_claimed(const char *device);

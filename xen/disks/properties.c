@@ -11,6 +11,7 @@
 
 #define DEMAND_DIGITS 4
 #define DEMAND_LENGTH (DEMAND_DIGITS + 2)
+#define SNAPSHOTS     0x80U /* beside the bits of `needs` */
 
 static const struct {
     const char *name;
@@ -87,19 +88,21 @@ const char *disk_demand_read(const char *wish, struct disk_demand *d)
     unsigned both = has ? (unsigned)strtoul(wish + 1, NULL, 16) : 0;
 
     if (d)
-        *d = (struct disk_demand){both >> 8 & DISK_PROPERTIES, both >> 8 & both & DISK_PROPERTIES};
+        *d = (struct disk_demand){both >> 8 & DISK_PROPERTIES, both >> 8 & both & DISK_PROPERTIES,
+                                  both & SNAPSHOTS};
     return has ? wish + DEMAND_LENGTH : wish;
 }
 
 void disk_demand_write(char *wish, size_t cap, struct disk_demand d)
 {
     const char *rest = disk_demand_read(wish, NULL);
-    size_t length = d.has ? DEMAND_LENGTH : 0;
+    size_t length = d.has || d.snapshots ? DEMAND_LENGTH : 0;
     char text[DEMAND_LENGTH + 1];
 
     if (length + strlen(rest) >= cap)
         rest = "";
     memmove(wish + length, rest, strlen(rest) + 1);
-    snprintf(text, sizeof text, "+%02x%02x ", d.has & DISK_PROPERTIES, d.needs & DISK_PROPERTIES);
+    snprintf(text, sizeof text, "+%02x%02x ", d.has & DISK_PROPERTIES,
+             (d.needs & DISK_PROPERTIES) | (d.snapshots ? SNAPSHOTS : 0));
     memcpy(wish, text, length);
 }

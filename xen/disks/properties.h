@@ -18,6 +18,7 @@
 /* A destination keeps what it can of `has`, and refuses the disk if it can't keep `needs`. */
 struct disk_demand {
     unsigned has, needs;
+    bool snapshots; /* the operator's come with it, so it needs a pool */
 };
 
 #define DISK_PROPERTIES_TEXT 80

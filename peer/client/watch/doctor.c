@@ -156,10 +156,11 @@ static void write_json(const struct findings *found)
     vi_write_array(&w, found->n_unchecked);
     for (unsigned i = 0; i < found->n_unchecked; i++)
         vi_write_str(&w, found->unchecked[i]);
-    if (found->note) {
+    if (found->n_notes) {
         vi_write_str(&w, "notes");
-        vi_write_array(&w, 1);
-        vi_write_str(&w, found->note);
+        vi_write_array(&w, found->n_notes);
+        for (unsigned i = 0; i < found->n_notes; i++)
+            vi_write_str(&w, found->note[i]);
     }
     vi_close(&w);
 
@@ -179,8 +180,8 @@ static void print(const struct findings *found)
     }
     for (unsigned i = 0; i < found->n_unchecked; i++)
         printf("not checked: %s\n", found->unchecked[i]);
-    if (found->note)
-        printf("note: %s\n", found->note);
+    for (unsigned i = 0; i < found->n_notes; i++)
+        printf("note: %s\n", found->note[i]);
     if (found->n)
         printf("%u thing(s) found\n", found->n);
     else

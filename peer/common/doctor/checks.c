@@ -259,6 +259,19 @@ static void check_disk(const struct doctor_facts *f, struct findings *out)
     }
 }
 
+static void check_pool(const struct doctor_facts *f, struct findings *out)
+{
+    if (f->simulated)
+        return;
+    if (f->has_lvm && !f->has_pool)
+        out->note[out->n_notes++] =
+            "Clones and snapshots need a pool: use `lvcreate -T -Zy -c 64k -l 90%FREE "
+            "GROUP/violin` with a group that `vgs` lists, and set `disk-pool` to GROUP/violin";
+    else if (f->has_pool && !f->has_thin_delta)
+        out->note[out->n_notes++] =
+            "Without thin_delta, each copy reads its whole disk: install thin-provisioning-tools";
+}
+
 static void check_names(const struct doctor_facts *f, struct findings *out)
 {
     for (unsigned i = 0; i < f->n_names; i++)
@@ -444,7 +457,7 @@ static void check_qemu(const struct doctor_facts *f, struct findings *out)
                "Through a bug in QEMU, that owner could take over this host and its guests.",
                DOCTOR_QEMU_REMEDY ".");
     else if (f->root_qemus)
-        out->note = DOCTOR_QEMU ". " DOCTOR_QEMU_REMEDY;
+        out->note[out->n_notes++] = DOCTOR_QEMU ". " DOCTOR_QEMU_REMEDY;
 }
 
 void doctor_check(const struct doctor_facts *f, struct findings *out)
@@ -462,6 +475,7 @@ void doctor_check(const struct doctor_facts *f, struct findings *out)
     check_port(f, out);
     check_names(f, out);
     check_disk(f, out);
+    check_pool(f, out);
     check_modules(f, out);
     check_mtu(f, out);
     check_members(f, out);

@@ -25,7 +25,8 @@ struct findings {
     unsigned n, n_unchecked;
     struct finding finding[FINDINGS_MAX];
     char unchecked[UNCHECKED_MAX][240]; /* what could not be looked at, and why */
-    const char *note;                   /* worth knowing, but no fault; may be NULL */
+    unsigned n_notes;
+    const char *note[2]; /* worth knowing, but no fault */
 };
 
 /* ---- what to say of each kind of warning ---- */
@@ -125,7 +126,8 @@ struct doctor_facts {
     bool xendomains_restore;   /* it restores them at boot */
     unsigned saved;            /* guests that are saved there */
     char saved_name[64];       /* one of them */
-    unsigned root_qemus, owned_root_qemus; /* guests; those of them that have an owner */
+    unsigned root_qemus, owned_root_qemus;  /* guests; those of them that have an owner */
+    bool has_pool, has_lvm, has_thin_delta; /* `disk-pool` is set; the programs are installed */
     unsigned n_folders;
     struct doctor_folder folder[4];
     unsigned n_names; /* names that aren't found */

@@ -352,6 +352,9 @@ void doctor_read(struct doctor_facts *f, const struct config *c, const char *roo
     f->clock_kept = vi_clock_kept() ? ANSWER_YES : ANSWER_NO;
     read_settings(f, c);
     read_modules(f, root);
+    f->has_pool = c->disk_pool[0];
+    f->has_lvm = exists(root, "/sbin/lvcreate");
+    f->has_thin_delta = exists(root, "/usr/sbin/thin_delta");
     read_xendomains(f, root);
     read_folder(f, "state-dir", c->state_dir, root);
     read_folder(f, "agent-dir", c->agent_dir, root);

@@ -68,24 +68,34 @@ int handover_disk_offer(struct daemon *d, const struct hv_description *desc,
  * has admitted the guest, and then given up before the first byte. */
 void handover_disk_learn(struct daemon *d, const struct handover_effect *fx)
 {
-    struct disk_demand demand = {0};
+    struct disk_demand demand;
+    bool demands = false;
 
-    for (unsigned i = 0; i < fx->guest->n_disks && demand.needs <= DISK_THIN; i++)
+    for (unsigned i = 0; i < fx->guest->n_disks; i++) {
         disk_demand_read(fx->guest->disks[i].wish, &demand);
-    if (demand.needs > DISK_THIN && fx->err == VI_EREFUSED && fx->state == HANDOVER_SOURCE_ABORTED)
+        demands |= demand.needs > DISK_THIN || demand.snapshots;
+    }
+    if (demands && fx->err == VI_EREFUSED && fx->state == HANDOVER_SOURCE_ABORTED)
         places_refused(d, &fx->guest->uuid, &fx->peer, fx->why);
 }
 
 /* ---- at the destination: may they come? ---- */
 
-/* Another domain has no say in the names of this host's volumes and files. */
+/* Another domain has no say in the names of this host's volumes and files, and gets no space for
+ * snapshots. */
 static const char *wish_of(const struct daemon *d, const struct vi_id *peer,
                            const struct handover_disk *k, char out[HANDOVER_WISH])
 {
-    int demand = (int)(disk_demand_read(k->wish, NULL) - k->wish);
+    struct disk_demand demand;
 
-    snprintf(out, HANDOVER_WISH, "%.*s", net_is_member(d, peer) ? HANDOVER_WISH - 1 : demand,
-             k->wish);
+    snprintf(out, HANDOVER_WISH, "%s", k->wish);
+    if (net_is_member(d, peer))
+        return out;
+
+    disk_demand_read(k->wish, &demand);
+    demand.snapshots = false;
+    out[0] = '\0';
+    disk_demand_write(out, HANDOVER_WISH, demand);
     return out;
 }
 

@@ -2,6 +2,7 @@
  *
  * The guest writes meanwhile. That does no harm, because each of those writes goes to both hosts.
  * It can only make a region seem to differ, which is then copied. */
+#include <poll.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,6 +17,8 @@
 /* Reads are large, because a busy disk does only a few of them per second. */
 #define REGIONS_AT_ONCE 32
 #define READ_BYTES      (REGIONS_AT_ONCE * DISK_REGION_BYTES)
+#define HELLO_MS        2000
+#define LOOK_MS         10
 
 _Static_assert(sizeof DISK_KEY_MARK - 1 == DISK_HASH, "the mark stands in the place of a hash");
 
@@ -115,13 +118,23 @@ static bool tell_batch(struct reading *r, int fd, const struct disk_key *key, ui
     return file_send_all(fd, h.of, h.n * DISK_HASH);
 }
 
+/* Snapshots may make the hashes needless. An earlier release may wait for them, though. */
+static void await_source(int fd, const struct disk_key *key)
+{
+    for (unsigned ms = 0; ms < HELLO_MS && !key->wanted && !key->unwanted; ms += LOOK_MS)
+        if (poll(&(struct pollfd){.fd = fd}, 1, LOOK_MS) > 0)
+            return;
+}
+
 static int tell_all(int fd, const struct disk_target *to, uint64_t sectors)
 {
     struct disk_hasher hasher = {0};
     struct reading r;
     int err = reading_open(&r, to->path, NULL, sectors, &hasher);
 
-    for (uint64_t at = 0; at < r.size && !err; at += READ_BYTES)
+    if (to->history && to->pooled)
+        await_source(fd, to->key);
+    for (uint64_t at = 0; at < r.size && !err && !(to->key && to->key->unwanted); at += READ_BYTES)
         err = tell_batch(&r, fd, to->key, at) ? 0 : VI_EIO;
 
     reading_close(&r);

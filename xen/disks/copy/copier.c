@@ -490,7 +490,7 @@ int copier_begin(struct copier *c, struct sender *sender, struct relay *relay, i
 
     if (hashes >= 0) {
         err = compare(c, hashes, why, cap);
-    } else if (c->resumes) {
+    } else if (hashes == DISK_MARKED_DIFFERS) {
         c->differed = marked_now(c);
         c->asks = sender_knows_blocks(sender);
     } else if (hashes != DISK_NOTHING_DIFFERS) {
@@ -505,7 +505,7 @@ int copier_resume(struct copier *c, struct sender *sender, struct relay *relay, 
                   size_t cap)
 {
     c->resumes = true;
-    return copier_begin(c, sender, relay, -1, why, cap);
+    return copier_begin(c, sender, relay, DISK_MARKED_DIFFERS, why, cap);
 }
 
 /* ---- passes */

@@ -6,6 +6,8 @@
  * 3. The guest's device is suspended, and the other host answers for all that was sent. Then it is
  *    told that its copy is complete, or the device holds.
  *
+ * Between pools, snapshots are sent before step 1, and step 2 sends what has changed since.
+ *
  * Whatever fails makes the sender fail, which keeps the first reason. The guard then takes the
  * mirror out of the guest's way.
  *
@@ -20,8 +22,10 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/copy/copier.h"
+#include "xen/disks/copy/history.h"
 #include "xen/disks/kernel/guard.h"
 #include "xen/disks/copy/hold.h"
 #include "xen/disks/copy/passes.h"
@@ -40,6 +44,7 @@ struct disk_copy {
     struct routes routes;
     struct copier *copier;
     struct sender *sender;
+    struct history *history;
     struct written since;
     uint32_t resumes; /* the standby's answer to DISK_FLAG_RESUME */
     bool flushed,
@@ -266,6 +271,17 @@ static int resume(struct disk_copy *c, char *why, size_t cap)
     return copier_resume(c->copier, c->sender, c->relay, why, cap);
 }
 
+static int send_history(struct disk_copy *c, int hashes, char *why, size_t cap)
+{
+    if (sender_offer_history(c->sender))
+        return sender_error(c->sender, why, cap);
+    if (!sender_knows(c->sender, DISK_KNOWS_HISTORY))
+        return 0;
+    if (!(c->history = history_new(&c->from, c->sender, hashes)))
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
+    return history_send(c->history, why, cap);
+}
+
 int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
 {
     int err = c->from.user ? jobs_of(c)->open(&c->qemu, &c->from, why, cap) : 0;
@@ -283,10 +299,14 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
     /* The counts lack the writes that wait for the present standby. */
     if (!err && c->from.standby && !c->from.succeeds && hashes >= 0)
         err = ask_to_resume(c, why, cap);
+    if (!err && c->from.history && !c->resumes && hashes != DISK_NOTHING_DIFFERS)
+        err = send_history(c, hashes, why, cap);
     if (!err && c->from.user)
         err = passes_begin(&c->passes, &c->from, c->copier, why, cap);
     if (!err && c->from.device)
         err = route_writes(c, why, cap);
+    if (!err && c->history)
+        return history_begin_rest(c->history, c->copier, c->relay, why, cap);
     if (!err)
         err = greet(c, why, cap);
     if (!err && c->resumes)
@@ -442,4 +462,6 @@ void disk_copy_end(struct disk_copy *c)
     c->routed = false;
     stop_sending(c);
     copier_close(c->copier);
+    history_free(c->history);
+    c->history = NULL;
 }

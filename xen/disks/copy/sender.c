@@ -31,9 +31,10 @@ static const size_t least_room[SENDER_LANES] = {
 #define SENT_AT_ONCE 64 /* requests */
 
 /* The other host's cache is flushed at least this often, so that the last flush is short. */
-#define FLUSH_EVERY (10 * VI_SEC)
-#define LOOK_MS     500
-#define WHY         160
+#define FLUSH_EVERY  (10 * VI_SEC)
+#define LVM_PATIENCE (60 * VI_SEC)
+#define LOOK_MS      500
+#define WHY          160
 
 struct item {
     STAILQ_ENTRY(item) link;
@@ -266,6 +267,7 @@ static bool turn(struct sender *s)
     pthread_mutex_lock(&s->lock);
     unsent = s->unsent != NULL;
     idle = STAILQ_EMPTY(&s->queue);
+    bool waits_for_lvm = !idle && STAILQ_FIRST(&s->queue)->command == DISK_HISTORY;
     over = s->failed || (s->retired && idle);
     pthread_mutex_unlock(&s->lock);
     if (over)
@@ -283,7 +285,7 @@ static bool turn(struct sender *s)
         trouble = take_replies(s, now);
     if (!trouble && unsent && p[0].revents & POLLOUT)
         trouble = send_some(s, now);
-    if (!trouble && now - s->moved_at > s->patience)
+    if (!trouble && now - s->moved_at > (waits_for_lvm ? LVM_PATIENCE : s->patience))
         trouble = "the other host doesn't answer, or its storage stands still";
 
     if (trouble)
@@ -437,6 +439,11 @@ int sender_ask(struct sender *s, struct disk_request q)
     return handle ? sender_await(s, handle) : VI_EIO;
 }
 
+uint64_t sender_queue(struct sender *s, struct disk_request q, const void *data, uint32_t *answer)
+{
+    return enqueue(s, SENDER_COPIER, q, data, answer);
+}
+
 int sender_question(struct sender *s, uint16_t flags, uint64_t token, uint32_t *answer)
 {
     const struct disk_request q = {.command = DISK_FLUSH, .flags = flags, .token = token};
@@ -449,7 +456,12 @@ int sender_greet(struct sender *s, bool keyed)
     return sender_question(s, DISK_FLAG_HELLO | (keyed ? DISK_FLAG_KEYED : 0), 0, &s->known);
 }
 
-static bool knows(struct sender *s, uint32_t what)
+int sender_offer_history(struct sender *s)
+{
+    return sender_question(s, DISK_FLAG_HELLO | DISK_FLAG_KEYED | DISK_FLAG_HISTORY, 0, &s->known);
+}
+
+bool sender_knows(struct sender *s, uint32_t what)
 {
     pthread_mutex_lock(&s->lock);
     bool it = s->known & what;
@@ -459,12 +471,12 @@ static bool knows(struct sender *s, uint32_t what)
 
 bool sender_knows_blocks(struct sender *s)
 {
-    return knows(s, DISK_KNOWS_BLOCKS);
+    return sender_knows(s, DISK_KNOWS_BLOCKS);
 }
 
 bool sender_knows_switch(struct sender *s)
 {
-    return knows(s, DISK_KNOWS_SWITCH);
+    return sender_knows(s, DISK_KNOWS_SWITCH);
 }
 
 int sender_retire(struct sender *s)

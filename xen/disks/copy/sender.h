@@ -24,6 +24,9 @@ void sender_free(struct sender *s);
 /* Asks the other host what it knows. Until then it is taken for an earlier release. keyed: see
  * DISK_FLAG_KEYED. */
 int sender_greet(struct sender *s, bool keyed);
+/* The same with DISK_FLAG_HISTORY. */
+int sender_offer_history(struct sender *s);
+bool sender_knows(struct sender *s, uint32_t what);
 bool sender_knows_blocks(struct sender *s);
 bool sender_knows_switch(struct sender *s);
 
@@ -43,6 +46,8 @@ int sender_write(struct sender *s, enum sender_lane lane, uint64_t at, const voi
  * answered, and must last as long as the sender. */
 uint64_t sender_compare(struct sender *s, const struct disk_hasher *h, uint64_t at,
                         const uint8_t *region, uint32_t *equal);
+/* The same for any question, and the bytes that it brings. */
+uint64_t sender_queue(struct sender *s, struct disk_request q, const void *data, uint32_t *answer);
 bool sender_has_answer(struct sender *s, uint64_t ticket);
 int sender_await(struct sender *s, uint64_t ticket);
 /* Waits until all that is queued has been answered. */

@@ -14,6 +14,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/copy/history.h"
 #include "xen/disks/copy/note.h"
 #include "xen/disks/copy/undo.h"
 #include "xen/disks/kernel/pool.h"
@@ -42,6 +43,8 @@ struct server {
     struct disk_hasher hasher; /* with the key, once that is made */
     struct nbd_watch *watch;   /* NULL: a migration */
     struct undo undo;
+    bool by_history; /* both hosts have agreed on that */
+    struct history_server history;
     struct pool pool;
     uint64_t credit; /* sectors that may be taken until the pool is measured again */
     /* Small requests that come together take one read, and their replies one write. */
@@ -291,7 +294,32 @@ static bool answer_hello(struct server *s, const struct disk_request *q)
         randombytes_buf(key->bytes, sizeof key->bytes);
         atomic_store(&key->is_made, disk_hasher_set_key(&s->hasher, key->bytes));
     }
-    return answer(s, q, DISK_KNOWS_BLOCKS | (has_switch(s) ? DISK_KNOWS_SWITCH : 0));
+
+    s->by_history |= q->flags & DISK_FLAG_HISTORY && s->to->history;
+    if (key)
+        atomic_store(s->by_history ? &key->unwanted : &key->wanted, true);
+    return answer(s, q,
+                  DISK_KNOWS_BLOCKS | (has_switch(s) ? DISK_KNOWS_SWITCH : 0) |
+                      (s->by_history ? DISK_KNOWS_HISTORY : 0) |
+                      (s->to->wants_snapshots ? DISK_WANTS_SNAPSHOTS : 0));
+}
+
+static int serve_history(struct server *s, const struct disk_request *q, char *why, size_t cap)
+{
+    uint32_t value = 0;
+
+    if (!send_replies(s))
+        return VI_EIO;
+    if ((q->flags == HISTORY_CHANGES || q->flags == HISTORY_TAKE) && !sync_writes(s))
+        return VI_EIO;
+
+    step(s);
+    int err =
+        s->by_history ? history_answer(&s->history, s->to, q, (char *)s->data, &value) : VI_EPROTO;
+    step(s);
+    if (err)
+        return vi_fail(err, why, cap, "a question about the disk's snapshots can't be answered");
+    return answer(s, q, value) ? 1 : VI_EIO;
 }
 
 /* Whoever looks for partitions may read there, and gets zeros. */
@@ -329,6 +357,11 @@ static int serve_one(struct server *s, char *why, size_t cap)
         return err;
     if (disk_request_brings(&q) ? !receive(s, s->data, disk_request_brings(&q)) : !send_replies(s))
         return VI_EIO;
+    if (q.command == DISK_HISTORY)
+        return serve_history(s, &q, why, cap);
+    if (s->to->wants_snapshots && !s->by_history && q.command != DISK_FLUSH &&
+        q.command != DISK_SECTOR_SIZE)
+        return vi_fail(VI_EREFUSED, why, cap, "the disk comes without its snapshots");
     if (q.command == DISK_DISCONNECT)
         return 0;
     if (q.command != DISK_SECTOR_SIZE && q.offset + q.length > s->size)
@@ -396,6 +429,7 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
     if (err)
         roll_back(&s);
     undo_close(&s.undo);
+    marks_free(&s.history.changed);
 
     if (watch)
         watch->failed = s.failure != 0;

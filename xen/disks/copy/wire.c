@@ -42,13 +42,17 @@ int disk_request_decode(struct disk_request *q, const uint8_t *data, uint64_t si
     uint32_t type = be32(data + 4) & 0xffff;
     memset(q, 0, sizeof *q);
     if (be32(data) != REQUEST_MAGIC || (type > DISK_FLUSH && type < DISK_SECTOR_SIZE) ||
-        type > DISK_COMPARE)
+        type > DISK_HISTORY)
         return VI_EPROTO;
     q->command = (enum disk_command)type;
     q->flags = (uint16_t)(be32(data + 4) >> 16);
     memcpy(&q->handle, data + 8, sizeof q->handle);
-    if (type == DISK_FLUSH)
+    if (type == DISK_FLUSH || type == DISK_HISTORY)
         q->token = be64(data + 16);
+    if (type == DISK_HISTORY) {
+        q->length = be32(data + 24);
+        return q->length < DISK_SECTOR ? 0 : VI_EPROTO;
+    }
     if (type == DISK_DISCONNECT || type == DISK_FLUSH)
         return 0;
     if (type == DISK_SECTOR_SIZE) {
@@ -67,7 +71,7 @@ size_t disk_request_brings(const struct disk_request *q)
 {
     if (q->command == DISK_COMPARE)
         return (size_t)DISK_REGION_BLOCKS * DISK_HASH;
-    return q->command == DISK_WRITE ? q->length : 0;
+    return q->command == DISK_WRITE || q->command == DISK_HISTORY ? q->length : 0;
 }
 
 static void put_reply(uint8_t out[DISK_REPLY_SIZE], uint32_t magic, uint64_t handle, uint32_t value)
@@ -91,7 +95,8 @@ void disk_request_encode(uint8_t out[DISK_REQUEST_SIZE], const struct disk_reque
 {
     uint32_t head[2] = {htobe32(REQUEST_MAGIC), htobe32((uint32_t)q->flags << 16 | q->command)},
              length = htobe32(q->length);
-    uint64_t offset = htobe64(q->command == DISK_FLUSH ? q->token : q->offset);
+    uint64_t offset =
+        htobe64(q->command == DISK_FLUSH || q->command == DISK_HISTORY ? q->token : q->offset);
     memcpy(out, head, sizeof head);
     memcpy(out + 8, &q->handle, sizeof q->handle);
     memcpy(out + 16, &offset, sizeof offset);

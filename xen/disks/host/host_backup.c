@@ -4,7 +4,8 @@
  * twice, because an archive names a file's holes before its data. The snapshots are removed before
  * the last record is sent.
  *
- * A room is a disk that is never committed, so the next agent removes one that this one leaves. */
+ * A room is a disk that is never committed, so the next agent removes one that this one leaves.
+ * Disks in the pool need none, if that has space for thin snapshots. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -16,6 +17,7 @@
 #include "xen/disks/host/devices.h"
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/zeros.h"
+#include "xen/disks/pool/delta.h"
 
 #define ROOM_LEAST  ((uint64_t)(1 << 30) / DISK_SECTOR)
 #define ROOM_PART   5  /* by default a snapshot has room for a fifth of its disk */
@@ -137,7 +139,10 @@ static void prepare(struct disk_job *j)
     uint64_t available = disk_store_room(j->host->store);
     char why[DISK_WHY] = "";
 
+    w->thin = backup_thin_fits(w);
     for (unsigned i = 0; i < w->set.n && !j->err && look_up(w, i); i++) {
+        if (w->thin)
+            continue;
         if (!make_room(w, i, available))
             return;
         w->saving[i].begun = true;
@@ -157,10 +162,10 @@ static bool check_snapshots(struct disk_set_work *w)
     for (unsigned i = 0; i < w->set.n; i++) {
         struct snapshot *s = &w->saving[i].snapshot;
         int err;
-        if (pool_is_exhausted(s->room, s->room_fd))
+        if (pool_is_exhausted(s->room, w->thin ? s->fd : s->room_fd))
             return fail_disk(w, i, VI_EFULL,
                              "`disk-pool` is nearly full, so its snapshot gives way");
-        err = w->job->host->devices->check_snapshot(w, s, why, sizeof why);
+        err = w->thin ? 0 : w->job->host->devices->check_snapshot(w, s, why, sizeof why);
         if (err)
             return fail_disk(w, i, err, why);
     }
@@ -210,6 +215,8 @@ static void end_snapshots(struct disk_set_work *w)
     }
 
     pthread_mutex_lock(&h->store_lock);
+    if (w->thin)
+        backup_thin_end(w);
     for (; w->n_made; w->n_made--)
         disk_store_abandon(h->store, &w->made[w->n_made - 1]);
     for (unsigned i = 0; i < w->set.n; i++) {
@@ -247,6 +254,7 @@ struct map {
     unsigned disk;
     uint64_t size, grain; /* bytes */
     uint8_t *bits;
+    uint8_t *mapped; /* which of them a thin snapshot has at all; NULL: not known */
 };
 
 static bool has_data(const struct map *m, uint64_t at)
@@ -259,10 +267,37 @@ static uint64_t step_of(const struct map *m)
     return least(m->grain, BACKUP_DATA_MAX);
 }
 
+static void note_mapped(void *map, struct disk_range r)
+{
+    const struct map *m = map;
+    uint64_t end = least((r.first + r.sectors) * DISK_SECTOR, m->size);
+
+    for (uint64_t grain = r.first * DISK_SECTOR / m->grain; grain * m->grain < end; grain++)
+        m->mapped[grain / 8] |= (uint8_t)(1U << grain % 8);
+}
+
+static void find_mapped(const struct disk_set_work *w, struct map *m)
+{
+    const struct delta d = {.volume = w->saving[m->disk].snapshot.room,
+                            .folder = w->job->host->folder,
+                            .socket = w->fd,
+                            .visit = note_mapped,
+                            .arg = m};
+    char why[DISK_WHY];
+
+    m->mapped = w->thin && delta_is_installed() ? calloc(BACKUP_GRAINS_MAX / 8, 1) : NULL;
+    if (m->mapped && delta_find(&d, why, sizeof why))
+        note_mapped(m, (struct disk_range){0, m->size / DISK_SECTOR});
+}
+
 /* What is a hole now was one at the instant, because nothing is discarded under a snapshot. */
 static uint64_t skip_hole(int file, const struct map *m, uint64_t at)
 {
     uint64_t data = at + zeros_hole_at(file, at);
+
+    while (m->mapped && data < m->size &&
+           !(m->mapped[data / m->grain / 8] & 1U << data / m->grain % 8))
+        data += m->grain - data % m->grain;
     return data < m->size ? data - data % step_of(m) : m->size;
 }
 
@@ -310,14 +345,16 @@ static bool send_disk(struct disk_set_work *w, unsigned i)
 {
     uint64_t sectors = w->set.disk[i].sectors;
     struct map m = {i, sectors * DISK_SECTOR, backup_grain(sectors),
-                    calloc(BACKUP_GRAINS_MAX / 8, 1)};
+                    calloc(BACKUP_GRAINS_MAX / 8, 1), NULL};
     struct backup_record disk = {BACKUP_DISK, i, w->saving[i].sector_size, m.size};
     if (!m.bits)
         return disk_set_fail(w, VI_ENOMEM, "out of memory");
 
+    find_mapped(w, &m);
     bool well = search(w, &m) && send_runs(w, &m, BACKUP_EXTENT) && send_record(w, disk, NULL) &&
                 send_runs(w, &m, BACKUP_DATA);
     free(m.bits);
+    free(m.mapped);
     return well;
 }
 
@@ -337,7 +374,7 @@ static void check_users(struct disk_set_work *w)
 static void run(struct disk_job *j)
 {
     struct disk_set_work *w = j->set;
-    bool well = !j->err && j->host->devices->take_apart(w);
+    bool well = !j->err && (w->thin ? backup_thin_take(w) : j->host->devices->take_apart(w));
 
     for (unsigned i = 0; i < w->set.n && well; i++)
         well = send_disk(w, i);

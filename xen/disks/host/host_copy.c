@@ -389,6 +389,7 @@ static void look_up(struct disk_job *j)
         j->err = look_up_device(j, r);
     }
 
+    disk_way_find_history(w);
     /* Another host never writes to a true copy. */
     VI_ASSERT(j->err || !w->serves || r->kind != DISK_TRUE);
 }
@@ -409,6 +410,7 @@ static int new_copy(struct disk_way *w)
                                .written = w->writes.path,
                                .salvage = w->job->lost != NULL,
                                .damage = &w->damage,
+                               .history = w->history,
                                .told = disk_way_told,
                                .arg = w};
     w->host->devices->source(w, &from);

@@ -74,12 +74,14 @@ struct disk_way {
     int result; /* after it has ended; 0: properly */
     char result_why[DISK_WHY];
     char name[DISK_NAME], device[DISK_NAME], below[DISK_PATH], path[DISK_PATH];
-    char bytes[DISK_PATH * 2]; /* see disk_store_bytes() */
-    struct disk_user user;     /* of a disk that its guest uses directly */
-    struct note note;          /* a standby copy's */
-    struct disk_file writes;   /* where a simulated guest notes them */
-    uint64_t token;            /* of the hold that such a mirror leads to */
-    char pooled[DISK_PATH];    /* as in struct disk_target */
+    char bytes[DISK_PATH * 2];           /* see disk_store_bytes() */
+    struct disk_user user;               /* of a disk that its guest uses directly */
+    struct note note;                    /* a standby copy's */
+    struct disk_file writes;             /* where a simulated guest notes them */
+    uint64_t token;                      /* of the hold that such a mirror leads to */
+    char pooled[DISK_PATH];              /* as in struct disk_target */
+    const struct history_store *history; /* may be NULL */
+    bool wants_snapshots;
     bool in_file, thin;
     bool equal; /* a standby copy that has all of the true one already */
     unsigned sector_size;
@@ -239,6 +241,11 @@ void *disk_way_run_move(void *way); /* in host_move.c */
 void disk_way_tell_end(struct disk_way *w, int err, const char *why);
 /* disk_source.told of a mirror. */
 void disk_way_told(void *way, uint64_t in_sync, uint64_t to_copy);
+
+/* ---- host_history.c */
+
+/* Sets `history` and `wants_snapshots`. Call it with store_lock. */
+void disk_way_find_history(struct disk_way *w);
 
 /* ---- host_copy.c */
 int disk_way_move(struct disks *s, const struct vi_id *move, const struct vi_id *id, bool forced,

@@ -16,7 +16,8 @@ static void add_demands(struct disk_job *j)
         unsigned has = disk_store_properties(j->host->store, &d->record) | entries.declared;
         if (d->volume[0]) /* hosts without a pool take it, too */
             has &= ~DISK_THIN;
-        disk_demand_write(d->wish, sizeof d->wish, (struct disk_demand){has, has & ~DISK_THIN});
+        disk_demand_write(d->wish, sizeof d->wish,
+                          (struct disk_demand){.has = has, .needs = has & ~DISK_THIN});
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include "xen/disks/host/host_internal.h"
 #include "xen/disks/kernel/snapshot.h"
+#include "xen/disks/store/store_snaps.h"
 
 /* One disk of a backup. */
 struct disk_saving {
@@ -30,6 +31,8 @@ struct disk_set_work {
     unsigned n_made;
 
     struct disk_saving saving[BACKUP_DISKS_MAX];
+    bool thin; /* its snapshots are these, and each one's `room` is its path */
+    struct snap_draft drafts[BACKUP_DISKS_MAX];
     pthread_mutex_t plain;
     vi_time checked_at, sent_at;
     bool torn;             /* a record was sent in part */
@@ -53,5 +56,11 @@ bool disk_set_transfer(struct disk_set_work *w, bool sends, void *data, size_t l
 bool disk_set_agent_ends(const struct disk_set_work *w);
 /* The opposite. If it is false, the job has that result. */
 bool disk_set_agent_stays(struct disk_set_work *w);
+
+/* host_backup_thin.c. Only take is called without store_lock. */
+
+bool backup_thin_fits(struct disk_set_work *w);
+bool backup_thin_take(struct disk_set_work *w);
+void backup_thin_end(struct disk_set_work *w);
 
 #endif

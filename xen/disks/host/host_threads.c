@@ -6,6 +6,7 @@
 
 #include "xen/disks/host/devices.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/store/store_history.h"
 
 #define LOOK_MS 250
 
@@ -152,9 +153,14 @@ static void *run_hashes(void *target)
 static int on_sized(void *way, unsigned sector_size, char *why, size_t cap)
 {
     const struct disk_way *w = way;
-    if (sector_size == w->sector_size)
-        return 0;
-    return disk_host_set_sector_size(w->host, &w->handover, &w->id, sector_size, why, cap);
+    int err = sector_size == w->sector_size
+                  ? 0
+                  : disk_host_set_sector_size(w->host, &w->handover, &w->id, sector_size, why, cap);
+
+    /* Its snapshots need proof that nobody else writes. A standby copy is watched already. */
+    if (!err && w->history && w->thin && !w->standby)
+        foreign_watch(disk_store_foreign(w->host->store), &w->id, w->bytes);
+    return err;
 }
 
 static void on_partial(void *way, bool is)
@@ -190,7 +196,9 @@ void *disk_way_run_serve(void *way)
 {
     struct disk_way *w = way;
     struct disk_key key = {0};
-    bool returns = !w->standby && w->hashes >= 0 && !disk_store_is_partial(w->host->store, &w->id);
+    bool returns = !w->standby && w->hashes >= 0 &&
+                   !disk_store_is_partial(w->host->store, &w->id) &&
+                   !disk_has_fallback(w->host->store, &w->id);
     struct disk_target to = {.path = w->bytes,
                              .sectors = w->sectors,
                              .thin = w->thin,
@@ -202,7 +210,9 @@ void *disk_way_run_serve(void *way)
                              .close = on_close,
                              .arg = w,
                              .note = &w->note,
-                             .key = &key};
+                             .key = &key,
+                             .history = w->history,
+                             .wants_snapshots = w->wants_snapshots};
     char why[DISK_WHY] = "";
     pthread_t hashes;
     bool telling = !w->standby && w->hashes >= 0 && disk_thread(&hashes, run_hashes, &to) == 0;

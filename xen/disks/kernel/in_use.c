@@ -84,6 +84,14 @@ static bool a_process_has(const struct stat *st, enum disk_whose whose)
     return has;
 }
 
+bool disk_has_other_writer(const char *path)
+{
+    struct stat st;
+
+    return !stat(path, &st) &&
+           (a_loop_has(&st, USE_BY_WRITERS) || a_process_has(&st, USE_BY_WRITERS));
+}
+
 bool disk_is_claimed(const char *device)
 {
     int fd = open(device, O_RDONLY | O_CLOEXEC | O_EXCL);

@@ -1,6 +1,7 @@
 /* A qcow2 file, or a volume that writes through, as a block device, served by qemu-nbd. That
  * process outlives the agent, as the guest does. See internal.h. */
 #include <fcntl.h>
+#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -123,4 +124,21 @@ int qcow2_close(const char *device, const char *file)
         usleep(LOOK_US);
     }
     return VI_EIO;
+}
+
+void through_close_abandoned(const char *volume)
+{
+    char device[DISK_PATH];
+    unsigned number;
+    glob_t served;
+
+    if (glob("/sys/block/nbd*/pid", 0, NULL, &served))
+        return;
+    for (char **path = served.gl_pathv; *path && sscanf(*path, "/sys/block/nbd%u", &number) == 1;
+         path++) {
+        snprintf(device, sizeof device, "/dev/nbd%u", number);
+        if (qcow2_lies_on(device, volume) && is_abandoned(device, qcow2_server(device)))
+            (void)qcow2_close(device, volume);
+    }
+    globfree(&served);
 }

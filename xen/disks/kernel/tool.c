@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -17,7 +18,7 @@
 #include "peer/base/err.h"
 
 #define PATIENCE (60 * VI_SEC)
-#define LOOK_US  5000
+#define LOOK_MS  5
 
 static const char *const folders[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
                                       "/usr/bin",        "/sbin",          "/bin"};
@@ -60,19 +61,19 @@ static int start(pid_t *pid, const char *path, const char *const words[], int ou
     return err;
 }
 
-static int await(pid_t pid)
+static int await(pid_t pid, int socket)
 {
     vi_time until = vi_clock_boottime() + PATIENCE;
     int status = 0;
     pid_t ended;
 
     while ((ended = waitpid(pid, &status, WNOHANG)) == 0) {
-        if (vi_clock_boottime() > until) {
+        bool unwanted = poll(&(struct pollfd){.fd = socket}, 1, LOOK_MS) > 0;
+        if (unwanted || vi_clock_boottime() > until) {
             kill(pid, SIGKILL);
             (void)waitpid(pid, NULL, 0);
-            return VI_ETIMEDOUT;
+            return unwanted ? VI_ECANCELED : VI_ETIMEDOUT;
         }
-        usleep(LOOK_US);
     }
     return ended == pid && WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : VI_EIO;
 }
@@ -96,7 +97,7 @@ void tool_complaint(const char *name, int errors, char *why, size_t cap)
     snprintf(why, cap, "%s has failed: %s", name, line + strspn(line, " "));
 }
 
-int tool_run(const char *const words[], char *out, size_t size, char *why, size_t cap)
+int tool_run_into(const char *const words[], int printed, int socket, char *why, size_t cap)
 {
     char path[TOOL_PATH];
     pid_t pid;
@@ -107,19 +108,27 @@ int tool_run(const char *const words[], char *out, size_t size, char *why, size_
         return VI_EUNSUPPORTED;
     }
 
-    int printed = memfd_create("out", MFD_CLOEXEC), errors = memfd_create("errors", MFD_CLOEXEC);
+    int errors = memfd_create("errors", MFD_CLOEXEC);
     if (printed < 0 || errors < 0 || start(&pid, path, words, printed, errors))
         snprintf(why, cap, "%s can't be started", words[0]);
-    else if ((err = await(pid)) == VI_ETIMEDOUT)
+    else if ((err = await(pid, socket)) == VI_ETIMEDOUT)
         snprintf(why, cap, "%s didn't end within a minute", words[0]);
     else if (err)
         tool_complaint(words[0], errors, why, cap);
-    else if (out)
-        read_text(printed, out, size);
 
-    if (printed >= 0)
-        close(printed);
     if (errors >= 0)
         close(errors);
     return err ? VI_EIO : 0;
+}
+
+int tool_run(const char *const words[], char *out, size_t size, char *why, size_t cap)
+{
+    int printed = memfd_create("out", MFD_CLOEXEC);
+    int err = tool_run_into(words, printed, -1, why, cap);
+
+    if (!err && out)
+        read_text(printed, out, size);
+    if (printed >= 0)
+        close(printed);
+    return err;
 }

@@ -121,6 +121,7 @@ static int destroy(const struct disk_store *s, const char *volume, char *why, si
     if (is == COPY_UNPROVEN && !faccessat(s->fd, file_of_volume(volume, IDENTITY).name, F_OK, 0))
         return vi_fail(VI_EAGAIN, why, cap, "it can't be identified");
 
+    through_close_abandoned(volume);
     const char *use = disk_in_use(volume, USE_BY_OTHERS);
     return use ? vi_fail(VI_ESTATE, why, cap, "%s", use) : thin_remove(volume, why, cap);
 }

@@ -109,8 +109,12 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
         store_remove_file(s, r, VISITOR);
     if (is.kind != DISK_OLD)
         is.worth = DISK_MAY_BE_LAST;
-    if (is.kind != DISK_ARRIVING)
+    if (is.kind != DISK_ARRIVING) {
         store_remove_file(s, r, FORMER);
+        store_remove_file(s, r, WITH_SNAPSHOTS);
+    }
+    if (is.kind == DISK_TRUE)
+        store_remove_file(s, r, FALLBACK);
     store_remove_file(s, r, is.kind == DISK_TRUE ? PARTIAL : SAVED);
     s->disks[there ? (size_t)(there - s->disks) : s->n++] = is;
     return 0;
@@ -130,6 +134,8 @@ void store_forget(struct disk_store *s, const struct disk_record *r)
     pool_unlink(s, file_of(&r->id, BYTES).name);
     store_remove_file(s, r, ".disk");
     store_remove_file(s, r, FORMER);
+    store_remove_file(s, r, FALLBACK);
+    store_remove_file(s, r, WITH_SNAPSHOTS);
     store_remove_file(s, r, PARTIAL);
     store_remove_file(s, r, SAVED);
     store_remove_file(s, r, VISITOR);
@@ -303,6 +309,7 @@ void disk_store_refresh(struct disk_store *s)
     follow_folder(s);
     if (s->rolls_back)
         (void)store_settle_rollback(s);
+    store_tend_history(s);
     storage_relieve(s);
 }
 

@@ -46,6 +46,7 @@ static int make_bytes(struct disk_store *s, const struct disk_record *r, bool ba
 {
     if (!base && !r->below[0]) {
         disk_store_set_partial(s, &r->id, true);
+        store_remove_file(s, r, FALLBACK);
         return storage_allocate(s, store_storage_of(s, r, false, placing), r, why, cap);
     }
     int err = disk_is_at_home(r) ? store_home_make(s, r, placing, why, cap) : 0;
@@ -164,6 +165,17 @@ static void keep_former(const struct disk_store *s, const struct disk_record *th
         vi_log(VI_LOG_WARN, "disk", "the old copy of %s is lost if this migration fails", r->name);
 }
 
+static int expect_snapshots(const struct disk_store *s, const struct disk_record *r,
+                            const struct disk_placing *placing, char *why, size_t cap)
+{
+    bool come = r->kind == DISK_ARRIVING && store_wishes_snapshots(placing);
+
+    store_set_mark(s, &r->id, WITH_SNAPSHOTS, come);
+    if (store_has_mark(s, &r->id, WITH_SNAPSHOTS) == come)
+        return 0;
+    return store_said(why, cap, VI_EIO, r, "disk-folder can't be written to");
+}
+
 /* Makes a copy that another host will fill. `as` has its id, kind, size, generation and maker. */
 static int make(struct disk_store *s, struct disk_record as, const char *name, bool base,
                 const struct disk_placing *placing, char *why, size_t cap)
@@ -201,10 +213,16 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
     if (!err && r.kind == DISK_ARRIVING && there && there->kind != DISK_ARRIVING)
         keep_former(s, there, &r, base);
     if (!err)
+        err = expect_snapshots(s, &r, placing, why, cap);
+    if (!err)
         err = store_put_record(s, &r, why, cap);
     if (!err && r.kind == DISK_ARRIVING)
         foreign_unwatch(s->foreign, &r.id);
-    return err ? err : make_bytes(s, &r, base, placing, why, cap);
+    if (!err)
+        err = make_bytes(s, &r, base, placing, why, cap);
+    if (!err)
+        store_keep_fallback(s, &r);
+    return err;
 }
 
 int disk_store_place(struct disk_store *s, const struct vi_id *handover, const struct vi_id *id,
@@ -310,6 +328,7 @@ static int put_back(struct disk_store *s, struct disk_record r, const struct dis
     int err = store_put_record(s, &r, why, cap);
     if (!err)
         (void)utimensat(s->fd, file_of(&r.id, ".disk").name, times, 0);
+    store_settle_fallback(s, r.id);
     return err;
 }
 

@@ -133,6 +133,10 @@ int store_home_choose(struct disk_store *s, struct disk_record *r, const struct 
 
     if (!store_wishes_home(p) || (s->plain && p->wish.home.kind != HOME_FILE))
         return 0;
+    if (store_wishes_snapshots(p)) { /* only the pool keeps them */
+        r->home = p->wish.home;
+        return 0;
+    }
 
     const struct store_need need = store_need_of(s, r, p);
     int err = home_choose(&r->home, &p->wish.home, &need.is, p->entries, problem, sizeof problem);

@@ -41,6 +41,10 @@ struct disk_store {
 #define THROUGH  ".through"
 #define VISITOR  ".visitor"
 
+/* The same for store_history.c. */
+#define FALLBACK       ".fallback"
+#define WITH_SNAPSHOTS ".with-snapshots"
+
 struct file {
     char name[DISK_PATH - 16];
 };
@@ -126,6 +130,8 @@ int store_destroy(const struct disk_store *s, const struct disk_record *r, char 
 
 /* ---- store_old.c */
 
+bool store_has_mark(const struct disk_store *s, const struct vi_id *id, const char *mark);
+void store_set_mark(const struct disk_store *s, const struct vi_id *id, const char *mark, bool has);
 /* Of a record that was just read. */
 enum disk_worth store_worth_of(const struct disk_store *s, const struct disk_record *r);
 
@@ -137,6 +143,11 @@ bool store_set_writes_through(const struct disk_store *s, const struct vi_id *id
 static inline bool store_wishes_home(const struct disk_placing *p)
 {
     return p && p->wish.home.kind != HOME_NONE;
+}
+
+static inline bool store_wishes_snapshots(const struct disk_placing *p)
+{
+    return p && p->wish.demand.snapshots;
 }
 
 struct store_need {
@@ -158,6 +169,19 @@ int store_choose_caching(const struct disk_store *s, const struct disk_record *r
                          const struct disk_placing *p, char *why, size_t cap);
 /* Makes it so, or ends it for good. False: the file refuses. */
 bool store_apply_caching(const struct disk_store *s, const struct disk_record *r, bool begins);
+
+/* ---- store_history.c. These may move the records. */
+
+struct disk_snap;
+
+/* Call it before another host overwrites a copy. */
+void store_keep_fallback(struct disk_store *s, const struct disk_record *r);
+/* Rolls a partial old copy back, and removes a fallback that is no longer needed. */
+void store_settle_fallback(struct disk_store *s, struct vi_id disk);
+void store_tend_history(struct disk_store *s);
+/* May it be all that is left of a disk? Then it gives way to guests' writes, but to no reservation.
+ */
+bool store_needs_fallback(const struct disk_store *s, const struct disk_snap *snap);
 
 /* ---- store_hold.c */
 

@@ -107,6 +107,36 @@ static bool is_unchanged(const struct disk_store *s, const struct disk_record *r
            !disk_store_is_missing(s, &m->draft) && store_identify(s, &m->draft) == COPY_SAME;
 }
 
+/* What the device has lain on. It is noted below /run, since it doesn't outlast a reboot. */
+struct left {
+    char below[DISK_PATH];
+    struct stat bytes;
+    bool had_file, had_server;
+};
+
+static struct disk_file left_path(const struct disk_record *r)
+{
+    struct disk_file f;
+
+    snprintf(f.path, sizeof f.path, "/run/violin-%s", file_of(&r->id, MOVING).name);
+    return f;
+}
+
+static void note_left(const struct disk_store *s, const struct pool_move *m)
+{
+    struct left left = {.had_file = m->had_file, .had_server = m->had_server};
+    int fd = open(left_path(&m->former).path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    char bytes[DISK_PATH * 2];
+
+    if (fd < 0)
+        return;
+    memcpy(left.below, m->below, sizeof left.below);
+    disk_store_bytes(s, &m->former, bytes);
+    if (!stat(bytes, &left.bytes))
+        (void)file_write_all(fd, &left, sizeof left);
+    close(fd);
+}
+
 /* Nothing has changed for the guest if it fails. */
 static int begin_switch(struct disk_store *s, const struct pool_move *m, const char *device,
                         char *why, size_t cap)
@@ -115,6 +145,7 @@ static int begin_switch(struct disk_store *s, const struct pool_move *m, const c
     bool through = gets_no_flushes(s, r);
     char below[DISK_PATH];
 
+    note_left(s, m);
     if (!through)
         (void)store_apply_caching(s, r, false);
     int err = load_table(s, &m->draft, through, device, below, why, cap);
@@ -156,7 +187,7 @@ int disk_store_switch(struct disk_store *s, struct pool_move *m, char *why, size
     }
     foreign_track_writers(s->foreign, &r.id, NULL);
     foreign_watch(s->foreign, &r.id, disk_store_outside(s, &r).path);
-    m->switched = true;
+    m->switched = m->proven = true;
     return 0;
 }
 
@@ -193,8 +224,9 @@ static void end(struct disk_store *s, const struct pool_move *m)
     }
 
     if (m->switched && m->former.below[0])
-        keep_former(s, &m->former, m->below[0] != '\0');
+        keep_former(s, &m->former, m->proven);
     store_remove_file(s, &m->former, MOVING);
+    unlink(left_path(&m->former).path);
     (void)fsync(s->fd);
 }
 
@@ -207,21 +239,42 @@ void disk_store_end_move(struct disk_store *s, const struct pool_move *m)
     disk_store_tidy(s);
 }
 
-/* The device is still suspended, and has its next table. */
-static void finish_switch(const struct disk_record *r, struct pool_move *m)
+static bool read_left(const struct disk_record *r, struct left *left)
 {
-    char device[DISK_NAME], why[WHY];
+    int fd = open(left_path(r).path, O_RDONLY | O_CLOEXEC);
+    bool known = fd >= 0 && file_read_all(fd, left, sizeof *left);
 
+    if (fd >= 0)
+        close(fd);
+    return known;
+}
+
+/* A stray device is still suspended, and has its next table. The former loop device or server may
+ * have been closed already, and its number be another's. */
+static void finish_switch(const struct disk_store *s, const struct disk_record *r,
+                          struct pool_move *m)
+{
+    enum device_state state = store_device_state(s, r);
+    char device[DISK_NAME], why[WHY];
+    struct left left;
+    struct stat now;
+    bool known = read_left(r, &left);
+
+    if (state == DEVICE_NONE || (state == DEVICE_FITS && !known))
+        return;
     disk_device_name(r->name, device);
-    if (disk_below(device, m->below, why, sizeof why) || dm_resume(device, why, sizeof why) ||
+    if ((state == DEVICE_STRAY && dm_resume(device, why, sizeof why)) ||
         disk_settle(device, r->sectors, why, sizeof why)) {
         vi_log(VI_LOG_ERROR, "disk", "%s can't go on in the pool: %s", r->name, why);
         return;
     }
+    if (!known || disk_is_claimed(left.below))
+        return;
 
-    bool ours = !m->former.below[0] || store_is_file(m->former.below);
-    m->had_file = ours && strstr(m->below, "/loop");
-    m->had_server = ours && strstr(m->below, "/nbd");
+    memcpy(m->below, left.below, sizeof m->below);
+    m->had_file = left.had_file && loop_shows(left.below, &left.bytes);
+    m->had_server = left.had_server;
+    m->proven = !stat(m->former.below, &now) && disk_is_same(&now, &left.bytes);
 }
 
 void disk_store_recover_moves(struct disk_store *s)
@@ -235,8 +288,8 @@ void disk_store_recover_moves(struct disk_store *s)
             continue;
         if (r.below[0])
             pool_unlink(s, file_of(&r.id, BYTES).name);
-        if (m.switched && store_device_state(s, &r) == DEVICE_STRAY)
-            finish_switch(&r, &m);
+        if (m.switched)
+            finish_switch(s, &r, &m);
         end(s, &m);
     }
     s->opens = false;

@@ -27,57 +27,59 @@ const char *disk_old_advice(const struct disk_record *r, char out[DISK_OLD_ADVIC
     return out;
 }
 
-static bool has_mark(const struct disk_store *s, const struct vi_id *id, const char *mark)
+bool store_has_mark(const struct disk_store *s, const struct vi_id *id, const char *mark)
 {
     return !faccessat(s->fd, file_of(id, mark).name, F_OK, 0);
 }
 
-static void set_mark(const struct disk_store *s, const struct vi_id *id, const char *mark, bool has)
+void store_set_mark(const struct disk_store *s, const struct vi_id *id, const char *mark, bool has)
 {
     struct file f = file_of(id, mark);
 
     if (!has)
         unlinkat(s->fd, f.name, 0);
-    else if (!has_mark(s, id, mark) && file_replace_at(s->fd, f.name, "", 0, FILE_DURABLE))
+    else if (!store_has_mark(s, id, mark) && file_replace_at(s->fd, f.name, "", 0, FILE_DURABLE))
         vi_log(VI_LOG_WARN, "disk", "%s/%s can't be written", s->folder, f.name);
 }
 
 void disk_store_set_partial(const struct disk_store *s, const struct vi_id *id, bool partial)
 {
-    set_mark(s, id, PARTIAL, partial);
+    store_set_mark(s, id, PARTIAL, partial);
+    if (!partial && !unlinkat(s->fd, file_of(id, FALLBACK).name, 0))
+        (void)fsync(s->fd);
 }
 
 bool disk_store_is_partial(const struct disk_store *s, const struct vi_id *id)
 {
-    return has_mark(s, id, PARTIAL);
+    return store_has_mark(s, id, PARTIAL);
 }
 
 void disk_store_set_saved(const struct disk_store *s, const struct vi_id *id, bool saved)
 {
-    set_mark(s, id, SAVED, saved);
+    store_set_mark(s, id, SAVED, saved);
 }
 
 bool disk_store_is_saved(const struct disk_store *s, const struct disk_record *r)
 {
-    return has_mark(s, &r->id, SAVED) && !disk_store_is_missing(s, r) &&
+    return store_has_mark(s, &r->id, SAVED) && !disk_store_is_missing(s, r) &&
            !disk_store_seems_replaced(s, r);
 }
 
 bool store_set_writes_through(const struct disk_store *s, const struct vi_id *id, bool does)
 {
-    set_mark(s, id, THROUGH, does);
-    return has_mark(s, id, THROUGH) == does;
+    store_set_mark(s, id, THROUGH, does);
+    return store_has_mark(s, id, THROUGH) == does;
 }
 
 bool disk_store_writes_through(const struct disk_store *s, const struct vi_id *id)
 {
-    return has_mark(s, id, THROUGH);
+    return store_has_mark(s, id, THROUGH);
 }
 
 enum disk_worth store_worth_of(const struct disk_store *s, const struct disk_record *r)
 {
-    return r->kind == DISK_OLD && has_mark(s, &r->id, VISITOR) ? DISK_IS_VISITORS
-                                                               : DISK_MAY_BE_LAST;
+    return r->kind == DISK_OLD && store_has_mark(s, &r->id, VISITOR) ? DISK_IS_VISITORS
+                                                                     : DISK_MAY_BE_LAST;
 }
 
 static const struct disk_record *old_copy(const struct disk_store *s, const struct vi_id *id,
@@ -100,7 +102,7 @@ int disk_store_set_worth(struct disk_store *s, const struct vi_id *id, enum disk
     if (worth == DISK_IS_ORPHAN)
         return disk_store_orphan(s, id, why, cap);
 
-    set_mark(s, id, VISITOR, worth == DISK_IS_VISITORS);
+    store_set_mark(s, id, VISITOR, worth == DISK_IS_VISITORS);
     s->disks[r - s->disks].worth = worth;
     return 0;
 }
@@ -129,6 +131,8 @@ static int check_revival(struct disk_store *s, const struct disk_record *r, char
 /* With another generation and no maker, a repeated step of its last handover leaves it alone. */
 int disk_store_revive(struct disk_store *s, const struct vi_id *id, char *why, size_t cap)
 {
+    store_settle_fallback(s, *id);
+
     const struct disk_record *there = old_copy(s, id, why, cap);
     int err = there ? check_revival(s, there, why, cap) : VI_ESTATE;
 

@@ -26,6 +26,7 @@ struct pool_move {
     struct disk_record former, draft;
     char below[DISK_PATH]; /* the device's, before the switch */
     bool had_file, had_server, switched;
+    bool proven; /* the former volume or file is still at its path */
 };
 /* Makes the draft. may_lose: properties that the pool needn't have. */
 int disk_store_begin_move(struct disk_store *s, struct pool_move *m, const struct vi_id *id,

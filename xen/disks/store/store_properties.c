@@ -103,8 +103,10 @@ static bool has_space(const struct disk_record *r, const struct home_need *need)
 const struct storage *store_storage_of(const struct disk_store *s, const struct disk_record *r,
                                        bool base, const struct disk_placing *p)
 {
-    return base || r->below[0] ? storage_of(s, r)
-                               : storage_for(s, store_need_of(s, r, p).is.demand.has);
+    return base || r->below[0]
+               ? storage_of(s, r)
+               : storage_for(s,
+                             store_wishes_snapshots(p) ? 0 : store_need_of(s, r, p).is.demand.has);
 }
 
 static bool can_write_through(const struct disk_store *s, const struct disk_record *r,
@@ -131,6 +133,12 @@ int store_admit(const struct disk_store *s, const struct disk_record *r, bool ba
     if (err)
         return err;
 
+    if (store_wishes_snapshots(p) && (r->below[0] || (in != &storage_pool && !s->plain)))
+        return store_said(
+            why, cap, VI_EREFUSED, r,
+            storage_for(s, 0) == &storage_pool
+                ? "its snapshots need the pool: `violin disk remove` its old copy there"
+                : "its snapshots need a `disk-pool` there, or use `--drop-snapshots`");
     if (!exists && !is_raw_file(s, r) && !disk_is_qcow2(r))
         return 0;
     if (!has_space(r, &need.is))

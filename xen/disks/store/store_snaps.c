@@ -226,6 +226,8 @@ static uint64_t yields(const struct disk_store *s, const struct store_snap *e)
     const struct disk_record *copy = disk_store_find(s, &e->is.disk);
     char volume[DISK_PATH];
 
+    if (store_needs_fallback(s, &e->is))
+        return 0;
     if (e->is.name[0] && !(copy && (disk_gives_way(copy) || is_unconfirmed(&e->is, copy))))
         return 0;
     if (!pool_read_link(s, file_of(&e->key, FROZEN).name, volume) || thin_is_open(volume))

@@ -1,5 +1,6 @@
 /* Two agents whose storage can ail, a guest on the first, and the steps that their peers would ask
- * for. A host's copy is a file on ext4 or an adopted volume, each on a medium of its own. */
+ * for. A host's copy is a file on ext4 or an adopted volume, each on a medium of its own.
+ * With `pooled`, a pool's data take the volume's medium. */
 #ifndef TESTS_UNIT_AILING_WORLD_H
 #define TESTS_UNIT_AILING_WORLD_H
 
@@ -51,7 +52,7 @@ static inline struct path bytes_of(int host)
     struct path p;
     snprintf(name, sizeof name, "%s.img", vi_id_format(&disk, id));
     snprintf(p.is, sizeof p.is, LASTING "/%s", names[host]);
-    return storage[host] == ON_VOLUME ? p : in_folder(host, name);
+    return storage[host] == ON_VOLUME && !pooled ? p : in_folder(host, name);
 }
 
 static inline struct medium *medium_of(int host)
@@ -82,6 +83,24 @@ static inline void on_alarm(int number)
     _exit(1);
 }
 
+/* Both hosts' LVM reads either end of each drive, so these and the metadata never fail. */
+static inline void make_pool(int host)
+{
+    struct allowed settings = {.disk_overcommit = 100};
+    char command[768];
+    snprintf(
+        command, sizeof command,
+        "set -e; exec >/dev/null; g=%c; truncate -s 9M /run/$g; l=$(losetup --show -f /run/$g);"
+        "dmsetup create --concise \"pv$g,,,,0 16384 linear $l 0,16384 32768 linear %s 0,49152 2048 "
+        "linear $l 16384\";"
+        "vgcreate -s 1m $g /dev/mapper/pv$g; lvcreate -l 7 -n meta $g; lvcreate -l 16 -n pool $g;"
+        "lvconvert -y -Zy -c 64k --poolmetadataspare n --thinpool $g/pool --poolmetadata $g/meta",
+        'a' + host, nbd_path(media[host][ON_VOLUME].nbd));
+    DO(system(command));
+    snprintf(settings.disk_pool, sizeof settings.disk_pool, "%c/pool", 'a' + host);
+    disk_host_allow(hosts[host], &settings);
+}
+
 /* Without a journal, a failed flush doesn't end the file system. And it flushes nothing by
  * itself, which would meet a fault that is meant for a copy. */
 static inline void make_storage(int host)
@@ -95,9 +114,9 @@ static inline void make_storage(int host)
     DO(system(command) || mkdir(at.is, 0700));
     DO(mount(nbd_path(media[host][IN_FILE].nbd), at.is, "ext4", 0, "errors=continue"));
 
-    medium_open(&media[host][ON_VOLUME], (size_t)BLOCKS * BLOCK);
+    medium_open(&media[host][ON_VOLUME], pooled ? FOLDER_BYTES : (size_t)BLOCKS * BLOCK);
     storage[host] = ON_VOLUME;
-    DO(symlink(nbd_path(media[host][ON_VOLUME].nbd), bytes_of(host).is));
+    DO(!pooled && symlink(nbd_path(media[host][ON_VOLUME].nbd), bytes_of(host).is));
 }
 
 static inline void begin_ailing_world(void)
@@ -114,6 +133,8 @@ static inline void begin_ailing_world(void)
     make_storage(SOURCE);
     make_storage(DESTINATION);
     open_hosts();
+    for (int host = 0; host < 2 && pooled; host++)
+        make_pool(host);
 }
 
 /* ---- a case */
@@ -134,7 +155,7 @@ static inline void write_copy(int host, bool old)
 static inline void make_copy(int host, enum storage on, bool old)
 {
     storage[host] = on;
-    if (on == ON_VOLUME) {
+    if (on == ON_VOLUME && !pooled) {
         /* The agent adopts nothing that is open, and the medium's own device always is. */
         struct disk_store *s = disk_store_open(in_folder(host, "").is, WHY);
         host_close(host);
@@ -156,7 +177,7 @@ static inline void begin_case(enum storage on, bool old_copy, uint64_t seed)
     life++;
     breach[0] = '\0';
     generation = 1;
-    storage[DESTINATION] = IN_FILE;
+    storage[DESTINATION] = pooled ? ON_VOLUME : IN_FILE;
     make_copy(SOURCE, on, false);
     if (old_copy)
         make_copy(DESTINATION, on, true);
@@ -168,7 +189,7 @@ static inline void begin_case(enum storage on, bool old_copy, uint64_t seed)
     device(SOURCE, false, guest.device);
     for (unsigned b = 0; b < BLOCKS; b++)
         guest.acked[b] = guest.begun[b] = IS_SPARE(b) ? 0 : FIRST_VERSION;
-    medium_of(SOURCE)->has_true_copy = true;
+    medium_of(SOURCE)->has_true_copy = !pooled; /* a pool puts its chunks to other uses */
 }
 
 static inline bool is_left(const char *pattern)
@@ -189,7 +210,8 @@ static inline void end_case(const char *outcome)
         medium_forget(medium_of(host));
         demand(!AGENT(host, remove, &disk) || asked.err == VI_ENOTFOUND, "remove: %s", asked.why);
     }
-    demand(!is_left("/sys/block/dm-*") && !is_left("/sys/block/loop*/loop") &&
+    demand((pooled ? !is_left("/dev/mapper/*violin*")
+                   : !is_left("/sys/block/dm-*") && !is_left("/sys/block/loop*/loop")) &&
                !is_left("/sys/block/nbd[4-9]/pid") && !is_left("/sys/block/nbd[1-9]?/pid"),
            "a device is left");
     said(case_name, !breach[0], breach[0] ? breach : outcome);

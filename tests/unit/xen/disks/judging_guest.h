@@ -12,8 +12,11 @@
 
 #define THREADS        2   /* each has its own stripes */
 #define MIRROR_BLOCKS  128 /* in a region of the kernel's mirror */
+#define CHUNK_BLOCKS   16  /* in a chunk of a pool */
 #define AFTER_BREACH_S 5   /* the case may hang then, and isn't waited for any longer */
 #define FIRST_VERSION  2   /* an old copy has version 1 in some blocks */
+
+static bool pooled; /* the volumes are those of `disk-pool` */
 
 static struct {
     const struct medium *own;
@@ -84,11 +87,20 @@ static inline bool judge_block(const char *where, unsigned b, const void *data)
     return version < acked;
 }
 
+/* A pool copies all of a shared chunk before it is written to. */
+static inline bool chunk_has_failed(unsigned b)
+{
+    bool has = false;
+    for (unsigned i = 0, first = b - b % CHUNK_BLOCKS; pooled && i < CHUNK_BLOCKS; i++)
+        has |= guest.own->read_failed[first + i] || guest.own->write_failed[first + i];
+    return has;
+}
+
 static inline bool write_may_fail(unsigned b)
 {
     bool flush_may_fail =
         guest.own->flush_failed || (guest.cache >= 0 && guest.own->any_write_failed);
-    return guest.own->write_failed[b] || (guest.no_room && IS_SPARE(b)) ||
+    return guest.own->write_failed[b] || chunk_has_failed(b) || (guest.no_room && IS_SPARE(b)) ||
            (guest.fua_open[b] && flush_may_fail);
 }
 

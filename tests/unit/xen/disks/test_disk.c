@@ -242,7 +242,7 @@ static void zeros_and_questions_stay_inside_of_the_disk(void **state)
     vi_rng_seed(&rng, seed);
 
     for (int i = 0; i < 4000; i++) {
-        uint32_t type = DISK_ZEROS + vi_rng_below(&rng, 3),
+        uint32_t type = DISK_ZEROS + vi_rng_below(&rng, 4),
                  len = i % 2 ? region : vi_rng_below(&rng, 2 * DISK_ZEROS_MAX);
         uint64_t at =
             i % 3 ? vi_rng_below(&rng, (uint32_t)size) : size - vi_rng_below(&rng, 2 * region);
@@ -252,9 +252,15 @@ static void zeros_and_questions_stay_inside_of_the_disk(void **state)
         uint8_t b[DISK_REQUEST_SIZE];
         struct disk_request q;
 
+        if (type == DISK_HISTORY) {
+            len %= 2 * DISK_SECTOR;
+            valid = len < DISK_SECTOR;
+        }
         request(b, type, at, len);
         assert_int_equal(disk_request_decode(&q, b, size), valid ? 0 : VI_EPROTO);
-        assert_true(!valid || disk_request_brings(&q) == (type == DISK_ZEROS ? 0 : 8 * DISK_HASH));
+        assert_true(!valid || disk_request_brings(&q) == (type == DISK_ZEROS     ? 0
+                                                          : type == DISK_HISTORY ? len
+                                                                                 : 8 * DISK_HASH));
     }
 }
 

@@ -42,15 +42,16 @@ static void any_demand_replaces_the_one_before(void **state)
     vi_rng_seed(&rng, 41);
     strcpy(wish, home);
     for (int round = 0; round < 1000; round++) {
-        struct disk_demand d = {vi_rng_below(&rng, 32), vi_rng_below(&rng, 32)}, read;
+        struct disk_demand d = {vi_rng_below(&rng, 32), vi_rng_below(&rng, 32), round % 2}, read;
 
         disk_demand_write(wish, sizeof wish, d);
         assert_string_equal(disk_demand_read(wish, &read), home);
-        assert_true(read.has == d.has && read.needs == (d.needs & d.has));
-        assert_int_equal(!d.has, !strcmp(wish, home));
+        assert_true(read.has == d.has && read.snapshots == d.snapshots &&
+                    read.needs == (d.needs & d.has));
+        assert_int_equal(!d.has && !d.snapshots, !strcmp(wish, home));
     }
     disk_demand_write(strcpy(wish, home), sizeof home,
-                      (struct disk_demand){DISK_ENCRYPTED, DISK_ENCRYPTED});
+                      (struct disk_demand){.has = DISK_ENCRYPTED, .needs = DISK_ENCRYPTED});
     assert_string_equal(wish, "+1010 ");
 }
 

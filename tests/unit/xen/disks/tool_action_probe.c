@@ -4,6 +4,7 @@
  * plays the operator beside it. */
 #include <poll.h>
 #include <sodium.h>
+#include <sys/inotify.h>
 #include <sys/syscall.h>
 
 #include "peer/base/array.h"
@@ -22,6 +23,8 @@ static struct allowed settings[2];
 
 #define OP(h, op, ...) ASK(r, hosts[h]->ops->op(hosts[h], __VA_ARGS__, on_done, &r))
 #define IMAGES         "/media/images"
+#define GATE           "/run/gate"
+#define MIDWAY         (6 << 20) /* bytes; more than a copy sends without an answer */
 #define UNDO(h, op)    ASK(ignored, hosts[h]->ops->op(hosts[h], &by, &id, on_done, &ignored))
 #define SAY(...)       vi_fail(0, r.why, sizeof r.why, __VA_ARGS__)
 
@@ -161,6 +164,40 @@ static struct line *new_line(void)
     return l;
 }
 
+/* The copy stands still for as long as the file GATE exists, or the agents die there. */
+static void *keep_gate(void *agents_die)
+{
+    while (data->bytes < data->gate)
+        nap(0.01);
+    if (agents_die)
+        _exit(1);
+    close(creat(GATE, 0600));
+    while (!access(GATE, F_OK))
+        nap(0.01);
+    data->gate = 0;
+    return NULL;
+}
+
+/* Midway it is "cut", "gated" or "gated,dies". */
+static void hinder_copy(const char *how)
+{
+    pthread_t thread;
+
+    if (!strcmp(how, "cut"))
+        data->cut_after = MIDWAY;
+    if (!strstr(how, "gated"))
+        return;
+    data->gate = MIDWAY;
+    must(pthread_create(&thread, NULL, keep_gate, strstr(how, "dies")), "thread", "");
+}
+
+/* What a daemon does with a migration that it finds in its journal. */
+static int discard(int h)
+{
+    by = listed(h).record.by;
+    return OP(h, discard, &by, &id);
+}
+
 /* Only the first step of a migration. */
 static int place(int h, const char *word)
 {
@@ -183,6 +220,7 @@ static int migrate(int h, const char *breaks_after)
     const struct line *hashes = base ? new_line() : NULL;
     data = new_line();
     data->cut_after = strtoull(breaks_after, NULL, 10);
+    hinder_copy(breaks_after);
     hosts[!h]->ops->serve(hosts[!h], &by, &id, data->there, base ? hashes->there : -1, on_done,
                           &served);
 
@@ -203,11 +241,12 @@ static int protect(int h, const char *placed)
     struct disk_info k = offer(h);
 
     if (OP(!h, standby_place, &by, &id, k.record.name, k.record.sectors, k.record.generation,
-           placed[0] ? k.wish : ""))
+           strcmp(placed, "placed") ? "" : k.wish))
         return 1;
     const struct line *signs = new_line();
     data = new_line();
     data->delay = delay;
+    hinder_copy(placed);
     hosts[!h]->ops->standby_serve(hosts[!h], &by, &id, data->there, signs->there, on_done, &served);
     if (OP(h, standby_mirror, &by, &id, data->here, signs->here, on_progress))
         return 1;
@@ -256,6 +295,8 @@ static int adopt(int h, const char *path)
 
 static int command(int h, const char *name)
 {
+    if (!strcmp(name, "discard"))
+        return discard(h);
     return strcmp(name, "revive") ? OP(h, remove, &id) : OP(h, revive, &id);
 }
 
@@ -370,7 +411,15 @@ int renameat2(int from_at, const char *from, int to_at, const char *to, unsigned
     return result;
 }
 
-/* The agents die "before" or "after" its switch, or it is cancelled. */
+/* A move watches the new volume when the device has gone on with it. */
+int inotify_add_watch(int fd, const char *path, uint32_t mask)
+{
+    if (!strcmp(dies, "later") && strstr(path, "/violin."))
+        _exit(1);
+    return (int)syscall(SYS_inotify_add_watch, fd, path, mask);
+}
+
+/* The agents die "before" or "after" its switch or "later", or it is cancelled. */
 static int move(int h, const char *word)
 {
     struct vi_id of_move;

@@ -1,6 +1,7 @@
 /* fault_probe SEED PART PARTS [WORDS]: one fault of either host's storage in each phase of a copy,
  * while a guest works. For tests/disks/check_faults.py. It plays the cases whose name has WORDS,
- * and of these every PARTS-th. Prints a line of JSON for each.
+ * and of these every PARTS-th. Prints a line of JSON for each. With POOL in the environment, both
+ * copies are in pools.
  *
  * The rule: nothing but the guest's writes reaches a true copy, and the guest reads and is told
  * only what its disk did. A copy that a fault has ended must work at the next try. */
@@ -102,7 +103,7 @@ static void fault_while_copying(void)
          at_once = the.fault == READ_ERROR && !outrun;
     struct line *gated = comparing ? &copy.signs : &copy.data;
     gated->gate = comparing ? HASHES_BYTES / 4 : 4 * BLOCK;
-    if (at_once && !comparing && copy.base) {
+    if (at_once && !comparing && copy.base && !pooled) {
         copy.signs.gate = HASHES_BYTES - 1 + copy.standby;
         begin_copy(false);
         UNTIL(copy.signs.bytes >= copy.signs.gate || has_failed());
@@ -114,7 +115,7 @@ static void fault_while_copying(void)
         begin_copy(false);
     }
 
-    UNTIL((gated->bytes >= gated->gate && has_table("delay")) || has_failed());
+    UNTIL((gated->bytes >= gated->gate && (pooled || has_table("delay"))) || has_failed());
     if (outrun)
         outrun_line();
     if (!at_once)
@@ -191,7 +192,7 @@ static void try_again(void)
     bool well = false;
     guest_start();
     for (int tries = guest.own->any_write_failed ? 3 : 1; !well && tries > 0; tries--) {
-        prepare_copy(the.play->standby, false);
+        prepare_copy(the.play->standby, pooled && the.play->base);
         begin_copy(false);
         well = gets_in_sync();
         if (!well) {
@@ -288,12 +289,53 @@ static const char *end_standby(void)
     return "taken over";
 }
 
+static struct vi_id hash_of_old_copy(void)
+{
+    uint8_t all[BLOCKS * BLOCK];
+    struct vi_id hash;
+    int fd = open(bytes_of(DESTINATION).is, O_RDONLY | O_CLOEXEC);
+    DO(!file_read_all(fd, all, sizeof all) || close(fd));
+    vi_id_hash(&hash, "copy", all, sizeof all, "", 0);
+    return hash;
+}
+
+/* A migration that is given up leaves a common snapshot, from which the old copy differs. */
+static void share_snapshot(void)
+{
+    prepare_copy(false, true);
+    begin_copy(false);
+    DO(!gets_in_sync());
+    give_copy_up();
+}
+
+static void judge_old_copy(const struct vi_id *was)
+{
+    bool partial = listed(DESTINATION).partial;
+    const struct vi_id is = hash_of_old_copy();
+    demand(!partial && vi_id_equal(was, &is), "the old copy isn't what it was");
+}
+
+/* Pools send no hashes, and most bytes before the mirror begins. After a failed flush the kernel
+ * keeps a pool read-only until it is repaired. */
+static bool is_played(enum storage on)
+{
+    if (pooled)
+        return on == ON_VOLUME && the.play->phase != COMPARING && the.play->phase != OUTRUN &&
+               the.fault != FAILED_FLUSH;
+    return the.host == SOURCE || on == IN_FILE || the.play->base; /* a new copy is a file */
+}
+
 static void play_case(enum storage on, uint64_t seed)
 {
     const char *outcome = NULL;
     char text[64];
+    struct vi_id old = {0};
     bool met;
     begin_case(on, the.play->base, seed);
+    if (pooled && the.play->base) {
+        old = hash_of_old_copy();
+        share_snapshot();
+    }
     guest.fua = seed % 3 == 0;
     guest_start();
     prepare_copy(the.play->standby, the.play->base);
@@ -306,6 +348,8 @@ static void play_case(enum storage on, uint64_t seed)
         outcome = copy.standby ? end_standby() : end_migration();
     if (!outcome)
         stay();
+    if (!outcome && pooled && copy.base && !copy.standby)
+        judge_old_copy(&old);
     met = is_met();
     if (!outcome) {
         demand(met && (the.fault != STALL || the.lasting), "it has ended without a cause: %s",
@@ -323,6 +367,7 @@ int main(int argc, char **argv)
     unsigned chosen = 0, number = 0;
     if (argc < 4)
         return 2;
+    pooled = getenv("POOL");
     begin_ailing_world();
     for (the.play = plays; the.play < plays + sizeof plays / sizeof *plays; the.play++)
         for (unsigned i = 0; i < 2 * STORAGES * FAULTS * 2; i++, number++) {
@@ -330,12 +375,14 @@ int main(int argc, char **argv)
             the.lasting = i % 2;
             the.fault = i / 2 % FAULTS;
             the.host = (int)(i / 2 / FAULTS / STORAGES);
-            if (the.host == DESTINATION && on == ON_VOLUME && !the.play->base)
-                continue; /* a new copy is always a file */
+            if (!is_played(on))
+                continue;
             snprintf(case_name, sizeof case_name, "%s: %s %s at the %s, %s", the.play->name,
                      the.lasting ? "lasting" : "passing", fault_names[the.fault],
                      the.host == SOURCE ? "source" : "destination",
-                     on == IN_FILE ? "file" : "volume");
+                     on == IN_FILE ? "file"
+                     : pooled      ? "pool"
+                                   : "volume");
             if (strstr(case_name, argc > 4 ? argv[4] : "") &&
                 chosen++ / 2 % (unsigned)atoi(argv[3]) == (unsigned)atoi(argv[2]))
                 play_case(on, strtoull(argv[1], NULL, 10) * 1000 + number);

@@ -56,6 +56,21 @@ static void one(const char *check, const char *what, const char *remedy)
     sound();
 }
 
+static void test_pool(void **unused)
+{
+    (void)unused;
+    sound();
+    f.has_lvm = true;
+    doctor_check(&f, &found);
+    assert_true(!found.n && found.n_notes == 1 && strstr(found.note[0], "lvcreate -T"));
+    f.has_pool = true;
+    doctor_check(&f, &found);
+    assert_true(found.n_notes == 1 && strstr(found.note[0], "thin-provisioning-tools"));
+    f.has_thin_delta = true;
+    doctor_check(&f, &found);
+    assert_int_equal(found.n_notes, 0);
+}
+
 static void test_sound(void **unused)
 {
     (void)unused;
@@ -239,9 +254,9 @@ static void test_modules_file(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_sound),       cmocka_unit_test(test_host),
-        cmocka_unit_test(test_xendomains),  cmocka_unit_test(test_peer),
-        cmocka_unit_test(test_members),     cmocka_unit_test(test_all_at_once),
-        cmocka_unit_test(test_modules_file)};
+        cmocka_unit_test(test_sound),       cmocka_unit_test(test_pool),
+        cmocka_unit_test(test_host),        cmocka_unit_test(test_xendomains),
+        cmocka_unit_test(test_peer),        cmocka_unit_test(test_members),
+        cmocka_unit_test(test_all_at_once), cmocka_unit_test(test_modules_file)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

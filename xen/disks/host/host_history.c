@@ -1,0 +1,132 @@
+/* Gives the thread of a mirror or a serve the snapshots of its copy. See struct history_store. */
+#include <fcntl.h>
+
+#include "peer/base/fail.h"
+#include "peer/base/log.h"
+#include "xen/disks/host/host_internal.h"
+#include "xen/disks/store/store_history.h"
+
+static struct disk_store *lock(const struct disk_way *w)
+{
+    pthread_mutex_lock(&w->host->store_lock);
+    return w->host->store;
+}
+
+static void unlock(const struct disk_way *w)
+{
+    pthread_mutex_unlock(&w->host->store_lock);
+}
+
+/* The other host has no say about other disks. */
+static struct disk_snap of_this_copy(const struct disk_way *w, struct disk_snap snap)
+{
+    snap.disk = w->id;
+    snap.by = w->handover;
+    return snap;
+}
+
+static unsigned list(void *way, struct disk_snap all[HISTORY_MOST])
+{
+    const struct disk_way *w = way;
+    unsigned n = disk_history_list(lock(w), &w->id, all);
+
+    unlock(w);
+    return n;
+}
+
+static int pin(void *way, struct history_pin *p, char *why, size_t cap)
+{
+    const struct disk_way *w = way;
+    const struct disk_store *s = lock(w);
+    const struct disk_snap *snap = disk_snap_find(s, &w->id, &p->snap.id);
+
+    p->fd = -1;
+    if (snap && !disk_snap_path(s, snap, p->path, why, cap))
+        p->fd = open(p->path, O_RDONLY | O_CLOEXEC);
+    unlock(w);
+    return p->fd < 0 ? vi_fail(VI_ENOTFOUND, why, cap, "its snapshot can't be opened") : 0;
+}
+
+static bool confirm(void *way, const struct disk_snap *snap)
+{
+    const struct disk_snap here = of_this_copy(way, *snap);
+    bool has = disk_history_confirm(lock(way), &here);
+
+    unlock(way);
+    return has;
+}
+
+static bool fits(void *way, uint64_t n)
+{
+    const struct disk_way *w = way;
+    bool does = disk_history_fits(lock(w), &w->id, n);
+
+    unlock(w);
+    return does;
+}
+
+static bool take(void *way, struct disk_snap *snap)
+{
+    const struct disk_way *w = way;
+    char why[DISK_WHY];
+
+    *snap = of_this_copy(w, *snap);
+    int err = disk_history_take(lock(w), snap, why, sizeof why);
+    unlock(w);
+    if (err)
+        vi_log(VI_LOG_INFO, "disk", "the copy of %s gets no snapshot: %s", w->name, why);
+    return !err;
+}
+
+static void drop(void *way, const struct vi_id *id)
+{
+    const struct disk_way *w = way;
+
+    disk_history_drop(lock(w), &w->id, id);
+    unlock(w);
+}
+
+/* A volume may be larger than its snapshot, and nothing is known of the rest. */
+static void visit_tail(const struct delta *d, const struct history_pin *of)
+{
+    uint64_t end;
+
+    if (!of || of->fd < 0)
+        return;
+    if (disk_sectors(of->path, &end))
+        end = DISK_SECTORS_MAX;
+    if (end > of->snap.sectors)
+        d->visit(d->arg, (struct disk_range){of->snap.sectors, end - of->snap.sectors});
+}
+
+static void changes(void *way, const struct history_pin *base, const struct history_pin *now,
+                    delta_visitor *visit, void *visited)
+{
+    const struct disk_way *w = way;
+    const struct delta d = {.base = base->fd < 0 ? NULL : base->path,
+                            .volume = now ? now->path : w->bytes,
+                            .folder = w->host->folder,
+                            .socket = w->fd,
+                            .visit = visit,
+                            .arg = visited};
+    char why[DISK_WHY] = "it is in no pool that zeroes";
+
+    if (!w->thin || delta_find(&d, why, sizeof why)) {
+        vi_log(VI_LOG_INFO, "disk", "all of %s is read: %s", w->name, why);
+        visit(visited, (struct disk_range){0, w->sectors});
+        return;
+    }
+    visit_tail(&d, base);
+    visit_tail(&d, now);
+}
+
+static const struct history_store store = {list, pin, confirm, fits, take, drop, changes};
+
+void disk_way_find_history(struct disk_way *w)
+{
+    const struct disk_store *s = w->host->store;
+    const struct disk_record *r = disk_store_find(s, &w->id);
+
+    w->history = r && !w->moves && !w->user.of && disk_history_works(s, r) ? &store : NULL;
+    w->wants_snapshots = r && disk_history_is_wanted(s, r);
+}

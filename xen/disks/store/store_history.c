@@ -1,0 +1,257 @@
+/* Common snapshots, and the fallback of a copy that is being overwritten. See store_history.h.
+ *
+ * A fallback is a snapshot with a fixed id, which no other host hears of. It counts only beside the
+ * mark ID.fallback, which goes as soon as the copy is whole again. */
+#include "xen/disks/store/store_history.h"
+
+#include <string.h>
+
+#include "peer/base/fail.h"
+#include "peer/base/log.h"
+#include "xen/disks/internal.h"
+#include "xen/disks/store/store_internal.h"
+
+#define WHY 256
+
+static const struct vi_id fallback = {.b = "fallback"};
+
+static bool is_fallback(const struct disk_snap *snap)
+{
+    return vi_id_equal(&snap->id, &fallback);
+}
+
+static bool is_common(const struct disk_snap *snap, const struct vi_id *disk)
+{
+    return vi_id_equal(&snap->disk, disk) && !snap->name[0] && !is_fallback(snap);
+}
+
+static unsigned count_common(const struct disk_store *s, const struct vi_id *disk)
+{
+    const struct disk_snap *snap;
+    unsigned n = 0;
+
+    for (unsigned i = 0; (snap = disk_snap_at(s, i)); i++)
+        n += is_common(snap, disk);
+    return n;
+}
+
+bool disk_history_is_wanted(const struct disk_store *s, const struct disk_record *r)
+{
+    return r->kind == DISK_ARRIVING && store_has_mark(s, &r->id, WITH_SNAPSHOTS);
+}
+
+bool disk_history_works(const struct disk_store *s, const struct disk_record *r)
+{
+    if (disk_store_in_pool(s, r) && delta_is_installed())
+        return true;
+    return r->kind == DISK_TRUE ? disk_snaps_named(s, &r->id) > 0 : disk_history_is_wanted(s, r);
+}
+
+unsigned disk_history_list(const struct disk_store *s, const struct vi_id *disk,
+                           struct disk_snap all[HISTORY_MOST])
+{
+    unsigned n = 0, common = count_common(s, disk);
+    const struct disk_snap *snap;
+
+    for (unsigned i = 0; (snap = disk_snap_at(s, i)) && n < HISTORY_MOST; i++)
+        if (is_common(snap, disk) ? common-- <= HISTORY_OWN
+                                  : snap->name[0] && vi_id_equal(&snap->disk, disk))
+            all[n++] = *snap;
+    return n;
+}
+
+bool disk_history_confirm(struct disk_store *s, const struct disk_snap *snap)
+{
+    const struct disk_record *r = disk_store_find(s, &snap->disk);
+    const struct disk_snap *here = disk_snap_find(s, &snap->disk, &snap->id);
+    char path[DISK_PATH * 2], why[WHY];
+
+    if (!r || !here || is_fallback(here) || here->sectors != snap->sectors ||
+        disk_snap_path(s, here, path, why, sizeof why))
+        return false;
+    return !snap->name[0] || !disk_history_is_wanted(s, r) ||
+           !disk_snap_relabel(s, snap, why, sizeof why);
+}
+
+/* ---- space */
+
+/* 0: the copy isn't in the pool. */
+static uint64_t size_in_pool(const struct disk_store *s, const struct vi_id *disk)
+{
+    const struct disk_record *r = disk_store_find(s, disk);
+
+    return r ? storage_pool.share(s, r) : 0;
+}
+
+static uint64_t unreserved(const struct disk_store *s, uint64_t yielding)
+{
+    const struct pool_budget b = disk_store_pool(s);
+
+    return pool_is_tight(&b) ? 0 : pool_room(&b, yielding);
+}
+
+bool disk_history_has_space(const struct disk_store *s, const struct snap_draft *of, unsigned n)
+{
+    uint64_t space = unreserved(s, 0);
+
+    for (unsigned i = 0; i < n; i++) {
+        uint64_t size = size_in_pool(s, &of[i].snap.disk);
+        if (!size || size > space)
+            return false;
+        space -= size;
+    }
+    return true;
+}
+
+bool disk_history_fits(const struct disk_store *s, const struct vi_id *disk, uint64_t n)
+{
+    uint64_t room = disk_store_room(s), size = size_in_pool(s, disk);
+
+    if (n)
+        return s->plain || (size && n * size <= room);
+    return size && delta_is_installed() && size <= unreserved(s, size * count_common(s, disk));
+}
+
+void disk_history_drop(struct disk_store *s, const struct vi_id *disk, const struct vi_id *id)
+{
+    const struct disk_snap *snap = disk_snap_find(s, disk, id);
+    char why[WHY];
+
+    if (snap && is_common(snap, disk))
+        (void)disk_snap_remove(s, disk, id, why, sizeof why);
+}
+
+/* The base of a copy is open for as long as it is needed. */
+static bool drop_oldest_common(struct disk_store *s, const struct vi_id *disk)
+{
+    const struct disk_snap *snap;
+    char path[DISK_PATH * 2], why[WHY];
+
+    for (unsigned i = 0; (snap = disk_snap_at(s, i)); i++)
+        if (is_common(snap, disk) &&
+            (disk_snap_path(s, snap, path, why, sizeof why) || !thin_is_open(path)))
+            return !disk_snap_remove(s, disk, &snap->id, why, sizeof why);
+    return false;
+}
+
+static bool make_space(struct disk_store *s, const struct snap_draft *d)
+{
+    while (count_common(s, &d->snap.disk) >= HISTORY_OWN || !disk_history_has_space(s, d, 1))
+        if (!drop_oldest_common(s, &d->snap.disk))
+            return false;
+    return true;
+}
+
+/* ---- taking */
+
+/* A snapshot with another program's write would differ from its namesake for good. A writer has the
+ * copy open, or else it has closed it. */
+static int check_untouched(const struct disk_store *s, const struct vi_id *disk, char *why,
+                           size_t cap)
+{
+    const struct disk_record *r = disk_store_find(s, disk);
+
+    if (!disk_store_in_pool(s, r))
+        return 0;
+    const struct disk_place at = disk_store_outside(s, r);
+    bool has_own_writer = r->kind == DISK_ARRIVING && (r->sector_size || store_is_served(s, r));
+    if ((!has_own_writer && disk_has_other_writer(at.path)) ||
+        foreign_writes(s->foreign, disk) != FOREIGN_NONE)
+        return vi_fail(VI_ESTATE, why, cap, "another program may have written to %s", at.path);
+    return 0;
+}
+
+static int take(struct disk_store *s, struct snap_draft *d, bool received, char *why, size_t cap)
+{
+    (void)disk_snap_remove(s, &d->snap.disk, &d->snap.id, why, cap); /* one without a proof */
+    int err = disk_snaps_prepare(s, d, 1, why, cap);
+
+    if (!err)
+        err = disk_snap_take(s, d, why, cap);
+    if (!err && received)
+        err = check_untouched(s, &d->snap.disk, why, cap);
+    if (!err)
+        err = disk_snaps_commit(s, d, 1, why, cap);
+    disk_snaps_abandon(s, d, 1);
+    return err;
+}
+
+int disk_history_take(struct disk_store *s, struct disk_snap *snap, char *why, size_t cap)
+{
+    const struct disk_record *r = disk_store_find(s, &snap->disk);
+    struct snap_draft d = {.snap = *snap};
+
+    if (!r || is_fallback(snap) || (snap->name[0] && !disk_history_is_wanted(s, r)))
+        return vi_fail(VI_EREFUSED, why, cap, "it isn't expected");
+    if (!snap->name[0] && !(delta_is_installed() && make_space(s, &d)))
+        return vi_fail(VI_EFULL, why, cap, "that needs space in `disk-pool`, and thin_delta");
+
+    int err = take(s, &d, r->kind != DISK_TRUE, why, cap);
+    *snap = d.snap;
+    return err;
+}
+
+/* ---- the fallback */
+
+bool disk_has_fallback(const struct disk_store *s, const struct vi_id *disk)
+{
+    return store_has_mark(s, disk, FALLBACK);
+}
+
+bool store_needs_fallback(const struct disk_store *s, const struct disk_snap *snap)
+{
+    const struct disk_record *r = is_fallback(snap) ? disk_store_find(s, &snap->disk) : NULL;
+
+    if (!r || r->kind == DISK_ARRIVING || !disk_has_fallback(s, &r->id))
+        return false;
+    const struct pool_budget b = disk_store_pool(s);
+    return !pool_is_tight(&b);
+}
+
+/* A partial copy keeps the one that it has. */
+void store_keep_fallback(struct disk_store *s, const struct disk_record *r)
+{
+    struct snap_draft d = {.snap = {.disk = r->id, .id = fallback, .guest = r->id}};
+    char why[WHY];
+
+    if (!disk_store_in_pool(s, r) || disk_store_is_partial(s, &r->id))
+        return;
+    store_set_mark(s, &r->id, FALLBACK, false);
+    (void)disk_snap_remove(s, &r->id, &fallback, why, sizeof why);
+    if (disk_history_has_space(s, &d, 1) && !take(s, &d, false, why, sizeof why))
+        store_set_mark(s, &r->id, FALLBACK, true);
+}
+
+void store_settle_fallback(struct disk_store *s, struct vi_id disk)
+{
+    const struct disk_record *r = disk_store_find(s, &disk);
+    char why[WHY];
+
+    if (!r || !disk_snap_find(s, &disk, &fallback))
+        return;
+    bool counts = disk_has_fallback(s, &disk);
+    if (counts && (r->kind == DISK_ARRIVING || r->kind == DISK_STANDBY))
+        return;
+
+    if (counts && r->kind == DISK_OLD && disk_store_is_partial(s, &disk)) {
+        store_remove_note(s, r);
+        if (disk_store_roll_back(s, &disk, 1, &fallback, why, sizeof why)) {
+            vi_log(VI_LOG_WARN, "disk", "a stale copy stays partial for now: %s", why);
+            return;
+        }
+        disk_store_set_partial(s, &disk, false);
+    }
+    store_set_mark(s, &disk, FALLBACK, false);
+    (void)disk_snap_remove(s, &disk, &fallback, why, sizeof why);
+}
+
+/* One that moves up in the list is found the next time. */
+void store_tend_history(struct disk_store *s)
+{
+    const struct disk_snap *snap;
+
+    delta_recover(s->folder);
+    for (unsigned i = 0; (snap = disk_snap_at(s, i)); i++)
+        if (is_fallback(snap))
+            store_settle_fallback(s, snap->disk);
+}

@@ -1,0 +1,27 @@
+/* The snapshots that Violin takes for its copies. The rules of store.h hold. */
+#ifndef XEN_DISK_STORE_HISTORY_H
+#define XEN_DISK_STORE_HISTORY_H
+
+#include "xen/disks/copy/history.h"
+#include "xen/disks/store/store_snaps.h"
+
+/* Can this end of a copy work with snapshots? */
+bool disk_history_works(const struct disk_store *s, const struct disk_record *r);
+/* Do the operator's snapshots come with this arriving copy? */
+bool disk_history_is_wanted(const struct disk_store *s, const struct disk_record *r);
+/* Are these copies in the pool, with space for a snapshot of each without anything giving way? */
+bool disk_history_has_space(const struct disk_store *s, const struct snap_draft *of, unsigned n);
+
+/* See struct history_store. snap->disk names the copy. */
+unsigned disk_history_list(const struct disk_store *s, const struct vi_id *disk,
+                           struct disk_snap all[HISTORY_MOST]);
+bool disk_history_confirm(struct disk_store *s, const struct disk_snap *snap);
+bool disk_history_fits(const struct disk_store *s, const struct vi_id *disk, uint64_t n);
+int disk_history_take(struct disk_store *s, struct disk_snap *snap, char *why, size_t cap);
+void disk_history_drop(struct disk_store *s, const struct vi_id *disk, const struct vi_id *id);
+
+/* Does a snapshot keep what the copy was before another host began to write to it? Any thread may
+ * ask. */
+bool disk_has_fallback(const struct disk_store *s, const struct vi_id *disk);
+
+#endif
