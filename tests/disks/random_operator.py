@@ -172,6 +172,12 @@ class World:
             assert os.path.exists(path), f"wrong bytes: the bystander {path} is gone"
             compare("the bystander " + path, read(path), data)
 
+    def check_snapshots(self):
+        for record in glob.glob(f"/media/{self.owner}/*.snapshot"):
+            name = dict(line.split(" ", 1) for line in read(record).decode().splitlines())["name"]
+            if name in self.snapshots:
+                compare("the snapshot " + name, read(record.replace(".snapshot", ".frozen")), self.snapshots[name])
+
     def check(self):
         if self.pools:
             assert ask(f"snaps {self.owner}").split() == list(self.snapshots), "wrong bytes: it has other snapshots"
@@ -232,10 +238,13 @@ class World:
         self.guest = None
         verdict, device = answer_to(f"migrate {self.owner} {self.rng.choice([0, 0, 50000])}")
         if verdict != "ok":
-            device = self.insist(f"migrate {self.owner}")
-        self.owner, self.snapshots = self.other, {}
+            if self.snapshots and (self.other not in self.pools or self.rng.random() < 0.3):
+                self.snapshots = {}
+            device = self.insist(f"migrate {self.owner} {'' if self.snapshots else 'drop'}")
+        self.owner = self.other
         self.attach(device)
         self.check()
+        self.check_snapshots()
         if not runs:
             self.stop()
 
@@ -288,7 +297,7 @@ class World:
         self.clear(0)
         self.clear(1)
         self.snapshots = {}
-        assert not glob.glob("/dev/[ab]/violin.snap-*"), "a snapshot's volume is left"
+        assert not glob.glob("/dev/[ab]/violin.snap-*") + glob.glob("/dev/[ab]/violin.base-*"), "a snapshot is left"
 
     @action(1)
     def remove_and_restore(self):
@@ -418,6 +427,10 @@ class World:
             print("    refused:", text)
             assert may_fail
         self.start()
+
+    @action(6, lambda w: w.snapshots and w.other in w.pools)
+    def migrate_with_snapshots(self):
+        self.migrate()
 
     @action(2, lambda w: w.snapshots)
     def remove_snapshot(self):

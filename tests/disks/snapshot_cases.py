@@ -160,5 +160,33 @@ def a_disk_that_writes_through():
     assert content(ask("snap 0 rollback,x", "start 0")) == content(*volumes(0, "snap-*"))
 
 
+@test
+def snapshots_migrate():
+    """also one from before the disk has grown; one that was removed doesn't come back"""
+    small = content(device := in_pool(0, 1, overcommit=200))
+    ask("snap 0 all,small", f"grow 0 {12 * MIB}")
+    put(device, "ordered", 8000, 1024)
+    large = content(device)
+    ask("snap 0 all,large")
+    put(device, "october", 1000, 8)
+    assert content(device) == content(ask("migrate 0")) and ask("snaps 1") == "small large"
+    assert content(ask("snap 1 rollback,small", "start 1")) == small + bytes(4 * MIB)
+
+    assert content(ask("snap 1 remove,small", "migrate 1")) == small + bytes(4 * MIB) and ask("snaps 0") == "large"
+    assert content(ask("snap 0 rollback,large", "start 0")) == large
+
+
+@test
+def only_an_order_drops_snapshots():
+    """if the other host has no pool, or no space"""
+    was = content(in_pool(0))
+    ask("snap 0 all,x")
+    assert "need a `disk-pool`" in refused("migrate 0")
+    pool(1)
+    sh("lvcreate -T b/the-pool -V 28M -n other")
+    assert "no space there" in refused("migrate 0") and not volumes(1) and ask("snaps 0") == "x"
+    assert content(ask("migrate 0 drop")) == was and not ask("snaps 1")
+
+
 if __name__ == "__main__":
     main()

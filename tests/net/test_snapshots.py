@@ -124,6 +124,38 @@ def disks_come_and_go():
     violin(f"guest start {guest}")
 
 
+def migrate(guest, to, options=""):
+    """The next command must find the guest there alone, and at rest."""
+    violin(f"migrate {guest} {to.name} {options}")
+    wait_for("its handover is over", lambda: all(
+        x["state"] in ("done", "aborted") for h in lab.hosts for x in h.json("handover", "list")), 120)
+    wait_for("it is listed there", lambda: [
+        g["host"] for g in call(h1.socket, "guests.all", {"env": "shop"})["guests"] if g["name"] == guest] == [to.name])
+    homes[guest] = to
+
+
+@test
+@needs(an_environment_is_rolled_back)
+def snapshots_migrate():
+    """with a guest that runs or is off; one that was removed elsewhere doesn't come back"""
+    guest = guest_on(h1)
+    before = write(guest)
+    violin(f"guest snapshot {guest} home")
+    later = write(guest)
+    migrate(guest, h2)
+    assert names("guest", guest) == ["first", "home"]
+    violin(f"guest snapshot {guest} away")
+    violin(f"guest stop {guest}")
+    violin(f"guest rollback {guest} home --yes")
+    violin(f"guest snapshot {guest} --remove home")
+
+    migrate(guest, h1)
+    assert names("guest", guest) == ["first", "away"] and content(guest) == before
+    violin(f"guest rollback {guest} away --yes")
+    assert content(guest) == later
+    violin(f"guest start {guest}")
+
+
 def standby_of(guest):
     def whole():
         states = call(h1.socket, "protection", {"name": "shop"})["guests"]
@@ -150,7 +182,7 @@ def a_protected_guest():
     assert content(guest) == before == content(guest, standby)
 
     refused(f"migrate {guest} {standby.name}", "--drop-snapshots")
-    violin(f"migrate {guest} {standby.name} --drop-snapshots")
+    migrate(guest, standby, "--drop-snapshots")
     assert call(standby.socket, "guest.snapshots", {"guest": guest})["snapshots"] == []
     wait_for("it is partial", lambda: "no longer have it" in violin("env snapshots shop"))
 

@@ -16,8 +16,9 @@
 #define OLDER_SECTORS_MAX ((uint64_t)1 << 32)
 
 /* Bits of the answer to CALL_OFFERS, which is empty in older releases. */
-#define TAKES_OFF     1
-#define TAKES_DEMANDS 2 /* and disks above OLDER_SECTORS_MAX */
+#define TAKES_OFF       1
+#define TAKES_DEMANDS   2 /* and disks above OLDER_SECTORS_MAX */
+#define TAKES_SNAPSHOTS 4
 
 static const char too_many_questions[] =
     "too many questions to other hosts are under way; try again soon";
@@ -32,7 +33,7 @@ struct beginning {
     enum handover_off off;
     bool to_older;   /* the destination has a release that doesn't swap with a standby */
     bool small_only; /* the destination takes no offer in parts */
-    bool takes_demands, silent;
+    bool takes_demands, takes_snapshots, silent;
     struct hv_description description;
 };
 
@@ -199,12 +200,35 @@ static int set_demand(const struct beginning *b, struct handover_disk *k, char *
                    host, k->name, disk_properties_text(demand.needs, text));
 }
 
-static int check_snapshots(const struct beginning *b, char *why, size_t cap)
+/* A standby copy has none, and a protected guest may go on with that copy. */
+static int demand_snapshots(const struct beginning *b, struct handover_disk *k, char *why,
+                            size_t cap)
 {
-    if (b->wish.drops_snapshots ||
-        !host_has_snapshots(b->d, b->description.disks, b->description.n_disks))
+    const struct disk_info *here = host_disk(b->d, &k->id);
+    const char *host = net_member_name(b->d, &b->peer);
+    struct disk_demand demand;
+
+    if (!here->snapshots || b->wish.drops_snapshots)
         return 0;
-    return vi_fail(VI_EUNSUPPORTED, why, cap, HOST_HAS_SNAPSHOTS);
+    if (host_guest_protected(b->d, &b->guest) || here->hold != DISK_FREE)
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "it is protected, so " HOST_HAS_SNAPSHOTS);
+    if (!net_is_member(b->d, &b->peer))
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "in another domain " HOST_HAS_SNAPSHOTS);
+    if (here->snapshots > SNAPS_A_DISK) /* a revived copy may have those of two times */
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "disk %s has more than %d snapshots: remove some",
+                       k->name, SNAPS_A_DISK);
+    if (b->silent)
+        return vi_fail(VI_ETIMEDOUT, why, cap, "%s does not answer", host);
+    if (!b->takes_snapshots) {
+        places_refused(b->d, &b->guest, &b->peer, "that host's Violin is too old for snapshots");
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "%s has an older Violin, so " HOST_HAS_SNAPSHOTS,
+                       host);
+    }
+
+    disk_demand_read(k->wish, &demand);
+    demand.snapshots = true;
+    disk_demand_write(k->wish, sizeof k->wish, demand);
+    return 0;
 }
 
 static int offer_disks(const struct beginning *b, struct handover_guest *g, char *why, size_t cap)
@@ -212,8 +236,9 @@ static int offer_disks(const struct beginning *b, struct handover_guest *g, char
     int err = handover_disk_offer(b->d, &b->description, g, why, cap);
 
     for (unsigned i = 0; !err && i < g->n_disks; i++)
-        err = set_demand(b, &g->disks[i], why, cap);
-    return err ? err : check_snapshots(b, why, cap);
+        if (!(err = set_demand(b, &g->disks[i], why, cap)))
+            err = demand_snapshots(b, &g->disks[i], why, cap);
+    return err;
 }
 
 /* Leaves out what a host can do without that takes no offer in parts. False: the rest is still too
@@ -349,6 +374,7 @@ static void on_takes_parts(void *arg, int err, const uint8_t *body, size_t len)
     b->small_only = err == VI_EUNSUPPORTED || err == VI_EREFUSED;
     b->to_older = b->small_only || (!err && !len);
     b->takes_demands = !err && len && body[0] & TAKES_DEMANDS;
+    b->takes_snapshots = !err && len && body[0] & TAKES_SNAPSHOTS;
     b->silent = err && !b->small_only;
     err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
     if (err)
@@ -482,7 +508,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
 
 int handover_offers_answer(uint8_t *out)
 {
-    out[0] = TAKES_OFF | TAKES_DEMANDS;
+    out[0] = TAKES_OFF | TAKES_DEMANDS | TAKES_SNAPSHOTS;
     return 1;
 }
 
@@ -494,6 +520,7 @@ static void on_takes_off(void *arg, int err, const uint8_t *body, size_t len)
     char why[HANDOVER_WHY];
     if (!err && len && body[0] & TAKES_OFF) {
         b->takes_demands = body[0] & TAKES_DEMANDS;
+        b->takes_snapshots = body[0] & TAKES_SNAPSHOTS;
         begin_with_disks(b);
         return;
     }

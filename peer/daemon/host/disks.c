@@ -219,5 +219,5 @@ bool host_has_snapshots(const struct daemon *d, const struct hv_disk *disks, uns
 
 bool host_snapshots_pin(const struct daemon *d, const struct hv_guest *g)
 {
-    return host_has_snapshots(d, g->disks, g->n_disks);
+    return host_has_snapshots(d, g->disks, g->n_disks) && host_guest_protected(d, &g->uuid);
 }

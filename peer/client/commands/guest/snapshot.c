@@ -28,7 +28,9 @@ static const char *date_of(const msgpack_object *snapshot, char out[NAMES])
 
 static void warn_of_failover(const char *subject)
 {
-    fprintf(stderr, "warning: standby copies have no snapshots, so a failover loses those of %s\n",
+    fprintf(stderr,
+            "warning: standby copies have no snapshots, so a failover loses those of %s. "
+            "A protected guest that has any migrates only with `--drop-snapshots`\n",
             subject);
 }
 

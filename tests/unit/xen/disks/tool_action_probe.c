@@ -207,12 +207,17 @@ static int place(int h, const char *word)
     return OP(!h, place, &by, &id, k.record.name, k.record.sectors, false, k.wish);
 }
 
+/* With "drop", its snapshots stay behind. */
 static int migrate(int h, const char *breaks_after)
 {
     static struct result served;
     struct disk_info k = offer(h);
     bool base = listed(!h).record.sectors;
+    struct disk_demand demand;
 
+    disk_demand_read(k.wish, &demand);
+    demand.snapshots = k.snapshots && strcmp(breaks_after, "drop");
+    disk_demand_write(k.wish, sizeof k.wish, demand);
     if (OP(!h, place, &by, &id, k.record.name, k.record.sectors, base, k.wish)) {
         UNDO(!h, discard);
         return 1;
