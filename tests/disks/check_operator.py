@@ -10,7 +10,7 @@ import time
 
 import uml
 from check_actions import PACKAGES, SCRIPT
-from check_faults import SECONDS, SEED, Lab
+from check_faults import POOL_SECONDS, SECONDS, SEED, Lab
 
 OPERATOR = os.path.join(os.path.dirname(os.path.abspath(__file__)), "random_operator.py")
 STORE = "xen/disks/store/"
@@ -38,12 +38,13 @@ OLD_FAULTS = [
 def play(lab, probe, seed):
     """Returns the console's lines of a run that has failed, or None."""
     tools, lines = uml.unpack(lab.build + "/uml", PACKAGES), []
+    seconds = POOL_SECONDS if os.environ.get("POOL") else SECONDS
     with tempfile.TemporaryDirectory(dir=uml.in_memory_or(lab.build)) as lasting:
         case = (f"sh -c 'mkdir /media/lasting; mount -t hostfs -o {lasting} none /media/lasting;"
                 f"POOL={os.environ.get('POOL', '')} "
                 f"PROBE={probe} {sys.executable} -uB {OPERATOR} {seed}; echo operator: failed'")
         while not lines or lines[-1] == "operator: power cut":
-            lines += uml.run(lab.kernel, SCRIPT.format(tools=tools, case=case), SECONDS, seed,
+            lines += uml.run(lab.kernel, SCRIPT.format(tools=tools, case=case), seconds, seed,
                              lambda line: line.startswith("operator: ")) or ["the kernel doesn't start"]
     return None if lines[-1] == "operator: good" else lines
 
