@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -50,6 +51,12 @@ static void on_handle_closed(uv_handle_t *h)
     free(b);
 }
 
+static void close_over(struct bulk *b)
+{
+    uv_close((uv_handle_t *)&b->over, on_handle_closed);
+    close(b->carrier.over);
+}
+
 /* why NULL: the thread has ended by itself, and says how. */
 void bulk_finish(struct bulk *b, int err, const char *why)
 {
@@ -59,7 +66,7 @@ void bulk_finish(struct bulk *b, int err, const char *why)
     if (b->carried) {
         carrier_end(&b->carrier);
         close(b->carrier.tcp);
-        uv_close((uv_handle_t *)&b->over, on_handle_closed);
+        close_over(b);
     } else {
         uv_close((uv_handle_t *)&b->tcp, on_handle_closed);
     }
@@ -73,13 +80,36 @@ void bulk_finish(struct bulk *b, int err, const char *why)
 
 /* ---- the thread of an open stream ---- */
 
-static void on_over(uv_async_t *a)
+static void on_over(uv_poll_t *poll, int status, int events)
 {
-    struct bulk *b = a->data;
+    struct bulk *b = poll->data;
+    eventfd_t times;
+    (void)status, (void)events;
+
+    (void)eventfd_read(b->carrier.over, &times);
     if (b->carrier.done)
         bulk_finish(b, 0, NULL);
     else if (b->carrier.broken && b->broken)
         b->broken(b->arg);
+}
+
+/* With uv_async, libuv 1.44 spins until the sending thread runs again. That has a lower priority,
+ * so on the same CPU it would add milliseconds to a guest's downtime. */
+static bool open_over(struct bulk *b)
+{
+    int fd = b->carrier.over = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+
+    if (fd < 0)
+        return false;
+    if (uv_poll_init(b->tcp.loop, &b->over, fd)) {
+        close(fd);
+        return false;
+    }
+
+    b->handles++;
+    b->over.data = b;
+    (void)uv_poll_start(&b->over, UV_READABLE, on_over);
+    return true;
 }
 
 static void on_rate_timer(uv_timer_t *t)
@@ -106,17 +136,14 @@ int bulk_copy_socket(const struct bulk *b)
 static void carry(struct bulk *b)
 {
     struct carrier *c = &b->carrier;
-    if (uv_async_init(b->tcp.loop, &b->over, on_over)) {
+    if (!open_over(b)) {
         bulk_finish(b, VI_EIO, "the event loop can't be told of the stream's end");
         return;
     }
-    b->handles++;
-    b->over.data = b;
     c->stream = b->stream;
     c->tcp = bulk_copy_socket(b);
     c->fd = b->fd;
     c->sending = b->sending;
-    c->over = &b->over;
     if (c->tcp >= 0 && !carrier_start(c)) {
         b->carried = true;
         uv_close((uv_handle_t *)&b->tcp, on_handle_closed);
@@ -125,7 +152,7 @@ static void carry(struct bulk *b)
     }
     if (c->tcp >= 0)
         close(c->tcp);
-    uv_close((uv_handle_t *)&b->over, on_handle_closed);
+    close_over(b);
     bulk_finish(b, VI_ENOMEM, "no thread can be started for the stream");
 }
 

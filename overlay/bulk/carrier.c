@@ -19,7 +19,7 @@ static void wait_for_connection(struct carrier *c)
         c->done = true;
         return;
     }
-    uv_async_send(c->over);
+    (void)eventfd_write(c->over, 1);
     (void)carrier_wait(c, 0, 0, REMIND_MS);
 }
 
@@ -36,7 +36,7 @@ static void *run(void *arg)
         else
             (c->sending ? plain_send_step : plain_receive_step)(c);
     if (c->done)
-        uv_async_send(c->over);
+        (void)eventfd_write(c->over, 1);
     return NULL;
 }
 
@@ -98,7 +98,7 @@ bool carrier_resume(struct carrier *c, struct stream *stream, int tcp)
     packed_resume(c, old);
     if (start_thread(c)) {
         carrier_finish(c, VI_ENOMEM, "no thread can be started for the stream");
-        uv_async_send(c->over);
+        (void)eventfd_write(c->over, 1);
     }
     return true;
 }

@@ -7,7 +7,6 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
-#include <uv.h>
 
 #include "overlay/bulk/bulk.h"
 
@@ -19,7 +18,7 @@ struct carrier {
     vi_time silence;              /* 0: BULK_SILENCE */
     struct pack_options pack;     /* for the sender of a stream that isn't plain */
     struct unpack_options unpack; /* and for its receiver */
-    uv_async_t *over;           /* told when it is `done`, and now and then while it is `broken` */
+    int over; /* an eventfd: written when it is `done`, and now and then while it is `broken` */
     _Atomic uint64_t bandwidth; /* KiB/s; 0: no limit. Change it with carrier_limit(). */
     _Atomic vi_time carried_at; /* when `bytes` last grew */
     _Atomic uint64_t bytes;     /* of plaintext, so far */

@@ -35,7 +35,7 @@ struct bulk {
     bool carried; /* the carrier has its thread */
     struct carrier carrier;
     struct buffers buffers;
-    uv_async_t over; /* the thread has ended, or its connection is broken */
+    uv_poll_t over; /* the thread has ended, or its connection is broken */
     void (*broken)(void *arg);
     uint8_t token[STREAM_TOKEN]; /* of the stream's first connection */
     struct bulk *continues;      /* sender: this is only a new connection for that one */
