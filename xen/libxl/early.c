@@ -12,7 +12,9 @@
 
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <xen/sys/gntdev.h>
 
 struct backend_early {
     libxl_domain_config whole; /* without the defaults that libxl fills in */
@@ -143,6 +145,18 @@ static void add_nic(struct backend_op *op, uint32_t domid, libxl_device_nic *nic
         nic_added(NULL, ERROR_FAIL, op);
 }
 
+/* Linux sets up 128 MiB of address space when the first grant is mapped. On a host that has had no
+ * guest, xenconsoled would cause that in the downtime. This request maps nothing. */
+static void prepare_grants(uint32_t domid)
+{
+    struct ioctl_gntdev_map_grant_ref request = {.count = 1, .refs = {{.domid = domid}}};
+    int fd = open("/dev/xen/gntdev", O_RDWR | O_CLOEXEC);
+
+    if (fd >= 0)
+        (void)ioctl(fd, IOCTL_GNTDEV_MAP_GRANT_REF, &request);
+    backend_close_fd(&fd);
+}
+
 /* libxl hotplugs only into a domain with a stored configuration, and only if that needs no QEMU.
  * The blank one goes again at once, since everybody takes it for the sign of a finished domain. */
 void backend_early_add(struct backend_op *op, uint32_t domid, backend_step *then)
@@ -158,6 +172,7 @@ void backend_early_add(struct backend_op *op, uint32_t domid, backend_step *then
         return;
     }
 
+    prepare_grants(domid);
     libxl_domain_config_init(&blank);
     blank.c_info.type = op->config.c_info.type;
     libxl_domain_build_info_init_type(&blank.b_info, blank.c_info.type);
