@@ -25,6 +25,7 @@
 #define RECORD_PAGE_DATA  1
 #define RECORD_P2M_FRAMES 3
 #define HEIR_NICE         15
+#define HEIR_WAITS_NS     250000000 /* for the last pages to leave this host */
 #define SILENT_US         10000000
 
 /* libxenctrl exports these, but no public header has them. */
@@ -283,6 +284,7 @@ static int outlive_helper(void *unused)
     syscall(SYS_close_range, 1, ~0U, 0);
     syscall(SYS_setpriority, PRIO_PROCESS, 0, HEIR_NICE);
     syscall(SYS_read, 0, &none, 1);
+    syscall(SYS_nanosleep, &(struct timespec){.tv_nsec = HEIR_WAITS_NS}, NULL);
     return 0;
 }
 

@@ -9,6 +9,8 @@
 #include <string.h>
 
 #define NO_FRAME   UINT64_MAX
+#define LINE_WORDS 8 /* of a cache line */
+#define ZEROS_HASH 1 /* another page gets it as rarely as any other hash */
 #define LIST_PAGES (TRACKER_CHUNK / TRACKER_WORDS)
 #define PFN_MASK   ((UINT64_C(1) << TRACKER_ENTRY_SHIFT) - 1)
 
@@ -53,6 +55,17 @@ struct chunk {
     int errors[TRACKER_CHUNK];
 };
 
+/* This and hash_of() prefetch the next page, where the CPU's own prefetching doesn't reach. */
+static bool is_zero(const uint64_t *w)
+{
+    for (const uint64_t *end = w + TRACKER_WORDS; w < end; w += LINE_WORDS) {
+        __builtin_prefetch(w + TRACKER_WORDS);
+        if (w[0] | w[1] | w[2] | w[3] | w[4] | w[5] | w[6] | w[7])
+            return false;
+    }
+    return true;
+}
+
 /* NH on 64-bit words, twice, with the key shifted by two words (Toeplitz). SipHash halves the sums.
  * Each step lets two different pages collide with a chance of 2^-128. */
 static hash128 hash_of(const struct tracker *t, const void *page)
@@ -60,10 +73,16 @@ static hash128 hash_of(const struct tracker *t, const void *page)
     const uint64_t *w = page, *k = t->key.nh;
     hash128 a = 0, b = 0, hash;
 
+    if (is_zero(w))
+        return ZEROS_HASH;
+
+    for (const uint64_t *end = w + TRACKER_WORDS; w < end; w += LINE_WORDS, k += LINE_WORDS) {
+        __builtin_prefetch(w + TRACKER_WORDS);
 #pragma GCC unroll 4
-    for (size_t i = 0; i < TRACKER_WORDS; i += 2) {
-        a += (hash128)(w[i] + k[i]) * (w[i + 1] + k[i + 1]);
-        b += (hash128)(w[i] + k[i + 2]) * (w[i + 1] + k[i + 3]);
+        for (size_t i = 0; i < LINE_WORDS; i += 2) {
+            a += (hash128)(w[i] + k[i]) * (w[i + 1] + k[i + 1]);
+            b += (hash128)(w[i] + k[i + 2]) * (w[i + 1] + k[i + 3]);
+        }
     }
 
     hash128 sums[] = {a, b};

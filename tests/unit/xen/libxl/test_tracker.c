@@ -4,21 +4,30 @@
 #include "tests/unit/xen/libxl/tracked_guest.h"
 #include "xen/libxl/internal.h"
 
-static void test_each_word_counts(void **unused)
+static void change_each_word(uint8_t fill)
 {
     struct machine *m = machine_open(1, true);
-    (void)unused;
 
+    memset(m->frames[USED - 1], fill, TRACKER_PAGE);
+    send_page(m, PAGES - 1, false);
     for (unsigned word = 0; word < TRACKER_WORDS; word++) {
         uint8_t *byte = &m->frames[USED - 1][word * 8 + word / 8 % 8];
 
-        *byte = (uint8_t)(1U << word % 8);
+        *byte ^= (uint8_t)(1U << word % 8);
         assert_int_equal(scan_machine(m, TRACKER_RUNNING).marked, 1);
-        *byte = 0;
+        *byte = fill;
     }
     assert_int_equal(scan_machine(m, TRACKER_RUNNING).marked, 0);
     assert_int_equal(m->maps, 3);
     machine_close(m);
+}
+
+static void test_each_word_counts(void **unused)
+{
+    (void)unused;
+
+    change_each_word(0);
+    change_each_word(0x5a);
 }
 
 static void test_the_last_round(void **unused)
