@@ -140,7 +140,7 @@ on_crash = 'restart'""", "xvda2", "xvda1")
 @fact
 @follows(pv_runs)
 def pv_moves():
-    """it leaves with a pause; its volumes arrive as volumes, and it reboots by the other host's pygrub"""
+    """it leaves live; its volumes arrive as volumes, and it reboots by the other host's pygrub"""
     return leaves("mail", "192.168.77.11", {"xvda2": Disk("volume", "/dev/vg0/mail-disk", "/mnt/as-is/mail.img"),
                                             "xvda1": Disk("volume", "/dev/vg0/mail-swap")})
 
