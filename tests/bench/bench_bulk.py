@@ -21,7 +21,7 @@ from lab import Lab, run, wait_for
 from packages import install
 from real_memory import RealGuest
 from report import Report
-from sshd import Sshd, install_ssh
+from ssh_server import Sshd, install_ssh
 
 QUICK = os.environ.get("QUICK") == "1"
 MIB = 1 << 20

@@ -12,7 +12,7 @@ here = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [here, os.path.join(os.path.dirname(here), "net")]
 from lab import Lab
 from report import Report
-from sshd import Sshd, install_ssh
+from ssh_server import Sshd, install_ssh
 
 QUICK = os.environ.get("QUICK") == "1"
 MIB = 1 << 20

@@ -52,7 +52,7 @@ from line import FAST, WAN  # noqa: E402
 from migrate_cases import AIMS, CASES, METRICS, RANDOM, SYSTEMS  # noqa: E402
 from migrate_samples import provide  # noqa: E402
 from report import ROOT, Report  # noqa: E402
-from sshd import install_ssh  # noqa: E402
+from ssh_server import install_ssh  # noqa: E402
 
 QUICK = os.environ.get("QUICK") == "1"
 RUNS = int(os.environ.get("RUNS", "1" if QUICK else "3"))

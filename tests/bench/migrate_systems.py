@@ -21,7 +21,7 @@ from lab import Lab, run, wait_for  # noqa: E402
 from line import TOOLS, Line  # noqa: E402
 from migrate_cases import BUSY_BYTES, CASES, RELEASED  # noqa: E402
 from real_memory import MIB, PAGE, RealGuest, first_difference, give_dumps  # noqa: E402
-from sshd import Sshd  # noqa: E402
+from ssh_server import Sshd  # noqa: E402
 
 XL_STREAM = os.path.join(TOOLS, "xl_stream")
 LONGEST = 3600  # seconds, for any command

@@ -1,4 +1,4 @@
-"""sshd.py: an SSH server on one host of a lab, and scp from another one."""
+"""ssh_server.py: an SSH server on one host of a lab, and scp from another one."""
 import os, shutil, sys
 
 from lab import run, wait_for
