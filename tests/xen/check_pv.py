@@ -80,6 +80,7 @@ def compared(folder):
             _, length, n, _ = struct.unpack("<4I", head)
             pages |= {e % 2**60 for e in struct.unpack_from(f"<{n}Q", f.read(length - 8)) if e >> 60 < 0xd}
     (folder / "compared").unlink()
+    assert (folder / "threads").exists(), "only one thread has scanned"
     assert len(pages) >= (MIB - 3) * 256, len(pages)  # its balloon may be held 2 MiB below
     return len(pages), re.findall(r"verify pfn (\w+) failed", h2.sh("cat /var/log/violin.log"))
 

@@ -6,6 +6,8 @@
  * If the file LEAVE_OUT exists, one changed page is taken out of the last round. */
 #include <dlfcn.h>
 #include <fcntl.h>
+#include <sched.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,17 +23,20 @@
 #define PAGES     "/mnt/verify/pages"
 #define COMPARED  "/mnt/verify/compared"
 #define LEAVE_OUT "/mnt/verify/leave-out"
+#define THREADS   "/mnt/verify/threads"
 #define PAGE      4096
 
 enum { PAGE_DATA = 1, TSC_INFO = 8, VERIFY = 13 };
 
 int writev_exact(int fd, const struct iovec *parts, int n);
 int read_exact(int fd, void *data, size_t size);
+int xc_get_pfn_type_batch(xc_interface *xch, uint32_t dom, unsigned n, xen_pfn_t *frames);
 
 static int (*suspend)(void *);
 static int copy = -1;
 static bool leaves_out;
 static uint32_t guest;
+static atomic_flag threads_noted = ATOMIC_FLAG_INIT;
 
 /* ---- the source ---- */
 
@@ -55,6 +60,24 @@ int xc_domain_save(xc_interface *xch, int io_fd, uint32_t dom, uint32_t flags,
     callbacks->suspend = suspend_and_rest;
     return XENS(xc_domain_save)(xch, io_fd, dom, flags | XCFLAGS_DEBUG, callbacks, stream_type,
                                 recv_fd);
+}
+
+/* The lab's dom0 has one CPU, but several threads shall scan. */
+int sched_getaffinity(pid_t pid, size_t size, cpu_set_t *set)
+{
+    (void)pid;
+    CPU_ZERO_S(size, set);
+    for (size_t cpu = 0; cpu < 4; cpu++)
+        CPU_SET_S(cpu, size, set);
+    return 0;
+}
+
+/* The file THREADS shows that they do. */
+int xc_get_pfn_type_batch(xc_interface *xch, uint32_t dom, unsigned n, xen_pfn_t *frames)
+{
+    if (gettid() != getpid() && !atomic_flag_test_and_set(&threads_noted))
+        close(creat(THREADS, 0644));
+    return XENS(xc_get_pfn_type_batch)(xch, dom, n, frames);
 }
 
 /* libxenguest asks only for a line in its log. */
