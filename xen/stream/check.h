@@ -77,11 +77,14 @@ const char *stream_check_reason_name(enum stream_check_reason r);
  * With `hold`, the stream's last byte waits until the input ends. Only then does libxl open the
  * guest's disks, so a source can flush them before.
  *
- * Unless `gate_at` is 0, it waits after so many bytes until STREAM_CHECK_GATE has ended. */
-#define STREAM_CHECK_GATE 3      /* a descriptor */
-#define STREAM_CHECK_HOLD "hold" /* the argument for `hold` */
-#define STREAM_CHECK_EXIT 64
-#define STREAM_CHECK_CUT  2
+ * Unless `gate_at` is 0, it waits after so many bytes until STREAM_CHECK_GATE has ended. If they
+ * take longer than STREAM_CHECK_GATE_S, it waits that long after each read, so that the stream
+ * needs little CPU but doesn't time out. */
+#define STREAM_CHECK_GATE_S 2
+#define STREAM_CHECK_GATE   3      /* a descriptor */
+#define STREAM_CHECK_HOLD   "hold" /* the argument for `hold` */
+#define STREAM_CHECK_EXIT   64
+#define STREAM_CHECK_CUT    2
 int stream_check_main(int in, int out, bool hold, uint64_t gate_at);
 /* The same for the words `stream-check [hold|- [GATE_AT]]`. */
 int stream_check_command(int argc, char **argv);

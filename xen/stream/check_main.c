@@ -1,10 +1,11 @@
 /* `violin stream-check`: the process between another host's stream and libxl's restore helper.
- * After lock_up() it can only read its input, write its output, and end. */
+ * After lock_up() it can only read its input and the clock, write its output, wait, and end. */
 #include <errno.h>
 #include <grp.h>
 #include <linux/audit.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
+#include <poll.h>
 #include <signal.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -16,11 +17,17 @@
 #include <unistd.h>
 
 #include "peer/base/array.h"
+#include "peer/base/clock.h"
 #include "peer/base/file.h"
 #include "xen/stream/check.h"
 
 #define CHUNK  (256 << 10)
 #define NOBODY 65534
+
+struct gate {
+    uint64_t at, passed; /* bytes; `at` is 0 once it is open */
+    vi_time due;
+};
 
 /* A sanitizer's runtime needs further system calls. */
 #if defined(__x86_64__) && !defined(__SANITIZE_ADDRESS__)
@@ -36,6 +43,9 @@ static int allow_only_reading_and_writing(void)
         BPF_STMT(BPF_LD | BPF_W | BPF_ABS, offsetof(struct seccomp_data, nr)),
         ALLOW(read),
         ALLOW(write),
+        ALLOW(clock_gettime),
+        ALLOW(poll),
+        ALLOW(restart_syscall),
         ALLOW(exit_group),
         ALLOW(exit),
         ALLOW(rt_sigreturn),
@@ -98,8 +108,22 @@ static int hold_end(int in, int out, uint8_t *chunk, size_t len)
     return n == 0 && file_write_all(out, &last, 1) ? 0 : 1;
 }
 
+/* For how many ms the stream waits for the gate after these bytes; -1: until it opens. */
+static int gate_wait_ms(struct gate *g, size_t bytes)
+{
+    if (!g->at)
+        return 0;
+
+    vi_time now = vi_clock_boottime();
+    if (!g->passed)
+        g->due = now + STREAM_CHECK_GATE_S * VI_SEC;
+    g->passed += bytes;
+    return g->passed >= g->at ? -1 : now >= g->due ? STREAM_CHECK_GATE_S * 1000 : 0;
+}
+
 static int walk(int in, int out, uint8_t *chunk, bool hold, uint64_t gate_at)
 {
+    struct gate gate = {.at = gate_at};
     struct stream_check s;
 
     stream_check_init(&s, 0);
@@ -113,6 +137,8 @@ static int walk(int in, int out, uint8_t *chunk, bool hold, uint64_t gate_at)
         if (n == 0)
             return STREAM_CHECK_CUT;
         enum stream_check_status status = stream_check_feed(&s, chunk, (size_t)n, &used);
+        int ms = gate_wait_ms(&gate, used);
+
         if (hold && status == STREAM_DONE)
             return hold_end(in, out, chunk, used);
         if (!file_write_all(out, chunk, used))
@@ -122,10 +148,8 @@ static int walk(int in, int out, uint8_t *chunk, bool hold, uint64_t gate_at)
         if (status == STREAM_BAD)
             return STREAM_CHECK_EXIT + (int)s.reason;
 
-        while (gate_at && gate_at <= used && read(STREAM_CHECK_GATE, chunk, 1) < 0 &&
-               errno == EINTR)
-            ;
-        gate_at -= gate_at < used ? gate_at : used;
+        if (ms && poll(&(struct pollfd){.fd = STREAM_CHECK_GATE, .events = POLLIN}, 1, ms) > 0)
+            gate.at = 0;
     }
 }
 

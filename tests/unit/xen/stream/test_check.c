@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "peer/base/clock.h"
 #include "peer/base/file.h"
 #include "tests/unit/unit.h"
 #include "xen/stream/check.h"
@@ -285,22 +286,28 @@ static void test_child_holds_the_end(void **state)
     close(back[0]);
 }
 
-static void test_child_waits_at_the_gate(void **state)
+/* The stream rests after 80 bytes, and must wait after 100: for the gate, or else for a while. */
+static void waits_at_the_gate(uint64_t gate_at, unsigned rest_s)
 {
     uint8_t out[200];
     int in[2], back[2], gate[2];
-    (void)state;
     assert_int_equal(pipe(in) | pipe(back) | pipe(gate), 0);
     pid_t child = fork();
     if (child == 0) {
         int input = dup(in[0]);
         dup2(gate[0], STREAM_CHECK_GATE);
-        _exit(stream_check_main(input, back[1], false, 100));
+        _exit(stream_check_main(input, back[1], false, gate_at));
     }
 
-    assert_true(file_write_all(in[1], real, 100) && file_read_all(back[0], out, 100));
+    assert_true(file_write_all(in[1], real, 80) && file_read_all(back[0], out, 80));
+    sleep(rest_s);
+    vi_time rested = vi_clock_boottime();
+    assert_true(file_write_all(in[1], real + 80, 20) && file_read_all(back[0], out + 80, 20));
     assert_true(file_write_all(in[1], real + 100, 100));
-    assert_int_equal(poll(&(struct pollfd){.fd = back[0], .events = POLLIN}, 1, 100), 0);
+    assert_int_equal(
+        poll(&(struct pollfd){.fd = back[0], .events = POLLIN}, 1, rest_s ? 60000 : 100),
+        rest_s > 0);
+    assert_true(vi_clock_boottime() - rested >= rest_s * VI_SEC);
 
     close(gate[1]);
     assert_true(file_read_all(back[0], out + 100, 100));
@@ -308,6 +315,13 @@ static void test_child_waits_at_the_gate(void **state)
     assert_int_equal(close(in[0]) | close(in[1]) | close(back[0]) | close(back[1]) | close(gate[0]),
                      0);
     assert_int_equal(waitpid(child, NULL, 0), child);
+}
+
+static void test_child_waits_at_the_gate(void **state)
+{
+    (void)state;
+    waits_at_the_gate(100, 0);
+    waits_at_the_gate(UINT64_MAX, STREAM_CHECK_GATE_S);
 }
 
 /* The kernel gives the entries in /proc to root if a process's own user may not trace it. */
