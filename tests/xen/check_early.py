@@ -94,7 +94,7 @@ def agent_is_killed():
 @fact
 @follows(starts)
 def script_fails():
-    """the same if a hotplug script fails; the command says why"""
+    """the same if a hotplug script fails; the command or the destination's events say why"""
     hook("fatal refused")
     said = h1.violin(f"migrate {NAME} host2 --force 2>&1", check=False)
     assert "a network interface could not be added" in said + h2.violin("events"), said
