@@ -2,6 +2,7 @@
 """An environment's home controls its guests in another domain, and nothing else there."""
 import os
 import re
+import signal
 import socket
 import subprocess
 import tarfile
@@ -10,7 +11,7 @@ import msgpack
 
 from harness import main, needs, test
 from lab import ROOT, Lab, call, wait_for
-from mortal import running_on
+from mortal import events, running_on, stays
 from sshd import make_key
 
 lab = Lab(hosts=4, settings={"settle-time": 0, "evaluation-period": 1, "mode": "observe"})
@@ -179,6 +180,29 @@ def they_start_within_the_limits():
     limit()
     earth.violin("env", "start", "job")
     assert running(venus, second) == ALL
+
+
+@test
+@needs(they_are_listed)
+def a_former_representative_answers():
+    """it keeps its session with its guests' home"""
+    def representative():
+        acting = [h for h in (venus, second) if h.json("domains")["represents"]]
+        return len(acting) == 1 and acting[0]
+
+    first = wait_for("one represents venus", representative)
+    deputy = second if first is venus else venus
+    os.kill(pid := first.pid_of("peer-child"), signal.SIGSTOP)
+    try:
+        wait_for("earth knows the deputy", lambda: any(
+            f"{deputy.name} represents venus" in line for h in (earth, clerk) for line in events(h)), 120)
+    finally:
+        os.kill(pid, signal.SIGCONT)
+
+    wait_for("one has stepped down", representative, 120)
+    for h in earth, clerk:  # each asks twice, since a busy host may be late once
+        stays("it answers", lambda: any(deputy.name + ".venus" not in missing(h) for _ in range(2)), 1)
+    lab.wait_members(2)
 
 
 @test

@@ -242,6 +242,14 @@ static bool is_home(const struct daemon *d, const char *domain, bool taking_part
     return false;
 }
 
+bool federation_needs_session(struct daemon *d, const struct vi_id *peer)
+{
+    struct cert c;
+    return federation_takes_part(d, peer) || handover_owes(d, peer) ||
+           abroad_has_host(d, NULL, peer) ||
+           (net_foreign(d, peer, &c) && is_home(d, c.domain, true));
+}
+
 /* A host of another domain gets a session if it takes part in an environment that may be here, if
  * one of the two hosts may have guests of the other's domain, if a decided handover with it isn't
  * over, or if this host represents the domain. Elsewhere a few more may connect, only to be told

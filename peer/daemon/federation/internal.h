@@ -91,6 +91,9 @@ struct federation_host *federation_host_of(const struct daemon *d, const struct 
 void federation_seed(struct seed *s, const struct cert *c, const struct mesh_addr *a);
 /* One that may have guests of this domain stays as absent, unless it was revoked. */
 void federation_drop_host(struct daemon *d, struct federation_host *h);
+/* Apart from representing. A peer isn't told that its session has ended, and its next calls fail.
+ */
+bool federation_needs_session(struct daemon *d, const struct vi_id *peer);
 bool federation_judge_trust(struct daemon *d, const struct gossip_record *in);
 /* Judges a record that arrived by gossip g, the domain's or the representatives'. */
 bool federation_accept(struct daemon *d, const struct gossip *g, const struct gossip_record *in);

@@ -247,8 +247,8 @@ static void redirect(struct daemon *d, const struct vi_id *to)
     if (codec_encode_len(&federation_redirect_codec, &s, b, sizeof b, &len))
         return;
     calls_tell(d->calls, to, CALL_REDIRECT, b, len);
-    if (!federation_takes_part(d, to))
-        mesh_io_forget(d->mesh, to); /* it has no other reason for a session */
+    if (!federation_needs_session(d, to))
+        mesh_io_forget(d->mesh, to);
 }
 
 /* Is it a host at which this one looks for that domain's representative? */
@@ -362,7 +362,7 @@ static void forget_seed(struct daemon *d, const struct seed *s, const struct vi_
     if (vi_id_equal(&ev.peer, but) || gossip_member_find(d->federation->gossip, &ev.peer, &m))
         return;
     (void)gossip_step(d->federation->gossip, daemon_now(), &ev);
-    if (!federation_takes_part(d, &ev.peer))
+    if (!federation_needs_session(d, &ev.peer))
         mesh_io_forget(d->mesh, &ev.peer);
 }
 
