@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/pidfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -17,8 +18,9 @@
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
 
-#define PATIENCE (60 * VI_SEC)
-#define LOOK_MS  5
+#define PATIENCE         (60 * VI_SEC)
+#define LOOK_MS          5
+#define DEADLINE_LOOK_MS 1000
 
 static const char *const folders[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
                                       "/usr/bin",        "/sbin",          "/bin"};
@@ -61,21 +63,25 @@ static int start(pid_t *pid, const char *path, const char *const words[], int ou
     return err;
 }
 
+/* Frequent looks would take a busy CPU from the program, so they only stand in for a pidfd. */
 static int await(pid_t pid, int socket)
 {
+    struct pollfd p[] = {{.fd = socket}, {.fd = pidfd_open(pid, 0), .events = POLLIN}};
     vi_time until = vi_clock_boottime() + PATIENCE;
     int status = 0;
     pid_t ended;
 
-    while ((ended = waitpid(pid, &status, WNOHANG)) == 0) {
-        bool unwanted = poll(&(struct pollfd){.fd = socket}, 1, LOOK_MS) > 0;
-        if (unwanted || vi_clock_boottime() > until) {
-            kill(pid, SIGKILL);
-            (void)waitpid(pid, NULL, 0);
-            return unwanted ? VI_ECANCELED : VI_ETIMEDOUT;
-        }
-    }
-    return ended == pid && WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : VI_EIO;
+    while ((ended = waitpid(pid, &status, WNOHANG)) == 0 && !p[0].revents &&
+           vi_clock_boottime() <= until)
+        (void)poll(p, ARRAY_SIZE(p), p[1].fd < 0 ? LOOK_MS : DEADLINE_LOOK_MS);
+    if (p[1].fd >= 0)
+        close(p[1].fd);
+    if (ended)
+        return ended == pid && WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : VI_EIO;
+
+    kill(pid, SIGKILL);
+    (void)waitpid(pid, NULL, 0);
+    return p[0].revents ? VI_ECANCELED : VI_ETIMEDOUT;
 }
 
 static void read_text(int fd, char *out, size_t size)
