@@ -271,7 +271,7 @@ static void drop_superseded(struct history *h)
 {
     for (unsigned i = 0; i < h->n; i++)
         if (h->is_there[i] && !h->all[i].name[0]) {
-            queue(h, HISTORY_DROP, &h->all[i], 0, &h->answer);
+            (void)ask(h, HISTORY_DROP, &h->all[i], 0);
             h->from.history->drop(h->from.arg, &h->all[i].id);
         }
 }
