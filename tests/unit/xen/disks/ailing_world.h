@@ -173,7 +173,7 @@ static inline void make_copy(int host, enum storage on, bool old)
 /* The source has the true copy then, and its guest isn't started yet. */
 static inline void begin_case(enum storage on, bool old_copy, uint64_t seed)
 {
-    alarm(CASE_S);
+    alarm(pooled ? 4 * CASE_S : CASE_S); /* LVM runs dozens of times */
     life++;
     breach[0] = '\0';
     generation = 1;
