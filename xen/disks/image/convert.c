@@ -34,8 +34,18 @@
 /* qemu-img's descriptors */
 enum { INPUT, PRINTED, ERRORS, IMAGE, DISK, FILES };
 
-#define SOURCE                                                                                     \
-    "driver=qcow2,backing=,file.driver=file,file.locking=off,file.filename=/proc/self/fd/3"
+static const char *const words[] = {
+    CONVERTER,
+    "convert",
+    "-p",
+    "-n",
+    "--target-is-zero",
+    "-O",
+    "raw",
+    "--image-opts",
+    "driver=qcow2,backing=,file.driver=file,file.locking=off,file.filename=/proc/self/fd/3",
+    "/proc/self/fd/4",
+    NULL};
 
 static bool place_files(const int files[FILES])
 {
@@ -71,16 +81,9 @@ static bool drop_rights(rlim_t disk_bytes)
     return !prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) && !prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
 }
 
-/* The agent has threads, so its child makes only system calls.
- *
- * A volume is written past the cache, which would hand a pool single pages. The pool zeroes each
- * chunk first that isn't written whole. */
-static _Noreturn void become_converter(const char *path, const int files[FILES], bool to_volume)
+/* The agent has threads, so its child makes only system calls. */
+static _Noreturn void become_converter(const char *path, const int files[FILES], rlim_t disk_bytes)
 {
-    const char *const *words = TOOL_WORDS(CONVERTER, "convert", "-p", "-n", "--target-is-zero",
-                                          "-t", to_volume ? "none" : "unsafe", "-O", "raw",
-                                          "--image-opts", SOURCE, "/proc/self/fd/4");
-    rlim_t disk_bytes = (rlim_t)lseek(files[DISK], 0, SEEK_END);
     char *env[] = {"LC_ALL=C", NULL};
     sigset_t none;
 
@@ -128,7 +131,7 @@ static int await(pid_t pid, const int files[FILES], convert_progress *progress, 
     else if (WEXITSTATUS(status) == NOT_STARTED)
         snprintf(why, cap, "qemu-img can't be started as a user without rights");
     else
-        tool_complaint(CONVERTER, files[ERRORS], why, cap);
+        tool_complaint(words[0], files[ERRORS], why, cap);
     return VI_EIO;
 }
 
@@ -154,7 +157,7 @@ static int run(const char *path, const int files[FILES], convert_progress *progr
     pid_t pid = fstat(files[DISK], &disk) ? -1 : fork();
 
     if (pid == 0)
-        become_converter(path, files, S_ISBLK(disk.st_mode));
+        become_converter(path, files, (rlim_t)lseek(files[DISK], 0, SEEK_END));
     if (pid < 0) {
         snprintf(why, cap, "qemu-img can't be started: %s", strerror(errno));
         return VI_EIO;
@@ -182,7 +185,7 @@ int convert_qcow2(int from, int to, convert_progress *progress, void *arg, char 
                  "file");
         return VI_EREFUSED;
     }
-    if (!tool_find(CONVERTER, path)) {
+    if (!tool_find(words[0], path)) {
         snprintf(why, cap, NO_CONVERTER);
         return VI_EUNSUPPORTED;
     }
