@@ -79,6 +79,8 @@ def an_environment_is_rolled_back():
     assert [content(g) for g in GUESTS] == before
     violin("env start shop")
     violin("env rule shop --remove 1")
+    for h in lab.hosts:
+        wait_for("the rule is gone", lambda: not h.json("env", "rule", "shop")["rules"])
     wait_for("it is audited", lambda: "step=rollback" in violin("history --kind audit", h2))
 
 
