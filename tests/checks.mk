@@ -167,7 +167,7 @@ LONG := $(addprefix long-,sim survive weeks net faults fuzz xen-memory xen-guest
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-asan-net check-web check-address check-openvswitch check-neighbours \
 	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-operator check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants soak bench-sleep \
-	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is $(LONG)
+	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-sim:
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"
 long-survive: need $(BUILD)/tests/survive

@@ -144,6 +144,22 @@ def a_guest_of_xl_ends_the_shortcuts():
 
 
 @test
+def a_guest_of_xl_is_rebound_only_without_a_mirror():
+    on_volume()
+    ask("protect 0", f"xl 0 {VOLUME}")
+    assert "try again" in refused("rebind 0")
+    mirror_ends()
+    refused("rebind 0 fails")
+    assert not sh("dmsetup ls | grep violin-", check=False)
+    refused("backup 0 /media/backup")
+
+    device = ask("rebind 0")
+    assert ask("rebind 0") == device and ask("protect 0") == "hashes"
+    put(device, "october", 4096, 64)
+    standby_equals(device)
+
+
+@test
 def a_protected_volume_is_written_while_its_guest_is_off():
     device = on_volume("adopt")
     ask("protect 0")

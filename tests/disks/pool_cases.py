@@ -428,12 +428,21 @@ def the_row_of_volumes():
 
 
 @test
+def the_row_of_volumes_holds_for_a_guest_of_xl():
+    group("a")
+    sh(f"lvcreate -n web -L {KIB}k a")
+    agents("/dev/a")
+    holds_row("your volume", ask(f"xl 0 {VOLUME}", "rebind 0"))
+
+
+@test
 def the_row_of_direct_use():
     group("a")
     sh(f"lvcreate -n web -L {KIB}k a")
     agents("/dev/a")
     ask(f"xl 0 {VOLUME}")
-    holds_row("any that a guest uses directly", VOLUME, direct=True)
+    assert "QEMU" in refused("rebind 0 qemu")
+    holds_row("any that the guest's QEMU has opened", VOLUME, direct=True)
 
 
 # ---- the program

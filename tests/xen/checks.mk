@@ -94,6 +94,12 @@ check-xen-as-is: need-xen
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 21600 xen-as-is "$(PYTHON) tests/xen/check_as_is.py $(BUILD)/violin"
 
+# Two real Xen hosts: running guests of `xl create` are backed up and protected.
+.PHONY: check-xen-pool
+check-xen-pool: need-xen
+	$(Q)$(MAKE) faults
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-pool "$(PYTHON) tests/xen/check_pool.py $(BUILD)/faults/violin $(FACTS)"
+
 # An image with Debian's cloud kernel, GRUB and cloud-init boots in plain QEMU, with the disks that Violin has made of it.
 .PHONY: check-cloud
 check-cloud: need-cloud

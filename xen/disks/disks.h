@@ -44,8 +44,7 @@ enum disk_step {
     DISK_STEP_SWITCH
 };
 
-#define DISK_MOVES_NOT_DIRECT                                                                      \
-    "its guest uses %s directly: migrate it once, or shut it down and use `violin disk adopt`"
+#define DISK_SERVED_BY_QEMU "QEMU serves it: `violin migrate` its guest once"
 
 #define DISK_SETS_MAX 8 /* backups and restores at once; one more gets VI_EFULL */
 
@@ -147,6 +146,10 @@ struct disks_ops {
     /* See disk_store_grow(). VI_EAGAIN while the disk is being copied, or holds. */
     int (*grow)(struct disks *s, const struct vi_id *id, uint64_t sectors, hv_done *done,
                 void *arg);
+
+    /* Gives Violin's device to the running guest that uses the disk directly, if one does. A
+     * backup, a standby and a move need that. VI_EUNSUPPORTED: QEMU has it. VI_EAGAIN: not yet. */
+    int (*rebind)(struct disks *s, const struct vi_id *id, hv_done *done, void *arg);
 
     /* Brings a true copy into the pool while its guest writes. unmirror() with the id `move`
      * cancels it. VI_EEXIST: it is there. VI_EREFUSED: it would lose a property, and isn't

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "xen/disks/copy/rebind.h"
 #include "xen/disks/copy/ring.h"
 #include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
@@ -361,6 +362,8 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
     }
     lx->fence = cfg->fence;
     lx->swept_at = vi_clock_boottime();
+    rebind_leftovers();
+    (void)hypervisor_libxl_follow_rebinds(&lx->base);
     ring_unpause_leftovers();
     backend_scan(lx, true);
     backend_sampler_open(lx);

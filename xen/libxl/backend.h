@@ -44,6 +44,9 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
 /* From now on root allows this. Every guest is judged again. */
 void hypervisor_libxl_allow(struct hypervisor *h, const struct allowed *allowed);
 
+/* Call it after the disks' rebind(). False: a guest's configuration can't be stored. */
+bool hypervisor_libxl_follow_rebinds(struct hypervisor *h);
+
 /* Gives up the reboots of guests that another host may have taken, also for the next agent. */
 void hypervisor_libxl_end_reboots(struct hypervisor *h,
                                   bool (*is_lost)(void *arg, const struct vi_id *guest), void *arg);

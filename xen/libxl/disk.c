@@ -10,6 +10,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "xen/disks/copy/rebind.h"
 #include "xen/libxl/internal.h"
 
 static bool is_writable(const libxl_device_disk *k)
@@ -274,6 +275,33 @@ int backend_disk_find_again(struct backend_op *op, char *why, size_t cap)
             return vi_fail(err, why, cap, "disk %s: %s", op->moving[i].vdev, problem);
     }
     return 0;
+}
+
+/* ---- rebinding */
+
+/* `xl` reboots and saves its guest by this configuration, too. */
+static bool store_device(void *backend, uint32_t domid, const char *vdev, const char *device)
+{
+    struct backend *lx = backend;
+    libxl_domain_config c;
+
+    libxl_domain_config_init(&c);
+    libxl_device_disk *k = backend_stored(lx, domid, &c) ? disk_at(&c, vdev) : NULL;
+    if (k) {
+        free(k->pdev_path);
+        k->pdev_path = strdup(device);
+    }
+    bool stored = k && k->pdev_path && backend_store(lx, domid, &c);
+    libxl_domain_config_dispose(&c);
+
+    if (stored && lx->disks)
+        disk_host_rebound(lx->disks, device);
+    return stored;
+}
+
+bool hypervisor_libxl_follow_rebinds(struct hypervisor *h)
+{
+    return rebind_conclude(store_device, h);
 }
 
 /* ---- attach and detach */

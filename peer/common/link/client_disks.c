@@ -81,6 +81,12 @@ static int op_move(struct disks *s, const struct vi_id *move, const struct vi_id
                       -1);
 }
 
+static int op_rebind(struct disks *s, const struct vi_id *id, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_REBIND, .disk = *id};
+    return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
+}
+
 static int op_revive(struct disks *s, const struct vi_id *id, hv_done *done, void *arg)
 {
     struct agent_request q = {.method = AGENT_DISK_REVIVE, .disk = *id};
@@ -285,6 +291,7 @@ const struct disks_ops agent_disks_ops = {
     .adopt = op_adopt,
     .remove = op_remove,
     .grow = op_grow,
+    .rebind = op_rebind,
     .move = op_move,
     .revive = op_revive,
     .set_worth = op_set_worth,

@@ -177,6 +177,7 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_DISK_REMOVE] = {"disk.remove", ON_DISK, PARAMS(DISK)},
     [AGENT_DISK_GROW] = {"disk.grow", ON_DISK, PARAMS(DISK, SECTORS)},
     [AGENT_DISK_MOVE] = {"disk.move", STEP, PARAMS(DISK_OF, F_BOOL(agent_request, forced))},
+    [AGENT_DISK_REBIND] = {"disk.rebind", ON_DISK, PARAMS(DISK)},
     [AGENT_DISK_REVIVE] = {"disk.revive", ON_DISK, PARAMS(DISK)},
     [AGENT_DISK_WORTH] = {"disk.worth", ON_DISK, PARAMS(DISK,
         F_UINT(agent_request, worth, DISK_IS_ORPHAN))},

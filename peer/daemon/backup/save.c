@@ -58,12 +58,9 @@ static bool can_have_snapshot(struct backup_job *j, const struct hv_disk *k)
         return refuse(j, VI_EUNSUPPORTED,
                       "Violin may not read its disk %s: `violin guests` says how to allow that",
                       k->vdev);
-    if (copy && copy->direct && host_guest(j->d, &j->m.guest.uuid))
-        return refuse(j, VI_EUNSUPPORTED,
-                      "it uses %s directly, and Xen can't put a snapshot below a running guest. "
-                      "Migrate it once, shut it down and use `violin disk adopt`, or leave that "
-                      "disk out with `--without %s`",
-                      copy->record.below, k->vdev);
+    if (copy && copy->direct && disk_is_qcow2(&copy->record) && host_guest(j->d, &j->m.guest.uuid))
+        return refuse(j, VI_EUNSUPPORTED, "disk %s: " DISK_SERVED_BY_QEMU ", or use `--without %s`",
+                      copy->record.name, k->vdev);
     return true;
 }
 
@@ -162,6 +159,33 @@ static void add_names(struct daemon *d, struct manifest *m)
     }
 }
 
+static void on_disks(void *arg, int err);
+
+/* The command would take VI_EAGAIN and VI_ENOTFOUND for a migration. */
+static void on_rebound(void *job, int err, const char *detail)
+{
+    if (err)
+        refuse(job, err == VI_EAGAIN || err == VI_ENOTFOUND ? VI_ESTATE : err, "%s", detail);
+    else
+        on_disks(job, 0);
+}
+
+/* False: the job waits for one more device, or has ended. */
+static bool has_devices(struct backup_job *j)
+{
+    for (unsigned i = 0; i < j->m.disks.n && host_guest(j->d, &j->m.guest.uuid); i++) {
+        const struct vi_id *id = &j->m.disks.disk[i].id;
+        if (!host_disk(j->d, id)->direct)
+            continue;
+        if (host_disk_rebind(j->d, id, on_rebound, j))
+            return refuse(j, VI_EIO, "the agent of %s can't be reached", j->d->me.name);
+
+        j->awaits++;
+        return false;
+    }
+    return true;
+}
+
 static void on_disks(void *arg, int err)
 {
     struct backup_job *j = arg;
@@ -171,7 +195,7 @@ static void on_disks(void *arg, int err)
         refuse(j, VI_EIO, "%s can't list its disks", j->d->me.name);
         return;
     }
-    if (!stays_here(j) || !list_disks(j))
+    if (!stays_here(j) || !list_disks(j) || (!vi_id_is_zero(&j->to) && !has_devices(j)))
         return;
     add_names(j->d, &j->m);
     int len = manifest_encode(&j->m, j->text);

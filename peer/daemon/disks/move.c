@@ -49,7 +49,9 @@ static bool may_move(struct daemon *d, struct rpc_call *call, const struct disk_
         return rpc_refuse(call, VI_ESTATE,
                           "%s has a standby copy: use `violin env unprotect` for the move", name);
     if (k->direct)
-        return rpc_refuse(call, VI_EUNSUPPORTED, DISK_MOVES_NOT_DIRECT, k->record.below);
+        return rpc_refuse(call, VI_EUNSUPPORTED,
+                          "its guest uses %s directly: back it up or migrate it once",
+                          k->record.below);
     return !disks_in_hand(d, call, k);
 }
 

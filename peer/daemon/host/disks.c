@@ -102,6 +102,55 @@ int host_disks_ask(struct daemon *d, void (*then)(void *arg, int err), void *arg
     return err;
 }
 
+struct rebinding {
+    struct daemon *d;
+    struct vi_id id;
+    hv_done *done;
+    void *arg;
+};
+
+static void end_rebinding(struct rebinding *r, int err, const char *detail)
+{
+    r->done(r->arg, err, err && !detail[0] ? vi_strerror(err) : detail);
+    free(r);
+}
+
+static void on_rebound_listed(void *rebinding, int err)
+{
+    struct rebinding *r = rebinding;
+    const struct disk_info *k = host_disk(r->d, &r->id);
+
+    if (err || !k || k->direct) {
+        end_rebinding(r, VI_ESTATE, "the disk isn't listed with Violin's device: try again");
+        return;
+    }
+    daemon_record(r->d, EVENT_OF_DISK, k->record.name, "disk %s: its guest now uses %s through %s",
+                  k->record.name, k->record.below, k->device);
+    end_rebinding(r, 0, "");
+}
+
+static void on_rebound(void *rebinding, int err, const char *detail)
+{
+    struct rebinding *r = rebinding;
+
+    if (err || (err = host_disks_ask(r->d, on_rebound_listed, r)) != 0)
+        end_rebinding(r, err, detail);
+}
+
+int host_disk_rebind(struct daemon *d, const struct vi_id *id, hv_done *done, void *arg)
+{
+    struct disks *agent = d->host->disks->ops;
+    struct rebinding *r = malloc(sizeof *r);
+
+    if (!r)
+        return VI_ENOMEM;
+    *r = (struct rebinding){d, *id, done, arg};
+    int err = agent->ops->rebind(agent, id, on_rebound, r);
+    if (err)
+        free(r);
+    return err;
+}
+
 void host_disks_turn(struct daemon *d, vi_time now)
 {
     struct host_disks *k = d->host->disks;

@@ -194,6 +194,9 @@ bool host_snapshots_pin(const struct daemon *d, const struct hv_guest *g);
 /* Asks the agent for a new list, and calls then when it has come, but never before this function
  * has returned. If this returns an error, then is never called. */
 int host_disks_ask(struct daemon *d, void (*then)(void *arg, int err), void *arg);
+/* Has the agent give Violin's device to the guest that uses this disk directly. `done` is called as
+ * `then` above. After its success the disk is listed, and not as direct. */
+int host_disk_rebind(struct daemon *d, const struct vi_id *id, hv_done *done, void *arg);
 /* Asks for a new list in the loop's next iteration, since something has changed. */
 void host_disks_changed(struct daemon *d);
 /* Sets `growing`. id may be NULL. */

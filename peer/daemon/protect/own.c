@@ -38,8 +38,9 @@ static const char *device_against(struct daemon *d, const struct hv_guest *g, bo
     for (unsigned i = 0; i < g->n_disks; i++) {
         if (g->disks[i].kind == HV_DISK_LOCAL)
             return "it has a disk that only this host knows; `violin guests` says what to do";
-        if (disks && host_disk(d, &g->disks[i].id) && host_disk(d, &g->disks[i].id)->direct)
-            return "it uses a volume or file directly, which can't have a second copy; "
+        const struct disk_info *k = host_disk(d, &g->disks[i].id);
+        if (disks && k && k->direct && (g->type == HV_HVM || disk_is_qcow2(&k->record)))
+            return "QEMU has opened its disk, which can't have a second copy; "
                    "`violin migrate` it once";
         if (storage_id_of(&g->disks[i], &shared) && shared.qcow2 && !g->disks[i].readonly)
             return "it has a shared qcow2 file, whose tables QEMU could still write after a "
@@ -243,6 +244,38 @@ static void tell_of_weight(struct protected_guest *pg, const struct hv_guest *g,
                       g->name, pg->recipe.description.weight, g->own_weight, e->def.name);
 }
 
+/* ---- disks that guests use directly ---- */
+
+#define REBIND_AGAIN (30 * VI_SEC) /* each attempt may pause the guest */
+
+static const struct vi_id *direct_disk(const struct daemon *d, const struct hv_guest *g)
+{
+    for (unsigned i = 0; i < g->n_disks; i++) {
+        const struct disk_info *k = host_disk(d, &g->disks[i].id);
+        if (k && k->direct)
+            return &k->record.id;
+    }
+    return NULL;
+}
+
+static void on_rebound(void *arg, int err, const char *detail)
+{
+    struct protected_guest *pg = arg;
+
+    protected_step_ended(pg, err, detail);
+    if (err && err != VI_EAGAIN) {
+        pg->refused = true;
+        pg->again = daemon_now() + REBIND_AGAIN;
+    }
+    pg->d->protect->next_look = 0;
+}
+
+static void rebind(struct protected_guest *pg, const struct vi_id *disk)
+{
+    if (!pg->busy && daemon_now() >= pg->again)
+        pg->busy = host_disk_rebind(pg->d, disk, on_rebound, pg) == 0;
+}
+
 /* ---- disks that grow ---- */
 
 /* True: a disk here has another size by now. `r` may be NULL, or gets the sizes. */
@@ -340,7 +373,8 @@ bool protect_moves_other_disks(const struct daemon *d, const struct vi_id *hando
 }
 
 /* A replica's writable disks never change: they are the ones that are released, retired or
- * discarded at its end. So if one is attached or detached, the protection ends and begins anew. */
+ * discarded at its end. So if one is attached or detached, the protection ends and begins anew. It
+ * does so, too, if `xl` has started the guest past the mirror. */
 static void look_at(struct daemon *d, const struct hv_guest *g, const struct env *e)
 {
     struct protected_guest *pg = protected_get(d, &g->uuid);
@@ -352,12 +386,14 @@ static void look_at(struct daemon *d, const struct hv_guest *g, const struct env
     fits = pg->hash && (pg->recipe.made_of == made_of(d, g) ||
                         (pg->fits_also == made_of(d, g) && has_standby(pg)));
     impossible = protect_impossible(d, g, e->protection.disks, why);
-    pg->ends = device_against(d, g, e->protection.disks) || has_other_disks(pg, g) ||
+    const struct vi_id *direct = direct_disk(d, g);
+    pg->ends = direct || device_against(d, g, e->protection.disks) || has_other_disks(pg, g) ||
                (!fits && (pg->refused || impossible));
     if (impossible || (has_replica && pg->ends) || host_is_moving(d, &g->uuid))
         return;
-    /* A new domain may have been made from another configuration. */
-    if (!fits || pg->domid != g->domid)
+    if (direct)
+        rebind(pg, direct);
+    else if (!fits || pg->domid != g->domid) /* a new domain may have another configuration */
         describe(pg, g);
     else if (!has_replica && !pg->ends && !protected_shares_disk(pg))
         enrol(d, g);

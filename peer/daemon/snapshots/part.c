@@ -328,8 +328,8 @@ static bool add_all_disks(struct part *p, const struct hv_description *g)
                 g->name, k->kind == HV_DISK_SHARED ? "is on shared storage" : "isn't Violin's");
         if (copy && copy->direct)
             return rpc_refuse(p->call, VI_EUNSUPPORTED,
-                              "disk %s isn't in `disk-pool`, and " DISK_MOVES_NOT_DIRECT,
-                              copy->record.name, copy->record.below);
+                              "disk %s isn't in `disk-pool`: use `violin disk move %s`",
+                              copy->record.name, copy->record.name);
         if (!add_disk(p, &g->uuid, &k->id))
             return false;
     }

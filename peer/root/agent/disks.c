@@ -7,11 +7,13 @@
  * (`disk.progress`) that name the request. */
 #include "peer/root/agent/internal.h"
 
+#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "peer/base/log.h"
 #include "peer/common/link/wire.h"
+#include "xen/libxl/backend.h"
 
 /* Is it a local stream socket, as the peer makes them? The kernel's nbd client gets it, and the
  * peer must not reach the kernel's code for other families that way. */
@@ -106,6 +108,17 @@ static void on_snapshots(void *arg, int err, const char *detail, const struct di
     agent_answer(arg, err, detail);
 }
 
+static void on_rebound(void *arg, int err, const char *detail)
+{
+    struct agent_job *j = arg;
+
+    if (!err && j->a->hv && !strcmp(j->a->options->hypervisor, "libxl") &&
+        !hypervisor_libxl_follow_rebinds(j->a->hv))
+        agent_answer(j, VI_EIO, "libxl can't store the guest's configuration: is /var full?");
+    else
+        agent_answer(j, err, detail);
+}
+
 /* ---- carrying out */
 
 static int copy(struct agent_job *j, struct disks *d, const char **why)
@@ -163,6 +176,7 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
         return o->move(d, &q->handover, &q->disk, q->forced, on_progress, agent_done, j);
     case AGENT_DISK_SNAPSHOT: return o->snapshot(d, &q->snap, agent_done, j);
     case AGENT_DISK_SNAPSHOTS: return o->snapshots(d, on_snapshots, j);
+    case AGENT_DISK_REBIND: return o->rebind(d, &q->disk, on_rebound, j);
     case AGENT_DISK_REVIVE: return o->revive(d, &q->disk, agent_done, j);
     case AGENT_DISK_WORTH: return o->set_worth(d, &q->disk, q->worth, agent_done, j);
     case AGENT_DISK_STANDBY_MAKE:

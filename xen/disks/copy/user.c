@@ -11,6 +11,7 @@
 #include "xen/disks/kernel/backends.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/qemu_job.h"
+#include "xen/disks/copy/rebind.h"
 #include "xen/disks/copy/ring.h"
 
 #define TEXT 256
@@ -23,6 +24,15 @@ struct search {
     char *why;
     size_t cap;
 };
+
+/* It passes a loop device's ioctls on, and so looks like one. */
+static bool is_violins(dev_t number)
+{
+    char name[TEXT];
+
+    return disk_attribute(number, "dm/name", name, sizeof name) &&
+           !strncmp(name, "violin-", strlen("violin-"));
+}
 
 /* The device that the kernel's back end has open: the volume, or a loop device on the file. */
 static bool kernel_has(const struct search *s, const struct disk_backend *b, char device[DISK_PATH])
@@ -43,7 +53,7 @@ static bool kernel_has(const struct search *s, const struct disk_backend *b, cha
     text[n > 0 ? n : 0] = '\0';
     const char *name = strrchr(text, '/');
     snprintf(device, DISK_PATH, "/dev%.32s", name ? name : "");
-    return disk_lies_on(device, s->path);
+    return !is_violins(makedev(major_is, minor_is)) && disk_lies_on(device, s->path);
 }
 
 /* Its `params` are FORMAT:PATH. */
@@ -121,4 +131,10 @@ static int hold(const struct disk_user *u, disk_user_step *step, void *arg, char
     return ring_hold(u->domid, u->backend, step, arg, why, cap);
 }
 
-const struct disk_users disk_users_of_xen = {find, await, has_driver, hold, &qemu_jobs};
+const struct disk_users disk_users_of_xen = {.find = find,
+                                             .await = await,
+                                             .has_driver = has_driver,
+                                             .hold = hold,
+                                             .qemu = &qemu_jobs,
+                                             .may_rebind = rebind_check,
+                                             .rebind = rebind_to};

@@ -30,6 +30,10 @@ struct disk_users {
     /* Calls `step` while it has no request under way, and can make none. Returns step's result. */
     int (*hold)(const struct disk_user *u, disk_user_step *step, void *arg, char *why, size_t cap);
     const struct qemu_jobs *qemu;
+    /* Can the kernel serve it from another device? VI_EAGAIN: not yet. */
+    int (*may_rebind)(const struct disk_user *u, char *why, size_t cap);
+    /* Has it do so. `device` must lead to the same bytes. */
+    int (*rebind)(const struct disk_user *u, const char *device, char *why, size_t cap);
 };
 
 extern const struct disk_users disk_users_of_xen;

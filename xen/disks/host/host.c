@@ -518,6 +518,7 @@ static const struct disks_ops ops = {
     .adopt = disk_make_adopt,
     .remove = op_remove,
     .grow = disk_make_grow,
+    .rebind = disk_rebind,
     .move = disk_way_move,
     .revive = disk_make_revive,
     .set_worth = disk_make_set_worth,

@@ -47,6 +47,8 @@ bool disk_host_meet(struct disks *s, const char *path, bool qcow2, const char *v
                     struct vi_id *id, struct obstacles *o);
 /* Stores such a disk's record, before any operation that is asked for later. */
 void disk_host_keep(struct disks *s, const struct vi_id *id);
+/* After rebind(), its guest's configuration names this device. It counts as direct until then. */
+void disk_host_rebound(struct disks *s, const char *device);
 /* Such disks are forgotten when none of the host's guests has them any more. A disk at its home
  * loses its device then. */
 void disk_host_guests(struct disks *s, const struct hv_guest *guests, unsigned n);

@@ -343,7 +343,8 @@ static int look_up_device(struct disk_job *j, const struct disk_record *r)
 
     disk_device_name(r->name, w->device);
     if (w->moves && disk_found_get(j->host, &r->id, &found))
-        return vi_fail(VI_EUNSUPPORTED, j->why, sizeof j->why, DISK_MOVES_NOT_DIRECT, found.below);
+        return vi_fail(VI_EUNSUPPORTED, j->why, sizeof j->why, "its guest uses %s directly",
+                       found.below);
     if (!w->serves && j->host->users && disk_found_get(j->host, &r->id, &found))
         return look_up_user(j, &found);
 

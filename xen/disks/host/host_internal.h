@@ -222,6 +222,9 @@ void disk_found_guests(struct disk_host *h, const struct hv_guest *guests, unsig
 /* Completes a list, which has room for DISKS_MAX. Call it with store_lock. */
 void disk_found_list(struct disk_job *j);
 
+/* ---- host_rebind.c */
+int disk_rebind(struct disks *s, const struct vi_id *id, hv_done *done, void *arg);
+
 /* ---- host_use.c */
 /* Reviews all copies, and rests the idle ones. A job that does so needs disk_uses_note_copies()
  * before it is submitted: any later copy then looks its disk up after that job. */

@@ -18,7 +18,7 @@ static char direct[DISK_PATH], **entries;
 static struct result r, ignored;
 static struct line *data;
 static double delay;
-static bool forced;
+static bool by_qemu, xen_refuses, forced;
 static struct allowed settings[2];
 
 #define OP(h, op, ...) ASK(r, hosts[h]->ops->op(hosts[h], __VA_ARGS__, on_done, &r))
@@ -31,12 +31,30 @@ static struct allowed settings[2];
 static int find_user(const char *path, struct disk_user *u, char *why, size_t cap)
 {
     *u = (struct disk_user){.domid = 1};
+    if (!by_qemu)
+        snprintf(u->device, sizeof u->device, "%s", path);
     return strcmp(path, direct) ? vi_fail(VI_ENOTFOUND, why, cap, "no guest has it") : 0;
+}
+
+static int may_rebind(const struct disk_user *u, char *why, size_t cap)
+{
+    (void)u, (void)why, (void)cap;
+    return 0;
+}
+
+static int rebind_user(const struct disk_user *u, const char *device, char *why, size_t cap)
+{
+    (void)u, (void)device;
+    if (xen_refuses)
+        return vi_fail(VI_EIO, why, cap, "Xen refuses");
+    direct[0] = '\0';
+    return 0;
 }
 
 static int start_agent(int h, const char *word)
 {
-    static const struct disk_users users = {.find = find_user};
+    static const struct disk_users users = {
+        .find = find_user, .may_rebind = may_rebind, .rebind = rebind_user};
     const struct disk_host_config c = {.folder = h ? "/media/1" : "/media/0",
                                        .adopt_folders = (const char **)entries + h,
                                        .n_adopt_folders = 1,
@@ -111,6 +129,16 @@ static int say_device(int h)
     char path[DISK_PATH];
 
     return disk_host_device(hosts[h], &id, false, path, r.why, sizeof r.why) || SAY("%s", path);
+}
+
+static int rebind(int h, const char *word)
+{
+    by_qemu = !strcmp(word, "qemu");
+    xen_refuses = !strcmp(word, "fails");
+    if (OP(h, rebind, &id) || say_device(h))
+        return 1;
+    disk_host_rebound(hosts[h], r.why);
+    return 0;
 }
 
 static int start(int h, const char *word)
@@ -541,7 +569,8 @@ static int obey(const char *line)
                  {"snap", snap},          {"snaps", list_snaps},
                  {"space", show_space},   {"choose", choose},
                  {"create", create},      {"move", move},
-                 {"other", remove_other}, {"discards", offers_discards}};
+                 {"other", remove_other}, {"discards", offers_discards},
+                 {"rebind", rebind}};
     char verb[20] = "", word[DISK_PATH] = "";
     int h = 0;
 

@@ -153,7 +153,7 @@ static int hold(const struct disk_user *u, disk_user_step *then, void *arg, char
     return then(arg, why, cap);
 }
 
-static const struct disk_users users = {find, await, has_driver, hold, &qemu_jobs};
+static const struct disk_users users = {find, await, has_driver, hold, .qemu = &qemu_jobs};
 
 /* ---- the move */
 

@@ -1,0 +1,153 @@
+#!/usr/bin/env python3
+"""check_pool.py PROGRAM [FACT…]: on real Xen, guests that `xl` has started are backed up and protected as they run.
+Facts and figures: build/xen/pool.json."""
+import hashlib
+import os
+import sys
+import tarfile
+
+sys.dont_write_bytecode = True
+import blocks  # noqa: E402
+import facts  # noqa: E402
+from as_is_hosts import FILES, AsIsLab  # noqa: E402
+from as_is_operator import SETTINGS, begins_with, rests, sums, verified  # noqa: E402
+from facts import fact, follows, wait_for  # noqa: E402
+from images import CMDLINE  # noqa: E402
+from saved import each  # noqa: E402
+
+LIBS = "/usr/lib/x86_64-linux-gnu"
+BACKUP = f"LD_LIBRARY_PATH=/mnt/archive{LIBS} violin guest backup {{}} /mnt/pool.tar --force 2>&1"
+FAULT = "/run/violin-rebind-dies"
+BOTH = ["xvda", "xvdb"]
+REBOUND = ["violin-mail", "violin-spool"]
+BEFORE_GUESTS = "cd /mnt/as-is; cp vmlinux.gz initrd /boot"
+lab = h1 = h2 = None
+
+
+def is_movable(host, name):
+    wait_for(f"nothing keeps {name}", lambda: (facts.guest(host, name) or {}).get("movable"), 120)
+
+
+def ready():
+    is_movable(h1, "mail")
+    if h2.up:
+        facts.know_each_other(lab.hosts)
+
+
+def resumed():
+    if h1.sh("pidof violin-peer", check=False):
+        ready()
+
+
+def devices(host):
+    """The names of what the kernel's back ends have open. Each loop device is called `loop`."""
+    return host.sh("""for f in /sys/bus/xen-backend/devices/vbd-*/physical_device; do IFS=: read a b <$f
+        cat /sys/dev/block/$((0x$a)):$((0x$b))/dm/name 2>/dev/null || echo loop; done""").split()
+
+
+def writes_on(host, name, disks):
+    """The guest has never rebooted, still writes, and finds all that it wrote."""
+    had = {d: len(blocks.writes(host, name, d)) for d in disks}
+    wait_for(f"{name} writes on", lambda: all(len(blocks.writes(host, name, d)) > had[d] + 2 for d in disks), 60)
+    assert host.guest_log(name).count(": begins") == len(disks), "it has booted"
+    return verified(host, name, disks)
+
+
+def backup(host, name):
+    """Returns the MD5 sum of each disk in it."""
+    host.sh(BACKUP.format(name))
+    with tarfile.open(os.path.join(lab.images.share, "pool.tar")) as archive:
+        os.unlink(archive.name)
+        return {os.path.basename(m.name)[:-4]: hashlib.md5(archive.extractfile(m).read()).hexdigest()
+                for m in archive if m.name.endswith(".img")}
+
+
+@fact
+@follows(None)
+def hosts():
+    """two hosts boot"""
+    for h in lab.hosts:
+        h.boot()
+    each(lab.hosts, lambda h: (h.prepare(), h.sh(BEFORE_GUESTS)))
+
+
+@fact
+@follows(hosts)
+def guest_runs():
+    """`xl` starts a PVH guest on a volume and a file"""
+    h1.sh(f"lvcreate -qqy -n mail -L 4M vg0 && truncate -s 2M {FILES}/spool.img")
+    h1.xl_create("mail", f"""name = 'mail'\ntype = 'pvh'\nmemory = 96\nvif = ['bridge=xenbr0']
+        kernel = '/boot/vmlinux.gz'\nramdisk = '/boot/initrd'\nextra = '{CMDLINE} writes=xvda,xvdb'
+        disk = ['phy:/dev/vg0/mail,xvda,w', 'file:{FILES}/spool.img,xvdb,w']\n""")
+    wait_for("it writes", lambda: blocks.writes(h1, "mail", "xvdb"), 900, 3)
+
+
+@fact
+@follows(guest_runs)
+def installed():
+    """Violin is installed, and leaves its disks as they are"""
+    each(lab.hosts, lambda h: h.configure(["/boot"], **SETTINGS, disk_adopt=["/dev/vg0", FILES]))
+    facts.found(h1, h2)
+    h1.violin("env create office --bridge xenbr0")
+    ready()
+    assert devices(h1) == ["vg0-mail", "loop"]
+
+
+@fact
+@follows(installed)
+def agent_dies():
+    """if the agent dies while a disk is unbound, or just bound again, the next one lets the guest go on"""
+    h2.kill()
+    for point, device in (("unbound", "loop"), ("bound", "violin-spool")):
+        h1.sh(f"echo {point} >{FAULT}; ! {BACKUP.format('mail --without xvda')} && test ! -e {FAULT}")
+        is_movable(h1, "mail")
+        writes_on(h1, "mail", BOTH)
+        assert devices(h1) == ["vg0-mail", device] and "violin-device" not in h1.sh("xenstore-ls backend/vbd")
+        assert ("/dev/mapper/violin-spool" in h1.sh("xl list -l mail")) == (point == "bound")
+
+
+@fact
+@follows(agent_dies)
+def backed_up():
+    """the guest, still directly on its volume, is backed up while it writes, without a reboot or a second host"""
+    first = backup(h1, "mail")
+    assert devices(h1) == REBOUND and len(h1.sh("losetup -a").splitlines()) == 1
+    figures = {"blocks": writes_on(h1, "mail", BOTH)}
+    rests(h1, "mail", BOTH)
+    assert backup(h1, "mail") == sums(h1, "mail", BOTH) != first
+    return figures
+
+
+@fact
+@follows(installed)
+def protected():
+    """it is protected without a reboot, stays so when `xl` reboots it, and has every block after a failover"""
+    lab.machine.joins(h1.json("invite")["token"], **SETTINGS)
+    wait_for("the witness is there", lambda: [m["state"] for m in h1.json("members")] == ["alive"] * 3)
+    h1.violin("env protect office --disks --wait")
+    assert devices(h1) == REBOUND and h1.violin("disk list").count("copy, mirrored to host2") == 2
+    writes_on(h1, "mail", BOTH)
+
+    hashes = rests(h1, "mail", BOTH)
+    h1.type("mail", "reboot -f")
+    begins_with(h1, "mail", hashes, starts=1)
+    h1.violin("env protect office --disks --wait")
+    assert devices(h1) == REBOUND and h1.violin("events --limit 1000 --json").count("its guest now uses") == 2
+
+    hashes = rests(h1, "mail", BOTH)
+    h1.kill()
+    begins_with(h2, "mail", hashes)
+    return {"blocks": verified(h2, "mail", BOTH)}
+
+
+def main():
+    global lab, h1, h2
+    lab = AsIsLab(sys.argv[1], "pool")
+    h1, h2 = lab.hosts
+    lab.as_is.copy_binary(lab.images.fresh("share/archive"), LIBS + "/libarchive.so.13")  # too large for dom0
+    failed = facts.run(lab, "pool.json", sys.argv[2:], needed=["guest_runs", "installed"], resumed=resumed)
+    facts.ends("check_pool", failed)
+
+
+if __name__ == "__main__":
+    main()
