@@ -1,14 +1,16 @@
 #!/usr/bin/env python3
-"""check_pool.py PROGRAM [FACT…]: on real Xen, guests that `xl` has started are backed up and protected as they run.
-Facts and figures: build/xen/pool.json."""
+"""check_pool.py PROGRAM [FACT…]: on real Xen, guests that `xl` has started are backed up and protected as they run,
+and their disks move into a pool. Facts and figures: build/xen/pool.json."""
 import hashlib
 import os
 import sys
 import tarfile
 
 sys.dont_write_bytecode = True
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../disks"))
 import blocks  # noqa: E402
 import facts  # noqa: E402
+import uml  # noqa: E402
 from as_is_hosts import FILES, AsIsLab  # noqa: E402
 from as_is_operator import SETTINGS, begins_with, rests, sums, verified  # noqa: E402
 from facts import fact, follows, wait_for  # noqa: E402
@@ -21,7 +23,20 @@ FAULT = "/run/violin-rebind-dies"
 BOTH = ["xvda", "xvdb"]
 REBOUND = ["violin-mail", "violin-spool"]
 BEFORE_GUESTS = "cd /mnt/as-is; cp vmlinux.gz initrd /boot"
+MAKE_POOL = """set -e; cd /mnt/thin
+cp sbin/pdata_tools /sbin; cp -n lib/x86_64-linux-gnu/* /lib/x86_64-linux-gnu
+for tool in check delta dump ls; do ln -s pdata_tools /sbin/thin_$tool; done; ln -s lvm /sbin/lvextend
+(exec -a modprobe kmod -d /mnt/thin dm-thin-pool); lvcreate -qq -T -Zy -c 64k -L 128M vg0/violin
+echo 'disk-pool = "vg0/violin"' >>/etc/violin/violin.conf; violin config reload"""
 lab = h1 = h2 = None
+
+
+def make_pools():
+    root = lab.images.fresh("share/thin")
+    tools = uml.unpack(lab.images.path("thin"), ["thin-provisioning-tools"])
+    lab.as_is.copy_binary(root, tools + "/usr/sbin/pdata_tools", "/sbin/pdata_tools")
+    lab.as_is.copy_modules(root, ["dm-thin-pool"])
+    each(lab.hosts, lambda h: h.sh(MAKE_POOL))
 
 
 def is_movable(host, name):
@@ -138,6 +153,16 @@ def protected():
     h1.kill()
     begins_with(h2, "mail", hashes)
     return {"blocks": verified(h2, "mail", BOTH)}
+
+
+@fact
+@follows(installed)
+def pooled():
+    """its disks move into a pool while it writes"""
+    make_pools()
+    for disk in ("mail", "spool"):
+        h1.violin(f"disk move {disk}")
+    return {"blocks": writes_on(h1, "mail", BOTH)}
 
 
 def main():

@@ -94,7 +94,7 @@ check-xen-as-is: need-xen
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 21600 xen-as-is "$(PYTHON) tests/xen/check_as_is.py $(BUILD)/violin"
 
-# Two real Xen hosts: running guests of `xl create` are backed up and protected.
+# Two real Xen hosts: running guests of `xl create` are backed up and protected, and use thin pools.
 .PHONY: check-xen-pool
 check-xen-pool: need-xen
 	$(Q)$(MAKE) faults

@@ -3,6 +3,7 @@
 #include "peer/daemon/disks/internal.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/err.h"
@@ -48,27 +49,16 @@ static bool may_move(struct daemon *d, struct rpc_call *call, const struct disk_
     if (k->hold != DISK_FREE)
         return rpc_refuse(call, VI_ESTATE,
                           "%s has a standby copy: use `violin env unprotect` for the move", name);
-    if (k->direct)
-        return rpc_refuse(call, VI_EUNSUPPORTED,
-                          "its guest uses %s directly: back it up or migrate it once",
-                          k->record.below);
     return !disks_in_hand(d, call, k);
 }
 
-void disks_do_disk_move(struct daemon *d, struct rpc_call *call)
+static void begin(struct daemon *d, struct rpc_call *call, const struct disk_info *k, bool force)
 {
     struct disks *agent = host_disks(d)->ops;
-    const struct disk_info *k;
-    struct disk_making *m;
-    char text[DISK_NAME];
-    uint64_t force = 0;
+    struct disk_making *m = disks_making_new(d, call, k->record.name, k->record.sectors);
 
-    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
-        !rpc_param_uint(call, "force", 1, &force) || !(k = disks_named(d, call, text)) ||
-        !may_move(d, call, k) ||
-        !(m = disks_making_new(d, call, k->record.name, k->record.sectors)))
+    if (!m)
         return;
-
     m->disk = k->record.id;
     int err = agent->ops->move(agent, &m->id, &m->disk, force, disks_making_progress, on_moved, m);
     m->used = !err;
@@ -81,6 +71,48 @@ void disks_do_disk_move(struct daemon *d, struct rpc_call *call)
     put_id(w, "id", &m->id);
     put_text_if_any(w, "former", k->record.below);
     rpc_end(call);
+}
+
+struct order {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct vi_id disk;
+    bool force;
+};
+
+static void on_rebound(void *order, int err, const char *detail)
+{
+    struct order *o = order;
+
+    if (err)
+        rpc_error(o->call, err, "%s", detail);
+    else if (may_move(o->d, o->call, host_disk(o->d, &o->disk)))
+        begin(o->d, o->call, host_disk(o->d, &o->disk), o->force);
+    free(o);
+}
+
+void disks_do_disk_move(struct daemon *d, struct rpc_call *call)
+{
+    const struct disk_info *k;
+    char text[DISK_NAME];
+    uint64_t force = 0;
+
+    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
+        !rpc_param_uint(call, "force", 1, &force) || !(k = disks_named(d, call, text)) ||
+        !may_move(d, call, k))
+        return;
+    if (!k->direct) {
+        begin(d, call, k, force);
+        return;
+    }
+
+    struct order *o = malloc(sizeof *o);
+    if (o)
+        *o = (struct order){d, call, k->record.id, force};
+    if (!o || host_disk_rebind(d, &o->disk, on_rebound, o)) {
+        rpc_error(call, VI_EAGAIN, AGENT_BUSY);
+        free(o);
+    }
 }
 
 static void on_cancelled(void *call, int err, const char *detail)
