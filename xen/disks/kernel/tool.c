@@ -64,10 +64,9 @@ static int start(pid_t *pid, const char *path, const char *const words[], int ou
 }
 
 /* Frequent looks would take a busy CPU from the program, so they only stand in for a pidfd. */
-static int await(pid_t pid, int socket)
+static int await(pid_t pid, int socket, vi_time until)
 {
     struct pollfd p[] = {{.fd = socket}, {.fd = pidfd_open(pid, 0), .events = POLLIN}};
-    vi_time until = vi_clock_boottime() + PATIENCE;
     int status = 0;
     pid_t ended;
 
@@ -103,7 +102,8 @@ void tool_complaint(const char *name, int errors, char *why, size_t cap)
     snprintf(why, cap, "%s has failed: %s", name, line + strspn(line, " "));
 }
 
-int tool_run_into(const char *const words[], int printed, int socket, char *why, size_t cap)
+int tool_run_into(const char *const words[], int printed, int socket, vi_time until, char *why,
+                  size_t cap)
 {
     char path[TOOL_PATH];
     pid_t pid;
@@ -117,8 +117,8 @@ int tool_run_into(const char *const words[], int printed, int socket, char *why,
     int errors = memfd_create("errors", MFD_CLOEXEC);
     if (printed < 0 || errors < 0 || start(&pid, path, words, printed, errors))
         snprintf(why, cap, "%s can't be started", words[0]);
-    else if ((err = await(pid, socket)) == VI_ETIMEDOUT)
-        snprintf(why, cap, "%s didn't end within a minute", words[0]);
+    else if ((err = await(pid, socket, until)) == VI_ETIMEDOUT)
+        snprintf(why, cap, "%s didn't end in time", words[0]);
     else if (err)
         tool_complaint(words[0], errors, why, cap);
 
@@ -130,7 +130,7 @@ int tool_run_into(const char *const words[], int printed, int socket, char *why,
 int tool_run(const char *const words[], char *out, size_t size, char *why, size_t cap)
 {
     int printed = memfd_create("out", MFD_CLOEXEC);
-    int err = tool_run_into(words, printed, -1, why, cap);
+    int err = tool_run_into(words, printed, -1, vi_clock_boottime() + PATIENCE, why, cap);
 
     if (!err && out)
         read_text(printed, out, size);

@@ -5,12 +5,16 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "peer/base/clock.h"
+
 /* Runs words[0] from the system's folders, without a shell, and waits at most a minute for it. out
  * gets what it printed, and may be NULL. Returns 0, VI_EUNSUPPORTED if it isn't installed, or
  * VI_EIO with its complaint in why. */
 int tool_run(const char *const words[], char *out, size_t size, char *why, size_t cap);
-/* The same with a file for what it prints. It is killed when `socket`, unless -1, is shut down. */
-int tool_run_into(const char *const words[], int printed, int socket, char *why, size_t cap);
+/* The same with a file for what it prints. It is killed at the boot time `until`, or when `socket`,
+ * unless -1, is shut down. */
+int tool_run_into(const char *const words[], int printed, int socket, vi_time until, char *why,
+                  size_t cap);
 
 /* For those who start a program otherwise: where it is, and what its errors say of a failure. */
 #define TOOL_PATH 96

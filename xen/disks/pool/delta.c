@@ -18,10 +18,11 @@
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/tool.h"
 
-#define PROGRAM "thin_delta"
-#define HELD    "metadata-snapshot"
-#define NUMBER  24
-#define LOOK_MS 10
+#define PROGRAM  "thin_delta"
+#define HELD     "metadata-snapshot"
+#define NUMBER   24
+#define LOOK_MS  10
+#define PATIENCE (40 * VI_SEC) /* the other host and the handover wait for a minute */
 
 static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER;
 static int64_t sound_since = -1; /* the ctime of the program whose version was checked */
@@ -125,7 +126,7 @@ static bool is_sound(void)
     return true;
 }
 
-static int write_list(const struct delta *d, int list, char *why, size_t cap)
+static int write_list(const struct delta *d, int list, vi_time until, char *why, size_t cap)
 {
     struct thin base, now;
 
@@ -144,7 +145,7 @@ static int write_list(const struct delta *d, int list, char *why, size_t cap)
     long long root = held_root(now.pool);
     int err = tool_run_into(
         TOOL_WORDS(PROGRAM, "-m", "--snap1", base.id, "--snap2", now.id, now.metadata), list,
-        d->socket, why, cap);
+        d->socket, until, why, cap);
     if (!err && (root <= 0 || held_root(now.pool) != root))
         err = vi_fail(VI_EAGAIN, why, cap, "another program has released the metadata snapshot");
     release(d->folder);
@@ -171,10 +172,15 @@ static bool read_list(const struct delta *d, FILE *list)
 
 static int write_in_turn(const struct delta *d, int list, char *why, size_t cap)
 {
-    while (pthread_mutex_trylock(&one_at_a_time))
+    vi_time until = vi_clock_boottime() + PATIENCE;
+
+    while (pthread_mutex_trylock(&one_at_a_time)) {
         if (poll(&(struct pollfd){.fd = d->socket}, 1, LOOK_MS) > 0)
             return vi_fail(VI_ECANCELED, why, cap, "its copy has ended");
-    int err = write_list(d, list, why, cap);
+        if (vi_clock_boottime() > until)
+            return vi_fail(VI_EAGAIN, why, cap, PROGRAM " is busy with other disks");
+    }
+    int err = write_list(d, list, until, why, cap);
     pthread_mutex_unlock(&one_at_a_time);
     return err;
 }
