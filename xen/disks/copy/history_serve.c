@@ -44,7 +44,8 @@ int history_answer(struct history_server *s, const struct disk_target *to,
     bool names_one = q->flags == HISTORY_HAS || q->flags >= HISTORY_TAKE || q->length;
     struct disk_snap snap = {0};
 
-    if (names_one && (!snap_decode(&snap, record, q->length) || !snap.sectors))
+    if (names_one &&
+        (!snap_decode(&snap, record, q->length) || !snap.sectors || snap.taken > INT64_MAX / 2))
         return VI_EPROTO;
 
     *answer = 1;
