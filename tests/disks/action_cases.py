@@ -654,6 +654,23 @@ def a_file_is_replaced():
 
 
 @test
+def a_stale_copy_keeps_its_age_until_it_has_caught_up():
+    """or it would be revived in place of a newer one"""
+    on_file()
+    device = ask("migrate 0")
+    record, = glob.glob("/media/0/*.disk")
+    os.utime(record, (1000, 1000))
+    for word in "ordered", "october":
+        put(device, word)
+        refused("protect 1 cut")
+    ask("step 0 discard")
+    assert os.stat(record).st_mtime == 1000
+
+    ask("protect 1", "step 1 release", "step 0 discard")
+    assert os.stat(record).st_mtime > 1000 and "partial" not in ask("list 0")
+
+
+@test
 def a_guest_starts_while_its_device_is_replaced():
     put(FILE, "january")
     agents(second="/dev/none")

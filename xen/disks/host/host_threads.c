@@ -167,6 +167,8 @@ static void on_partial(void *way, bool is)
 {
     const struct disk_way *w = way;
     disk_store_set_partial(w->host->store, &w->id, is);
+    if (w->standby && !is)
+        disk_store_caught_up(w->host->store, &w->id);
 }
 
 static void on_close(void *way, int fd)
@@ -196,9 +198,7 @@ void *disk_way_run_serve(void *way)
 {
     struct disk_way *w = way;
     struct disk_key key = {0};
-    bool returns = !w->standby && w->hashes >= 0 &&
-                   !disk_store_is_partial(w->host->store, &w->id) &&
-                   !disk_has_fallback(w->host->store, &w->id);
+    bool returns = !w->standby && w->hashes >= 0 && !disk_store_is_partial(w->host->store, &w->id);
     struct disk_target to = {.path = w->bytes,
                              .sectors = w->sectors,
                              .thin = w->thin,

@@ -109,10 +109,10 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
         store_remove_file(s, r, VISITOR);
     if (is.kind != DISK_OLD)
         is.worth = DISK_MAY_BE_LAST;
-    if (is.kind != DISK_ARRIVING) {
+    if (is.kind == DISK_TRUE || is.kind == DISK_OLD)
         store_remove_file(s, r, FORMER);
+    if (is.kind != DISK_ARRIVING)
         store_remove_file(s, r, WITH_SNAPSHOTS);
-    }
     if (is.kind == DISK_TRUE)
         store_remove_file(s, r, FALLBACK);
     store_remove_file(s, r, is.kind == DISK_TRUE ? PARTIAL : SAVED);

@@ -217,6 +217,8 @@ const char *disk_old_advice(const struct disk_record *r, char out[DISK_OLD_ADVIC
  */
 void disk_store_set_partial(const struct disk_store *s, const struct vi_id *id, bool partial);
 bool disk_store_is_partial(const struct disk_store *s, const struct vi_id *id);
+/* Until then, a standby copy that is demoted gets its former generation and age back. */
+void disk_store_caught_up(const struct disk_store *s, const struct vi_id *id);
 /* Does a guest that `xl` has saved wait for this true copy? None waits for one that was replaced.
  */
 void disk_store_set_saved(const struct disk_store *s, const struct vi_id *id, bool saved);

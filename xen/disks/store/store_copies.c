@@ -159,6 +159,8 @@ static void keep_former(const struct disk_store *s, const struct disk_record *th
     bool builds_on_it =
         r->below[0] ? !strcmp(r->below, there->below) && !disk_store_is_missing(s, there) : base;
 
+    if (builds_on_it && there->kind == DISK_STANDBY && store_has_mark(s, &r->id, FORMER))
+        return; /* it has never caught up */
     store_remove_file(s, r, FORMER);
     if (builds_on_it &&
         linkat(s->fd, file_of(&r->id, ".disk").name, s->fd, file_of(&r->id, FORMER).name, 0))
@@ -210,7 +212,7 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
         err = store_admit(s, &r, base, placing, why, cap);
     if (!err && r.kind == DISK_ARRIVING)
         err = store_choose_caching(s, &r, base, placing, why, cap);
-    if (!err && r.kind == DISK_ARRIVING && there && there->kind != DISK_ARRIVING)
+    if (!err && there && (there->kind != r.kind || there->generation != r.generation))
         keep_former(s, there, &r, base);
     if (!err)
         err = expect_snapshots(s, &r, placing, why, cap);
@@ -441,6 +443,12 @@ static bool was_made_in_vain(const struct disk_store *s, const struct disk_recor
     return note.subject[0] && !note_read(&note);
 }
 
+void disk_store_caught_up(const struct disk_store *s, const struct vi_id *id)
+{
+    if (!unlinkat(s->fd, file_of(id, FORMER).name, 0))
+        (void)fsync(s->fd);
+}
+
 int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_kind from, char *why,
                       size_t cap)
 {
@@ -451,6 +459,10 @@ int disk_store_demote(struct disk_store *s, const struct vi_id *id, enum disk_ki
         return 0;
     if (was_made_in_vain(s, there))
         return store_home_discard(s, there, why, cap);
+    if (there->kind == DISK_STANDBY && store_read_record(s, file_of(id, FORMER).name, &r)) {
+        r.by = there->by;
+        return put_back(s, *there, &r, why, cap);
+    }
 
     r = *there;
     r.kind = DISK_OLD;

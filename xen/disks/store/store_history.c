@@ -179,9 +179,11 @@ static int take(struct disk_store *s, struct snap_draft *d, bool received, char 
 int disk_history_take(struct disk_store *s, struct disk_snap *snap, char *why, size_t cap)
 {
     const struct disk_record *r = disk_store_find(s, &snap->disk);
+    const struct disk_snap *here = disk_snap_find(s, &snap->disk, &snap->id);
     struct snap_draft d = {.snap = *snap};
+    bool is_operators = snap->name[0] || (here && here->name[0]);
 
-    if (!r || is_fallback(snap) || (snap->name[0] && !disk_history_is_wanted(s, r)))
+    if (!r || is_fallback(snap) || (is_operators && !disk_history_is_wanted(s, r)))
         return vi_fail(VI_EREFUSED, why, cap, "it isn't expected");
     if (!snap->name[0] && !(delta_is_installed() && make_space(s, &d)))
         return vi_fail(VI_EFULL, why, cap, "that needs space in `disk-pool`, and thin_delta");
@@ -193,7 +195,7 @@ int disk_history_take(struct disk_store *s, struct disk_snap *snap, char *why, s
 
 /* ---- the fallback */
 
-bool disk_has_fallback(const struct disk_store *s, const struct vi_id *disk)
+static bool has_fallback(const struct disk_store *s, const struct vi_id *disk)
 {
     return store_has_mark(s, disk, FALLBACK);
 }
@@ -202,7 +204,7 @@ bool store_needs_fallback(const struct disk_store *s, const struct disk_snap *sn
 {
     const struct disk_record *r = is_fallback(snap) ? disk_store_find(s, &snap->disk) : NULL;
 
-    if (!r || r->kind == DISK_ARRIVING || !disk_has_fallback(s, &r->id))
+    if (!r || r->kind == DISK_ARRIVING || !has_fallback(s, &r->id))
         return false;
     const struct pool_budget b = disk_store_pool(s);
     return !pool_is_tight(&b);
@@ -229,7 +231,7 @@ void store_settle_fallback(struct disk_store *s, struct vi_id disk)
 
     if (!r || !disk_snap_find(s, &disk, &fallback))
         return;
-    bool counts = disk_has_fallback(s, &disk);
+    bool counts = has_fallback(s, &disk);
     if (counts && (r->kind == DISK_ARRIVING || r->kind == DISK_STANDBY))
         return;
 

@@ -20,8 +20,4 @@ bool disk_history_fits(const struct disk_store *s, const struct vi_id *disk, uin
 int disk_history_take(struct disk_store *s, struct disk_snap *snap, char *why, size_t cap);
 void disk_history_drop(struct disk_store *s, const struct vi_id *disk, const struct vi_id *id);
 
-/* Does a snapshot keep what the copy was before another host began to write to it? Any thread may
- * ask. */
-bool disk_has_fallback(const struct disk_store *s, const struct vi_id *disk);
-
 #endif
