@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """check_pool.py PROGRAM [FACT…]: on real Xen, guests that `xl` has started are backed up and protected as they run,
-and their disks move into a pool. Facts and figures: build/xen/pool.json."""
+and a snapshot migrates from pool to pool. Facts and figures: build/xen/pool.json."""
 import hashlib
 import os
 import sys
@@ -163,6 +163,33 @@ def pooled():
     for disk in ("mail", "spool"):
         h1.violin(f"disk move {disk}")
     return {"blocks": writes_on(h1, "mail", BOTH)}
+
+
+@fact
+@follows(pooled)
+def rolled_back():
+    """it gets a snapshot at rest and one while it writes, migrates, and is rolled back to each on the other host"""
+    early = rests(h1, "mail", BOTH)
+    rested = sums(h1, "mail", BOTH)
+    h1.violin("guest snapshot mail rested")
+    blocks.goes_on(h1, "mail")
+    writes_on(h1, "mail", BOTH)
+    h1.violin("guest snapshot mail busy")
+
+    h1.violin("migrate mail host2 --force")
+    figures = {"blocks": verified(h2, "mail", BOTH)}
+    late = rests(h2, "mail", BOTH)
+    h2.violin("guest stop mail")
+    h2.violin("guest rollback mail rested --yes")
+    for disk, device in zip(BOTH, REBOUND):
+        assert rested[disk] in h2.sh(f"dd if=/dev/mapper/{device} bs=1M iflag=direct | md5sum")
+
+    h2.violin("guest rollback mail busy --yes")
+    h2.violin("guest start mail")
+    for disk in BOTH:
+        written, bad, digest = wait_for("it boots", lambda: blocks.begun(h2, "mail", disk), 900)
+        assert written and not bad and digest not in (early[disk], late[disk])
+    return figures
 
 
 def main():
