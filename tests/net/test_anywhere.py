@@ -188,7 +188,7 @@ def an_order_is_carried_out_once():
         for _ in range(20):
             ask("resume")
         run("ip", "netns", "exec", h3.ns, "nft", "delete table inet lossy")
-    assert len([e for e in events(h1) if "host3 orders `resume`" in e]) == 20
+    assert len([e for e in events(h1) if "host3 orders `resume` here" in e]) == 20
     lab.wait_members(3, MEMBERS)
 
 
