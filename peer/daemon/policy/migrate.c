@@ -77,6 +77,12 @@ static void begin(struct daemon *d, const struct policy_choosing *c, const struc
 #define CHOOSE_FOR   (3 * VI_SEC)
 #define CHOOSE_AGAIN (500 * VI_MSEC)
 
+/* The policy may not know a new guest yet, or that its arrival is over. */
+static bool may_pass(int err)
+{
+    return err == VI_EFULL || err == VI_ENOTFOUND || err == VI_EAGAIN;
+}
+
 static bool wait_to_ask(struct daemon *d, const struct policy_choosing *c)
 {
     vi_time now = daemon_now();
@@ -110,7 +116,7 @@ static void on_hosts(struct places_hosts *v)
     err = policy_operator_choice_of(v->d->policy, &c->guest, peers, n, &peer, why, sizeof why);
     if (!err)
         begin(v->d, c, &peer);
-    else if ((err != VI_EFULL && err != VI_ENOTFOUND) || !wait_to_ask(v->d, c))
+    else if (!may_pass(err) || !wait_to_ask(v->d, c))
         rpc_error(c->call, err, "%s", why);
 }
 
@@ -126,7 +132,7 @@ static void choose(struct daemon *d, const struct policy_choosing *c)
     char why[HANDOVER_WHY] = "";
     struct vi_id peer;
     int err = policy_operator_choice(d->policy, daemon_now(), &c->guest, &peer, why, sizeof why);
-    if (err == VI_EFULL || err == VI_ENOTFOUND) /* the policy doesn't know a new guest yet */
+    if (may_pass(err))
         ask(d, c);
     else if (err)
         rpc_error(c->call, err, "%s", why);

@@ -716,7 +716,7 @@ static void test_operator(void **unused)
     ph_evaluate(&h);
     assert_int_equal(
         policy_operator_choice(h.p, h.now, &h.guest[hungry].uuid, &peer, why, sizeof why),
-        VI_EUNSUPPORTED);
+        VI_EAGAIN);
 }
 
 int main(void)
