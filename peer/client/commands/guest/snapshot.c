@@ -138,7 +138,7 @@ static int do_rollback(struct cli_client *c, struct args *a)
 }
 
 static const struct cli_option snapshot_options[] = {
-    CLI_VALUE("remove", 0, "NAME", remove, "Remove this snapshot instead."), {0}};
+    CLI_VALUE("remove", 'r', "NAME", remove, "Remove this snapshot instead."), {0}};
 
 static const struct cli_option rollback_options[] = {
     CLI_FLAG("yes", 'y', yes, "Confirm that all later writes are lost."),

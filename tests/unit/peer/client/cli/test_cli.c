@@ -208,6 +208,7 @@ static const struct {
     {"env rule web pin a host3", "env.rule {name web kind pin guests [a] host host3}\n"},
     {"env rule web never a host3 --json", "env.rule {name web kind never guests [a] host host3}\n"},
     {"env rule web --remove 2", "env.rule.remove {name web number 2}\n"},
+    {"env rule web -r 2", "env.rule.remove {name web number 2}\n"},
     {"env priority web 70", "env.priority {name web priority 70}\n"},
     {"env memory web", "env.show {name web}\n"},
     {"env memory web --min-memory 1G", "env.memory {name web min_mib 1024}\n"},
