@@ -370,7 +370,7 @@ void policy_promised(struct policy *p, vi_time now, const struct vi_id *from, ui
                      double *pct);
 /* Chooses a destination for an operator: the least utilised host whose summary has enough room.
  * Returns 0, or an error with a reason in `why`: VI_ENOTFOUND (no such guest), VI_EUNSUPPORTED (it
- * can't migrate), VI_EFULL (no host has room). */
+ * can't migrate), VI_EAGAIN (it is migrating, or has just come), VI_EFULL (no host has room). */
 int policy_operator_choice(struct policy *p, vi_time now, const struct vi_id *guest,
                            struct vi_id *peer, char *why, size_t cap);
 /* The same, of these hosts. */
