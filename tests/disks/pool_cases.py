@@ -271,6 +271,7 @@ def an_image_is_converted_once():
     pool(0)
     first = ask(f"create 0 web,12,{key},2")
     template, = volumes(0, "image")
+    assert room(0) == 16
     put(first, "ordered", KIB - 64, 128)
     assert content("/dev/mapper/violin-web1") == disk + bytes(4 * MIB)
     assert content(ask("close 0", "open 0", f"create 0 db,8,{key}")) == disk and volumes(0, "image") == [template]

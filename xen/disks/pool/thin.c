@@ -153,6 +153,27 @@ bool thin_has_our_form(const char *path)
     return !fnmatch("/dev/*/violin.*.disk", path, FNM_PATHNAME);
 }
 
+static int extend(const char *volume, uint64_t sectors, char *why, size_t cap)
+{
+    char size[32];
+    uint64_t has;
+
+    if (disk_sectors(volume, &has))
+        return vi_fail(VI_EIO, why, cap, "%s isn't active: use `lvchange -ay`", volume);
+    snprintf(size, sizeof size, "%" PRIu64 "s", sectors);
+    return has >= sectors ? 0 : tool_run(LVM("lvextend", "-L", size, volume), NULL, 0, why, cap);
+}
+
+/* LVM takes one transaction for a new volume. If the pool has had others, the next look lists it.
+ */
+static void count_new(struct thin_pool *p, const char *volume)
+{
+    uint64_t sectors = thin_sectors(p, volume);
+
+    p->reserved += sectors;
+    p->transaction += sectors > 0;
+}
+
 int thin_create(struct thin_pool *p, const char *volume, const char *origin, uint64_t sectors,
                 char *why, size_t cap)
 {
@@ -164,26 +185,26 @@ int thin_create(struct thin_pool *p, const char *volume, const char *origin, uin
         tool_run(origin ? LVM("lvcreate", "-y", "-n", n.volume, "-kn", "-ay", "-prw", "-s", origin)
                         : LVM("lvcreate", "-y", "-n", n.volume, "-V", size, "-T", p->setting.name),
                  NULL, 0, why, cap);
-    return err ? err : thin_extend(p, volume, sectors, why, cap);
+    if (!err && !(err = extend(volume, sectors, why, cap)))
+        count_new(p, volume);
+    return err;
 }
 
-int thin_snapshot(const char *volume, const char *origin, char *why, size_t cap)
+int thin_snapshot(struct thin_pool *p, const char *volume, const char *origin, char *why,
+                  size_t cap)
 {
     const struct names n = split(volume);
-    return tool_run(LVM("lvcreate", "-y", "-n", n.volume, "-kn", "-ay", "-pr", "-s", origin), NULL,
-                    0, why, cap);
+    int err = tool_run(LVM("lvcreate", "-y", "-n", n.volume, "-kn", "-ay", "-pr", "-s", origin),
+                       NULL, 0, why, cap);
+    if (!err)
+        count_new(p, volume);
+    return err;
 }
 
 int thin_extend(struct thin_pool *p, const char *volume, uint64_t sectors, char *why, size_t cap)
 {
-    char size[32];
-    uint64_t has;
-
     p->list_again = 0;
-    if (disk_sectors(volume, &has))
-        return vi_fail(VI_EIO, why, cap, "%s isn't active: use `lvchange -ay`", volume);
-    snprintf(size, sizeof size, "%" PRIu64 "s", sectors);
-    return has >= sectors ? 0 : tool_run(LVM("lvextend", "-L", size, volume), NULL, 0, why, cap);
+    return extend(volume, sectors, why, cap);
 }
 
 int thin_make_read_only(const char *volume, char *why, size_t cap)

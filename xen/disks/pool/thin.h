@@ -10,13 +10,13 @@
 struct thin_pool {
     struct pool_setting setting;
     struct pool kernel; /* at the last look */
-    /* What LVM has listed. */
+    /* What LVM has listed, and what was made here since. */
     uint64_t reserved, extent; /* sectors; no extent: it has failed */
     uint64_t transaction;
     vi_time list_again; /* 0: at the next look */
 };
 
-/* Asks LVM only if volumes have come or gone, or at `list_again`. */
+/* Asks LVM only if volumes have gone, if others have made some, or at `list_again`. */
 struct pool_budget thin_look(struct thin_pool *p);
 /* The size of an active volume of the pool that was looked at. 0: it is none. */
 uint64_t thin_sectors(const struct thin_pool *p, const char *volume);
@@ -32,7 +32,8 @@ bool thin_has_our_form(const char *path);
 int thin_create(struct thin_pool *p, const char *volume, const char *origin, uint64_t sectors,
                 char *why, size_t cap);
 /* It is read-only. */
-int thin_snapshot(const char *volume, const char *origin, char *why, size_t cap);
+int thin_snapshot(struct thin_pool *p, const char *volume, const char *origin, char *why,
+                  size_t cap);
 int thin_extend(struct thin_pool *p, const char *volume, uint64_t sectors, char *why, size_t cap);
 int thin_make_read_only(const char *volume, char *why, size_t cap);
 bool thin_is_read_only(const char *volume);

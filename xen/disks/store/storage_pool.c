@@ -211,7 +211,7 @@ static int make(struct disk_store *s, const struct disk_record *r, const char *o
         return store_said(why, cap, VI_EIO, r, "disk-folder can't be written to");
 
     int err = read_only
-                  ? thin_snapshot(volume, origin, text, sizeof text)
+                  ? thin_snapshot(&s->pool->thin, volume, origin, text, sizeof text)
                   : thin_create(&s->pool->thin, volume, origin, r->sectors, text, sizeof text);
     if (!err && !store_record_identity(s, r))
         err = vi_fail(VI_EIO, text, sizeof text, "disk-folder can't be written to");
