@@ -123,7 +123,10 @@ def backup_restored():
     assert "has the original" in h1.sh(f"{WITH_LIBRARY} violin guest restore {TAR}", check=False)
 
     h2.sh("xl destroy writer")
-    wait_for("it is restored", lambda: h1.sh(f"{WITH_LIBRARY} violin guest restore {TAR}", timeout=1200), 60)
+    wait_for("it is gone", lambda: not facts.guest(h2, "writer"))
+    for name in DISKS:  # a primary copy on another host is an obstacle, too
+        h2.violin(f"disk remove {name} --force")
+    h1.sh(f"{WITH_LIBRARY} violin guest restore {TAR}", timeout=1200)
     h1.violin("guest start writer")
     known, bad, _ = wait_for("it boots from its disks", lambda: begun(h1, "writer"), 900)
     first, second = numbers_on(h1, "xvdb"), numbers_on(h1, "xvdc")
