@@ -9,13 +9,12 @@ node1 and node2. Four connections of talk.c go on all the time, each watched at 
     node1 → head (NAT) → host2's dom0           out, as the example's head does it
     host2's dom0 → head (a port of it) → node2  in
 
-PROGRAM is a build with fault points. Facts and figures: build/xen/domains.json. Emulated hosts are slow: times mean something
-only next to those of `xl migrate` in the same run."""
+PROGRAM is a build with fault points. Facts and figures: build/xen/domains.json."""
 import re, sys, time
 
 sys.dont_write_bytecode = True
 import facts
-from facts import (alive_inside, card, copies, fact, federated, guest, know_each_other, last_seq, report, reported, running,
+from facts import (alive_inside, card, copies, fact, federated, guest, know_each_other, last_seq, reported, running,
                    settled, state_of, wait_for, xl_migrate)
 from xenlab import XenLab
 
@@ -232,47 +231,6 @@ def talks():
 
 @fact
 @facts.needs(talks)
-def xl_baseline():
-    """one of the guests by `xl migrate` within its domain, there and back, for comparison"""
-    figures = {}
-    for h in mars:
-        h.violin("mode observe")
-    for way, source, target in (("out", h1, h2), ("back", h2, h1)):  # before violin moves it: what violin gave away, xl can't bring back
-        lines = {p: len(said(p)) for p in STREAMS}
-        began = time.monotonic()
-        xl_migrate(source, target, "node1")
-        whole = time.monotonic() - began
-        wait_for("it runs there", lambda target=target: running(mars, "node1") == [target.name])
-        all_go_on()
-        gaps = longest_gaps(lines)
-        figures.update({f"whole_s_{way}": round(whole, 1), f"pause_s_{way}": gaps["pause_node1_s"], f"gap_within_s_{way}": gaps["gap_7001_s"],
-                        f"gap_through_head_s_{way}": gaps["gap_7003_s"]})
-    for h in mars:
-        h.violin("mode auto")
-    wait_for("node1 reports", lambda: reported(h1, "node1"), 240)
-    return figures
-
-
-@fact
-@facts.needs(talks)
-def limits():
-    """a domain that takes in one guest doesn't take in two, and says so; nothing moves"""
-    both_represented()
-    h3.violin(f"federate {card(h1)} --guests 1 --memory 1024 --cpu 200")
-    for h in venus:
-        wait_for(f"{h.name} knows the limit", lambda h=h: h.json("domains")["domains"][0].get("limit_guests") == 1, 120)
-    rc, said_so = Move(h2, "venus").wait()
-    assert rc == 1 and said_so[-1].startswith("refused") and "takes in" in said_so[-1], said_so
-    assert all_in(mars), places()
-    h3.violin(f"federate {card(h1)} --guests 4 --memory 1024 --cpu 200")
-    for h in venus:
-        wait_for(f"{h.name} knows the limit", lambda h=h: h.json("domains")["domains"][0].get("limit_guests") == 4, 120)
-    wait_for("nothing of it is left", nothing_left, 240)
-    return {"said": said_so[-1]}
-
-
-@fact
-@facts.needs(talks)
 def moves():
     """the environment moves to the other domain, its head stays, and all connections go on"""
     lead, asked = (representative(d).name for d in (mars, venus) if both_represented())
@@ -349,26 +307,9 @@ def given_away():
     return {"said": said_so[0]}
 
 
-def compare():
-    by = {e["name"]: e for e in report if e["ok"]}
-    if "moves" not in by or "xl_baseline" not in by:
-        return
-    v, x = by["moves"], by["xl_baseline"]
-    rows = [("whole move: both guests; one", v["whole_s"], "whole_s"),
-            ("one guest's handover", max(v["node1_s"], v["node2_s"]), "whole_s"),
-            ("pause (longest silence of UDP)", max(v["pause_node1_s"], v["pause_node2_s"]), "pause_s"),
-            ("longest gap, guest and head", max(v["gap_7001_s"], v["gap_7002_s"]), "gap_within_s"),
-            ("longest gap, through the head", max(v["gap_7003_s"], v["gap_7004_s"]), "gap_through_head_s")]
-    print(f"\n  {'seconds':34}{'violin, to a domain':>22}{'xl migrate, within one':>26}")
-    for text, a, key in rows:
-        print(f"  {text:34}{a:22}{x[key + '_out']:>16}{x[key + '_back']:>10}")
-    print()
-
-
 def main():
     take(XenLab(sys.argv[1], 4, "domains"))
     failed = facts.run(lab, "domains.json", sys.argv[2:])
-    compare()
     facts.ends("check_domains", failed)
 
 

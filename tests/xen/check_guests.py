@@ -2,15 +2,14 @@
 """check_guests.py PROGRAM [FACT…]: guests move between hosts as operators have them: two with Debian 12 (Xen 4.17) and one with
 Debian 13 (Xen 4.20); HVM guests with QEMU as their device model, too.
 
-PROGRAM is a build for this machine's Debian; the lab builds the other's. Facts and figures: build/xen/guests.json. Emulated hosts are
-slow: times mean something only next to those of `xl migrate` in the same run.
+PROGRAM is a build for this machine's Debian; the lab builds the other's. Facts and figures: build/xen/guests.json.
 TIMES=20: each move and each reboot so often, on hosts that stay up, and how many of them failed."""
 import os, sys, time
 from statistics import median
 
 sys.dont_write_bytecode = True
 import blocks, facts
-from facts import Talk, booted, bridge, fact, guest, know_each_other, report, wait_for, xl_migrate
+from facts import Talk, booted, bridge, fact, guest, know_each_other, wait_for
 from images import CMDLINE, SELDOM
 from xenlab import JUMBO, OBSERVE, XenLab
 
@@ -47,12 +46,12 @@ def violin_migrate(source, target, name):
     source.violin(f"migrate {name} {target.name} --force", timeout=1500)  # an emulated host has no CPU time to spare
 
 
-def there_and_back(name, migrate):
+def there_and_back(name):
     """From the host where it is to the other with Debian 12, and back: figures of both ways."""
     source, figures = where(name), {}
     target = h2 if source is h1 else h1
     for way, a, b in (("out", source, target), ("back", target, source)):
-        f = talks[name].measure(lambda a=a, b=b: migrate(a, b, name), lambda b=b: where(name) is b)
+        f = talks[name].measure(lambda a=a, b=b: violin_migrate(a, b, name), lambda b=b: where(name) is b)
         figures.update((f"{k}_{way}", v) for k, v in f.items())
     return figures
 
@@ -114,18 +113,11 @@ def hvm_made():
 
 @fact
 @facts.needs(hvm_made)
-def hvm_moves_by_xl():
-    """the HVM guest by `xl migrate`, there and back, for comparison"""
-    return there_and_back("hvm", xl_migrate)
-
-
-@fact
-@facts.needs(hvm_made)
 def hvm_moves():
     """it moves live to the other host and back with its device model, and its TCP connection goes on"""
     booted(h1, "hvm")
     configured = guest(h1, "hvm")["configured_mib"]
-    figures = often(lambda: there_and_back("hvm", violin_migrate), (TIMES + 1) // 2)  # each is two moves
+    figures = often(lambda: there_and_back("hvm"), (TIMES + 1) // 2)  # each is two moves
     assert guest(h1, "hvm")["configured_mib"] == configured, guest(h1, "hvm")
     return {**figures, "configured_mib": configured}
 
@@ -366,19 +358,7 @@ def main():
     h1, h2, h3 = lab.hosts if newer else (*lab.hosts, None)
     talks.update({"hvm": Talk(lab.hosts, "server", h1, "hvm", 7000), "pvh": Talk(lab.hosts, "server", h1, "pvh", 7001)})
     failed = facts.run(lab, "guests.json", only)
-    compare()
     facts.ends("check_guests", failed)
-
-
-def compare():
-    by = {e["name"]: e for e in report if e["ok"]}
-    if "hvm_moves" not in by or "hvm_moves_by_xl" not in by:
-        return
-    print(f"\n  {'seconds, out and back':36}{'violin':>16}{'xl migrate':>16}")
-    for key, text in (("whole_s", "whole move"), ("pause_s", "pause (longest silence of UDP)")):
-        both = [" ".join(f"{by[name][f'{key}_{way}']:7.1f}" for way in ("out", "back")) for name in ("hvm_moves", "hvm_moves_by_xl")]
-        print(f"  {text:36}{both[0]:>16}{both[1]:>16}")
-    print()
 
 
 if __name__ == "__main__":

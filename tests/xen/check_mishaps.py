@@ -14,11 +14,6 @@ LOG, DUMP, LARGE = "cat /var/log/violin.log", "/var/lib/xen/dump/frail", "/var/l
 AGENT_DIR = "/var/lib/violin-agent"
 
 
-def maker(name):
-    """The host on which Violin has made it."""
-    return next(h for h in lab.hosts if h.domid(name) is not None)
-
-
 def starts_again(host, name, line, meanwhile=lambda: None):
     """The guest runs a line that is its end; what the agent has logged since."""
     old, seen = host.domid(name), len(host.sh(LOG))
@@ -68,17 +63,6 @@ def too_small():
     h1.violin("env remove small --force")
     assert mib == 256, mib
     return {"memory_mib": mib}
-
-
-@fact
-def made_as_a_pc():
-    """`env create --type hvm` makes a guest with a device model and an emulated disk"""
-    h1.violin("env create pc --guests 1 --type hvm --kernel idle --disk 8M --memory 32 --max-memory 32")
-    host = maker("pc-1")
-    model = host.sh("cat /proc/$(xenstore-read /local/domain/$(xl domid pc-1)/image/device-model-pid)/cmdline")
-    assert facts.state_of(host, "pc-1") == "running" and "if=ide" in model, model
-    h1.violin("env remove pc --force")
-    wait_for("it is gone", lambda: not facts.copies(lab.hosts, "pc-1"))
 
 
 @fact

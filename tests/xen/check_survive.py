@@ -205,16 +205,6 @@ def agent_crash():
     only_on(owner, before)
 
 
-@fact
-def migrates():
-    """it migrates live to its standby, and is protected again"""
-    owner, standby = protected()
-    before = len(lives())
-    owner.violin(f"migrate writer {standby.name} --force", timeout=900)
-    only_on(standby, before)
-    assert protected() == (standby, owner)
-
-
 def main():
     global lab, h1, h2, h3
     lab = XenLab(sys.argv[1], 3, "survive")

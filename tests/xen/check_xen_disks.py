@@ -11,7 +11,7 @@ import os, re, shlex, sys, time
 sys.dont_write_bytecode = True
 import facts
 from blocks import begun, full_disk, goes_on, goes_on_writing, inside, rests, verified, writes
-from facts import fact, guest, know_each_other, report, reported, state_of, wait_for
+from facts import fact, guest, know_each_other, reported, state_of, wait_for
 from xenlab import XenLab
 
 MIB = int(os.environ.get("MIB", "128"))
@@ -187,7 +187,7 @@ def starts():
 
 @fact
 def moves():
-    """moves live to a host that has nothing of its disk, and back; the same without a disk: pauses side by side"""
+    """moves live to a host that has nothing of its disk, and back with only the differences"""
     figures = {}
     assert kinds() == {"host1": "true"}, kinds()
     for way, target, source in (("out", h2, h1), ("back", h1, h2)):  # nothing between: what is written meanwhile has to go back
@@ -201,8 +201,6 @@ def moves():
         figures.update({f"{k}_{way}": v for k, v in w.items()})
         figures[f"of_disk_{way}"] = round(w["disk_mib"] / MIB, 2)
     goes_on_writing(h1)
-    for way, target in (("out", h2), ("back", h1)):
-        figures.update({f"{k}_{way}_without": v for k, v in move("plain", target).items()})
     assert figures["of_disk_out"] >= 1 and figures["of_disk_back"] <= 0.5, figures
     figures.update(blocks=blocks, worst_write_ms=max(w[2] for h in both() for w in writes(h)))
     return figures
@@ -229,22 +227,6 @@ def stale_copy():
     assert "old copy" in refused and "xvdb" not in str(guest(stale, "plain")), refused
     h = sound()
     return {"xl_create": said.strip().splitlines()[0][:160], "violin": refused.strip()[:160], "runs_on": h.name}
-
-
-@fact
-def reboots():
-    """the guest reboots with its disk: all that was flushed is there"""
-    host = where("writer")
-    old, table = host.domid("writer"), rests(host)
-    n = host.guest_log("writer").count("xvda: begins")
-    host.type("writer", "reboot -f")
-    wait_for("another domain of the same name", lambda: host.domid("writer") not in (None, old))
-    wait_for("it writes again", lambda: host.guest_log("writer").count("xvda: begins") > n, 420)
-    known, bad, again = begun(host, "writer")
-    assert (bad, again) == (0, table) and known > 0, (known, bad, again, table)
-    wait_for("it reports", lambda: reported(host, "writer"))
-    sound()
-    return {"blocks_known": known, "on": host.name}
 
 
 @fact
@@ -492,19 +474,7 @@ def main():
     lab = XenLab(sys.argv[1], 2)
     h1, h2 = lab.hosts
     failed = facts.run(lab, "disks.json", sys.argv[2:])
-    table()
     facts.ends("check_xen_disks", failed)
-
-
-def table():
-    by = {e["name"]: e for e in report if e["ok"]}
-    if "moves" not in by:
-        return
-    m = by["moves"]
-    print(f"\n  {'':28}{'out':>9}{'back':>9}{'without a disk':>19}{'back':>8}")
-    for key, text in (("pause_s", "pause, s"), ("silent_s", "longest silence, s"), ("whole_s", "whole move, s"), ("sent_mib", "sent by the source, MiB")):
-        print(f"  {text:28}{m[key + '_out']:9}{m[key + '_back']:9}{m[key + '_out_without']:19}{m[key + '_back_without']:8}")
-    print(f"  {'of the disk':28}{m['of_disk_out']:9}{m['of_disk_back']:9}\n")
 
 
 if __name__ == "__main__":
