@@ -4,6 +4,7 @@
 The guest `writer` writes 20 random blocks of 4 KiB a second to its disk, without the page cache, and keeps a table of what it
 wrote (blocks.c); after everything that happens to it all blocks are read and compared. The same guest without a disk,
 `plain`, is beside it. PROGRAM is a build with fault points. MIB: the disk's size, 128 unless said.
+WHOLE=1 adds the other fault points and a lossy link, which tests/net/test_disks.py plays without Xen.
 
 Facts and figures: build/xen/disks.json. Emulated hosts are slow: times mean something only next to others of the same run."""
 import os, re, shlex, sys, time
@@ -399,6 +400,9 @@ FAULTS = [("disks.made", "destination", "its disks are made"),
           ("disks.mirrored", "source", "the disks are in sync"),
           ("synced.sent", "source", "it has said that the last writes are over"),
           ("disks.retired", "source", "its copy has become an old one")]
+# One for each state of Xen and the kernel: a running mirror, a suspended guest, a restored one, and half a copy.
+DISTINCT = "disks.mirrored", "synced.sent", "complete.sent", "disks.discarded"
+only_whole = {"slow_line"}
 
 
 def fault_fact(point, whose, when):
@@ -406,6 +410,8 @@ def fault_fact(point, whose, when):
         return killed_at("handover." + point, whose, source_dies if point == "disks.discarded" else None)
     f.__name__, f.__doc__ = f"{whose}_killed_{point.replace('.', '_')}", f"the {whose}'s peer is killed when {when}"
     fact(f)
+    if point not in DISTINCT:
+        only_whole.add(f.__name__)
 
 
 for one in FAULTS:
@@ -473,7 +479,8 @@ def main():
     global lab, h1, h2
     lab = XenLab(sys.argv[1], 2)
     h1, h2 = lab.hosts
-    failed = facts.run(lab, "disks.json", sys.argv[2:])
+    usual = [f.__name__ for f in facts.facts if os.environ.get("WHOLE") or f.__name__ not in only_whole]
+    failed = facts.run(lab, "disks.json", sys.argv[2:] or usual)
     facts.ends("check_xen_disks", failed)
 
 
