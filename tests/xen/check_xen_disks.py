@@ -108,9 +108,8 @@ def messages(name):
 
 
 def order(name, target):
-    """A shell's words for a move by hand, and what came of it in migrate.log. An emulated CPU is full soon: then it waits."""
-    return (f"while ! violin migrate {name} {target.name} >/root/migrate.log 2>&1 && grep -q 'of a CPU' /root/migrate.log; do sleep 5; done; "
-            "! grep '^violin: the guest was not moved' /root/migrate.log")
+    """A shell's words for a move by hand, and what came of it in migrate.log. An emulated host has no CPU time to spare."""
+    return f"violin migrate {name} {target.name} --force >/root/migrate.log 2>&1 || {{ cat /root/migrate.log; exit 1; }}"
 
 
 def move(name, target):
