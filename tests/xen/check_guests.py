@@ -90,6 +90,13 @@ def joins(host):
     know_each_other([h for h in lab.hosts if h.up], 240)
 
 
+def clear():
+    """Ends the guests of earlier facts. Some are left if a fact fails, or if the one that ends them isn't played."""
+    for h in (h1, h2):
+        for line in h.sh("xl list").splitlines()[2:]:
+            h.sh(f"xl destroy {line.split()[1]}", check=False)
+
+
 def make_hvm():
     """How many seconds it takes to boot."""
     serves()
@@ -189,7 +196,6 @@ def hvm_ends():
     """it powers off, and is gone from every host"""
     where("hvm").type("hvm", "poweroff -f")
     wait_for("it is gone", lambda: not facts.copies(lab.hosts, "hvm"))
-    h1.sh("xl destroy server")  # it would take CPU time from the next guests
 
 
 # ---- an HVM guest with writable disks -----------------------------------------------------------
@@ -197,6 +203,7 @@ def hvm_ends():
 @fact
 def hvm_disks_move():
     """an HVM guest that has booted from a writable disk moves with it and with another that it writes to, and no block is bad"""
+    clear()
     for name in ("system", "data"):
         h1.violin(f"disk create {name} 16M")
     h1.create_hvm("writer", bridge(h1, "web"), "00:16:3e:09:00:04", 128, 128, f"writes=xvdb:2 {SELDOM}",
@@ -234,6 +241,7 @@ def hvm_gets_disks():
     def restricted(host):
         return "-runas" in host.sh("cat /proc/$(xenstore-read /local/domain/$(xl domid pc)/image/device-model-pid)/cmdline")
 
+    clear()
     h1.xl_create("pc", f'name = "pc"\ntype = "hvm"\nvga = "none"\nmemory = 32\nkernel = "/mnt/images/idle"\n'
                        f'vif = [ "bridge={bridge(h1, "web")},type=vif" ]\n')
     wait_for("it has moved", lambda: violin_migrate(h1, h2, "pc") or True, 900)  # not while its BIOS still takes memory
@@ -265,6 +273,7 @@ def kexec(host, name):
 @fact
 def hvm_kexec():
     """an HVM guest that has moved starts another kernel by kexec in the same domain, and Violin still ends it when it powers off"""
+    clear()
     h1.create_hvm("twice", bridge(h1, "web"), "00:16:3e:09:00:05", 256, 256, SELDOM)
     booted(h1, "twice")
     violin_migrate(h1, h2, "twice")
@@ -279,6 +288,7 @@ def hvm_kexec():
 @fact
 def pvh_kexec():
     """Xen has no soft reset for a PVH guest: it is started again, and the history says why"""
+    clear()
     h1.violin(f"env create anew --guests 1 --kernel vmlinux.gz --ramdisk domu.cpio --memory 256 --append '{CMDLINE} {SELDOM}'")
     host = where("anew-1")
     old = kexec(host, "anew-1")
@@ -295,6 +305,7 @@ def pvh_kexec():
 @fact
 def newer_xen():
     """a host with Debian 13 boots and joins the domain"""
+    clear()
     boot(h3)
     joins(h3)
     # This is answered only when it has read its images. Until then it takes no guest.

@@ -5,10 +5,13 @@
 XEN_CHECKS = $(filter-out %-all,$(shell sed -n 's/^\(check-xen[a-z-]*\):.*/\1/p' tests/xen/checks.mk)) check-shutdown
 PASSED    := $(abspath $(BUILD))/xen/passed
 check-xen-all:
-	$(Q)mkdir -p $(PASSED); failed=; for check in $(XEN_CHECKS); do \
-	    [ -e $(PASSED)/$$check ] || { XEN_PASSED=$(PASSED) $(MAKE) $$check FACTS= && touch $(PASSED)/$$check; } || failed="$$failed $$check"; \
-	done; [ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
+	$(Q)failed=; for check in $(XEN_CHECKS); do $(MAKE) $(PASSED)/$$check || failed="$$failed $$check"; done; \
+	    [ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }
 	$(Q)rm -r $(PASSED)
+$(PASSED)/%:
+	$(Q)mkdir -p $(@D)
+	$(Q)XEN_PASSED=$(@D) $(MAKE) $* FACTS=
+	$(Q)touch $@
 
 # Two real Xen hosts in QEMU; what they need beside Debian packages is downloaded below build/xen. COMPARE=1: beside `xl migrate`.
 # FACTS="NAMES" plays only those.
@@ -20,13 +23,13 @@ check-xen: need-xen
 .PHONY: check-xen-create
 check-xen-create: need-xen
 	$(Q)$(MAKE) all
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 xen-create "$(PYTHON) tests/xen/check_create.py $(BUILD)/violin"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 xen-create "$(PYTHON) tests/xen/check_create.py $(BUILD)/violin $(FACTS)"
 
 # Two real Xen hosts: guests with all options that go together move, and a table says what becomes of each option.
 .PHONY: check-xen-options
 check-xen-options: need-xen
 	$(Q)$(MAKE) all $(BUILD)/tests/options
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-options "$(PYTHON) tests/xen/check_options.py $(BUILD)/violin $(BUILD)/tests/options"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-options "$(PYTHON) tests/xen/check_options.py $(BUILD)/violin $(BUILD)/tests/options $(FACTS)"
 
 # A disk copied between two hosts by device mapper and nbd while it is written to: one Debian kernel in QEMU, some minutes.
 .PHONY: check-disks
@@ -44,31 +47,31 @@ check-disk-homes: need-xen need-homes
 .PHONY: check-xen-disks
 check-xen-disks: need-xen
 	$(Q)$(MAKE) faults
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-disks "$(PYTHON) tests/xen/check_xen_disks.py $(BUILD)/faults/violin"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-disks "$(PYTHON) tests/xen/check_xen_disks.py $(BUILD)/faults/violin $(FACTS)"
 
 # Three real Xen hosts: a protected guest outlives its host.
 .PHONY: check-xen-survive
 check-xen-survive: need-xen
 	$(Q)$(MAKE) all
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 5400 xen-survive "$(PYTHON) tests/xen/check_survive.py $(BUILD)/violin"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 5400 xen-survive "$(PYTHON) tests/xen/check_survive.py $(BUILD)/violin $(FACTS)"
 
 # Four real Xen hosts in two domains: an environment moves between them, its head stays.
 .PHONY: check-xen-domains
 check-xen-domains: need-xen
 	$(Q)$(MAKE) faults
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-domains "$(PYTHON) tests/xen/check_domains.py $(BUILD)/faults/violin"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-domains "$(PYTHON) tests/xen/check_domains.py $(BUILD)/faults/violin $(FACTS)"
 
 # Two real Xen hosts with Debian 12 and one with Debian 13: HVM guests, and moves to the newer Xen. TIMES=20: each so often.
 .PHONY: check-xen-guests
 check-xen-guests: need-xen
 	$(Q)$(MAKE) faults
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout $(if $(TIMES),86400,14400) xen-guests "$(PYTHON) tests/xen/check_guests.py $(BUILD)/faults/violin"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout $(if $(TIMES),86400,14400) xen-guests "$(PYTHON) tests/xen/check_guests.py $(BUILD)/faults/violin $(FACTS)"
 
 # Two real Xen hosts: a guest doesn't boot, crashes, hangs or suspends too late; an agent ends amid its work.
 .PHONY: check-xen-mishaps
 check-xen-mishaps: need-xen
 	$(Q)$(MAKE) all
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-mishaps "$(PYTHON) tests/xen/check_mishaps.py $(BUILD)/violin"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-mishaps "$(PYTHON) tests/xen/check_mishaps.py $(BUILD)/violin $(FACTS)"
 
 # Two real Xen hosts: a migration is packed, and a guest that is too busy for its max-pause is slowed.
 .PHONY: check-xen-pause
@@ -92,7 +95,7 @@ check-xen-early: need-xen
 .PHONY: check-xen-as-is
 check-xen-as-is: need-xen
 	$(Q)$(MAKE) all
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 21600 xen-as-is "$(PYTHON) tests/xen/check_as_is.py $(BUILD)/violin"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 21600 xen-as-is "$(PYTHON) tests/xen/check_as_is.py $(BUILD)/violin $(FACTS)"
 
 # Two real Xen hosts: running guests of `xl create` are backed up and protected, and use thin pools.
 .PHONY: check-xen-pool
@@ -117,12 +120,12 @@ check-cluster: need-cloud
 check-shutdown: need-xen
 	$(Q)$(MAKE) faults
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 shutdown "$(PYTHON) tests/net/check_xendomains.py" \
-	    "$(PYTHON) tests/xen/check_shutdown.py $(BUILD)/faults/violin"
+	    "$(PYTHON) tests/xen/check_shutdown.py $(BUILD)/faults/violin $(FACTS)"
 
 .PHONY: check-xen-traffic
 check-xen-traffic: need-xen
 	$(Q)$(MAKE) all
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 xen-traffic "$(PYTHON) tests/xen/check_traffic.py $(BUILD)/violin"
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 xen-traffic "$(PYTHON) tests/xen/check_traffic.py $(BUILD)/violin $(FACTS)"
 
 # Real Xen hosts: guests are run from a host that hasn't them. FACTS="NAMES" plays only those.
 .PHONY: check-xen-operate
