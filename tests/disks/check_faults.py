@@ -4,7 +4,8 @@
 fault_probe plays each fault in each phase, and damage_probe what else may be wrong. flush_probe watches the
 caches under a hold, resume_probe kills agents, and successor_probe replaces a standby. Then faults are put into the
 program, most of which it once had, and the cases must find each. With WORDS, only the cases that have them in
-their name are played, and all that they say is shown. SEED=1 chooses what the guests do.
+their name are played, and all that they say is shown. SEED=1 chooses what the guests do. SAMPLE=3 plays every
+third case of fault_probe, and puts no faults in; a multiple of 5 would meet only one kind of fault.
 
 POOL=1 plays fault_probe between two pools instead, and POOL=2/8 the second of eight parts of that."""
 import concurrent.futures
@@ -23,6 +24,7 @@ KERNELS = 4  # at once; they often wait
 SECONDS = 1500  # for one of them; a case that hangs ends it much sooner
 POOL_SECONDS = 7200
 CASES = 540
+SAMPLE = int(os.environ.get("SAMPLE", "1"))
 NOT_MET = "fault not met"
 ENDS = ("the probe has ended", "the probe gives up", '{"failed"')
 
@@ -182,18 +184,19 @@ def play_pools(lab, words=""):
 
 def play_all(lab):
     with concurrent.futures.ThreadPoolExecutor(KERNELS + 1) as pool:
-        parts = [pool.submit(lab.play, n, lab.probe("fault"), SEED, n, KERNELS) for n in range(KERNELS)]
+        parts = [pool.submit(lab.play, n, lab.probe("fault"), SEED, n * SAMPLE, KERNELS * SAMPLE) for n in range(KERNELS)]
         probes = [pool.submit(lab.play, 0, lab.probe("damage")), pool.submit(lab.play, 0, lab.probe("flush")),
                   pool.submit(lab.play, 1, lab.probe("resume"), SEED), pool.submit(lab.play, 0, lab.probe("successor"))]
         udev = [pool.submit(lab.keeps_udev_away), pool.submit(lab.keeps_udev_from_others)]
-        old = [pool.submit(lab.find_old_fault, n) for n in range(len(OLD_FAULTS))]
+        old = [pool.submit(lab.find_old_fault, n) for n in range(len(OLD_FAULTS)) if SAMPLE == 1]
         matrix = [case for part in parts for case in part.result()[0]]
         others = [case for probe in probes for case in probe.result()[0]]
         others += [single.result() for single in [*udev, *old]]
 
     unmet = judge_unmet(matrix)
-    if len(matrix) != CASES:
-        others.append({"scenario": "all cases are played", "good": False, "why": f"{len(matrix)} of {CASES}"})
+    wanted = 2 * len(range(0, CASES // 2, SAMPLE))  # a passing and a lasting fault go together
+    if len(matrix) != wanted:
+        others.append({"scenario": "all cases are played", "good": False, "why": f"{len(matrix)} of {wanted}"})
 
     for case in [c for c in matrix if not c["good"]] + others:
         show(case)
