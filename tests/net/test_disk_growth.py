@@ -185,7 +185,7 @@ def a_protected_guest_that_is_off():
 
 @test
 def a_protected_guest():
-    """its standby copy is made anew, and has the new room's writes when it takes over"""
+    """its standby copy catches up, and has the new room's writes when it takes over"""
     h1.violin("env", "protect", "db", "--disks")
     standby_of(h1, "db", "data", 4)
     out = h1.violin("disk", "grow", "data", "6M", timeout=90).stdout

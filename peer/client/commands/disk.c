@@ -171,7 +171,7 @@ static void say_grown(const msgpack_object *r)
     if (guest[0])
         printf("to use the room, enlarge the partition and the file system in %s\n", guest);
     if (cli_is_true(r, "standby_renewed"))
-        printf("its standby copy is made anew, and the guest isn't protected until that is whole: "
+        printf("its standby copy must catch up, and the guest isn't protected until that is whole: "
                "`violin disk list` shows how far it is\n");
 }
 
@@ -456,7 +456,7 @@ const struct cli_command cli_disk_commands[] = {
          "disk list` shows those of another host.\n"
          "SIZE is the whole new size. A disk never shrinks, and doesn't grow while it migrates. "
          "Enlarge a volume of your own with its tool, such as `lvextend`: Violin notices that.\n"
-         "A protected guest's standby copy is made anew, and the guest isn't protected until "
+         "A protected guest's standby copy must catch up, and the guest isn't protected until "
          "that is whole.",
      .ask = do_grow},
     {.name = "disk move",

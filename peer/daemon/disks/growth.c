@@ -146,7 +146,7 @@ static void succeed(struct daemon *d, const struct disk_info *k)
         daemon_tell(d, EVENT_OF_DISK, g->name, "disk %s has grown to %llu MiB%s%s", g->name,
                     (unsigned long long)k->record.sectors / SECTORS_MIB,
                     g->call ? "" : ", as its volume or file has",
-                    g->had_standby ? "; its standby copy is made anew" : "");
+                    g->had_standby ? "; its standby copy must catch up" : "");
     if (g->call)
         answer(d, g, k);
     next(d);
