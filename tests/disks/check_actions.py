@@ -17,6 +17,7 @@ PACKAGES = ["lvm2", "dmsetup", "libaio1", "libdevmapper-event1.02.1", "libedit2"
 SECONDS = 400
 SCRIPT = """exec 2>&1
 modprobe -d /run/kernel dm-thin-pool
+rm /dev/tty?* # each LVM command looks at all of /dev
 for folder in /usr/local/sbin /media; do mount -t tmpfs -o mode=755,size=300m t $folder; done
 mkdir /run/lock /run/lvm.d /media/0 /media/1 /media/one /media/two /media/mnt
 cat >/run/lvm.d/lvm.conf <<END

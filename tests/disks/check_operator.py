@@ -2,8 +2,10 @@
 """check_operator.py BUILD: a seeded random operator (random_operator.py) in user-mode Linux.
 
 It plays seeds from $SEED on, until $SECONDS have passed. With $FAULTS, it must find each of OLD_FAULTS instead."""
+import collections
 import itertools
 import os
+import re
 import sys
 import tempfile
 import time
@@ -36,7 +38,7 @@ OLD_FAULTS = [
 
 
 def play(lab, probe, seed):
-    """Returns the console's lines of a run that has failed, or None."""
+    """Returns the console's lines."""
     tools, lines = uml.unpack(lab.build + "/uml", PACKAGES), []
     seconds = POOL_SECONDS if os.environ.get("POOL") else SECONDS
     with tempfile.TemporaryDirectory(dir=uml.in_memory_or(lab.build)) as lasting:
@@ -46,14 +48,14 @@ def play(lab, probe, seed):
         while not lines or lines[-1] == "operator: power cut":
             lines += uml.run(lab.kernel, SCRIPT.format(tools=tools, case=case), seconds, seed,
                              lambda line: line.startswith("operator: ")) or ["the kernel doesn't start"]
-    return None if lines[-1] == "operator: good" else lines
+    return lines
 
 
 def finds(lab, name, first, changes):
     """Only the model's finding counts."""
     probe = lab.with_changes("operator-fault", changes, "action")
     for seed in range(first, first + SEEDS_TO_FIND * KINDS, KINDS):
-        for line in play(lab, probe, seed) or []:
+        for line in play(lab, probe, seed):
             if line.startswith("AssertionError: wrong bytes"):
                 print(f"  ok  put back: {name}: SEED={seed}:{line.split(':')[-1]}", flush=True)
                 return True
@@ -63,15 +65,19 @@ def finds(lab, name, first, changes):
 
 def play_seeds(lab):
     end = time.monotonic() + float(os.environ.get("SECONDS", 120))
+    played = collections.Counter()
     for seed in itertools.count(SEED):
-        failure = play(lab, lab.probe("action"), seed)
+        lines = play(lab, lab.probe("action"), seed)
+        played.update(re.findall(r"^(?:\d+:|    with) ([\w ]+)", "\n".join(lines), re.M))
+        failure = lines[-1] != "operator: good"
         if failure:
-            print(f"FAIL  SEED={seed}", *[line for line in failure if line and line != "operator: failed"], "",
+            print(f"FAIL  SEED={seed}", *[line for line in lines if line and line != "operator: failed"], "",
                   sep="\n", flush=True)
         else:
             print(f"  ok  SEED={seed}", flush=True)
         yield not failure
         if time.monotonic() > end:
+            print("  played:", ", ".join(f"{what} {times}" for what, times in sorted(played.items())))
             return
 
 

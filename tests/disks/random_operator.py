@@ -104,6 +104,7 @@ class World:
         agents(*self.places)
         ask(*[f"pool {host} {'ab'[host]}/violin,400" for host in self.pools], "recall 0", "recall 1")
         if new:
+            print("    with", ("no pool", "a pool on one host", "pools on both hosts")[len(self.pools)])
             self.begin()
         elif self.protected and self.rng.random() < 0.8:
             self.take_over()
@@ -383,16 +384,16 @@ class World:
 
     def full(self, host):
         how = self.rng.choice([self.full_data, self.full_metadata])
-        print("   ", how.__name__)
+        print("    with", how.__name__)
         return how(host)
 
-    @action(2, lambda w: w.other in w.pools and not w.protected)
+    @action(4, lambda w: w.other in w.pools and not w.protected)
     def fill_the_other_pool(self):
         with self.full(self.other):
             answer_to(f"protect {self.owner}")
             self.unprotect()
 
-    @action(2, lambda w: w.is_in_pool())
+    @action(4, lambda w: w.is_in_pool())
     def fill_its_own_pool(self):
         """Violin may make space, or refuse."""
         with self.full(self.owner):

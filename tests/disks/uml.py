@@ -81,7 +81,7 @@ def run(root, script, seconds, cpu=0, is_last=lambda line: False):
         cpus = sorted(os.sched_getaffinity(0))
         command = [*ENDS_WITH_US, "taskset", "-c", str(cpus[cpu % len(cpus)]),
                    root + "/usr/bin/linux.uml", "mem=400M", "uml_dir=" + work, "rootfstype=hostfs", "rootflags=/", "ro",
-                   f"init={work}/init", "loglevel=2", "con=null", "con0=null,fd:1"]
+                   f"init={work}/init", "loglevel=2", "pty.legacy_count=0", "con=null", "con0=null,fd:1"]
         with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
                               errors="replace", start_new_session=True,
                               env={"PATH": os.defpath, "TMPDIR": memory, "HOME": work}) as kernel:

@@ -33,7 +33,7 @@ static uint64_t generation;
     ASK(asked, hosts[host]->ops->op(hosts[host], __VA_ARGS__, on_done, &asked))
 #define UNTIL(state)                                                                               \
     while (!(state))                                                                               \
-    wait_for(NULL, 0.01)
+    wait_for(NULL, pooled ? 0.1 : 0.01)
 
 struct path {
     char is[DISK_PATH * 2];

@@ -160,7 +160,7 @@ struct line {
 /* Waits at the gate, and returns how many bytes may pass then. */
 static inline size_t let_through(struct line *l, size_t most)
 {
-    for (;; nap(0.005)) {
+    for (unsigned looks = 0;; nap(++looks < 100 ? 0.005 : 0.05)) {
         unsigned long long gate = l->gate, bytes = l->bytes;
         if (!gate || l->cut)
             return most;

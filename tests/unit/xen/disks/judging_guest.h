@@ -3,6 +3,7 @@
 #ifndef TESTS_UNIT_JUDGING_GUEST_H
 #define TESTS_UNIT_JUDGING_GUEST_H
 
+#include <sys/resource.h>
 #include <stdarg.h>
 #include <sys/uio.h>
 
@@ -182,6 +183,8 @@ static inline void *run_guest(void *arg)
     int fd = open(guest.device, O_RDWR | O_DIRECT | O_CLOEXEC);
     struct vi_rng rng;
     vi_rng_seed(&rng, guest.seed * THREADS + thread);
+    if (pooled) /* it would take most of the only CPU from LVM */
+        setpriority(PRIO_PROCESS, (id_t)gettid(), 19);
     while (demand(fd >= 0, "the guest's device can't be opened") && !guest.stop) {
         unsigned b = some_block(&rng, thread), what = vi_rng_below(&rng, 16);
         if (round != guest.round) {
