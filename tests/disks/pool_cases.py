@@ -261,6 +261,28 @@ def namesakes_and_mounted_volumes_are_left_alone():
     assert volumes(0) == [path] and kib_of("payroll", path) == KIB and not os.listdir("/media/0")
 
 
+@test
+def a_snapshot_outside_the_pool_keeps_its_origin():
+    in_pool(0)
+    sh(f"lvcreate -s -L 4M -n mine {copy_on(0)}")
+    answer_to("disk 0 remove")
+    assert kib_of("january", "/dev/a/mine") == 2048
+
+
+@test
+def lvm_reads_every_device():
+    """as it does by default; a suspended disk holds up no other, in a pool or outside"""
+    group("b")
+    on_volume(second="/dev/b")
+    frozen = ask("create 0 db,8")
+    sh("sed -i 's/r|.\\*|/a|.*|/' /run/lvm.d/lvm.conf")
+    pool(0)
+    pool(1)
+    sh(f"dmsetup suspend {frozen}")
+    assert content(VOLUME) == content(ask("choose 0 web", "migrate 0")) == content("/dev/b/web")
+    ask("move 1", "disk 0 remove", "protect 1", "snap 1 all,x")
+
+
 # ---- clones and discards
 
 @test

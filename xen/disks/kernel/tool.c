@@ -7,6 +7,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
+#include <stdint.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
@@ -17,8 +18,10 @@
 #include "peer/base/array.h"
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
+#include "peer/base/thread.h"
 
 #define PATIENCE         (60 * VI_SEC)
+#define DYING_MS         5000
 #define LOOK_MS          5
 #define DEADLINE_LOOK_MS 1000
 
@@ -63,6 +66,24 @@ static int start(pid_t *pid, const char *path, const char *const words[], int ou
     return err;
 }
 
+static void *reap(void *pid)
+{
+    (void)waitpid((pid_t)(intptr_t)pid, NULL, 0);
+    return NULL;
+}
+
+/* A killed program lasts until its reads are done, and those may wait for this very thread. */
+static void end_program(pid_t pid, struct pollfd *ended)
+{
+    pthread_t reaper;
+
+    kill(pid, SIGKILL);
+    if (poll(ended, 1, DYING_MS) > 0 || vi_thread_start(&reaper, reap, (void *)(intptr_t)pid))
+        (void)waitpid(pid, NULL, 0);
+    else
+        pthread_detach(reaper);
+}
+
 /* Frequent looks would take a busy CPU from the program, so they only stand in for a pidfd. */
 static int await(pid_t pid, int socket, vi_time until)
 {
@@ -73,13 +94,12 @@ static int await(pid_t pid, int socket, vi_time until)
     while ((ended = waitpid(pid, &status, WNOHANG)) == 0 && !p[0].revents &&
            vi_clock_boottime() <= until)
         (void)poll(p, ARRAY_SIZE(p), p[1].fd < 0 ? LOOK_MS : DEADLINE_LOOK_MS);
+    if (!ended)
+        end_program(pid, &p[1]);
     if (p[1].fd >= 0)
         close(p[1].fd);
     if (ended)
         return ended == pid && WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : VI_EIO;
-
-    kill(pid, SIGKILL);
-    (void)waitpid(pid, NULL, 0);
     return p[0].revents ? VI_ECANCELED : VI_ETIMEDOUT;
 }
 

@@ -22,5 +22,8 @@ bool tool_find(const char *name, char path[TOOL_PATH]);
 void tool_complaint(const char *name, int errors, char *why, size_t cap);
 
 #define TOOL_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
+/* LVM reads every device, and a guest's may be suspended until this very thread goes on. */
+#define TOOL_LVM_CONFIG        "devices{ignore_suspended_devices=1}"
+#define TOOL_LVM(program, ...) TOOL_WORDS(program, "--config", TOOL_LVM_CONFIG, __VA_ARGS__)
 
 #endif

@@ -18,9 +18,8 @@
 #define LABEL      24
 #define LIST_EVERY (10 * VI_MIN) /* only LVM knows that a volume was resized */
 #define LIST_RETRY (30 * VI_SEC)
-/* A guest's device may be suspended until this very thread goes on. */
-#define LVM(program, ...)                                                                          \
-    TOOL_WORDS(program, "-q", "--config", "devices{ignore_suspended_devices=1}", __VA_ARGS__)
+
+#define LVM(program, ...) TOOL_LVM(program, "-q", __VA_ARGS__)
 
 struct names {
     char group[DISK_PATH], volume[DISK_PATH];
@@ -250,10 +249,22 @@ bool thin_is_gone(const char *volume)
     return has_one_with("lv_name", volume, why, sizeof why) == 0;
 }
 
+/* A snapshot outside the pool is active with its origin, and gives that another target. */
+static bool has_thin_target(const char *volume)
+{
+    char name[DM_TEXT], target[DM_TARGET], table[DM_TEXT];
+    dev_t device;
+
+    return !dm_number(volume, &device, NULL, 0) &&
+           disk_attribute(device, "dm/name", name, sizeof name) &&
+           !dm_target(name, true, target, table, NULL, 0) && !strcmp(target, "thin");
+}
+
 /* Thin snapshots outlive their origin. */
 int thin_remove(const char *volume, char *why, size_t cap)
 {
-    int found = has_one_with("segtype!=thin && origin", volume, why, cap);
+    int found =
+        has_thin_target(volume) ? 0 : has_one_with("segtype!=thin && origin", volume, why, cap);
 
     if (found > 0)
         return vi_fail(VI_ESTATE, why, cap, "it has a snapshot outside the pool");

@@ -21,7 +21,7 @@ static bool read_drives(struct lvm_plan *p, const char *group)
 {
     char text[REPORT], why[WHY];
 
-    if (tool_run(TOOL_WORDS("vgs", IN_SECTORS, "-o", "pv_name,pv_free,vg_extent_size", group), text,
+    if (tool_run(TOOL_LVM("vgs", IN_SECTORS, "-o", "pv_name,pv_free,vg_extent_size", group), text,
                  sizeof text, why, sizeof why))
         return false;
 
@@ -104,8 +104,8 @@ static int plan_thin(struct lvm_plan *p, const char *group, const struct home_ne
     uint64_t most = UINT64_MAX, size;
     unsigned properties;
 
-    if (tool_run(TOOL_WORDS("lvs", IN_SECTORS, "-o", "lv_name,lv_dm_path,lv_size", "-S",
-                            "segtype=thin-pool && zero=1", group),
+    if (tool_run(TOOL_LVM("lvs", IN_SECTORS, "-o", "lv_name,lv_dm_path,lv_size", "-S",
+                          "segtype=thin-pool && zero=1", group),
                  text, sizeof text, why, sizeof why))
         return best;
 
@@ -139,15 +139,15 @@ int lvm_plan(struct lvm_plan *p, const char *group, const struct home_need *need
 int lvm_create(const struct lvm_plan *p, const char *group, const char *name, const char *size,
                char *why, size_t cap)
 {
-    enum { FIXED = 7, MORE = 3 };
-    const char *words[FIXED + MORE + LVM_DRIVES_MAX] = {"lvcreate", "-qy", "-n", name,
-                                                        "-L",       size,  group};
+    enum { FIXED = 9, MORE = 3 };
+    const char *words[FIXED + MORE + LVM_DRIVES_MAX] = {
+        "lvcreate", "--config", TOOL_LVM_CONFIG, "-qy", "-n", name, "-L", size, group};
     unsigned n = FIXED;
 
     if (p->pool[0])
         return tool_run(
-            TOOL_WORDS("lvcreate", "-qy", "-n", name, "-V", size, "--thinpool", p->pool, group),
-            NULL, 0, why, cap);
+            TOOL_LVM("lvcreate", "-qy", "-n", name, "-V", size, "--thinpool", p->pool, group), NULL,
+            0, why, cap);
 
     if (p->legs > 1) {
         words[n++] = "--type=raid1";

@@ -151,7 +151,7 @@ int volume_rename(enum home_kind kind, const char *from, const char *to, char *w
 {
     const char *old = name_of(kind, from), *new = name_of(kind, to);
     int err = tool_run(kind == HOME_ZVOL ? TOOL_WORDS("zfs", "rename", old, new)
-                                         : TOOL_WORDS("lvrename", "-q", old, new),
+                                         : TOOL_LVM("lvrename", "-q", old, new),
                        NULL, 0, why, cap);
     return err ? err : appears(to, why, cap);
 }
@@ -167,13 +167,13 @@ int volume_remove(enum home_kind kind, const char *path, char *why, size_t cap)
 
     group_of(kind, path, group);
     snprintf(snapshots, sizeof snapshots, "origin=\"%s\"", home_leaf(path));
-    int err = tool_run(TOOL_WORDS("lvs", "--noheadings", "-o", "lv_name", "-S", snapshots, group),
+    int err = tool_run(TOOL_LVM("lvs", "--noheadings", "-o", "lv_name", "-S", snapshots, group),
                        text, sizeof text, why, cap);
     if (!err && text[0]) {
         snprintf(why, cap, "%s has snapshots; remove those first", path);
         err = VI_ESTATE;
     }
-    return err ? err : tool_run(TOOL_WORDS("lvremove", "-qf", name), NULL, 0, why, cap);
+    return err ? err : tool_run(TOOL_LVM("lvremove", "-qf", name), NULL, 0, why, cap);
 }
 
 bool volume_exists(enum home_kind kind, const char *path)
@@ -182,7 +182,7 @@ bool volume_exists(enum home_kind kind, const char *path)
     char why[WHY];
 
     return access(path, F_OK) == 0 ||
-           !tool_run(kind == HOME_ZVOL ? TOOL_WORDS("zfs", "list", name) : TOOL_WORDS("lvs", name),
+           !tool_run(kind == HOME_ZVOL ? TOOL_WORDS("zfs", "list", name) : TOOL_LVM("lvs", name),
                      NULL, 0, why, sizeof why);
 }
 
@@ -193,7 +193,7 @@ bool volume_uuid(enum home_kind kind, const char *path, char out[DISK_PATH])
     bool zfs = kind == HOME_ZVOL;
 
     if (tool_run(zfs ? TOOL_WORDS("zfs", "get", "-Hpo", "value", "guid", name)
-                     : TOOL_WORDS("lvs", "--noheadings", "-o", "vg_uuid,lv_uuid", name),
+                     : TOOL_LVM("lvs", "--noheadings", "-o", "vg_uuid,lv_uuid", name),
                  text, sizeof text, why, sizeof why))
         return false;
 
@@ -207,12 +207,13 @@ bool volume_uuid(enum home_kind kind, const char *path, char out[DISK_PATH])
 
 int64_t volume_made_at(enum home_kind kind, const char *path)
 {
+    static const char config[] = TOOL_LVM_CONFIG " report{time_format=\"%s\"}";
     const char *name = name_of(kind, path);
     char text[64], why[WHY];
 
-    if (tool_run(kind == HOME_ZVOL ? TOOL_WORDS("zfs", "get", "-Hpo", "value", "creation", name)
-                                   : TOOL_WORDS("lvs", "--noheadings", "-o", "lv_time", "--config",
-                                                "report{time_format=\"%s\"}", name),
+    if (tool_run(kind == HOME_ZVOL
+                     ? TOOL_WORDS("zfs", "get", "-Hpo", "value", "creation", name)
+                     : TOOL_WORDS("lvs", "--noheadings", "-o", "lv_time", "--config", config, name),
                  text, sizeof text, why, sizeof why))
         return 0;
     return strtoll(text, NULL, 10);
