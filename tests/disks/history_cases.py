@@ -37,8 +37,8 @@ def reboot():
     ask("pool 0 a/the-pool", "pool 1 b/the-pool", "recall 0", "recall 1")
 
 
-def metadata_are_held():
-    return subprocess.check_output("dmsetup status a-the--pool-tpool".split()).split()[6] != b"-"
+def metadata_are_held(group="a"):
+    return subprocess.check_output(f"dmsetup status {group}-the--pool-tpool".split()).split()[6] != b"-"
 
 
 # ---- common snapshots
@@ -126,6 +126,20 @@ def the_metadata_snapshot_is_shared():
     assert not metadata_are_held()
 
 
+@test
+def thin_delta_hangs():
+    """in a read that no signal ends; all of the disk is copied instead"""
+    was = content(full_disk())
+    sh("dmsetup create stuck --table '0 8 error'; dmsetup suspend stuck")
+    sh("sed -i '2i [ $1 = -m ] && mkdir /run/once && exec dd if=/dev/mapper/stuck iflag=direct' "
+       "/usr/local/sbin/thin_delta")
+    assert content(ask("migrate 0")) == was and os.path.exists("/run/once")
+    assert not metadata_are_held("a") and not metadata_are_held("b")
+    assert sh("grep -q '(dd) D' /proc/[0-9]*/stat")
+    sh("dmsetup resume stuck")
+    action_cases.wait_for("it is reaped", lambda: not sh("grep -qx dd /proc/[0-9]*/comm", check=False))
+
+
 # ---- the former copy
 
 @test
@@ -136,13 +150,24 @@ def the_former_copy_stays_whole():
     answer_to("migrate 1 gated,dies")
     assert any(b"ordered" in content(volume) for volume in volumes(0))
     reboot()
-    ask("disk 0 discard")
+    assert "no room" in refused("create 0 large,32")
+    ask("choose 0 web", "disk 0 discard")
     assert "partial" not in ask("list 0") and content(copy_on(0)) == was
 
     refused("protect 1 cut")
     assert "partial" in ask("list 0")
     refused("create 0 large,32")
     assert content(ask("step 0 discard", "disk 0 revive", "start 0")) == was
+
+
+@test
+def the_former_copy_yields_to_its_guests_snapshots():
+    full_disk()
+    put(device := ask("migrate 0"), "ordered", kib=64)
+    was = content(device)
+    sh("lvcreate -T a/the-pool -V 16M -n other")
+    ask("snap 1 all,x", "snap 1 all,y")
+    assert content(ask("migrate 1")) == was and ask("snaps 0") == "x y"
 
 
 @test

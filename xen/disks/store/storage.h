@@ -27,6 +27,7 @@ extern const struct storage storage_folder, storage_pool;
 struct store_pool {
     struct thin_pool thin;
     vi_time tidy_again;
+    struct vi_id brings_snapshots; /* the handover for whose snapshots space is being sought */
 };
 
 /* ---- storage.c */

@@ -103,9 +103,16 @@ bool disk_history_has_space(const struct disk_store *s, const struct snap_draft 
     return true;
 }
 
+static void seek_space_for(const struct disk_store *s, const struct disk_record *r)
+{
+    s->pool->brings_snapshots = r ? r->by : (struct vi_id){0};
+}
+
 bool disk_history_fits(const struct disk_store *s, const struct vi_id *disk, uint64_t n)
 {
+    seek_space_for(s, disk_store_find(s, disk));
     uint64_t room = disk_store_room(s), size = size_in_pool(s, disk);
+    seek_space_for(s, NULL);
 
     if (n)
         return s->plain || (size && n * size <= room);
@@ -188,7 +195,9 @@ int disk_history_take(struct disk_store *s, struct disk_snap *snap, char *why, s
     if (!snap->name[0] && !(delta_is_installed() && make_space(s, &d)))
         return vi_fail(VI_EFULL, why, cap, "that needs space in `disk-pool`, and thin_delta");
 
+    seek_space_for(s, r);
     int err = take(s, &d, r->kind != DISK_TRUE, why, cap);
+    seek_space_for(s, NULL);
     *snap = d.snap;
     return err;
 }
@@ -200,11 +209,18 @@ static bool has_fallback(const struct disk_store *s, const struct vi_id *disk)
     return store_has_mark(s, disk, FALLBACK);
 }
 
+/* It must not keep its own guest out, whose other disks are placed before the first write. */
+static bool yields_to_migration(const struct disk_store *s, const struct disk_record *r)
+{
+    return r->kind == DISK_ARRIVING &&
+           (!disk_store_is_partial(s, &r->id) || vi_id_equal(&r->by, &s->pool->brings_snapshots));
+}
+
 bool store_needs_fallback(const struct disk_store *s, const struct disk_snap *snap)
 {
     const struct disk_record *r = is_fallback(snap) ? disk_store_find(s, &snap->disk) : NULL;
 
-    if (!r || r->kind == DISK_ARRIVING || !has_fallback(s, &r->id))
+    if (!r || !has_fallback(s, &r->id) || yields_to_migration(s, r))
         return false;
     const struct pool_budget b = disk_store_pool(s);
     return !pool_is_tight(&b);
