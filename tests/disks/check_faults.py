@@ -5,7 +5,7 @@ fault_probe plays each fault in each phase, and damage_probe what else may be wr
 caches under a hold, resume_probe kills agents, and successor_probe replaces a standby. Then faults are put into the
 program, most of which it once had, and the cases must find each. With WORDS, only the cases that have them in
 their name are played, and all that they say is shown. SEED=1 chooses what the guests do. SAMPLE=3 plays every
-third case of fault_probe, and puts no faults in; a multiple of 5 would meet only one kind of fault.
+third case of fault_probe, without pools or old faults; a multiple of 5 would meet only one kind of fault.
 
 POOL=1 plays fault_probe between two pools instead, and POOL=2/8 the second of eight parts of that."""
 import concurrent.futures
@@ -25,6 +25,7 @@ SECONDS = 1500  # for one of them; a case that hangs ends it much sooner
 POOL_SECONDS = 7200
 CASES = 540
 SAMPLE = int(os.environ.get("SAMPLE", "1"))
+POOL_CASES = "migration, in sync: lasting write error"  # without POOL; LVM makes each take ten seconds
 NOT_MET = "fault not met"
 ENDS = ("the probe has ended", "the probe gives up", '{"failed"')
 
@@ -187,6 +188,8 @@ def play_all(lab):
         parts = [pool.submit(lab.play, n, lab.probe("fault"), SEED, n * SAMPLE, KERNELS * SAMPLE) for n in range(KERNELS)]
         probes = [pool.submit(lab.play, 0, lab.probe("damage")), pool.submit(lab.play, 0, lab.probe("flush")),
                   pool.submit(lab.play, 1, lab.probe("resume"), SEED), pool.submit(lab.play, 0, lab.probe("successor"))]
+        if SAMPLE == 1:
+            probes.append(pool.submit(lab.play, 1, lab.probe("fault"), SEED, 0, 1, POOL_CASES, pool=True))
         udev = [pool.submit(lab.keeps_udev_away), pool.submit(lab.keeps_udev_from_others)]
         old = [pool.submit(lab.find_old_fault, n) for n in range(len(OLD_FAULTS)) if SAMPLE == 1]
         matrix = [case for part in parts for case in part.result()[0]]
