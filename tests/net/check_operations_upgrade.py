@@ -50,24 +50,29 @@ def before_the_peer_restarts():
     operate(upgraded=0)
 
 
+def make_job(lab, earth, venus, *options):
+    """Two federated domains, and a guest of the first that may move to the second."""
+    with open(kernel := f"{lab.dir}/vmlinuz", "w") as f:
+        f.write("a kernel")
+    for h, domain in (earth, "earth"), (venus, "venus"):
+        h.violin("init", "--domain", domain, "--host", h.name)
+        h.start()
+        h.violin("image", "add", kernel)
+    earth.violin("env", "create", "job", "--guests", "1", "--kernel", "vmlinuz", "--memory", "64", *options)
+    earth.violin("env", "allow", "job", "venus")
+    for h, other in (earth, venus), (venus, earth):
+        h.violin("federate", other.json("federate", "--card")["card"], *"--guests 1 --memory 256 --cpu 200".split())
+    for h in earth, venus:
+        wait_for("federated", lambda: [d["state"] for d in h.json("domains")["domains"]] == ["federated"], 90)
+
+
 @test
 def in_a_released_domain():
     """guests there are named as missing, and obey their home once that host is upgraded"""
     with Lab(hosts=2, settings={"settle-time": 0}) as lab:
         earth, venus = lab.hosts
         venus.program = os.environ["RELEASED"]
-        with open(kernel := f"{lab.dir}/vmlinuz", "w") as f:
-            f.write("a kernel")
-        for h, domain in (earth, "earth"), (venus, "venus"):
-            h.violin("init", "--domain", domain, "--host", h.name)
-            h.start()
-            h.violin("image", "add", kernel)
-        earth.violin("env", "create", "job", "--guests", "1", "--kernel", "vmlinuz", "--memory", "64")
-        earth.violin("env", "allow", "job", "venus")
-        for h, other in (earth, venus), (venus, earth):
-            h.violin("federate", other.json("federate", "--card")["card"], *"--guests 1 --memory 256 --cpu 200".split())
-        for h in lab.hosts:
-            wait_for("federated", lambda: [d["state"] for d in h.json("domains")["domains"]] == ["federated"], 90)
+        make_job(lab, earth, venus)
         assert not earth.json("guests", "--all")["missing"]
 
         earth.violin("env", "move", "job", "venus")
@@ -82,6 +87,33 @@ def in_a_released_domain():
         wait_for("it is listed", lambda: earth.json("guests", "--all")["guests"])
         earth.violin("env", "stop", "job")
         assert not lab.where("job-1")
+
+
+@test
+def snapshots_are_lost_only_by_order():
+    """neither a released host nor another domain takes them, and a drain leaves their guest"""
+    with Lab(hosts=3, settings={"settle-time": 0, "evaluation-period": 1}) as lab:
+        earth, old, venus = lab.hosts
+        old.program = os.environ["RELEASED"]
+        make_job(lab, earth, venus, "--disk", "1M")
+        old.violin("join", "--host", old.name, earth.json("invite")["token"])
+        old.start()
+        lab.wait_members(2, [earth, old])
+        wait_for("the loads are known", lambda: all("memory_free_mib" in m for m in earth.json("members")))
+        wait_for("it may migrate", lambda: earth.json("guests")[0]["movable"] and old.json("env", "list"))
+        earth.violin("guest", "snapshot", "job-1", "before")
+        wait_for("it is listed", lambda: earth.json("disk", "list")["disks"][0].get("snapshots"))
+
+        for words, why in ("migrate job-1 host2", "older Violin, so its snapshots"), ("env move job venus", "snapshots"):
+            r = earth.violin(*words.split(), check=False)
+            assert r.returncode == 1 and why in r.stderr, r
+        earth.violin("drain")
+        wait_for("the drain says why", lambda: "snapshots" in earth.json("drain")["guests"][0]["why_here"], 120)
+        assert lab.where("job-1") == [earth] and earth.json("guest", "snapshots", "job-1")["snapshots"]
+
+        earth.violin("undrain")
+        earth.violin("migrate", "job-1", old.name, "--drop-snapshots")
+        assert lab.where("job-1") == [old]
 
 
 @test

@@ -127,8 +127,12 @@ def disks_come_and_go():
 
 
 def migrate(guest, to, options=""):
-    """The next command must find the guest there alone, and at rest."""
     violin(f"migrate {guest} {to.name} {options}")
+    settles(guest, to)
+
+
+def settles(guest, to):
+    """The next command must find the guest there alone, and at rest."""
     wait_for("its handover is over", lambda: all(
         x["state"] in ("done", "aborted") for h in lab.hosts for x in h.json("handover", "list")), 120)
     wait_for("it is listed there", lambda: [
@@ -156,6 +160,22 @@ def snapshots_migrate():
     violin(f"guest rollback {guest} away --yes")
     assert content(guest) == later
     violin(f"guest start {guest}")
+
+
+@test
+@needs(an_environment_is_rolled_back)
+def a_drain_takes_snapshots_along():
+    def know_of_it():
+        return [any(m.get("ordered") for m in h.json("members")) for h in lab.hosts]
+
+    guest = guest_on(h3)
+    violin("drain host3 --wait")
+    settles(guest, *lab.where(guest))
+    assert homes[guest] is not h3 and names("guest", guest) == ["first"]
+    wait_for("all know of the drain", lambda: all(know_of_it()))
+    violin("undrain host3")
+    wait_for("it takes guests", lambda: not any(know_of_it()))
+    migrate(guest, h3)
 
 
 def standby_of(guest):

@@ -88,7 +88,7 @@ bool policy_evacuate_word(struct daemon *d, const struct hv_guest *g, char *out,
     const struct env *e = envs_of_guest(d, g);
     char why[DRAINWORD_WHY];
     const char *domain = e ? domain_for(d, e, d->orders->evacuate.tries, why, sizeof why) : NULL;
-    if (!e)
+    if (!e || host_has_snapshots(d, g->disks, g->n_disks))
         return false;
     if (!domain)
         snprintf(out, cap, "%.*s", (int)cap - 1, why);

@@ -67,6 +67,12 @@ static int do_move(struct cli_client *c, struct args *a)
 {
     char last[LINE] = "";
     msgpack_object r;
+    if (!a->json && cli_env_has_snapshots(c, a->arg[0]))
+        fprintf(
+            stderr,
+            "warning: guests with snapshots stay in their domain: see `violin env snapshots %s`\n",
+            a->arg[0]);
+
     int err = cli_begin(c, "env.move",
                         CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("domain", a->arg[1])), &r);
     if (err)
@@ -165,7 +171,8 @@ const struct cli_command cli_env_move_commands[] = {
      .args = "ENV DOMAIN",
      .what = "Move all guests of an environment to another domain, or recall them.",
      .text = "The environment must be allowed there. All of its guests in this domain migrate, "
-             "except those that are `pinned` in the configuration of their host. The other domain "
+             "except those that have snapshots, or are `pinned` in their host's configuration. The "
+             "other domain "
              "reserves capacity for all of them before the first one leaves.\n"
              "In the environment's home, the name of that domain recalls its guests from all "
              "others. Those that are off come to this host.\n"
