@@ -185,7 +185,8 @@ def play_pools(lab, words=""):
 
 def play_all(lab):
     with concurrent.futures.ThreadPoolExecutor(KERNELS + 1) as pool:
-        parts = [pool.submit(lab.play, n, lab.probe("fault"), SEED, n * SAMPLE, KERNELS * SAMPLE) for n in range(KERNELS)]
+        parts = [pool.submit(lab.play, n, lab.probe("fault"), SEED, n * SAMPLE, KERNELS * SAMPLE)
+                 for n in range(KERNELS)]
         probes = [pool.submit(lab.play, 0, lab.probe("damage")), pool.submit(lab.play, 0, lab.probe("flush")),
                   pool.submit(lab.play, 1, lab.probe("resume"), SEED), pool.submit(lab.play, 0, lab.probe("successor"))]
         if SAMPLE == 1:

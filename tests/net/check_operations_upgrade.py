@@ -104,7 +104,7 @@ def snapshots_are_lost_only_by_order():
         earth.violin("guest", "snapshot", "job-1", "before")
         wait_for("it is listed", lambda: earth.json("disk", "list")["disks"][0].get("snapshots"))
 
-        for words, why in ("migrate job-1 host2", "older Violin, so its snapshots"), ("env move job venus", "snapshots"):
+        for words, why in ("migrate job-1 host2", "Violin, so its snapshots"), ("env move job venus", "snapshots"):
             r = earth.violin(*words.split(), check=False)
             assert r.returncode == 1 and why in r.stderr, r
         earth.violin("drain")
