@@ -78,7 +78,7 @@ help:
 	@echo 'make check-xen-guests  HVM guests move between real Xen hosts, and guests to the next Debian release (one to two hours)'
 	@echo 'make check-xen-as-is  guests that ran before Violin leave a real Xen host as they are, with their disks (one hour)'
 	@echo 'make check-xen-mishaps  a guest on real Xen does not boot, crashes or hangs; an agent dies (40 minutes)'
-	@echo 'make check-xen-pool  on real Xen, running guests of xl are backed up and protected, and use thin pools (20 minutes)'
+	@echo 'make check-xen-pool  on real Xen, running guests of xl are backed up and protected, and use thin pools (35 minutes)'
 	@echo 'make check-xen-early  on real Xen, a failed migration leaves none of its early devices behind (15 minutes)'
 	@echo 'make check-xen-pause  on real Xen, a migration is packed, and a guest that is too busy is slowed (20 minutes)'
 	@echo 'make check-xen-pv  a PV guest migrates live on real Xen, and every page is compared; RELEASE=13 for Xen 4.20 (20 minutes)'

@@ -44,7 +44,7 @@ def is_movable(host, name):
 
 
 def ready():
-    is_movable(h1, "mail")
+    is_movable(h1, "desk" if facts.state_of(h1, "desk") else "mail")
     if h2.up:
         facts.know_each_other(lab.hosts)
 
@@ -61,7 +61,10 @@ def devices(host):
 
 
 def writes_on(host, name, disks):
-    """The guest has never rebooted, still writes, and finds all that it wrote."""
+    """The guest has never rebooted, gets answers on each CPU's queue, still writes, and finds all that it wrote."""
+    reads = (f"taskset {cpus} dd if=/dev/{d} of=/dev/null bs=4k count=1 iflag=direct"
+             for d in disks for cpus in ("1", "$(nproc)"))
+    blocks.inside(host, name, " && ".join(reads) + " && echo all''-queues", "all-queues")
     had = {d: len(blocks.writes(host, name, d)) for d in disks}
     wait_for(f"{name} writes on", lambda: all(len(blocks.writes(host, name, d)) > had[d] + 2 for d in disks), 60)
     assert host.guest_log(name).count(": begins") == len(disks), "it has booted"
@@ -77,6 +80,11 @@ def backup(host, name):
                 for m in archive if m.name.endswith(".img")}
 
 
+def witness_joins():
+    lab.machine.joins(h1.json("invite")["token"], **SETTINGS)
+    wait_for("the witness is there", lambda: [m["state"] for m in h1.json("members")] == ["alive"] * 3)
+
+
 @fact
 @follows(None)
 def hosts():
@@ -89,12 +97,14 @@ def hosts():
 @fact
 @follows(hosts)
 def guest_runs():
-    """`xl` starts a PVH guest on a volume and a file"""
+    """`xl` starts a PV guest on a volume and a file, with two queues for each"""
+    each(lab.hosts, lambda h: h.sh("echo 2 >/sys/module/xen_blkback/parameters/max_queues"))  # dom0 has one CPU
     h1.sh(f"lvcreate -qqy -n mail -L 4M vg0 && truncate -s 2M {FILES}/spool.img")
-    h1.xl_create("mail", f"""name = 'mail'\ntype = 'pvh'\nmemory = 96\nvif = ['bridge=xenbr0']
+    h1.xl_create("mail", f"""name = 'mail'\ntype = 'pv'\nvcpus = 2\nmemory = 112\nvif = ['bridge=xenbr0']
         kernel = '/boot/vmlinux.gz'\nramdisk = '/boot/initrd'\nextra = '{CMDLINE} writes=xvda,xvdb'
         disk = ['phy:/dev/vg0/mail,xvda,w', 'file:{FILES}/spool.img,xvdb,w']\n""")
     wait_for("it writes", lambda: blocks.writes(h1, "mail", "xvdb"), 900, 3)
+    assert "queue-1" in h1.sh(f"xenstore-list /local/domain/{h1.domid('mail')}/device/vbd/51712")
 
 
 @fact
@@ -137,8 +147,7 @@ def backed_up():
 @follows(installed)
 def protected():
     """it is protected without a reboot, stays so when `xl` reboots it, and has every block after a failover"""
-    lab.machine.joins(h1.json("invite")["token"], **SETTINGS)
-    wait_for("the witness is there", lambda: [m["state"] for m in h1.json("members")] == ["alive"] * 3)
+    witness_joins()
     h1.violin("env protect office --disks --wait")
     assert devices(h1) == REBOUND and h1.violin("disk list").count("copy, mirrored to host2") == 2
     writes_on(h1, "mail", BOTH)
@@ -190,6 +199,39 @@ def rolled_back():
         written, bad, digest = wait_for("it boots", lambda: blocks.begun(h2, "mail", disk), 900)
         assert written and not bad and digest not in (early[disk], late[disk])
     return figures
+
+
+@fact
+@follows(installed)
+def hvm_runs():
+    """`xl` starts an HVM guest on a volume, whose backup is refused until its driver has unplugged the emulated disk"""
+    each(lab.hosts, lambda h: h.sh("cp /mnt/as-is/vmlinuz /boot"))  # the BIOS would read it from IDE for ten minutes
+    h1.sh("xl destroy mail; lvcreate -qqy -n desk -L 4M vg0")
+    h1.xl_create("desk", f"""name = 'desk'\ntype = 'hvm'\nmemory = 144\nvga = 'none'\nvnc = 0\nvif = ['bridge=xenbr0']
+        kernel = '/boot/vmlinuz'\nramdisk = '/boot/initrd'\nextra = '{CMDLINE} writes=xvda'
+        disk = ['phy:/dev/vg0/desk,hda,w']\n""")
+    h1.sh("xl pause desk")
+    is_movable(h1, "desk")
+    assert "QEMU emulates it" in (said := h1.sh(BACKUP.format("desk"), check=False)), said
+    h1.sh("xl unpause desk")
+    wait_for("it writes", lambda: blocks.writes(h1, "desk"), 900, 3)
+    assert devices(h1) == ["vg0-desk"]
+
+
+@fact
+@follows(hvm_runs)
+def hvm_protected():
+    """it is protected while it writes and backed up, without a reboot, and has every block after a failover"""
+    witness_joins()
+    h1.violin("env protect office --disks --wait")
+    assert devices(h1) == ["violin-desk"]
+    writes_on(h1, "desk", ["xvda"])
+
+    hashes = rests(h1, "desk", ["xvda"])
+    assert backup(h1, "desk") == {"hda": sums(h1, "desk", ["xvda"])["xvda"]}
+    h1.kill()
+    begins_with(h2, "desk", hashes)
+    return {"blocks": verified(h2, "desk", ["xvda"])}
 
 
 def main():

@@ -39,8 +39,8 @@ static const char *device_against(struct daemon *d, const struct hv_guest *g, bo
         if (g->disks[i].kind == HV_DISK_LOCAL)
             return "it has a disk that only this host knows; `violin guests` says what to do";
         const struct disk_info *k = host_disk(d, &g->disks[i].id);
-        if (disks && k && k->direct && (g->type == HV_HVM || disk_is_qcow2(&k->record)))
-            return "QEMU has opened its disk, which can't have a second copy; "
+        if (disks && k && k->direct && disk_is_qcow2(&k->record))
+            return "QEMU serves its qcow2 file, which can't have a second copy; "
                    "`violin migrate` it once";
         if (storage_id_of(&g->disks[i], &shared) && shared.qcow2 && !g->disks[i].readonly)
             return "it has a shared qcow2 file, whose tables QEMU could still write after a "

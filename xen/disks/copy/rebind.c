@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -128,13 +129,30 @@ static bool guest_wants_it(const struct vbd *v)
            number_of(v, v->front, "state") == XenbusStateConnected;
 }
 
-/* Its QEMU may write to an emulated disk, past the back end. */
-static bool is_hvm(const struct vbd *v, uint32_t domid)
+/* In doubt it has. */
+static bool process_has(uint64_t pid, const char *path)
+{
+    char program[48], files[48];
+    struct stat st;
+
+    snprintf(program, sizeof program, "/proc/%" PRIu64 "/exe", pid);
+    snprintf(files, sizeof files, "/proc/%" PRIu64 "/fd", pid);
+    return stat(program, &st) || stat(path, &st) || disk_is_in_folder(files, &st, false);
+}
+
+/* QEMU writes to an emulated disk past the back end. It closes the disk when the guest's driver
+ * unplugs it, and only the guest's next QEMU opens it again. */
+static bool is_emulated(const struct vbd *v, const struct disk_user *u, const char *path)
 {
     char folder[BACKEND_PATH], type[8];
 
-    snprintf(folder, sizeof folder, "/libxl/%u", domid);
-    return !backends_text(v->xs, folder, "type", type, sizeof type) || !strcmp(type, "hvm");
+    snprintf(folder, sizeof folder, "/libxl/%u", u->domid);
+    if (backends_text(v->xs, folder, "type", type, sizeof type) && strcmp(type, "hvm") != 0)
+        return false;
+
+    snprintf(folder, sizeof folder, "/local/domain/%u/image", u->domid);
+    uint64_t qemu = number_of(v, folder, "device-model-pid");
+    return process_has(qemu, path) || process_has(qemu, u->device);
 }
 
 /* The back end negotiates anew, but the guest doesn't. */
@@ -161,7 +179,7 @@ static int check_connection(const struct vbd *v, char *why, size_t cap)
     return 0;
 }
 
-int rebind_check(const struct disk_user *u, char *why, size_t cap)
+int rebind_check(const struct disk_user *u, const char *path, char *why, size_t cap)
 {
     struct utsname kernel;
 
@@ -173,9 +191,11 @@ int rebind_check(const struct disk_user *u, char *why, size_t cap)
     if (!v.xs)
         return vi_fail(VI_EIO, why, cap, "xenstore doesn't answer");
 
-    int err = is_hvm(&v, u->domid) ? vi_fail(VI_EUNSUPPORTED, why, cap,
-                                             "its guest is HVM: `violin migrate` that once")
-                                   : check_connection(&v, why, cap);
+    int err = is_emulated(&v, u, path)
+                  ? vi_fail(VI_EUNSUPPORTED, why, cap,
+                            "QEMU emulates it: wait until the guest has loaded Xen's drivers, or "
+                            "`violin migrate` it once")
+                  : check_connection(&v, why, cap);
     xs_close(v.xs);
     return err;
 }

@@ -9,7 +9,7 @@
 #include "xen/disks/copy/user.h"
 
 /* These two are for struct disk_users. */
-int rebind_check(const struct disk_user *u, char *why, size_t cap);
+int rebind_check(const struct disk_user *u, const char *path, char *why, size_t cap);
 int rebind_to(const struct disk_user *u, const char *device, char *why, size_t cap);
 
 /* Connects the disks that an earlier agent has left unbound. Call it before their guests go on. */

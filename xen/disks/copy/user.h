@@ -31,7 +31,7 @@ struct disk_users {
     int (*hold)(const struct disk_user *u, disk_user_step *step, void *arg, char *why, size_t cap);
     const struct qemu_jobs *qemu;
     /* Can the kernel serve it from another device? VI_EAGAIN: not yet. */
-    int (*may_rebind)(const struct disk_user *u, char *why, size_t cap);
+    int (*may_rebind)(const struct disk_user *u, const char *path, char *why, size_t cap);
     /* Has it do so. `device` must lead to the same bytes. */
     int (*rebind)(const struct disk_user *u, const char *device, char *why, size_t cap);
 };

@@ -35,7 +35,7 @@ static int rebind(struct disk_host *h, const struct disk_record *found, char *wh
         return vi_fail(VI_ESTATE, why, cap, "it was replaced, or its guest has just ended");
     if (!err && !user.device[0])
         return vi_fail(VI_EUNSUPPORTED, why, cap, DISK_SERVED_BY_QEMU);
-    if (err || (err = h->users->may_rebind(&user, why, cap)) != 0)
+    if (err || (err = h->users->may_rebind(&user, found->below, why, cap)) != 0)
         return err;
     if (disk_store_holds(h->store, id, &hold, why, cap) || hold != DISK_FREE)
         return vi_fail(VI_EAGAIN, why, cap, COPIED);

@@ -36,9 +36,9 @@ static int find_user(const char *path, struct disk_user *u, char *why, size_t ca
     return strcmp(path, direct) ? vi_fail(VI_ENOTFOUND, why, cap, "no guest has it") : 0;
 }
 
-static int may_rebind(const struct disk_user *u, char *why, size_t cap)
+static int may_rebind(const struct disk_user *u, const char *path, char *why, size_t cap)
 {
-    (void)u, (void)why, (void)cap;
+    (void)u, (void)path, (void)why, (void)cap;
     return 0;
 }
 
