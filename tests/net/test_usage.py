@@ -3,8 +3,10 @@
 import csv
 import json
 import os
+import signal
+import time
 
-from harness import main, needs, test
+from harness import main, needs, part, test
 from lab import Lab, call, run, wait_for
 from mortal import running_on
 
@@ -84,7 +86,8 @@ def refusals_are_recorded():
     assert h2.violin("drain", "host1", check=False).returncode
     for h in lab.hosts:
         for method in "pause", "drain":
-            assert [(r["origin"], r["result"]) for r in audit(h, method)] == [("host2", "denied")], (h.name, method)
+            found = audit(h, method)
+            assert [(r["origin"], r["result"]) for r in found] == [("host2", "denied")], (h.name, method, found)
 
 
 @test
@@ -109,6 +112,24 @@ def an_absent_host_is_named_and_names_stay_text():
     assert {row["environment"] for row in csv.DictReader(r.stdout.splitlines())} == {"db", *("'" + n for n in ODD)}
     assert "host2 is absent" in r.stderr, r.stderr
     assert len(h1.violin("usage", "--by", "domain").stdout.splitlines()) == 2
+
+
+part("repeated")
+
+
+@test
+def a_refusal_is_recorded_once_although_its_question_comes_again():
+    lab.form()
+    h1.stop()
+    h1.start({"VIOLIN_FAULT": "remote.refused:stop"})
+    wait_for("host2 reaches it", lambda: h2.json("-H", "host1", "status"))
+    pid = h1.pid_of("peer-child")
+    order = lab.spawn(h2.ns, h2.program, "-c", h2.conf, "-H", "host1", "pause")
+    wait_for("it stands still", lambda: "(stopped)" in open(f"/proc/{pid}/status").read())
+    time.sleep(1)  # longer than CALL_RETRY
+    os.kill(pid, signal.SIGCONT)
+    assert order.wait(60)
+    assert [r["result"] for r in audit(h1, "pause")] == ["denied"], audit(h1, "pause")
 
 
 with lab:

@@ -74,8 +74,12 @@ static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, const 
         err = vi_fail(VI_EFULL, why, sizeof a->piece,
                       "%s has too many commands of other hosts: try again later", d->me.name);
     if (err) {
+        daemon_fault(d, "remote.refused");
         audit_end(e ? audit_begin(d, &by, e, params, NULL) : NULL, err, why);
         refuse(a, err);
+        /* A question that comes again must get the same refusal, and leave no second record. */
+        if ((o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id, false)))
+            outcome_end(o, daemon_now(), err, why, a->n);
         return NULL;
     }
 
