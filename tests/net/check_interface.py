@@ -233,8 +233,9 @@ def call(host, words):
     there = new if host is old else old
     values = {"CARD": cards[there], "THERE": there.name}
     words = [values.get(w, w.replace("DIR/", host.dir + "/")) for w in words]
+    follows = words[0] == "monitor" or words[0] == "events" and {"--follow", "-f"} & set(words)
     try:
-        r = host.violin(*words, check=False, timeout=3 if "--follow" in words or words[0] == "monitor" else 120)
+        r = host.violin(*words, check=False, timeout=3 if follows else 120)
     except subprocess.TimeoutExpired:
         return ENDLESS, "", ""
     return r.returncode, r.stdout, r.stderr
