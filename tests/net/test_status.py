@@ -27,6 +27,15 @@ def status(h, guest):
     return s["state"], s.get("reason")
 
 
+def stays(home, guest, state, other):
+    assert status(home, guest) == (state, None)
+    try:
+        said = call(home.socket, "migrate", {"guest": guest, "host": other.name})
+    except RuntimeError as e:
+        said = str(e)
+    assert f"is {state}" in said, said
+
+
 part("first", form)
 
 
@@ -80,16 +89,24 @@ def a_stopping_guest_stays():
     home, other = make("slow")
     home.sim("load slow-1 deaf=yes")
     call(home.socket, "guest.stop", {"guest": "slow-1"})
-    assert status(home, "slow-1") == ("stopping", None)
-    try:
-        said = call(home.socket, "migrate", {"guest": "slow-1", "host": other.name})
-    except RuntimeError as e:
-        said = str(e)
-    assert "is stopping" in said, said
+    stays(home, "slow-1", "stopping", other)
 
     home.sim("shutdown slow-1")
     home.violin("migrate", "slow-1", other.name)
     assert status(other, "slow-1") == ("off", None)
+
+
+@test
+@needs()
+def so_does_one_of_xl():
+    """also while it takes its time to reboot"""
+    bridge = h1.json("env", "create", "office")["bridge"]
+    wait_for("it has the bridge", lambda: run("ip", "-n", h1.ns, "link", "show", bridge))
+    lab.guest(h1, "mail", bridge=bridge, memory=64, deaf="yes")
+    wait_for("it is described", lambda: [g for g in h1.json("guests") if g["name"] == "mail" and g["movable"]])
+    for method, state in ("guest.reboot", "rebooting"), ("guest.stop", "stopping"):
+        call(h1.socket, method, {"guest": "mail"})
+        stays(h1, "mail", state, h2)
 
 
 with lab:

@@ -30,6 +30,8 @@ static void judge_domain(struct guest_status *s)
         set(s, STATUS_STOPPING, g->reason);
     else if (v->reboots)
         set(s, STATUS_REBOOTING, REASON_NONE);
+    else if (v->stops)
+        set(s, STATUS_STOPPING, REASON_NONE);
     else if (v->running)
         set(s, STATUS_RUNNING, REASON_NONE);
     else if (!v->paused && !v->suspended)

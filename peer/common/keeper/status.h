@@ -52,6 +52,7 @@ struct guest_view {
     /* Its domain in that list. incoming: a migration has brought it, and it hasn't run yet. */
     bool here, running, paused, suspended, incoming;
     uint32_t domid;
+    bool stops; /* it was asked to */
     bool reboots;
     bool duplicate; /* another host has the original */
 

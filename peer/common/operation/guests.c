@@ -2,7 +2,6 @@
 #include "peer/common/operation/internal.h"
 
 #define START_MAX    (3 * VI_MIN)
-#define STOP_MAX     (3 * VI_MIN)
 #define LOCATE_EVERY (500 * VI_MSEC)
 #define GONE_MAX     VI_MIN /* a boot loader runs before the new domain is there */
 #define MIRROR_MAX   (20 * VI_SEC)
@@ -89,7 +88,7 @@ void op_start(struct operation *o, const struct operation_answer *a)
 
 /* ---- stop ---- */
 
-/* A guest may migrate before it has powered off. */
+/* On a host of release 0.3, or after a restart of its peer, it may migrate before it is off. */
 static void on_located(struct operation *o, const struct operation_answer *a)
 {
     for (struct vi_items g = vi_field_items(a->is, "found"); vi_items_next(&g);)
@@ -118,13 +117,13 @@ static void on_stopping(struct operation *o, const struct operation_answer *a)
         op_again(o, OP_SOON);
     else
         op_fail(o, VI_ETIMEDOUT, "%s hasn't powered off within %d s: `--force` destroys it",
-                o->subject, (int)(STOP_MAX / VI_SEC));
+                o->subject, (int)(OPERATION_STOP_MAX / VI_SEC));
 }
 
 void op_stop(struct operation *o, const struct operation_answer *a)
 {
     (void)a;
-    watch(o, on_stopping, o->subject, STOP_MAX);
+    watch(o, on_stopping, o->subject, OPERATION_STOP_MAX);
 }
 
 /* ---- reboot ---- */
@@ -143,9 +142,9 @@ static void on_rebooting(struct operation *o, const struct operation_answer *a)
         op_fail(o, VI_ESTATE,
                 "%s hasn't come back on its host: see `violin guest show %s`, and its `on_reboot`",
                 o->subject, o->subject);
-    else if (a->now - o->began >= STOP_MAX)
+    else if (a->now - o->began >= OPERATION_STOP_MAX)
         op_fail(o, VI_ETIMEDOUT, "%s hasn't rebooted within %d s: it may still do so", o->subject,
-                (int)(STOP_MAX / VI_SEC));
+                (int)(OPERATION_STOP_MAX / VI_SEC));
     else
         op_again(o, OP_SOON);
 }

@@ -13,6 +13,8 @@
 #define OPERATION_NAME 160
 #define OPERATION_TEXT 800
 
+#define OPERATION_STOP_MAX (3 * VI_MIN) /* for a guest that is asked to power off or reboot */
+
 struct operation;
 struct operation_answer;
 typedef void operation_step(struct operation *o, const struct operation_answer *a);

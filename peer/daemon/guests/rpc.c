@@ -184,6 +184,7 @@ struct stopping {
     struct daemon *d;
     struct rpc_call *call;
     bool kept;
+    uint32_t domid;
 };
 
 static void on_stopped(void *arg, int err, const char *detail)
@@ -191,6 +192,7 @@ static void on_stopped(void *arg, int err, const char *detail)
     struct stopping *s = arg;
     host_look_again(s->d);
     if (err) {
+        host_ending_forget(s->d, s->domid);
         rpc_error(s->call, err, "it can't be stopped: %s", detail[0] ? detail : vi_strerror(err));
     } else {
         put_bool(rpc_begin_map(s->call), "forgotten", !s->kept);
@@ -205,7 +207,8 @@ static void stop_listed(struct daemon *d, struct rpc_call *call, const struct me
     if (!s)
         return;
 
-    *s = (struct stopping){d, call, m->kept != NULL};
+    *s = (struct stopping){d, call, m->kept != NULL, m->listed->domid};
+    host_ending_note(d, m->listed, false);
     int err = (force ? h->ops->destroy : h->ops->shutdown)(h, m->listed->domid, &m->listed->uuid,
                                                            on_stopped, s);
     if (err)
@@ -261,6 +264,7 @@ void guests_do_stop(struct daemon *d, struct rpc_call *call)
 }
 
 struct rebooting {
+    struct daemon *d;
     struct rpc_call *call;
     uint32_t domid;
 };
@@ -269,6 +273,7 @@ static void on_asked_to_reboot(void *arg, int err, const char *detail)
 {
     struct rebooting *r = arg;
     if (err) {
+        host_ending_forget(r->d, r->domid);
         rpc_error(r->call, err, "it can't be rebooted: %s", detail[0] ? detail : vi_strerror(err));
     } else {
         put_uint(rpc_begin_map(r->call), "domid", r->domid);
@@ -290,7 +295,8 @@ void guests_do_reboot(struct daemon *d, struct rpc_call *call)
     if (!guests_may_be_asked(d, call, &m, "reboot") || !(r = rpc_state(call, sizeof *r)))
         return;
 
-    *r = (struct rebooting){call, m.listed->domid};
+    *r = (struct rebooting){d, call, m.listed->domid};
+    host_ending_note(d, m.listed, true);
     int err = h->ops->reboot(h, r->domid, &m.listed->uuid, on_asked_to_reboot, r);
     if (err)
         on_asked_to_reboot(r, err, "");

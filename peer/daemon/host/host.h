@@ -271,6 +271,10 @@ bool host_copy_set(struct daemon *d, const struct host_copy *is);
 void host_copy_forget(struct daemon *d, const struct vi_id *guest);
 void host_copies_load(struct daemon *d);
 
+/* endings.c: the guest is asked to power off or to reboot; that request has failed. */
+void host_ending_note(struct daemon *d, const struct hv_guest *g, bool reboots);
+void host_ending_forget(struct daemon *d, uint32_t domid);
+
 /* reboots.c */
 /* Is this the old or the new domain of a guest that is rebooting? */
 bool host_reboots(const struct daemon *d, const struct hv_guest *g);

@@ -14,6 +14,13 @@ struct host_reboot {
     vi_time since;
 };
 
+struct host_ending {
+    struct vi_id guest;
+    uint32_t domid;
+    bool reboots;
+    vi_time until;
+};
+
 struct host {
     vi_time next_room, next_count; /* room.c */
     bool state_is_full;
@@ -52,7 +59,12 @@ struct host {
     STAILQ_HEAD(, waiting_start) starts;
     unsigned n_reboots;
     struct host_reboot reboots[HV_GUESTS_MAX];
+    unsigned n_endings;
+    struct host_ending endings[HV_GUESTS_MAX];
 };
+
+/* endings.c. NULL: nothing is asked of it. */
+const struct host_ending *host_ending_of(const struct daemon *d, const struct hv_guest *g);
 
 /* reboots.c: a guest, which may be NULL, has shut down; there is a new list. */
 void host_reboot_note(struct daemon *d, const struct hv_guest *g, enum hv_reason reason);

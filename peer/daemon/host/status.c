@@ -13,6 +13,10 @@ static void view_domain(const struct daemon *d, const struct hv_guest *g, struct
     out->incoming = g->incoming;
     out->domid = g->domid;
     out->duplicate = host_copy(d, &g->uuid) != NULL;
+
+    const struct host_ending *asked = out->running ? host_ending_of(d, g) : NULL;
+    out->stops = asked && !asked->reboots;
+    out->reboots = asked && asked->reboots;
 }
 
 static void view_migration(const struct daemon *d, const struct vi_id *guest,
