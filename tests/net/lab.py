@@ -13,6 +13,8 @@ import harness
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 # Milliseconds by which the simulated hypervisors' answers are late. LATE=1 stands for a usual delay.
 LATE = 300 if os.environ.get("LATE") == "1" else int(os.environ.get("LATE") or 0)
+if LATE:
+    os.environ["VIOLIN_REPEATS"] = "1"
 
 
 def run(*cmd, check=True, **kw):

@@ -126,6 +126,17 @@ static int answer(void *arg, const struct vi_id *from, unsigned method, const ui
     return n;
 }
 
+/* For tests: with VIOLIN_REPEATS, the first answer to each question is as if lost. */
+static int on_question(void *arg, const struct vi_id *from, unsigned method, const uint8_t *body,
+                       size_t len, uint8_t *out)
+{
+#ifdef VIOLIN_FAULTS
+    if (getenv("VIOLIN_REPEATS"))
+        (void)answer(arg, from, method, body, len, out);
+#endif
+    return answer(arg, from, method, body, len, out);
+}
+
 static bool vouches(void *arg, const struct vi_id *peer, const struct cert *c, vi_time wall)
 {
     const struct daemon *d = arg;
@@ -147,7 +158,7 @@ int net_mesh_open(struct daemon *d, char *why, size_t cap)
                                   .echo = net_check_heard,
                                   .twin = net_twin_heard,
                                   .data = d->net->hooks->relayed};
-    struct call_hooks call_hooks = {.arg = d, .send = calls_send, .answer = answer};
+    struct call_hooks call_hooks = {.arg = d, .send = calls_send, .answer = on_question};
     if (!strcmp(d->cfg.overlay_cipher, "chacha"))
         cfg.ciphers = 1u << NOISE_CHACHAPOLY;
     memcpy(cfg.secret, d->me.x_sk, sizeof cfg.secret);
