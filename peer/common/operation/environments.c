@@ -9,6 +9,7 @@
 
 #define TAKEOVER_MAX (150 * VI_SEC)
 #define GOSSIP_MAX   (15 * VI_SEC)
+#define LAN_MAX      (20 * VI_SEC)
 #define STALLED_MAX  (2 * VI_MIN) /* without a further guest that is protected, or restarted */
 #define WAIT_MAX_S   3600         /* that a host is believed to need for a failover */
 #define SURVEY_EVERY (300 * VI_MSEC)
@@ -94,6 +95,22 @@ static void on_takeover(struct operation *o, const struct operation_answer *a)
 void op_take_over(struct operation *o)
 {
     op_ask(o, on_takeover, "env.takeover", "name", o->subject);
+}
+
+/* ---- before a removal: a host asks for a LAN for some seconds after its last guest has left ----
+ */
+
+static void on_lan(struct operation *o, const struct operation_answer *a)
+{
+    if (vi_field_flag(vi_field_map(a->is, "lan"), "needed") && a->now - o->began < LAN_MAX)
+        op_again(o, 2 * OP_SOON);
+    else
+        op_order(o, 0);
+}
+
+void op_await_lan(struct operation *o)
+{
+    op_ask(o, on_lan, "env.show", "name", o->subject);
 }
 
 /* ---- protection ---- */

@@ -53,6 +53,7 @@ void op_start_after(struct operation *o, struct vi_reader handover);
 /* environments.c */
 operation_step op_job, op_protect, op_rehearse;
 void op_take_over(struct operation *o);
+void op_await_lan(struct operation *o);
 /* hosts.c */
 operation_step op_drain, op_clear, op_wake, op_reach;
 /* storage.c */

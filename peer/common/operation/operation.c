@@ -30,7 +30,7 @@ static const struct operation_kind kinds[] = {
     {"env.stop", "name", .accepted = op_job},
     {"env.shrink", "name", .accepted = op_job},
     {"env.resize", "env", .accepted = op_job},
-    {"env.remove", "name", .accepted = op_job},
+    {"env.remove", "name", .accepted = op_job, .prepare = op_await_lan},
     {"env.look", "name", .accepted = op_job, .unlisted = true},
     {"env.protect", "name", .accepted = op_protect},
     {"env.rehearse", "name", .accepted = op_rehearse},

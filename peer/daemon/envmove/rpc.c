@@ -339,7 +339,7 @@ static void pass_on(const struct order *given)
     uint8_t b[128], out[CALL_BODY_MAX];
     size_t len = codec_encode_fitting(&move_order_codec, &given->is, b, sizeof b);
     if (!rep && given->call) {
-        rpc_error(given->call, VI_ESTATE,
+        rpc_error(given->call, VI_EAGAIN,
                   "this domain has no representative at the moment; try again in a few seconds");
         return;
     }

@@ -32,6 +32,7 @@ void ethernet_declared_write_env(struct daemon *d, struct vi_writer *w, const st
     put_text(w, "why", b ? b->problem : "");
     if (b && !vi_id_is_zero(&b->carry.carrier))
         put_text(w, "carrier", net_member_name(d, &b->carry.carrier));
+    put_flag(w, "needed", e->lan.others_lack);
     put_array(w, "carries_for");
     for (unsigned i = 0; b && i < b->carry.n; i++)
         if (carry_serves(&b->carry, &b->carry.host[i]))

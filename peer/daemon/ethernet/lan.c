@@ -472,7 +472,7 @@ void ethernet_do_env_attach(struct daemon *d, struct rpc_call *call)
         rpc_error(call, VI_ESTATE, "this host " HOST_WITNESS_ONLY ": attach %s on another one",
                   e->def.name);
     } else if (!e->open) {
-        rpc_error(call, VI_ESTATE, "%s has no bridge on this host yet: try again in a moment",
+        rpc_error(call, VI_EAGAIN, "%s has no bridge on this host yet: try again in a moment",
                   e->def.name);
     } else if (!(l = begin(d, &e->def.id, iface, (uint64_t)vi_clock_wall()))) {
         rpc_error(call, VI_ENOMEM, "out of memory");

@@ -223,9 +223,10 @@ static const struct {
     {"env rehearse web host3 --yes",
      "env.snapshots {env web}\nenv.rehearse {name web host host3}\n"},
     {"env show web", "env.show {name web}\n"},
-    {"env remove web",
-     "env.show {name web}\nenv.snapshots {env web}\nabsent {}\nenv.remove {name web}\n"},
-    {"env remove web --force", "env.show {name web}\nabsent {}\nenv.remove {name web force 1}\n"},
+    {"env remove web", "env.show {name web}\nenv.snapshots {env web}\nabsent {}\nenv.show {name "
+                       "web}\nenv.remove {name web}\n"},
+    {"env remove web --force",
+     "env.show {name web}\nabsent {}\nenv.show {name web}\nenv.remove {name web force 1}\n"},
     {"env start web", "env.takeover {name web}\nenv.start {name web}\n"},
     {"env stop web --force", "env.stop {name web force 1}\n"},
     {"env jobs", "env.jobs {}\n"},

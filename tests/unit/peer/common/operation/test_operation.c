@@ -99,6 +99,25 @@ static void lacks_an_image(void)
     answer("handover.show", "{'state': 'refused', 'to': 'host2', 'again': true}");
 }
 
+static void test_removal_waits_for_a_lan(void **unused)
+{
+    (void)unused;
+    begin("env.remove");
+    answer("env.show", "{'lan': {'needed': true}}");
+    answer("env.show", "{'lan': {}}");
+    answer("env.remove", "{}");
+    has_ended(0, 0, 1);
+
+    for (begin("env.remove"); !o.next.is_order;)
+        answer("env.show", "{'lan': {'needed': true}}");
+    refuse("env.remove", VI_EREFUSED);
+    has_ended(VI_EREFUSED, 20, 21);
+
+    begin("env.remove");
+    refuse("env.show", VI_ENOTFOUND);
+    assert_true(o.next.is_order);
+}
+
 static void test_images_are_awaited(void **unused)
 {
     (void)unused;
@@ -210,7 +229,7 @@ int main(void)
                                        cmocka_unit_test(test_start_follows_its_guest),
                                        cmocka_unit_test(test_guest_that_left_is_not_stopped),
                                        cmocka_unit_test(test_disks_go_only_after_their_guest),
-
+                                       cmocka_unit_test(test_removal_waits_for_a_lan),
                                        cmocka_unit_test(test_drain_outlasts_a_restart),
                                        cmocka_unit_test(test_damaged_fields)};
     return cmocka_run_group_tests(tests, NULL, NULL);
