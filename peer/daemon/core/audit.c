@@ -292,5 +292,5 @@ void audit_peer(struct daemon *d, const struct vi_id *from, const char *action, 
         snprintf(a.subject, sizeof a.subject, "%s", guest);
         find_env(&a);
     }
-    record(&a, err, "that host lacks the right");
+    record(&a, err, err == VI_EAUTH ? "that host lacks the right" : vi_strerror(err));
 }
