@@ -126,15 +126,17 @@ static int answer(void *arg, const struct vi_id *from, unsigned method, const ui
     return n;
 }
 
-/* For tests: with VIOLIN_REPEATS, the first answer to each question is as if lost. */
+/* For tests: with VIOLIN_REPEATS, each question comes twice, as at a busy host. */
 static int on_question(void *arg, const struct vi_id *from, unsigned method, const uint8_t *body,
                        size_t len, uint8_t *out)
 {
+    int n = answer(arg, from, method, body, len, out);
 #ifdef VIOLIN_FAULTS
-    if (getenv("VIOLIN_REPEATS"))
-        (void)answer(arg, from, method, body, len, out);
+    uint8_t unheard[CALL_BODY_MAX];
+    if (n != CALL_LATER && getenv("VIOLIN_REPEATS"))
+        (void)answer(arg, from, method, body, len, unheard);
 #endif
-    return answer(arg, from, method, body, len, out);
+    return n;
 }
 
 static bool vouches(void *arg, const struct vi_id *peer, const struct cert *c, vi_time wall)
