@@ -205,6 +205,13 @@ class Host:
             for _ in range(mib):
                 f.write(os.urandom(1 << 20))
 
+    def learns(self, member, capability, has=True):
+        """Waits until this host knows that the member has that capability, or lacks it."""
+        def known():
+            (m,) = [m for m in self.json("members") if m["name"] == member.name]
+            return (capability in m.get("capabilities", "").split(",")) == has
+        wait_for(f"{self.name} knows about `{capability}` of {member.name}", known)
+
     def link(self, up):
         run("ip", "-n", self.lab.under, "link", "set", f"p{self.n}", "up" if up else "down")
 

@@ -96,9 +96,12 @@ def changes_need_the_right():
         assert "only for a command that is used on it" in fails(h3, "-H", "host1", *words), words
 
     h1.violin("delegate", "host2", "operate")
-    wait_for("it may", lambda: h2.violin("-H", "host3", "resume"))
+    for h in h2, h3:
+        h.learns(h2, "operate")
+    h2.violin("-H", "host3", "resume")
     h1.violin("delegate", "host2", "none")
-    wait_for("it may no more", lambda: h2.violin("-H", "host3", "resume", check=False).returncode)
+    h3.learns(h2, "operate", has=False)
+    fails(h2, "-H", "host3", "resume")
 
 
 @test

@@ -88,7 +88,8 @@ def all_were_replaced():
     h3.start()
     lab.wait_members(2, (h1, h3))
     h1.violin("delegate", h3.name, "admit")
-    token = wait_for("host3 may invite", lambda: h3.json("invite")["token"], 30)
+    wait_for("host3 may invite", lambda: h3.json("cert")["capabilities"] == "admit")
+    token = h3.json("invite")["token"]
     h1.stop()
     h2.start()
     wait_for("it says what to do", lambda: warns(h2, "finds no other", "violin join TOKEN"), 180)

@@ -25,6 +25,11 @@ def lan(host, env="office"):
     return host.json("env", "show", env)["lan"]
 
 
+def remove(host, env):
+    wait_for("no other host needs its LAN", lambda: not lan(host, env).get("needed"), 120)
+    host.violin("env", "remove", env)
+
+
 def becomes(host, state, env="office"):
     wait_for(f"{host.name} is {state}", lambda: lan(host, env)["state"] == state, 60)
 
@@ -145,7 +150,7 @@ def the_other_lan_is_declared():
     assert not reaches(till, office.station)
     assert migrate("till", h1, h3) == "xenbr0"
     both_ways(till, TILL, shop)
-    wait_for("it is removed", lambda: h3.violin("env", "remove", "shop"), 90)
+    remove(h3, "shop")
     assert lab.where("till") == [h3] and reaches(till, shop.station)
 
 
@@ -218,7 +223,7 @@ def another_name():
     becomes(h4, "direct")
     assert migrate("mail", h3, h4) == "br-office"
     both_ways(mail, MAIL)
-    wait_for("it is removed", lambda: h4.violin("env", "remove", "office"), 90)
+    remove(h4, "office")
     for h in lab.hosts:
         wait_for("its interfaces are gone", lambda h=h: own[3:] not in run("ip", "-n", h.ns, "link").stdout, 60)
     both_ways(mail, MAIL)
@@ -235,7 +240,7 @@ def removed_by_a_host_that_was_cut_off():
     for host in (h1, h2):
         wait_for("it knows", lambda: "host3" in host.json("env", "show", "again")["hosts"], 30)
     h1.link(False)  # so it no longer hears of that guest, and the others do
-    wait_for("it is removed", lambda: h1.violin("env", "remove", "again"), 120)
+    remove(h1, "again")
     h1.link(True)
     wait_for("host2 keeps it", lambda: [w for w in h2.status()["warnings"] if "still need its LAN" in w], 120)
     both_ways(web, WEB)

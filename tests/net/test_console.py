@@ -239,7 +239,8 @@ def both_need_the_right():
     assert "is not a ticket" in refusal(h1, "console.join", host="host1", ticket="x")
 
     h1.violin("delegate", "host2", "operate")
-    wait_for("it may", lambda: h2.violin("-H", "host1", "resume"))
+    for h in h1, h2:
+        h.learns(h2, "operate")
     c = console(h2, "pc")
     h1.violin("delegate", "host2", "none")
     c.shows("`violin delegate host2 operate`")

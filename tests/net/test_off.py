@@ -136,7 +136,7 @@ def a_drain_takes_them():
     first = other_than(home)
     wait_for("it has the bridge", lambda: run("ip", "-n", first.ns, "link", "show", bridge))
     lab.guest(first, "web", bridge=bridge, memory=64)
-    wait_for("it has migrated", lambda: first.violin("migrate", "web", home.name))
+    first.violin("migrate", "web", home.name)
     for name in "shop-1", "web":
         h1.violin("guest", "stop", name, timeout=240)
     content = scribble(home)

@@ -24,7 +24,7 @@ def memory_and_its_changes_go_there_and_back():
 
     for source, destination in ((h1, h2), (h2, h1)):
         with guest.arrives_whole(source, destination):
-            wait_for("it moves", lambda: source.violin("migrate", "g", destination.name))
+            source.violin("migrate", "g", destination.name)
         assert lab.where("g") == [destination]
         assert "bad=0 errors=0" in destination.sim("verify g") and "blocks=0" not in destination.sim("verify g")
         wait_for("the source has let its memory go", lambda: not os.path.exists(guest.memory(source)))
@@ -39,7 +39,7 @@ def a_write_gives_a_page_the_next_dump():
             f.write(b"same" * (1 << 18) + bytes([n]) * (1 << 19))
     guest = RealGuest(lab, h1, "counted", paths, bridge=bridge, dirty=10000000)
     with guest.arrives_whole(h1, h2):
-        wait_for("it moves", lambda: h1.violin("migrate", "counted", h2.name))
+        h1.violin("migrate", "counted", h2.name)
     assert first_difference(guest.memory(h2), paths[0]) == 1 << 20
 
 
