@@ -23,7 +23,8 @@ Metrics:
 
 Cases (migrate_cases.py): `wan` has 100 Mbit/s, a round trip of 40 ms and a queue of 40 ms; `lan` has 1 Gbit/s,
 and `far` that and 100 ms. The guest is warm and idle. The busy one rewrites 50 MB at 200 MiB/s: the pages that redis,
-sqlite and a computation changed, and as many others as are missing, in the same bits.
+sqlite and a computation changed, and as many others as are missing, in the same bits. The guest of
+wan-postgres has run pgbench instead, and has read little of its image.
 In wan-guest-image an empty guest has come with the image before, so both hosts have hashed it. The siblings of
 wan-environment have disks of 1 GiB, to which each writes 5 blocks a second; the destination has nothing of them.
 `lines` has what a ping and a plain TCP stream make of each line.

@@ -1,5 +1,5 @@
 #!/bin/bash
-# memory_samples.sh FOLDER: makes dumps of real guests' memory and disks, for bench_migrate.py.
+# memory_samples.sh FOLDER [GUEST...]: makes dumps of real guests' memory and disks, for bench_migrate.py.
 #
 # Four Debian guests (512 MiB, one CPU, no network card) boot from copies of one image in plain QEMU,
 # one after the other. They do the same kind of work on different data (memory_samples_guest.py).
@@ -14,15 +14,23 @@
 #   1.floats0    a Python program has made 500,000 doubles
 #   1.floats     it has changed them all, as a step of a simulation does
 #
-# It needs root, 8 GB of room and about ten minutes of CPU.
+# The guest "postgres" has an image of its own:
+#
+#   postgres.img, postgres.disk
+#   postgres.warm  pgbench has made a database of 150 MB, and run 2,000 transactions
+#   postgres.idle  3 s later
+#
+# It needs root, 10 GB of room and about fifteen minutes of CPU.
 # SUITE=bookworm says which Debian it is. MIRROR is where its packages are; by default, where apt gets them.
 set -euo pipefail
 
-[ $# = 1 ] || { echo "usage: $0 FOLDER" >&2; exit 2; }
+[ $# -ge 1 ] || { echo "usage: $0 FOLDER [GUEST...]" >&2; exit 2; }
 here=$(realpath "$(dirname "$0")")
 suite=${SUITE:-bookworm}
 mkdir -p "$1"
 cd "$1"
+shift
+[ $# != 0 ] || set -- 1 2 3 4 postgres
 qemu=
 trap '[ -z "$qemu" ] || kill -KILL "$qemu" 2>/dev/null' EXIT
 
@@ -33,11 +41,11 @@ mirror() {
 }
 
 make_image() {
-    local from=${MIRROR:-$(mirror)}
+    local image=$1 server=$2 from=${MIRROR:-$(mirror)}
     echo "making the samples' image in $PWD"
     rm -rf tree
     nice mmdebstrap --quiet --variant=minbase \
-        --include=systemd-sysv,udev,dbus,linux-image-cloud-amd64,zstd,python3,redis-server \
+        --include=systemd-sysv,udev,dbus,linux-image-cloud-amd64,zstd,python3,"$server" \
         "$suite" tree ${from:+"$from"}
     cp "$here/memory_samples_guest.py" tree/usr/local/bin/samples.py
     cat >tree/etc/systemd/system/samples.service <<'END'
@@ -49,22 +57,22 @@ StandardError=journal+console
 END
     mkdir -p tree/etc/systemd/system/graphical.target.wants
     ln -s ../samples.service tree/etc/systemd/system/graphical.target.wants/
-    cp tree/boot/vmlinuz-* kernel
-    cp tree/boot/initrd.img-* ramdisk
-    mke2fs -q -F -t ext4 -b 4096 -d tree root.new 1G
-    mv root.new root.img
+    cp tree/boot/vmlinuz-* "$image.kernel"
+    cp tree/boot/initrd.img-* "$image.ramdisk"
+    mke2fs -q -F -t ext4 -b 4096 -d tree image.new "$3"
+    mv image.new "$image.img"
     rm -rf tree
 }
 
 run_guest() {
-    local n=$1 step=
+    local n=$1 image=$2 step=
     rm -f memory line.in line.out
     mkfifo line.in line.out
-    cp --sparse=always root.img disk
+    cp --sparse=always "$image.img" disk
     nice qemu-system-x86_64 -nodefaults -display none -nic none -no-reboot -smp 1 -m 512 \
         -object memory-backend-file,id=ram,size=512M,mem-path=memory,share=on \
         -machine pc,memory-backend=ram -drive file=disk,format=raw,if=virtio,cache=unsafe \
-        -kernel kernel -initrd ramdisk -serial "file:$n.console" -serial pipe:line \
+        -kernel "$image.kernel" -initrd "$image.ramdisk" -serial "file:$n.console" -serial pipe:line \
         -append "root=/dev/vda rw console=ttyS0 quiet panic=-1 guest=$n" &
     qemu=$!
     exec 3<>line.out 4<>line.in
@@ -85,7 +93,9 @@ run_guest() {
     mv disk.warm "$n.disk" # last, since it says that this guest is done
 }
 
-[ -f root.img ] || make_image
-for n in 1 2 3 4; do
-    [ -f "$n.disk" ] || run_guest "$n"
+for n; do
+    image=root server=redis-server size=1G
+    [ "$n" != postgres ] || image=postgres server=postgresql size=2G
+    [ -f "$image.img" ] || make_image $image $server $size
+    [ -f "$n.disk" ] || run_guest "$n" $image
 done

@@ -14,8 +14,8 @@ import time
 
 KEYS, ROWS = 100000, 40000
 
-number = int(open("/proc/cmdline").read().split("guest=")[1].split()[0])
-rng = random.Random(number)
+guest = open("/proc/cmdline").read().split("guest=")[1].split()[0]
+rng = random.Random(int(guest) if guest.isdigit() else guest)
 line = os.open("/dev/ttyS1", os.O_RDWR | os.O_NOCTTY)
 words = " ".join(open(p).read() for p in sorted(glob.glob("/usr/share/common-licenses/*"))).split()
 
@@ -86,9 +86,21 @@ def change(redis, db):
     sample("floats")
 
 
+def run_pgbench():
+    work = "until pg_isready; do sleep 1; done; pgbench -q -i -s 10 && pgbench -t 2000"
+    subprocess.run(work, shell=True, check=True, user="postgres")
+    os.sync()
+    sample("warm")
+    time.sleep(3)
+    sample("idle")
+
+
 subprocess.run(["stty", "-echo", "-onlcr"], stdin=line, check=True)
 sample("booted")
-stores = warm_up()
-if number == 1:
-    change(*stores)
+if guest == "postgres":
+    run_pgbench()
+elif guest == "1":
+    change(*warm_up())
+else:
+    warm_up()
 sample("end")

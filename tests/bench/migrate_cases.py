@@ -32,12 +32,15 @@ class Case:
 IDLE = Guest("idle", ("1.warm", "1.idle"), dirty=0.25)
 BUSY = Guest("busy", (*IDLE.dumps, "1.redis", "1.sqlite", "1.floats0", "1.floats", TOPPED_UP),
              dirty=200, cpu=100)
+POSTGRES = Guest("postgres", ("postgres.warm", "postgres.idle"), dirty=0.25)
 SIBLINGS = (dataclasses.replace(IDLE, name="sibling1", disk="1.disk"),
             *(Guest(f"sibling{n}", (f"{n}.warm",), disk=f"{n}.disk") for n in (2, 3, 4)))
 
 CASES = {
     "wan-guest": Case(WAN, (IDLE,)),
     "wan-guest-image": Case(WAN, (IDLE,), image="root.img"),
+    "wan-postgres": Case(WAN, (POSTGRES,)),
+    "wan-postgres-image": Case(WAN, (POSTGRES,), image="postgres.img"),
     "wan-environment": Case(WAN, SIBLINGS),
     "wan-busy": Case(WAN, (BUSY,), max_pause_ms=500),
     "wan-random": Case(WAN, (Guest("random", (RANDOM,)),)),

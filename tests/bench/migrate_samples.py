@@ -52,7 +52,7 @@ def provide(cases, samples, folder):
     names = {name for c in cases for g in c.guests for name in (*g.dumps, g.disk, c.image)} - {""}
     real = names - {RANDOM, TOPPED_UP}
     if not all(os.path.exists(os.path.join(samples, name)) for name in real):
-        subprocess.run([MAKER, samples], check=True)
+        subprocess.run([MAKER, samples, *sorted({name.split(".")[0] for name in real} - {"root"})], check=True)
 
     for name in real:
         os.symlink(os.path.join(samples, name), os.path.join(folder, name))
