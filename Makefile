@@ -6,7 +6,7 @@ CC        ?= gcc
 CLANG     ?= clang
 PYTHON    := /usr/bin/python3
 
-WARN      := -std=c11 -Wall -Wextra -Wpedantic -Wshadow -Wconversion
+WARN      := -std=c11 -Wall -Wextra -Wpedantic -Wshadow -Wconversion $(if $(WERROR),-Werror)
 CFLAGS    ?= -O2 -g
 VCFLAGS   := $(WARN) -D_GNU_SOURCE -DLIBXL_API_VERSION=0x041400 -I. -fno-strict-aliasing \
              -fstack-protector-strong -pthread
@@ -57,7 +57,7 @@ help:
 	@echo 'make check-sim, make check-net  only the simulators, or only the real peers'
 	@echo 'make check-slow, make check-net-slow  the simulations and the real peers that make check leaves out (some minutes)'
 	@echo 'make check-xen  the main job on real Xen: two hosts, then three, in QEMU (no Xen needed here; 45 minutes); FACTS="NAMES" plays only those'
-	@echo 'make check-xen-all  every check on real Xen (ten hours); it resumes with the facts that have not passed'
+	@echo 'make check-xen-all  every check on real Xen (about twelve hours); it resumes with the facts that have not passed'
 	@echo 'make check-xen-create  an environment made from a root image over two real Xen hosts, and removed (5 to 10 minutes)'
 	@echo 'make check-xen-options  what becomes of each option of xl.cfg when its guest migrates: a table (half an hour)'
 	@echo 'make check-xen-adapt  mode auto on real Xen: a burst, hotplug, CPU shares, two MPI jobs (90 minutes)'
@@ -85,8 +85,7 @@ help:
 	@echo 'make check-xen-operate  guests on real Xen are run from any host; FACTS="NAMES" plays only those (half an hour)'
 	@echo 'make check-cloud  the cloud image of Debian, made from its packages, boots with the seed that Violin made; no Xen (15 minutes)'
 	@echo 'make check-cluster  an owner runs MPI on a head and nodes from that image, and adds a node; no Xen (20 minutes)'
-	@echo 'make check-lintian  make deb, and lintian finds nothing in the packages'
-	@echo 'make check-package  the Debian packages on two fresh systems with their own systemd: installed, upgraded, removed (5 minutes)'
+	@echo 'make check-package  lintian, and the Debian packages on two fresh systems: installed, upgraded, removed (5 minutes); QUICK=1: unoptimised'
 	@echo 'make check-shutdown  hosts shut down and start beside the xendomains scripts of Debian: simulated, then on real Xen (half an hour)'
 	@echo 'make check-upgrade  a domain of each release, built from this repository, is upgraded host by host and keeps all it has (5 minutes)'
 	@echo 'make check-web  the status page in Chromium, with pictures of it in $(BUILD)/web/ (installs Chromium; one minute)'
@@ -94,7 +93,7 @@ help:
 	@echo 'make check-address  guests on different hosts share an address by VRRP, as on one plain bridge (installs keepalived; two minutes)'
 	@echo 'make check-neighbours  hosts beside Docker, NetworkManager and firewalld, each as its Debian package starts it (some minutes)'
 	@echo 'make check-crowd  a real peer with 10,000 members in its tables, and what they cost it (two minutes)'
-	@echo 'make check-asan the unit tests and the simulator under ASan and UBSan, the threads under TSan'
+	@echo 'make check-asan the unit tests and the simulator under ASan and UBSan; make check-tsan: the threads under TSan'
 	@echo 'make check-asan-net  real peers under ASan and UBSan, in a part of the net tests (5 minutes)'
 	@echo 'make check-long every check there is, for days: a thousand seeds, 64 real peers, long fuzzing, real Xen XEN_RUNS=5 times'
 	@echo 'make mutants    broken variants of policy and handover that the simulators must catch (many minutes)'
@@ -115,7 +114,7 @@ help:
 	@echo 'make uninstall  remove what make install has put there; settings, keys and disks stay'
 	@echo 'make deb        the Debian packages violin and violin-guest, in $(BUILD)/'
 	@echo 'make clean      remove $(BUILD)/'
-	@echo 'V=1 shows the commands'
+	@echo 'V=1 shows the commands, and WERROR=1 makes errors of warnings'
 
 # `make` names what is missing, and `make deps` installs it. Every other target installs what else it needs itself.
 need-build:

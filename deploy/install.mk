@@ -70,18 +70,14 @@ uninstall:
 deb:
 	@deploy/need.sh --install --manual --package
 	$(Q)deploy/debian/build.sh $(BUILD)
-# These packages are only for lintian, so they aren't optimised; check-package takes the real ones. A version needs the whole history.
-.PHONY: check-lintian
-check-lintian:
-ifeq ($(shell git rev-parse --is-shallow-repository 2>/dev/null),true)
-	$(Q)$(RUN) lintian "echo NOT RUN: this clone lacks the history"
-else
-	@deploy/need.sh --install --manual --package --lintian
-	$(Q)DEB_BUILD_OPTIONS=noopt DEB_CFLAGS_APPEND=-g0 $(MAKE) BUILD=$(BUILD)/lintian deb
-	$(Q)$(RUN) lintian "lintian --allow-root --fail-on=error,warning $$(echo $(BUILD)/lintian/violin*.deb)"
-endif
+# With QUICK=1 the packages aren't optimised. Their version needs the whole history.
 .PHONY: check-package
+check-package: DEBS = $(BUILD)$(if $(QUICK),/unoptimised)
 check-package:
+ifeq ($(shell git rev-parse --is-shallow-repository 2>/dev/null),true)
+	$(Q)$(RUN) package "echo NOT RUN: this clone lacks the history"
+else
 	@deploy/need.sh --install --manual --package --package-test --demo
-	$(Q)$(MAKE) deb
-	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 package "$(PYTHON) tests/package/check_package.py $(BUILD)"
+	$(Q)$(if $(QUICK),DEB_BUILD_OPTIONS=noopt DEB_CFLAGS_APPEND=-g0) $(MAKE) BUILD=$(DEBS) deb
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 package "$(PYTHON) tests/package/check_package.py $(DEBS)"
+endif

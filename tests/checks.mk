@@ -165,8 +165,8 @@ LONG := $(addprefix long-,sim survive weeks net faults fuzz xen-memory xen-guest
 .PHONY: $(LONG)
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
-	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-asan-net check-web check-address check-openvswitch check-neighbours \
-	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-operator check-shared check-upgrade check-lintian check-package check-many check-crowd model mutants soak bench-sleep \
+	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-openvswitch check-neighbours \
+	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-operator check-shared check-upgrade check-package check-many check-crowd model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-sim:
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"
@@ -218,9 +218,14 @@ coverage: need-coverage
 
 # Under sanitizers everything is built a second time, in build/asan. Their reports need no more than the lines of -g1.
 ASAN := BUILD=$(BUILD)/asan CFLAGS="-O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined"
+TSAN := BUILD=$(BUILD)/tsan CFLAGS="-O1 -g1 -fsanitize=thread"
+.PHONY: check-tsan tsan-built
 check-asan: need
 	$(Q)$(MAKE) $(ASAN) check-asan-run
-	$(Q)$(MAKE) BUILD=$(BUILD)/tsan CFLAGS="-O1 -g1 -fsanitize=thread" check-tsan-run
+check-tsan: need
+	$(Q)$(MAKE) $(TSAN) check-tsan-run
+tsan-built: need
+	$(Q)$(MAKE) $(TSAN) all $(BUILD)/tsan/libsim.a
 # ASan's mlock(), which test_resident is about, does nothing. The others are long simulations of cores that shorter ones run, too.
 NOT_ASAN  := %/test_resident $(if $(WHOLE),,%/policy/handover/test_model %/sim/test_scale %/sim/test_scenario %/trace)
 ASAN_UNIT := $(filter-out $(NOT_ASAN),$(UNIT))

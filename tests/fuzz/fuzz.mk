@@ -20,5 +20,7 @@ simobj = $(foreach n,$(1),$(patsubst %.c,$(BUILD)/fuzz/obj/%.o,$(filter %/$(n).c
 $(BUILD)/fuzz/fuzz_scenario: $(call simobj,scenario words)
 $(BUILD)/fuzz/fuzz_adapt: $(call simobj,policy_scenario policy_world policy_cpu words tools)
 $(BUILD)/fuzz/fuzz_trace: $(call simobj,trace tools)
-fuzz: need-analysis $(FUZZERS)
+.PHONY: fuzz-built
+fuzz-built: need-analysis $(FUZZERS)
+fuzz: fuzz-built
 	$(Q)$(PYTHON) tests/fuzz/run.py --results $(BUILD)/results --seconds $(SECONDS_EACH) $(FUZZERS)

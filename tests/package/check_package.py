@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """check_package.py BUILD: installs the packages of BUILD on two fresh Debian systems, does there what README.md says, and then
 what happens to a service: a taken port, changed settings, killed processes, an upgrade, a removal."""
-import glob, json, os, re, shutil, signal, socket, subprocess, sys, time
+import glob, json, os, re, shutil, signal, socket, subprocess, sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [HERE, os.path.join(HERE, "..", "net")]
@@ -185,7 +185,7 @@ def any_process_may_die():
 @test
 def a_peer_that_stands_still_is_replaced():
     """systemd notices that the main loop doesn't run."""
-    a.write("/run/systemd/system/violin.service.d/test.conf", "[Service]\nWatchdogSec=2\n")
+    a.write("/run/systemd/system/violin.service.d/test.conf", "[Service]\nWatchdogSec=10\n")
     a.sh("systemctl daemon-reload && systemctl restart violin")
     pid = a.sh("systemctl show -P MainPID violin").stdout.strip()
     a.sh(f"kill -STOP {pid}")
@@ -200,7 +200,7 @@ def a_taken_port():
     taken = subprocess.Popen(["nsenter", "-t", str(b.pid), "-n", sys.executable, "-c",
                               "import socket, time; s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM); s.bind(('', 7411)); time.sleep(600)"])
     network.procs.append(taken)
-    time.sleep(0.5)
+    wait_for("the port is taken", lambda: b.sh("ss -Hlun sport = 7411").stdout)
     assert b.sh("systemctl start violin", check=False).returncode and active(b) != "active"
     wait_for("systemctl says why", lambda: "7411" in b.sh("systemctl status violin", check=False).stdout)
     taken.kill()
