@@ -28,6 +28,8 @@ def moves_while_its_balloon_grows():
     h1.violin("migrate", "grows", "host2", timeout=120)
     assert lab.where("grows") == [h2]
     wait_for("it has what it wanted", lambda: h2.sim_guest("grows")["memory"] == "5120", 60)
+    (g,) = h2.json("guests")
+    assert g["configured_mib"] == 5120, g
     assert h2.sim_guest("grows")["target"] == "5120"
 
 

@@ -34,6 +34,7 @@ struct beginning {
     bool to_older;   /* the destination has a release that doesn't swap with a standby */
     bool small_only; /* the destination takes no offer in parts */
     bool takes_demands, takes_snapshots, silent;
+    uint64_t own_kb; /* 0: as in the list of guests */
     struct hv_description description;
 };
 
@@ -149,8 +150,8 @@ static int describe(struct beginning *b, struct handover_guest *g, const char **
 {
     struct hv_description full = b->description;
     const struct hv_guest *have = host_guest(b->d, &b->guest);
-    size_t own = (size_t)snprintf(g->options, sizeof g->options, HV_OPTION_OWN_KB "%llu\n",
-                                  have ? (unsigned long long)have->own_kb : 0);
+    unsigned long long own_kb = b->own_kb || !have ? b->own_kb : have->own_kb;
+    size_t own = (size_t)snprintf(g->options, sizeof g->options, HV_OPTION_OWN_KB "%llu\n", own_kb);
     size_t all, beside;
 
     b->d->streams->hooks->describe(b->d, &b->guest, &full);
@@ -391,6 +392,32 @@ static void on_writers(void *arg, const char *why)
         not_begun(b, err, why ? why : too_many_questions);
 }
 
+static void ask_writers(struct beginning *b)
+{
+    const struct hv_description *desc = &b->description;
+    if (!storage_count(desc->disks, desc->n_disks))
+        on_writers(b, NULL);
+    else if (!net_is_member(b->d, &b->peer))
+        not_begun(b, VI_EUNSUPPORTED,
+                  "it has a disk on shared storage, so it stays in this domain");
+    else if (shared_writers_ask(b->d, desc, on_writers, b))
+        not_begun(b, VI_EFULL, too_many_questions);
+}
+
+static void on_listed(void *arg, int err, const struct hv_guest *guests, unsigned n)
+{
+    struct beginning *b = arg;
+    if (err) {
+        not_begun(b, err, "this host's hypervisor can't be reached");
+        return;
+    }
+
+    for (unsigned i = 0; i < n; i++)
+        if (vi_id_equal(&guests[i].uuid, &b->guest))
+            b->own_kb = guests[i].own_kb;
+    ask_writers(b);
+}
+
 static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
 {
     struct beginning *b = arg;
@@ -401,13 +428,14 @@ static void on_described(void *arg, int err, const char *detail, const struct hv
     b->description = *desc;
     if (!net_is_member(b->d, &b->peer))
         hv_options_drop_passwords(b->description.options);
-    if (!storage_count(desc->disks, desc->n_disks))
-        on_writers(b, NULL);
-    else if (!net_is_member(b->d, &b->peer))
-        not_begun(b, VI_EUNSUPPORTED,
-                  "it has a disk on shared storage, so it stays in this domain");
-    else if (shared_writers_ask(b->d, desc, on_writers, b))
-        not_begun(b, VI_EFULL, too_many_questions);
+
+    /* No event tells of an `xl mem-set`, and only a list says whose change it was. */
+    const struct hv_guest *have = host_guest(b->d, &b->guest);
+    struct hypervisor *h = host_hypervisor(b->d);
+    if (!have || have->target_kb == (desc->wanted_kb ? desc->wanted_kb : desc->target_kb))
+        ask_writers(b);
+    else if ((err = h->ops->list(h, on_listed, b)))
+        on_listed(b, err, NULL, 0);
 }
 
 /* Between the decision and the core's start lie some seconds on a slow host. */
