@@ -134,7 +134,8 @@ def a_drain_takes_them():
     global home
     bridge = h1.json("env", "create", "office")["bridge"]
     first = other_than(home)
-    wait_for("it has the bridge", lambda: run("ip", "-n", first.ns, "link", "show", bridge))
+    for h in first, home:
+        wait_for("it has the bridge", lambda: run("ip", "-n", h.ns, "link", "show", bridge))
     lab.guest(first, "web", bridge=bridge, memory=64)
     first.violin("migrate", "web", home.name)
     for name in "shop-1", "web":
