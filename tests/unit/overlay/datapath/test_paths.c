@@ -323,11 +323,37 @@ static void flows_keep_their_order(void **state)
     close(at_b);
 }
 
+static void rekey(unsigned session)
+{
+    struct mesh_keys k = keys_for(&b, 100 + session, 200 + session, 1 + session);
+    k.tx_queues = QUEUES + 1;
+    datapath_set_keys(a.d, &k);
+}
+
+/* The frames wait before a thread reads, so their flow is heavy however slow this process is. */
+static int add_tap_with_burst(bool first, unsigned frames)
+{
+    struct side via = a;
+    int pair[2];
+
+    assert_int_equal(socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair),
+                     0);
+    via.tap = pair[0];
+    for (unsigned i = 0; i < frames; i++)
+        write_frame(&via, &b, 1400);
+
+    if (first)
+        datapath_set_tap(a.d, &env, pair[1], false);
+    else
+        datapath_add_queue(a.d, &env, pair[1]);
+    return pair[0];
+}
+
 /* No two packets are ever sealed with one key and nonce: not by two queues, and not by one across a
  * rekey. */
 static void no_nonce_twice(void **state)
 {
-    enum { MANY = 3000 };
+    enum { MANY = 3000, BURST = FLOW_BURST / 1400 + 10 };
     static struct mesh_header seen[MANY];
     uint8_t key[2][MESH_QUEUES][NOISE_KEY];
     struct datapath_config c = {
@@ -348,21 +374,17 @@ static void no_nonce_twice(void **state)
     for (unsigned i = 0; i < QUEUES; i++)
         c.udp_fd[i] = sinks[i] = i ? dup(a.udp) : a.udp;
     a.d = datapath_start(&c);
-    for (unsigned i = 0; i < THREADS; i++) {
-        int pair[2];
-        assert_int_equal(
-            socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair), 0);
-        taps[i] = pair[0];
-        if (i == 0)
-            datapath_set_tap(a.d, &env, pair[1], false);
-        else
-            datapath_add_queue(a.d, &env, pair[1]);
-    }
     set_table(&a, &b, 1);
+    rekey(0);
+    for (unsigned i = 0; i < THREADS; i++) {
+        taps[i] = add_tap_with_burst(i == 0, BURST);
+        for (unsigned j = 0; j < BURST; j++) {
+            take_packet();
+            assert_int_equal(mesh_header_read(&seen[n++], packet, packet_len), 0);
+        }
+    }
     while (n < MANY) {
-        k = keys_for(&b, 100 + n / 1000, 200 + n / 1000, 1 + n / 1000);
-        k.tx_queues = QUEUES + 1;
-        datapath_set_keys(a.d, &k);
+        rekey(n / 1000);
         for (unsigned i = 0; i < 30; i++) {
             struct side via = a;
             via.tap = taps[i % THREADS];
