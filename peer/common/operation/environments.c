@@ -97,8 +97,7 @@ void op_take_over(struct operation *o)
     op_ask(o, on_takeover, "env.takeover", "name", o->subject);
 }
 
-/* ---- before a removal: a host asks for a LAN for some seconds after its last guest has left ----
- */
+/* ---- before a removal: a host asks for a LAN until some seconds after its last guest ---- */
 
 static void on_lan(struct operation *o, const struct operation_answer *a)
 {

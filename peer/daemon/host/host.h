@@ -271,8 +271,10 @@ bool host_copy_set(struct daemon *d, const struct host_copy *is);
 void host_copy_forget(struct daemon *d, const struct vi_id *guest);
 void host_copies_load(struct daemon *d);
 
-/* endings.c: the guest is asked to power off or to reboot; that request has failed. */
+/* endings.c */
+/* The guest is being asked to power off, or to reboot. */
 void host_ending_note(struct daemon *d, const struct hv_guest *g, bool reboots);
+/* That request has failed. */
 void host_ending_forget(struct daemon *d, uint32_t domid);
 
 /* reboots.c */
