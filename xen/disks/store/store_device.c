@@ -23,11 +23,22 @@ void disk_store_bytes(const struct disk_store *s, const struct disk_record *r,
         snprintf(path, DISK_PATH * 2, "%s/%s", s->folder, f.name);
 }
 
+/* A host that was away learns only at its return that its copy is an old one. */
 int64_t disk_store_since(const struct disk_store *s, const struct vi_id *id)
 {
-    struct file f = file_of(id, ".disk");
-    struct stat st;
-    return fstatat(s->fd, f.name, &st, AT_SYMLINK_NOFOLLOW) ? 0 : (int64_t)st.st_mtime;
+    const struct disk_record *r = disk_store_find(s, id);
+    char path[DISK_PATH * 2];
+    struct stat record, bytes;
+
+    if (fstatat(s->fd, file_of(id, ".disk").name, &record, AT_SYMLINK_NOFOLLOW))
+        return 0;
+    if (!r || r->kind != DISK_OLD)
+        return record.st_mtime;
+
+    disk_store_bytes(s, r, path);
+    bool earlier =
+        !lstat(path, &bytes) && S_ISREG(bytes.st_mode) && bytes.st_mtime < record.st_mtime;
+    return earlier ? bytes.st_mtime : record.st_mtime;
 }
 
 /* A plain file gets a loop device. A symbolic link isn't accepted, because its owner could lead

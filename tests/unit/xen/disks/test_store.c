@@ -459,6 +459,25 @@ static void smaller_copies_are_built_on(void **state)
     }
 }
 
+/* A host may learn only after a week that it has lost a disk, or is no standby any more. */
+static void an_old_copy_is_as_old_as_its_last_write(void **state)
+{
+    const struct timespec long_ago[2] = {{.tv_sec = 1000}, {.tv_sec = 1000}};
+    (void)state;
+    create_marked();
+    int fd = open_bytes(&a);
+    assert_int_equal(futimens(fd, long_ago), 0);
+    assert_true(disk_store_since(s, &a) > 1000);
+    assert_int_equal(disk_store_demote(s, &a, DISK_TRUE, why, sizeof why), 0);
+    assert_int_equal(disk_store_since(s, &a), 1000);
+
+    /* Whoever writes to it later doesn't bring it up to date. */
+    const struct timespec later[2] = {{.tv_sec = INT32_MAX}, {.tv_sec = INT32_MAX}};
+    assert_int_equal(futimens(fd, later), 0);
+    close(fd);
+    assert_in_range(disk_store_since(s, &a), 1001, INT32_MAX - 1);
+}
+
 static void the_advice_names_the_tool(void **state)
 {
     static const struct {
@@ -485,6 +504,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_file_that_is_longer_than_its_record_is_not_cut, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(smaller_copies_are_built_on, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_old_copy_is_as_old_as_its_last_write, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_operators, set_up, tear_down),
         cmocka_unit_test_setup_teardown(full_of_disks, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_handovers, set_up, tear_down),
