@@ -51,6 +51,14 @@ static const char *host_in_doubt(const struct disk_copies *q)
     return q->silent;
 }
 
+/* A former standby copy has the generation that its source had, so several may have the same. */
+static bool may_be_newer(const struct diskcopy *other, const struct disk_info *k)
+{
+    if (other->kind == DISK_STANDBY || other->generation > k->record.generation)
+        return true;
+    return other->generation == k->record.generation && other->since > k->since;
+}
+
 /* False: the call has its error. */
 static bool is_best_copy(const struct disk_copies *q, const struct disk_info *k, bool force)
 {
@@ -62,11 +70,10 @@ static bool is_best_copy(const struct disk_copies *q, const struct disk_info *k,
                               q->roll.host[i].name, disk_kind_name(q->copy[i].kind));
 
     for (unsigned i = 0; i < q->roll.n && !force; i++)
-        if (q->copy[i].here && !q->copy[i].partial &&
-            (q->copy[i].kind == DISK_STANDBY || q->copy[i].generation > k->record.generation))
+        if (q->copy[i].here && !q->copy[i].partial && may_be_newer(&q->copy[i], k))
             return rpc_refuse(
                 q->call, VI_ESTATE,
-                "%s has a newer copy of %s: see `violin disk show %s`, or add `--force`",
+                "%s may have a newer copy of %s: see `violin disk show %s`, or add `--force`",
                 q->roll.host[i].name, name, name);
 
     const char *silent = force ? NULL : host_in_doubt(q);
