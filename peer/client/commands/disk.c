@@ -299,11 +299,14 @@ static void print_detached(const msgpack_object *r)
     say_but(r);
 }
 
-/* Lists the hosts that have a copy: "host1, host2, ..." */
+/* Lists the hosts that have an old copy: "host1, host2, ..." */
 static void copy_hosts(const msgpack_object *r, char *out, size_t cap)
 {
     out[0] = '\0';
     for (const msgpack_object *copy = NULL; cli_each(cli_get(r, "copies"), &copy);) {
+        if (strncmp(cli_text(copy, "state"), "old copy", strlen("old copy")) != 0)
+            continue;
+
         const char *host = cli_text(copy, "host");
         if (strlen(out) + strlen(host) + 8 < cap)
             vi_text_item(out, cap, ", ", "%s", host);
@@ -317,6 +320,7 @@ static void copy_hosts(const msgpack_object *r, char *out, size_t cap)
 static int do_remove(struct cli_client *c, struct args *a)
 {
     char hosts[400] = "", id[64] = "";
+    bool lost = false;
     int err;
     if (a->force && !a->json) {
         msgpack_object r;
@@ -324,11 +328,16 @@ static int do_remove(struct cli_client *c, struct args *a)
         if (err)
             return err;
         cli_get_text(&r, "id", id, sizeof id);
-        if (!cli_text_is(&r, "kind", "old"))
+        lost = cli_is_true(&r, "missing") || cli_is_true(&r, "replaced");
+        if (!cli_text_is(&r, "kind", "old") && !cli_text_is(&r, "kind", "standby"))
             copy_hosts(&r, hosts, sizeof hosts);
     }
     err = remove_it(c, a);
-    if (!err && hosts[0])
+    if (!err && hosts[0] && lost)
+        printf("old copies stay on %s, and may be the last ones: `violin disk revive %s` there "
+               "uses one again\n",
+               hosts, id);
+    else if (!err && hosts[0])
         printf("old copies stay on %s: to remove them, use `violin disk remove %s` there\n", hosts,
                id);
     return err;

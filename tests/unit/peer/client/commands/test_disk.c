@@ -45,6 +45,13 @@ static const char disk_show[] =
     " 'silent': ['host3'],"
     " 'unasked': 2}";
 
+static const char lost_disk[] = "{'name': 'data', 'id': '0123', 'kind': 'true', 'missing': true,"
+                                " 'copies': [{'host': 'host2', 'state': 'old copy'}]}";
+static const char twin_disk[] = "{'name': 'data', 'id': '0123', 'kind': 'true',"
+                                " 'copies': [{'host': 'host2', 'state': 'true copy'}]}";
+static const char standby_disk[] = "{'name': 'data', 'id': '0123', 'kind': 'standby',"
+                                   " 'copies': [{'host': 'host2', 'state': 'old copy'}]}";
+
 /* Copied in three looks. */
 static void creating(const char *method, uint64_t id, struct vi_writer *w)
 {
@@ -215,6 +222,13 @@ static void test_others(void **unused)
     assert_int_equal(run("disk detach data", refuse), CLI_FAILED);
     assert_int_equal(run("disk remove data --force", always(disk_show)), CLI_OK);
     says(out, "old copies stay on host2: to remove them, use `violin disk remove 0123` there\n");
+    assert_int_equal(run("disk remove data --force", always(lost_disk)), CLI_OK);
+    says(out, "`violin disk revive 0123`");
+    assert_null(strstr(out, "remove"));
+    assert_int_equal(run("disk remove data --force", always(twin_disk)), CLI_OK);
+    assert_string_equal(out, "");
+    assert_int_equal(run("disk remove data --force", always(standby_disk)), CLI_OK);
+    assert_string_equal(out, "");
     assert_int_equal(run("disk attach data web-1 xvdb --json", always(attaching)), CLI_OK);
     assert_string_equal(asked, "disk.attach {disk data guest web-1 vdev xvdb}\n");
     says(out, "\"guest\":\"web-1\"");
