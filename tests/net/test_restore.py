@@ -349,9 +349,14 @@ def copies_on_other_hosts_stay():
 
 @test
 def the_original_has_lost_a_disk():
-    """so the stale copy of that one is set aside"""
+    """so the stale copy of that one is set aside, and its host must answer"""
     order("guest stop db-1 --force")
     os.unlink(file_of(h1, "db-1-xvda"))
+    h2.stop()
+    assert "may have the last copy of the lost disk xvda" in fails("guest restore db-1.tar --replace")
+    h2.start()
+    lab.wait_members(2)
+    wait_for("it lists its copies", lambda: "db-1-xvda" in disks(h2))
     result = restore("db-1.tar --replace")
     assert result["stale_copies_on"] == "host2" and len(result["former_disks"]) == 1, result
     wait_for("it is set aside", lambda: "db-1-xvda" not in disks(h2))

@@ -106,7 +106,8 @@ void restore_plan_disks(struct backup_job *j);
 
 /* restore_copies.c: asks the other hosts for their copies of the planned disks, and may have the
  * job ask again instead of calling `then`. After the restore, has them set the old ones aside. */
-void restore_judge_copies(struct backup_job *j, void (*then)(struct backup_job *j));
+void restore_judge_copies(struct backup_job *j, const struct roster *r,
+                          void (*then)(struct backup_job *j));
 void restore_orphan_copies(struct backup_job *j, void (*then)(struct backup_job *j));
 
 #endif

@@ -182,7 +182,7 @@ static void on_roster(struct roster *r)
     if (j->phase == RESTORE_OVER)
         on_judged(j);
     else
-        restore_judge_copies(j, on_judged);
+        restore_judge_copies(j, r, on_judged);
 }
 
 static void on_disks(void *arg, int err)

@@ -119,14 +119,37 @@ static bool begin(struct search plan)
     return true;
 }
 
-void restore_judge_copies(struct backup_job *j, void (*then)(struct backup_job *j))
+/* Such a host wouldn't set its copy aside, and the next migration would overwrite that. */
+static void judge_absent(struct backup_job *j, const struct roster *r, const char *vdev)
 {
+    char id[VI_ID_TEXT];
+
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
+        if (!h->domain[0] && (h->reply == ROSTER_SILENT || h->reply == ROSTER_ABSENT))
+            restore_obstacle(
+                j, VI_ESTATE,
+                "%s %s, and may have the last copy of the lost disk %s: bring it back, "
+                "use `violin revoke %.8s` if it is off for good, or restore the "
+                "backup as a new guest with `--name`",
+                net_member_name(j->d, &h->id), roster_reply_text(h->reply), vdev,
+                vi_id_format(&h->id, id));
+}
+
+void restore_judge_copies(struct backup_job *j, const struct roster *r,
+                          void (*then)(struct backup_job *j))
+{
+    const char *gone = NULL;
+
     j->lost = 0;
     for (unsigned i = 0; i < j->m.disks.n && !j->is_new; i++) {
         const struct disk_info *k = host_disk(j->d, &j->m.disks.disk[i].id);
         if (!j->has_original || (!j->err && (!k || k->missing || k->replaced)))
             j->lost |= 1U << i;
+        if (j->lost & 1U << i && backup_uses_disk(&j->original, &j->m.disks.disk[i].id))
+            gone = manifest_vdev(&j->m, i);
     }
+    if (gone && j->has_original)
+        judge_absent(j, r, gone);
 
     if (!begin((struct search){.j = j, .then = then})) {
         restore_obstacle(j, VI_ENOMEM, "%s is out of memory", j->d->me.name);
