@@ -115,6 +115,7 @@ def disks_come_and_go():
 
     violin(f"guest stop {guest}")
     refused("disk remove more", "snapshots")
+    refused(f"guest rollback disk:{guest}-xvda first --yes --force", f"{guest} has the disk")
     refused(f"guest rollback {guest} both --yes", "detached")
     assert "1 disk(s)" in violin(f"guest rollback {guest} both --yes --force")
     assert content(guest) == before + bytes(MIB)
@@ -124,6 +125,34 @@ def disks_come_and_go():
     violin(f"guest backup {guest} {h1.dir}/backup.tar")
     refused(f"guest restore {h1.dir}/backup.tar --replace", "would lose the 1 snapshot(s)")
     violin(f"guest start {guest}")
+
+
+@test
+@needs()
+def a_guest_of_xl_is_rolled_back_by_its_disks():
+    """Violin forgets it when it ends"""
+    lab.guest(h1, "own", bridge=h1.json("env", "create", "mine")["bridge"], memory=64, maxmem=64)
+    wait_for("it is listed", lambda: [g for g in h1.json("guests") if g["name"] == "own"])
+    homes["own"] = h1
+    for name in ("own-xvda", "own-xvdb"):
+        violin(f"disk create {name} 1M")
+        violin(f"disk attach {name} own")
+        wait_for("it has the disk", lambda: disk(h1, name).get("guest") == "own")
+    before = write("own")
+    violin("guest snapshot own early")
+    write("own")
+    refused("guest rollback disk:own-xvda early --yes --force", "own has the disk")
+
+    violin("guest stop own")
+    wait_for("nobody has the disk", lambda: "guest" not in disk(h1, "own-xvda"))
+    refused("guest rollback own early --yes", "disk:NAME")
+    refused("guest rollback disk:none early --yes", "primary copy")
+    refused("guest rollback disk:own-xvda early --yes", "--force")
+    refused("guest snapshot disk:own-xvda late", "only guests")
+    violin("guest rollback disk:own-xvda early --yes --force")
+    assert content("own") == before
+    violin("guest snapshot disk:own-xvda --remove early")
+    assert names("guest", "disk:own-xvda") == [] and names("guest", "disk:own-xvdb") == ["early"]
 
 
 def migrate(guest, to, options=""):

@@ -2,6 +2,7 @@
  * steps to the agent. */
 #include "peer/daemon/snapshots/internal.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,6 +10,7 @@
 #include "peer/daemon/protect/protect.h"
 
 #define STANDBY_WAIT (30 * VI_SEC)
+#define OF_DISK      "disk:"
 
 const char *const snapshots_steps[] = {"prepare", "freeze", "take",  "commit",
                                        "undo",    "remove", "check", "rollback"};
@@ -19,6 +21,7 @@ struct part {
     struct daemon *d;
     struct rpc_call *call;
     char guest[DAEMON_NAME], env[DAEMON_NAME];
+    bool of_disk; /* `guest` names a disk, whose id stands for a guest that has only this disk */
     uint64_t expected; /* guests, as in this host's tally */
     unsigned n;
     struct vi_id guests[HV_GUESTS_MAX];
@@ -97,16 +100,82 @@ static void add_guest(struct part *p, const struct vi_id *guest)
         p->guests[p->n++] = *guest;
 }
 
+/* Gives the guest's name and its writable disks. */
+static void describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
+{
+    const struct hv_guest *listed = host_guest(d, guest);
+    const struct kept_guest *kept = keeper_find(d->keeper, guest);
+
+    if (!listed && !kept) {
+        const struct disk_info *k = host_disk(d, guest);
+        *out = (struct hv_description){
+            .uuid = *guest, .n_disks = 1, .disks = {{.kind = HV_DISK_MOVABLE, .id = *guest}}};
+        snprintf(out->name, sizeof out->name, "%s", k->record.name);
+        return;
+    }
+
+    unsigned n = listed ? listed->n_disks : guest_described(&kept->is, out) ? out->n_disks : 0;
+    const struct hv_disk *disks = listed ? listed->disks : out->disks;
+
+    memcpy(out->name, listed ? listed->name : kept->is.name, sizeof out->name);
+    out->uuid = *guest;
+    out->n_disks = 0;
+    for (unsigned i = 0; i < n; i++)
+        if (disks[i].kind == HV_DISK_MOVABLE ||
+            (!disks[i].readonly && disks[i].kind != HV_DISK_IMAGE))
+            out->disks[out->n_disks++] = disks[i];
+}
+
+static bool has_disk(const struct hv_description *g, const struct vi_id *disk)
+{
+    for (unsigned i = 0; i < g->n_disks; i++)
+        if (g->disks[i].kind == HV_DISK_MOVABLE && vi_id_equal(&g->disks[i].id, disk))
+            return true;
+    return false;
+}
+
+/* Violin forgets a guest of `xl` when it ends, so only its disks lead to its snapshots. */
+static bool find_disk(struct part *p, const char *name)
+{
+    const struct disk_info *k = host_disk_named(p->d, name);
+    const struct kept_guest *kept;
+    struct hv_description g;
+
+    if (!k || k->record.kind != DISK_TRUE)
+        return rpc_refuse(
+            p->call, VI_ESTATE,
+            "%s lacks the primary copy of `%s`: see `violin disk show %s`, and use `-H`",
+            p->d->me.name, name, name);
+
+    const struct hv_guest *listed = host_disk_guest(p->d, &k->record.id);
+    const char *user = listed ? listed->name : NULL;
+    for (unsigned pos = 0; !user && (kept = keeper_next(p->d->keeper, &pos));)
+        if (kept->is.want != WANT_NOTHING && guest_described(&kept->is, &g) &&
+            has_disk(&g, &k->record.id))
+            user = kept->is.name;
+    if (user)
+        return rpc_refuse(p->call, VI_ESTATE, "%s has the disk %s: name that guest instead", user,
+                          name);
+    if (handover_has_disk(p->d->handovers, &k->record.id))
+        return rpc_refuse(p->call, VI_EAGAIN, "%s is migrating: see `violin handover list`", name);
+
+    p->of_disk = true;
+    add_guest(p, &k->record.id);
+    return true;
+}
+
 static bool find_named(struct part *p)
 {
     const struct hv_guest *listed = host_guest_named(p->d, p->guest);
     const struct kept_guest *kept = guests_unlisted_named(p->d, p->guest);
 
+    if (!listed && !kept && !strncmp(p->guest, OF_DISK, strlen(OF_DISK)))
+        return find_disk(p, p->guest + strlen(OF_DISK));
     if (!listed && !kept)
-        return rpc_refuse(
-            p->call, VI_ENOTFOUND,
-            "%s has no guest `%s`, or several: `violin guests --all` shows all guests",
-            p->d->me.name, p->guest);
+        return rpc_refuse(p->call, VI_ENOTFOUND,
+                          "%s has no guest `%s`, or several: see `violin guests --all`. For a "
+                          "guest of `xl` that is off, name each disk as `" OF_DISK "NAME`",
+                          p->d->me.name, p->guest);
     add_guest(p, listed ? &listed->uuid : &kept->is.uuid);
     return true;
 }
@@ -132,31 +201,6 @@ static bool find_guests(struct part *p)
             !host_guest(d, &kept->is.uuid))
             add_guest(p, &kept->is.uuid);
     return true;
-}
-
-/* Gives the guest's name and its writable disks. */
-static void describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
-{
-    const struct hv_guest *listed = host_guest(d, guest);
-    const struct kept_guest *kept = keeper_find(d->keeper, guest);
-    unsigned n = listed ? listed->n_disks : guest_described(&kept->is, out) ? out->n_disks : 0;
-    const struct hv_disk *disks = listed ? listed->disks : out->disks;
-
-    memcpy(out->name, listed ? listed->name : kept->is.name, sizeof out->name);
-    out->uuid = *guest;
-    out->n_disks = 0;
-    for (unsigned i = 0; i < n; i++)
-        if (disks[i].kind == HV_DISK_MOVABLE ||
-            (!disks[i].readonly && disks[i].kind != HV_DISK_IMAGE))
-            out->disks[out->n_disks++] = disks[i];
-}
-
-static bool has_disk(const struct hv_description *g, const struct vi_id *disk)
-{
-    for (unsigned i = 0; i < g->n_disks; i++)
-        if (g->disks[i].kind == HV_DISK_MOVABLE && vi_id_equal(&g->disks[i].id, disk))
-            return true;
-    return false;
 }
 
 static bool belongs_to(const struct disk_snap *snap, const struct hv_description *g)
@@ -273,7 +317,8 @@ static void try_rollback(struct part *p)
 
     for (const struct snap_part *k = p->order.part; k < p->order.part + p->order.n; k++) {
         const struct guest_status s = guest_status(p->d->keeper, &k->guest);
-        off &= guest_stays_off(&s) || !s.view.known;
+        off &=
+            p->of_disk || guest_stays_off(&s) || !s.view.known; /* the agent sees a disk's user */
         waits |= !s.view.known || protect_has_standby(p->d, &k->disk);
     }
 
@@ -360,9 +405,12 @@ static bool add_disks(struct part *p, const struct vi_id *guest, const struct di
                           g.name);
     if (status.state == STATUS_REBOOTING || (status.state == STATUS_STARTING && status.view.here))
         return rpc_refuse(p->call, VI_EAGAIN, "%s is just starting: try again", g.name);
+    if (p->order.step == SNAP_PREPARE && p->of_disk)
+        return rpc_refuse(p->call, VI_EINVAL,
+                          "only guests get new snapshots: start the guest of %s", g.name);
     if (p->order.step == SNAP_PREPARE)
         return add_all_disks(p, &g);
-    if (!removes && !may_roll_back(p, &g))
+    if (!removes && !p->of_disk && !may_roll_back(p, &g))
         return false;
 
     for (const struct disk_snap *s = snaps; s < snaps + n; s++)

@@ -1,4 +1,5 @@
 /* `snapshot`, `snapshots` and `rollback`, of `violin guest` and of `violin env`. */
+#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -131,7 +132,9 @@ static int do_rollback(struct cli_client *c, struct args *a)
 
     if (!err)
         err = order(c, a, "rollback", a->arg[1], &r);
-    if (!err && !a->json)
+    if (!err && !a->json && !strncmp(a->arg[0], "disk:", strlen("disk:")))
+        printf("%s is rolled back to %s\n", a->arg[0], cli_text(&r, "name"));
+    else if (!err && !a->json)
         printf("%s disk(s) are rolled back to %s: use `violin %s start %s`\n",
                cli_shown(&r, "disks", CLI_COUNT), cli_text(&r, "name"), family_of(a), a->arg[0]);
     return err;
@@ -166,7 +169,7 @@ const struct cli_command cli_guest_snapshot_commands[] = {
      .args = "GUEST NAME",
      .what = "Roll a guest's disks back to a snapshot.",
      .text = "The guest must be off. All snapshots stay, also later ones. A disk that has grown "
-             "keeps its size.",
+             "keeps its size. For a guest of `xl`, give `disk:NAME` as GUEST, once for each disk.",
      .options = rollback_options,
      .ask = do_rollback},
     {.name = NULL}};
