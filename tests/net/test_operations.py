@@ -141,7 +141,7 @@ def start_is_cancelled():
     h1.violin("migrate", "web", h3.name)
     h3.violin("guest", "stop", "web")
     wait_for("it is no reboot", lambda: "reason" not in call(h3.socket, "guest.show", {"guest": "web"})["status"])
-    lab.guest(h3, "large", bridge=bridge, memory=1760, maxmem=1760, used=1700)
+    slow.sim("late-lists 500000")  # the start waits for its word that it hasn't the guest
     op = start(h3, "guest.start", guest="web")
     assert h1.json("operation", "cancel", op)["progress"]["state"] == "off"
 
