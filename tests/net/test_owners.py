@@ -168,6 +168,23 @@ def the_operators_side():
 
 @test
 @needs()
+def guests_that_are_no_nodes():
+    """`stop` and `start` name those that they leave out"""
+    h1.violin("env", "create", "mixed", "--guests", "1", *SMALL)
+    h1.violin("guest", "backup", "mixed-1", archive := lab.dir + "/mixed-1.tar")
+    h1.violin("guest", "restore", archive, "--name", "trial")
+    grant(f"mixed --owner dan --ssh-key {(dan := make_key(lab, 'dan'))}.pub")
+
+    said = sshd.ssh(dan, "start").stderr
+    assert "`start trial`" in said and "mixed-1" not in said and not lab.where("trial"), said
+    owner("start trial", dan)
+    assert "`stop trial`" in sshd.ssh(dan, "stop").stderr and not lab.where("mixed-1")
+    owner("stop trial", dan)
+    h1.violin("env", "ungrant", "mixed")
+
+
+@test
+@needs()
 def the_operator_cleans_up():
     """after the end date a cluster shrinks and doesn't grow, and a restore keeps to the limits"""
     h1.violin("env", "create", "old", "--guests", "2", *SMALL)

@@ -120,6 +120,38 @@ static int order(struct shell *s, const char *verb, const char *outcome)
     return conclude(s, operate(s, method, p), outcome);
 }
 
+static bool is_node_or_head(const struct shell *s, const char *name)
+{
+    size_t n = strlen(s->env);
+    if (strncmp(name, s->env, n) || name[n] != '-')
+        return false;
+
+    name += n + 1;
+    return !strcmp(name, "head") || !name[strspn(name, "0123456789")];
+}
+
+/* An environment's orders reach only the guests that Violin has made. The others must be named: a
+ * restored copy may take a node's address, and a guest of xl may not start again. */
+static int order_all(struct shell *s, const char *verb, const char *outcome)
+{
+    bool starts = s->line.verb == OWNER_START;
+    int err = order(s, verb, outcome);
+
+    s->c->silent = true;
+    if (cli_call(s->c, "env.show", CLI_PARAM("name", s->env), &s->answer))
+        s->answer.type = MSGPACK_OBJECT_NIL;
+    s->c->silent = false;
+
+    for (const msgpack_object *g = NULL; cli_each(cli_get(&s->answer, "guests"), &g);) {
+        char name[OWNER_WORD];
+        if (cli_text_is(g, "state", "off") == starts &&
+            cli_get_text(g, "name", name, sizeof name) && !is_node_or_head(s, name))
+            fprintf(stderr, "violin: warning: %s is not a node, and %s: use `%s %s`\n", name,
+                    starts ? "stays off" : "still runs", verb, name);
+    }
+    return err;
+}
+
 static int reboot_all(struct shell *s)
 {
     char names[REBOOTS_MOST][OWNER_WORD];
@@ -212,8 +244,8 @@ static int run_for(struct shell *s, const char *arg)
     name_guest(s, arg);
     switch (s->line.verb) {
     case OWNER_RESIZE: return resize(s, "");
-    case OWNER_START: return order(s, "start", "runs");
-    case OWNER_STOP: return order(s, "stop", "is off");
+    case OWNER_START: return (s->guest[0] ? order : order_all)(s, "start", "runs");
+    case OWNER_STOP: return (s->guest[0] ? order : order_all)(s, "stop", "is off");
     case OWNER_REBOOT: return s->guest[0] ? order(s, "reboot", "has rebooted") : reboot_all(s);
     case OWNER_CONSOLE: return console(s);
     case OWNER_USAGE: return usage(s);
