@@ -103,6 +103,7 @@ def the_commands():
 
     assert {r["environment"] for r in json.loads(owner("usage --json"))["usage"]} == {"physics"}
     assert '"physics","ada"' in owner("usage --csv --since yesterday")
+    assert "days that exist" in refused("usage --since 2027-02-30")
     rows = h1.json("usage", "--by", "owner")["usage"]  # secret, and physics before its grant, have none
     assert [(r.get("owner"), "environment" in r) for r in rows] == [(None, False), ("ada", False)], rows
     later = sum(r["memory_gib_hours"] for r in h1.json("usage")["usage"] if r.get("owner"))
@@ -226,6 +227,7 @@ def the_end_date():
     assert "of physics is on this host now" not in h2.violin("events").stdout
     wait_for("all else is there", lambda: disks() == before and lab.where("secret-1"))
     assert "has ended" in refused("start") and "physics-1" in owner("show")
+    assert "extend it" in refused("reboot") and "extend it" in owner("show")
     assert "has ended" in fails(h2, "env start physics") and "has ended" in fails(h1, "guest start physics-1")
     wait_for("its record", lambda: "ended at" in h2.violin("history", "--kind", "grant").stdout)
 

@@ -53,14 +53,15 @@ static const char *sentence_for(const char *method, int err)
 
     if (err == VI_EAGAIN || err == VI_EEXIST)
         return "an earlier command or a migration is still under way: try again in a moment";
+    if (!strcmp(method, "usage") && err == VI_EINVAL)
+        return "`--since` and `--until` must be days that exist, and in that order";
     if (!strcmp(method, "usage"))
-        return "there is no such report: check `--since` and `--until`";
+        return "the report can't be made: ask for fewer days, or try again later";
     if (!strcmp(method, "guest.console"))
         return "the console can't be opened: `show` says whether the guest runs";
     if (!strcmp(method, "env.resize"))
-        return "the resize has failed, perhaps because the hosts lack capacity or don't answer: "
-               "see "
-               "`show`, and try fewer nodes, or ask the operator, who can see the reason";
+        return "the resize has failed. If `show` warns of hosts that don't answer, wait for them. "
+               "Otherwise try fewer new nodes, or ask the operator, who can see the reason";
     if (stops || !strcmp(method, "guest.reboot"))
         return "a guest didn't shut down, migrates, or is out of reach: see `show`. `stop --force` "
                "cuts its power";

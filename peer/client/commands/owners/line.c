@@ -9,7 +9,7 @@
 
 #define DIGITS  "0123456789"
 #define PLAIN   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-+" DIGITS
-#define BETWEEN " \t\r\n="
+#define BETWEEN " \t\r\n=,"
 
 #define refuse(l, ...) (snprintf((l)->why, sizeof(l)->why, __VA_ARGS__), false)
 

@@ -23,6 +23,11 @@ static void say_how_to_enter(const struct shell *s)
 {
     char head[2 * OWNER_WORD];
 
+    if (cli_is_true(&s->answer, "grant.ended")) {
+        printf("\nYour grant has ended: ask the operator to extend it, and then use `start`.\n");
+        return;
+    }
+
     snprintf(head, sizeof head, "%s-head", s->env);
     for (const msgpack_object *g = NULL; cli_each(cli_get(&s->answer, "guests"), &g);) {
         if (!cli_text_is(g, "name", head))
@@ -159,6 +164,9 @@ static int reboot_all(struct shell *s)
     int err = cli_call(s->c, "env.show", CLI_PARAM("name", s->env), &s->answer);
     if (err)
         return cli_ended(s->c, err);
+
+    if (cli_is_true(&s->answer, "grant.ended")) /* the daemon refuses and records that */
+        return conclude(s, operate(s, "guest.reboot", NULL), "");
 
     bool incomplete = cli_length(cli_get(&s->answer, "missing"));
     for (const msgpack_object *g = NULL; cli_each(cli_get(&s->answer, "guests"), &g);) {

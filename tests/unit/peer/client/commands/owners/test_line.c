@@ -20,6 +20,8 @@ static void test_options_stand_anywhere(void **state)
     assert_string_equal(l.env, "physics");
     assert_true(owner_line_parse(&l, "stop 1 --force head") && l.n_args == 2);
     assert_string_equal(l.arg[1], "head");
+    assert_true(owner_line_parse(&l, "stop 1,2, 3") && l.n_args == 3);
+    assert_false(owner_line_parse(&l, "resize 1,000 --yes"));
 }
 
 static void test_what_is_refused(void **state)
