@@ -186,6 +186,25 @@ def guests_that_are_no_nodes():
 
 @test
 @needs()
+def an_old_file_deletes_no_node():
+    """that the owner has added and stopped, unless the operator forces it"""
+    def apply(*options, **kw):
+        text = "name = filed\nguests = 1\nkernel = vmlinuz\nmemory = 64\ndisk = 4M\n"
+        return h1.violin("env", "apply", "-", *options, input=text, timeout=120, **kw)
+
+    apply()
+    grant(f"filed --owner fay --ssh-key {(fay := make_key(lab, 'fay'))}.pub --max-guests 2")
+    owner("resize 2", fay)
+    owner("stop 2", fay)
+    r = apply(check=False)
+    assert r.returncode == 1 and "its owner fay" in r.stderr and "filed-2-xvda" in disks(), r
+    apply("--force")
+    assert "filed-2" not in owner("show", fay)
+    apply()
+
+
+@test
+@needs()
 def the_operator_cleans_up():
     """after the end date a cluster shrinks and doesn't grow, and a restore keeps to the limits"""
     h1.violin("env", "create", "old", "--guests", "2", *SMALL)

@@ -717,8 +717,16 @@ void provision_do_env_shrink(struct daemon *d, struct rpc_call *call)
         !rpc_param_uint(call, "force", 1, &force) ||
         !rpc_param_uint(call, "from", PROVISION_GUESTS + 1, &least))
         return;
+
+    /* The operator's file doesn't follow the owner's `resize`. */
+    const char *owner = envs_owner(envs_by_name(d, name));
     if (least < 1)
         rpc_error(call, VI_EINVAL, "`from` must be from 1 to %d", PROVISION_GUESTS);
+    else if (owner[0] && !force)
+        rpc_error(call, VI_ESTATE,
+                  "%s has more guests than the file says, and its owner %s may have added them: "
+                  "raise `guests`, or use `--force` to delete them with their disks",
+                  name, owner);
     else
         order(d, call, name, PROVISION_REMOVE, force == 1, (unsigned)least);
 }

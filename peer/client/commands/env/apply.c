@@ -466,7 +466,8 @@ static const struct cli_option options[] = {
     CLI_FLAG("check", 0, check,
              "Only say what would be done, or what is missing for it: an image, or a bridge for "
              "the head."),
-    CLI_FLAG("force", 'F', force, "Remove guests that are too many even while they run."),
+    CLI_FLAG("force", 'F', force,
+             "Remove guests that are too many even if they run or have an owner."),
     {0}};
 
 const struct cli_command cli_env_apply_commands[] = {
@@ -475,10 +476,10 @@ const struct cli_command cli_env_apply_commands[] = {
      .what = "Make an environment as a file describes it.",
      .text =
          "Makes the environment, or the guests that it lacks, and removes guests beyond the wanted "
-         "number; those that run only with `--force`. The priority becomes what the file says. A "
-         "guest that was made of something else is named and left as it is. So are the "
-         "environment's shares, its head's host, and whether it is strict or spread. `-` is the "
-         "standard input.\n"
+         "number; those that run or have an owner only with `--force`. The priority becomes what "
+         "the file says. A guest that was made of something else is named and left as it is. So "
+         "are the environment's shares, its head's host, and whether it is strict or spread. `-` "
+         "is the standard input.\n"
          "The file has lines like `key = value`, with double quotes around a text that has blanks. "
          "`#` begins a comment. `image`, `copy`, `disk`, `ssh-key` and `dns` may be lists, like "
          "`{\"a\", \"b\"}`; their order counts.\n"
