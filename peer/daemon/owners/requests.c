@@ -60,8 +60,9 @@ static const char *sentence_for(const char *method, int err)
     if (!strcmp(method, "guest.console"))
         return "the console can't be opened: `show` says whether the guest runs";
     if (!strcmp(method, "env.resize"))
-        return "the resize has failed. If `show` warns of hosts that don't answer, wait for them. "
-               "Otherwise try fewer new nodes, or ask the operator, who can see the reason";
+        return "the resize has failed. If a node migrates, or `show` warns of hosts that don't "
+               "answer, try again later. Otherwise try fewer new nodes, or ask the operator, who "
+               "can see the reason";
     if (stops || !strcmp(method, "guest.reboot"))
         return "a guest didn't shut down, migrates, or is out of reach: see `show`. `stop --force` "
                "cuts its power";
