@@ -93,10 +93,10 @@ const char *disk_demand_read(const char *wish, struct disk_demand *d)
     return has ? wish + DEMAND_LENGTH : wish;
 }
 
-void disk_demand_write(char *wish, size_t cap, struct disk_demand d)
+static void write_demand(char *wish, size_t cap, struct disk_demand d, bool even_empty)
 {
     const char *rest = disk_demand_read(wish, NULL);
-    size_t length = d.has || d.snapshots ? DEMAND_LENGTH : 0;
+    size_t length = even_empty || d.has || d.snapshots ? DEMAND_LENGTH : 0;
     char text[DEMAND_LENGTH + 1];
 
     if (length + strlen(rest) >= cap)
@@ -105,4 +105,15 @@ void disk_demand_write(char *wish, size_t cap, struct disk_demand d)
     snprintf(text, sizeof text, "+%02x%02x ", d.has & DISK_PROPERTIES,
              (d.needs & DISK_PROPERTIES) | (d.snapshots ? SNAPSHOTS : 0));
     memcpy(wish, text, length);
+}
+
+void disk_demand_write(char *wish, size_t cap, struct disk_demand d)
+{
+    write_demand(wish, cap, d, false);
+}
+
+void disk_demand_default(char *wish, size_t cap, unsigned has)
+{
+    if (disk_demand_read(wish, NULL) == wish)
+        write_demand(wish, cap, (struct disk_demand){.has = has}, true);
 }

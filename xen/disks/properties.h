@@ -38,5 +38,7 @@ int disk_properties_refuse(unsigned lost, const char *place, char *why, size_t c
  * the demand, and drops the rest if there is no space for both. */
 const char *disk_demand_read(const char *wish, struct disk_demand *d);
 void disk_demand_write(char *wish, size_t cap, struct disk_demand d);
+/* Gives a wish without a demand this one, which is written even if it is empty. */
+void disk_demand_default(char *wish, size_t cap, unsigned has);
 
 #endif

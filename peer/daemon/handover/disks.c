@@ -81,18 +81,33 @@ void handover_disk_learn(struct daemon *d, const struct handover_effect *fx)
 
 /* ---- at the destination: may they come? ---- */
 
+/* An older source doesn't tell whether the guest has seen a write cache. One that hasn't sends no
+ * flushes, and a pool would lose its writes. A file always shows a cache, and a guest that boots or
+ * is PV asks again. */
+static bool may_never_flush(const struct handover_guest *g, const struct handover_disk *k)
+{
+    struct hv_description desc;
+    struct home_wish wish;
+
+    (void)home_wish_decode(&wish, k->wish);
+    return !g->off && wish.home.kind != HOME_FILE && wish.home.kind != HOME_QCOW2 &&
+           (hv_description_decode(&desc, g->description, g->description_len) || desc.type != HV_PV);
+}
+
 /* Another domain has no say in the names of this host's volumes and files, and gets no space for
  * snapshots. */
-static const char *wish_of(const struct daemon *d, const struct vi_id *peer,
+static const char *wish_of(const struct daemon *d, const struct handover_effect *fx,
                            const struct handover_disk *k, char out[HANDOVER_WISH])
 {
     struct disk_demand demand;
 
     snprintf(out, HANDOVER_WISH, "%s", k->wish);
-    if (net_is_member(d, peer))
+    if (d->cfg.disk_pool[0] && may_never_flush(fx->guest, k))
+        disk_demand_default(out, HANDOVER_WISH, DISK_WRITE_THROUGH);
+    if (net_is_member(d, &fx->peer))
         return out;
 
-    disk_demand_read(k->wish, &demand);
+    disk_demand_read(out, &demand);
     demand.snapshots = false;
     out[0] = '\0';
     disk_demand_write(out, HANDOVER_WISH, demand);
@@ -310,8 +325,8 @@ static int ask(struct daemon *d, const struct handover_effect *fx, const struct 
     case HANDOVER_OP_UNMIRROR: return s->ops->unmirror(s, h, &k->id, on_part, op);
     case HANDOVER_OP_RETIRE: return s->ops->retire(s, h, &k->id, k->generation, on_part, op);
     case HANDOVER_OP_MAKE:
-        return s->ops->place(s, h, &k->id, k->name, k->sectors, k->base,
-                             wish_of(d, &fx->peer, k, wish), on_part, op);
+        return s->ops->place(s, h, &k->id, k->name, k->sectors, k->base, wish_of(d, fx, k, wish),
+                             on_part, op);
     case HANDOVER_OP_COMPLETE: return s->ops->complete(s, h, &k->id, on_part, op);
     case HANDOVER_OP_OWN: return s->ops->own(s, h, &k->id, k->generation + 1, on_part, op);
     case HANDOVER_OP_DISCARD: return s->ops->discard(s, h, &k->id, on_part, op);
@@ -326,10 +341,12 @@ static int ask_for_standby(struct daemon *d, const struct handover_effect *fx,
                            struct disk_op *op)
 {
     struct disks *s = host_disks(d)->ops;
+    char wish[HANDOVER_WISH];
 
     switch (fx->op) {
     case HANDOVER_OP_MAKE:
-        return s->ops->place(s, copy, &k->id, k->name, k->sectors, true, k->wish, on_part, op);
+        return s->ops->place(s, copy, &k->id, k->name, k->sectors, true, wish_of(d, fx, k, wish),
+                             on_part, op);
     case HANDOVER_OP_FINISH:
         return s->ops->standby_step(s, copy, &k->id, DISK_STEP_HOLD, on_part, op);
     case HANDOVER_OP_OWN:

@@ -72,7 +72,7 @@ int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct
 void handover_call_off(struct daemon *d, const struct vi_id *guest, bool even_ordered,
                        const char *why);
 /* Answers CALL_OFFERS. */
-int handover_offers_answer(uint8_t *out);
+int handover_offers_answer(const struct daemon *d, uint8_t *out);
 /* The guest migrates already, and to that host, or `peer` is NULL: answers the call with that
  * handover, now or when it has begun. Otherwise returns false, and call is still the caller's. */
 bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,

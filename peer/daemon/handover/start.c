@@ -19,6 +19,7 @@
 #define TAKES_OFF       1
 #define TAKES_DEMANDS   2 /* and disks above OLDER_SECTORS_MAX */
 #define TAKES_SNAPSHOTS 4
+#define HAS_POOL        8 /* it takes a wish without a demand for that of an older release */
 
 static const char too_many_questions[] =
     "too many questions to other hosts are under way; try again soon";
@@ -33,7 +34,7 @@ struct beginning {
     enum handover_off off;
     bool to_older;   /* the destination has a release that doesn't swap with a standby */
     bool small_only; /* the destination takes no offer in parts */
-    bool takes_demands, takes_snapshots, silent;
+    bool takes_demands, takes_snapshots, has_pool, silent;
     uint64_t own_kb; /* 0: as in the list of guests */
     struct hv_description description;
 };
@@ -184,6 +185,8 @@ static int set_demand(const struct beginning *b, struct handover_disk *k, char *
         demand.needs |= DISK_THIN;
     demand.needs &= b->wish.forced ? 0 : demand.has;
     disk_demand_write(k->wish, sizeof k->wish, b->takes_demands ? demand : (struct disk_demand){0});
+    if (b->has_pool)
+        disk_demand_default(k->wish, sizeof k->wish, 0);
 
     if (b->takes_demands || (!demand.needs && k->sectors <= OLDER_SECTORS_MAX))
         return 0;
@@ -376,6 +379,7 @@ static void on_takes_parts(void *arg, int err, const uint8_t *body, size_t len)
     b->to_older = b->small_only || (!err && !len);
     b->takes_demands = !err && len && body[0] & TAKES_DEMANDS;
     b->takes_snapshots = !err && len && body[0] & TAKES_SNAPSHOTS;
+    b->has_pool = !err && len && body[0] & HAS_POOL;
     b->silent = err && !b->small_only;
     err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
     if (err)
@@ -534,9 +538,9 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
 
 /* ---- a guest that is off ---- */
 
-int handover_offers_answer(uint8_t *out)
+int handover_offers_answer(const struct daemon *d, uint8_t *out)
 {
-    out[0] = TAKES_OFF | TAKES_DEMANDS | TAKES_SNAPSHOTS;
+    out[0] = TAKES_OFF | TAKES_DEMANDS | TAKES_SNAPSHOTS | (d->cfg.disk_pool[0] ? HAS_POOL : 0);
     return 1;
 }
 

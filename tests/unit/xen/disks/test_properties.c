@@ -55,11 +55,25 @@ static void any_demand_replaces_the_one_before(void **state)
     assert_string_equal(wish, "+1010 ");
 }
 
+static void only_a_wish_without_a_demand_gets_the_default(void **state)
+{
+    char unknown[32] = "lvm 8 /dev/vg/web", cached[32] = "";
+    (void)state;
+
+    disk_demand_default(unknown, sizeof unknown, DISK_WRITE_THROUGH);
+    assert_string_equal(unknown, "+0200 lvm 8 /dev/vg/web");
+
+    disk_demand_default(cached, sizeof cached, 0);
+    disk_demand_default(cached, sizeof cached, DISK_WRITE_THROUGH);
+    assert_string_equal(cached, "+0000 ");
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_array_counts_its_working_drives),
         cmocka_unit_test(any_demand_replaces_the_one_before),
+        cmocka_unit_test(only_a_wish_without_a_demand_gets_the_default),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
