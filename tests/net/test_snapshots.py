@@ -162,10 +162,11 @@ def migrate(guest, to, options=""):
 
 def settles(guest, to):
     """The next command must find the guest there alone, and at rest."""
+    env = guest.split("-")[0]
     wait_for("its handover is over", lambda: all(
-        x["state"] in ("done", "aborted") for h in lab.hosts for x in h.json("handover", "list")), 120)
+        x["state"] in ("done", "aborted", "refused") for h in lab.hosts for x in h.json("handover", "list")), 120)
     wait_for("it is listed there", lambda: [
-        g["host"] for g in call(h1.socket, "guests.all", {"env": "shop"})["guests"] if g["name"] == guest] == [to.name])
+        g["host"] for g in call(h1.socket, "guests.all", {"env": env})["guests"] if g["name"] == guest] == [to.name])
     homes[guest] = to
 
 
@@ -236,6 +237,29 @@ def a_protected_guest():
     migrate(guest, standby, "--drop-snapshots")
     assert call(standby.socket, "guest.snapshots", {"guest": guest})["snapshots"] == []
     wait_for("it is partial", lambda: "no longer have it" in violin("env snapshots shop"))
+
+
+@test
+@needs(an_environment_is_rolled_back)
+def a_host_gets_a_pool():
+    """a simulated one has no space, which snapshots need, and a return to a stale file doesn't"""
+    violin("env create solo --guests 1 --kernel vmlinuz --memory 64 --disk 1M")
+    home, = lab.where("solo-1")
+    away = h2 if home is h1 else h1
+    settles("solo-1", home)
+    wait_for("the environment is known", lambda: any(e["name"] == "solo" for e in away.json("env", "list")))
+    migrate("solo-1", away)
+    with open(home.conf, "a") as f:
+        f.write('disk-pool = "vg0/violin"\n')
+    violin("config reload", home)
+    wait_for("it has the pool", lambda: "pool" in home.json("disk", "list"))
+
+    violin("guest snapshot solo-1 one")
+    violin("guest snapshot solo-1 two")
+    refused(f"migrate solo-1 {home.name}", "its disks need 3 MiB")
+    settles("solo-1", away)
+    migrate("solo-1", home, "--drop-snapshots")
+    assert not glob.glob(f"{home.dir}/**/*.through", recursive=True)
 
 
 @test

@@ -10,8 +10,8 @@
 #include "peer/base/text.h"
 
 #define DEMAND_DIGITS 4
-#define DEMAND_LENGTH (DEMAND_DIGITS + 2)
-#define SNAPSHOTS     0x80U /* beside the bits of `needs` */
+#define COUNT_DIGITS  2
+#define DEMAND_LENGTH (DEMAND_DIGITS + COUNT_DIGITS + 2)
 
 static const struct {
     const char *name;
@@ -83,27 +83,33 @@ unsigned disk_properties_of_target(const char *target, const char *status)
 
 const char *disk_demand_read(const char *wish, struct disk_demand *d)
 {
-    bool has = wish[0] == '+' && strspn(wish + 1, "0123456789abcdef") == DEMAND_DIGITS &&
-               wish[DEMAND_LENGTH - 1] == ' ';
-    unsigned both = has ? (unsigned)strtoul(wish + 1, NULL, 16) : 0;
+    size_t digits = wish[0] == '+' ? strspn(wish + 1, "0123456789abcdef") : 0;
+    bool counts = digits == DEMAND_DIGITS + COUNT_DIGITS;
+    bool has = (counts || digits == DEMAND_DIGITS) && wish[digits + 1] == ' ';
+    unsigned all = has ? (unsigned)strtoul(wish + 1, NULL, 16) << (counts ? 0 : 8) : 0;
 
     if (d)
-        *d = (struct disk_demand){both >> 8 & DISK_PROPERTIES, both >> 8 & both & DISK_PROPERTIES,
-                                  both & SNAPSHOTS};
-    return has ? wish + DEMAND_LENGTH : wish;
+        *d = (struct disk_demand){all >> 16 & DISK_PROPERTIES,
+                                  all >> 16 & all >> 8 & DISK_PROPERTIES, (unsigned char)all};
+    return has ? wish + digits + 2 : wish;
 }
 
 static void write_demand(char *wish, size_t cap, struct disk_demand d, bool even_empty)
 {
     const char *rest = disk_demand_read(wish, NULL);
-    size_t length = even_empty || d.has || d.snapshots ? DEMAND_LENGTH : 0;
-    char text[DEMAND_LENGTH + 1];
+    char text[DEMAND_LENGTH + 1] = "";
 
+    if (d.snapshots)
+        snprintf(text, sizeof text, "+%02x%02x%02x ", d.has & DISK_PROPERTIES,
+                 d.needs & DISK_PROPERTIES, d.snapshots);
+    else if (d.has || even_empty)
+        snprintf(text, sizeof text, "+%02x%02x ", d.has & DISK_PROPERTIES,
+                 d.needs & DISK_PROPERTIES);
+
+    size_t length = strlen(text);
     if (length + strlen(rest) >= cap)
         rest = "";
     memmove(wish + length, rest, strlen(rest) + 1);
-    snprintf(text, sizeof text, "+%02x%02x ", d.has & DISK_PROPERTIES,
-             (d.needs & DISK_PROPERTIES) | (d.snapshots ? SNAPSHOTS : 0));
     memcpy(wish, text, length);
 }
 

@@ -18,7 +18,7 @@
 /* A destination keeps what it can of `has`, and refuses the disk if it can't keep `needs`. */
 struct disk_demand {
     unsigned has, needs;
-    bool snapshots; /* the operator's come with it, so it needs a pool */
+    unsigned char snapshots; /* so many of the operator's come with it, and need a pool */
 };
 
 #define DISK_PROPERTIES_TEXT 80
@@ -33,9 +33,10 @@ unsigned disk_properties_of_target(const char *target, const char *status);
 /* Returns 0 if nothing is lost, or VI_EREFUSED with a sentence about `place`. */
 int disk_properties_refuse(unsigned lost, const char *place, char *why, size_t cap);
 
-/* A wish (store/home.h) begins with "+HHNN " in hexadecimal unless its demand is empty. Earlier
- * releases can't read such a one. read returns the rest of the wish; d may be NULL. write replaces
- * the demand, and drops the rest if there is no space for both. */
+/* A wish (store/home.h) begins with "+HHNN " in hexadecimal unless its demand is empty, or with
+ * "+HHNNSS " if it has snapshots. Earlier releases can't read such a one. read returns the rest of
+ * the wish; d may be NULL. write replaces the demand, and drops the rest if there is no space for
+ * both. */
 const char *disk_demand_read(const char *wish, struct disk_demand *d);
 void disk_demand_write(char *wish, size_t cap, struct disk_demand d);
 /* Gives a wish without a demand this one, which is written even if it is empty. */

@@ -108,7 +108,7 @@ static const char *wish_of(const struct daemon *d, const struct handover_effect 
         return out;
 
     disk_demand_read(out, &demand);
-    demand.snapshots = false;
+    demand.snapshots = 0;
     out[0] = '\0';
     disk_demand_write(out, HANDOVER_WISH, demand);
     return out;
@@ -129,6 +129,13 @@ static bool may_build_on(const struct daemon *d, const struct vi_id *peer,
 {
     return net_is_member(d, peer) || r->below[0] ||
            (vi_id_equal(&r->by, &k->since) && !vi_id_equal(&r->by, &r->id));
+}
+
+/* The agent reserves the disk's size for each. A stale copy may have some of them already. */
+static unsigned new_snapshots(const struct disk_info *here, unsigned all)
+{
+    unsigned kept = here ? here->snapshots : 0;
+    return all > kept ? all - kept : 0;
 }
 
 static int admit_one(struct daemon *d, const struct vi_id *peer, const struct handover_disk *k,
@@ -157,10 +164,18 @@ static int admit_one(struct daemon *d, const struct vi_id *peer, const struct ha
         return VI_EUNSUPPORTED;
     }
     /* Hashes find the differences of any copy. */
-    if (fits && may_build_on(d, peer, &here->record, k))
+    bool builds = fits && may_build_on(d, peer, &here->record, k);
+    if (builds)
         *base = k->since;
+
+    struct disk_demand demand = {0};
     /* The agent finds out whether a home has room, when it makes the copy. */
-    bool has_home = net_is_member(d, peer) && *disk_demand_read(k->wish, NULL);
+    bool has_home = net_is_member(d, peer) && *disk_demand_read(k->wish, &demand);
+    if (builds && host_disk_is_beside_pool(d, here)) { /* only snapshots take it to the pool */
+        *sectors += demand.snapshots ? (1 + demand.snapshots) * k->sectors : 0;
+        return 0;
+    }
+    *sectors += new_snapshots(here, demand.snapshots) * k->sectors;
     if (!adopted && (here ? disk_gives_way(&here->record) : !has_home))
         *sectors += k->sectors;
     else if (!adopted && fits)

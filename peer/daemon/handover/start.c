@@ -230,7 +230,7 @@ static int demand_snapshots(const struct beginning *b, struct handover_disk *k, 
     }
 
     disk_demand_read(k->wish, &demand);
-    demand.snapshots = true;
+    demand.snapshots = (unsigned char)here->snapshots;
     disk_demand_write(k->wish, sizeof k->wish, demand);
     return 0;
 }

@@ -206,6 +206,11 @@ const struct disk_info *host_disk(const struct daemon *d, const struct vi_id *id
     return NULL;
 }
 
+bool host_disk_is_beside_pool(const struct daemon *d, const struct disk_info *k)
+{
+    return d->host->disks->pool.name[0] && !k->record.below[0] && !k->volume[0] && !k->missing;
+}
+
 const struct disk_info *host_disk_named(const struct daemon *d, const char *name_or_id)
 {
     struct vi_id id;

@@ -160,6 +160,8 @@ static void check_room(struct order *o, const struct standby_disks *disks)
 
     for (unsigned i = 0; i < disks->n; i++) {
         const struct disk_info *k = host_disk(o->d, &disks->disk[i].id);
+        if (k && k->record.sectors <= disks->disk[i].sectors && host_disk_is_beside_pool(o->d, k))
+            continue;
         if (k ? disk_gives_way(&k->record) : !*disk_demand_read(disks->disk[i].wish, NULL))
             needed += disks->disk[i].sectors;
     }

@@ -42,7 +42,9 @@ static void any_demand_replaces_the_one_before(void **state)
     vi_rng_seed(&rng, 41);
     strcpy(wish, home);
     for (int round = 0; round < 1000; round++) {
-        struct disk_demand d = {vi_rng_below(&rng, 32), vi_rng_below(&rng, 32), round % 2}, read;
+        struct disk_demand d = {vi_rng_below(&rng, 32), vi_rng_below(&rng, 32),
+                                (unsigned char)(round % 2 * (round % 17))},
+                           read;
 
         disk_demand_write(wish, sizeof wish, d);
         assert_string_equal(disk_demand_read(wish, &read), home);

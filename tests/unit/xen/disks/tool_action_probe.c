@@ -244,7 +244,7 @@ static int migrate(int h, const char *breaks_after)
     struct disk_demand demand;
 
     disk_demand_read(k.wish, &demand);
-    demand.snapshots = k.snapshots && strcmp(breaks_after, "drop");
+    demand.snapshots = strcmp(breaks_after, "drop") ? (unsigned char)k.snapshots : 0;
     disk_demand_write(k.wish, sizeof k.wish, demand);
     if (OP(!h, place, &by, &id, k.record.name, k.record.sectors, base, k.wish)) {
         UNDO(!h, discard);
