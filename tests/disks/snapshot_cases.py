@@ -1,5 +1,6 @@
 """The operator's snapshots on real LVM, for `make check-disk-snapshots`. They are played as action_cases.py."""
 import contextlib
+import glob
 import itertools
 import mmap
 import os
@@ -174,6 +175,25 @@ def snapshots_migrate():
 
     assert content(ask("snap 1 remove,small", "migrate 1")) == small + bytes(4 * MIB) and ask("snaps 0") == "large"
     assert content(ask("snap 0 rollback,large", "start 0")) == large
+
+
+@test
+def snapshots_replace_a_stale_file():
+    """from before the hosts had pools; it stays if it may be the last copy, or if the pool lacks space"""
+    in_pool()
+    ask("migrate 0")
+    pool(0)
+    pool(1)
+    was = content(ask("move 1", "snap 1 all,x", "start 1"))
+    ask("close 0", "open 0", "pool 0 a/the-pool")
+    assert "`violin disk remove`" in refused("migrate 1") and copy_on(0) == "folder"
+
+    ask("migrate 1 drop", "migrate 0", "snap 1 all,y")
+    sh("lvcreate -T a/the-pool -V 28M -n other")
+    assert refused("migrate 1") and copy_on(0) == "folder"
+    sh("lvremove -f a/other")
+    assert content(ask("migrate 1")) == was == content(copy_on(0)) and ask("snaps 0") == "y"
+    assert all(map(os.path.islink, glob.glob("/media/0/*.img")))
 
 
 @test

@@ -260,6 +260,7 @@ def a_host_gets_a_pool():
     settles("solo-1", away)
     migrate("solo-1", home, "--drop-snapshots")
     assert not glob.glob(f"{home.dir}/**/*.through", recursive=True)
+    wait_for("it is told", lambda: "`violin disk move solo-1-xvda`" in violin("history --kind disk", home))
 
 
 @test

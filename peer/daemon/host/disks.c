@@ -39,6 +39,11 @@ static void tell_change(struct daemon *d, unsigned place, const struct disk_info
         daemon_record(d, EVENT_OF_DISK, r->name,
                       "disk %s: %s can't be used again, so its new copy is in %s", r->name,
                       was->record.below, is->volume[0] ? "disk-pool" : "disk-folder");
+    if (was->record.kind != DISK_TRUE && r->kind == DISK_TRUE && host_disk_is_beside_pool(d, is))
+        daemon_record(d, EVENT_OF_DISK, r->name,
+                      "disk %s is in disk-folder, where it can have no snapshots: `violin disk "
+                      "move %s` brings it into the pool",
+                      r->name, r->name);
 }
 
 static void take(struct daemon *d, int err, const struct disk_info *disks, unsigned n,

@@ -130,6 +130,21 @@ static int make_again(struct disk_store *s, struct disk_record r,
                    disk_store_outside(s, &r).path);
 }
 
+/* Snapshots need the pool. A spare file from before the host had one gives way to them, as it would
+ * for space, but not in vain. */
+static bool yields_to_snapshots(const struct disk_store *s, const struct disk_record *there,
+                                const struct disk_record *r, const struct disk_placing *placing)
+{
+    if (!store_wishes_snapshots(placing) || s->plain || !disk_gives_way(there) ||
+        storage_of(s, there) != &storage_folder || storage_for(s, 0) != &storage_pool)
+        return false;
+
+    s->pool->thin.list_again = 0;
+    uint64_t space = disk_store_room(s);
+    return space && space / (1 + placing->wish.demand.snapshots) >=
+                        thin_round_up(&s->pool->thin, r->sectors);
+}
+
 /* Decides where the bytes of r go, which takes the place of `there`. */
 static int succeed(struct disk_store *s, const struct disk_record *there, struct disk_record *r,
                    bool *base, const struct disk_placing *placing, char *why, size_t cap)
@@ -145,6 +160,8 @@ static int succeed(struct disk_store *s, const struct disk_record *there, struct
     if (err)
         return err;
 
+    if (yields_to_snapshots(s, there, r, placing))
+        *base = false;
     if (store_wishes_home(placing) && !r->below[0])
         r->home = placing->wish.home;
     else if (disk_is_at_home(r) && !store_home_reuse(s, r))
