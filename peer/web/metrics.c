@@ -73,12 +73,32 @@ static void write_own(FILE *out, const msgpack_object *status)
     fprintf(out, "violin_uptime_seconds %.15g\n", cli_get_number(status, "uptime_s", 0));
 }
 
-/* ---- members ---- */
-
 struct figure {
     const char *name, *help, *key;
     double unit;
 };
+
+static void write_pool(FILE *out, const msgpack_object *status)
+{
+    static const struct figure all[] = {
+        {"violin_pool_data_bytes", "Size of this host's pool.", "pool.size", 1},
+        {"violin_pool_data_used_bytes", "What is used of it.", "pool.used", 1},
+        {"violin_pool_reserved_bytes", "What its volumes may grow to.", "pool.reserved", 1},
+        {"violin_pool_metadata_bytes", "Size of its metadata.", "pool.metadata_size", 1},
+        {"violin_pool_metadata_used_bytes", "What is used of those.", "pool.metadata_used", 1}};
+
+    for (const struct figure *f = all; f < all + ARRAY_SIZE(all); f++) {
+        head(out, f->name, "gauge", f->help);
+        if (!cli_get(status, f->key))
+            continue;
+        fputs(f->name, out);
+        label(out, "{", "host", status, "host");
+        label(out, ",", "peer", status, "peer");
+        sample(out, cli_get_number(status, f->key, 0) * f->unit);
+    }
+}
+
+/* ---- members ---- */
 
 static const struct figure of_members[] = {
     {"violin_host_cpu_capacity_cores", "CPU that the host has for guests.", "cpu_capacity_pct",
@@ -384,6 +404,8 @@ static void write_counts(FILE *out, const struct metrics_counts *c)
 bool metrics_write(FILE *out, const struct metrics_of *m, const struct metrics_counts *c)
 {
     write_own(out, m->status);
+    if (m->status)
+        write_pool(out, m->status);
     if (m->members)
         write_members(out, m->members);
     if (m->guests && !write_guests(out, cli_get(m->guests, "hosts"), m->details))

@@ -252,7 +252,7 @@ def a_host_gets_a_pool():
     with open(home.conf, "a") as f:
         f.write('disk-pool = "vg0/violin"\n')
     violin("config reload", home)
-    wait_for("it has the pool", lambda: "pool" in home.json("disk", "list"))
+    wait_for("it has the pool", lambda: "pool" in home.status())
 
     violin("guest snapshot solo-1 one")
     violin("guest snapshot solo-1 two")

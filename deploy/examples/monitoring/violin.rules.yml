@@ -38,6 +38,16 @@ groups:
           summary: "Violin warns on {{ $labels.host }}."
           description: "`violin status` on that host says what is wrong and what to do."
 
+      - alert: ViolinPoolFillsUp
+        expr: >
+          violin_pool_metadata_used_bytes / violin_pool_metadata_bytes > 0.9
+          or (violin_pool_data_used_bytes / violin_pool_data_bytes > 0.9 and violin_pool_reserved_bytes > violin_pool_data_bytes)
+        labels:
+          severity: critical
+        annotations:
+          summary: "The pool of {{ $labels.host }} is almost full."
+          description: "Guests' writes fail in a full pool. `violin status` on that host names the command that extends it."
+
       - alert: ViolinGuestShort
         expr: max by (guest, environment, uuid) (violin_guest_short) == 1
         for: 30m

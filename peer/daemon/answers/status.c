@@ -5,6 +5,7 @@
 #include "peer/base/trace.h"
 #include "peer/base/version.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/disks/disks.h"
 #include "peer/daemon/owners/owners.h"
 #include "peer/common/doctor/doctor.h"
 #include "peer/daemon/host/witness.h"
@@ -87,6 +88,7 @@ void answers_do_status(struct daemon *d, struct rpc_call *call)
     handover_counts(d, w);
     envmove_counts(d, w);
     put_uint(w, "suggestions", answers_todo_count(d));
+    disks_write_pool(d, w);
     write_mesh(d, w);
     protection_write_status(d, w);
     owners_write_status(d, w);

@@ -8,6 +8,8 @@
 /* ---- methods of the control socket ---- */
 /* rpc.c */
 void disks_do_disk_list(struct daemon *d, struct rpc_call *call);
+/* The field `pool` of `disk.list` and `status`, if this host has one. */
+void disks_write_pool(const struct daemon *d, struct vi_writer *w);
 /* copies.c */
 void disks_do_disk_show(struct daemon *d, struct rpc_call *call);
 /* orders.c */

@@ -256,8 +256,12 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
         put_text(w, "guest", user);
 }
 
-static void write_pool(struct vi_writer *w, const struct pool_budget *b)
+void disks_write_pool(const struct daemon *d, struct vi_writer *w)
 {
+    const struct pool_budget *b = &host_disks(d)->pool;
+
+    if (!b->name[0])
+        return;
     put_map(w, "pool");
     put_text(w, "name", b->name);
     put_text(w, "state", pool_health_name(b->health));
@@ -276,8 +280,7 @@ static void answer_list(struct daemon *d, struct rpc_call *call)
     uint64_t promised = host_disk_room_promised(d, NULL);
     struct vi_writer *w = rpc_begin_map(call);
     put_uint(w, "room", all->known && all->room > promised ? (all->room - promised) * 512 : 0);
-    if (all->pool.name[0])
-        write_pool(w, &all->pool);
+    disks_write_pool(d, w);
     put_array_of(w, "disks", all->n);
     for (unsigned i = 0; i < all->n; i++) {
         vi_open_map(w);

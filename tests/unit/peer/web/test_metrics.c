@@ -110,9 +110,37 @@ static void test_guests(void **unused)
     free(c);
 }
 
+static void test_pool(void **unused)
+{
+    char *text = NULL;
+    size_t len;
+    FILE *out = open_memstream(&text, &len);
+    uint8_t b[256];
+    struct vi_writer w;
+    msgpack_unpacked u;
+    (void)unused;
+
+    vi_writer_init(&w, b, sizeof b);
+    vi_write_map(&w, 3);
+    put_text(&w, "host", "north");
+    put_text(&w, "peer", "01");
+    vi_write_str(&w, "pool");
+    vi_write_map(&w, 2);
+    put_uint(&w, "used", 1ULL << 40);
+    put_uint(&w, "metadata_used", 4096);
+
+    assert_true(metrics_write(out, &(struct metrics_of){.status = unpack(&u, &w)}, NULL));
+    fclose(out);
+    assert_non_null(strstr(text, "_data_used_bytes{host=\"north\",peer=\"01\"} 1099511627776\n"));
+    assert_non_null(strstr(text, "_metadata_used_bytes{host=\"north\",peer=\"01\"} 4096\n"));
+    assert_null(strstr(text, "violin_pool_data_bytes{"));
+    free(text);
+    msgpack_unpacked_destroy(&u);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_counts),
-                                       cmocka_unit_test(test_guests)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_counts), cmocka_unit_test(test_guests),
+                                       cmocka_unit_test(test_pool)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
