@@ -90,7 +90,7 @@ def asks_before_it_deletes():
             return subprocess.run([h2.program, "-c", h2.conf, "env", "resize", "job", "2"], stdin=terminal,
                                   capture_output=True, text=True, timeout=120).stderr
 
-    assert "2 guest(s) of job with their disks" in fails(h1, "env", "resize", "job", "2", "--json")
+    assert "2 guest(s) of job with their disks and any snapshots" in fails(h1, "env", "resize", "job", "2", "--json")
     assert "Delete job-3, job-4?" in answer(b"n\n")
     has(4)
     answer(b"y\n")

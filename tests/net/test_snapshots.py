@@ -74,6 +74,10 @@ def an_environment_is_rolled_back():
     violin("env stop shop")
     refused("env rollback shop first", "add `--yes`")
     refused("env remove shop", "snapshots")
+    for method, more in ("env.remove", {}), ("env.shrink", {"from": 3}):
+        job = {"id": call(h1.socket, method, {"name": "shop", **more})["job"]}
+        wait_for("the job is over", lambda: call(h1.socket, "env.job", job)["over"])
+        assert "snapshots" in call(h1.socket, "env.job", job)["why"]
     refused("guest remove shop-1", "with its snapshots")
     violin("env rollback shop first --yes")
     assert [content(g) for g in GUESTS] == before

@@ -209,6 +209,8 @@ struct provision_hooks {
     const struct hv_guest *(*next_user)(void *arg, const struct vi_id *env, unsigned *pos);
     /* A host's name, valid until the next call. May be NULL. */
     const char *(*name)(void *arg, const struct vi_id *host);
+    /* Would snapshots go with the disks that were made for this guest? May be NULL. */
+    bool (*has_snapshots)(void *arg, const struct vi_id *guest);
 };
 
 struct provision_config {

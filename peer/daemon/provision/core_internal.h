@@ -153,6 +153,7 @@ struct provision_job_host {
     bool other;               /* it isn't known to take part */
     bool listed;              /* it has told of all its guests */
     unsigned after;           /* else: the number from which it is to go on */
+    bool has_snapshots;       /* of a guest that the job is for */
     char unmade[HV_NAME_MAX]; /* a guest that runs there, and that Violin hasn't made */
     uint64_t token;
     vi_time again, since;

@@ -49,7 +49,8 @@ static int judge_surplus(struct provision_job *j)
     }
     if (!j->force)
         return vi_fail(VI_ESTATE, j->why, sizeof j->why,
-                       "that would delete %u guest(s) of %s with their disks: `--yes` confirms it",
+                       "that would delete %u guest(s) of %s with their disks and any snapshots: "
+                       "`--yes` confirms it",
                        count_surplus(j), j->name);
     return 0;
 }

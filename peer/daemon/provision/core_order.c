@@ -154,6 +154,7 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
     }
     for (unsigned i = 0; i < a->n; i++)
         take(j, h, &a->listed[i], now);
+    h->has_snapshots |= a->state == GUEST_REFUSED;
     snprintf(h->unmade, sizeof h->unmade, "%.*s", (int)sizeof h->unmade - 1, a->why);
     h->listed = !a->more || a->n == 0;
     if (!h->listed)
@@ -166,7 +167,7 @@ static void look(struct provision *m, vi_time now, struct provision_job *j,
     struct provision_question q = {.ask = PROVISION_ASK_LIST,
                                    .job = j->id,
                                    .env = j->env,
-                                   .number = h->after,
+                                   .number = h->after ? h->after : j->least,
                                    .committed = j->fresh};
     struct provision_answer a;
     if (vi_id_equal(&h->h.id, &m->cfg.self)) {
@@ -261,9 +262,20 @@ static void unmade_runs(struct provision *m, vi_time now, struct provision_job *
     h->again = now + SOON;
 }
 
+static bool any_has_snapshots(const struct provision_job *j)
+{
+    for (unsigned i = 0; i < j->n_hosts; i++)
+        if (j->host[i].has_snapshots)
+            return true;
+    return false;
+}
+
 static void all_listed(struct provision *m, vi_time now, struct provision_job *j)
 {
-    if (j->kind == PROVISION_REMOVE && !j->force && any_runs(j))
+    if (j->kind == PROVISION_REMOVE && !j->force && any_has_snapshots(j))
+        provision_job_over(m, j, VI_ESTATE,
+                           "its guests have snapshots, which go with their disks: add `--force`");
+    else if (j->kind == PROVISION_REMOVE && !j->force && any_runs(j))
         they_run(m, j);
     else if (host_of_unmade(j))
         unmade_runs(m, now, j, host_of_unmade(j));

@@ -168,6 +168,9 @@ void provision_list(const struct provision *m, const struct provision_question *
         if (a->more)
             return;
         a->listed[a->n++] = listed(m, &g, q->committed);
+        /* Earlier releases overlook the state of a list, but would refuse a new field. */
+        if (m->cfg.hooks.has_snapshots && m->cfg.hooks.has_snapshots(m->cfg.hooks.arg, &g.is->uuid))
+            a->state = GUEST_REFUSED;
     }
 }
 

@@ -163,6 +163,19 @@ static const char *host_name(void *arg, const struct vi_id *host)
     return net_member_name(arg, host);
 }
 
+static bool has_snapshots(void *arg, const struct vi_id *guest)
+{
+    struct vi_id id;
+
+    for (unsigned place = 0; place < GUEST_DISKS; place++) {
+        guest_disk_id(guest, place, &id);
+        const struct disk_info *k = host_disk(arg, &id);
+        if (k && k->record.kind == DISK_TRUE && k->snapshots)
+            return true;
+    }
+    return false;
+}
+
 bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t cap)
 {
     struct abroad_host h;
@@ -213,6 +226,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .spread = provision_spread,
                                        .next_user = next_user,
                                        .name = host_name,
+                                       .has_snapshots = has_snapshots,
                                        .fault = daemon_fault};
     d->provision = calloc(1, sizeof *d->provision);
     if (d->provision)

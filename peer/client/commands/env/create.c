@@ -307,7 +307,7 @@ static const struct cli_option create_options[] = {
 static const struct cli_option stop_options[] = {
     CLI_FLAG("force", 'F', force, "Destroy guests that do not power off within 60 s."), {0}};
 static const struct cli_option remove_options[] = {
-    CLI_FLAG("force", 'F', force, "Remove guests even while they run."), {0}};
+    CLI_FLAG("force", 'F', force, "Remove guests even if they run or have snapshots."), {0}};
 
 const struct cli_command cli_env_create_commands[] = {
     {.name = "env create",
