@@ -166,6 +166,19 @@ def to_a_file():
 
 
 @test
+def never_over_a_disk():
+    """not even with --force, be it one of this host's disks or a file that a program writes to"""
+    before = files(h1)
+    h1.violin("disk", "create", "idle", "1M")
+    (path,) = files(h1) - before
+    assert "belongs to the disk idle" in fails(h1, "guest", "backup", "web", path, "--force")
+    assert read(path) == bytes(MIB)
+    h1.violin("disk", "remove", "idle", "--force")
+    with open(path := f"{lab.dir}/open.raw", "wb"):
+        assert "it is in use" in fails(h1, "guest", "backup", "web", path, "--force") and not read(path)
+
+
+@test
 def as_a_new_guest():
     """beside the original, on a third host, from a compressed pipe; but never as the original"""
     assert "host2 has the original, `web` (running)" in fails(h3, "guest", "restore", TAR)

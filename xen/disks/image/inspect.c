@@ -12,6 +12,7 @@
 #include "xen/disks/image/cloud_image.h"
 #include "xen/disks/image/compressed.h"
 #include "xen/disks/store/home.h"
+#include "xen/disks/internal.h"
 
 #define SECTOR       512
 #define ISO_AT       32768
@@ -330,4 +331,15 @@ void image_inspect(const char *path, const char *name, enum image_use use, struc
     if (!fstat(fd, &st) && S_ISREG(st.st_mode))
         inspect(fd, (uint64_t)st.st_size, name, use, f);
     close(fd);
+}
+
+const char *image_target_use(const char *path, const struct stat *st)
+{
+    return disk_in_use(path, S_ISBLK(st->st_mode) ? USE_BY_OTHERS : USE_BY_WRITERS);
+}
+
+bool image_target_is(const char *other, const struct stat *st)
+{
+    struct stat found;
+    return !stat(other, &found) && disk_is_same(st, &found);
 }

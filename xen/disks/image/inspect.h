@@ -3,7 +3,9 @@
 #ifndef XEN_DISK_INSPECT_H
 #define XEN_DISK_INSPECT_H
 
+#include <stdbool.h>
 #include <stdint.h>
+#include <sys/stat.h>
 
 #include "peer/base/objections.h"
 
@@ -20,5 +22,11 @@ enum image_use {
 /* Reads only headers and tables; for IMAGE_FOR_ANYTHING also a compressed ramdisk, which takes
  * seconds. Messages call the image `name`. Of a file that can't be opened, nothing is said. */
 void image_inspect(const char *path, const char *name, enum image_use use, struct objections *f);
+
+/* Says what uses a device or file that is to be overwritten, or returns NULL. A file's readers keep
+ * what they have opened, so they don't count. */
+const char *image_target_use(const char *path, const struct stat *st);
+/* Does `other` lead to that device or file, too? */
+bool image_target_is(const char *other, const struct stat *st);
 
 #endif

@@ -413,7 +413,7 @@ static void report(const struct saving *s)
 
 static int write_backup(struct saving *s, uint64_t room)
 {
-    int err = output_open(&s->out, s->a->arg[1], s->a->force);
+    int err = output_open(&s->out, s->c, s->a->arg[1], s->a->force);
     if (err)
         return err;
 
@@ -454,7 +454,9 @@ static int do_backup(struct cli_client *c, struct args *a)
 }
 
 static const struct cli_option options[] = {
-    CLI_FLAG("force", 'F', force, "Replace FILE once the new backup is whole."),
+    CLI_FLAG("force", 'F', force,
+             "Replace FILE once the new backup is whole. A disk of Violin's, and a device or file "
+             "that is in use, are refused."),
     CLI_VALUE(
         "room", 0, "SIZE", room,
         "Reserve this much space in `disk-folder` for each disk, for what the guest overwrites "

@@ -41,10 +41,11 @@ int attached_end(int status);
 struct output {
     int fd;
     const char *path;
+    bool replaces;             /* what has that name at the end */
     char unfinished[PATH_MAX]; /* its name until it is whole; "": it is written in place */
 };
 /* These return 0, or an exit status with the reason printed. path may be "-". */
-int output_open(struct output *o, const char *path, bool replace);
+int output_open(struct output *o, const struct cli_client *c, const char *path, bool replace);
 /* Ends it, and removes a file unless `status` is 0. Returns that, or a failure of its own. */
 int output_close(struct output *o, int status);
 /* For a signal's handler that ends the process. */

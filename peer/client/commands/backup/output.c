@@ -12,6 +12,7 @@
 
 #include "peer/base/file.h"
 #include "peer/client/commands/backup/internal.h"
+#include "xen/disks/image/inspect.h"
 
 static const char *to_remove;
 
@@ -45,8 +46,45 @@ static int open_folder(const char *path, int flags)
     return open(dirname(copy), flags | O_CLOEXEC, 0600);
 }
 
+/* In `disk-folder`, the names of a disk's files begin with its id. */
+static bool belongs_to(const msgpack_object *disk, const char *path, const struct stat *st)
+{
+    static const char *const places[] = {"device", "adopted", "volume"};
+    const char *slash = strrchr(path, '/');
+    char text[PATH_MAX];
+
+    for (unsigned i = 0; i < sizeof places / sizeof *places; i++)
+        if (cli_get_text(disk, places[i], text, sizeof text) && image_target_is(text, st))
+            return true;
+    return cli_get_text(disk, "id", text, sizeof text) &&
+           !strncmp(slash ? slash + 1 : path, text, strlen(text));
+}
+
+/* The disk of a guest that is off isn't in use. `c` may lead to another host than the path's. */
+static int check_target(const struct cli_client *c, const char *path, const struct stat *st)
+{
+    struct cli_client here;
+    int err = 0;
+
+    cli_client_init(&here, c->path);
+    here.host = c->host;
+    const msgpack_object *r = cli_peek(&here, "disk.list", NULL);
+    if (!r && S_ISBLK(st->st_mode))
+        err = cli_fail(
+            "%s may be one of this host's disks, which aren't known now: see `violin disk list`",
+            path);
+    for (const msgpack_object *disk = NULL; !err && cli_each(cli_get(r, "disks"), &disk);)
+        if (belongs_to(disk, path, st))
+            err = cli_fail("%s belongs to the disk %s: write the backup elsewhere", path,
+                           cli_text(disk, "name"));
+    cli_disconnect(&here);
+
+    const char *use = err ? NULL : image_target_use(path, st);
+    return use ? cli_fail("%s isn't overwritten, because %s", path, use) : err;
+}
+
 /* A link such as /dev/stdout must not be replaced. */
-int output_open(struct output *o, const char *path, bool replace)
+int output_open(struct output *o, const struct cli_client *c, const char *path, bool replace)
 {
     struct stat st, link;
     bool standard = !strcmp(path, "-"), exists = !standard && !stat(path, &st);
@@ -60,8 +98,15 @@ int output_open(struct output *o, const char *path, bool replace)
     if (exists && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode)) && !replace)
         return cli_fail("%s exists: choose another name, or replace it with `--force`", path);
 
+    int err =
+        exists && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode)) ? check_target(c, path, &st) : 0;
+    if (err)
+        return err;
+
+    o->replaces = replace || (!exists && !lstat(path, &link) && S_ISLNK(link.st_mode));
     if (exists && !S_ISREG(st.st_mode)) {
-        o->fd = open(path, O_WRONLY | O_CLOEXEC | O_NOCTTY);
+        /* Nobody can mount a device that is open exclusively. */
+        o->fd = open(path, O_WRONLY | O_CLOEXEC | O_NOCTTY | (S_ISBLK(st.st_mode) ? O_EXCL : 0));
     } else if ((size_t)snprintf(o->unfinished, sizeof o->unfinished, "%s.%08x" FILE_UNFINISHED,
                                 path, randombytes_random()) >= sizeof o->unfinished) {
         return cli_fail("%s: %s", path, strerror(ENAMETOOLONG));
@@ -71,13 +116,30 @@ int output_open(struct output *o, const char *path, bool replace)
     return o->fd < 0 ? cli_fail("%s: %s", path, strerror(errno)) : 0;
 }
 
+/* NFS lacks RENAME_NOREPLACE, and some file systems lack links, too. */
+static int rename_to_new(const char *from, const char *to)
+{
+    struct stat st;
+
+    if (!renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE))
+        return 0;
+    if (!link(from, to)) {
+        (void)unlink(from);
+        return 0;
+    }
+    if (lstat(to, &st))
+        return rename(from, to);
+    errno = EEXIST;
+    return -1;
+}
+
 static bool give_name(const struct output *o)
 {
     char self[40];
     snprintf(self, sizeof self, "/proc/self/fd/%d", o->fd);
     if (fsync(o->fd) ||
         (!to_remove && linkat(AT_FDCWD, self, AT_FDCWD, o->unfinished, AT_SYMLINK_FOLLOW)) ||
-        rename(o->unfinished, o->path))
+        (o->replaces ? rename : rename_to_new)(o->unfinished, o->path))
         return false;
 
     int folder = open_folder(o->path, O_RDONLY | O_DIRECTORY);
@@ -91,7 +153,11 @@ static bool give_name(const struct output *o)
 int output_close(struct output *o, int status)
 {
     if (!status && (o->unfinished[0] ? !give_name(o) : fsync(o->fd) && errno != EINVAL))
-        status = cli_fail("%s: %s", o->path, strerror(errno));
+        status = cli_fail(
+            "%s: %s", o->path,
+            errno == EEXIST
+                ? "another file has taken this name meanwhile, and stays: choose another name"
+                : strerror(errno));
     if (status && o->unfinished[0])
         unlink(o->unfinished);
     if (o->fd != STDOUT_FILENO)

@@ -2,11 +2,13 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/file.h"
 #include "peer/base/rng.h"
 #include "peer/client/commands/backup/checksum.h"
 #include "peer/client/commands/backup/internal.h"
 #include "peer/client/commands/backup/reseed.h"
 #include "peer/common/keeper/manifest.h"
+#include "tests/unit/folder.h"
 #include "tests/unit/unit.h"
 
 #define SEED   31
@@ -199,6 +201,23 @@ static void test_the_system_disk_is_needed(void **unused)
     assert_false(is_whole_without("xvdb", "xvda", "root=/dev/xvdb2"));
 }
 
+static void test_the_first_of_two_backups_stays(void **unused)
+{
+    char folder[] = "/tmp/violin-backup-XXXXXX", path[64];
+    struct output first, second;
+    (void)unused;
+
+    assert_non_null(mkdtemp(folder));
+    snprintf(path, sizeof path, "%s/web.tar", folder);
+    assert_int_equal(output_open(&first, NULL, path, false), 0);
+    assert_int_equal(output_open(&second, NULL, path, false), 0);
+    assert_true(file_write_all(first.fd, "first", 5));
+    assert_int_equal(output_close(&first, 0), 0);
+    assert_int_equal(output_close(&second, 0), CLI_FAILED);
+    assert_true(file_has(path, "first") && !file_read_text(second.unfinished, text, sizeof text));
+    assert_int_equal(folder_remove(folder), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_manifests_come_back),
@@ -207,6 +226,7 @@ int main(void)
                                        cmocka_unit_test(test_records_stay_inside_their_disk),
                                        cmocka_unit_test(test_options_follow_their_disks),
                                        cmocka_unit_test(test_only_seeds_are_rewritten),
+                                       cmocka_unit_test(test_the_first_of_two_backups_stays),
                                        cmocka_unit_test(test_checksums_ignore_only_holes)};
     if (sodium_init() < 0)
         return 1;
