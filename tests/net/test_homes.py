@@ -146,5 +146,15 @@ def a_protected_guest_keeps_its_second_copy():
     assert [d["kind"] for d in h3.json("disk", "list")["disks"]] == ["standby"]
 
 
+@test
+def removing_a_disk_names_the_guest_that_needs_it():
+    """the file stays"""
+    host, = lab.where("g")
+    wait_for("it is stopped", lambda: host.violin("guest", "stop", "g", "--force", timeout=180), 180)
+    host.violin("env", "unprotect", "e")
+    said = wait_for("it is removed", lambda: host.violin("disk", "remove", "root"), 120)
+    assert "Violin can't start g without this disk" in said.stderr and "web/root.img" in files_on(host), said
+
+
 with lab:
     main()

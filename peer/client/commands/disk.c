@@ -287,8 +287,18 @@ static int do_attach(struct cli_client *c, struct args *a)
 
 static int remove_it(struct cli_client *c, const struct args *a)
 {
-    return cli_order(c, a, "disk.remove",
-                     CLI_PARAMS(P_TEXT("disk", a->arg[0]), P_FLAG("force", a->force)), NULL);
+    msgpack_object r;
+    int err = cli_order(c, a, "disk.remove",
+                        CLI_PARAMS(P_TEXT("disk", a->arg[0]), P_FLAG("force", a->force)), &r);
+    const char *guest = err ? "" : or_empty(cli_text(&r, "stranded"));
+
+    if (guest[0])
+        fprintf(stderr,
+                "violin: warning: Violin can't start %s without this disk. To start it with `xl "
+                "create`, save what `violin guest file %s --here` prints, and put the disk's path "
+                "into it\n",
+                guest, guest);
+    return err;
 }
 
 static void print_detached(const msgpack_object *r)

@@ -384,7 +384,8 @@ static void on_removed(void *arg, int err, const char *detail)
         return;
     }
     said(o, "is removed");
-    rpc_answer_nothing(o->call);
+    put_text_if_any(rpc_begin_map(o->call), "stranded", o->guest_name);
+    rpc_end(o->call);
 }
 
 bool disks_in_hand(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
@@ -402,7 +403,7 @@ bool disks_in_hand(struct daemon *d, struct rpc_call *call, const struct disk_in
 }
 
 /* Also of guests that Violin didn't make, whose disks an operator may remove while they are off. */
-static bool is_in_no_record(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
+static const char *recorded_user(struct daemon *d, const struct disk_info *k)
 {
     struct hv_description desc;
     const struct kept_guest *g;
@@ -413,10 +414,15 @@ static bool is_in_no_record(struct daemon *d, struct rpc_call *call, const struc
         for (unsigned i = 0; i < desc.n_disks; i++)
             if (desc.disks[i].kind == HV_DISK_MOVABLE &&
                 vi_id_equal(&desc.disks[i].id, &k->record.id))
-                return rpc_refuse(call, VI_ESTATE, "%s stays: %s has it, too", k->record.name,
-                                  g->is.name);
+                return g->is.name;
     }
-    return true;
+    return NULL;
+}
+
+static bool is_in_no_record(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
+{
+    const char *user = recorded_user(d, k);
+    return !user || rpc_refuse(call, VI_ESTATE, "%s stays: %s has it, too", k->record.name, user);
 }
 
 /* Refuses what is wrong before the agent is asked. */
@@ -463,6 +469,8 @@ static void remove_copy(struct daemon *d, struct rpc_call *call, const struct di
         return;
     memcpy(o->name, k->record.name, sizeof o->name);
     o->unused = unused;
+    const char *user = k->record.kind == DISK_TRUE ? recorded_user(d, k) : NULL;
+    snprintf(o->guest_name, sizeof o->guest_name, "%s", user ? user : "");
     host_disk_is_unwanted(d, &k->record.id);
     if (k->record.kind == DISK_ARRIVING) /* its migration is forgotten, and can't discard it */
         err = all->ops->discard(all, &k->record.by, &k->record.id, on_removed, o);
