@@ -91,6 +91,15 @@ def repeated_options_and_encodings():
 
 
 @test
+def joined_keys_and_empty_options():
+    """each file from Windows has a byte order mark; a script's variable may be unset"""
+    keys = file("all.pub", "".join(f"\ufeff{key}\r\n" for key in KEYS))
+    out = said(f"env create joined {CLOUD} --ssh-key {keys} --ssh-key= --user-data=")
+    assert "`--ssh-key` is empty" in out and "`--user-data` is empty" in out, out
+    assert read_seed(disk_file(lab, "joined-1-xvdb"))["meta-data"]["public-keys"] == KEYS
+
+
+@test
 def addresses_and_sizes():
     """what is certainly wrong is refused, and what is doubtful gets a warning"""
     net = "network = 10.9.0.0/24\n"

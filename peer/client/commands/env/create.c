@@ -57,6 +57,13 @@ int cli_env_options(struct envfile *f, const struct args *a)
     return envfile_set(f, "name", a->arg[0], why, sizeof why) ? cli_usage("%s", why) : CLI_OK;
 }
 
+/* A script's variable may be unset. */
+static void warn_if_empty(const char *option, const char *value)
+{
+    if (value && !value[0])
+        fprintf(stderr, "violin: warning: `--%s` is empty, and is ignored\n", option);
+}
+
 static int from_options(struct envfile *f, const struct args *a)
 {
     char why[200];
@@ -70,6 +77,11 @@ static int from_options(struct envfile *f, const struct args *a)
     for (unsigned i = 0; i < a->n_listed; i++)
         if (envfile_set(f, a->listed[i].key, a->listed[i].text, why, sizeof why))
             return cli_usage("%s", why);
+    for (unsigned i = 0; i < a->n_listed; i++)
+        warn_if_empty(a->listed[i].key, a->listed[i].text);
+    warn_if_empty("user-data", a->user_data);
+    warn_if_empty("gateway", a->gateway);
+    warn_if_empty("network", a->network);
     f->strict = a->strict;
     f->spread = a->spread;
     return envfile_check(f, why, sizeof why) ? cli_usage("%s", why) : cli_env_read_seed(f, NULL);

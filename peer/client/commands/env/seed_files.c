@@ -13,7 +13,8 @@
 #include "peer/client/commands/internal.h"
 #include "peer/common/config/characters.h"
 
-#define FILE_MOST (2 * ENVFILE_USER_DATA + 2) /* in UTF-16 */
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define FILE_MOST       (2 * ENVFILE_USER_DATA + 2) /* in UTF-16 */
 
 struct text {
     size_t len; /* above FILE_MOST: there was more */
@@ -59,7 +60,6 @@ static bool gunzip(struct text *t)
 /* Undoes what editors and shells on Windows do. */
 static void make_plain(struct text *t)
 {
-    static const char byte_order_mark[] = "\xef\xbb\xbf";
     char *utf8 = t->len > FILE_MOST ? NULL : config_from_utf16(t->bytes, t->len, &t->len);
 
     if (utf8)
@@ -67,9 +67,9 @@ static void make_plain(struct text *t)
     free(utf8);
     t->bytes[t->len] = '\0';
 
-    if (!strncmp(t->bytes, byte_order_mark, strlen(byte_order_mark))) {
-        t->len -= strlen(byte_order_mark);
-        memmove(t->bytes, t->bytes + strlen(byte_order_mark), t->len + 1);
+    if (!strncmp(t->bytes, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK))) {
+        t->len -= strlen(BYTE_ORDER_MARK);
+        memmove(t->bytes, t->bytes + strlen(BYTE_ORDER_MARK), t->len + 1);
     }
 }
 
@@ -103,6 +103,9 @@ int cli_read_keys(const char *name, const char *beside, char all[ENVFILE_KEYS + 
 {
     int err = add_text("ssh-key", name, beside, all, ENVFILE_KEYS);
 
+    /* Files that were joined by `cat` have kept their marks. */
+    for (char *at = all; (at = strstr(at, BYTE_ORDER_MARK));)
+        memmove(at, at + strlen(BYTE_ORDER_MARK), strlen(at) - strlen(BYTE_ORDER_MARK) + 1);
     vi_text_make_utf8(all); /* a comment may be in any encoding */
     return err;
 }
