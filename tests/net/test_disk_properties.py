@@ -39,6 +39,7 @@ def an_encrypted_disk_stays_encrypted():
     h3.violin("env", "protect", "e", "--disks")
     held, = wait_for("it is protected", lambda: [g for g in h3.json("env", "protection")["guests"] if g["holds"]], 120)
     assert held["standbys"] == [h1.name] and plain.json("disk", "list")["disks"] == [], "even a drained host is better"
+    wait_for("nothing would be lost", lambda: "loses" not in h3.json("env", "protection")["guests"][0])
     h1.violin("undrain")
 
     settle(h3)
@@ -58,6 +59,25 @@ def a_restore_tells_what_is_lost():
     assert "was encrypted" in plain.violin(*order, "bare", check=False).stderr
     said = plain.violin(*order, "bare", "--storage", f"{plain.dir}/sim/disks").stdout
     assert "xvda is no longer encrypted, redundant" in said, said
+
+
+@test
+def a_standby_without_raid_is_named():
+    """by `env protection`, and before a rehearsal"""
+    bridge = h1.json("env", "create", "r")["bridge"]
+    wait_for("all know it", lambda: all(len(h.json("env", "list")) == 2 for h in lab.hosts), 30)
+    with open(h3.conf) as f:
+        text = f.read()
+    with open(h3.conf, "w") as f:
+        f.write(text.replace('"encrypted", "redundant"', '"doubly-redundant"'))
+    h3.violin("config", "reload")
+    h3.violin("disk", "create", "raid", "2M")
+    wait_for("it is declared", lambda: h3.json("disk", "show", "raid")["properties"] == "redundant, doubly-redundant")
+    lab.guest(h3, "db", bridge=bridge, disk="raid", memory=32, maxmem=32, used=16)
+    wait_for("it is ordered", lambda: h3.violin("env", "protect", "r", "--disks"))
+    loss = "gives less redundancy to its disk(s) raid"
+    wait_for("it is told", lambda: loss in " ".join(h1.violin("env", "protection", "r").stdout.split()), 120)
+    wait_for("a rehearsal warns", lambda: loss in h3.violin("env", "rehearse", "r", check=False).stderr)
 
 
 with lab:

@@ -41,7 +41,7 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct prot
     put_hosts(d, w, "witnesses", r->witness, r->n_witnesses, ~0U);
     put_hosts(d, w, "silent_witnesses", r->witness, r->n_witnesses, ~r->answering);
     put_hosts(d, w, "standbys", r->standby, r->n_standbys, ~0U);
-    put_text_if_any(w, "missing", r->missing);
+    put_text_if_any(w, r->holds ? "loses" : "missing", r->missing);
     vi_close(w);
 }
 

@@ -51,6 +51,10 @@ struct protected_guest {
     bool owner_is_older;
     unsigned n_wishes;
     char wishes[HANDOVER_DISKS][HOME_WISH];
+    struct vi_id compared; /* at the owner: the standby copy whose RAID is asked for */
+    vi_time compared_since, compare_again;
+    unsigned raid_known;          /* mask of the recipe's disks */
+    uint8_t raid[HANDOVER_DISKS]; /* of that copy */
 
     /* work.c */
     bool working;
@@ -127,6 +131,11 @@ void protected_check(struct protected_guest *pg, struct hv_description *desc);
 
 /* prepare.c. A step: makes the standby copy pg->copy. */
 void protected_prepare(struct protected_guest *pg);
+/* Asks the standbys of this host's guests how redundant their copies are. */
+void protect_compare_raid(struct daemon *d, vi_time now);
+/* Says which disks would have less redundancy after a failover; "": none. */
+void protected_say_loss(const struct protected_guest *pg, const struct survive_copy *copy,
+                        char out[PROTECT_WHY]);
 
 /* proof.c */
 bool protected_has_shared_disks(const struct protected_guest *pg);

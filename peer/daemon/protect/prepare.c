@@ -3,12 +3,33 @@
  * where each disk wants to be (xen/disks/store/home.h).
  *
  * CALL_HOME has a disk's id and an enum purpose, and its answer the wish as a text. Earlier
- * releases know only the id, and no demands. */
+ * releases know only the id, and no demands. With TO_COMPARE the owner asks the standby, and gets a
+ * struct comparison. */
 #include "peer/daemon/protect/internal.h"
 
+#include <stdio.h>
 #include <string.h>
 
-enum purpose { TO_STAND_BY, TO_MIGRATE };
+#include "peer/base/text.h"
+
+#define COMPARE_SOON  (2 * VI_SEC)
+#define COMPARE_AGAIN VI_MIN /* an array may lose a drive */
+#define UNANSWERED    (10 * VI_SEC)
+
+enum purpose { TO_STAND_BY, TO_MIGRATE, TO_COMPARE };
+
+struct comparison {
+    struct vi_id disk, copy;
+    uint8_t raid;
+};
+
+static unsigned raid_of(const struct disk_info *disk)
+{
+    struct disk_demand demand;
+
+    disk_demand_read(disk ? disk->wish : "", &demand);
+    return demand.has & DISK_RAID;
+}
 
 /* The offer knows whether the migration is forced. */
 static const char *offered_wish(const struct daemon *d, const struct disk_info *disk)
@@ -33,6 +54,13 @@ int protect_home_answer(struct daemon *d, const uint8_t *body, size_t len, uint8
 
     memcpy(id.b, body, sizeof id.b);
     const struct disk_info *disk = host_disk(d, &id);
+    if (len > sizeof id.b && body[sizeof id.b] == TO_COMPARE) {
+        if (!disk || disk->record.kind != DISK_STANDBY)
+            return VI_ENOTFOUND;
+        const struct comparison c = {id, disk->record.by, (uint8_t)raid_of(disk)};
+        memcpy(out, &c, sizeof c);
+        return sizeof c;
+    }
     if (!disk || disk->record.kind != DISK_TRUE)
         return VI_ENOTFOUND;
 
@@ -120,4 +148,87 @@ void protected_prepare(struct protected_guest *pg)
     pg->n_wishes = 0;
     pg->owner_is_older = false;
     go_on(pg);
+}
+
+/* ---- what a failover would lose ---- */
+
+static void on_compared(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct daemon *d = arg;
+    struct protected_guest *pg;
+    struct comparison c;
+
+    if (err || len != sizeof c)
+        return;
+    memcpy(&c, body, sizeof c);
+    LIST_FOREACH (pg, &d->protect->guests, link)
+        for (unsigned i = 0; vi_id_equal(&pg->compared, &c.copy) && i < pg->recipe.n_disks; i++)
+            if (vi_id_equal(&pg->recipe.disk[i].id, &c.disk)) {
+                pg->raid[i] = c.raid;
+                pg->raid_known |= 1U << i;
+            }
+}
+
+static void compare(struct protected_guest *pg, const struct survive_copy *copy, vi_time now)
+{
+    bool soon = false;
+
+    if (!vi_id_equal(&pg->compared, &copy->id)) {
+        pg->compared = copy->id;
+        pg->compared_since = pg->compare_again = now;
+        pg->raid_known = 0;
+    }
+    if (now < pg->compare_again)
+        return;
+
+    for (unsigned i = 0; i < pg->recipe.n_disks; i++) {
+        uint8_t question[] = {[VI_ID_SIZE] = TO_COMPARE};
+
+        if (!raid_of(host_disk(pg->d, &pg->recipe.disk[i].id)))
+            continue;
+        soon |= !(pg->raid_known >> i & 1) && now - pg->compared_since < COMPARE_AGAIN;
+        memcpy(question, pg->recipe.disk[i].id.b, VI_ID_SIZE);
+        (void)calls_ask(pg->d->calls, now, &copy->host, CALL_HOME, question, sizeof question,
+                        on_compared, pg->d);
+        pg->compare_again = now + (soon ? COMPARE_SOON : COMPARE_AGAIN);
+    }
+}
+
+/* It begins while the disks are copied, so that the answer is there when the protection holds. */
+void protect_compare_raid(struct daemon *d, vi_time now)
+{
+    struct survive_view v;
+
+    for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
+        struct protected_guest *pg = protect_owns(&v) ? protected_find(d, &v.entry->guest) : NULL;
+        const struct survive_copy *copy =
+            vi_id_is_zero(&v.entry->standby[0].id) ? &v.invited : &v.entry->standby[0];
+        struct standby_figures f;
+
+        standby_figures(d, &copy->id, &f);
+        if (pg && (copy != &v.invited || f.state != STANDBY_BROKEN))
+            compare(pg, copy, now);
+    }
+}
+
+void protected_say_loss(const struct protected_guest *pg, const struct survive_copy *copy,
+                        char out[PROTECT_WHY])
+{
+    char names[PROTECT_WHY / 2] = "";
+    bool certain = true;
+
+    for (unsigned i = 0; vi_id_equal(&pg->compared, &copy->id) && i < pg->recipe.n_disks; i++) {
+        const struct disk_info *disk = host_disk(pg->d, &pg->recipe.disk[i].id);
+        bool known = pg->raid_known >> i & 1; /* an earlier release never says */
+
+        if (known ? raid_of(disk) & ~(unsigned)pg->raid[i]
+                  : raid_of(disk) && daemon_now() - pg->compared_since > UNANSWERED) {
+            (void)vi_text_item(names, sizeof names, ", ", "%s", disk->record.name);
+            certain &= known;
+        }
+    }
+    out[0] = '\0';
+    if (names[0])
+        snprintf(out, PROTECT_WHY, "a failover to %.63s %s less redundancy to its disk(s) %s",
+                 net_member_name(pg->d, &copy->host), certain ? "gives" : "may give", names);
 }

@@ -203,6 +203,7 @@ static void look(struct daemon *d, vi_time now)
     protect_look_at_guests(d, now);
     protected_sweep(d, now);
     protect_settle_strays(d);
+    protect_compare_raid(d, now);
     if (!p->stop_by)
         protect_warn(d, now);
     p->changed |= !LIST_EMPTY(&p->guests) || p->stop_by;

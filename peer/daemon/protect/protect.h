@@ -53,7 +53,7 @@ struct protect_report {
     bool no_room;              /* it wouldn't, because no host has room or may take it */
     vi_time lasting;           /* for how long `holds` has been as it is */
     vi_time wait;              /* from this host's death until the guest is started elsewhere */
-    char missing[PROTECT_WHY]; /* why it wouldn't, and what to do; "" if it holds */
+    char missing[PROTECT_WHY]; /* why it wouldn't; if it holds, what a failover would lose */
     unsigned n_witnesses, n_standbys;
     struct vi_id witness[SURVIVE_VOTERS], standby[SURVIVE_STANDBYS];
     unsigned answering; /* mask of `witness` */

@@ -131,6 +131,8 @@ static void report_replica(struct daemon *d, const struct survive_view *v,
                  v->why);
     else
         say_lack(d, v, out->missing);
+    if (out->holds && pg && !out->missing[0])
+        protected_say_loss(pg, &e->standby[0], out->missing);
 }
 
 /* For a guest of which the core knows nothing yet. */

@@ -16,7 +16,10 @@ static void record_change(struct daemon *d, const struct protect_report *r)
         return;
     pg->said_holds = r->holds;
     daemon_event_done(d, daemon_event(d, EVENT_OF_PROTECT, r->name, "%s is %s%s", r->name,
-                                      r->holds ? "protected" : "not protected now: ", r->missing));
+                                      !r->holds       ? "not protected now: "
+                                      : r->missing[0] ? "protected, but "
+                                                      : "protected",
+                                      r->missing));
 }
 
 /* Returns how many guests should be protected. */

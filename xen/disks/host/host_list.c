@@ -11,7 +11,7 @@ static void add_demands(struct disk_job *j)
 
     disk_host_entries(j->host, &entries);
     for (struct disk_info *d = j->list; d < j->list + j->n; d++) {
-        if (d->record.kind != DISK_TRUE)
+        if (d->record.kind != DISK_TRUE && d->record.kind != DISK_STANDBY)
             continue;
         unsigned has = disk_store_properties(j->host->store, &d->record) | entries.declared;
         if (d->volume[0]) /* hosts without a pool take it, too */

@@ -24,6 +24,7 @@ static const struct cli_field guest_lines[] = {{"holds", "protected", CLI_YESNO}
                                                {"silent_witnesses", "  silent witnesses", CLI_TEXT},
                                                {"standbys", "  standbys", CLI_TEXT},
                                                {"missing", "  missing", CLI_TEXT},
+                                               {"loses", "  but", CLI_TEXT},
                                                {NULL, NULL, CLI_TEXT}};
 static const struct cli_field host_columns[] = {
     {"host", "HOST", CLI_TEXT},
@@ -62,12 +63,14 @@ static void print_env(const msgpack_object *env, const msgpack_object *guests, u
     cli_line(4, "%s", line);
     cli_print_missing(env);
     for (const msgpack_object *g = NULL; cli_each(guests, &g);) {
-        if (!cli_get(g, "missing") || !cli_text_is(g, "environment", name) || ++lacking > most)
+        if ((!cli_get(g, "missing") && !cli_get(g, "loses")) ||
+            !cli_text_is(g, "environment", name) || ++lacking > most)
             continue;
         line[0] = '\0';
         add(line, "  ", g, "name", CLI_TEXT);
         add(line, " on ", g, "host", CLI_TEXT);
         add(line, ": ", g, "missing", CLI_TEXT);
+        add(line, ": ", g, "loses", CLI_TEXT);
         cli_line(4, "%s", line);
     }
     if (lacking > most)

@@ -24,11 +24,20 @@ struct rehearsal {
     struct followed *guest;
 };
 
-static int confirm(const struct args *a)
+static void warn_of_losses(const msgpack_object *r)
+{
+    for (const msgpack_object *g = NULL; cli_each(cli_get(r, "guests"), &g);)
+        if (cli_get(g, "loses"))
+            fprintf(stderr, "warning: %s on %s: %s\n", cli_text(g, "name"), cli_text(g, "host"),
+                    cli_text(g, "loses"));
+}
+
+static int confirm(struct cli_client *c, const struct args *a)
 {
     const char *host = a->n > 1 ? a->arg[1] : "this host";
     if (a->yes)
         return CLI_OK;
+    warn_of_losses(cli_peek(c, "protection", CLI_PARAM("name", a->arg[0])));
     if (!isatty(0))
         return cli_usage("the guests of `%s` on %s would lose their memory, as in a power cut: add "
                          "`--yes` to go on",
@@ -48,6 +57,8 @@ static int begin(struct cli_client *c, const struct args *a, struct rehearsal *x
                     CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("host", a->arg[1])), &r);
     if (err)
         return err;
+    if (a->yes)
+        warn_of_losses(&r);
     guests = cli_get(&r, "guests");
     cli_get_text(&r, "host", x->host, sizeof x->host);
     x->n = x->left = cli_length(guests);
@@ -144,7 +155,7 @@ static int do_rehearse(struct cli_client *c, struct args *a)
     struct rehearsal x = {.json = a->json};
 
     cli_warn_of_snapshots(c, a->arg[0]);
-    int err = confirm(a);
+    int err = confirm(c, a);
     if (!err)
         err = begin(c, a, &x);
     if (!err && !a->json)
