@@ -20,6 +20,8 @@ from sshd import make_key, read
 #   stranger   a domain that is federated, and has guests of its own on the same host
 # `home` is the environment's domain, when the guest is abroad. The calls are made in this order.
 TABLE = {
+    "owner.key": "owner other expired",
+    "owner.login": "owner expired",
     "env.show": "owner expired",
     "locate": "owner",
     "usage": "owner expired",
@@ -37,8 +39,10 @@ TABLE = {
     "guest.stop": "owner home",
     "guest.start": "owner home",
     "guest.remove": "home",
+    "env.recall": "home",
+    "guest.recall": "home",
 }
-NOT_ALLOWED, AGAIN = -6, -17
+UNKNOWN, NOT_ALLOWED, AGAIN = -4, -6, -17
 
 lab = Lab(hosts=2, settings={"settle-time": 0, "mode": "observe"})
 earth, venus = lab.hosts
@@ -48,10 +52,15 @@ given = {"ticket": "0" * 32, "id": "0" * 16}  # to ada; the others try them, too
 
 def methods():
     """name → its rights and its parameters"""
+    def rows_of(text):
+        return re.findall(r'\{"([\w.]+)", \w+,([^,]+),([^}]+)\}', text)
+
     text = read(os.path.join(ROOT, "peer/daemon/methods.c")).replace("RPC_USE", '"host.use"')
-    rows = re.findall(r'\{"([\w.]+)", \w+,([^,]+),([^}]+)\}', text)
+    rows = rows_of(text)
     assert len(rows) == text.count("_do_") > 100
-    found = {name: (rights, re.findall(r"\w+", takes)) for name, rights, takes in rows}
+    further = [(name, "no client's", takes) for file in ("owners/socket.c", "remote/recall.c")
+               for name, _, takes in rows_of(read(os.path.join(ROOT, "peer/daemon", file)))]
+    found = {name: (rights, re.findall(r"\w+", takes)) for name, rights, takes in further + rows}
     return {name: found[name] for name in [*TABLE, *found]}
 
 
@@ -81,9 +90,13 @@ class Connection:
         assert "error" not in result, result
 
 
+def hash_of(key):
+    return hashlib.sha256(base64.b64decode(read(key + ".pub").split()[1])).hexdigest()
+
+
 def login(key):
     c = Connection(earth.socket + ".owners")
-    c.must("owner.login", key=hashlib.sha256(base64.b64decode(read(key + ".pub").split()[1])).hexdigest())
+    c.must("owner.login", key=hash_of(key))
     return c
 
 
@@ -102,9 +115,14 @@ def call_all(who, c):
     allowed = set()
     for method, (_, takes) in methods().items():
         joins = who == "owner" and method == "console.join"  # which takes the connection
-        error, result = (login(ada) if joins else c).ask(method, **parameters(takes))
+        params = parameters(takes)
+        if method.startswith("owner."):  # a refused login ends the one before it
+            params["key"] = "0" * 64 if who == "nobody" else hash_of(bob if who == "other" else ada)
+            error, result = Connection(earth.socket + ".owners").ask(method, **params)
+        else:
+            error, result = (login(ada) if joins else c).ask(method, **params)
         assert not error or error["code"] == NOT_ALLOWED, (method, error)
-        if error:
+        if error or result == {"known": False}:
             continue
         allowed.add(method)
         assert "chemistry" not in str(result) and lab.dir not in str(result), result
@@ -115,12 +133,24 @@ def call_all(who, c):
     compare(who, allowed)
 
 
-def call_all_abroad(who, env):
+def recalls():
+    """The methods that venus has accepted for chemistry. Only the daemon sends them, for `env move`."""
+    earth.violin("env", "move", "chemistry", "venus", timeout=200)
+    wait_for("home sees it", lambda: [g["host"] for g in login(bob).must("env.show")["guests"]] == ["host2.venus"] * 2)
+    earth.violin("guest", "stop", "chemistry-2")
+    earth.violin("env", "move", "chemistry", "earth", timeout=200)
+    words = [r["words"] for r in venus.json("history", "--kind", "audit", "--limit", "1000")["records"]]
+    return {w["method"] for w in words if w["method"].endswith(".recall") and w["result"] == "accepted"}
+
+
+def call_all_abroad(who, env, also=()):
     """The methods that no client can send to another host don't arrive, and count as refused."""
-    c, allowed = Connection(earth.socket), set()
+    c, allowed = Connection(earth.socket), set(also)
     c.must("host.use", host="host2.venus")
     for method, (rights, takes) in methods().items():
-        if "RPC_UNROUTED" not in rights:
+        if rights == "no client's":
+            assert c.ask(method, **parameters(takes, env))[0]["code"] == UNKNOWN, method
+        elif "RPC_UNROUTED" not in rights:
             error, _ = c.ask(method, **parameters(takes, env))
             if not error or (error["code"] != NOT_ALLOWED and "of your domain" not in error["message"]):
                 allowed.add(method)
@@ -140,7 +170,8 @@ def form():
         h.start()
         h.violin("image", "add", kernel)
         for env in envs:
-            h.violin("env", "create", env, "--guests", "1", "--kernel", "vmlinuz", "--memory", "64", "--disk", "4M")
+            guests = "2" if env == "chemistry" else "1"
+            h.violin("env", "create", env, "--guests", guests, "--kernel", "vmlinuz", "--memory", "64", "--disk", "4M")
     for h, other in (earth, venus), (venus, earth):
         h.violin("federate", other.json("federate", "--card")["card"], *"--guests 4 --memory 1024 --cpu 400".split())
     grant("physics", "ada", ada)
@@ -152,7 +183,7 @@ part("first", form)
 
 @test
 def at_home():
-    """the owner, another, nobody, and one whose grant is withdrawn"""
+    """the owner, another, nobody, and one whose grant is withdrawn or has ended"""
     c = login(ada)
     call_all("owner", c)
     given["ticket"] = c.must("guest.console", guest="physics-1")["ticket"]
@@ -167,14 +198,22 @@ def at_home():
     assert lab.where("physics-1") == lab.where("chemistry-1") == [earth]
     grant("physics", "ada", ada)
 
+    given["id"] = c.must("env.stop")["operation"]
+    c.finish(given["id"])
+    call(earth.socket, "env.grant", {"name": "physics", "until": 1})
+    call_all("expired", c)
+    grant("physics", "ada", ada)
+    c.finish(c.must("env.start")["operation"])
+
 
 @test
 @needs()
 def abroad():
     """the owner can do the same, and the home reaches only its own guest"""
-    earth.violin("env", "allow", "physics", "venus")
-    bridge = earth.json("env", "show", "physics")["bridge"]
-    wait_for("venus has the bridge", lambda: run("ip", "-n", venus.ns, "link", "show", bridge), 120)
+    for env in "physics", "chemistry":
+        earth.violin("env", "allow", env, "venus")
+        bridge = earth.json("env", "show", env)["bridge"]
+        wait_for("venus has the bridge", lambda: run("ip", "-n", venus.ns, "link", "show", bridge), 120)
     for h in lab.hosts:
         wait_for("federated", lambda: [d["state"] for d in h.json("domains")["domains"]] == ["federated"], 90)
     earth.violin("env", "move", "physics", "venus", timeout=200)
@@ -182,7 +221,7 @@ def abroad():
     call_all("owner", login(ada))
     call_all("other", login(bob))
     call_all_abroad("stranger", "biology")
-    call_all_abroad("home", "physics")
+    call_all_abroad("home", "physics", recalls())
     assert lab.where("biology-1") == [venus]
 
 
