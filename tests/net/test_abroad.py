@@ -85,7 +85,8 @@ def they_are_listed():
     earth.violin("env", "create", "job", "--guests", "2", "--kernel", "vmlinuz", "--memory", "64", "--disk", "4M")
     earth.violin("env", "allow", "job", "venus")
     earth.violin("disk", "create", "data", "4M")
-    lab.guest(earth, "plain", bridge=earth.json("env", "show", "job")["bridge"], memory=64, disk="data", writes=0)
+    lab.guest(earth, "plain", bridge=earth.json("env", "show", "job")["bridge"], memory=64, maxmem=128, disk="data",
+              writes=0)
     limit()
     earth.violin("federate", venus.json("federate", "--card")["card"])
     for h in earth, venus:

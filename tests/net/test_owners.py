@@ -169,6 +169,26 @@ def the_operators_side():
 
 @test
 @needs()
+def a_grant_covers_enlarged_guests():
+    """on another host, and while they are off"""
+    h1.violin("env", "create", "grown", "--guests", "2", "--spread", *SMALL)
+    there = next(g for g in ("grown-1", "grown-2") if lab.where(g) == [h2])
+    line = f"grown --owner gus --ssh-key {make_key(lab, 'gus')}.pub "
+    h2.violin("disk", "grow", there + "-xvda", "16M")
+    wait_for("it has grown", lambda: h2.json("disk", "show", there + "-xvda")["size"] == 16 << 20)
+    assert "exceeds 8 MiB" in fails(h1, "env grant " + line + "--max-disk 8M")
+
+    h2.violin("guest", "stop", there)
+    h2.violin("guest", "set", there, "--max-memory", "256", "--vcpus", "2")
+    for limit, words in ("--max-disk 8M", "8 MiB"), ("--max-memory 128", "128 MiB"), ("--max-vcpus 1", "1 vCPU"):
+        assert "exceeds " + words in fails(h1, "env grant " + line + limit)
+    grant(line + "--max-disk 16M --max-memory 256 --max-vcpus 2")
+    h1.violin("env", "remove", "grown", "--force", timeout=180)
+    wait_for("its disks are gone", lambda: "grown-" not in str(disks()))
+
+
+@test
+@needs()
 def guests_that_are_no_nodes():
     """`stop` and `start` name those that they leave out"""
     h1.violin("env", "create", "mixed", "--guests", "1", *SMALL)
@@ -278,6 +298,17 @@ def withdrawn_and_switched_off():
         f.write("NoSuchOption yes\n")
     assert "removed again" in sshd.violin("owners", "enable", check=False).stderr
     assert not os.listdir(sshd.dir + "/etc/ssh/sshd_config.d")
+
+
+@test
+@needs()
+def an_absent_host_has_guests():
+    """so their number is no default"""
+    h2.stop()
+    wait_for("it is absent", lambda: "is absent" in str(call(h1.socket, "guests.all", {})["missing"]))
+    line = f"physics --owner hal --ssh-key {make_key(lab, 'hal')}.pub"
+    assert "host2 is absent" in fails(h1, "env grant " + line)
+    assert "host2 is absent" in grant(line + " --max-guests 2").stderr
 
 
 with lab:

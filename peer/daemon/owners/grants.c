@@ -172,6 +172,28 @@ static unsigned number_of(const struct env *e, const char *guest)
     return 0;
 }
 
+static uint32_t larger(uint32_t a, uint32_t b)
+{
+    return a > b ? a : b;
+}
+
+/* With an explicit number, a grant can be changed while a host is away. */
+static void name_missing(struct granting *g, const struct env *e, const struct roster *r)
+{
+    char name[DAEMON_NAME];
+
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
+        if (h->reply == ROSTER_ABSENT && g->is.max_guests == UNSAID)
+            objections_refuse(&g->found,
+                              "%s is absent, so the guests of %s can't be counted: add "
+                              "`--max-guests N`",
+                              roster_host_name(r, h, name), e->def.name);
+        else if (h->reply != ROSTER_ANSWERS)
+            objections_warn(&g->found, "%s %s, so guests there may exceed the limits",
+                            roster_host_name(r, h, name), roster_reply_text(h->reply));
+    }
+}
+
 /* A grant must cover what is there. From then on, nothing grows beyond it. */
 static void compare(struct granting *g, const struct env *e, const struct roster *r)
 {
@@ -186,9 +208,12 @@ static void compare(struct granting *g, const struct env *e, const struct roster
         if (!vi_id_equal(&guest->env, &g->env))
             continue;
         unsigned number = number_of(e, guest->name);
-        highest = number > highest ? number : highest;
-        size.vcpus = guest->vcpus > size.vcpus ? guest->vcpus : size.vcpus;
+        highest = larger(highest, number);
+        size.memory_mib = larger(size.memory_mib, guest->max_mib);
+        size.vcpus = larger(size.vcpus, larger(guest->vcpus, guest->max_vcpus));
+        size.disk_mib = larger(size.disk_mib, guest->max_disk_mib);
     }
+    name_missing(g, e, r);
     if (g->is.max_guests == UNSAID)
         g->is.max_guests = highest;
 
@@ -250,7 +275,7 @@ void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
         read_limit(call, "max_vcpus", GRANT_VCPUS_MAX, &g->is.max.vcpus) &&
         read_limit(call, "max_disk_mib", UINT32_MAX, &g->is.max.disk_mib) &&
         read_limit(call, "until", GRANT_UNTIL_MAX, &g->is.until) &&
-        !remote_ask_roster(d, &(struct roster_question){0}, on_roster, g))
+        !remote_ask_roster(d, &(struct roster_question){.env = g->env}, on_roster, g))
         rpc_error(call, VI_EAGAIN, "too many questions are under way: try again in a moment");
 }
 

@@ -78,6 +78,32 @@ static void add_status(const struct daemon *d, struct roster_entry *e)
     e->age_ms = ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
 }
 
+static void add_size(const struct daemon *d, struct roster_entry *e, uint64_t max_kb,
+                     uint32_t vcpus, const struct hv_disk *disks, unsigned n)
+{
+    e->max_mib = max_kb >> 10 > e->max_mib ? (uint32_t)(max_kb >> 10) : e->max_mib;
+    e->max_vcpus = vcpus > e->max_vcpus ? vcpus : e->max_vcpus;
+
+    for (const struct hv_disk *k = disks; k < disks + n; k++) {
+        const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(d, &k->id) : NULL;
+        if (copy && copy->record.sectors >> 11 > e->max_disk_mib)
+            e->max_disk_mib = (uint32_t)(copy->record.sectors >> 11);
+    }
+}
+
+/* A guest's settings may differ from what it runs with, until its next start. */
+static void add_sizes(struct daemon *d, struct roster_entry *e)
+{
+    const struct kept_guest *kept = keeper_find(d->keeper, &e->id);
+    const struct hv_guest *g = host_guest(d, &e->id);
+    struct hv_description next;
+
+    if (g)
+        add_size(d, e, g->max_kb, g->vcpus, g->disks, g->n_disks);
+    if (kept && guest_described(&kept->is, &next))
+        add_size(d, e, next.max_kb, next.vcpus, next.disks, next.n_disks);
+}
+
 static void add_restored(struct daemon *d, const struct roster_question *q, struct roster_page *p)
 {
     const struct hv_description *g;
@@ -191,6 +217,8 @@ int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8
     for (unsigned i = 0; i < p.n && !q.disks; i++) {
         add_status(d, &p.entry[i]);
         add_addresses(d, &p.entry[i]);
+        if (envs_by_id(d, &p.entry[i].env))
+            add_sizes(d, &p.entry[i]);
     }
     return roster_page_encode(&p, out, CALL_BODY_MAX);
 }

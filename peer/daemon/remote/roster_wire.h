@@ -28,6 +28,7 @@ struct roster_entry {
     /* Of guest_status(). All are zero for a disk, and from a release without it. */
     uint8_t status, reason;
     uint32_t age_ms;
+    uint32_t max_mib, max_vcpus, max_disk_mib; /* what a grant limits, also while it is off */
 };
 
 struct roster_page {
