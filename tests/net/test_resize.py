@@ -154,6 +154,17 @@ def spread_holds():
 
 @test
 @needs(created_on_all_hosts_at_once)
+def removing_its_image_warns():
+    """since no guest uses the image that its disk was made from"""
+    wait_for("it has the template", lambda: h2.json("env", "show", "job")["made"])
+    h2.violin("image", "add", write("other", "y"))
+    assert not h2.violin("image", "remove", "other").stderr
+    assert "warning: `env resize`" in h2.violin("image", "remove", "debian").stderr
+    assert "warning: `env resize`" in h1.violin("image", "remove", "debian", "--all", check=False).stderr
+
+
+@test
+@needs(created_on_all_hosts_at_once)
 def all_living_hosts_are_asked():
     """also one that isn't known to have guests of it"""
     os.kill(pid := witness.pid_of("peer-child"), signal.SIGSTOP)

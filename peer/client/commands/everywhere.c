@@ -78,6 +78,8 @@ int cli_everywhere(struct cli_client *c, const struct args *a, const char *metho
 
         if (!code)
             show(a, all[i].name, &r, fields, none, !done++);
+        if (!code && !fields)
+            cli_print_doubts(&r);
         if (!code || code == VI_ENOTFOUND)
             continue;
         fflush(stdout);

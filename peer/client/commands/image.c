@@ -225,7 +225,14 @@ static void print_image(const msgpack_object *r)
 static int order(struct cli_client *c, const struct args *a, const char *method)
 {
     const struct cli_param *p = CLI_PARAM("image", a->arg[0]);
-    return a->all ? cli_everywhere(c, a, method, p, NULL, NULL) : cli_order(c, a, method, p, NULL);
+    msgpack_object r;
+    if (a->all)
+        return cli_everywhere(c, a, method, p, NULL, NULL);
+
+    int err = cli_order(c, a, method, p, &r);
+    if (!err)
+        cli_print_doubts(&r);
+    return err;
 }
 
 static int do_cancel(struct cli_client *c, struct args *a)

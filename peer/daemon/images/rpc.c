@@ -314,6 +314,8 @@ struct disk_job {
     unsigned n;
     uint8_t remove[IMAGE_FILES_MAX][IMAGE_HASH];
     bool begins; /* it makes room: the answer says where to copy the new image to */
+    unsigned n_warnings;
+    char warning[1][200];
     int err;
 };
 
@@ -338,6 +340,14 @@ static void answer_begin(struct disk_job *j)
     rpc_end(j->call);
 }
 
+static void answer_removed(const struct disk_job *j)
+{
+    struct vi_writer *w = rpc_begin_map(j->call);
+    if (j->n_warnings)
+        put_texts(w, "warnings", j->warning, j->n_warnings);
+    rpc_end(j->call);
+}
+
 static void on_worked(uv_work_t *req, int status)
 {
     struct disk_job *j = req->data;
@@ -350,7 +360,7 @@ static void on_worked(uv_work_t *req, int status)
                   "the image can't be removed from %s: the peer's user must be able to write there",
                   j->folder);
     else
-        rpc_answer_nothing(j->call);
+        answer_removed(j);
     free(j);
 }
 
@@ -413,6 +423,11 @@ void images_do_image_remove(struct daemon *d, struct rpc_call *call)
         rpc_error(call, VI_ESTATE, "it is in use: %s", by);
     else if ((j = disk_job(d, call))) {
         memcpy(j->remove[j->n++], f->hash, IMAGE_HASH);
+        if (envs_template_has(d, f->hash))
+            snprintf(j->warning[j->n_warnings++], sizeof j->warning[0],
+                     "`env resize` makes new guests from %.64s: unless another host has it, add "
+                     "it again with `violin image add FILE`",
+                     f->name[0] ? f->name : text);
         daemon_event_done(d, daemon_event(d, EVENT_OF_IMAGE, f->name, "image %s is removed",
                                           f->name[0] ? f->name : text));
         image_forget(d, f);
