@@ -113,6 +113,32 @@ def a_detached_disk_outlives_its_guest():
     wait_for("so does its restored copy", lambda: [k["kind"] for k in disks(here).values()] == ["true"] * 2)
 
 
+@test
+def a_shrink_takes_stale_copies_along():
+    """but not that of a detached disk, nor that of a guest that is removed by itself"""
+    def stale(name):
+        return sorted(k for k, v in disks(h1).items() if k.startswith(name) and v["kind"] == "old")
+
+    h1.violin(*"env create job --guests 2 --kernel vmlinuz --memory 64 --disk 2M --disk 2M".split(), timeout=200)
+    for guest in "job-1", "job-2":
+        if lab.where(guest) == [h2]:
+            migrate(guest, h2, h1)
+        migrate(guest, h1, h2)
+    wait_for("it has its disk", lambda: disks(h2)["job-2-xvdb"].get("guest") == "job-2")
+    h2.violin("disk", "detach", "job-2-xvdb")
+    wait_for("it is free", lambda: "guest" not in disks(h2)["job-2-xvdb"])
+    h1.violin("env", "resize", "job", "1", "--yes", timeout=200)
+    h2.violin("disk", "remove", "job-2-xvdb", "--force")
+    h2.violin("guest", "stop", "job-1")
+    h2.violin("guest", "remove", "job-1", "--yes")
+    wait_for("the primary copies are gone", lambda: "job-" not in str(list(disks(h2))))
+
+    h1.stop()  # else it asks again only after a minute
+    h1.start()
+    wait_for("the stale copy goes", lambda: stale("job-") and not stale("job-2-xvda"), 120)
+    assert stale("job-") == ["job-1-xvda", "job-1-xvdb", "job-2-xvdb"], disks(h1)
+
+
 part("protected")
 
 

@@ -4,6 +4,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/provision/deleted.h"
 
 int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
 {
@@ -12,10 +13,14 @@ int disks_copy_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t
     struct diskcopy_question q;
     if (decode_as(diskcopy_question, &q, body, len))
         return VI_EPROTO;
+    if (q.restored)
+        provision_disk_restored(provision_core(d), &q.disk);
     if (!host_disks(d)->known)
         return VI_EAGAIN;
     if (host_disk_was_removed(d, &q.disk))
-        return DISKCOPY_REMOVED;
+        return provision_disk_was_deleted(provision_core(d), daemon_now(), &q.disk)
+                   ? DISKCOPY_DELETED
+                   : DISKCOPY_REMOVED;
     k = host_disk(d, &q.disk);
     if (k && !k->missing && !k->replaced)
         c = (struct diskcopy){
@@ -93,7 +98,7 @@ static bool take_copy(void *state, unsigned host, int err, const uint8_t *body, 
     q->copy[host].here &= q->roll.host[host].answered;
     if (err == VI_ETIMEDOUT)
         q->silent = q->roll.host[host].name;
-    if (err == DISKCOPY_REMOVED)
+    if (err == DISKCOPY_REMOVED || err == DISKCOPY_DELETED)
         q->removed = q->roll.host[host].answered = true;
     return false;
 }

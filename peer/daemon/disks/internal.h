@@ -36,6 +36,9 @@ struct disk_growth {
     char why[256];
 };
 
+/* As DISKCOPY_REMOVED, and its stale copies are to go, too: see provision/deleted.h. */
+#define DISKCOPY_DELETED VI_EEXPIRED
+
 /* What the other hosts have said of their copies of a disk. */
 struct disk_copies {
     struct daemon *d;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/provision/deleted.h"
 
 #define TELLING_MAX   32 /* requests that the agent hasn't answered */
 #define LOOK_EVERY    VI_SEC
@@ -37,6 +38,7 @@ struct search {
     struct disk_record old;
     struct roll roll;
     struct vi_id found;
+    bool deleted;
 };
 
 static int ask_next(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
@@ -54,6 +56,7 @@ static bool take_answer(void *state, unsigned host, int err, const uint8_t *body
 
     if (!err && !decode_as(diskcopy, &c, body, len) && disks_supersedes(&c, &q->old))
         q->found = q->roll.host[host].id;
+    q->deleted |= err == DISKCOPY_DELETED;
     return false;
 }
 
@@ -66,6 +69,8 @@ static void end_search(void *state)
         return;
     s->asked = true;
     s->confirmed = !vi_id_is_zero(&q->found);
+    if (q->deleted && !s->confirmed && vi_id_equal(&s->by, &q->old.by))
+        provision_disk_sweep(q->d, &q->old.id);
     if (s->confirmed) {
         s->holder = q->found;
         s->member = 0;

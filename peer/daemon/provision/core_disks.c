@@ -5,7 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/daemon/provision/deleted.h"
 #include "peer/daemon/provision/seed.h"
 
 void provision_disk_name(const char *guest_name, unsigned place, char out[HV_NAME_MAX])
@@ -165,4 +167,32 @@ int provision_detached(struct provision *m, const struct vi_id *guest, const str
     if (p < GUEST_DISKS)
         g->is.disks.sectors[p] = 0; /* it stays when the guest is removed */
     return keeper_describe(m->cfg.keeper, g, &d);
+}
+
+/* A detached disk has no sectors here, so it isn't noted. */
+void provision_note_deleted(struct provision *m, vi_time now, const struct guest_record *g)
+{
+    for (unsigned i = 0; i < GUEST_DISKS; i++) {
+        if (!g->disks.sectors[i])
+            continue;
+
+        struct provision_deleted *k = &m->deleted[m->n_deleted++ % ARRAY_SIZE(m->deleted)];
+        guest_disk_id(&g->uuid, i, &k->disk);
+        k->until = now + VI_HOUR;
+    }
+}
+
+bool provision_disk_was_deleted(const struct provision *m, vi_time now, const struct vi_id *disk)
+{
+    for (unsigned i = 0; i < ARRAY_SIZE(m->deleted); i++)
+        if (vi_id_equal(&m->deleted[i].disk, disk) && now < m->deleted[i].until)
+            return true;
+    return false;
+}
+
+void provision_disk_restored(struct provision *m, const struct vi_id *disk)
+{
+    for (unsigned i = 0; i < ARRAY_SIZE(m->deleted); i++)
+        if (vi_id_equal(&m->deleted[i].disk, disk))
+            m->deleted[i].until = 0;
 }

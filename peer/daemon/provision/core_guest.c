@@ -259,6 +259,15 @@ static bool follow_job(struct provision *m, vi_time now, const struct vi_id *fro
     return true;
 }
 
+static void set_want(struct provision *m, vi_time now, struct kept_guest *g, enum guest_want want)
+{
+    bool stayed = g->is.want != WANT_REMOVE;
+
+    keeper_want(m->cfg.keeper, g, want);
+    if (stayed && g->is.want == WANT_REMOVE)
+        provision_note_deleted(m, now, &g->is);
+}
+
 /* Does what is asked. False: `a` is complete; else the guest's state is the answer. */
 static bool follow(struct provision *m, vi_time now, const struct vi_id *from,
                    const struct provision_question *q, struct provision_answer *a)
@@ -268,7 +277,7 @@ static bool follow(struct provision *m, vi_time now, const struct vi_id *from,
     const struct guest_record *r = kept ? &kept->is : g ? &g->is : NULL;
     if (q->ask == PROVISION_ASK_SET) {
         if (kept)
-            keeper_want(m->cfg.keeper, kept, q->want);
+            set_want(m, now, kept, q->want);
         else if (g && (g->phase == PHASE_MADE || g->phase == PHASE_MAKING) &&
                  q->want == WANT_REMOVE)
             drop(now, g);

@@ -237,6 +237,11 @@ struct provision {
     struct provision_guest guest[PROVISION_HERE];
     struct provision_job job[PROVISION_JOBS];
     struct provision_grant grant[PROVISION_GRANTS];
+    struct provision_deleted {
+        struct vi_id disk;
+        vi_time until;
+    } deleted[PROVISION_GUESTS * GUEST_DISKS]; /* a ring; see deleted.h */
+    unsigned n_deleted;
     VI_QUEUE(struct provision_effect, PROVISION_EFFECTS) effects;
 };
 
@@ -324,6 +329,7 @@ struct provision_traits provision_traits_of(const struct hv_description *d);
 unsigned provision_differences(const struct provision_job *j, const struct provision_listed *l);
 
 /* core_disks.c */
+void provision_note_deleted(struct provision *m, vi_time now, const struct guest_record *g);
 void provision_disks_of_spec(const struct provision_spec *s, struct guest_disks *out);
 /* Are these exactly the disks that the description names? */
 bool provision_disks_fit(const struct guest_disks *k, const struct hv_description *d);

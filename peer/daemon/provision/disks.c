@@ -12,6 +12,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/daemon/provision/deleted.h"
 #include "xen/disks/store/orphan.h"
 
 #define SWEEP_EVERY (5 * VI_SEC)
@@ -411,8 +412,8 @@ static void on_removed(void *arg, int err, const char *detail)
     if (l && l->used && (!err || err == VI_ENOTFOUND))
         forget_left(s->d, l);
     else if (err)
-        vi_log(VI_LOG_INFO, "disk",
-               "an old disk copy of a removed environment can't be removed yet: %s", detail);
+        vi_log(VI_LOG_INFO, "disk", "an old disk copy of a removed guest can't be removed yet: %s",
+               detail);
     host_disks_changed(s->d);
     free(s);
 }
@@ -438,6 +439,15 @@ static void sweep(struct daemon *d, struct left_disk *l)
         free(s);
     else
         d->provision->sweeping++;
+}
+
+void provision_disk_sweep(struct daemon *d, const struct vi_id *disk)
+{
+    struct left_disk *l = left_place(d->provision, disk);
+
+    /* What a restore has set aside stays until the operator removes it or its environment. */
+    if (l && l->used && !orphan_of(d, disk))
+        sweep(d, l);
 }
 
 void provision_disk_turn(struct daemon *d, vi_time now)
