@@ -93,6 +93,9 @@ def the_commands():
     for line, after in ("resize 3", [1, 2, 3]), ("stop 2 3", [1]), ("start physics-2 3", [1, 2, 3]):
         owner(line)
         assert running() == after, line
+    r = sshd.ssh(ada, "stop 1 9 2", check=False)
+    assert r.returncode == 1 and "physics-9" in r.stderr and running() == [3], r
+    owner("start 1 2")
     assert "physics-3, with the disks: add `--yes`" in refused("resize 2") and running() == [1, 2, 3]
     wait_for("its record", lambda: "that would delete" in h1.violin("history", "physics").stdout)
     assert "Delete physics-3" in owner("resize 2", options=["-tt"], input="y\n") and running() == [1, 2]

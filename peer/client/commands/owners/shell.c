@@ -271,8 +271,10 @@ static int run(struct shell *s, const struct cli_param *login)
     cli_get_text(&s->answer, "name", s->env, sizeof s->env);
     cli_print_doubts(&s->answer);
 
-    for (unsigned i = 0; !err && (!i || i < s->line.n_args); i++)
-        err = run_for(s, s->line.arg[i]);
+    for (unsigned i = 0; (!err || err == CLI_FAILED) && (!i || i < s->line.n_args); i++) {
+        int status = run_for(s, s->line.arg[i]);
+        err = status ? status : err;
+    }
     return err;
 }
 
