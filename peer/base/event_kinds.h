@@ -35,6 +35,9 @@
       "Its protection has changed, or a guest was stopped, taken over or started again.") \
     X(GUEST, "guest", "a guest", \
       "It is on this host now, has gone, or reboots because its soft reset can't be done.") \
+    X(ENV, "env", "an environment", \
+      "It was created or removed, or a command for its guests has ended. The history keeps " \
+      "failures and rollbacks.") \
     X(AUDIT, "audit", "what a command names", \
       "A change, a console or a refusal. Words: `user`, `address`, `origin`, `method`, " \
       "`environment`, `target`, `result`.") \
@@ -55,7 +58,6 @@
     X(KEYS, "keys", "a host or domain", "Certificates and authorities.") \
     X(FEDERATION, "federation", "a host or domain", "Other domains.") \
     X(HANDOVER, "handover", "a guest", "A step of its migration.") \
-    X(ENV, "env", "an environment", "It was created or removed.") \
     X(ATTACH, "attach", "an environment", "A LAN was joined to it, or left it.") \
     X(CONFLICT, "conflict", "an environment", "Two guests have one MAC address.") \
     X(IMAGE, "image", "an image", "It was added, fetched or removed.")

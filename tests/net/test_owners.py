@@ -98,6 +98,7 @@ def the_commands():
     owner("start 1 2")
     assert "physics-3, with the disks: add `--yes`" in refused("resize 2") and running() == [1, 2, 3]
     wait_for("its record", lambda: "that would delete" in h1.violin("history", "physics").stdout)
+    assert "that would delete" in h1.violin("history", "--kind", "env").stdout
     assert "Delete physics-3" in owner("resize 2", options=["-tt"], input="y\n") and running() == [1, 2]
     for line, after in ("resize 2 --yes", [1, 2]), ("stop", []), ("start physics", [1, 2]):
         owner(line)
