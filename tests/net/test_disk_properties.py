@@ -74,7 +74,8 @@ def a_standby_without_raid_is_named():
     h3.violin("disk", "create", "raid", "2M")
     wait_for("it is declared", lambda: h3.json("disk", "show", "raid")["properties"] == "redundant, doubly-redundant")
     lab.guest(h3, "db", bridge=bridge, disk="raid", memory=32, maxmem=32, used=16)
-    wait_for("it is ordered", lambda: h3.violin("env", "protect", "r", "--disks"))
+    wait_for("it may migrate", lambda: any(g["name"] == "db" and g["movable"] for g in h3.json("guests")))
+    h3.violin("env", "protect", "r", "--disks")
     loss = "gives less redundancy to its disk(s) raid"
     wait_for("it is told", lambda: loss in " ".join(h1.violin("env", "protection", "r").stdout.split()), 120)
     wait_for("a rehearsal warns", lambda: loss in h3.violin("env", "rehearse", "r", check=False).stderr)

@@ -5,7 +5,7 @@ tests/xen/check_homes.py has volumes and qcow2, and writes that Violin doesn't s
 import os
 
 from harness import main, test
-from lab import Lab, wait_for
+from lab import Lab, call, wait_for
 from mortal import events
 
 SIZE = 2 << 20
@@ -150,9 +150,13 @@ def a_protected_guest_keeps_its_second_copy():
 def removing_a_disk_names_the_guest_that_needs_it():
     """the file stays"""
     host, = lab.where("g")
-    wait_for("it is stopped", lambda: host.violin("guest", "stop", "g", "--force", timeout=180), 180)
+    wait_for("nothing is under way", lambda: not any(h.status()["handovers"]["active"] for h in lab.hosts))
     host.violin("env", "unprotect", "e")
-    said = wait_for("it is removed", lambda: host.violin("disk", "remove", "root"), 120)
+    wait_for("its protection has ended", lambda: not host.json("env", "protection")["guests"] and
+             host.json("disk", "show", "root")["state"] == "true copy", 120)
+    host.violin("guest", "stop", "g", "--force", timeout=180)
+    wait_for("it is no reboot", lambda: "reason" not in call(host.socket, "guest.show", {"guest": "g"})["status"])
+    said = host.violin("disk", "remove", "root")
     assert "Violin can't start g without this disk" in said.stderr and "web/root.img" in files_on(host), said
 
 
