@@ -187,7 +187,9 @@ def complete(h):
     whole = all("cert_until" in m and "guests" in m for m in a["members"]) and all(m.get("addresses") or m["name"] == "mover"
                                                                                   for m in a["env show physics"]["macs"])
     heard_of_mars = "MiB free" in a["explain physics"]["domains"][0].get("why", "")
-    return a if whole and heard_of_mars else None
+    ruled = {guest for q in ("env show", "env rule") for env in ("physics", "web") for rule in a[f"{q} {env}"]["rules"]
+             for guest in rule["guests"]}
+    return a if whole and heard_of_mars and ruled <= set(running()) else None
 
 
 @test
