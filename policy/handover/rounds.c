@@ -85,9 +85,10 @@ void rounds_end(struct rounds *r)
 
 /* ---- predicting ---- */
 
+/* A round of a few pages seems dear, but no byte costs more than an uncompressed one has. */
 vi_time rounds_scan_time(const struct rounds *r)
 {
-    return r->scan + time_of((double)r->tables * r->cost);
+    return r->scan + time_of((double)r->tables * fmin(r->cost, r->first_line_cost));
 }
 
 /* After the last byte, the hosts exchange two round trips' messages, and two more about disks. */
@@ -131,6 +132,8 @@ static void measure(struct rounds *r, vi_time now)
     if (taken && sent) {
         r->cost = fmax(busy / (double)taken, r->number > WARM_ROUNDS ? COST_FADES * r->cost : 0);
         r->line_cost = busy / (double)sent;
+        if (r->number == 1)
+            r->first_line_cost = r->line_cost;
     }
 }
 
@@ -175,8 +178,8 @@ static enum rounds_order choose(struct rounds *r, vi_time before)
     bool helps =
         r->number == 1 || (double)r->copy < SHRINKS * fmax((double)r->took, (double)before);
 
-    if (r->cfg.firm && r->cfg.limit && r->scan > r->cfg.limit) /* one scan may be disturbed */
-        return r->number == 1 ? ROUNDS_GO_ON : ROUNDS_TOO_LARGE;
+    if (r->cfg.firm && r->cfg.limit && rounds_scan_time(r) > r->cfg.limit)
+        return r->number == 1 ? ROUNDS_GO_ON : ROUNDS_TOO_LARGE; /* one scan may be disturbed */
     if (r->left <= LITTLE || is_short(r))
         return ROUNDS_STOP;
     if (fits)

@@ -23,7 +23,7 @@ struct rounds_config {
     vi_time limit;  /* of the pause; 0: none, so the guest is never slowed and always migrates */
     vi_time beside; /* what its pause takes beside the copy; 0: it hasn't been measured */
     bool copy_only; /* the limit isn't for that part */
-    bool firm;      /* the guest stays if its scan alone takes longer than the limit */
+    bool firm;      /* the guest stays if its scan and page tables alone exceed the limit */
     vi_time others_beside; /* of other guests, whose devices differ: it only serves the outlook */
     bool has_disks;
     bool swaps;      /* the guest also waits until its disks here follow as its standby copy */
@@ -80,6 +80,7 @@ struct rounds {
      * from the hypervisor, and that it sent. */
     vi_time took;
     double cost, line_cost;
+    double first_line_cost;
     vi_time first_took; /* 0: the first round hasn't ended */
     vi_time copy;       /* what the rest would take, as of the last decision */
     unsigned in_vain;   /* rounds of the slowest guest that didn't help */

@@ -123,7 +123,7 @@ static void carry_out(struct daemon *d, struct transit *t, enum rounds_order ord
             why, sizeof why,
             "it would stand still for %.1f s only to have its memory scanned, and the limit is "
             "%g s; `violin migrate --max-pause 0` accepts that",
-            seconds(r->scan), seconds(r->cfg.limit));
+            seconds(rounds_scan_time(r)), seconds(r->cfg.limit));
         give_up(d, t, why);
         break;
     case ROUNDS_OVERRUN:

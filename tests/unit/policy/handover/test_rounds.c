@@ -17,6 +17,7 @@ struct world {
     bool without_cpu; /* slowing it changes nothing */
     bool idle;
     vi_time round_trip, scan;
+    uint64_t tables;
 };
 
 struct outcome {
@@ -49,7 +50,7 @@ static enum rounds_order play_round(const struct world *w, struct rounds *r, vi_
     assert_int_equal(rounds_step(r, *now, &line), ROUNDS_WAIT);
 
     *now += (vi_time)(seconds * VI_SEC);
-    rounds_scanned(r, w->scan, w->scan ? w->cfg.memory / 512 : 0);
+    rounds_scanned(r, w->scan, w->tables);
     rounds_counted(r, *now, (uint64_t)fmin(w->hot, w->dirties * speed * seconds));
     assert_int_equal(rounds_step(r, *now, &line), ROUNDS_WAIT);
     assert_true(rounds_deadline(r) < *now + VI_SEC);
@@ -156,6 +157,7 @@ static void test_a_scan_is_part_of_the_pause(void **unused)
     (void)unused;
 
     w.scan = VI_SEC;
+    w.tables = w.cfg.memory / 512;
     w.round_trip = 0;
     w.cfg.firm = true;
     o = play(&w);
@@ -172,6 +174,26 @@ static void test_a_scan_is_part_of_the_pause(void **unused)
     w.dirties = 0.1 * MB;
     o = play(&w);
     assert_true(o.order == ROUNDS_STOP && !o.slowest);
+}
+
+/* Many processes that share their memory have gigabytes of them. */
+static void test_page_tables_count_against_the_limit(void **unused)
+{
+    struct world w = busy(2 * VI_SEC);
+    (void)unused;
+
+    w.scan = VI_SEC;
+    w.cfg.firm = true;
+    w.hot = 0.1 * MB;
+    w.tables = 100 << 20;
+    assert_int_equal(play(&w).order, ROUNDS_TOO_LARGE);
+
+    w.tables = 8 << 20;
+    struct outcome o = play(&w);
+    assert_int_equal(o.order, ROUNDS_STOP);
+
+    o.core.cost *= 100; /* as after a round of a few pages */
+    assert_true(rounds_scan_time(&o.core) < w.cfg.limit);
 }
 
 static void test_differences_are_tried_before_slowing(void **unused)
@@ -338,6 +360,7 @@ int main(void)
         cmocka_unit_test(test_without_a_limit_it_always_goes),
         cmocka_unit_test(test_slowed_until_it_fits),
         cmocka_unit_test(test_a_scan_is_part_of_the_pause),
+        cmocka_unit_test(test_page_tables_count_against_the_limit),
         cmocka_unit_test(test_differences_are_tried_before_slowing),
         cmocka_unit_test(test_a_cheap_first_round_promises_nothing),
         cmocka_unit_test(test_given_up_if_slowing_does_not_help),
