@@ -342,6 +342,7 @@ static const struct host_hooks host_hooks = {
     .shut_down = guests_shut_down,
     .reported = policy_reported,
     .copied = handover_copied,
+    .rest_of = handover_rest_of,
     .in_downtime = handover_in_downtime,
 };
 

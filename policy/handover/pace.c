@@ -153,8 +153,9 @@ vi_time paces_beside(const struct paces *t, vi_time now, const struct vi_id *gue
     unsigned n = 0;
 
     for (const struct pace_sample *s = t->sample; s < t->sample + t->n && n < MEAN_OF; s++)
-        if (s->beside_ms && vi_id_equal(&s->host, host) && is_within(s, now, PACE_HOLDS) &&
-            (!guest || vi_id_equal(&s->guest, guest)) && (n++ == 0 || s->beside_ms < least))
+        if (s->beside_ms && (host ? vi_id_equal(&s->host, host) : !s->foreign) &&
+            is_within(s, now, PACE_HOLDS) && (!guest || vi_id_equal(&s->guest, guest)) &&
+            (n++ == 0 || s->beside_ms < least))
             least = s->beside_ms;
     return (vi_time)least * VI_MSEC;
 }

@@ -48,7 +48,8 @@ struct pace_question {
 void paces_learn(struct paces *t, const struct pace_sample *s);
 /* Replaces those assumptions in `pace` for which there is a measurement. */
 void paces_expect(const struct paces *t, const struct pace_question *q, struct policy_pace *pace);
-/* What a pause takes beside the copy, with that host; 0: not known. guest NULL: any. */
+/* What a pause takes beside the copy, with that host; 0: not known. guest NULL: any.
+ * host NULL: any of this domain. */
 vi_time paces_beside(const struct paces *t, vi_time now, const struct vi_id *guest,
                      const struct vi_id *host);
 /* NULL: there is none. */

@@ -83,7 +83,7 @@ vi_time envs_standstill_limit(struct daemon *d, const struct hv_guest *g)
 {
     vi_time limit = envs_max_pause(d, envs_of_guest(d, g));
 
-    return limit || g->pauses ? limit : ROUNDS_DEFAULT_LIMIT + host_standstill_rest(d);
+    return limit || g->pauses ? limit : ROUNDS_DEFAULT_LIMIT + host_standstill_rest(d, g);
 }
 
 bool envs_stands_too_long(struct daemon *d, const struct hv_guest *g)

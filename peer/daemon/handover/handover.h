@@ -55,6 +55,8 @@ struct handover_wish {
 bool handover_begins(const struct daemon *d, const struct vi_id *guest);
 /* Does its migration wait for a host that doesn't answer, or for a person's decision? */
 bool handover_hangs(const struct daemon *d, const struct vi_id *guest);
+/* What its own downtime has taken beside the last round and its scan; 0: not known. */
+vi_time handover_rest_of(const struct daemon *d, const struct vi_id *guest);
 /* start.c */
 /* Begins to migrate a guest of this host to another one. The reason goes into the history.
  * After 0, call (which may be NULL) belongs to the handover: it is answered with the handover's id,

@@ -62,6 +62,11 @@ void handover_pace(const struct daemon *d, const struct vi_id *guest, const stru
     paces_expect(&d->streams->paces, &q, pace);
 }
 
+vi_time handover_rest_of(const struct daemon *d, const struct vi_id *guest)
+{
+    return paces_beside(&d->streams->paces, vi_clock_wall(), guest, NULL);
+}
+
 /* ---- at the source ---- */
 
 static uint32_t whole(double value)

@@ -75,6 +75,7 @@ struct host_hooks {
     uint64_t (*disk_room_promised)(const struct daemon *d, const struct vi_id *but);
     bool (*is_moving)(const struct daemon *d, const struct vi_id *guest);
     const struct hv_description *(*next_restored)(const struct daemon *d, unsigned *pos);
+    vi_time (*rest_of)(const struct daemon *d, const struct vi_id *guest); /* of its downtime */
     bool (*in_backup)(const struct daemon *d, const struct vi_id *guest);
     bool (*rolls_back)(const struct daemon *d, const struct vi_id *guest);
     bool (*sleeps)(const struct daemon *d, const struct vi_id *member);
@@ -115,7 +116,7 @@ double host_standstill_of(const struct daemon *d, const struct hv_guest *g);
 /* Such a guest has left. Others are expected to be copied as fast. */
 void host_standstill_measured(struct daemon *d, uint64_t kb, vi_time took);
 /* What a live migration's downtime takes beside the last round and its scan, with the resume. */
-vi_time host_standstill_rest(const struct daemon *d);
+vi_time host_standstill_rest(const struct daemon *d, const struct hv_guest *g);
 void host_standstill_rest_measured(struct daemon *d, vi_time rest);
 /* Does the configuration forbid the guest to migrate? */
 bool host_pinned(const struct daemon *d, const char *name);

@@ -30,8 +30,12 @@ double host_standstill_s(const struct daemon *d, uint64_t kb)
     return ceil(BESIDE_S + (double)kb / speed);
 }
 
-vi_time host_standstill_rest(const struct daemon *d)
+vi_time host_standstill_rest(const struct daemon *d, const struct hv_guest *g)
 {
+    vi_time own = d->host->hooks->rest_of(d, &g->uuid);
+
+    if (own)
+        return own;
     return daemon_now() < d->host->live_rest_until ? d->host->live_rest : LIVE_REST;
 }
 
@@ -47,7 +51,7 @@ void host_standstill_rest_measured(struct daemon *d, vi_time rest)
 double host_standstill_of(const struct daemon *d, const struct hv_guest *g)
 {
     if (g->scan_ms)
-        return ceil((g->scan_ms + (double)host_standstill_rest(d) / VI_MSEC) / 100) / 10;
+        return ceil((g->scan_ms + (double)host_standstill_rest(d, g) / VI_MSEC) / 100) / 10;
     return g->pauses ? host_standstill_s(d, g->current_kb) : 0;
 }
 

@@ -58,6 +58,7 @@ static void test_pauses(void **unused)
     paces_learn(&t, &(struct pace_sample){db, near, NOW, .pause_ms = 3000, .beside_ms = 2900});
     assert_int_equal(paces_beside(&t, NOW, NULL, &near), 150 * VI_MSEC);
     assert_int_equal(paces_beside(&t, NOW, &db, &near), 2900 * VI_MSEC);
+    assert_int_equal(paces_beside(&t, NOW, &db, NULL), 2900 * VI_MSEC);
     assert_int_equal(paces_beside(&t, NOW, &mail, &near), 0);
     assert_int_equal(paces_beside(&t, NOW, NULL, &far), 0);
 
