@@ -112,7 +112,8 @@ static void finish(struct envmoves *s, vi_time now, struct envmove_lead *l)
         l->why[0] = '\0';
     else
         snprintf(l->why, sizeof l->why,
-                 "%u of its %u guests stay where they were: use `violin env move` to try again",
+                 "%u of its %u guests stay where they were, and `violin history` on their hosts "
+                 "says why: use `violin env move` to try again",
                  l->plan.n - moved, l->plan.n);
     envmove_lead_over(s, now, l, moved == l->plan.n && !l->incomplete ? LEAD_MOVED : LEAD_SPLIT);
     if (moved == l->plan.n && l->more)
