@@ -459,7 +459,7 @@ static void turn(struct envmoves *s, vi_time now, struct envmove_grant *g, unsig
     if (!busy && !envmove_is_ordered(g->ballot) && is_too_busy(s, &p->uuid)) {
         p->state = ENVMOVE_LEFT;
         envmove_tell(s, &g->move, &g->plan.env,
-                     "a guest stays where it is: it changes its memory too fast");
+                     "a guest stays where it is: it would have too much downtime");
         return;
     }
     if (p->state == ENVMOVE_STUCK) {

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """A PV guest whose memory is scanned migrates live, and the scan counts against `max-pause`."""
 import os
+from concurrent.futures import ThreadPoolExecutor
 
-from harness import main, test
+from harness import main, needs, test
 from lab import Lab, wait_for
 
 lab = Lab(hosts=2, cpus=2, settings={"evaluation-period": 1, "settle-time": 0, "cooldown": 0, "no-return": 0})
@@ -48,6 +49,26 @@ def balanced_if_it_fits():
 
     configure("max-pause = 0")
     wait_for("it has left", lambda: lab.where("web") == [h2], 90)
+
+
+@test
+@needs()
+def never_suspended_unannounced():
+    """if it ceases to be live while its disk is copied, it stays; the next order says so first"""
+    configure('mode = "observe"\nmigration-bandwidth = 1')
+    h1.create_full_disk("data", 20)
+    lab.guest(h1, "db", bridge=bridge, type="pv", memory=64, maxmem=64, used=32, disk="data", writes=0)
+    wait_for("it is live", lambda: any(g["name"] == "db" and g["live"] and g["movable"] for g in h1.json("guests")))
+    with ThreadPoolExecutor() as pool:
+        order = pool.submit(h1.violin, "migrate", "db", "host2", "--force", check=False)
+        wait_for("its disk arrives", lambda: h2.json("disk", "list")["disks"])
+        h1.sim("no-scan")
+    assert order.result().returncode == 1 and "can't migrate live any more" in order.result().stderr, order.result()
+    assert lab.where("db") == [h1]
+
+    configure("migration-bandwidth = 0")
+    assert "can't migrate live" in h1.violin("migrate", "db", "host2", "--force").stderr
+    assert lab.where("db") == [h2]
 
 
 with lab:

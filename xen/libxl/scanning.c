@@ -137,7 +137,11 @@ bool backend_scanning_begin(struct backend_op *op, struct backend_dom *dom)
                        hv_not_live_text(s->why_not));
         return false;
     }
-    op->scan.wanted = s->why_not == HV_LIVE && dom->steered;
+    if (s->why_not == HV_LIVE && !dom->steered) { /* the agent has refused HV_STEP_ASK */
+        backend_finish(op, VI_EAGAIN, "%s", "the agent was too busy for a live copy; try again");
+        return false;
+    }
+    op->scan.wanted = s->why_not == HV_LIVE;
     return true;
 }
 

@@ -439,6 +439,9 @@ static void on_line(struct connection *c, char *line)
     } else if (!strcmp(line, "stall")) {
         sleep((unsigned)strtoul(rest, NULL, 10) % STALL_MOST);
         say(c, "ok");
+    } else if (!strcmp(line, "no-scan")) {
+        s->scan_mib_s = 0;
+        say(c, "ok");
     } else if (!strcmp(line, "late-lists")) {
         do_late(c, &s->late_list, rest);
     } else if (!strcmp(line, "late-domains")) {

@@ -47,6 +47,7 @@
  *   unpause NAME           lets a paused guest run, as `xl unpause` does
  *   destroy NAME, shutdown NAME, reboot NAME, crash NAME, rename OLD NEW, reboot-host
  *   stall SECONDS: holds the event loop up, as libxl does while it builds a large guest
+ *   no-scan                PV guests' memory can't be scanned any more
  *   late-lists MS          a list of guests is that old when it comes, as from a busy dom0
  *   late-domains MS        a new domain is in the list that long before its maker learns of it
  *

@@ -163,7 +163,9 @@ static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
 static bool too_busy(void *arg, const struct vi_id *uuid)
 {
     struct daemon *d = arg;
-    return policy_pace(d->policy, uuid, NULL).too_busy;
+    const struct hv_guest *g = host_guest(d, uuid);
+
+    return policy_pace(d->policy, uuid, NULL).too_busy || (g && envs_stands_too_long(d, g));
 }
 
 static vi_time wall(void *arg)

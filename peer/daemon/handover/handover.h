@@ -47,6 +47,7 @@ struct handover_wish {
     bool forced;     /* its disks may lose their properties */
     bool keeps_thin; /* an operator waits for the answer, so even thinness is worth a refusal */
     bool drops_snapshots;
+    bool live; /* it could migrate live when it was chosen; handover_start() sets this */
     bool has_limit;
     vi_time limit; /* of its pause, instead of `max-pause`; 0: none */
 };

@@ -525,6 +525,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
     b->peer = *peer;
     b->call = call;
     b->wish = *wish;
+    b->wish.live = !g->pauses;
     snprintf(b->reason, sizeof b->reason, "%s", reason);
     LIST_INSERT_HEAD(&d->streams->beginnings, b, link);
     err = host_hypervisor(d)->ops->describe(host_hypervisor(d), g->domid, guest, on_described, b);
