@@ -115,6 +115,8 @@ static void finish(struct envmoves *s, vi_time now, struct envmove_lead *l)
                  "%u of its %u guests stay where they were, and `violin history` on their hosts "
                  "says why: use `violin env move` to try again",
                  l->plan.n - moved, l->plan.n);
+    if (moved < l->plan.n && !l->lost_host) /* their leases would count against the next attempt */
+        envmove_lead_free_room(s, now, l);
     envmove_lead_over(s, now, l, moved == l->plan.n && !l->incomplete ? LEAD_MOVED : LEAD_SPLIT);
     if (moved == l->plan.n && l->more)
         follow(s, now, l);
@@ -128,6 +130,7 @@ static void leave_lost(struct envmoves *s, vi_time now, struct envmove_lead *l)
         if (g->state != ENVMOVE_MOVED && g->state != ENVMOVE_LEFT && h &&
             now - h->heard > ENVMOVE_HOST_LOST) {
             g->state = ENVMOVE_LEFT;
+            l->lost_host = true;
             envmove_tell(s, &l->id, &l->plan.env,
                          "a guest stays where it is: its host no longer answers");
         }

@@ -191,6 +191,7 @@ struct envmove_lead {
     /* the environment has more guests than one move takes, so another move follows */
     bool more;
     bool incomplete;   /* a host didn't tell which guests it has */
+    bool lost_host;    /* it fell silent after GO, and may still use its leases */
     bool older;        /* a host of the move runs an earlier release */
     bool for_home;     /* it reunites the environment, or returns it */
     uint32_t placed_s; /* guests stay that were placed by hand within so many seconds */
@@ -491,6 +492,7 @@ void envmove_taking_over(struct envmoves *s, vi_time now, const struct vi_id *fr
 void envmove_taking_over_tick(struct envmoves *s, vi_time now, struct envmove_lead *l);
 void envmove_lead_give_back(struct envmoves *s, vi_time now, struct envmove_lead *l,
                             const char *why);
+void envmove_lead_free_room(struct envmoves *s, vi_time now, const struct envmove_lead *l);
 void envmove_lead_ask(struct envmoves *s, vi_time now, struct envmove_lead *l);
 struct envmove_lead_host *envmove_lead_host(struct envmove_lead *l, const struct vi_id *id);
 void envmove_lead_hosts(struct envmove_lead *l);

@@ -153,17 +153,24 @@ static void say_all(struct envmoves *s, vi_time now, struct envmove_lead *l, enu
 
 /* ---- giving back ---- */
 
-static void give_back(struct envmoves *s, vi_time now, struct envmove_lead *l,
-                      enum envmove_phase then, const char *why)
+/* If this message is lost, the leases end with their terms. */
+void envmove_lead_free_room(struct envmoves *s, vi_time now, const struct envmove_lead *l)
 {
     struct envmove_msg back = {.kind = ENVMOVE_MSG_BACK, .move = l->id};
     struct vi_id rep;
+
+    if (s->cfg.hooks.representative(s->cfg.hooks.arg, &l->plan.domain, &rep))
+        envmove_send(s, now, &rep, &back);
+}
+
+static void give_back(struct envmoves *s, vi_time now, struct envmove_lead *l,
+                      enum envmove_phase then, const char *why)
+{
     for (unsigned i = 0; i < l->n_hosts; i++)
         l->host[i].answered = false;
     l->then = then;
     envmove_lead_phase(s, now, l, LEAD_GIVING_BACK, why);
-    if (s->cfg.hooks.representative(s->cfg.hooks.arg, &l->plan.domain, &rep))
-        envmove_send(s, now, &rep, &back);
+    envmove_lead_free_room(s, now, l);
 }
 
 void envmove_lead_give_back(struct envmoves *s, vi_time now, struct envmove_lead *l,
@@ -361,10 +368,7 @@ void envmove_lead_ask(struct envmoves *s, vi_time now, struct envmove_lead *l)
 
 static void next_domain(struct envmoves *s, vi_time now, struct envmove_lead *l, const char *why)
 {
-    struct envmove_msg back = {.kind = ENVMOVE_MSG_BACK, .move = l->id};
-    struct vi_id rep;
-    if (s->cfg.hooks.representative(s->cfg.hooks.arg, &l->plan.domain, &rep))
-        envmove_send(s, now, &rep, &back);
+    envmove_lead_free_room(s, now, l);
     l->domain++;
     if (l->domain < l->n_domains) {
         envmove_lead_phase(s, now, l, LEAD_ASKING, why);

@@ -276,7 +276,8 @@ void envmove_lease_message(struct envmoves *s, vi_time now, const struct vi_id *
     case ENVMOVE_MSG_DROP: /* without a guest it drops all leases of the move */
         for (unsigned i = 0; i < ENVMOVE_LEASES; i++) {
             e = &s->lease[i];
-            if (e->used && e->phase == LEASE_LEASED && vi_id_equal(&e->move, &m->move) &&
+            if (e->used && e->phase == LEASE_LEASED && !e->came &&
+                vi_id_equal(&e->move, &m->move) &&
                 (vi_id_is_zero(&m->guest) || vi_id_equal(&e->guest, &m->guest)) &&
                 !s->cfg.hooks.arriving(s->cfg.hooks.arg, &e->guest))
                 let_go(s, e);

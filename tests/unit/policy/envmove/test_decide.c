@@ -623,12 +623,39 @@ static void test_only_an_order_tries_a_too_busy_guest_again(void **state)
     assert_int_equal(t.s->last.plan.g[0].state, ENVMOVE_LEFT);
 }
 
+/* A move has a guest whose host says this of it, and then nothing more. */
+static bool frees_its_room(enum envmove_guest_state said)
+{
+    static struct envmove_msg m;
+    bool back = false;
+
+    m = with_one_guest(ENVMOVE_MSG_HELD, taken_over(1 << 16), 0);
+    m.plan.g[0].state = said;
+    say(&t.host[0], &m);
+    for (vi_time end = t.now + VI_HOUR; !t.s->lead[0].over && t.now < end; t.now += VI_SEC)
+        tick();
+
+    assert_int_equal(t.s->lead[0].phase, LEAD_SPLIT);
+    for (unsigned i = 0; i < t.n_fx; i++)
+        back |= t.fx[i].kind == ENVMOVE_FX_SEND && !envmove_decode(&m, t.fx[i].data, t.fx[i].len) &&
+                m.kind == ENVMOVE_MSG_BACK;
+    return back;
+}
+
+static void test_a_guest_that_stays_frees_its_room(void **state)
+{
+    (void)state;
+    assert_true(frees_its_room(ENVMOVE_STUCK));
+    assert_false(frees_its_room(ENVMOVE_WAITS));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_the_short_ones_are_looked_at, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_one_that_moved_stays, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_guests_that_cant_be_counted, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_guest_that_stays_frees_its_room, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_comes_and_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_does_not_come, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_settles_for_less_cpu, set_up, tear_down),
