@@ -112,6 +112,22 @@ class Host:
             kw["env"] = {**os.environ, "VIOLIN_CLOCK": str(self.clock), **(kw.get("env") or {})}
         return run("ip", "netns", "exec", self.ns, self.program, "-c", self.conf, *args, check=check, **kw)
 
+    def order(self, *args, check=True, timeout=300):
+        """Gives a command, and repeats it only while its error ends with the advice to try again."""
+        end = time.monotonic() + timeout
+        while True:
+            r = self.violin(*args, check=False, timeout=timeout)
+            if not (r.returncode and re.search(r"([;:]|then) try again[\w ]*$", r.stderr)) or time.monotonic() > end:
+                break
+            time.sleep(0.5)
+        assert not (check and r.returncode), r
+        return r
+
+    def federated(self, domain):
+        """Waits until this host has heard from that domain."""
+        wait_for(f"{self.name} hears {domain}",
+                 lambda: any((d["domain"], d["state"]) == (domain, "federated") for d in self.json("domains")["domains"]), 120)
+
     def start(self, env=None):
         """Starts `violin peer`, and waits until it answers on its socket and has heard from its simulated hypervisor: the
         daemon is often there before the agent."""

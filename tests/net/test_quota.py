@@ -21,8 +21,10 @@ def total(key):
     return sum(int(g[key]) for g in guests().values())
 
 
-def move():
-    return venus.violin("env", "move", "pair", "earth", timeout=100, check=False)
+def move(name):
+    """A guest that is refused gets five rounds, with random rests: that takes up to two minutes."""
+    wait_for(f"{name} may move", lambda: any(g["name"] == name and g["movable"] for g in venus.json("guests")))
+    return venus.order("env", "move", "pair", "earth", timeout=400, check=False)
 
 
 @test
@@ -38,14 +40,17 @@ def disks_have_a_limit():
     second.start()
     limit(700, 400)
     venus.violin("federate", earth.json("federate", "--card")["card"])
-    wait_for("federated", lambda: [d["state"] for d in venus.json("domains")["domains"]] == ["federated"], 90)
+    venus.federated("earth")
 
     bridge = venus.json("env", "create", "pair")["bridge"]
     venus.violin("env", "allow", "pair", "earth")
-    wait_for("the bridge", lambda: run("ip", "-n", venus.ns, "link", "show", bridge))
+    for h in lab.hosts:
+        wait_for("the bridge", lambda h=h: run("ip", "-n", h.ns, "link", "show", bridge), 120)
     venus.violin("disk", "create", "root", "4M")
     lab.guest(venus, "a", bridge=bridge, memory=256, maxmem=2048, used=150, disk="root", writes=0)
-    wait_for("it is refused", lambda: move() and "foreign-disk-size" in venus.violin("history").stdout, 120)
+    refused = move("a")
+    assert refused.returncode == 1 and "`violin history`" in refused.stderr, refused
+    assert "foreign-disk-size" in venus.violin("history").stdout
     assert lab.where("a") == [venus]
 
     for h in (earth, second):
@@ -55,7 +60,10 @@ def disks_have_a_limit():
             f.write(text.replace("foreign-disk-size = 3", "foreign-disk-size = 4"))
         h.violin("config", "reload")
     lab.guest(venus, "b", bridge=bridge, memory=256, maxmem=2048, used=150)
-    wait_for("both have come", lambda: move() and len(guests()) == 2, 180)
+    wait_for("no lease is left", lambda: not any(h.status()["env_moves"]["leases"] for h in (earth, second)), 180)
+    moved = move("b")
+    assert moved.returncode == 0, moved
+    wait_for("both have come", lambda: len(guests()) == 2)
 
 
 @test
