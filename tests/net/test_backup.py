@@ -349,7 +349,8 @@ def a_guest_that_violin_made():
     for h in h3, h1, h2:
         migrate("made-2", h)
     wait_for("it is removed", lambda: call(h1.socket, "env.shrink", {"name": "made", "from": 2, "force": 1}))
-    wait_for("it is restored", lambda: h1.violin("guest", "restore", path, "host3"))
+    wait_for("it is gone", lambda: not call(h1.socket, "locate", {"guest": "made-2"})["found"])
+    h1.order("guest", "restore", path, "host3")
     h1.violin("guest", "start", "made-2", timeout=240)
     assert lab.where("made-2") == [h3] and bytes_of(h3, "made-2-xvda") == read(f"{folder}/xvda.img")
     h1.violin(*create, timeout=180)
@@ -388,9 +389,9 @@ def a_protected_guest():
     assert holds(owner) and "has the original" in fails(h3, "guest", "restore", TAR)
 
     h3.violin("guest", "stop", "web", "--force", timeout=240)
-    wait_for("it is forgotten", lambda: h3.violin("guest", "forget", "web"))
-    wait_for("it is restored", lambda: h3.violin("guest", "restore", TAR), 120)
-    wait_for("the original's protection has ended", lambda: h3.violin("guest", "start", "web", timeout=240), 180)
+    h3.violin("guest", "forget", "web")
+    h3.violin("guest", "restore", TAR)
+    h3.violin("guest", "start", "web", timeout=240)
     wait_for("it is protected", lambda: holds(h3), 180)
 
     h3.sim("load web writes=200")
@@ -425,7 +426,8 @@ def its_host_is_away():
     h3.violin("guest", "restore", TAR, "--name", "other")
 
     h1.violin("revoke", "host2")
-    wait_for("it is restored", lambda: h3.violin("guest", "restore", TAR))
+    wait_for("host3 knows that", lambda: h3.json("revocations"))
+    h3.order("guest", "restore", TAR)
     h1.violin("guest", "start", "web", timeout=180)
     assert h3.sim_guest("web")["uuid"] == uuid
     migrate("web", h1)

@@ -257,6 +257,16 @@ static bool release_original(struct backup_job *j)
     return ended && !busy;
 }
 
+/* The protection of an original that was just removed ends some seconds later. Until then, a start
+ * would mean its standby copy. One whose witnesses are lost never ends, and stops no restore. */
+static bool is_still_protected(const struct backup_job *j)
+{
+    struct survive_view v;
+
+    return survive_find(j->d->survive, &j->m.guest.uuid, &v) &&
+           daemon_now() - j->claimed_at < RELEASE_MOST;
+}
+
 /* A new guest in another domain's environment is this domain's own, and outside of that grant. */
 static void judge_grant(struct backup_job *j)
 {
@@ -285,8 +295,8 @@ bool restore_judge(struct backup_job *j, const struct roster *r)
     j->has_original = original_stays_known(j, r);
     if (!j->is_new && !j->has_original)
         judge_silence(j, r);
-    if (decided && !j->err && j->claimed_at && original_here(j))
-        decided = release_original(j);
+    if (decided && !j->err && j->claimed_at)
+        decided = original_here(j) ? release_original(j) : !is_still_protected(j);
     return decided || j->err;
 }
 
