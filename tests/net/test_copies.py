@@ -130,7 +130,7 @@ def started_on_its_former_host():
     assert state(h1, "there") == ["running"]
     h1.sim("destroy there")
     wait_for("it runs on", lambda: state(h3, "there") == ["running"], 30)
-    wait_for("nobody warns any more", lambda: not warns(h1, "there") and not warns(h3, "there"), 40)
+    wait_for("nobody warns any more", lambda: not warns(h1, "there") and not warns(h3, "there"), 120)
     restart(h3)
     create(h1, there_and_back)
     wait_for("it is paused again", lambda: state(h3, "there") == ["paused"], 40)

@@ -38,7 +38,7 @@ def devices_come_back():
         ip("link", *words)
         began = time.monotonic()
         time.sleep(0.1)
-        wait_for(f"g1 reaches both after `ip link {' '.join(words)}`", lambda: reaches(2, 3), 10)
+        wait_for(f"g1 reaches both after `ip link {' '.join(words)}`", lambda: reaches(2, 3))
         print(f"      {words[0]} {words[1][:3]} {' '.join(words[2:])}: {time.monotonic() - began:.1f} s")
     assert not h1.status()["warnings"]
 
@@ -48,13 +48,13 @@ def somebody_insists():
     """a vif that somebody puts into a bridge of the host's own stays there, and what is undone too often is warned of, too"""
     ip("link", "add", "own0", "type", "bridge")
     ip("link", "set", vif, "master", "own0")
-    wait_for("a warning", lambda: warned(f"ip link set {vif} master {bridge}"), 15)
+    wait_for("a warning", lambda: warned(f"ip link set {vif} master {bridge}"))
     assert "master own0" in ip("link", "show", vif)
     ip("link", "set", vif, "master", bridge)
-    wait_for("no warning", lambda: not h1.status()["warnings"], 10)
+    wait_for("no warning", lambda: not h1.status()["warnings"])
     mtu = re.search(r"mtu \d+", ip("link", "show", tap))[0]
     ip("link", "set", tap, "mtu", 600)
-    wait_for("a warning", lambda: warned(f"{tap} was given another MTU"), 10)
+    wait_for("a warning", lambda: warned(f"{tap} was given another MTU"))
     assert mtu in ip("link", "show", tap)
     assert reaches(2, 3)
 
@@ -84,10 +84,10 @@ def packet_filter_drops():
     wait_for("no warning", lambda: not warned("packet filter"), 40)
     nft("delete table ip filter\ndelete table ip6 filter\n"
         "table bridge own { chain frames { type filter hook forward priority filter; policy drop; }\n }")
-    wait_for("a warning", lambda: warned('nft insert rule bridge own frames ibrname "vi-*" accept'), 15)
+    wait_for("a warning", lambda: warned('nft insert rule bridge own frames ibrname "vi-*" accept'))
     nft("delete table bridge own")
     assert reaches(2, 3)
-    wait_for("nothing is left of the tests in the bridge", lambda: "vp-" not in ip("link"), 10)
+    wait_for("nothing is left of the tests in the bridge", lambda: "vp-" not in ip("link"))
 
 
 @test
@@ -103,7 +103,7 @@ def lan_comes_back():
     h1.violin("env", "attach", "physics", "lan0")
     assert joined()
     ip("link", "set", "lan0", "nomaster")
-    wait_for("it is in the bridge", joined, 15)
+    wait_for("it is in the bridge", joined)
     ip("link", "del", "lan0")
     time.sleep(1)
     make()

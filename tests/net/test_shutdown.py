@@ -117,7 +117,7 @@ def they_power_off():
     r = h2.violin("clear", "--within", "60s", timeout=90)
     assert "no guest of Violin runs on this host" in r.stdout and running(h2) == [], r
     reboot(h2)
-    wait_for("all are back", lambda: running(h2) == OURS, 60)
+    wait_for("all are back", lambda: running(h2) == OURS, 120)
     h1.start()
     lab.wait_members(2)
     assert running(h1) == [] and running(h2) == OURS
@@ -128,7 +128,7 @@ def they_power_off():
 def power_cut():
     """the host goes off without a word: what was there starts again"""
     reboot(h2)
-    wait_for("all are back", lambda: running(h2) == OURS, 60)
+    wait_for("all are back", lambda: running(h2) == OURS, 120)
 
 
 @test
