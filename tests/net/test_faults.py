@@ -27,6 +27,11 @@ def restart(host, fault=None):
     host.start(env={"VIOLIN_FAULT": f"{fault}:kill"} if fault else None)
 
 
+def broken_streams(host):
+    with open(os.path.join(host.dir, "log"), errors="replace") as log:
+        return log.read().count("a guest's memory stream ended after")
+
+
 def kill_at(point, side, goes):
     """One move with a kill; then the guest runs on exactly one host, the expected one."""
     source = lab.where("g")[0]
@@ -36,11 +41,12 @@ def kill_at(point, side, goes):
     lab.wait_members(2)
     wait_for("the guest is seen", lambda: source.json("guests"), 30)
     wait_for("load is known", lambda: all("memory_free_mib" in m for m in source.json("members")), 30)
+    broken = broken_streams(source)
     said = source.violin("migrate", "g", target.name, check=False, timeout=120)
     wait_for(f"the fault struck, after {said.stderr!r}", lambda: os.path.exists(os.path.join(victim.dir, "state", "fault-done")), 60)
     wait_for("both are up and agree", lambda: settled() and len(lab.where("g")) == 1, 150)
     where = lab.where("g")
-    if point == "handover.restored.journalled" and "closed the connection" in said.stderr:
+    if point == "handover.restored.journalled" and broken_streams(source) > broken:
         goes = False  # it died before it had confirmed the stream's end
     assert where == [target if goes else source], (point, [h.name for h in where])
     copies = sum("name=g" in h.sim("list") for h in lab.hosts)
