@@ -139,13 +139,18 @@ def another_domain():
     h1.violin("federate", cards[1])
     far.violin("federate", cards[0], "--guests", "4", "--memory", "4096", "--cpu", "400")
     wait_for("web is listed", lambda: guest(h1, "web").get("movable"), 30)
-    wait_for("a refusal", lambda: "env allow" in h1.violin("env", "move", "office", "venus", check=False).stderr, 90)
+    for h in h1, h2, h3:
+        h.federated("venus")
+    far.federated("lab")
+    assert "env allow" in h1.violin("env", "move", "office", "venus", check=False).stderr
     h1.violin("env", "allow", "office", "venus")
-    wait_for("it has moved", lambda: h1.violin("env", "move", "office", "venus", timeout=120), 180, every=2)
+    wait_for("venus knows it", lambda: far.json("env", "list"), 120)
+    h1.order("env", "move", "office", "venus")
     assert far.sim_guest("web")["bridge"].startswith("vi-") and "environment" not in guest(far, "theirs")
     wait_for("it has its LAN", lambda: reaches(office.ns, "10.6.0.2"), 60)
     assert not reaches(f"{lab.prefix}g-web", "10.6.0.70")
-    wait_for("it is back", lambda: far.violin("env", "move", "office", "lab", timeout=120), 180, every=2)
+    wait_for("web is listed", lambda: guest(far, "web").get("movable"))
+    far.order("env", "move", "office", "lab")
     assert host_of("web").sim_guest("web")["bridge"] == "xenbr0"
     wait_for("it has its LAN", lambda: reaches(office.ns, "10.6.0.2"), 60)
 

@@ -168,7 +168,7 @@ def a_detached_guest_is_xendomains():
 def so_is_one_of_a_removed_environment():
     """but not on a host that it has left; it can be forgotten while it runs"""
     all_direct()
-    wait_for("it is removed", lambda: h2.violin("env", "remove", "office", check=False).returncode == 0)
+    h2.order("env", "remove", "office")
     is_removed()
     wait_for("it is let go", lambda: not kept_from_xendomains(h2))
     reboot(h2)

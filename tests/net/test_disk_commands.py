@@ -152,7 +152,7 @@ def moved():
     h1.violin("disk", "remove", d["id"])  # an old copy: nothing is lost
     h2.sim("destroy g")
     wait_for("they are gone from the lists", lambda: not disks(h1) and not disks(h2), 30)
-    wait_for("it can be removed", lambda: h1.violin("env", "remove", "lab", check=False).returncode == 0, 60)
+    h1.order("env", "remove", "lab")
 
 
 @test

@@ -54,12 +54,8 @@ def drains():
     there = lab.where("g0")[0]
     r = h1.violin("migrate", "g0", there.name, check=False)
     assert r.returncode == 1 and f"g0 is on {there.name}" in r.stderr, r
-
-    def refused():
-        r = there.violin("migrate", "g0", "host1", check=False, timeout=60)
-        assert r.returncode == 1, "host1 took it"
-        return "drained" in r.stderr
-    wait_for("that is why", refused, 30)
+    r = there.order("migrate", "g0", "host1", check=False)
+    assert r.returncode == 1 and "drained" in r.stderr, r
 
 
 @test

@@ -95,7 +95,7 @@ def all_go_on():
     wait_for("pings", lambda: pings(echoed) > 3, 60)
     wait_for("host2 can take guests", lambda: h2.json("guests") and h2.status()["load"].get("memory_free_mib"), 60)
     before = number(sunk), pings(echoed), time.monotonic(), received(h2)
-    wait_for("it moves", lambda: h1.violin("migrate", "m", "host2", timeout=300), 300)
+    h1.order("migrate", "m", "host2")
     wait_for("m runs on host2 alone", lambda: lab.where("m") == [h2], 60)
     took = time.monotonic() - before[2]
     assert number(sunk) > before[0], "the stream starved while the guest moved"

@@ -11,7 +11,7 @@ SMALL = {"memory": 16, "maxmem": 16, "used": 8, "cpu": 0}
 
 
 def refused(*words):
-    r = other.violin(*words, check=False, timeout=180)
+    r = other.order(*words, check=False)
     assert r.returncode == 1, r
     return r.stderr
 
@@ -42,9 +42,11 @@ def the_last_one_comes_and_leaves():
     """each limit is named with its value"""
     for name, bridge in ("crowded", bridges[0]), ("last", bridges[-1]), ("surplus", bridges[-1]):
         lab.guest(other, name, bridge=bridge, **SMALL)
-    wait_for("e0 is full there", lambda: f"{EACH} guests of e0" in refused("migrate", "crowded", full.name), 180)
-    wait_for("the last one has come", lambda: other.violin("migrate", "last", full.name, timeout=180), 180)
-    wait_for("the host is full", lambda: f"{MOST} guests" in refused("migrate", "surplus", full.name), 180)
+    wait_for("they are listed", lambda: sum(g["movable"] for g in other.json("guests")) == 3)
+    assert f"{EACH} guests of e0" in refused("migrate", "crowded", full.name)
+    other.order("migrate", "last", full.name)
+    wait_for("the host is full", lambda: len(full.json("guests")) == MOST, 180)
+    assert f"{MOST} guests" in refused("migrate", "surplus", full.name)
     assert lab.where("last") == [full]
     full.violin("migrate", "last", other.name)
 

@@ -62,7 +62,7 @@ def restart(h):
 
 
 def migrate(name, source, to):
-    wait_for(f"{name} has migrated", lambda: source.violin("migrate", name, to.name, "--force", timeout=120), 120)
+    source.order("migrate", name, to.name, "--force")
 
 
 def check(h):
@@ -108,7 +108,7 @@ def settings_last():
 
     h1.sim("destroy filler")
     h1.violin("guest", "restore", archive, "--name", "twin")
-    wait_for("it starts", lambda: lab.where("twin") or h1.violin("guest", "start", "twin", timeout=120))
+    h1.order("guest", "start", "twin")
     has(h1, "twin", memory_mib=6000, min_mib=1000)
 
 

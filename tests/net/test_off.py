@@ -251,7 +251,8 @@ def a_protected_one_stays_protected():
     (standby,) = [h for h in lab.hosts if h.name in g["standbys"]]
     assert not lab.where("shop-1")
     kill(to)
-    wait_for("it is started", lambda: standby.violin("guest", "start", "shop-1", timeout=180), 180)
+    wait_for("it is offered", lambda: "starts it here, and nothing is lost" in str(standby.status()["warnings"]), 180)
+    standby.order("guest", "start", "shop-1")
     assert standby in lab.where("shop-1") and bytes_of(standby) == content
 
 

@@ -153,8 +153,8 @@ def a_shutdown_is_an_order():
     """a host that shuts down migrates its guests without a limit to their pause"""
     h1.violin("mode", "observe")
     guest("late", HOPELESS)
-    for source in (h1, h2):  # a guest that has migrated is Violin's
-        wait_for("it migrates", lambda: migrate(source, "late").returncode == 0, 60)
+    for source, to in (h1, h2), (h2, h1):  # a guest that has migrated is Violin's
+        source.order("migrate", "late", to.name, "--force")
     unharmed_on(h1, "late")
     before = {h["id"] for h in h1.json("handover", "list")}
     h1.violin("clear", "--within", "120s", timeout=150)

@@ -63,7 +63,8 @@ def named_by_a_drain():
 
     h1.sim("destroy mail")
     h1.violin("disk", "remove", "spare", "--force")
-    wait_for("it is empty", lambda: h1.violin("drain", "--empty", check=False, timeout=60).returncode == 0, 30)
+    wait_for("nothing is left", lambda: not call(h2.socket, "drain.show", {"host": "host1"}).get("left"))
+    h1.violin("drain", "--empty", timeout=120)
 
 
 with lab:
