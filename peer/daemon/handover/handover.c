@@ -292,14 +292,9 @@ static void on_suspended(void *arg, int err, const char *detail)
 
 static void do_suspend(struct daemon *d, const struct handover_effect *fx, struct waiting *w)
 {
-    const struct transit *t = transit_of(d, &fx->id, false);
-    const struct hv_guest *g = host_guest(d, &fx->guest->uuid);
-    char why[160] = "";
+    char why[HANDOVER_WHY] = "";
     int sv[2], err;
-
-    if (t && t->wish.live && g && g->pauses) { /* its disks may have taken hours */
-        snprintf(why, sizeof why, "it can't migrate live any more: %s",
-                 hv_not_live_text(g->not_live));
+    if (handover_is_live_no_more(d, fx, why)) {
         hv_ended(w, VI_EAGAIN, why);
         return;
     }

@@ -146,6 +146,9 @@ void handover_rounds_begin(struct daemon *d, struct transit *t, const struct han
 /* The hypervisor has sent the guest, or has failed to. */
 void handover_rounds_written(struct transit *t, int err);
 void handover_rounds_stream_ended(struct transit *t);
+/* It was live when it was chosen, but the copy of its disks may have taken hours. */
+bool handover_is_live_no_more(struct daemon *d, const struct handover_effect *fx,
+                              char why[HANDOVER_WHY]);
 void handover_rounds_turn(struct daemon *d, vi_time now);
 vi_time handover_rounds_deadline(const struct daemon *d);
 

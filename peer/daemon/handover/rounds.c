@@ -242,6 +242,19 @@ void handover_copied(struct daemon *d, const struct hv_event *ev)
 
 /* ---- beginning and end ---- */
 
+bool handover_is_live_no_more(struct daemon *d, const struct handover_effect *fx,
+                              char why[HANDOVER_WHY])
+{
+    const struct transit *t = handover_transit(d, &fx->id);
+    const struct hv_guest *g = host_guest(d, &fx->guest->uuid);
+
+    if (!t || !t->wish.live || !g || !g->pauses)
+        return false;
+    snprintf(why, HANDOVER_WHY, "it can't migrate live any more: %s",
+             hv_not_live_text(g->not_live));
+    return true;
+}
+
 /* A guest that can't migrate live has no rounds. Whoever has chosen it knew its pause, so only a
  * limit that came with the order counts. */
 static void set_limit(struct daemon *d, const struct handover_wish *wish, bool is_live,

@@ -626,10 +626,9 @@ static void test_only_an_order_tries_a_too_busy_guest_again(void **state)
 /* A move has a guest whose host says this of it, and then nothing more. */
 static bool frees_its_room(enum envmove_guest_state said)
 {
-    static struct envmove_msg m;
+    struct envmove_msg m = with_one_guest(ENVMOVE_MSG_HELD, taken_over(1 << 16), 0);
     bool back = false;
 
-    m = with_one_guest(ENVMOVE_MSG_HELD, taken_over(1 << 16), 0);
     m.plan.g[0].state = said;
     say(&t.host[0], &m);
     for (vi_time end = t.now + VI_HOUR; !t.s->lead[0].over && t.now < end; t.now += VI_SEC)
