@@ -152,6 +152,29 @@ def for_a_guest_that_starts():
     has(h1, "new-1", state="running", configured_mib=5000, min_mib=4096)
 
 
+part("slow_lists", begin, with_a_lender)
+
+
+@test
+def no_more_than_a_guest_needs():
+    """while it is being built, the free memory that Xen tells is newer than its list"""
+    def lends_enough_for(name):
+        assert lab.where(name) == [h1] and 1900 < target(h1, "idle") < 3000
+        h1.violin("guest", "stop", name, timeout=120)
+        has(h1, "idle", memory_mib=6000)
+
+    make(h2, "comer", 5000, env="b")
+    h1.sim("late-lists 1500")
+    h1.sim("late-domains 5000")
+    h2.violin("migrate", "comer", "host1", timeout=120)
+    lends_enough_for("comer")
+
+    h1.violin("drain", "host2")
+    offers(h1, 5000)
+    h1.violin("guest", "start", "comer", timeout=120)
+    lends_enough_for("comer")
+
+
 part("failover", begin, with_a_lender)
 
 

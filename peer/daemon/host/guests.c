@@ -71,6 +71,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
 {
     struct daemon *d = arg;
     d->host->listing = false;
+    d->host->machine.free_kb = d->host->free_kb;
     if (d->host->hv_there)
         daemon_warn(d, WARN_HYPERVISOR, NULL);
     if (err)
@@ -105,6 +106,7 @@ static void on_host(void *arg, int err, const struct hv_host *host)
     if (err)
         return;
     d->host->machine = *host;
+    d->host->free_kb = host->free_kb;
     if (host_dom0_has_all(d))
         daemon_warn(d, WARN_DOM0, DOCTOR_DOM0 ", so no guest can come: " DOCTOR_DOM0_REMEDY);
     else
@@ -116,13 +118,20 @@ static void on_host(void *arg, int err, const struct hv_host *host)
     }
 }
 
-/* The answer to host_guests_turn(), not to a question between two looks. */
+/* The answer to host_guests_turn(), not to a question between two looks.
+ *
+ * Free memory must not be newer than the list. What a guest has taken of its promise in between
+ * would count twice, and lenders would be shrunk for it. */
 static void on_looked_at_host(void *arg, int err, const struct hv_host *host)
 {
     struct daemon *d = arg;
+    uint64_t listed_kb = d->host->machine.free_kb;
+
     if (--d->host->machine_asked == 0 && !err)
         d->host->machine_of = d->host->look;
     on_host(arg, err, host);
+    if (d->host->listing && d->host->guests.known)
+        d->host->machine.free_kb = listed_kb;
 }
 
 static void on_facts(void *arg, int err, const struct agent_facts *f)
@@ -229,10 +238,11 @@ void host_guests_turn(struct daemon *d, vi_time now)
     d->host->next_list = now + LIST_EVERY;
     d->host->look = now;
     d->host->changes_asked = d->host->changes;
-    if (d->host->hv->ops->list(d->host->hv, on_list, d) == 0)
-        d->host->listing = true;
+    /* In this order, because a list shows its beginning, and may take long. */
     if (d->host->hv->ops->host(d->host->hv, on_looked_at_host, d) == 0)
         d->host->machine_asked++;
+    if (d->host->hv->ops->list(d->host->hv, on_list, d) == 0)
+        d->host->listing = true;
 }
 
 bool host_polls_wait(const struct daemon *d)

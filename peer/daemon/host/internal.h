@@ -47,6 +47,7 @@ struct host {
     /* When the latest look at guests and machine was begun, and of which look the figures are. */
     vi_time look, machine_of;
     unsigned machine_asked; /* answers that are on their way */
+    uint64_t free_kb;       /* the latest figure; `machine` gets it with the list of its look */
     struct host_disks *disks;
     struct host_copy copies[HOST_COPIES];
     bool recovered; /* the journal was read, and its migrations are resumed */

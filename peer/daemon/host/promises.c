@@ -26,7 +26,7 @@ uint64_t host_arrived_kb(const struct daemon *d)
 {
     uint64_t kb = 0;
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
-        kb += g->incoming && handover_brings(d->handovers, &g->uuid) ? g->current_kb : 0;
+        kb += handover_brings(d->handovers, &g->uuid) ? g->current_kb : 0;
     return kb;
 }
 

@@ -220,8 +220,9 @@ static void list_guests(struct daemon *d, struct policy_snapshot *s)
 
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         const struct env *e = envs_of_guest(d, g);
+        bool arrives = g->incoming || handover_brings(d->handovers, &g->uuid);
         double pct;
-        if (e && !g->incoming && g->state != HV_SHUTDOWN && !host_reboots(d, g))
+        if (e && !arrives && g->state != HV_SHUTDOWN && !host_reboots(d, g))
             one_guest(d, &guests[s->n_guests++], g, e);
         else
             s->dom0_kb += g->current_kb; /* as the host's own memory */
@@ -235,7 +236,7 @@ static void list_guests(struct daemon *d, struct policy_snapshot *s)
     s->unmanaged = unmanaged;
     s->held_kb = host_held_kb(d);
 
-    /* It counts as promised until its guest runs, and must not count twice. */
+    /* It counts as promised until its handover has ended, and must not count twice. */
     s->dom0_kb -= arrived_kb;
     s->free_kb += arrived_kb;
 }

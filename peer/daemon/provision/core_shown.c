@@ -215,7 +215,7 @@ static void promise(const struct provision *m, const struct guest_record *r, uin
     struct hv_description d;
     struct guest_view v;
     keeper_view(m->cfg.keeper, &r->uuid, &v);
-    if ((v.known && v.here) || v.failover || !guest_described(r, &d))
+    if (v.here || v.failover || !guest_described(r, &d))
         return; /* counted in the list, or by its protection */
 
     *kb += d.target_kb;
