@@ -32,6 +32,7 @@ const struct rpc_entry methods[] = {
     {"guests.all", remote_do_guests_all, RPC_READ, "env"},
     {"locate", remote_do_locate, RPC_READ, "guest disk"},
     {RPC_USE, remote_do_use, RPC_READ | RPC_LOCAL | RPC_UNROUTED, "host"},
+    {"retry", operations_do_retry, RPC_READ | RPC_LOCAL | RPC_UNROUTED, "timeout_s"},
     {"operation.start", operations_do_start, RPC_READ | RPC_LOCAL | RPC_UNROUTED,
      "method params disks"}, /* and the method's own right */
     {"operation.attach", operations_do_attach, RPC_ROOT | RPC_UNRECORDED, "method subject"},

@@ -22,6 +22,7 @@ from sshd import make_key, read
 TABLE = {
     "owner.key": "owner other expired",
     "owner.login": "owner expired",
+    "retry": "owner other expired",
     "env.show": "owner expired",
     "locate": "owner",
     "usage": "owner expired",

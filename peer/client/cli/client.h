@@ -84,7 +84,7 @@ void cli_write_params(struct vi_writer *w, const struct cli_param *p);
 
 /* Calls a method and waits for its answer. *result is valid until the next call. Returns 0, or an
  * exit status with the error printed (unless `quiet`). Notifications that come meanwhile are
- * dropped. A call that is answered with "try again" is repeated, for 20 s at most. */
+ * dropped. The peer repeats a call that fails with "try again", for 20 s at most. */
 int cli_call(struct cli_client *c, const char *method, const struct cli_param *params,
              msgpack_object *result);
 /* The same, but once, and at this connection's host in any case. */

@@ -7,8 +7,6 @@
 #include "peer/client/cli/command.h"
 
 #define MISSING_NAMED 5
-#define AGAIN_MS      250
-#define AGAIN_FOR_S   20
 
 static int use_other(struct cli_client *c)
 {
@@ -130,17 +128,25 @@ static bool go_where_it_is(struct cli_client *c, const char *kind)
     return true;
 }
 
+static int have_peer_retry(struct cli_client *c, const char *method, const struct cli_param *params,
+                           msgpack_object *result)
+{
+    c->code = 0;
+    int err = cli_call_plain(c, "retry", NULL, result);
+    if (c->code == VI_ENOTFOUND)
+        return cli_own_retry(c, method, params, result);
+    return err ? err : cli_call_plain(c, method, params, result);
+}
+
 static int call_patiently(struct cli_client *c, const char *method, const struct cli_param *params,
                           msgpack_object *result)
 {
-    double until = c->silent || c->impatient || c->patience_s ? 0 : cli_seconds_now() + AGAIN_FOR_S;
-    bool quiet = c->quiet;
-    int err;
+    bool quiet = c->quiet, waits = !c->silent && !c->impatient && !c->patience_s;
 
     c->quiet = true;
-    while ((err = cli_call_plain(c, method, params, result)) == CLI_FAILED &&
-           c->code == VI_EAGAIN && cli_seconds_now() < until)
-        cli_pause(AGAIN_MS);
+    int err = cli_call_plain(c, method, params, result);
+    if (err == CLI_FAILED && c->code == VI_EAGAIN && waits)
+        err = have_peer_retry(c, method, params, result);
     c->quiet = quiet;
     return err == CLI_FAILED && !quiet && !c->silent ? cli_print_error(c) : err;
 }

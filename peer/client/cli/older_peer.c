@@ -1,10 +1,29 @@
-/* Runs an operation in the command itself: see operation.h. Without this, a host that shuts down
- * between an upgrade and its peer's restart could not be cleared of its guests. */
+/* Does in the command what a peer of release 0.3 or earlier doesn't: it repeats calls, and runs
+ * operations (see operation.h). Without this, a host that shuts down between an upgrade and its
+ * peer's restart could not be cleared of its guests. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/err.h"
 #include "peer/client/cli/command.h"
 #include "peer/common/operation/operation.h"
+
+#define AGAIN_MS    250
+#define AGAIN_FOR_S 20
+
+int cli_own_retry(struct cli_client *c, const char *method, const struct cli_param *params,
+                  msgpack_object *result)
+{
+    double until = cli_seconds_now() + AGAIN_FOR_S;
+    int err;
+
+    do {
+        cli_pause(AGAIN_MS);
+        c->code = 0;
+        err = cli_call_plain(c, method, params, result);
+    } while (c->code == VI_EAGAIN && cli_seconds_now() < until);
+    return err;
+}
 
 struct cli_own {
     struct operation op;

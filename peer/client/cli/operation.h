@@ -23,7 +23,9 @@ int cli_ended(const struct cli_client *c, int status);
 bool cli_is_over(const msgpack_object *operation);
 
 /* older_peer.c: the peer hasn't been restarted since an upgrade, and knows no operations. Then the
- * command runs its own. These stand for `operation.start` and `operation.wait`. */
+ * command runs its own. These stand for `retry`, `operation.start` and `operation.wait`. */
+int cli_own_retry(struct cli_client *c, const char *method, const struct cli_param *params,
+                  msgpack_object *result);
 int cli_own_start(struct cli_client *c, const char *method, const struct cli_param *params,
                   msgpack_object *result);
 int cli_own_wait(struct cli_client *c, msgpack_object *operation);

@@ -1,9 +1,9 @@
 /* The control socket's server: connections, framing and rights.
  *
- * A request's way is on_connection(), on_read(), dispatch() once it is complete, the gate, the
+ * A request's way is on_connection(), on_read(), rpc_dispatch() once it is complete, the gate, the
  * method, and rpc_end(). If a client leaves while a method is at work, its call stays, with client
  * NULL, and is freed when the method answers. */
-#include "peer/daemon/core/rpc.h"
+#include "peer/daemon/core/rpc_server.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +13,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/queue.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -31,54 +30,6 @@
 #define REQUEST_VALUES   4096
 #define ANSWER_MAX       (RPC_RESULT_MAX + 16)
 #define WARN_EVERY       VI_MIN /* a client may repeat its mistake every second */
-
-struct client {
-    uv_pipe_t pipe;
-    struct rpc *rpc;
-    TAILQ_ENTRY(client) link; /* sorted by the last request, the oldest first */
-    LIST_HEAD(, rpc_call) calls;
-    unsigned n_calls;
-    uint8_t *in;
-    size_t in_len, in_cap;
-    bool may_change, follows, closing;
-    rpc_forward *forward; /* NULL: its calls are for this host */
-    struct vi_id host;
-    struct rpc_caller caller;
-    max_align_t session[]; /* with a guard */
-};
-
-struct rpc_call {
-    LIST_ENTRY(rpc_call) link;
-    struct client *client; /* NULL once it went away */
-    uint32_t id;
-    const struct rpc_entry *entry;
-    struct vi_reader params;
-    uint8_t *own_params; /* a copy of them, for a call that may wait at the gate */
-    void *state;
-    struct vi_writer w; /* its bytes are mapped, so that only those that are written take memory */
-    size_t result_at;
-    rpc_done *done; /* of a call without a client */
-    void *done_arg;
-    struct rpc_caller caller;
-    struct audit *audit;
-};
-
-TAILQ_HEAD(client_list, client);
-
-struct rpc {
-    uv_pipe_t listener;
-    uv_loop_t *loop;
-    const struct rpc_entry *table;
-    const struct rpc_guard *guard; /* may be NULL */
-    vi_time warn_at;               /* before then, no other ignored parameter is logged */
-    struct daemon *d;
-    struct client_list clients;
-    unsigned n_clients, n_followers, open_handles;
-    bool closing;
-    gid_t gid;
-    bool has_gid;
-    char path[108];
-};
 
 struct outgoing {
     uv_write_t req;
@@ -113,6 +64,7 @@ static void client_close(struct client *c)
         LIST_REMOVE(call, link);
         call->client = NULL;
     }
+    rpc_retries_drop(c);
     TAILQ_REMOVE(&c->rpc->clients, c, link);
     c->rpc->n_clients--;
     if (c->follows)
@@ -158,6 +110,7 @@ static void call_free(struct rpc_call *call)
         munmap(call->w.data, ANSWER_MAX);
     free(call->own_params);
     free(call->state);
+    free(call->retry);
     free(call);
 }
 
@@ -269,7 +222,7 @@ void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
     va_end(ap);
     if (call->done)
         call->done(call->done_arg, code < 0 ? code : VI_EIO, text, strlen(text));
-    if (call->client)
+    if (call->client && !rpc_retries_later(call, code))
         send_error(call->client, call->id, code, text);
     audit_end(call->audit, code, text);
     call_free(call);
@@ -484,8 +437,8 @@ static bool find_params(struct client *c, const struct rpc_entry *e, uint32_t id
     }
 }
 
-static void dispatch(struct client *c, const char *method, size_t mlen, uint32_t id,
-                     struct vi_reader *params)
+void rpc_dispatch(struct client *c, const char *method, size_t mlen, uint32_t id,
+                  struct vi_reader *params, vi_time retry_until)
 {
     const struct rpc_entry *e = rpc_find(c->rpc->table, method, mlen);
     const struct vi_reader whole = *params;
@@ -527,6 +480,7 @@ static void dispatch(struct client *c, const char *method, size_t mlen, uint32_t
     call->params = *params;
     LIST_INSERT_HEAD(&c->calls, call, link);
     c->n_calls++;
+    rpc_keep_for_retry(call, e->name, whole, retry_until);
 
     bool routed = c->forward && !(e->access & RPC_UNROUTED);
     rpc_attribute(call, c->rpc->d, &c->caller, e, *params, routed ? &c->host : NULL);
@@ -558,10 +512,13 @@ static int take_message(struct client *c, const uint8_t *data, size_t len)
                                              : vi_read_str(&r, 64, &mlen);
     if (r.err)
         return VI_EPROTO;
-    if (kind == 0)
-        dispatch(c, method, mlen, (uint32_t)id, &r);
-    else if (c->may_change && mlen == 6 && !memcmp(method, "caller", mlen))
+    if (kind == 0) {
+        vi_time retry_until = c->retry_until;
+        c->retry_until = 0;
+        rpc_dispatch(c, method, mlen, (uint32_t)id, &r, retry_until);
+    } else if (c->may_change && mlen == 6 && !memcmp(method, "caller", mlen)) {
         audit_take_login(&c->caller, r);
+    }
     return 0;
 }
 
@@ -703,7 +660,7 @@ static void on_connection(uv_stream_t *s, int status)
 
 /* ---- opening and closing ---- */
 
-static void listener_closed(uv_handle_t *h)
+static void handle_closed(uv_handle_t *h)
 {
     struct rpc *r = h->data;
     r->open_handles--;
@@ -752,9 +709,13 @@ struct rpc *rpc_open(uv_loop_t *loop, const char *path, const char *group,
                  "control socket %s: %s; set `socket` or give the folder to the peer's user", path,
                  uv_strerror(err));
         r->closing = true;
-        uv_close((uv_handle_t *)&r->listener, listener_closed);
+        uv_close((uv_handle_t *)&r->listener, handle_closed);
         return NULL;
     }
+    TAILQ_INIT(&r->retries);
+    uv_timer_init(loop, &r->retry_timer);
+    r->retry_timer.data = r;
+    r->open_handles++;
     if (chmod(path, 0660) < 0 || (r->has_gid && chown(path, (uid_t)-1, r->gid) < 0))
         vi_log(VI_LOG_WARN, "socket", "%s: %s; only the peer's own user can use it", path,
                strerror(errno));
@@ -782,5 +743,6 @@ void rpc_close(struct rpc *r)
     while ((c = TAILQ_FIRST(&r->clients)))
         client_close(c);
     unlink(r->path);
-    uv_close((uv_handle_t *)&r->listener, listener_closed);
+    uv_close((uv_handle_t *)&r->retry_timer, handle_closed);
+    uv_close((uv_handle_t *)&r->listener, handle_closed);
 }

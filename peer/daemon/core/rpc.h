@@ -18,6 +18,7 @@
 #include <stddef.h>
 #include <uv.h>
 
+#include "peer/base/clock.h"
 #include "peer/base/id.h"
 #include "peer/base/wire.h"
 
@@ -124,6 +125,9 @@ void rpc_use(struct rpc_call *call, const struct vi_id *host, rpc_forward *forwa
 /* NULL: the connection's calls are for this host. */
 const struct vi_id *rpc_used_host(const struct rpc_call *call);
 bool rpc_may_change(const struct rpc_call *call);
+
+/* For so long, the connection's next call is made again when it fails with VI_EAGAIN. */
+void rpc_retry_next(struct rpc_call *call, vi_time span);
 
 /* NULL: the table has no such method. */
 const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name, size_t len);

@@ -13,6 +13,7 @@ vi_time operations_deadline(const struct daemon *d);
 void operations_free(struct daemon *d);
 
 /* rpc.c */
+void operations_do_retry(struct daemon *d, struct rpc_call *call);
 void operations_do_start(struct daemon *d, struct rpc_call *call);
 /* The same for an environment's owner. `done` gets the answer of `operation.start`. */
 struct owned_operation {

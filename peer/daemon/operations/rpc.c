@@ -8,6 +8,7 @@
 #include "peer/daemon/core/rpc_fields.h"
 
 #define WAIT_S      30
+#define RETRY_S     20
 #define WAIT_MAX_S  600 /* another host's call stays for so long, even if its client has gone */
 #define OWNED_MAX   8   /* of one environment's owner at a time */
 #define READERS_MAX (OPERATIONS_MAX / 2) /* the rest is left to root */
@@ -60,6 +61,17 @@ void operations_tell(struct running *r, vi_time now)
         write_one(r, rpc_begin(w->call), true);
         rpc_end(w->call);
     }
+}
+
+void operations_do_retry(struct daemon *d, struct rpc_call *call)
+{
+    uint64_t timeout_s = RETRY_S;
+    (void)d;
+    if (!rpc_param_uint(call, "timeout_s", WAIT_MAX_S, &timeout_s))
+        return;
+
+    rpc_retry_next(call, (vi_time)timeout_s * VI_SEC);
+    rpc_answer_nothing(call);
 }
 
 /* ---- start ---- */

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/daemon/operations/operations.h"
 
 /* ---- logging in ---- */
 
@@ -114,6 +115,7 @@ static void do_login(struct daemon *d, struct rpc_call *call)
 const struct rpc_entry owner_methods[] = {
     {"owner.key", do_key, RPC_READ, "key"},
     {"owner.login", do_login, RPC_READ, "key name address"},
+    {"retry", operations_do_retry, RPC_READ, "timeout_s"},
     {"env.show", owner_do_show, RPC_READ, "name"},
     {"locate", owner_do_locate, CHANGES, "guest"}, /* a console waits by it */
     {"usage", owner_do_usage, RPC_READ, "env since until"},

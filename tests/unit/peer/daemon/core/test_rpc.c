@@ -52,7 +52,37 @@ static void do_follow(struct daemon *d, struct rpc_call *call)
     rpc_notify(rpc, "event", event, sizeof event);
 }
 
+static void do_retry(struct daemon *d, struct rpc_call *call)
+{
+    uint64_t ms = 0;
+    (void)d;
+    assert_true(rpc_param_uint(call, "value", UINT32_MAX, &ms));
+    rpc_retry_next(call, (vi_time)ms * VI_MSEC);
+    vi_write_nil(rpc_begin(call));
+    rpc_end(call);
+}
+
+static uint64_t attempts; /* since the last success */
+
+/* Succeeds at the attempt `value`. */
+static void do_reluctant(struct daemon *d, struct rpc_call *call)
+{
+    uint64_t needed = 0;
+    (void)d;
+    assert_true(rpc_param_uint(call, "value", UINT32_MAX, &needed));
+    if (++attempts < needed) {
+        rpc_error(call, VI_EAGAIN, "not yet");
+        return;
+    }
+
+    put_uint(rpc_begin_map(call), "value", attempts);
+    rpc_end(call);
+    attempts = 0;
+}
+
 static const struct rpc_entry table[] = {
+    {"retry", do_retry, RPC_READ, ""},
+    {"reluctant", do_reluctant, RPC_READ, ""},
     {"echo", do_echo, RPC_READ, ""},
     {"change", do_echo, RPC_ROOT, ""},
     {"big", do_big, RPC_READ, ""},
@@ -341,6 +371,46 @@ static void test_rights(void **unused)
     serves();
 }
 
+static void ask(int fd, const char *method, uint64_t value)
+{
+    uint8_t b[128];
+    size_t n = request(b, sizeof b, method, value);
+    assert_int_equal(write(fd, b, n), n);
+}
+
+static int64_t call(int fd, const char *method, uint64_t value, uint64_t *result)
+{
+    ask(fd, method, value);
+    return answer(fd, result);
+}
+
+static void test_retry(void **unused)
+{
+    int fd = client(), leaver = client();
+    uint64_t calls = 0;
+    (void)unused;
+
+    assert_int_equal(call(fd, "retry", 60000, &calls), 0);
+    assert_int_equal(call(fd, "reluctant", 3, &calls), 0);
+    assert_int_equal(calls, 3);
+    assert_int_equal(call(fd, "reluctant", 2, &calls), VI_EAGAIN); /* it held for one call */
+
+    assert_int_equal(call(fd, "retry", 60000, &calls), 0);
+    assert_int_equal(call(fd, "echo", UINT64_MAX, &calls), VI_EINVAL);
+
+    /* A client that leaves takes its call along, and another's ends at its bound. */
+    assert_int_equal(call(leaver, "retry", 60000, &calls), 0);
+    ask(leaver, "reluctant", UINT32_MAX);
+    close(leaver);
+    assert_int_equal(call(fd, "retry", 600, &calls), 0);
+    assert_int_equal(call(fd, "reluctant", UINT32_MAX, &calls), VI_EAGAIN);
+    assert_int_equal(call(fd, "reluctant", 0, &calls), 0);
+    assert_int_equal(call(fd, "retry", 60000, &calls), 0);
+    assert_int_equal(call(fd, "reluctant", 3, &calls), 0);
+    assert_int_equal(calls, 3);
+    close(fd);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -348,6 +418,7 @@ int main(void)
         cmocka_unit_test(test_garbage),         cmocka_unit_test(test_half_a_request),
         cmocka_unit_test(test_endless_request), cmocka_unit_test(test_thousand_idle),
         cmocka_unit_test(test_follow),          cmocka_unit_test(test_rights),
+        cmocka_unit_test(test_retry),
     };
     return cmocka_run_group_tests(tests, start_server, stop_server);
 }
