@@ -75,6 +75,7 @@ void dest_admitted(struct handovers *s, vi_time now, struct handover *h,
     if (h->state != HANDOVER_DEST_ADMITTING)
         return;
     if (ev->err) {
+        h->too_early = ev->err == VI_EAGAIN;
         handover_enter(s, now, h, HANDOVER_DEST_ABORTED, ev->why ? ev->why : vi_strerror(ev->err));
         handover_send(s, h, MSG_REFUSE);
         handover_over(s, now, h, ev->err);

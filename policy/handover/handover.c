@@ -555,6 +555,7 @@ static void view(const struct handover *h, struct handover_view *v)
     v->since = h->since;
     v->over = h->over;
     v->undecided = h->undecided;
+    v->too_early = h->too_early;
     v->done = h->done;
     memcpy(v->why, h->why, sizeof v->why);
 }

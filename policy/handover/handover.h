@@ -314,7 +314,8 @@ struct handover_view {
     uint64_t epoch;
     vi_time since;
     bool over, undecided;
-    uint64_t done; /* at the source: sectors of its disks that are in sync */
+    bool too_early; /* this host has refused the guest for something that passes by itself */
+    uint64_t done;  /* at the source: sectors of its disks that are in sync */
     char why[HANDOVER_WHY];
 };
 bool handover_next(const struct handovers *h, unsigned *pos, struct handover_view *out);

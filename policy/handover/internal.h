@@ -94,6 +94,7 @@ struct handover {
     bool stored;    /* HANDOVER_OP_KEEP has succeeded */
     bool held;      /* it waits at a gate: see handover_config.allows */
     bool overruled; /* source: the guest's witnesses have given it to another host */
+    bool too_early; /* destination: as in its view */
     /* Source: sectors in sync now, the most so far, and those compared with old copies. */
     uint64_t done, most, compared;
     char why[HANDOVER_WHY];

@@ -13,6 +13,7 @@
 #define IMAGES_MAX  (10 * VI_MIN)
 #define OFFER_MAX   (20 * VI_SEC) /* between two offers, while images are fetched */
 #define SETTLE_MAX  (3 * VI_SEC)
+#define READY_MAX   (20 * VI_SEC) /* until a destination has its hypervisor and bridges */
 #define NEWS_MAX    (15 * VI_SEC) /* until another domain knows that an environment may come */
 #define NO_LEAD_MAX VI_MIN        /* until another representative has taken a move over */
 
@@ -50,6 +51,24 @@ static void on_destination(struct operation *o, const struct operation_answer *a
         op_again(o, LOOK_MIN);
 }
 
+/* A refusal has only a sentence, so its cause is asked for. */
+static void on_refuser(struct operation *o, const struct operation_answer *a)
+{
+    if (!vi_field_flag(a->is, "again") || o->cancelled) {
+        conclude(o);
+        return;
+    }
+
+    snprintf(o->note, sizeof o->note, "waiting for %.80s to get ready", op_text(a->is, "to"));
+    op_order(o, VI_SEC);
+}
+
+static void ask_destination(struct operation *o, operation_step *then, struct vi_reader h)
+{
+    op_ask(o, then, "handover.show", "id", o->work);
+    vi_field_text(h, "to", o->next.host, sizeof o->next.host);
+}
+
 static void count_copied(struct operation *o, struct vi_reader h)
 {
     op_counts(o, vi_field_number(h, "disk_in_sync_mib") + vi_field_number(h, "bytes") / (1 << 20),
@@ -74,8 +93,9 @@ static void on_source(struct operation *o, const struct operation_answer *a)
     } else if (vi_field_is(a->is, "state", "done") || o->cancelled) {
         o->cancel.method = NULL;
         o->until = a->now + SETTLE_MAX;
-        op_ask(o, on_destination, "handover.show", "id", o->work);
-        vi_field_text(a->is, "to", o->next.host, sizeof o->next.host);
+        ask_destination(o, on_destination, a->is);
+    } else if (vi_field_is(a->is, "state", "refused") && o->params.bytes && age < READY_MAX) {
+        ask_destination(o, on_refuser, a->is);
     } else {
         conclude(o);
     }

@@ -279,20 +279,27 @@ static const char *too_early_or_late(unsigned what)
                  "for the other domain; see `violin domains`, then try again";
 }
 
+/* This host has found the environment and the other domain, so the representative soon will. */
+static int code_of(const struct order *o, int err)
+{
+    bool early = err == VI_ESTATE || err == VI_ENOTFOUND;
+    return o->is.what == ENVMOVE_ASK_START && early ? VI_EAGAIN : err;
+}
+
 static void refuse(const struct order *o, int err)
 {
     char full[120];
     snprintf(full, sizeof full,
              "too many moves are under way: at most %d environments can leave a domain at a time",
              ENVMOVE_LEADS);
-    rpc_error(o->call, err, "%s",
+    rpc_error(o->call, code_of(o, err), "%s",
               err == VI_ESTATE   ? too_early_or_late(o->is.what)
               : err == VI_EEXIST ? "it is moving already"
               : err == VI_EFULL  ? full
               : err == VI_ENOTFOUND
                   ? (o->is.what == ENVMOVE_ASK_START
-                         ? "the environment or the other domain's representative isn't known; "
-                           "see `violin env list` and `violin domains`"
+                         ? "the environment or the other domain's representative isn't known yet: "
+                           "see `violin env list` and `violin domains`, then try again"
                          : "there is no such move, or it ended long ago; `violin env moves` "
                            "shows them")
                   : vi_strerror(err));

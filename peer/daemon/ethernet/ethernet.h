@@ -74,7 +74,8 @@ void ethernet_lan_close(struct daemon *d);
 
 /* ---- proof.c ---- */
 /* Does this host know which network a guest of e gets that `from` has offered, and is it the one
- * that it has there? Returns 0, or VI_EAGAIN with why: a frame may still prove it, so ask again. */
+ * that it has there? Returns 0, or with why: VI_EAGAIN if this host isn't ready, VI_ETIMEDOUT if
+ * `from` hasn't answered on the LAN. A frame may still prove it, so ask again. */
 int ethernet_may_take(struct daemon *d, const struct env *e, const struct vi_id *from,
                       vi_time offered, char *why, size_t cap);
 

@@ -215,7 +215,7 @@ int ethernet_may_take(struct daemon *d, const struct env *e, const struct vi_id 
         declared_send(b, from, &(struct carry_message){.kind = CARRY_ASK, .env = b->env});
     }
     return vi_fail(
-        VI_EAGAIN, why, cap,
+        VI_ETIMEDOUT, why, cap,
         "%.24s doesn't answer on %s here: check the cables, or use `violin env detach` on the "
         "host with the wrong LAN",
         net_member_name(d, from), b->is.name);

@@ -168,7 +168,8 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
     if (why[0])
         put_text(w, "why", why);
     put_flag(w, "cancelled", !strcmp(why, CANCELLED));
-    put_flag(w, "again", v->state == HANDOVER_SOURCE_REFUSED && images_awaited(why));
+    put_flag(w, "again",
+             v->too_early || (v->state == HANDOVER_SOURCE_REFUSED && images_awaited(why)));
     if (with_lost)
         salvage_write(d, &v->id, w);
     vi_close(w);

@@ -40,8 +40,9 @@ static int environments_here(struct daemon *d, const struct handover_guest *g,
         if (!e->open)
             return vi_fail(VI_EAGAIN, why, HANDOVER_WHY,
                            "its environment isn't ready here yet; try again in a few seconds");
-        if (ethernet_may_take(d, e, from, offered, why, HANDOVER_WHY))
-            return VI_EAGAIN;
+        int err = ethernet_may_take(d, e, from, offered, why, HANDOVER_WHY);
+        if (err)
+            return err;
     }
     return 0;
 }
@@ -140,7 +141,7 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
     if (!err && !host_hypervisor_there(d))
         err = vi_fail(VI_EAGAIN, why, HANDOVER_WHY, "this host's hypervisor can't be reached");
     /* A peer that has just started has its agent and bridges in a moment, and a LAN its proof. */
-    if (err == VI_EAGAIN && daemon_now() - offered < LOOK_MOST)
+    if ((err == VI_EAGAIN || err == VI_ETIMEDOUT) && daemon_now() - offered < LOOK_MOST)
         return HANDOVER_LOOKS;
     if (err)
         return err;
@@ -158,5 +159,7 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
     if ((err == VI_EFULL || !policy_own_load(d->policy)->total_kb) &&
         daemon_now() - offered < LOOK_MOST && !policy_is_younger(d, offered))
         return HANDOVER_LOOKS;
+    if (err && !policy_own_load(d->policy)->total_kb)
+        return VI_EAGAIN;
     return err ? VI_EFULL : 0;
 }

@@ -131,6 +131,33 @@ static void test_images_are_awaited(void **unused)
     has_ended(VI_ECANCELED, 0, 0);
 }
 
+static void is_refused(void)
+{
+    answer("migrate", "{'handover': 'h'}");
+    answer("handover.show", "{'state': 'refused', 'to': 'host2'}");
+}
+
+static void test_unready_host_is_awaited(void **unused)
+{
+    (void)unused;
+    for (begin("migrate"), is_refused(); !o.over; is_refused()) {
+        assert_string_equal(o.next.host, "host2");
+        answer("handover.show", "{'state': 'aborted', 'again': true}");
+        assert_string_equal(o.next.host, "");
+    }
+    has_ended(VI_EREFUSED, 20, 21);
+
+    begin("migrate");
+    is_refused();
+    answer("handover.show", "{'state': 'aborted'}");
+    has_ended(VI_EREFUSED, 0, 0);
+
+    begin("migrate");
+    is_refused();
+    refuse("handover.show", VI_EVERSION);
+    has_ended(VI_EREFUSED, 0, 0);
+}
+
 static void test_start_follows_its_guest(void **unused)
 {
     (void)unused;
@@ -226,6 +253,7 @@ static void test_damaged_fields(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_images_are_awaited),
+                                       cmocka_unit_test(test_unready_host_is_awaited),
                                        cmocka_unit_test(test_start_follows_its_guest),
                                        cmocka_unit_test(test_guest_that_left_is_not_stopped),
                                        cmocka_unit_test(test_disks_go_only_after_their_guest),
