@@ -155,6 +155,51 @@ def early_return_has_an_id():
 
 
 @in_own_lab
+def a_destination_without_its_bridge():
+    """the command waits for it"""
+    os.kill(agent := h3.pid_of("agent"), signal.SIGSTOP)
+    late = h1.json("env", "create", "late")["bridge"]
+    lab.guest(h1, "web", "10.9.0.1", late, memory=64, maxmem=64, used=32)
+    command = begin(h1, "migrate", "web", h3.name)
+    assert any("waiting for host3 to get ready" in line for line in command.stderr)
+    os.kill(agent, signal.SIGCONT)
+    assert "web is on host3 now" in command.stderr.read() and not command.wait() and lab.where("web") == [h3]
+
+
+@in_own_lab
+def no_disk_for_a_guest_that_leaves():
+    """also before its offer is made; one that is off is called so"""
+    guest(h1, "db", 1)
+    h1.violin("disk", "create", "more", "1M")
+    os.kill(agent := h1.pid_of("agent"), signal.SIGSTOP)
+    command = begin(h1, "migrate", "db", h3.name)
+    wait_for("it begins", lambda: h1.json("guests")[0]["status"]["state"] == "migrating")
+    for words in ["attach", "more", "db"], ["detach", "db"]:
+        assert "is migrating" in h1.violin("disk", *words, check=False, timeout=60).stderr
+    os.kill(agent, signal.SIGCONT)
+    assert not command.wait(120), command.stderr.read()
+
+    h3.violin("guest", "stop", "db")
+    h3.violin("disk", "create", "late", "1M")
+    assert "db is off" in h3.violin("disk", "attach", "late", "db", check=False).stderr
+
+
+@test
+def a_move_just_after_federating():
+    with Lab(hosts=2, settings={"settle-time": 0}) as two:
+        earth, venus = two.hosts
+        for h, domain in (earth, "earth"), (venus, "venus"):
+            h.violin("init", "--domain", domain, "--host", h.name)
+            h.start()
+        two.guest(earth, "job", "10.9.0.1", earth.json("env", "create", "job")["bridge"], memory=64, maxmem=64, used=32)
+        for h, other in (earth, venus), (venus, earth):
+            h.violin("federate", other.json("federate", "--card")["card"], "--guests", "1", "--memory", "512", "--cpu", "100")
+        earth.violin("env", "allow", "job", "venus")
+        earth.violin("env", "move", "job", "venus")
+        assert two.where("job") == [venus]
+
+
+@in_own_lab
 def refusals():
     """a refused order leaves no operation, and who may only read starts and cancels none"""
     assert error(h1, "migrate", "nobody") == error(h1, "operation", "wait", "0" * 16) == "not_found"

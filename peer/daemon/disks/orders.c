@@ -10,6 +10,7 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "xen/disks/image/inspect.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/guests/guests.h"
 
 /* Longer than a disk's name may be, so that new_name() can say what is wrong with a long one. */
 #define NAME_ASKED 256
@@ -320,18 +321,6 @@ static void on_adopted_list(void *arg, int err, const char *detail, const struct
     rpc_end(o->call);
 }
 
-/* Says how to allow the folder: only root can do it, in violin.conf. */
-static void refused(struct order *o, const char *detail)
-{
-    char why[500];
-    snprintf(why, sizeof why, "%s%s", detail,
-             strstr(detail, "disk-adopt")
-                 ? "; name its folder there (disk-adopt = {\"/dev/vg0\"}, or += beside other "
-                   "entries), and use `violin config reload`"
-                 : "");
-    failed(o, VI_EREFUSED, why);
-}
-
 static void on_adopted(void *arg, int err, const char *detail)
 {
     struct order *o = arg;
@@ -340,11 +329,8 @@ static void on_adopted(void *arg, int err, const char *detail)
         said(o, "is adopted");
     if (!err && all->ops->list(all, on_adopted_list, o) == 0)
         return;
-    if (err == VI_EREFUSED)
-        refused(o, detail);
-    else
-        failed(o, err ? err : VI_EIO,
-               err ? detail : "the disk is adopted: `violin disk list` shows its device");
+    failed(o, err ? err : VI_EIO,
+           err ? detail : "the disk is adopted: `violin disk list` shows its device");
 }
 
 void disks_do_disk_adopt(struct daemon *d, struct rpc_call *call)
@@ -566,6 +552,12 @@ static void on_detached(void *arg, int err, const char *detail)
         answer_guest(arg, false);
 }
 
+static bool migrates(const struct daemon *d, const struct hv_guest *g)
+{
+    struct guest_status s = guest_status(d->keeper, &g->uuid);
+    return guest_is_in_transit(&s);
+}
+
 static bool may_attach(struct daemon *d, struct rpc_call *call, const struct disk_info *k,
                        const struct hv_guest *g)
 {
@@ -592,7 +584,7 @@ static bool may_attach(struct daemon *d, struct rpc_call *call, const struct dis
     else if (user[0])
         rpc_error(call, VI_ESTATE, "%s has %s already: use `violin disk detach %s` first", user,
                   name, name);
-    else if (handover_has_guest(d->handovers, &g->uuid))
+    else if (migrates(d, g))
         rpc_error(call, VI_ESTATE,
                   "%s is migrating: wait until it has arrived (see `violin handover list`)",
                   g->name);
@@ -640,6 +632,23 @@ static bool choose_vdev(struct rpc_call *call, const struct hv_guest *g, char vd
     return false;
 }
 
+static void say_unlisted(struct daemon *d, struct rpc_call *call, const char *guest)
+{
+    const struct kept_guest *kept = guests_unlisted_named(d, guest);
+
+    if (host_guests_unknown(d))
+        rpc_error(call, VI_EAGAIN, "%s", host_guests_unknown(d));
+    else if (!kept)
+        rpc_error(call, VI_ENOTFOUND,
+                  "there is no guest `%.64s` on this host: `violin guests` shows those that are",
+                  guest);
+    else if (guest_status(d->keeper, &kept->is.uuid).state == STATUS_STARTING)
+        rpc_error(call, VI_EAGAIN, "%s is still starting: try again when it runs", kept->is.name);
+    else
+        rpc_error(call, VI_ENOTFOUND, "%s is off: use `violin guest start %s` first", kept->is.name,
+                  kept->is.name);
+}
+
 void disks_do_disk_attach(struct daemon *d, struct rpc_call *call)
 {
     const struct disk_info *k;
@@ -653,14 +662,8 @@ void disks_do_disk_attach(struct daemon *d, struct rpc_call *call)
         !(k = disks_named(d, call, text)))
         return;
     g = host_guest_named(d, guest);
-    if (!g && host_guests_unknown(d)) {
-        rpc_error(call, VI_EAGAIN, "%s", host_guests_unknown(d));
-        return;
-    }
     if (!g) {
-        rpc_error(call, VI_ENOTFOUND,
-                  "there is no guest `%.64s` on this host: `violin guests` shows those that are",
-                  guest);
+        say_unlisted(d, call, guest);
         return;
     }
     if (!may_attach(d, call, k, g) || !choose_vdev(call, g, vdev) || !(o = order_new(d, call)))
@@ -708,7 +711,7 @@ void disks_do_disk_detach(struct daemon *d, struct rpc_call *call)
         answer_guest(o, false);
     } else if (!g) {
         failed(o, VI_ENOTFOUND, "no guest on this host has that disk");
-    } else if (handover_has_guest(d->handovers, &g->uuid)) {
+    } else if (migrates(d, g)) {
         failed(o, VI_ESTATE,
                "its guest is migrating: wait until it has arrived (see `violin handover list`)");
     } else {

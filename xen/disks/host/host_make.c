@@ -554,7 +554,8 @@ static int resolve(struct disk_job *j, char real[PATH_MAX])
         return n < DISK_PATH ? 0 : said(j, VI_EINVAL, "the path is too long");
     }
     return said(j, VI_EREFUSED,
-                "it is below no folder of disk-adopt, or others than root may write to its folder");
+                "its directory must be writable only by root, and be named in violin.conf, like "
+                "disk-adopt = {\"/dev/vg0\"}; use `violin config reload` after a change");
 }
 
 static int check_kind(struct disk_job *j, const char *path, struct stat *st)
