@@ -65,6 +65,15 @@ def reasons():
     h3.violin("disk", "create", "data", "4M")
     h3.violin("undrain")
     awake_because(h3, "copy of a disk")
+
+    h3.violin("pause")  # or it would send the guest away
+    lab.guest(h3, "own", "10.9.0.1", h1.json("env", "create", "xl")["bridge"], maxmem=256)
+    h3.violin("guest", "set", "own", "--vcpus", "2")  # Violin keeps it from now on
+    h3.violin("guest", "stop", "own")
+    h3.violin("resume")
+    awake_because(h3, "stopped guests")
+    h3.violin("guest", "remove", "own", "--yes")
+    h1.violin("env", "remove", "xl")
     h3.violin("disk", "remove", "data", "--force")
 
 
@@ -129,7 +138,7 @@ def woken_by_load():
     for h in (h1, h2):
         h.violin("pause")  # or host4 might be called while the guest is on two hosts
     h3.violin("pause")
-    wait_for("a guest goes there", lambda: h1.violin("migrate", "g1", "host3"), 60)
+    h1.order("migrate", "g1", "host3")
     h3.violin("migrate", "g1", "host2")
     for h in (h1, h2, h3):
         wait_for("host1 is known to be empty", lambda: member(h1, h)["guests"] == 0, 60)
@@ -170,7 +179,7 @@ def known_to_a_newcomer():
     newcomer.violin("join", "--host", newcomer.name, h1.json("invite")["token"])
     newcomer.start()
     wait_for("it knows host4", lambda: member(h4, newcomer)["state"] == "asleep", 120)
-    wait_for("host4 wakes", lambda: newcomer.json("wake", "host4", "--wait")["awake"], 120)
+    assert newcomer.json("wake", "host4", "--wait")["awake"]
 
 
 if __name__ == "__main__":

@@ -62,9 +62,12 @@ static const char *by_guests(struct daemon *d)
 
 static const char *by_environments(struct daemon *d)
 {
-    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
-        if (e->kept)
+    const struct kept_guest *g;
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        if (guest_status(d->keeper, &g->is.uuid).state != STATUS_ABSENT)
             return "it keeps stopped guests of an environment";
+
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {
         if (e->attached || e->lan.carries)
             return "it joins a LAN to an environment";
         for (unsigned k = 0; k < e->n_rules; k++)
