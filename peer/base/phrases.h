@@ -1,5 +1,6 @@
-/* Phrases that are part of the protocols, and so must never be reworded. Released hosts give some
- * reasons only as sentences. Each is looked for in one place. */
+/* Phrases that are part of the protocols or of the stored history, and so must never be reworded.
+ * Released hosts give some reasons only as sentences, and look for them in ours. Each is looked for
+ * in one place. */
 #ifndef PEER_BASE_PHRASES_H
 #define PEER_BASE_PHRASES_H
 
@@ -8,5 +9,7 @@
 #define PHRASE_DISKS_COPIED    "are being copied"
 #define PHRASE_MIGRATES        "it migrates,"
 #define PHRASE_AFTER_MIGRATION "after its migration"
+#define PHRASE_UNREADABLE      "the guest's description can't be read"
+#define PHRASE_SUGGESTED       "would do: "
 
 #endif

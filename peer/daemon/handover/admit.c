@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 
 #define ADMIT_AGAIN (50 * VI_MSEC)
 
@@ -91,7 +92,7 @@ void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id
     if (!w || hv_description_decode(&w->description, guest->description, guest->description_len) ||
         !vi_id_equal(&w->description.uuid, &guest->uuid)) {
         free(w);
-        ev.why = "the guest's description can't be read";
+        ev.why = PHRASE_UNREADABLE;
         (void)handovers_step(d->handovers, daemon_now(), &ev);
         return;
     }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/shared/shared.h"
@@ -130,7 +131,7 @@ void handover_explain_refusal(enum handover_role role, const struct handover_gue
                               char why[HANDOVER_WHY])
 {
     struct hv_description desc;
-    if (role != HANDOVER_SOURCE || strcmp(why, "the guest's description can't be read") != 0 ||
+    if (role != HANDOVER_SOURCE || strcmp(why, PHRASE_UNREADABLE) != 0 ||
         hv_description_decode(&desc, g->description, g->description_len))
         return;
     if (storage_count(desc.disks, desc.n_disks))

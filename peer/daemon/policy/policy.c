@@ -8,6 +8,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/base/phrases.h"
 #include "peer/daemon/envmove/quota.h"
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
@@ -410,7 +411,7 @@ static void say(struct daemon *d, const struct policy_decision *dec)
         [POLICY_STUCK] = EVENT_OF_BALLOON, [POLICY_KILLED] = EVENT_OF_OOM,
         [POLICY_FAILED] = EVENT_OF_FAILED};
     struct event *ev = daemon_event(d, kinds[dec->kind], dec->name, "%s%s",
-                                    dec->done ? "" : "would do: ", dec->text);
+                                    dec->done ? "" : PHRASE_SUGGESTED, dec->text);
     const struct hv_guest *g = host_guest(d, &dec->guest);
     const struct env *e = g ? envs_of_guest(d, g) : NULL;
     char command[DAEMON_COMMAND];

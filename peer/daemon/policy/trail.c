@@ -4,7 +4,7 @@
 #include <math.h>
 #include <string.h>
 
-#define SUGGESTED "would do"
+#include "peer/base/phrases.h"
 
 /* 0: it has none. */
 static double number(const struct event *ev, const char *name)
@@ -17,7 +17,8 @@ static double number(const struct event *ev, const char *name)
 
 static bool was_done(const struct event *ev, const char *kind)
 {
-    return !strcmp(ev->kind, kind) && strncmp(ev->text, SUGGESTED, strlen(SUGGESTED)) != 0;
+    return !strcmp(ev->kind, kind) &&
+           strncmp(ev->text, PHRASE_SUGGESTED, strlen(PHRASE_SUGGESTED)) != 0;
 }
 
 bool trail_is_reweighting(const struct event *ev)
