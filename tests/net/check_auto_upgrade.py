@@ -37,7 +37,9 @@ def is_evaluated(host, name):
 
 
 def migrate(name, source, to):
-    wait_for(f"{name} has migrated", lambda: source.violin("migrate", name, to.name, timeout=120), 120)
+    is_evaluated(source, name)
+    wait_for("the loads are known", lambda: all("memory_free_mib" in m for m in source.json("members")))
+    source.order("migrate", name, to.name)
 
 
 @test
@@ -67,11 +69,12 @@ def the_upgrade():
     if not IS_FIRST:
         lab.guest(observer, "off", bridge=bridge, memory=128, maxmem=128, used=70, cpu=1, weight=13)
         migrate("off", observer, old)
-        wait_for("it is stopped", lambda: old.violin("guest", "stop", "off", timeout=120))
+        is_evaluated(old, "off")
+        old.order("guest", "stop", "off")
     upgrade(old)
     has(old, "stays", 256, 1000)
     if not IS_FIRST:
-        wait_for("it starts", lambda: old.violin("guest", "start", "off", timeout=120))
+        old.order("guest", "start", "off")
         has(old, "off", 128, 256)
 
     old.sim("weight stays 13")

@@ -54,7 +54,8 @@ def there_and_back():
     """To its standby and to the third host, whichever of them has the release."""
     owner, standby, third = roles()
     for a, b in ((owner, standby), (standby, owner), (owner, third), (third, owner)):
-        said = wait_for("it migrates", lambda: a.violin("migrate", "shop-1", b.name, timeout=180), 180).stderr
+        wait_for("nothing is under way", lambda: not any(h.status()["handovers"]["active"] for h in lab.hosts))
+        said = a.order("migrate", "shop-1", b.name).stderr
         assert ("has an older Violin" in said) == (a.program == lab.program and not swaps(b)), said
         wait_for("it is protected there", lambda: roles()[0] is b, 180)
         assert "bad=0 errors=0" in b.sim("verify shop-1")

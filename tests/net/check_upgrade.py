@@ -52,9 +52,9 @@ def with_many_disks():
     lab.guest(new, "many", bridge=env["bridge"], memory=64, maxmem=64, used=16, disk="d0 disk=d1 disk=d2 disk=d3")
     move("many", new, old)
     for i in range(4):  # the release before may wait in vain for the hashes of so small an old copy
-        wait_for("it is removed", lambda: not new.violin("disk", "remove", f"d{i}", check=False).returncode, 30)
+        new.order("disk", "remove", f"d{i}")
     move("many", old, new)
-    wait_for("the fifth is attached", lambda: not new.violin("disk", "attach", "d4", "many", check=False).returncode, 30)
+    new.order("disk", "attach", "d4", "many")
     r = new.violin("migrate", "many", old.name, check=False, timeout=120)
     assert r.returncode == 1 and "older Violin, which takes at most 4 disks" in r.stderr, r
     assert lab.where("many") == [new]

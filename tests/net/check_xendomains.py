@@ -109,7 +109,7 @@ def one_moves_away():
         wait_for("load is known", lambda h=h: all("memory_free_mib" in m for m in h.json("members")), 60)
     h1.violin("env", "create", "web", "--guests", "1", "--kernel", "vmlinuz", "--memory", "64", "--disk", "1M", timeout=120)
     if running(h2):  # Violin has chosen that host
-        wait_for("it goes to host1", lambda: h2.violin("migrate", "web-1", "host1", check=False, timeout=60).returncode == 0, 60)
+        h2.order("migrate", "web-1", "host1")
     bridge = h1.json("env", "show", "web")["bridge"]
     for name in ("own", "roamer"):
         h1.violin("disk", "create", name, "1M")
@@ -118,7 +118,7 @@ def one_moves_away():
     sim_xl.save(config, os.path.join(dom0[h1].saved, "roamer"))
     with open(os.path.join(dom0[h1].auto, "roamer.cfg"), "w") as f:
         json.dump(config, f)
-    wait_for("it migrates", lambda: h1.violin("migrate", "roamer", "host2", check=False, timeout=60).returncode == 0, 60)
+    h1.order("migrate", "roamer", "host2")
 
 
 @test

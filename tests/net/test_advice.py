@@ -275,12 +275,12 @@ def unpaused_before_it_was_given():
     wait_for("it runs there", lambda: lab.where("early") == [h2], 120)
 
 
-def decide(h, name):
+def decide(h, name, gone):
     with Advice(h, "handover", name) as a:
-        def decided():
-            (line,) = [x for x in a.run("violin handover list").splitlines() if f" {name} " in x]
-            return a.run("violin handover resolve", ID=line.split()[0]) is not None
-        wait_for("the other host counts as absent", decided, 120)
+        wait_for("the other host counts as absent",
+                 lambda: not any(m["name"] == gone.name and m["state"] in ("alive", "suspect") for m in h.json("members")), 120)
+        (line,) = [x for x in a.run("violin handover list").splitlines() if f" {name} " in x]
+        a.run("violin handover resolve", ID=line.split()[0])
     wait_for("it runs", lambda: name in running_on(h))
 
 
@@ -293,7 +293,7 @@ def the_destination_is_gone_for_good():
     migrate_until_fault("late", h1, h3)
     kill(h3)
     os.kill(h1.pid_of("peer-child"), signal.SIGCONT)
-    decide(h1, "late")
+    decide(h1, "late", h3)
 
 
 @test
@@ -303,7 +303,7 @@ def the_source_is_gone_for_good():
     lab.wait_members(2, [h1, h2])
     migrate_until_fault("orphan", h2, h1)
     kill(h2)
-    decide(h1, "orphan")
+    decide(h1, "orphan", h2)
 
 
 part("keys", lab.form, all_there)
@@ -351,8 +351,7 @@ def an_environment_is_split():
     lab.guest(h2, "twin", bridge=h2.json("env", "create", "own")["bridge"], mac=macs[1], memory=64, used=32)
     wait_for("the hosts see them", lambda: len(h1.json("guests")) == 2 and h2.json("guests"))
 
-    wait_for("one has moved", lambda: h1.violin("env", "move", "pair", "venus", check=False, timeout=300).returncode
-             and lab.where("a") == [h2], 300)
+    assert h1.violin("env", "move", "pair", "venus", check=False, timeout=400).returncode and lab.where("a") == [h2]
     with Advice(h1, "envmove") as a:
         assert "pair" in a.run("violin env moves")
         h2.sim("destroy twin")

@@ -212,7 +212,7 @@ def its_host_is_away():
     h1.stop()
     for _ in range(2):
         wait_for("it is absent", lambda: {"host": "host1", "why": "is absent"} in h3.json("guests", "--all")["missing"])
-        wait_for("it is named", lambda: "It may be on host1, which is absent" in fails(h3, "migrate", "db"))
+        assert "It may be on host1, which is absent" in fails(h3, "migrate", "db")
         assert "host1 is absent" in h3.violin("guests", "--all").stderr
         h3.stop()
         h3.start()

@@ -359,8 +359,9 @@ def a_guest_that_violin_made():
     wait_for("its disks go with it", lambda: not [name for h in MEMBERS for name in disks(h) if "made" in name])
 
     for h in MEMBERS:
-        wait_for("the kernel is removed", lambda h=h: h.violin("image", "remove", "vmlinuz", check=False) and
-                 not [i for i in h.json("image", "list") if i["size"] == len(kernel)])
+        wait_for("the environment has gone", lambda h=h: "made" not in [e["name"] for e in h.json("env", "list")])
+        h.violin("image", "remove", "vmlinuz", check=False)  # not every host has it
+        wait_for("the kernel is removed", lambda h=h: not [i for i in h.json("image", "list") if i["size"] == len(kernel)])
     assert "no environment `made`" in fails(h3, "guest", "restore", path)
     h3.violin("guest", "restore", path, "host2", "--env", "shop")
     h3.violin("guest", "start", "made-2", timeout=240)
@@ -422,7 +423,8 @@ def its_host_is_away():
     assert "It may be on host2" in fails(h3, "guest", "backup", "web", f"{OUT}/x")
     h2.sim("destroy web")
     h2.stop()
-    wait_for("it is absent", lambda: "host2 is absent, and may have" in fails(h3, "guest", "restore", TAR))
+    wait_for("it is absent", lambda: {"host": "host2", "why": "is absent"} in h3.json("guests", "--all")["missing"])
+    assert "host2 is absent, and may have" in fails(h3, "guest", "restore", TAR)
     h3.violin("guest", "restore", TAR, "--name", "other")
 
     h1.violin("revoke", "host2")

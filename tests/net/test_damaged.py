@@ -100,7 +100,7 @@ def the_key():
     shutil.chown(path(h2, "key"), "nobody")
     spoil(h2, "key", 12, bytes(8))
     refuses(h2, "key: can't be read or is damaged", "`violin join --new TOKEN`")
-    wait_for("it joins", lambda: h2.violin("join", "--new", "--host", h2.name, h1.json("invite")["token"]))
+    h2.violin("join", "--new", "--host", h2.name, h1.json("invite")["token"])
     is_back(h2)
 
 

@@ -241,7 +241,7 @@ def killed_at(point, victim, whole):
         return running == there == 6 or running == there == 0 and not any(files(h) for h in lab.hosts)
     wait_for(f"killed at {point}: guests and disks of all, or of none", settled, 240)
     if h1.json("env", "list"):
-        wait_for("it can be removed", lambda: h1.violin("env", "remove", "web", "--force", check=False, timeout=120).returncode == 0, 120)
+        h1.order("env", "remove", "web", "--force")
     wait_for("nothing is left", lambda: not any(files(h) or guests(h) or disks(h) for h in lab.hosts), 90)
 
 

@@ -37,6 +37,10 @@ def has_size(name, *wanted):
     wait_for(f"{name} has {wanted}", lambda: size(name) == wanted)
 
 
+def is_listed(h, name, field="movable"):
+    wait_for(f"{name} has `{field}`", lambda: any(g["name"] == name and g.get(field) for g in h.json("guests")))
+
+
 def crashes_and_returns(name):
     (h,) = lab.where(name)
     before = h.sim_guest(name)["domid"]
@@ -103,7 +107,8 @@ def at_once_and_later():
 def a_guest_that_hotplugs():
     """its maximum rises at once, and outlasts a reboot, a migration and a backup"""
     lab.guest(h3, "db", bridge=bridge, memory=64, maxmem=64, used=16, hotplug="yes")
-    wait_for("it reports", lambda: "96 MiB, at once" in order("guest set db --max-memory 96 --on-crash restart"))
+    is_listed(h3, "db", "reporter")
+    assert "96 MiB, at once" in order("guest set db --max-memory 96 --on-crash restart")
     assert order("guest set db --memory 128").startswith(
         "db: memory 128 MiB, at once\ndb: maximum memory 128 MiB, at once\n")
     has_size("db", 128, 128, 1)
@@ -129,8 +134,8 @@ def one_that_xl_has_made():
     """it is kept from then on, with its settings; it is removed with its disk only if that is confirmed"""
     h3.violin("disk", "create", "data", "4M")
     lab.guest(h3, "web", bridge=bridge, memory=64, maxmem=64, used=16, disk="data")
-    said = wait_for("it is found", lambda: order("guest set web --max-memory 128 --vcpus 2"))
-    assert "Its file isn't changed" in said
+    is_listed(h3, "web")
+    assert "Its file isn't changed" in order("guest set web --max-memory 128 --vcpus 2")
     order("migrate web host2")
     assert "isn't off" in fails(h1, "guest remove web")
     order("guest stop web")
@@ -150,7 +155,8 @@ def a_disk_that_another_guest_has_stays():
     h2.violin("disk", "create", "both", "4M")
     for name in "old", "new":
         lab.guest(h2, name, bridge=bridge, memory=64, maxmem=64, used=16, disk="both")
-        wait_for("it is Violin's", lambda name=name: order(f"guest set {name} --max-memory 128"))
+        is_listed(h2, name, "environment")
+        order(f"guest set {name} --max-memory 128")
         order(f"guest stop {name}")
     assert "both stays: new has it, too" in fails(h1, "guest remove old --disks --yes")
     assert "both" in disks(h2)

@@ -49,10 +49,11 @@ def they_meet():
     lab.wait_members(2)
     loser = wait_for("a warning", warning_host, 120)
     loser.violin("guest", "stop", "empty-1", "--force")
-    wait_for("apply sees both", lambda: "empty-1 was made twice" in apply(h1, "empty"))
+    assert "empty-1 was made twice" in apply(h1, "empty")
 
     loser.violin("guest", "remove", "empty-1", "--yes")
-    wait_for("all is well", lambda: not warning_host() and "twice" not in apply(h1, "empty"))
+    wait_for("all is well", lambda: not warning_host())
+    assert "twice" not in apply(h1, "empty")
     assert len(lab.where("empty-1")) == 1
 
 

@@ -24,7 +24,7 @@ def total(key):
 def move(name):
     """A guest that is refused gets five rounds, with random rests: that takes up to two minutes."""
     wait_for(f"{name} may move", lambda: any(g["name"] == name and g["movable"] for g in venus.json("guests")))
-    return venus.order("env", "move", "pair", "earth", timeout=400, check=False)
+    return venus.violin("env", "move", "pair", "earth", timeout=400, check=False)
 
 
 @test
