@@ -278,7 +278,8 @@ def unpaused_before_it_was_given():
 def decide(h, name, gone):
     with Advice(h, "handover", name) as a:
         wait_for("the other host counts as absent",
-                 lambda: not any(m["name"] == gone.name and m["state"] in ("alive", "suspect") for m in h.json("members")), 120)
+                 lambda: gone.name not in [m["name"] for m in h.json("members") if m["state"] in ("alive", "suspect")],
+                 120)
         (line,) = [x for x in a.run("violin handover list").splitlines() if f" {name} " in x]
         a.run("violin handover resolve", ID=line.split()[0])
     wait_for("it runs", lambda: name in running_on(h))

@@ -361,7 +361,7 @@ def a_guest_that_violin_made():
     for h in MEMBERS:
         wait_for("the environment has gone", lambda h=h: "made" not in [e["name"] for e in h.json("env", "list")])
         h.violin("image", "remove", "vmlinuz", check=False)  # not every host has it
-        wait_for("the kernel is removed", lambda h=h: not [i for i in h.json("image", "list") if i["size"] == len(kernel)])
+        wait_for("the kernel is removed", lambda h=h: len(kernel) not in [i["size"] for i in h.json("image", "list")])
     assert "no environment `made`" in fails(h3, "guest", "restore", path)
     h3.violin("guest", "restore", path, "host2", "--env", "shop")
     h3.violin("guest", "start", "made-2", timeout=240)

@@ -191,9 +191,10 @@ def a_move_just_after_federating():
         for h, domain in (earth, "earth"), (venus, "venus"):
             h.violin("init", "--domain", domain, "--host", h.name)
             h.start()
-        two.guest(earth, "job", "10.9.0.1", earth.json("env", "create", "job")["bridge"], memory=64, maxmem=64, used=32)
+        two.guest(earth, "job", "10.9.0.1", earth.json("env", "create", "job")["bridge"], maxmem=256)
         for h, other in (earth, venus), (venus, earth):
-            h.violin("federate", other.json("federate", "--card")["card"], "--guests", "1", "--memory", "512", "--cpu", "100")
+            card = other.json("federate", "--card")["card"]
+            h.violin("federate", card, "--guests", "1", "--memory", "512", "--cpu", "100")
         earth.violin("env", "allow", "job", "venus")
         earth.violin("env", "move", "job", "venus")
         assert two.where("job") == [venus]
