@@ -45,6 +45,17 @@ def unpack(folder, packages):
     return root
 
 
+def xstate_library(root):
+    """Builds uml_xstate.c once, beside the kernel."""
+    source = os.path.join(os.path.dirname(os.path.abspath(__file__)), "uml_xstate.c")
+    library = os.path.abspath(root + "/uml_xstate.so")
+    if not os.path.exists(library) or os.path.getmtime(library) < os.path.getmtime(source):
+        with tempfile.TemporaryDirectory(dir=root) as work:  # other checks may be building it, too
+            subprocess.run(["cc", "-O2", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", work + "/new", source], check=True)
+            os.rename(work + "/new", library)
+    return library
+
+
 def lines_until(kernel, seconds, is_last):
     """A process whose I/O the kernel holds never ends, so the kernel is ended from outside."""
     def end():
@@ -82,7 +93,7 @@ def run(root, script, seconds, cpu=0, is_last=lambda line: False):
         command = [*ENDS_WITH_US, "taskset", "-c", str(cpus[cpu % len(cpus)]),
                    root + "/usr/bin/linux.uml", "mem=400M", "uml_dir=" + work, "rootfstype=hostfs", "rootflags=/", "ro",
                    f"init={work}/init", "loglevel=2", "pty.legacy_count=0", "con=null", "con0=null,fd:1"]
+        env = {"PATH": os.defpath, "TMPDIR": memory, "HOME": work, "LD_PRELOAD": xstate_library(root)}
         with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                              errors="replace", start_new_session=True,
-                              env={"PATH": os.defpath, "TMPDIR": memory, "HOME": work}) as kernel:
+                              errors="replace", start_new_session=True, env=env) as kernel:
             return lines_until(kernel, seconds, is_last)
