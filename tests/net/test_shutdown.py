@@ -141,8 +141,9 @@ def started_elsewhere():
     h2.start()
     wait_for("host2 leaves it alone", lambda: any("a guest of this name is on host1" in e["text"] for e in h2.json("events")), 60)
     wait_for("the others are back", lambda: running(h2) == ["web-1", "web-2"], 60)
-    assert "roamer" in running(h1) and "roamer" not in told(h1)
-    assert "roamer" in told(h2)  # nor does xendomains start it there at the next boot
+    assert "roamer" in running(h1)
+    wait_for("xendomains may have it", lambda: "roamer" not in told(h1))
+    wait_for("but doesn't start it on host2 at the next boot", lambda: "roamer" in told(h2))
     h1.sim(f"late-lists {LATE}")
 
 
