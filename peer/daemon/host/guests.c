@@ -238,7 +238,7 @@ void host_guests_turn(struct daemon *d, vi_time now)
     d->host->next_list = now + LIST_EVERY;
     d->host->look = now;
     d->host->changes_asked = d->host->changes;
-    /* In this order, because a list shows its beginning, and may take long. */
+    /* Free memory is asked for first: a list may take long, and shows the guests at its start. */
     if (d->host->hv->ops->host(d->host->hv, on_looked_at_host, d) == 0)
         d->host->machine_asked++;
     if (d->host->hv->ops->list(d->host->hv, on_list, d) == 0)
