@@ -66,6 +66,7 @@ federate --card
 FLEETING = ("members --why", "events", "trace")  # in memory only, as before: their fields count, not what they tell of
 COUNTERS = (".counters.", ".datapath.counters.")  # only those that aren't 0 are shown
 RELAYED = ["[].members[].doubts[].end_via", "[][].words.via"]  # only there if a third host happened to bring the news
+BY_KIND = ["[].latest[].numbers.", "[].latest[].words"]  # of a host's last five records, whose kinds change with each event
 questions = [line.split() for line in QUESTIONS.split("\n") if line]
 before, ran = {}, {}
 
@@ -259,6 +260,14 @@ def weights_are_suggested():
             h.sim(f"load {name} cpu=10")
 
 
+def lost_in_records(now):
+    """What the latest records had before the upgrade, and later ones of their kinds have not."""
+    later = [r for h in domain for r in now[h]["history"]["records"]
+             if r["seq"] > before[h]["history"]["records"][-1]["seq"]]
+    kinds = {r["kind"] for r in later} | {"weight"}
+    return missing([r for r in before[h2]["explain host2"]["latest"] if r["kind"] in kinds], later)
+
+
 @test
 def all_is_as_it_was():
     """the same questions: every field is there with its type, and what says who and what is equal"""
@@ -271,13 +280,15 @@ def all_is_as_it_was():
             for h in domain:  # what the release refused because it is on another host is found there now
                 if before[h][q] == 1 and q.startswith(("explain", "disk show")):
                     now[h][q] = 1
-            wrong[q] = missing([before[h][q] for h in domain], [now[h][q] for h in domain], but=["[]" + c for c in COUNTERS] + RELAYED)
+            wrong[q] = missing([before[h][q] for h in domain], [now[h][q] for h in domain],
+                               but=["[]" + c for c in COUNTERS] + RELAYED + BY_KIND)
             for h in domain:
                 if q not in FLEETING:
                     wrong[q] += [f"{h.name}: {w}" for w in kept(before[h][q], now[h][q])]
                 if q == "history":
                     wrong[q] += [f"{h.name} has forgotten {r}" for r in before[h][q]["records"]
                                  if not any(r.items() <= n.items() for n in now[h][q]["records"])]
+        wrong["explain host2"] += lost_in_records(now)
         return not any(wrong.values())
 
     try:
