@@ -94,7 +94,7 @@ def adopted():
     for p in (path, other):
         with open(p, "wb") as f:
             f.write(b"precious" * (MIB // 8))
-    refused(h1, "disk", "adopt", "old", other, says="disk-adopt = {")
+    refused(h1, "disk", "adopt", "old", other, says=("disk-adopt = {", "+=", "config reload`"))
     out = h1.violin("disk", "adopt", "old", path).stdout
     assert out.startswith("disk = [ 'phy:") and out.count("\n") == 1, out
     d = disks(h1)["old"]

@@ -554,8 +554,8 @@ static int resolve(struct disk_job *j, char real[PATH_MAX])
         return n < DISK_PATH ? 0 : said(j, VI_EINVAL, "the path is too long");
     }
     return said(j, VI_EREFUSED,
-                "its directory must be writable only by root, and be named in violin.conf, like "
-                "disk-adopt = {\"/dev/vg0\"}; use `violin config reload` after a change");
+                "its directory must be writable only by root, and be in violin.conf, like "
+                "disk-adopt = {\"/dev/vg0\"}, or += to add it; then use `violin config reload`");
 }
 
 static int check_kind(struct disk_job *j, const char *path, struct stat *st)
