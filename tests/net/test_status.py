@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """A guest has one status in all methods, and starts once although two hosts keep it."""
 from harness import main, needs, part, test
-from lab import Lab, call, empty, run, wait_for
+from lab import LATE, Lab, call, empty, run, wait_for
 
 lab = Lab(hosts=2, settings={"settle-time": 0})
 h1, h2 = lab.hosts
@@ -80,6 +80,22 @@ def two_hosts_start_one_guest():
     wait_for("both have decided", lambda: all(status(h, "db-1")[0] != "starting" for h in lab.hosts))
     assert status(new, "db-1") == ("off", "elsewhere") and not new.sim_guest("db-1")
     assert lab.where("db-1") == [old]
+
+
+@test
+@needs()
+def a_disk_waits_for_its_guest():
+    """`disk attach` refuses a guest that is off, and waits for one that is starting"""
+    home, _ = make("shop")
+    home.violin("env", "stop", "shop")
+    home.violin("disk", "create", "stock", "1M")
+    refused = home.violin("disk", "attach", "stock", "shop-1", check=False)
+    assert refused.returncode == 1 and "shop-1 is off" in refused.stderr, refused
+
+    home.sim("late-lists 1500")
+    call(home.socket, "guest.start", {"guest": "shop-1"})
+    assert home.json("disk", "attach", "stock", "shop-1")["vdev"] == "xvda"
+    home.sim(f"late-lists {LATE}")
 
 
 @test
