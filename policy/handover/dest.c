@@ -330,6 +330,8 @@ void dest_message(struct handovers *s, vi_time now, struct handover *h, const st
         break;
     case MSG_ABORT:
         h->told = true;
+        h->obeys |= h->state != HANDOVER_DEST_ABORTING && h->state != HANDOVER_DEST_ABORTED &&
+                    h->state != HANDOVER_DEST_LOST;
         if (h->state == HANDOVER_DEST_ABORTED)
             given_up(s, now, h);
         else if (h->state == HANDOVER_DEST_LOST && h->wait != WAIT_HV && !h->gives_back) {
@@ -757,7 +759,7 @@ void dest_recover(struct handovers *s, vi_time now, struct handover *h)
         handover_send(s, h, MSG_RUNNING);
         break;
     case HANDOVER_DEST_ABORTED:
-        handover_enter(s, now, h, HANDOVER_DEST_ABORTING, h->why);
+        handover_enter(s, now, h, HANDOVER_DEST_ABORTING, NULL);
         if (!same_boot)
             h->domid = 0;
         clean_up(s, now, h);
@@ -766,7 +768,7 @@ void dest_recover(struct handovers *s, vi_time now, struct handover *h)
         /* Without a restart of the host this was written only to give the guest back. */
         h->gives_back = same_boot;
         h->undecided = !same_boot;
-        handover_enter(s, now, h, HANDOVER_DEST_LOST, h->why);
+        handover_enter(s, now, h, HANDOVER_DEST_LOST, NULL);
         if (same_boot)
             begin_to_give_back(s, now, h);
         else

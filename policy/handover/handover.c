@@ -375,13 +375,16 @@ static void tick(struct handovers *s, vi_time now)
 static void stream_ended(struct handovers *s, vi_time now, struct handover *h, int err,
                          const char *why)
 {
+    if (err && h->state == HANDOVER_SOURCE_STREAMING)
+        h->cut = true;
+
     /* Whether the guest's copy is good is reported by suspend and restore. This only has to notice
      * a stream that never reached either of them. It doesn't matter either once the other side has
      * the guest. The disks have streams of their own, which report their failures. */
     if (err && h->role == HANDOVER_SOURCE && !h->restored_seen &&
         (h->state == HANDOVER_SOURCE_SUSPENDED || h->state == HANDOVER_SOURCE_SYNCING ||
          h->state == HANDOVER_SOURCE_SYNCED))
-        source_abort(s, now, h, why ? why : "the stream was cut");
+        source_cut(s, now, h, why ? why : "the stream was cut");
 }
 
 /* Finds a handover that has ended, but whose records couldn't be removed. */
@@ -517,7 +520,9 @@ static int on_handover(struct handovers *s, vi_time now, struct handover *h,
             dest_overrule(s, now, h, ev->keep, ev->why);
         break;
     case HANDOVER_EV_CANCEL:
-        if (h->role == HANDOVER_SOURCE)
+        if (h->role == HANDOVER_SOURCE && ev->err)
+            source_cut(s, now, h, ev->why);
+        else if (h->role == HANDOVER_SOURCE)
             source_abort(s, now, h, ev->why ? ev->why : "cancelled");
         else
             dest_abort(s, now, h, ev->why ? ev->why : "cancelled");

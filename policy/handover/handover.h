@@ -177,7 +177,9 @@ enum handover_event_kind {
     HANDOVER_EV_RECORDS_END,
     /* An operator decides: id; keep is true for keep-here, and false for give-up; absent. */
     HANDOVER_EV_RESOLVE,
-    HANDOVER_EV_CANCEL, /* an operator, or the end of the program, cancels it: id */
+    /* An operator, or the end of the program, cancels it: id, why. With err: a disk's stream has
+     * failed. */
+    HANDOVER_EV_CANCEL,
     /* id: MIRROR is under way; done, compared. Or what its offer waits for is. */
     HANDOVER_EV_PROGRESS,
     /* id: the guest's memory target is now `kb`. Only sent before SUSPEND, which changes the

@@ -70,7 +70,9 @@ struct handover {
     bool suspend_done, restored_seen, persist_failed, resume_it;
     /* source, restarted: a suspend that its previous process began may still be under way */
     bool suspending;
-    bool told; /* destination: the source has said ABORT */
+    bool told;  /* destination: the source has said ABORT */
+    bool obeys; /* destination: it has no other reason to give up */
+    bool cut;   /* source: a stream has failed, and the destination may know why */
     /* Destination: the source has said MEMORY, so it wants to know how much memory the copy has. */
     bool compares;
     unsigned bare_accepts;
@@ -180,6 +182,8 @@ void source_recover(struct handovers *s, vi_time now, struct handover *h);
 /* Ends the copy here for good. */
 void source_let_go(struct handovers *s, vi_time now, struct handover *h, const char *why);
 void source_abort(struct handovers *s, vi_time now, struct handover *h, const char *why);
+/* The same because a stream has failed. */
+void source_cut(struct handovers *s, vi_time now, struct handover *h, const char *why);
 void source_overrule(struct handovers *s, vi_time now, struct handover *h, bool keep,
                      const char *why);
 void source_progress(vi_time now, struct handover *h, uint64_t done, uint64_t compared);

@@ -66,6 +66,7 @@ void source_abort(struct handovers *s, vi_time now, struct handover *h, const ch
     case HANDOVER_SOURCE_CHECKING:
         handover_push(s, h, HANDOVER_FX_END_STREAM);
         h->err = VI_ECANCELED;
+        h->cut = false;
         handover_enter(s, now, h, HANDOVER_SOURCE_ABORTING, why);
         /* Wait for the operation that is under way. The end of a suspend tells whether there is
          * something to resume. */
@@ -215,11 +216,40 @@ void source_let_go(struct handovers *s, vi_time now, struct handover *h, const c
     clear_away(s, h);
 }
 
+static bool gives_up(const struct handover *h)
+{
+    return h->state == HANDOVER_SOURCE_ABORTING || h->state == HANDOVER_SOURCE_RESUMING ||
+           h->state == HANDOVER_SOURCE_ABORTED;
+}
+
+void source_cut(struct handovers *s, vi_time now, struct handover *h, const char *why)
+{
+    if (gives_up(h))
+        return;
+    source_abort(s, now, h, why);
+    h->cut = gives_up(h);
+}
+
+/* A destination that fails closes its streams before it says why. */
+static void add_its_reason(struct handover *h, const char *its)
+{
+    char why[2 * HANDOVER_WHY + 32];
+
+    if (snprintf(why, sizeof why, "%s; the destination says: %s", h->why, its) >= HANDOVER_WHY)
+        snprintf(why, sizeof why, "the destination says: %s", its);
+    snprintf(h->why, sizeof h->why, "%.*s", HANDOVER_WHY - 1, why);
+    h->cut = false;
+}
+
 /* The destination has given the handover up, so the guest stays here. */
 static void aborted_there(struct handovers *s, vi_time now, struct handover *h,
                           const struct message *m)
 {
+    if (h->cut && gives_up(h) && m->why[0])
+        add_its_reason(h, m->why);
+
     if (h->state == HANDOVER_SOURCE_GO) {
+        h->cut = false;
         /* The destination wrote this before OWNED, or couldn't unpause the guest. So the guest
          * doesn't run there and never will. */
         h->undecided = false;
@@ -533,6 +563,7 @@ static void suspended(struct handovers *s, vi_time now, struct handover *h,
         else if (ev->err == VI_EAGAIN && ev->why)
             /* The guest's memory was changed. The destination only saw that the stream ended. */
             snprintf(h->why, sizeof h->why, "%s", ev->why);
+        h->cut &= ev->err != VI_EAGAIN;
         h->err = VI_EIO;
         handover_persist(s, h, HANDOVER_SOURCE_ABORTED);
         return;
@@ -712,7 +743,7 @@ void source_recover(struct handovers *s, vi_time now, struct handover *h)
     case HANDOVER_SOURCE_ABORTED:
         /* The previous process may have known this, but had no time to wait. */
         h->suspending = true;
-        handover_enter(s, now, h, HANDOVER_SOURCE_RESUMING, h->why);
+        handover_enter(s, now, h, HANDOVER_SOURCE_RESUMING, NULL);
         resuming(s, h);
         break;
     default: handover_over(s, now, h, 0); break;

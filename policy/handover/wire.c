@@ -209,7 +209,8 @@ static size_t encode_message(const struct handover *h, enum msg kind, uint8_t *o
                         .transfer = h->transfer,
                         .transfer_len = h->transfer_len};
     size_t len;
-    memcpy(m.why, h->why, sizeof m.why);
+    if (!h->obeys)
+        memcpy(m.why, h->why, sizeof m.why);
     for (; m.n_bases < h->guest.n_disks; m.n_bases++)
         m.bases[m.n_bases] = h->guest.disks[m.n_bases].base;
 

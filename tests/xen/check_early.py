@@ -94,10 +94,10 @@ def agent_is_killed():
 @fact
 @follows(starts)
 def script_fails():
-    """the same if a hotplug script fails; the command or the destination's events say why"""
+    """the same if a hotplug script fails; the command says why"""
     hook("fatal refused")
     said = h1.violin(f"migrate {NAME} host2 --force 2>&1", check=False)
-    assert "a network interface could not be added" in said + h2.violin("events"), said
+    assert "a network interface could not be added" in said, said
     return stays()
 
 
@@ -120,7 +120,7 @@ def arrives():
 def main():
     global lab, h1, h2
     release = int(os.environ.get("RELEASE", "12"))
-    lab = XenLab(sys.argv[1], [release] * 2, f"early-{release}", calm=True, mtu=JUMBO)
+    lab = XenLab(sys.argv[1], [release] * 2, f"early-{release}", mtu=JUMBO)
     h1, h2 = lab.hosts
     failed = facts.run(lab, "early.json", sys.argv[2:], resumed=ready)
     facts.ends("check_early", failed)

@@ -174,10 +174,10 @@ void disk_move_settle(struct daemon *d, const struct vi_id *handover)
 
 /* Tells the core once that a disk's copy has failed. The core decides what follows, and ends the
  * other disks' streams with handover_disk_end(). */
-static void broken(struct moving_disk *l, const char *what, const char *why)
+static void broken(struct moving_disk *l, int stream_err, const char *what, const char *why)
 {
     struct disk_move *m = l->move;
-    struct handover_event ev = {.kind = HANDOVER_EV_CANCEL, .id = m->handover};
+    struct handover_event ev = {.kind = HANDOVER_EV_CANCEL, .id = m->handover, .err = stream_err};
     char text[HANDOVER_WHY];
     if (l->settled || m->cancelled)
         return;
@@ -186,6 +186,11 @@ static void broken(struct moving_disk *l, const char *what, const char *why)
     vi_log(VI_LOG_INFO, "disk", "%s", text);
     ev.why = text;
     (void)handovers_step(m->d->handovers, daemon_now(), &ev);
+}
+
+static void was_cut(struct moving_disk *l)
+{
+    broken(l, VI_EIO, "", l->cut);
 }
 
 /* An agent that refuses a damaged disk ends the streams, and its answer says more than they do. So
@@ -198,7 +203,7 @@ static void on_stream_done(void *arg, enum disk_way way, int err, const char *wh
             snprintf(l->cut, sizeof l->cut, "%s%s",
                      err ? "the stream was cut: " : "the copy has ended early", err ? why : "");
         if (!l->op || !l->streams.asked)
-            broken(l, "", l->cut);
+            was_cut(l);
     }
     release(l->move);
 }
@@ -212,7 +217,7 @@ static void on_mirrored(void *arg, int err, const char *detail)
     if (!err)
         l->in_sync = l->disk.sectors;
     if (l->cut[0] && err != VI_EREFUSED)
-        broken(l, "", l->cut);
+        was_cut(l);
     mirrored(l, err, detail);
     /* If one disk can't go, the guest and all of its disks stay. */
     if (err)
@@ -280,7 +285,7 @@ static void on_served(void *arg, int err, const char *detail)
 {
     struct moving_disk *l = arg;
     if (err)
-        broken(l, "", detail);
+        broken(l, 0, "", detail);
     l->settled = true;
     release(l->move);
 }
@@ -293,11 +298,11 @@ static bool serve(struct moving_disk *l)
     int fd, hashes;
     if (disk_line_dial(&l->streams, why, sizeof why) ||
         !disk_line_take(&l->streams, &fd, &hashes)) {
-        broken(l, "its replies can't be sent: ", why);
+        broken(l, 0, "its replies can't be sent: ", why);
         return false;
     }
     if (k->ops->serve(k, &m->handover, &l->disk.id, fd, hashes, on_served, l)) {
-        broken(l, "", "disk management is not available on this host");
+        broken(l, 0, "", "disk management is not available on this host");
         return false;
     }
     m->refs++;
@@ -460,7 +465,7 @@ void handover_disks_turn(struct daemon *d, vi_time now)
             continue;
         for (unsigned i = 0; i < m->n; i++)
             if (m->line[i].cut[0] && m->line[i].cut_turns++)
-                broken(&m->line[i], "", m->line[i].cut);
+                was_cut(&m->line[i]);
         tell_progress(m);
         if (d->cfg.migration_bandwidth)
             share_bandwidth(m);

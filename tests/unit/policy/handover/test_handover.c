@@ -411,6 +411,7 @@ static void a_suspend_outlives_two_restarts(void **state)
     memset(h.boot.b, 0x40, VI_ID_SIZE);
     h.domid = guest.domid;
     h.guest = guest;
+    strcpy(h.why, "its reason");
     n = handover_record_encode(&h, HANDOVER_SOURCE_ABORTED, b, sizeof b);
     assert_true(n > 0);
     ev.data = b;
@@ -418,6 +419,7 @@ static void a_suspend_outlives_two_restarts(void **state)
     assert_int_equal(handovers_step(core[0], now, &ev), 0);
     handovers_step(core[0], now, &end);
     drain(0);
+    assert_string_equal(last[HANDOVER_FX_STATE].why, "its reason");
     assert_int_equal(last[HANDOVER_FX_HV].op, HANDOVER_OP_QUERY);
     domain(0, guest.domid, true, false, false); /* it runs; the suspend hasn't stopped it yet */
     assert_int_equal(last[HANDOVER_FX_HV].op, HANDOVER_OP_RESUME);
