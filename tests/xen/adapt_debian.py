@@ -43,7 +43,7 @@ class Lab(XenLab):
 
 def make_lab(program):
     global lab, host
-    lab = Lab(program, 1, "adapt-debian")
+    lab = Lab(program, 1, "adapt-debian", calm=False)
     host, = lab.hosts
     return lab
 

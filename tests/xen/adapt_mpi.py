@@ -34,7 +34,7 @@ class Lab(XenLab):
 
 def make_lab(program):
     global lab, home, away
-    lab = Lab(program, 2, "adapt-mpi", calm=True, mtu=JUMBO)
+    lab = Lab(program, 2, "adapt-mpi", mtu=JUMBO)
     home, away = lab.hosts
     return lab
 

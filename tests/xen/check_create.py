@@ -10,11 +10,12 @@ import hashlib, os, re, sys, time
 sys.dont_write_bytecode = True
 import facts
 from facts import copies, events, fact, know_each_other, wait_for
-from xenlab import XenLab
+from images import CMDLINE, SELDOM
+from xenlab import JUMBO, OBSERVE, XenLab
 
 ADDRESSES = {"web-head": "10.9.0.1", "web-1": "10.9.0.11", "web-2": "10.9.0.12"}
 CREATE = ("env create web --guests 2 --head --kernel vmlinuz --ramdisk boot.cpio --image root --memory 96 --network 10.9.0.0/24 "
-          "--append 'console=hvc0 quiet ip4=%a/%p'")
+          f"--append '{CMDLINE} {SELDOM} ip4=%a/%p'")
 REFUSED = r"Operation not permitted|Permission denied|Read-only file system"
 lab = h1 = h2 = None
 before = {}  # what was on each host when it had no environment
@@ -128,7 +129,7 @@ def roots_are_images(guests):
 
 def configured(h):
     h.sh("ip link add xenout type bridge && ip link set xenout up")
-    h.configure(settle_time=3600, outside_bridge="xenout", mode="observe")
+    h.configure(settle_time=3600, outside_bridge="xenout", **OBSERVE)
 
 
 # ---- facts --------------------------------------------------------------------------------------
@@ -276,7 +277,7 @@ def removes():
 
 def main():
     global lab, h1, h2
-    lab = XenLab(sys.argv[1], 2)
+    lab = XenLab(sys.argv[1], 2, "create", mtu=JUMBO)
     h1, h2 = lab.hosts
     facts.ends("check_create", facts.run(lab, "create.json", sys.argv[2:], ("creates",)))
 

@@ -365,7 +365,7 @@ def main():
     global lab, h1, h2, h3
     only = facts.chosen(sys.argv[2:])
     newer = not only or newer_xen.__name__ in only  # the program must be built for it first
-    lab = XenLab(sys.argv[1], (12, 12, 13) if newer else 2, "guests", calm=True, mtu=JUMBO)
+    lab = XenLab(sys.argv[1], (12, 12, 13) if newer else 2, "guests", mtu=JUMBO)
     h1, h2, h3 = lab.hosts if newer else (*lab.hosts, None)
     talks.update({"hvm": Talk(lab.hosts, "server", h1, "hvm", 7000), "pvh": Talk(lab.hosts, "server", h1, "pvh", 7001)})
     failed = facts.run(lab, "guests.json", only)

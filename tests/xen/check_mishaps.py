@@ -200,7 +200,7 @@ def hangs():
 
 def main():
     global lab, h1, h2
-    lab = XenLab(sys.argv[1], 2, "mishaps", calm=True, mtu=JUMBO)
+    lab = XenLab(sys.argv[1], 2, "mishaps", mtu=JUMBO)
     h1, h2 = lab.hosts
     facts.ends("check_mishaps", facts.run(lab, "mishaps.json", sys.argv[2:]))
 

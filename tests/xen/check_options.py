@@ -389,7 +389,7 @@ def nothing_lost():
 def main():
     global lab, h1, h2, tool
     program, tool, *only = sys.argv[1:]
-    lab = XenLab(program, 2, "options", calm=True, mtu=JUMBO)
+    lab = XenLab(program, 2, "options", mtu=JUMBO)
     h1, h2 = lab.hosts
     facts.ends("options", facts.run(lab, "options-facts.json", only))
 

@@ -128,7 +128,7 @@ def without_the_hook():
 def main():
     global lab, h1, h2
     release = int(os.environ.get("RELEASE", "12"))
-    lab = XenLab(sys.argv[1], [release] * 2, f"pause-{release}", calm=True, mtu=JUMBO)
+    lab = XenLab(sys.argv[1], [release] * 2, f"pause-{release}", mtu=JUMBO)
     h1, h2 = lab.hosts
     failed = facts.run(lab, "pause.json", sys.argv[2:], resumed=lambda: facts.know_each_other(lab.hosts))
     facts.ends("check_pause", failed)

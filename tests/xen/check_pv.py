@@ -173,7 +173,7 @@ def falls_back():
 def main():
     global lab, h1, h2
     release = int(os.environ.get("RELEASE", "12"))
-    lab = XenLab(sys.argv[1], [release] * 2, f"pv-{release}", calm=True, mtu=JUMBO)
+    lab = XenLab(sys.argv[1], [release] * 2, f"pv-{release}", mtu=JUMBO)
     h1, h2 = lab.hosts
     failed = facts.run(lab, f"pv-{release}.json", sys.argv[2:], resumed=lambda: facts.know_each_other(lab.hosts))
     facts.ends("check_pv", failed)

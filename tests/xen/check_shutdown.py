@@ -234,7 +234,7 @@ def nobody_takes_them():
 
 def main():
     global lab, h1, h2, units
-    lab = XenLab(sys.argv[1], 2, "shutdown", calm=True, mtu=JUMBO)
+    lab = XenLab(sys.argv[1], 2, "shutdown", mtu=JUMBO)
     h1, h2 = lab.hosts
     units = Units(os.path.join(lab.images.pkgs, "etc/init.d"))
     try:

@@ -10,7 +10,7 @@ import itertools, re, sys, time
 sys.dont_write_bytecode = True
 import facts
 from facts import fact, know_each_other, state_of, wait_for
-from xenlab import XenLab
+from xenlab import JUMBO, XenLab
 
 AUDITOR, WRITER = "10.9.0.1", "10.9.0.2"
 MEMORY = 128
@@ -207,7 +207,7 @@ def agent_crash():
 
 def main():
     global lab, h1, h2, h3
-    lab = XenLab(sys.argv[1], 3, "survive")
+    lab = XenLab(sys.argv[1], 3, "survive", mtu=JUMBO)
     h1, h2, h3 = lab.hosts
     facts.ends("check_survive", facts.run(lab, "survive.json", sys.argv[2:]))
 

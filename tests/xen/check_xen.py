@@ -618,7 +618,7 @@ def resumed():
 
 def main():
     global lab, h1, h2, h3
-    lab = XenLab(sys.argv[1], 3, calm=True)
+    lab = XenLab(sys.argv[1], 3)
     h1, h2, h3 = lab.hosts
     h1.pinned = ("server",)  # so that the clocks of its log go on
     compared = bool(os.environ.get("COMPARE"))

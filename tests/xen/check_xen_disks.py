@@ -13,7 +13,8 @@ sys.dont_write_bytecode = True
 import facts
 from blocks import begun, full_disk, goes_on, goes_on_writing, inside, rests, verified, writes
 from facts import fact, guest, know_each_other, reported, state_of, wait_for
-from xenlab import XenLab
+from images import CMDLINE
+from xenlab import JUMBO, XenLab
 
 MIB = int(os.environ.get("MIB", "128"))
 RATE = 20
@@ -443,7 +444,7 @@ def power():
         for name in [*ADDRESSES, "own"]:
             h.sh(f"xl destroy {name} 2>/dev/null", check=False)
     h1.violin("env create shop --guests 1 --kernel vmlinuz --ramdisk domu.cpio --disk 16M --memory 96 "
-              f"--append 'console=hvc0 quiet writes=xvda:{RATE}'", timeout=900)
+              f"--append '{CMDLINE} writes=xvda:{RATE}'", timeout=900)
     name = "shop-1"
     wait_for("it runs", lambda: len(facts.running(both(), name)) == 1, 300)
     host = where(name)
@@ -476,7 +477,7 @@ def power():
 
 def main():
     global lab, h1, h2
-    lab = XenLab(sys.argv[1], 2)
+    lab = XenLab(sys.argv[1], 2, "disks", mtu=JUMBO)
     h1, h2 = lab.hosts
     usual = [f.__name__ for f in facts.facts if os.environ.get("WHOLE") or f.__name__ not in only_whole]
     failed = facts.run(lab, "disks.json", sys.argv[2:] or usual)

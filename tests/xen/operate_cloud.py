@@ -43,7 +43,7 @@ lab: Any = None  # the XenLab, once a fact runs
 
 def make_lab(program):
     global lab
-    lab = XenLab(program, 2, "cloud", calm=True, mtu=JUMBO)
+    lab = XenLab(program, 2, "cloud", mtu=JUMBO)
     Extras(lab.images).build()
     return lab
 

@@ -22,7 +22,7 @@ lab = h1 = h2 = None
 
 def make_lab(program):
     global lab, h1, h2
-    lab = XenLab(program, 2, "operate-console", calm=True)
+    lab = XenLab(program, 2, "operate-console")
     h1, h2 = lab.hosts
     with open(os.path.join(lab.images.share, "images", "answers"), "wb") as f:
         f.write(ANSWERS)

@@ -28,7 +28,7 @@ lab = h1 = h2 = None
 
 def make_lab(program):
     global lab, h1, h2
-    lab = XenLab(program, 2, "operate-disks", calm=True, mtu=JUMBO)
+    lab = XenLab(program, 2, "operate-disks", mtu=JUMBO)
     h1, h2 = lab.hosts
     folder = os.path.join(lab.images.share, "libarchive")  # too large for dom0's initramfs
     shutil.rmtree(folder, ignore_errors=True)

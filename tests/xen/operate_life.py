@@ -12,7 +12,7 @@ lab = h1 = h2 = None
 
 def make_lab(program):
     global lab, h1, h2
-    lab = XenLab(program, 2, "operate-life", calm=True)
+    lab = XenLab(program, 2, "operate-life")
     h1, h2 = lab.hosts
     return lab
 
