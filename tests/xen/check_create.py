@@ -53,6 +53,7 @@ def traces(host):
         xl list | sed 's/ .*//'; ls /sys/class/net; losetup -a; ls -d /sys/block/dm-* 2>/dev/null
         for k in /local/domain /libxl /vm; do xenstore-list -p $k; done; xenstore-ls -f /local/domain/0/backend 2>/dev/null
         find /var/lib /run /etc/violin /etc/xen /root /tmp -xdev ! -name '*-wal' ! -name '*-shm' ! -name '*-journal' \\
+            ! '(' -type d -path '/var/lib/violin-agent/anchors*' ')' \\
             ! -path /run/xen-hotplug ! -path /run/xen/domid-history  # Xen's own: from the first disk and the first domain on
         violin env list --json; violin guests --json""").splitlines())
 

@@ -7,6 +7,7 @@
 #include "xen/libxl/internal.h"
 
 #define PATHS_MAX (HV_BOOT_MAX + HV_DISKS_MAX)
+#define SWEEP     (20 * VI_SEC) /* so long a removed image keeps its space */
 
 static struct anchors anchors_of(const struct backend *lx)
 {
@@ -146,6 +147,12 @@ static void sweep(struct backend_op *op)
 
 void backend_anchor_sweep(struct backend *lx)
 {
+    vi_time now = vi_clock_boottime();
+
+    if (now - lx->anchors_swept_at < SWEEP)
+        return;
+    lx->anchors_swept_at = now;
+
     for (const struct backend_op *op = lx->ops; op; op = op->next)
         if (op->step == sweep || op->step == sweep_done)
             return;

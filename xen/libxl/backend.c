@@ -361,7 +361,7 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
         goto fail;
     }
     lx->fence = cfg->fence;
-    lx->swept_at = vi_clock_boottime();
+    lx->swept_at = lx->anchors_swept_at = vi_clock_boottime();
     rebind_leftovers();
     (void)hypervisor_libxl_follow_rebinds(&lx->base);
     ring_unpause_leftovers();

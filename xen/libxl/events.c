@@ -169,6 +169,7 @@ libxl_dominfo *backend_scan_list(struct backend *lx, bool quiet, int *n)
     drop_gone(lx);
     act_where_due(lx);
     backend_memory_sweep(lx);
+    backend_anchor_sweep(lx);
     return info;
 }
 

@@ -247,7 +247,7 @@ struct backend {
     unsigned handles; /* how many of the handles above are open */
     struct backend_op *ops, *queue, **queue_end;
     bool closing, lost;
-    vi_time swept_at;
+    vi_time swept_at, anchors_swept_at;
     vi_time quiet_until;   /* see backend_downtime_begins() */
     struct guest_own dom0; /* only its weight */
 

@@ -599,7 +599,6 @@ void backend_memory_sweep(struct backend *lx)
     if (now - lx->swept_at < SWEEP)
         return;
     lx->swept_at = now;
-    backend_anchor_sweep(lx);
     sweep(lx, MEMORY);
     sweep(lx, BACKEND_OWN);
 }

@@ -41,7 +41,7 @@ static enum disk_news scan(bool is_suspended, struct backend_op *under_way)
 {
     suspended = is_suspended;
     lx.ops = under_way;
-    lx.swept_at = vi_clock_boottime();
+    lx.swept_at = lx.anchors_swept_at = vi_clock_boottime();
     backend_scan(&lx, true);
     return host.seen[0].use.news;
 }
