@@ -115,6 +115,13 @@ def create(words):
                     "grep -q 'libxl could not' /root/said || break; sleep 20; done; cat /root/said; exit 1", 3600)
 
 
+def shorten_scripts(host):
+    """Those of two disks and a card run at once, and on a slow machine need more than libxl's 40 s. So they neither log
+    nor look for other users of a disk."""
+    host.sh("cd /etc/xen/scripts; echo 'log() { :; }' >>logging.sh; "
+            "sed -i 's/^ *check_device_sharing \"$dev\".*//' block")
+
+
 def boots(env, loader, options=""):
     """Makes a guest from the image. Returns its host and its seed."""
     name = env + "-1"
@@ -167,6 +174,7 @@ def cloud_seed_migrates():
     source, seed = boots("app", "grub", "--type pvh --max-memory 128")
     target = next(h for h in lab.hosts if h is not source)
     target.violin("image fetch " + next(i["hash"] for i in source.json("image list") if i.get("used_by") == "app-1"))
+    shorten_scripts(target)
     source.violin(f"migrate app-1 {target.name}")
     wait_for("it runs there", lambda: running(lab.hosts, "app-1") == [target.name], 900)
 
