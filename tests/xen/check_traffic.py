@@ -29,6 +29,8 @@ def of_a_guest():
 
     def measured():
         n = {k: v for k, v in host.json("explain busy")["numbers"].items() if k.endswith("_mib_s")}
+        if "network_sent_mib_s" not in n:  # a rate needs two looks
+            return None
         return 0.01 < n["network_sent_mib_s"] < 0.05 and n["network_received_mib_s"] < 0.002 < n["disk_mib_s"] and n
     return wait_for("explain has its traffic", measured, 300)
 
