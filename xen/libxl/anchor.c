@@ -7,7 +7,7 @@
 #include "xen/libxl/internal.h"
 
 #define PATHS_MAX (HV_BOOT_MAX + HV_DISKS_MAX)
-#define SWEEP     (20 * VI_SEC) /* so long a removed image keeps its space */
+#define SWEEP     (20 * VI_SEC) /* a removed image's space is freed only by the next sweep */
 
 static struct anchors anchors_of(const struct backend *lx)
 {
