@@ -14,7 +14,7 @@ import facts
 from as_is_hosts import AsIsHost, AsIsLab
 from as_is_operator import SETTINGS
 from facts import wait_for
-from images import CMDLINE, FEW_TICKS
+from images import CMDLINE, FEW_TICKS, SAME_ADDRESSES
 from saved import Monitor, Saved, each
 from xenlab import die_with_parent
 
@@ -31,6 +31,11 @@ class CountingHost(AsIsHost):
     def __init__(self, *args):
         super().__init__(*args)
         self.store = "oxenstored"  # Debian's choice, so both directions are alike
+
+    def command_lines(self):
+        """What is measured starts many processes, so dom0 starts them as on a real host."""
+        xen, linux = super().command_lines()
+        return xen, linux.replace(SAME_ADDRESSES, "")
 
     def boot(self, *options):
         super().boot("-icount", "shift=0", *options)
