@@ -134,6 +134,20 @@ part("own", protect)
 
 
 @test
+def xen_restarts_it():
+    """with `--on-crash restart`, no warning says that it is down while its next domain is awaited"""
+    create("again", "--on-crash", "restart")
+    (home,) = where("again-1")
+    home.sim("late-lists 3000")
+    home.sim("crash again-1")
+    log = Path(home.dir, "log")
+    wait_for("its host notices", lambda: "again-1 has crashed" in log.read_text())
+    wait_for("it runs", lambda: call(home.socket, "guest.show", {"guest": "again-1"})["status"]["state"] == "running")
+    home.sim("late-lists 0")
+    assert "warning: again-1" not in log.read_text(), log.read_text()
+
+
+@test
 def an_operators_own_guest():
     """it stays protected after a poweroff, starts again on its host, and is let go when it is forgotten"""
     def protected():

@@ -56,7 +56,8 @@ def starts():
 @fact
 def too_small():
     """a guest that can't boot with its memory is started once more with its maximum"""
-    h1.violin(f"env create small --guests 1 --kernel vmlinux.gz --ramdisk domu.cpio --memory 72 --max-memory 256 --append '{CMDLINE} {SELDOM}'")
+    h1.violin(f"env create small --guests 1 --kernel vmlinux.gz --ramdisk domu.cpio --memory 72 --max-memory 256 "
+              f"--append '{CMDLINE} {SELDOM} xen.balloon_boot_timeout=10'")  # else Linux tries for three minutes
     host = wait_for("it is started again", lambda: next((h for h in lab.hosts if "small-1: crash, so it is started once more" in h.sh(LOG)), None))
     booted(host, "small-1")
     mib = round(guest(host, "small-1")["memory_mib"])
@@ -188,6 +189,7 @@ def crashes():
 
     said = starts_again(h2, "frail", "echo c >/proc/sysrq-trigger", cut_short)
     assert "frail: crash, so it is started again" in said and "its memory can't be written" in said, said
+    assert "warning: frail has crashed" not in said, said
 
 
 @fact

@@ -34,6 +34,16 @@ void guests_shut_down(struct daemon *d, const struct hv_event *ev)
     daemon_record(d, EVENT_OF_GUEST, g->is.name, "%s has crashed", g->is.name);
 }
 
+/* Not while `xl` or the agent replaces its domain: `xl destroy` might then hit the new one. */
+static bool is_down(const struct daemon *d, const struct kept_guest *g)
+{
+    if (!g->crashes.down || g->starting)
+        return g->crashes.down;
+
+    struct guest_view v = guest_status(d->keeper, &g->is.uuid).view;
+    return !v.reboots && (!v.here || v.domid == g->crashes.domid);
+}
+
 static void warn_of(struct daemon *d, const struct kept_guest *g, unsigned more)
 {
     const struct env *e = envs_by_id(d, &g->is.env);
@@ -46,14 +56,15 @@ static void warn_of(struct daemon *d, const struct kept_guest *g, unsigned more)
     if (more)
         vi_text_add(what, sizeof what, " (and %u more guests have)", more);
 
-    if (g->crashes.down && !g->starting && !made && host_guest(d, &g->is.uuid))
+    bool down = is_down(d, g);
+    if (down && !g->starting && !made && host_guest(d, &g->is.uuid))
         daemon_warn(d, WARN_CRASHED,
                     "%s, and is preserved: `xl destroy %s` and `violin guest start %s` start it",
                     what, name, name);
-    else if (g->crashes.down && !g->starting)
+    else if (down && !g->starting)
         daemon_warn(d, WARN_CRASHED, "%s, and is down: `violin %s start %s` starts it", what, kind,
                     of);
-    else if (g->crashes.down && g->why[0] && !made)
+    else if (down && g->why[0] && !made)
         daemon_warn(d, WARN_CRASHED, "%s, and isn't started again yet: %s", what, g->why);
     else if (made)
         daemon_warn(d, WARN_CRASHED, "%s, and is started again: `violin env stop %s` ends that",
@@ -69,7 +80,7 @@ void guests_warn_of_crashes(struct daemon *d, vi_time now)
     unsigned pos = 0, n = 0;
     while ((g = keeper_next(d->keeper, &pos))) {
         keeper_look_at_crashes(d->keeper, now, g);
-        if ((g->crashes.down || g->crashes.n >= CRASHES_OFTEN) && !n++)
+        if ((is_down(d, g) || g->crashes.n >= CRASHES_OFTEN) && !n++)
             first = g;
     }
 
