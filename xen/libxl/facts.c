@@ -109,9 +109,10 @@ bool backend_name(struct backend *lx, uint32_t domid, char *out, size_t cap)
 
 void backend_own_name(const char *name, char *out, size_t cap)
 {
-    snprintf(out, cap, "%s", name);
-    if (vi_text_ending(out, BACKEND_INCOMING))
-        *vi_text_ending(out, BACKEND_INCOMING) = '\0';
+    const char *suffix = vi_text_ending(name, BACKEND_INCOMING);
+    size_t len = suffix ? (size_t)(suffix - name) : strlen(name);
+
+    snprintf(out, cap, "%.*s", (int)(len < cap ? len : cap - 1), name);
 }
 
 struct backend_static *backend_static_of(struct backend *lx, struct backend_dom *dom)
