@@ -8,11 +8,13 @@ sample = SAMPLE=$(if $(WHOLE),1,$(1))
 # Side by side: the net tests mostly wait, so they begin first, and what computes without waiting is nice to them.
 check: need
 	$(Q)$(MAKE) -k -j3 BRIEF=$(if $(WHOLE),,1) check-net check-unit check-sim all
-# Each of these computes for about a minute. `make check` leaves them to check-slow, but for the handover's single faults.
-SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests/hostile tests/oom tests/trace \
+# Each of these computes for up to a minute. `make check` leaves them to check-slow, but for the handover's single faults.
+SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests/hostile tests/oom tests/trace tests/soak tests/survive \
     unit/sim/test_scale unit/sim/test_adapt unit/policy/handover/test_model)
-# These have many hosts, or wait for minutes. It leaves them to check-net-slow.
-NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice copies federation images isolation many nat protect_off quota rules same_env sleep whole)
+# These have many hosts, load the machine, or take minutes. It leaves them to check-net-slow.
+NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup copies disk_mishaps disks drain envcreate envmove fair \
+    federation flood full_host guarantees guest_set images isolation keys large manual many nat off operations own_file owners \
+    protect_changes protect_off quota rules same_env shared sleep stalls threads whole years)
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)
@@ -34,9 +36,10 @@ check-pairs: need $(BUILD)/tests/handover
 # Long files begin first, and before them these short ones, which take long.
 NET_FIRST := $(patsubst %,tests/net/test_%.py,apart bridges_guests demo images_foreign manual protect_changes quota same_env unmanaged years)
 net_parts  = $(shell $(PYTHON) tests/net/harness.py $(call brief,$(1)))
-NETTESTS   = $(call net_parts,$(NET_FIRST)) $(call net_parts,$(filter-out $(NET_FIRST),$(sort $(wildcard tests/net/test_*.py))))
+NET_FILES := $(sort $(wildcard tests/net/test_*.py))
+NETTESTS   = $(call net_parts,$(filter $(NET_FIRST),$(NET_FILES))) $(call net_parts,$(filter-out $(NET_FIRST),$(NET_FILES)))
 .PHONY: check-net-slow
-check-net-slow: NETTESTS = $(call net_parts,$(NET_SLOW))
+check-net-slow: NET_FILES = $(NET_SLOW)
 check-net check-net-slow: need $(BUILD)/faults/violin
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 20 --timeout 900 $(@:check-%=%) $(NETTESTS)
 
