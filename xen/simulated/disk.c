@@ -16,12 +16,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "peer/base/bytes.h"
 #include "peer/base/log.h"
+#include "xen/disks/store/store.h"
 
 #define MAGIC 0x76696f6c696e6469ULL
 #define WORDS (SIM_BLOCK / 8)
@@ -175,7 +175,7 @@ static struct sim_disk *open_one(struct sim *s, const struct vi_id *guest,
     table_path(s, guest, &k->id, table);
     d->table_fd = -1;
     d->fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
-    if (d->fd >= 0 && !d->shared && flock(d->fd, LOCK_EX | LOCK_NB)) {
+    if (d->fd >= 0 && !d->shared && !disk_store_lock_plain(d->fd)) {
         snprintf(why, why_size, "another guest has its disk");
         *err = VI_ESTATE;
     } else if (d->fd < 0 || (d->table_fd = open(table, O_RDWR | O_CREAT | O_CLOEXEC, 0600)) < 0 ||

@@ -103,8 +103,10 @@ void disk_store_close(struct disk_store *s); /* the devices stay */
  * guest may be using a copy. Then it removes old copies while the file system is nearly full. */
 void disk_store_refresh(struct disk_store *s);
 /* From now on this works without the device mapper: a disk's device is its file, and whoever uses
- * the disk locks the file (flock). */
+ * the disk locks the file. */
 void disk_store_plain_files(struct disk_store *s);
+/* Locks such a file, which is open for writing, until it is closed. False: it is in use. */
+bool disk_store_lock_plain(int fd);
 /* From now on nothing is done to bytes that one of these guests uses directly. */
 void disk_store_set_users(struct disk_store *s, const struct disk_users *users);
 unsigned disk_store_count(const struct disk_store *s);

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -70,10 +69,20 @@ unsigned disk_store_sector_size(const struct disk_store *s, const struct disk_re
     return r->sector_size ? r->sector_size : DISK_SECTOR;
 }
 
+/* Only the first byte, since QEMU's tools lock others. */
+static const struct flock IN_USE = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_len = 1};
+
+bool disk_store_lock_plain(int fd)
+{
+    return !fcntl(fd, F_OFD_SETLK, &IN_USE);
+}
+
+/* Takes no lock, which would refuse a guest that starts just then. */
 static bool locked(const char *path)
 {
+    struct flock lock = IN_USE;
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    bool is = fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) && errno == EWOULDBLOCK;
+    bool is = fd >= 0 && !fcntl(fd, F_OFD_GETLK, &lock) && lock.l_type != F_UNLCK;
     if (fd >= 0)
         close(fd);
     return is;

@@ -1,6 +1,7 @@
 /* A host's disks as the agent has them, on plain files: two hosts in one process, whose copies go
  * over socket pairs. What the kernel does instead, tests/xen/check_disks.py shows. */
 #include "tests/unit/xen/disks/two_hosts.h"
+#include "xen/disks/store/store.h"
 
 static void create(int host, const struct vi_id *id, const char *name)
 {
@@ -90,9 +91,8 @@ static void out_and_back(void **state)
     assert_int_equal(disk_host_device(hosts[1], &disk, false, path, why, sizeof why), 0);
     write_at(path, 9 * 32768, 0x33); /* one region */
     file_of(0, &disk, path);
-    fd = open(path, O_RDONLY | O_CLOEXEC);
-    assert_int_equal(flock(fd, LOCK_EX | LOCK_NB),
-                     0); /* the guest that moved isn't gone there yet */
+    fd = open(path, O_RDWR | O_CLOEXEC);
+    assert_true(disk_store_lock_plain(fd)); /* the guest that moved isn't gone there yet */
     assert_int_equal(
         ASK(m, hosts[0]->ops->make(hosts[0], &back, &disk, "web", SECTORS, true, on_done, &m)),
         VI_ESTATE);
@@ -430,8 +430,8 @@ static void only_what_is_allowed_is_adopted(void **state)
     assert_int_equal(r.disks[0].record.sectors, SECTORS);
     assert_string_equal(r.disks[0].record.below, inside);
     assert_true(r.disks[0].since > 0);
-    fd = open(inside, O_RDONLY | O_CLOEXEC);
-    assert_int_equal(flock(fd, LOCK_EX | LOCK_NB), 0);
+    fd = open(inside, O_RDWR | O_CLOEXEC);
+    assert_true(disk_store_lock_plain(fd));
     assert_int_equal(ASK(r, hosts[0]->ops->list(hosts[0], on_list, &r)), 0);
     assert_true(r.disks[0].busy);
     assert_int_equal(ASK(r, hosts[0]->ops->remove(hosts[0], &disk, on_done, &r)),

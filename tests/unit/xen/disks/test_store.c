@@ -7,7 +7,9 @@
 #include <cmocka.h>
 
 #include <fcntl.h>
+#include <pthread.h>
 #include <sched.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -101,6 +103,35 @@ static void records_there_and_back(void **state)
     strcpy(r.below, "");
     strcpy(r.name, "../x");
     assert_int_equal(disk_record_encode(&r, text, sizeof text), VI_EINVAL);
+}
+
+static void *keep_asking(void *times)
+{
+    while (--*(atomic_int *)times)
+        (void)disk_store_used(s, &a);
+    return NULL;
+}
+
+static void asking_who_uses_a_file_locks_nobody_out(void **state)
+{
+    char path[DISK_PATH * 2];
+    atomic_int times = 20000;
+    unsigned wrong = 0;
+    pthread_t asker;
+    (void)state;
+    disk_store_plain_files(s);
+    assert_int_equal(disk_store_create(s, &a, "web", 2048, why, sizeof why), 0);
+    disk_store_bytes(s, disk_store_find(s, &a), path);
+
+    assert_int_equal(pthread_create(&asker, NULL, keep_asking, &times), 0);
+    do {
+        int first = open(path, O_RDWR | O_CLOEXEC), second = open(path, O_RDWR | O_CLOEXEC);
+        wrong += !disk_store_lock_plain(first) || disk_store_lock_plain(second);
+        close(first);
+        close(second);
+    } while (times);
+    pthread_join(asker, NULL);
+    assert_int_equal(wrong, 0);
 }
 
 static void an_operators(void **state)
@@ -506,6 +537,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(smaller_copies_are_built_on, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_old_copy_is_as_old_as_its_last_write, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_operators, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(asking_who_uses_a_file_locks_nobody_out, set_up, tear_down),
         cmocka_unit_test_setup_teardown(full_of_disks, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_handovers, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_old_copy_is_not_started_from, set_up, tear_down),
