@@ -87,6 +87,12 @@ static bool here(const struct envmoves *s, const struct vi_id *guest)
     return s->cfg.hooks.guest(s->cfg.hooks.arg, guest, &busy);
 }
 
+static bool surely_here(const struct envmoves *s, const struct vi_id *guest)
+{
+    bool busy = false;
+    return s->cfg.hooks.guest(s->cfg.hooks.arg, guest, &busy) && !busy;
+}
+
 /* Must the lease's room be counted in addition to everything else? Not if the guest is coming or
  * has come, because then it is counted already. */
 static bool counts(const struct envmoves *s, const struct envmove_lease *e)
@@ -311,9 +317,9 @@ void envmove_lease_tick(struct envmoves *s, vi_time now)
         struct envmove_lease *e = &s->lease[i];
         if (!e->used || s->cfg.hooks.arriving(s->cfg.hooks.arg, &e->guest))
             continue;
-        if (here(s, &e->guest) && !e->came) /* it runs before its handover is over */
+        if (surely_here(s, &e->guest) && !e->came) /* it runs before its handover is over */
             envmove_lease_came(s, now, &e->guest);
-        if (here(s, &e->guest) || now >= e->until)
+        if (surely_here(s, &e->guest) || now >= e->until)
             let_go(s, e);
     }
 }

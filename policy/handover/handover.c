@@ -611,6 +611,14 @@ bool handover_has_domain(const struct handovers *s, const struct vi_id *uuid)
     return false;
 }
 
+bool handover_sends(const struct handovers *s, const struct vi_id *uuid)
+{
+    for (const struct handover *h = s->h; h < s->h + HANDOVERS_MAX; h++)
+        if (has_guest(h, uuid) && h->role == HANDOVER_SOURCE)
+            return true;
+    return false;
+}
+
 static bool is_ready_for(const struct handovers *s, const struct vi_id *id,
                          const struct vi_id *peer)
 {

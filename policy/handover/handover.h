@@ -327,6 +327,8 @@ bool handover_has_guest(const struct handovers *h, const struct vi_id *uuid);
 /* The same, but without a destination that has built nothing and waits for its journal, as it does
  * while its disk is full. Such a guest here was started by somebody else. */
 bool handover_has_domain(const struct handovers *h, const struct vi_id *uuid);
+/* The same as handover_has_guest(), but only at the source. */
+bool handover_sends(const struct handovers *h, const struct vi_id *uuid);
 /* Is a handover bringing this guest here? Until it has ended, what the guest needs is reserved. */
 bool handover_brings(const struct handovers *h, const struct vi_id *uuid);
 /* A stream for `id` has come from `peer`: does a handover wait for it? */

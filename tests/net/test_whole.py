@@ -53,7 +53,8 @@ def all_that_run_leave_in_one_move():
     load(earth, 100)
     earth.violin("mode", "auto")
     has(0, N - 1)
-    assert [m["of"] for m in earth.json("env", "moves") if m["phase"] == "moved"] == [N - 1]
+    led = [(m["phase"], m["of"], m.get("why")) for m in earth.json("env", "moves") if m["part"] == "lead"]
+    assert [of for phase, of, _ in led if phase == "moved"] == [N - 1], led
 
 
 @test

@@ -157,7 +157,7 @@ static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
         if (vi_id_equal(&g->uuid, uuid))
             return !g->incoming && host_owns(d, uuid);
-    return *busy && !arriving(arg, uuid);
+    return handover_sends(d->handovers, uuid);
 }
 
 static bool too_busy(void *arg, const struct vi_id *uuid)

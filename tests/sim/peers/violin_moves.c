@@ -149,7 +149,7 @@ static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
     const struct guest_copy *c = simhost_copy(h->sim, vn_guest_of(h->v, uuid));
 
     *busy = handover_has_guest(h->sim->handovers, uuid);
-    return c ? !c->incoming && !arriving(arg, uuid) : *busy && !arriving(arg, uuid);
+    return c ? !c->incoming && !arriving(arg, uuid) : handover_sends(h->sim->handovers, uuid);
 }
 
 static void look(void *arg, const struct vi_id *id, const struct vi_id *home,

@@ -17,7 +17,7 @@ static struct {
     struct envmoves *s;
     struct vi_rng rng;
     vi_time now;
-    bool arriving, here, abroad, too_busy;
+    bool arriving, here, busy, abroad, too_busy;
     unsigned foreign_here; /* guests of that home on each host */
     struct vi_id counted;  /* whose guests were asked about */
     int stays;             /* of which environment a host says so; -1: none */
@@ -96,7 +96,7 @@ static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
 static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
 {
     (void)arg, (void)uuid;
-    *busy = false;
+    *busy = t.busy;
     return t.here;
 }
 
@@ -446,6 +446,22 @@ static void test_it_does_not_come(void **state)
     assert_int_equal(leases(), 0);
 }
 
+static void test_a_lease_stays_while_the_guests_are_unknown(void **state)
+{
+    struct vi_id move = {{5}}, uuid = {{2}};
+    (void)state;
+    take_lease(&move, &uuid);
+    t.here = t.busy = true;
+    t.now += VI_SEC;
+    tick();
+    assert_int_equal(leases(), 1);
+
+    t.busy = false;
+    t.now += VI_SEC;
+    tick();
+    assert_int_equal(leases(), 0);
+}
+
 /* A representative died after GO. A host that has heard it tells the next one, and is cut off
  * before it answers again: all the same the move only goes forward. */
 static void test_takes_over_after_go(void **state)
@@ -657,6 +673,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_guest_that_stays_frees_its_room, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_comes_and_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_does_not_come, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_lease_stays_while_the_guests_are_unknown, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_it_settles_for_less_cpu, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_advice_does_not_delay_mode_auto, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_lease_admits_any_cpu_demand, set_up, tear_down),
