@@ -445,6 +445,8 @@ struct hypervisor {
 
 /* Sets movable and why_not as the guest's obstacles say. */
 void hv_guest_judge(struct hv_guest *g);
+/* It isn't movable, and waiting won't change that. */
+bool hv_guest_stays(const struct hv_guest *g);
 
 const char *hv_state_name(enum hv_guest_state s); /* "running" and so on */
 const char *hv_reason_name(enum hv_reason r);     /* "poweroff" and so on; "" for none */

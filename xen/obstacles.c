@@ -10,6 +10,8 @@
 
 #define LINE_MOST (4 * OBSTACLE_PART + 8)
 
+enum kind { LASTING, ELSEWHERE = 'e', TRANSIENT = 't' };
+
 /* Paths and names come from guests' configurations, and may have any character. */
 static void add_part(char line[LINE_MOST], const char *text, char end)
 {
@@ -29,7 +31,7 @@ static const char *next_line(const char *line)
 }
 
 static void add(struct obstacles *o, const char *what, const char *remedy, const char *setting,
-                const char *value, bool elsewhere)
+                const char *value, enum kind kind)
 {
     char line[LINE_MOST] = "";
 
@@ -37,7 +39,7 @@ static void add(struct obstacles *o, const char *what, const char *remedy, const
     add_part(line, remedy, '\t');
     add_part(line, setting, '\t');
     add_part(line, value, '\t');
-    add_part(line, elsewhere ? "e" : "", '\n');
+    add_part(line, (char[2]){(char)kind}, '\n');
 
     for (const char *old = o->text; *old; old = next_line(old))
         if (strncmp(old, line, strlen(line)) == 0)
@@ -56,7 +58,18 @@ void obstacles_add(struct obstacles *o, const char *remedy, const char *fmt, ...
     va_start(ap, fmt);
     vsnprintf(what, sizeof what, fmt, ap);
     va_end(ap);
-    add(o, what, remedy, NULL, NULL, false);
+    add(o, what, remedy, NULL, NULL, LASTING);
+}
+
+void obstacles_add_transient(struct obstacles *o, const char *fmt, ...)
+{
+    char what[LINE_MOST];
+    va_list ap;
+
+    va_start(ap, fmt);
+    vsnprintf(what, sizeof what, fmt, ap);
+    va_end(ap);
+    add(o, what, "try again soon", NULL, NULL, TRANSIENT);
 }
 
 /* Is it read again as it is, between double quotes in violin.conf? */
@@ -79,16 +92,16 @@ void obstacles_allow(struct obstacles *o, const char *setting, const char *value
     vsnprintf(what, sizeof what, fmt, ap);
     va_end(ap);
     if (can_be_written(value))
-        add(o, what, NULL, setting, value, false);
+        add(o, what, NULL, setting, value, LASTING);
     else
-        add(o, what, "give it a name that violin.conf can hold", NULL, NULL, false);
+        add(o, what, "give it a name that violin.conf can hold", NULL, NULL, LASTING);
 }
 
 void obstacles_allow_elsewhere(struct obstacles *o, const char *setting, const char *value,
                                const char *what)
 {
     if (can_be_written(value))
-        add(o, what, NULL, setting, value, true);
+        add(o, what, NULL, setting, value, ELSEWHERE);
 }
 
 static const char *read_part(const char *from, char *out, size_t cap)
@@ -112,7 +125,8 @@ bool obstacles_at(const struct obstacles *o, unsigned i, struct obstacle *out)
     line = read_part(line, out->remedy, sizeof out->remedy);
     line = read_part(line, out->setting, sizeof out->setting);
     line = read_part(line, out->value, sizeof out->value);
-    out->elsewhere = *line == 'e';
+    out->elsewhere = *line == ELSEWHERE;
+    out->transient = *line == TRANSIENT;
     if (out->setting[0])
         vi_text_add(out->remedy, sizeof out->remedy, "add %s to `%s`", out->value, out->setting);
     return true;
@@ -133,6 +147,16 @@ bool obstacles_any(const struct obstacles *o)
     return o->left_out || first_here(o, &first);
 }
 
+bool obstacles_transient(const struct obstacles *o)
+{
+    struct obstacle one;
+
+    for (unsigned i = 0; obstacles_at(o, i, &one); i++)
+        if (!one.elsewhere && !one.transient)
+            return false;
+    return !o->left_out && obstacles_any(o);
+}
+
 void obstacles_first(const struct obstacles *o, char *out, size_t cap)
 {
     struct obstacle first;
@@ -149,4 +173,9 @@ void hv_guest_judge(struct hv_guest *g)
 {
     g->movable = !obstacles_any(&g->obstacles);
     obstacles_first(&g->obstacles, g->why_not, sizeof g->why_not);
+}
+
+bool hv_guest_stays(const struct hv_guest *g)
+{
+    return !g->movable && !obstacles_transient(&g->obstacles);
 }

@@ -23,11 +23,15 @@ struct obstacle {
     /* If root can remove it: the list in violin.conf, and the value to add. Otherwise "". */
     char setting[32], value[OBSTACLE_PART];
     bool elsewhere; /* only the destination needs that value, so the guest counts as movable */
+    bool transient; /* it goes away by itself */
 };
 
 /* The format says what keeps the guest. remedy may be NULL. An obstacle is listed only once. */
 void obstacles_add(struct obstacles *o, const char *remedy, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* The same for one that goes away by itself. */
+void obstacles_add_transient(struct obstacles *o, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
 /* The same for one that goes when root adds the value to the setting (xen/allowed.h). */
 void obstacles_allow(struct obstacles *o, const char *setting, const char *value, const char *fmt,
                      ...) __attribute__((format(printf, 4, 5)));
@@ -38,6 +42,8 @@ void obstacles_allow_elsewhere(struct obstacles *o, const char *setting, const c
 
 /* Does one of them keep the guest on its host? */
 bool obstacles_any(const struct obstacles *o);
+/* Do some keep it, and will all of those go away by themselves? */
+bool obstacles_transient(const struct obstacles *o);
 /* False behind the last one. */
 bool obstacles_at(const struct obstacles *o, unsigned i, struct obstacle *out);
 /* The first such one as a sentence, with its remedy if that fits; "" if there is none. */

@@ -111,6 +111,7 @@ struct policy_guest {
     bool frozen; /* a handover is under way, so the policy must not touch it */
     bool waits;  /* it is frozen only because its environment moves; its turn hasn't come */
     bool movable;
+    bool movable_soon; /* what keeps it goes away by itself */
     /* Its disks have a standby copy, which a migration interrupts, unless it goes to `swaps_with`.
      * Load is no reason for that. Zero: there is no such host now. */
     bool has_standby;

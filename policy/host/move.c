@@ -713,7 +713,7 @@ int policy_operator_choice_of(struct policy *p, const struct vi_id *guest,
     bool drained = false; /* there is room, but only on such hosts */
     if (!g)
         return vi_fail(VI_ENOTFOUND, why, cap, "no such guest here");
-    bool passes = g->in.frozen || !g->in.why_not[0];
+    bool passes = g->in.frozen || g->in.movable_soon || !g->in.why_not[0];
     if (g->in.frozen || !g->in.movable)
         return vi_fail(passes ? VI_EAGAIN : VI_EUNSUPPORTED, why, cap, "%s can't move: %s",
                        g->in.name[0] ? g->in.name : "the guest",

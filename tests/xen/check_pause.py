@@ -119,7 +119,6 @@ def without_the_hook():
     h1.sh("rm /usr/lib/violin/rounds.so")
     h1.start()
     facts.know_each_other(lab.hosts)
-    wait_for("the new agent has read its images", lambda: (facts.guest(h1, NAME) or {}).get("movable"))
     make_busy()
     said = h1.violin(f"migrate {NAME} host2 --force --max-pause 100ms 2>&1", check=False)
     assert "stood still for longer than the limit of 0.1 s" in said, said

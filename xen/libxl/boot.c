@@ -62,7 +62,7 @@ static bool file_keeps(struct backend *lx, const char *what, const char *path, c
         obstacles_add(o, "start it with the whole path", "its %s %s has a relative path", what,
                       path);
     else if (err == VI_EAGAIN)
-        obstacles_add(o, "try again soon", "%s has not been read yet", path);
+        obstacles_add_transient(o, "%s has not been read yet", path);
     else if (err == VI_ENOTFOUND)
         obstacles_add(o, remedy, "its %s %s is not there any more", what, path);
     else if (err)

@@ -205,7 +205,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
                                           .env = e->def.id,
                                           .current_kb = g->current_kb,
                                           .target_kb = g->target_kb,
-                                          .movable = g->movable && !keeps_guests &&
+                                          .movable = !hv_guest_stays(g) && !keeps_guests &&
                                                      !host_has_snapshots(d, g->disks, g->n_disks) &&
                                                      !host_pinned(d, g->name) &&
                                                      !e->protection.on && !envs_joined_by(d, g) &&

@@ -197,7 +197,7 @@ static void take_in(struct daemon *d, struct rpc_call *call, const struct meant 
 {
     const struct hv_guest *g = m->listed;
     if (!g || !host_owns(d, &g->uuid) || g->state != HV_RUNNING || !g->movable) {
-        rpc_error(call, VI_ESTATE,
+        rpc_error(call, g && obstacles_transient(&g->obstacles) ? VI_EAGAIN : VI_ESTATE,
                   "Violin can't start %s, so change it with `xl` and in its file: %s", m->name,
                   g && !g->movable ? g->why_not : "it doesn't know what it is made of");
         return;

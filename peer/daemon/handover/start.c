@@ -504,7 +504,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
         snprintf(why, cap, "%s can't migrate: %s", g->name[0] ? g->name : "the guest",
                  g->why_not[0] ? g->why_not
                                : "it has only just appeared; try again in a few seconds");
-        return call && !g->why_not[0] ? VI_EAGAIN : VI_EUNSUPPORTED;
+        return call && (!g->why_not[0] || !hv_guest_stays(g)) ? VI_EAGAIN : VI_EUNSUPPORTED;
     }
     if (net_foreign(d, peer, &cert) && envs_joined_by(d, g)) {
         snprintf(why, cap,

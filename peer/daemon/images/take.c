@@ -184,7 +184,7 @@ static void pin_for(struct daemon *d, struct hv_guest *g, const struct hv_file *
     if (w && w->trouble != IMAGE_NO_TROUBLE)
         name_trouble(d, w, f, &g->obstacles);
     else if (copies)
-        obstacles_add(&g->obstacles, "try again soon", "%s is being made an image", f->path);
+        obstacles_add_transient(&g->obstacles, "%s is being made an image", f->path);
 }
 
 void images_pin(struct daemon *d, struct hv_guest *guests, unsigned n)

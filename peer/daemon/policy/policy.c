@@ -196,6 +196,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     bool keeps_snapshots = host_snapshots_pin(d, g);
     p->movable =
         g->movable && !keeps_snapshots && !host_pinned(d, g->name) && !host_in_backup(d, &g->uuid);
+    p->movable_soon = obstacles_transient(&g->obstacles);
     snprintf(p->why_not, sizeof p->why_not, "%s",
              !g->movable                   ? g->why_not
              : p->movable                  ? ""

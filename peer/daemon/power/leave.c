@@ -54,7 +54,7 @@ static bool is_refused(const struct daemon *d, const struct vi_id *guest)
 
 static bool is_hopeless(struct daemon *d, vi_time now, const struct hv_guest *g)
 {
-    return !g->movable || host_snapshots_pin(d, g) || host_pinned(d, g->name) ||
+    return hv_guest_stays(g) || host_snapshots_pin(d, g) || host_pinned(d, g->name) ||
            gossip_alive(d->gossip) < 2 || !envs_of_guest(d, g) ||
            (now - d->power->time.since > HOPE && !any_migrates(d) && is_refused(d, &g->uuid));
 }
@@ -185,7 +185,7 @@ void power_pin(struct daemon *d, struct hv_guest *guests, unsigned n)
 {
     for (unsigned i = 0; d->power->leaving && i < n; i++) {
         bool ours = guests_is_ours(d, &guests[i].uuid);
-        if (!guests[i].movable || (ours && !d->power->cut))
+        if (hv_guest_stays(&guests[i]) || (ours && !d->power->cut))
             continue;
         obstacles_add(&guests[i].obstacles, NULL, "this host shuts down%s",
                       ours ? ", and there is no time left to migrate it"

@@ -64,6 +64,18 @@ static void test_too_many(void **unused)
     assert_int_equal(kept + all.left_out, 100);
 }
 
+static void test_transient(void **unused)
+{
+    struct obstacles all = {0};
+    (void)unused;
+    obstacles_allow_elsewhere(&all, "vnc-listen", "::", "its screen listens on ::");
+    assert_false(obstacles_transient(&all));
+    obstacles_add_transient(&all, "%s has not been read yet", "/boot/vmlinuz");
+    assert_true(obstacles_transient(&all) && obstacles_any(&all));
+    obstacles_add(&all, NULL, "it has a PCI device");
+    assert_false(obstacles_transient(&all));
+}
+
 /* The peer reads whatever text the agent sends. */
 static void test_any_text(void **unused)
 {
@@ -88,6 +100,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_in_order), cmocka_unit_test(test_odd_values),
-        cmocka_unit_test(test_too_many), cmocka_unit_test(test_any_text)};
+        cmocka_unit_test(test_too_many), cmocka_unit_test(test_transient),
+        cmocka_unit_test(test_any_text)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
