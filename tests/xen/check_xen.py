@@ -190,7 +190,7 @@ def lends():
     wait_for("it has all again", lambda: reported(h1, "lender") and guest(h1, "lender")["memory_mib"] > 255)
     h1.sh("xl mem-set lender 224")
     wait_for("the operator's size counts", lambda: guest(h1, "lender")["configured_mib"] == 224)
-    idle = guest(h1, "lender")
+    idle = wait_for("its CPU time is measured", lambda: "cpu_pct" in (g := guest(h1, "lender")) and g)
     h1.sh("xl destroy lender")
     return {"lent_mib": 64, "idle_cpu_pct": round(idle["cpu_pct"], 1), "idle_demand_pct": round(idle["demand_pct"], 1)}
 

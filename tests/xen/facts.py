@@ -121,7 +121,7 @@ def one_against_four(host, env_of_one, env_of_four):
     idle = wait_for("idle guests want little", lambda: [d for d in [sum(guest(host, g).get("demand_pct", 99) for g in vcpus)] if d < 30])[0]
     for name, n in vcpus.items():
         host.type(name, "(while :; do :; done) & " * n)
-    wait_for("dom0 sees what they want", lambda: all(guest(host, g)["demand_pct"] > 93 * n for g, n in vcpus.items()))
+    wait_for("dom0 sees what they want", lambda: all(guest(host, g).get("demand_pct", 0) > 93 * n for g, n in vcpus.items()))
 
     def as_named():
         lines = [line.split() for line in host.sh("xl list; sleep 30; xl list").splitlines()]
