@@ -164,7 +164,7 @@ check-many: faults
 check-crowd: need $(BUILD)/violin $(BUILD)/tests/crowd
 	$(Q)CROWD_TOOL=$(BUILD)/tests/crowd VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 crowd \
 	    "$(PYTHON) tests/net/check_crowd.py"
-LONG := $(addprefix long-,sim survive weeks net faults fuzz xen-memory xen-guests xen-pause xen-adapt xen)
+LONG := $(addprefix long-,sim survive weeks net late faults fuzz xen-memory xen-guests xen-pause xen-adapt xen)
 .PHONY: $(LONG)
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
@@ -177,6 +177,8 @@ long-survive: need $(BUILD)/tests/survive
 	$(Q)$(RUN) --show --timeout 14400 survive "env SEEDS=10000 PAIRS=all $(BUILD)/tests/survive"
 long-weeks: need $(BUILD)/tests/weeks
 	$(Q)$(RUN) --timeout 43200 weeks "env SEEDS=100 DAYS=7 $(BUILD)/tests/weeks"
+long-late:
+	$(Q)LATE=1 $(MAKE) check-net
 long-net: faults
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 long-net \
 	    "env CUT=300 $(PYTHON) tests/net/test_federation.py" "env BYTES=1e9 $(PYTHON) tests/net/test_transfer.py" \

@@ -155,7 +155,7 @@ class Bulk:
 
     def move(self):
         wait_for("the guest is listed", lambda: [g for g in self.h1.json("guests") if g["name"] == "g" and g["movable"]], 60)
-        wait_for("it may move", lambda: self.h1.violin("migrate", "g", self.h2.name, timeout=600), 60)
+        self.h1.order("migrate", "g", self.h2.name, timeout=600)
         self.h2.sim("destroy g")
         wait_for("it is gone", lambda: not any(h.json("guests") for h in self.lab.hosts), 60)
 
