@@ -130,8 +130,8 @@ struct envmove_hooks {
      * of_home and of what is free, because the core adds them. */
     void (*look)(void *arg, const struct vi_id *env, const struct vi_id *home,
                  struct envmove_seen *out);
-    /* Is this guest here, and not just arriving? `busy`: it is in a handover. Both are true while
-     * this host doesn't know its guests. */
+    /* Is this guest here, and not just arriving? `busy`: it is in a handover, or not ready for one.
+     * Both are true while this host doesn't know its guests. */
     bool (*guest)(void *arg, const struct vi_id *uuid, bool *busy);
     /* Was its migration given up for its pause a short while ago? NULL: no guest's was. */
     bool (*too_busy)(void *arg, const struct vi_id *uuid);

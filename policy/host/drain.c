@@ -172,6 +172,8 @@ void policy_consider_drain(struct policy *p, vi_time now)
         char none[POLICY_REASON];
         int to;
         seen[g - p->guests] = true;
+        if (g->in.movable_soon && !ruled)
+            continue; /* after a refusal, a host that shuts down stops waiting for it */
         if (!g->in.movable || ruled) {
             keep(p, now, g, ruled ? ruled : g->in.why_not);
             continue;

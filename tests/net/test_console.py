@@ -284,6 +284,7 @@ def one_that_is_being_built_is_waited_for():
     """after a reboot, Xen lists it for a moment without its cards"""
     add(h2, "half", unread="yes")
     assert "still being started" in refusal(h2, "guest.console", guest="half")
+    assert "still being started" in refusal(h2, "migrate", guest="half")
     h2.sim("destroy half")
 
 

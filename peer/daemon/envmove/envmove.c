@@ -155,8 +155,11 @@ static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
         return true;
     }
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
-        if (vi_id_equal(&g->uuid, uuid))
+        if (vi_id_equal(&g->uuid, uuid)) {
+            /* The lead waits for a grant within a bound, and before any guest leaves. */
+            *busy |= obstacles_transient(&g->obstacles) && !envmove_is_moving(d, uuid);
             return !g->incoming && host_owns(d, uuid);
+        }
     return handover_sends(d->handovers, uuid);
 }
 
@@ -201,19 +204,20 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
         if (!e || g->state == HV_SHUTDOWN || g->incoming)
             continue;
         struct guest_status s = guest_status(d->keeper, &g->uuid);
-        guests[n] = (struct survey_guest){.uuid = g->uuid,
-                                          .env = e->def.id,
-                                          .current_kb = g->current_kb,
-                                          .target_kb = g->target_kb,
-                                          .movable = !hv_guest_stays(g) && !keeps_guests &&
-                                                     !host_has_snapshots(d, g->disks, g->n_disks) &&
-                                                     !host_pinned(d, g->name) &&
-                                                     !e->protection.on && !envs_joined_by(d, g) &&
-                                                     !places_rules_pinned(d, e, &g->uuid),
-                                          .by_order = envs_stands_too_long(d, g),
-                                          .on_lan = env_is_lan(&e->def) || e->attached,
-                                          .placed_s = placed_s(d, g),
-                                          .running = s.view.running && !guest_is_ending(&s)};
+        bool movable =
+            vi_id_is_zero(home) ? !hv_guest_stays(g) : g->movable; /* a shift can't wait */
+        guests[n] = (struct survey_guest){
+            .uuid = g->uuid,
+            .env = e->def.id,
+            .current_kb = g->current_kb,
+            .target_kb = g->target_kb,
+            .movable = movable && !keeps_guests && !host_has_snapshots(d, g->disks, g->n_disks) &&
+                       !host_pinned(d, g->name) && !e->protection.on && !envs_joined_by(d, g) &&
+                       !places_rules_pinned(d, e, &g->uuid),
+            .by_order = envs_stands_too_long(d, g),
+            .on_lan = env_is_lan(&e->def) || e->attached,
+            .placed_s = placed_s(d, g),
+            .running = s.view.running && !guest_is_ending(&s)};
         federation_domain_key(&guests[n++].home, e->def.home);
     }
     survey_look(d->policy, daemon_now(), d->envmove->leased_kb, promised_pct, guests, n, env_id,

@@ -49,7 +49,7 @@ static void needs_here(struct daemon *d, const struct env *e, uint64_t *kb, doub
     *pct = 0;
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         struct policy_needs needs = {.kb = g->current_kb};
-        if (envs_of_guest(d, g) != e || !g->movable ||
+        if (envs_of_guest(d, g) != e || hv_guest_stays(g) ||
             host_has_snapshots(d, g->disks, g->n_disks) || host_pinned(d, g->name))
             continue;
         (void)policy_needs(d->policy, &g->uuid, &needs);

@@ -214,6 +214,10 @@ void policy_do_migrate(struct daemon *d, struct rpc_call *call)
         not_here(d, call, name, host);
         return;
     }
+    if (g && guests_is_being_built(d, g)) {
+        rpc_error(call, VI_EAGAIN, "%s is still being started on %s", g->name, d->me.name);
+        return;
+    }
     if (g && envs_is_unmanaged(d, g)) {
         char why[HOSTVIEW_WHY];
         rpc_error(call, VI_ENOTFOUND, "Violin doesn't manage %s: %s", g->name,

@@ -233,6 +233,22 @@ static void test_nobody_comes(void **unused)
     assert_false(l.draining);
 }
 
+static void test_a_transient_obstacle_is_no_refusal(void **unused)
+{
+    bool stuck;
+    (void)unused;
+    ph_open(&h);
+    ph_run(&h, 3);
+    policy_set_draining(h.p, h.now, true);
+    h.guest[fixed].movable_soon = true;
+    ph_evaluate(&h);
+    assert_null(policy_drain_why(h.p, h.now, &h.guest[fixed].uuid, &stuck));
+
+    h.guest[fixed].movable_soon = false;
+    ph_evaluate(&h);
+    assert_non_null(policy_drain_why(h.p, h.now, &h.guest[fixed].uuid, &stuck));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -240,6 +256,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_nowhere, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_who_waits, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_others_hear, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_transient_obstacle_is_no_refusal, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_hurry, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_failed_offer_rests, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_earlier_failures, set_up, tear_down),
