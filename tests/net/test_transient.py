@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
-"""Commands wait for an obstacle that goes away by itself: here, a guest's kernel is still being made an image."""
+"""Commands wait for an obstacle that goes away by itself, such as a kernel that is still being made an image."""
 import os
+import signal
+from concurrent.futures import ThreadPoolExecutor, wait
 
 from harness import main, needs, test
 from lab import Lab, wait_for
@@ -55,6 +57,22 @@ def env_move_leaves_no_guest_behind():
     start_with_new_kernel("late", "roaming")
     h1.violin("env", "move", "roaming", "venus", timeout=400)
     assert lab.where("ready") == lab.where("late") == [abroad]
+
+
+@test
+@needs()
+def questions_to_all_hosts_take_turns():
+    """they pile up while a host is slow"""
+    lines = ["plan --without host2", "guests --all", "explain local", "history", "env protection"] * 7
+    slow = h2.pid_of("peer-child")
+    with ThreadPoolExecutor(len(lines)) as pool:
+        os.kill(slow, signal.SIGSTOP)
+        try:
+            asked = [pool.submit(h1.violin, *line.split(), check=False) for line in lines]
+            wait(asked, timeout=1)
+        finally:
+            os.kill(slow, signal.SIGCONT)
+    assert not (failed := {a.result().stderr for a in asked if a.result().returncode}), failed
 
 
 with lab:

@@ -101,7 +101,8 @@ void answers_do_domain_guests(struct daemon *d, struct rpc_call *call)
 
     struct question q = {call, unmanaged};
     int err = places_hosts_ask(d, has_guests, done, &q, sizeof q);
-    rpc_failed(call, err,
-               err == VI_EFULL ? "too many such questions are under way; try again in a moment"
-                               : "");
+    if (err == VI_EFULL)
+        rpc_busy(call);
+    else
+        rpc_failed(call, err, "");
 }

@@ -38,9 +38,10 @@ static void go(struct daemon *d, struct rpc_call *call, const char *name, const 
 
     int err = only ? places_hosts_ask_one(d, only, done, &q, sizeof q)
                    : places_hosts_ask(d, takes_part, done, &q, sizeof q);
-    rpc_failed(call, err,
-               err == VI_EFULL ? "too many such questions are under way; try again in a few seconds"
-                               : "");
+    if (err == VI_EFULL)
+        rpc_busy(call);
+    else
+        rpc_failed(call, err, "");
 }
 
 /* ---- a host ---- */

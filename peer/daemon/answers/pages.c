@@ -95,7 +95,7 @@ void pages_ask(struct daemon *d, struct rpc_call *call, struct pages_kind *kind,
                                            .release = free_pages};
     struct pages_round *q = gather_new(d->gathers, &kind->gathering);
     if (!q) {
-        rpc_error(call, VI_EFULL, "too many such questions are under way; try again in a moment");
+        rpc_busy(call);
         return;
     }
 

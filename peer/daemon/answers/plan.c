@@ -416,6 +416,8 @@ void answers_do_plan(struct daemon *d, struct rpc_call *call)
         return;
 
     int err = places_hosts_ask(d, is_about, planned, &q, sizeof q);
-    rpc_failed(call, err,
-               err == VI_EFULL ? "too many plans are being made; try again in a few seconds" : "");
+    if (err == VI_EFULL)
+        rpc_busy(call);
+    else
+        rpc_failed(call, err, "");
 }

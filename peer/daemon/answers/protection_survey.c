@@ -194,8 +194,7 @@ void protection_survey(const struct protection_survey *plan)
     struct protection_host *hosts = calloc(most, sizeof *hosts);
     struct protection_survey *s = hosts ? gather_new(plan->d->gathers, &survey_gathering) : NULL;
     if (!s) {
-        rpc_error(plan->call, VI_EFULL,
-                  "too many such questions are under way; try again in a moment");
+        rpc_busy(plan->call);
         free(hosts);
         return;
     }

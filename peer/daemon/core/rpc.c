@@ -222,7 +222,9 @@ void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
     va_end(ap);
     if (call->done)
         call->done(call->done_arg, code < 0 ? code : VI_EIO, text, strlen(text));
-    if (call->client && !rpc_retries_later(call, code))
+    if (call->client && rpc_retries_later(call, code))
+        code = VI_EAGAIN; /* the audit log limits such repetitions */
+    else if (call->client)
         send_error(call->client, call->id, code, text);
     audit_end(call->audit, code, text);
     call_free(call);

@@ -110,6 +110,9 @@ int rpc_end_and_take(struct rpc_call *call);
 /* Answers the call with an error. */
 void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* For a call that has done nothing, since too many of its kind are under way. A client's call is
+ * repeated for a while. Otherwise, and afterwards, it fails with VI_EFULL. */
+void rpc_busy(struct rpc_call *call);
 
 /* Sends a result that is encoded already. */
 void rpc_pass(struct rpc_call *call, const void *result, size_t len);

@@ -7,13 +7,15 @@
 #include "peer/base/err.h"
 
 #define RETRY_EVERY_MS 250
+#define BUSY_FOR       (20 * VI_SEC)
 
 struct retry {
     TAILQ_ENTRY(retry) link;
     struct client *client;
     const char *method;
     uint32_t id;
-    vi_time until;
+    vi_time until; /* 0: the client hasn't asked for it */
+    bool busy;
     size_t len;
     uint8_t params[];
 };
@@ -28,7 +30,7 @@ void rpc_keep_for_retry(struct rpc_call *call, const char *method, struct vi_rea
                         vi_time until)
 {
     size_t len = (size_t)(params.end - params.p);
-    if (!until || !(call->retry = malloc(sizeof *call->retry + len)))
+    if (!(call->retry = malloc(sizeof *call->retry + len)))
         return;
 
     *call->retry = (struct retry){
@@ -57,7 +59,8 @@ static void on_retry(uv_timer_t *timer)
 
 bool rpc_retries_later(struct rpc_call *call, int code)
 {
-    if (code != VI_EAGAIN || !call->retry || vi_clock_boottime() >= call->retry->until)
+    if (!call->retry || (code != VI_EAGAIN && !call->retry->busy) ||
+        vi_clock_boottime() >= call->retry->until)
         return false;
 
     struct rpc *r = call->client->rpc;
@@ -67,6 +70,16 @@ bool rpc_retries_later(struct rpc_call *call, int code)
     if (!uv_is_active((uv_handle_t *)&r->retry_timer))
         uv_timer_start(&r->retry_timer, on_retry, RETRY_EVERY_MS, 0);
     return true;
+}
+
+void rpc_busy(struct rpc_call *call)
+{
+    if (call->retry) {
+        call->retry->busy = true;
+        if (!call->retry->until)
+            call->retry->until = vi_clock_boottime() + BUSY_FOR;
+    }
+    rpc_error(call, VI_EFULL, "too many such questions are under way; try again in a moment");
 }
 
 void rpc_retries_drop(const struct client *c)

@@ -131,9 +131,7 @@ disks_ask_copies(struct daemon *d, struct rpc_call *call, const struct vi_id *di
     struct disk_copies *q = gather_new(d->gathers, &copies_gathering);
 
     if (!q) {
-        rpc_error(
-            call, VI_EFULL,
-            "too many commands are asking other hosts for their disks: try again in a moment");
+        rpc_busy(call);
         return NULL;
     }
 

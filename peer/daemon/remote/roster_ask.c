@@ -197,7 +197,7 @@ bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
 static void ask(struct daemon *d, struct rpc_call *call, const struct roster_question *q)
 {
     if (!remote_ask_roster(d, q, answer, call))
-        rpc_error(call, VI_EFULL, "too many such questions are under way; try again in a moment");
+        rpc_busy(call);
 }
 
 void remote_do_guests_all(struct daemon *d, struct rpc_call *call)
