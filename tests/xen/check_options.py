@@ -72,7 +72,7 @@ FATES = "told", "harmless", "carried", "refused", "unknown"  # the worst key's i
 # Linux, so that its memory and its card are real ones.
 SETTINGS = LINUX + f"""type = "pvh"
 extra = "{CMDLINE} ip4=10.9.0.3/24 {SELDOM}"
-memory = 96
+memory = 128
 maxmem = 160
 vcpus = 1
 maxvcpus = 2
