@@ -5,7 +5,7 @@ For each option, `xl create -n` says which keys of libxl's configuration it sets
 program does with them. A few guests have all that is carried and goes together; each moves once, and both hosts' `xl list -l`
 must agree, also after a reboot of the second. The table is printed and written to build/xen/options.json.
 An option that this file has no example for fails."""
-import json, os, re, subprocess, sys, time
+import json, os, re, shutil, subprocess, sys, time
 
 sys.dont_write_bytecode = True
 import facts
@@ -59,7 +59,9 @@ NOT_HERE = {"hap": "Debian's Xen has no shadow paging", "oos": "Debian's Xen has
             "altp2m": "an emulated CPU hasn't it", "altp2mhvm": "an emulated CPU hasn't it",
             "vpmu": "an emulated CPU hasn't it", "mca_caps": "an emulated CPU hasn't it",
             "cpus": "an emulated host has one CPU", "cpus_soft": "an emulated host has one CPU",
-            "bios": "the lab has no OVMF", "firmware": "the lab has no OVMF"}
+            "bios": "the lab has no OVMF", "firmware": "the lab has no OVMF",
+            "bootloader": "check-xen-as-is has pygrub", "bootloader_args": "this lab has no pygrub",
+            "vncpasswd": "check-xen-as-is has a QEMU with its cipher"}
 
 # What libxl leaves open for the guest at first, and the host to which it migrates is told.
 FILLED = "b_info/avail_vcpus", "b_info/max_vcpus", "b_info/dm_restrict"
@@ -95,6 +97,17 @@ on_crash = "coredump-restart"
 on_watchdog = "preserve"
 on_soft_reset = "restart"
 disk = [ "vdev=xvda,direct-io-safe,target=DISK", "vdev=xvdb,access=ro,target=/mnt/images/idle" ]
+"""
+SHIM = f"""type = "pvh"
+kernel = "/mnt/images/vmlinuz"
+ramdisk = "/mnt/images/domu.cpio"
+extra = "{CMDLINE} {SELDOM}"
+memory = 448 # with 300, the shim finds no room for the kernel
+msr_relaxed = 1 # else the shim crashes on the emulated CPU
+pvshim = 1
+pvshim_cmdline = "pv-shim console=pv"
+pvshim_extra = "loglvl=warning"
+vfb = [ "vnc=1,keymap=en-us" ]
 """
 # PCs whose kernel does nothing, which is enough for a device model to have a state. Without any, they would reboot every minute.
 SCREEN = """type = "hvm"
@@ -150,7 +163,7 @@ dm_restrict = 0
 # Each guest's configuration, and the environments and settings of its network cards.
 VIF = "vifname=web-{n},ip=10.9.0.{n},rate=10Mb/s,devid=2,mtu=1400,script=vif-own"
 GUESTS = {"settings": (SETTINGS, {"web": VIF, "db": "devid=5"}), "screen": (SCREEN, {"web": VIF + ",model=e1000"}),
-          "bare": (BARE, {"web": VIF}), "plain": (PLAIN, {"web": "type=vif"})}
+          "bare": (BARE, {"web": VIF}), "plain": (PLAIN, {"web": "type=vif"}), "shim": (SHIM, {"web": "devid=0"})}
 
 
 def examples():
@@ -216,7 +229,10 @@ def starts():
 
 def boot(*hosts):
     lab.boot(hosts)
+    folder = f"/usr/lib/xen-{lab.images.xen}/boot"
+    shutil.copy(f"{lab.images.pkgs}{folder}/xen-shim", lab.images.share)
     for h in hosts:
+        h.sh(f"cp /mnt/xen-shim {folder}")
         h.sh("cp /etc/xen/scripts/vif-bridge /etc/xen/scripts/vif-own")
         h.configure(settle_time=0, vif_scripts=["vif-own"], **OBSERVE)
 
@@ -290,7 +306,7 @@ def moves(name, n):
     h1.xl_create(name, f'name = "{name}"\n{text}vif = [ {vifs} ]\n')
     h1.sh(f"xenstore-write /local/domain/$(xl domid {name})/vm-data/role 'a web server'")
     g = wait_for(f"{name} can migrate", lambda: next((g for g in h1.json("guests") if g["name"] == name and g["movable"]), None), 120)
-    if name == "settings":  # until its balloon has given back what it has beyond `memory`, Xen can't copy it
+    if name in ("settings", "shim"):  # until its balloon has given back what it has beyond `memory`, Xen can't copy it
         booted(h1, name)
     left[name] = config(h1, name)
     for _ in range(3):  # while its BIOS still takes memory, a copy isn't whole
@@ -332,7 +348,13 @@ def plain():
 
 
 @fact
-@facts.needs(settings, screen, bare, plain)
+def shim():
+    """a PV kernel in Xen's shim keeps the shim's settings, and its frame buffer"""
+    return moves("shim", 7)
+
+
+@fact
+@facts.needs(settings, screen, bare, plain, shim)
 def after_a_power_cut():
     """their new host loses its power, and starts them again with all their settings"""
     h2.kill()
@@ -372,7 +394,7 @@ def explains():
 
 
 @fact
-@facts.needs(decides, settings, screen, bare, plain)
+@facts.needs(decides, settings, screen, bare, plain, shim)
 def nothing_lost():
     """each option is carried by a guest that moved, harmless, or refused by its name"""
     print(f"{'OPTION':34}{'FATE':10}WHY")
@@ -391,6 +413,7 @@ def main():
     program, tool, *only = sys.argv[1:]
     lab = XenLab(program, 2, "options", mtu=JUMBO)
     h1, h2 = lab.hosts
+    h1.memory = h2.memory = 1536
     facts.ends("options", facts.run(lab, "options-facts.json", only))
 
 
