@@ -123,14 +123,16 @@ static void asking_who_uses_a_file_locks_nobody_out(void **state)
     assert_int_equal(disk_store_create(s, &a, "web", 2048, why, sizeof why), 0);
     disk_store_bytes(s, disk_store_find(s, &a), path);
 
+    /* They stay open: whoever reads /proc/PID/fd can keep a closed file's lock for a moment. */
+    int first = open(path, O_RDWR | O_CLOEXEC), second = open(path, O_RDWR | O_CLOEXEC);
     assert_int_equal(pthread_create(&asker, NULL, keep_asking, &times), 0);
     do {
-        int first = open(path, O_RDWR | O_CLOEXEC), second = open(path, O_RDWR | O_CLOEXEC);
         wrong += !disk_store_lock_plain(first) || disk_store_lock_plain(second);
-        close(first);
-        close(second);
+        wrong += fcntl(first, F_OFD_SETLK, &(struct flock){.l_type = F_UNLCK}) != 0;
     } while (times);
     pthread_join(asker, NULL);
+    close(first);
+    close(second);
     assert_int_equal(wrong, 0);
 }
 
