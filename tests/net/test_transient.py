@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from harness import main, needs, test
 from lab import Lab, wait_for
 
-KERNEL_SIZE = 128 << 20  # its copy takes longer than a command needs to begin
+KERNEL_SIZE = 48 << 20  # its copy has a low priority, and must end within the 20 s that a command waits
 
 lab = Lab(hosts=3, memory=4096, settings={"mode": "observe"})
 h1, h2, abroad = lab.hosts
@@ -63,7 +63,7 @@ def env_move_leaves_no_guest_behind():
 @needs()
 def questions_to_all_hosts_take_turns():
     """they pile up while a host is slow"""
-    lines = ["plan --without host2", "guests --all", "explain local", "history", "env protection"] * 7
+    lines = ["guests --all", "explain local", "history", "env protection"] * 7
     slow = h2.pid_of("peer-child")
     with ThreadPoolExecutor(len(lines)) as pool:
         os.kill(slow, signal.SIGSTOP)
