@@ -31,6 +31,11 @@ def refused(host, text, *command):
     assert r.returncode == 1 and text in r.stderr, r
 
 
+def purge_keeps_database_for(host):
+    lines = (line.split("\t") for line in host.violin("leftovers").stdout.splitlines())
+    return ", ".join(why for folder, why in lines if os.path.exists(folder + "/violin.db"))
+
+
 def move(source, target):
     wait_for("it is listed", lambda: listed(source).get("movable"))
     wait_for("nothing is under way", lambda: not any(h.status()["handovers"]["active"] for h in (source, target)))
@@ -76,6 +81,13 @@ def travels():
 
 
 @test
+def outlives_a_purge():
+    """the package keeps the database of the host that has the guest, but not of those that it has left"""
+    assert "guest that Violin has migrated" in purge_keeps_database_for(h2)
+    wait_for("the others may forget it", lambda: not purge_keeps_database_for(h1) and not purge_keeps_database_for(h3))
+
+
+@test
 def stays_off():
     """also after a reboot of its host, until it is started"""
     refused(h2, "isn't off", "guest", "forget", "web")
@@ -85,6 +97,7 @@ def stays_off():
     restart(h2)
     wait_for("it is shown", lambda: listed(h2).get("state") == "off")
     assert "web" in h2.violin("guests").stdout and not h2.json("guests") and file_on(h2) == FILE
+    assert purge_keeps_database_for(h2)
 
     lab.guest(h1, "web", bridge=web["bridge"], memory=64)
     wait_for("the other one is listed", lambda: listed(h1))
@@ -137,6 +150,7 @@ def outlives_its_host():
     start_web()
     h1.violin("env", "protect", "e")
     wait_for("it is protected", lambda: any(g["holds"] for g in h1.json("env", "protection", "e")["guests"]), 120)
+    assert any("protected guest" in purge_keeps_database_for(h) for h in (h2, h3)), "the standby's configuration"
     kill(h1)
     heir = wait_for("it is taken over", lambda: [h for h in (h2, h3) if listed(h).get("state") == "running"], 180)[0]
     assert file_on(heir) == FILE

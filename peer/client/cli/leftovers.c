@@ -10,6 +10,12 @@
 #include "peer/base/store.h"
 #include "peer/base/text.h"
 #include "peer/client/cli/command.h"
+#include "peer/common/keeper/record.h"
+
+/* Guests, running or not, whose configuration on this host may be only in the database. */
+struct kept {
+    unsigned made, migrated, protected;
+};
 
 static void say(const char *path, unsigned n, const char *one, const char *many)
 {
@@ -32,15 +38,30 @@ static unsigned files(const char *folder, const char *end)
     return n;
 }
 
-/* Guests that Violin made, running or not: without these records nobody starts them again. */
-static int count_kept(const struct config *c, unsigned *n)
+/* A guest that has left keeps a row, too. One that can't be decoded may be a later release's. */
+static unsigned count_migrated(struct store *s)
+{
+    struct guest_record g;
+    unsigned n = 0;
+
+    for (struct store_rows r = store_rows(s, STORE_MOVED); store_next(&r);) {
+        bool has_left = !guest_row_decode(ROW_MIGRATED, &r.key, &g, r.value, r.len) &&
+                        g.want == WANT_NOTHING && !g.len;
+        n += !has_left;
+    }
+    return n;
+}
+
+static int count_kept(const struct config *c, struct kept *n)
 {
     char why[900];
     struct store *s;
     int err;
     if (store_open_whole(&s, c->state_dir, why, sizeof why))
         return cli_fail("%s", why);
-    *n = store_count(s, STORE_KEPT);
+    n->made = store_count(s, STORE_KEPT);
+    n->migrated = count_migrated(s);
+    n->protected = store_count(s, STORE_RECIPE);
     err = store_unread(s);
     if (err)
         fprintf(stderr, "violin: %s\n", store_error(s));
@@ -50,7 +71,7 @@ static int count_kept(const struct config *c, unsigned *n)
 
 /* The state folder belongs to the peer's user, who faces the network. With that user's rights, a
  * link that stands there leads to nothing that is root's. */
-static int kept_guests(const struct config *c, unsigned *n)
+static int kept_guests(const struct config *c, struct kept *n)
 {
     char path[CONFIG_TEXT + 16];
     bool root = geteuid() == 0;
@@ -72,13 +93,17 @@ static int kept_guests(const struct config *c, unsigned *n)
 static int do_leftovers(const struct cli_context *x, struct args *a)
 {
     struct config c;
-    unsigned guests = 0;
+    struct kept guests = {0};
     char path[CONFIG_TEXT + 16];
     int err = cli_load_config(x, &c);
     (void)a;
     if (err || (err = kept_guests(&c, &guests)))
         return err;
-    say(c.state_dir, guests, "guest that Violin made", "guests that Violin made");
+    say(c.state_dir, guests.made, "guest that Violin made", "guests that Violin made");
+    say(c.state_dir, guests.migrated, "configuration of a guest that Violin has migrated or keeps",
+        "configurations of guests that Violin has migrated or keeps");
+    say(c.state_dir, guests.protected, "configuration of a protected guest",
+        "configurations of protected guests");
     if (!config_image_cache(&c))
         say(c.image_cache, files(c.image_cache, ""), "image from which guests may start",
             "images from which guests may start");
