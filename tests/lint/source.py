@@ -9,7 +9,8 @@ PURE_FORBIDDEN = re.compile(
 
 # gossip/, overlay/, policy/ and xen/ are pure but for these; of peer/ only PURE is.
 SYSTEM = ["overlay/session/netaddr", "overlay/datapath/", "overlay/bulk/", "overlay/pack/library", "overlay/pack/spares", "xen/images", "xen/disks/", "xen/libxl/", "xen/simulated/",
-          "xen/stream/check_main", "xen/xl_file_find", "xen/shared/", "xen/anchors", "xen/walk", "xen/consoles"]
+          "xen/stream/check_main", "xen/xl_file_find", "xen/shared/", "xen/anchors", "xen/walk", "xen/consoles",
+          "xen/xenstore_list"]
 PURE = ["overlay/datapath/gso", "overlay/datapath/vnet", "overlay/datapath/pmtu", "overlay/datapath/flows", "overlay/datapath/backlog",
         "overlay/datapath/reassembly", "overlay/datapath/health", "overlay/bulk/stream", "overlay/bulk/outbox", "xen/disks/host/blocks",
         "xen/simulated/model", "xen/disks/store/record", "xen/disks/pool/delta_parse",

@@ -83,7 +83,7 @@ static bool is_gone(struct backend *lx, uint32_t domid)
 void backend_taps_sweep(struct backend *lx)
 {
     unsigned n = 0;
-    char **notes = xs_directory(lx->xs, XBT_NULL, NOTES, &n);
+    char **notes = backend_xs_list(lx, NOTES, &n);
 
     for (unsigned i = 0; notes && i < n; i++) {
         if (!is_gone(lx, (uint32_t)strtoul(notes[i], NULL, 10)))

@@ -160,6 +160,8 @@ libxl_dominfo *backend_scan_list(struct backend *lx, bool quiet, int *n)
     if (lx->lost)
         tell(lx, HV_EV_BACK, NULL);
     lx->lost = false;
+    if (!lx->n_doms) /* otherwise each guest's name and mark show a lost connection */
+        backend_xs_check(lx);
     for (unsigned i = 0; i < lx->n_doms; i++)
         lx->doms[i].seen = false;
     for (int i = 0; i < *n; i++)

@@ -98,15 +98,6 @@ int backend_mark_set(struct backend *lx, uint32_t domid, enum backend_mark mark)
     return 0;
 }
 
-bool backend_name(struct backend *lx, uint32_t domid, char *out, size_t cap)
-{
-    char *name = libxl_domid_to_name(lx->ctx, domid);
-
-    snprintf(out, cap, "%s", name ? name : "");
-    free(name);
-    return out[0] != '\0';
-}
-
 void backend_own_name(const char *name, char *out, size_t cap)
 {
     const char *suffix = vi_text_ending(name, BACKEND_INCOMING);

@@ -263,10 +263,18 @@ void backend_logger_init(struct backend *lx);
 /* Hashes new images in a worker thread, and then reads all guests' configurations again. */
 void backend_look_through(struct backend *lx);
 
-/* ---- xenstore.c */
+/* ---- xenstore.c. These end the agent if its connection is lost. */
 /* The node's text, which the caller frees; NULL if there is none. */
 char *backend_xs_read(struct backend *lx, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
+/* The same for a value that may have NULs. */
+char *backend_xs_value(struct backend *lx, const char *path, unsigned *len);
+/* As xenstore_list(). */
+char **backend_xs_list(struct backend *lx, const char *path, unsigned *n);
+/* False, and "": the domain has no name. */
+bool backend_name(struct backend *lx, uint32_t domid, char *out, size_t cap);
+/* Tries the backend's connection and libxl's. */
+void backend_xs_check(struct backend *lx);
 /* A NULL text removes the node. */
 bool backend_xs_write(struct backend *lx, const char *text, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
@@ -311,7 +319,6 @@ void backend_state(const libxl_dominfo *info, enum hv_guest_state *state, enum h
 void backend_boot_id(struct vi_id *id); /* zero if the kernel doesn't tell */
 enum backend_mark backend_mark_get(struct backend *lx, uint32_t domid, const char *name);
 int backend_mark_set(struct backend *lx, uint32_t domid, enum backend_mark mark);
-bool backend_name(struct backend *lx, uint32_t domid, char *out, size_t cap);
 /* Copies the name without "--incoming". */
 void backend_own_name(const char *name, char *out, size_t cap);
 struct backend_static *backend_static_of(struct backend *lx, struct backend_dom *dom);

@@ -552,14 +552,17 @@ void backend_memory_looked(struct backend *lx, struct backend_dom *dom, uint64_t
         backend_memory_keep(lx, &dom->uuid, dom->domid, m.boot_kb);
 }
 
-static bool is_here(const struct backend *lx, const char *uuid)
+static bool is_here(const struct backend *lx, const char *name)
 {
-    char text[VI_UUID_TEXT];
+    struct vi_id uuid;
+
+    if (vi_id_parse(&uuid, name))
+        return false;
     for (unsigned i = 0; i < lx->n_doms; i++)
-        if (strcmp(vi_uuid_format(&lx->doms[i].uuid, text), uuid) == 0)
+        if (vi_id_equal(&lx->doms[i].uuid, &uuid))
             return true;
     for (const struct backend_op *op = lx->ops; op; op = op->next)
-        if (op->restart && strcmp(vi_uuid_format(&op->uuid, text), uuid) == 0)
+        if (op->restart && vi_id_equal(&op->uuid, &uuid))
             return true;
     return false;
 }
@@ -568,7 +571,7 @@ static bool is_here(const struct backend *lx, const char *uuid)
 static void sweep(struct backend *lx, const char *directory)
 {
     unsigned n = 0;
-    char **all = xs_directory(lx->xs, XBT_NULL, directory, &n);
+    char **all = backend_xs_list(lx, directory, &n);
 
     for (unsigned i = 0; all && i < n; i++) {
         char path[128], marked[GUEST_OWN_TEXT + 16], *text, *mark;
@@ -582,7 +585,7 @@ static void sweep(struct backend *lx, const char *directory)
                 (void)backend_xs_write(lx, text, "%s", path);
             }
         } else if (mark || strlen(text) >= GUEST_OWN_TEXT) {
-            xs_rm(lx->xs, XBT_NULL, path);
+            (void)backend_xs_write(lx, NULL, "%s", path);
         } else {
             snprintf(marked, sizeof marked, "%s" GONE, text);
             (void)backend_xs_write(lx, marked, "%s", path);

@@ -1,6 +1,7 @@
 /* A guest's options and this host: collects those of a guest that leaves, from libxl and xenstore,
  * and gives a guest that comes its own, if this host can. */
 #include <net/if.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -52,7 +53,11 @@ static void read_data(struct backend *lx, uint32_t domid, const char *path, unsi
     char **names;
 
     snprintf(full, sizeof full, "/local/domain/%u/%s", domid, path);
-    names = xs_directory(lx->xs, XBT_NULL, full, &n);
+    names = backend_xs_list(lx, full, &n);
+    if (!names && errno != ENOENT) {
+        add(p, path, NULL); /* the guest stays, rather than migrating without its data */
+        return;
+    }
     for (unsigned i = 0; i < n; i++) {
         if (snprintf(below, sizeof below, "%s/%s", path, names[i]) >= (int)sizeof below ||
             deep >= DATA_DEEP) {
@@ -64,7 +69,7 @@ static void read_data(struct backend *lx, uint32_t domid, const char *path, unsi
     free(names);
     if (n || strcmp(path, DATA) == 0)
         return;
-    char *value = xs_read(lx->xs, XBT_NULL, full, &len);
+    char *value = backend_xs_value(lx, full, &len);
     add(p, path, value && strlen(value) == len ? value : NULL);
     free(value);
 }

@@ -26,7 +26,7 @@ static struct node node_of(uint32_t domid, const char *name)
 static void read_report(struct backend *lx, uint32_t domid, struct hv_report *report)
 {
     unsigned len = 0;
-    char *text = xs_read(lx->xs, XBT_NULL, node_of(domid, REPORT).path, &len);
+    char *text = backend_xs_value(lx, node_of(domid, REPORT).path, &len);
 
     (void)hv_report_parse(report, text, len);
     free(text);
@@ -35,7 +35,7 @@ static void read_report(struct backend *lx, uint32_t domid, struct hv_report *re
 static void read_tools(struct backend *lx, struct hv_guest *g)
 {
     unsigned len = 0;
-    char *text = xs_read(lx->xs, XBT_NULL, node_of(g->domid, "meminfo_free").path, &len);
+    char *text = backend_xs_value(lx, node_of(g->domid, "meminfo_free").path, &len);
 
     (void)hv_report_parse_tools(&g->report, text, len, g->current_kb);
     free(text);

@@ -37,7 +37,7 @@ static void note(struct backend_op *op, const char *text)
 
     note_path(&op->uuid, path);
     op->noted = true;
-    if (!xs_write(op->lx->xs, XBT_NULL, path, text, (unsigned)strlen(text)))
+    if (!backend_xs_write(op->lx, text, "%s", path))
         vi_log(VI_LOG_WARN, "xen",
                "%s can't be written in xenstore; if the agent ends now, a paused domain may stay",
                path);
@@ -116,13 +116,13 @@ static bool find(struct backend *lx, const struct vi_id *uuid, uint32_t *domid)
     if (!info)
         return false;
     note_path(uuid, path);
-    noted = xs_read(lx->xs, XBT_NULL, path, &len);
+    noted = backend_xs_value(lx, path, &len);
     for (int i = 0; noted && i < n && !found; i++) {
         *domid = info[i].domid;
         found = has_uuid(&info[i], uuid) && is_unfinished(lx, &info[i], noted);
     }
     if (noted && !found)
-        (void)xs_rm(lx->xs, XBT_NULL, path);
+        (void)backend_xs_write(lx, NULL, "%s", path);
     free(noted);
     libxl_dominfo_list_free(info, n);
     return found;
@@ -172,7 +172,7 @@ static void destroy(struct backend_op *op)
 void backend_destroy_unfinished(struct backend *lx)
 {
     unsigned n = 0;
-    char **names = xs_directory(lx->xs, XBT_NULL, NOTES, &n);
+    char **names = backend_xs_list(lx, NOTES, &n);
 
     for (unsigned i = 0; names && i < n; i++) {
         struct backend_op *op;

@@ -8,6 +8,7 @@
 #include <xen/io/xenbus.h>
 
 #include "peer/base/err.h"
+#include "xen/xenstore_list.h"
 
 #define BACKENDS "/local/domain/0/backend"
 
@@ -77,7 +78,7 @@ static int each_of_kind(struct xs_handle *xs, bool qemu, uint32_t domid, visit *
         return each_of_guest(xs, qemu, domid, each, arg);
 
     snprintf(folder, sizeof folder, BACKENDS "/%s", kind_name(qemu));
-    char **guests = xs_directory(xs, XBT_NULL, folder, &n);
+    char **guests = xenstore_list(xs, folder, &n);
     int err = guests || errno == ENOENT ? 0 : VI_EIO;
 
     for (unsigned i = 0; guests && i < n && !err; i++)
@@ -89,5 +90,15 @@ static int each_of_kind(struct xs_handle *xs, bool qemu, uint32_t domid, visit *
 int backends_each(struct xs_handle *xs, uint32_t domid, visit *each, void *arg)
 {
     int err = each_of_kind(xs, false, domid, each, arg);
-    return err ? err : each_of_kind(xs, true, domid, each, arg);
+
+    if (!err)
+        err = each_of_kind(xs, true, domid, each, arg);
+    if (err)
+        return err;
+
+    /* `each` can't tell a failed read from a missing key. But a lost connection stays lost. */
+    char *root = xs_read(xs, XBT_NULL, "/", NULL);
+    err = root ? 0 : VI_EIO;
+    free(root);
+    return err;
 }

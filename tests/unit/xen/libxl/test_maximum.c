@@ -1,4 +1,5 @@
 /* A running guest's maximum, raised by Violin or by `xl mem-max`. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -85,6 +86,7 @@ void *xs_read(struct xs_handle *h, xs_transaction_t t, const char *path, unsigne
 {
     char text[24];
     (void)h, (void)t;
+    errno = ENOENT;
     *len = (unsigned)snprintf(text, sizeof text, "%llu", (unsigned long long)is.max_kb);
     return strcmp(path, "/local/domain/7/memory/static-max") ? NULL : strdup(text);
 }

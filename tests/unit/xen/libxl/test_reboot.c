@@ -1,5 +1,6 @@
 /* A reboot that an agent continues from its file passes the fence, and ends when its guest is lost.
  */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -54,6 +55,7 @@ int libxl_domain_unpause(libxl_ctx *ctx, uint32_t domid, const libxl_asyncop_how
 void *xs_read(struct xs_handle *h, xs_transaction_t t, const char *path, unsigned *len)
 {
     (void)h, (void)t, (void)path, (void)len;
+    errno = ENOENT;
     return NULL;
 }
 

@@ -1,4 +1,5 @@
 /* A scan tells the disks of `xl save`, but not of a migration. */
+#include <errno.h>
 #include <stdlib.h>
 
 #include "tests/unit/unit.h"
@@ -26,12 +27,14 @@ libxl_dominfo *libxl_list_domain(libxl_ctx *ctx, int *n)
 void *xs_read(struct xs_handle *h, xs_transaction_t t, const char *path, unsigned *len)
 {
     (void)h, (void)t, (void)path, (void)len;
+    errno = ENOENT;
     return NULL;
 }
 
 char *libxl_domid_to_name(libxl_ctx *ctx, uint32_t domid)
 {
     (void)ctx, (void)domid;
+    errno = ENOENT;
     return NULL;
 }
 

@@ -1,4 +1,5 @@
 /* Which terminal is a guest's console. The ptys are real; xenstore and the device model are not. */
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +22,7 @@ void *xs_read(struct xs_handle *h, xs_transaction_t t, const char *path, unsigne
                         : strstr(path, "console/tty") ? console
                                                       : pid;
     (void)h, (void)t;
+    errno = ENOENT;
     *len = (unsigned)strlen(value);
     return *len ? strdup(value) : NULL;
 }

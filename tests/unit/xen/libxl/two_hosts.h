@@ -7,6 +7,7 @@
 #ifndef TESTS_TWO_HOSTS_H
 #define TESTS_TWO_HOSTS_H
 
+#include <errno.h>
 #include <limits.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -70,18 +71,12 @@ void *xs_read(struct xs_handle *h, xs_transaction_t t, const char *path, unsigne
 {
     char *text;
     (void)h, (void)t;
+    errno = ENOENT;
     if (!strstr(path, "/memory/target") ||
         asprintf(&text, "%llu", (unsigned long long)memory_target_kb) < 0)
         return NULL;
     *len = (unsigned)strlen(text);
     return text;
-}
-
-char **xs_directory(struct xs_handle *h, xs_transaction_t t, const char *path, unsigned *n)
-{
-    (void)h, (void)t, (void)path;
-    *n = 0;
-    return NULL;
 }
 
 /* ---- the hosts ---- */
