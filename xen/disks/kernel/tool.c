@@ -19,6 +19,7 @@
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
 #include "peer/base/thread.h"
+#include "xen/disks/kernel/stalled.h"
 
 #define PATIENCE         (60 * VI_SEC)
 #define DYING_MS         5000
@@ -66,6 +67,19 @@ static int start(pid_t *pid, const char *path, const char *const words[], int ou
     return err;
 }
 
+static bool manages_volumes(const char *const words[])
+{
+    return !strncmp(words[0], "lv", 2) || !strncmp(words[0], "vg", 2) || !strcmp(words[0], "zfs");
+}
+
+/* Any such command does that isn't known to be a report. */
+static bool changes_volumes(const char *const words[])
+{
+    if (!strcmp(words[0], "zfs"))
+        return strcmp(words[1], "get") != 0 && strcmp(words[1], "list") != 0;
+    return manages_volumes(words) && strcmp(words[0], "lvs") != 0 && strcmp(words[0], "vgs") != 0;
+}
+
 static void *reap(void *pid)
 {
     (void)waitpid((pid_t)(intptr_t)pid, NULL, 0);
@@ -85,7 +99,7 @@ static void end_program(pid_t pid, struct pollfd *ended)
 }
 
 /* Frequent looks would take a busy CPU from the program, so they only stand in for a pidfd. */
-static int await(pid_t pid, int socket, vi_time until)
+static int await(pid_t pid, int socket, vi_time until, bool may_kill)
 {
     struct pollfd p[] = {{.fd = socket}, {.fd = pidfd_open(pid, 0), .events = POLLIN}};
     int status = 0;
@@ -94,7 +108,7 @@ static int await(pid_t pid, int socket, vi_time until)
     while ((ended = waitpid(pid, &status, WNOHANG)) == 0 && !p[0].revents &&
            vi_clock_boottime() <= until)
         (void)poll(p, ARRAY_SIZE(p), p[1].fd < 0 ? LOOK_MS : DEADLINE_LOOK_MS);
-    if (!ended)
+    if (!ended && may_kill)
         end_program(pid, &p[1]);
     if (p[1].fd >= 0)
         close(p[1].fd);
@@ -122,29 +136,58 @@ void tool_complaint(const char *name, int errors, char *why, size_t cap)
     snprintf(why, cap, "%s has failed: %s", name, line + strspn(line, " "));
 }
 
-int tool_run_into(const char *const words[], int printed, int socket, vi_time until, char *why,
-                  size_t cap)
+static int run(const char *group, const char *const words[], int printed, int socket, vi_time until,
+               char *why, size_t cap)
 {
+    bool may_kill = !changes_volumes(words);
     char path[TOOL_PATH];
-    pid_t pid;
+    pid_t pid = 0;
     int err = VI_EIO;
 
     if (!tool_find(words[0], path)) {
         snprintf(why, cap, "%s isn't installed on this host", words[0]);
         return VI_EUNSUPPORTED;
     }
+    if (manages_volumes(words) && stalled_in(group, why, cap))
+        return VI_EIO;
 
     int errors = memfd_create("errors", MFD_CLOEXEC);
     if (printed < 0 || errors < 0 || start(&pid, path, words, printed, errors))
         snprintf(why, cap, "%s can't be started", words[0]);
-    else if ((err = await(pid, socket, until)) == VI_ETIMEDOUT)
+    else if ((err = await(pid, socket, until, may_kill)) == VI_ETIMEDOUT)
         snprintf(why, cap, "%s didn't end in time", words[0]);
     else if (err)
         tool_complaint(words[0], errors, why, cap);
 
+    bool still_runs = !may_kill && (err == VI_ETIMEDOUT || err == VI_ECANCELED);
+    if (still_runs) {
+        stalled_add(group, words[0], pid);
+        (void)stalled_in(group, why, cap);
+    }
+
     if (errors >= 0)
         close(errors);
     return err ? VI_EIO : 0;
+}
+
+int tool_run_into(const char *const words[], int printed, int socket, vi_time until, char *why,
+                  size_t cap)
+{
+    const char *const *last = words;
+
+    while (last[1])
+        last++;
+    return run(*last, words, printed, socket, until, why, cap);
+}
+
+int tool_run_on(const char *group, const char *const words[], char *why, size_t cap)
+{
+    int printed = memfd_create("out", MFD_CLOEXEC);
+    int err = run(group, words, printed, -1, vi_clock_boottime() + PATIENCE, why, cap);
+
+    if (printed >= 0)
+        close(printed);
+    return err;
 }
 
 int tool_run(const char *const words[], char *out, size_t size, char *why, size_t cap)

@@ -9,10 +9,15 @@
 
 /* Runs words[0] from the system's folders, without a shell, and waits at most a minute for it. out
  * gets what it printed, and may be NULL. Returns 0, VI_EUNSUPPORTED if it isn't installed, or
- * VI_EIO with its complaint in why. */
+ * VI_EIO with its complaint in why.
+ *
+ * A program that is late is killed, unless it changes volumes. Then it may still do its work, and
+ * commands for its group fail until it has ended (stalled.h). The last word names that group. */
 int tool_run(const char *const words[], char *out, size_t size, char *why, size_t cap);
-/* The same with a file for what it prints. It is killed at the boot time `until`, or when `socket`,
- * unless -1, is shut down. */
+/* The same for a command of LVM or ZFS that doesn't end with its group or volume. */
+int tool_run_on(const char *group, const char *const words[], char *why, size_t cap);
+/* The same with a file for what it prints. It is given up at the boot time `until`, or when
+ * `socket`, unless -1, is shut down. */
 int tool_run_into(const char *const words[], int printed, int socket, vi_time until, char *why,
                   size_t cap);
 

@@ -11,6 +11,7 @@
 
 #include "peer/base/fail.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/kernel/stalled.h"
 #include "xen/disks/kernel/tool.h"
 
 #define WHY        160
@@ -100,8 +101,12 @@ struct pool_budget thin_look(struct thin_pool *p)
         return (struct pool_budget){0};
 
     if (find_device(p, "-tpool") || find_device(p, "")) {
-        if (p->transaction != k->transaction || vi_clock_boottime() >= p->list_again)
+        if (stalled_in(p->setting.name, NULL, 0)) {
+            p->extent = 0;
+            p->list_again = 0;
+        } else if (p->transaction != k->transaction || vi_clock_boottime() >= p->list_again) {
             list_volumes(p);
+        }
         b = (struct pool_budget){.health = health_of(p),
                                  .size = k->size,
                                  .used = k->used,

@@ -156,5 +156,5 @@ int lvm_create(const struct lvm_plan *p, const char *group, const char *name, co
     for (unsigned i = 0; p->of_drives && i < p->n_drives; i++)
         if (may_use(p, &p->drives[i]))
             words[n++] = p->drives[i].path;
-    return tool_run(words, NULL, 0, why, cap);
+    return tool_run_on(group, words, why, cap);
 }

@@ -14,6 +14,7 @@
 #include "peer/base/text.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/stack.h"
+#include "xen/disks/kernel/stalled.h"
 #include "xen/disks/kernel/tool.h"
 #include "xen/disks/store/store_internal.h"
 
@@ -37,9 +38,12 @@ struct pool_budget disk_store_pool(const struct disk_store *s)
 
 int pool_check(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
 {
-    const struct pool_budget b = disk_store_pool(s);
     char text[WHY];
 
+    if (stalled_after_waiting(s->pool->thin.setting.name, text, sizeof text))
+        return store_said(why, cap, VI_ESTATE, r, text);
+
+    const struct pool_budget b = disk_store_pool(s);
     if (!b.name[0])
         return store_said(why, cap, VI_ESTATE, r, DISK_NO_POOL);
     if (b.health == POOL_OK || !pool_warning(&b, text, sizeof text))

@@ -11,6 +11,7 @@
 
 #include "peer/base/fail.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/kernel/stalled.h"
 #include "xen/disks/kernel/tool.h"
 #include "xen/disks/kernel/zeros.h"
 #include "xen/disks/store/lvm_plan.h"
@@ -181,7 +182,8 @@ bool volume_exists(enum home_kind kind, const char *path)
     const char *name = name_of(kind, path);
     char why[WHY];
 
-    return access(path, F_OK) == 0 ||
+    /* A stalled command may be making or renaming it, and its group can't be asked. */
+    return access(path, F_OK) == 0 || stalled_in(name, NULL, 0) ||
            !tool_run(kind == HOME_ZVOL ? TOOL_WORDS("zfs", "list", name) : TOOL_LVM("lvs", name),
                      NULL, 0, why, sizeof why);
 }
