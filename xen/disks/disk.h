@@ -229,6 +229,8 @@ struct disk_target {
     /* Called before the first write to a copy that isn't whole, and when it is whole again.
      * May be NULL. */
     void (*partial)(void *arg, bool is);
+    /* Called when the storage has failed a request. May be NULL. */
+    void (*failed)(void *arg);
     /* Closes the descriptor that was written to. NULL: close() does. */
     void (*close)(void *arg, int fd);
     void *arg;
@@ -330,5 +332,7 @@ int disk_copy_finish(struct disk_copy *c, char *why, size_t cap);
 /* The device becomes `linear`, unless it holds. The stream is only cut if the device holds, so that
  * the caller can say why the copy has ended before anybody sees that it has. */
 void disk_copy_end(struct disk_copy *c);
+/* Has this host's storage failed a request of the guest or of the copy? Also after its end. */
+bool disk_copy_met_failure(const struct disk_copy *c);
 
 #endif

@@ -69,6 +69,8 @@ int dm_status(const char *name, bool table, char *out, size_t size, char *why, s
 /* The same, with the target's name. */
 int dm_target(const char *name, bool table, char target[DM_TARGET], char text[DM_TEXT], char *why,
               size_t cap);
+/* The first line of a table that may have several. */
+int dm_first_target(const char *name, char target[DM_TARGET], char table[DM_TEXT]);
 /* Sends a message to the device, and gives its answer unless `size` is 0. VI_EFULL: the answer is
  * too long. */
 __attribute__((format(printf, 4, 5))) int dm_message(const char *name, char *answer, size_t size,

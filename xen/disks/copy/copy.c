@@ -46,7 +46,8 @@ struct disk_copy {
     struct sender *sender;
     struct history *history;
     struct written since;
-    uint32_t resumes; /* the standby's answer to DISK_FLAG_RESUME */
+    uint32_t resumes;       /* the standby's answer to DISK_FLAG_RESUME */
+    atomic_bool own_failed; /* this host's storage */
     bool flushed,
         frozen; /* a successor: once it was in sync; with all that the guest has written */
     /* The way of a real guest's writes until the copy ends or holds. */
@@ -116,6 +117,8 @@ static int check_mirror(struct disk_copy *c, struct route_state *s)
 {
     char why[WHY];
     if (!route_state(c->routes.name, ROUTE_COPY, s, why, sizeof why)) {
+        if (s->legs.own_failed)
+            c->own_failed = true;
         if (s->mirrors && !s->legs.own_failed && !s->legs.other_failed)
             return sender_error(c->sender, NULL, 0);
         if (s->mirrors && is_salvaged(c, s))
@@ -443,9 +446,18 @@ int disk_copy_finish(struct disk_copy *c, char *why, size_t cap)
     return err ? err : ask(c, (struct disk_request){.command = DISK_DISCONNECT}, why, cap);
 }
 
+bool disk_copy_met_failure(const struct disk_copy *c)
+{
+    return c->own_failed || c->from.damage->n || c->from.damage->writes_lost ||
+           (c->hold && hold_met_failure(c->hold)) ||
+           (c->history && history_met_failure(c->history));
+}
+
 void disk_copy_end(struct disk_copy *c)
 {
     char why[WHY];
+    if (disk_copy_met_failure(c))
+        c->own_failed = true;
     if (c->hold)
         hold_end(c->hold);
     c->hold = NULL;

@@ -234,7 +234,7 @@ static int find_base(struct history *h, char *why, size_t cap)
 
     for (unsigned i = h->n; i-- > 0 && h->base.fd < 0;) {
         h->base.snap = h->all[i];
-        if (h->is_there[i])
+        if (h->is_there[i] && h->from.history->confirm(h->from.arg, &h->all[i]))
             (void)h->from.history->pin(h->from.arg, &h->base, why, cap);
     }
     return 0;
@@ -316,6 +316,11 @@ int history_send(struct history *h, char *why, size_t cap)
         if (is_lacking(h, i))
             err = send_named(h, &h->all[i], left--, why, cap);
     return err || h->from.salvage ? err : send_next_common(h, why, cap);
+}
+
+bool history_met_failure(const struct history *h)
+{
+    return h->damage.n > 0;
 }
 
 int history_begin_rest(struct history *h, struct copier *copier, struct relay *relay, char *why,

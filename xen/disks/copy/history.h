@@ -38,7 +38,8 @@ struct history_store {
     unsigned (*list)(void *arg, struct disk_snap all[HISTORY_MOST]);
     /* Finds it by pin->snap.id. */
     int (*pin)(void *arg, struct history_pin *pin, char *why, size_t cap);
-    /* An operator's snapshot that is found belongs to the arriving guest from now on. */
+    /* Is it here, and known to have kept its bytes? An operator's snapshot then belongs to the
+     * arriving guest from now on. */
     bool (*confirm)(void *arg, const struct disk_snap *snap);
     bool (*fits)(void *arg, uint64_t n);
     /* Completes the record. */
@@ -62,6 +63,8 @@ struct history *history_new(struct disk_source *from, struct sender *sender, int
 void history_free(struct history *h);
 /* Brings the other copy to the newest snapshot. */
 int history_send(struct history *h, char *why, size_t cap);
+/* Couldn't one of the operator's snapshots be read? */
+bool history_met_failure(const struct history *h);
 /* Takes the place of copier_begin(), once each write comes to the relay. */
 int history_begin_rest(struct history *h, struct copier *copier, struct relay *relay, char *why,
                        size_t cap);

@@ -22,6 +22,7 @@ struct hold {
     vi_time pinged_at;
     bool has_switch;
     bool stands; /* the tables are still those of the former standby, and are stopped */
+    atomic_bool own_failed;
     struct flushes flushes;
 };
 
@@ -49,6 +50,7 @@ static void look_at_route(struct hold *h, enum route route)
     if (route_state(name, route, &s, why, sizeof why) || s.marked || !s.own_failed)
         return;
 
+    h->own_failed = true;
     if (route_mark_failed(name, route, why, sizeof why)) {
         vi_log(VI_LOG_ERROR, "disk", "%s: a failure of its disk can't be noted: %s", name, why);
         return;
@@ -171,6 +173,11 @@ int hold_check(struct hold *h, char *why, size_t cap)
         return 0;
     snprintf(why, cap, DISK_LOST_TEXT);
     return VI_EIO;
+}
+
+bool hold_met_failure(const struct hold *h)
+{
+    return h->own_failed;
 }
 
 int hold_flush(struct hold *h, char *why, size_t cap)

@@ -19,6 +19,7 @@ int hold_succeed(struct hold **out, const struct routes *r, const char *file, in
 /* Returns 0, or VI_EIO if the standby is lost. A failure of this host's disk is no error here:
  * disk_holds() tells of it. */
 int hold_check(struct hold *h, char *why, size_t cap);
+bool hold_met_failure(const struct hold *h); /* of this host's disk */
 /* Returns 0 when the standby has synced every write that it has answered. */
 int hold_flush(struct hold *h, char *why, size_t cap);
 /* Cuts the stream and frees h. The device goes on holding until disk_settle(). */

@@ -58,6 +58,12 @@ static void step(struct server *s)
         atomic_fetch_add(&s->watch->steps, 1);
 }
 
+static void tell_failure(const struct server *s)
+{
+    if (s->to->failed)
+        s->to->failed(s->to->arg);
+}
+
 /* Writes that have come together share one sync. */
 static bool sync_writes(struct server *s)
 {
@@ -219,8 +225,10 @@ static uint32_t equal_blocks(struct server *s, const struct disk_request *q)
     uint8_t ours[DISK_REGION_BLOCKS * DISK_HASH];
     uint32_t equal = 0;
 
-    if (!file_read_all_at(s->disk, s->scratch, q->length, q->offset))
+    if (!file_read_all_at(s->disk, s->scratch, q->length, q->offset)) {
+        tell_failure(s);
         return 0;
+    }
     disk_hash_blocks(q->flags & DISK_FLAG_KEYED ? &s->hasher : NULL, ours, s->scratch);
     for (size_t i = 0; i < DISK_REGION_BLOCKS; i++)
         if (!memcmp(ours + i * DISK_HASH, s->data + i * DISK_HASH, DISK_HASH))
@@ -436,6 +444,7 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
     if (watch && s.failure)
         (void)note_remove(to->note);
     if (s.failure) {
+        tell_failure(&s);
         snprintf(why, cap, "the storage of the receiving host has failed: %s", strerror(s.failure));
         err = VI_EIO;
     }

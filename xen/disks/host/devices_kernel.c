@@ -8,6 +8,7 @@
 #include "xen/disks/copy/hold.h"
 #include "xen/disks/host/devices.h"
 #include "xen/disks/kernel/written.h"
+#include "xen/disks/store/store_history.h"
 
 /* Waits for the suspensions that an earlier agent has begun, and frees what they wait for. */
 static void prepare(struct disk_host *h)
@@ -33,13 +34,15 @@ static void inherit(struct disk_host *h)
 {
     for (unsigned i = 0; i < h->n_seen; i++) {
         char name[DISK_NAME], why[DISK_WHY] = "";
-        enum disk_hold hold;
+        enum disk_hold hold = DISK_FREE;
         disk_device_name(h->seen[i].record.name, name);
         if (h->seen[i].device[0] && (disk_holds(name, &hold, why, sizeof why) ||
                                      (hold == DISK_FREE ? disk_settle : routes_inherit_hold)(
                                          name, h->seen[i].record.sectors, why, sizeof why)))
             vi_log(VI_LOG_WARN, "disk", "%s: a mirror can't be ended: %s", h->seen[i].record.name,
                    why);
+        if (hold == DISK_OWN_FAILED)
+            disk_history_note_failure(h->store);
     }
 
     disk_uses_tend(h);

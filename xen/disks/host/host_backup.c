@@ -18,6 +18,7 @@
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/zeros.h"
 #include "xen/disks/pool/delta.h"
+#include "xen/disks/store/store_history.h"
 
 #define ROOM_LEAST  ((uint64_t)(1 << 30) / DISK_SECTOR)
 #define ROOM_PART   5  /* by default a snapshot has room for a fifth of its disk */
@@ -189,9 +190,11 @@ static bool read_at(struct disk_set_work *w, unsigned i, size_t len, uint64_t at
         return false;
 
     well = w->job->host->devices->read_snapshot(w, s, len, at);
-    if (!well && check_snapshots(w))
+    if (!well && check_snapshots(w)) {
+        disk_history_note_failure(w->job->host->store);
         disk_set_fail(w, VI_EIO, "disk %s can't be read at %llu MiB", w->saving[i].name,
                       (unsigned long long)(at >> 20));
+    }
     return well;
 }
 

@@ -72,6 +72,9 @@ static bool take(void *way, struct disk_snap *snap)
 
     *snap = of_this_copy(w, *snap);
     int err = disk_history_take(lock(w), snap, why, sizeof why);
+    /* What this copy has skipped or read may be from before a failure. */
+    if (disk_history_failures(w->host->store) != w->failures)
+        disk_history_note_failure(w->host->store);
     unlock(w);
     if (err)
         vi_log(VI_LOG_INFO, "disk", "the copy of %s gets no snapshot: %s", w->name, why);
@@ -129,4 +132,11 @@ void disk_way_find_history(struct disk_way *w)
 
     w->history = r && !w->moves && !w->user.of && disk_history_works(s, r) ? &store : NULL;
     w->wants_snapshots = r && disk_history_is_wanted(s, r);
+    w->failures = disk_history_failures(s);
+}
+
+void disk_way_note_failure(const struct disk_way *w)
+{
+    if (disk_copy_met_failure(w->copy))
+        disk_history_note_failure(w->host->store);
 }

@@ -82,6 +82,7 @@ struct disk_way {
     char pooled[DISK_PATH];              /* as in struct disk_target */
     const struct history_store *history; /* may be NULL */
     bool wants_snapshots;
+    unsigned failures; /* disk_history_failures() when it began */
     bool in_file, thin;
     bool equal; /* a standby copy that has all of the true one already */
     unsigned sector_size;
@@ -247,8 +248,10 @@ void disk_way_told(void *way, uint64_t in_sync, uint64_t to_copy);
 
 /* ---- host_history.c */
 
-/* Sets `history` and `wants_snapshots`. Call it with store_lock. */
+/* Sets `history`, `wants_snapshots` and `failures`. Call it with store_lock. */
 void disk_way_find_history(struct disk_way *w);
+/* In a mirror's thread: tells the store if its copy has met a failure of this host's storage. */
+void disk_way_note_failure(const struct disk_way *w);
 
 /* ---- host_copy.c */
 int disk_way_move(struct disks *s, const struct vi_id *move, const struct vi_id *id, bool forced,

@@ -68,6 +68,7 @@ static int copy_and_switch(struct disk_way *w, struct pool_move *m, char *why)
     if (!err)
         err = disk_store_switch(h->store, m, why, WHY);
     disk_copy_end(w->copy);
+    disk_way_note_failure(w);
     return err;
 }
 

@@ -86,7 +86,8 @@ static int step(struct disk_way *w, enum disk_copy_state *state, char *why, size
 {
     char signs[256];
     int err = disk_copy_step(w->copy, state, why, cap);
-    if (w->standby) /* the peer has counted them on their way */
+    disk_way_note_failure(w); /* a hold goes on after it, and the host may be reset soon */
+    if (w->standby)           /* the peer has counted them on their way */
         (void)recv(w->hashes, signs, sizeof signs, MSG_DONTWAIT);
     if (!err && *state == DISK_COPY_WHOLE)
         tell_synced(w);
@@ -132,6 +133,7 @@ void *disk_way_run_mirror(void *way)
     }
 
     disk_copy_end(w->copy);
+    disk_way_note_failure(w);
     snprintf(named, sizeof named, "disk %s: %s", w->name, why);
     disk_way_tell_end(w, err, err ? named : "");
     return NULL;
@@ -171,6 +173,12 @@ static void on_partial(void *way, bool is)
         disk_store_caught_up(w->host->store, &w->id);
 }
 
+static void on_failed(void *way)
+{
+    const struct disk_way *w = way;
+    disk_history_note_failure(w->host->store);
+}
+
 static void on_close(void *way, int fd)
 {
     struct disk_way *w = way;
@@ -207,6 +215,7 @@ void *disk_way_run_serve(void *way)
                              .undo_in = returns ? w->host->folder : NULL,
                              .sized = on_sized,
                              .partial = on_partial,
+                             .failed = on_failed,
                              .close = on_close,
                              .arg = w,
                              .note = &w->note,

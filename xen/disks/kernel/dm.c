@@ -232,8 +232,8 @@ int dm_table(const char *name, const char *target, uint64_t sectors, const char 
     return err;
 }
 
-int dm_target(const char *name, bool table, char target[DM_TARGET], char text[DM_TEXT], char *why,
-              size_t cap)
+static int read_target(const char *name, bool table, bool sole, char target[DM_TARGET],
+                       char text[DM_TEXT], char *why, size_t cap)
 {
     struct dm_target_spec spec;
     struct request r;
@@ -245,7 +245,8 @@ int dm_target(const char *name, bool table, char target[DM_TARGET], char text[DM
     err = control(DM_TABLE_STATUS, &r, why, cap);
     if (err)
         return err;
-    if (r.head.target_count != 1 || r.head.flags & DM_BUFFER_FULL_FLAG) {
+    bool has_more = r.head.target_count > 1 || r.head.flags & DM_BUFFER_FULL_FLAG;
+    if (!r.head.target_count || (sole && has_more)) {
         snprintf(why, cap, "%s must have exactly one target", name);
         return VI_EPROTO;
     }
@@ -253,6 +254,17 @@ int dm_target(const char *name, bool table, char target[DM_TARGET], char text[DM
     snprintf(target, DM_TARGET, "%.*s", DM_TARGET - 1, spec.target_type);
     snprintf(text, DM_TEXT, "%.*s", DM_TEXT - 1, r.data + sizeof spec);
     return 0;
+}
+
+int dm_target(const char *name, bool table, char target[DM_TARGET], char text[DM_TEXT], char *why,
+              size_t cap)
+{
+    return read_target(name, table, true, target, text, why, cap);
+}
+
+int dm_first_target(const char *name, char target[DM_TARGET], char table[DM_TEXT])
+{
+    return read_target(name, true, false, target, table, NULL, 0);
 }
 
 int dm_status(const char *name, bool table, char *out, size_t size, char *why, size_t cap)

@@ -89,6 +89,31 @@ bool pool_of_path(struct pool *p, const char *path)
     return true;
 }
 
+bool pool_mapped(const char *volume, uint64_t *sectors)
+{
+    char status[DM_TEXT], table[DM_TEXT];
+    dev_t device;
+
+    return !dm_number(volume, &device, NULL, 0) && describe(device, "thin", status, table) &&
+           sscanf(status, "%" SCNu64, sectors) == 1;
+}
+
+bool pool_metadata_at(const char *volume, uint64_t *sector)
+{
+    char status[DM_TEXT], table[DM_TEXT], name[DM_TEXT], target[DM_TARGET];
+    unsigned major_is, minor_is;
+    struct pool p;
+
+    if (!pool_of_path(&p, volume) || !describe(p.id, "thin-pool", status, table) ||
+        sscanf(table, "%u:%u", &major_is, &minor_is) != 2 ||
+        !disk_attribute(makedev(major_is, minor_is), "dm/name", name, sizeof name) ||
+        dm_first_target(name, target, table))
+        return false;
+
+    *sector = 0;
+    return strcmp(target, "linear") != 0 || sscanf(table, "%*s %" SCNu64, sector) == 1;
+}
+
 /* A pool counts a write only when that has left the cache. This takes no error away from fd. */
 bool pool_is_exhausted(const char *path, int fd)
 {

@@ -22,6 +22,11 @@ struct pool {
 bool pool_of_device(struct pool *p, dev_t device);
 /* False: the path has neither a thin volume nor a file or directory. */
 bool pool_of_path(struct pool *p, const char *path);
+/* The sectors that a thin volume maps. False: it is none, or its pool has failed. */
+bool pool_mapped(const char *volume, uint64_t *sectors);
+/* The sector of their drive at which the metadata of a thin volume's pool begin. It is 0 if they
+ * don't lie on a drive directly, as with LVM's RAID. */
+bool pool_metadata_at(const char *volume, uint64_t *sector);
 /* Is it a thin volume whose pool is down to its reserve? fd is open on it, or -1. */
 bool pool_is_exhausted(const char *path, int fd);
 /* What is left of a thin pool's free sectors beside its reserve. */

@@ -230,6 +230,8 @@ void storage_relieve(struct disk_store *s)
     }
 
     struct pool_budget b = disk_store_pool(s);
+    if (b.health == POOL_FAILED)
+        seals_break(&s->seals);
     while (pool_is_tight(&b) && give_way(s, &storage_pool))
         b = disk_store_pool(s);
 }

@@ -5,6 +5,7 @@
 #ifndef XEN_DISK_STORAGE_H
 #define XEN_DISK_STORAGE_H
 
+#include "xen/disks/pool/seal.h"
 #include "xen/disks/pool/thin.h"
 #include "xen/disks/store/store_pool.h"
 

@@ -145,8 +145,10 @@ static void dispose(const struct disk_store *s, const char *link, const char *vo
     }
 
     unlinkat(s->fd, link, 0);
-    if (!other.found)
-        unlinkat(s->fd, file_of_volume(volume, IDENTITY).name, 0);
+    if (other.found)
+        return;
+    unlinkat(s->fd, file_of_volume(volume, IDENTITY).name, 0);
+    seal_remove(&s->seals, volume);
 }
 
 void pool_unlink(const struct disk_store *s, const char *name)

@@ -221,6 +221,7 @@ struct disk_store *disk_store_open(const char *folder, char *why, size_t cap)
     s->fd = mkdir(folder, 0700) && errno != EEXIST
                 ? -1
                 : open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    s->seals.folder = s->fd;
     s->foreign = s->fd < 0 ? NULL : foreign_new();
     s->pool = calloc(1, sizeof *s->pool);
     d = s->foreign && s->pool ? opendir(folder) : NULL;

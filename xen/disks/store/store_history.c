@@ -60,14 +60,37 @@ unsigned disk_history_list(const struct disk_store *s, const struct vi_id *disk,
     return n;
 }
 
+void disk_history_note_failure(struct disk_store *s)
+{
+    seals_break(&s->seals);
+}
+
+unsigned disk_history_failures(const struct disk_store *s)
+{
+    return atomic_load(&s->seals.failures);
+}
+
+static bool has_kept_its_bytes(const struct disk_store *s, const struct disk_snap *snap)
+{
+    char path[DISK_PATH * 2], why[WHY];
+
+    if (disk_snap_path(s, snap, path, why, sizeof why))
+        return false;
+    if (s->plain || seal_check(&s->seals, path) == SEAL_INTACT)
+        return true;
+    vi_log(VI_LOG_INFO, "disk",
+           "no copy relies on %s: its storage may have failed or been repaired since", path);
+    return false;
+}
+
 bool disk_history_confirm(struct disk_store *s, const struct disk_snap *snap)
 {
     const struct disk_record *r = disk_store_find(s, &snap->disk);
     const struct disk_snap *here = disk_snap_find(s, &snap->disk, &snap->id);
-    char path[DISK_PATH * 2], why[WHY];
+    char why[WHY];
 
     if (!r || !here || is_fallback(here) || here->sectors != snap->sectors ||
-        disk_snap_path(s, here, path, why, sizeof why))
+        !has_kept_its_bytes(s, here))
         return false;
     return !snap->name[0] || !disk_history_is_wanted(s, r) ||
            !disk_snap_relabel(s, snap, why, sizeof why);
@@ -269,6 +292,7 @@ void store_tend_history(struct disk_store *s)
     const struct disk_snap *snap;
 
     delta_recover(s->folder);
+    seals_store_failures(&s->seals);
     for (unsigned i = 0; (snap = disk_snap_at(s, i)); i++)
         if (is_fallback(snap))
             store_settle_fallback(s, snap->disk);

@@ -12,6 +12,11 @@ bool disk_history_is_wanted(const struct disk_store *s, const struct disk_record
 /* Are these copies in the pool, with space for a snapshot of each without anything giving way? */
 bool disk_history_has_space(const struct disk_store *s, const struct snap_draft *of, unsigned n);
 
+/* Storage of this host has failed a request, so no snapshot from before proves anything. The second
+ * counts such calls. Any thread may call these two, without the store's lock. */
+void disk_history_note_failure(struct disk_store *s);
+unsigned disk_history_failures(const struct disk_store *s);
+
 /* See struct history_store. snap->disk names the copy. */
 unsigned disk_history_list(const struct disk_store *s, const struct vi_id *disk,
                            struct disk_snap all[HISTORY_MOST]);

@@ -58,7 +58,10 @@ int disk_store_unhold(struct disk_store *s, const struct vi_id *id, char *why, s
     if (s->plain)
         return disk_store_set_file_hold(s, id, DISK_FREE);
     disk_device_name(r->name, name);
-    return disk_settle(name, r->sectors, why, cap);
+    err = disk_settle(name, r->sectors, why, cap);
+    if (hold == DISK_OWN_FAILED) /* perhaps while no mirror ran, which would have noted it */
+        seals_break(&s->seals);
+    return err;
 }
 
 struct disk_file disk_store_written(const struct disk_store *s, const struct vi_id *id)

@@ -23,6 +23,7 @@ struct disk_store {
     const struct disk_users *users; /* NULL: no guest uses a disk directly */
     struct foreign *foreign;
     struct store_pool *pool;
+    struct seals seals;
     bool opens;         /* the devices of an earlier agent aren't settled yet */
     vi_time tidy_again; /* after a renaming that has failed */
     bool untidy;        /* a copy has changed its kind since */

@@ -126,6 +126,9 @@ int disk_snap_path(const struct disk_store *s, const struct disk_snap *snap,
                        "the snapshot %s is missing, or needs `lvchange -ay`", path);
     if (store_identify_volume(s, path) != COPY_SAME || !thin_is_read_only(path))
         return vi_fail(VI_ESTATE, why, cap, "the snapshot %s was replaced, or made writable", path);
+    if (seal_check(&s->seals, path) == SEAL_DAMAGED)
+        return vi_fail(VI_ESTATE, why, cap,
+                       "the snapshot %s has lost data, as by a repair of its pool", path);
     return 0;
 }
 
@@ -367,6 +370,9 @@ int disk_snaps_commit(struct disk_store *s, const struct snap_draft *drafts, uns
             err = store_said(why, cap, VI_ESTATE, &d->bytes, "it is gone, or has that snapshot");
     if (err)
         return err;
+
+    for (unsigned i = 0; i < n && !s->plain; i++)
+        seal_make(&s->seals, disk_store_outside(s, &drafts[i].bytes).path);
 
     bool written = write_files(s, drafts, n);
     for (const struct snap_draft *d = drafts; d < drafts + n; d++)

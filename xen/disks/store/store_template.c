@@ -55,7 +55,7 @@ bool templates_drop_oldest(const struct disk_store *s, int64_t unused)
     return !pool_read_link(s, o.link.name, volume);
 }
 
-/* One that was made writable may no longer be the image. */
+/* One that was made writable, or whose storage has failed, may no longer be the image. */
 static bool find(const struct disk_store *s, const struct vi_id *key, char volume[DISK_PATH])
 {
     const struct file link = file_of(key, TEMPLATE);
@@ -63,7 +63,8 @@ static bool find(const struct disk_store *s, const struct vi_id *key, char volum
     if (!pool_read_link(s, link.name, volume))
         return false;
     if (!thin_sectors(&s->pool->thin, volume) || !thin_is_read_only(volume) ||
-        store_identify_volume(s, volume) != COPY_SAME) {
+        store_identify_volume(s, volume) != COPY_SAME ||
+        seal_check(&s->seals, volume) != SEAL_INTACT) {
         pool_unlink(s, link.name);
         return false;
     }
@@ -90,6 +91,8 @@ int disk_store_commit_template(struct disk_store *s, const struct disk_record *d
 {
     int err = thin_make_read_only(disk_store_outside(s, draft).path, why, cap);
 
+    if (!err)
+        seal_make(&s->seals, disk_store_outside(s, draft).path);
     if (!err &&
         renameat(s->fd, file_of(&draft->id, BYTES).name, s->fd, file_of(key, TEMPLATE).name))
         err = store_said(why, cap, VI_EIO, draft, "disk-folder can't be written to");
