@@ -80,6 +80,18 @@ def backup(host, name):
                 for m in archive if m.name.endswith(".img")}
 
 
+def second_guest(host, disk):
+    """What `xl create` says of a paused guest with this disk; nothing if it is made."""
+    said = host.sh(f"""xl create -qp /dev/null 'name="copy"; type="pv"; memory=80; kernel="/boot/vmlinux.gz"; \
+        disk=["{disk}"]' >/root/said 2>&1 || cat /root/said; xl destroy copy >/dev/null 2>&1 || true""")
+    return said.strip()
+
+
+def refuses_second_guests(host, *disks):
+    for disk in disks:
+        assert "in a guest domain" in (said := second_guest(host, disk)), f"{disk}: {said}"
+
+
 def witness_joins():
     lab.machine.joins(h1.json("invite")["token"], **SETTINGS)
     wait_for("the witness is there", lambda: [m["state"] for m in h1.json("members")] == ["alive"] * 3)
@@ -140,6 +152,27 @@ def backed_up():
     figures = {"blocks": writes_on(h1, "mail", BOTH)}
     rests(h1, "mail", BOTH)
     assert backup(h1, "mail") == sums(h1, "mail", BOTH) != first
+    return figures
+
+
+@fact
+@follows(installed)
+def one_writer():
+    """Xen refuses a second guest on its volume and its file after a backup, and after a migration without Violin"""
+    volume, file = "phy:/dev/vg0/mail,xvda,w", f"file:{FILES}/spool.img,xvda,w"
+    backup(h1, "mail")
+    assert devices(h1) == REBOUND
+    refuses_second_guests(h1, volume, file)
+
+    h1.violin("migrate mail host2 --force")
+    wait_for("the disks have their names", lambda: h2.sh(f"ls /dev/vg0/mail {FILES}/spool.img"))
+    wait_for("nothing is left of it", lambda: not h1.sh("xenstore-list backend/vbd 2>/dev/null", check=False).strip())
+    h2.stop()
+    refuses_second_guests(h2, volume, file)
+    figures = {"blocks": verified(h2, "mail", BOTH)}
+
+    h2.sh("xl destroy mail")
+    assert not (said := second_guest(h2, volume)), said
     return figures
 
 

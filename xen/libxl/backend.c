@@ -8,6 +8,7 @@
 
 #include "xen/disks/copy/rebind.h"
 #include "xen/disks/copy/ring.h"
+#include "xen/disks/kernel/aliases.h"
 #include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
 
@@ -358,6 +359,10 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
     }
     if (backend_loop_open(lx) || backend_events_open(lx)) {
         snprintf(why, why_size, "can't receive libxl's events; the log has its reason");
+        goto fail;
+    }
+    if (!(lx->aliases = aliases_watch_start())) {
+        snprintf(why, why_size, "the guests' disks can't be watched in xenstore");
         goto fail;
     }
     lx->fence = cfg->fence;

@@ -215,6 +215,7 @@ struct backend {
     xentoollog_logger logger;
     struct meter meter;
     struct xs_handle *xs;
+    struct aliases_watch *aliases;
     struct hypervisor_libxl_fence fence;
     struct images *images;
     struct consoles *consoles; /* NULL until one is needed */

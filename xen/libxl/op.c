@@ -10,6 +10,7 @@
 #include "peer/base/array.h"
 #include "peer/base/log.h"
 #include "xen/consoles.h"
+#include "xen/disks/kernel/aliases.h"
 #include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
 
@@ -301,6 +302,7 @@ static void backend_handle_closed(uv_handle_t *h)
     struct backend *lx = h->data;
     if (--lx->handles > 0)
         return;
+    aliases_watch_stop(lx->aliases);
     if (lx->xs)
         xs_close(lx->xs);
     backend_cpu_close(lx);

@@ -19,6 +19,7 @@
 #include "peer/base/log.h"
 #include "xen/disks/copy/ring.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/kernel/aliases.h"
 #include "xen/disks/kernel/backends.h"
 
 #define DRIVER          "/sys/bus/xen-backend/drivers/vbd/"
@@ -275,8 +276,11 @@ static int while_paused(void *vbd, char *why, size_t cap)
 
 int rebind_to(const struct disk_user *u, const char *device, char *why, size_t cap)
 {
-    struct vbd v = vbd_at(xs_open(0), u->domid, u->backend);
+    /* Xen must refuse a second guest on the volume or file at every step. */
+    if (aliases_update(NULL) < 0)
+        return vi_fail(VI_EAGAIN, why, cap, "xenstore doesn't answer, or is busy: try again");
 
+    struct vbd v = vbd_at(xs_open(0), u->domid, u->backend);
     if (!v.xs)
         return vi_fail(VI_EIO, why, cap, "xenstore doesn't answer");
     snprintf(v.device, sizeof v.device, "%s", device);

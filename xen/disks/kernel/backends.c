@@ -10,9 +10,12 @@
 #include "peer/base/err.h"
 #include "xen/xenstore_list.h"
 
-#define BACKENDS "/local/domain/0/backend"
-
 typedef int visit(void *arg, const struct disk_backend *b);
+
+bool backends_is_alias(const char *entry)
+{
+    return !strncmp(entry, BACKEND_ALIAS, strlen(BACKEND_ALIAS));
+}
 
 bool backends_text(struct xs_handle *xs, const char *folder, const char *key, char *out, size_t cap)
 {
@@ -62,6 +65,8 @@ static int each_of_guest(struct xs_handle *xs, bool qemu, uint32_t domid, visit 
     int err = devices || errno == ENOENT ? 0 : VI_EIO;
 
     for (unsigned i = 0; devices && i < n && !err; i++) {
+        if (backends_is_alias(devices[i]))
+            continue;
         snprintf(b.path, sizeof b.path, "%s/%.16s", folder, devices[i]);
         err = each(arg, &b);
     }

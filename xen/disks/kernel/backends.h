@@ -6,7 +6,9 @@
 #include <stdint.h>
 #include <xenstore.h>
 
-#define BACKEND_PATH 96
+#define BACKENDS      "/local/domain/0/backend"
+#define BACKEND_PATH  96
+#define BACKEND_ALIAS "violin-" /* begins the name of an entry that is no disk: aliases.h */
 
 struct disk_backend {
     uint32_t domid;
@@ -18,6 +20,7 @@ struct disk_backend {
  * Returns that error, VI_EIO if xenstore doesn't answer, or 0. */
 int backends_each(struct xs_handle *xs, uint32_t domid,
                   int (*each)(void *arg, const struct disk_backend *b), void *arg);
+bool backends_is_alias(const char *entry);
 /* Copies the value of folder/key. False: there is none, or it is too long. */
 bool backends_text(struct xs_handle *xs, const char *folder, const char *key, char *out,
                    size_t cap);
