@@ -70,6 +70,8 @@ help:
 	@echo 'make check-disk-snapshots  the same for snapshots and rollbacks; CASES=...'
 	@echo 'make check-disk-history  copies between pools by common snapshots'
 	@echo 'make check-disk-operator  the same by a random operator, with power cuts; SECONDS=120, SEED=1; FAULTS=1 must find old faults'
+	@echo 'make check-disk-failures  pools whose storage stalls, fails or is repaired'
+	@echo 'make check-xenstore  a real xenstore with 1,024 guests, and second guests on a disk'
 	@echo 'make check-disk-homes  LVM volumes, raw files and qcow2 move as they are while a guest writes to slow storage (5 minutes)'
 	@echo 'make check-disk-pool  disks in a thin pool: reservations, clones, discards and moves, in kernels of their own (3 minutes)'
 	@echo 'make check-xen-disks  disks move with their guests between two real Xen hosts, out and back, and with faults (three quarters of an hour)'

@@ -112,11 +112,20 @@ check-disk-snapshots: need-disk-faults $(BUILD)/tests/action_probe
 check-disk-history: need-disk-faults $(BUILD)/tests/action_probe
 	$(Q)SUITE=history PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-history "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
 
+.PHONY: check-disk-failures
+check-disk-failures: need-disk-faults $(BUILD)/tests/action_probe
+	$(Q)SUITE=failure PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-failures "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
+
 # The same at random, with power cuts. FAULTS=1 puts old faults back instead, which it must find.
 .PHONY: check-disk-operator
 check-disk-operator: need-disk-faults $(BUILD)/tests/action_probe
 	$(Q)LINK="$(CC) $(VCFLAGS) $(CFLAGS) $(LDFLAGS)" LIBS="$(LDLIBS)" PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 disk-operator \
 	    "env SECONDS=$(or $(SECONDS),120) $(PYTHON) tests/disks/check_operator.py $(BUILD)"
+
+# Debian's xenstore and `block` script, in user-mode Linux.
+.PHONY: check-xenstore
+check-xenstore: need-disk-faults $(BUILD)/tests/action_probe $(BUILD)/tests/xenstore_probe
+	$(Q)SUITE=xenstore PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 xenstore "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
 
 # The steps of a handover on shared storage with real NFS, LVM, multipath and DRBD, in user-mode Linux.
 .PHONY: check-shared
@@ -169,7 +178,7 @@ LONG := $(addprefix long-,sim survive weeks net late faults fuzz xen-memory xen-
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-openvswitch check-neighbours \
-	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-operator check-shared check-upgrade check-package check-many check-crowd model mutants soak bench-sleep \
+	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-xenstore check-disk-operator check-shared check-upgrade check-package check-many check-crowd model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-sim:
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"

@@ -7,6 +7,7 @@ import concurrent.futures
 import os
 import re
 import shlex
+import subprocess
 import sys
 
 import uml
@@ -28,7 +29,7 @@ devices {{ obtain_device_list_from_udev=0 multipath_component_detection=0 filter
            "r|.*|"] }}
 END
 for program in lvs lvcreate lvrename lvremove lvchange lvconvert lvextend vgs vgchange vgcreate vgextend dmsetup \
-        thin_delta; do
+        thin_dump thin_repair thin_restore thin_delta; do
     cat >/usr/local/sbin/$program <<END
 #!/bin/sh
 export LD_LIBRARY_PATH={tools}/lib/x86_64-linux-gnu:{tools}/usr/lib/x86_64-linux-gnu
@@ -40,14 +41,26 @@ PATH=/usr/local/sbin:$PATH {case}
 """
 
 
+def xen_tools(build):
+    """Unpacks Xen's stores and scripts, and builds what they need to run without Xen."""
+    version = subprocess.check_output(["pkg-config", "--modversion", "xenlight"], text=True).rpartition(".")[0]
+    root = uml.unpack(build + "/uml", ["xen-utils-" + version, "xen-utils-common", "xenstore-utils"])
+    source = os.path.join(os.path.dirname(CASES), "without_xen.c")
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", root + "/without_xen.so", source], check=True)
+    return root
+
+
 def main(build, *chosen):
     build = os.path.abspath(build)
     kernel, tools = uml.unpack(build + "/uml", ["user-mode-linux"]), uml.unpack(build + "/uml", PACKAGES)
     with open(CASES) as f:
         names = chosen or re.findall(r"^@test\ndef (\w+)", f.read(), re.M)
+    env = [f"PROBE={build}/tests/action_probe"]
+    if SUITE == "xenstore_cases":
+        env.append("XEN_TOOLS=" + xen_tools(build))
 
     def play(number, name):
-        case = shlex.join(["env", f"PROBE={build}/tests/action_probe", sys.executable, "-B", CASES, name])
+        case = shlex.join(["env", *env, sys.executable, "-B", CASES, name])
         lines = uml.run(kernel, SCRIPT.format(tools=tools, case=case), SECONDS, number,
                         lambda line: line.startswith(SUITE + ": "))
         good = lines[-1] == SUITE + ": 1 passed, 0 failed"

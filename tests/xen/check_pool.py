@@ -87,11 +87,6 @@ def second_guest(host, disk):
     return said.strip()
 
 
-def refuses_second_guests(host, *disks):
-    for disk in disks:
-        assert "in a guest domain" in (said := second_guest(host, disk)), f"{disk}: {said}"
-
-
 def witness_joins():
     lab.machine.joins(h1.json("invite")["token"], **SETTINGS)
     wait_for("the witness is there", lambda: [m["state"] for m in h1.json("members")] == ["alive"] * 3)
@@ -158,22 +153,38 @@ def backed_up():
 @fact
 @follows(installed)
 def one_writer():
-    """Xen refuses a second guest on its volume and its file after a backup, and after a migration without Violin"""
-    volume, file = "phy:/dev/vg0/mail,xvda,w", f"file:{FILES}/spool.img,xvda,w"
+    """Xen refuses a second guest on its volume after a backup, and after a migration even while Violin is stopped"""
+    volume = "phy:/dev/vg0/mail,xvda,w"
     backup(h1, "mail")
     assert devices(h1) == REBOUND
-    refuses_second_guests(h1, volume, file)
+    assert "in a guest domain" in (said := second_guest(h1, volume)), said
 
     h1.violin("migrate mail host2 --force")
-    wait_for("the disks have their names", lambda: h2.sh(f"ls /dev/vg0/mail {FILES}/spool.img"))
+    wait_for("the volume has its name", lambda: h2.sh("ls /dev/vg0/mail"))
     wait_for("nothing is left of it", lambda: not h1.sh("xenstore-list backend/vbd 2>/dev/null", check=False).strip())
     h2.stop()
-    refuses_second_guests(h2, volume, file)
+    assert "in a guest domain" in (said := second_guest(h2, volume)), said
     figures = {"blocks": verified(h2, "mail", BOTH)}
 
     h2.sh("xl destroy mail")
     assert not (said := second_guest(h2, volume)), said
     return figures
+
+
+@fact
+@follows(installed)
+def loses_xenstore():
+    """when a long list of oxenstored ends libxl's connection, the agent restarts, and still manages the guest"""
+    crowd = "$(seq 20000 20700 | sed 's,.*,backend/vif/& x,')"  # libxl lists them when it removes an interface
+    h1.violin("migrate mail host2 --force")
+    hashes = rests(h2, "mail", BOTH)
+    h2.sh(f"xenstore-write {crowd}")
+    h2.violin("guest stop mail --force", check=False)
+    wait_for("the agent restarts", lambda: "so the agent restarts" in h2.sh("cat /var/log/violin.log"))
+    h2.sh("xenstore-rm backend/vif")
+    wait_for("the guest is gone", lambda: not facts.state_of(h2, "mail"))
+    wait_for("it is started", lambda: h2.violin("guest start mail") is not None)
+    begins_with(h2, "mail", hashes)
 
 
 @fact
