@@ -17,7 +17,7 @@ ORDERS = [
     PEER,
 ]
 FOLDERS = [f for order in ORDERS for f in order] + ["peer"]
-DISKS = ["xen/disks/" + f for f in ("kernel", "pool", "copy", "store", "image", "host")]  # all see xen/disks/*.h
+DISKS = ["xen/disks/" + f for f in ("kernel", "aliases", "pool", "copy", "store", "image", "host")]  # all see xen/disks/*.h
 GROUPS = {"peer/common", "peer/root", "peer/client", "peer/daemon"}
 CORES = ["gossip", "overlay", "policy", "xen"]  # they know peer/base/ and themselves; all of peer/ may know them
 

@@ -8,7 +8,7 @@
 
 #include "xen/disks/copy/rebind.h"
 #include "xen/disks/copy/ring.h"
-#include "xen/disks/kernel/aliases.h"
+#include "xen/disks/aliases/aliases.h"
 #include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
 

@@ -10,7 +10,7 @@
 #include "peer/base/array.h"
 #include "peer/base/log.h"
 #include "xen/consoles.h"
-#include "xen/disks/kernel/aliases.h"
+#include "xen/disks/aliases/aliases.h"
 #include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
 

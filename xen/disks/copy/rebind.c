@@ -19,7 +19,7 @@
 #include "peer/base/log.h"
 #include "xen/disks/copy/ring.h"
 #include "xen/disks/internal.h"
-#include "xen/disks/kernel/aliases.h"
+#include "xen/disks/aliases/aliases.h"
 #include "xen/disks/kernel/backends.h"
 
 #define DRIVER          "/sys/bus/xen-backend/drivers/vbd/"

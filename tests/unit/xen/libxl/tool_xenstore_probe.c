@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "peer/base/assert.h"
-#include "xen/disks/kernel/aliases.h"
+#include "xen/disks/aliases/aliases.h"
 #include "xen/disks/kernel/backends.h"
 #include "xen/libxl/internal.h"
 

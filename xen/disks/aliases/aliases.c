@@ -1,5 +1,5 @@
 /* See aliases.h. An alias is called violin-DISK-LAYER, after the entry of its guest's disk. */
-#include "xen/disks/kernel/aliases.h"
+#include "xen/disks/aliases/aliases.h"
 
 #include <errno.h>
 #include <pthread.h>

@@ -14,7 +14,7 @@
 #include "peer/base/log.h"
 #include "peer/base/thread.h"
 #include "xen/disks/internal.h"
-#include "xen/disks/kernel/aliases.h"
+#include "xen/disks/aliases/aliases.h"
 
 #define AGAIN_FIRST_MS 100
 #define AGAIN_MOST_MS  60000

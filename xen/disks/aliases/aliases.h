@@ -11,7 +11,7 @@
 #ifndef XEN_DISK_ALIASES_H
 #define XEN_DISK_ALIASES_H
 
-#include "xen/disks/kernel/layers.h"
+#include "xen/disks/aliases/layers.h"
 
 /* Gives each guest the aliases that it needs now, and removes the others. Any thread may call it.
  * Returns a vi_err, or how many disks still wait for their script, and so need another call.

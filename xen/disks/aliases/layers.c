@@ -1,5 +1,5 @@
 /* See layers.h. */
-#include "xen/disks/kernel/layers.h"
+#include "xen/disks/aliases/layers.h"
 
 #include <glob.h>
 #include <limits.h>
