@@ -1,13 +1,12 @@
 /* Draining: an operator wants the host empty, before maintenance. Every guest that can migrate
  * leaves, a few at a time. The largest goes first, because it is the hardest to place. No guest is
  * accepted. This is an order, so it is carried out in observe mode, too, and neither cool-down nor
- * the hourly budget keeps a guest here. */
+ * the hourly budget keeps a guest here. A host that shuts down has another order: see rush.h. */
 #include <math.h>
 #include <stdio.h>
 
-#include "policy/host/internal.h"
-
-#define AT_ONCE 2
+#include "peer/base/assert.h"
+#include "policy/host/rush.h"
 
 /* Other hosts are told soon. */
 static void change(struct policy *p, vi_time now, bool *what, bool to)
@@ -35,6 +34,19 @@ void policy_set_draining(struct policy *p, vi_time now, bool draining)
     p->load.drained = false;
     if (p->next > now)
         p->next = now;
+}
+
+void policy_rush(struct policy *p, vi_time now, vi_time until)
+{
+    VI_ASSERT(p->cfg.unsent && !p->rush.until);
+    p->rush.until = until;
+    end_rests(p);
+    policy_set_draining(p, now, true);
+}
+
+bool policy_rush_needs_link(const struct policy *p, vi_time now)
+{
+    return now < p->rush.until && p->rush.needs_link;
 }
 
 void policy_set_drained(struct policy *p, vi_time now, bool drained)
@@ -69,19 +81,34 @@ const char *policy_drain_why(const struct policy *p, vi_time now, const struct v
     return NULL;
 }
 
+const char *policy_rush_why(const struct policy *p, const struct vi_id *guest)
+{
+    const struct guest_state *g = policy_guest_find(p, guest);
+    const struct policy_decision *dec;
+    if (g && g->stays[0])
+        return g->stays;
+    if (g && g->rush.chance == RUSH_LAST)
+        return "it is too large for the time that was left, at the measured speed";
+    for (unsigned pos = 0; g && g->failures && policy_decision_next(p, guest, &pos, &dec);)
+        if (dec->kind == POLICY_FAILED && dec->at < p->rush.until)
+            return dec->text;
+    return NULL;
+}
+
 static void keep(struct policy *p, vi_time now, struct guest_state *g, const char *why)
 {
     snprintf(g->stays, sizeof g->stays, "%s", why);
     policy_refuse(p, now, g, why);
 }
 
-static struct guest_state *largest(struct policy *p, vi_time now, const bool *seen)
+static struct guest_state *next_guest(struct policy *p, vi_time now, const struct rush *r,
+                                      const bool *seen)
 {
     struct guest_state *best = NULL;
     for (unsigned i = 0; i < p->top; i++) {
         struct guest_state *g = &p->guests[i];
         if (g->used && !seen[i] && g->in.running && !g->in.frozen && !backs_off(g, now) &&
-            (!best || g->in.current_kb > best->in.current_kb))
+            (!best || (r ? rush_before(r, g, best) : g->in.current_kb > best->in.current_kb)))
             best = g;
     }
     return best;
@@ -90,7 +117,7 @@ static struct guest_state *largest(struct policy *p, vi_time now, const bool *se
 /* Returns its standby or the least utilised host whose summary has enough room, or -1 with the
  * reason in `none`, which is empty if the guest only has to wait for a host. Hosts chosen in this
  * evaluation are left out, because summaries are seconds old. */
-static int destination(struct policy *p, vi_time now, struct guest_state *g,
+static int destination(struct policy *p, vi_time now, const struct rush *r, struct guest_state *g,
                        const struct policy_needs *needs, const bool *chosen,
                        char none[POLICY_REASON])
 {
@@ -110,6 +137,8 @@ static int destination(struct policy *p, vi_time now, struct guest_state *g,
             if (why)
                 snprintf(none, POLICY_REASON, "%s", why);
         }
+        if (!why && r && rush_displaces(p, r, g, i))
+            why = "another guest needs the memory there";
         if (!why) {
             why = chosen[i] ? "another guest goes there just now"
                             : policy_peer_full(p, &p->peers[i], needs);
@@ -156,17 +185,12 @@ static void leave(struct policy *p, vi_time now, struct guest_state *g,
     policy_say(p, d);
 }
 
-void policy_consider_drain(struct policy *p, vi_time now)
+/* Fills the free lanes. `r` is NULL unless this is a rush. */
+static void send_guests(struct policy *p, vi_time now, struct rush *r, unsigned leaving)
 {
     bool seen[POLICY_GUESTS] = {false}, chosen[POLICY_PEERS] = {false};
-    unsigned leaving = 0;
     struct guest_state *g;
-    p->choosing.active = false; /* ends a choice that was being made for another reason */
-    for (unsigned i = 0; i < p->top; i++)
-        leaving += p->guests[i].used && p->guests[i].in.frozen;
-    for (unsigned i = 0; i < p->top && leaving < AT_ONCE; i++)
-        p->guests[i].stays[0] = 0;
-    while (leaving < AT_ONCE && (g = largest(p, now, seen))) {
+    while (leaving < DRAIN_LANES && (g = next_guest(p, now, r, seen))) {
         const char *ruled = policy_ruled_here(p, g);
         struct policy_needs needs;
         char none[POLICY_REASON];
@@ -178,10 +202,12 @@ void policy_consider_drain(struct policy *p, vi_time now)
             keep(p, now, g, ruled ? ruled : g->in.why_not);
             continue;
         }
+        if (r && g->rush.chance == RUSH_LAST && (leaving || p->rush.needs_link))
+            continue;
         policy_needs_of(g, &needs);
-        to = destination(p, now, g, &needs, chosen, none);
+        to = destination(p, now, r, g, &needs, chosen, none);
         if (to < 0 && none[0] && policy_seek(p, now, g, &needs, NULL))
-            to = destination(p, now, g, &needs, chosen, none);
+            to = destination(p, now, r, g, &needs, chosen, none);
         if (to < 0) {
             if (none[0] && !policy_seek_waits(p, now))
                 keep(p, now, g, none);
@@ -189,6 +215,38 @@ void policy_consider_drain(struct policy *p, vi_time now)
         }
         chosen[to] = true;
         leave(p, now, g, &p->peers[to], &needs);
+        if (r)
+            rush_sent(r, now, g);
         leaving++;
     }
+}
+
+static void drain_in_rush(struct policy *p, vi_time now)
+{
+    struct rush r;
+    rush_plan(p, now, &r);
+    for (unsigned i = 0; i < r.n_waiting; i++)
+        if (r.waiting[i]->rush.booked)
+            r.waiting[i]->stays[0] = 0;
+    rush_make_way(p, &r);
+    send_guests(p, now, &r, r.n_sending);
+}
+
+static void drain_at_leisure(struct policy *p, vi_time now)
+{
+    unsigned leaving = 0;
+    for (unsigned i = 0; i < p->top; i++)
+        leaving += p->guests[i].used && p->guests[i].in.frozen;
+    for (unsigned i = 0; i < p->top && leaving < DRAIN_LANES; i++)
+        p->guests[i].stays[0] = 0;
+    send_guests(p, now, NULL, leaving);
+}
+
+void policy_consider_drain(struct policy *p, vi_time now)
+{
+    p->choosing.active = false; /* ends a choice that was being made for another reason */
+    if (!p->rush.until)
+        drain_at_leisure(p, now);
+    else if (now < p->rush.until)
+        drain_in_rush(p, now);
 }

@@ -82,6 +82,9 @@ struct policy_config {
      * host it is the best one. NULL: nothing is measured. */
     void (*pace)(void *arg, const struct vi_id *guest, const struct vi_id *host,
                  struct policy_pace *pace);
+    /* Finds how much of a guest's memory and disks its migration has yet to copy. False: it has no
+     * migration that goes on. Only policy_rush() needs this. */
+    bool (*unsent)(void *arg, const struct vi_id *guest, uint64_t *kb);
     void *peers_arg;
 };
 /* Sets the defaults. */
@@ -285,6 +288,8 @@ enum policy_effect_kind {
     POLICY_FX_MOVE,    /* migrate `guest` to `peer`; answer with POLICY_EV_MOVED */
     POLICY_FX_SUMMARY, /* publish `data` as this host's summary */
     POLICY_FX_REFRESH, /* ask `peer` for its latest summary */
+    /* give up the migration of `guest` for other guests; policy_rush_why() has the reason */
+    POLICY_FX_GIVE_WAY,
     POLICY_FX_DECISION
 };
 
@@ -329,6 +334,13 @@ const char *policy_broken(const struct policy *p);
 /* An operator wants the host empty: every guest that can migrate does (policy/host/drain.c), and
  * the host accepts none. */
 void policy_set_draining(struct policy *p, vi_time now, bool draining);
+/* Drains a host that shuts down: as many guests as possible leave until then, by priority
+ * (policy/host/rush.h). The owner calls policy_hurry() every second meanwhile. */
+void policy_rush(struct policy *p, vi_time now, vi_time until);
+/* Are running guests leaving in a rush, so that other copies should wait? */
+bool policy_rush_needs_link(const struct policy *p, vi_time now);
+/* Why hasn't this guest left in the rush? NULL: nothing but time was lacking. */
+const char *policy_rush_why(const struct policy *p, const struct vi_id *guest);
 /* Why is this guest still on a host that is being drained? NULL: it waits for its turn. *stuck: no
  * host of the domain takes it, or it can't or mustn't leave. */
 const char *policy_drain_why(const struct policy *p, vi_time now, const struct vi_id *guest,

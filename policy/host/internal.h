@@ -101,6 +101,41 @@ struct guest_need {
         killed_with_kb; /* its size then; 0: it used little, so a cgroup's limit was the cause */
 };
 
+#define DRAIN_LANES 2 /* migrations at a time */
+
+enum rush_chance {
+    RUSH_LIKELY,
+    RUSH_UNLIKELY, /* by an estimate, so its priority doesn't put it first */
+    RUSH_LAST      /* by a measurement, so it leaves only while no other guest does */
+};
+
+struct rush_progress {
+    vi_time since;
+    uint64_t from_kb; /* what was unsent then */
+    bool flows;       /* data had been copied by then */
+    double kb_s;      /* 0: not known yet */
+};
+
+/* A guest of a host that shuts down (rush.h). */
+struct guest_rush {
+    uint64_t needs_kb;           /* of memory on another host */
+    uint64_t copy_kb, unsent_kb; /* of memory and disks */
+    double takes_s;
+    uint32_t priority;
+    enum rush_chance chance;
+    bool booked, has_lane, called_off;
+    struct vi_id booked_on;
+    unsigned lane;
+    struct rush_progress progress;
+};
+
+struct host_rush {
+    vi_time until;                 /* 0: there is no rush */
+    uint64_t lane_kb[DRAIN_LANES]; /* the data of all guests that were put into each lane */
+    uint64_t most_kb;              /* more can't be copied in time; 0: not known */
+    bool needs_link;
+};
+
 struct guest_state {
     bool used, seen; /* seen: it was in the latest snapshot */
     bool awaited;    /* it came from another host, and was in no snapshot yet */
@@ -110,6 +145,7 @@ struct guest_state {
     struct policy_guest in;
     struct guest_io io;
     struct guest_need need;
+    struct guest_rush rush;
     unsigned cramped; /* evaluations in a row in which it needed more than its maximum */
     /* When the guest was last measured. */
     vi_time last_at;
@@ -296,6 +332,7 @@ struct policy {
     vi_time leaving_for;         /* how long guests have been leaving; 0: none is */
     enum shortage_kind relieves; /* whose age counts for the latest choice; SHORTAGE_KINDS: none */
     struct choosing choosing;
+    struct host_rush rush;
     struct env_moves moves[POLICY_ENVS];
     struct vi_id self;
     vi_time mended_at, gathered_at;

@@ -11,6 +11,8 @@
 #define PROBE_TIME (5 * VI_SEC)
 #define SOON       (8 * VI_SEC) /* after a refusal that is no failure */
 #define BACK_OFF   (20 * VI_SEC)
+/* A host that shuts down has only minutes. */
+#define RUSH_BACK_OFF (1 * VI_SEC)
 /* a guest for which no host has room is left out for this long, so that others are tried */
 #define NO_PLACE         (20 * VI_SEC)
 #define NO_PLACE_LASTING (2 * VI_MIN) /* in a shortage that lasts, more guests get their turn */
@@ -682,7 +684,8 @@ void policy_moved(struct policy *p, vi_time now, const struct policy_event *ev)
     }
     if (g->failures < 8 && !ev->soon)
         g->failures++;
-    g->back_off_until = now + (ev->soon ? SOON : vi_backoff(g->failures, BACK_OFF, VI_NEVER));
+    vi_time rest = vi_backoff(g->failures, p->rush.until ? RUSH_BACK_OFF : BACK_OFF, VI_NEVER);
+    g->back_off_until = now + (ev->soon ? SOON : rest);
     g->asked_in_vain = false;
     struct policy_decision *d = policy_decide(p, now, g, POLICY_FAILED, "%s did not migrate: %s",
                                               g->in.name, ev->why ? ev->why : vi_strerror(ev->err));

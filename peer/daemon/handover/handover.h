@@ -74,6 +74,8 @@ int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct
 /* Gives up the guest's migration if that is still possible. */
 void handover_call_off(struct daemon *d, const struct vi_id *guest, bool even_ordered,
                        const char *why);
+/* For `unsent` of struct policy_config. */
+bool handover_unsent(struct daemon *d, const struct vi_id *guest, uint64_t *kb);
 /* Answers CALL_OFFERS. */
 int handover_offers_answer(const struct daemon *d, uint8_t *out);
 /* The guest migrates already, and to that host, or `peer` is NULL: answers the call with that

@@ -260,9 +260,20 @@ static void watch(struct daemon *d, struct errand *e)
     }
 }
 
+/* A guest that is off loses nothing when its host shuts down, but a running one does. */
+static void give_way(struct daemon *d, struct errand *e)
+{
+    if (e->state == ERRAND_WAITS)
+        wait_for(e, ASK_AGAIN);
+    else if (e->state == ERRAND_OFFERS)
+        handover_call_off(d, &e->guest, true, "this host shuts down, and running guests go first");
+}
+
 void policy_off_turn(struct daemon *d, vi_time now)
 {
     for (struct errand *e = d->orders->errands; e < d->orders->errands + ERRANDS; e++) {
+        if (policy_rush_needs_link(d->policy, now))
+            give_way(d, e);
         if (e->state == ERRAND_WAITS && now >= e->again)
             go_on(d, now, e);
         if (e->state != ERRAND_OFFERS)

@@ -66,6 +66,11 @@ static void pace_of(void *d, const struct vi_id *guest, const struct vi_id *host
     handover_pace(d, guest, host, false, pace);
 }
 
+static bool unsent_of(void *d, const struct vi_id *guest, uint64_t *kb)
+{
+    return handover_unsent(d, guest, kb);
+}
+
 static struct policy_config configured(struct daemon *d)
 {
     const struct config *c = &d->cfg;
@@ -101,6 +106,7 @@ static struct policy_config configured(struct daemon *d)
     p.next_peer = next_peer;
     p.unsuited = places_unsuited;
     p.pace = pace_of;
+    p.unsent = unsent_of;
     p.peers_arg = d;
     return p;
 }
@@ -454,6 +460,9 @@ static void perform(struct daemon *d, vi_time now, const struct policy_effect *f
         break;
     case POLICY_FX_LIMIT: policy_tell_limit(d, fx); break;
     case POLICY_FX_STAY: policy_let_grow(d, &fx->guest); break;
+    case POLICY_FX_GIVE_WAY:
+        handover_call_off(d, &fx->guest, true, policy_rush_why(d->policy, &fx->guest));
+        break;
     case POLICY_FX_SCHED:
         if (!fx->domid)
             (void)host_hypervisor(d)->ops->set_dom0_weight(host_hypervisor(d), fx->weight, on_done,

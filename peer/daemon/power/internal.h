@@ -18,7 +18,8 @@ struct power {
     bool leaving; /* the host shuts down */
     bool cut;     /* the time for migrations is over */
     struct leaving_time time;
-    vi_time ran; /* when a guest that must leave was last seen running */
+    vi_time ran;      /* when a guest that must leave was last seen running */
+    vi_time migrated; /* when a migration was last seen, or else when the shutdown began */
     unsigned n_asked;
     struct power_asked asked[HV_GUESTS_MAX];
 };

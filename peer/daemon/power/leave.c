@@ -1,7 +1,7 @@
 /* The host shuts down: Violin's guests migrate to other hosts of the domain, and those that can't
  * power off in time. They start again when the host is back.
  *
- * The policy core migrates them as it does for `violin drain`. This isn't kept over a restart: the
+ * The policy core migrates them in a rush (policy/host/rush.h). This isn't kept over a restart: the
  * next start of the peer takes guests again. Guests that aren't Violin's stay as they are. */
 #include "peer/daemon/power/internal.h"
 
@@ -14,7 +14,7 @@
 #define WITHIN_S 300
 #define MOST_S   86400
 /* The load of other hosts that we know is some seconds old, and a host takes only a few guests at a
- * time. */
+ * time. A migration that is called off frees memory there, too. */
 #define HOPE (15 * VI_SEC)
 
 /* ---- what is known of a guest ---- */
@@ -56,7 +56,20 @@ static bool is_hopeless(struct daemon *d, vi_time now, const struct hv_guest *g)
 {
     return hv_guest_stays(g) || host_snapshots_pin(d, g) || host_pinned(d, g->name) ||
            gossip_alive(d->gossip) < 2 || !envs_of_guest(d, g) ||
-           (now - d->power->time.since > HOPE && !any_migrates(d) && is_refused(d, &g->uuid));
+           (now - d->power->migrated > HOPE && !any_migrates(d) && is_refused(d, &g->uuid));
+}
+
+static const char *why_not_migrated(struct daemon *d, const struct hv_guest *g)
+{
+    const char *why = policy_rush_why(d->policy, &g->uuid);
+
+    return gossip_alive(d->gossip) < 2 ? "no other host is there"
+           : why                       ? why
+           : d->power->cut             ? "the time for migrations is over"
+           : hv_guest_stays(g)         ? g->why_not
+           : host_snapshots_pin(d, g)  ? HOST_HAS_SNAPSHOTS
+           : host_pinned(d, g->name)   ? "it is pinned"
+                                       : "it can't migrate";
 }
 
 /* A head has an interface outside of its environment. */
@@ -125,8 +138,9 @@ static void power_off(struct daemon *d, vi_time now, const struct hv_guest *g)
 
     if (!a->at) {
         start_later(d, &g->uuid);
-        daemon_record(d, EVENT_OF_DRAIN, g->name, "%s is asked to power off: this host shuts down",
-                      g->name);
+        daemon_record(d, EVENT_OF_DRAIN, g->name,
+                      "%s is asked to power off: this host shuts down; %s", g->name,
+                      why_not_migrated(d, g));
     }
 
     *a = (struct power_asked){g->uuid, g->domid, now};
@@ -160,9 +174,13 @@ void power_turn(struct daemon *d, vi_time now)
         return;
 
     d->power->next = now + EVERY;
+    if (any_migrates(d))
+        d->power->migrated = now;
     if (now >= leaving_half(&d->power->time)) {
         d->power->cut = true;
         give_up_migrations(d); /* also those that have only now begun to copy */
+    } else {
+        policy_hurry(d->policy, now);
     }
 
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
@@ -202,8 +220,9 @@ static void begin(struct daemon *d, vi_time now, uint64_t within_s)
     guests_host_shuts_down(d);
     d->power->time = (struct leaving_time){now, now + (vi_time)within_s * VI_SEC};
     d->power->next = 0;
+    d->power->migrated = now;
     host_set_draining(d, true);
-    policy_set_draining(d->policy, now, true);
+    policy_rush(d->policy, now, leaving_half(&d->power->time));
     host_look_again(d);
     daemon_record(d, EVENT_OF_DRAIN, d->me.name,
                   "this host shuts down: its guests migrate or power off within "

@@ -176,6 +176,7 @@ void ph_take_effects(struct policy_host *h)
         case POLICY_FX_PROBE: t->probe[t->probes++ % 4] = *fx; break;
         case POLICY_FX_MOVE: t->moves++, t->move = *fx; break;
         case POLICY_FX_STAY:
+        case POLICY_FX_GIVE_WAY:
         case POLICY_FX_LIMIT: break;
         case POLICY_FX_REFRESH: t->refreshes++, t->refresh = *fx; break;
         case POLICY_FX_SUMMARY: t->summaries++, t->summary = *fx; break;

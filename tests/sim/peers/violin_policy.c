@@ -260,6 +260,7 @@ static void perform(struct vn_host *h, const struct policy_effect *fx)
             vn_gossip_summary(h, fx->data, fx->len);
         break;
     case POLICY_FX_STAY:
+    case POLICY_FX_GIVE_WAY:
     case POLICY_FX_LIMIT: break; /* these guests have no agent */
     case POLICY_FX_REFRESH: vn_gossip_refresh(h, &fx->peer); break;
     case POLICY_FX_DECISION: h->v->count.refused += fx->decision.kind == POLICY_REFUSE; break;

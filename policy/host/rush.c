@@ -1,0 +1,213 @@
+/* The order in which guests leave in a rush (rush.h). Estimates only sort the guests, and keep none
+ * of them here: they may be far off. */
+#include "policy/host/rush.h"
+
+#include <stdlib.h>
+
+#include "peer/base/assert.h"
+#include "policy/host/payoff.h"
+
+#define DOUBT 4 /* the factor by which an estimate is often wrong */
+/* Lanes are filled by size, so that no estimate of the link matters. This stands for the setup. */
+#define SETUP_KB (128 * UINT64_C(1024))
+
+static void estimate(const struct policy *p, const struct rush *r, struct guest_state *g)
+{
+    struct guest_rush *s = &g->rush;
+    struct policy_needs needs;
+
+    policy_needs_of(g, &needs);
+    s->needs_kb = needs.kb;
+    s->copy_kb = g->in.current_kb + payoff_copied_kb(g, NULL);
+    s->takes_s = RUSH_SETUP_S + payoff_seconds(p, g, NULL);
+    s->priority = policy_priority_of(p, g);
+
+    bool too_large = p->rush.most_kb && s->copy_kb > p->rush.most_kb;
+    s->chance = s->called_off || too_large       ? RUSH_LAST
+                : s->takes_s > DOUBT * r->left_s ? RUSH_UNLIKELY
+                                                 : RUSH_LIKELY;
+}
+
+/* ---- orders ---- */
+
+static int ascending(double a, double b)
+{
+    return (a > b) - (a < b);
+}
+
+static const struct guest_rush *rush_at(const void *element)
+{
+    return &(*(struct guest_state *const *)element)->rush;
+}
+
+static int by_priority(const struct guest_rush *a, const struct guest_rush *b)
+{
+    return a->chance != b->chance ? ascending(a->chance, b->chance)
+                                  : ascending(b->priority, a->priority);
+}
+
+static int by_merit(const struct guest_rush *a, const struct guest_rush *b)
+{
+    return by_priority(a, b) ? by_priority(a, b) : ascending(a->takes_s, b->takes_s);
+}
+
+static int most_deserving_first(const void *a, const void *b)
+{
+    return by_merit(rush_at(a), rush_at(b));
+}
+
+static int largest_first(const void *a, const void *b)
+{
+    return ascending((double)rush_at(b)->needs_kb, (double)rush_at(a)->needs_kb);
+}
+
+static int most_data_first(const void *a, const void *b)
+{
+    return ascending((double)rush_at(b)->copy_kb, (double)rush_at(a)->copy_kb);
+}
+
+static void sort_waiting(struct rush *r, int (*order)(const void *, const void *))
+{
+    qsort(r->waiting, r->n_waiting, sizeof(struct guest_state *), order);
+}
+
+/* ---- memory on other hosts ---- */
+
+static uint64_t unbooked_kb(const struct policy *p, const struct rush *r, unsigned host)
+{
+    return vi_excess(p->peers[host].load.free_kb, r->booked_kb[host]);
+}
+
+/* Books its standby, or else the host with the most memory left. */
+static void book(struct policy *p, struct rush *r, struct guest_state *g)
+{
+    struct policy_needs needs;
+    uint64_t most_kb = 0;
+    unsigned best = 0;
+
+    policy_needs_of(g, &needs);
+    for (unsigned i = 0; i < p->n_peers; i++) {
+        uint64_t kb = policy_swaps(g, &p->peers[i].id) ? UINT64_MAX : unbooked_kb(p, r, i);
+        if (kb <= most_kb || unbooked_kb(p, r, i) < needs.kb)
+            continue;
+
+        struct policy_peer idle = p->peers[i];
+        idle.load.arrivals = 0;
+        if (policy_peer_full(p, &idle, &needs) || policy_ruled_out(p, g, &idle.id))
+            continue;
+        most_kb = kb;
+        best = i;
+    }
+    if (!most_kb)
+        return;
+
+    g->rush.booked = true;
+    g->rush.booked_on = p->peers[best].id;
+    r->booked_kb[best] += needs.kb;
+}
+
+bool rush_displaces(const struct policy *p, const struct rush *r, const struct guest_state *g,
+                    unsigned host)
+{
+    return g->rush.booked && !vi_id_equal(&g->rush.booked_on, &p->peers[host].id) &&
+           unbooked_kb(p, r, host) < g->rush.needs_kb;
+}
+
+/* ---- lanes ---- */
+
+static void join_shortest_lane(struct policy *p, struct guest_rush *s, uint64_t kb)
+{
+    if (s->has_lane)
+        return;
+
+    s->has_lane = true;
+    s->lane = 0;
+    for (unsigned i = 1; i < DRAIN_LANES; i++)
+        if (p->rush.lane_kb[i] < p->rush.lane_kb[s->lane])
+            s->lane = i;
+    p->rush.lane_kb[s->lane] += SETUP_KB + kb;
+}
+
+static void fill_lanes(struct policy *p, struct rush *r)
+{
+    for (unsigned i = 0; i < r->n_sending; i++)
+        join_shortest_lane(p, &r->sending[i]->rush, r->sending[i]->rush.unsent_kb);
+
+    sort_waiting(r, most_data_first);
+    for (unsigned i = 0; i < r->n_waiting; i++)
+        if (r->waiting[i]->rush.booked)
+            join_shortest_lane(p, &r->waiting[i]->rush, r->waiting[i]->rush.copy_kb);
+}
+
+static bool is_busy(const struct rush *r, unsigned lane)
+{
+    for (unsigned i = 0; i < r->n_sending; i++)
+        if (r->sending[i]->rush.lane == lane)
+            return true;
+    return false;
+}
+
+static bool has_its_turn(const struct rush *r, const struct guest_rush *s)
+{
+    return s->chance != RUSH_LAST && !(s->has_lane && is_busy(r, s->lane));
+}
+
+bool rush_before(const struct rush *r, const struct guest_state *a, const struct guest_state *b)
+{
+    bool priority_decides = r->priority_presses && a->rush.priority != b->rush.priority;
+
+    if (!priority_decides && has_its_turn(r, &a->rush) != has_its_turn(r, &b->rush))
+        return has_its_turn(r, &a->rush);
+    return by_merit(&a->rush, &b->rush) < 0;
+}
+
+void rush_sent(struct rush *r, vi_time now, struct guest_state *g)
+{
+    VI_ASSERT(r->n_sending < DRAIN_LANES);
+    while (is_busy(r, g->rush.lane))
+        g->rush.lane = (g->rush.lane + 1) % DRAIN_LANES;
+    g->rush.has_lane = true;
+    g->rush.progress = (struct rush_progress){.since = now, .from_kb = g->rush.copy_kb};
+    r->sending[r->n_sending++] = g;
+}
+
+/* ---- an evaluation ---- */
+
+static bool priority_presses(const struct rush *r)
+{
+    double seconds = 0;
+
+    for (unsigned i = 0; i < r->n_waiting; i++)
+        if (!by_priority(&r->waiting[0]->rush, &r->waiting[i]->rush))
+            seconds += r->waiting[i]->rush.takes_s;
+    return DOUBT * seconds > r->left_s;
+}
+
+void rush_plan(struct policy *p, vi_time now, struct rush *r)
+{
+    VI_ASSERT(now < p->rush.until);
+    *r = (struct rush){.left_s = (double)(p->rush.until - now) / VI_SEC};
+    for (struct guest_state *g = p->guests; g < p->guests + p->top; g++) {
+        if (!g->used)
+            continue;
+        estimate(p, r, g);
+        g->rush.booked = false;
+        if (rush_measure(p, now, g))
+            r->sending[r->n_sending++] = g;
+        else if (g->in.running && !g->in.frozen && g->in.movable && !policy_ruled_here(p, g) &&
+                 g->rush.chance != RUSH_LAST)
+            r->waiting[r->n_waiting++] = g;
+    }
+
+    policy_look(p, now, POLICY_PEERS);
+    sort_waiting(r, largest_first);
+    p->rush.needs_link = r->n_sending > 0;
+    for (unsigned i = 0; i < r->n_waiting; i++) {
+        book(p, r, r->waiting[i]);
+        p->rush.needs_link |= r->waiting[i]->rush.booked;
+    }
+
+    fill_lanes(p, r);
+    sort_waiting(r, most_deserving_first);
+    r->priority_presses = priority_presses(r);
+}
