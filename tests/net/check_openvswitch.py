@@ -52,6 +52,26 @@ def a_guest_arrives():
 
 
 @test
+def a_port_that_was_tagged_by_hand():
+    """keeps its guest on the host, until it is in the VLAN of its configuration again"""
+    def why_not():
+        return h2.json("guests")[0].get("why_not", "")
+
+    port = f"vif{h2.sim_guest('quiet')['domid']}.0"
+    run("ip", "-n", h2.ns, "link", "add", port, "type", "veth")
+    run("ovs-vsctl", "add-port", "ovsbr0", port, "tag=102")
+    for change, shown in ("tag=103", "(103)"), ("tag=[] trunks=102,103", "(102 103 tagged)"):
+        run("ovs-vsctl", "set", "port", port, *change.split())
+        r = h2.order("migrate", "quiet", "host1", check=False)
+        assert r.returncode and f"{port} would lose its VLANs {shown}" in r.stderr, r
+        wait_for("it is listed with that reason", lambda shown=shown: shown in why_not())
+        run("ovs-vsctl", "set", "port", port, "tag=102", "trunks=[]", "vlan_mode=[]")
+        wait_for("it may migrate", lambda: not why_not())
+    h2.order("migrate", "quiet", "host1")
+    run("ovs-vsctl", "del-port", port)
+
+
+@test
 def it_carries_the_lan():
     """as a spare"""
     h1.violin("migrate", "mail", "host3")

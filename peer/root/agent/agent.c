@@ -416,6 +416,7 @@ int agent_main(const struct agent_options *o)
     }
     uv_run(&a->loop, UV_RUN_DEFAULT);
     agent_env_end_all(a);
+    agent_vlans_end(a);
     if (!uv_loop_alive(&a->loop)) {
         uv_close((uv_handle_t *)&a->stop_timer, NULL);
         uv_run(&a->loop, UV_RUN_NOWAIT);

@@ -13,7 +13,7 @@
 
 #include "peer/root/agent/lan.h"
 #include "peer/root/agent/links.h"
-#include "peer/root/agent/ovs.h"
+#include "peer/root/agent/bridges/ovs.h"
 #include "peer/base/fail.h"
 
 /* As that of a guest's port. A bridge takes its ports' least address, and this is the greatest. */

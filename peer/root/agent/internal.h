@@ -3,6 +3,7 @@
 #define PEER_AGENT_INTERNAL_H
 
 #include "peer/root/agent/agent.h"
+#include "peer/root/agent/bridges/ports.h"
 #include "peer/root/agent/probe.h"
 #include "peer/common/link/request.h"
 #include "peer/root/agent/tap.h"
@@ -86,6 +87,12 @@ enum agent_trouble {
     AGENT_TROUBLES
 };
 
+/* The VLANs of ports, and when they are read again: vlans.c. */
+struct agent_vlans {
+    struct agent_ports of_linux, of_ovs;
+    vi_time next_linux, next_ovs;
+};
+
 struct agent_rate {
     double tokens;
     vi_time at;
@@ -126,6 +133,7 @@ struct agent {
     struct agent_guest guests[HV_GUESTS_MAX];
     unsigned n_guests;
     struct agent_unfinished unfinished;
+    struct agent_vlans vlans;
     unsigned udp_buffers; /* sockets of this peer that have them */
     /* duplicates of the streams' descriptors, to end a stream with; -1: free */
     int streams[AGENT_STREAMS_MAX];
@@ -148,6 +156,8 @@ struct agent_job {
 };
 
 /* serve.c */
+/* NULL: the peer may not touch that guest. */
+struct agent_guest *agent_guest_known(struct agent *a, uint32_t domid, const struct vi_id *uuid);
 /* These tell the peer that has asked, if it is still connected, of a job that goes on: one value,
  * or a list in as many notifications as it needs. */
 void agent_notify(struct agent_job *j, const char *method, const struct codec *c, const void *body);
@@ -233,9 +243,23 @@ void agent_declared_forget(struct agent *a, const struct agent_env *e);
 /* Removes the pair of interfaces. e may be NULL, if the environment isn't open. */
 void agent_declared_end(struct agent *a, const struct vi_id *id, struct agent_env *e);
 
+/* vlans.c */
+/* Reads the ports anew. `done` may be called before this returns. */
+void agent_vlans_read(struct agent *a, void (*done)(void *arg), void *arg);
+/* Adds the obstacles that the guest's ports had when they were last read. */
+void agent_vlans_judge(const struct agent *a, const struct agent_guest *g, struct obstacles *o);
+/* The same for a list. *pinned becomes a copy with those obstacles, which the caller frees, or NULL
+ * if there are none. Returns 0 or VI_ENOMEM. */
+int agent_vlans_pin(struct agent *a, const struct hv_guest *guests, unsigned n,
+                    struct hv_guest **pinned);
+void agent_vlans_end(struct agent *a);
+
 /* repair.c: looks at the environments' bridges, TAPs, LANs and vifs, and puts back what others have
  * changed. */
 void agent_repair_all(struct agent *a);
+/* How the hypervisor names the host's end of a guest's network card. */
+void agent_vif_name(const struct agent *a, const struct agent_guest *g, unsigned vif,
+                    char out[AGENT_IFNAME]);
 /* probe.c: finds out whether the host's packet filter lets guests' packets pass. agent_probe_end()
  * removes the TAP that this needs in the environment's bridge. */
 void agent_probe_all(struct agent *a);

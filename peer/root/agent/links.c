@@ -35,11 +35,25 @@ struct mnl_socket *agent_netlink_send(int bus, const void *request, size_t len)
     return s;
 }
 
+static int on_bridge(const struct nlattr *a, void *arg)
+{
+    struct agent_link *k = arg;
+    if (mnl_attr_get_type(a) == IFLA_BR_VLAN_FILTERING && mnl_attr_validate(a, MNL_TYPE_U8) >= 0)
+        k->filters_vlans = mnl_attr_get_u8(a);
+    else if (mnl_attr_get_type(a) == IFLA_BR_VLAN_DEFAULT_PVID &&
+             mnl_attr_validate(a, MNL_TYPE_U16) >= 0)
+        k->default_vlan = mnl_attr_get_u16(a);
+    return MNL_CB_OK;
+}
+
+/* The kernel sends the kind before its data. */
 static int on_info(const struct nlattr *a, void *arg)
 {
     struct agent_link *k = arg;
     if (mnl_attr_get_type(a) == IFLA_INFO_KIND && mnl_attr_validate(a, MNL_TYPE_NUL_STRING) >= 0)
         snprintf(k->kind, sizeof k->kind, "%s", mnl_attr_get_str(a));
+    else if (mnl_attr_get_type(a) == IFLA_INFO_DATA && !strcmp(k->kind, "bridge"))
+        (void)mnl_attr_parse_nested(a, on_bridge, k);
     return MNL_CB_OK;
 }
 
@@ -52,6 +66,9 @@ static int on_attribute(const struct nlattr *a, void *arg)
         k->master = (int)mnl_attr_get_u32(a);
     else if (mnl_attr_get_type(a) == IFLA_MTU && mnl_attr_validate(a, MNL_TYPE_U32) >= 0)
         k->mtu = mnl_attr_get_u32(a);
+    else if (mnl_attr_get_type(a) == IFLA_PARENT_DEV_NAME &&
+             mnl_attr_validate(a, MNL_TYPE_NUL_STRING) >= 0)
+        snprintf(k->device, sizeof k->device, "%s", mnl_attr_get_str(a));
     else if (mnl_attr_get_type(a) == IFLA_LINKINFO)
         (void)mnl_attr_parse_nested(a, on_info, k);
     return MNL_CB_OK;
@@ -131,12 +148,18 @@ const struct agent_link *agent_links_find(const struct agent_links *l, const cha
     return NULL;
 }
 
-const char *agent_links_name(const struct agent_links *l, int index)
+const struct agent_link *agent_links_at(const struct agent_links *l, int index)
 {
     for (unsigned i = 0; i < l->n; i++)
         if (l->link[i].index == index)
-            return l->link[i].name;
-    return "?";
+            return &l->link[i];
+    return NULL;
+}
+
+const char *agent_links_name(const struct agent_links *l, int index)
+{
+    const struct agent_link *found = agent_links_at(l, index);
+    return found ? found->name : "?";
 }
 
 void agent_links_free(struct agent_links *l)

@@ -16,8 +16,11 @@ struct agent_link {
     char name[AGENT_IFNAME];
     int index, master; /* master: index of the bridge that it is in; 0: none */
     unsigned mtu;
-    char kind[16]; /* "bridge", "veth" and so on; "" for hardware */
-    bool up;       /* somebody wants it up; it may lack a carrier */
+    char kind[16];         /* "bridge", "veth" and so on; "" for hardware */
+    bool up;               /* somebody wants it up; it may lack a carrier */
+    char device[24];       /* its name on its bus; "": it is on none */
+    bool filters_vlans;    /* it is a VLAN-aware bridge */
+    uint16_t default_vlan; /* of such a bridge's new ports; 0: none */
 };
 
 struct agent_links {
@@ -30,6 +33,7 @@ struct agent_links {
 int agent_links_read(struct agent_links *l);
 /* Returns NULL if there is no such interface. */
 const struct agent_link *agent_links_find(const struct agent_links *l, const char *name);
+const struct agent_link *agent_links_at(const struct agent_links *l, int index);
 const char *agent_links_name(const struct agent_links *l, int index); /* "?": there is none */
 void agent_links_free(struct agent_links *l);
 

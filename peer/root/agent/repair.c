@@ -148,9 +148,8 @@ static int mend_lan(struct look *k)
     return agent_iface_join(e->lan, e->bridge, k->why, sizeof k->why);
 }
 
-/* How the hypervisor names the host's end of a guest's network card. */
-static void vif_name(const struct agent *a, const struct agent_guest *g, unsigned vif,
-                     char out[AGENT_IFNAME])
+void agent_vif_name(const struct agent *a, const struct agent_guest *g, unsigned vif,
+                    char out[AGENT_IFNAME])
 {
     const uint8_t *b = g->uuid.b;
     if (!strcmp(a->options->hypervisor, "simulated"))
@@ -205,7 +204,7 @@ static int mend_guests(struct look *k)
         for (unsigned v = 0; v < HV_VIFS_MAX; v++) {
             if (strcmp(a->guests[i].bridges[v], k->e->bridge) != 0)
                 continue;
-            vif_name(a, &a->guests[i], v, name);
+            agent_vif_name(a, &a->guests[i], v, name);
             err = mend_vif(k, name) ? VI_EIO : err;
         }
     return err;

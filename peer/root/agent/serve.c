@@ -148,7 +148,7 @@ static unsigned agent_count_streams(const struct agent *a)
 
 /* ---- whom the peer may touch ----------------------------------------------------------------- */
 
-static struct agent_guest *known(struct agent *a, uint32_t domid, const struct vi_id *uuid)
+struct agent_guest *agent_guest_known(struct agent *a, uint32_t domid, const struct vi_id *uuid)
 {
     for (unsigned i = 0; i < a->n_guests; i++)
         if (a->guests[i].domid == domid && vi_id_equal(&a->guests[i].uuid, uuid))
@@ -159,7 +159,7 @@ static struct agent_guest *known(struct agent *a, uint32_t domid, const struct v
 static void remember(struct agent *a, uint32_t domid, const struct vi_id *uuid, uint64_t max_kb,
                      uint32_t vcpus)
 {
-    if (a->n_guests < HV_GUESTS_MAX && !known(a, domid, uuid))
+    if (a->n_guests < HV_GUESTS_MAX && !agent_guest_known(a, domid, uuid))
         a->guests[a->n_guests++] =
             (struct agent_guest){.domid = domid, .uuid = *uuid, .max_kb = max_kb, .vcpus = vcpus};
 }
@@ -174,7 +174,7 @@ static void remember_list(struct agent *a, const struct hv_guest *g, unsigned n)
         if (!agent_may_touch(&g[i]) && !agent_guest_declared(a, &g[i]))
             continue;
         remember(a, g[i].domid, &g[i].uuid, g[i].max_kb, g[i].vcpus);
-        guest = known(a, g[i].domid, &g[i].uuid);
+        guest = agent_guest_known(a, g[i].domid, &g[i].uuid);
         for (unsigned k = 0; guest && k < g[i].n_vifs && k < HV_VIFS_MAX; k++)
             memcpy(guest->bridges[k], g[i].vifs[k].bridge, sizeof guest->bridges[k]);
     }
@@ -198,7 +198,14 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
         return;
     }
     remember_list(j->a, guests, n);
-    agent_send_pages(j, "list.page", &link_guest, guests, n);
+
+    struct hv_guest *pinned;
+    if ((err = agent_vlans_pin(j->a, guests, n, &pinned))) {
+        agent_answer(j, err, NULL);
+        return;
+    }
+    agent_send_pages(j, "list.page", &link_guest, pinned ? pinned : guests, n);
+    free(pinned);
     agent_result(j, &link_guests_listed, &(struct link_guests_listed){n}, -1);
 }
 
@@ -284,7 +291,7 @@ static bool can_have(const struct agent_guest *g, enum hv_setting what, uint64_t
 static int check_bounds(struct agent_job *j, const char **why)
 {
     const struct agent_request *q = &j->q;
-    const struct agent_guest *g = known(j->a, q->domid, &q->uuid);
+    const struct agent_guest *g = agent_guest_known(j->a, q->domid, &q->uuid);
     if (q->method == AGENT_SET_MEMORY && (q->kb < TARGET_MIN || (g->max_kb && q->kb > g->max_kb))) {
         *why = "this is less than 16 MiB, or more than the guest's maximum";
         return VI_EINVAL;
@@ -304,7 +311,7 @@ static int check_bounds(struct agent_job *j, const char **why)
 static void on_changed(void *job, int err, const char *detail)
 {
     struct agent_job *j = job;
-    struct agent_guest *g = known(j->a, j->q.domid, &j->q.uuid);
+    struct agent_guest *g = agent_guest_known(j->a, j->q.domid, &j->q.uuid);
     if (g && !err && j->q.setting == HV_SET_MAX_MEMORY)
         g->max_kb = j->q.value;
     agent_answer(j, err, detail);
@@ -379,7 +386,8 @@ static void go_on_guest(struct agent_job *j)
         agent_answer(j, VI_ECANCELED, "");
     } else if (!j->a->hv) {
         agent_answer(j, VI_EAGAIN, j->a->problem);
-    } else if (known(j->a, j->q.domid, &j->q.uuid) || (j->looked && agent_unfinished_allows(j))) {
+    } else if (agent_guest_known(j->a, j->q.domid, &j->q.uuid) ||
+               (j->looked && agent_unfinished_allows(j))) {
         if ((err = run_on_guest(j, &why)) != 0)
             agent_answer(j, err, why);
     } else if (j->looked) {
@@ -387,6 +395,23 @@ static void go_on_guest(struct agent_job *j)
     } else if ((err = j->a->hv->ops->list(j->a->hv, on_look, j)) != 0) {
         agent_answer(j, err, why);
     }
+}
+
+/* The peer has decided by a list from before the disks were copied, which may have taken hours. */
+static void suspend_unless_vlans_keep(void *job)
+{
+    struct agent_job *j = job;
+    const struct agent_guest *g = agent_guest_known(j->a, j->q.domid, &j->q.uuid);
+    struct obstacles found = {0};
+    char why[AGENT_WHY];
+
+    if (g)
+        agent_vlans_judge(j->a, g, &found);
+    obstacles_first(&found, why, sizeof why);
+    if (why[0])
+        agent_answer(j, VI_EUNSUPPORTED, why);
+    else
+        go_on_guest(j);
 }
 
 /* Guests are received or made only in environments that are open here. */
@@ -559,6 +584,8 @@ static void go(struct agent_job *j)
     else if (j->q.method == AGENT_CAN_RECEIVE || j->q.method == AGENT_RESTORE ||
              j->q.method == AGENT_CREATE || j->q.method == AGENT_CAN_CREATE)
         go_receive(j);
+    else if (j->q.method == AGENT_SUSPEND)
+        agent_vlans_read(j->a, suspend_unless_vlans_keep, j);
     else if (agent_request_on_guest(&j->q))
         go_on_guest(j);
 }

@@ -1,5 +1,5 @@
 /* Runs the programs of Open vSwitch. See ovs.h. */
-#include "peer/root/agent/ovs.h"
+#include "peer/root/agent/bridges/ovs.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 #define VLAN_MAX    4094
 #define QUEUED_MOST 512
 #define WORDS_MOST  12
-#define WORD        32
+#define WORD        40
 #define TIMEOUT     "--timeout=10" /* seconds */
 
 struct program {
@@ -17,6 +17,7 @@ struct program {
     uv_process_t process;
     uv_loop_t *loop;
     char words[WORDS_MOST][WORD]; /* the first empty one ends them */
+    int out;                      /* for its standard output; -1: none */
     agent_ovs_done *done;
     void *arg;
 };
@@ -59,7 +60,9 @@ static void run_first(void)
     struct program *p = STAILQ_FIRST(&queue);
     char *args[WORDS_MOST] = {NULL};
     uv_stdio_container_t io[] = {
-        {.flags = UV_IGNORE}, {.flags = UV_IGNORE}, {.flags = UV_INHERIT_FD, .data.fd = 2}};
+        {.flags = UV_IGNORE},
+        {.flags = p->out < 0 ? UV_IGNORE : UV_INHERIT_FD, .data.fd = p->out},
+        {.flags = UV_INHERIT_FD, .data.fd = 2}};
     uv_process_options_t o = {.exit_cb = on_ended,
                               .file = p->words[0],
                               .args = args,
@@ -86,7 +89,7 @@ static bool is_last(const struct program *p)
     return queued > 1 && !memcmp(last->words, p->words, sizeof p->words);
 }
 
-static void run(uv_loop_t *loop, const char **args, agent_ovs_done *done, void *arg)
+static void run(uv_loop_t *loop, const char **args, int out, agent_ovs_done *done, void *arg)
 {
     struct program *p = queued < QUEUED_MOST ? calloc(1, sizeof *p) : NULL;
     if (!p) {
@@ -95,7 +98,7 @@ static void run(uv_loop_t *loop, const char **args, agent_ovs_done *done, void *
         return;
     }
 
-    *p = (struct program){.loop = loop, .done = done, .arg = arg};
+    *p = (struct program){.loop = loop, .out = out, .done = done, .arg = arg};
     for (unsigned i = 0; args[i]; i++)
         snprintf(p->words[i], WORD, "%s", args[i]);
     if (!done && is_last(p)) {
@@ -125,11 +128,20 @@ void agent_ovs_port(uv_loop_t *loop, const char *port, const struct agent_ovs_br
                           b && b->vlan ? tag : NULL,
                           NULL};
     snprintf(tag, sizeof tag, "tag=%u", b ? b->vlan : 0);
-    run(loop, args, done, arg);
+    run(loop, args, -1, done, arg);
 }
 
 void agent_ovs_forget(uv_loop_t *loop, const struct agent_ovs_bridge *b)
 {
     const char *args[] = {"ovs-appctl", TIMEOUT, "fdb/flush", b->name, NULL};
-    run(loop, args, NULL, NULL);
+    run(loop, args, -1, NULL, NULL);
+}
+
+/* A migration may wait for this, so its timeout is short. */
+void agent_ovs_list_ports(uv_loop_t *loop, int out, agent_ovs_done *done, void *arg)
+{
+    const char *args[] = {"ovs-vsctl",   "--timeout=2",   "--format=csv",
+                          "--data=bare", "--no-headings", "--columns=name,tag,trunks,vlan_mode",
+                          "list",        "Port",          NULL};
+    run(loop, args, out, done, arg);
 }

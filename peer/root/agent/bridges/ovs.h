@@ -21,5 +21,8 @@ void agent_ovs_port(uv_loop_t *loop, const char *port, const struct agent_ovs_br
                     agent_ovs_done *done, void *arg);
 /* Makes the bridge forget where it saw which MAC address. */
 void agent_ovs_forget(uv_loop_t *loop, const struct agent_ovs_bridge *b);
+/* Writes a line "name,tag,trunks,vlan_mode" for each port of any bridge to the file `out`, which
+ * must stay open until `done`. */
+void agent_ovs_list_ports(uv_loop_t *loop, int out, agent_ovs_done *done, void *arg);
 
 #endif
