@@ -158,7 +158,7 @@ bool guest_was_detached(const char *options, unsigned place)
     return strstr(options, detached_lines[place]) != NULL;
 }
 
-static void mark_detached(char options[HV_OPTIONS_MAX], unsigned place)
+void guest_mark_detached(char options[HV_OPTIONS_MAX], unsigned place)
 {
     if (!guest_was_detached(options, place))
         (void)hv_options_add(options, detached_lines[place]);
@@ -168,7 +168,7 @@ void guest_detached_copy(char to[HV_OPTIONS_MAX], const char *from)
 {
     for (unsigned place = 0; place < GUEST_DISKS; place++)
         if (guest_was_detached(from, place))
-            mark_detached(to, place);
+            guest_mark_detached(to, place);
 }
 
 uint64_t guest_source(const char *options)
@@ -203,7 +203,7 @@ bool guest_described(const struct guest_record *g, struct hv_description *out)
     for (unsigned place = 0; g->origin == ORIGIN_MADE && out->n_disks && place < GUEST_DISKS;
          place++)
         if (!g->disks.sectors[place] && has_disk_of(out, place))
-            mark_detached(out->options, place);
+            guest_mark_detached(out->options, place);
     return true;
 }
 

@@ -107,6 +107,7 @@ void guest_disk_id(const struct vi_id *guest, unsigned place, struct vi_id *out)
 /* Such a disk is the operator's once it was detached, also if it is attached again. The options
  * from guest_described() tell that to other hosts and to backups. */
 bool guest_was_detached(const char *options, unsigned place);
+void guest_mark_detached(char options[HV_OPTIONS_MAX], unsigned place);
 void guest_detached_copy(char to[HV_OPTIONS_MAX], const char *from);
 
 /* 0: it isn't known. Options that have the line keep theirs. */

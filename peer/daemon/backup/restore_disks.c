@@ -40,6 +40,41 @@ static bool follow_original(const struct backup_job *j, struct hv_disk *k)
     return false;
 }
 
+/* ---- disks that were detached after the backup ---- */
+
+/* Its true copy may have left this host with another guest. */
+static bool is_detached_elsewhere(const struct backup_job *j, const struct vi_id *id)
+{
+    bool original_lacks_it =
+        !vi_id_is_zero(&j->original.uuid) && !backup_uses_disk(&j->original, id);
+    return original_lacks_it && host_disk(j->d, id) && !true_copy(j->d, id);
+}
+
+static bool is_left_out(const struct manifest *m, const struct vi_id *id)
+{
+    for (unsigned i = 0; i < m->guest.n_disks; i++)
+        if (manifest_omits(m, i) && vi_id_equal(&m->guest.disks[i].id, id))
+            return true;
+    return false;
+}
+
+/* The backup still counts them as the guest's own, so they would be deleted with it. One that the
+ * original lacks and the backup has needs no mark: see choose_aside(). */
+static void keep_detached(struct backup_job *j)
+{
+    struct vi_id id;
+
+    for (unsigned place = 0; place < GUEST_DISKS; place++) {
+        guest_disk_id(&j->m.guest.uuid, place, &id);
+        bool original_has_it = backup_uses_disk(&j->original, &id);
+        bool attached_again = original_has_it && guest_was_detached(j->original.options, place);
+        bool returns_as_it_is = !original_has_it && is_left_out(&j->m, &id);
+
+        if (attached_again || returns_as_it_is)
+            guest_mark_detached(j->m.guest.options, place);
+    }
+}
+
 /* ---- disks that aren't in the backup ---- */
 
 /* A new guest never writes to a disk of its original. */
@@ -77,27 +112,36 @@ static void drop_absent(struct backup_job *j)
 
 /* ---- the others ---- */
 
+static struct guest_disks if_made_with(const struct backup_job *j, const struct vi_id *id)
+{
+    return provision_made_with(&j->m.guest, &(struct handover_disk){.id = *id, .sectors = 1}, 1);
+}
+
 /* Only the ids of disks that Violin made with their guest mean something. Any other disk may still
  * exist without its guest, and must not get a twin. */
 static void choose_id(struct backup_job *j, struct disk_of_set *of, struct hv_disk *k)
 {
-    const struct handover_disk one = {.id = k->id, .sectors = 1};
-    struct guest_disks made = provision_made_with(&j->m.guest, &one, 1);
+    struct guest_disks made = if_made_with(j, &k->id);
+    bool keeps_id = j->m.guest.kept && guest_has_disks(&made) && !is_anothers(j, &k->id) &&
+                    !is_detached_elsewhere(j, &k->id);
 
-    if (!(j->m.guest.kept && guest_has_disks(&made) && !is_anothers(j, &k->id)) &&
-        !follow_original(j, k))
+    if (!keeps_id && !follow_original(j, k))
         vi_rng_id(&j->d->rng, &k->id);
     of->id = k->id;
+}
 
-    /* A disk that was detached no longer goes with its environment. */
+/* The disk that is replaced goes with its environment only if it is still the guest's own. */
+static void choose_aside(struct backup_job *j, struct disk_of_set *k)
+{
+    const struct guest_disks made = if_made_with(j, &k->id);
     const struct disk_info *copy = host_disk(j->d, &k->id);
     bool detached =
         copy && copy->record.kind == DISK_TRUE && !backup_uses_disk(&j->original, &k->id);
 
-    vi_rng_id(&j->d->rng, &of->aside);
+    vi_rng_id(&j->d->rng, &k->aside);
     for (unsigned place = 0; !detached && place < GUEST_DISKS; place++)
         if (made.sectors[place])
-            guest_disk_id(&j->ghost, place, &of->aside);
+            guest_disk_id(&j->ghost, place, &k->aside);
 }
 
 static void choose_name(const struct backup_job *j, struct disk_of_set *k, const char *vdev)
@@ -157,10 +201,12 @@ void restore_plan_disks(struct backup_job *j)
 
     vi_rng_id(&j->d->rng, &j->ghost);
     drop_absent(j);
+    keep_detached(j);
     for (unsigned i = 0; i < m->disks.n; i++) {
         struct disk_of_set *k = &m->disks.disk[i];
 
         choose_id(j, k, &m->guest.disks[manifest_place(m, i)]);
+        choose_aside(j, k);
         choose_name(j, k, manifest_vdev(m, i));
         judge_copy(j, host_disk(j->d, &k->id));
         if (j->is_new && !m->disks.storage[0]) /* it doesn't fill the original's storage */
