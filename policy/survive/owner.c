@@ -187,7 +187,7 @@ static void found(struct survive *s, struct replica *r)
     if (!r->facts.known || !s->fence.known || r->working)
         return;
 
-    r->over = !r->facts.wanted || !r->facts.here;
+    r->over = !r->facts.wanted || !(r->facts.here || r->facts.kept);
     if (r->over || handover_has_guest(s->cfg.handovers, &e.guest) || !voters_choose(s, r, &e))
         return;
 

@@ -13,6 +13,9 @@
 /* If the agent needs longer for a step, another host should stand by. */
 #define PROTECT_STEP_MOST (30 * VI_SEC)
 
+/* How far a protection is that ends and begins anew, because its guest has other disks. */
+enum protect_renewal { RENEWAL_NONE, RENEWAL_ENDS, RENEWAL_BEGINS };
+
 /* A guest that this host protects, is about to, or stands by for. Callbacks get a pointer to it, so
  * it stays while `busy` or `working`. */
 struct protected_guest {
@@ -35,6 +38,9 @@ struct protected_guest {
     bool ends;            /* its present protection must end */
     bool said_holds;
     uint64_t fits_also; /* a `made_of` for which the recipe is good enough; see take_recipe() */
+
+    /* renewal.c */
+    enum protect_renewal renewal;
 
     /* fitness.c */
     struct vi_id copy;
@@ -119,6 +125,15 @@ void protect_look_at_guests(struct daemon *d, vi_time now);
 /* Does that handover take along other disks than those of the guest's recipe? */
 bool protect_moves_other_disks(const struct daemon *d, const struct vi_id *handover);
 void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *out);
+/* Its record, if this host could start it again; else NULL. */
+const struct kept_guest *protected_kept(const struct protected_guest *pg);
+/* Fills in the disks from the description. False: the list of disks lacks a true copy. */
+bool protect_list_disks(const struct daemon *d, struct recipe *r);
+/* Founds its register. False: that isn't possible now. */
+bool protected_enrol(struct protected_guest *pg);
+
+/* renewal.c */
+void protected_tend_renewal(struct protected_guest *pg);
 
 /* hosts.c and fitness.c: hooks of the core */
 unsigned protect_witnesses(void *arg, const struct vi_id *env, struct vi_id *out);

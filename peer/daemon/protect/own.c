@@ -108,6 +108,28 @@ static uint64_t made_of(const struct daemon *d, const struct hv_guest *g)
     return recipe_hash(bytes, w.len);
 }
 
+bool protect_list_disks(const struct daemon *d, struct recipe *r)
+{
+    struct hv_description *desc = &r->description;
+
+    for (unsigned i = 0; i < desc->n_disks; i++) {
+        const struct disk_info *disk = host_disk(d, &desc->disks[i].id);
+        struct handover_disk *k = &r->disk[r->n_disks];
+
+        storage_set_proof(&desc->disks[i], 0); /* each standby asks for its own */
+        if (desc->disks[i].kind != HV_DISK_MOVABLE)
+            continue;
+        if (!disk || disk->record.kind != DISK_TRUE || r->n_disks++ == HANDOVER_DISKS)
+            return false;
+
+        snprintf(k->name, sizeof k->name, "%s", disk->record.name);
+        k->id = disk->record.id;
+        k->sectors = disk->record.sectors;
+        k->generation = disk->record.generation;
+    }
+    return true;
+}
+
 /* Completes what the hypervisor has said. False: the lists of guests or disks are behind it. */
 static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *r)
 {
@@ -130,22 +152,7 @@ static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *
         desc->vifs[i].environment = e ? e->def.id : (struct vi_id){0};
     }
 
-    for (unsigned i = 0; i < desc->n_disks; i++) {
-        const struct disk_info *disk = host_disk(d, &desc->disks[i].id);
-        struct handover_disk *k = &r->disk[r->n_disks];
-
-        storage_set_proof(&desc->disks[i], 0); /* each standby asks for its own */
-        if (desc->disks[i].kind != HV_DISK_MOVABLE)
-            continue;
-        if (!disk || disk->record.kind != DISK_TRUE || r->n_disks++ == HANDOVER_DISKS)
-            return false;
-
-        snprintf(k->name, sizeof k->name, "%s", disk->record.name);
-        k->id = disk->record.id;
-        k->sectors = disk->record.sectors;
-        k->generation = disk->record.generation;
-    }
-    return desc->n_vifs == g->n_vifs;
+    return protect_list_disks(d, r) && desc->n_vifs == g->n_vifs;
 }
 
 static bool has_standby(const struct protected_guest *pg)
@@ -337,15 +344,19 @@ bool protect_has_standby(struct daemon *d, const struct vi_id *disk)
 
 /* ---- every second ---- */
 
-static void enrol(struct daemon *d, const struct hv_guest *g)
+bool protected_enrol(struct protected_guest *pg)
 {
-    struct survive_event ev = {.kind = SURVIVE_EV_PROTECT, .id = g->uuid};
-    if (!d->protect->fence_known || d->protect->fence.orphans ||
-        host_guest_for(d, &g->uuid) < SETTLED_MS || protect_step(d, &ev))
-        return;
+    struct daemon *d = pg->d;
+    struct survive_event ev = {.kind = SURVIVE_EV_PROTECT, .id = pg->guest};
+    if (!d->protect->fence_known || d->protect->fence.orphans || protected_shares_disk(pg) ||
+        protect_step(d, &ev))
+        return false;
+
+    pg->renewal = RENEWAL_NONE;
     /* This makes the guest Violin's, so that xendomains neither saves nor starts it. */
-    if (!host_owner_find(d, &g->uuid))
-        host_owner_set(d, &g->uuid, &d->me.id, host_guest_epoch(d, &g->uuid));
+    if (!host_owner_find(d, &pg->guest))
+        host_owner_set(d, &pg->guest, &d->me.id, host_guest_epoch(d, &pg->guest));
+    return true;
 }
 
 static bool has_other_disks(const struct protected_guest *pg, const struct hv_guest *g)
@@ -395,14 +406,14 @@ static void look_at(struct daemon *d, const struct hv_guest *g, const struct env
         rebind(pg, direct);
     else if (!fits || pg->domid != g->domid) /* a new domain may have another configuration */
         describe(pg, g);
-    else if (!has_replica && !pg->ends && !protected_shares_disk(pg))
-        enrol(d, g);
+    else if (!has_replica && !pg->ends && host_guest_for(d, &g->uuid) >= SETTLED_MS)
+        (void)protected_enrol(pg);
     else if (has_replica)
         tell_of_weight(pg, g, e);
 }
 
-/* Its record, if this host could start it again. `xl` may have given its disks to a new guest. */
-static const struct kept_guest *kept_here(const struct protected_guest *pg)
+/* `xl` may have given its disks to a new guest. */
+const struct kept_guest *protected_kept(const struct protected_guest *pg)
 {
     const struct kept_guest *kept = keeper_find(pg->d->keeper, &pg->guest);
     if (!kept || kept->is.want == WANT_NOTHING || kept->is.want == WANT_REMOVE || !kept->is.len)
@@ -421,15 +432,17 @@ static void look_for_missing(struct daemon *d, const struct vi_id *guest)
 {
     struct protected_guest *pg = protected_find(d, guest);
     if (pg && pg->recipe.description.kept && !host_guest(d, guest) && !host_is_moving(d, guest) &&
-        !kept_here(pg))
+        !protected_kept(pg))
         pg->ends = true;
 }
 
 bool protect_end_until_start(struct daemon *d, const struct vi_id *guest)
 {
     struct protected_guest *pg = protected_find(d, guest);
-    if (pg)
+    if (pg) {
         pg->ends = true;
+        pg->renewal = RENEWAL_NONE;
+    }
     return !host_guest_protected(d, guest);
 }
 
@@ -455,6 +468,10 @@ void protect_look_at_guests(struct daemon *d, vi_time now)
     unsigned pos = 0;
     if (host_guests_unknown(d) || !host_recovered(d))
         return;
+
+    struct protected_guest *pg;
+    LIST_FOREACH (pg, &d->protect->guests, link)
+        protected_tend_renewal(pg);
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct env *e = protect_ordered(d, &host_guests(d)->guest[i]);
         if (e)
@@ -525,7 +542,7 @@ static bool was_thrown_away(const struct protected_guest *pg, const struct kept_
 
 static void add_keeping(const struct protected_guest *pg, struct survive_facts *out)
 {
-    const struct kept_guest *kept = kept_here(pg);
+    const struct kept_guest *kept = protected_kept(pg);
     if (!kept || was_thrown_away(pg, kept))
         return;
 
@@ -547,8 +564,8 @@ void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *o
     out->suspended = g && g->state == HV_SUSPENDED;
     if (!e)
         return;
-    out->wanted = e->protection.on && !pg->ends && !host_copy(d, guest) &&
-                  (!g || !g->n_vifs || envs_of_guest(d, g) == e);
+    out->wanted = e->protection.on && !pg->ends && pg->renewal != RENEWAL_ENDS &&
+                  !host_copy(d, guest) && (!g || !g->n_vifs || envs_of_guest(d, g) == e);
     add_keeping(pg, out);
     out->disk_failed =
         g ? standby_own_failed(d, guest) || (g->incoming && has_lost_disk(pg)) : lacks_disk(pg);

@@ -42,6 +42,13 @@ const char *protect_needs_image(const struct daemon *d, const uint8_t hash[IMAGE
 /* Memory for guests that this host is taking over. */
 uint64_t protect_promised_kb(const struct daemon *d);
 
+/* ---- renewal.c ---- */
+
+/* The guest has other disks now, so its protection ends and begins anew. False: it has none. */
+bool protect_renew(struct daemon *d, const struct vi_id *guest);
+/* Could a standby still start it with its former disks? */
+bool protect_is_outdated(const struct daemon *d, const struct vi_id *guest);
+
 /* ---- report.c: for people ---- */
 
 /* How a guest of this host stands. */
