@@ -62,6 +62,10 @@ static vi_time earliest(struct daemon *d)
     return min;
 }
 
+static const struct disks_hooks disks_hooks = {.renew = protect_renew,
+                                               .is_outdated = protect_is_outdated,
+                                               .is_restored = backups_restore_disk};
+
 static void turn(struct daemon *d)
 {
     vi_time now = daemon_now();
@@ -79,6 +83,7 @@ static void turn(struct daemon *d)
         host_disks_turn(d, now);
         host_room_turn(d, now);
         disks_growth_turn(d, now, protect_has_standby);
+        disks_attach_turn(d, &disks_hooks);
         disks_spares_turn(d, now);
         standby_turn(d, now);
         envs_turn(d, now);
@@ -267,6 +272,7 @@ static void close_all(struct peer *p)
     snapshots_close(d);
     standby_close(d);
     disks_growth_close(d);
+    disks_attach_close(d);
     handover_close(d);
     net_stop_listening(d);
     ethernet_lan_close(d);

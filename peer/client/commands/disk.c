@@ -266,6 +266,10 @@ static void say_but(const msgpack_object *r)
 {
     if (or_empty(cli_text(r, "why"))[0])
         printf("but %s\n", cli_text(r, "why"));
+    if (cli_is_true(r, "standby_renewed"))
+        printf("%s isn't protected until a standby has caught up with this change: `violin env "
+               "protection` shows how far it is\n",
+               cli_text(r, "guest"));
 }
 
 static int do_attach(struct cli_client *c, struct args *a)

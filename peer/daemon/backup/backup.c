@@ -103,6 +103,20 @@ const struct hv_description *backups_next_restored(const struct daemon *d, unsig
     return NULL;
 }
 
+bool backups_restore_disk(const struct daemon *d, const struct vi_id *disk)
+{
+    const struct backup_job *j;
+
+    LIST_FOREACH (j, &d->backups->jobs, link) {
+        bool under_way = j->role == JOB_RESTORES && j->phase != RESTORE_OVER && !j->err;
+        bool may_replace = j->phase == RESTORE_OFFERED ? backup_uses_disk(&j->original, disk)
+                                                       : backup_uses_disk(&j->m.guest, disk);
+        if (under_way && may_replace)
+            return true;
+    }
+    return false;
+}
+
 static bool command_has_gone(const struct backup_job *j)
 {
     struct pollfd p = {.fd = j->fd};

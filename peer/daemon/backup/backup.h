@@ -14,6 +14,8 @@ void backups_free(struct daemon *d);
 bool backups_have(const struct daemon *d, const struct vi_id *guest);
 /* For host_hooks.next_restored. */
 const struct hv_description *backups_next_restored(const struct daemon *d, unsigned *pos);
+/* Has a restore decided what becomes of this disk, and not done it yet? */
+bool backups_restore_disk(const struct daemon *d, const struct vi_id *disk);
 
 /* streams.c */
 void backup_do_stream(struct daemon *d, struct rpc_call *call);

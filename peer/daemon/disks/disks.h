@@ -17,6 +17,7 @@ void disks_do_disk_create(struct daemon *d, struct rpc_call *call);
 void disks_do_disk_making(struct daemon *d, struct rpc_call *call);
 void disks_do_disk_adopt(struct daemon *d, struct rpc_call *call);
 void disks_do_disk_remove(struct daemon *d, struct rpc_call *call);
+/* attach.c */
 void disks_do_disk_attach(struct daemon *d, struct rpc_call *call);
 void disks_do_disk_detach(struct daemon *d, struct rpc_call *call);
 /* move.c */
@@ -32,6 +33,19 @@ typedef bool disks_has_standby(struct daemon *d, const struct vi_id *disk);
 void disks_growth_turn(struct daemon *d, vi_time now, disks_has_standby *has_standby);
 /* Answers the commands that wait. */
 void disks_growth_close(struct daemon *d);
+
+/* What attaching and detaching need of protect/ and backup/. */
+struct disks_hooks {
+    bool (*renew)(struct daemon *d, const struct vi_id *guest); /* protect_renew() */
+    bool (*is_outdated)(const struct daemon *d,
+                        const struct vi_id *guest); /* protect_is_outdated() */
+    bool (*is_restored)(const struct daemon *d,
+                        const struct vi_id *disk); /* backups_restore_disk() */
+};
+/* `hooks` must stay valid. */
+void disks_attach_turn(struct daemon *d, const struct disks_hooks *hooks);
+/* Answers the commands that wait. */
+void disks_attach_close(struct daemon *d);
 
 /* Tells the agent which old copies it may remove for their room. */
 void disks_spares_turn(struct daemon *d, vi_time now);

@@ -2,6 +2,8 @@
 #ifndef PEER_DISKS_INTERNAL_H
 #define PEER_DISKS_INTERNAL_H
 
+#include <sys/queue.h>
+
 #include "peer/base/objections.h"
 #include "peer/daemon/disks/copy_wire.h"
 #include "peer/daemon/disks/disks.h"
@@ -69,6 +71,8 @@ struct disk_orders {
     struct disk_spare spare[DISKS_MAX];
     unsigned n_spares, telling;
     vi_time next_spares;
+    LIST_HEAD(, disk_change) changes; /* attach.c */
+    vi_time reconciled; /* `asked` of the last list of guests that reconcile.c has seen */
 };
 
 /* A disk's size is rounded up to a multiple of the largest sector. */
@@ -76,6 +80,14 @@ static inline uint64_t disks_sectors_for(uint64_t bytes)
 {
     return (bytes + DISK_SECTOR_MAX - 1) / DISK_SECTOR_MAX * (DISK_SECTOR_MAX / DISK_SECTOR);
 }
+
+/* attach.c */
+/* Is the agent attaching or detaching a disk of this guest? */
+bool disks_are_changing(const struct daemon *d, const struct vi_id *guest);
+
+/* reconcile.c */
+void disks_reconcile(struct daemon *d);
+bool disks_have_vdev(const struct hv_disk *disks, unsigned n, const char *vdev);
 
 /* copies.c */
 /* Asks the other hosts, and has `then` answer the call later. NULL: the call has its error. */

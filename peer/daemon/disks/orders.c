@@ -1,5 +1,5 @@
-/* The commands that change this host's disks: create, adopt, remove, attach and detach. Each
- * refusal says what the operator can do instead. */
+/* The commands that change this host's disks: create, adopt and remove. Each refusal says
+ * what the operator can do instead. */
 #include "peer/daemon/disks/internal.h"
 
 #include <stdio.h>
@@ -9,12 +9,10 @@
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "xen/disks/image/inspect.h"
-#include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/guests/guests.h"
 
 /* Longer than a disk's name may be, so that new_name() can say what is wrong with a long one. */
 #define NAME_ASKED 256
-#define LETTERS    16 /* xvda to xvdp */
 /* A new disk appears in the list of disks within this time, unless it was removed again. */
 #define SEEN_MOST (5 * VI_SEC)
 
@@ -22,8 +20,8 @@
 struct order {
     struct daemon *d;
     struct rpc_call *call;
-    struct vi_id disk, guest;
-    char name[DISK_NAME], guest_name[HV_NAME_MAX], vdev[16];
+    struct vi_id disk;
+    char name[DISK_NAME], guest_name[HV_NAME_MAX];
     struct disk_making *making;
     uint64_t bytes;
     uint8_t image[HV_HASH_SIZE];
@@ -503,228 +501,4 @@ void disks_do_disk_remove(struct daemon *d, struct rpc_call *call)
         (void)disks_ask_copies(d, call, &k->record.id, remove_unless_last);
     else
         remove_copy(d, call, k, unused);
-}
-
-/* ---- attach, detach ---- */
-
-/* Writes into a kept guest's record which disks it has, so that it starts with the same ones next
- * time. Returns "", or why that failed. */
-static const char *note(struct order *o, bool attach)
-{
-    struct provision *core = provision_core(o->d);
-    int err = attach ? provision_attached(core, &o->guest, &o->disk, o->vdev)
-                     : provision_detached(core, &o->guest, &o->disk);
-    return !err || err == VI_ENOTFOUND ? ""
-                                       : "the guest's record can't be changed: when violin starts "
-                                         "the guest again, it has the disks from before";
-}
-
-static void answer_guest(struct order *o, bool attach)
-{
-    const char *why = note(o, attach);
-    char text[HV_NAME_MAX + 40];
-    snprintf(text, sizeof text, attach ? "is attached to %s as %s" : "is detached from %s",
-             o->guest_name, o->vdev);
-    said(o, text);
-    host_look_again(o->d);
-    struct vi_writer *w = rpc_begin_map(o->call);
-    put_text(w, "disk", o->name);
-    put_text(w, "guest", o->guest_name);
-    put_text(w, "why", why);
-    if (attach)
-        put_text(w, "vdev", o->vdev);
-    rpc_end(o->call);
-}
-
-static void on_attached(void *arg, int err, const char *detail)
-{
-    if (err)
-        failed(arg, err, detail);
-    else
-        answer_guest(arg, true);
-}
-
-static void on_detached(void *arg, int err, const char *detail)
-{
-    if (err)
-        failed(arg, err, detail);
-    else
-        answer_guest(arg, false);
-}
-
-static bool migrates(const struct daemon *d, const struct hv_guest *g)
-{
-    struct guest_status s = guest_status(d->keeper, &g->uuid);
-    return guest_is_in_transit(&s);
-}
-
-static bool may_attach(struct daemon *d, struct rpc_call *call, const struct disk_info *k,
-                       const struct hv_guest *g)
-{
-    const struct grant_size size = {.disk_mib = (uint32_t)(k->record.sectors >> 11)};
-    char user[HV_NAME_MAX + 32], why[300];
-    const char *name = k->record.name;
-    unsigned writable = 0;
-    for (unsigned i = 0; i < g->n_disks; i++)
-        writable += g->disks[i].kind == HV_DISK_MOVABLE;
-    disks_user(d, &k->record.id, user, sizeof user);
-    if (k->record.kind == DISK_OLD)
-        rpc_error(call, VI_ESTATE,
-                  "%s is an old copy on this host, since its guest has migrated: `violin disk show "
-                  "%s` says where the true copy is",
-                  name, name);
-    else if (k->record.kind == DISK_STANDBY)
-        rpc_error(
-            call, VI_ESTATE,
-            "%s is a standby copy on this host: `violin disk show %s` says where the true copy is",
-            name, name);
-    else if (k->record.kind == DISK_ARRIVING)
-        rpc_error(call, VI_ESTATE,
-                  "%s isn't complete yet: it is migrating here (see `violin handover list`)", name);
-    else if (user[0])
-        rpc_error(call, VI_ESTATE, "%s has %s already: use `violin disk detach %s` first", user,
-                  name, name);
-    else if (migrates(d, g))
-        rpc_error(call, VI_ESTATE,
-                  "%s is migrating: wait until it has arrived (see `violin handover list`)",
-                  g->name);
-    else if (disks_in_hand(d, call, k))
-        return false;
-    else if (writable >= HANDOVER_DISKS)
-        rpc_error(call, VI_ESTATE,
-                  "%s has %d writable disks already: with more it could no longer migrate", g->name,
-                  HANDOVER_DISKS);
-    else if (envs_check_limits(visitor_or_own_env(d, &g->uuid), 0, &size, why, sizeof why))
-        rpc_error(call, VI_EAUTH, "%s", why);
-    else if (!host_hypervisor(d)->ops->attach)
-        rpc_error(call, VI_EUNSUPPORTED,
-                  "this host's hypervisor can't attach disks to running guests");
-    else
-        return true;
-    return false;
-}
-
-static bool has_vdev(const struct hv_guest *g, const char *vdev)
-{
-    for (unsigned i = 0; i < g->n_disks; i++)
-        if (!strcmp(g->disks[i].vdev, vdev))
-            return true;
-    return false;
-}
-
-static bool choose_vdev(struct rpc_call *call, const struct hv_guest *g, char vdev[16])
-{
-    bool given = vdev[0] != '\0';
-    /* A device model emulates xvda to xvdd, or to xvdf with AHCI, from the guest's next start. It
-     * can't be restricted then, or the guest couldn't migrate. */
-    unsigned first = g->type == HV_HVM ? 6 : 0;
-    if (given && !hv_vdev_ok(vdev))
-        return rpc_refuse(call, VI_EINVAL,
-                          "`%s` is no name for a disk in a guest: use one like `xvdb`", vdev);
-    for (unsigned i = first; !given && i < LETTERS && (!vdev[0] || has_vdev(g, vdev)); i++)
-        snprintf(vdev, 16, "xvd%c", (char)('a' + i));
-    if (!has_vdev(g, vdev))
-        return true;
-    rpc_error(call, VI_EEXIST,
-              given ? "%s has a disk %s already: use another name, or none to get the next free one"
-                    : "%s has disks up to %s, and no name is free: detach one first",
-              g->name, vdev);
-    return false;
-}
-
-static void say_unlisted(struct daemon *d, struct rpc_call *call, const char *guest)
-{
-    const struct kept_guest *kept = guests_unlisted_named(d, guest);
-
-    if (host_guests_unknown(d))
-        rpc_error(call, VI_EAGAIN, "%s", host_guests_unknown(d));
-    else if (!kept)
-        rpc_error(call, VI_ENOTFOUND,
-                  "there is no guest `%.64s` on this host: `violin guests` shows those that are",
-                  guest);
-    else if (guest_status(d->keeper, &kept->is.uuid).state == STATUS_STARTING)
-        rpc_error(call, VI_EAGAIN, "%s is still starting: try again when it runs", kept->is.name);
-    else
-        rpc_error(call, VI_ENOTFOUND, "%s is off: use `violin guest start %s` first", kept->is.name,
-                  kept->is.name);
-}
-
-void disks_do_disk_attach(struct daemon *d, struct rpc_call *call)
-{
-    const struct disk_info *k;
-    const struct hv_guest *g;
-    char text[DISK_NAME], guest[DAEMON_NAME], vdev[16];
-    struct order *o;
-    int err;
-    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
-        !rpc_param_text(call, "guest", true, guest, sizeof guest) ||
-        !rpc_param_text(call, "vdev", false, vdev, sizeof vdev) ||
-        !(k = disks_named(d, call, text)))
-        return;
-    g = host_guest_named(d, guest);
-    if (!g) {
-        say_unlisted(d, call, guest);
-        return;
-    }
-    if (!may_attach(d, call, k, g) || !choose_vdev(call, g, vdev) || !(o = order_new(d, call)))
-        return;
-    o->disk = k->record.id;
-    o->guest = g->uuid;
-    memcpy(o->name, k->record.name, sizeof o->name);
-    memcpy(o->guest_name, g->name, sizeof o->guest_name);
-    memcpy(o->vdev, vdev, sizeof o->vdev);
-    err = host_hypervisor(d)->ops->attach(host_hypervisor(d), g->domid, &g->uuid, &k->record.id,
-                                          vdev, on_attached, o);
-    if (err)
-        failed(o, err, "the hypervisor can't be asked now: try again in a moment");
-}
-
-/* Finds the kept guest, which isn't running, that has this disk in its record. */
-static bool detach_kept(struct daemon *d, const struct disk_info *k, struct order *o)
-{
-    static struct provision_guest_view v;
-    for (unsigned pos = 0; provision_guest_next(provision_core(d), &pos, &v);)
-        for (unsigned i = 0; i < v.description.n_disks; i++)
-            if (v.description.disks[i].kind == HV_DISK_MOVABLE &&
-                vi_id_equal(&v.description.disks[i].id, &k->record.id)) {
-                o->guest = v.uuid;
-                memcpy(o->guest_name, v.description.name, sizeof o->guest_name);
-                return true;
-            }
-    return false;
-}
-
-void disks_do_disk_detach(struct daemon *d, struct rpc_call *call)
-{
-    const struct disk_info *k;
-    const struct hv_guest *g;
-    char text[DISK_NAME];
-    struct order *o;
-    int err;
-    if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
-        !(k = disks_named(d, call, text)) || !(o = order_new(d, call)))
-        return;
-    o->disk = k->record.id;
-    memcpy(o->name, k->record.name, sizeof o->name);
-    g = host_disk_guest(d, &k->record.id);
-    if (!g && detach_kept(d, k, o)) {
-        answer_guest(o, false);
-    } else if (!g) {
-        failed(o, VI_ENOTFOUND, "no guest on this host has that disk");
-    } else if (migrates(d, g)) {
-        failed(o, VI_ESTATE,
-               "its guest is migrating: wait until it has arrived (see `violin handover list`)");
-    } else {
-        o->guest = g->uuid;
-        memcpy(o->guest_name, g->name, sizeof o->guest_name);
-        err = !host_hypervisor(d)->ops->detach
-                  ? VI_EUNSUPPORTED
-                  : host_hypervisor(d)->ops->detach(host_hypervisor(d), g->domid, &g->uuid,
-                                                    &k->record.id, on_detached, o);
-        if (err)
-            failed(o, err,
-                   err == VI_EUNSUPPORTED
-                       ? "this host's hypervisor can't detach disks from running guests"
-                       : "the hypervisor can't be asked now: try again in a moment");
-    }
 }

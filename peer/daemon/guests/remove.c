@@ -4,17 +4,6 @@
 
 #include "peer/base/err.h"
 
-static bool was_made_with(const struct guest_record *g, const struct vi_id *disk)
-{
-    struct vi_id id;
-    for (unsigned place = 0; g->origin == ORIGIN_MADE && place < GUEST_DISKS; place++) {
-        guest_disk_id(&g->uuid, place, &id);
-        if (g->disks.sectors[place] && vi_id_equal(&id, disk))
-            return true;
-    }
-    return false;
-}
-
 static void answer(struct daemon *d, struct rpc_call *call, const struct guest_record *g,
                    bool removed)
 {
@@ -35,7 +24,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct guest_r
         put_id(w, "id", &k->record.id);
         if (k->snapshots)
             put_uint(w, "snapshots", k->snapshots);
-        put_bool(w, "made_with", was_made_with(g, &k->record.id));
+        put_bool(w, "made_with", provision_owns(g, &k->record.id));
         vi_close(w);
     }
     vi_close(w);

@@ -370,6 +370,14 @@ unsigned provision_kept_of(const struct provision *m, const struct vi_id *env);
 int provision_attached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
                        const char *vdev);
 int provision_detached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk);
+/* Is the disk removed with this guest? */
+bool provision_owns(const struct guest_record *g, const struct vi_id *disk);
+/* Stores that it isn't, though the guest still has it. After an error nothing has changed.
+ * provision_own_again() undoes that, and needs `sectors` for it. */
+int provision_disown(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
+                     uint64_t *sectors);
+void provision_own_again(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
+                         uint64_t sectors);
 
 /* Room that is promised to guests which aren't in the hypervisor's list yet. */
 void provision_promised(const struct provision *m, uint64_t *kb, double *pct);

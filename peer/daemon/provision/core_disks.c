@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/assert.h"
 #include "peer/base/err.h"
 #include "peer/daemon/provision/deleted.h"
 #include "peer/daemon/provision/seed.h"
@@ -126,8 +127,8 @@ void provision_copied(struct provision *m, const struct vi_id *guest, unsigned p
 static struct kept_guest *kept(struct provision *m, const struct vi_id *guest,
                                struct hv_description *d)
 {
-    struct kept_guest *g = keeper_kept(m->cfg.keeper, guest, ORIGIN_MADE);
-    return g && guest_described(&g->is, d) ? g : NULL;
+    struct kept_guest *g = keeper_find(m->cfg.keeper, guest);
+    return g && g->is.want != WANT_NOTHING && guest_described(&g->is, d) ? g : NULL;
 }
 
 int provision_attached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
@@ -151,22 +152,59 @@ int provision_attached(struct provision *m, const struct vi_id *guest, const str
     return keeper_describe(m->cfg.keeper, g, &d);
 }
 
+int provision_disown(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
+                     uint64_t *sectors)
+{
+    struct kept_guest *g = keeper_kept(m->cfg.keeper, guest, ORIGIN_MADE);
+    unsigned p = place_of(guest, disk);
+
+    *sectors = g && p < GUEST_DISKS ? g->is.disks.sectors[p] : 0;
+    if (!*sectors)
+        return 0;
+
+    g->is.disks.sectors[p] = 0;
+    int err = keeper_store(m->cfg.keeper, g);
+    if (err)
+        g->is.disks.sectors[p] = *sectors;
+    return err;
+}
+
+void provision_own_again(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
+                         uint64_t sectors)
+{
+    struct kept_guest *g = keeper_kept(m->cfg.keeper, guest, ORIGIN_MADE);
+    unsigned p = place_of(guest, disk);
+
+    if (!g || !sectors)
+        return;
+    VI_ASSERT(p < GUEST_DISKS);
+    g->is.disks.sectors[p] = sectors;
+    (void)keeper_store(m->cfg.keeper, g); /* at worst the disk outlives its guest */
+}
+
+bool provision_owns(const struct guest_record *g, const struct vi_id *disk)
+{
+    unsigned p = place_of(&g->uuid, disk);
+    return g->origin == ORIGIN_MADE && p < GUEST_DISKS && g->disks.sectors[p];
+}
+
 int provision_detached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk)
 {
     struct hv_description d;
     struct kept_guest *g = kept(m, guest, &d);
-    unsigned n = 0, p = place_of(guest, disk);
+    unsigned p = place_of(guest, disk);
     if (!g)
         return VI_ENOTFOUND;
-    for (unsigned i = 0; i < d.n_disks; i++)
+
+    for (unsigned i = 0; i < d.n_disks; i++) {
         if (d.disks[i].kind != HV_DISK_MOVABLE || !vi_id_equal(&d.disks[i].id, disk))
-            d.disks[n++] = d.disks[i];
-    if (n == d.n_disks)
-        return 0;
-    d.n_disks = n;
-    if (p < GUEST_DISKS)
-        g->is.disks.sectors[p] = 0; /* it stays when the guest is removed */
-    return keeper_describe(m->cfg.keeper, g, &d);
+            continue;
+        hv_description_drop_disk(&d, i);
+        if (p < GUEST_DISKS)
+            g->is.disks.sectors[p] = 0; /* it stays when the guest is removed */
+        return keeper_describe(m->cfg.keeper, g, &d);
+    }
+    return 0;
 }
 
 /* A detached disk has no sectors here, so it isn't noted. */
