@@ -123,6 +123,21 @@ def a_snapshot_of_an_earlier_release_is_no_proof():
     assert content(ask("snap 0 rollback,x", "start 0")) == was
 
 
+@test
+def a_doubtful_snapshot_stays_so_on_the_next_host():
+    """Host 0 also plays a third host, which has the snapshot as it was taken."""
+    start()
+    ask("snap 0 all,x")
+    sector = payroll_sector()
+    sh(f"dd if=/dev/loop5 of=/run/payroll skip={sector} count=8; mv /media/0/storage-epoch /run")
+    payroll_becomes_zeros()
+    was = content(ask("migrate 0"))
+    assert b"payroll" not in was
+
+    sh(f"dd if=/run/payroll of=/dev/loop5 seek={sector} conv=fsync; mv /run/storage-epoch /media/0")
+    assert b"payroll" in content(copy_on(0)) and content(ask("migrate 1")) == was
+
+
 # ---- bad sectors
 
 @test

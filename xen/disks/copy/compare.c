@@ -106,8 +106,9 @@ static void hash_batch(struct reading *r, struct hashes *h, uint64_t first)
 /* ---- the host that has the old copy */
 
 /* It doesn't wait for the key, because an earlier release waits for the hashes. */
-static bool tell_batch(struct reading *r, int fd, const struct disk_key *key, uint64_t first)
+static bool tell_batch(struct reading *r, int fd, const struct disk_target *to, uint64_t first)
 {
+    const struct disk_key *key = to->key;
     struct hashes h;
 
     if (key && !r->hasher->gmac && atomic_load(&key->is_made) && use_key(r, key->bytes) &&
@@ -115,6 +116,8 @@ static bool tell_batch(struct reading *r, int fd, const struct disk_key *key, ui
         return false;
 
     hash_batch(r, &h, first);
+    if (h.unreadable && to->failed)
+        to->failed(to->arg);
     return file_send_all(fd, h.of, h.n * DISK_HASH);
 }
 
@@ -135,7 +138,7 @@ static int tell_all(int fd, const struct disk_target *to, uint64_t sectors)
     if (to->history && to->pooled)
         await_source(fd, to->key);
     for (uint64_t at = 0; at < r.size && !err && !(to->key && to->key->unwanted); at += READ_BYTES)
-        err = tell_batch(&r, fd, to->key, at) ? 0 : VI_EIO;
+        err = tell_batch(&r, fd, to, at) ? 0 : VI_EIO;
 
     reading_close(&r);
     disk_hasher_clear(&hasher);

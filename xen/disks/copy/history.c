@@ -263,8 +263,12 @@ static int send_named(struct history *h, const struct disk_snap *snap, unsigned 
     h->will_lack = h->lacks - h->lacks / (left + 1);
     if (copy_stage(h, &to, why, cap))
         return cannot_migrate(h, snap, "can't be read", why, cap);
-    return ask(h, HISTORY_TAKE, snap, 0) ? 0
-                                         : cannot_migrate(h, snap, "can't be made there", why, cap);
+
+    /* A third host may still have it as it was taken, so the two must not pass for equal. */
+    bool doubtful = !h->from.history->confirm(h->from.arg, snap);
+    return ask(h, HISTORY_TAKE, snap, doubtful)
+               ? 0
+               : cannot_migrate(h, snap, "can't be made there", why, cap);
 }
 
 static void drop_superseded(struct history *h)
@@ -283,7 +287,7 @@ static int send_next_common(struct history *h, char *why, size_t cap)
     struct history_pin to = {0};
 
     randombytes_buf(&to.snap.id, sizeof to.snap.id);
-    if (!ask(h, HISTORY_FITS, NULL, 0) || !store->take(h->from.arg, &to.snap) ||
+    if (!ask(h, HISTORY_FITS, NULL, 0) || !store->take(h->from.arg, &to.snap, false) ||
         store->pin(h->from.arg, &to, why, cap))
         return sender_error(h->sender, why, cap);
 

@@ -21,7 +21,9 @@ enum history_question {
     HISTORY_CHANGES,
     HISTORY_LENGTH, /* the regions in the next such range; 0: there is none */
     HISTORY_FIRST,  /* the first region of that range */
-    HISTORY_TAKE,   /* the copy has this snapshot's bytes now */
+    /* The copy has this snapshot's bytes now. With the token 1 they are doubtful: the source's
+       storage may have changed them. */
+    HISTORY_TAKE,
     HISTORY_DROP
 };
 
@@ -42,8 +44,8 @@ struct history_store {
      * arriving guest from now on. */
     bool (*confirm)(void *arg, const struct disk_snap *snap);
     bool (*fits)(void *arg, uint64_t n);
-    /* Completes the record. */
-    bool (*take)(void *arg, struct disk_snap *snap);
+    /* Completes the record. A doubtful one is never confirmed. */
+    bool (*take)(void *arg, struct disk_snap *snap, bool doubtful);
     /* Leaves an operator's alone. */
     void (*drop)(void *arg, const struct vi_id *id);
     /* Visits all in which `now` may differ from `base`, and maybe sectors behind the disk's end.

@@ -55,7 +55,9 @@ int history_answer(struct history_server *s, const struct disk_target *to,
     case HISTORY_CHANGES: return find_changes(&s->changed, to, &snap);
     case HISTORY_LENGTH: *answer = (uint32_t)marks_take(&s->changed, UINT32_MAX, &s->first); break;
     case HISTORY_FIRST: *answer = (uint32_t)s->first; break;
-    case HISTORY_TAKE: *answer = snap.sectors <= to->sectors && store->take(to->arg, &snap); break;
+    case HISTORY_TAKE:
+        *answer = snap.sectors <= to->sectors && store->take(to->arg, &snap, q->token != 0);
+        break;
     case HISTORY_DROP: store->drop(to->arg, &snap.id); break;
     default: return VI_EPROTO;
     }

@@ -65,16 +65,16 @@ static bool fits(void *way, uint64_t n)
     return does;
 }
 
-static bool take(void *way, struct disk_snap *snap)
+static bool take(void *way, struct disk_snap *snap, bool doubtful)
 {
     const struct disk_way *w = way;
     char why[DISK_WHY];
 
     *snap = of_this_copy(w, *snap);
-    int err = disk_history_take(lock(w), snap, why, sizeof why);
-    /* What this copy has skipped or read may be from before a failure. */
-    if (disk_history_failures(w->host->store) != w->failures)
-        disk_history_note_failure(w->host->store);
+    struct disk_store *s = lock(w);
+    /* What this copy has skipped or read may be from before that failure. */
+    bool failed_meanwhile = disk_history_failures(s) != w->failures;
+    int err = disk_history_take(s, snap, doubtful || failed_meanwhile, why, sizeof why);
     unlock(w);
     if (err)
         vi_log(VI_LOG_INFO, "disk", "the copy of %s gets no snapshot: %s", w->name, why);

@@ -3,16 +3,19 @@
  * in a full file system. */
 #include "xen/disks/pool/seal.h"
 
+#include <dirent.h>
 #include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "peer/base/log.h"
+#include "peer/base/text.h"
 #include "xen/disks/kernel/pool.h"
 
 #define EPOCH_FILE "storage-epoch"
@@ -104,14 +107,18 @@ static bool measure(const struct seals *s, const char *volume, struct seal *out)
     return true;
 }
 
-void seal_make(struct seals *s, const char *volume)
+void seal_make(struct seals *s, const char *volume, bool doubtful)
 {
     struct seal seal;
 
     seals_store_failures(s);
     if (!present_epoch(s))
         begin_epoch(s);
-    if (!measure(s, volume, &seal) ||
+
+    bool measured = measure(s, volume, &seal);
+    if (doubtful)
+        seal.epoch = 0;
+    if (!measured ||
         file_replace_at(s->folder, file_of(volume).text, &seal, sizeof seal, FILE_DURABLE))
         vi_log(VI_LOG_WARN, "disk", "the state of %s can't be recorded, so no copy relies on it",
                volume);
@@ -131,7 +138,23 @@ enum seal_state seal_check(const struct seals *s, const char *volume)
     return was_repaired || has_failed ? SEAL_BROKEN : SEAL_INTACT;
 }
 
+static int is_seal(const struct dirent *e)
+{
+    return vi_text_ending(e->d_name, ".seal") != NULL;
+}
+
+/* The epoch goes with the last one, so that a host without disks has an empty folder. */
 void seal_remove(const struct seals *s, const char *volume)
 {
-    unlinkat(s->folder, file_of(volume).text, 0);
+    struct dirent **others = NULL;
+
+    if (unlinkat(s->folder, file_of(volume).text, 0))
+        return;
+
+    int n = scandirat(s->folder, ".", &others, is_seal, NULL);
+    if (n == 0)
+        unlinkat(s->folder, EPOCH_FILE, 0);
+    for (int i = 0; i < n; i++)
+        free(others[i]);
+    free(others);
 }

@@ -34,8 +34,8 @@ void seals_break(struct seals *s);
 
 /* Call it now and then: the folder may have failed together with a disk. */
 void seals_store_failures(struct seals *s);
-/* If this fails, the volume has no seal. */
-void seal_make(struct seals *s, const char *volume);
+/* If this fails, the volume has no seal. That of a doubtful one is broken from the start. */
+void seal_make(struct seals *s, const char *volume, bool doubtful);
 enum seal_state seal_check(const struct seals *s, const char *volume);
 void seal_remove(const struct seals *s, const char *volume);
 

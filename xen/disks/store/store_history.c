@@ -206,11 +206,12 @@ static int take(struct disk_store *s, struct snap_draft *d, bool received, char 
     return err;
 }
 
-int disk_history_take(struct disk_store *s, struct disk_snap *snap, char *why, size_t cap)
+int disk_history_take(struct disk_store *s, struct disk_snap *snap, bool doubtful, char *why,
+                      size_t cap)
 {
     const struct disk_record *r = disk_store_find(s, &snap->disk);
     const struct disk_snap *here = disk_snap_find(s, &snap->disk, &snap->id);
-    struct snap_draft d = {.snap = *snap};
+    struct snap_draft d = {.snap = *snap, .doubtful = doubtful};
     bool is_operators = snap->name[0] || (here && here->name[0]);
 
     if (!r || is_fallback(snap) || (is_operators && !disk_history_is_wanted(s, r)))
@@ -274,7 +275,8 @@ void store_settle_fallback(struct disk_store *s, struct vi_id disk)
     if (counts && (r->kind == DISK_ARRIVING || r->kind == DISK_STANDBY))
         return;
 
-    if (counts && r->kind == DISK_OLD && disk_store_is_partial(s, &disk)) {
+    if (counts && r->kind == DISK_OLD && disk_store_is_partial(s, &disk) &&
+        !snaps_is_damaged(s, disk_snap_find(s, &disk, &fallback))) {
         store_remove_note(s, r);
         if (disk_store_roll_back(s, &disk, 1, &fallback, why, sizeof why)) {
             vi_log(VI_LOG_WARN, "disk", "a stale copy stays partial for now: %s", why);

@@ -22,7 +22,8 @@ unsigned disk_history_list(const struct disk_store *s, const struct vi_id *disk,
                            struct disk_snap all[HISTORY_MOST]);
 bool disk_history_confirm(struct disk_store *s, const struct disk_snap *snap);
 bool disk_history_fits(const struct disk_store *s, const struct vi_id *disk, uint64_t n);
-int disk_history_take(struct disk_store *s, struct disk_snap *snap, char *why, size_t cap);
+int disk_history_take(struct disk_store *s, struct disk_snap *snap, bool doubtful, char *why,
+                      size_t cap);
 void disk_history_drop(struct disk_store *s, const struct vi_id *disk, const struct vi_id *id);
 
 #endif

@@ -92,6 +92,8 @@ bool store_lacks(const struct disk_store *s, const char *name);
 void snaps_read_file(struct disk_store *s, const struct vi_id *key, const char *ending);
 void snaps_recover(struct disk_store *s);
 void snaps_forget(struct disk_store *s, const struct vi_id *disk);
+/* Is it known to have lost data? */
+bool snaps_is_damaged(const struct disk_store *s, const struct disk_snap *snap);
 /* Their copy has got another id. */
 void snaps_follow(struct disk_store *s, const struct vi_id *from, const struct vi_id *to);
 /* Call it before the copy becomes the true one: see disk_snap.by. */

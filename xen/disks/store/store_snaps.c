@@ -126,10 +126,18 @@ int disk_snap_path(const struct disk_store *s, const struct disk_snap *snap,
                        "the snapshot %s is missing, or needs `lvchange -ay`", path);
     if (store_identify_volume(s, path) != COPY_SAME || !thin_is_read_only(path))
         return vi_fail(VI_ESTATE, why, cap, "the snapshot %s was replaced, or made writable", path);
-    if (seal_check(&s->seals, path) == SEAL_DAMAGED)
+    if (snaps_is_damaged(s, snap))
         return vi_fail(VI_ESTATE, why, cap,
                        "the snapshot %s has lost data, as by a repair of its pool", path);
     return 0;
+}
+
+bool snaps_is_damaged(const struct disk_store *s, const struct disk_snap *snap)
+{
+    char volume[DISK_PATH];
+
+    return pool_read_link(s, file_of(&entry_of(snap)->key, FROZEN).name, volume) &&
+           seal_check(&s->seals, volume) == SEAL_DAMAGED;
 }
 
 /* ---- the store opens */
@@ -372,7 +380,7 @@ int disk_snaps_commit(struct disk_store *s, const struct snap_draft *drafts, uns
         return err;
 
     for (unsigned i = 0; i < n && !s->plain; i++)
-        seal_make(&s->seals, disk_store_outside(s, &drafts[i].bytes).path);
+        seal_make(&s->seals, disk_store_outside(s, &drafts[i].bytes).path, drafts[i].doubtful);
 
     bool written = write_files(s, drafts, n);
     for (const struct snap_draft *d = drafts; d < drafts + n; d++)

@@ -27,6 +27,7 @@ int disk_snap_relabel(struct disk_store *s, const struct disk_snap *as, char *wh
 /* A snapshot that is being made. A crash leaves nothing of it. */
 struct snap_draft {
     struct disk_snap snap;    /* from the caller */
+    bool doubtful;            /* likewise: it may differ from its namesakes on other hosts */
     struct disk_record bytes; /* for disk_store_bytes() */
 };
 

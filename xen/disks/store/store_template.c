@@ -92,7 +92,7 @@ int disk_store_commit_template(struct disk_store *s, const struct disk_record *d
     int err = thin_make_read_only(disk_store_outside(s, draft).path, why, cap);
 
     if (!err)
-        seal_make(&s->seals, disk_store_outside(s, draft).path);
+        seal_make(&s->seals, disk_store_outside(s, draft).path, false);
     if (!err &&
         renameat(s->fd, file_of(&draft->id, BYTES).name, s->fd, file_of(key, TEMPLATE).name))
         err = store_said(why, cap, VI_EIO, draft, "disk-folder can't be written to");
