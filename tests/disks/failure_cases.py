@@ -204,5 +204,18 @@ def lvcreate_is_left_to_finish():
     assert ask("snaps 0") == "y" and len(volumes(0, "snap-*")) == 1
 
 
+@test
+def a_late_lvrename_gives_no_stale_copy_its_name():
+    """It was meant for the guest's arrival, and ends when the guest has left again."""
+    action_cases.group("b")
+    action_cases.on_volume(second="/dev/b")
+    stall = 'case "$*" in *b/web) cat /run/storage;; esac'
+    sh(f"mkfifo /run/storage; sed -i '2i {stall}' /usr/local/sbin/lvrename")
+    ask("migrate 0", "list 1", "migrate 1")
+    sh("echo is back >/run/storage")
+    wait_for("it has its name", lambda: os.path.exists("/dev/b/web") and not sh("pidof lvrename", check=False))
+    wait_for("it is set aside", lambda: os.path.exists(copy_on(1)) and not os.path.exists("/dev/b/web"))
+
+
 if __name__ == "__main__":
     main()

@@ -12,8 +12,9 @@
 #include "peer/base/clock.h"
 #include "peer/base/log.h"
 
-#define GRACE   (10 * VI_SEC)
-#define LOOK_US 50000
+#define GRACE       (10 * VI_SEC)
+#define GRACE_EVERY VI_MIN /* other disks' work waits meanwhile */
+#define LOOK_US     50000
 
 struct group {
     char name[128];
@@ -24,6 +25,7 @@ struct command {
     struct group group;
     char program[16];
     pid_t pid;
+    vi_time next_grace;
 };
 
 /* They are children of the process, so the list is the process's, too. */
@@ -74,30 +76,43 @@ static void reap(void)
     }
 }
 
-bool stalled_in(const char *group, char *why, size_t cap)
+/* Call it with the lock. */
+static struct command *find(const char *group)
 {
     const struct group wanted = group_of(group);
 
-    pthread_mutex_lock(&lock);
     reap();
-    const struct command *c = commands;
+    struct command *c = commands;
     while (c && strcmp(c->group.name, wanted.name) != 0)
         c = c->next;
+    return c;
+}
 
+bool stalled_in(const char *group, char *why, size_t cap)
+{
+    pthread_mutex_lock(&lock);
+    const struct command *c = find(group);
     bool found = c != NULL;
     if (found)
         snprintf(why, cap,
                  "%s (process %d) has stalled on %s: check that storage, and let it finish",
-                 c->program, c->pid, wanted.name);
+                 c->program, c->pid, c->group.name);
     pthread_mutex_unlock(&lock);
     return found;
 }
 
 bool stalled_after_waiting(const char *group, char *why, size_t cap)
 {
-    vi_time until = vi_clock_boottime() + GRACE;
+    vi_time now = vi_clock_boottime();
 
-    while (stalled_in(group, NULL, 0) && vi_clock_boottime() < until)
+    pthread_mutex_lock(&lock);
+    struct command *c = find(group);
+    bool waits = c && now >= c->next_grace;
+    if (waits)
+        c->next_grace = now + GRACE_EVERY;
+    pthread_mutex_unlock(&lock);
+
+    while (waits && stalled_in(group, NULL, 0) && vi_clock_boottime() < now + GRACE)
         usleep(LOOK_US);
     return stalled_in(group, why, cap);
 }

@@ -18,7 +18,8 @@
 void stalled_add(const char *group, const char *program, pid_t pid);
 /* Has the group such a command? why then says so. It never blocks. */
 bool stalled_in(const char *group, char *why, size_t cap);
-/* The same, but it gives the command some seconds: its storage may just have come back. */
+/* The same, but now and then it gives the command some seconds: its storage may just have come
+ * back. */
 bool stalled_after_waiting(const char *group, char *why, size_t cap);
 
 #endif

@@ -148,7 +148,10 @@ static int run(const char *group, const char *const words[], int printed, int so
         snprintf(why, cap, "%s isn't installed on this host", words[0]);
         return VI_EUNSUPPORTED;
     }
-    if (manages_volumes(words) && stalled_in(group, why, cap))
+
+    /* A healthy ZFS may take minutes to destroy a volume, and answers meanwhile. */
+    bool is_zfs_report = may_kill && !strcmp(words[0], "zfs");
+    if (manages_volumes(words) && !is_zfs_report && stalled_in(group, why, cap))
         return VI_EIO;
 
     int errors = memfd_create("errors", MFD_CLOEXEC);

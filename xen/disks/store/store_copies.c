@@ -9,6 +9,7 @@
 #include "peer/base/log.h"
 #include "peer/base/text.h"
 #include "xen/disks/store/store_internal.h"
+#include "xen/disks/store/volumes.h"
 
 /* ---- for handovers */
 
@@ -125,6 +126,8 @@ static int make_again(struct disk_store *s, struct disk_record r,
 
     if (is == COPY_SAME || (is == COPY_GONE && r.kind == DISK_ARRIVING))
         return make_bytes(s, &r, is == COPY_SAME, placing, why, cap);
+    if (is == COPY_UNPROVEN && volume_is_stalled(disk_store_outside(s, &r).path, why, cap))
+        return VI_ESTATE;
     lose_standby(s, &r);
     return vi_fail(VI_ESTATE, why, cap, "%s was deleted or replaced",
                    disk_store_outside(s, &r).path);

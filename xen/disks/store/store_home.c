@@ -4,10 +4,12 @@
  * renaming that was cut short shows, and is finished. */
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/store/store_internal.h"
+#include "xen/disks/store/volumes.h"
 
 #define WHY          200
 #define TIDY_AGAIN   (60 * VI_SEC)
@@ -71,13 +73,37 @@ static int rename_one(struct disk_store *s, const struct disk_record *is, char *
     if (err && was_renamed(s, is, &r))
         err = 0;
     if (!err)
+        store_remove_file(s, is, RENAMING);
+    else if (volume_is_stalled(is->below, NULL, 0))
+        store_set_mark(s, &is->id, RENAMING, true);
+    if (!err)
         vi_log(VI_LOG_INFO, "disk", "%s is now called %s", is->below, r.below);
     return err ? err : store_put_record(s, &r, why, cap);
+}
+
+/* A renaming that has stalled may give a volume its own name after its guest has left again. `xl
+ * create` would then start from that stale copy, so its record follows, and it is set aside anew.
+ */
+static void follow_late_renaming(struct disk_store *s, const struct disk_record *is)
+{
+    struct disk_record at_home = *is;
+    char why[WHY];
+
+    if (!disk_is_at_home(is) || is->kind == DISK_TRUE || !store_has_mark(s, &is->id, RENAMING) ||
+        !access(is->below, F_OK) || access(is->home.path, F_OK))
+        return;
+
+    memcpy(at_home.below, is->home.path, sizeof at_home.below);
+    if (store_identify(s, &at_home) == COPY_SAME)
+        (void)store_put_record(s, &at_home, why, sizeof why);
 }
 
 void disk_store_tidy(struct disk_store *s)
 {
     char why[WHY];
+
+    for (unsigned i = 0; i < s->n; i++)
+        follow_late_renaming(s, &s->disks[i]);
 
     if (!s->untidy && vi_clock_boottime() < s->tidy_again)
         return;

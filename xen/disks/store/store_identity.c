@@ -203,7 +203,14 @@ int store_check_unused(const struct disk_store *s, const struct disk_record *r, 
 int store_may_overwrite(const struct disk_store *s, const struct disk_record *r, char *why,
                         size_t cap)
 {
-    switch (store_identify(s, r)) {
+    enum copy_identity is = store_identify(s, r);
+
+    /* A stalled command may still make it, or rename it. */
+    bool is_unsettled = is == COPY_UNPROVEN || disk_is_misnamed(r);
+    if (is_unsettled && volume_is_stalled(disk_store_outside(s, r).path, why, cap))
+        return VI_ESTATE;
+
+    switch (is) {
     case COPY_SAME: return store_check_unused(s, r, why, cap);
     case COPY_GONE:
         return vi_fail(VI_ENOTFOUND, why, cap, "%s is gone", disk_store_outside(s, r).path);

@@ -38,6 +38,7 @@ struct disk_store {
 #define IDENTITY ".identity"
 #define MOVING   ".moving"
 #define PARTIAL  ".partial"
+#define RENAMING ".renaming"
 #define SAVED    ".saved"
 #define THROUGH  ".through"
 #define VISITOR  ".visitor"

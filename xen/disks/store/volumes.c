@@ -177,6 +177,13 @@ int volume_remove(enum home_kind kind, const char *path, char *why, size_t cap)
     return err ? err : tool_run(TOOL_LVM("lvremove", "-qf", name), NULL, 0, why, cap);
 }
 
+bool volume_is_stalled(const char *path, char *why, size_t cap)
+{
+    bool is_zvol = !strncmp(path, "/dev/zvol/", strlen("/dev/zvol/"));
+
+    return stalled_in(is_zvol ? name_of(HOME_ZVOL, path) : path, why, cap);
+}
+
 bool volume_exists(enum home_kind kind, const char *path)
 {
     const char *name = name_of(kind, path);

@@ -15,6 +15,8 @@ int volume_rename(enum home_kind kind, const char *from, const char *to, char *w
 int volume_remove(enum home_kind kind, const char *path, char *why, size_t cap);
 /* Also one that isn't active. */
 bool volume_exists(enum home_kind kind, const char *path);
+/* Has a command stalled on its group (stalled.h)? False for a path outside /dev. */
+bool volume_is_stalled(const char *path, char *why, size_t cap);
 /* In seconds since 1970; 0: not known. */
 int64_t volume_made_at(enum home_kind kind, const char *path);
 /* Of an LVM volume, it is the one that the device mapper has while the volume is active. */
