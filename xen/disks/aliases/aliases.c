@@ -23,7 +23,7 @@ static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER;
 struct update {
     struct xs_handle *xs;
     struct host_layers layers;
-    int waiting; /* disks without a device yet */
+    int waiting; /* disks whose device only their script will tell */
     bool failed;
 };
 
@@ -43,10 +43,10 @@ static dev_t device_of(struct update *u, const char *backend)
     if (backends_text(u->xs, backend, DEVICE, text, sizeof text))
         return sscanf(text, "%x:%x", &major_is, &minor_is) == 2 ? makedev(major_is, minor_is) : 0;
 
-    u->waiting++;
     bool names_device = backends_text(u->xs, backend, "params", text, sizeof text) &&
                         !strncmp(text, "/dev/", strlen("/dev/")) &&
                         !dm_number(text, &number, NULL, 0);
+    u->waiting += !names_device && u->layers.n > 0;
     return names_device ? number : 0;
 }
 
