@@ -173,6 +173,19 @@ def one_writer():
 
 @fact
 @follows(installed)
+def keeps_its_vlan():
+    """it stays while its port has a VLAN of its own, also if the port was renamed"""
+    port = f"vif{h1.domid('mail')}.0"
+    h1.sh(f"""set -e; ip link set xenbr0 type bridge vlan_filtering 1
+        ip link set {port} down; ip link set {port} name mail0 up; bridge vlan add dev mail0 vid 102 pvid untagged""")
+    wait_for("it is kept", lambda: not facts.guest(h1, "mail")["movable"], 120)
+    assert "would lose its VLANs" in (said := h1.violin("migrate mail host2 --force 2>&1", check=False)), said
+    h1.sh("bridge vlan del dev mail0 vid 102; bridge vlan add dev mail0 vid 1 pvid untagged")
+    is_movable(h1, "mail")
+
+
+@fact
+@follows(installed)
 def loses_xenstore():
     """when a long list of oxenstored ends libxl's connection, the agent restarts, and still manages the guest"""
     crowd = "$(seq 20000 20700 | sed 's,.*,backend/vif/& x,')"  # libxl lists them when it removes an interface
