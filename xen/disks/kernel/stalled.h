@@ -6,6 +6,7 @@
  *
  * So such a command is left to finish. Its group gets no other command meanwhile: a change would
  * take effect at an unknown time, and a report could miss what the first one is about to do.
+ * Only the reports of ZFS still run (tool.c).
  *
  * A group is given by its name, as GROUP/VOLUME, or as /dev/GROUP/VOLUME. */
 #ifndef XEN_DISK_STALLED_H

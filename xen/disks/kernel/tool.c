@@ -72,7 +72,7 @@ static bool manages_volumes(const char *const words[])
     return !strncmp(words[0], "lv", 2) || !strncmp(words[0], "vg", 2) || !strcmp(words[0], "zfs");
 }
 
-/* Any such command does that isn't known to be a report. */
+/* A command of LVM or ZFS counts as a change unless it is known to be a report. */
 static bool changes_volumes(const char *const words[])
 {
     if (!strcmp(words[0], "zfs"))
