@@ -46,6 +46,11 @@ static const struct {
     {"kills", COUNT_MAX, AT(r.pressure.kills)},
     {"urgent", 1, AT(urgent)},
     {"hotplug", 1, AT(hotplug)},
+    {"hold_scope", UINT8_MAX, AT(r.pressure.hold_scope)},
+    {"holds", UINT32_MAX, AT(r.pressure.holds)},
+    {"held_ms", COUNT_MAX, AT(r.pressure.held_ms)},
+    {"capped_kb", COUNT_MAX, AT(r.pressure.capped_kb)},
+    {"io_stall_ms", COUNT_MAX, AT(r.pressure.io_stall_ms)},
 };
 
 static uint64_t *value_of(struct line *line, unsigned word)

@@ -55,7 +55,12 @@ void link_read_description(struct vi_reader *r, void *d)
         F_ANY(T, report.pressure.refault_kb), \
         F_ANY(T, report.pressure.swap_in_kb), \
         F_ANY(T, report.pressure.stall_ms), \
-        F_ANY(T, report.pressure.kills))))
+        F_ANY(T, report.pressure.kills), \
+        F_ANY(T, report.pressure.hold_scope), \
+        F_ANY(T, report.pressure.holds), \
+        F_ANY(T, report.pressure.held_ms), \
+        F_ANY(T, report.pressure.capped_kb), \
+        F_ANY(T, report.pressure.io_stall_ms))))
 
 const struct codec link_host = CODEC(hv_host, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(hv_host, boot_id),
