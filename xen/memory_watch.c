@@ -27,10 +27,11 @@ static uint64_t used_kb(const struct memory_look *l)
     return vi_excess(l->total_kb, l->available_kb);
 }
 
-/* The OOM killer comes when this is gone. */
+/* Programs may be killed when this is gone: earlyoom acts at a tenth. Swap doesn't
+ * count, since locked memory can't go there, and zram is memory itself. */
 static uint64_t left_kb(const struct memory_look *l)
 {
-    return l->available_kb + l->swap_free_kb;
+    return vi_excess(l->available_kb, l->total_kb / 10);
 }
 
 static void measure_rise(struct memory_watch *w, const struct memory_look *l)
@@ -51,18 +52,30 @@ bool memory_watch_may_grow(const struct memory_watch *w, const struct memory_loo
     return look->total_kb + ARRIVED_KB < w->limit_kb;
 }
 
+/* The host has time to answer a slower rise, even in a guest that always sits near the edge. */
+static bool is_sudden(const struct memory_watch *w, const struct memory_look *l)
+{
+    bool crosses_the_edge = left_kb(l) && w->rise_kb > left_kb(l);
+
+    return w->rise_kb > l->available_kb / (crosses_the_edge ? 16 : 8);
+}
+
 static void decide_hold(struct memory_watch *w, const struct memory_look *l)
 {
-    uint64_t scarce = vi_greater(SCARCE_KB, vi_lesser(l->total_kb / 6, w->rise_kb / 2));
+    /* A cgroup exceeds its memory.high by some percent before it stands nearly still. */
+    uint64_t least = vi_greater(SCARCE_KB, l->total_kb / 20);
+    uint64_t scarce = vi_greater(least, vi_lesser(l->total_kb / 6, w->rise_kb / 2));
     bool grows = l->total_kb > w->last.total_kb;
+    bool job_has_ended = left_kb(l) > vi_greater(2 * least, l->total_kb / 3);
 
     if (grows || !w->hold_kb)
         w->progress_at = l->at;
-    w->gave_up = !grows && (w->gave_up || l->at - w->progress_at >= WATCH_PATIENCE);
+    w->gave_up =
+        !grows && !job_has_ended && (w->gave_up || l->at - w->progress_at >= WATCH_PATIENCE);
 
     if (w->gave_up || !memory_watch_may_grow(w, l) || (w->hold_kb && left_kb(l) >= w->hold_kb))
         w->hold_kb = 0;
-    else if (!w->hold_kb && left_kb(l) < scarce && w->rise_kb > left_kb(l) / 8)
+    else if (!w->hold_kb && left_kb(l) < scarce && is_sudden(w, l))
         w->hold_kb = scarce + vi_lesser(scarce / 2, AWAITED_KB);
 }
 
@@ -94,7 +107,8 @@ void memory_watch_reported(struct memory_watch *w)
 /* A machine on which a look is dear also fills its memory slowly. */
 vi_time memory_watch_rest(const struct memory_watch *w, unsigned cpus, vi_time cost)
 {
-    uint64_t lasts = left_kb(&w->last) / (CPU_KB_MS * cpus) * VI_MSEC;
+    uint64_t lasts =
+        vi_greater(left_kb(&w->last), w->last.available_kb / 2) / (CPU_KB_MS * cpus) * VI_MSEC;
     uint64_t cheap = (uint64_t)cost * (w->rise_kb > NOISE_KB ? BUSY_PARTS : IDLE_PARTS);
 
     return (vi_time)vi_lesser(vi_greater(vi_greater(lasts, cheap), REST_LEAST), REST_MOST);

@@ -8,22 +8,23 @@
 
 #include "peer/base/clock.h"
 
-/* A hold ends if no memory arrives for so long. The next one begins only after some has. */
+/* A hold ends if no memory arrives for so long. The next one begins only after some has, or
+ * programs have freed much. */
 #define WATCH_PATIENCE (10 * VI_SEC)
 
 struct memory_look {
     vi_time at;
-    uint64_t total_kb, available_kb, swap_free_kb;
+    uint64_t total_kb, available_kb;
 };
 
 /* It begins with all zeros. */
 struct memory_watch {
-    /* Set by the owner: the total that the host would let the guest reach; 0: it hasn't said. */
+    /* Set by the owner: the total that the host would let the guest reach; 0: it offers nothing. */
     uint64_t limit_kb;
 
     /* The results of the latest look. */
     uint64_t rise_kb; /* for the report */
-    uint64_t hold_kb; /* programs wait until so much is left; 0: they run */
+    uint64_t hold_kb; /* programs wait until so much is available beyond a tenth; 0: they run */
 
     struct memory_look last, reported;
     uint64_t least_used_kb[2]; /* in this half second, and in the one before */

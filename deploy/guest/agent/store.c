@@ -3,20 +3,17 @@
  * waits for the answer to the one before. */
 #include <errno.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 #include <unistd.h>
 
 #include "deploy/guest/agent/agent.h"
-#include "peer/base/amount.h"
 
 #include <xen/io/xs_wire.h>
 
 #define REPORT_NODE "data/violin"
 #define LIMIT_NODE  "data/violin-limit"
-#define FLAGS       (O_RDWR | O_NONBLOCK)
-#define LIMIT_LASTS (20 * VI_SEC) /* after a migration, until the new host has set one */
+#define FLAGS       (O_RDWR | O_NONBLOCK | O_CLOEXEC)
 
 bool store_open(struct store *s)
 {
@@ -48,7 +45,7 @@ bool store_report(struct store *s, const struct hv_report *r)
     return !s->waits && request(s, XS_WRITE, REPORT_NODE, r);
 }
 
-bool store_listen(struct store *s, vi_time now, uint64_t *limit_kb)
+bool store_listen(struct store *s)
 {
     struct xsd_sockmsg head;
     ssize_t n = read(s->fd, s->answers + s->len, sizeof s->answers - s->len);
@@ -56,20 +53,17 @@ bool store_listen(struct store *s, vi_time now, uint64_t *limit_kb)
         return n < 0 && (errno == EAGAIN || errno == EINTR);
 
     for (s->len += (size_t)n; s->len >= sizeof head;) {
-        char text[24] = "";
         memcpy(&head, s->answers, sizeof head);
         if (head.len > s->len - sizeof head)
             break;
 
-        memcpy(text, s->answers + sizeof head, vi_lesser(head.len, sizeof text - 1));
         s->waits = false;
         if (head.req_id == XS_WRITE) {
             (void)request(s, XS_READ, LIMIT_NODE, NULL);
         } else if (head.type == XS_READ) {
-            *limit_kb = strtoull(text, NULL, 10);
-            s->heard_at = now;
-        } else if (now - s->heard_at > LIMIT_LASTS) {
-            *limit_kb = 0;
+            s->offer = memory_offer_parse(s->answers + sizeof head, head.len);
+        } else { /* there is none after a migration, until the new host has made one */
+            s->offer = (struct memory_offer){.expires = true};
         }
         s->len -= sizeof head + head.len;
         memmove(s->answers, s->answers + sizeof head + head.len, s->len);

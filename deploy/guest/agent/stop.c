@@ -1,10 +1,9 @@
-/* Holds a guest's programs back while memory arrives, since several of them fill it faster than the
- * balloon's one thread adds it.
+/* Stops all of a guest's programs while memory arrives. That is --hold=guest, for guests whose
+ * programs are in no cgroup.
  *
  * A real-time thread for each CPU keeps them from running, and the kernel's threads are raised
  * above these. Unlike a signal or the freezer, programs can't tell that from a busy host, and it
  * ends if this process dies. */
-#include <fcntl.h>
 #include <pthread.h>
 #include <sched.h>
 #include <semaphore.h>
@@ -14,6 +13,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "deploy/guest/agent/agent.h"
@@ -24,15 +24,16 @@ enum priority { ORDINARY, SPINNER, KERNEL, WATCHER };
 #define KTHREADD       2
 #define THROTTLE       "/proc/sys/kernel/sched_rt_runtime_us"
 #define RAISE_EVERY    (100 * VI_MSEC) /* the kernel starts workers as it needs them */
+#define UNWATCHED_S    3
 #define STACK          (32 * 1024)
 
 static struct {
     atomic_bool on;
+    _Atomic time_t until;
     sem_t start;
     unsigned spinners;
     vi_time raised_at;
-    int throttle;            /* THROTTLE, or -1 */
-    char runtime[16];        /* what it was before the hold */
+    bool lifts_throttle;
     char threads[64 * 1024]; /* the kernel's, as KERNEL_THREADS lists them */
 } hold;
 
@@ -83,58 +84,67 @@ static void lower_thread(pid_t thread)
 /* With these ahead of busy programs, most bursts need no hold. */
 static void favour_balloon(pid_t thread)
 {
-    char path[32], name[32];
+    char path[32], name[32], setting[SETTING_MAX];
 
     snprintf(path, sizeof path, "/proc/%d/comm", thread);
     (void)figures_file(path, name, sizeof name);
-    if (!strcmp(name, "xen-balloon\n") || !strcmp(name, "xenwatch\n") || !strcmp(name, "xenbus\n"))
-        (void)setpriority(PRIO_PROCESS, (id_t)thread, PRIO_MIN);
+    bool adds_memory =
+        !strcmp(name, "xen-balloon\n") || !strcmp(name, "xenwatch\n") || !strcmp(name, "xenbus\n");
+
+    snprintf(setting, sizeof setting, NICE_OF "%d", thread);
+    if (adds_memory && getpriority(PRIO_PROCESS, (id_t)thread) == 0)
+        (void)changes_make(setting, "-20", "the balloon needs this thread of the kernel");
 }
 
-/* Linux gives ordinary programs 50 ms of each second, in which they could take what is left. Since
- * 6.12 its fair server does that, whatever this setting is. */
-static int open_throttle(void)
-{
-    struct utsname u;
-    return uname(&u) || strverscmp(u.release, "6.12") >= 0 ? -1 : open(THROTTLE, O_RDWR);
-}
-
-static void lift_throttle(bool lifted)
-{
-    const char *text = lifted ? "-1" : hold.runtime;
-
-    if (lifted)
-        (void)figures_text(hold.throttle, hold.runtime, sizeof hold.runtime);
-    if (hold.runtime[0] && pwrite(hold.throttle, text, strlen(text), 0) < 0 && !lifted)
-        perror("violin-report: " THROTTLE);
-}
-
-bool hold_open(void)
+/* In a container, process 2 is another. */
+static bool sees_threads(void)
 {
     char name[32];
-    bool listed =
-        !strcmp(figures_file("/proc/2/comm", name, sizeof name), "kthreadd\n") && list_threads();
+    return !strcmp(figures_file("/proc/2/comm", name, sizeof name), "kthreadd\n") && list_threads();
+}
 
-    if (listed) {
-        each_thread(lower_thread); /* in case an agent was killed in a hold */
+void stop_favour_balloon(void)
+{
+    if (sees_threads())
         each_thread(favour_balloon);
-    }
-    hold.throttle = open_throttle();
+}
+
+bool stop_raise_agent(void)
+{
     (void)setpriority(PRIO_PROCESS, 0, PRIO_MIN);
-    return schedule(0, WATCHER) && listed && !sem_init(&hold.start, 0, 0);
+    return schedule(0, WATCHER);
+}
+
+bool stop_open(void)
+{
+    struct utsname u;
+
+    /* Linux gives ordinary programs 50 ms of each second, in which they could take what is left.
+     * Since 6.12 its fair server does that, whatever THROTTLE is. */
+    hold.lifts_throttle = !uname(&u) && strverscmp(u.release, "6.12") < 0;
+    return sees_threads() && !sem_init(&hold.start, 0, 0);
+}
+
+/* The spinners' own clock, so that a hold ends even if the watching thread is blocked. */
+static time_t seconds(void)
+{
+    struct timespec t;
+
+    clock_gettime(CLOCK_MONOTONIC, &t);
+    return t.tv_sec;
 }
 
 static void *spin(void *arg)
 {
     while (schedule(0, SPINNER)) {
         (void)sem_wait(&hold.start);
-        while (hold.on)
+        while (hold.on && seconds() < hold.until)
             sched_yield();
     }
     return arg;
 }
 
-void hold_prepare(unsigned cpus)
+void stop_prepare(unsigned cpus)
 {
     pthread_attr_t attr;
     pthread_t thread;
@@ -146,19 +156,38 @@ void hold_prepare(unsigned cpus)
     pthread_attr_destroy(&attr);
 }
 
-void hold_programs(bool on, vi_time now)
+void stop_undo(void)
 {
+    if (!changes_are_raised())
+        return;
+
+    (void)list_threads(); /* if that fails, the last list serves */
+    each_thread(lower_thread);
+    changes_note_raised(false);
+    changes_undo(THROTTLE);
+    agent_log("programs run again, and the kernel's threads have their usual priority");
+}
+
+void stop_programs(bool on, vi_time now)
+{
+    hold.until = seconds() + UNWATCHED_S;
     bool was = atomic_exchange(&hold.on, on);
 
-    for (unsigned i = 0; on && !was && i < hold.spinners; i++)
-        sem_post(&hold.start);
-
+    if (on && !was) {
+        changes_note_raised(true);
+        for (unsigned i = 0; i < hold.spinners; i++)
+            sem_post(&hold.start);
+    }
     if (on && (!was || now - hold.raised_at >= RAISE_EVERY) && list_threads()) {
         each_thread(raise_thread);
         hold.raised_at = now;
-    } else if (!on && was) {
-        each_thread(lower_thread);
     }
-    if (on != was)
-        lift_throttle(on);
+
+    if (on && !was) {
+        if (hold.lifts_throttle)
+            (void)changes_make(THROTTLE, "-1", "no program may run during a hold");
+        agent_log("stopped all programs, and raised the kernel's threads, until memory arrives");
+    } else if (!on && was) {
+        stop_undo();
+    }
 }
