@@ -268,10 +268,15 @@ enum hv_setting {
     HV_SET_OWN_MEMORY,
     HV_SET_OWN_WEIGHT,
     HV_SET_MAX_MEMORY, /* KiB: a higher maximum, for a guest that hotplugs memory */
-    /* KiB: only tells the guest's agent how far its total may grow (xen/memory_watch.h) */
+    /* KiB: only tells the guest's agent how far its total may grow (xen/offer_keeper.h) */
     HV_SET_LIMIT,
-    HV_SET_NO_DISC /* 0: empties its CD-ROM drives; VI_EEXIST if none has a disc */
+    HV_SET_NO_DISC, /* 0: empties its CD-ROM drives; VI_EEXIST if none has a disc */
+    HV_SET_LEAVING  /* 0: it migrates, so its limit is withdrawn for HV_LEAVING_LASTS */
 };
+
+#define HV_LEAVING_LASTS (3 * VI_SEC)
+
+enum hv_peer { HV_PEER_ACTS, HV_PEER_SILENT, HV_PEER_GONE };
 
 enum hv_event_kind {
     HV_EV_APPEARED, /* a new guest, from `xl create` or a restore */
@@ -433,6 +438,9 @@ struct hypervisor_ops {
      * agent's fence asks for that, so `remote` has NULL. */
     int (*flush)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
                  void *arg);
+    /* Guests are offered memory only while the peer acts, and its offers go with it. This takes
+     * effect inside the call. Only the agent tells it, so `remote` has NULL. */
+    void (*peer)(struct hypervisor *h, enum hv_peer peer);
     /* Ends all operations (their `done` gets VI_ECANCELED) and frees h. The guests stay. */
     void (*close)(struct hypervisor *h);
 };

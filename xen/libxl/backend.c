@@ -244,6 +244,7 @@ static const struct hypervisor_ops libxl_ops = {
     .attach = do_attach,
     .detach = do_detach,
     .flush = do_flush,
+    .peer = backend_offers_peer,
     .close = backend_close,
 };
 
@@ -371,6 +372,7 @@ struct hypervisor *hypervisor_libxl_open(uv_loop_t *loop, const struct hyperviso
     (void)hypervisor_libxl_follow_rebinds(&lx->base);
     ring_unpause_leftovers();
     backend_scan(lx, true);
+    backend_offers_inherit(lx);
     backend_sampler_open(lx);
     backend_destroy_unfinished(lx);
     backend_taps_sweep(lx);

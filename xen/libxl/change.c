@@ -127,9 +127,9 @@ static void eject(struct backend_op *op)
 
 void backend_step_change(struct backend_op *op)
 {
+    bool only_tells = op->setting == HV_SET_LIMIT || op->setting == HV_SET_LEAVING;
     enum hv_guest_state state;
-    if (!backend_guest_state(op, &state, NULL) ||
-        (op->setting != HV_SET_LIMIT && !backend_alone(op)))
+    if (!backend_guest_state(op, &state, NULL) || (!only_tells && !backend_alone(op)))
         return;
     if (state != HV_RUNNING && op->setting < HV_SET_OWN_MEMORY) {
         backend_finish(op, VI_ESTATE, "it is %s", hv_state_name(state));
@@ -146,6 +146,7 @@ void backend_step_change(struct backend_op *op)
     case HV_SET_OWN_MEMORY:
     case HV_SET_OWN_WEIGHT: change_own(op); break;
     case HV_SET_NO_DISC: eject(op); break;
-    case HV_SET_LIMIT: backend_report_limit(op); break;
+    case HV_SET_LIMIT:
+    case HV_SET_LEAVING: backend_offer_change(op); break;
     }
 }

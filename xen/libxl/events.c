@@ -119,6 +119,8 @@ static void act_where_due(struct backend *lx)
             backend_unslow(lx, dom);
         if (dom->held && dom->state == HV_RUNNING && !backend_busy(lx, dom->domid, NULL))
             backend_let_go(lx, dom);
+        if (dom->offer.sending && dom->state == HV_RUNNING && !backend_busy(lx, dom->domid, NULL))
+            backend_offer_sending(lx, dom->domid, false);
         if (dom->state == HV_SUSPENDED && !dom->acted && lx->disks) {
             dom->acted = true;
             if (!backend_busy(lx, dom->domid, NULL))

@@ -24,6 +24,7 @@
 #include "xen/libxl/kept_disks.h"
 #include "xen/libxl/backend.h"
 #include "xen/libxl/meter.h"
+#include "xen/offer_keeper.h"
 #include "xen/reply.h"
 #include "xen/shared/shared.h"
 
@@ -101,6 +102,7 @@ struct backend_dom {
     struct guest_own own; /* all zeros until own.c has seen the domain */
     struct steal steal;
     struct report_watch reports;
+    struct offer_keeper offer;
     struct backend_scanning scanning;
     struct backend_static st;
 };
@@ -335,7 +337,14 @@ void backend_report_unwatch(struct backend *lx, const struct backend_dom *dom);
 /* The first only notes a watch, and the second reads. So a stream of reports holds nothing up. */
 void backend_report_touched(struct backend *lx, const char *path);
 void backend_reports_pass(struct backend *lx);
-void backend_report_limit(struct backend_op *op);
+
+/* ---- offers.c */
+void backend_offers_inherit(
+    struct backend *lx); /* withdraws those that an earlier agent has left */
+void backend_offers_peer(struct hypervisor *h, enum hv_peer peer);
+void backend_offer_change(struct backend_op *op); /* HV_SET_LIMIT and HV_SET_LEAVING */
+void backend_offer_renew(struct backend *lx, struct backend_dom *dom, const struct hv_report *r);
+void backend_offer_sending(struct backend *lx, uint32_t domid, bool sending);
 
 /* ---- cpu.c: what guests see of the CPU */
 /* Reads what this host offers. Call it again when another libxl context has been opened. */

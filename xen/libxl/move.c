@@ -318,6 +318,7 @@ void backend_step_suspend(struct backend_op *op)
     if (!backend_shared_may_leave(op))
         return;
     op->exclusive = true;
+    backend_offer_sending(lx, op->domid, true);
     backend_rest_then(op, send_now);
 }
 

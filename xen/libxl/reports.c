@@ -1,6 +1,4 @@
-/* Reads guests' reports from xenstore, passes urgent ones on at once, and tells a guest's agent its
- * limit. */
-#include <inttypes.h>
+/* Reads guests' reports from xenstore, and passes urgent ones on at once. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -46,6 +44,7 @@ void backend_report_read(struct backend *lx, struct backend_dom *dom, struct hv_
     struct report_watch *w = &dom->reports;
 
     read_report(lx, dom->domid, &g->report);
+    backend_offer_renew(lx, dom, &g->report);
     if (!g->report.present)
         read_tools(lx, g);
     if ((g->report.pressure.known || !g->report.present) && !w->set &&
@@ -93,16 +92,6 @@ void backend_reports_pass(struct backend *lx)
         read_report(lx, dom->domid, &ev.report);
         if (ev.report.urgent && lx->base.on_event && !lx->closing)
             lx->base.on_event(lx->base.event_arg, &ev);
+        backend_offer_renew(lx, dom, &ev.report);
     }
-}
-
-void backend_report_limit(struct backend_op *op)
-{
-    char text[24];
-
-    snprintf(text, sizeof text, "%" PRIu64, op->value);
-    if (backend_xs_write(op->lx, text, "%s", node_of(op->domid, REPORT "-limit").path))
-        backend_finish(op, 0, "%s", "");
-    else
-        backend_finish(op, VI_EIO, "it can't be stored in xenstore");
 }

@@ -305,7 +305,18 @@ static void do_outside(struct sim *s, struct connection *c, struct sim_guest *g,
     g->current_kb = kb;
     if (strchr(text, '=') && !hv_report_parse(&g->report, text, strlen(text)) && g->report.urgent)
         sim_emit_report(s, g);
-    say(c, "ok %" PRIu64 " %" PRIu64, g->target_kb, g->kernel.watch.limit_kb);
+    offer_keeper_report(&g->offer, sim_now(s), &g->report);
+    sim_guest_offer(g);
+    sim_offer_save(s, g);
+    say(c, "ok %" PRIu64 " %" PRIu64, g->target_kb, g->offer.node.kb);
+}
+
+static void do_offer(struct connection *c, const struct sim_guest *g)
+{
+    char text[MEMORY_OFFER_MAX];
+
+    memory_offer_format(&g->offer.node, text);
+    say(c, "ok %s", text);
 }
 
 /* As `xl mem-set`, which Violin can't prevent. */
@@ -373,6 +384,10 @@ static void on_guest(struct sim *s, struct connection *c, const char *what, stru
         do_outside(s, c, g, rest);
         return;
     }
+    if (!strcmp(what, "offer")) {
+        do_offer(c, g);
+        return;
+    }
     if (!strcmp(what, "mem-set")) {
         do_mem_set(s, c, g, rest);
         return;
@@ -420,9 +435,9 @@ static void do_late(struct connection *c, vi_time *late, const char *ms)
 
 static void on_line(struct connection *c, char *line)
 {
-    static const char *const with_guest[] = {"load",    "destroy",    "shutdown", "reboot",
-                                             "crash",   "rename",     "verify",   "mem-set",
-                                             "unpause", "fail-disks", "weight",   "outside"};
+    static const char *const with_guest[] = {
+        "load",    "destroy", "shutdown",   "reboot", "crash",   "rename", "verify",
+        "mem-set", "unpause", "fail-disks", "weight", "outside", "offer"};
     struct sim *s = c->control->sim;
     char *rest = line + strcspn(line, " ");
     if (*rest)

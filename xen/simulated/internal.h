@@ -49,6 +49,9 @@ int sim_store_new_boot_id(const char *dir, struct vi_id *id);
 void sim_store_load(const char *dir, struct sim_model *m);
 int sim_store_save(const char *dir, const struct sim_guest *g);
 void sim_store_remove(const char *dir, const struct vi_id *uuid);
+/* The text of a guest's offer; "" if none is stored. */
+void sim_store_offer(const char *dir, const struct vi_id *uuid, char text[MEMORY_OFFER_MAX]);
+int sim_store_save_offer(const char *dir, const struct vi_id *uuid, const char *text);
 
 /* ---- net: the guest's veth, by commands of iproute2 one after another ------------------------ */
 
@@ -119,6 +122,10 @@ vi_time sim_now(struct sim *s); /* advances the model to the present time, and r
 void sim_emit(struct sim *s, enum hv_event_kind kind, uint32_t domid, const struct vi_id *uuid,
               enum hv_reason reason);
 void sim_emit_report(struct sim *s, struct sim_guest *g);
+/* In offers.c. */
+void sim_offer_save(struct sim *s, const struct sim_guest *g);
+void sim_offers_inherit(struct sim *s);
+void sim_op_peer(struct hypervisor *h, enum hv_peer peer);
 void sim_save(struct sim *s, const struct sim_guest *g);
 /* Removes the guest from the model and the folder, with its veth if that is here, and emits
  * HV_EV_GONE. */

@@ -74,8 +74,18 @@ void sim_kernel_report(struct sim_guest *g)
                      .read_kb = (uint64_t)k->read_kb,
                      .refault_kb = (uint64_t)k->refault_kb,
                      .stall_ms = (uint64_t)(k->refault_kb / DISK_KB_S * 1000),
-                     .kills = k->kills}};
+                     .kills = k->kills,
+                     .hold_scope = HOLD_CGROUPS,
+                     .holds = k->holds,
+                     .held_ms = (uint64_t)(k->held / VI_MSEC)}};
     memory_watch_reported(&k->watch);
+}
+
+static void count_holds(struct sim_kernel *k, bool is_held, vi_time dt)
+{
+    k->holds += is_held && !k->was_held;
+    k->held += is_held ? dt : 0;
+    k->was_held = is_held;
 }
 
 void sim_kernel_run(struct sim_guest *g, vi_time now, vi_time dt)
@@ -84,6 +94,7 @@ void sim_kernel_run(struct sim_guest *g, vi_time now, vi_time dt)
     bool agent = g->cfg.load.reporter == SIM_HAS_AGENT;
     double seconds = agent && k->watch.hold_kb ? 0 : (double)dt / 1e6;
 
+    count_holds(k, agent && k->watch.hold_kb, dt);
     allocate(g, seconds);
     read_files(k, &g->cfg.load, seconds);
 

@@ -18,7 +18,10 @@ struct sim_kernel {
     double read_kb, refault_kb;
     uint64_t kills;
     struct memory_watch watch;
-    bool urges; /* its report is urgent, and the owner hasn't passed it on yet */
+    uint64_t holds;
+    vi_time held;
+    bool was_held; /* in the latest step */
+    bool urges;    /* its report is urgent, and the owner hasn't passed it on yet */
 };
 
 struct sim_guest;

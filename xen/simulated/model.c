@@ -142,6 +142,15 @@ static void skip_reports(struct sim_guest *g, vi_time until)
         g->report.sequence += SKIPPED_REPORTS;
 }
 
+void sim_guest_offer(struct sim_guest *g)
+{
+    struct memory_watch *w = &g->kernel.watch;
+
+    (void)offer_keeper_step(&g->offer);
+    w->limit_kb = memory_offer_kb(&g->offer.node, (uint64_t)(w->last.at / VI_MSEC),
+                                  SIM_REPORT_EVERY / VI_MSEC);
+}
+
 void sim_model_advance(struct sim_model *m, vi_time now)
 {
     while (m->now < now) {
@@ -170,6 +179,10 @@ void sim_model_advance(struct sim_model *m, vi_time now)
                 report(g);
                 g->next_report = m->now + SIM_REPORT_EVERY;
                 skip_reports(g, now);
+            }
+            if (g->report.pressure.known) {
+                offer_keeper_report(&g->offer, m->now, &g->report);
+                sim_guest_offer(g);
             }
         }
     }
@@ -575,6 +588,8 @@ void sim_model_send(struct sim_guest *g)
     g->missing_kb = 0;
     g->wanted_kb = g->target_kb;
     g->target_kb = g->current_kb;
+    offer_keeper_sending(&g->offer, true);
+    sim_guest_offer(g);
 }
 
 static void let_go(struct sim_guest *g)
@@ -582,6 +597,8 @@ static void let_go(struct sim_guest *g)
     if (g->wanted_kb)
         g->target_kb = g->wanted_kb;
     g->wanted_kb = 0;
+    offer_keeper_sending(&g->offer, false);
+    sim_guest_offer(g);
 }
 
 void sim_model_sent(struct sim_guest *g)
@@ -610,7 +627,7 @@ void sim_model_set_dom0_weight(struct sim_model *m, uint32_t weight)
 
 int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting what, uint64_t value)
 {
-    if (g->state != HV_RUNNING || (g->sending && what != HV_SET_LIMIT))
+    if (g->state != HV_RUNNING || (g->sending && what != HV_SET_LIMIT && what != HV_SET_LEAVING))
         return VI_ESTATE;
     if (what == HV_SET_MEMORY && value > g->current_kb + free_kb(m))
         return VI_EFULL;
@@ -626,7 +643,8 @@ int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting w
             g->cfg.memory_kb = value;
         break;
     case HV_SET_OWN_WEIGHT: g->own_weight = value ? (uint32_t)value : HV_WEIGHT; break;
-    case HV_SET_LIMIT: g->kernel.watch.limit_kb = value; break;
+    case HV_SET_LIMIT: offer_keeper_set(&g->offer, value); break;
+    case HV_SET_LEAVING: offer_keeper_leaving(&g->offer, m->now); break;
     case HV_SET_NO_DISC: /* the images of an HVM guest count as discs */
         if (g->cfg.type != HV_HVM || !g->cfg.n_images)
             return VI_EEXIST;
@@ -638,6 +656,7 @@ int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting w
     }
     if (g->cfg.cap > 100 * g->cfg.vcpus)
         g->cfg.cap = 100 * g->cfg.vcpus;
+    sim_guest_offer(g);
     return 0;
 }
 

@@ -15,6 +15,7 @@
 #ifndef XEN_SIMULATED_MODEL_H
 #define XEN_SIMULATED_MODEL_H
 
+#include "xen/offer_keeper.h"
 #include "xen/simulated/kernel.h"
 #include "xen/storage_id.h"
 
@@ -118,6 +119,7 @@ struct sim_guest {
     vi_time next_report;
     struct hv_report report;
     struct sim_kernel kernel;
+    struct offer_keeper offer;
 };
 
 struct sim_model;
@@ -177,6 +179,8 @@ int sim_model_set_memory(struct sim_model *m, struct sim_guest *g,
  * then goes on here, it gets its target back. */
 void sim_model_send(struct sim_guest *g);
 void sim_model_sent(struct sim_guest *g);
+/* Call it after g->offer was told something. Writes the node, which the agent reads at once. */
+void sim_guest_offer(struct sim_guest *g);
 int sim_model_set_sched(struct sim_model *m, struct sim_guest *g, uint32_t weight, uint32_t cap);
 /* dom0 takes no CPU time here, so its weight is only shown. */
 void sim_model_set_dom0_weight(struct sim_model *m, uint32_t weight);

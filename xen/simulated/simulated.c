@@ -64,6 +64,7 @@ void sim_save(struct sim *s, const struct sim_guest *g)
 {
     if (sim_store_save(s->dir, g))
         vi_log(VI_LOG_ERROR, "simulated", "can't write the guest %s into %s", g->cfg.name, s->dir);
+    sim_offer_save(s, g);
 }
 
 static void net_over(void *arg, int err, const char *detail)
@@ -296,6 +297,7 @@ static int op_suspend(struct hypervisor *h, uint32_t domid, const struct vi_id *
                                      : sim_stream_send(j->sim, g, fd, suspended, j);
     if (!err) {
         sim_model_send(g);
+        sim_offer_save(j->sim, g);
         return 0;
     }
     close(fd);
@@ -600,6 +602,7 @@ static const struct hypervisor_ops ops = {
     .view = sim_op_view,
     .attach = op_attach,
     .detach = op_detach,
+    .peer = sim_op_peer,
     .close = op_close,
 };
 
@@ -645,6 +648,7 @@ struct hypervisor *hypervisor_simulated_open(uv_loop_t *loop,
     if (!s->model)
         goto fail;
     sim_store_load(s->dir, s->model);
+    sim_offers_inherit(s);
     s->disks = cfg->disks;
     vi_rng_seed_from_kernel(&s->rng);
     s->wrote_at = vi_clock_boottime();

@@ -21,6 +21,7 @@
  *   guests/UUID            one line per guest, replaced atomically; guests outlive the agent
  *   guests/UUID.ID.writes  what the guest has written to the disk ID (disk.c)
  *   guests/UUID.memory     the memory of a guest that has dumps (memory.h)
+ *   guests/UUID.offer      the offer of memory to a guest with `reporter=outside`
  *   dumps/NAME/0, 1, …     dumps of memory, put there by the user
  *   storage/               stands for / in the paths of shared disks; hosts share it by a link
  *   storage.fault          `STEP fails` or `STEP hangs`, for a step of shared.c; once that has
@@ -38,6 +39,7 @@
  *             [sends=…] [receives=…] [disk-io=…]   MiB/s that are only counted; also for `create`
  *   outside NAME KB [REPORT]   a guest with `reporter=outside` has so much memory now, and has
  *                          written this report: `ok TARGET_KB LIMIT_KB`
+ *   offer NAME             `ok` and the text of the guest's offer of memory (xen/offer.h)
  *   verify NAME            compares the guest's disks with what it has written to them:
  *                          `ok blocks=N bad=N errors=N`
  *   fail-disks NAME        lets every further write of the guest to this host's disks fail

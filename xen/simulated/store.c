@@ -174,9 +174,31 @@ int sim_store_save(const char *dir, const struct sim_guest *g)
     return file_replace(path, line, strlen(line), FILE_PUBLIC);
 }
 
+static void offer_path(const char *dir, const struct vi_id *uuid, char out[PATH_SIZE])
+{
+    char text[VI_UUID_TEXT];
+    snprintf(out, PATH_SIZE, "%s/guests/%s.offer", dir, vi_uuid_format(uuid, text));
+}
+
+void sim_store_offer(const char *dir, const struct vi_id *uuid, char text[MEMORY_OFFER_MAX])
+{
+    char path[PATH_SIZE];
+    offer_path(dir, uuid, path);
+    (void)file_read_text(path, text, MEMORY_OFFER_MAX);
+}
+
+int sim_store_save_offer(const char *dir, const struct vi_id *uuid, const char *text)
+{
+    char path[PATH_SIZE];
+    offer_path(dir, uuid, path);
+    return file_replace(path, text, strlen(text), FILE_PUBLIC);
+}
+
 void sim_store_remove(const char *dir, const struct vi_id *uuid)
 {
     char path[PATH_SIZE];
     guest_path(dir, uuid, path);
+    unlink(path);
+    offer_path(dir, uuid, path);
     unlink(path);
 }

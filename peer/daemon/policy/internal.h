@@ -70,6 +70,9 @@ struct operator_orders {
     bool reported; /* reports.c: an urgent one has come */
     vi_time reports_after;
 
+    vi_time offers_after;    /* offers.c: its next round */
+    unsigned offer_requests; /* of the last one, that are still under way */
+
     /* The guests of the latest snapshot. */
     struct policy_guest managed[HV_GUESTS_MAX];
     struct policy_unmanaged unmanaged[HV_GUESTS_MAX];
@@ -81,6 +84,9 @@ void policy_reports_taken(struct daemon *d, vi_time began);
 void policy_tell_limit(struct daemon *d, const struct policy_effect *fx);
 void policy_let_grow(struct daemon *d, const struct vi_id *guest);
 void policy_warn_of_kills(struct daemon *d, vi_time now);
+
+/* offers.c */
+void policy_offers_turn(struct daemon *d, vi_time now);
 
 /* policy.c */
 /* Has the policy figures that are younger than this? If not, it soon gets them. */

@@ -521,6 +521,7 @@ void policy_turn(struct daemon *d, vi_time now)
     policy_drain_turn(d, now);
     policy_migrate_turn(d, now);
     policy_off_turn(d, now);
+    policy_offers_turn(d, now);
     if (d->orders->look_after && host_figures_of(d) > d->orders->look_after) {
         d->orders->look_after = 0;
         policy_hurry(d->policy, now);

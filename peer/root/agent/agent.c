@@ -210,6 +210,28 @@ static void try_hypervisor(struct agent *a)
 
 /* ---- the links ------------------------------------------------------------------------------- */
 
+/* Guests may wait for memory only while the peer acts. Any request shows that it does, and it sends
+ * one at least every 3 s (peer/daemon/policy/offers.c). Ticks are counted instead of time, so that
+ * the agent's own stalls aren't blamed on the peer. */
+#define PRESENCE_TICK_MS 1000
+#define SILENT_TICKS     6
+
+static void set_presence(struct agent *a, enum hv_peer peer)
+{
+    if (a->hv && a->presence.peer != peer)
+        a->hv->ops->peer(a->hv, peer);
+    a->presence.peer = peer;
+    a->presence.silent_ticks = 0;
+}
+
+static void on_presence_tick(uv_timer_t *t)
+{
+    struct agent *a = t->data;
+
+    if (a->presence.peer == HV_PEER_ACTS && ++a->presence.silent_ticks >= SILENT_TICKS)
+        set_presence(a, HV_PEER_SILENT);
+}
+
 static void drop_peer(struct agent *a)
 {
     link_close(a->peer);
@@ -218,10 +240,12 @@ static void drop_peer(struct agent *a)
     agent_fence_end_lane(a);
     agent_end_streams(a);
     agent_disk_forget(a);
+    set_presence(a, HV_PEER_GONE);
 }
 
 static void on_peer_message(void *arg, const struct link_message *m, int *fd)
 {
+    set_presence(arg, HV_PEER_ACTS);
     agent_on_request(arg, m, fd);
 }
 
@@ -254,6 +278,7 @@ static void stop(struct agent *a)
     a->disks = NULL;
     uv_close((uv_handle_t *)&a->retry, NULL);
     uv_close((uv_handle_t *)&a->guard, NULL);
+    uv_close((uv_handle_t *)&a->presence.timer, NULL);
     if (a->links_fd >= 0) {
         uv_poll_stop(&a->links);
         uv_close((uv_handle_t *)&a->links, NULL);
@@ -365,6 +390,9 @@ static void start_handles(struct agent *a)
     uv_timer_init(&a->loop, &a->guard);
     uv_timer_start(&a->guard, on_guard, GUARD_MS, GUARD_MS);
     watch_links(a);
+    uv_timer_init(&a->loop, &a->presence.timer);
+    a->presence.timer.data = a;
+    uv_timer_start(&a->presence.timer, on_presence_tick, PRESENCE_TICK_MS, PRESENCE_TICK_MS);
     uv_signal_init(&a->loop, &a->sigterm);
     uv_signal_init(&a->loop, &a->sigint);
     a->retry.data = a->guard.data = a->sigterm.data = a->sigint.data = a;

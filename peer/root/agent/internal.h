@@ -118,6 +118,11 @@ struct agent {
     uv_timer_t stop_timer;
     uv_signal_t sigterm, sigint;
     bool stopping;
+    struct {
+        uv_timer_t timer;
+        enum hv_peer peer;
+        unsigned silent_ticks;
+    } presence;
     uv_timer_t guard;
     unsigned guard_next; /* where agent_env_guard_all() goes on */
     uv_poll_t links;     /* a netlink socket that reports changes of interfaces */

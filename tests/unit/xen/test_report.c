@@ -84,18 +84,19 @@ static void test_written_and_read(void **unused)
     (void)unused;
     vi_rng_seed(&rng, 1);
     for (unsigned n = 0; n < 1000; n++) {
-        uint64_t v[12];
+        uint64_t v[17];
         char text[HV_REPORT_MAX], again[HV_REPORT_MAX];
-        for (unsigned i = 0; i < 12; i++)
+        for (unsigned i = 0; i < 17; i++)
             v[i] = vi_rng_u64(&rng) >> n % 64;
-        struct hv_report r, sent = {.sequence = v[0],
-                                    .total_kb = v[1] | 1,
-                                    .available_kb = v[1],
-                                    .swap_used_kb = v[0],
-                                    .steal_ms = v[0],
-                                    .urgent = n % 3 == 0,
-                                    .pressure = {true, v[2], v[3], v[4], v[5], v[6], v[7], v[8],
-                                                 v[9], v[10], v[11]}};
+        struct hv_report r,
+            sent = {.sequence = v[0],
+                    .total_kb = v[1] | 1,
+                    .available_kb = v[1],
+                    .swap_used_kb = v[0],
+                    .steal_ms = v[0],
+                    .urgent = n % 3 == 0,
+                    .pressure = {true, v[2], v[3], v[4], v[5], v[6], v[7], v[8], v[9], v[10], v[11],
+                                 v[12], v[13], v[14], v[15], v[16]}};
 
         size_t len = hv_report_format(&sent, text);
         assert_int_equal(len, strlen(text));
@@ -109,6 +110,30 @@ static void test_written_and_read(void **unused)
         assert_int_equal(hv_report_parse(&r, text, len), 0);
         assert_true(!r.pressure.known && !r.urgent && !r.pressure.free_kb);
     }
+}
+
+#define RELEASED_REPORT                                                                            \
+    "v=1 seq=7 total_kb=200 available_kb=40 swap_used_kb=0 steal_ms=0 free_kb=1 cache_kb=3 "       \
+    "active_kb=2 rise_kb=4 limit_kb=5 read_kb=9 refault_kb=6 swap_in_kb=1 stall_ms=8 kills=1"
+
+static void test_holds_are_optional(void **unused)
+{
+    struct hv_report r;
+    const struct pressure *p = &r.pressure;
+    (void)unused;
+
+    assert_int_equal(parse(&r, RELEASED_REPORT), 0);
+    assert_true(p->known && p->hold_scope == HOLD_UNTOLD);
+
+    assert_int_equal(
+        parse(&r, RELEASED_REPORT " hold_scope=2 holds=3 held_ms=4 capped_kb=5 io_stall_ms=6"), 0);
+    assert_true(p->hold_scope == HOLD_CGROUPS && p->holds == 3 && p->held_ms == 4);
+    assert_true(p->capped_kb == 5 && p->io_stall_ms == 6);
+
+    assert_int_equal(parse(&r, RELEASED_REPORT " hold_scope=9"), 0); /* of a later agent */
+    assert_int_equal(parse(&r, RELEASED_REPORT " hold_scope=256"), VI_EPROTO);
+    assert_int_equal(parse(&r, RELEASED_REPORT " holds=4294967296"), VI_EPROTO);
+    assert_int_equal(parse(&r, RELEASED_REPORT " held_ms=1 held_ms=1"), VI_EPROTO);
 }
 
 static void test_guest_tools(void **unused)
@@ -148,6 +173,7 @@ int main(void)
         cmocka_unit_test(test_too_long_and_none),
         cmocka_unit_test(test_names),
         cmocka_unit_test(test_guest_tools),
+        cmocka_unit_test(test_holds_are_optional),
         cmocka_unit_test(test_written_and_read),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
