@@ -2,7 +2,9 @@
 
 This file stands in for xenstore: the agent's reports go to a twin in the peer's simulated hypervisor, and the twin's
 target goes to QEMU's balloon."""
+import base64
 import json
+import os
 import select
 import socket
 import struct
@@ -15,9 +17,13 @@ from lab import wait_for
 MAX_MIB = 2048
 HEAD = struct.Struct("<4I")  # of a xenstore message: type, request, transaction, length
 XS_READ = 2
-PREPARE = ("set -e; modprobe -a virtio_balloon virtio_console; mkdir -p /dev/xen /dev/shm; "
-           "mount -t tmpfs shm /dev/shm; ln -sfn /proc/self/fd /dev/fd; ln -s /dev/vport* /dev/xen/xenbus; "
-           "install /dev/vdb /violin-report; /violin-report >/dev/console 2>&1 &")
+SAME_ADDRESSES = "norandmaps"  # or QEMU translates each process's code anew
+SYSTEMD = "systemd.show_status=0 systemd.mask=e2scrub_reap.service systemd.mask=systemd-udev-trigger.service"
+UNIT = os.path.join(os.path.dirname(__file__), "..", "..", "deploy", "guest", "violin-report.service")
+PREPARE = ("set -e; modprobe -a virtio_balloon virtio_console; mkdir -p /dev/xen; "
+           "until [ -e /dev/vport* ]; do sleep .1; done; ln -s /dev/vport* /dev/xen/xenbus")
+WITHOUT_SYSTEMD = ("set -e; mkdir -p /dev/shm; mount -t tmpfs shm /dev/shm; ln -sfn /proc/self/fd /dev/fd; "
+                   "install /dev/vdb /violin-report; /violin-report >/dev/console 2>&1 &")
 
 
 def connect(path):
@@ -32,6 +38,8 @@ class Guest:
         self.rule = None  # (guest, report or "") → (target, limit) in KiB
         self.target_kb = self.kb = MAX_MIB << 10
         self.limit_kb, self.report, self.failure = 0, {}, None
+        self.expiry = ""  # the words of the host's offer after the limit
+        self.has_systemd = os.path.exists(f"{image}/has-systemd")
         self.failed = 0  # jobs
         self.urgent_at = self.raised_at = None  # the first urgent report, and the first higher target after it
         self.lock = threading.RLock()
@@ -39,7 +47,7 @@ class Guest:
             "qemu-system-x86_64", "-nodefaults", "-display", "none", "-nic", "none", "-no-reboot", "-smp", "2",
             "-m", str(MAX_MIB), "-device", "virtio-balloon", "-kernel", "kernel", "-initrd", "ramdisk",
             "-append", "root=/dev/vda rw console=ttyS0 loglevel=1 mitigations=off tsc=reliable no_timer_check "
-            "panic=-1 init=/serve",
+            f"panic=-1 {SAME_ADDRESSES} " + (SYSTEMD if self.has_systemd else "init=/serve"),
             "-drive", "file=root.img,format=raw,if=virtio,snapshot=on",
             "-drive", f"file={agent},format=raw,if=virtio,readonly=on",
             "-drive", "driver=null-co,size=1T,if=virtio,throttling.bps-read=50000000",
@@ -60,7 +68,25 @@ class Guest:
     def prepare(self):
         self.answer()
         self.do(PREPARE)
+        if self.has_systemd:
+            self.install_agent()
+        else:
+            self.do(WITHOUT_SYSTEMD)
         wait_for(f"the agent of {self.name} reports", lambda: self.report, 60)
+
+    def install_agent(self):
+        """With its own unit, which must only overlook that this isn't Xen."""
+        with open(UNIT, "rb") as f:
+            unit = base64.b64encode(f.read().replace(b"ConditionVirtualization=xen\n", b"")).decode()
+        self.do(f"echo {unit} | base64 -d >/etc/systemd/system/violin-report.service; "
+                "install -D /dev/vdb /usr/local/share/violin/guest/violin-report; systemctl start violin-report")
+
+    def gap(self):
+        """The heartbeat's longest pause since the last call."""
+        return float(self.do("rm /run/gap; until [ -s /run/gap ]; do sleep .05; done; echo $(</run/gap)"))
+
+    def meminfo_mib(self, key):
+        return int(self.do(f"grep -w {key} /proc/meminfo").split()[1]) >> 10
 
     def close(self):
         self.qemu.kill()
@@ -100,7 +126,7 @@ class Guest:
 
     def follow(self, rule):
         with self.lock:
-            self.rule = rule
+            self.rule, self.expiry = rule, ""
 
     def resize(self, mib):
         self.follow(lambda guest, report: (mib << 10, 0))
@@ -113,7 +139,7 @@ class Guest:
         """Answers the agent, and returns its report if that is what it has sent."""
         kind, request, _, length = HEAD.unpack(self.store.recv(HEAD.size, socket.MSG_WAITALL))
         report = self.store.recv(length, socket.MSG_WAITALL).decode().partition("\0")[2]
-        answer = str(self.limit_kb).encode() if kind == XS_READ else b"OK\0"
+        answer = f"{self.limit_kb} {self.expiry}".strip().encode() if kind == XS_READ else b"OK\0"
         self.store.sendall(HEAD.pack(kind, request, 0, len(answer)) + answer)
         if report:
             self.report = {k: int(v) for k, v in (word.split("=") for word in report.split())}

@@ -1,19 +1,22 @@
 #!/bin/bash
 # adapt_image.sh FOLDER: makes the Debian guest of bench_adapt.py, unless FOLDER has it: kernel, ramdisk and root.img.
-# It has PostgreSQL with 1 GiB of pgbench's data. Its first process runs each line that comes on the second serial port.
+# It has systemd, a heartbeat, and PostgreSQL with 1 GiB of pgbench's data. A service runs each line that comes on the
+# second serial port.
 # This needs root, and takes about three minutes.
 set -euo pipefail
 
+here=$(dirname "$(realpath "$0")")
 mkdir -p "${1:?usage: $0 FOLDER}"
 cd "$1"
-[ ! -e root.img ] || exit 0
+[ ! -e has-systemd ] || exit 0
 echo "making the guests' image in $PWD"
 
 suite=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release)
 # shellcheck disable=SC2016 # apt expands it
 from=$(apt-get indextargets --format '$(REPO_URI)' "Codename: $suite" | sed -n 1p)
 rm -rf tree
-mmdebstrap --quiet --variant=minbase --include=linux-image-cloud-amd64,zstd,procps,postgresql "$suite" tree ${from:+"$from"}
+mmdebstrap --quiet --variant=minbase --dpkgopt=force-unsafe-io \
+    --include=linux-image-cloud-amd64,zstd,procps,postgresql,systemd-sysv,dbus "$suite" tree ${from:+"$from"}
 
 unshare --net --mount --ipc --pid --fork chroot tree env LC_ALL=C sh -e <<'END'
 mount -t proc proc /proc
@@ -38,8 +41,28 @@ while read -r line <&3; do
     printf '\nended %s\n' $? >&3
 done
 END
+units=tree/etc/systemd/system
+cat >$units/shell.service <<'END'
+[Unit]
+After=multi-user.target
+[Service]
+ExecStart=/serve
+OOMPolicy=continue
+IgnoreSIGPIPE=no
+[Install]
+WantedBy=graphical.target
+END
+mkdir $units/postgresql@.service.d
+printf '[Service]\nCPUAffinity=0\n' >$units/postgresql@.service.d/one-cpu.conf
+cc -O2 -o tree/usr/bin/heartbeat "$here/heartbeat.c"
+cp "$here/heartbeat.service" $units
+systemctl -q --root tree enable shell heartbeat
+systemctl -q --root tree mask timers.target getty.target
+rm $units/multi-user.target.wants/postgresql.service
+
 cp tree/boot/vmlinuz-* kernel
 cp tree/boot/initrd.img-* ramdisk
-mke2fs -q -F -t ext4 -b 4096 -d tree root.new 3G
+mke2fs -q -F -t ext4 -b 4096 -d tree root.new 5G
 mv root.new root.img
+touch has-systemd
 rm -rf tree

@@ -1,6 +1,9 @@
 """Who decides on the guests' memory in bench_adapt.py."""
+import contextlib
 import os
+import pathlib
 import signal
+import threading
 import time
 
 from adapt_guest import MAX_MIB
@@ -9,11 +12,14 @@ from lab import Lab, wait_for
 DOM0_MIB, RESERVE_MIB = 256, 128
 WINDOW_S = 20  # instead of ten minutes; all other settings are the defaults
 MIN_MIB = 256
-BURST_NEEDS_MIB = 1856
+BURST_NEEDS_MIB = 1920
+SWAP_MIB = 1792
 
 
 class Fixed:
     """`sizes` has each guest's configured MiB, and `host_mib` is what the host has beside dom0."""
+    is_slow = False  # so its long jobs are repeated less often
+    late = 0  # seconds from a job's first urgent report to its first growth, as with a busy dom0
 
     def __init__(self, sizes, host_mib):
         self.sizes, self.host_mib = sizes, host_mib
@@ -21,7 +27,7 @@ class Fixed:
             guest.resize(mib)
         wait_for("they have no limit", lambda: not any(guest.report["limit_kb"] for guest in sizes))
 
-    def start(self):
+    def start(self, hosts=1):
         pass
 
     def settle(self):
@@ -33,16 +39,49 @@ class Fixed:
     def expect(self, guest):
         """A burst begins, and its time runs."""
 
+    @contextlib.contextmanager
+    def absent(self, guest, how):
+        """Meanwhile Violin is `stopped` or `killed`, or the guest is `migrating`."""
+        yield
+
     def close(self):
         pass
 
 
-class Ample(Fixed):
+class WithoutAgent(Fixed):
+    def __init__(self, sizes, host_mib):
+        for guest in sizes:
+            guest.do("systemctl stop violin-report")
+            guest.report["limit_kb"] = 0
+        super().__init__(sizes, host_mib)
+
+    def close(self):
+        for guest in self.sizes:
+            guest.do("systemctl start violin-report")
+
+
+class Swapping(WithoutAgent):
+    """A swap file is what operators give a guest for its peaks."""
+    is_slow = True
+
+    def __init__(self, sizes, host_mib):
+        super().__init__(sizes, host_mib)
+        for guest in sizes:
+            guest.do(f"set -e; umask 077; fallocate -l {SWAP_MIB}M /swap; mkswap /swap; swapon /swap")
+
+    def close(self):
+        for guest in self.sizes:
+            guest.resize(MAX_MIB)
+            guest.do("swapoff /swap")
+        super().close()
+
+
+class Ample(WithoutAgent):
     def __init__(self, sizes, host_mib):
         super().__init__(dict.fromkeys(sizes, MAX_MIB), host_mib)
 
 
-class Oracle(Fixed):
+class Oracle(WithoutAgent):
     """It knows of a burst without a report, so it loses only the time that the emulated balloon takes."""
 
     def reset(self, guest, lend):
@@ -53,16 +92,19 @@ class Oracle(Fixed):
 
 
 class Violin(Fixed):
-    program, settings, twin, lab = "VIOLIN", {"min-memory": MIN_MIB}, {"reporter": "outside"}, None
+    lab, is_down = None, False
 
-    def start(self):
-        self.lab = Lab(hosts=1, cpus=8, memory=self.host_mib + DOM0_MIB, program=os.environ[self.program],
-                       settings={"mode": "auto", "shrink-window": WINDOW_S, **self.settings})
-        self.lab.form()
+    def start(self, hosts=1):
+        """A migration to a second host is so slow that it outlasts a job."""
+        self.lab = Lab(hosts=hosts, cpus=8, memory=self.host_mib + DOM0_MIB, program=os.environ["VIOLIN"], settings={
+            "mode": "auto", "shrink-window": WINDOW_S, "min-memory": MIN_MIB, "migration-bandwidth": 1})
         self.host = self.lab.hosts[0]
+        with open(f"{self.host.dir}/sim/host.conf", "a") as f:
+            f.write("stream=64\n")
+        self.lab.form()
         for guest, mib in self.sizes.items():
             self.bridge = self.host.json("env", "create", guest.name)["bridge"]
-            self.lab.guest(self.host, guest.name, bridge=self.bridge, memory=mib, maxmem=MAX_MIB, **self.twin)
+            self.lab.guest(self.host, guest.name, bridge=self.bridge, memory=mib, maxmem=MAX_MIB, reporter="outside")
             guest.follow(self.rule)
         wait_for("the peer knows its guests", lambda: all(map(self.knows, self.sizes)))
 
@@ -71,7 +113,36 @@ class Violin(Fixed):
         return guest.report["limit_kb"]
 
     def rule(self, guest, report):
-        return map(int, self.host.sim(f"outside {guest.name} {guest.kb} {report}").split())
+        try:
+            target, limit = map(int, self.host.sim(f"outside {guest.name} {guest.kb} {report}").split())
+            if report or limit != guest.limit_kb:
+                guest.expiry = self.host.sim(f"offer {guest.name}").partition(" ")[2]
+        except (OSError, RuntimeError):
+            if not self.is_down:
+                raise
+            return guest.target_kb, guest.limit_kb  # they stay in xenstore
+        waits = target > guest.target_kb and time.monotonic() < (guest.urgent_at or 0) + self.late
+        return guest.target_kb if waits else target, limit
+
+    @contextlib.contextmanager
+    def absent(self, guest, how):
+        """The simulated xenstore ends with the peer, so the guest doesn't see a stop withdraw its offer."""
+        seq = guest.report["seq"]
+        wait_for("it has an offer", lambda: guest.report["seq"] > seq and guest.report["limit_kb"] > guest.kb, 60)
+        if how == "migrating":
+            migration = threading.Thread(target=lambda: self.host.order("migrate", guest.name, "host2", check=False),
+                                         daemon=True)
+            migration.start()
+            wait_for("it migrates", lambda: "streaming" in pathlib.Path(self.host.dir, "log").read_text(), 60)
+            yield
+            assert migration.is_alive(), "the migration ended before the job"
+            return
+        self.is_down = True
+        self.host.stop(signal.SIGKILL if how == "killed" else signal.SIGTERM)
+        yield
+        self.host.start()
+        self.lab.wait_members(2)
+        self.is_down = False
 
     def settle(self):
         time.sleep(2.5 * WINDOW_S)
@@ -105,20 +176,4 @@ class Violin(Fixed):
                 signal.signal(number, signal.default_int_handler)
 
 
-class Released(Violin):
-    """Its twin reports what the shell script would, and all its guests lend."""
-    program, settings, twin = "LAST_RELEASE", {}, {}
-
-    def knows(self, guest):
-        return any(g["name"] == guest.name and "used_mib" in g for g in self.host.json("guests"))
-
-    def rule(self, guest, report):
-        if report:
-            self.host.sim(f"load {guest.name} used={max(1, guest.kb - guest.report['available_kb'] >> 10)}")
-        return int(self.host.sim_guest(guest.name)["target"]) << 10, 0
-
-    def lend(self, guest, mib):
-        pass
-
-
-SYSTEMS = {"violin": Violin, "violin-0773e67": Released, "fixed": Fixed, "ample": Ample, "oracle": Oracle}
+SYSTEMS = {"violin": Violin, "fixed": WithoutAgent, "fixed-swap": Swapping, "ample": Ample, "oracle": Oracle}

@@ -22,9 +22,7 @@ bench-migrate: need-migrate $(LAST_RELEASE) $(BUILD)/tests/line_relay $(BUILD)/t
 bench-migrate: export LAST_RELEASE := $(abspath $(LAST_RELEASE))
 bench-migrate: export SAMPLES := $(SAMPLES)
 bench-migrate bench-adapt bench-downtime: export VIOLIN := $(abspath $(BUILD)/violin)
-# The release before guests had an agent. Its speed doesn't count.
-bench-adapt: need-migrate $(BUILD)/released/0773e67/violin
-bench-adapt: export LAST_RELEASE := $(abspath $(BUILD)/released/0773e67/violin)
+bench-adapt: need-migrate
 # The build of check-upgrade isn't optimised, and would be too easy to beat.
 $(BUILD)/optimised/%/violin: | need-upgrade
 	$(call build_release,$(CFLAGS))
