@@ -11,6 +11,7 @@ from saved import copy_disk
 from xenlab import TimedHost, XenLab
 
 MEMORY, PROCESSES = 384, 8
+HOLD_CGROUPS = 2
 lab = host = None
 
 
@@ -55,6 +56,7 @@ def resumed():
 def start(name, maxmem, **more):
     host.create(name, bridge(host, "web"), "00:16:3e:09:00:01", MEMORY, maxmem, "",
                 image=adapt_images.packaged_guest(lab.images), **more)
+    wait_for("its shell runs", lambda: "DOMU-UP" in host.guest_log(name), 900)
     booted(host, name)
 
 
@@ -91,6 +93,11 @@ def agent_cpu_pct(name):
     return round((sum(after) - sum(before)) / 1e7 / (ended - began), 2)
 
 
+def gap(name):
+    """The heartbeat's longest pause since the last call."""
+    return float(inside(name, "rm /run/gap; until [ -s /run/gap ]; do sleep 1; done; cat /run/gap"))
+
+
 def watch(name):
     shutil.copy(os.path.join(os.path.dirname(__file__), "adapt_watch.py"), lab.images.share)
     host.sh(f"setsid python3 /mnt/adapt_watch.py {host.domid(name)} >/run/watched 2>&1 &")
@@ -105,7 +112,10 @@ def growth():
     targets = [(float(at), int(kb) >> 10) for at, kb in re.findall(r"^(\S+) memory/target (\d+)", seen, re.M)]
     assert targets[0][1] <= MEMORY, f"it had grown before the job: {seen}"
     rose = next(at for at, mib in targets if mib > MEMORY)
-    return {"target_rose_after_s": round(rose - urgent[0][0], 2), "targets_mib": [mib for _, mib in targets],
+    scope, holds, held_ms = map(int, re.findall(r"hold_scope=(\d+) holds=(\d+) held_ms=(\d+)", seen)[-1])
+    assert scope == HOLD_CGROUPS, seen
+    return {"holds": holds, "held_s": held_ms / 1000,
+            "target_rose_after_s": round(rose - urgent[0][0], 2), "targets_mib": [mib for _, mib in targets],
             "urgent_reports": [{"before_s": round(rose - at, 2), "available_mib": mib}
                                for at, mib in urgent if at < rose],
             "least_available_mib": min(mib for _, mib in urgent)}
@@ -127,7 +137,7 @@ def installs():
 @fact
 @follows(installs)
 def burst():
-    """in a guest with two vCPUs, no swap and a full page cache, 8 processes take three times its memory, and live"""
+    """in a guest with systemd, no swap and a full page cache, 8 processes take three times its memory, and live"""
     host.sh(f"truncate -s {MEMORY}M /srv/data")
     start("worker", 4 * MEMORY, vcpus=2, disks=["/srv/data"])
     idle = agent_cpu_pct("worker")
@@ -137,9 +147,17 @@ def burst():
     assert before["SwapTotal"] == 0 and evicted and before["Buffers"] > before["MemFree"], before
 
     watch("worker")
+    gap("worker")
     seconds = take("worker", 3 * MEMORY)
+    gaps = {"gap_s": gap("worker")}
+    grown = growth()
+    # The guest has the memory now, so this gap is the emulation's.
+    take("worker", 3 * MEMORY)
+    gaps["gap_when_grown_s"] = gap("worker")
+    limits = inside("worker", "cd /sys/fs/cgroup/system.slice; cat */memory.high; grep high heartbeat*/memory.events")
+    assert limits.split() == ["max", "max", "max", "high", "0"], f"the heartbeat was held, or a hold is left: {limits}"
     return {"cache_mib": before["Buffers"], "free_mib": before["MemFree"], "job_mib": 3 * MEMORY, "job_s": seconds,
-            **growth(), "agent_idle_cpu_pct": idle}
+            **gaps, **grown, "agent_idle_cpu_pct": idle}
 
 
 @fact

@@ -4,7 +4,7 @@ import glob
 import os
 import shutil
 
-from images_debian import KEYS, NAMES, Debian, sh
+from images_debian import KEYS, NAMES, ROOT, Debian, sh
 from saved import SHARE
 
 LIB = "/usr/lib/x86_64-linux-gnu"
@@ -32,6 +32,19 @@ ip addr add 10.0.2.15/24 dev eth0; ip link set eth0 up
 ip addr add "$(sed 's/.*lab.addr=//; s/ .*//' /proc/cmdline)" dev eth1; ip link set eth1 up
 echo DOM0-READY >/dev/console
 exec socat TCP-LISTEN:22,reuseaddr,fork EXEC:/bin/bash,stderr
+"""
+
+HEARTBEAT = os.path.join(ROOT, "tests", "bench", "heartbeat")
+UNITS = "/etc/systemd/system"
+GUEST_UNITS = {"default.target": "[Unit]\nAllowIsolate=yes\nWants=violin-report.service heartbeat.service lab.service\n",
+               "sysinit.target": "[Unit]\n",
+               "lab.service": "[Service]\nExecStart=/bin/lab\nIgnoreSIGPIPE=no\nOOMPolicy=continue\n"}
+GUEST_SHELL = """#!/bin/sh
+export PATH=/bin
+exec <>/dev/hvc0 >&0 2>&0
+modprobe xen-netfront; modprobe xen-blkfront
+echo DOMU-UP
+while read -r line; do sh -c "$line"; done
 """
 
 
@@ -76,14 +89,38 @@ def package(images, name):
     return found
 
 
+def add_systemd(images, root):
+    """Only the manager, since a whole Debian would boot for many minutes here."""
+    debian = bootstrap(images, "systemd", "extract", ["systemd"])
+    for library in glob.glob(debian.pkgs + LIB + "/systemd/*.so"):
+        shutil.copy(library, debian.pkgs + LIB)
+    for name in "systemd", "systemd-executor":  # the second since Debian 13
+        for program in glob.glob(f"{debian.pkgs}/lib/systemd/{name}"):
+            debian.copy_binary(root, program, "/usr/lib/systemd/" + name)
+    for folder in UNITS, "/run", "/var/tmp":
+        os.makedirs(root + folder, exist_ok=True)
+    for name, text in GUEST_UNITS.items():
+        with open(f"{root}{UNITS}/{name}", "w") as f:
+            f.write(text)
+    shutil.copy("/etc/os-release", root + "/etc")
+    images.script(root, "init", "#!/bin/sh\nexec /usr/lib/systemd/systemd\n")
+
+
 def packaged_guest(images):
-    """The lab's guest with the agent of the package violin-guest. Returns the image's name."""
+    """A guest whose systemd runs the package violin-guest, a heartbeat, and a shell. Returns the image's name."""
     root = images.fresh("adapt/guest")
     images.busybox(root)
     images.copy_modules(root, ["xen-netfront", "xen-blkfront"])
-    images.guest_files(root)
+    add_systemd(images, root)
+    images.script(root, "bin/lab", GUEST_SHELL)
+
     sh("dpkg-deb", "-x", package(images, "violin-guest"), root + "/package")
-    images.script(root, "bin/violin-report", '#!/bin/sh\nexec /package/usr/lib/violin-guest/violin-report "$@"\n')
+    shutil.move(root + "/package/usr/lib/violin-guest", root + "/usr/lib")
+    unit, = glob.glob(root + "/package/**/violin-report.service", recursive=True)
+    shutil.copy(unit, root + UNITS)
+    os.makedirs(root + "/usr/bin", exist_ok=True)
+    sh("cc", "-O2", "-static", "-o", root + "/usr/bin/heartbeat", HEARTBEAT + ".c")
+    shutil.copy(HEARTBEAT + ".service", root + UNITS)
     images.pack(root, os.path.join(images.share, "images", "packaged.cpio"))
     return "packaged.cpio"
 
