@@ -173,7 +173,7 @@ void survey_look(const struct policy *p, vi_time now, uint64_t leased_kb, double
     memset(out, 0, sizeof *out);
     out->total_kb = l->total_kb;
     out->capacity_pct = l->capacity_pct;
-    out->free_kb = (int64_t)(vi_excess(l->free_kb, policy_headroom(p).wanted_kb) + leased_kb);
+    out->free_kb = (int64_t)(vi_excess(l->free_kb, policy_headroom(p).withheld_kb) + leased_kb);
     out->free_pct = l->capacity_pct - promised_pct;
     for (unsigned i = 0; i < n; i++) {
         struct envmove_guest x = of_guest(p, now, &guests[i]);

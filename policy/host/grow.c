@@ -30,25 +30,41 @@ static bool may_grow(const struct guest_state *g, vi_time now)
            (!g->in.frozen || (g->in.waits && policy_bare_kb(g, now) > g->in.target_kb));
 }
 
+/* Without evidence it claims no more than its own memory. */
+static void claim_for_programs(const struct policy *p, vi_time now, struct claimant *c)
+{
+    const struct guest_state *g = c->g;
+    double middle = (p->cfg.range_low + p->cfg.range_high) / 2;
+    uint64_t bare = policy_bare_kb(g, now);
+    uint64_t in_range = vi_greater(bare, policy_need_kb(g, now, p->cfg.range_high));
+    uint64_t most = g->in.own_kb;
+
+    if (evidence_of_rise(p, now, g))
+        most = g->in.max_kb;
+    else if (evidence_of_danger(p, now, g))
+        most = vi_greater(most, policy_safe_size(policy_need_kb(g, now, 1)));
+    if (vi_lesser(in_range, most) <= g->in.target_kb + STEP_KB)
+        return;
+
+    most = vi_lesser(most, g->in.max_kb);
+    c->claim[DANGER] = vi_lesser(bare, most);
+    c->claim[PROGRAMS] = vi_lesser(in_range, most);
+    c->claim[AHEAD] = vi_lesser(vi_greater(in_range, policy_need_kb(g, now, middle)), most);
+}
+
 static struct claimant claims_of(const struct policy *p, vi_time now, struct guest_state *g)
 {
     struct claimant c = {.g = g, .priority = policy_priority_of(p, g)};
-    uint64_t bare = policy_bare_kb(g, now);
-    uint64_t least = vi_greater(bare, policy_need_kb(g, now, p->cfg.range_high));
-    double middle = (p->cfg.range_low + p->cfg.range_high) / 2;
 
-    if (least > g->in.target_kb + STEP_KB) {
-        c.claim[DANGER] = vi_lesser(bare, g->in.max_kb);
-        c.claim[PROGRAMS] = vi_lesser(least, g->in.max_kb);
-        c.claim[AHEAD] = vi_lesser(vi_greater(least, policy_need_kb(g, now, middle)), g->in.max_kb);
-    }
+    claim_for_programs(p, now, &c);
     c.claim[CACHE] = vi_lesser(g->need.cache_to_kb, g->in.max_kb);
 
     uint64_t needs = vi_greater(c.claim[PROGRAMS], c.claim[CACHE]);
     c.claim[LENT] = vi_lesser(needs, g->in.own_kb);
     /* What its balloon hasn't given up yet costs nothing. */
-    c.gets = vi_greater(g->in.target_kb,
-                        vi_lesser(vi_greater(c.claim[LENT], c.claim[DANGER]), g->in.current_kb));
+    uint64_t vital = borrowed_is_needless(g, policy_need_kb(g, now, 1)) ? 0 : c.claim[DANGER];
+    c.gets =
+        vi_greater(g->in.target_kb, vi_lesser(vi_greater(c.claim[LENT], vital), g->in.current_kb));
     return c;
 }
 
@@ -165,6 +181,7 @@ static uint64_t find_shares(const struct policy *p, vi_time now, const struct cl
 static void grant(struct policy *p, vi_time now, const struct claimant *c)
 {
     struct guest_state *g = c->g;
+    uint64_t had = g->in.target_kb;
 
     g->need.lacks_kb = vi_excess(vi_greater(c->claim[PROGRAMS], c->claim[CACHE]), c->gets);
     if (c->gets < g->in.target_kb + STEP_KB)
@@ -178,6 +195,8 @@ static void grant(struct policy *p, vi_time now, const struct claimant *c)
     g->short_kb = 0;
     if (c->claim[PROGRAMS])
         g->need.burst_at = now;
+    if (c->claim[CACHE] > had && c->gets > g->in.own_kb)
+        trial_note_growth(now, g, had);
 }
 
 /* `debt`: what the host has promised beyond its free memory. */
@@ -237,18 +256,33 @@ static bool is_rising(const struct guest_state *g, vi_time now)
     return policy_need_kb(g, now, 1) > g->used_kb + STEP_KB;
 }
 
-/* A guest can't grow while it migrates, so it stays if it runs out and `more` would help. */
-static void keep_here(struct policy *p, vi_time now, const struct guest_state *g, int64_t more)
+/* A guest can't grow while it migrates, so it stays if it runs out and `more` would help. Returns
+ * whether its migration is sure to end: an order or a drain gives way only for a lender. */
+static bool keep_here(struct policy *p, vi_time now, const struct guest_state *g, int64_t more)
 {
     uint64_t lacks = vi_excess(vi_lesser(policy_need_kb(g, now, p->cfg.range_high), g->in.max_kb),
                                g->in.target_kb);
-    bool runs_out = policy_bare_kb(g, now) > g->in.target_kb && g->in.pressure.rise_kb;
+    bool runs_out = policy_bare_kb(g, now) > g->in.target_kb && g->in.pressure.rise_kb &&
+                    evidence_of_need(p, now, g);
     struct policy_effect *fx = runs_out && lacks > 4 * STEP_KB && more >= (int64_t)lacks
                                    ? policy_push(p, POLICY_FX_STAY)
                                    : NULL;
+    if (!fx)
+        return false;
 
-    if (fx)
-        fx->guest = g->in.uuid;
+    fx->guest = g->in.uuid;
+    return g->in.target_kb + 2 * STEP_KB < g->in.own_kb || !vi_id_is_zero(&g->going_to);
+}
+
+/* The size that it may expect if the host can find `more` for it. The agent also allows one large
+ * allocation by it, so it is the maximum even if there is less. */
+static uint64_t offer_for(struct policy *p, vi_time now, const struct guest_state *g, int64_t more)
+{
+    if (!p->cfg.automatic || g->stuck)
+        return 0;
+    if (g->in.frozen && !keep_here(p, now, g, more) && !g->in.waits)
+        return vi_lesser(g->in.target_kb, g->in.current_kb);
+    return more > 4 * STEP_KB ? g->in.max_kb : g->in.target_kb;
 }
 
 /* A limit promises nothing. It only keeps an agent from holding its programs back in vain. */
@@ -258,18 +292,15 @@ void policy_tell_limits(struct policy *p, vi_time now, int64_t left, bool full)
     unsigned n = 0;
 
     for (struct guest_state *g = p->guests; g < p->guests + p->top && n < CHANGES / 2; g++) {
-        if (!g->used || !g->in.running || !policy_has_agent(g) || !(full || is_rising(g, now)))
+        bool is_due = full || g->in.frozen || is_rising(g, now);
+        if (!g->used || !g->in.running || !policy_has_agent(g) || !is_due)
             continue;
 
         int64_t more = all - (int64_t)policy_burst_kb(p, now, g);
-        bool acts = p->cfg.automatic && !g->stuck;
-        if (acts && g->in.frozen)
-            keep_here(p, now, g, more);
-        uint64_t kb =
-            acts ? vi_excess(more > 4 * STEP_KB ? g->in.max_kb : g->in.target_kb, g->need.hidden_kb)
-                 : 0;
-        bool known = kb / STEP_KB == g->need.told_kb / STEP_KB &&
-                     (!full || g->in.pressure.limit_kb == g->need.told_kb);
+        uint64_t kb = vi_excess(offer_for(p, now, g, more), g->need.hidden_kb);
+        /* The hypervisor withdraws the offer of a guest that migrates. */
+        bool is_lost = full && !g->in.frozen && g->in.pressure.limit_kb != g->need.told_kb;
+        bool known = g->need.told && !is_lost && kb / STEP_KB == g->need.told_kb / STEP_KB;
         struct policy_effect *fx = known ? NULL : policy_push(p, POLICY_FX_LIMIT);
         if (!fx)
             continue;
@@ -277,13 +308,15 @@ void policy_tell_limits(struct policy *p, vi_time now, int64_t left, bool full)
         fx->guest = g->in.uuid;
         fx->domid = g->in.domid;
         fx->kb = g->need.told_kb = kb;
+        g->need.told = true;
         n++;
     }
 }
 
 /* ---- shortages ---- */
 
-/* It is put down to the guest that has grown last. Where none grows, nobody migrates for it. */
+/* It is put down to the guest that has grown last. Where none uses what it has borrowed, nobody
+ * migrates for it. */
 static void name_low_headroom(struct policy *p, vi_time now, uint64_t has)
 {
     struct guest_state *last = NULL;
@@ -296,6 +329,7 @@ static void name_low_headroom(struct policy *p, vi_time now, uint64_t has)
         if (g->short_kb)
             return;
         if (may_grow(g, now) && g->in.target_kb + STEP_KB < g->in.max_kb &&
+            !borrowed_is_needless(g, g->used_kb) &&
             g->need.burst_at > (last ? last->need.burst_at : 0))
             last = g;
     }
@@ -320,7 +354,10 @@ void policy_name_needs(struct policy *p, vi_time now, int64_t left, uint64_t com
         g->short_kb = lacks - covered;
         policy_say_short(p, now, g);
     }
-    int64_t ready = left + (int64_t)for_bursts(p, now);
+
+    int64_t ready = left + policy_releasing_kb(p);
+    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
+        ready += (int64_t)vi_greater(policy_burst_kb(p, now, g), borrowed_unused_kb(p, now, g));
     name_low_headroom(p, now, vi_greater(comes, ready > 0 ? (uint64_t)ready : 0));
 }
 

@@ -368,6 +368,8 @@ uint64_t policy_reclaimable_kb(const struct policy *p);
  * as free for an operator's orders, but not for balancing. */
 struct policy_headroom {
     uint64_t wanted_kb, kept_kb;
+    /* All that balancing must leave: also memory that guests are about to use, or use as cache. */
+    uint64_t withheld_kb;
 };
 struct policy_headroom policy_headroom(const struct policy *p);
 /* Answers a probe's question. Returns the answer's length, or VI_EPROTO. A yes promises the room to
@@ -470,8 +472,9 @@ struct policy_view {
     bool too_small;   /* it has needed more than its maximum for a while */
     uint64_t idle_kb; /* what it would lend if it had a `min-memory` */
 
-    bool has_agent; /* the rest is known */
-    bool suffers;   /* its working set doesn't fit */
+    bool has_agent;    /* the rest is known */
+    bool grew_in_vain; /* more memory did not lessen its pressure, so its cache gets none */
+    bool suffers;      /* its working set doesn't fit */
     double stall_pct, refault_kb_s, swap_in_kb_s;
     uint64_t kills;
     vi_time killed_at; /* the latest kill that was seen on this host; 0: none */

@@ -5,6 +5,7 @@
 #include "peer/base/amount.h"
 #include "peer/base/codec.h"
 #include "peer/base/queue.h"
+#include "policy/host/growth/growth.h"
 #include "policy/host/host.h"
 
 #define EFFECTS 1024
@@ -13,6 +14,8 @@
 #define STEP_KB 4096 /* smaller changes of memory aren't worth the effort */
 /* A host is nearly full if less than one in so many parts of its memory is free. */
 #define CUSHION 10
+/* A new domain needs page tables beside what it was promised: less than one in so many parts. */
+#define TABLES 64
 /* Most weights, and most loans, that one evaluation changes: the agent takes 200 requests a second.
  */
 #define CHANGES    64
@@ -85,15 +88,17 @@ struct guest_need {
     uint32_t suffers, starves; /* a bit for each period; the second if it is worth a migration */
     uint64_t cache_to_kb;      /* the size that it wants for its page cache; 0: none */
     bool caches;               /* it has borrowed for that */
+    struct cache_trial trial;
 
     double harm_kb;   /* recent refaults and swap-ins, less the harmless rate */
     uint64_t step_kb; /* of its cache, taken at stepped_at */
     vi_time stepped_at, spared_until;
     unsigned back_offs;
 
-    uint64_t share_kb;  /* the size that is its share of what guests want */
-    uint64_t lacks_kb;  /* what its programs and its cache didn't get */
-    uint64_t told_kb;   /* its limit */
+    uint64_t share_kb; /* the size that is its share of what guests want */
+    uint64_t lacks_kb; /* what its programs and its cache didn't get */
+    uint64_t told_kb;  /* its limit */
+    bool told;
     vi_time burst_at;   /* when it last grew for its programs */
     uint64_t new_kills; /* that people haven't been told of */
     vi_time killed_at;
@@ -145,6 +150,7 @@ struct guest_state {
     struct policy_guest in;
     struct guest_io io;
     struct guest_need need;
+    struct evidence evidence;
     struct guest_rush rush;
     unsigned cramped; /* evaluations in a row in which it needed more than its maximum */
     /* When the guest was last measured. */
@@ -427,7 +433,7 @@ void policy_set_target(struct policy *p, vi_time now, struct guest_state *g, uin
                        const char *why);
 uint64_t policy_peak_kb(const struct guest_state *g);
 void policy_say_short(struct policy *p, vi_time now, struct guest_state *g);
-/* need.c: does it have the agent, with a good report? The other functions are for such guests. */
+/* need.c: does it have the agent, with a good report? Without it, no rise and no cache is known. */
 bool policy_has_agent(const struct guest_state *g);
 /* `at_rest`: its balloon hasn't moved since the report. */
 void policy_need_measure(const struct policy *p, vi_time now, struct guest_state *g, bool at_rest);
@@ -436,6 +442,11 @@ void policy_say_kills(struct policy *p, vi_time now, struct guest_state *g);
 uint64_t policy_need_kb(const struct guest_state *g, vi_time now, double part);
 /* With less than this they are in danger. */
 uint64_t policy_bare_kb(const struct guest_state *g, vi_time now);
+/* The same for any use; and a size that is far enough from that. */
+uint64_t policy_bare_size(uint64_t used_kb);
+uint64_t policy_safe_size(uint64_t used_kb);
+/* Refaults and swap-ins up to this rate do no harm. */
+double policy_harmless_kb_s(const struct guest_state *g);
 /* What it can give up: without losing cache; of its cache in all; and of its cache just now. */
 uint64_t policy_free_kb(const struct guest_state *g);
 uint64_t policy_cold_kb(const struct guest_state *g, vi_time now);
@@ -449,6 +460,10 @@ void policy_name_needs(struct policy *p, vi_time now, int64_t left, uint64_t com
 /* lend.c: what a guest is owed whatever it uses; what it would give up if that were needed. */
 uint64_t policy_guaranteed_kb(const struct policy *p, const struct guest_state *g);
 uint64_t policy_idle_kb(const struct policy *p, vi_time now, const struct guest_state *g);
+/* That, or more of what it has borrowed: for another guest's growth; and for a guest that starts,
+ * arrives or fails over. */
+uint64_t policy_for_growth_kb(const struct policy *p, vi_time now, const struct guest_state *g);
+uint64_t policy_for_start_kb(const struct policy *p, vi_time now, const struct guest_state *g);
 /* Its `min-memory`, or else all that it was configured with. */
 uint64_t policy_minimum_kb(const struct guest_state *g);
 /* What guests lack of their guarantees, and what their balloons are still giving up. */

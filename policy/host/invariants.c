@@ -29,11 +29,13 @@ static bool beyond_its_maximum(const struct policy *p, const struct guest_state 
 
 static bool shrunk_too_far(const struct policy *p, const struct guest_state *g)
 {
-    return just_asked(p, g) && g->shrunk_at == g->asked_at &&
-           (g->asked_kb < p->cfg.floor_kb ||
-            (policy_has_agent(g) && g->asked_kb >= g->in.own_kb
-                 ? g->asked_kb < policy_bare_kb(g, g->asked_at)
-                 : (double)g->used_kb > p->cfg.range_high * (double)g->asked_kb));
+    if (!just_asked(p, g) || g->shrunk_at != g->asked_at)
+        return false;
+
+    bool in_range = (double)g->used_kb <= p->cfg.range_high * (double)g->asked_kb;
+    bool is_safe = g->asked_kb >= policy_bare_kb(g, g->asked_at) ||
+                   borrowed_is_needless(g, g->used_kb) || (in_range && !policy_has_agent(g));
+    return g->asked_kb < p->cfg.floor_kb || !(g->asked_kb >= g->in.own_kb ? is_safe : in_range);
 }
 
 static bool lends_unasked(const struct policy *p, const struct guest_state *g)

@@ -4,8 +4,6 @@
 
 /* The free memory may differ from the cushion by one in so many parts before balloons move. */
 #define PLAY 8
-/* A new domain needs page tables beside what it was promised: less than one in so many parts. */
-#define TABLES 64
 /* So that it doesn't ask again at once, a guest with the agent stays so far below the top of its
  * range, or at least so far from danger. */
 #define BELOW_TOP 0.9
@@ -80,6 +78,16 @@ uint64_t policy_idle_kb(const struct policy *p, vi_time now, const struct guest_
     return idle_above(p, now, g, least_kb(p, g));
 }
 
+uint64_t policy_for_growth_kb(const struct policy *p, vi_time now, const struct guest_state *g)
+{
+    return vi_greater(policy_idle_kb(p, now, g), borrowed_surplus_kb(p, now, g));
+}
+
+uint64_t policy_for_start_kb(const struct policy *p, vi_time now, const struct guest_state *g)
+{
+    return vi_greater(policy_for_growth_kb(p, now, g), borrowed_unused_kb(p, now, g));
+}
+
 uint64_t policy_lendable_kb(const struct policy *p, vi_time now, const struct guest_state *g)
 {
     uint64_t kb = policy_has_agent(g) && !g->in.min_kb
@@ -94,7 +102,7 @@ static uint64_t beyond_share(vi_time now, const struct guest_state *g)
     if (!may_change(g) || g->stuck || !policy_has_agent(g))
         return 0;
     return beyond(g->in.target_kb, vi_greater(vi_greater(g->need.share_kb, own_kb(g)),
-                                              policy_bare_kb(g, now) + SAFE_KB));
+                                              policy_safe_size(policy_need_kb(g, now, 1))));
 }
 
 /* What its balloon should give up, but doesn't just now. */
@@ -111,10 +119,12 @@ uint64_t policy_burst_kb(const struct policy *p, vi_time now, const struct guest
     if (overdue_kb(p, g))
         return 0;
     if (!policy_has_agent(g))
-        return policy_idle_kb(p, now, g);
-    return vi_greater(vi_lesser(beyond_use(p, now, g, least_kb(p, g)),
-                                policy_free_kb(g) + policy_cold_kb(g, now)),
-                      vi_lesser(beyond_share(now, g), vi_excess(g->in.target_kb, p->cfg.floor_kb)));
+        return policy_for_growth_kb(p, now, g);
+
+    uint64_t idle = vi_lesser(beyond_use(p, now, g, least_kb(p, g)),
+                              policy_free_kb(g) + policy_cold_kb(g, now));
+    uint64_t unfair = vi_lesser(beyond_share(now, g), vi_excess(g->in.target_kb, p->cfg.floor_kb));
+    return vi_greater(vi_greater(idle, unfair), borrowed_surplus_kb(p, now, g));
 }
 
 int64_t policy_owed_kb(const struct policy *p)
@@ -143,32 +153,39 @@ static int64_t coming_kb(const struct policy *p)
 
 /* ---- reclaiming ---- */
 
-/* Those up to FOR_SHARE wait for no window. */
+/* Those up to FOR_SHARE wait for no window. The next two wait only for a guest's own memory. */
 enum need {
     FOR_GUARANTEE,
     FOR_DANGER,
     FOR_BURST,
     FOR_OWNER,
     FOR_SHARE,
+    FOR_START,
     FOR_GUEST,
     FOR_PACKING,
     FOR_CUSHION,
     FOR_LENDER
 };
 
+static bool is_promised(enum need need)
+{
+    return need == FOR_GUARANTEE || need == FOR_START;
+}
+
 static uint64_t offers(const struct policy *p, vi_time now, const struct guest_state *g,
                        enum need need)
 {
     if (need == FOR_GUARANTEE) /* what a guest has borrowed is called in without waiting */
-        return beyond_use(
-            p, now, g,
-            vi_greater(own_kb(g), policy_has_agent(g)
-                                      ? 0
-                                      : (uint64_t)((double)policy_peak_kb(g) / p->cfg.range_high)));
+        return borrowed_unused_kb(p, now, g);
+    if (need == FOR_START)
+        return policy_for_start_kb(p, now, g);
+    if (need == FOR_GUEST)
+        return policy_for_growth_kb(p, now, g);
     if (need == FOR_DANGER)
         return policy_burst_kb(p, now, g);
     if (need == FOR_BURST)
-        return vi_lesser(policy_burst_kb(p, now, g), beyond_use(p, now, g, 0));
+        return vi_lesser(policy_burst_kb(p, now, g),
+                         vi_greater(beyond_use(p, now, g, 0), borrowed_surplus_kb(p, now, g)));
     if (need == FOR_OWNER)
         return vi_lesser(policy_burst_kb(p, now, g), beyond_share(now, g));
     if (need == FOR_SHARE)
@@ -189,17 +206,25 @@ static uint64_t offers(const struct policy *p, vi_time now, const struct guest_s
                                                                        : idle;
 }
 
-/* How much of its offer is taken now. Cache goes in steps, unless the guest has no right to it. */
-static uint64_t at_once(vi_time now, const struct guest_state *g, enum need need, bool cache)
+/* What it has no right to keep against this need, even as cache. */
+static uint64_t forfeit_kb(const struct policy *p, vi_time now, const struct guest_state *g,
+                           enum need need)
 {
-    if (!policy_has_agent(g) || (cache && need == FOR_GUARANTEE))
+    if (is_promised(need))
+        return borrowed_unused_kb(p, now, g);
+    return vi_greater(need <= FOR_SHARE ? beyond_share(now, g) : 0, borrowed_surplus_kb(p, now, g));
+}
+
+/* How much of its offer is taken now. Cache goes in steps, unless the guest has no right to it. */
+static uint64_t at_once(const struct policy *p, vi_time now, const struct guest_state *g,
+                        enum need need, bool cache)
+{
+    if (!policy_has_agent(g))
         return UINT64_MAX;
 
     uint64_t step =
         cache && need != FOR_BURST ? policy_cache_step_kb(g, now, need == FOR_DANGER) : 0;
-    return beyond(
-        vi_greater(policy_free_kb(g) + step, cache && need <= FOR_SHARE ? beyond_share(now, g) : 0),
-        0);
+    return beyond(vi_greater(policy_free_kb(g) + step, cache ? forfeit_kb(p, now, g, need) : 0), 0);
 }
 
 static void take(struct policy *p, vi_time now, struct guest_state *g, uint64_t kb, const char *why)
@@ -243,6 +268,7 @@ static void reclaim(struct policy *p, vi_time now, int64_t kb, enum need need)
                                       [FOR_BURST] = "; another guest needs it",
                                       [FOR_OWNER] = "; another guest has lent it",
                                       [FOR_SHARE] = "; it has more than its share",
+                                      [FOR_START] = "; another guest needs it",
                                       [FOR_GUEST] = "; another guest needs it",
                                       [FOR_PACKING] = "; it fits on another host then",
                                       [FOR_CUSHION] = "; this host is nearly full",
@@ -253,7 +279,7 @@ static void reclaim(struct policy *p, vi_time now, int64_t kb, enum need need)
     for (int cache = 0; cache < 2 && kb > 0; cache++) {
         for (unsigned i = 0; i < p->top; i++)
             offer[i] = vi_lesser(offers(p, now, &p->guests[i], need),
-                                 at_once(now, &p->guests[i], need, cache));
+                                 at_once(p, now, &p->guests[i], need, cache));
         for (part = 1; n < CHANGES && kb > 0 && part; n++) {
             unsigned i = next_to_give(p, offer, gives, &part);
             part = vi_lesser(part, vi_greater((uint64_t)kb, 2 * STEP_KB));
@@ -262,9 +288,13 @@ static void reclaim(struct policy *p, vi_time now, int64_t kb, enum need need)
         }
     }
 
-    for (unsigned i = 0; i < p->top; i++)
-        if (gives[i])
-            take(p, now, &p->guests[i], gives[i], why[need]);
+    for (unsigned i = 0; i < p->top; i++) {
+        if (!gives[i])
+            continue;
+        take(p, now, &p->guests[i], gives[i], why[need]);
+        if (is_promised(need)) /* or it would be short of what it never used */
+            evidence_forget(&p->guests[i]);
+    }
 }
 
 void policy_reclaim_for_burst(struct policy *p, vi_time now, int64_t danger_kb, int64_t wanted_kb)
@@ -349,8 +379,12 @@ void policy_lend(struct policy *p, vi_time now, int64_t spare, int64_t needed)
 {
     int64_t cushion = (int64_t)p->load.total_kb / CUSHION;
     int64_t left = spare - needed - policy_owed_kb(p) - (int64_t)p->snapshot_reserved_kb / TABLES;
-    int64_t soon = left + coming_kb(p);
+    int64_t unkept = -(left + needed + coming_kb(p));
 
+    if (p->snapshot_reserved_kb && unkept > 0)
+        reclaim(p, now, STEP_KB + unkept, FOR_START);
+
+    int64_t soon = left + coming_kb(p);
     if (p->emptying && p->squeezing)
         reclaim(p, now, INT64_MAX, FOR_PACKING);
     else if (soon < 0 &&

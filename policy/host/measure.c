@@ -89,8 +89,9 @@ static void measure_memory(const struct policy *p, struct guest_state *g, vi_tim
         return; /* an absent, old or implausible report is no reason to change memory */
     }
     remember_peak(p, g, now);
+    evidence_measure(p, now, g);
     u = in->current_kb ? (double)g->used_kb / (double)in->current_kb : 0;
-    g->mem_above |= u > p->cfg.range_high;
+    g->mem_above |= u > p->cfg.range_high && evidence_of_need(p, now, g);
 }
 
 static void judge_cpu(const struct policy *p, struct guest_state *g)
@@ -174,6 +175,7 @@ void policy_measure_memory(struct policy *p, vi_time now, struct guest_state *g,
     if (policy_has_agent(g)) {
         policy_need_measure(p, now, g, false);
         remember_peak(p, g, now);
+        evidence_measure(p, now, g);
     }
 }
 
@@ -186,6 +188,7 @@ void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
         struct guest_state fresh = {.used = true,
                                     .came_at = g->came_at,
                                     .history = g->history,
+                                    .evidence.came_for_kb = g->evidence.came_for_kb,
                                     .demand_pct = g->awaited ? g->demand_pct : 0};
         *g = fresh;
         policy_rule_tag(&in->uuid, g->tag);
@@ -193,6 +196,7 @@ void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
         g->resized_at = VI_NEVER;
         g->grown_at = g->seen_at = now;
         g->entitlement = 0;
+        evidence_first_sight(p, now, g, in);
     } else {
         measure_size(p, g, now, in);
         if (g->resized)

@@ -215,7 +215,7 @@ static double expected_use(const struct policy *p, const struct guest_state *g)
 }
 
 /* Returns how much a guest will soon need: its next growth, if one evaluation found it above its
- * range, or if it will be there within AHEAD. This memory isn't offered to arriving guests and
+ * range, or if it will be there within AHEAD. This memory isn't offered to balancing and
  * leases, but the guests that are here may have it. */
 static uint64_t growth_ahead(const struct policy *p, const struct guest_state *g)
 {
@@ -223,9 +223,10 @@ static uint64_t growth_ahead(const struct policy *p, const struct guest_state *g
     if (!g->used || !g->in.running || !g->report_good || g->in.frozen || g->stuck ||
         policy_has_agent(g) || want <= g->in.target_kb)
         return 0;
-    if (!(g->mem_above & 1U) && expected_use(p, g) <= p->cfg.range_high * (double)g->in.target_kb)
-        return 0;
-    return want - g->in.target_kb;
+
+    bool will_be_above = evidence_of_need(p, p->evaluated_at, g) &&
+                         expected_use(p, g) > p->cfg.range_high * (double)g->in.target_kb;
+    return g->mem_above & 1U || will_be_above ? want - g->in.target_kb : 0;
 }
 
 /* Returns the least growth that brings the guest back into its range. It has priority over other
@@ -296,6 +297,12 @@ static int64_t spare(const struct policy *p, const struct policy_snapshot *s)
     return (book < real ? book : real) - (int64_t)(p->cfg.reserve_kb + s->reserved_kb);
 }
 
+/* Growth leaves the page tables of guests that come, or it would be taken back at once. */
+static int64_t spare_for_growth(const struct policy *p, const struct policy_snapshot *s)
+{
+    return spare(p, s) - (int64_t)s->reserved_kb / TABLES;
+}
+
 /* A dying domain is in no list, but its pages aren't free yet. */
 static void note_teardown(struct policy *p, const struct policy_snapshot *s)
 {
@@ -320,11 +327,11 @@ void policy_say_short(struct policy *p, vi_time now, struct guest_state *g)
 /* Returns what the guest should have had when it was above its range and the host could only give a
  * part. That part doesn't end the shortage. Otherwise the guest would soon be short again, with no
  * time left to help it. It ends when the guest uses so little that its memory of that time would
- * put it in the middle of the range. */
-static uint64_t still_wanted(const struct policy *p, struct guest_state *g)
+ * put it in the middle of the range, or when its use has become steady. */
+static uint64_t still_wanted(const struct policy *p, vi_time now, struct guest_state *g)
 {
     double mid = (p->cfg.range_low + p->cfg.range_high) / 2;
-    if (g->wanted_kb <= g->in.target_kb + STEP_KB ||
+    if (g->wanted_kb <= g->in.target_kb + STEP_KB || !evidence_of_need(p, now, g) ||
         (double)g->used_kb < mid * (double)g->wanted_kb / 2)
         g->wanted_kb = 0;
     return g->wanted_kb;
@@ -431,7 +438,7 @@ static uint64_t reclaimable(const struct policy *p, vi_time now)
 {
     uint64_t kb = (uint64_t)policy_releasing_kb(p);
     for (unsigned i = 0; i < p->top; i++)
-        kb += policy_idle_kb(p, now, &p->guests[i]);
+        kb += policy_for_growth_kb(p, now, &p->guests[i]);
     return kb;
 }
 
@@ -440,11 +447,17 @@ static void count_memory(struct policy *p, vi_time now, const struct policy_snap
     int64_t left = spare(p, s) - policy_owed_kb(p);
 
     p->headroom.kept_kb = vi_lesser(positive(left), p->headroom.wanted_kb);
-    p->reclaimable_kb = p->cfg.automatic ? reclaimable(p, now) : 0;
-    if (p->cfg.automatic)
-        left += (int64_t)p->reclaimable_kb - (int64_t)needed_without_agent(p);
+    p->headroom.withheld_kb = p->reclaimable_kb = 0;
+    if (p->cfg.automatic) {
+        p->reclaimable_kb = (uint64_t)policy_releasing_kb(p);
+        for (unsigned i = 0; i < p->top; i++)
+            p->reclaimable_kb += policy_for_start_kb(p, now, &p->guests[i]);
+
+        uint64_t of_use = p->reclaimable_kb - reclaimable(p, now);
+        p->headroom.withheld_kb = p->headroom.wanted_kb + of_use + needed_without_agent(p);
+    }
     p->load.charged_kb = charged_in_all(p, s) - p->reclaimable_kb;
-    p->load.free_kb = positive(left);
+    p->load.free_kb = positive(left + (int64_t)p->reclaimable_kb);
 }
 
 static bool is_cramped(const struct guest_state *g)
@@ -473,7 +486,7 @@ void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snaps
         if (policy_has_agent(g))
             g->wanted_kb = 0;
         else if (g->report_good && !g->in.frozen && !g->stuck && g->in.current_kb &&
-                 (policy_k_of_n(p, g->mem_above) || still_wanted(p, g)))
+                 (policy_k_of_n(p, g->mem_above) || still_wanted(p, now, g)))
             over[n++] = (struct hungry){.g = g, .priority = policy_priority_of(p, g)};
     }
     qsort(over, n, sizeof *over, by_need);
@@ -481,8 +494,11 @@ void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snaps
     p->load.total_kb = s->total_kb;
     note_teardown(p, s);
     policy_keep_guarantees(p, now, spare(p, s));
-    policy_grow_agents(p, now, spare(p, s) - policy_called_in_kb(p), needed_without_agent(p), true);
-    grow(p, now, over, n, positive(spare(p, s) - policy_owed_kb(p)));
+    policy_grow_agents(p, now, spare_for_growth(p, s) - policy_called_in_kb(p),
+                       needed_without_agent(p), true);
+    grow(p, now, over, n, positive(spare_for_growth(p, s) - policy_owed_kb(p)));
+    if (p->cfg.automatic)
+        borrowed_take_back(p, now);
     policy_lend(p, now, spare(p, s), needed_here(p));
 
     int64_t left = spare(p, s) + p->teardown_kb - policy_owed_kb(p);
@@ -518,8 +534,8 @@ void policy_count_room(struct policy *p, vi_time now, const struct policy_snapsh
     p->load.guests = s->n_guests;
     p->load.total_kb = s->total_kb;
     note_teardown(p, s);
-    policy_grow_agents(p, now, spare(p, s) - policy_called_in_kb(p), needed_without_agent(p),
-                       false);
+    policy_grow_agents(p, now, spare_for_growth(p, s) - policy_called_in_kb(p),
+                       needed_without_agent(p), false);
     policy_tell_limits(p, now, spare(p, s) - policy_owed_kb(p), false);
     if (spare(p, s) < 0)
         policy_lend(p, now, spare(p, s), needed_here(p));

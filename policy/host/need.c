@@ -5,9 +5,12 @@
 
 #define RISE_LASTS   (2 * VI_SEC)
 #define HIDDEN_PARTS 16 /* of its maximum; a kernel rarely hides more */
-/* Programs are in danger if they use more than this part, or have less than this left. */
-#define BARE_PART 0.9
+/* Programs are in danger if they use more than this part, or have less than this left. earlyoom
+ * kills from 0.9 on. */
+#define BARE_PART 0.89
 #define BARE_KB   (64 * 1024)
+#define SAFE_PART 0.85
+#define SAFE_KB   (96 * 1024)
 /* Refaults and swap-ins up to this rate, and as much again for each GiB, do no harm. */
 #define HARMLESS_KB_S 12.0
 /* A sign of harm is that they exceed it by so many seconds' worth. */
@@ -46,14 +49,14 @@ static uint64_t free_at_target(const struct guest_state *g)
                      reported_size(g));
 }
 
-static double harmless_kb_s(const struct guest_state *g)
+double policy_harmless_kb_s(const struct guest_state *g)
 {
     return HARMLESS_KB_S * (1 + (double)g->in.target_kb / 1048576);
 }
 
 static bool is_harmed(const struct guest_state *g)
 {
-    return g->need.harm_kb > HARM_S * harmless_kb_s(g);
+    return g->need.harm_kb > HARM_S * policy_harmless_kb_s(g);
 }
 
 /* ---- measuring ---- */
@@ -70,7 +73,8 @@ static void measure_harm(const struct policy *p, vi_time now, struct guest_state
     struct guest_need *n = &g->need;
     double kb =
         (double)vi_excess(is->refault_kb + is->swap_in_kb, n->last.refault_kb + n->last.swap_in_kb);
-    double seconds = (double)(g->in.sequence - n->last_ms) / 1000, harmless = harmless_kb_s(g);
+    double seconds = (double)(g->in.sequence - n->last_ms) / 1000,
+           harmless = policy_harmless_kb_s(g);
 
     n->harm_kb = fmin(fmax(n->harm_kb + kb - harmless * seconds, 0), 2 * HARM_S * harmless);
     if (n->step_kb && now - n->stepped_at > STEP_BLAMED)
@@ -99,10 +103,12 @@ static void measure_suffering(const struct policy *p, vi_time now, struct guest_
 
     double again = n->swap_in_kb_s + (n->refault_kb_s * SCAN_PARTS < reads ? 0 : n->refault_kb_s);
     bool full = free_at_target(g) < g->in.target_kb / FULL_PARTS;
-    n->suffers = n->suffers << 1 |
-                 (full && again > harmless_kb_s(g) * (n->stall_pct < STALL_PCT ? SUFFERS : 1));
+    n->suffers = n->suffers << 1 | (full && again > policy_harmless_kb_s(g) *
+                                                        (n->stall_pct < STALL_PCT ? SUFFERS : 1));
     n->starves = n->starves << 1 | (n->suffers & (n->stall_pct >= STARVES_PCT || !is->stall_ms));
-    if ((n->suffers & 3) == 3) {
+    trial_measure(g, seconds, reads, is->free_kb < reported_size(g) / FULL_PARTS);
+    trial_judge(p, now, g);
+    if ((n->suffers & 3) == 3 && (g->in.target_kb < g->in.own_kb || trial_allows_growth(now, g))) {
         n->cache_to_kb = g->in.target_kb + g->in.target_kb / 2;
         n->caches = true;
         spare_cache(p, now, n);
@@ -125,10 +131,14 @@ void policy_need_measure(const struct policy *p, vi_time now, struct guest_state
         n->last = n->was = in->pressure;
         n->last_ms = n->was_ms = in->sequence;
     }
+    if (!n->known) /* it may have borrowed for its cache before a restart, or on another host */
+        n->caches = g->used_kb + in->pressure.cache_kb > in->own_kb;
     n->known = true;
     measure_harm(p, now, g);
     if (in->sequence - n->was_ms > (uint64_t)(p->cfg.period / 2 / VI_MSEC))
         measure_suffering(p, now, g);
+    if (!trial_allows_growth(now, g))
+        n->cache_to_kb = vi_lesser(n->cache_to_kb, in->own_kb);
     if (in->target_kb + STEP_KB >= n->cache_to_kb || !(is_harmed(g) || n->suffers & 1))
         n->cache_to_kb = 0;
 
@@ -174,9 +184,19 @@ uint64_t policy_need_kb(const struct guest_state *g, vi_time now, double part)
     return (uint64_t)((double)(g->used_kb + vi_lesser(rise, g->used_kb)) / part);
 }
 
+uint64_t policy_bare_size(uint64_t used_kb)
+{
+    return vi_greater((uint64_t)((double)used_kb / BARE_PART), used_kb + BARE_KB);
+}
+
+uint64_t policy_safe_size(uint64_t used_kb)
+{
+    return vi_greater((uint64_t)((double)used_kb / SAFE_PART), used_kb + SAFE_KB);
+}
+
 uint64_t policy_bare_kb(const struct guest_state *g, vi_time now)
 {
-    return vi_greater(policy_need_kb(g, now, BARE_PART), policy_need_kb(g, now, 1) + BARE_KB);
+    return policy_bare_size(policy_need_kb(g, now, 1));
 }
 
 uint64_t policy_free_kb(const struct guest_state *g)

@@ -390,6 +390,7 @@ static void arrived(struct policy *p, vi_time now, const struct policy_event *ev
         g->demand_pct = ev->needs.pct;
     }
     g->came_at = now;
+    g->evidence.came_for_kb = ev->needs.kb;
     policy_history_came(g, now, &ev->peer);
     policy_forecast_sum(p);
 }
@@ -495,9 +496,9 @@ bool policy_beyond_range(const struct policy *p, const struct policy_needs *n, d
         snprintf(why, cap, "%s", policy_saturated(&p->load));
         return true;
     }
-    if (vi_excess(p->load.free_kb, n->kb) < p->headroom.wanted_kb) {
+    if (vi_excess(p->load.free_kb, n->kb) < p->headroom.withheld_kb) {
         snprintf(why, cap, "it keeps %.0f MiB for its guests' growth",
-                 (double)p->headroom.wanted_kb / 1024);
+                 (double)p->headroom.withheld_kb / 1024);
         return true;
     }
     /* A host that is filled further would be the next one to be short. But a guest that wants
@@ -592,6 +593,7 @@ bool policy_view(const struct policy *p, vi_time now, const struct vi_id *guest,
                     now - g->need.killed_at < 24 * VI_HOUR);
     v->idle_kb = policy_lendable_kb(p, now, g);
     v->has_agent = policy_has_agent(g);
+    v->grew_in_vain = !trial_allows_growth(now, g);
     v->suffers = g->need.suffers & 1;
     v->stall_pct = g->need.stall_pct;
     v->refault_kb_s = g->need.refault_kb_s;

@@ -38,15 +38,18 @@ static void read_files(struct sim_kernel *k, const struct sim_load *l, double se
     double set = (double)l->working_set_kb, scanned = (double)l->scans_kb_s * seconds;
 
     k->cold_kb += scanned + fmax(k->hot_kb - set, 0);
-    k->read_kb += scanned;
+    k->read_kb += scanned + (double)l->capped_kb_s * seconds;
+    k->refault_kb += (double)l->capped_kb_s * seconds;
     k->hot_kb = fmin(k->hot_kb, set);
     k->known_kb = fmin(k->known_kb, set);
     if (set - k->hot_kb < 1)
         return;
 
     double absent = set - k->hot_kb;
-    double missed = fmin(fmin((double)l->reads_kb_s * absent / set, DISK_KB_S) * seconds, absent);
-    double first = missed * (set - k->known_kb) / absent;
+    double misses = l->cyclic ? 1 : absent / set;
+    double missed = fmin(fmin((double)l->reads_kb_s * misses, DISK_KB_S) * seconds, absent);
+    double unread = set - k->known_kb;
+    double first = l->cyclic ? fmin(missed, unread) : missed * unread / absent;
     k->hot_kb += missed;
     k->known_kb += first;
     k->read_kb += missed;
@@ -57,27 +60,29 @@ void sim_kernel_report(struct sim_guest *g)
 {
     struct sim_kernel *k = &g->kernel;
     const struct memory_look *look = &k->watch.last;
+    bool hits = !g->cfg.load.cyclic || k->hot_kb + 1 >= (double)g->cfg.load.working_set_kb;
+    uint64_t active_kb = hits ? (uint64_t)(k->hot_kb / 2) : 0; /* Linux's lists tell no more */
 
-    g->report = (struct hv_report){
-        .present = true,
-        .sequence = (uint64_t)(look->at / VI_MSEC),
-        .total_kb = look->total_kb,
-        .available_kb = look->available_kb,
-        .hotplug = g->cfg.load.hotplug,
-        .pressure = {.known = true,
-                     .free_kb =
-                         (uint64_t)fmax((double)look->available_kb - k->hot_kb - k->cold_kb, 0),
-                     .cache_kb = (uint64_t)(k->hot_kb + k->cold_kb),
-                     .active_kb = (uint64_t)(k->hot_kb / 2), /* Linux's lists tell no more */
-                     .rise_kb = k->watch.rise_kb,
-                     .limit_kb = k->watch.limit_kb,
-                     .read_kb = (uint64_t)k->read_kb,
-                     .refault_kb = (uint64_t)k->refault_kb,
-                     .stall_ms = (uint64_t)(k->refault_kb / DISK_KB_S * 1000),
-                     .kills = k->kills,
-                     .hold_scope = HOLD_CGROUPS,
-                     .holds = k->holds,
-                     .held_ms = (uint64_t)(k->held / VI_MSEC)}};
+    g->report =
+        (struct hv_report){.present = true,
+                           .sequence = (uint64_t)(look->at / VI_MSEC),
+                           .total_kb = look->total_kb,
+                           .available_kb = look->available_kb,
+                           .hotplug = g->cfg.load.hotplug,
+                           .pressure = {.known = true,
+                                        .free_kb = (uint64_t)fmax(
+                                            (double)look->available_kb - k->hot_kb - k->cold_kb, 0),
+                                        .cache_kb = (uint64_t)(k->hot_kb + k->cold_kb),
+                                        .active_kb = active_kb,
+                                        .rise_kb = k->watch.rise_kb,
+                                        .limit_kb = k->watch.limit_kb,
+                                        .read_kb = (uint64_t)k->read_kb,
+                                        .refault_kb = (uint64_t)k->refault_kb,
+                                        .stall_ms = (uint64_t)(k->refault_kb / DISK_KB_S * 1000),
+                                        .kills = k->kills,
+                                        .hold_scope = HOLD_CGROUPS,
+                                        .holds = k->holds,
+                                        .held_ms = (uint64_t)(k->held / VI_MSEC)}};
     memory_watch_reported(&k->watch);
 }
 

@@ -39,6 +39,9 @@ static const char *why_no_growth(const struct hv_guest *g, const struct policy_v
 {
     if (g->target_kb + NEARLY_KB >= g->max_kb)
         return "the guest has its maximum: raise it with `violin guest set --max-memory`";
+    if (v->grew_in_vain && v->suffers)
+        return "more memory did not lessen its pressure: look for a container or service at its "
+               "own limit";
     return v->short_of_memory ? "this host has no memory left" : NULL;
 }
 

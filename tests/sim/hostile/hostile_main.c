@@ -2,7 +2,8 @@
  *
  *   moves     no environment's guests move more in any hour than its budget, over all hosts
  *             together
- *   memory    no honest guest is shrunk to where it is above its range; none below its guarantee;
+ *   memory    no honest guest lends so much that it is above its range, or loses borrowed
+ *             memory that it uses; none is shrunk below its guarantee;
  *             no host gives more than it has, or what it has promised
  *   CPU       over every ten minutes honest guests get what is their due by their environments'
  *             shares, or what they want

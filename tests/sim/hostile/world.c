@@ -23,6 +23,8 @@ static uint64_t charged(struct hw *w, unsigned host, bool promised)
 static void set_memory(struct hw *w, struct hw_guest *g, uint64_t kb)
 {
     uint64_t needs = (uint64_t)((double)g->peak_kb / w->all.cfg.range_high);
+    if (kb >= g->in->own_kb) /* it only gives back what it has borrowed */
+        needs = g->used_kb;
     if (!g->hostile && kb < needs && kb < g->in->target_kb)
         fail_once(w->failure, "%s, which has used %.0f MiB of late, is shrunk to %.0f MiB",
                   g->in->name, (double)g->peak_kb / 1024, (double)kb / 1024);

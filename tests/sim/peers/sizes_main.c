@@ -39,13 +39,13 @@ static const struct story stories[] = {
      .served_min = 35, .warns = true},
     {"a guest of 128 GiB needs twice that",
      HOSTS("A", 2) BALLAST("512GB")
-     GUESTS("db", "1 vcpus 16 memory 128GB maximum 256GB used 120GB data 1024GB", "50%")
+     GUESTS("db", "1 vcpus 16 memory 128GB maximum 256GB used 128GB data 1024GB", "50%")
      GUESTS("large", "1 vcpus 32 memory 256GB data 2048GB", "50%")
      GUESTS("other", "1 vcpus 32 memory 128GB data 2048GB", "50%"),
      .quiet_min = 30, .served_min = 150, .moves = 1, .warns = true},
     {"only small neighbours can make room",
      HOSTS("A", 2) BALLAST("512GB")
-     GUESTS("db", "1 vcpus 16 memory 256GB maximum 320GB used 240GB", "50%")
+     GUESTS("db", "1 vcpus 16 memory 256GB maximum 320GB used 256GB", "50%")
      "rule db pin 1 on A 2\n"
      GUESTS("small", "8 vcpus 2 memory 32GB data 32GB", "50%"),
      .served_min = 20, .moves = 2, .warns = true},
@@ -106,7 +106,7 @@ static bool all_are_served(void)
         const char *name = scenario.env[g->env].name;
 
         CHECK(g->use >= 0.99 * pw_guest_demand(world, i), "%s gets %.1f CPUs", name, g->use);
-        CHECK(4 * world->env[g->env].used_kb <= 3 * g->kb, "%s lacks memory", name);
+        CHECK(10 * world->env[g->env].used_kb < 9 * g->kb, "%s lacks memory", name);
     }
     return true;
 }

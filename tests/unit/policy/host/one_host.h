@@ -40,6 +40,12 @@ static inline unsigned hungry_guest(void)
     return g;
 }
 
+/* Its need lasts, unlike that of a guest whose use is only high. */
+static inline void runs_out(unsigned g)
+{
+    h.used_kb[g] = h.guest[g].current_kb * 98 / 100;
+}
+
 /* A guest of environment 0 is known to run on that host. */
 static inline struct vi_id guest_at(struct vi_id guest, const struct vi_id *host)
 {

@@ -51,7 +51,13 @@ static void below_floor(void)
 }
 static void below_range(void)
 {
+    g->in.own_kb = 2 * GIB;
     asked(GIB + GIB / 8);
+    g->shrunk_at = g->asked_at;
+}
+static void into_danger(void)
+{
+    asked(GIB + GIB / 10);
     g->shrunk_at = g->asked_at;
 }
 static void short_of_nothing(void)
@@ -108,6 +114,7 @@ static const struct {
     {above_maximum, "a guest is given more memory than its maximum"},
     {below_floor, "a guest is left less memory than its floor or its range"},
     {below_range, "a guest is left less memory than its floor or its range"},
+    {into_danger, "a guest is left less memory than its floor or its range"},
     {short_of_nothing, "a guest is short of memory that it does not want"},
     {entitled, "a guest is entitled to more CPU than it has CPUs"},
     {wants_more_cpus, "a guest's demand is more than its CPUs"},

@@ -49,6 +49,7 @@ static void nothing_is_lent_without_a_minimum(void **unused)
     (void)unused;
     h.guest[IDLE].min_kb = 0;
     other_grows();
+    h.used_kb[OTHER] = 5300 * PH_MIB;
     run(200);
     assert_int_equal(mib_of(IDLE), 4000);
     assert_true(ph_view(&h, OTHER).short_of_memory);
@@ -118,7 +119,7 @@ static void borrowed_memory_goes_first(void **unused)
     h.s.dom0_kb += 1300 * PH_MIB;
     run(200);
     assert_int_equal(mib_of(IDLE), 4000);
-    assert_int_equal(mib_of(OTHER), 4000 - 940);
+    assert_int_equal(mib_of(OTHER), 3000);
 }
 
 static void lent_memory_returns_when_the_borrower_is_done(void **unused)
@@ -206,8 +207,8 @@ static void leaving_auto_returns_all_that_is_not_in_use(void **unused)
     h.used_kb[OTHER] = 5400 * PH_MIB;
     policy_set_automatic(h.p, false);
     run(60);
-    assert_in_range(mib_of(OTHER), 7200, 7210);
-    assert_in_range(mib_of(IDLE), 2200, 2300);
+    assert_in_range(mib_of(OTHER), 6350, 6360); /* it uses 85 % */
+    assert_in_range(mib_of(IDLE), 3050, 3150);
     assert_int_equal(ph_view(&h, IDLE).guaranteed_kb, 4000 * PH_MIB);
 
     h.used_kb[OTHER] = 230 * PH_MIB;

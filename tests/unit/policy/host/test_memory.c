@@ -1,5 +1,6 @@
 /* The local plan for memory: grown when full, shrunk by a window's peak, never more than there is.
  */
+#include "peer/base/amount.h"
 #include "peer/base/err.h"
 #include "tests/unit/policy/host/one_host.h"
 
@@ -143,6 +144,7 @@ static void test_left_alone(void **unused)
     h.guest[frozen].frozen = h.guest[idle].frozen = true;
     h.guest[paused].running = false;
     ph_nearly_full(&h);
+    runs_out(frozen);
     ph_open(&h);
     ph_run(&h, 60);
     assert_int_equal(h.t.memories, 0);
@@ -163,13 +165,14 @@ static void test_by_the_book(void **unused)
     h.s.total_kb = (512 + 128 + 200 + 1000 + 1300 + 250) * PH_MIB;
     h.free_fixed = true;
     h.s.free_kb = h.s.total_kb; /* whatever the hypervisor has */
+    h.guest[other].own_kb = h.guest[other].target_kb;
     ph_open(&h);
     ph_run(&h, 3);
-    assert_int_equal(mib_of(g), 1250);
+    assert_int_equal(mib_of(g), 1246); /* less the page tables of that one */
     assert_int_equal(h.t.of_kind[POLICY_SHORT], 1);
     assert_true(ph_view(&h, g).short_of_memory);
     assert_int_equal(ph_view(&h, g).desired_kb, 2000 * PH_MIB);
-    assert_int_equal(policy_own_load(h.p)->free_kb, 0);
+    assert_int_equal(policy_own_load(h.p)->free_kb, 250 * PH_MIB); /* it doesn't use them yet */
 }
 
 static void test_in_fact(void **unused)
@@ -180,9 +183,11 @@ static void test_in_fact(void **unused)
     h.s.reserved_kb = 200 * PH_MIB;
     h.free_fixed = true;
     h.s.free_kb = (128 + 200 + 300 + 70) * PH_MIB; /* by the book there is far more */
+    runs_out(g);
+    h.guest[other].own_kb = h.guest[other].target_kb;
     ph_open(&h);
     ph_run(&h, 3);
-    assert_int_equal(mib_of(g), 1070);
+    assert_int_equal(mib_of(g), 1066);
     h.s.free_kb = 100 * PH_MIB; /* not even the reserve */
     ph_run(&h, 10);
     assert_int_equal(h.t.memories, 1);
@@ -274,6 +279,7 @@ static void test_shortage_is_said_once_a_minute(void **unused)
     unsigned g = ph_guest(&h, 1000, 900, 8000);
     (void)unused;
     h.s.total_kb = (512 + 128 + 1000) * PH_MIB;
+    runs_out(g);
     ph_open(&h);
     ph_run(&h, 2 + 12 * 10); /* ten minutes */
     assert_int_equal(h.t.of_kind[POLICY_SHORT], 10);
@@ -307,9 +313,10 @@ static void test_shrunk_after_a_window(void **unused)
 
 /* ---- growth kept ready ---- */
 
+/* For balancing. */
 static uint64_t free_mib(void)
 {
-    return policy_own_load(h.p)->free_kb / PH_MIB;
+    return vi_excess(policy_own_load(h.p)->free_kb, policy_headroom(h.p).withheld_kb) / PH_MIB;
 }
 
 static void test_full_host_takes_no_guest(void **unused)
@@ -328,8 +335,8 @@ static void test_full_host_takes_no_guest(void **unused)
     assert_string_equal(why, "this host has 1024 guests, which is the most");
 }
 
-/* What a guest is about to need is kept from arrivals before it is above its range; who stays where
- * it is keeps nothing. */
+/* What a guest is about to need is kept from balancing before it is above its range; who stays
+ * where it is keeps nothing. */
 static void test_growth_is_kept_ready(void **unused)
 {
     unsigned g = ph_guest(&h, 1000, 500, 3000), still = ph_guest(&h, 1000, 740, 3000);
@@ -348,7 +355,8 @@ static void test_growth_is_kept_ready(void **unused)
     assert_true(h.used_kb[g] < 750 * PH_MIB);
     assert_int_equal(mib_of(g), 1000); /* in its range as yet */
     assert_int_equal(free_mib(), 500);
-    assert_int_not_equal(policy_can_take(h.p, &needs, 0, 0, 0, why, sizeof why), 0);
+    assert_true(policy_take_beyond(h.p, &needs, 0, why));
+    assert_int_equal(policy_can_take(h.p, &needs, 0, 0, 0, why, sizeof why), 0);
     h.used_kb[g] = 760 * PH_MIB;
     ph_run(&h, 3);
     assert_int_equal(mib_of(g), 2000); /* and it is there */
@@ -521,7 +529,7 @@ static void test_not_after_growing(void **unused)
     assert_int_equal(h.t.memories, 1);
     ph_run(&h, 10);
     assert_int_equal(h.t.memories, 2);
-    assert_int_equal(mib_of(g), 1321); /* 760 ÷ 0.575 */
+    assert_int_equal(mib_of(g), 1000);
     ph_run(&h, 100);
     assert_int_equal(h.t.memories, 2);
 }

@@ -101,6 +101,7 @@ static void test_unfit_hosts(void **unused)
     h.peer[old].age = 31 * VI_SEC;
     h.peer[crowded].load.arrivals = 2;
     h.cfg.cooldown = 0;
+    runs_out(hungry);
     ph_open(&h);
     ph_arrived(&h, hungry, whence);
     ph_run(&h, 3);
@@ -505,6 +506,7 @@ static void test_cool_down_of_one_not_seen_yet(void **unused)
 {
     (void)unused;
     ph_peer(&h, 9000, 0);
+    runs_out(hungry);
     ph_open(&h);
     h.s.n_guests = 0;
     ph_evaluate(&h);
@@ -600,6 +602,7 @@ static void test_failures_back_off(void **unused)
     unsigned to;
     (void)unused;
     to = ph_peer(&h, 9000, 0);
+    runs_out(hungry);
     ph_open(&h);
     ph_run(&h, 3);
     for (unsigned i = 1; i <= 10; i++) {
@@ -629,6 +632,7 @@ static void test_hourly_budget(void **unused)
     (void)unused;
     ph_peer(&h, 9000, 0);
     h.cfg.moves_per_hour = 2;
+    runs_out(hungry);
     ph_open(&h);
     ph_run(&h, 2);
     ph_moved(&h, other, 0, 0);

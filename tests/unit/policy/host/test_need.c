@@ -196,8 +196,9 @@ static void a_migration_gives_way_to_a_burst(void **unused)
 {
     (void)unused;
     lh_open(&h, 16 * unit);
-    struct sim_guest *g = guest(0, 2, 8);
+    struct sim_guest *g = guest(1, 2, 8);
     sim_model_send(g);
+    h.ph.guest[0].own_kb = kb(3); /* it has lent, so any migration gives way */
     minutes(1);
     assert_true(lives(g, 1.2) && g->sending);
     assert_true(lives(g, 6) && !g->sending);
@@ -322,7 +323,7 @@ static void low_headroom_takes_no_guest_and_sends_one_away(void **unused)
     assert_true(policy_take_beyond(h.ph.p, &(struct policy_needs){.kb = kb(3)}, 0, why));
     assert_int_equal(h.ph.t.probes, 0);
 
-    assert_true(lives(g, 9));
+    assert_true(lives(g, 10.4));
     for (unsigned i = 0; i < 60 && !h.ph.t.probes; i++)
         lh_run(&h, VI_SEC);
     ph_answer(&h.ph, 0, true);

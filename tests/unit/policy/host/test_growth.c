@@ -1,0 +1,275 @@
+/* Growth needs evidence, and is undone. Most cases run with guests of 1 GiB and of 32 GiB. */
+#include "tests/sim/balance/linux_host.h"
+#include "tests/unit/unit.h"
+
+#define WINDOW_MIN 2
+
+static struct linux_host h;
+static uint64_t own_mib;
+
+static int small(void **unused)
+{
+    (void)unused;
+    own_mib = 1024;
+    return 0;
+}
+
+static int large(void **unused)
+{
+    (void)unused;
+    own_mib = 32768;
+    return 0;
+}
+
+static int tear_down(void **unused)
+{
+    (void)unused;
+    lh_close(&h);
+    return h.overcommitted;
+}
+
+/* All sizes are multiples of a guest's configured memory. */
+static uint64_t kb(double times)
+{
+    return (uint64_t)(times * (double)own_mib) * PH_MIB;
+}
+
+static void minutes(unsigned n)
+{
+    lh_run(&h, n * VI_MIN);
+}
+
+static void restart_policy(void)
+{
+    ph_close(&h.ph);
+    ph_open(&h.ph);
+}
+
+/* The guest has been running for long. */
+static struct sim_guest *host_with_guest(double host, double used, enum sim_reporter reporter)
+{
+    lh_open(&h, kb(host) / PH_MIB);
+    h.ph.cfg.shrink_window = WINDOW_MIN * VI_MIN;
+    restart_policy();
+    ph_peer(&h.ph, 1000000, 0);
+
+    struct sim_guest *g = lh_guest(&h, 0, own_mib, 4 * own_mib, kb(used) / PH_MIB);
+    g->cfg.load.reporter = reporter;
+    g->cpu_time_ns = (uint64_t)VI_HOUR * 1000;
+    minutes(1);
+    return g;
+}
+
+static void use(struct sim_guest *g, double times)
+{
+    g->cfg.load.used_kb = kb(times);
+    do
+        lh_run(&h, VI_SEC);
+    while (g->kernel.used_kb < (double)g->cfg.load.used_kb);
+}
+
+static void assert_rests(void)
+{
+    unsigned changes = h.ph.t.memories;
+
+    minutes(3 * WINDOW_MIN);
+    assert_int_equal(h.ph.t.memories, changes);
+}
+
+/* ---- programs ---- */
+
+static void sits_steadily(enum sim_reporter reporter)
+{
+    struct sim_guest *g = host_with_guest(8, 0.88, reporter);
+
+    for (unsigned i = 0; i < 60; i++, lh_run(&h, 5 * VI_SEC))
+        use(g, i % 2 ? 0.87 : 0.875);
+    restart_policy();
+    minutes(1);
+
+    restart_policy();
+    ph_arrived(&h.ph, 0, 0);
+    g->cpu_time_ns = 0;
+    minutes(1);
+    assert_int_equal(h.ph.t.memories + h.ph.t.probes, 0);
+}
+
+static void steady_use_is_no_need(void **unused)
+{
+    (void)unused;
+    sits_steadily(SIM_HAS_AGENT);
+}
+
+static void steady_use_is_no_need_without_the_agent(void **unused)
+{
+    (void)unused;
+    sits_steadily(SIM_REPORTS);
+}
+
+static void a_guest_that_came_to_grow_does(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(8, 0.88, SIM_REPORTS);
+    struct policy_event came = {.kind = POLICY_EV_ARRIVED, .guest = g->cfg.uuid, .needs.kb = kb(2)};
+
+    restart_policy();
+    policy_step(h.ph.p, h.ph.now, &came);
+    minutes(1);
+    assert_int_equal(g->target_kb, kb(2));
+}
+
+static void growth_is_undone_but_not_into_earlyoom(void **unused)
+{
+    static const double uses[] = {0.88, 0.92, 1.6, 0.3}, ends[] = {1, 1.1, 1.9, 1};
+    (void)unused;
+    struct sim_guest *g = host_with_guest(8, 0.2, SIM_HAS_AGENT);
+    g->cfg.load.scans_kb_s = kb(0.01);
+
+    for (unsigned i = 0; i < 4; i++) {
+        use(g, uses[i]);
+        lh_run(&h, WINDOW_MIN * VI_MIN + 40 * VI_SEC);
+        assert_in_range(g->target_kb, kb(uses[i] / 0.9), kb(ends[i]));
+        assert_rests();
+    }
+    assert_int_equal(g->kernel.kills, 0);
+}
+
+static void leaks_slowly(enum sim_reporter reporter)
+{
+    struct sim_guest *g = host_with_guest(8, 0.85, reporter);
+
+    g->cfg.load.rate_kb_s = kb(0.01) / 60;
+    for (g->cfg.load.used_kb = kb(2); g->kernel.used_kb < (double)kb(1.1); lh_run(&h, VI_SEC))
+        assert_true(g->kernel.used_kb < 0.9 * (double)g->current_kb);
+    assert_in_range(h.ph.t.memories, 1, 12);
+}
+
+static void a_slow_leak_grows_in_time(void **unused)
+{
+    (void)unused;
+    leaks_slowly(SIM_HAS_AGENT);
+}
+
+static void a_slow_leak_grows_in_time_without_the_agent(void **unused)
+{
+    (void)unused;
+    leaks_slowly(SIM_REPORTS);
+}
+
+static void recurring_jobs_keep_their_memory(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(8, 0.2, SIM_HAS_AGENT);
+    g->cfg.load.rate_kb_s = kb(0.02);
+
+    for (unsigned i = 0; i < 10; i++, minutes(1)) {
+        use(g, 0.88);
+        use(g, 0.2);
+    }
+    assert_int_equal(h.ph.t.of_kind[POLICY_SHRINK], 0);
+}
+
+static void a_start_gets_unused_memory_at_once(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(1.5, 0.2, SIM_HAS_AGENT);
+    g->cfg.load.scans_kb_s = kb(1);
+
+    use(g, 0.92);
+    lh_run(&h, 10 * VI_SEC);
+    assert_true(g->target_kb > kb(1.2));
+    assert_int_equal(policy_own_load(h.ph.p)->free_kb, kb(0.5));
+
+    h.ph.s.reserved_kb = kb(0.5);
+    lh_run(&h, h.ph.cfg.period + VI_SEC);
+    assert_int_equal(g->target_kb, kb(1));
+    assert_rests();
+    assert_int_equal(h.ph.t.probes, 0);
+}
+
+/* ---- the page cache ---- */
+
+static void data_that_is_read_in_cycles_gets_its_cache(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(8, 0.4, SIM_HAS_AGENT);
+
+    g->cfg.load.cyclic = true;
+    g->cfg.load.reads_kb_s = g->cfg.load.working_set_kb = kb(2);
+    minutes(25);
+    double refault_kb = g->kernel.refault_kb;
+    assert_in_range(g->target_kb, kb(2.4), kb(3));
+
+    restart_policy();
+    assert_rests();
+    assert_true(g->kernel.refault_kb <= refault_kb);
+}
+
+static void thrashes_at_its_limit(uint64_t refaults_kb_s, uint64_t backup_kb_s)
+{
+    struct sim_guest *g = host_with_guest(8, 0.2, SIM_HAS_AGENT);
+
+    g->kernel.cold_kb = (double)kb(1);
+    g->cfg.load.capped_kb_s = refaults_kb_s;
+    g->cfg.load.scans_kb_s = backup_kb_s;
+    minutes(WINDOW_MIN);
+    assert_int_equal(g->target_kb, kb(1.5));
+    minutes(1);
+    assert_int_equal(g->target_kb, kb(1));
+    assert_true(ph_view(&h.ph, 0).grew_in_vain);
+
+    minutes(150);
+    assert_int_equal(h.ph.t.memories, 4); /* it was tried once more */
+    assert_int_equal(h.ph.t.probes, 0);
+}
+
+static void a_container_beside_a_backup_gains_nothing(void **unused)
+{
+    (void)unused;
+    thrashes_at_its_limit(2000, 16000);
+}
+
+static void a_container_that_reads_most_gains_nothing(void **unused)
+{
+    (void)unused;
+    thrashes_at_its_limit(50000, 16000);
+}
+
+/* ---- offers ---- */
+
+static void a_guest_that_migrates_is_offered_nothing(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(8, 0.2, SIM_HAS_AGENT);
+
+    sim_model_send(g);
+    minutes(1);
+    assert_true(g->kernel.watch.limit_kb <= kb(1));
+
+    g->cfg.load.rate_kb_s = kb(0.05);
+    use(g, 2);
+    assert_true(!g->sending && !g->kernel.kills);
+    assert_int_equal(g->kernel.watch.limit_kb, kb(4));
+}
+
+#define SMALL(f) cmocka_unit_test_setup_teardown(f, small, tear_down)
+#define BOTH(f)  SMALL(f), cmocka_unit_test_setup_teardown(f, large, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BOTH(steady_use_is_no_need),
+        BOTH(steady_use_is_no_need_without_the_agent),
+        SMALL(a_guest_that_came_to_grow_does),
+        BOTH(growth_is_undone_but_not_into_earlyoom),
+        BOTH(a_slow_leak_grows_in_time),
+        BOTH(a_slow_leak_grows_in_time_without_the_agent),
+        SMALL(recurring_jobs_keep_their_memory),
+        BOTH(a_start_gets_unused_memory_at_once),
+        BOTH(data_that_is_read_in_cycles_gets_its_cache),
+        SMALL(a_container_beside_a_backup_gains_nothing),
+        SMALL(a_container_that_reads_most_gains_nothing),
+        SMALL(a_guest_that_migrates_is_offered_nothing),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
