@@ -12,5 +12,6 @@
 #include "policy/host/host.h"
 #include "policy/plan.h"
 #include "policy/sleep/sleep.h"
+#include "policy/waits.h"
 
 #endif

@@ -21,6 +21,9 @@
     X(WEIGHT, "weight", "a guest", "The policy has changed its CPU weight, or suggests it.") \
     X(SHORT, "short", "a guest", "It lacks memory or CPU.") \
     X(OOM, "oom", "a guest", "Its kernel has killed a process for lack of memory.") \
+    X(HOLD, "hold", "a guest", \
+      "Its agent has held programs back while memory arrived. At most one in ten minutes sums " \
+      "that up. Numbers: `holds`, `held_s`.") \
     X(DRAIN, "drain", "a host", "It is being emptied, is empty, or takes guests again.") \
     X(SLEEP, "sleep", "a host", \
       "The word `change` is `asleep`, `waking`, `awake`, `failed` (to wake or to sleep) or " \

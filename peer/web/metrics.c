@@ -218,7 +218,11 @@ static const struct figure of_details[] = {
     {"violin_guest_refault_bytes_per_second", "Evicted page cache that the guest reads again.",
      "refault_kib_s", 1024},
     {"violin_guest_oom_kills_total", "Processes that the guest has killed for lack of memory.",
-     "oom_kills", 1}};
+     "oom_kills", 1},
+    {"violin_guest_holds_total", "Times that its agent has held programs back for memory.", "holds",
+     1},
+    {"violin_guest_held_seconds_total", "Time for which its agent has held programs back.",
+     "held_s", 1}};
 
 static bool write_details(FILE *out, const struct guest *all, unsigned n,
                           const msgpack_object *hosts)

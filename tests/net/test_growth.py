@@ -64,7 +64,9 @@ def sizes():
 
 @test
 def shown():
-    """explain and the metrics have pressure and CPU wait"""
+    """explain and the metrics have pressure, holds and CPU wait"""
+    assert numbers("bursts")["holds"] > 0 and numbers("idle")["holds"] == 0
+    wait_for("the event", lambda: "waited for memory" in host.violin("history", "bursts", "--kind", "hold").stdout)
     assert numbers("reads")["memory_pressure_pct"] > 10 and numbers("idle")["memory_pressure_pct"] == 0
     assert numbers("reads")["cpu_wait_pct"] > 10
 
@@ -72,7 +74,8 @@ def shown():
     get = ("import http.client; c = http.client.HTTPConnection('127.0.0.1:8080'); c.request('GET', '/metrics'); "
            "print(c.getresponse().read().decode())")
     text = wait_for("the metrics", lambda: run("ip", "netns", "exec", host.ns, "/usr/bin/python3", "-c", get).stdout)
-    for metric, guest in ("memory_pressure_ratio", "reads"), ("cpu_wait_cores", "reads"), ("oom_kills_total", "killed"):
+    for metric, guest in (("memory_pressure_ratio", "reads"), ("cpu_wait_cores", "reads"),
+                          ("oom_kills_total", "killed"), ("holds_total", "bursts"), ("held_seconds_total", "bursts")):
         line, = (x for x in text.splitlines() if x.startswith(f'violin_guest_{metric}{{guest="{guest}"'))
         assert float(line.split()[-1]) > 0.1, line
 

@@ -4,8 +4,11 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/client/commands/internal.h"
+
+#define GUEST_PREFIX "guest:"
 
 static const struct cli_option options[] = {
     CLI_VALUE("on", 0, "HOST", on,
@@ -115,7 +118,10 @@ static void print_numbers(const msgpack_object *numbers)
         {"memory_pressure_pct", "  pressure (time stalled)", CLI_PERCENT},
         {"refault_kib_s", "  refaults, KiB/s", CLI_COUNT},
         {"swap_in_kib_s", "  swap-ins, KiB/s", CLI_COUNT},
+        {"capped_kib_s", "  cgroups' rereads, KiB/s", CLI_COUNT},
         {"oom_kills", "  OOM kills since it booted", CLI_COUNT},
+        {"holds", "  holds by its agent", CLI_COUNT},
+        {"held_s", "  seconds held", CLI_DECIMAL},
         {"memory_desired_mib", "  it should have", CLI_MIB},
         {"configured_mib", "  configured", CLI_MIB},
         {"min_mib", "  lends down to", CLI_MIB},
@@ -130,6 +136,7 @@ static void print_numbers(const msgpack_object *numbers)
         {"weight", "  weight", CLI_COUNT},
         {"configured_weight", "  configured weight", CLI_COUNT},
         {"shares_of_environment", "  its environment's shares", CLI_COUNT},
+        {"disk_wait_pct", "time waited for disks", CLI_PERCENT},
         {"disks_mib", "disks that migrate with it", CLI_MIB},
         {NULL, NULL, CLI_TEXT}};
     if (!numbers)
@@ -341,6 +348,52 @@ static void print_why_it_left(struct cli_client *c, const char *guest)
     cli_print_moves(c, guest, "Migrations and takeovers, as this host has seen them");
 }
 
+static int explain_guest(struct cli_client *c, const struct args *a, const msgpack_object *answer)
+{
+    struct cli_judged judged;
+    const msgpack_object *r = cli_judge_guest(c, answer, &judged);
+
+    if (!r) {
+        fprintf(stderr, "violin: out of memory\n");
+    } else if (a->json) {
+        cli_json(r, true);
+    } else {
+        cli_print_verdict(cli_get(r, "verdict"));
+        printf("\n");
+        print_guest(r);
+        cli_print_obstacles(r, 1, "guest");
+        cli_print_guest_protection(cli_get(r, "protection"));
+        cli_print_moves(c, a->arg[0], "Migrations and takeovers");
+        print_why_it_left(c, a->arg[0]);
+    }
+    cli_judged_free(&judged);
+    return r ? 0 : CLI_FAILED;
+}
+
+/* The method `explain` doesn't find a guest that has no domain, and scripts may rely on the exit
+ * status of that. So the verdict only replaces the error's text. False: it is no such guest. */
+static bool explain_stopped_guest(struct cli_client *c, const struct args *a)
+{
+    struct cli_judged judged;
+    if (c->code != VI_ENOTFOUND)
+        return false;
+
+    const msgpack_object *r = cli_peek(c, "guest.show", CLI_PARAM("guest", c->name));
+    c->code = VI_ENOTFOUND;
+    if (!cli_get(r, "name") || cli_get(r, "domid"))
+        return false;
+
+    r = cli_judge_guest(c, r, &judged);
+    if (r && a->json) {
+        cli_json(r, true);
+        cli_fail_with(VI_ENOTFOUND, cli_text(r, "verdict.text"));
+    } else if (r) {
+        cli_print_verdict(cli_get(r, "verdict"));
+    }
+    cli_judged_free(&judged);
+    return r != NULL;
+}
+
 static int do_explain(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
@@ -356,8 +409,13 @@ static int do_explain(struct cli_client *c, struct args *a)
     snprintf(host, sizeof host, "host:%s", a->host ? a->host : "");
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("guest", a->host ? host : a->arg[0]), P_TEXT("on", a->on));
-    err = cli_call(c, "explain", p, &r);
-    if (err == CLI_FAILED && !a->json && !a->host && !a->on) {
+    bool may_be_guest = !a->host && !a->on;
+    if (!a->host && !strncmp(a->arg[0], GUEST_PREFIX, strlen(GUEST_PREFIX)))
+        c->name = a->arg[0] + strlen(GUEST_PREFIX); /* other methods don't know the prefix */
+    err = cli_try(c, "explain", p, &r);
+    if (err == CLI_FAILED && c->code && !(may_be_guest && explain_stopped_guest(c, a)))
+        cli_print_error(c);
+    if (err == CLI_FAILED && !a->json && may_be_guest) {
         cli_explain_protection(c, a->arg[0]);
         cli_print_moves(
             c, a->arg[0],
@@ -365,17 +423,13 @@ static int do_explain(struct cli_client *c, struct args *a)
     }
     if (err)
         return err;
+    if (may_be_guest && cli_get(&r, "guest"))
+        return explain_guest(c, a, &r);
     if (a->json)
         cli_json(&r, true);
     else if (cli_get(&r, "on"))
         print_why_not(&r);
-    else if (!a->host && cli_get(&r, "guest")) {
-        print_guest(&r);
-        cli_print_obstacles(&r, 1, "guest");
-        cli_print_guest_protection(cli_get(&r, "protection"));
-        cli_print_moves(c, a->arg[0], "Migrations and takeovers");
-        print_why_it_left(c, a->arg[0]);
-    } else if (cli_get(&r, "takes"))
+    else if (cli_get(&r, "takes"))
         print_host(&r);
     else {
         print_env(&r);
@@ -438,7 +492,8 @@ const struct cli_command cli_explain_commands[] = {
      .args = "[GUEST|HOST|ENV]",
      .what = "Explain the state of a guest, host or environment.",
      .text =
-         "GUEST\tWhat it has, uses and is entitled to, every decision about it with its numbers, "
+         "GUEST\tWhether memory, CPU, disk or network holds it back, and what to do. Then "
+         "what it has, uses and is entitled to, every decision about it with its numbers, "
          "and its latest migrations. The host that it left has their reasons, and shows them by "
          "the same command. With `--on` it explains why the guest isn't on that host: it names "
          "every reason of both hosts, or the place that the host would have among those that fit.\n"

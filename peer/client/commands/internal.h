@@ -48,6 +48,18 @@ int cli_guest_set(struct cli_client *c, struct args *a);
 void cli_print_ejected(const msgpack_object *r);
 int cli_guest_remove(struct cli_client *c, struct args *a);
 
+/* guest/verdict_answer.c */
+struct cli_judged {
+    msgpack_sbuffer bytes;
+    msgpack_unpacked answer;
+};
+/* Copies `r`, a map from `explain` or `guest.show`, and adds `verdict`. It may make calls. Returns
+ * NULL if there is no memory. Free `out` in any case. */
+const msgpack_object *cli_judge_guest(struct cli_client *c, const msgpack_object *r,
+                                      struct cli_judged *out);
+void cli_judged_free(struct cli_judged *j);
+void cli_print_verdict(const msgpack_object *verdict);
+
 /* guest/notes.c: of an answer of `guests`, why their memory stays as it is, or they are off. */
 void cli_print_guest_notes(const msgpack_object *guests);
 

@@ -45,6 +45,7 @@ static void write_numbers(struct daemon *d, struct vi_writer *w, const struct hv
     }
     if (known && v.has_agent) {
         policy_write_pressure(w, g, &v);
+        policy_write_waits(d, w, g);
         policy_write_headroom(d, w);
     }
     vi_close(w);
@@ -116,6 +117,7 @@ static void explain_guest(struct daemon *d, struct rpc_call *call, const struct 
         put_text(w, "environment", e->def.name);
     host_put_state(d, w, &g->uuid, AS_GUEST_SHOW);
     write_numbers(d, w, g);
+    policy_write_conditions(d, w, g);
     if (e && g->movable)
         answers_write_pace(d, w, g, NULL);
     write_decisions(d, w, &g->uuid);

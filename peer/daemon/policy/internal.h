@@ -46,6 +46,12 @@ struct errand {
 };
 #define ERRANDS 32
 
+/* A guest that has the agent (waits.c). */
+struct waiting_guest {
+    struct vi_id uuid;
+    struct guest_waits waits;
+};
+
 struct operator_orders {
     vi_time drain_until; /* wall clock; 0: not draining; drain.c has the value for no deadline */
     vi_time drain_since; /* wall clock: the last order */
@@ -73,6 +79,9 @@ struct operator_orders {
     vi_time offers_after;    /* offers.c: its next round */
     unsigned offer_requests; /* of the last one, that are still under way */
 
+    struct waiting_guest waiting[HV_GUESTS_MAX];
+    unsigned n_waiting;
+
     /* The guests of the latest snapshot. */
     struct policy_guest managed[HV_GUESTS_MAX];
     struct policy_unmanaged unmanaged[HV_GUESTS_MAX];
@@ -87,6 +96,9 @@ void policy_warn_of_kills(struct daemon *d, vi_time now);
 
 /* offers.c */
 void policy_offers_turn(struct daemon *d, vi_time now);
+
+/* waits.c: after each evaluation. */
+void policy_measure_waits(struct daemon *d, vi_time now);
 
 /* policy.c */
 /* Has the policy figures that are younger than this? If not, it soon gets them. */

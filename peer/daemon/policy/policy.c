@@ -307,6 +307,7 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     policy_step(d->policy, now, &ev);
     policy_warn_of_guarantees(d, now);
     policy_warn_of_kills(d, now);
+    policy_measure_waits(d, now);
     warn_of_shortage(d);
     policy_placement_evaluated(d, now);
     envmove_evaluated(d);

@@ -39,6 +39,9 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
 void policy_write_headroom(struct daemon *d, struct vi_writer *w);
 void policy_write_pressure(struct vi_writer *w, const struct hv_guest *g,
                            const struct policy_view *v);
+/* waits.c, for `explain`: more `numbers` of a guest that has the agent; the field `conditions`. */
+void policy_write_waits(struct daemon *d, struct vi_writer *w, const struct hv_guest *g);
+void policy_write_conditions(struct daemon *d, struct vi_writer *w, const struct hv_guest *g);
 /* obstacles.c: the fields of a map that tell what keeps a guest here, and its pause. */
 void policy_write_obstacles(struct daemon *d, struct vi_writer *w, const struct hv_guest *g);
 /* What another host's summary says; nothing if it has none. */

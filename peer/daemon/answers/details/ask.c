@@ -34,6 +34,10 @@ static void write_guest(struct vi_writer *w, const struct details_guest *g)
         put_number(w, "refault_kib_s", g->refault_kb_s);
         put_uint(w, "oom_kills", g->kills);
     }
+    if (g->tells_holds) {
+        put_uint(w, "holds", g->holds);
+        put_number(w, "held_s", (double)g->held_ms / 1000);
+    }
     if (g->disks_kb)
         put_uint(w, "disks_mib", g->disks_kb / 1024);
 

@@ -41,6 +41,9 @@ static void describe(struct daemon *d, const struct hv_guest *g, struct details_
         x->stall_pct = v.stall_pct;
         x->refault_kb_s = v.refault_kb_s < UINT32_MAX ? v.refault_kb_s : UINT32_MAX;
         x->kills = v.kills;
+        x->tells_holds = v.has_agent && g->report.pressure.hold_scope != HOLD_UNTOLD;
+        x->holds = g->report.pressure.holds;
+        x->held_ms = g->report.pressure.held_ms;
     }
     if (!x->measured)
         x->measured = envs_unmanaged_cpu(d, g, &x->cpu_used_pct);

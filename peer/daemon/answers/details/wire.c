@@ -24,6 +24,9 @@ static const struct codec guest_codec = CODEC(details_guest, CODEC_UNBOUNDED, F_
             F_ROUNDED(details_guest, stall_pct, 10, 1000),
             F_ROUNDED(details_guest, refault_kb_s, 1, UINT32_MAX),
             F_ANY(details_guest, kills)))),
+    F_ADDED(F_OR_NIL(details_guest, tells_holds, F_TUPLE(
+        F_ANY(details_guest, holds),
+        F_ANY(details_guest, held_ms)))),
     F_LATER));
 
 const struct codec details_page_codec = CODEC(details_page, CODEC_UNBOUNDED, F_TUPLE(

@@ -23,9 +23,11 @@ struct details_guest {
     unsigned n_macs, n_addresses;
     uint8_t mac[DETAILS_MACS][6];
     uint8_t address[DETAILS_ADDRESSES][16]; /* IPv4 as ::ffff:a.b.c.d */
-    bool tells_wait, has_agent;             /* the next one is known; the rest is */
+    bool tells_wait, has_agent;             /* the next one is known; the three after it are */
     double cpu_wait_pct, stall_pct, refault_kb_s;
     uint64_t kills;
+    bool tells_holds;
+    uint64_t holds, held_ms;
 };
 
 /* The steps of the load have the places from 0, and the guests those from LOAD_STEPS. */

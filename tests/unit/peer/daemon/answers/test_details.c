@@ -68,6 +68,10 @@ static void make_up(struct details_guest *g, struct vi_rng *rng)
         g->cpu_used_pct = vi_rng_below(rng, 12800);
     if ((g->reports = vi_rng_below(rng, 2)))
         g->used_kb = vi_rng_u64(rng) >> 20;
+    if ((g->tells_holds = vi_rng_below(rng, 2))) {
+        g->holds = vi_rng_below(rng, UINT32_MAX);
+        g->held_ms = vi_rng_u64(rng) >> 11;
+    }
     g->disks_kb = vi_rng_u64(rng) >> 20;
     g->n_macs = vi_rng_below(rng, DETAILS_MACS + 1);
     g->n_addresses = vi_rng_below(rng, DETAILS_ADDRESSES + 1);
