@@ -122,6 +122,11 @@ check-disk-operator: need-disk-faults $(BUILD)/tests/action_probe
 	$(Q)LINK="$(CC) $(VCFLAGS) $(CFLAGS) $(LDFLAGS)" LIBS="$(LDLIBS)" PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 14400 disk-operator \
 	    "env SECONDS=$(or $(SECONDS),120) $(PYTHON) tests/disks/check_operator.py $(BUILD)"
 
+# What the guests' agent changes and undoes, in user-mode Linux.
+.PHONY: check-agent
+check-agent: need-disk-faults $(BUILD)/violin-report
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 900 agent "$(PYTHON) tests/guest/check_agent.py $(BUILD) $(CASES)"
+
 # Debian's xenstore and `block` script, in user-mode Linux.
 .PHONY: check-xenstore
 check-xenstore: need-disk-faults $(BUILD)/tests/action_probe $(BUILD)/tests/xenstore_probe
@@ -178,7 +183,7 @@ LONG := $(addprefix long-,sim survive weeks net late faults fuzz xen-memory xen-
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-openvswitch check-neighbours \
-	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-xenstore check-disk-operator check-shared check-upgrade check-package check-many check-crowd model mutants soak bench-sleep \
+	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-xenstore check-agent check-disk-operator check-shared check-upgrade check-package check-many check-crowd model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-sim:
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"

@@ -38,8 +38,7 @@ bool figures_open(struct figures *f);
 void figures_look(struct figures *f, struct memory_look *look);
 /* Adds the rest to a report of the latest look. */
 void figures_report(const struct figures *f, struct hv_report *r);
-/* Read the beginning of a file; "" if they can't. */
-const char *figures_text(int fd, char *text, size_t cap);
+/* Reads the beginning of a file; "" if it can't. */
 const char *figures_file(const char *path, char *text, size_t cap);
 /* The number after `key`, or 0. */
 uint64_t figures_number(const char *text, const char *key);

@@ -10,7 +10,7 @@
 #define STEAL_COLUMN 8
 #define DMA_ZONE_KB  (16 * 1024) /* it stays free for old devices */
 
-const char *figures_text(int fd, char *text, size_t cap)
+static const char *figures_text(int fd, char *text, size_t cap)
 {
     ssize_t n = pread(fd, text, cap - 1, 0);
 
