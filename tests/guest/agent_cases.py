@@ -91,10 +91,10 @@ def running(cgroup, command):
 
 
 @contextlib.contextmanager
-def growing(*cgroups):
+def growing(*cgroups, leaves_mib=20):
     """Together they would take nearly all memory."""
     sh("mkdir -p /run/fill; mount -t tmpfs -o size=1g fill /run/fill")
-    steps = (available_mib() - 20) // 8 // len(cgroups)
+    steps = (available_mib() - leaves_mib) // 8 // len(cgroups)
     with contextlib.ExitStack() as stack:
         stack.callback(sh, "umount /run/fill")
         for cgroup in cgroups:
@@ -200,6 +200,17 @@ def oversized_allocations():
         assert job.poll() is None and score(job) == "0"
         agent.process.terminate()
         wait_for("that is undone", lambda: score(mistake) == "0")
+
+
+@test
+def mistake_is_killed():
+    """a process that fills such an allocation is killed before the kernel would thrash"""
+    with Agent("--hold=none") as agent, growing("service", leaves_mib=60):
+        wait_for("the service has its memory", lambda: available_mib() < 80)
+        with running("job", "exec dd if=/dev/zero of=/dev/null bs=64G") as job:
+            assert job.wait() == -signal.SIGKILL
+        agent.offers(OFFER)
+        assert f"killed process {job.pid}" in LOG.read_text() and not agent.report["kills"]
 
 
 @test

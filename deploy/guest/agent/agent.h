@@ -154,12 +154,13 @@ void overcommit_undo(void);
 struct allocation {
     int pid;
     uint64_t kb;
+    uint64_t resident_kb, earlier_kb; /* of its process: at `measured_at`, and the time before */
 };
 
 struct oversized {
     /* Committed_AS: without such allocations, and at the last search. */
     uint64_t calm_kb, searched_kb;
-    vi_time checked_at, alert_until;
+    vi_time checked_at, measured_at, alert_until;
     unsigned n;
     struct allocation marked[OVERSIZED_MOST];
 };
@@ -167,5 +168,7 @@ struct oversized {
 /* Call it at every look. `reach_kb` is the largest allocation that could be served; 0: Linux
  * refuses larger ones by itself. */
 void oversized_watch(struct oversized *o, vi_time now, uint64_t committed_kb, uint64_t reach_kb);
+/* Kills those that are filling the last of the memory. */
+void oversized_kill(struct oversized *o, const struct memory_look *look);
 
 #endif

@@ -107,6 +107,7 @@ static void allow_large_allocations(struct agent *a, const struct memory_look *l
         vi_greater(a->overcommit.most_kb, look->total_kb) + figures_number(meminfo, "SwapTotal:");
     oversized_watch(&a->oversized, look->at, figures_number(meminfo, "Committed_AS:"),
                     a->overcommit.is_ours ? reach_kb : 0);
+    oversized_kill(&a->oversized, look);
 }
 
 /* A larger guest wouldn't help a cgroup that is at its own limit, so its rereads are told apart. */

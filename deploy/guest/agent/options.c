@@ -13,7 +13,7 @@ static const char usage[] =
     "\n"
     "  --hold=WHAT      what waits while memory arrives: `cgroups` that grow (the default),\n"
     "                   the whole `guest`, or `none`\n"
-    "  --no-overcommit  leave vm.overcommit_memory and processes' oom_score_adj alone\n"
+    "  --no-overcommit  leave vm.overcommit_memory alone, and mark or kill no process\n"
     "  --no-hotplug     don't bring hotplugged memory online\n"
     "  --no-priority    don't raise the priority of the agent and of the balloon's threads\n"
     "  --report-only    change nothing in the guest\n"

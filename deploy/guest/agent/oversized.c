@@ -2,9 +2,11 @@
  * filled, the OOM killer takes the largest process, which may well be the service beside it.
  *
  * Such an allocation shows as a leap of Committed_AS. Its process is then made the killer's first
- * choice, and earlyoom's. It isn't killed here, because it may never fill what it has allocated. */
+ * choice, and earlyoom's. It isn't killed at once, because it may never fill what it has allocated.
+ * If it does, the agent kills it, since Linux may thrash for minutes before its killer comes. */
 #include <dirent.h>
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,6 +18,10 @@
 /* A script may repeat the mistake so soon after the kill that no look sees Committed_AS fall. */
 #define ALERT_FOR (10 * VI_SEC)
 #define PATH_SIZE 48
+/* Parts of the memory: less than the first is available, and the process has filled the second. */
+#define LAST_PARTS   24
+#define FILLED_PARTS 32
+#define FILLS_WITHIN VI_MIN
 
 static const char *path_of(int pid, const char *file, char path[PATH_SIZE])
 {
@@ -29,6 +35,20 @@ static uint64_t address_space_kb(int pid)
 
     (void)figures_file(path_of(pid, "statm", path), text, sizeof text);
     return figures_number(text, "") * figures_page_kb();
+}
+
+static uint64_t resident_kb(int pid)
+{
+    char path[PATH_SIZE], text[64];
+
+    (void)figures_file(path_of(pid, "statm", path), text, sizeof text);
+    return figures_number(text, " ") * figures_page_kb();
+}
+
+static bool is_protected(int pid)
+{
+    char path[PATH_SIZE], score[VALUE_MAX];
+    return figures_file(path_of(pid, "oom_score_adj", path), score, sizeof score)[0] == '-';
 }
 
 /* The process's largest writable mapping that needs memory or swap, of at most `most_kb`. */
@@ -82,21 +102,21 @@ static unsigned find_suspects(uint64_t reach_kb, uint64_t most_kb,
 
 static void mark(struct oversized *o, const struct allocation *a)
 {
-    char path[PATH_SIZE], score[VALUE_MAX], why[96];
+    char path[PATH_SIZE], why[96];
 
     for (unsigned i = 0; i < o->n; i++)
         if (o->marked[i].pid == a->pid)
             return;
     if (o->n == OVERSIZED_MOST)
         return;
-    o->marked[o->n++] = *a;
 
-    (void)figures_file(path_of(a->pid, "oom_score_adj", path), score, sizeof score);
-    bool is_protected = score[0] == '-';
+    uint64_t has_kb = resident_kb(a->pid);
+    o->marked[o->n++] = (struct allocation){a->pid, a->kb, has_kb, has_kb};
+
     snprintf(why, sizeof why, "it has allocated %" PRIu64 " MiB, which this guest can never have",
              a->kb / 1024);
-    if (!is_protected)
-        (void)changes_make(path, "1000", why);
+    if (!is_protected(a->pid))
+        (void)changes_make(path_of(a->pid, "oom_score_adj", path), "1000", why);
 }
 
 /* Marks only as many as explain the leap. Other huge mappings are reservations without a
@@ -149,4 +169,33 @@ void oversized_watch(struct oversized *o, vi_time now, uint64_t committed_kb, ui
     o->searched_kb = vi_lesser(o->searched_kb, committed_kb);
     if (!o->n && !is_alert)
         o->calm_kb = o->searched_kb = committed_kb;
+}
+
+void oversized_kill(struct oversized *o, const struct memory_look *look)
+{
+    bool runs_out = look->available_kb < look->total_kb / LAST_PARTS;
+    bool begins_anew = !runs_out && look->at - o->measured_at >= FILLS_WITHIN;
+
+    if (begins_anew) {
+        o->measured_at = look->at;
+        for (struct allocation *a = o->marked; a < o->marked + o->n; a++) {
+            a->earlier_kb = a->resident_kb;
+            a->resident_kb = resident_kb(a->pid);
+        }
+    }
+    if (!runs_out)
+        return;
+
+    for (struct allocation *a = o->marked; a < o->marked + o->n; a++) {
+        uint64_t has_kb = resident_kb(a->pid);
+        bool fills = has_kb > a->earlier_kb + look->total_kb / FILLED_PARTS / o->n;
+        if (!fills || is_protected(a->pid) || largest_mapping_kb(a->pid, UINT64_MAX) < a->kb ||
+            kill(a->pid, SIGKILL))
+            continue;
+
+        a->earlier_kb = has_kb; /* it takes a while to end */
+        agent_log("killed process %d: it was filling an allocation of %" PRIu64
+                  " MiB, which Linux would have refused without overcommit",
+                  a->pid, a->kb / 1024);
+    }
 }
