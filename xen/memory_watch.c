@@ -60,6 +60,16 @@ static bool is_sudden(const struct memory_watch *w, const struct memory_look *l)
     return w->rise_kb > l->available_kb / (crosses_the_edge ? 16 : 8);
 }
 
+/* A guest that lives below the tenth doesn't wait to get above it, which could take minutes. */
+static bool has_arrived(const struct memory_watch *w, const struct memory_look *l)
+{
+    uint64_t had_kb = w->held_with_kb;
+    bool began_below = had_kb < l->total_kb / 10;
+
+    return left_kb(l) >= w->hold_kb ||
+           (began_below && l->available_kb >= had_kb + vi_greater(had_kb / 4, AWAITED_KB));
+}
+
 static void decide_hold(struct memory_watch *w, const struct memory_look *l)
 {
     /* A cgroup exceeds its memory.high by some percent before it stands nearly still. */
@@ -68,12 +78,14 @@ static void decide_hold(struct memory_watch *w, const struct memory_look *l)
     bool grows = l->total_kb > w->last.total_kb;
     bool job_has_ended = left_kb(l) > vi_greater(2 * least, l->total_kb / 3);
 
+    if (!w->hold_kb)
+        w->held_with_kb = l->available_kb;
     if (grows || !w->hold_kb)
         w->progress_at = l->at;
     w->gave_up =
         !grows && !job_has_ended && (w->gave_up || l->at - w->progress_at >= WATCH_PATIENCE);
 
-    if (w->gave_up || !memory_watch_may_grow(w, l) || (w->hold_kb && left_kb(l) >= w->hold_kb))
+    if (w->gave_up || !memory_watch_may_grow(w, l) || (w->hold_kb && has_arrived(w, l)))
         w->hold_kb = 0;
     else if (!w->hold_kb && left_kb(l) < scarce && is_sudden(w, l))
         w->hold_kb = scarce + vi_lesser(scarce / 2, AWAITED_KB);

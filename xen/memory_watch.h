@@ -28,6 +28,7 @@ struct memory_watch {
 
     struct memory_look last, reported;
     uint64_t least_used_kb[2]; /* in this half second, and in the one before */
+    uint64_t held_with_kb;     /* what was available when the hold began */
     vi_time half_at, progress_at, shrunk_at;
     bool gave_up;
 };

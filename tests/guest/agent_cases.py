@@ -185,21 +185,20 @@ def own_values_stay():
 
 @test
 def oversized_allocations():
-    """an allocation up to the maximum works, and one beyond it makes its process the first to be killed"""
+    """an allocation up to the maximum works, and one beyond it is only watched while it isn't filled"""
     def allocates(size):
         return running(size, f"exec dd bs={size} of=/dev/null <>/run/silent")
 
-    def score(process):
-        return value(f"/proc/{process.pid}/oom_score_adj")
+    def is_watched(process):
+        return f"process {process.pid} has allocated" in LOG.read_text()
 
     os.mkfifo("/run/silent")
-    with Agent() as agent, allocates("1900M") as job, allocates("64G") as mistake:
-        wait_for("the mistake is marked", lambda: score(mistake) == "1000")
+    with Agent(), allocates("1900M") as job, allocates("64G") as mistake:
+        wait_for("the mistake is noticed", lambda: is_watched(mistake))
         with allocates("3G") as another:
-            wait_for("so is a smaller one", lambda: score(another) == "1000")
-        assert job.poll() is None and score(job) == "0"
-        agent.process.terminate()
-        wait_for("that is undone", lambda: score(mistake) == "0")
+            wait_for("so is a smaller one", lambda: is_watched(another))
+        assert job.poll() is None and not is_watched(job)
+        assert value(f"/proc/{mistake.pid}/oom_score_adj") == "0"
 
 
 @test
@@ -210,7 +209,8 @@ def mistake_is_killed():
         with running("job", "exec dd if=/dev/zero of=/dev/null bs=64G") as job:
             assert job.wait() == -signal.SIGKILL
         agent.offers(OFFER)
-        assert f"killed process {job.pid}" in LOG.read_text() and not agent.report["kills"]
+        assert f"killed process {job.pid}" in LOG.read_text() and agent.report["kills"] == 1
+        assert f"/{job.pid}/oom_score_adj from 0 to 1000" in LOG.read_text() and "oom_kill 0" in value("/proc/vmstat")
 
 
 @test

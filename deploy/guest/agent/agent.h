@@ -154,21 +154,22 @@ void overcommit_undo(void);
 struct allocation {
     int pid;
     uint64_t kb;
-    uint64_t resident_kb, earlier_kb; /* of its process: at `measured_at`, and the time before */
+    uint64_t filled_kb, earlier_kb; /* by its process: at `measured_at`, and the time before */
+    bool is_victim, is_killed;
 };
 
 struct oversized {
     /* Committed_AS: without such allocations, and at the last search. */
     uint64_t calm_kb, searched_kb;
     vi_time checked_at, measured_at, alert_until;
-    unsigned n;
+    unsigned n, kills;
     struct allocation marked[OVERSIZED_MOST];
 };
 
 /* Call it at every look. `reach_kb` is the largest allocation that could be served; 0: Linux
  * refuses larger ones by itself. */
 void oversized_watch(struct oversized *o, vi_time now, uint64_t committed_kb, uint64_t reach_kb);
-/* Kills those that are filling the last of the memory. */
-void oversized_kill(struct oversized *o, const struct memory_look *look);
+/* Call it next. It keeps those that fill the memory from costing other programs their lives. */
+void oversized_defend(struct oversized *o, const struct memory_watch *w, uint64_t swap_free_kb);
 
 #endif

@@ -6,6 +6,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <signal.h>
 #include <spawn.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -15,6 +16,7 @@
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <sys/time.h>
 #include <unistd.h>
 
 #include "deploy/guest/agent/agent.h"
@@ -25,6 +27,7 @@
 #define JOURNAL       DIRECTORY "/changes.1"
 #define OTHER_JOURNAL "/dev/.violin-report.1"
 #define CHANGES_MOST  1024
+#define WRITE_US      5000
 #define LOCK_TRIES    100 /* a predecessor may be ending, or its guard undoing */
 #define LOCK_REST_US  50000
 /* It is a shell, so that killing the agent by its name spares it. */
@@ -66,6 +69,24 @@ static bool read_value(const char *setting, char value[VALUE_MAX])
     return value[0] != '\0';
 }
 
+static void on_alarm(int number)
+{
+    (void)number;
+}
+
+/* Linux takes a lower memory.high at once, but then lets the writer reclaim for as long as the
+ * cgroup refaults. A signal ends that, and the write succeeds. */
+static bool write_briefly(int fd, const char *value)
+{
+    const struct timeval limit = {.tv_usec = WRITE_US};
+
+    signal(SIGALRM, on_alarm);
+    setitimer(ITIMER_REAL, &(struct itimerval){limit, limit}, NULL);
+    bool written = write(fd, value, strlen(value)) > 0;
+    setitimer(ITIMER_REAL, &(struct itimerval){0}, NULL);
+    return written;
+}
+
 static bool write_value(const char *setting, const char *value)
 {
     if (begins_with(setting, NICE_OF))
@@ -77,7 +98,7 @@ static bool write_value(const char *setting, const char *value)
     if (fd < 0)
         return false;
 
-    bool written = write(fd, value, strlen(value)) > 0;
+    bool written = write_briefly(fd, value);
     close(fd);
     return written;
 }

@@ -107,7 +107,7 @@ static void allow_large_allocations(struct agent *a, const struct memory_look *l
         vi_greater(a->overcommit.most_kb, look->total_kb) + figures_number(meminfo, "SwapTotal:");
     oversized_watch(&a->oversized, look->at, figures_number(meminfo, "Committed_AS:"),
                     a->overcommit.is_ours ? reach_kb : 0);
-    oversized_kill(&a->oversized, look);
+    oversized_defend(&a->oversized, &a->watch, figures_number(meminfo, "SwapFree:"));
 }
 
 /* A larger guest wouldn't help a cgroup that is at its own limit, so its rereads are told apart. */
@@ -146,6 +146,7 @@ static void report(struct agent *a, bool urgent)
 
     a->urged |= urgent;
     figures_report(&a->figures, &r);
+    r.pressure.kills += a->oversized.kills;
     subtract_capped(a, &r.pressure, urgent);
     r.pressure.hold_scope = lacks_cgroups(a) ? HOLD_NOTHING : a->may.hold;
     if (store_report(&a->store, &r))

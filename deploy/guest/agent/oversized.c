@@ -1,9 +1,11 @@
 /* With overcommit, Linux grants even an allocation that the guest can never have. When that is
  * filled, the OOM killer takes the largest process, which may well be the service beside it.
  *
- * Such an allocation shows as a leap of Committed_AS. Its process is then made the killer's first
- * choice, and earlyoom's. It isn't killed at once, because it may never fill what it has allocated.
- * If it does, the agent kills it, since Linux may thrash for minutes before its killer comes. */
+ * Such an allocation shows as a leap of Committed_AS. That is only a suspicion, since Linux merges
+ * adjacent mappings, and a program may never fill what it has allocated. So the process is watched.
+ * If it fills memory that is scarce, it becomes the killer's first choice, and earlyoom's. If it
+ * fills the last, the agent kills it, since Linux may thrash for minutes before its killer comes.
+ */
 #include <dirent.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -18,9 +20,10 @@
 /* A script may repeat the mistake so soon after the kill that no look sees Committed_AS fall. */
 #define ALERT_FOR (10 * VI_SEC)
 #define PATH_SIZE 48
-/* Parts of the memory: less than the first is available, and the process has filled the second. */
+/* Parts of the memory. */
+#define SCARCE_PARTS 3
 #define LAST_PARTS   24
-#define FILLED_PARTS 32
+#define FILLED_PARTS 64
 #define FILLS_WITHIN VI_MIN
 
 static const char *path_of(int pid, const char *file, char path[PATH_SIZE])
@@ -37,12 +40,12 @@ static uint64_t address_space_kb(int pid)
     return figures_number(text, "") * figures_page_kb();
 }
 
-static uint64_t resident_kb(int pid)
+static uint64_t filled_kb(int pid)
 {
-    char path[PATH_SIZE], text[64];
+    char path[PATH_SIZE], text[4096];
 
-    (void)figures_file(path_of(pid, "statm", path), text, sizeof text);
-    return figures_number(text, " ") * figures_page_kb();
+    (void)figures_file(path_of(pid, "status", path), text, sizeof text);
+    return figures_number(text, "\nVmRSS:") + figures_number(text, "\nVmSwap:");
 }
 
 static bool is_protected(int pid)
@@ -102,21 +105,18 @@ static unsigned find_suspects(uint64_t reach_kb, uint64_t most_kb,
 
 static void mark(struct oversized *o, const struct allocation *a)
 {
-    char path[PATH_SIZE], why[96];
-
     for (unsigned i = 0; i < o->n; i++)
         if (o->marked[i].pid == a->pid)
             return;
     if (o->n == OVERSIZED_MOST)
         return;
 
-    uint64_t has_kb = resident_kb(a->pid);
-    o->marked[o->n++] = (struct allocation){a->pid, a->kb, has_kb, has_kb};
+    uint64_t has_kb = filled_kb(a->pid);
+    o->marked[o->n++] =
+        (struct allocation){.pid = a->pid, .kb = a->kb, .filled_kb = has_kb, .earlier_kb = has_kb};
 
-    snprintf(why, sizeof why, "it has allocated %" PRIu64 " MiB, which this guest can never have",
-             a->kb / 1024);
-    if (!is_protected(a->pid))
-        (void)changes_make(path_of(a->pid, "oom_score_adj", path), "1000", why);
+    agent_log("process %d has allocated %" PRIu64 " MiB, more than the host has ever offered",
+              a->pid, a->kb / 1024);
 }
 
 /* Marks only as many as explain the leap. Other huge mappings are reservations without a
@@ -171,31 +171,53 @@ void oversized_watch(struct oversized *o, vi_time now, uint64_t committed_kb, ui
         o->calm_kb = o->searched_kb = committed_kb;
 }
 
-void oversized_kill(struct oversized *o, const struct memory_look *look)
+/* Children inherit the score, so a process has it for no longer than is needed. */
+static void set_victim(struct allocation *a, bool is_victim)
 {
-    bool runs_out = look->available_kb < look->total_kb / LAST_PARTS;
-    bool begins_anew = !runs_out && look->at - o->measured_at >= FILLS_WITHIN;
+    char path[PATH_SIZE];
 
-    if (begins_anew) {
-        o->measured_at = look->at;
-        for (struct allocation *a = o->marked; a < o->marked + o->n; a++) {
-            a->earlier_kb = a->resident_kb;
-            a->resident_kb = resident_kb(a->pid);
-        }
-    }
-    if (!runs_out)
+    (void)path_of(a->pid, "oom_score_adj", path);
+    if (is_victim && !a->is_victim)
+        (void)changes_make(path, "1000", "it fills an allocation that this guest can't have");
+    else if (!is_victim && a->is_victim)
+        changes_undo(path);
+    a->is_victim = is_victim;
+}
+
+static void kill_victim(struct oversized *o, struct allocation *a)
+{
+    bool still_has_it = largest_mapping_kb(a->pid, UINT64_MAX) >= a->kb;
+    if (!still_has_it || kill(a->pid, SIGKILL))
+        return;
+
+    a->is_killed = true;
+    o->kills++;
+    agent_log("killed process %d: it was filling the last memory with an allocation of %" PRIu64
+              " MiB",
+              a->pid, a->kb / 1024);
+}
+
+void oversized_defend(struct oversized *o, const struct memory_watch *w, uint64_t swap_free_kb)
+{
+    const struct memory_look *l = &w->last;
+    bool is_scarce = l->available_kb < l->total_kb / SCARCE_PARTS;
+    bool runs_out = !w->hold_kb && l->available_kb + swap_free_kb < l->total_kb / LAST_PARTS;
+    bool measures = l->at - o->measured_at >= FILLS_WITHIN;
+    if (!is_scarce && !measures)
         return;
 
     for (struct allocation *a = o->marked; a < o->marked + o->n; a++) {
-        uint64_t has_kb = resident_kb(a->pid);
-        bool fills = has_kb > a->earlier_kb + look->total_kb / FILLED_PARTS / o->n;
-        if (!fills || is_protected(a->pid) || largest_mapping_kb(a->pid, UINT64_MAX) < a->kb ||
-            kill(a->pid, SIGKILL))
-            continue;
+        uint64_t has_kb = filled_kb(a->pid);
+        bool fills = has_kb > a->earlier_kb + l->total_kb / FILLED_PARTS / o->n;
 
-        a->earlier_kb = has_kb; /* it takes a while to end */
-        agent_log("killed process %d: it was filling an allocation of %" PRIu64
-                  " MiB, which Linux would have refused without overcommit",
-                  a->pid, a->kb / 1024);
+        set_victim(a, is_scarce && fills && !is_protected(a->pid));
+        if (a->is_victim && runs_out && !a->is_killed)
+            kill_victim(o, a);
+        if (measures) {
+            a->earlier_kb = a->filled_kb;
+            a->filled_kb = has_kb;
+        }
     }
+    if (measures)
+        o->measured_at = l->at;
 }

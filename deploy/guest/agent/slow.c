@@ -10,8 +10,9 @@
 #include "deploy/guest/agent/agent.h"
 #include "peer/base/amount.h"
 
-/* With less than this available, swap is all that prevents a kill. */
-#define LAST_KB (24 * 1024)
+/* With less than this available, or this part, swap is all that prevents a kill. */
+#define LAST_KB    (24 * 1024)
+#define LAST_PARTS 16
 
 /* Leaves a limit that is as low already. False: it is higher, and can't be changed. */
 static bool lower(const struct cgroup *c, const char *file, uint64_t kb, const char *why)
@@ -45,12 +46,14 @@ static bool is_near_a_maximum(const struct cgroup *c)
 /* Above memory.high a cgroup would swap rather than wait, and zram would use up what is left. */
 static void limit_swap(const struct cgroup *c, const struct memory_watch *w)
 {
+    uint64_t last_kb = vi_greater(LAST_KB, w->last.total_kb / LAST_PARTS);
     char setting[SETTING_MAX];
 
     snprintf(setting, sizeof setting, "%s/memory.swap.max", c->path);
-    if (w->last.available_kb < LAST_KB || is_near_a_maximum(c))
+    if (w->last.available_kb < last_kb || is_near_a_maximum(c))
         changes_undo(setting);
-    else if (w->last.available_kb >= 2 * LAST_KB || !c->high_kb) /* so that it doesn't flap */
+    else if (w->last.available_kb >= last_kb + last_kb / 2 ||
+             !c->high_kb) /* so that it doesn't flap */
         (void)lower(c, "memory.swap.max", 0, "it should wait for memory rather than swap");
 }
 

@@ -55,6 +55,18 @@ static void after_a_hold_in_vain_the_next_job_is_held(void **unused)
     assert_true(fill(&w, GIB, GIB, 4 * MIB));
 }
 
+static void a_full_guest_waits_only_for_a_little(void **unused)
+{
+    struct memory_watch w = {.limit_kb = 512 * GIB};
+    (void)unused;
+
+    uint64_t held_at_kb = fill(&w, 256 * GIB, 13 * GIB, 64 * MIB);
+    assert_true(w.hold_kb);
+    (void)memory_watch_look(
+        &w, &(struct memory_look){w.last.at + VI_SEC, 259 * GIB, held_at_kb + 3 * GIB});
+    assert_false(w.hold_kb);
+}
+
 static unsigned choose(struct cgroup_use *all, unsigned n)
 {
     struct hold_choice choice = {0};
@@ -142,6 +154,7 @@ int main(void)
         cmocka_unit_test(a_hold_begins_above_earlyooms_tenth),
         cmocka_unit_test(high_steady_use_is_not_held),
         cmocka_unit_test(after_a_hold_in_vain_the_next_job_is_held),
+        cmocka_unit_test(a_full_guest_waits_only_for_a_little),
         cmocka_unit_test(only_growing_programs_are_held),
         cmocka_unit_test(many_small_cgroups_are_held),
         cmocka_unit_test(cache_is_no_way_around_a_hold),
