@@ -271,7 +271,7 @@ enum hv_setting {
     /* KiB: only tells the guest's agent how far its total may grow (xen/offer_keeper.h) */
     HV_SET_LIMIT,
     HV_SET_NO_DISC, /* 0: empties its CD-ROM drives; VI_EEXIST if none has a disc */
-    HV_SET_LEAVING  /* 0: it migrates, so its limit is withdrawn for HV_LEAVING_LASTS */
+    HV_SET_LEAVING  /* 0: it migrates, for HV_LEAVING_LASTS (xen/offer_keeper.h) */
 };
 
 #define HV_LEAVING_LASTS (3 * VI_SEC)

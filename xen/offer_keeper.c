@@ -4,11 +4,15 @@
 /* The agent's own grace covers its period. So what is left of the lease only has to cover a host
  * that reads a report late. */
 #define RENEW_AFTER_MS 2000
+/* At 0, an agent up to 441c426 would also end its overcommit, without which running programs may
+ * fail to fork. This much ends only its holds. */
+#define TOKEN_KB 1
 
 void offer_keeper_inherit(struct offer_keeper *k, const char *text, size_t len)
 {
     k->node = memory_offer_parse(text, len);
     k->orphaned = k->node.kb || k->node.expires;
+    k->is_old_agent = k->node.kb == TOKEN_KB || !k->node.expires; /* until it reports */
 }
 
 void offer_keeper_set(struct offer_keeper *k, uint64_t kb)
@@ -64,10 +68,12 @@ void offer_keeper_report(struct offer_keeper *k, vi_time now, const struct hv_re
     uint64_t until_ms = report->sequence + OFFER_LEASE_MS;
     bool has_aged = until_ms >= k->node.until_ms + RENEW_AFTER_MS;
     bool clock_began_anew = until_ms < k->node.until_ms; /* after a kexec */
-    bool heeds_expiry = k->node.kb && report->pressure.hold_scope != HOLD_UNTOLD;
 
+    k->is_old_agent = report->pressure.hold_scope == HOLD_UNTOLD;
+    k->holds_cgroups = report->pressure.hold_scope == HOLD_CGROUPS;
     k->report_ms = report->sequence;
-    if (heeds_expiry && (has_aged || clock_began_anew) && now >= k->renews_after) {
+    if (k->node.kb && !k->is_old_agent && (has_aged || clock_began_anew) &&
+        now >= k->renews_after) {
         k->renews = true;
         k->renews_after = now + OFFER_RENEWAL_GAP;
     }
@@ -75,12 +81,17 @@ void offer_keeper_report(struct offer_keeper *k, vi_time now, const struct hv_re
 
 static struct memory_offer present_offer(const struct offer_keeper *k)
 {
-    bool can_deliver = k->peer == HV_PEER_ACTS && !k->sending && !k->leaving_until;
+    /* The policy offers memory to a migrating guest if it would call the migration off for it. That
+     * takes too long for an agent that stops the whole guest. */
+    bool migrates = k->sending || k->leaving_until;
+    bool can_deliver = k->peer == HV_PEER_ACTS && (!migrates || k->holds_cgroups);
+    bool may_return = k->kb || k->orphaned;
 
     if (k->kb && can_deliver)
         return (struct memory_offer){
             .kb = k->kb, .expires = true, .until_ms = k->report_ms + OFFER_LEASE_MS};
-    return (struct memory_offer){.expires = k->kb || k->orphaned};
+    return (struct memory_offer){.kb = may_return && k->is_old_agent ? TOKEN_KB : 0,
+                                 .expires = may_return};
 }
 
 bool offer_keeper_step(struct offer_keeper *k)

@@ -28,6 +28,7 @@ struct offer_keeper {
     vi_time leaving_until; /* 0: no migration is announced */
 
     uint64_t report_ms; /* `seq` of the latest report */
+    bool is_old_agent, holds_cgroups;
     bool renews;
     vi_time renews_after;
 };

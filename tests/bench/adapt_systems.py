@@ -120,13 +120,14 @@ class Violin(Fixed):
         except (OSError, RuntimeError):
             if not self.is_down:
                 raise
-            return guest.target_kb, guest.limit_kb  # they stay in xenstore
+            node, = pathlib.Path(self.host.dir, "sim", "guests").glob("*.offer")  # as it stays in xenstore
+            limit, _, guest.expiry = node.read_text().partition(" ")
+            return guest.target_kb, int(limit)
         waits = target > guest.target_kb and time.monotonic() < (guest.urgent_at or 0) + self.late
         return guest.target_kb if waits else target, limit
 
     @contextlib.contextmanager
     def absent(self, guest, how):
-        """The simulated xenstore ends with the peer, so the guest doesn't see a stop withdraw its offer."""
         seq = guest.report["seq"]
         wait_for("it has an offer", lambda: guest.report["seq"] > seq and guest.report["limit_kb"] > guest.kb, 60)
         if how == "migrating":
@@ -138,11 +139,21 @@ class Violin(Fixed):
             assert migration.is_alive(), "the migration ended before the job"
             return
         self.is_down = True
-        self.host.stop(signal.SIGKILL if how == "killed" else signal.SIGTERM)
+        if how == "killed":
+            self.kill()
+        self.host.stop()
         yield
         self.host.start()
         self.lab.wait_members(2)
         self.is_down = False
+
+    def kill(self):
+        """All processes at once, so that none withdraws the offer."""
+        pids = self.host.pids()
+        for number in signal.SIGSTOP, signal.SIGKILL:
+            for pid in pids:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(pid, number)
 
     def settle(self):
         time.sleep(2.5 * WINDOW_S)

@@ -17,10 +17,10 @@ host, other = lab.hosts
 
 
 def report():
-    """Plays the guest's agent, and returns the offer."""
+    """Plays an agent that stops the whole guest, and returns the offer."""
     zeros = "swap_used_kb steal_ms cache_kb active_kb rise_kb read_kb refault_kb swap_in_kb stall_ms kills".split()
     host.sim(f"outside web {KB} v=1 seq={int(time.monotonic() * 1000)} total_kb={KB} available_kb={KB // 2} "
-             f"free_kb={KB // 2} limit_kb={host.sim('offer web').split()[0]} hold_scope=2 "
+             f"free_kb={KB // 2} limit_kb={host.sim('offer web').split()[0]} hold_scope=3 "
              + " ".join(f"{word}=0" for word in zeros))
     return host.sim("offer web")
 

@@ -8,6 +8,7 @@
 #include "xen/offer_keeper.h"
 
 #define WITHDRAWN "0 until_ms=0"
+#define TOKEN     "1 until_ms=0"
 #define NOTHING   "" /* is written */
 
 static struct vi_rng rng;
@@ -123,15 +124,15 @@ static void a_migration_withdraws_it(void **unused)
 {
     (void)unused;
     offer_keeper_leaving(&k, 0);
-    assert_string_equal(written(), WITHDRAWN);
-    assert_string_equal(report(VI_SEC, 2000, HOLD_UNTOLD), NOTHING);
+    assert_string_equal(written(), NOTHING); /* the policy decides for a hold of cgroups */
+    assert_string_equal(report(VI_SEC, 2000, HOLD_UNTOLD), TOKEN);
     assert_string_equal(report(HV_LEAVING_LASTS, 4000, HOLD_UNTOLD), "900 until_ms=9000");
 
     offer_keeper_sending(&k, true);
-    assert_string_equal(written(), WITHDRAWN);
+    assert_string_equal(written(), TOKEN);
     offer_keeper_set(&k, 800);
-    assert_string_equal(written(), WITHDRAWN);
-    assert_string_equal(report(VI_MIN, 60000, HOLD_CGROUPS), NOTHING);
+    assert_string_equal(written(), TOKEN);
+    assert_string_equal(report(VI_MIN, 60000, HOLD_GUEST), WITHDRAWN);
     offer_keeper_sending(&k, false);
     assert_string_equal(written(), "800 until_ms=65000");
 }
@@ -160,7 +161,7 @@ static void a_predecessors_offer_is_withdrawn(void **unused)
     (void)unused;
     k = (struct offer_keeper){0};
     offer_keeper_inherit(&k, "900", 3);
-    assert_string_equal(written(), WITHDRAWN);
+    assert_string_equal(written(), TOKEN);
 
     offer_keeper_set(&k, 0);
     assert_string_equal(written(), "0");
