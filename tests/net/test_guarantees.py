@@ -197,7 +197,7 @@ part("leaving", begin, with_a_lender)
 @test
 def leaving_auto():
     """a neighbour keeps what it uses, a warning names the lender, and it gets the rest when that is free"""
-    make(h1, "needy", 1000, env="b", maxmem=4000, used=3000)
+    make(h1, "needy", 1000, env="b", maxmem=4000, used=3600)
     wait_for("it has grown", lambda: listed(h1, "needy")["memory_mib"] > 3990, 120)
     h1.violin("mode", "observe")
     wait_for("the lender is named", lambda: re.search(r"idle has 39\d\d of its 6000 MiB", check(h1)))
@@ -226,7 +226,7 @@ part("reboots", begin)
 def a_rebooting_guest_keeps_its_memory():
     """a needy neighbour gets it only when the guest has powered off"""
     db = make(h1, "db", 6000, on_reboot="destroy")
-    make(h1, "needy", 1808, maxmem=3000, used=1800)
+    make(h1, "needy", 1808, maxmem=3000, used=2700)
     has(h1, "needy", why_no_growth="this host has no memory left")
     h1.sim("reboot db")
     evaluates(h1, "needy", 5)
