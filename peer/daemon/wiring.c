@@ -336,6 +336,7 @@ static const struct host_hooks host_hooks = {
     .in_backup = in_backup,
     .rolls_back = snapshots_roll_back,
     .sleeps = sleep_sleeps,
+    .failovers = protect_failovers,
     .clears_up = clears_up,
     .relieved_next = protect_relieved_next,
     .given = guests_disowned,

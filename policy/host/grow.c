@@ -233,14 +233,19 @@ void policy_grow_agents(struct policy *p, vi_time now, int64_t left, uint64_t ot
     if (!all.n)
         return;
 
-    for (enum claim claim = LENT; claim <= PROGRAMS; claim++)
+    kb = serve(p, &all, LENT, kb);
+    uint64_t kept = failover_kept_kb(p, now);
+    int64_t debt = (left < 0 ? -left : 0) + (int64_t)vi_excess(kept, kb);
+
+    kb = vi_excess(kb, kept);
+    for (enum claim claim = DANGER; claim <= PROGRAMS; claim++)
         kb = serve(p, &all, claim, kb);
     kb = serve(p, &all, AHEAD, vi_excess(kb, others));
     (void)serve(p, &all, CACHE, vi_excess(kb, p->headroom.wanted_kb));
     for (unsigned i = 0; i < all.n; i++)
         grant(p, now, &all.at[i]);
 
-    reclaim_for(p, now, &all, left < 0 ? -left : 0, full);
+    reclaim_for(p, now, &all, debt, full);
 }
 
 static uint64_t for_bursts(const struct policy *p, vi_time now)
@@ -280,9 +285,14 @@ static uint64_t offer_for(struct policy *p, vi_time now, const struct guest_stat
 {
     if (!p->cfg.automatic || g->stuck)
         return 0;
-    if (g->in.frozen && !keep_here(p, now, g, more) && !g->in.waits)
+
+    int64_t to_borrow = more - (int64_t)p->failovers.kb;
+    bool has_lent = g->in.target_kb + STEP_KB < g->in.own_kb;
+    if (g->in.frozen && !keep_here(p, now, g, has_lent ? more : to_borrow) && !g->in.waits)
         return vi_lesser(g->in.target_kb, g->in.current_kb);
-    return more > 4 * STEP_KB ? g->in.max_kb : g->in.target_kb;
+    if (to_borrow > 4 * STEP_KB)
+        return g->in.max_kb;
+    return has_lent && more > 4 * STEP_KB ? vi_lesser(g->in.own_kb, g->in.max_kb) : g->in.target_kb;
 }
 
 /* A limit promises nothing. It only keeps an agent from holding its programs back in vain. */

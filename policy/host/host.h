@@ -148,6 +148,12 @@ struct policy_talk {
     double bytes_s;
 };
 
+/* A protected guest that this host would start if `host` died. */
+struct policy_failover {
+    struct vi_id host;
+    uint64_t kb;
+};
+
 struct policy_snapshot {
     vi_time at;       /* when the counters were read; 0: now */
     vi_time asked_at; /* targets that were set since then may not show yet; 0: all do */
@@ -170,6 +176,9 @@ struct policy_snapshot {
     struct policy_rules rules;
     const struct policy_talk *talks; /* sorted, the greatest rate first */
     unsigned n_talks;
+    /* No guest grows into their memory. Only a full evaluation reads them. */
+    const struct policy_failover *failovers;
+    unsigned n_failovers;
     const struct policy_guest *guests;
     unsigned n_guests;
     const struct policy_env *envs;
@@ -467,10 +476,11 @@ struct policy_view {
     uint32_t weight;
     vi_time report_age; /* VI_NEVER: there was none yet */
     bool short_of_memory, short_of_cpu;
-    bool stuck;       /* its balloon doesn't follow its target */
-    double wait_pct;  /* of one CPU, for which its vCPUs have waited */
-    bool too_small;   /* it has needed more than its maximum for a while */
-    uint64_t idle_kb; /* what it would lend if it had a `min-memory` */
+    bool yields_to_failover; /* it could grow, but for the memory that a failover needs */
+    bool stuck;              /* its balloon doesn't follow its target */
+    double wait_pct;         /* of one CPU, for which its vCPUs have waited */
+    bool too_small;          /* it has needed more than its maximum for a while */
+    uint64_t idle_kb;        /* what it would lend if it had a `min-memory` */
 
     bool has_agent;    /* the rest is known */
     bool grew_in_vain; /* more memory did not lessen its pressure, so its cache gets none */

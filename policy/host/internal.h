@@ -305,6 +305,7 @@ struct policy {
     struct host_io io;
     uint64_t snapshot_reserved_kb, reclaimable_kb;
     struct policy_headroom headroom;
+    struct failovers failovers;
     uint32_t headroom_low; /* a bit for each evaluation */
     bool awaits_memory;
     vi_time listed_at;    /* `asked_at` of the snapshot */
@@ -479,6 +480,8 @@ void policy_lend(struct policy *p, vi_time now, int64_t spare, int64_t needed);
 /* Reclaims without waiting for a window: cache, too, for the programs in danger, and free memory
  * for all that programs want. */
 void policy_reclaim_for_burst(struct policy *p, vi_time now, int64_t danger_kb, int64_t wanted_kb);
+/* Reclaims what was borrowed before a failover needed it, while programs don't use it yet. */
+void policy_reclaim_for_failover(struct policy *p, vi_time now, int64_t spare);
 /* Reclaims from borrowers what lenders need again, and what guests lack of their shares. */
 void policy_reclaim_shares(struct policy *p, vi_time now, int64_t lent_kb, int64_t shares_kb);
 /* What a burst could get of this guest within seconds. */

@@ -156,6 +156,7 @@ static int64_t coming_kb(const struct policy *p)
 /* Those up to FOR_SHARE wait for no window. The next two wait only for a guest's own memory. */
 enum need {
     FOR_GUARANTEE,
+    FOR_FAILOVER,
     FOR_DANGER,
     FOR_BURST,
     FOR_OWNER,
@@ -169,13 +170,13 @@ enum need {
 
 static bool is_promised(enum need need)
 {
-    return need == FOR_GUARANTEE || need == FOR_START;
+    return need == FOR_GUARANTEE || need == FOR_FAILOVER || need == FOR_START;
 }
 
 static uint64_t offers(const struct policy *p, vi_time now, const struct guest_state *g,
                        enum need need)
 {
-    if (need == FOR_GUARANTEE) /* what a guest has borrowed is called in without waiting */
+    if (need == FOR_GUARANTEE || need == FOR_FAILOVER)
         return borrowed_unused_kb(p, now, g);
     if (need == FOR_START)
         return policy_for_start_kb(p, now, g);
@@ -264,6 +265,7 @@ static unsigned next_to_give(const struct policy *p, const uint64_t *offer, cons
 static void reclaim(struct policy *p, vi_time now, int64_t kb, enum need need)
 {
     static const char *const why[] = {[FOR_GUARANTEE] = "; another guest lacks its own memory",
+                                      [FOR_FAILOVER] = "; a failover would need it",
                                       [FOR_DANGER] = "; another guest is running out",
                                       [FOR_BURST] = "; another guest needs it",
                                       [FOR_OWNER] = "; another guest has lent it",
@@ -311,6 +313,14 @@ void policy_reclaim_shares(struct policy *p, vi_time now, int64_t lent_kb, int64
 {
     reclaim(p, now, lent_kb - coming_kb(p), FOR_OWNER);
     reclaim(p, now, shares_kb - coming_kb(p), FOR_SHARE);
+}
+
+void policy_reclaim_for_failover(struct policy *p, vi_time now, int64_t spare)
+{
+    int64_t kept = (int64_t)failover_kept_kb(p, now), lacks = kept - spare - coming_kb(p);
+
+    if (kept && lacks > STEP_KB)
+        reclaim(p, now, lacks, FOR_FAILOVER);
 }
 
 /* ---- returning ---- */

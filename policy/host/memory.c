@@ -351,7 +351,7 @@ static uint64_t wanted(const struct policy *p, const struct guest_state *g)
  * is needed to bring the following ones back into their ranges. */
 static void grow(struct policy *p, vi_time now, struct hungry *over, unsigned n, uint64_t left)
 {
-    uint64_t later = 0;
+    uint64_t later = 0, kept = failover_kept_kb(p, now);
     for (unsigned i = 0; i < n; i++)
         later += least_more(p, over[i].g);
     for (unsigned i = 0; i < n; i++) {
@@ -360,9 +360,9 @@ static void grow(struct policy *p, vi_time now, struct hungry *over, unsigned n,
         later -= least;
         if (want <= g->in.target_kb + STEP_KB)
             continue; /* it is growing already, or has its maximum */
-        may = left > later ? left - later : 0;
-        if (may < least)
-            may = least < left ? least : left;
+        uint64_t lent = vi_lesser(vi_excess(g->in.own_kb, had), left);
+        uint64_t most = vi_greater(lent, vi_excess(left, kept));
+        may = vi_greater(vi_excess(most, later), vi_lesser(least, most));
         g->desired_kb = want;
         more = want - g->in.target_kb;
         if (more > may) {
@@ -394,13 +394,14 @@ static uint64_t needed_without_agent(const struct policy *p)
     return kb;
 }
 
-/* A page cache grows only beside the headroom. */
-static int64_t needed_here(const struct policy *p)
+/* A page cache grows only beside the headroom, and any guest only beside a failover's memory. */
+static int64_t needed_here(const struct policy *p, vi_time now)
 {
     uint64_t kb = 0;
     for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
         kb += g->need.lacks_kb;
-    return (int64_t)(needed_without_agent(p) + (kb < STEP_KB ? 0 : kb + p->headroom.wanted_kb));
+    kb = needed_without_agent(p) + (kb < STEP_KB ? 0 : kb + p->headroom.wanted_kb);
+    return kb ? (int64_t)(kb + failover_kept_kb(p, now)) : 0;
 }
 
 /* A guest isn't short of what others are giving up for it, so nobody migrates for that. */
@@ -446,7 +447,8 @@ static void count_memory(struct policy *p, vi_time now, const struct policy_snap
 {
     int64_t left = spare(p, s) - policy_owed_kb(p);
 
-    p->headroom.kept_kb = vi_lesser(positive(left), p->headroom.wanted_kb);
+    p->headroom.kept_kb =
+        vi_lesser(vi_excess(positive(left), failover_kept_kb(p, now)), p->headroom.wanted_kb);
     p->headroom.withheld_kb = p->reclaimable_kb = 0;
     if (p->cfg.automatic) {
         p->reclaimable_kb = (uint64_t)policy_releasing_kb(p);
@@ -494,17 +496,21 @@ void policy_plan_memory(struct policy *p, vi_time now, const struct policy_snaps
     p->load.total_kb = s->total_kb;
     note_teardown(p, s);
     policy_keep_guarantees(p, now, spare(p, s));
+    failover_measure(p, now, s, spare(p, s) - policy_owed_kb(p));
+    policy_reclaim_for_failover(p, now, spare(p, s) - policy_owed_kb(p));
     policy_grow_agents(p, now, spare_for_growth(p, s) - policy_called_in_kb(p),
                        needed_without_agent(p), true);
     grow(p, now, over, n, positive(spare_for_growth(p, s) - policy_owed_kb(p)));
     if (p->cfg.automatic)
         borrowed_take_back(p, now);
-    policy_lend(p, now, spare(p, s), needed_here(p));
+    policy_lend(p, now, spare(p, s), needed_here(p, now));
 
     int64_t left = spare(p, s) + p->teardown_kb - policy_owed_kb(p);
     int64_t comes = (int64_t)reclaimable(p, now) + (left < 0 ? left : 0);
-    policy_name_needs(p, now, left,
-                      name_shortages(p, now, over, n, positive(comes)) + positive(left));
+    int64_t to_borrow = left - (int64_t)p->failovers.kb;
+    uint64_t for_growth = positive((int64_t)reclaimable(p, now) + (to_borrow < 0 ? to_borrow : 0));
+    policy_name_needs(p, now, to_borrow,
+                      name_shortages(p, now, over, n, for_growth) + positive(to_borrow));
     policy_tell_limits(p, now, left, true);
     name_debts(p, now, positive(-comes - (int64_t)p->cfg.reserve_kb));
     count_memory(p, now, s);
@@ -538,6 +544,6 @@ void policy_count_room(struct policy *p, vi_time now, const struct policy_snapsh
                        needed_without_agent(p), false);
     policy_tell_limits(p, now, spare(p, s) - policy_owed_kb(p), false);
     if (spare(p, s) < 0)
-        policy_lend(p, now, spare(p, s), needed_here(p));
+        policy_lend(p, now, spare(p, s), needed_here(p, now));
     count_memory(p, now, s);
 }

@@ -543,6 +543,10 @@ int policy_probe_answer(struct policy *p, vi_time now, const struct vi_id *from,
     room.fits = policy_can_take(p, &needs, reserved_kb, reserved_pct, arrivals, room.why,
                                 sizeof room.why) == 0 &&
                 !policy_beyond_range(p, &all, reserved_pct, room.why, sizeof room.why);
+    if (room.fits && failover_is_crowded_out(p, from, needs.kb, all.kb - needs.kb)) {
+        room.fits = false;
+        snprintf(room.why, sizeof room.why, "it keeps its free memory for a failover");
+    }
     if (room.fits && from)
         promise(p, now, from, &needs);
     if (reserved_kb > p->snapshot_reserved_kb)
@@ -586,6 +590,7 @@ bool policy_view(const struct policy *p, vi_time now, const struct vi_id *guest,
     v->report_age = g->report_at == VI_NEVER ? VI_NEVER : now - g->report_at;
     v->short_of_memory = g->short_kb > 0 && !g->short_ahead;
     v->short_of_cpu = g->short_cpu;
+    v->yields_to_failover = failover_limits(p, now, g);
     v->stuck = g->stuck;
     v->wait_pct = fmax(g->demand_pct - g->used_pct, 0);
     v->too_small = g->cramped >= 2 * p->cfg.of ||

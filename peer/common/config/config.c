@@ -239,6 +239,9 @@ static const struct key keys[] = {
     K_WHOLE("shrink-window", shrink_window, 600, 10, 86400, "s",
             "How far back the policy looks before it takes memory from a guest: the guest keeps "
             "what it used at the peak of that time."),
+    K_WORD("grow-into-failover", grow_into_failover, "no", "yes|no",
+           "Whether guests may grow or be balanced into the memory that this host needs to start "
+           "another host's protected guests. With `yes`, a failover may find no capacity."),
     K_WHOLE("settle-time", settle_time, 60, 0, 86400, "s",
             "How long after its start a guest is not migrated."),
     K_WHOLE("cooldown", cooldown, 300, 0, 86400, "s",

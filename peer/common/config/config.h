@@ -66,6 +66,7 @@ struct config {
     /* policy */
     char mode[CONFIG_TEXT];
     char placement[CONFIG_TEXT];
+    char grow_into_failover[CONFIG_TEXT];
     long memory_reserve;    /* MiB */
     long dom0_cpu;          /* percent of one CPU */
     long evaluation_period; /* s */

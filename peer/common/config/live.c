@@ -19,7 +19,7 @@ static const char *const live[] = {
     "evaluations-of", "range-low", "range-high", "memory-floor", "min-memory", "shrink-window",
     "settle-time", "cooldown", "no-return", "moves-per-hour", "arrivals-max", "payoff-horizon",
     "forecast-after", "report-stale", "saturation", "uplink-speed", "disk-speed", "env-cooldown",
-    "foreign-disk-size", "env-moves-at-once", "max-pause"};
+    "foreign-disk-size", "env-moves-at-once", "max-pause", "grow-into-failover"};
 
 bool config_is_live(const char *name)
 {

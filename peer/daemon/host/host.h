@@ -79,6 +79,7 @@ struct host_hooks {
     bool (*in_backup)(const struct daemon *d, const struct vi_id *guest);
     bool (*rolls_back)(const struct daemon *d, const struct vi_id *guest);
     bool (*sleeps)(const struct daemon *d, const struct vi_id *member);
+    unsigned (*failovers)(const struct daemon *d, struct policy_failover out[POLICY_GUESTS]);
     /* A guest has left, but what it leaves behind isn't destroyed or set aside yet. Or one that is
      * off has still to leave. */
     bool (*clears_up)(const struct daemon *d);
@@ -310,6 +311,8 @@ void host_snapshot_taken(struct daemon *d, uint64_t promised_kb);
 uint64_t host_promised_since(const struct daemon *d, uint64_t kb);
 /* Guests that are arriving by a handover. */
 unsigned host_arrivals(const struct daemon *d);
+/* Lists the guests for which this host stands by, and returns how many. */
+unsigned host_failovers(const struct daemon *d, struct policy_failover out[POLICY_GUESTS]);
 /* Sectors for disks that aren't made yet; those of the guest `but`, if not NULL, don't count. */
 uint64_t host_disk_room_promised(const struct daemon *d, const struct vi_id *but);
 bool host_is_moving(const struct daemon *d, const struct vi_id *guest);

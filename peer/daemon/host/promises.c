@@ -47,6 +47,11 @@ unsigned host_arrivals(const struct daemon *d)
     return host_promised(d, HOST_BY_HANDOVER, &kb, &pct);
 }
 
+unsigned host_failovers(const struct daemon *d, struct policy_failover out[POLICY_GUESTS])
+{
+    return d->host->hooks->failovers(d, out);
+}
+
 uint64_t host_disk_room_promised(const struct daemon *d, const struct vi_id *but)
 {
     return d->host->hooks->disk_room_promised(d, but);

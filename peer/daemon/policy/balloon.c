@@ -42,6 +42,9 @@ static const char *why_no_growth(const struct hv_guest *g, const struct policy_v
     if (v->grew_in_vain && v->suffers)
         return "more memory did not lessen its pressure: look for a container or service at its "
                "own limit";
+    if (v->yields_to_failover)
+        return "this host keeps its free memory for a failover: add capacity, or set "
+               "`grow-into-failover`";
     return v->short_of_memory ? "this host has no memory left" : NULL;
 }
 

@@ -270,6 +270,7 @@ static void warn_of_shortage(struct daemon *d)
 static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
 {
     static struct policy_env envs[POLICY_ENVS];
+    struct policy_failover failovers[POLICY_GUESTS];
     struct policy_event ev = {.kind = kind};
     struct policy_snapshot *s = &ev.snapshot;
     s->at = host_guests(d)->at;
@@ -302,6 +303,9 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
         policy_step(d->policy, now, &ev);
         return;
     }
+    s->failovers = failovers;
+    s->n_failovers =
+        strcmp(d->cfg.grow_into_failover, "yes") != 0 ? host_failovers(d, failovers) : 0;
     places_rules_snapshot(d, s);
     ethernet_traffic_snapshot(d, now, s);
     policy_step(d->policy, now, &ev);

@@ -1,8 +1,8 @@
 /* Makes this host ready to start another host's guest, and says how far it is.
  *
  * The steps: fetch the recipe, have the hypervisor check it and fetch the images, make room for the
- * disks. Memory isn't reserved: the host says at any time whether it has enough for all guests of
- * that owner for which it stands by. */
+ * disks. Memory is kept only from the policy: the host says at any time whether it has enough for
+ * all guests of that owner for which it stands by. */
 #include "peer/daemon/protect/internal.h"
 
 #include <stdio.h>
@@ -128,6 +128,24 @@ uint64_t protect_promised_kb(const struct daemon *d)
         kb += pg ? pg->recipe.kb : 0;
     }
     return kb;
+}
+
+unsigned protect_failovers(const struct daemon *d, struct policy_failover out[POLICY_GUESTS])
+{
+    struct survive_view v;
+    unsigned pos = 0, n = 0;
+
+    while (n < POLICY_GUESTS && survive_next(d->survive, &pos, &v)) {
+        const struct vi_id *guest = &v.entry->guest;
+        bool stands_by = v.role == SURVIVE_STANDBY && !vi_id_is_zero(&v.copy) && !v.off;
+        if (!stands_by || v.claiming || handover_brings(d->handovers, guest))
+            continue;
+
+        const struct protected_guest *pg = protected_find(d, guest);
+        if (pg && pg->hash)
+            out[n++] = (struct policy_failover){.host = v.entry->owner.host, .kb = pg->recipe.kb};
+    }
+    return n;
 }
 
 /* Memory for the guests of the same owner that would be started here before this one. Those that

@@ -41,6 +41,8 @@ int protect_home_answer(struct daemon *d, const uint8_t *body, size_t len, uint8
 const char *protect_needs_image(const struct daemon *d, const uint8_t hash[IMAGE_HASH]);
 /* Memory for guests that this host is taking over. */
 uint64_t protect_promised_kb(const struct daemon *d);
+/* For host_failovers(). Guests whose memory is promised already are left out. */
+unsigned protect_failovers(const struct daemon *d, struct policy_failover out[POLICY_GUESTS]);
 
 /* ---- renewal.c ---- */
 

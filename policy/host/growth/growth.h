@@ -68,4 +68,24 @@ uint64_t borrowed_surplus_kb(const struct policy *p, vi_time now, const struct g
 /* Takes back what guests haven't needed for a window, although nobody else wants it. */
 void borrowed_take_back(struct policy *p, vi_time now);
 
+/* ---- failover.c: what it must leave to protected guests ---- */
+
+struct failovers {
+    uint64_t possible_kb; /* what could be started here if no guest had borrowed */
+    uint64_t kb;          /* the part of that which the worst failure of one host needs */
+    unsigned n;
+    struct policy_failover guests[POLICY_GUESTS]; /* sorted by host */
+};
+
+/* `spare` is what the host may give. */
+void failover_measure(struct policy *p, vi_time now, const struct policy_snapshot *s,
+                      int64_t spare);
+/* What must stay free, beside the idle memory of lenders. */
+uint64_t failover_kept_kb(const struct policy *p, vi_time now);
+bool failover_limits(const struct policy *p, vi_time now, const struct guest_state *g);
+/* Would a guest of `kb` from that host take the memory of a failover that fits now? `promised_kb`
+ * was promised since the last snapshot. */
+bool failover_is_crowded_out(const struct policy *p, const struct vi_id *from, uint64_t kb,
+                             uint64_t promised_kb);
+
 #endif

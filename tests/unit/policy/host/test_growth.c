@@ -235,6 +235,63 @@ static void a_container_that_reads_most_gains_nothing(void **unused)
     thrashes_at_its_limit(50000, 16000);
 }
 
+/* ---- failovers ---- */
+
+static struct policy_failover guests[4];
+
+/* The worst failure needs a guest's size. The last guest wouldn't fit anyway. */
+static void stand_by(void)
+{
+    guests[0] = guests[2] = (struct policy_failover){ph_id('p', 0), kb(0.5)};
+    guests[1] = (struct policy_failover){ph_id('p', 1), kb(0.6)};
+    guests[3] = (struct policy_failover){ph_id('p', 1), kb(9)};
+    h.ph.s.failovers = guests;
+    h.ph.s.n_failovers = 4;
+    lh_run(&h, 10 * VI_SEC);
+}
+
+static void growth_leaves_what_a_failover_needs(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(2.5, 0.2, SIM_HAS_AGENT);
+
+    stand_by();
+    assert_false(ph_view(&h.ph, 0).yields_to_failover);
+    use(g, 1.4);
+    minutes(1);
+    assert_in_range(g->target_kb, kb(1.45), kb(1.5));
+    assert_true(g->kernel.watch.limit_kb <= g->target_kb);
+    assert_true(ph_view(&h.ph, 0).yields_to_failover);
+    assert_rests();
+
+    h.ph.s.n_failovers = 0;
+    minutes(1);
+    assert_true(g->target_kb > kb(1.6));
+}
+
+static void a_new_standby_takes_back_what_is_unused(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(2, 0.2, SIM_HAS_AGENT);
+
+    use(g, 0.88);
+    assert_true(g->target_kb > kb(1.2));
+    stand_by();
+    assert_int_equal(g->target_kb, kb(1));
+}
+
+static void a_lender_gets_its_own_memory_before_a_failover(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(2, 0.2, SIM_HAS_AGENT);
+
+    stand_by();
+    h.ph.guest[0].min_kb = kb(1);
+    h.ph.guest[0].own_kb = kb(2);
+    use(g, 1.9);
+    assert_int_equal(g->kernel.kills, 0);
+}
+
 /* ---- offers ---- */
 
 static void a_guest_that_migrates_is_offered_nothing(void **unused)
@@ -269,6 +326,9 @@ int main(void)
         BOTH(data_that_is_read_in_cycles_gets_its_cache),
         SMALL(a_container_beside_a_backup_gains_nothing),
         SMALL(a_container_that_reads_most_gains_nothing),
+        BOTH(growth_leaves_what_a_failover_needs),
+        BOTH(a_new_standby_takes_back_what_is_unused),
+        SMALL(a_lender_gets_its_own_memory_before_a_failover),
         SMALL(a_guest_that_migrates_is_offered_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,5 @@
 /* Where a guest goes whose disks have a standby copy. */
+#include "policy/host/internal.h"
 #include "tests/unit/policy/host/one_host.h"
 
 static unsigned hungry;
@@ -58,9 +59,38 @@ static void test_an_order_prefers_the_standby(void **unused)
     assert_string_equal(ph_choice(&h, hungry, standby), "chosen: it has the standby copy");
 }
 
+static bool takes(unsigned peer, uint64_t mib)
+{
+    struct policy_needs needs = {.kb = mib * PH_MIB};
+    struct vi_id from = ph_id('p', peer);
+    uint8_t question[POLICY_PROBE], answer[POLICY_PROBE];
+    struct policy_room room;
+    int len = encode_as(policy_needs, &needs, question, sizeof question);
+
+    len = policy_probe_answer(h.p, h.now, &from, question, (size_t)len, 0, 0, 0, answer);
+    assert_int_equal(decode_as(policy_room, &room, answer, (size_t)len), 0);
+    return room.fits;
+}
+
+static void balancing_leaves_what_a_failover_needs(void **unused)
+{
+    struct policy_failover guest = {ph_id('p', 0), 10000 * PH_MIB};
+    (void)unused;
+    h.s.failovers = &guest;
+    h.s.n_failovers = 1;
+    ph_open(&h);
+    ph_run(&h, 2);
+
+    assert_true(takes(1, 5000));
+    assert_false(takes(1, 10000));
+    assert_true(takes(0, 10000)); /* it is the protected guest itself */
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(balancing_leaves_what_a_failover_needs, set_up_empty,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_a_protected_guest_goes_only_to_its_standby, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_an_order_prefers_the_standby, set_up, tear_down),
