@@ -12,7 +12,7 @@ check: need
 SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests/hostile tests/oom tests/trace tests/soak tests/survive \
     unit/sim/test_scale unit/sim/test_adapt unit/policy/handover/test_model)
 # These have many hosts, load the machine, or take minutes. It leaves them to check-net-slow.
-NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup copies detach disk_mishaps disks drain envcreate envmove fair \
+NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup copies detach disk_mishaps disks drain envcreate envmove failover_capacity fair \
     federation flood full_host guarantees guest_set images isolation keys large manual many nat off offers operations own_file owners \
     protect_changes protect_off quota rules same_env shared shutdown_order sleep stalls threads transient verdict vlans whole years)
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
@@ -178,7 +178,7 @@ check-many: faults
 check-crowd: need $(BUILD)/violin $(BUILD)/tests/crowd
 	$(Q)CROWD_TOOL=$(BUILD)/tests/crowd VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 crowd \
 	    "$(PYTHON) tests/net/check_crowd.py"
-LONG := $(addprefix long-,sim survive weeks net late faults fuzz xen-memory xen-guests xen-pause xen-adapt xen)
+LONG := $(addprefix long-,sim survive twice weeks net late faults fuzz xen-memory xen-guests xen-pause xen-adapt xen)
 .PHONY: $(LONG)
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
@@ -186,9 +186,11 @@ check-long: need-all
 	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-xenstore check-agent check-disk-operator check-shared check-upgrade check-package check-many check-crowd model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-sim:
-	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive,$(SIMS))"
+	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive %/twice,$(SIMS))"
 long-survive: need $(BUILD)/tests/survive
 	$(Q)$(RUN) --show --timeout 14400 survive "env SEEDS=10000 PAIRS=all $(BUILD)/tests/survive"
+long-twice: need $(BUILD)/tests/twice
+	$(Q)$(RUN) --show --timeout 14400 twice "env SEEDS=200 HOURS=24 $(BUILD)/tests/twice"
 long-weeks: need $(BUILD)/tests/weeks
 	$(Q)$(RUN) --timeout 43200 weeks "env SEEDS=100 DAYS=7 $(BUILD)/tests/weeks"
 long-late:
@@ -246,7 +248,7 @@ check-tsan: need
 tsan-built: need
 	$(Q)$(MAKE) $(TSAN) all $(BUILD)/tsan/libsim.a
 # ASan's mlock(), which test_resident is about, does nothing. The others are long simulations of cores that shorter ones run, too.
-NOT_ASAN  := %/test_resident $(if $(WHOLE),,%/policy/handover/test_model %/sim/test_scale %/sim/test_scenario %/trace)
+NOT_ASAN  := %/test_resident $(if $(WHOLE),,%/policy/handover/test_model %/sim/test_scale %/sim/test_scenario %/trace %/twice)
 ASAN_UNIT := $(filter-out $(NOT_ASAN),$(UNIT))
 ASAN_SIMS := $(filter-out $(NOT_ASAN),$(SIMS))
 # The simulators play a few seeds, and no pairs of faults. The weeks begin with a seed that check-sim hasn't played.
