@@ -58,6 +58,8 @@ static struct claimant claims_of(const struct policy *p, vi_time now, struct gue
 
     claim_for_programs(p, now, &c);
     c.claim[CACHE] = vi_lesser(g->need.cache_to_kb, g->in.max_kb);
+    if (p->load.draining && g->in.movable) /* it would only be harder to place */
+        c.claim[CACHE] = vi_lesser(c.claim[CACHE], g->in.own_kb);
 
     uint64_t needs = vi_greater(c.claim[PROGRAMS], c.claim[CACHE]);
     c.claim[LENT] = vi_lesser(needs, g->in.own_kb);

@@ -72,11 +72,28 @@ static uint64_t kept_for_cache(const struct guest_state *g)
     return filled + filled / CACHE_ROOM_PARTS;
 }
 
+/* Another host may have room for it at its configured size. */
+static bool slim_for_drain(struct policy *p, vi_time now, struct guest_state *g)
+{
+    bool is_left_behind = p->load.draining && g->in.movable && g->stays[0];
+    uint64_t kb = is_left_behind ? borrowed_unused_kb(p, now, g) : 0;
+    if (!kb)
+        return false;
+
+    policy_set_target(p, now, g, g->in.target_kb - kb, "; it may fit on another host then");
+    evidence_forget(g);
+    return true;
+}
+
 void borrowed_take_back(struct policy *p, vi_time now)
 {
     unsigned n = 0;
 
     for (struct guest_state *g = p->guests; g < p->guests + p->top && n < CHANGES / 2; g++) {
+        if (slim_for_drain(p, now, g)) {
+            n++;
+            continue;
+        }
         if (!borrowed_beyond(p, g, 0) || g->wanted_kb || now - g->grown_at < p->cfg.shrink_window)
             continue;
 

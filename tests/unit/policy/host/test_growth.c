@@ -205,6 +205,22 @@ static void data_that_is_read_in_cycles_gets_its_cache(void **unused)
     assert_true(g->kernel.refault_kb <= refault_kb);
 }
 
+static void borrowed_cache_does_not_block_a_drain(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(8, 0.4, SIM_HAS_AGENT);
+
+    g->cfg.load.reads_kb_s = g->cfg.load.working_set_kb = kb(2);
+    minutes(2);
+    assert_true(g->target_kb > kb(2));
+
+    h.ph.peer[0].load.free_kb = kb(1.2);
+    policy_set_draining(h.ph.p, h.ph.now, true);
+    for (unsigned i = 0; i < 120 && !h.ph.t.moves; i++)
+        lh_run(&h, VI_SEC);
+    assert_int_equal(h.ph.t.moves, 1);
+}
+
 static void thrashes_at_its_limit(uint64_t refaults_kb_s, uint64_t backup_kb_s)
 {
     struct sim_guest *g = host_with_guest(8, 0.2, SIM_HAS_AGENT);
@@ -324,6 +340,7 @@ int main(void)
         SMALL(recurring_jobs_keep_their_memory),
         BOTH(a_start_gets_unused_memory_at_once),
         BOTH(data_that_is_read_in_cycles_gets_its_cache),
+        SMALL(borrowed_cache_does_not_block_a_drain),
         SMALL(a_container_beside_a_backup_gains_nothing),
         SMALL(a_container_that_reads_most_gains_nothing),
         BOTH(growth_leaves_what_a_failover_needs),
