@@ -263,9 +263,8 @@ static bool is_rising(const struct guest_state *g, vi_time now)
     return policy_need_kb(g, now, 1) > g->used_kb + STEP_KB;
 }
 
-/* A guest can't grow while it migrates, so it stays if it runs out and `more` would help. Returns
- * whether its migration is sure to end: an order or a drain gives way only for a lender. */
-static bool keep_here(struct policy *p, vi_time now, const struct guest_state *g, int64_t more)
+/* A guest can't grow while it migrates, so it stays if it runs out and `more` would help. */
+static void keep_here(struct policy *p, vi_time now, const struct guest_state *g, int64_t more)
 {
     uint64_t lacks = vi_excess(vi_lesser(policy_need_kb(g, now, p->cfg.range_high), g->in.max_kb),
                                g->in.target_kb);
@@ -274,10 +273,14 @@ static bool keep_here(struct policy *p, vi_time now, const struct guest_state *g
     struct policy_effect *fx = runs_out && lacks > 4 * STEP_KB && more >= (int64_t)lacks
                                    ? policy_push(p, POLICY_FX_STAY)
                                    : NULL;
-    if (!fx)
-        return false;
 
-    fx->guest = g->in.uuid;
+    if (fx)
+        fx->guest = g->in.uuid;
+}
+
+/* An order or a drain gives way only for a lender. */
+static bool migration_gives_way(const struct guest_state *g)
+{
     return g->in.target_kb + 2 * STEP_KB < g->in.own_kb || !vi_id_is_zero(&g->going_to);
 }
 
@@ -290,7 +293,9 @@ static uint64_t offer_for(struct policy *p, vi_time now, const struct guest_stat
 
     int64_t to_borrow = more - (int64_t)p->failovers.kb;
     bool has_lent = g->in.target_kb + STEP_KB < g->in.own_kb;
-    if (g->in.frozen && !keep_here(p, now, g, has_lent ? more : to_borrow) && !g->in.waits)
+    if (g->in.frozen)
+        keep_here(p, now, g, has_lent ? more : to_borrow);
+    if (g->in.frozen && !migration_gives_way(g) && !g->in.waits)
         return vi_lesser(g->in.target_kb, g->in.current_kb);
     if (to_borrow > 4 * STEP_KB)
         return g->in.max_kb;

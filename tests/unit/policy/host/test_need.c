@@ -201,6 +201,7 @@ static void a_migration_gives_way_to_a_burst(void **unused)
     h.ph.guest[0].own_kb = kb(3); /* it has lent, so any migration gives way */
     minutes(1);
     assert_true(lives(g, 1.2) && g->sending);
+    assert_true(g->kernel.watch.limit_kb > g->current_kb); /* so it is held until then */
     assert_true(lives(g, 6) && !g->sending);
 }
 
