@@ -12,9 +12,10 @@ check: need
 SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests/hostile tests/oom tests/trace tests/soak tests/survive \
     unit/sim/test_scale unit/sim/test_adapt unit/policy/handover/test_model)
 # These have many hosts, load the machine, or take minutes. It leaves them to check-net-slow.
-NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup copies detach disk_mishaps disks drain envcreate envmove failover_capacity fair \
-    federation flood full_host guarantees guest_set images isolation keys large manual many nat off offers operations own_file owners \
-    protect_changes protect_off quota rules same_env shared shutdown_order sleep stalls threads transient verdict vlans whole years)
+NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup copies detach disk_mishaps disks drain env_changes envcreate \
+    envmove failover_capacity fair federation flood full_host guarantees guest_set images isolation keys large manual many nat off offers \
+    operations own_file owners protect_changes protect_off quota rules same_env shared shutdown_order sleep stalls threads transient verdict \
+    vlans whole years)
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)
@@ -162,7 +163,7 @@ UPGRADE  = VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3
 .PHONY: check-upgrade-last
 check-upgrade: check-upgrade-first check-upgrade-protected check-upgrade-last
 check-upgrade-last: need $(BUILD)/violin $(call released,0773e67)
-	$(Q)$(UPGRADE) upgrade-last $(call upgrades,0773e67,protected_upgrade operations_upgrade site_upgrade)
+	$(Q)$(UPGRADE) upgrade-last $(call upgrades,0773e67,protected_upgrade operations_upgrade site_upgrade changes_upgrade)
 check-upgrade-first: need $(BUILD)/violin $(call released,$(FIRST))
 	$(Q)$(UPGRADE) upgrade $(call upgrades,$(FIRST),interface domain_upgrade upgrade auto_upgrade)
 check-upgrade-protected: need $(BUILD)/violin $(call released,$(PROTECTING))

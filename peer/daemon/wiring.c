@@ -375,6 +375,7 @@ static const struct envs_hooks envs_hooks = {
     .closing = env_closing,
     .participants = ethernet_participants,
     .away = ethernet_away,
+    .set_rules = places_rules_set,
     .older_host = places_older_host,
     .foreign = {.may_define = federation_definition,
                 .has_room_for = federation_room_definition,

@@ -2,7 +2,7 @@
 #include <stdint.h>
 #include <stddef.h>
 
-#include "peer/daemon/envs/record.h"
+#include "peer/daemon/envs/change.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -16,6 +16,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct env_migration_record m;
     struct env_annex a;
     struct env_grant_record g;
+    struct env_change c;
+    struct vi_id key;
+    if (!env_change_decode(&c, data, size))
+        env_change_key(&key, &c.head.env, &c.is);
     if (!decode_signed(env_grant_record, &g, data, size) &&
         (g.is.n_keys > GRANT_KEYS || (g.is.owner[0] && !grant_owner_valid(g.is.owner))))
         __builtin_trap();

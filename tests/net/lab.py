@@ -261,13 +261,15 @@ class Lab:
             c = dict(conf(n) if conf else {})
             self.hosts.append(Host(self, n, c.pop("cpus", cpus), c.pop("memory", memory), c))
 
-    def form(self, domain="lab"):
-        """init on the first host, invite and join on the others; every peer running and known."""
+    def form(self, domain="lab", invitation=()):
+        """init on the first host, invite and join on the others; every peer running and known.
+
+        `invitation` has the options of `violin invite`."""
         first = self.hosts[0]
         first.violin("init", "--domain", domain, "--host", first.name)
         first.start()
         for h in self.hosts[1:]:
-            token = json.loads(first.violin("invite", "--json").stdout)["token"]
+            token = json.loads(first.violin("invite", "--json", *invitation).stdout)["token"]
             h.violin("join", "--host", h.name, token)
             h.start()
         self.wait_members(len(self.hosts))

@@ -121,7 +121,7 @@ void answers_do_env_create(struct daemon *d, struct rpc_call *call)
         !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority))
         return;
     err = envs_create_alike(d, name, (unsigned)shares, strict == 1, bridge, why, sizeof why);
-    if (!err)
+    if (!err && priority != ENV_PRIORITY)
         err = places_rules_priority(d, name, (unsigned)priority, why, sizeof why);
     if (!err && bridge[0])
         envs_count_guests(d); /* it has guests at once */
@@ -144,6 +144,13 @@ void answers_do_env_limit(struct daemon *d, struct rpc_call *call)
         answer_env(d, call, envs_by_name(d, name), NULL);
 }
 
+/* The set with this part if the call has that parameter, or the empty set. */
+static uint64_t if_given(const struct rpc_call *call, const char *key, enum env_part part)
+{
+    struct vi_reader value;
+    return rpc_param(call, key, &value) ? IS(part) : 0;
+}
+
 void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
 {
     struct env *e = envs_named(d, call);
@@ -164,7 +171,10 @@ void answers_do_env_migration(struct daemon *d, struct rpc_call *call)
 
     m = (struct env_migration){(uint32_t)pause, .packing_off = !packing, .sharing_off = !sharing,
                                .min_mib = e->migration.min_mib, .lost = e->migration.lost};
-    err = envs_set_migration(d, e, &m, why, sizeof why);
+    uint64_t parts = if_given(call, "max_pause_ms", ENV_PART_MAX_PAUSE) |
+                     if_given(call, "packing", ENV_PART_PACKING_OFF) |
+                     if_given(call, "sharing", ENV_PART_SHARING_OFF);
+    err = envs_set_migration(d, e, &m, parts, why, sizeof why);
     if (!rpc_failed(call, err, why))
         answer_env(d, call, e, NULL);
 }
@@ -179,7 +189,8 @@ void answers_do_env_memory(struct daemon *d, struct rpc_call *call)
 
     struct env_migration m = e->migration;
     m.min_mib = (uint32_t)mib;
-    if (!rpc_failed(call, envs_set_migration(d, e, &m, why, sizeof why), why))
+    uint64_t parts = if_given(call, "min_mib", ENV_PART_MIN_MEMORY);
+    if (!rpc_failed(call, envs_set_migration(d, e, &m, parts, why, sizeof why), why))
         answer_env(d, call, e, NULL);
 }
 

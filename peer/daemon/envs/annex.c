@@ -7,7 +7,7 @@
 
 #include "peer/base/err.h"
 
-static void key_of(struct vi_id *key, unsigned kind, const struct env *e)
+void envs_annex_key(struct vi_id *key, unsigned kind, const struct env *e)
 {
     if (env_is_template(kind))
         env_template_key(key, &e->def.id, kind);
@@ -21,7 +21,7 @@ static void key_of(struct vi_id *key, unsigned kind, const struct env *e)
 
 bool envs_annex_read(struct daemon *d, unsigned kind, const struct env *e, struct stored_annex *s)
 {
-    key_of(&s->key, kind, e);
+    envs_annex_key(&s->key, kind, e);
     return !store_get(d->store, STORE_RECORD, &s->key, s->bytes, sizeof s->bytes, &s->len) &&
            !decode_signed(env_annex, &s->head, s->bytes, s->len) &&
            !cert_decode(&s->cert, s->head.cert, s->head.cert_len);
@@ -59,7 +59,7 @@ int envs_annex_begin(struct daemon *d, unsigned kind, const struct env *e, struc
     struct vi_id key;
     size_t len;
 
-    key_of(&key, kind, e);
+    envs_annex_key(&key, kind, e);
     next->env = e->def.id;
     next->version = (uint64_t)vi_clock_wall();
     if (gossip_record_get(d->gossip, (uint8_t)kind, &key, &r) && r.version >= next->version)
@@ -79,7 +79,7 @@ int envs_annex_publish(struct daemon *d, unsigned kind, const struct env *e, uin
     if (len < 0)
         return len;
 
-    key_of(&key, kind, e);
+    envs_annex_key(&key, kind, e);
     err = net_gossip_record(d, kind, &key, &d->me.id, version, bytes, (size_t)len);
     if (!err)
         envs_record(d, kind, &key);

@@ -15,11 +15,9 @@
 #include "peer/base/log.h"
 #include "peer/daemon/host/witness.h"
 
-/* Each change adds this much to a definition's version, which is more than the milliseconds since
- * 1970 until the year 2109. Of several creations of one environment the earliest counts, and any
- * change counts more than any creation: a host that has just joined, and doesn't know the
- * environment yet, must not set back what others have made of it. */
-#define CHANGE_COUNTS (UINT64_C(1) << 42)
+/* A removal's version has this bit, so that no change on a host that hasn't heard of it brings the
+ * environment back. */
+#define REMOVAL_COUNTS (UINT64_C(1) << 62)
 
 struct env *envs_by_id(struct daemon *d, const struct vi_id *id)
 {
@@ -147,6 +145,8 @@ void envs_turn(struct daemon *d, vi_time now)
             envs_record(d, ENV_RECORD_DEFINITION, &e->def.id); /* which may forget it */
         if (e->used && !e->open && !e->opening && e->retry_at <= now)
             open_env(d, e);
+        if (e->used)
+            envs_changes_turn(d, e, now);
     }
 }
 
@@ -156,6 +156,7 @@ static void forget_env(struct daemon *d, struct env *e)
 {
     daemon_tell(d, EVENT_OF_ENV, e->def.name, "environment %s is removed", e->def.name);
     d->envs->hooks->closing(d, e);
+    envs_changes_forget(d, e);
     envs_annex_forget(d, ENV_RECORD_GRANT, e);
     for (unsigned kind = ENV_RECORD_TEMPLATE; env_is_template(kind); kind++)
         envs_annex_forget(d, kind, e);
@@ -275,6 +276,7 @@ void envs_record(struct daemon *d, unsigned kind, const struct vi_id *key)
         envs_list_came(d, &r);
         return;
     }
+    envs_changes_record(d, &r);
     if (kind == ENV_RECORD_GRANT)
         envs_grant_came(d, &r);
     if (env_is_template(kind))
@@ -305,12 +307,15 @@ uint64_t envs_spent(void *d, uint8_t kind, const uint8_t *bytes, size_t len)
 {
     struct env_definition def;
     struct env_annex head;
+    if (kind == ENV_RECORD_CHANGE) /* in seconds, so that all of them go before any removal */
+        return decode_signed(env_annex, &head, bytes, len) ? 1 : 1 + head.version / VI_SEC;
     if (env_is_template(kind))
         return !decode_signed(env_annex, &head, bytes, len) && !envs_by_id(d, &head.env);
     if (kind != ENV_RECORD_DEFINITION || env_definition_decode(&def, bytes, len) || !def.removed)
         return 0;
     /* The previous release counted its changes from 1. */
-    return def.version < CHANGE_COUNTS ? 1 : CHANGE_COUNTS - def.version % CHANGE_COUNTS;
+    return def.version < ENV_CHANGE_COUNTS ? 1
+                                           : ENV_CHANGE_COUNTS - def.version % ENV_CHANGE_COUNTS;
 }
 
 /* own: those of this domain, or the others. */
@@ -344,12 +349,13 @@ void envs_load(struct daemon *d)
     /* Release 0.2 also stored a definition whose bridge was taken. */
     load_definitions(d, true);
     load_definitions(d, false);
+    envs_changes_load(d);
 }
 
 /* Signs a new version of a definition, stores it and gives it to the gossip. */
 static int publish(struct daemon *d, struct env_definition *def, char *why, size_t cap)
 {
-    const struct env *e = envs_by_id(d, &def->id);
+    struct env *e = envs_by_id(d, &def->id);
     uint8_t b[ENV_RECORD_MAX];
     size_t len;
     int n, err = net_check_env_right(d, why, cap);
@@ -365,7 +371,11 @@ static int publish(struct daemon *d, struct env_definition *def, char *why, size
     if (cert_encode(&d->me.cert, def->cert, sizeof def->cert, &len))
         return VI_EINVAL;
     def->cert_len = (unsigned)len;
-    def->version += CHANGE_COUNTS;
+    def->version += ENV_CHANGE_COUNTS;
+    if (def->removed && !strcmp(def->home, d->me.cert.domain))
+        def->version |= REMOVAL_COUNTS;
+    else if (e)
+        def->version = envs_begin_version(d, e, def->version);
     n = encode_signed(env_definition, def, d->me.ed_sk, b, sizeof b);
     if (n < 0)
         return vi_fail(n, why, cap, "the environment's definition is too long: %s", vi_strerror(n));
@@ -427,6 +437,7 @@ void envs_resign(struct daemon *d, bool all)
             vi_log(VI_LOG_WARN, "env", "the definition of %s can't be signed again: %s", def.name,
                    why);
     }
+    envs_changes_resign(d, all);
 }
 
 /* Is there room for one more environment, here and on hosts of the previous release? */
@@ -495,7 +506,7 @@ static int create(struct daemon *d, const char *name, unsigned shares, bool stri
     snprintf(def.home, sizeof def.home, "%s", d->me.cert.domain);
     def.shares = shares;
     def.strict = strict;
-    def.version = CHANGE_COUNTS - (uint64_t)(vi_clock_wall() / VI_MSEC);
+    def.version = ENV_CHANGE_COUNTS - (uint64_t)(vi_clock_wall() / VI_MSEC);
     if (apart) {
         vi_rng_id(&d->rng, &def.nonce);
         env_definition_identify(&def);
@@ -517,15 +528,11 @@ int envs_create(struct daemon *d, const char *name, unsigned shares, bool strict
     return create(d, name, shares, strict, "", true, why, cap);
 }
 
-int envs_allow(struct daemon *d, const char *name, const char *domain, bool allow, char *why,
-               size_t cap)
+static int set_allowed(struct daemon *d, const struct env *e, const char *domain, bool allow,
+                       char *why, size_t cap)
 {
-    struct env *e = envs_by_name(d, name);
     static struct env_definition def;
     unsigned at;
-    if (!e)
-        return vi_fail(VI_ENOTFOUND, why, cap,
-                       "there is no environment `%.40s`: `violin env list` shows them", name);
     if (!cert_name_ok(domain) || !strcmp(domain, e->def.home))
         return vi_fail(VI_EINVAL, why, cap,
                        "`%.64s` is not the name of another domain: `violin domains` shows them",
@@ -558,6 +565,23 @@ int envs_allow(struct daemon *d, const char *name, const char *domain, bool allo
     return publish(d, &def, why, cap);
 }
 
+int envs_allow(struct daemon *d, const char *name, const char *domain, bool allow, char *why,
+               size_t cap)
+{
+    const struct env *e = envs_by_name(d, name);
+    struct env_value which = {.part = ENV_PART_ALLOWED};
+    if (!e)
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "there is no environment `%.40s`: `violin env list` shows them", name);
+
+    int err = set_allowed(d, e, domain, allow, why, cap);
+    if (err)
+        return err;
+    snprintf(which.domain, sizeof which.domain, "%s", domain);
+    envs_part_ordered(d, e, which);
+    return 0;
+}
+
 int envs_limit(struct daemon *d, const char *name, unsigned bandwidth, char *why, size_t cap)
 {
     struct env *e = envs_by_name(d, name);
@@ -571,7 +595,10 @@ int envs_limit(struct daemon *d, const char *name, unsigned bandwidth, char *why
                        e->def.home);
     def = e->def;
     def.bandwidth = bandwidth;
-    return def.bandwidth == e->def.bandwidth ? 0 : publish(d, &def, why, cap);
+    int err = def.bandwidth == e->def.bandwidth ? 0 : publish(d, &def, why, cap);
+    if (!err)
+        envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_BANDWIDTH});
+    return err;
 }
 
 int envs_remove(struct daemon *d, const char *name, char *why, size_t cap)

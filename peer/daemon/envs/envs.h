@@ -4,7 +4,7 @@
 #define PEER_ENVS_ENVS_H
 
 #include "peer/daemon/authority/authority.h"
-#include "peer/daemon/envs/record.h"
+#include "peer/daemon/envs/change.h"
 #include "peer/daemon/host/host.h"
 #include "peer/daemon/net/net.h"
 
@@ -51,6 +51,8 @@ struct env {
     unsigned n_rules;
     struct policy_rule rule[ENV_RULES];
     uint8_t rule_page[ENV_RULES]; /* the page of the record store that each rule is in */
+    vi_time compare_at; /* when its records are compared with its changes; 0: they agree */
+    vi_time step_in_at; /* from then on, this host restores changes in another signer's record */
     unsigned n_participants;
     struct vi_id participants[ENV_PARTICIPANTS]; /* other hosts that take part */
     unsigned place; /* in the table; it stays when the environment is forgotten */
@@ -84,6 +86,9 @@ struct envs_hooks {
     void (*away)(struct daemon *d);
     /* The name of a living member that runs the previous release, or NULL. */
     const char *(*older_host)(struct daemon *d);
+    /* Sets its priority, or adds or removes a rule. Returns 0, or a vi_err with why. */
+    int (*set_rules)(struct daemon *d, struct env *e, const struct env_value *v, char *why,
+                     size_t cap);
     struct envs_foreign foreign;
 };
 
@@ -136,8 +141,18 @@ int envs_limit(struct daemon *d, const char *name, unsigned bandwidth, char *why
 int envs_may_protect(const struct daemon *d, const struct env *e, char *why, size_t cap);
 int envs_protect(struct daemon *d, struct env *e, const struct env_protection *p, char *why,
                  size_t cap);
-int envs_set_migration(struct daemon *d, struct env *e, const struct env_migration *m, char *why,
-                       size_t cap);
+/* `parts` has IS(part) for each part that the command names. The others must be as they were. */
+int envs_set_migration(struct daemon *d, struct env *e, const struct env_migration *m,
+                       uint64_t parts, char *why, size_t cap);
+
+/* ---- changes.c and parts.c: whoever signs a record with parts calls the first two ---- */
+/* Before signing: returns the version for the record, which is `least` or a little more. */
+uint64_t envs_begin_version(struct daemon *d, struct env *e, uint64_t least);
+/* Afterwards: a command wants the value that this part has now. Call it even if the value is the
+ * same as before, since another host's earlier command may still be on its way. */
+void envs_part_ordered(struct daemon *d, const struct env *e, struct env_value which);
+/* Its rule that says the same, or NULL. */
+const struct policy_rule *envs_rule_like(const struct env *e, const struct policy_rule *rule);
 
 /* ---- grant.c ---- */
 /* The owner's name, also after the grant's end date; "": it has none. e may be NULL. */

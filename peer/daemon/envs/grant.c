@@ -77,6 +77,7 @@ static int publish(struct daemon *d, struct env *e, const struct env_grant *g, b
     if (envs_annex_read(d, ENV_RECORD_GRANT, e, &s) &&
         (again || s.head.version >= next.head.version))
         next.head.version = s.head.version + 1;
+    next.head.version = envs_begin_version(d, e, next.head.version);
     return envs_annex_publish(d, ENV_RECORD_GRANT, e, next.head.version, b,
                               encode_signed(env_grant_record, &next, d->me.ed_sk, b, sizeof b));
 }
@@ -96,11 +97,28 @@ int envs_may_grant(const struct daemon *d, const struct env *e, char *why, size_
 int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, char *why,
                    size_t cap)
 {
+    bool withdraws = !g->owner[0], new_owner = strcmp(g->owner, e->grant.owner) != 0;
+    struct env_value before[ENV_PARTS];
     int err = envs_may_grant(d, e, why, cap);
-    if (err || !(err = publish(d, e, g, false)))
+    if (err)
         return err;
-    return vi_fail(err, why, cap, "the grant of %s can't be published: %s", e->def.name,
-                   vi_strerror(err));
+
+    for (enum env_part part = ENV_PART_KEYS; part <= ENV_PART_UNTIL; part++) {
+        before[part] = (struct env_value){.part = part};
+        envs_part_read(e, &before[part]);
+    }
+    err = publish(d, e, g, false);
+    if (err)
+        return vi_fail(err, why, cap, "the grant of %s can't be published: %s", e->def.name,
+                       vi_strerror(err));
+
+    /* A new limit says nothing about the owner, so it doesn't undo a withdrawal elsewhere. */
+    if (withdraws || new_owner)
+        envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_OWNER});
+    for (enum env_part part = ENV_PART_KEYS; part <= ENV_PART_UNTIL && !withdraws; part++)
+        if (new_owner || envs_part_lacks(e, &before[part]))
+            envs_part_ordered(d, e, (struct env_value){.part = part});
+    return 0;
 }
 
 void envs_grant_resign(struct daemon *d, struct env *e, bool all)

@@ -27,6 +27,7 @@ struct envs {
     char ignored_because[WARNING_TEXT];
     bool has_made_way;                 /* since then, an environment was removed */
     vi_time next_absent, absent_since; /* absent.c; 0: nobody is */
+    bool restoring;                    /* changes.c sets a part, and no command does */
     unsigned n_unmanaged;
     struct unmanaged_guest unmanaged[HV_GUESTS_MAX];
 };
@@ -47,6 +48,7 @@ struct stored_annex {
     size_t len;
     uint8_t bytes[ENV_RECORD_MAX];
 };
+void envs_annex_key(struct vi_id *key, unsigned kind, const struct env *e);
 /* False: the environment has no such record. */
 bool envs_annex_read(struct daemon *d, unsigned kind, const struct env *e, struct stored_annex *s);
 /* The same, and gives it to the gossip. */
@@ -59,6 +61,23 @@ int envs_annex_begin(struct daemon *d, unsigned kind, const struct env *e, struc
 /* len: what the encoder returned, which may be an error. */
 int envs_annex_publish(struct daemon *d, unsigned kind, const struct env *e, uint64_t version,
                        const uint8_t *bytes, int len);
+
+/* changes.c */
+/* The gossip has a new record, of any kind. */
+void envs_changes_record(struct daemon *d, const struct gossip_record *r);
+void envs_changes_turn(struct daemon *d, struct env *e, vi_time now);
+void envs_changes_load(struct daemon *d);
+void envs_changes_forget(struct daemon *d, const struct env *e);
+void envs_changes_resign(struct daemon *d, bool all);
+
+/* parts.c */
+/* Fills in the present value of the part that v names. */
+void envs_part_read(const struct env *e, struct env_value *v);
+/* Does this value apply to the environment, which has another one? */
+bool envs_part_lacks(const struct env *e, const struct env_value *v);
+/* Signs the record again with this value. Returns 0, or a vi_err with why. */
+int envs_part_set(struct daemon *d, struct env *e, const struct env_value *v, char *why,
+                  size_t cap);
 
 /* migration.c */
 void envs_migration_came(struct daemon *d, const struct gossip_record *r);

@@ -118,6 +118,22 @@ static bool good_template(struct daemon *d, const struct gossip_record *in)
            signed_like_definition(d, &p.head.env, p.head.cert, p.head.cert_len, in);
 }
 
+static bool good_change(struct daemon *d, const struct gossip_record *in)
+{
+    struct env_change c;
+    struct vi_id its;
+    struct cert signer;
+    if (env_change_decode(&c, in->bytes, in->len) ||
+        cert_decode(&signer, c.head.cert, c.head.cert_len) || !net_ours(d, &signer))
+        return false;
+    if (env_part_record(c.is.part) == ENV_RECORD_GRANT && !envs_may_have_granted(d, &signer))
+        return false;
+
+    env_change_key(&its, &c.head.env, &c.is);
+    return vi_id_equal(&its, &in->key) && c.head.version == in->version &&
+           signed_like_definition(d, &c.head.env, c.head.cert, c.head.cert_len, in);
+}
+
 /* A list of the environments in which a host takes part. Only lists of members are accepted:
  * anybody can make keys, and could fill the store with lists that these sign. */
 static bool good_list(const struct daemon *d, const struct gossip_record *in)
@@ -146,6 +162,7 @@ bool envs_accept(struct daemon *d, const struct gossip_record *in)
     case ENV_RECORD_GRANT: return envs_good_grant(d, in);
     case ENV_RECORD_PROTECTION: return good_protection(d, in);
     case ENV_RECORD_MIGRATION: return envs_good_migration(d, in);
+    case ENV_RECORD_CHANGE: return good_change(d, in);
     case ENV_RECORD_TAKES_PART:
     case ENV_RECORD_ALSO_TAKES_PART: return good_list(d, in);
     default: return env_is_template(in->kind) && good_template(d, in);

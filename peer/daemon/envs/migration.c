@@ -3,7 +3,6 @@
  * `min-memory`. */
 #include "peer/daemon/envs/internal.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/fail.h"
@@ -39,12 +38,13 @@ static int publish(struct daemon *d, struct env *e, const struct env_migration *
     if (err)
         return err;
 
+    next.head.version = envs_begin_version(d, e, next.head.version);
     return envs_annex_publish(d, ENV_RECORD_MIGRATION, e, next.head.version, b,
                               encode_signed(env_migration_record, &next, d->me.ed_sk, b, sizeof b));
 }
 
-int envs_set_migration(struct daemon *d, struct env *e, const struct env_migration *m, char *why,
-                       size_t cap)
+int envs_set_migration(struct daemon *d, struct env *e, const struct env_migration *m,
+                       uint64_t parts, char *why, size_t cap)
 {
     int err;
     if (strcmp(e->def.home, d->me.cert.domain))
@@ -58,9 +58,13 @@ int envs_set_migration(struct daemon *d, struct env *e, const struct env_migrati
 
     err = publish(d, e, m);
     if (err)
-        snprintf(why, cap, "the settings of %s can't be published: %s", e->def.name,
-                 vi_strerror(err));
-    return err;
+        return vi_fail(err, why, cap, "the settings of %s can't be published: %s", e->def.name,
+                       vi_strerror(err));
+
+    for (enum env_part part = 0; part < ENV_PARTS; part++)
+        if (parts & IS(part))
+            envs_part_ordered(d, e, (struct env_value){.part = part});
+    return 0;
 }
 
 void envs_migration_resign(struct daemon *d, struct env *e, bool all)

@@ -2,7 +2,6 @@
  * elsewhere when their host dies. */
 #include "peer/daemon/envs/internal.h"
 
-#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/fail.h"
@@ -55,10 +54,10 @@ static int publish(struct daemon *d, struct env *e, const struct env_protection 
     if (err)
         return err;
 
-    next.version = head.version;
+    next.version = envs_begin_version(d, e, head.version);
     next.cert_len = head.cert_len;
     memcpy(next.cert, head.cert, head.cert_len);
-    return envs_annex_publish(d, ENV_RECORD_PROTECTION, e, head.version, b,
+    return envs_annex_publish(d, ENV_RECORD_PROTECTION, e, next.version, b,
                               env_protection_encode(&next, d->me.ed_sk, b, sizeof b));
 }
 
@@ -74,15 +73,20 @@ int envs_may_protect(const struct daemon *d, const struct env *e, char *why, siz
 int envs_protect(struct daemon *d, struct env *e, const struct env_protection *p, char *why,
                  size_t cap)
 {
+    unsigned usual_witnesses = e->protection.on ? e->protection.witnesses : ENV_WITNESSES;
     int err = envs_may_protect(d, e, why, cap);
     if (err)
         return err;
     /* Also if nothing changes here: another host's earlier order may still be on its way. */
     err = publish(d, e, p);
     if (err)
-        snprintf(why, cap, "the protection of %s can't be published: %s", e->def.name,
-                 vi_strerror(err));
-    return err;
+        return vi_fail(err, why, cap, "the protection of %s can't be published: %s", e->def.name,
+                       vi_strerror(err));
+
+    envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_PROTECTION});
+    if (p->witnesses != usual_witnesses)
+        envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_WITNESSES});
+    return 0;
 }
 
 void envs_protection_resign(struct daemon *d, struct env *e, bool all)

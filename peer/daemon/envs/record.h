@@ -19,6 +19,9 @@
  * ENV_RECORD_TEMPLATE and the next kinds have the parts of what its new guests are made from. They
  * are signed like a definition, and stay in the home domain.
  *
+ * ENV_RECORD_CHANGE has the latest change of one part of these records: see change.h. It is signed
+ * like the record that has the part, and stays in the home domain.
+ *
  * ENV_RECORD_TAKES_PART lists the environments in which a peer takes part. Its key is the peer's
  * id, and that peer signs it. If they are too many for one record, ENV_RECORD_ALSO_TAKES_PART lists
  * the others. Its keys are those of env_list_key().
@@ -43,6 +46,7 @@
 #define ENV_RECORD_PROTECTION      5
 #define ENV_RECORD_MIGRATION       6
 #define ENV_RECORD_GRANT           9
+#define ENV_RECORD_CHANGE          10
 
 #define ENV_RECORD_TEMPLATE 12 /* to 15 */
 #define ENV_TEMPLATE_PARTS  4
@@ -71,6 +75,12 @@
 #define ENV_WITNESSES_MAX 5
 #define ENV_MIN_MIB_MAX   1048576
 #define ENV_PAUSE_MS_MAX  86400000
+
+/* Each change adds this much to a definition's version, which is more than the milliseconds since
+ * 1970 until the year 2109. Of several creations of one environment the earliest counts, and any
+ * change counts more than any creation: a host that has just joined, and doesn't know the
+ * environment yet, must not set back what others have made of it. */
+#define ENV_CHANGE_COUNTS (UINT64_C(1) << 42)
 
 struct env_definition {
     struct vi_id id; /* BLAKE2b-128 of home domain, name and nonce */

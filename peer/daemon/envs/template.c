@@ -46,13 +46,17 @@ void envs_template_came(struct daemon *d, const struct gossip_record *r)
         envs_template_load(d, e);
 }
 
-/* All parts have one version, so that of two hosts' templates one wins as a whole. */
-static int publish(struct daemon *d, struct env *e, const uint8_t *bytes, size_t len)
+/* All parts have one version, so that of two hosts' templates one wins as a whole. again: only
+ * the signature is new, so a template that is still on its way must win. */
+static int publish(struct daemon *d, struct env *e, const uint8_t *bytes, size_t len, bool again)
 {
     struct env_template_part part = {.whole = hash_of(bytes, len)};
+    struct stored_annex s;
     uint8_t b[ENV_RECORD_MAX];
     int err = envs_annex_begin(d, ENV_RECORD_TEMPLATE, e, &part.head);
 
+    if (again && envs_annex_read(d, ENV_RECORD_TEMPLATE, e, &s))
+        part.head.version = s.head.version + 1;
     for (size_t at = 0; !err && at < len; at += part.len, part.number++) {
         part.len = (unsigned)(len - at < sizeof part.bytes ? len - at : sizeof part.bytes);
         memcpy(part.bytes, bytes + at, part.len);
@@ -65,13 +69,13 @@ static int publish(struct daemon *d, struct env *e, const uint8_t *bytes, size_t
 int envs_set_template(struct daemon *d, struct env *e, const uint8_t *bytes, size_t len)
 {
     bool same = len == e->template.len && !memcmp(bytes, e->template.bytes, len);
-    return same ? 0 : publish(d, e, bytes, len);
+    return same ? 0 : publish(d, e, bytes, len, false);
 }
 
 void envs_template_resign(struct daemon *d, struct env *e, bool all)
 {
     if (envs_annex_outdated(d, ENV_RECORD_TEMPLATE, e, all))
-        (void)publish(d, e, e->template.bytes, e->template.len);
+        (void)publish(d, e, e->template.bytes, e->template.len, true);
 }
 
 bool envs_template_has(const struct daemon *d, const uint8_t hash[HV_HASH_SIZE])

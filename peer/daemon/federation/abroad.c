@@ -82,7 +82,9 @@ int abroad_lose(struct daemon *d, struct env *e, const char *domain, char *why, 
         if (!strcmp(h->cert.domain, domain) && may_have(d, h, e) && h->said.version > next.lost)
             next.lost = h->said.version;
     }
-    return next.lost == e->migration.lost ? 0 : envs_set_migration(d, e, &next, why, cap);
+    return next.lost == e->migration.lost
+               ? 0
+               : envs_set_migration(d, e, &next, IS(ENV_PART_LOST), why, cap);
 }
 
 bool abroad_may_be_in(struct daemon *d, const struct env *e, const struct federation_domain *f)

@@ -40,6 +40,9 @@ void places_rules_snapshot(struct daemon *d, struct policy_snapshot *s);
 int places_rules_add(struct daemon *d, const char *name, struct policy_rule *rule, char *why,
                      size_t cap);
 int places_rules_remove(struct daemon *d, const char *name, unsigned number, char *why, size_t cap);
+/* The hook `set_rules` of envs/. */
+int places_rules_set(struct daemon *d, struct env *e, const struct env_value *v, char *why,
+                     size_t cap);
 int places_rules_priority(struct daemon *d, const char *name, unsigned priority, char *why,
                           size_t cap);
 

@@ -277,6 +277,7 @@ static int publish(struct daemon *d, struct env *e, struct env_rules *page, char
     page->version = (uint64_t)vi_clock_wall();
     if (gossip_record_get(d->gossip, ENV_RECORD_RULES, &key, &old) && old.version >= page->version)
         page->version = old.version + 1;
+    page->version = envs_begin_version(d, e, page->version);
     if (cert_encode(&d->me.cert, page->cert, sizeof page->cert, &len))
         return VI_EINVAL;
     page->cert_len = (unsigned)len;
@@ -324,11 +325,15 @@ int places_rules_priority(struct daemon *d, const char *name, unsigned priority,
     static struct env_rules page;
     int err;
     struct env *e = ours(d, name, why, cap, &err);
-    if (!e || e->priority == priority)
+    if (!e)
         return err;
+
     page_of(e, 0, &page);
     page.priority = priority;
-    return publish(d, e, &page, why, cap);
+    err = e->priority == priority ? 0 : publish(d, e, &page, why, cap);
+    if (!err)
+        envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_PRIORITY});
+    return err;
 }
 
 int places_rules_add(struct daemon *d, const char *name, struct policy_rule *rule, char *why,
@@ -347,6 +352,8 @@ int places_rules_add(struct daemon *d, const char *name, struct policy_rule *rul
         page.rule[page.n++] = *rule;
         err = publish(d, e, &page, why, cap);
     }
+    if (!err)
+        envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_RULE, .rule = *rule});
     if (err == VI_EFULL && !why[0])
         snprintf(why, cap, "%s has %u rules, and there is no room for more: remove one first",
                  e->def.name, e->n_rules);
@@ -361,16 +368,36 @@ int places_rules_remove(struct daemon *d, const char *name, unsigned number, cha
     for (unsigned i = 0; e && i < e->n_rules; i++) {
         if (e->rule[i].number != number)
             continue;
+        struct env_value removed = {.part = ENV_PART_RULE, .rule = e->rule[i]};
         page_of(e, e->rule_page[i], &page);
         for (unsigned k = 0; k < page.n; k++)
             if (page.rule[k].number == number)
                 page.rule[k--] = page.rule[--page.n];
-        return publish(d, e, &page, why, cap);
+        err = publish(d, e, &page, why, cap);
+        if (!err)
+            envs_part_ordered(d, e, removed);
+        return err;
     }
     if (e)
         snprintf(why, cap, "%s has no rule %u: `violin env rule %s` lists them", e->def.name,
                  number, e->def.name);
     return err ? err : VI_ENOTFOUND;
+}
+
+int places_rules_set(struct daemon *d, struct env *e, const struct env_value *v, char *why,
+                     size_t cap)
+{
+    struct policy_rule rule = v->rule;
+    char bridge[ENV_BRIDGE_MAX];
+
+    env_bridge_name(&e->def.id, bridge);
+    if (v->part == ENV_PART_PRIORITY)
+        return places_rules_priority(d, bridge, (unsigned)v->number, why, cap);
+
+    const struct policy_rule *has = envs_rule_like(e, &rule);
+    if (v->number)
+        return has ? 0 : places_rules_add(d, bridge, &rule, why, cap);
+    return has ? places_rules_remove(d, bridge, has->number, why, cap) : 0;
 }
 
 /* Must this page be signed again? It must if new members would not believe its signature, or if it

@@ -102,21 +102,15 @@ struct making {
     } asked[ASKED_MOST];
 };
 
-/* Has the environment this rule already? A script may repeat its command. */
-static bool has_rule(struct daemon *d, const char *env, const struct policy_rule *rule)
+/* A script may repeat its command. */
+static int add_once(struct making *m, char *why, size_t cap)
 {
-    const struct env *e = envs_by_name(d, env);
-    for (unsigned i = 0; e && i < e->n_rules; i++) {
-        const struct policy_rule *r = &e->rule[i];
-        unsigned found = 0;
-        for (unsigned g = 0; g < r->n; g++)
-            for (unsigned k = 0; k < rule->n; k++)
-                found += !memcmp(r->guest[g], rule->guest[k], POLICY_RULE_TAG);
-        if (r->kind == rule->kind && r->n == rule->n && found == r->n &&
-            vi_id_equal(&r->host, &rule->host))
-            return true;
-    }
-    return false;
+    const struct env *e = envs_by_name(m->d, m->env);
+
+    if (!e || !envs_rule_like(e, &m->rule))
+        return places_rules_add(m->d, m->env, &m->rule, why, cap);
+    envs_part_ordered(m->d, e, (struct env_value){.part = ENV_PART_RULE, .rule = m->rule});
+    return 0;
 }
 
 static void made(void *state)
@@ -135,8 +129,8 @@ static void made(void *state)
                 err = vi_fail(VI_EINVAL, why, sizeof why,
                               "`%s` and `%s` are the same guest: name each guest once", m->name[k],
                               m->name[i]);
-    if (!err && !has_rule(m->d, m->env, &m->rule))
-        err = places_rules_add(m->d, m->env, &m->rule, why, sizeof why);
+    if (!err)
+        err = add_once(m, why, sizeof why);
     if (!rpc_failed(m->call, err, why))
         answer(m->d, m->call, m->env);
 }

@@ -333,7 +333,7 @@ static const struct env *environment(struct making *m, bool *fresh, int *err, ch
         if (!e) {
             *err = vi_fail(VI_EFULL, why, cap, "this host knows %d environments, which is the most",
                            ENV_MAX);
-        } else
+        } else if (m->priority != ENV_PRIORITY)
             *err = places_rules_priority(m->d, m->name, m->priority, why, cap);
     }
     return *err ? NULL : e;
