@@ -20,6 +20,8 @@ static double room_of(const struct survey_host *h)
     const struct policy_load *l = &h->load;
     double m = l->total_kb ? (double)l->free_kb / (double)l->total_kb : 0;
     double c = l->capacity_pct > 0 ? (l->capacity_pct - l->demand_pct) / l->capacity_pct : 0;
+    if (l->draining && !h->foreign)
+        return -INFINITY;
     return h->foreign ? INFINITY : fmin(m, c) - (l->observes ? OBSERVERS_LAST : 0);
 }
 

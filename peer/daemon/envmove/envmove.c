@@ -187,6 +187,15 @@ static uint32_t placed_s(struct daemon *d, const struct hv_guest *g)
     return by_violin ? 0 : host_guest_for(d, &g->uuid) / 1000 + 1;
 }
 
+/* A plan that counts on this host would be refused, and so would each later one. */
+static void offer_nothing(struct envmove_seen *out)
+{
+    if (out->free_kb > 0)
+        out->free_kb = 0;
+    for (unsigned i = 0; i < out->n; i++)
+        out->guest[i].movable = false; /* the space that it would leave is of no use either */
+}
+
 static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home,
                  struct envmove_seen *out)
 {
@@ -223,6 +232,10 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
     survey_look(d->policy, daemon_now(), d->envmove->leased_kb, promised_pct, guests, n, env_id,
                 home, out);
     quotas_add_granted(d, home, &out->of_home);
+
+    bool takes_guests = !host_draining(d) && host_hypervisor_there(d);
+    if (!vi_id_is_zero(home) && !takes_guests)
+        offer_nothing(out);
 }
 
 static int can_take(void *arg, uint64_t kb, double pct, uint64_t leased_kb, double leased_pct,
