@@ -71,8 +71,8 @@ static void on_progress(void *arg, uint64_t in_sync, uint64_t sectors, uint64_t 
                          (unsigned)(100 * (in_sync < to_copy ? in_sync : to_copy) / to_copy));
 }
 
-/* Names a disk after its guest. If an old copy of an earlier guest still has that name, the new one
- * gets some digits of its id. */
+/* Names a disk after its guest. If another disk keeps that name, the new one gets some digits of
+ * its id. */
 static void name_of(const struct envdisks *t, unsigned place, const struct vi_id *id,
                     const struct disk_info *all, unsigned n, char name[HV_NAME_MAX])
 {
@@ -80,7 +80,7 @@ static void name_of(const struct envdisks *t, unsigned place, const struct vi_id
     size_t len;
     provision_disk_name(t->desc.name, place, name);
     for (unsigned i = 0; i < n; i++)
-        taken |= !strcmp(all[i].record.name, name);
+        taken |= !strcmp(all[i].record.name, name) && !disk_yields_name(&all[i].record);
     len = strlen(name);
     if (taken)
         snprintf(name + len, HV_NAME_MAX - len, "-%02x%02x", id->b[0], id->b[1]);

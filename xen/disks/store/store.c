@@ -66,6 +66,36 @@ static bool named(const struct disk_store *s, const char *name)
     return false;
 }
 
+static void add_id_to_name(struct disk_record *r)
+{
+    snprintf(r->name + strnlen(r->name, NAME_KEPT), DISK_NAME - NAME_KEPT, "-%02x%02x%02x",
+             r->id.b[0], r->id.b[1], r->id.b[2]);
+}
+
+/* After a failure the name is still taken, which the caller finds out. */
+void store_free_name(struct disk_store *s, const char *name)
+{
+    char why[200];
+
+    for (struct disk_record *r = s->disks; r < s->disks + s->n; r++) {
+        if (strcmp(r->name, name) != 0 || !disk_yields_name(r))
+            continue;
+
+        /* The time of its record is the age of the copy. */
+        const struct timespec age[2] = {{.tv_nsec = UTIME_OMIT},
+                                        {.tv_sec = disk_store_since(s, &r->id)}};
+        struct disk_record renamed = *r;
+        add_id_to_name(&renamed);
+        if (named(s, renamed.name) || save(s, &renamed, why, sizeof why))
+            return;
+
+        (void)utimensat(s->fd, file_of(&r->id, ".disk").name, age, 0);
+        vi_log(VI_LOG_INFO, "disk", "the stale copy %s is now called %s: a new disk has its name",
+               name, renamed.name);
+        *r = renamed;
+    }
+}
+
 /* A record that couldn't be read may be a true copy's, so no new disk may take its files. */
 static int check_unknown(const struct disk_store *s, const struct disk_record *r, char *why,
                          size_t cap)
@@ -355,6 +385,9 @@ int store_begin_in(struct disk_store *s, const struct storage *in, struct disk_r
                    const struct vi_id *id, const char *name, uint64_t sectors, char *why,
                    size_t cap)
 {
+    if (!disk_store_find(s, id))
+        store_free_name(s, name);
+
     int err = begin(s, r, id, name, why, cap);
     if (!err && (sectors == 0 || sectors > DISK_SECTORS_MAX))
         err = store_said(why, cap, VI_EINVAL, r, "its size isn't valid");
@@ -430,8 +463,7 @@ int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, s
 int store_name(const struct disk_store *s, struct disk_record *r, char *why, size_t cap)
 {
     if (named(s, r->name))
-        snprintf(r->name + strnlen(r->name, NAME_KEPT), DISK_NAME - NAME_KEPT, "-%02x%02x%02x",
-                 r->id.b[0], r->id.b[1], r->id.b[2]);
+        add_id_to_name(r);
     if (named(s, r->name))
         return store_said(why, cap, VI_EEXIST, r, "a disk with this name or id exists already");
     return check_unknown(s, r, why, cap);

@@ -90,6 +90,9 @@ void disk_device_name(const char *name, char out[DISK_NAME]);
 bool disk_is_at_home(const struct disk_record *r);
 bool disk_is_qcow2(const struct disk_record *r);
 bool disk_is_misnamed(const struct disk_record *r);
+/* Is it a stale copy with a name like GUEST-xvda? A guest that is made again needs that name for
+ * its new disk, so the copy gets another one then. */
+bool disk_yields_name(const struct disk_record *r);
 void disk_name_of_home(const struct disk_home *h, char out[DISK_NAME]);
 
 struct disk_store;

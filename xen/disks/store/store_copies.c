@@ -225,6 +225,8 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
     r.generation = as.generation;
     r.promised = placing ? placing->wish.used : 0;
 
+    if (!there)
+        store_free_name(s, r.name);
     err = there ? succeed(s, there, &r, &base, placing, why, cap) : store_name(s, &r, why, cap);
     if (!err && !there)
         err = store_home_choose(s, &r, placing, why, cap);

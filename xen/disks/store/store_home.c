@@ -31,6 +31,14 @@ bool disk_is_misnamed(const struct disk_record *r)
            (r->kind == DISK_TRUE) != !strcmp(r->below, r->home.path);
 }
 
+bool disk_yields_name(const struct disk_record *r)
+{
+    const char *ending = strrchr(r->name, '-');
+
+    return r->kind == DISK_OLD && !r->below[0] && ending && strlen(ending) == strlen("-xvda") &&
+           !strncmp(ending, "-xvd", strlen("-xvd"));
+}
+
 void disk_name_of_home(const struct disk_home *h, char out[DISK_NAME])
 {
     const char *leaf = home_leaf(h->path), *dot = strrchr(leaf, '.');

@@ -78,6 +78,8 @@ void store_forget(struct disk_store *s, const struct disk_record *r);
 void store_remove_file(const struct disk_store *s, const struct disk_record *r, const char *suffix);
 /* Gives a new disk a suffix if its name is taken. */
 int store_name(const struct disk_store *s, struct disk_record *r, char *why, size_t cap);
+/* Renames the copy that has this name, if disk_yields_name() says so. */
+void store_free_name(struct disk_store *s, const char *name);
 /* disk_store_begin() in that storage. With NULL the disk gets no bytes yet. */
 int store_begin_in(struct disk_store *s, const struct storage *in, struct disk_record *r,
                    const struct vi_id *id, const char *name, uint64_t sectors, char *why,
