@@ -57,6 +57,7 @@
 #define PROVISION_SILENT   (10 * VI_SEC)  /* without a word from the job; then it is asked */
 #define PROVISION_GIVEN_UP (120 * VI_SEC) /* without an answer; then the guest is dropped */
 /* At the job's host. */
+#define PROVISION_NEWCOMER     (15 * VI_SEC) /* until a host that has come says its load */
 #define PROVISION_PLACING_MOST (60 * VI_SEC) /* until all hosts have promised room */
 #define PROVISION_FETCH_MOST   (30 * VI_MIN) /* the same, while hosts fetch images */
 #define PROVISION_NO_ANSWER    (20 * VI_SEC) /* before COMMITTED; then the job is dropped */
@@ -177,6 +178,8 @@ struct provision_hooks {
     /* Living hosts of this domain that take guests, this one too, those with the most room first.
      */
     unsigned (*candidates)(void *arg, struct provision_host *out, unsigned most);
+    /* Has a host only just come, and not said yet how much room it has? May be NULL. */
+    bool (*newcomers)(void *arg);
     /* Hosts of this domain that may have guests of the environment, this one too. */
     unsigned (*hosts)(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most);
     /* Further hosts, which a guest may have reached faster than the news of it. They are asked,

@@ -21,6 +21,7 @@
 #define AGAIN      (1 * VI_SEC)  /* between two operations */
 #define AGAIN_LATE (10 * VI_SEC) /* after a failure */
 #define TRIES      6             /* to make a guest that the hypervisor says it has already */
+#define DEFERRALS  60            /* the same, while the agent has too many requests */
 
 struct provision_guest *provision_guest_find(struct provision *m, const struct vi_id *uuid)
 {
@@ -173,7 +174,7 @@ static void begin_making(struct provision *m, vi_time now, struct provision_gues
     enum provision_phase before = g->phase;
     g->phase = PHASE_MAKING;
     g->until = 0;
-    g->tries = 0;
+    g->tries = g->deferred = 0;
     g->busy = false; /* an answer to a check would come too late */
     g->disks_there = g->wiped = g->failed = false;
     g->percent = 0;
@@ -473,6 +474,8 @@ static void create_failed(struct provision *m, vi_time now, struct provision_gue
     g->again = now + AGAIN;
     if (v.known && v.here)
         return; /* an earlier request has made it: the next step goes on from there */
+    if (err == VI_EAGAIN && ++g->deferred < DEFERRALS)
+        return;
     if (err == VI_EEXIST && ++g->tries < TRIES)
         g->again = now + AGAIN_LATE;
     else if (g->phase == PHASE_MAKING && guest_has_disks(&g->is.disks))

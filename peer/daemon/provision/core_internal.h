@@ -118,11 +118,12 @@ struct provision_guest {
     bool busy;     /* one is under way */
     vi_time again; /* the next one may begin */
     unsigned tries;
-    bool disks_there; /* they were made since this process began */
-    bool copying;     /* its disks are being filled from images: KEEPER_OP_DISKS */
-    unsigned percent; /* of that, as far as it has come */
-    bool wiped;       /* the disks are removed */
-    bool failed;      /* it is being dropped because it could not be made */
+    unsigned deferred; /* times that the agent has answered "try again" */
+    bool disks_there;  /* they were made since this process began */
+    bool copying;      /* its disks are being filled from images: KEEPER_OP_DISKS */
+    unsigned percent;  /* of that, as far as it has come */
+    bool wiped;        /* the disks are removed */
+    bool failed;       /* it is being dropped because it could not be made */
     char why[PROVISION_WHY];
 };
 

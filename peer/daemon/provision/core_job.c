@@ -517,8 +517,19 @@ static void no_room(const struct provision_job *j, char *why, size_t cap)
                  (unsigned)j->spec.vcpus);
 }
 
+/* Hosts are looked at only once, so the guests would crowd the others, or find no room. */
+static bool awaits_newcomers(const struct provision *m, vi_time now, const struct provision_job *j)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+
+    return j->n_hosts == 0 && now - j->since < PROVISION_NEWCOMER && h->newcomers &&
+           h->newcomers(h->arg);
+}
+
 static void find_places(struct provision *m, vi_time now, struct provision_job *j)
 {
+    if (awaits_newcomers(m, now, j))
+        return;
     if (j->n_hosts == 0)
         look_at_hosts(m, j);
     for (unsigned i = 0; i < j->n; i++) {

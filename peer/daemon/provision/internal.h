@@ -39,6 +39,7 @@ struct provision_daemon {
 const struct env_closing *provision_closing(const struct daemon *d, const struct vi_id *job);
 
 /* The hook `candidates` of core.h. */
+bool provision_newcomers(void *daemon);
 unsigned provision_candidates(void *daemon, struct provision_host *out, unsigned most);
 
 /* existing.c, resize.c: more of its hooks */

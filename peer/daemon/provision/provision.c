@@ -105,6 +105,31 @@ unsigned provision_candidates(void *arg, struct provision_host *out, unsigned mo
     return n;
 }
 
+/* A witness's summary is no load, and says all that there is to say. */
+static bool has_said_load(const struct daemon *d, vi_time now, const struct vi_id *host)
+{
+    struct gossip_summary s;
+    struct policy_load l;
+
+    return gossip_summary_get(d->gossip, now, host, &s) && s.age <= POLICY_FRESH &&
+           (policy_summary_decode(&l, s.bytes, s.len) || l.total_kb);
+}
+
+bool provision_newcomers(void *daemon)
+{
+    struct daemon *d = daemon;
+    struct gossip_member m;
+    vi_time now = daemon_now();
+
+    if (gossip_alive(d->gossip) > PROVISION_HOSTS) /* a job looks only at some of them anyway */
+        return false;
+    for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
+        if (m.state == GOSSIP_ALIVE && now - m.since < PROVISION_NEWCOMER &&
+            !has_said_load(d, now, &m.id))
+            return true;
+    return false;
+}
+
 static unsigned hosts_abroad(struct daemon *d, const struct env *e, bool given_up,
                              struct vi_id *out, unsigned most)
 {
@@ -215,6 +240,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .env_open = env_open,
                                        .can_take = can_take,
                                        .candidates = provision_candidates,
+                                       .newcomers = provision_newcomers,
                                        .rules = places_rules_of,
                                        .hosts = hosts,
                                        .others = others,

@@ -24,7 +24,7 @@ void provision_check_size(struct daemon *d, const struct provision_size *s, bool
     }
 
     if (kb && s->kb > kb)
-        objections_add(f, certain,
+        objections_add(f, certain && !provision_newcomers(d),
                        "no host has room for %llu MiB of memory: the largest has %llu MiB",
                        (unsigned long long)s->kb / 1024, kb / 1024);
     else if (s->max_kb > s->kb * GROWTH_MOST)

@@ -583,11 +583,41 @@ static void test_removed_once_at_a_time(void **state)
     world_free();
 }
 
+static void test_a_busy_agent_is_asked_again(void **state)
+{
+    (void)state;
+    for (int for_good = 0; for_good <= 1; for_good++) {
+        world_new();
+        w.host[1].busy_until = for_good ? VI_NEVER : w.now + 20 * VI_SEC;
+        begin(GUESTS, false);
+        assert_true(run_until_over(200 * VI_SEC));
+        assert_int_equal(w.over_err, for_good ? VI_EREFUSED : 0);
+        assert_int_equal(domains(true), for_good ? 0 : GUESTS);
+        world_free();
+    }
+}
+
+static void test_a_new_host_is_awaited(void **state)
+{
+    (void)state;
+    for (int for_good = 0; for_good <= 1; for_good++) {
+        world_new();
+        w.host[1].load_at = for_good ? VI_NEVER : w.now + 5 * VI_SEC;
+        begin(GUESTS, false);
+        assert_true(run_until_over(120 * VI_SEC));
+        assert_int_equal(w.over_err, 0);
+        assert_int_equal(w.host[1].domain[0].used, !for_good);
+        world_free();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_whole_life),
         cmocka_unit_test(test_hosts_without_the_image),
+        cmocka_unit_test(test_a_busy_agent_is_asked_again),
+        cmocka_unit_test(test_a_new_host_is_awaited),
         cmocka_unit_test(test_boot),
         cmocka_unit_test(test_elsewhere),
         cmocka_unit_test(test_restored_by_others),

@@ -47,7 +47,9 @@ struct host {
     struct provision *core;
     struct keeper *keeper;
     bool dying, slow_create;
-    vi_time images_at; /* until then they are being fetched */
+    vi_time images_at;  /* until then they are being fetched */
+    vi_time busy_until; /* its agent has too many requests */
+    vi_time load_at;    /* until then nobody knows how much room it has */
     vi_time back, cut_until, disk_until, create_until;
     bool reboot, no_image, ignores_shutdown;
     struct vi_id moving; /* the guest of an undecided handover */
@@ -278,10 +280,18 @@ static int can_take(void *arg, uint64_t kb, double pct, uint64_t promised_kb, do
 
 static unsigned candidates(void *arg, struct provision_host *out, unsigned most)
 {
+    unsigned n = 0;
     (void)arg;
-    for (unsigned i = 0; i < HOSTS && i < most; i++)
-        out[i] = (struct provision_host){w.host[i].id, free_kb(&w.host[i]), 1024 * 1024, 400, 400};
-    return HOSTS;
+    for (const struct host *h = w.host; h < w.host + HOSTS && n < most; h++)
+        if (w.now >= h->load_at)
+            out[n++] = (struct provision_host){h->id, free_kb(h), 1024 * 1024, 400, 400};
+    return n;
+}
+
+static bool newcomers(void *arg)
+{
+    struct provision_host known[HOSTS];
+    return candidates(arg, known, HOSTS) < HOSTS;
 }
 
 static unsigned hosts(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most)
@@ -340,6 +350,7 @@ static void open_core(struct host *h)
                                            .env_open = env_open,
                                            .can_take = can_take,
                                            .candidates = candidates,
+                                           .newcomers = newcomers,
                                            .hosts = hosts,
                                            .arbiters = arbiters,
                                            .named = named,
@@ -532,6 +543,8 @@ static int hv(struct host *h, const struct waiting *x)
     case KEEPER_OP_CREATE:
         if (d)
             return VI_EEXIST;
+        if (w.now < h->busy_until)
+            return VI_EAGAIN;
         if (w.now < h->create_until || h->no_image || !disks_here(h, x))
             return VI_EIO;
         for (d = h->domain; d->used; d++)
