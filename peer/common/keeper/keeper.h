@@ -103,6 +103,7 @@ struct kept_guest {
         vi_time missing;    /* since when it is not in the hypervisor's list; 0: it is */
         uint32_t shut_down; /* its latest domain that has ended by itself */
         bool ends_at_crash; /* its domain is destroyed then, whatever was set since */
+        bool stopped;       /* a command has asked it to power off, and it was still listed */
         bool moves_off;     /* its latest migration was one without a domain */
         uint64_t devices;   /* a hash of them when it was last described */
     } watch;

@@ -52,7 +52,7 @@ static void judge_record(const struct keeper *k, const struct vi_id *guest, stru
         set(s, STATUS_ABSENT, REASON_ELSEWHERE);
     else if (!g)
         set(s, STATUS_ABSENT, REASON_NONE);
-    else if (may_be_rebooting(k, g, s->view.now))
+    else if (may_be_rebooting(k, g, s->view.now) || (g->watch.stopped && s->view.reboots))
         set(s, s->view.reboots ? STATUS_REBOOTING : STATUS_OFF, REASON_JUST_ENDED);
     else
         set(s, g->busy ? STATUS_STOPPING : STATUS_OFF, recorded_reason(g));

@@ -140,6 +140,10 @@ static void seen(struct daemon *d, vi_time now, const struct hv_guest *have)
     if (d->guests->host_shuts_down && g->is.len)
         return; /* it may have been asked to power off, and shall start again */
 
+    if (g->watch.stopped && guest_status(d->keeper, &have->uuid).view.stops)
+        return; /* it is wanted to run again only if it ignores the request */
+
+    g->watch.stopped = false;
     if (!g->starting)
         (void)keeper_seen_running(d->keeper, g);
     if (g->watch.devices != devices_of(have) || guests_is_let_go(d, g))
@@ -214,6 +218,7 @@ static void look_at_made(struct daemon *d, vi_time now, struct kept_guest *g)
 static void ended(struct daemon *d, struct kept_guest *g)
 {
     g->watch.missing = 0;
+    g->watch.stopped = false;
     (void)keeper_off(d->keeper, g);
     if (guests_is_let_go(d, g))
         return;
@@ -241,6 +246,8 @@ void guests_look(struct daemon *d, vi_time now)
             (void)keeper_off(d->keeper, g);
         if (g->is.origin == ORIGIN_MADE)
             look_at_made(d, now, g);
+        if (g->watch.stopped && g->is.want == WANT_STOP && !host_guest(d, &g->is.uuid))
+            ended(d, g);
         if (!has_just_ended(d, g))
             continue;
         if (!g->watch.missing)

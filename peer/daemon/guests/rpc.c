@@ -209,6 +209,12 @@ static void stop_listed(struct daemon *d, struct rpc_call *call, const struct me
 
     *s = (struct stopping){d, call, m->kept != NULL, m->listed->domid};
     host_ending_note(d, m->listed, false);
+    /* So it stays off if this host fails now. A full disk must not keep it from being stopped. */
+    if (m->kept && (force || m->status.view.running)) {
+        m->kept->watch.stopped = true;
+        (void)keeper_off(d->keeper, m->kept);
+    }
+
     int err = (force ? h->ops->destroy : h->ops->shutdown)(h, m->listed->domid, &m->listed->uuid,
                                                            on_stopped, s);
     if (err)
