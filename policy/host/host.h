@@ -397,8 +397,9 @@ void policy_promised(struct policy *p, vi_time now, const struct vi_id *from, ui
  * can't migrate), VI_EAGAIN (it is migrating, or has just come), VI_EFULL (no host has room). */
 int policy_operator_choice(struct policy *p, vi_time now, const struct vi_id *guest,
                            struct vi_id *peer, char *why, size_t cap);
-/* The same, of these hosts. */
-int policy_operator_choice_of(struct policy *p, const struct vi_id *guest,
+/* The same, of these hosts. movable_now: the caller knows that nothing keeps the guest here,
+ * whatever the last snapshot said. */
+int policy_operator_choice_of(struct policy *p, const struct vi_id *guest, bool movable_now,
                               const struct policy_peer *peers, unsigned n, struct vi_id *peer,
                               char *why, size_t cap);
 /* Finds what a guest would need on another host. Returns 0 or VI_ENOTFOUND. If a guest has just

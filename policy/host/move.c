@@ -702,10 +702,10 @@ int policy_operator_choice(struct policy *p, vi_time now, const struct vi_id *gu
 {
     p->looked = 0;
     policy_look(p, now, POLICY_PEERS);
-    return policy_operator_choice_of(p, guest, p->peers, p->n_peers, peer, why, cap);
+    return policy_operator_choice_of(p, guest, false, p->peers, p->n_peers, peer, why, cap);
 }
 
-int policy_operator_choice_of(struct policy *p, const struct vi_id *guest,
+int policy_operator_choice_of(struct policy *p, const struct vi_id *guest, bool movable_now,
                               const struct policy_peer *peers, unsigned n, struct vi_id *peer,
                               char *why, size_t cap)
 {
@@ -717,7 +717,8 @@ int policy_operator_choice_of(struct policy *p, const struct vi_id *guest,
     if (!g)
         return vi_fail(VI_ENOTFOUND, why, cap, "no such guest here");
     bool passes = g->in.frozen || g->in.movable_soon || !g->in.why_not[0];
-    if (g->in.frozen || !g->in.movable)
+    bool movable = g->in.movable || movable_now;
+    if (g->in.frozen || !movable)
         return vi_fail(passes ? VI_EAGAIN : VI_EUNSUPPORTED, why, cap, "%s can't move: %s",
                        g->in.name[0] ? g->in.name : "the guest",
                        g->in.frozen       ? "it is being moved"

@@ -95,6 +95,16 @@ static bool wait_to_ask(struct daemon *d, const struct policy_choosing *c)
     return false;
 }
 
+/* The policy doesn't know the command's options, and its view of the guest is some seconds old. */
+static bool is_movable_now(struct daemon *d, const struct policy_choosing *c)
+{
+    const struct hv_guest *g = host_guest(d, &c->guest);
+    struct guest_status s = guest_status(d->keeper, &c->guest);
+
+    return g && g->movable && !host_pinned(d, g->name) && !guest_is_ending(&s) &&
+           (c->wish.drops_snapshots || !host_snapshots_pin(d, g));
+}
+
 static void on_hosts(struct places_hosts *v)
 {
     static struct policy_peer peers[VIEWS_MOST];
@@ -113,7 +123,8 @@ static void on_hosts(struct places_hosts *v)
                                                        .free_kb = h->free_kb,
                                                        .draining = h->draining}};
     }
-    err = policy_operator_choice_of(v->d->policy, &c->guest, peers, n, &peer, why, sizeof why);
+    err = policy_operator_choice_of(v->d->policy, &c->guest, is_movable_now(v->d, c), peers, n,
+                                    &peer, why, sizeof why);
     if (!err)
         begin(v->d, c, &peer);
     else if (!may_pass(err) || !wait_to_ask(v->d, c))
@@ -132,7 +143,7 @@ static void choose(struct daemon *d, const struct policy_choosing *c)
     char why[HANDOVER_WHY] = "";
     struct vi_id peer;
     int err = policy_operator_choice(d->policy, daemon_now(), &c->guest, &peer, why, sizeof why);
-    if (may_pass(err))
+    if (may_pass(err) || (err == VI_EUNSUPPORTED && is_movable_now(d, c)))
         ask(d, c);
     else if (err)
         rpc_error(c->call, err, "%s", why);
