@@ -121,8 +121,12 @@ static int order(struct daemon *d, const struct survive_view *v, bool force)
     struct survive_event ev = {.kind = SURVIVE_EV_TAKE, .id = v->entry->guest, .force = force};
     const char *name = protected_name(d, &ev.id);
     char doubt[DOUBT];
-    int err = v->ordered ? 0 : protect_step(d, &ev);
 
+    /* An owner that has dropped this copy falls silent, too, and still starts the guest itself. */
+    if (!v->ordered && !v->waits && is_there(d, &v->entry->owner.host))
+        return VI_ESTATE;
+
+    int err = v->ordered ? 0 : protect_step(d, &ev);
     if (!err && !v->ordered)
         daemon_history(d, daemon_event(d, EVENT_OF_PROTECT, name,
                                        "an operator wants %s started on %s%s%s", name, d->me.name,
@@ -179,8 +183,10 @@ static bool find_named(struct daemon *d, const char *name, struct survive_view *
         return guest_status(d->keeper, &listed->uuid).reason == REASON_FAILOVER &&
                survive_find(d->survive, &listed->uuid, v);
 
+    /* A replica outlasts its protection for a while, and the guest may have come here since. */
+    bool kept_here = guests_unlisted_named(d, name) != NULL;
     for (unsigned pos = 0; survive_next(d->survive, &pos, v);)
-        if ((v->role == SURVIVE_STANDBY || is_starting(d, v)) &&
+        if (((v->role == SURVIVE_STANDBY && !kept_here) || is_starting(d, v)) &&
             (by_id ? vi_id_equal(&id, &v->entry->guest)
                    : !strcmp(name, protected_name(d, &v->entry->guest))))
             return true;
