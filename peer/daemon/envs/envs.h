@@ -43,6 +43,7 @@ struct env {
     /* After its last guest has left, this host takes part until then, and passes on frames that
      * still arrive for the guest. */
     vi_time lingers_until;
+    vi_time recalls_until; /* it also takes part until then, to be offered a recalled guest */
     vi_time exposed_since; /* it is protected, but a guest here isn't; 0: that isn't so */
     struct env_grant grant;
     struct env_protection protection; /* what an operator has ordered; it may not hold yet */

@@ -122,7 +122,7 @@ static void begin_step(const struct roster *r, const struct roster_row *row, str
     put_id(&w, off ? "guest" : "env", off ? &row->is.id : &e->def.id);
     if (off) {
         put_id(&w, "to", &c->d->me.id);
-        e->lingers_until = daemon_now() + AWAITED;
+        e->recalls_until = daemon_now() + AWAITED;
         envs_publish(c->d);
     }
 
@@ -153,8 +153,10 @@ static void on_roster(struct roster *r)
     if (!row)
         row = first_that_is(r, STATUS_OFF);
 
-    if (e && !r->n_rows && !missing) /* each recall ends so, and that is no failure to record */
+    if (e && !r->n_rows && !missing) { /* each recall ends so, and that is no failure to record */
         (void)rpc_hand_caller_on(c->call);
+        e->recalls_until = 0;
+    }
 
     if (!e)
         rpc_error(c->call, VI_ENOTFOUND, "the environment was removed meanwhile");
