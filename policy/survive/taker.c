@@ -19,6 +19,8 @@
 #define ORDER_RETRIES  2
 #define RELIEF_TENURES 2 /* in which a drained standby's owner has found a successor, if any */
 
+#define STOPPING_THERE "Violin is being stopped there"
+
 /* q: the invitation that asks for it, or NULL. */
 static enum survive_fitness fitness(struct survive *s, struct replica *r,
                                     const struct survive_item *q)
@@ -96,6 +98,11 @@ static void join(struct survive *s, struct replica *r, const struct survive_item
     if (vi_id_is_zero(&q->copy) && q->token != r->note.invitation) {
         if (r->note.rides) /* the handover that was given up still names the present copy */
             return;
+        /* It would get no new copy, and the present one may be the last if the owner dies. */
+        if (s->stay == STAY_STOPPING) {
+            say(a, SURVIVE_UNFIT, STOPPING_THERE);
+            return;
+        }
         vi_rng_id(s->rng, &r->note.copy);
         r->note.invitation = q->token;
         r->note.whole_at = 0;
@@ -110,7 +117,7 @@ static void join(struct survive *s, struct replica *r, const struct survive_item
     if (!vi_id_is_zero(&q->copy) && !vi_id_equal(&q->copy, &r->note.copy))
         say(a, SURVIVE_UNFIT, "it has given its copy up");
     else if (s->stay == STAY_STOPPING)
-        say(a, SURVIVE_UNFIT, "Violin is being stopped there");
+        say(a, SURVIVE_UNFIT, STOPPING_THERE);
     else
         say(a, fitness(s, r, q), r->why);
 
