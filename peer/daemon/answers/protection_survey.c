@@ -43,6 +43,8 @@ static bool keep(struct protection_survey *s, const struct protection_guest *g)
         if (vi_id_equal(&s->guest[i].is.guest, &g->is.guest)) {
             if (is_surer(g, &s->guest[i]))
                 s->guest[i] = *g;
+            else if (!s->guest[i].is.name[0]) /* of its witnesses, only a standby knows it */
+                memcpy(s->guest[i].is.name, g->is.name, sizeof g->is.name);
             return true;
         }
     if (s->n_guests == s->room) {
@@ -92,6 +94,8 @@ static void complete(struct daemon *d, struct protection_guest *g)
     if (g->source == PROTECTION_UNAWARE)
         snprintf(g->is.missing, sizeof g->is.missing,
                  "its host hasn't heard of the protection yet");
+    if (!g->is.name[0])
+        snprintf(g->is.name, sizeof g->is.name, "%s", protect_guest_name(d, &g->is.guest));
     if (g->is.name[0])
         return;
     policy_rule_tag(&g->is.guest, tag);

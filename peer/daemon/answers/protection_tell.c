@@ -115,6 +115,7 @@ static void add_witnessed(struct daemon *d, struct protection_page *p,
         for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
             if (!vi_id_is_zero(&e->standby[i].host))
                 g.is.standby[g.is.n_standbys++] = e->standby[i].host;
+        snprintf(g.is.name, sizeof g.is.name, "%s", protect_guest_name(d, &e->guest));
         snprintf(g.is.missing, sizeof g.is.missing, "%s", fate(e, g.is.n_standbys, until));
         add(p, q, &g);
     }

@@ -90,6 +90,8 @@ bool protect_impossible(struct daemon *d, const struct hv_guest *g, bool disks,
 void protect_start_waiting(struct daemon *d, const struct vi_id *env);
 /* Goes through those that were ordered, and don't run yet. `missing` says why. */
 bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_report *out);
+/* The name of a guest that this host protects or stands by for, or "". */
+const char *protect_guest_name(const struct daemon *d, const struct vi_id *guest);
 /* The methods `guest.start` and `guest.show`. They leave this host's own guests to guests/. */
 void protect_do_guest_start(struct daemon *d, struct rpc_call *call);
 void protect_do_guest_show(struct daemon *d, struct rpc_call *call);

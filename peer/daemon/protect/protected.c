@@ -37,10 +37,16 @@ struct protected_guest *protected_get(struct daemon *d, const struct vi_id *gues
     return pg;
 }
 
-const char *protected_name(const struct daemon *d, const struct vi_id *guest)
+const char *protect_guest_name(const struct daemon *d, const struct vi_id *guest)
 {
     const struct protected_guest *pg = protected_find(d, guest);
-    return pg && pg->hash ? pg->recipe.description.name : "a protected guest";
+    return pg && pg->hash ? pg->recipe.description.name : "";
+}
+
+const char *protected_name(const struct daemon *d, const struct vi_id *guest)
+{
+    const char *name = protect_guest_name(d, guest);
+    return name[0] ? name : "a protected guest";
 }
 
 struct standby_disks protected_disks(const struct protected_guest *pg)
