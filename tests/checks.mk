@@ -13,9 +13,9 @@ SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests
     unit/sim/test_scale unit/sim/test_adapt unit/policy/handover/test_model)
 # These have many hosts, load the machine, or take minutes. It leaves them to check-net-slow.
 NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup copies detach disk_mishaps disks drain env_changes envcreate \
-    envmove failover_capacity fair federation flood full_host guarantees guest_set images isolation keys large manual many nat off offers \
-    operations own_file owners protect_changes protect_off quota rules same_env shared shutdown_order sleep stalls threads transient verdict \
-    vlans whole years)
+    envmove failover_capacity fair federation flood full_host guarantees guest_set images isolation keys large leftovers manual many nat off \
+    offers operations own_file owners protect_changes protect_off quota rules same_env shared shutdown_order sleep stalls threads transient \
+    verdict vlans whole years)
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)
