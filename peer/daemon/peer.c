@@ -63,8 +63,7 @@ static vi_time earliest(struct daemon *d)
 }
 
 static const struct disks_hooks disks_hooks = {.renew = protect_renew,
-                                               .is_outdated = protect_is_outdated,
-                                               .is_restored = backups_restore_disk};
+                                               .is_outdated = protect_is_outdated};
 
 static void turn(struct daemon *d)
 {

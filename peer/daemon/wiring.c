@@ -13,6 +13,7 @@
 #include "peer/daemon/core/audit.h"
 #include "peer/daemon/envmove/quota.h"
 #include "peer/daemon/methods.h"
+#include "peer/daemon/operations/operations.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/remote/remote.h"
 #include "peer/daemon/shared/shared.h"
@@ -292,16 +293,16 @@ static uint64_t disk_room_promised(const struct daemon *d, const struct vi_id *b
     return handover_promised_sectors(d->handovers) + provision_sectors_promised(d, but);
 }
 
-static bool is_moving(const struct daemon *d, const struct vi_id *guest)
-{
-    return handover_has_guest(d->handovers, guest) || handover_begins(d, guest) ||
-           envmove_is_moving(d, guest);
-}
-
-static bool in_backup(const struct daemon *d, const struct vi_id *guest)
-{
-    return backups_have(d, guest) || snapshots_have(d, guest);
-}
+static const struct job_source job_sources[] = {
+    {JOB_BIT(JOB_MIGRATE), handover_report_jobs},
+    {JOB_BIT(JOB_ENV_MOVE), envmove_report_jobs},
+    {JOB_BIT(JOB_BACKUP) | JOBS_RESTORING, backups_report_jobs},
+    {JOBS_ON_SNAPSHOTS, snapshots_report_jobs},
+    {JOB_BIT(JOB_DISK_GROW), disks_report_growth},
+    {JOB_BIT(JOB_DISK_MOVE), disks_report_moves},
+    {JOBS_PLUGGING, disks_report_changes},
+    {0},
+};
 
 static bool clears_up(const struct daemon *d)
 {
@@ -331,10 +332,11 @@ static const struct host_hooks host_hooks = {
     .mode_changed = policy_mode,
     .promised = {by_handovers, envmove_room_leased, provision_room_promised},
     .disk_room_promised = disk_room_promised,
-    .is_moving = is_moving,
+    .jobs = job_sources,
+    .operation = operations_id_of,
+    .restored_into = backups_restored_into,
     .next_restored = backups_next_restored,
-    .in_backup = in_backup,
-    .rolls_back = snapshots_roll_back,
+    .carries_backups = backups_any,
     .sleeps = sleep_sleeps,
     .failovers = protect_failovers,
     .clears_up = clears_up,

@@ -40,7 +40,7 @@ PUBLIC = {
     "peer/daemon/core": {"daemon.h", "rpc.h", "rpc_fields.h", "rpc_params.h", "events.h", "history.h", "audit.h"},
     "peer/daemon/net": {"net.h"}, "peer/daemon/authority": {"authority.h"}, "peer/daemon/host": {"host.h", "witness.h"}, "peer/daemon/envs": {"envs.h", "named.h", "record.h"},
     "peer/daemon/ethernet": {"ethernet.h"}, "peer/daemon/places": {"places.h"}, "peer/daemon/images": {"images.h"}, "peer/daemon/handover": {"handover.h", "old_copies.h", "disk_line.h"},
-    "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"keeper.h", "manifest.h", "may_run.h", "record.h", "settings.h"},
+    "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"jobs.h", "keeper.h", "manifest.h", "may_run.h", "record.h", "settings.h"},
     "peer/daemon/guests": {"guests.h"},
     "peer/daemon/federation": {"federation.h", "abroad.h", "visitors.h"},
     "peer/daemon/envmove": {"envmove.h", "quota.h", "recall.h"}, "peer/daemon/provision": {"provision.h", "input.h", "deleted.h"},

@@ -251,6 +251,11 @@ void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
     if (!rpc_param_text(call, "name", true, name, sizeof name) ||
         !rpc_param_uint(call, "force", 1, &force) || !names_one(d, call, name))
         return;
+
+    const struct env *e = envs_by_name(d, name);
+    if (e && rpc_failed(call, host_job_admit_env_removal(d, &e->def.id, why, sizeof why), why))
+        return;
+
     err = waits_for_absent(d, name, why, sizeof why) ? VI_ESTATE
                                                      : envs_remove(d, name, why, sizeof why);
     if (err == VI_ESTATE) /* it has guests; those that Violin made are removed first */

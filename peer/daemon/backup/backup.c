@@ -77,19 +77,53 @@ bool backup_uses_disk(const struct hv_description *g, const struct vi_id *disk)
     return false;
 }
 
-static bool holds_guest(const struct backup_job *j)
+struct guest_job backup_as_job(const struct backup_job *j)
 {
-    return j->role == JOB_SAVES ? !vi_id_is_zero(&j->to)
-                                : j->m.disks.replaces && j->phase == RESTORE_WRITES;
+    struct guest_job job = {JOB_BACKUP, j->m.guest.uuid, .n_disks = j->m.disks.n};
+
+    for (unsigned i = 0; i < job.n_disks; i++)
+        job.disks[i] = j->m.disks.disk[i].id;
+    return job;
 }
 
-bool backups_have(const struct daemon *d, const struct vi_id *guest)
+/* Before it writes, nothing shows whether its command is still there. So a plan holds up little,
+ * and the restore asks again at its end. */
+static struct guest_job restore_as_job(const struct backup_job *j)
+{
+    const struct hv_description *g = j->phase == RESTORE_OFFERED ? &j->original : &j->m.guest;
+    struct guest_job job = {j->phase == RESTORE_WRITES ? JOB_RESTORE : JOB_RESTORE_PLAN,
+                            .guest = g->uuid};
+
+    for (unsigned i = 0; i < g->n_disks; i++)
+        if (g->disks[i].kind == HV_DISK_MOVABLE)
+            job.disks[job.n_disks++] = g->disks[i].id;
+    return job;
+}
+
+static bool is_restoring(const struct backup_job *j)
+{
+    bool may_go_on = j->phase != RESTORE_OVER && !j->err;
+
+    return j->role == JOB_RESTORES && (may_go_on || j->phase == RESTORE_WRITES);
+}
+
+void backups_report_jobs(const struct daemon *d, const struct guest_job *about,
+                         struct job_search *s)
 {
     const struct backup_job *j;
-    LIST_FOREACH (j, &d->backups->jobs, link)
-        if (!guest || (holds_guest(j) && vi_id_equal(&j->m.guest.uuid, guest)))
-            return true;
-    return false;
+
+    (void)about;
+    LIST_FOREACH (j, &d->backups->jobs, link) {
+        if (j->role == JOB_SAVES && !vi_id_is_zero(&j->to))
+            host_job_report(s, &(struct host_job){.is = backup_as_job(j)});
+        else if (is_restoring(j))
+            host_job_report(s, &(struct host_job){.is = restore_as_job(j)});
+    }
+}
+
+bool backups_any(const struct daemon *d)
+{
+    return !LIST_EMPTY(&d->backups->jobs);
 }
 
 const struct hv_description *backups_next_restored(const struct daemon *d, unsigned *pos)
@@ -103,18 +137,18 @@ const struct hv_description *backups_next_restored(const struct daemon *d, unsig
     return NULL;
 }
 
-bool backups_restore_disk(const struct daemon *d, const struct vi_id *disk)
+const char *backups_restored_into(const struct daemon *d, const struct vi_id *env)
 {
     const struct backup_job *j;
 
     LIST_FOREACH (j, &d->backups->jobs, link) {
-        bool under_way = j->role == JOB_RESTORES && j->phase != RESTORE_OVER && !j->err;
-        bool may_replace = j->phase == RESTORE_OFFERED ? backup_uses_disk(&j->original, disk)
-                                                       : backup_uses_disk(&j->m.guest, disk);
-        if (under_way && may_replace)
-            return true;
+        if (j->role != JOB_RESTORES || j->phase != RESTORE_WRITES)
+            continue;
+        for (unsigned i = 0; i < j->m.guest.n_vifs; i++)
+            if (vi_id_equal(&j->m.guest.vifs[i].environment, env))
+                return j->m.guest.name;
     }
-    return false;
+    return NULL;
 }
 
 static bool command_has_gone(const struct backup_job *j)

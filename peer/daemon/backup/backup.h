@@ -10,12 +10,13 @@ void backups_turn(struct daemon *d, vi_time now);
 void backups_close(struct daemon *d);
 /* Call this after the event loop's last iteration. */
 void backups_free(struct daemon *d);
-/* For host_hooks.in_backup. */
-bool backups_have(const struct daemon *d, const struct vi_id *guest);
+job_reporter backups_report_jobs;
+/* For host_hooks.carries_backups. */
+bool backups_any(const struct daemon *d);
 /* For host_hooks.next_restored. */
 const struct hv_description *backups_next_restored(const struct daemon *d, unsigned *pos);
-/* Has a restore decided what becomes of this disk, and not done it yet? */
-bool backups_restore_disk(const struct daemon *d, const struct vi_id *disk);
+/* For host_hooks.restored_into. */
+const char *backups_restored_into(const struct daemon *d, const struct vi_id *env);
 
 /* streams.c */
 void backup_do_stream(struct daemon *d, struct rpc_call *call);

@@ -77,6 +77,8 @@ void backup_job_free(struct backup_job *j);
 /* Reads a parameter that is an id; a missing one is zero. False: the call has its error. */
 bool backup_param_id(struct rpc_call *call, const char *key, bool must, struct vi_id *id);
 bool backup_uses_disk(const struct hv_description *g, const struct vi_id *disk);
+/* Of a backup: its guest, and the disks that it has chosen by now. */
+struct guest_job backup_as_job(const struct backup_job *j);
 
 /* streams.c: returns a descriptor whose bytes reach the command that waits on that host. -1: the
  * call has its error. */

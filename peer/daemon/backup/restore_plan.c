@@ -13,6 +13,7 @@
 
 #define NAME_WORD    "violin.name="
 #define RIVAL_MOST   (10 * VI_SEC) /* for another host to withdraw its claim */
+#define JOB_MOST     (20 * VI_SEC) /* for a short job of the original to end */
 #define RELEASE_MOST (30 * VI_SEC) /* for the witnesses and the standby to let the original go */
 
 void restore_obstacle(struct backup_job *j, int err, const char *fmt, ...)
@@ -117,7 +118,7 @@ static void judge_replaced(struct backup_job *j)
     const struct hv_description *g = &j->m.guest;
     const struct kept_guest *kept = original_here(j);
 
-    if (host_is_moving(j->d, &g->uuid) || !host_owns(j->d, &g->uuid))
+    if (!host_owns(j->d, &g->uuid))
         restore_obstacle(j, VI_ESTATE, "%s is migrating: see `violin handover list`", g->name);
     else if (!kept || !guests_is_unlisted(j->d, kept) || kept->starting || kept->busy)
         restore_obstacle(j, VI_ESTATE, "%s isn't off: use `violin guest stop %s`", g->name,
@@ -286,12 +287,47 @@ static void judge_grant(struct backup_job *j)
         restore_obstacle(j, VI_EAUTH, "%s", why);
 }
 
+/* False: ask again. */
+static bool judge_jobs(struct backup_job *j)
+{
+    bool plans = j->phase == RESTORE_OFFERED;
+    struct job_request r = job_for_guest(plans ? JOB_RESTORE_PLAN : JOB_RESTORE, &j->m.guest.uuid);
+    char why[JOB_WHY];
+
+    r.ignores = plans ? 0 : JOBS_RESTORING; /* from then on, the claims decide between two */
+    int err = host_job_admit(j->d, r, why, sizeof why);
+    if (err == VI_EAGAIN && daemon_now() - j->used_at < JOB_MOST)
+        return false;
+
+    /* Not VI_EAGAIN: an error ends the restore, so its call can't be repeated. */
+    if (err)
+        restore_obstacle(j, VI_ESTATE, "%s", why);
+    return true;
+}
+
+/* Another host may remove an environment that has no guests yet. The keeper would then delete the
+ * restored guest. */
+static void judge_environments(struct backup_job *j)
+{
+    for (unsigned i = 0; i < manifest_networks(&j->m); i++)
+        if (provision_env_gone(j->d, &j->m.guest.vifs[i].environment))
+            restore_obstacle(j, VI_ENOTFOUND,
+                             "the environment `%s` was removed meanwhile: create it again, or "
+                             "name another with `--env`",
+                             j->m.network[i].name);
+}
+
 bool restore_judge(struct backup_job *j, const struct roster *r)
 {
+    if (j->m.disks.replaces && !judge_jobs(j))
+        return j->err != 0;
+
     bool decided = judge_guests(j, r);
 
     if (j->phase == RESTORE_OFFERED)
         judge_grant(j);
+    else
+        judge_environments(j);
     j->has_original = original_stays_known(j, r);
     if (!j->is_new && !j->has_original)
         judge_silence(j, r);
@@ -331,6 +367,9 @@ void restore_keep(struct backup_job *j)
     struct handover_disk disks[HV_DISKS_MAX];
     unsigned n = 0;
 
+    judge_environments(j);
+    if (j->err)
+        return;
     if (host_guest(d, &g->uuid) || (there && (!j->m.disks.replaces || there->busy))) {
         restore_obstacle(j, VI_EEXIST, "%s was started on %s meanwhile, or has come there", g->name,
                          d->me.name);

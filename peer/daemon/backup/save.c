@@ -23,11 +23,14 @@ __attribute__((format(printf, 3, 4))) static bool refuse(struct backup_job *j, i
 
 /* ---- may it be? After false the job has ended. ---- */
 
-static bool stays_here(struct backup_job *j)
+static bool may_go_on(struct backup_job *j)
 {
-    struct guest_status s = guest_status(j->d->keeper, &j->m.guest.uuid);
-    if (guest_is_in_transit(&s))
-        return refuse(j, VI_EAGAIN, "it is migrating: see `violin handover list`");
+    const struct job_request r = {backup_as_job(j), .ignores = JOB_BIT(JOB_BACKUP)};
+
+    if (!host_job_may_begin(j->d, j->call, r)) {
+        backup_job_free(j);
+        return false;
+    }
     return host_owns(j->d, &j->m.guest.uuid) ||
            refuse(j, VI_ENOTFOUND, "it belongs to another host");
 }
@@ -195,7 +198,9 @@ static void on_disks(void *arg, int err)
         refuse(j, VI_EIO, "%s can't list its disks", j->d->me.name);
         return;
     }
-    if (!stays_here(j) || !list_disks(j) || (!vi_id_is_zero(&j->to) && !has_devices(j)))
+    /* Some jobs are in its way only if they have one of the disks that it lists. */
+    if (!may_go_on(j) || !list_disks(j) || !may_go_on(j) ||
+        (!vi_id_is_zero(&j->to) && !has_devices(j)))
         return;
     add_names(j->d, &j->m);
     int len = manifest_encode(&j->m, j->text);
@@ -230,7 +235,7 @@ static void on_described(void *arg, int err, const char *detail, const struct hv
     struct hv_description full;
 
     j->awaits--;
-    if (!stays_here(j))
+    if (!may_go_on(j))
         return;
     if (err) {
         refuse(j, err, "%s", detail[0] ? detail : vi_strerror(err));
@@ -300,11 +305,8 @@ void backup_do_backup(struct daemon *d, struct rpc_call *call)
     }
 
     const struct vi_id *uuid = listed ? &listed->uuid : &kept->is.uuid;
-    if (backups_have(d, uuid)) {
-        rpc_error(call, VI_EEXIST, "%s is being backed up already", name);
-        return;
-    }
-    if (!(j = backup_job_new(d, call, JOB_SAVES, &stream)))
+    if (!host_job_may_begin(d, call, job_for_guest(JOB_BACKUP, uuid)) ||
+        !(j = backup_job_new(d, call, JOB_SAVES, &stream)))
         return;
 
     j->call = call;
@@ -313,6 +315,6 @@ void backup_do_backup(struct daemon *d, struct rpc_call *call)
     j->m.disks.room = (room + DISK_SECTOR - 1) / DISK_SECTOR;
     j->m.guest.uuid = *uuid;
     memcpy(j->m.guest.name, listed ? listed->name : kept->is.name, HV_NAME_MAX);
-    if (stays_here(j))
+    if (may_go_on(j))
         describe(j, listed, kept);
 }

@@ -43,14 +43,34 @@ static void enter(struct disk_change *c, enum change_phase phase)
     LIST_INSERT_HEAD(&c->d->disk_orders->changes, c, link);
 }
 
-bool disks_are_changing(const struct daemon *d, const struct vi_id *guest)
+static enum job_kind kind_of(const struct disk_change *c)
+{
+    return c->attaches ? JOB_DISK_ATTACH : JOB_DISK_DETACH;
+}
+
+void disks_report_changes(const struct daemon *d, const struct guest_job *about,
+                          struct job_search *s)
 {
     const struct disk_change *c;
 
+    (void)about;
     LIST_FOREACH (c, &d->disk_orders->changes, link)
-        if (c->phase == CHANGE_ASKED && vi_id_equal(&c->guest, guest))
-            return true;
-    return false;
+        if (c->phase == CHANGE_ASKED)
+            host_job_report(s, &(struct host_job){.is = {kind_of(c), c->guest, 1, {c->disk}}});
+}
+
+/* False: the change waits, or its call has its error. */
+static bool is_admitted(struct disk_change *c)
+{
+    const struct job_request r = {.job = {kind_of(c), c->guest, 1, {c->disk}}};
+    char why[JOB_WHY];
+    int err = host_job_admit(c->d, r, why, sizeof why);
+
+    if (err == VI_EAGAIN && daemon_now() <= c->until)
+        enter(c, CHANGE_WAITS);
+    else if (err)
+        rpc_error(c->call, err, "%s", why);
+    return !err;
 }
 
 /* ---- after the domain has changed ---- */
@@ -135,12 +155,6 @@ static void on_changed(void *arg, int err, const char *detail)
 
 /* ---- attach ---- */
 
-static bool migrates(const struct daemon *d, const struct vi_id *guest)
-{
-    struct guest_status s = guest_status(d->keeper, guest);
-    return guest_is_in_transit(&s);
-}
-
 static bool may_attach(struct daemon *d, struct rpc_call *call, const struct disk_info *k,
                        const struct hv_guest *g)
 {
@@ -167,12 +181,6 @@ static bool may_attach(struct daemon *d, struct rpc_call *call, const struct dis
     else if (user[0])
         rpc_error(call, VI_ESTATE, "%s has %s already: use `violin disk detach %s` first", user,
                   name, name);
-    else if (migrates(d, &g->uuid))
-        rpc_error(call, VI_ESTATE,
-                  "%s is migrating: wait until it has arrived (see `violin handover list`)",
-                  g->name);
-    else if (disks_in_hand(d, call, k))
-        return false;
     else if (writable >= HANDOVER_DISKS)
         rpc_error(call, VI_ESTATE,
                   "%s has %d writable disks already: with more it could no longer migrate", g->name,
@@ -234,10 +242,11 @@ static void attach(struct disk_change *c, const struct disk_info *k)
         say_unlisted(c->d, c->call, c->guest_name);
         return;
     }
-    if (!may_attach(c->d, c->call, k, g) || !choose_vdev(c->call, g, c->vdev))
-        return;
 
     c->guest = g->uuid;
+    if (!is_admitted(c) || !may_attach(c->d, c->call, k, g) || !choose_vdev(c->call, g, c->vdev))
+        return;
+
     snprintf(c->guest_name, sizeof c->guest_name, "%s", g->name);
     int err = h->ops->attach(h, g->domid, &g->uuid, &c->disk, c->vdev, on_changed, c);
     if (err)
@@ -282,7 +291,7 @@ static bool must_wait(const struct disk_change *c, const struct hv_guest *listed
     bool list_is_behind = !s.view.known && !s.view.unreachable;
     bool keeper_works = s.kept && (s.kept->busy || s.kept->wiped);
 
-    if (provision_making(provision_core(c->d), &c->guest) || disks_are_changing(c->d, &c->guest))
+    if (provision_making(provision_core(c->d), &c->guest))
         return true;
     return !listed && (list_is_behind || keeper_works || s.view.reboots || s.view.failover);
 }
@@ -312,9 +321,8 @@ static void detach(struct disk_change *c)
 
     if (!find_user(c, listed))
         rpc_error(c->call, VI_ENOTFOUND, "no guest on this host has that disk");
-    else if (migrates(c->d, &c->guest))
-        rpc_error(c->call, VI_ESTATE,
-                  "its guest is migrating: wait until it has arrived (see `violin handover list`)");
+    else if (!is_admitted(c))
+        return;
     else if (listed && !host_hypervisor(c->d)->ops->detach)
         rpc_error(c->call, VI_EUNSUPPORTED,
                   "this host's hypervisor can't detach disks from running guests");
@@ -336,9 +344,6 @@ static void begin(struct disk_change *c)
 
     if (!k)
         rpc_error(c->call, VI_ENOTFOUND, "%s was removed meanwhile", c->name);
-    else if (c->hooks->is_restored(c->d, &c->disk))
-        rpc_error(c->call, VI_ESTATE,
-                  "the guest of %s is being restored: wait until that has ended", c->name);
     else if (c->attaches)
         attach(c, k);
     else

@@ -28,19 +28,20 @@ void disks_do_disk_revive(struct daemon *d, struct rpc_call *call);
 /* growth.c */
 void disks_do_disk_grow(struct daemon *d, struct rpc_call *call);
 
+/* growth.c, move.c and attach.c */
+job_reporter disks_report_growth, disks_report_moves, disks_report_changes;
+
 /* A disk can't grow while this is true. */
 typedef bool disks_has_standby(struct daemon *d, const struct vi_id *disk);
 void disks_growth_turn(struct daemon *d, vi_time now, disks_has_standby *has_standby);
 /* Answers the commands that wait. */
 void disks_growth_close(struct daemon *d);
 
-/* What attaching and detaching need of protect/ and backup/. */
+/* What attaching and detaching need of protect/. */
 struct disks_hooks {
     bool (*renew)(struct daemon *d, const struct vi_id *guest); /* protect_renew() */
     bool (*is_outdated)(const struct daemon *d,
                         const struct vi_id *guest); /* protect_is_outdated() */
-    bool (*is_restored)(const struct daemon *d,
-                        const struct vi_id *disk); /* backups_restore_disk() */
 };
 /* `hooks` must stay valid. */
 void disks_attach_turn(struct daemon *d, const struct disks_hooks *hooks);

@@ -1,7 +1,7 @@
 /* Enlarges true copies: at `violin disk grow`, or because somebody has enlarged the volume or file
  * below one.
  *
- * Disks grow one after another. While it is a disk's turn, host_disks() names it. Then its guest
+ * Disks grow one after another. While it is a disk's turn, its growth is a job. Then its guest
  * isn't offered to another host, and peer/daemon/protect/ gives up its standby copy, because a
  * mirror has a fixed size. When the witnesses have recorded that, the agent enlarges the disk. The
  * turn ends when the list of disks shows the new size. */
@@ -23,21 +23,16 @@
 
 /* ---- may it grow? ---- */
 
-static int check_state(struct daemon *d, const struct disk_info *k, char why[WHY])
+static int admit(struct daemon *d, const struct vi_id *disk, char why[WHY])
+{
+    return host_job_admit(d, job_for_disk(d, JOB_DISK_GROW, disk), why, WHY);
+}
+
+static int check_state(const struct disk_info *k, char why[WHY])
 {
     const char *name = k->record.name;
-    const struct hv_guest *guest = host_disk_guest(d, &k->record.id);
 
-    if (!host_recovered(d))
-        return vi_fail(
-            VI_EAGAIN, why, WHY,
-            "this host doesn't know yet which migrations aren't over: try again in a moment");
-    if (handover_has_disk(d->handovers, &k->record.id))
-        snprintf(why, WHY,
-                 "%s is migrating: wait until it has arrived (see `violin handover list`)", name);
-    else if (guest && host_in_backup(d, &guest->uuid))
-        snprintf(why, WHY, "%s is being backed up: wait until that has ended", name);
-    else if (k->record.kind != DISK_TRUE)
+    if (k->record.kind != DISK_TRUE)
         snprintf(why, WHY,
                  "only the true copy of %s can grow: `violin disk show %s` says where it is", name,
                  name);
@@ -101,7 +96,7 @@ static int check(struct daemon *d, const struct disk_info *k, uint64_t sectors, 
 {
     if (!k)
         return vi_fail(VI_ENOTFOUND, why, WHY, "the disk was removed meanwhile");
-    int err = check_state(d, k, why);
+    int err = check_state(k, why);
     return err ? err : check_size(d, k, sectors, why);
 }
 
@@ -121,7 +116,6 @@ static void next(struct daemon *d)
     struct disk_orders *o = d->disk_orders;
 
     memmove(o->growth, o->growth + 1, --o->n_growths * sizeof *o->growth);
-    host_disk_grows(d, NULL);
 }
 
 static void fail(struct daemon *d, int err, const char *why)
@@ -181,14 +175,22 @@ static void on_grown(void *arg, int err, const char *detail)
     snprintf(g->why, sizeof g->why, "%s", detail[0] ? detail : vi_strerror(err));
 }
 
+/* From then on, other jobs must make way for it. */
+static bool is_a_job(const struct disk_growth *g)
+{
+    return g->until && g->sectors > g->former;
+}
+
 static void try_to_grow(struct daemon *d, struct disk_growth *g, vi_time now,
                         disks_has_standby *has_standby)
 {
     struct disks *all = host_disks(d)->ops;
     const struct disk_info *k = host_disk(d, &g->id);
     char why[WHY];
-    int err = check(d, k, g->sectors, why);
+    int err = is_a_job(g) ? 0 : admit(d, &g->id, why);
 
+    if (!err)
+        err = check(d, k, g->sectors, why);
     if (err) {
         fail(d, err, why);
         return;
@@ -196,9 +198,8 @@ static void try_to_grow(struct daemon *d, struct disk_growth *g, vi_time now,
     if (!g->until) {
         g->until = now + WAIT_MOST;
         g->former = k->record.sectors;
+        g->guest = job_for_disk(d, JOB_DISK_GROW, &g->id).job.guest;
     }
-    if (g->sectors > g->former)
-        host_disk_grows(d, &g->id);
 
     bool waits = g->sectors > g->former && has_standby(d, &g->id);
     g->had_standby |= waits;
@@ -239,7 +240,7 @@ static void notice(struct daemon *d)
     char why[WHY];
 
     for (const struct disk_info *k = all->disk; k < all->disk + all->n; k++)
-        if (was_enlarged(k) && !check(d, k, k->capacity, why))
+        if (was_enlarged(k) && !check(d, k, k->capacity, why) && !admit(d, &k->record.id, why))
             (void)enqueue(d, k, k->capacity, NULL);
 }
 
@@ -256,6 +257,16 @@ void disks_growth_turn(struct daemon *d, vi_time now, disks_has_standby *has_sta
         g->asking = !host_disks_ask(d, on_listed, d);
     else
         try_to_grow(d, g, now, has_standby);
+}
+
+void disks_report_growth(const struct daemon *d, const struct guest_job *about,
+                         struct job_search *s)
+{
+    const struct disk_growth *g = d->disk_orders->growth;
+
+    (void)about;
+    if (d->disk_orders->n_growths && is_a_job(g))
+        host_job_report(s, &(struct host_job){.is = {JOB_DISK_GROW, g->guest, 1, {g->id}}});
 }
 
 void disks_growth_close(struct daemon *d)

@@ -15,6 +15,7 @@ struct disk_making {
     bool used, over;
     struct daemon *d;
     struct vi_id id, disk; /* they differ for a move */
+    struct vi_id guest;    /* that had the disk when its move began, or zero */
     char name[DISK_NAME], why[256];
     uint64_t sectors;     /* its size */
     uint64_t written, of; /* progress: sectors of the image; of is 0 for an empty disk */
@@ -27,6 +28,7 @@ struct disk_making {
 
 struct disk_growth {
     struct vi_id id;
+    struct vi_id guest; /* that has the disk during its turn, or zero */
     char name[DISK_NAME];
     uint64_t sectors, former;
     struct rpc_call *call; /* NULL: somebody has enlarged its volume or file */
@@ -81,10 +83,6 @@ static inline uint64_t disks_sectors_for(uint64_t bytes)
     return (bytes + DISK_SECTOR_MAX - 1) / DISK_SECTOR_MAX * (DISK_SECTOR_MAX / DISK_SECTOR);
 }
 
-/* attach.c */
-/* Is the agent attaching or detaching a disk of this guest? */
-bool disks_are_changing(const struct daemon *d, const struct vi_id *guest);
-
 /* reconcile.c */
 void disks_reconcile(struct daemon *d);
 bool disks_have_vdev(const struct hv_disk *disks, unsigned n, const char *vdev);
@@ -111,9 +109,6 @@ struct disk_making *disks_making_new(struct daemon *d, struct rpc_call *call, co
                                      uint64_t sectors);
 const struct disk_making *disks_making_named(struct daemon *d, struct rpc_call *call);
 disks_progress disks_making_progress;
-/* Until a migration is over, its records decide which copy of the disk is the true one, and nothing
- * else may touch any copy. Returns true in that case, after it has answered the call. */
-bool disks_in_hand(struct daemon *d, struct rpc_call *call, const struct disk_info *k);
 
 /* rpc.c */
 /* Finds a disk of this host by its name or id. Returns NULL if there is none: then it has answered

@@ -11,6 +11,21 @@
 
 #define AGENT_BUSY "the agent can't be asked now: try again in a moment"
 
+static bool is_moving(const struct disk_making *m)
+{
+    return m->used && !m->over && !vi_id_equal(&m->id, &m->disk);
+}
+
+void disks_report_moves(const struct daemon *d, const struct guest_job *about, struct job_search *s)
+{
+    const struct disk_making *all = d->disk_orders->making;
+
+    (void)about;
+    for (const struct disk_making *m = all; m < all + DISK_MAKINGS; m++)
+        if (is_moving(m))
+            host_job_report(s, &(struct host_job){.is = {JOB_DISK_MOVE, m->guest, 1, {m->disk}}});
+}
+
 static void on_listed(void *making, int err)
 {
     struct disk_making *m = making;
@@ -39,6 +54,8 @@ static bool may_move(struct daemon *d, struct rpc_call *call, const struct disk_
 {
     const char *name = k->record.name;
 
+    if (!host_job_may_begin(d, call, job_for_disk(d, JOB_DISK_MOVE, &k->record.id)))
+        return false;
     if (!d->cfg.disk_pool[0])
         return rpc_refuse(call, VI_ESTATE, DISK_NO_POOL);
     if (k->record.kind != DISK_TRUE)
@@ -49,7 +66,7 @@ static bool may_move(struct daemon *d, struct rpc_call *call, const struct disk_
     if (k->hold != DISK_FREE)
         return rpc_refuse(call, VI_ESTATE,
                           "%s has a standby copy: use `violin env unprotect` for the move", name);
-    return !disks_in_hand(d, call, k);
+    return true;
 }
 
 static void begin(struct daemon *d, struct rpc_call *call, const struct disk_info *k, bool force)
@@ -60,6 +77,7 @@ static void begin(struct daemon *d, struct rpc_call *call, const struct disk_inf
     if (!m)
         return;
     m->disk = k->record.id;
+    m->guest = job_for_disk(d, JOB_DISK_MOVE, &m->disk).job.guest;
     int err = agent->ops->move(agent, &m->id, &m->disk, force, disks_making_progress, on_moved, m);
     m->used = !err;
     if (err) {
@@ -129,7 +147,7 @@ void disks_do_disk_cancel(struct daemon *d, struct rpc_call *call)
     const struct disk_making *m = disks_making_named(d, call);
     int err;
 
-    if (m && (m->over || vi_id_equal(&m->id, &m->disk)))
+    if (m && !is_moving(m))
         rpc_error(call, VI_ESTATE, "%s isn't being moved", m->name);
     else if (m && (err = agent->ops->unmirror(agent, &m->id, &m->disk, on_cancelled, call)) != 0)
         rpc_error(call, err, AGENT_BUSY);

@@ -372,35 +372,12 @@ static void on_removed(void *arg, int err, const char *detail)
     rpc_end(o->call);
 }
 
-bool disks_in_hand(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
-{
-    if (!host_recovered(d))
-        rpc_error(call, VI_EAGAIN,
-                  "this host doesn't know yet which migrations aren't over: try again in a moment, "
-                  "or see what `violin status` says");
-    else if (handover_has_disk(d->handovers, &k->record.id))
-        rpc_error(call, VI_ESTATE,
-                  "the migration of %s isn't over, and it isn't decided which copy is the true "
-                  "one: see `violin handover list`",
-                  k->record.name);
-    return !host_recovered(d) || handover_has_disk(d->handovers, &k->record.id);
-}
-
 /* Also of guests that Violin didn't make, whose disks an operator may remove while they are off. */
 static const char *recorded_user(struct daemon *d, const struct disk_info *k)
 {
-    struct hv_description desc;
-    const struct kept_guest *g;
+    struct found_guest user;
 
-    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
-        if (g->is.want == WANT_NOTHING || !guest_described(&g->is, &desc))
-            continue;
-        for (unsigned i = 0; i < desc.n_disks; i++)
-            if (desc.disks[i].kind == HV_DISK_MOVABLE &&
-                vi_id_equal(&desc.disks[i].id, &k->record.id))
-                return g->is.name;
-    }
-    return NULL;
+    return host_find_by_disk(d, &k->record.id, &user) ? user.name : NULL;
 }
 
 static bool is_in_no_record(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
@@ -411,17 +388,21 @@ static bool is_in_no_record(struct daemon *d, struct rpc_call *call, const struc
 
 /* Refuses what is wrong before the agent is asked. */
 static bool may_remove(struct daemon *d, struct rpc_call *call, const struct disk_info *k,
-                       bool force)
+                       bool force, bool unused)
 {
+    struct job_request job = job_for_disk(d, JOB_DISK_REMOVE, &k->record.id);
     char user[HV_NAME_MAX + 32], state[200];
     const char *name = k->record.name;
+
+    /* The removal of its guest waits until the agent lets go of it: see on_removed(). */
+    job.ignores = unused ? JOB_BIT(JOB_BACKUP) | JOB_BIT(JOB_DISK_MOVE) : 0;
     disks_user(d, &k->record.id, user, sizeof user);
     if (k->record.kind == DISK_ARRIVING && handover_has_disk(d->handovers, &k->record.id))
         rpc_error(call, VI_ESTATE,
                   "%s is %s: this copy is removed by itself if the migration fails (see `violin "
                   "handover list`)",
                   name, disks_state(d, k, state, sizeof state));
-    else if (disks_in_hand(d, call, k))
+    else if (!host_job_may_begin(d, call, job))
         return false;
     else if (user[0])
         rpc_error(call, VI_ESTATE,
@@ -476,7 +457,7 @@ static void remove_unless_last(struct disk_copies *q, const struct disk_info *k)
             "this may be the last copy of %s: no host of this domain confirms that it has the true "
             "one. `violin disk revive %s` uses it again; `--force` deletes it for good",
             k->record.name, k->record.name);
-    else if (may_remove(q->d, q->call, k, false))
+    else if (may_remove(q->d, q->call, k, false, false))
         remove_copy(q->d, q->call, k, false);
 }
 
@@ -495,7 +476,7 @@ void disks_do_disk_remove(struct daemon *d, struct rpc_call *call)
     if (!rpc_param_text(call, "disk", true, text, sizeof text) ||
         !rpc_param_uint(call, "force", 1, &force) || !rpc_param_uint(call, "unused", 1, &unused) ||
         !(k = disks_named(d, call, text)) || (unused && !is_in_no_record(d, call, k)) ||
-        !may_remove(d, call, k, force == 1))
+        !may_remove(d, call, k, force == 1, unused))
         return;
     if (!force && may_be_last(k))
         (void)disks_ask_copies(d, call, &k->record.id, remove_unless_last);

@@ -39,7 +39,7 @@ static void follow_domain(struct daemon *d, const struct hv_guest *have)
     const struct kept_guest *g = keeper_kept(d->keeper, &have->uuid, ORIGIN_MADE);
     struct hv_description recorded;
 
-    if (!g || host_is_moving(d, &have->uuid) || disks_are_changing(d, &have->uuid) ||
+    if (!g || host_has_job(d, &have->uuid, JOBS_MOVING | JOBS_PLUGGING) ||
         !guest_described(&g->is, &recorded))
         return;
 

@@ -101,7 +101,9 @@ static void on_copies(struct disk_copies *q, const struct disk_info *k)
                   k->record.name, disk_kind_name(k->record.kind));
         return;
     }
-    if (disks_in_hand(q->d, q->call, k) || !is_best_copy(q, k, q->force))
+    /* Like a removal, it changes which copies there are. */
+    if (!host_job_may_begin(q->d, q->call, job_for_disk(q->d, JOB_DISK_REMOVE, &k->record.id)) ||
+        !is_best_copy(q, k, q->force))
         return;
 
     if (q->only_checks) {

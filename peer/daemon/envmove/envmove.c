@@ -144,6 +144,14 @@ static bool arriving(void *arg, const struct vi_id *uuid)
     return handover_brings(d->handovers, uuid);
 }
 
+static bool is_hindered(const struct daemon *d, const struct hv_guest *g)
+{
+    struct job_request r = job_for_guest(JOB_ENV_MOVE, &g->uuid);
+
+    r.ignores = JOBS_MOVING; /* the core knows of these */
+    return obstacles_transient(&g->obstacles) || host_job_obstacle(d, r).verdict == JOB_WAITS;
+}
+
 static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
 {
     struct daemon *d = arg;
@@ -157,7 +165,7 @@ static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
         if (vi_id_equal(&g->uuid, uuid)) {
             /* The lead waits for a grant within a bound, and before any guest leaves. */
-            *busy |= obstacles_transient(&g->obstacles) && !envmove_is_moving(d, uuid);
+            *busy |= is_hindered(d, g) && !envmove_holds(d->envmove->core, uuid);
             return !g->incoming && host_owns(d, uuid);
         }
     return handover_sends(d->handovers, uuid);
@@ -565,9 +573,11 @@ void envmove_snapshot(struct daemon *d)
     (void)envmove_leased(d->envmove->core, &d->envmove->leased_kb, &pct);
 }
 
-bool envmove_is_moving(const struct daemon *d, const struct vi_id *guest_id)
+void envmove_report_jobs(const struct daemon *d, const struct guest_job *about,
+                         struct job_search *s)
 {
-    return envmove_holds(d->envmove->core, guest_id);
+    if (envmove_holds(d->envmove->core, &about->guest))
+        host_job_report(s, &(struct host_job){.is = {JOB_ENV_MOVE, .guest = about->guest}});
 }
 
 int envmove_admit(struct daemon *d, const struct vi_id *guest_id, const struct vi_id *from,

@@ -23,9 +23,8 @@ void envmove_moved(struct daemon *d, const struct vi_id *guest_id, const struct 
                    int err, const char *why);
 /* At the destination: a migration has brought this guest here, and is complete. */
 void envmove_came(struct daemon *d, const struct vi_id *guest_id);
-/* Is the guest part of an environment's move that this host has agreed to? Then nobody else may
- * migrate it. */
-bool envmove_is_moving(const struct daemon *d, const struct vi_id *guest_id);
+/* The guests of an environment's move that this host has agreed to. */
+job_reporter envmove_report_jobs;
 /* May a guest come from that host? If this host has leased room to the guest, that is taken off its
  * needs, and *leased is set. What all leases keep is added to *kb and *pct. Returns VI_EREFUSED for
  * a guest of another domain without a lease. */

@@ -68,15 +68,17 @@ void guests_do_eject(struct daemon *d, struct rpc_call *call)
     struct hypervisor *h = host_hypervisor(d);
     struct ejection *e;
     struct meant m;
-    if (!guests_find(d, call, &m) || (m.listed && !guests_may_be_asked(d, call, &m, "cd-eject")) ||
-        !(e = rpc_state(call, sizeof *e)))
+    if (!guests_find(d, call, &m))
+        return;
+
+    bool may = m.listed ? guests_may_be_asked(d, call, &m, JOB_EJECT, "cd-eject")
+                        : guests_may_begin(d, call, &m, JOB_EJECT);
+    if (!may || !(e = rpc_state(call, sizeof *e)))
         return;
 
     *e = (struct ejection){d, call, m.listed ? m.listed->uuid : m.kept->is.uuid, ""};
     snprintf(e->name, sizeof e->name, "%s", m.name);
-    if (host_is_moving(d, &e->guest))
-        on_ejected(e, VI_ESTATE, "it is migrating");
-    else if (!m.listed && m.kept->busy)
+    if (!m.listed && m.kept->busy)
         on_ejected(e, VI_EAGAIN, "it is just being started or stopped");
     else if (!m.listed)
         record_and_answer(e, false);

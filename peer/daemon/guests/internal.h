@@ -79,13 +79,15 @@ struct meant {
 };
 
 bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m);
-/* Is it neither migrating nor being taken over? */
-bool guests_is_settled(struct rpc_call *call, const struct meant *m);
+/* Is no other job in the way, and is it not being taken over? The next two include this. */
+bool guests_may_begin(struct daemon *d, struct rpc_call *call, const struct meant *m,
+                      enum job_kind job);
 /* Of a guest that isn't in the list. */
-bool guests_takes_orders(struct rpc_call *call, const struct meant *m);
+bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m,
+                         enum job_kind job);
 /* Of a guest in the list. */
 bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
-                         const char *xl_command);
+                         enum job_kind job, const char *xl_command);
 bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g);
 
 /* set.c */

@@ -38,11 +38,11 @@ static bool may_go(struct daemon *d, struct rpc_call *call, const struct meant *
         rpc_error(call, VI_ESTATE, "%s isn't off: use `violin guest stop %s` first", m->name,
                   m->name);
     else if (m->kept->is.origin != ORIGIN_MADE)
-        return guests_takes_orders(call, m);
+        return guests_takes_orders(d, call, m, JOB_REMOVE);
     else if (!host_disks(d)->known && guest_has_disks(&m->kept->is.disks))
         rpc_error(call, VI_EAGAIN, "this host is just reading its disks: try again in a moment");
     else
-        return guests_is_settled(call, m);
+        return guests_may_begin(d, call, m, JOB_REMOVE);
     return false;
 }
 

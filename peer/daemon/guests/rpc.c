@@ -28,24 +28,13 @@ static bool is_named(const struct kept_guest *g, const char *name_or_uuid)
 /* False: the call has its error. */
 static bool find_named(struct daemon *d, struct rpc_call *call, const char *name, struct meant *m)
 {
-    struct kept_guest *g;
-    unsigned pos = 0, n;
+    struct found_guest g;
     if (host_guests_unknown(d))
         return rpc_refuse(call, VI_ESTATE, "%s", host_guests_unknown(d));
 
-    *m = (struct meant){.listed = host_guest_named(d, name)};
-    n = m->listed != NULL;
-    while ((g = keeper_next(d->keeper, &pos))) {
-        bool same = m->listed && vi_id_equal(&m->listed->uuid, &g->is.uuid);
-        if (g->is.want == WANT_NOTHING || (!is_named(g, name) && !same))
-            continue;
-        m->kept = g;
-        n += !same;
-    }
-
+    unsigned n = host_find_by_name(d, name, &g);
     if (n == 1) {
-        m->name = m->listed ? m->listed->name : m->kept->is.name;
-        m->status = guest_status(d->keeper, m->listed ? &m->listed->uuid : &m->kept->is.uuid);
+        *m = (struct meant){g.listed, g.kept, g.name, guest_status(d->keeper, &g.uuid)};
         return true;
     }
 
@@ -90,6 +79,8 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
     const struct vi_id *uuid = g ? &g->is.uuid : &m->listed->uuid;
     const struct env *e = g ? envs_by_id(d, &g->is.env) : NULL;
     struct hv_description desc;
+    const char *operation;
+    enum job_kind job;
 
     vi_open_map(w);
     put_text(w, "name", m->name);
@@ -97,6 +88,8 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
     if (e)
         put_text(w, "environment", e->def.name);
     host_put_state(d, w, uuid, AS_GUEST_SHOW);
+    if (host_job_of(d, uuid, &job, &operation))
+        host_put_job(w, job_name(job), operation);
     if (m->listed)
         put_uint(w, "domid", m->listed->domid);
     if (g && guest_described(&g->is, &desc)) {
@@ -127,17 +120,21 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct meant *
     rpc_end(call);
 }
 
-bool guests_is_settled(struct rpc_call *call, const struct meant *m)
+bool guests_may_begin(struct daemon *d, struct rpc_call *call, const struct meant *m,
+                      enum job_kind job)
 {
-    if (guest_is_in_transit(&m->status))
-        return rpc_refuse(call, VI_ESTATE, "%s is migrating: see `violin handover list`", m->name);
+    const struct vi_id *guest = m->listed ? &m->listed->uuid : &m->kept->is.uuid;
+
+    if (!host_job_may_begin(d, call, job_for_guest(job, guest)))
+        return false;
     if (m->status.reason == REASON_FAILOVER && m->status.view.failover)
         return rpc_refuse(call, VI_EAGAIN, "%s is just being taken over: try again in a moment",
                           m->name);
     return true;
 }
 
-bool guests_takes_orders(struct rpc_call *call, const struct meant *m)
+bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m,
+                         enum job_kind job)
 {
     if (!is_migrated(m->kept))
         rpc_error(call, VI_ESTATE, "Violin has made %s: use `violin guest remove %s`", m->name,
@@ -145,7 +142,7 @@ bool guests_takes_orders(struct rpc_call *call, const struct meant *m)
     else if (m->status.reason == REASON_JUST_ENDED)
         rpc_error(call, VI_EAGAIN, "%s has only just ended, and may be rebooting", m->name);
     else
-        return guests_is_settled(call, m);
+        return guests_may_begin(d, call, m, job);
     return false;
 }
 
@@ -165,7 +162,7 @@ static bool is_made(const struct meant *m)
 static void want_of_made(struct daemon *d, struct rpc_call *call, const struct meant *m,
                          enum guest_want want)
 {
-    if (!guests_is_settled(call, m))
+    if (!guests_may_begin(d, call, m, job_of_want(want, m->listed != NULL)))
         return;
     if (want == WANT_RUN && !m->status.view.known) {
         rpc_error(call, VI_EAGAIN, "this host is just reading its guests: try again in a moment");
@@ -228,7 +225,7 @@ bool guests_is_being_built(struct daemon *d, const struct hv_guest *g)
 }
 
 bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
-                         const char *xl_command)
+                         enum job_kind job, const char *xl_command)
 {
     if (!is_made(m) && guests_is_being_built(d, m->listed))
         rpc_error(call, VI_EAGAIN, "%s is still being started on %s", m->name, d->me.name);
@@ -237,7 +234,7 @@ bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct m
                   "%s is in no environment, so Violin leaves it alone: use `xl %s` on %s", m->name,
                   xl_command, d->me.name);
     else
-        return guests_is_settled(call, m);
+        return guests_may_begin(d, call, m, job);
     return false;
 }
 
@@ -265,7 +262,7 @@ void guests_do_stop(struct daemon *d, struct rpc_call *call)
         want_of_made(d, call, &m, force ? WANT_KILL : WANT_STOP);
     else if (!m.listed)
         end_start(d, call, &m);
-    else if (guests_may_be_asked(d, call, &m, "shutdown"))
+    else if (guests_may_be_asked(d, call, &m, force ? JOB_FORCED_STOP : JOB_STOP, "shutdown"))
         stop_listed(d, call, &m, force);
 }
 
@@ -298,7 +295,8 @@ void guests_do_reboot(struct daemon *d, struct rpc_call *call)
         rpc_error(call, VI_ESTATE, "%s is off: use `violin guest start %s`", m.name, m.name);
         return;
     }
-    if (!guests_may_be_asked(d, call, &m, "reboot") || !(r = rpc_state(call, sizeof *r)))
+    if (!guests_may_be_asked(d, call, &m, JOB_REBOOT, "reboot") ||
+        !(r = rpc_state(call, sizeof *r)))
         return;
 
     *r = (struct rebooting){d, call, m.listed->domid};
@@ -320,7 +318,7 @@ static void start(struct daemon *d, struct rpc_call *call, const struct meant *m
         want_of_made(d, call, m, WANT_RUN);
         return;
     }
-    if (!m->listed && !guests_takes_orders(call, m))
+    if (!m->listed && !guests_takes_orders(d, call, m, JOB_START))
         return;
 
     if (!m->listed && guests_is_let_go(d, m->kept)) {
@@ -373,7 +371,7 @@ bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g
 void guests_do_forget(struct daemon *d, struct rpc_call *call)
 {
     struct meant m;
-    if (!guests_find(d, call, &m) || (!m.listed && !guests_takes_orders(call, &m)))
+    if (!guests_find(d, call, &m) || (!m.listed && !guests_takes_orders(d, call, &m, JOB_REMOVE)))
         return;
     if (!m.kept || m.kept->busy || (m.listed && !guests_is_let_go(d, m.kept))) {
         rpc_error(call, VI_ESTATE, "%s isn't off: end it with `xl shutdown` first", m.name);

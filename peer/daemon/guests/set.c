@@ -305,13 +305,13 @@ void guests_do_set(struct daemon *d, struct rpc_call *call)
     struct hv_description desc;
     struct meant m;
     if (!read_settings(call, &to) || !guests_find(d, call, &m) ||
-        (m.listed && !guests_may_be_asked(d, call, &m, "mem-set")))
+        (m.listed && !guests_may_be_asked(d, call, &m, JOB_SET, "mem-set")))
         return;
     if (!m.kept || !guest_described(&m.kept->is, &desc)) {
         take_in(d, call, &m);
         return;
     }
-    if (!guests_is_settled(call, &m))
+    if (!guests_may_begin(d, call, &m, JOB_SET))
         return;
 
     struct setting *s = rpc_state(call, sizeof *s);

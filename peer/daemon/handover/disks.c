@@ -32,10 +32,6 @@ static int offer_one(struct daemon *d, const struct hv_disk *disk, struct handov
                       : "is not known to this host yet; try again in a few seconds");
         return here ? VI_ESTATE : VI_EAGAIN;
     }
-    if (vi_id_equal(&host_disks(d)->growing, &disk->id)) {
-        snprintf(why, cap, "its disk %s is growing; try again in a few seconds", disk->vdev);
-        return VI_EAGAIN;
-    }
     k = &g->disks[g->n_disks++];
     memset(k, 0, sizeof *k);
     k->id = disk->id;

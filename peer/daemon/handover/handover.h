@@ -52,6 +52,7 @@ struct handover_wish {
     vi_time limit; /* of its pause, instead of `max-pause`; 0: none */
 };
 
+job_reporter handover_report_jobs;
 /* Is a migration of that guest being prepared, which the core doesn't know of yet? */
 bool handover_begins(const struct daemon *d, const struct vi_id *guest);
 /* Does its migration wait for a host that doesn't answer, or for a person's decision? */

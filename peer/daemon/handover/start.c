@@ -474,6 +474,16 @@ bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_
     return false;
 }
 
+static int admit_running(struct daemon *d, const struct hv_guest *g, char *why, size_t cap)
+{
+    struct job_request r = job_for_guest(JOB_MIGRATE, &g->uuid);
+    bool has_just_arrived = g->incoming && !host_is_moving(d, &g->uuid);
+
+    /* An environment's move consists of such migrations. */
+    r.ignores = has_just_arrived ? JOBS_MOVING : JOB_BIT(JOB_ENV_MOVE);
+    return host_job_admit(d, r, why, cap);
+}
+
 int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
                    const char *reason, const struct handover_wish *wish, struct rpc_call *call,
                    char *why, size_t cap)
@@ -485,21 +495,16 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
     for (unsigned i = 0; i < host_guests(d)->n; i++)
         if (vi_id_equal(&host_guests(d)->guest[i].uuid, guest))
             g = &host_guests(d)->guest[i];
-    if (!g || !host_recovered(d) || handover_has_guest(d->handovers, guest) ||
-        handover_begins(d, guest)) {
-        snprintf(why, cap, "%s",
-                 !g                   ? "the guest is gone"
-                 : !host_recovered(d) ? "the hypervisor has not answered yet"
-                                      : "it is migrating already");
-        return VI_ESTATE;
-    }
+    if (!g || !host_recovered(d))
+        return vi_fail(VI_ESTATE, why, cap, "%s",
+                       g ? "the hypervisor has not answered yet" : "the guest is gone");
+    if ((err = admit_running(d, g, why, cap)))
+        return call ? err : VI_ESTATE;
 
     struct guest_status s = guest_status(d->keeper, guest);
     if (guest_is_ending(&s))
         return vi_fail(call ? VI_EAGAIN : VI_ESTATE, why, cap, "%s is %s: try again in a moment",
                        g->name, guest_state_name(s.state));
-    if (host_in_backup(d, guest))
-        return vi_fail(VI_ESTATE, why, cap, "%s can't migrate now: " HOST_IN_BACKUP, g->name);
     if (!g->movable) {
         snprintf(why, cap, "%s can't migrate: %s", g->name[0] ? g->name : "the guest",
                  g->why_not[0] ? g->why_not
@@ -578,10 +583,12 @@ int handover_start_off(struct daemon *d, const struct vi_id *guest, const struct
                        enum handover_off off, const char *reason, const struct handover_wish *wish,
                        char *why, size_t cap)
 {
+    int err = host_job_admit(d, job_for_guest(JOB_MIGRATE, guest), why, cap);
+    if (err)
+        return err;
+
     const struct kept_guest *g = keeper_find(d->keeper, guest);
     const char *against = !g || !host_recovered(d)   ? "the guest is gone"
-                          : host_is_moving(d, guest) ? "it is migrating already"
-                          : host_in_backup(d, guest) ? HOST_IN_BACKUP
                           : !may_get_off(d, g, peer) ? "a guest that is off stays in this domain"
                                                      : handover_off_obstacle(d, &g->is);
     struct beginning *b = against ? NULL : malloc(sizeof *b);

@@ -173,11 +173,6 @@ void host_disks_changed(struct daemon *d)
     d->host->disks->again = true;
 }
 
-void host_disk_grows(struct daemon *d, const struct vi_id *id)
-{
-    d->host->disks->growing = id ? *id : (struct vi_id){0};
-}
-
 void host_disk_is_unwanted(struct daemon *d, const struct vi_id *id)
 {
     struct host_disks *all = d->host->disks;

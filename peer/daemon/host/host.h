@@ -10,6 +10,8 @@
 #include "xen/hypervisor.h"
 #include "peer/daemon/core/daemon.h"
 #include "peer/common/keeper/keeper.h"
+#include "peer/daemon/host/jobs.h"
+#include "peer/daemon/host/lookup.h"
 
 /* A format that takes the guest's name twice. */
 #define HOST_WEIGHT_LOST                                                                           \
@@ -36,9 +38,6 @@ struct host_disks {
      * promised to arriving disks is still part of it: see host_disk_room_promised(). */
     uint64_t room;
     struct pool_budget pool;
-    /* The disk that is about to grow, or has grown and may still be listed with its former size. No
-     * copy of it may begin. Zero: none. */
-    struct vi_id growing;
     /* The latest true copies that an operator has had removed, as a ring. */
     struct removed_disk {
         struct vi_id id;
@@ -73,11 +72,14 @@ struct host_hooks {
     void (*mode_changed)(struct daemon *d);
     unsigned (*promised[HOST_PROMISERS])(const struct daemon *d, uint64_t *kb, double *pct);
     uint64_t (*disk_room_promised)(const struct daemon *d, const struct vi_id *but);
-    bool (*is_moving)(const struct daemon *d, const struct vi_id *guest);
+    const struct job_source *jobs; /* ends with an empty one */
+    /* The id of this host's operation with that method and subject; "": none is under way. */
+    const char *(*operation)(const struct daemon *d, const char *method, const char *subject);
+    /* The name of a guest that is being restored into the environment, or NULL. */
+    const char *(*restored_into)(const struct daemon *d, const struct vi_id *env);
     const struct hv_description *(*next_restored)(const struct daemon *d, unsigned *pos);
     vi_time (*rest_of)(const struct daemon *d, const struct vi_id *guest); /* of its downtime */
-    bool (*in_backup)(const struct daemon *d, const struct vi_id *guest);
-    bool (*rolls_back)(const struct daemon *d, const struct vi_id *guest);
+    bool (*carries_backups)(const struct daemon *d);
     bool (*sleeps)(const struct daemon *d, const struct vi_id *member);
     unsigned (*failovers)(const struct daemon *d, struct policy_failover out[POLICY_GUESTS]);
     /* A guest has left, but what it leaves behind isn't destroyed or set aside yet. Or one that is
@@ -174,6 +176,8 @@ void host_view(void *daemon, const struct vi_id *guest, struct guest_view *out);
 void host_put_status(struct vi_writer *w, unsigned state, unsigned reason, vi_time age);
 void host_put_state(const struct daemon *d, struct vi_writer *w, const struct vi_id *guest,
                     enum guest_wording method);
+/* Writes the field `job`. operation may be "". */
+void host_put_job(struct vi_writer *w, const char *kind, const char *operation);
 
 /* ---- disks.c: writable disks ---- */
 const struct host_disks *host_disks(const struct daemon *d);
@@ -203,8 +207,6 @@ int host_disks_ask(struct daemon *d, void (*then)(void *arg, int err), void *arg
 int host_disk_rebind(struct daemon *d, const struct vi_id *id, hv_done *done, void *arg);
 /* Asks for a new list in the loop's next iteration, since something has changed. */
 void host_disks_changed(struct daemon *d);
-/* Sets `growing`. id may be NULL. */
-void host_disk_grows(struct daemon *d, const struct vi_id *id);
 /* Call the first when an operator has ordered a disk's removal. Nobody needs its old copies then.
  */
 void host_disk_is_unwanted(struct daemon *d, const struct vi_id *id);
@@ -315,15 +317,12 @@ unsigned host_arrivals(const struct daemon *d);
 unsigned host_failovers(const struct daemon *d, struct policy_failover out[POLICY_GUESTS]);
 /* Sectors for disks that aren't made yet; those of the guest `but`, if not NULL, don't count. */
 uint64_t host_disk_room_promised(const struct daemon *d, const struct vi_id *but);
+/* Short for host_has_job() with JOBS_MOVING. Whoever begins a job asks host_job_admit(). */
 bool host_is_moving(const struct daemon *d, const struct vi_id *guest);
 /* The guests whose restore is about to end here, from *pos = 0 on; NULL is the end. */
 const struct hv_description *host_next_restored(const struct daemon *d, unsigned *pos);
-/* Is a backup, snapshot or rollback of the guest under way? Then it stays here. NULL asks for any
- * backup or restore that needs this host. */
-bool host_in_backup(const struct daemon *d, const struct vi_id *guest);
-#define HOST_IN_BACKUP "it is being backed up"
-/* Are its disks about to be rolled back? They can have no standby copy then. */
-bool host_rolls_back(const struct daemon *d, const struct vi_id *guest);
+/* Does a backup or restore need this host, if only for its stream? */
+bool host_carries_backups(const struct daemon *d);
 /* Has Violin put that member to sleep? Then it has no guests. */
 bool host_member_sleeps(const struct daemon *d, const struct vi_id *member);
 

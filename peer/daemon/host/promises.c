@@ -67,19 +67,14 @@ const struct hv_description *host_next_restored(const struct daemon *d, unsigned
     return d->host->hooks->next_restored(d, pos);
 }
 
-bool host_in_backup(const struct daemon *d, const struct vi_id *guest)
+bool host_carries_backups(const struct daemon *d)
 {
-    return d->host->hooks->in_backup(d, guest);
-}
-
-bool host_rolls_back(const struct daemon *d, const struct vi_id *guest)
-{
-    return d->host->hooks->rolls_back(d, guest);
+    return d->host->hooks->carries_backups(d);
 }
 
 bool host_is_moving(const struct daemon *d, const struct vi_id *guest)
 {
-    return d->host->hooks->is_moving(d, guest);
+    return host_has_job(d, guest, JOBS_MOVING);
 }
 
 int host_can_take(struct daemon *d, unsigned by, uint64_t kb, double pct, uint64_t held_kb,

@@ -73,6 +73,14 @@ void host_put_status(struct vi_writer *w, unsigned state, unsigned reason, vi_ti
     vi_close(w);
 }
 
+void host_put_job(struct vi_writer *w, const char *kind, const char *operation)
+{
+    put_map(w, "job");
+    put_text(w, "kind", kind);
+    put_text_if_any(w, "operation", operation);
+    vi_close(w);
+}
+
 void host_put_state(const struct daemon *d, struct vi_writer *w, const struct vi_id *guest,
                     enum guest_wording method)
 {

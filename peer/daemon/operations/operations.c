@@ -61,6 +61,17 @@ struct running *operations_add(struct daemon *d, unsigned most)
     return r;
 }
 
+/* The oldest one is meant, since a later one has found it in its way. */
+const char *operations_id_of(const struct daemon *d, const char *method, const char *subject)
+{
+    const struct running *r;
+
+    TAILQ_FOREACH (r, &d->operations->active, link)
+        if (!r->op.over && !strcmp(r->op.kind->method, method) && !strcmp(r->op.subject, subject))
+            return r->id;
+    return "";
+}
+
 void operations_call(struct running *r, const struct operation_call *c, rpc_done *done)
 {
     struct daemon *d = r->d;

@@ -9,6 +9,8 @@
 int operations_open(struct daemon *d, const struct rpc_entry *methods);
 void operations_turn(struct daemon *d, vi_time now);
 vi_time operations_deadline(const struct daemon *d);
+/* For host_hooks.operation. */
+const char *operations_id_of(const struct daemon *d, const char *method, const char *subject);
 /* Call this when no method can answer any more. */
 void operations_free(struct daemon *d);
 

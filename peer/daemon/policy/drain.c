@@ -53,6 +53,7 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
     const char *why = policy_drain_why(d->policy, daemon_now(), &g->uuid, &stuck);
     const char *failed = stuck ? NULL : why;
     struct guest_status s = guest_status(d->keeper, &g->uuid);
+    struct job_obstacle job = host_job_keeping(d, &g->uuid);
     if (!d->orders->drain_until)
         why = "this host is not being drained";
     else if (s.view.migrating)
@@ -61,9 +62,10 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
                   : "it is migrating";
     else if (s.state == STATUS_ARRIVING)
         why = "it is just arriving";
-    else if (host_in_backup(d, &g->uuid))
-        why = HOST_IN_BACKUP;
-    else if (!g->movable)
+    else if (job.verdict != JOB_RUNS_BESIDE) {
+        snprintf(out, cap, "it %s", job_phrase(job.kind));
+        return;
+    } else if (!g->movable)
         why = g->why_not;
     else if (host_snapshots_pin(d, g))
         why = HOST_HAS_SNAPSHOTS;
@@ -99,9 +101,12 @@ static void add_off(struct daemon *d, struct drainword *w)
     for (unsigned pos = 0; w->draining && (g = keeper_next(d->keeper, &pos));) {
         if (!guests_is_unlisted(d, g) || policy_off_stays(d, g))
             continue;
-        policy_drain_add(w, g->is.name,
-                         host_is_moving(d, &g->is.uuid) ? "it is off, and migrating"
-                                                        : "it is off, and waits for its turn");
+
+        struct job_obstacle job = host_job_obstacle(d, job_for_guest(JOB_MIGRATE, &g->is.uuid));
+        char why[DRAINWORD_WHY];
+        snprintf(why, sizeof why, "it is off, and %s",
+                 job.verdict == JOB_RUNS_BESIDE ? "waits for its turn" : job_phrase(job.kind));
+        policy_drain_add(w, g->is.name, why);
     }
 }
 
@@ -130,13 +135,21 @@ static void fill(struct daemon *d, struct drainword *w)
 
 /* ---- until the deadline ---- */
 
-/* Notes that the host is getting emptier. */
+static bool waits_for_a_job(const struct daemon *d)
+{
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (host_job_keeping(d, &g->uuid).verdict != JOB_RUNS_BESIDE)
+            return true;
+    return false;
+}
+
+/* Notes that the host is getting emptier, or will by itself. */
 static void note_leaving(struct daemon *d, vi_time now, unsigned here)
 {
     bool leaves = here < d->orders->were_here || host_relieved_next(d, &(unsigned){0});
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
         leaves |= host_is_moving(d, &g->uuid) && !handover_hangs(d, &g->uuid);
-    if (leaves)
+    if (leaves || (policy_drain_ordered(d) && waits_for_a_job(d)))
         d->orders->left_at = now;
     d->orders->were_here = here;
 }

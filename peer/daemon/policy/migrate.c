@@ -200,6 +200,14 @@ static void not_here(struct daemon *d, struct rpc_call *call, const char *guest,
         say_missing(call, guest);
 }
 
+static bool may_begin(struct daemon *d, struct rpc_call *call, const struct vi_id *guest)
+{
+    struct job_request r = job_for_guest(JOB_MIGRATE, guest);
+
+    r.ignores = JOB_BIT(JOB_MIGRATE); /* the command may join that one */
+    return host_job_may_begin(d, call, r);
+}
+
 void policy_do_migrate(struct daemon *d, struct rpc_call *call)
 {
     char name[128], host[128];
@@ -235,13 +243,8 @@ void policy_do_migrate(struct daemon *d, struct rpc_call *call)
                   envs_why_unmanaged(g, why, sizeof why));
         return;
     }
-    if (g && envmove_is_moving(d, &g->uuid)) {
-        rpc_error(
-            call, VI_ESTATE,
-            "%s's environment is moving to another domain; `violin env moves` shows how far it is",
-            g->name);
+    if (!may_begin(d, call, g ? &g->uuid : &off->is.uuid))
         return;
-    }
     if (host[0] && net_member_by_name(d, call, host, &peer))
         return;
     if (host[0] && vi_id_equal(&peer, &d->me.id)) {

@@ -102,6 +102,11 @@ bool policy_off_moved(struct daemon *d, const struct vi_id *guest, int err, cons
 
 /* ---- where to ---- */
 
+static bool waits_for_job(const struct daemon *d, const struct vi_id *guest)
+{
+    return host_job_keeping(d, guest).verdict != JOB_RUNS_BESIDE;
+}
+
 static void offer(struct daemon *d, struct errand *e)
 {
     static const char *const reasons[] = {
@@ -114,6 +119,11 @@ static void offer(struct daemon *d, struct errand *e)
                                        .forced = e->force && e->kind == ERRAND_MIGRATE,
                                        .keeps_thin = e->kind == ERRAND_MIGRATE};
     char why[HANDOVER_WHY];
+    if (e->kind == ERRAND_DRAIN && waits_for_job(d, &e->guest)) {
+        e->state = ERRAND_FREE; /* policy_off_drain() comes back to it */
+        return;
+    }
+
     int err = handover_start_off(d, &e->guest, &e->peer,
                                  e->kind == ERRAND_START ? HANDOVER_STARTS : HANDOVER_STAYS_OFF,
                                  reasons[e->kind], &wish, why, sizeof why);
@@ -396,6 +406,8 @@ void policy_off_drain(struct daemon *d)
         const char *obstacle = handover_off_obstacle(d, &g->is);
         if (obstacle)
             snprintf(g->stays, sizeof g->stays, "%s", obstacle);
+        else if (waits_for_job(d, &g->is.uuid))
+            d->orders->left_at = daemon_now(); /* the drain isn't stuck */
         else if (under_way < DRAINED_AT_ONCE && errand_new(d, &g->is.uuid, NULL))
             under_way++;
     }

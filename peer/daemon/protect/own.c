@@ -551,6 +551,16 @@ static void add_keeping(const struct protected_guest *pg, struct survive_facts *
     out->starting = !out->ended && guest_status(pg->d->keeper, &pg->guest).start_pending;
 }
 
+/* A mirror has a fixed size, and a failover would undo a rollback. */
+static bool job_forbids_standby(const struct protected_guest *pg)
+{
+    struct guest_job about = {.guest = pg->guest, .n_disks = pg->recipe.n_disks};
+
+    for (unsigned i = 0; i < about.n_disks; i++)
+        about.disks[i] = pg->recipe.disk[i].id;
+    return host_has_job_on(pg->d, &about, JOB_BIT(JOB_DISK_GROW) | JOB_BIT(JOB_ROLLBACK));
+}
+
 void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *out)
 {
     struct daemon *d = arg;
@@ -572,8 +582,7 @@ void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *o
     out->salvaged = handover_salvages(d, guest);
     out->needs_copy = handover_needs_copy(d, guest);
     out->cannot_stay = !can_stay(pg);
-    out->disk_grows = !out->disk_failed && (protected_has_disk(pg, &host_disks(d)->growing) ||
-                                            has_other_sizes(pg, NULL) || host_rolls_back(d, guest));
+    out->disk_grows = !out->disk_failed && (has_other_sizes(pg, NULL) || job_forbids_standby(pg));
     out->env = e->def.id;
     out->witnesses = e->protection.witnesses;
     out->order = start_order(e, &pg->recipe.description);

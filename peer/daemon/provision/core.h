@@ -214,6 +214,10 @@ struct provision_hooks {
     const char *(*name)(void *arg, const struct vi_id *host);
     /* Would snapshots go with the disks that were made for this guest? May be NULL. */
     bool (*has_snapshots)(void *arg, const struct vi_id *guest);
+    /* As host_job_admit() and host_job_admit_env_removal(). Both may be NULL. */
+    int (*admit_want)(void *arg, const struct vi_id *guest, enum guest_want want, char *why,
+                      size_t cap);
+    int (*admit_removal)(void *arg, const struct vi_id *env, char *why, size_t cap);
 };
 
 struct provision_config {

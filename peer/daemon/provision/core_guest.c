@@ -269,6 +269,21 @@ static void set_want(struct provision *m, vi_time now, struct kept_guest *g, enu
         provision_note_deleted(m, now, &g->is);
 }
 
+/* False: another job is in the way, and `a` says so. A job asks again until its guest is as wanted.
+ */
+static bool may_want(const struct provision *m, const struct provision_question *q,
+                     struct provision_answer *a)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    int err = h->admit_want ? h->admit_want(h->arg, &q->guest, q->want, a->why, sizeof a->why) : 0;
+
+    if (err == VI_EAGAIN)
+        a->state = q->want == WANT_RUN ? GUEST_STARTING : GUEST_STOPPING;
+    else if (err)
+        a->state = GUEST_REFUSED;
+    return !err;
+}
+
 /* Does what is asked. False: `a` is complete; else the guest's state is the answer. */
 static bool follow(struct provision *m, vi_time now, const struct vi_id *from,
                    const struct provision_question *q, struct provision_answer *a)
@@ -277,6 +292,8 @@ static bool follow(struct provision *m, vi_time now, const struct vi_id *from,
     struct provision_guest *g = provision_guest_find(m, &q->guest);
     const struct guest_record *r = kept ? &kept->is : g ? &g->is : NULL;
     if (q->ask == PROVISION_ASK_SET) {
+        if (kept && !may_want(m, q, a))
+            return false;
         if (kept)
             set_want(m, now, kept, q->want);
         else if (g && (g->phase == PHASE_MADE || g->phase == PHASE_MAKING) &&

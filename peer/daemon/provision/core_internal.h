@@ -84,8 +84,10 @@ struct provision_listed {
 
 struct provision_answer {
     enum provision_state state;
-    bool more;               /* LIST: there are more guests than fit */
-    char why[PROVISION_WHY]; /* LIST: the name of a running guest that Violin hasn't made */
+    bool more; /* LIST: there are more guests than fit */
+    /* LIST: the name of a running guest that Violin hasn't made. With GUEST_WAIT, it says which job
+     * keeps the environment from being removed. */
+    char why[PROVISION_WHY];
     unsigned n;
     struct provision_listed listed[PROVISION_LISTED];
 };

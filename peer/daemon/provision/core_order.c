@@ -144,12 +144,15 @@ static void take(struct provision_job *j, const struct provision_job_host *h,
 void provision_order_listed(struct provision *m, vi_time now, struct provision_job *j,
                             struct provision_job_host *h, int err, const struct provision_answer *a)
 {
-    (void)m;
     h->token = 0;
     if (err) {
         h->refused = err == VI_EREFUSED;
         h->again = now + SOON;
         h->listed = h->other && !h->after;
+        return;
+    }
+    if (a->state == GUEST_WAIT && j->kind == PROVISION_REMOVE && !j->least) {
+        provision_job_over(m, j, VI_ESTATE, a->why);
         return;
     }
     for (unsigned i = 0; i < a->n; i++)
@@ -326,6 +329,8 @@ static void looking(struct provision *m, vi_time now, struct provision_job *j)
             look(m, now, j, h);
             asking += h->token != 0;
         }
+        if (j->phase == JOB_OVER) /* this host has answered at once */
+            return;
         if (!h->listed && !(h->other && now - j->since > LOOK_MOST))
             silent = h;
     }

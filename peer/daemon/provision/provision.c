@@ -188,6 +188,23 @@ static const char *host_name(void *arg, const struct vi_id *host)
     return net_member_name(arg, host);
 }
 
+static int admit_want(void *arg, const struct vi_id *guest, enum guest_want want, char *why,
+                      size_t cap)
+{
+    struct daemon *d = arg;
+    struct job_request r = job_for_guest(job_of_want(want, host_guest(d, guest) != NULL), guest);
+    int err = host_job_admit(d, r, why, cap);
+    struct guest_status s = guest_status(d->keeper, guest);
+
+    /* The keeper leaves a guest alone while it migrates, and the command follows it afterwards. */
+    return guest_is_in_transit(&s) ? 0 : err;
+}
+
+static int admit_removal(void *arg, const struct vi_id *env, char *why, size_t cap)
+{
+    return host_job_admit_env_removal(arg, env, why, cap);
+}
+
 static bool has_snapshots(void *arg, const struct vi_id *guest)
 {
     struct vi_id id;
@@ -253,6 +270,8 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .next_user = next_user,
                                        .name = host_name,
                                        .has_snapshots = has_snapshots,
+                                       .admit_want = admit_want,
+                                       .admit_removal = admit_removal,
                                        .fault = daemon_fault};
     d->provision = calloc(1, sizeof *d->provision);
     if (d->provision)

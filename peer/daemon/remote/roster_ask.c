@@ -43,6 +43,8 @@ static void write_row(struct vi_writer *w, const struct roster *r, const struct 
     put_text(w, "state", row->is.state);
     if (row->is.status && r->n_rows <= ROSTER_ENTRIES_MOST / 2) /* so that the result fits */
         host_put_status(w, row->is.status, row->is.reason, row->is.age_ms * VI_MSEC);
+    if (row->is.job[0])
+        host_put_job(w, row->is.job, row->is.operation);
     if (env)
         put_text(w, "environment", env->def.name);
     if (row->is.vcpus) {

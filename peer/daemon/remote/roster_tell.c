@@ -78,6 +78,17 @@ static void add_status(const struct daemon *d, struct roster_entry *e)
     e->age_ms = ms < UINT32_MAX ? (uint32_t)ms : UINT32_MAX;
 }
 
+static void add_job(const struct daemon *d, struct roster_entry *e)
+{
+    const char *operation;
+    enum job_kind job;
+
+    if (!host_job_of(d, &e->id, &job, &operation))
+        return;
+    snprintf(e->job, sizeof e->job, "%s", job_name(job));
+    snprintf(e->operation, sizeof e->operation, "%s", operation);
+}
+
 static void add_size(const struct daemon *d, struct roster_entry *e, uint64_t max_kb,
                      uint32_t vcpus, const struct hv_disk *disks, unsigned n)
 {
@@ -203,7 +214,8 @@ int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8
     if (decode_as(roster_question, &q, body, len))
         return VI_EPROTO;
 
-    if (!vi_id_equal(from, &d->me.id) && !net_is_member(d, from)) {
+    bool is_foreign = !vi_id_equal(from, &d->me.id) && !net_is_member(d, from);
+    if (is_foreign) {
         add_listed(d, from, &q, &p);
         add_kept(d, from, &q, &p);
         count_hosting(&(struct hosting){.d = d, .home = from, .q = &q}, &p);
@@ -216,6 +228,8 @@ int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8
     }
     for (unsigned i = 0; i < p.n && !q.disks; i++) {
         add_status(d, &p.entry[i]);
+        if (q.name[0] && !is_foreign)
+            add_job(d, &p.entry[i]);
         add_addresses(d, &p.entry[i]);
         if (envs_by_id(d, &p.entry[i].env))
             add_sizes(d, &p.entry[i]);

@@ -7,6 +7,7 @@
 
 #define ROSTER_NAME      64
 #define ROSTER_STATE     16
+#define ROSTER_JOB       24
 #define ROSTER_ADDRESSES 4
 #define ROSTER_IP_BYTES  16
 #define ROSTER_PAGE      16
@@ -29,6 +30,8 @@ struct roster_entry {
     uint8_t status, reason;
     uint32_t age_ms;
     uint32_t max_mib, max_vcpus, max_disk_mib; /* what a grant limits, also while it is off */
+    /* Of host_job_of(). Only a member that asks for one guest is told. */
+    char job[ROSTER_JOB], operation[ROSTER_JOB];
 };
 
 struct roster_page {

@@ -82,7 +82,7 @@ static const char *by_data(struct daemon *d)
     for (unsigned i = 0; i < host_disks(d)->n; i++)
         if (host_disks(d)->disk[i].record.kind != DISK_OLD)
             return "it has the true or the standby copy of a disk";
-    if (host_in_backup(d, NULL))
+    if (host_carries_backups(d))
         return "a backup or a restore is under way";
     return images_any_added(d) ? "an operator has added an image on it" : NULL;
 }

@@ -14,7 +14,8 @@ struct snapshots {
     struct snapshot_pin {
         struct vi_id guest, snapshot;
         vi_time until;
-        bool rolls_back;
+        enum job_kind kind;
+        bool of_disk; /* `guest` is the id of a disk that no guest has */
     } pin[HV_GUESTS_MAX];
 };
 

@@ -39,24 +39,34 @@ int snapshots_open(struct daemon *d, const struct rpc_entry *methods)
 
 /* ---- guests that stay here ---- */
 
-bool snapshots_have(const struct daemon *d, const struct vi_id *guest)
+static struct guest_job job_on(enum job_kind kind, const struct vi_id *id, bool of_disk)
 {
-    const struct snapshots *s = d->snapshots;
-
-    for (unsigned i = 0; s && i < s->n; i++)
-        if ((!guest || vi_id_equal(&s->pin[i].guest, guest)) && daemon_now() < s->pin[i].until)
-            return true;
-    return false;
+    return of_disk ? (struct guest_job){kind, .n_disks = 1, .disks = {*id}}
+                   : (struct guest_job){kind, .guest = *id};
 }
 
-bool snapshots_roll_back(const struct daemon *d, const struct vi_id *guest)
+static enum job_kind kind_of(const struct part *p)
+{
+    switch (p->order.step) {
+    case SNAP_PREPARE: return JOB_SNAPSHOT;
+    case SNAP_REMOVE: return JOB_SNAPSHOT_REMOVE;
+    default: return JOB_ROLLBACK;
+    }
+}
+
+void snapshots_report_jobs(const struct daemon *d, const struct guest_job *about,
+                           struct job_search *search)
 {
     const struct snapshots *s = d->snapshots;
 
-    for (unsigned i = 0; s && i < s->n; i++)
-        if (s->pin[i].rolls_back && s->pin[i].until && vi_id_equal(&s->pin[i].guest, guest))
-            return true;
-    return false;
+    for (unsigned i = 0; s && i < s->n; i++) {
+        const struct snapshot_pin *pin = &s->pin[i];
+        bool may_meet = pin->of_disk || vi_id_equal(&pin->guest, &about->guest);
+
+        if (may_meet && daemon_now() < pin->until)
+            host_job_report(search,
+                            &(struct host_job){.is = job_on(pin->kind, &pin->guest, pin->of_disk)});
+    }
 }
 
 /* Returns whether the snapshot had pins. */
@@ -83,9 +93,11 @@ static bool pin_guests(struct part *p)
         s->n + p->n > ARRAY_SIZE(s->pin))
         return rpc_refuse(p->call, VI_EAGAIN,
                           "another command works on snapshots: try again later");
-    for (unsigned i = 0; i < p->n; i++)
-        s->pin[s->n++] = (struct snapshot_pin){p->guests[i], p->order.id, VI_NEVER,
-                                               p->order.step == SNAP_ROLL_BACK};
+
+    /* Only checking a rollback must not cost a standby copy, and the rollback itself asks again. */
+    for (unsigned i = 0; i < p->n && p->order.step != SNAP_CHECK; i++)
+        s->pin[s->n++] =
+            (struct snapshot_pin){p->guests[i], p->order.id, VI_NEVER, kind_of(p), p->of_disk};
     return true;
 }
 
@@ -138,8 +150,7 @@ static bool has_disk(const struct hv_description *g, const struct vi_id *disk)
 static bool find_disk(struct part *p, const char *name)
 {
     const struct disk_info *k = host_disk_named(p->d, name);
-    const struct kept_guest *kept;
-    struct hv_description g;
+    struct found_guest user;
 
     if (!k || k->record.kind != DISK_TRUE)
         return rpc_refuse(
@@ -147,17 +158,9 @@ static bool find_disk(struct part *p, const char *name)
             "%s lacks the primary copy of `%s`: see `violin disk show %s`, and use `-H`",
             p->d->me.name, name, name);
 
-    const struct hv_guest *listed = host_disk_guest(p->d, &k->record.id);
-    const char *user = listed ? listed->name : NULL;
-    for (unsigned pos = 0; !user && (kept = keeper_next(p->d->keeper, &pos));)
-        if (kept->is.want != WANT_NOTHING && guest_described(&kept->is, &g) &&
-            has_disk(&g, &k->record.id))
-            user = kept->is.name;
-    if (user)
-        return rpc_refuse(p->call, VI_ESTATE, "%s has the disk %s: name that guest instead", user,
-                          name);
-    if (handover_has_disk(p->d->handovers, &k->record.id))
-        return rpc_refuse(p->call, VI_EAGAIN, "%s is migrating: see `violin handover list`", name);
+    if (host_find_by_disk(p->d, &k->record.id, &user))
+        return rpc_refuse(p->call, VI_ESTATE, "%s has the disk %s: name that guest instead",
+                          user.name, name);
 
     p->of_disk = true;
     add_guest(p, &k->record.id);
@@ -396,13 +399,13 @@ static bool add_disks(struct part *p, const struct vi_id *guest, const struct di
                       unsigned n)
 {
     const struct guest_status status = guest_status(p->d->keeper, guest);
+    const struct job_request request = {.job = job_on(kind_of(p), guest, p->of_disk)};
     bool removes = p->order.step == SNAP_REMOVE;
     struct hv_description g;
 
     describe(p->d, guest, &g);
-    if (status.view.migrating || guest_is_in_transit(&status))
-        return rpc_refuse(p->call, VI_EAGAIN, "%s is migrating: see `violin handover list`",
-                          g.name);
+    if (!host_job_may_begin(p->d, p->call, request))
+        return false;
     if (status.state == STATUS_REBOOTING || (status.state == STATUS_STARTING && status.view.here))
         return rpc_refuse(p->call, VI_EAGAIN, "%s is just starting: try again", g.name);
     if (p->order.step == SNAP_PREPARE && p->of_disk)

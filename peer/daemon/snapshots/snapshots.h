@@ -6,9 +6,7 @@
 
 /* part.c */
 int snapshots_open(struct daemon *d, const struct rpc_entry *methods);
-/* Must the guest stay here for a snapshot or a rollback? NULL asks for any. */
-bool snapshots_have(const struct daemon *d, const struct vi_id *guest);
-bool snapshots_roll_back(const struct daemon *d, const struct vi_id *guest);
+job_reporter snapshots_report_jobs;
 void snapshots_turn(struct daemon *d, vi_time now);
 void snapshots_close(struct daemon *d);
 rpc_method snapshots_do_tally, snapshots_do_part, snapshots_do_step;

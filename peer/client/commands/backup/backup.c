@@ -118,7 +118,7 @@ static void find_again(struct saving *s)
     s->c->finds = s->a->command->finds;
 }
 
-/* A guest that migrates is waited for, and followed. */
+/* It waits for a job in its way, and follows a guest that migrates. */
 static int order(struct saving *s, const struct cli_param *p, struct manifest *m)
 {
     double until = cli_seconds_now() + MIGRATION_S;
@@ -132,7 +132,7 @@ static int order(struct saving *s, const struct cli_param *p, struct manifest *m
         c->impatient = false;
         if (err && c->code == VI_EAGAIN && cli_seconds_now() < until) {
             if (!waits++)
-                fprintf(stderr, "%s is migrating: the backup waits for that\n", s->a->arg[0]);
+                fprintf(stderr, "the backup waits, because %s\n", c->error);
         } else if (err && c->code == VI_ENOTFOUND && (waits || s->host[0] || c->found) &&
                    searches++ < SEARCHES) {
             find_again(s);

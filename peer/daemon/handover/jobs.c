@@ -1,0 +1,32 @@
+/* Reports migrations as jobs (peer/daemon/host/jobs.h). */
+#include "peer/daemon/handover/internal.h"
+
+static void end_for_forced_stop(struct daemon *d, const struct vi_id *guest)
+{
+    handover_call_off(d, guest, true, "the guest is being stopped by force");
+}
+
+static void report_guest(const struct daemon *d, const struct vi_id *guest, struct job_search *s)
+{
+    bool begins = handover_begins(d, guest);
+    if (!begins && !handover_has_guest(d->handovers, guest))
+        return;
+
+    /* Only the source can end it, and only while it is certain whose guest it is. */
+    bool can_end = begins || (handover_sends(d->handovers, guest) && !handover_hangs(d, guest));
+    host_job_report(s, &(struct host_job){.is = {JOB_MIGRATE, .guest = *guest},
+                                          .end = can_end ? end_for_forced_stop : NULL});
+}
+
+void handover_report_jobs(const struct daemon *d, const struct guest_job *about,
+                          struct job_search *s)
+{
+    report_guest(d, &about->guest, s);
+
+    /* Until a migration is over, its records decide which copy of a disk is the primary one. So it
+     * also holds copies that no guest of this host has. */
+    for (const struct vi_id *disk = about->disks; disk < about->disks + about->n_disks; disk++)
+        if (handover_has_disk(d->handovers, disk))
+            host_job_report(
+                s, &(struct host_job){.is = {JOB_MIGRATE, .n_disks = 1, .disks = {*disk}}});
+}
