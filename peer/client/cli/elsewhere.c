@@ -7,6 +7,7 @@
 #include "peer/client/cli/command.h"
 
 #define MISSING_NAMED 5
+#define SEARCHES      4 /* for a guest or disk that migrates on while the command waits */
 
 static int use_other(struct cli_client *c)
 {
@@ -139,35 +140,76 @@ static int have_peer_retry(struct cli_client *c, const char *method, const struc
 }
 
 static int call_patiently(struct cli_client *c, const char *method, const struct cli_param *params,
-                          msgpack_object *result)
+                          msgpack_object *result, bool *has_waited)
 {
     bool quiet = c->quiet, waits = !c->silent && !c->impatient && !c->patience_s;
 
     c->quiet = true;
     int err = cli_call_plain(c, method, params, result);
-    if (err == CLI_FAILED && c->code == VI_EAGAIN && waits)
+    *has_waited = err == CLI_FAILED && c->code == VI_EAGAIN && waits;
+    if (*has_waited)
         err = have_peer_retry(c, method, params, result);
     c->quiet = quiet;
     return err == CLI_FAILED && !quiet && !c->silent ? cli_print_error(c) : err;
+}
+
+/* An error in an answer isn't printed. */
+static int call_quietly(struct cli_client *c, const char *method, const struct cli_param *params,
+                        msgpack_object *result, bool *has_waited)
+{
+    bool quiet = c->quiet;
+
+    c->code = 0;
+    c->quiet = true;
+    int err = call_patiently(c, method, params, result, has_waited);
+    c->quiet = quiet;
+    return err;
+}
+
+static bool may_be_elsewhere(const struct cli_client *c, int err)
+{
+    return err == CLI_FAILED && (c->code == VI_ENOTFOUND || c->code == VI_ESTATE);
+}
+
+static void come_back(struct cli_client *c)
+{
+    cli_disconnect(c);
+    c->other[0] = '\0';
+    c->found = false;
+}
+
+/* Tries this host, and then the one that has the guest or disk. If the call has waited there, a
+ * migration may have taken that away, so the search begins anew. */
+static int call_where_it_is(struct cli_client *c, const char *kind, const char *method,
+                            const struct cli_param *params, msgpack_object *result)
+{
+    bool has_waited;
+    int err;
+
+    for (unsigned searches = 1;; searches++) {
+        err = call_quietly(c, method, params, result, &has_waited);
+        if (!may_be_elsewhere(c, err))
+            break;
+        if (!go_where_it_is(c, kind) || (err = use_other(c)))
+            return err;
+
+        err = call_quietly(c, method, params, result, &has_waited);
+        if (!has_waited || !may_be_elsewhere(c, err) || searches == SEARCHES)
+            break;
+        come_back(c);
+    }
+    return err == CLI_FAILED && c->code && !c->quiet ? cli_print_error(c) : err;
 }
 
 int cli_call(struct cli_client *c, const char *method, const struct cli_param *params,
              msgpack_object *result)
 {
     const char *finds = c->other[0] ? NULL : c->finds;
-    bool quiet = c->quiet;
+    bool has_waited;
     int err = use_other(c);
     if (err || !finds)
-        return err ? err : call_patiently(c, method, params, result);
+        return err ? err : call_patiently(c, method, params, result, &has_waited);
 
     c->finds = NULL;
-    c->code = 0;
-    c->quiet = true;
-    err = call_patiently(c, method, params, result);
-    c->quiet = quiet;
-    if (err != CLI_FAILED || !c->code)
-        return err;
-    if (c->code != VI_ENOTFOUND && c->code != VI_ESTATE)
-        return quiet ? err : cli_print_error(c);
-    return go_where_it_is(c, finds) ? cli_call(c, method, params, result) : err;
+    return call_where_it_is(c, finds, method, params, result);
 }

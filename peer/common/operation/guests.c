@@ -48,14 +48,48 @@ void op_settle(struct operation *o, const struct operation_answer *a)
 
 /* ---- start ---- */
 
+static operation_step on_starting;
+
+/* A drain takes a guest away as soon as it runs. */
+static void on_started_elsewhere(struct operation *o, const struct operation_answer *a)
+{
+    struct vi_items g = vi_field_items(a->is, "found");
+    if (!vi_items_next(&g) || a->now >= o->until) {
+        op_fail(o, VI_ENOTFOUND, "%s has left its host: see `violin guest show %s`", o->subject,
+                o->subject);
+        return;
+    }
+
+    vi_field_text(g.item, "host_id", o->host, sizeof o->host);
+    op_cancels_by(o, "guest.stop", "guest", op_text(g.item, "uuid"));
+    op_ask(o, on_starting, "guest.show", "guest", op_text(g.item, "uuid"));
+    op_again(o, OP_SOON);
+}
+
+static bool is_down_for_migration(struct vi_reader guest)
+{
+    struct vi_reader status = vi_field_map(guest, "status");
+    bool in_transit =
+        vi_field_is(status, "state", "migrating") || vi_field_is(status, "state", "arriving");
+
+    return in_transit && !vi_field_is(guest, "state", "running");
+}
+
 static void on_starting(struct operation *o, const struct operation_answer *a)
 {
+    const char *uuid = op_text(op_read(&o->progress), "uuid");
+    if (a->err == VI_ENOTFOUND && uuid[0]) {
+        op_ask(o, on_started_elsewhere, "locate", "guest", uuid);
+        o->next.host[0] = '\0';
+        return;
+    }
+
     const char *why = op_text(a->is, "why_off");
     bool starting = vi_field_flag(a->is, "starting");
     if (!op_shows(o, a))
         return;
 
-    if (starting && a->now < o->until)
+    if ((starting || is_down_for_migration(a->is)) && a->now < o->until)
         op_again(o, OP_SOON);
     else if (vi_field_is(a->is, "state", "running"))
         op_done(o);

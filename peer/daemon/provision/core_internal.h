@@ -143,6 +143,7 @@ struct provision_item {
     uint64_t token;   /* of the question under way; 0: none */
     vi_time again;    /* when to ask next */
     vi_time since;    /* since when the host doesn't answer; 0: it does */
+    vi_time left_at;  /* when its host said that it has migrated away; 0: its host is known */
     uint64_t refused; /* a bit for each of the job's hosts that has refused it */
     char why[PROVISION_WHY];
 };
@@ -214,6 +215,7 @@ struct provision_job {
     char name[PROVISION_NAME];
     struct provision_spec spec;
     bool force;
+    bool seeks;   /* it is looking again, for guests that have migrated */
     bool killing; /* guests that didn't stop in time are being destroyed */
     bool fresh;   /* MAKE: the environment was created for this job; LOOK: there is a spec */
     bool written; /* there is a record of the job */

@@ -3,7 +3,9 @@
  *   LOOKING  Every host that may have guests of the environment says which. If one doesn't answer,
  *            nobody knows what it has: that ends a REMOVE and a LOOK, and is mentioned otherwise.
  *   SETTING  Each guest's host is told what is wanted, until it is so. The head comes before the
- *            other guests when they start, and after them when they stop. */
+ *            other guests when they start, and after them when they stop.
+ *
+ * If a guest migrates meanwhile, the job looks again for its new host, and goes on there. */
 #include "peer/daemon/provision/core_internal.h"
 
 #include <stdio.h>
@@ -15,6 +17,7 @@
 #define SOON        (300 * VI_MSEC) /* until the next question to the same host */
 #define UNMADE_MOST (2 * VI_MIN)    /* for a guest that Violin hasn't made to end */
 #define LOOK_MOST   (8 * VI_SEC)    /* then a host counts as silent */
+#define SEEK_MOST   (30 * VI_SEC)   /* for a guest that has left to be listed by another host */
 #define START_MOST  (180 * VI_SEC)  /* that guests may take to start */
 
 /* A REMOVE ends a MAKE of the same environment: one that isn't committed is dropped, and one that
@@ -60,6 +63,7 @@ void provision_order_look(struct provision *m, vi_time now, struct provision_job
     memset(j->item, 0, sizeof j->item);
     memset(j->host, 0, sizeof j->host);
     j->n = 0;
+    j->seeks = false;
     j->phase = JOB_LOOKING;
     j->since = j->began = now;
     choose_hosts(m, j);
@@ -141,6 +145,21 @@ static void take(struct provision_job *j, const struct provision_job_host *h,
     t->again = now;
 }
 
+static void take_sought(struct provision_job *j, const struct provision_job_host *h,
+                        const struct provision_listed *l, vi_time now)
+{
+    struct provision_item *t = item_of(j, &l->uuid);
+    if (!t || !t->left_at)
+        return;
+
+    /* Its migration doesn't count as time that it had for stopping. */
+    if (!vi_id_equal(&t->host, &h->h.id))
+        j->wave_since = now;
+    t->host = h->h.id;
+    t->left_at = 0;
+    t->again = now;
+}
+
 void provision_order_listed(struct provision *m, vi_time now, struct provision_job *j,
                             struct provision_job_host *h, int err, const struct provision_answer *a)
 {
@@ -151,12 +170,12 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
         h->listed = h->other && !h->after;
         return;
     }
-    if (a->state == GUEST_WAIT && j->kind == PROVISION_REMOVE && !j->least) {
+    if (a->state == GUEST_WAIT && j->kind == PROVISION_REMOVE && !j->least && !j->seeks) {
         provision_job_over(m, j, VI_ESTATE, a->why);
         return;
     }
     for (unsigned i = 0; i < a->n; i++)
-        take(j, h, &a->listed[i], now);
+        (j->seeks ? take_sought : take)(j, h, &a->listed[i], now);
     h->has_snapshots |= a->state == GUEST_REFUSED;
     snprintf(h->unmade, sizeof h->unmade, "%.*s", (int)sizeof h->unmade - 1, a->why);
     h->listed = !a->more || a->n == 0;
@@ -334,10 +353,15 @@ static void looking(struct provision *m, vi_time now, struct provision_job *j)
         if (!h->listed && !(h->other && now - j->since > LOOK_MOST))
             silent = h;
     }
-    if (!silent)
-        all_listed(m, now, j);
-    else if (now - j->since > LOOK_MOST)
+    if (silent && now - j->since <= LOOK_MOST)
+        return;
+
+    if (j->seeks)
+        j->phase = JOB_SETTING;
+    else if (silent)
         give_up_on(m, now, j, silent);
+    else
+        all_listed(m, now, j);
 }
 
 /* ---- setting ---- */
@@ -358,12 +382,28 @@ void provision_order_answered(struct provision *m, vi_time now, struct provision
         provision_say(j->why, a->why);
         t->done = true;
     }
-    if ((a->state == GUEST_NONE && !t->done) || a->state == GUEST_UNKNOWN) {
+    if ((a->state == GUEST_NONE && !t->done) || a->state == GUEST_UNKNOWN)
+        t->left_at = now;
+}
+
+/* For a moment, neither of a migration's hosts lists the guest. */
+static void seek(struct provision *m, vi_time now, struct provision_job *j,
+                 struct provision_item *t)
+{
+    if (now - t->left_at > SEEK_MOST) {
         provision_say(t->why, "it has migrated meanwhile; try again");
         j->err = VI_EAGAIN;
         provision_say(j->why, "a guest has migrated meanwhile; try again");
         t->done = true;
+        return;
     }
+
+    memset(j->host, 0, sizeof j->host);
+    choose_hosts(m, j);
+    j->seeks = true;
+    j->phase = JOB_LOOKING;
+    j->since = now;
+    t->again = now + VI_SEC;
 }
 
 static void set(struct provision *m, vi_time now, struct provision_job *j, struct provision_item *t)
@@ -418,7 +458,7 @@ void provision_order_tick(struct provision *m, vi_time now, struct provision_job
         if (t->done || wave_of(j, t) != j->wave)
             continue;
         if (!t->token && t->again <= now && asking < PROVISION_AT_ONCE) {
-            set(m, now, j, t);
+            (t->left_at ? seek : set)(m, now, j, t);
             asking += t->token != 0;
         }
         left = t->done ? left : t;

@@ -167,6 +167,22 @@ static bool find_disk(struct part *p, const char *name)
     return true;
 }
 
+/* Near the end of its migration, neither host keeps a guest that is off. */
+static bool is_between_hosts(const struct daemon *d, const char *name_or_uuid)
+{
+    struct handover_view v;
+    struct vi_id uuid;
+    bool is_uuid = !vi_id_parse(&uuid, name_or_uuid);
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
+        bool is_meant =
+            is_uuid ? vi_id_equal(&v.guest->uuid, &uuid) : !strcmp(v.guest->name, name_or_uuid);
+        if (is_meant && handover_sends(d->handovers, &v.guest->uuid))
+            return true;
+    }
+    return false;
+}
+
 static bool find_named(struct part *p)
 {
     const struct hv_guest *listed = host_guest_named(p->d, p->guest);
@@ -174,6 +190,9 @@ static bool find_named(struct part *p)
 
     if (!listed && !kept && !strncmp(p->guest, OF_DISK, strlen(OF_DISK)))
         return find_disk(p, p->guest + strlen(OF_DISK));
+    if (!listed && !kept && is_between_hosts(p->d, p->guest))
+        return rpc_refuse(p->call, VI_EAGAIN, "%s is migrating: see `violin handover list`",
+                          p->guest);
     if (!listed && !kept)
         return rpc_refuse(p->call, VI_ENOTFOUND,
                           "%s has no guest `%s`, or several: see `violin guests --all`. For a "

@@ -173,6 +173,20 @@ static void test_start_follows_its_guest(void **unused)
     has_ended(VI_ETIMEDOUT, 180, 181);
 }
 
+static void test_start_follows_a_drained_guest(void **unused)
+{
+    (void)unused;
+    begin("guest.start");
+    answer("guest.start", "{'state': 'starting', 'starting': true, 'uuid': 'u'}");
+    answer("guest.show", "{'state': 'suspended', 'status': {'state': 'migrating'}, 'uuid': 'u'}");
+    refuse("guest.show", VI_ENOTFOUND);
+    assert_true(asks_for("guest", "u"));
+    answer("locate", "{'found': [{'host_id': 'other', 'uuid': 'u'}]}");
+    assert_string_equal(o.next.host, "other");
+    answer("guest.show", "{'state': 'running'}");
+    has_ended(0, 0, 2);
+}
+
 static void test_guest_that_left_is_not_stopped(void **unused)
 {
     (void)unused;
@@ -255,6 +269,7 @@ int main(void)
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_images_are_awaited),
                                        cmocka_unit_test(test_unready_host_is_awaited),
                                        cmocka_unit_test(test_start_follows_its_guest),
+                                       cmocka_unit_test(test_start_follows_a_drained_guest),
                                        cmocka_unit_test(test_guest_that_left_is_not_stopped),
                                        cmocka_unit_test(test_disks_go_only_after_their_guest),
                                        cmocka_unit_test(test_removal_waits_for_a_lan),

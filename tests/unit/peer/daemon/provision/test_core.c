@@ -291,8 +291,7 @@ static void test_moved_before_the_job_knows(void **state)
     world_free();
 }
 
-/* A guest that moves on before its host is told is neither stopped nor removed: that isn't taken
- * for done. */
+/* A guest that moves on before its host is told is stopped on its new host. */
 static void test_moved_before_it_is_told(void **state)
 {
     struct hv_description made;
@@ -306,10 +305,30 @@ static void test_moved_before_it_is_told(void **state)
     disown(&w.host[2], &made.uuid);
     handed_over(&w.host[2], &w.host[3], &made);
     assert_true(run_until_over(300 * VI_SEC));
-    assert_int_equal(w.over_err, VI_EAGAIN);
+    assert_int_equal(w.over_err, 0);
+    assert_int_equal(domains(false), 0);
     order(PROVISION_REMOVE, true);
     assert_int_equal(w.over_err, 0);
     assert_int_equal(domains(false), 0);
+    world_free();
+}
+
+/* A guest that has left, and that no other host lists, isn't taken for stopped. */
+static void test_moved_to_nowhere(void **state)
+{
+    struct hv_description made;
+    (void)state;
+    world_new();
+    begin(4, false);
+    assert_true(run_until_over(120 * VI_SEC));
+
+    w.host[2].moving = a_guest_of(&w.host[2], &made);
+    order_begins(PROVISION_STOP, false);
+    run_for(2 * VI_SEC);
+    disown(&w.host[2], &made.uuid);
+    w.host[2].moving = (struct vi_id){0};
+    assert_true(run_until_over(300 * VI_SEC));
+    assert_int_equal(w.over_err, VI_EAGAIN);
     world_free();
 }
 
@@ -624,6 +643,7 @@ int main(void)
         cmocka_unit_test(test_moved),
         cmocka_unit_test(test_moved_before_the_job_knows),
         cmocka_unit_test(test_moved_before_it_is_told),
+        cmocka_unit_test(test_moved_to_nowhere),
         cmocka_unit_test(test_disks),
         cmocka_unit_test(test_room_for_disks),
         cmocka_unit_test(test_no_memory),
