@@ -1,0 +1,121 @@
+#!/usr/bin/env python3
+"""Plays the pairs of the conflict table with real peers, for a guest that runs or is off, protected or not.
+
+FIRST="KIND…" and SECOND="KIND…" play only those."""
+import os
+
+from harness import main, test
+from jobs import (COMMANDS, HELD_BY_AGENT, HOLDERS, NEEDS_SNAPSHOT, Guest, backup, error_of, migration, play_conflicts,
+                  possible, restore, sign_of, site, succeeds)
+from lab import wait_for
+
+
+def chosen(variable, kinds):
+    return [kind for kind in kinds if kind in os.environ.get(variable, kind).split()]
+
+
+def can_be_held(first, runs, protected):
+    """Otherwise nothing that a test can stop stands between its beginning and its end."""
+    return {"guest.rollback": protected, "disk.detach": runs}.get(first, True)
+
+
+def can_succeed(first, second):
+    """These would also fail one after the other."""
+    pair = {first, second}
+    needs_pool_or_free_disk = second in ("disk.move", "disk.remove")
+    restores_over_snapshot = pair & NEEDS_SNAPSHOT and pair & {"guest.restore", "guest.restore.plan"}
+    snapshot_is_dropped = first == "migrate" and second in NEEDS_SNAPSHOT
+    disk_is_gone = first == "disk.detach" and second in ("disk.detach", "guest.snapshot")
+    return not (needs_pool_or_free_disk or restores_over_snapshot or snapshot_is_dropped or disk_is_gone
+                or pair == {"disk.attach"})
+
+
+def play_both(g, first, second, sign):
+    """Both succeed, unless the second ends the first."""
+    needs_what_is_held = first in (*HELD_BY_AGENT, "guest.rollback") or second == "guest.remove"
+    with migration(g, outcome=error_of) if sign == "E" else HOLDERS[first][0](g):
+        command = g.begin(COMMANDS[second])
+        if sign != "W" and not needs_what_is_held:
+            command.wait(180)
+    succeeds(command)
+
+
+def play_all(runs, protected):
+    failed = []
+    for first in chosen("FIRST", possible(HOLDERS, runs)):
+        if not can_be_held(first, runs, protected):
+            continue
+
+        with site() as lab:
+            play_conflicts(Guest(lab, runs, protected, first in NEEDS_SNAPSHOT), first)
+            for second in chosen("SECOND", possible(COMMANDS, runs)):
+                sign = sign_of(first, second, protected)
+                if sign == "R" or not can_succeed(first, second):
+                    continue
+
+                print(f"      {first} {sign} {second}", flush=True)
+                try:
+                    play_both(Guest(lab, runs, protected, {first, second} & NEEDS_SNAPSHOT), first, second, sign)
+                except AssertionError as error:
+                    print(f"      has failed: {error}", flush=True)
+                    failed.append((first, second))
+    assert not failed, failed
+
+
+@test
+def running():
+    play_all(runs=True, protected=False)
+
+
+@test
+def off():
+    play_all(runs=False, protected=False)
+
+
+@test
+def running_and_protected():
+    play_all(runs=True, protected=True)
+
+
+@test
+def off_and_protected():
+    play_all(runs=False, protected=True)
+
+
+@test
+def no_job_outlasts_its_work():
+    """neither when its command is killed, nor when the peer restarts"""
+    with site() as lab:
+        g = Guest(lab, runs=False)
+        for restarts in False, True:
+            command = g.begin("guest backup {name} -")
+            g.await_job("guest.backup")
+            if restarts:
+                g.host.stop()
+                g.host.start()
+            else:
+                command.kill()
+            g.await_job(None)
+        with backup(g):
+            g.order("guest start {name}")
+
+
+@test
+def an_empty_environment_is_removed():
+    """the restore's host refuses that; if another host does it, the restore fails"""
+    def misses_it(command):
+        assert "was removed meanwhile" in error_of(command)["message"]
+
+    with site() as lab:
+        g = Guest(lab, runs=False)
+        g.order("guest remove {name} --yes")
+        wait_for("no host takes part", lambda: not g.other.json("env", "show", g.env)["hosts"], 120)
+        with restore(g, option="", outcome=misses_it):
+            assert "is being restored" in error_of(g.begin("env remove {env} --json"))["message"]
+            g.order("env remove {env}", g.other)
+            wait_for("its host knows that", lambda: not g.call("env.list"))
+        wait_for("no disk is left", lambda: not g.call("disk.list")["disks"])
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,247 @@
+"""Holds a job of a guest up, and plays second jobs against it as the table in deploy/doc/operations.md says."""
+import contextlib
+import itertools
+import json
+import os
+import re
+import signal
+import subprocess
+from pathlib import Path
+
+from lab import ROOT, Lab, call, wait_for
+
+MIB = 1 << 20
+ROWS = re.findall(r"^\| (\d+ )?`([a-z.]+)` \|((?: [-WRwrPE] \|)+)$",
+                  Path(ROOT, "deploy/doc/operations.md").read_text(), re.M)
+LASTING = [name for number, name, _ in ROWS if number]
+TABLE = {name: dict(zip(LASTING, signs.replace("|", "").split())) for _, name, signs in ROWS}
+
+COMMANDS = {
+    "migrate": "migrate {name} {other.name} --drop-snapshots",
+    "guest.backup": "guest backup {name} {archive}.2 --force",
+    "guest.restore": "guest restore {archive} --replace",
+    "guest.snapshot": "guest snapshot {name} new",
+    "guest.snapshot.remove": "guest snapshot {name} --remove old",
+    "guest.rollback": "guest rollback {name} old --yes --force",
+    "disk.grow": "disk grow {name}-xvda 8M",
+    "disk.move": "disk move {name}-xvda",
+    "disk.attach": "disk attach {name}-spare {name}",
+    "disk.detach": "disk detach {name}-xvda",
+    "guest.start": "guest start {name}",
+    "guest.stop": "guest stop {name}",
+    "guest.stop.force": "guest stop {name} --force",
+    "guest.reboot": "guest reboot {name}",
+    "guest.set": "guest set {name} --memory 96",
+    "guest.eject": "guest eject {name}",
+    "guest.remove": "guest remove {name} --yes",
+    "disk.remove": "disk remove {name}-xvda --force",
+}
+NEVER_SECOND = {"env.move": "it needs a second domain", "guest.restore.plan": "every restore begins with it"}
+NEVER_FIRST = {"env.move": "it needs a second domain", "disk.move": "a simulated pool has no space",
+               "guest.snapshot.remove": "nothing holds it up between its two requests to the agent"}
+NEEDS_RUNNING = {"disk.attach", "guest.reboot", "guest.stop.force"}
+NEEDS_OFF = {"guest.restore", "guest.restore.plan", "guest.rollback", "guest.remove"}
+NEEDS_SNAPSHOT = {"guest.rollback", "guest.snapshot.remove"}
+STEPS = {"guest.snapshot": "prepare", "guest.snapshot.remove": "remove", "guest.rollback": "check"}
+numbers = itertools.count(1)
+
+
+def site():
+    lab = Lab(hosts=3, cpus=64, memory=16384, settings={"settle-time": 0, "protect-tenure": 60, "mode": "observe"})
+    first = lab.hosts[0]
+    first.violin("init", "--domain", "lab", "--host", first.name)
+    first.start()
+    for h in lab.hosts[1:]:
+        h.violin("join", "--host", h.name, first.json("invite", "--operate")["token"])
+        h.start()
+    lab.wait_members(3)
+
+    Path(lab.dir, "vmlinuz").write_text("a kernel")
+    Path(lab.dir, "root").write_bytes(os.urandom(4 * MIB))  # more than the buffers of a backup hold
+    for h in lab.hosts:
+        for image in "vmlinuz", "root":
+            h.violin("image", "add", f"{lab.dir}/{image}")
+        wait_for("the loads are known", lambda: all("memory_free_mib" in m for m in h.json("members")))
+    return lab
+
+
+def succeeds(command):
+    said = command.communicate(timeout=180)[1]
+    assert command.returncode == 0, (command.args, said)
+
+
+def error_of(command):
+    said = command.communicate(timeout=180)[1]
+    assert command.returncode == 1, (command.args, said)
+    return json.loads(said.splitlines()[-1])["error"]
+
+
+class Guest:
+    """The only guest of a new environment, with a backup and a disk that it could get."""
+
+    def __init__(self, lab, runs, protected=False, snapshot=False):
+        self.lab, self.runs, self.protected, self.env = lab, runs, protected, f"e{next(numbers)}"
+        self.name, self.archive, self.host = f"{self.env}-1", f"{lab.dir}/{self.env}.tar", lab.hosts[0]
+        self.order("env create {env} --guests 1 --kernel vmlinuz --memory 64 --max-memory 128 --copy root")
+        (self.host,) = lab.where(self.name)
+        self.other, self.third = (h for h in lab.hosts if h is not self.host)
+
+        self.order("disk create {name}-spare 1M" if runs else "guest backup {name} {archive}")
+        if snapshot:
+            self.order("guest snapshot {name} old")
+        if protected:
+            self.order("env protect {env} --disks --wait")
+        if not runs:
+            self.order("guest stop {name}")
+        wait_for("it has no job", lambda: not self.job())
+
+    def begin(self, words, host=None):
+        h = host or self.host
+        return self.lab.spawn(h.ns, h.program, "-c", h.conf, *words.format(**vars(self)).split(),
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+
+    def order(self, words, host=None):
+        succeeds(self.begin(words, host))
+
+    def call(self, method, **params):
+        return call(self.host.socket, method, params)
+
+    def job(self):
+        return self.call("guest.show", guest=self.name).get("job", {}).get("kind")
+
+    def await_job(self, kind):
+        wait_for(f"{self.name} has the job {kind}", lambda: self.job() == kind, 60, 0.05)
+
+    def snapshot_part(self, step):
+        its_id = os.urandom(16).hex()
+        self.call("snapshot.part", step=step, snapshot_id=its_id, snapshot="held", guest=self.name, here=1)
+        return its_id
+
+
+# ---- Each of these keeps a job under way inside its `with`, and then sees it succeed. ----
+
+@contextlib.contextmanager
+def frozen(role, *hosts):
+    pids = [h.pid_of(role) for h in hosts]
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for pid in pids:
+            os.kill(pid, signal.SIGCONT)
+
+
+@contextlib.contextmanager
+def held_by(g, kind, obstacle, outcome=succeeds):
+    with obstacle:
+        command = g.begin(COMMANDS[kind] + " --json")
+        g.await_job(kind)
+        yield
+    outcome(command)
+
+
+def migration(g, outcome=succeeds):
+    return held_by(g, "migrate", frozen("agent", g.other), outcome)
+
+
+@contextlib.contextmanager
+def backup(g):
+    command = g.begin("guest backup {name} -")
+    command.stdout.read(MIB // 2)
+    g.await_job("guest.backup")
+    yield
+    succeeds(command)
+
+
+@contextlib.contextmanager
+def restore(g, option="--replace", outcome=succeeds):
+    command, archive = g.begin(f"guest restore - {option} --json"), Path(g.archive).read_bytes()
+    command.stdin.write(archive[:3 * MIB])  # more than its buffers hold, so the host is writing
+    yield
+    command.stdin.write(archive[3 * MIB:])
+    outcome(command)
+
+
+@contextlib.contextmanager
+def restore_plan(g):
+    stream, manifest = os.urandom(16).hex(), g.call("guest.backup", guest=g.name)["manifest"]
+    for at in range(0, len(manifest), 500):
+        g.call("guest.restore.part", stream=stream, text=manifest[at:at + 500])
+    g.call("guest.restore", stream=stream, replace=1)
+    yield  # as if its command had been killed
+
+
+@contextlib.contextmanager
+def snapshot(g):
+    its_id = g.snapshot_part("prepare")
+    yield
+    g.call("snapshot.step", step="undo", snapshot_id=its_id)
+
+
+HELD_BY_AGENT = {"disk.grow": "is busy with `disk grow`", "disk.attach": "is getting a disk",
+                 "disk.detach": "is giving up a disk"}
+HOLDERS = {
+    "migrate": (migration, "is migrating"),
+    "guest.backup": (backup, "is being backed up"),
+    "guest.restore": (restore, "is being restored"),
+    "guest.restore.plan": (restore_plan, "is being restored"),
+    "guest.snapshot": (snapshot, "is getting a snapshot"),
+    "guest.rollback": (lambda g: held_by(g, "guest.rollback", frozen("peer-child", g.other, g.third)),
+                       "is being rolled back"),
+    **{kind: (lambda g, kind=kind: held_by(g, kind, frozen("agent", g.host)), phrase)
+       for kind, phrase in HELD_BY_AGENT.items()},
+}
+assert set(TABLE) == {*COMMANDS, *NEVER_SECOND} and set(LASTING) == {*HOLDERS, *NEVER_FIRST}, "a kind isn't played"
+
+
+# ---- pairs ----
+
+def possible(kinds, runs):
+    return [kind for kind in kinds if kind not in (NEEDS_OFF if runs else NEEDS_RUNNING)]
+
+
+def sign_of(first, second, protected):
+    """Only an attachment has another disk than the guest's first."""
+    sign = TABLE[second][first]
+    if sign == "P":
+        return "R" if protected else "-"
+    return "-" if sign.islower() and "disk.attach" in (first, second) else sign.upper()
+
+
+def is_refused(g, second, phrase):
+    words = COMMANDS[second].replace("{other.name}", "{third.name}")  # to the same host, it would join the first
+    error = error_of(g.begin(words + " --json"))
+    assert phrase in error["message"], (second, error)
+    assert error["name"] == ("exists" if second == "guest.backup" else "state"), (second, error)
+
+
+def is_told_to_wait(g, second, phrase):
+    """A command would repeat this call."""
+    try:
+        if second in STEPS:
+            g.snapshot_part(STEPS[second])
+        else:
+            g.call(second, **({"disk": f"{g.name}-xvda"} if second.startswith("disk.") else {"guest": g.name}))
+    except RuntimeError as error:
+        assert phrase in str(error), (second, error)
+    else:
+        raise AssertionError(f"{second} has begun though {g.name} {phrase}")
+
+
+def answers_at_once(first, second):
+    waits_in_the_peer = second in ("guest.restore", "disk.attach", "disk.detach")
+    return not waits_in_the_peer and not (first in HELD_BY_AGENT and second in STEPS)
+
+
+def play_conflicts(g, first):
+    """All second jobs that may not begin leave the first unharmed."""
+    hold, phrase = HOLDERS[first]
+    with hold(g):
+        assert g.job() == first
+        for second in possible(COMMANDS, g.runs):
+            sign = sign_of(first, second, g.protected)
+            if sign == "R":
+                is_refused(g, second, phrase)
+            elif sign == "W" and answers_at_once(first, second):
+                is_told_to_wait(g, second, phrase)

@@ -1,0 +1,58 @@
+#!/usr/bin/env python3
+"""Two jobs for one guest. check_jobs.py plays all pairs."""
+from harness import main, needs, test
+from jobs import Guest, backup, error_of, migration, play_conflicts, restore, site, succeeds
+from lab import call, wait_for
+
+lab = site()
+
+
+@test
+@needs()
+def a_guest_that_is_off():
+    """its jobs keep others away, and a drain waits for them"""
+    g = Guest(lab, runs=False)
+    for first in "guest.backup", "guest.snapshot", "guest.restore":
+        play_conflicts(g, first)
+        g.await_job(None)
+
+    with restore(g):
+        for words in "env start {env} --json", "env remove {env} --json":
+            assert "is being restored" in error_of(g.begin(words, g.other))["message"]
+
+    with backup(g):
+        (operation,) = (o["id"] for o in g.call("operation.list") if o["state"] == "running")
+        assert operation in g.other.violin("guest", "show", g.name).stdout
+        assert operation in error_of(g.begin("migrate {name} --json", g.other))["message"]
+        drain = g.begin("drain --wait")
+        wait_for("the drain waits", lambda: "is off, and is being backed up" in str(g.call("drain.show")))
+    succeeds(drain)
+    assert not g.call("guests", off=1)
+    g.order("undrain")
+
+
+@test
+@needs()
+def a_guest_that_migrates():
+    """a forced stop ends that, and other commands follow the guest"""
+    def have_begun():
+        kinds = [o["kind"] for o in call(g.third.socket, "operation.list", {})]
+        return "env.stop" in kinds and b" is on " in commands[1].stderr.readline()
+
+    wait_for("no host is drained", lambda: not any(m.get("ordered") for h in lab.hosts for m in h.json("members")))
+    g = Guest(lab, runs=True)
+    with migration(g, outcome=error_of):
+        g.order("guest stop {name} --force", g.third)
+    g.order("guest start {name}")
+
+    with migration(g):
+        commands = [g.begin(words, g.third) for words in ("env stop {env}", "guest snapshot {name} new")]
+        wait_for("both wait", have_begun)
+    for command in commands:
+        succeeds(command)
+    assert not lab.where(g.name) and call(g.other.socket, "guest.snapshots", {"guest": g.name})["snapshots"]
+
+
+if __name__ == "__main__":
+    with lab:
+        main()
