@@ -10,6 +10,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -342,6 +343,9 @@ static void on_guard(uv_timer_t *t)
     agent_repair_all(a);
     agent_env_guard_all(a);
     agent_probe_all(a);
+    /* Each copy and backup leaves its large buffers as holes in one of glibc's arenas. A fixed
+     * M_MMAP_THRESHOLD, as in the peer, would cost a mapping for each large write. */
+    (void)malloc_trim(0);
     rest = vi_rest(cpu_time() - began, GUARD_PARTS, GUARD_MS * VI_MSEC, GUARD_MOST);
     uv_timer_start(t, on_guard, (uint64_t)(rest / VI_MSEC), GUARD_MS);
 }
