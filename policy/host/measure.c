@@ -75,14 +75,21 @@ bool policy_report_is_of_this_size(const struct guest_state *g)
     return g->resized_at == VI_NEVER || g->report_at > g->resized_at;
 }
 
+/* On a busy host the list is seconds older than a report, so it may not show a balloon's work. */
+static bool is_at_rest(const struct policy *p, const struct guest_state *g, vi_time now)
+{
+    bool awaits_memory = g->in.current_kb + 4 * STEP_KB < g->in.target_kb && !g->stuck;
+
+    return policy_report_is_of_this_size(g) && now - g->asked_at > p->cfg.period && !awaits_memory;
+}
+
 static void measure_memory(const struct policy *p, struct guest_state *g, vi_time now)
 {
     const struct policy_guest *in = &g->in;
     double u;
     g->mem_above <<= 1;
     if (policy_has_agent(g)) {
-        policy_need_measure(p, now, g,
-                            policy_report_is_of_this_size(g) && now - g->asked_at > p->cfg.period);
+        policy_need_measure(p, now, g, is_at_rest(p, g, now));
     } else if (g->report_good && policy_report_is_of_this_size(g)) {
         g->used_kb = vi_excess(in->current_kb, in->available_kb) + in->swap_kb;
     } else {
