@@ -390,6 +390,7 @@ static void arrived(struct policy *p, vi_time now, const struct policy_event *ev
         g->demand_pct = ev->needs.pct;
     }
     g->came_at = now;
+    evidence_forget(g); /* if it was seen before, it seemed to boot */
     g->evidence.came_for_kb = ev->needs.kb;
     policy_history_came(g, now, &ev->peer);
     policy_forecast_sum(p);

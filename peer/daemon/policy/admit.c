@@ -102,6 +102,27 @@ static const char *against_off(struct daemon *d, const struct handover_guest *g,
     return kept >= HV_GUESTS_MAX ? "this host keeps 1024 guests, which is the most" : NULL;
 }
 
+uint64_t policy_take_leased_kb(struct daemon *d, const struct vi_id *guest)
+{
+    uint64_t kb = 0;
+
+    for (struct leased_room *r = d->orders->leased; r < d->orders->leased + LEASED_KEPT; r++)
+        if (vi_id_equal(&r->guest, guest)) {
+            kb = r->kb;
+            *r = (struct leased_room){0};
+        }
+    return kb;
+}
+
+static void remember_lease(struct daemon *d, const struct handover_guest *g)
+{
+    struct leased_room room = {.guest = g->uuid};
+
+    (void)policy_take_leased_kb(d, &g->uuid); /* of an attempt that has failed */
+    if (envmove_room_of(d, &g->uuid, &g->env, &room.kb))
+        d->orders->leased[d->orders->next_leased++ % LEASED_KEPT] = room;
+}
+
 int policy_admit(struct daemon *d, const struct handover_guest *g, const struct vi_id *from,
                  vi_time offered, const struct hv_description *desc, char why[HANDOVER_WHY])
 {
@@ -161,5 +182,9 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
         return HANDOVER_LOOKS;
     if (err && !policy_own_load(d->policy)->total_kb)
         return VI_EAGAIN;
-    return err ? VI_EFULL : 0;
+    if (err)
+        return VI_EFULL;
+
+    remember_lease(d, g);
+    return 0;
 }

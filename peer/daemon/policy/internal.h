@@ -52,6 +52,16 @@ struct waiting_guest {
     struct guest_waits waits;
 };
 
+#define LEASED_KEPT 32 /* more guests than arrive at a time */
+
+/* The room that was leased for an admitted guest. The lease may end before its handover does. */
+struct leased_room {
+    struct vi_id guest;
+    uint64_t kb;
+};
+/* admit.c: returns it once, and 0 if there was none. */
+uint64_t policy_take_leased_kb(struct daemon *d, const struct vi_id *guest);
+
 struct operator_orders {
     vi_time drain_until; /* wall clock; 0: not draining; drain.c has the value for no deadline */
     vi_time drain_since; /* wall clock: the last order */
@@ -85,6 +95,8 @@ struct operator_orders {
     /* The guests of the latest snapshot. */
     struct policy_guest managed[HV_GUESTS_MAX];
     struct policy_unmanaged unmanaged[HV_GUESTS_MAX];
+    struct leased_room leased[LEASED_KEPT];
+    unsigned next_leased;
 };
 
 /* reports.c */

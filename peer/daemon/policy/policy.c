@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/amount.h"
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/base/phrases.h"
@@ -596,10 +597,12 @@ static void on_moves(void *arg, int err, const uint8_t *body, size_t len)
 
 void policy_arrived(struct daemon *d, const struct handover_guest *g, const struct vi_id *from)
 {
+    /* If its environment has moved so that it can grow, only the lease tells that. */
+    uint64_t leased_kb = policy_take_leased_kb(d, &g->uuid);
     struct policy_event ev = {.kind = POLICY_EV_ARRIVED,
                               .guest = g->uuid,
                               .peer = *from,
-                              .needs = {.kb = g->kb, .pct = g->pct}};
+                              .needs = {.kb = vi_greater(g->kb, leased_kb), .pct = g->pct}};
     struct probing *p = malloc(sizeof *p);
     uint8_t b[POLICY_MOVES];
     int n = policy_moves_ask(&g->env, b);

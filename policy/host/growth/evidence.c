@@ -19,13 +19,9 @@ void evidence_first_sight(const struct policy *p, vi_time now, struct guest_stat
 {
     uint64_t period_ns = (uint64_t)p->cfg.period * 1000;
     bool boots = !g->came_at && in->cpu_time_ns <= period_ns * in->vcpus;
-    bool came_to_grow =
-        g->evidence.came_for_kb > in->target_kb + in->extra_kb + in->target_kb / RISE_PARTS;
 
-    if (boots || came_to_grow)
+    if (boots)
         g->evidence.rose_at = now;
-    if (came_to_grow)
-        g->evidence.crept_at = now;
 }
 
 void evidence_measure(const struct policy *p, vi_time now, struct guest_state *g)
@@ -33,7 +29,7 @@ void evidence_measure(const struct policy *p, vi_time now, struct guest_state *g
     struct evidence *e = &g->evidence;
     uint64_t soon = policy_need_kb(g, now, 1), size = g->in.target_kb;
 
-    if (!e->known && policy_has_agent(g) && !g->came_at)
+    if (!e->known && policy_has_agent(g))
         e->rose_at = 0; /* the agent reports what a boot takes */
     if (!e->known || g->used_kb < e->low_kb || now - e->low_since >= p->cfg.shrink_window) {
         e->low_kb = g->used_kb;
@@ -42,7 +38,10 @@ void evidence_measure(const struct policy *p, vi_time now, struct guest_state *g
     e->level_kb = e->known ? vi_lesser(e->level_kb, policy_peak_kb(g)) : g->used_kb;
     e->known = true;
 
-    bool rises = soon > e->low_kb + size / RISE_PARTS;
+    bool came_to_grow = e->came_for_kb > size + g->in.extra_kb + size / RISE_PARTS;
+    e->came_for_kb = 0;
+
+    bool rises = came_to_grow || soon > e->low_kb + size / RISE_PARTS;
     if (rises) {
         e->low_kb = g->used_kb;
         e->low_since = e->rose_at = now;

@@ -491,6 +491,7 @@ static void test_cool_down(void **unused)
 {
     (void)unused;
     ph_peer(&h, 9000, 0);
+    runs_out(hungry);
     ph_open(&h);
     ph_run(&h, 1);
     ph_arrived(&h, hungry, 77);
