@@ -341,7 +341,7 @@ static void peers_find_memory(void **state)
         assert_non_null(r);
         assert_true(all_of_it(r->w, 0, 1, 256));
         assert_true(all_of_it(r->w, 1, 1, 200));
-        assert_true(all_of_it(r->w, 2, 0, 204)); /* a tenth of each host is free then */
+        assert_true(all_of_it(r->w, 2, 0, 200)); /* as it was configured */
         assert_true(all_of_it(r->w, 3, 0, 256));
         assert_int_equal(r->w->env[2].state, PW_RUNS);
         assert_int_equal(pw_moves(r->w), 4);
