@@ -235,6 +235,11 @@ static void take(struct policy *p, vi_time now, struct guest_state *g, uint64_t 
                                                     policy_cache_step_kb(g, now, true))
                                         : 0;
 
+    /* A remainder that isn't worth moving a balloon would stay borrowed for ever. */
+    uint64_t least = g->in.target_kb - borrowed_unused_kb(p, now, g);
+    if (least == g->in.own_kb && to > least && !beyond(to, least))
+        to = least;
+
     policy_set_target(p, now, g, to, why);
     if (step && g->in.target_kb == to) {
         g->need.step_kb = step;
