@@ -48,4 +48,26 @@ def its_changes_stand():
     stays("nothing is restored", lambda: all_have(50, 0, 0), 25)
 
 
+@test
+def a_change_that_it_cannot_pass_on_stands():
+    """a host that has only the change before doesn't restore that, even when it signs the record itself"""
+    def limit(h):
+        return h.json("env", "show", "shop")["limits"].get("bandwidth_mib_s")
+
+    h3.violin("env", "create", "shop")
+    h3.violin("env", "limit", "shop", "1")
+    wait_for("all have the first limit", lambda: all(limit(h) == 1 for h in lab.hosts))
+    h3.stop()
+    h2.violin("env", "limit", "shop", "2")
+    wait_for("the earlier release has the second", lambda: limit(old) == 2)
+    h2.stop()
+    h3.start()
+
+    wait_for("it passes that on", lambda: limit(h3) == 2)
+    stays("the second limit stands", lambda: limit(h3) == 2, 25)
+    h3.violin("env", "allow", "shop", "mars")
+    assert "check its bandwidth limit" in str(h3.status())
+    stays("it still stands", lambda: limit(h3) == 2, 4)
+
+
 main()

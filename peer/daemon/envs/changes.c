@@ -1,8 +1,9 @@
 /* Publishes and keeps the changes of change.h, and restores those that a record lacks.
  *
  * The record's signer restores them, since it has all changes that it made itself. Another host may
- * have the record before the change that explains it. So others wait longer, and only act if the
- * signer is gone. Should one still restore an outdated change, the later one is restored in turn.
+ * have the record without the change that explains it, which an earlier release can't pass on. So
+ * others wait longer, and only act once they have the signer's change for that record. Should one
+ * still restore an outdated change, the later one is restored in turn.
  */
 #include "peer/daemon/envs/internal.h"
 
@@ -12,9 +13,8 @@
 #include "peer/base/log.h"
 
 #define SIGNER_WAITS (2 * VI_SEC)
-#define OTHERS_WAIT                                                                                \
-    (15 * VI_SEC) /* and up to a second for each member, so that few of them act                   \
-                   */
+/* Up to a second for each member is added, so that few of them act. */
+#define OTHERS_WAIT (15 * VI_SEC)
 
 static bool may_change(const struct daemon *d, const struct env *e, enum env_part part)
 {
@@ -60,6 +60,30 @@ static enum env_remedy remedy_for(const struct daemon *d, const struct env *e,
     if (!may_change(d, e, c->is.part) || !envs_part_lacks(e, &c->is))
         return ENV_REMEDY_NONE;
     return env_change_remedy(c, record_of(d, e, c->is.part).version, vi_clock_wall());
+}
+
+static bool is_signed_by(const struct env_change *c, const struct vi_id *host)
+{
+    struct cert signer;
+
+    return !cert_decode(&signer, c->head.cert, c->head.cert_len) &&
+           identity_is_key_of(signer.ed, host);
+}
+
+/* Does this host know why the part's record was signed? If not, what looks like a lost change may
+ * be a later command. */
+static bool is_explained(const struct daemon *d, const struct env *e, enum env_part part)
+{
+    struct gossip_record r = record_of(d, e, part);
+    struct env_change c;
+
+    if (vi_id_equal(&r.origin, &d->me.id))
+        return true;
+    for (size_t pos = 0; next_change(d, e, &pos, &c);)
+        if (env_part_record(c.is.part) == r.kind && c.record_version >= r.version &&
+            is_signed_by(&c, &r.origin))
+            return true;
+    return false;
 }
 
 static void compare_soon(struct daemon *d, struct env *e)
@@ -138,10 +162,29 @@ static void yield_to_earlier_releases(struct daemon *d, const struct env *e)
             supersede(d, e, &c);
 }
 
+/* As the next signer, this host would restore the change, and so might undo a later command. */
+static void yield_to_absent_signers(struct daemon *d, const struct env *e)
+{
+    struct env_change c;
+
+    for (size_t pos = 0; next_change(d, e, &pos, &c);) {
+        struct vi_id signer = record_of(d, e, c.is.part).origin;
+        if (remedy_for(d, e, &c) != ENV_REMEDY_RESTORE || net_is_alive(d, &signer) ||
+            is_explained(d, e, c.is.part))
+            continue;
+
+        daemon_warn(d, WARN_GUEST,
+                    "environment %s was also changed on %s, which is absent: check its %s",
+                    e->def.name, net_member_name(d, &signer), env_part_name(c.is.part));
+        supersede(d, e, &c);
+    }
+}
+
 uint64_t envs_begin_version(struct daemon *d, struct env *e, uint64_t least)
 {
     /* Afterwards nobody could tell that an earlier release has chosen these values. */
     yield_to_earlier_releases(d, e);
+    yield_to_absent_signers(d, e);
     compare_soon(d, e);
     return env_version_marked(least);
 }
@@ -184,7 +227,7 @@ static void restore_all(struct daemon *d, struct env *e, bool steps_in, bool las
             e->compare_at = e->compare_at ? e->compare_at : e->step_in_at;
         else if (remedy == ENV_REMEDY_YIELD)
             supersede(d, e, &c);
-        else
+        else if (is_explained(d, e, c.is.part))
             restore(d, e, &c, last_try);
     }
 }
