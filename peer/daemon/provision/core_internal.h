@@ -57,6 +57,7 @@ struct provision_question {
     bool head;       /* LIST: it is for a census, so guests count that have no record */
     /* MAKE: the job is committed, so no lease is needed. LIST: the asker can read traits. */
     bool committed;
+    /* LIST: WANT_REMOVE if the environment is to be removed, and the asker heeds GUEST_WAIT. */
     enum guest_want want;
     size_t len; /* of the description, which belongs to the caller */
     const uint8_t *description;

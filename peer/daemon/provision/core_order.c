@@ -160,6 +160,11 @@ static void take_sought(struct provision_job *j, const struct provision_job_host
     t->again = now;
 }
 
+static bool prepares_env_removal(const struct provision_job *j)
+{
+    return j->kind == PROVISION_REMOVE && !j->least && !j->seeks;
+}
+
 void provision_order_listed(struct provision *m, vi_time now, struct provision_job *j,
                             struct provision_job_host *h, int err, const struct provision_answer *a)
 {
@@ -170,7 +175,7 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
         h->listed = h->other && !h->after;
         return;
     }
-    if (a->state == GUEST_WAIT && j->kind == PROVISION_REMOVE && !j->least && !j->seeks) {
+    if (a->state == GUEST_WAIT && prepares_env_removal(j)) {
         provision_job_over(m, j, VI_ESTATE, a->why);
         return;
     }
@@ -190,7 +195,8 @@ static void look(struct provision *m, vi_time now, struct provision_job *j,
                                    .job = j->id,
                                    .env = j->env,
                                    .number = h->after ? h->after : j->least,
-                                   .committed = j->fresh};
+                                   .committed = j->fresh,
+                                   .want = prepares_env_removal(j) ? WANT_REMOVE : WANT_NOTHING};
     struct provision_answer a;
     if (vi_id_equal(&h->h.id, &m->cfg.self)) {
         memset(&a, 0, sizeof a);

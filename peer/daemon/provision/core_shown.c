@@ -163,18 +163,20 @@ void provision_list(const struct provision *m, const struct provision_question *
     }
 
     const struct provision_hooks *h = &m->cfg.hooks;
-    if (h->admit_removal && h->admit_removal(h->arg, &q->env, a->why, sizeof a->why))
+    bool is_for_removal = q->want == WANT_REMOVE && h->admit_removal;
+    if (is_for_removal && h->admit_removal(h->arg, &q->env, a->why, sizeof a->why)) {
         a->state = GUEST_WAIT;
-    else
-        name_unmade(m, &q->env, a->why);
+        return;
+    }
 
+    name_unmade(m, &q->env, a->why);
     for (unsigned least = q->number; lowest(m, &q->env, least, &g); least = g.is->number + 1) {
         a->more = a->n == (q->committed ? PROVISION_COMPARED : PROVISION_LISTED);
         if (a->more)
             return;
         a->listed[a->n++] = listed(m, &g, q->committed);
         /* Earlier releases overlook the state of a list, but would refuse a new field. */
-        if (a->state != GUEST_WAIT && h->has_snapshots && h->has_snapshots(h->arg, &g.is->uuid))
+        if (h->has_snapshots && h->has_snapshots(h->arg, &g.is->uuid))
             a->state = GUEST_REFUSED;
     }
 }

@@ -630,6 +630,28 @@ static void test_a_new_host_is_awaited(void **state)
     }
 }
 
+static void test_a_restore_hides_no_snapshots(void **state)
+{
+    struct vi_id shrink = an_id(3000);
+    char why[PROVISION_WHY] = "";
+    (void)state;
+    world_new();
+    begin(4, false);
+    assert_true(run_until_over(120 * VI_SEC));
+    order(PROVISION_STOP, false);
+
+    w.has_snapshots = w.is_restoring = true;
+    assert_int_equal(provision_order(w.host[1].core, w.now, &shrink, &w.env, "web",
+                                     PROVISION_REMOVE, false, 2, NULL, why, sizeof why),
+                     0);
+    assert_true(run_until_over(300 * VI_SEC));
+    assert_non_null(strstr(w.over_text, "have snapshots"));
+
+    order(PROVISION_REMOVE, true);
+    assert_string_equal(w.over_text, "a guest is being restored");
+    world_free();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -638,6 +660,7 @@ int main(void)
         cmocka_unit_test(test_a_busy_agent_is_asked_again),
         cmocka_unit_test(test_a_new_host_is_awaited),
         cmocka_unit_test(test_boot),
+        cmocka_unit_test(test_a_restore_hides_no_snapshots),
         cmocka_unit_test(test_elsewhere),
         cmocka_unit_test(test_restored_by_others),
         cmocka_unit_test(test_moved),

@@ -93,8 +93,9 @@ static struct {
     int victim; /* a host; -1: whose point it is */
     struct vi_id env;
     bool env_known;
-    bool first_is_empty; /* the first host is known to take no part */
-    bool own_arbiters;   /* so the lock is worth nothing */
+    bool first_is_empty;              /* the first host is known to take no part */
+    bool own_arbiters;                /* so the lock is worth nothing */
+    bool has_snapshots, is_restoring; /* on every host */
     const struct provision_spec *spec;
     unsigned over;
     int over_err;
@@ -294,6 +295,22 @@ static bool newcomers(void *arg)
     return candidates(arg, known, HOSTS) < HOSTS;
 }
 
+static bool has_snapshots(void *arg, const struct vi_id *guest)
+{
+    (void)arg, (void)guest;
+    return w.has_snapshots;
+}
+
+static int admit_removal(void *arg, const struct vi_id *env, char *why, size_t cap)
+{
+    (void)arg, (void)env;
+    if (!w.is_restoring)
+        return 0;
+
+    snprintf(why, cap, "a guest is being restored");
+    return VI_ESTATE;
+}
+
 static unsigned hosts(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most)
 {
     (void)arg;
@@ -351,6 +368,8 @@ static void open_core(struct host *h)
                                            .can_take = can_take,
                                            .candidates = candidates,
                                            .newcomers = newcomers,
+                                           .has_snapshots = has_snapshots,
+                                           .admit_removal = admit_removal,
                                            .hosts = hosts,
                                            .arbiters = arbiters,
                                            .named = named,
