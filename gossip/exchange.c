@@ -182,6 +182,8 @@ struct values {
     struct gossip_out o;
     unsigned left;
     bool open;
+    uint32_t extras[WANT_MAX]; /* they wait for values_finish() */
+    unsigned n_extras;
 };
 
 static void values_flush(struct values *v)
@@ -215,7 +217,7 @@ static bool put_value(struct gossip *g, struct gossip_out *o, const struct gossi
 }
 
 /* Returns false if there is no more room for it. */
-static bool values_add(struct values *v, uint32_t i)
+static bool values_put(struct values *v, uint32_t i)
 {
     for (int attempt = 0; attempt < 2; attempt++) {
         if (!v->open) {
@@ -232,6 +234,30 @@ static bool values_add(struct values *v, uint32_t i)
     return false;
 }
 
+/* The same, but an extra is only noted. If they are too many, a later digest brings the rest. */
+static bool values_add(struct values *v, uint32_t i)
+{
+    const struct gossip_store *s = &v->g->store;
+
+    if (!gossip_is_extra(s, &s->e[i]))
+        return values_put(v, i);
+    if (v->n_extras < WANT_MAX)
+        v->extras[v->n_extras++] = i;
+    return true;
+}
+
+/* Adds the extras, which leave `reserve` datagrams unused, and sends the last datagram. */
+static void values_finish(struct values *v, unsigned reserve)
+{
+    unsigned kept = v->left < reserve ? v->left : reserve;
+
+    v->left -= kept;
+    for (unsigned k = 0; k < v->n_extras && values_put(v, v->extras[k]); k++)
+        ;
+    v->left += kept;
+    values_flush(v);
+}
+
 /* Nobody can ask for them after the good-bye. */
 void gossip_send_own_records(struct gossip *g, uint32_t to)
 {
@@ -242,7 +268,7 @@ void gossip_send_own_records(struct gossip *g, uint32_t to)
          i = g->store.e[i].next)
         if (vi_id_equal(&g->store.e[i].origin, self) && !values_add(&v, i))
             break;
-    values_flush(&v);
+    values_finish(&v, 0);
 }
 
 /* ---- an interval ----------------------------------------------------------------------------- */
@@ -397,7 +423,7 @@ void gossip_on_digest(struct gossip *g, uint32_t from, struct gossip_cur *c)
     }
     if (complete)
         add_missing(&v, &entries, n);
-    values_flush(&v);
+    values_finish(&v, 0);
     if (w.n)
         send_want(g, from, &w);
 }
@@ -416,7 +442,7 @@ void gossip_on_want(struct gossip *g, uint32_t from, struct gossip_cur *c)
         if (i != GOSSIP_NONE)
             (void)values_add(&v, i);
     }
-    values_flush(&v);
+    values_finish(&v, WANTED / 2);
     g->store.wanted = v.left;
     if (!c->bad && !n && g->store.slices) {
         g->store.slices--;

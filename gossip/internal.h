@@ -111,8 +111,14 @@ struct gossip_store {
     size_t owed; /* bytes of records that were sent, and that summaries have yet to make up for */
     vi_time lacking; /* this peer asks for slices until then, because it lacked a record */
     struct gossip_idmap map;
-    uint32_t counter; /* counts our own summaries in this incarnation */
+    uint32_t counter;   /* counts our own summaries in this incarnation */
+    uint8_t extra_kind; /* see extras.h; 0: there is none */
 };
+
+static inline bool gossip_is_extra(const struct gossip_store *s, const struct gossip_entry *e)
+{
+    return e->kind && e->kind == s->extra_kind;
+}
 
 struct gossip_circle {
     uint32_t member[GOSSIP_CIRCLE]; /* GOSSIP_SELF: the seat is free */

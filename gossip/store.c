@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "gossip/extras.h"
+
 /* A summary's version consists of its host's incarnation and a counter. So it grows over restarts,
  * and nobody can use up the numbers of an incarnation that the host hasn't signed yet. */
 #define COUNTER_MAX ((UINT32_C(1) << GOSSIP_COUNTER_BITS) - 1)
@@ -98,6 +100,19 @@ void gossip_store_drop_summary(struct gossip *g, const struct vi_id *id)
         drop(g, i);
 }
 
+void gossip_extras_declare(struct gossip *g, uint8_t kind)
+{
+    g->store.extra_kind = kind;
+}
+
+void gossip_extra_drop(struct gossip *g, const struct vi_id *key)
+{
+    uint32_t i = gossip_store_find(g, g->store.extra_kind, key);
+
+    if (i != GOSSIP_NONE && gossip_is_extra(&g->store, &g->store.e[i]))
+        drop(g, i);
+}
+
 void gossip_store_drop_origin(struct gossip *g, const struct vi_id *id)
 {
     for (uint32_t i = 0; i < g->store.n; i++)
@@ -131,17 +146,28 @@ static uint64_t spent(const struct gossip *g, const struct gossip_entry *e, cons
     return g->cfg.spent ? g->cfg.spent(g->cfg.arg, e->kind, bytes, e->len) : 0;
 }
 
+static bool share_origin(const struct gossip_entry *e, const struct gossip_entry *in)
+{
+    return e->used && e->kind && vi_id_equal(&e->origin, &in->origin);
+}
+
+static bool share_quota(const struct gossip_store *s, const struct gossip_entry *e,
+                        const struct gossip_entry *in)
+{
+    return share_origin(e, in) && gossip_is_extra(s, e) == gossip_is_extra(s, in);
+}
+
 /* Drops the first record of this origin that may give way, unless the new one would be it. */
-static bool make_room(struct gossip *g, const struct gossip_entry *in, const uint8_t *bytes)
+static bool make_room(struct gossip *g, const struct gossip_entry *in, const uint8_t *bytes,
+                      bool at_quota)
 {
     struct gossip_store *s = &g->store;
     uint64_t own = spent(g, in, bytes), least = own ? own : UINT64_MAX;
     uint32_t first = GOSSIP_NONE;
 
     for (uint32_t i = 0; i < s->n; i++) {
-        uint64_t n = s->e[i].used && s->e[i].kind && vi_id_equal(&s->e[i].origin, &in->origin)
-                         ? spent(g, &s->e[i], s->e[i].bytes)
-                         : 0;
+        bool helps = at_quota ? share_quota(s, &s->e[i], in) : share_origin(&s->e[i], in);
+        uint64_t n = helps ? spent(g, &s->e[i], s->e[i].bytes) : 0;
         if (n && n < least) {
             least = n;
             first = i;
@@ -161,9 +187,10 @@ static int room_for(struct gossip *g, const struct gossip_entry *in, const uint8
         return s->summaries < g->cfg.max_members ? 0 : VI_EFULL;
     /* Counting for each new record would take a host that joins a large domain seconds. */
     for (uint32_t i = 0; s->of_origins[in->origin.b[0]] >= g->cfg.max_per_origin && i < s->n; i++)
-        mine += s->e[i].used && s->e[i].kind && vi_id_equal(&s->e[i].origin, &in->origin);
-    if ((s->records < g->cfg.max_records && mine < g->cfg.max_per_origin) ||
-        make_room(g, in, bytes))
+        mine += share_quota(s, &s->e[i], in);
+
+    bool at_quota = mine >= g->cfg.max_per_origin;
+    if ((s->records < g->cfg.max_records && !at_quota) || make_room(g, in, bytes, at_quota))
         return 0;
     g->count.records_full++;
     return VI_EFULL;

@@ -26,7 +26,7 @@ NOT_OF_THE_DAEMON = ("peer/root/", "peer/client/", "peer/web")
 
 # What others may include. A folder that is not here shows all of its headers, but internal.h and *_internal.h never.
 PUBLIC = {
-    "gossip": {"gossip.h", "member_meta.h"},
+    "gossip": {"extras.h", "gossip.h", "member_meta.h"},
     "overlay": {"overlay.h"}, "overlay/session": set(), "overlay/switch": set(), "overlay/datapath": set(), "overlay/pack": set(),
     "overlay/bulk": {"leftovers.h"},
     "policy": {"policy.h"}, "policy/host": set(), "policy/handover": set(), "policy/envmove": set(),

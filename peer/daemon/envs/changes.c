@@ -9,12 +9,13 @@
 
 #include <string.h>
 
+#include "gossip/extras.h"
 #include "peer/base/err.h"
-#include "peer/base/log.h"
 
 #define SIGNER_WAITS (2 * VI_SEC)
 /* Up to a second for each member is added, so that few of them act. */
-#define OTHERS_WAIT (15 * VI_SEC)
+#define OTHERS_WAIT  (15 * VI_SEC)
+#define EXPIRE_EVERY VI_HOUR
 
 static bool may_change(const struct daemon *d, const struct env *e, enum env_part part)
 {
@@ -129,8 +130,10 @@ static void publish(struct daemon *d, const struct env *e, const struct env_valu
 
     int err = sign_and_store(d, &key, &c);
     if (err)
-        vi_log(VI_LOG_WARN, "env", "%s: the change of its %s can't be recorded: %s", e->def.name,
-               env_part_name(v->part), vi_strerror(err));
+        daemon_warn(d, WARN_GUEST,
+                    "environment %s: the change of its %s can't be recorded, so a change on "
+                    "another host may undo it: %s",
+                    e->def.name, env_part_name(v->part), vi_strerror(err));
 }
 
 void envs_part_ordered(struct daemon *d, const struct env *e, struct env_value which)
@@ -279,12 +282,33 @@ static bool read_row(const struct store_rows *r, struct env_change *c, struct ce
            !cert_decode(signer, c->head.cert, c->head.cert_len);
 }
 
+static void forget(struct daemon *d, const struct vi_id *key)
+{
+    gossip_extra_drop(d->gossip, key);
+    daemon_store_delete(d, STORE_RECORD, key);
+}
+
+/* The store also has those that have lost their place in the gossip. */
+void envs_changes_expire(struct daemon *d, vi_time now)
+{
+    struct env_change c;
+
+    if (now < d->envs->next_expiry)
+        return;
+
+    d->envs->next_expiry = now + EXPIRE_EVERY;
+    for (struct store_rows r = store_rows(d->store, STORE_RECORD); store_next(&r);)
+        if (!env_change_decode(&c, r.value, r.len) && env_change_has_expired(&c, vi_clock_wall()))
+            forget(d, &r.key);
+}
+
 void envs_changes_load(struct daemon *d)
 {
     struct env_change c;
     struct vi_id signer;
     struct cert cert;
 
+    gossip_extras_declare(d->gossip, ENV_RECORD_CHANGE);
     for (struct store_rows r = store_rows(d->store, STORE_RECORD); store_next(&r);) {
         if (!read_row(&r, &c, &cert))
             continue;
@@ -309,7 +333,7 @@ void envs_changes_forget(struct daemon *d, const struct env *e)
 
     for (size_t pos = 0; next_change(d, e, &pos, &c);) {
         env_change_key(&key, &e->def.id, &c.is);
-        daemon_store_delete(d, STORE_RECORD, &key);
+        forget(d, &key);
     }
 }
 

@@ -140,6 +140,7 @@ void envs_turn(struct daemon *d, vi_time now)
         try_ignored(d);
     if (d->envs->participants_due && now >= d->envs->participants_due)
         envs_participants(d);
+    envs_changes_expire(d, now);
     for (struct env *e = envs_first(d); e; e = envs_next(d, e)) {
         if (e->removed && !has_guests(d, e))
             envs_record(d, ENV_RECORD_DEFINITION, &e->def.id); /* which may forget it */
@@ -307,7 +308,7 @@ uint64_t envs_spent(void *d, uint8_t kind, const uint8_t *bytes, size_t len)
 {
     struct env_definition def;
     struct env_annex head;
-    if (kind == ENV_RECORD_CHANGE) /* in seconds, so that all of them go before any removal */
+    if (kind == ENV_RECORD_CHANGE) /* in seconds, so that a full store keeps the removals */
         return decode_signed(env_annex, &head, bytes, len) ? 1 : 1 + head.version / VI_SEC;
     if (env_is_template(kind))
         return !decode_signed(env_annex, &head, bytes, len) && !envs_by_id(d, &head.env);

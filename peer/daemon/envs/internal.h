@@ -28,6 +28,7 @@ struct envs {
     bool has_made_way;                 /* since then, an environment was removed */
     vi_time next_absent, absent_since; /* absent.c; 0: nobody is */
     bool restoring;                    /* changes.c sets a part, and no command does */
+    vi_time next_expiry;               /* of changes */
     unsigned n_unmanaged;
     struct unmanaged_guest unmanaged[HV_GUESTS_MAX];
 };
@@ -66,6 +67,7 @@ int envs_annex_publish(struct daemon *d, unsigned kind, const struct env *e, uin
 /* The gossip has a new record, of any kind. */
 void envs_changes_record(struct daemon *d, const struct gossip_record *r);
 void envs_changes_turn(struct daemon *d, struct env *e, vi_time now);
+void envs_changes_expire(struct daemon *d, vi_time now);
 void envs_changes_load(struct daemon *d);
 void envs_changes_forget(struct daemon *d, const struct env *e);
 void envs_changes_resign(struct daemon *d, bool all);

@@ -126,6 +126,8 @@ static bool good_change(struct daemon *d, const struct gossip_record *in)
     if (env_change_decode(&c, in->bytes, in->len) ||
         cert_decode(&signer, c.head.cert, c.head.cert_len) || !net_ours(d, &signer))
         return false;
+    if (env_change_has_expired(&c, vi_clock_wall()))
+        return false;
     if (env_part_record(c.is.part) == ENV_RECORD_GRANT && !envs_may_have_granted(d, &signer))
         return false;
 
