@@ -172,6 +172,14 @@ bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_repor
 
 /* ---- the control socket ---- */
 
+/* A replica outlasts its protection for a while, and the guest may have come here since. */
+static bool stands_by(const struct daemon *d, const struct survive_view *v)
+{
+    const struct kept_guest *kept = keeper_find(d->keeper, &v->entry->guest);
+
+    return v->role == SURVIVE_STANDBY && !(kept && guests_is_unlisted(d, kept));
+}
+
 /* False: the name means none of the guests that this host stands by for or is taking over. */
 static bool find_named(struct daemon *d, const char *name, struct survive_view *v)
 {
@@ -183,10 +191,8 @@ static bool find_named(struct daemon *d, const char *name, struct survive_view *
         return guest_status(d->keeper, &listed->uuid).reason == REASON_FAILOVER &&
                survive_find(d->survive, &listed->uuid, v);
 
-    /* A replica outlasts its protection for a while, and the guest may have come here since. */
-    bool kept_here = guests_unlisted_named(d, name) != NULL;
     for (unsigned pos = 0; survive_next(d->survive, &pos, v);)
-        if (((v->role == SURVIVE_STANDBY && !kept_here) || is_starting(d, v)) &&
+        if ((stands_by(d, v) || is_starting(d, v)) &&
             (by_id ? vi_id_equal(&id, &v->entry->guest)
                    : !strcmp(name, protected_name(d, &v->entry->guest))))
             return true;
