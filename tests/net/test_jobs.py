@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Two jobs for one guest. check_jobs.py plays all pairs."""
 from harness import main, needs, test
-from jobs import Guest, backup, error_of, migration, play_conflicts, restore, site, succeeds
+from jobs import Guest, backup, error_of, frozen, held_by, migration, play_conflicts, restore, site, succeeds
 from lab import call, wait_for
 
 lab = site()
@@ -43,6 +43,14 @@ def a_guest_that_migrates():
     g = Guest(lab, runs=True)
     with migration(g, outcome=error_of):
         g.order("guest stop {name} --force", g.third)
+    g.order("guest start {name}")
+
+    def was_ended(command):
+        assert "stopped by force" in error_of(command)["message"]
+
+    with held_by(g, "migrate", frozen("peer-child", g.other), was_ended):  # so it is still beginning
+        g.call("guest.stop", guest=g.name, force=1)
+    wait_for("it is off", lambda: g.call("guest.show", guest=g.name)["state"] == "off")
     g.order("guest start {name}")
 
     with migration(g):

@@ -2,8 +2,10 @@
 """Commands that meet what earlier ones have left: a stale copy, a former standby, a snapshot or a drained host."""
 import glob
 import os
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import main, part, test
+from jobs import frozen
 from lab import Lab, call, wait_for
 from mortal import kill, running_on
 
@@ -35,6 +37,20 @@ def disks(h, kind):
 
 def protected(h):
     return wait_for("it is protected", lambda: [g for g in h.json("env", "protection")["guests"] if g["holds"]], 120)[0]
+
+
+def is_not_hidden_by_namesake(lab, standby, name):
+    def shown():
+        return call(standby.socket, "guest.show", {"guest": name})["uuid"]
+
+    theirs = shown()
+    bridge = standby.json("env", "create", "other")["bridge"]
+    lab.guest(standby, name, bridge=bridge)
+    wait_for("the namesake is listed", lambda: shown() != theirs)
+    namesake = shown()
+    do(standby, f"guest set {namesake} --memory 260", f"guest stop {namesake}")
+    assert shown() == theirs
+    do(standby, f"guest forget {namesake}")
 
 
 @test
@@ -109,6 +125,7 @@ def a_protected_guest_and_its_former_standby():
         protected(h1)
         do(h1, "guest stop shop-1")
         (standby,) = [h for h in lab.hosts if h.name in protected(h1)["standbys"]]
+        is_not_hidden_by_namesake(lab, standby, "shop-1")
         do(standby, "env unprotect shop", f"migrate shop-1 {standby.name}")
         assert call(standby.socket, "guest.show", {"guest": "shop-1"})["boot_mib"] == 64
         do(standby, "guest start shop-1")
@@ -132,6 +149,15 @@ def a_move_and_a_recall():
         do(home, f"env create shop --guests 1 {SMALL}", "env allow shop away", "env move shop away")
         assert lab.where("shop-1") == [away]
         do(home, "env stop shop", "env move shop home", "env resize shop 2")
+
+        # A forced stop doesn't wait for the guest's turn.
+        do(home, "env start shop")
+        with ThreadPoolExecutor() as pool, frozen("agent", away):
+            move = pool.submit(do, home, "env move shop away")
+            wait_for("the move has it", lambda: "job" in call(home.socket, "guest.show", {"guest": "shop-2"}))
+            do(home, f"-H {home.name} guest stop shop-2 --force")
+        move.result()
+        assert lab.where("shop-1") == [away] and not lab.where("shop-2")
 
 
 main()

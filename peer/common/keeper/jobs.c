@@ -14,7 +14,8 @@
  *
  * `P` is for new settings, after which a new standby copy is made, and that would end a backup. A
  * removal runs beside a backup or a move, because the agent keeps the disks until those are over.
- * The agent also lets only one snapshot at a time freeze a disk. */
+ * The agent also lets only one snapshot at a time freeze a disk. An environment's move goes on
+ * without a guest that is stopped by force. */
 static const struct {
     const char *conflicts, *name, *phrase;
 } kinds[] = {
@@ -41,13 +42,13 @@ static const struct {
     [JOB_SNAPSHOT_REMOVE] = {"W W . . . . . W . . . .", "guest.snapshot.remove",
                              "is having a snapshot removed"},
     [JOB_ROLLBACK]        = {"W W W W . . W W W W W W", "guest.rollback", "is being rolled back"},
-    [JOB_DISK_GROW]       = {"R . R R . R R R . w . .", "disk.grow", "is busy with `disk grow`"},
-    [JOB_DISK_MOVE]       = {"R . r R . . . W w r . .", "disk.move", "is busy with `disk move`"},
+    [JOB_DISK_GROW]       = {"R R R R . R R R . w . .", "disk.grow", "is busy with `disk grow`"},
+    [JOB_DISK_MOVE]       = {"R R r R . . . W w r . .", "disk.move", "is busy with `disk move`"},
     [JOB_DISK_ATTACH]     = {"R R . R r . . W . . W W", "disk.attach", "is getting a disk"},
     [JOB_DISK_DETACH]     = {"R R . R r . . W . . W W", "disk.detach", "is giving up a disk"},
     [JOB_START]           = {"R R . R . . . W . . . .", "guest.start", NULL},
     [JOB_STOP]            = {"R R . . . . . . . . . .", "guest.stop", NULL},
-    [JOB_FORCED_STOP]     = {"E R . . . . . . . . . .", "guest.stop.force", NULL},
+    [JOB_FORCED_STOP]     = {"E . . . . . . . . . . .", "guest.stop.force", NULL},
     [JOB_REBOOT]          = {"R R . . . . . . . . . .", "guest.reboot", NULL},
     [JOB_SET]             = {"R R P R . . . . . . . .", "guest.set", NULL},
     [JOB_EJECT]           = {"R R . R . . . . . . . .", "guest.eject", NULL},

@@ -573,10 +573,20 @@ void envmove_snapshot(struct daemon *d)
     (void)envmove_leased(d->envmove->core, &d->envmove->leased_kb, &pct);
 }
 
+/* The core notices that only after GO, and the keeper destroys no guest that counts as moving. */
+static bool has_dropped_out(const struct daemon *d, const struct vi_id *guest_id)
+{
+    const struct kept_guest *kept = keeper_find(d->keeper, guest_id);
+    enum guest_want want = kept ? kept->is.want : WANT_NOTHING;
+    bool has_ended = host_guests(d)->known && !host_guest(d, guest_id);
+
+    return want == WANT_KILL || (has_ended && want != WANT_RUN);
+}
+
 void envmove_report_jobs(const struct daemon *d, const struct guest_job *about,
                          struct job_search *s)
 {
-    if (envmove_holds(d->envmove->core, &about->guest))
+    if (envmove_holds(d->envmove->core, &about->guest) && !has_dropped_out(d, &about->guest))
         host_job_report(s, &(struct host_job){.is = {JOB_ENV_MOVE, .guest = about->guest}});
 }
 

@@ -173,6 +173,8 @@ void handover_copies(struct daemon *d);
 bool handover_copy_given(struct daemon *d, const struct hv_guest *g, const struct vi_id *owner);
 
 /* start.c */
+/* Ends the guest's migration if the core doesn't have it yet. */
+void handover_end_beginning(struct daemon *d, const struct vi_id *guest, const char *why);
 /* The previous release can't read a description that has options, and doesn't say more than that.
  * This makes `why` say what the reason is. */
 void handover_explain_refusal(enum handover_role role, const struct handover_guest *g,

@@ -3,7 +3,10 @@
 
 static void end_for_forced_stop(struct daemon *d, const struct vi_id *guest)
 {
-    handover_call_off(d, guest, true, "the guest is being stopped by force");
+    const char *why = "the guest is being stopped by force";
+
+    handover_end_beginning(d, guest, why);
+    handover_call_off(d, guest, true, why);
 }
 
 static void report_guest(const struct daemon *d, const struct vi_id *guest, struct job_search *s)

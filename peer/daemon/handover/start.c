@@ -36,16 +36,24 @@ struct beginning {
     bool to_older;   /* the destination has a release that doesn't swap with a standby */
     bool small_only; /* the destination takes no offer in parts */
     bool takes_demands, takes_snapshots, has_pool, silent;
+    bool given_up;   /* it is off the list, and only awaits the answers to its questions */
     uint64_t own_kb; /* 0: as in the list of guests */
     struct hv_description description;
 };
 
-static void not_begun(struct beginning *b, int err, const char *why)
+static void give_up(struct beginning *b, int err, const char *why)
 {
+    b->given_up = true;
     LIST_REMOVE(b, link);
     if (b->call)
         rpc_error(b->call, err, "%s", why);
     b->d->streams->hooks->moved(b->d, &b->guest, &b->peer, err, why, false);
+}
+
+static void not_begun(struct beginning *b, int err, const char *why)
+{
+    if (!b->given_up)
+        give_up(b, err, why);
     free(b);
 }
 
@@ -335,7 +343,9 @@ static void begin_off(struct beginning *b)
 static void on_disks(void *arg, int err)
 {
     struct beginning *b = arg;
-    if (err)
+    if (b->given_up)
+        free(b);
+    else if (err)
         not_begun(b, err, "disk management is not available on this host");
     else
         (b->off ? begin_off : begin)(b);
@@ -451,6 +461,17 @@ bool handover_begins(const struct daemon *d, const struct vi_id *guest)
         if (vi_id_equal(&b->guest, guest))
             return true;
     return false;
+}
+
+void handover_end_beginning(struct daemon *d, const struct vi_id *guest, const char *why)
+{
+    struct beginning *b;
+
+    LIST_FOREACH (b, &d->streams->beginnings, link)
+        if (vi_id_equal(&b->guest, guest)) {
+            give_up(b, VI_ESTATE, why);
+            return;
+        }
 }
 
 bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,

@@ -68,10 +68,17 @@ static void test_no_stop_waits(void **state)
     (void)state;
     for (enum job_kind first = 0; first < JOB_LASTING_KINDS; first++) {
         assert_non_null(job_phrase(first));
-        assert_non_null(
-            strchr(JOB_BIT(first) & JOBS_MOVING ? "ER" : "-", sign_of(first, JOB_FORCED_STOP)));
+        assert_int_equal(sign_of(first, JOB_FORCED_STOP), first == JOB_MIGRATE ? 'E' : '-');
         assert_non_null(strchr("-R", sign_of(first, JOB_STOP)));
     }
+}
+
+static void test_no_job_takes_a_guests_turn_to_move(void **state)
+{
+    (void)state;
+    for (enum job_kind kind = 0; kind < JOB_LASTING_KINDS; kind++)
+        if (sign_of(kind, JOB_MIGRATE) != '-')
+            assert_non_null(strchr("WR", sign_of(JOB_ENV_MOVE, kind)));
 }
 
 static void test_released_errors_stay(void **state)
@@ -88,6 +95,7 @@ int main(void)
         cmocka_unit_test(test_the_manual_has_every_pair),
         cmocka_unit_test(test_other_guests_and_disks_are_free),
         cmocka_unit_test(test_no_stop_waits),
+        cmocka_unit_test(test_no_job_takes_a_guests_turn_to_move),
         cmocka_unit_test(test_released_errors_stay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
