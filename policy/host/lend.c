@@ -101,8 +101,10 @@ static uint64_t beyond_share(vi_time now, const struct guest_state *g)
 {
     if (!may_change(g) || g->stuck || !policy_has_agent(g))
         return 0;
-    return beyond(g->in.target_kb, vi_greater(vi_greater(g->need.share_kb, own_kb(g)),
-                                              policy_safe_size(policy_need_kb(g, now, 1))));
+
+    /* Another guest has the better right, so it keeps only half of its distance from danger. */
+    uint64_t keeps = (policy_bare_kb(g, now) + policy_safe_size(policy_need_kb(g, now, 1))) / 2;
+    return beyond(g->in.target_kb, vi_greater(vi_greater(g->need.share_kb, own_kb(g)), keeps));
 }
 
 /* What its balloon should give up, but doesn't just now. */
