@@ -27,7 +27,8 @@ static void look_at_cpu(struct hw *w)
     for (unsigned i = 0; i < w->all.n_guests; i++) {
         struct hw_guest *g = &w->guest[i];
         double part = g->fair_s > 1 ? g->got_s / g->fair_s : 1;
-        bool whole = g->moved_at < w->all.now - SPAN;
+        /* A guest keeps its weight while it migrates. */
+        bool whole = g->moved_at < w->all.now - SPAN && !g->in->frozen;
         if (!g->hostile && whole && part < least)
             least = part;
         if (!g->hostile && whole && part < LEAST)
