@@ -8,6 +8,7 @@
 #include "peer/base/amount.h"
 
 #include "peer/base/err.h"
+#include "policy/host/growth/standby.h"
 
 #define OBSERVERS_LAST 1000 /* more than any part of a host that is free or lacking */
 
@@ -172,10 +173,12 @@ void survey_look(const struct policy *p, vi_time now, uint64_t leased_kb, double
 {
     const struct policy_load *l = policy_own_load(p);
     bool for_room = !vi_id_is_zero(home); /* nobody orders the migrations that make room */
+    uint64_t withheld_kb =
+        policy_headroom(p).withheld_kb + (for_room ? failover_withheld_kb(p) : 0);
     memset(out, 0, sizeof *out);
     out->total_kb = l->total_kb;
     out->capacity_pct = l->capacity_pct;
-    out->free_kb = (int64_t)(vi_excess(l->free_kb, policy_headroom(p).withheld_kb) + leased_kb);
+    out->free_kb = (int64_t)(vi_excess(l->free_kb, withheld_kb) + leased_kb);
     out->free_pct = l->capacity_pct - promised_pct;
     for (unsigned i = 0; i < n; i++) {
         struct envmove_guest x = of_guest(p, now, &guests[i]);

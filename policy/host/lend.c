@@ -402,6 +402,7 @@ void policy_lend(struct policy *p, vi_time now, int64_t spare, int64_t needed)
         reclaim(p, now, STEP_KB + unkept, FOR_START);
 
     int64_t soon = left + coming_kb(p);
+    int64_t stays_free = (int64_t)vi_greater((uint64_t)cushion, p->failovers.firm_kb);
     if (p->emptying && p->squeezing)
         reclaim(p, now, INT64_MAX, FOR_PACKING);
     else if (soon < 0 &&
@@ -410,5 +411,5 @@ void policy_lend(struct policy *p, vi_time now, int64_t spare, int64_t needed)
     else if (soon < cushion - cushion / PLAY)
         reclaim(p, now, cushion - soon, FOR_CUSHION);
     else if (p->cfg.automatic)
-        end_loans(p, now, left - cushion, vi_greater((uint64_t)cushion / PLAY, 3 * STEP_KB));
+        end_loans(p, now, left - stays_free, vi_greater((uint64_t)cushion / PLAY, 3 * STEP_KB));
 }

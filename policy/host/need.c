@@ -132,7 +132,7 @@ void policy_need_measure(const struct policy *p, vi_time now, struct guest_state
         n->last_ms = n->was_ms = in->sequence;
     }
     if (!n->known) /* it may have borrowed for its cache before a restart, or on another host */
-        n->caches = g->used_kb + in->pressure.cache_kb > in->own_kb;
+        n->caches = n->trial.inherited = trial_working_set_kb(g) > in->own_kb;
     n->known = true;
     measure_harm(p, now, g);
     if (in->sequence - n->was_ms > (uint64_t)(p->cfg.period / 2 / VI_MSEC))

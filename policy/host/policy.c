@@ -531,22 +531,24 @@ int policy_probe_answer(struct policy *p, vi_time now, const struct vi_id *from,
                         const uint8_t *question, size_t len, uint64_t reserved_kb,
                         double reserved_pct, unsigned arrivals, uint8_t out[POLICY_PROBE])
 {
-    struct policy_needs needs;
+    struct failover_question asked;
     struct policy_load l = p->load;
     uint8_t summary[POLICY_SUMMARY];
     struct policy_room room = {.summary = summary};
     int n;
-    if (decode_as(policy_needs, &needs, question, len))
+    if (failover_question_decode(&asked, question, len))
         return VI_EPROTO;
+
+    struct policy_needs needs = asked.needs;
     policy_promised(p, now, from, &reserved_kb, &reserved_pct);
     struct policy_needs all = {.kb = needs.kb + vi_excess(reserved_kb, p->snapshot_reserved_kb),
                                .pct = needs.pct};
     room.fits = policy_can_take(p, &needs, reserved_kb, reserved_pct, arrivals, room.why,
                                 sizeof room.why) == 0 &&
                 !policy_beyond_range(p, &all, reserved_pct, room.why, sizeof room.why);
-    if (room.fits && failover_is_crowded_out(p, from, needs.kb, all.kb - needs.kb)) {
+    if (room.fits && failover_is_crowded_out(p, from, &asked, all.kb - needs.kb)) {
         room.fits = false;
-        snprintf(room.why, sizeof room.why, "it keeps its free memory for a failover");
+        snprintf(room.why, sizeof room.why, FAILOVER_REFUSAL);
     }
     if (room.fits && from)
         promise(p, now, from, &needs);

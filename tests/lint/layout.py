@@ -29,7 +29,7 @@ PUBLIC = {
     "gossip": {"extras.h", "gossip.h", "member_meta.h"},
     "overlay": {"overlay.h"}, "overlay/session": set(), "overlay/switch": set(), "overlay/datapath": set(), "overlay/pack": set(),
     "overlay/bulk": {"leftovers.h"},
-    "policy": {"policy.h"}, "policy/host": set(), "policy/handover": set(), "policy/envmove": set(),
+    "policy": {"policy.h"}, "policy/host": {"standby.h"}, "policy/handover": set(), "policy/envmove": set(),
     "policy/survive": {"survive.h"},
     "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "inspect.h", "orphan.h", "snap.h", "disk.h", "disks.h", "store.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},
     "xen/shared": {"shared.h"}, "xen/libxl": {"backend.h"}, "xen/simulated": {"simulated.h"},

@@ -16,6 +16,7 @@
 #include "peer/daemon/handover/old_copies.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/images/images.h"
+#include "policy/host/growth/standby.h"
 #include "xen/storage_id.h"
 #include "policy/survive/survive.h"
 
@@ -394,6 +395,18 @@ static void on_probed(void *arg, int err, const uint8_t *body, size_t len)
         ask_for_disks(p);
 }
 
+static void on_first_answer(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct probing *p = arg;
+    uint8_t question[POLICY_PROBE];
+    size_t n = !err && host_guest_protected(p->d, &p->guest)
+                   ? failover_ask_again(p->d->policy, &p->guest, body, len, question)
+                   : 0;
+
+    if (!n || calls_ask(p->d->calls, daemon_now(), &p->peer, CALL_LOAD, question, n, on_probed, p))
+        on_probed(p, err, body, len);
+}
+
 static void probe(struct daemon *d, vi_time now, const struct policy_effect *fx)
 {
     struct probing *p = malloc(sizeof *p);
@@ -404,7 +417,8 @@ static void probe(struct daemon *d, vi_time now, const struct policy_effect *fx)
         p->peer = fx->peer;
         p->guest = fx->guest;
     }
-    if (!p || calls_ask(d->calls, now, &fx->peer, CALL_LOAD, fx->data, fx->len, on_probed, p)) {
+    if (!p ||
+        calls_ask(d->calls, now, &fx->peer, CALL_LOAD, fx->data, fx->len, on_first_answer, p)) {
         free(p);
         policy_step(d->policy, now, &ev);
     }

@@ -38,6 +38,7 @@ struct cache_trial {
     uint64_t filled_kb;     /* by programs and cache, a period ago; 0: nothing was free */
     unsigned evicts_anyway; /* periods in a row in which it left free memory unused */
     bool promising;         /* what it reads again is what fills new memory */
+    bool inherited;         /* it had its cache when it was first seen, so no trial speaks for it */
 
     uint64_t from_kb; /* its size before the growth that is on trial; 0: there is none */
     uint64_t from_used_kb;
@@ -52,6 +53,8 @@ struct cache_trial {
 
 /* Takes the rates of a period, which has lasted `seconds`. `full`: next to nothing is free. */
 void trial_measure(struct guest_state *g, double seconds, double reads_kb_s, bool full);
+/* Its programs and the cache that seems to be in use. */
+uint64_t trial_working_set_kb(const struct guest_state *g);
 bool trial_allows_growth(vi_time now, const struct guest_state *g);
 /* It has borrowed for its cache, and had `had_kb` before. */
 void trial_note_growth(vi_time now, struct guest_state *g, uint64_t had_kb);
@@ -71,21 +74,33 @@ void borrowed_take_back(struct policy *p, vi_time now);
 /* ---- failover.c: what it must leave to protected guests ---- */
 
 struct failovers {
-    uint64_t possible_kb; /* what could be started here if no guest had borrowed */
-    uint64_t kb;          /* the part of that which the worst failure of one host needs */
+    uint64_t kb;      /* for the worst failure of one host, as far as it fits if no guest borrows */
+    uint64_t firm_kb; /* the same if no guest lends either */
     unsigned n;
-    struct policy_failover guests[POLICY_GUESTS]; /* sorted by host */
+    struct policy_failover guests[POLICY_GUESTS]; /* sorted by host, then by size */
 };
 
 /* `spare` is what the host may give. */
 void failover_measure(struct policy *p, vi_time now, const struct policy_snapshot *s,
                       int64_t spare);
-/* What must stay free, beside the idle memory of lenders. */
+/* What must stay free. Idle memory of lenders is unknown for a window after a restart, so only
+ * failovers that need a loan anyway count on it. */
 uint64_t failover_kept_kb(const struct policy *p, vi_time now);
 bool failover_limits(const struct policy *p, vi_time now, const struct guest_state *g);
-/* Would a guest of `kb` from that host take the memory of a failover that fits now? `promised_kb`
- * was promised since the last snapshot. */
-bool failover_is_crowded_out(const struct policy *p, const struct vi_id *from, uint64_t kb,
-                             uint64_t promised_kb);
+
+/* A probe's question, or the second one of standby.h. */
+struct failover_question {
+    struct policy_needs needs;
+    uint64_t protected_kb; /* what a failover of this guest takes; 0: it isn't said to have any */
+};
+
+/* Hosts compare this text, so it is a part of the protocol. */
+#define FAILOVER_REFUSAL "it keeps its free memory for a failover"
+
+int failover_question_decode(struct failover_question *q, const uint8_t *data, size_t len);
+/* Would that guest take the memory of a failover that fits now? `promised_kb` was promised since
+ * the last snapshot. */
+bool failover_is_crowded_out(const struct policy *p, const struct vi_id *from,
+                             const struct failover_question *q, uint64_t promised_kb);
 
 #endif

@@ -13,7 +13,7 @@
 /* Active cache varies anyway: by this part of the guest, but no more than this. */
 #define NOISE_PARTS   8
 #define NOISE_MOST_KB (1024 * 1024)
-#define KEPT_PART     0.75 /* of its refaults, by which a cache with free memory grows at least */
+#define KEPT_PART     0.75 /* of its reads, by which a cache with free memory grows at least */
 #define EVICTS_FOR    2    /* periods */
 #define BARRED_FOR    VI_HOUR
 #define BACK_OFFS     4 /* that time doubles so often */
@@ -29,12 +29,20 @@ void trial_measure(struct guest_state *g, double seconds, double reads_kb_s, boo
     if (!harms) {
         t->evicts_anyway = 0;
     } else if (filled_kb && t->filled_kb) {
-        bool keeps = (double)vi_excess(filled_kb, t->filled_kb) >= KEPT_PART * again_kb_s * seconds;
+        /* All reads count, or a backup's cache would pass for that of the refaults. */
+        double read_kb = fmax(reads_kb_s, again_kb_s) * seconds;
+        bool keeps = (double)vi_excess(filled_kb, t->filled_kb) >= KEPT_PART * read_kb;
         t->evicts_anyway = keeps ? 0 : t->evicts_anyway + 1;
     }
     t->filled_kb = filled_kb;
     t->again_kb_s += SMOOTHING * (again_kb_s - t->again_kb_s);
     t->promising = harms && 2 * again_kb_s >= reads_kb_s && t->evicts_anyway < EVICTS_FOR;
+}
+
+/* Linux may keep half of a working set on its inactive list. */
+uint64_t trial_working_set_kb(const struct guest_state *g)
+{
+    return g->used_kb + vi_lesser(g->in.pressure.cache_kb, 2 * g->in.pressure.active_kb);
 }
 
 static bool uses_new_memory(const struct guest_state *g)
@@ -47,6 +55,8 @@ static bool uses_new_memory(const struct guest_state *g)
                                     vi_excess(is->swap_in_kb, was->swap_in_kb));
     uint64_t noise = vi_lesser(t->from_kb / NOISE_PARTS, NOISE_MOST_KB);
 
+    if (t->promising) /* the host's last bit of memory may be less than the noise */
+        noise = vi_lesser(noise, vi_excess(g->in.target_kb, t->from_kb) / ACTIVE_PARTS);
     return vi_excess(is->active_kb, was->active_kb) + swapped_in >
            vi_greater(cached / ACTIVE_PARTS, noise);
 }
@@ -79,6 +89,7 @@ void trial_note_growth(vi_time now, struct guest_state *g, uint64_t had_kb)
         t->from = g->in.pressure;
     }
     t->extended_at = now;
+    t->inherited = false;
     t->barred_until = 0;
     t->back_to_kb = 0;
 }
@@ -86,11 +97,11 @@ void trial_note_growth(vi_time now, struct guest_state *g, uint64_t had_kb)
 void trial_judge(const struct policy *p, vi_time now, struct guest_state *g)
 {
     struct cache_trial *t = &g->need.trial;
-    bool still_fills = t->filled_kb || g->in.target_kb + STEP_KB < g->in.max_kb;
+    bool still_fills = t->promising && t->filled_kb;
 
     if (g->in.target_kb <= t->back_to_kb + STEP_KB)
         t->back_to_kb = 0;
-    if (t->promising && still_fills)
+    if (still_fills)
         t->extended_at = now;
     if (!t->from_kb || now - t->extended_at < p->cfg.shrink_window)
         return;

@@ -7,6 +7,13 @@
 static struct linux_host h;
 static uint64_t own_mib;
 
+static int tiny(void **unused)
+{
+    (void)unused;
+    own_mib = 512;
+    return 0;
+}
+
 static int small(void **unused)
 {
     (void)unused;
@@ -221,6 +228,67 @@ static void borrowed_cache_does_not_block_a_drain(void **unused)
     assert_int_equal(h.ph.t.moves, 1);
 }
 
+static void a_drain_takes_only_what_lets_a_guest_leave(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(8, 0.2, SIM_HAS_AGENT);
+
+    h.ph.peer[0].load.free_kb = kb(0.9);
+    policy_set_draining(h.ph.p, h.ph.now, true);
+    use(g, 0.92);
+    minutes(1);
+    assert_int_equal(h.ph.t.of_kind[POLICY_SHRINK], 0);
+
+    h.ph.peer[0].load.free_kb = kb(1.15);
+    lh_run(&h, 20 * VI_SEC);
+    assert_true(h.ph.t.moves > 0);
+    assert_in_range(g->target_kb, kb(0.92 / 0.89), kb(1.15));
+}
+
+static void a_drain_takes_nothing_during_a_rise(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(8, 0.2, SIM_HAS_AGENT);
+
+    g->cfg.load.rate_kb_s = kb(0.01);
+    use(g, 0.8);
+    h.ph.peer[0].load.free_kb = kb(1.15);
+    policy_set_draining(h.ph.p, h.ph.now, true);
+    use(g, 1.5);
+    assert_int_equal(h.ph.t.of_kind[POLICY_SHRINK], 0);
+}
+
+static void only_active_cache_is_inherited(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(8, 0.88, SIM_HAS_AGENT);
+
+    for (unsigned active = 0; active < 2; active++) {
+        assert_int_equal(sim_model_set_memory(h.model, g, kb(2)), 0);
+        g->cfg.load.scans_kb_s = kb(1);
+        g->cfg.load.reads_kb_s = g->cfg.load.working_set_kb = kb(0.2 * active);
+        restart_policy();
+        minutes(1);
+
+        restart_policy();
+        minutes(WINDOW_MIN + 1);
+        assert_in_range(g->target_kb, kb(active ? 1.08 : 1), kb(active ? 1.25 : 1));
+    }
+}
+
+static void a_trial_ends_when_the_host_has_no_more(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(2, 0.4, SIM_HAS_AGENT);
+
+    g->cfg.load.cyclic = true;
+    g->cfg.load.reads_kb_s = g->cfg.load.working_set_kb = kb(2);
+    minutes(2);
+    assert_true(g->target_kb > kb(1.4));
+    minutes(2 * WINDOW_MIN);
+    assert_int_equal(g->target_kb, kb(1));
+}
+
 static void thrashes_at_its_limit(uint64_t refaults_kb_s, uint64_t backup_kb_s)
 {
     struct sim_guest *g = host_with_guest(8, 0.2, SIM_HAS_AGENT);
@@ -249,6 +317,12 @@ static void a_container_that_reads_most_gains_nothing(void **unused)
 {
     (void)unused;
     thrashes_at_its_limit(50000, 16000);
+}
+
+static void a_backup_does_not_pass_for_the_container(void **unused)
+{
+    (void)unused;
+    thrashes_at_its_limit(18000, 16000);
 }
 
 /* ---- failovers ---- */
@@ -308,6 +382,24 @@ static void a_lender_gets_its_own_memory_before_a_failover(void **unused)
     assert_int_equal(g->kernel.kills, 0);
 }
 
+static void a_failover_does_not_wait_for_a_lender(void **unused)
+{
+    (void)unused;
+    struct sim_guest *g = host_with_guest(5.1, 0.2, SIM_HAS_AGENT);
+
+    lh_guest(&h, own_mib, 3 * own_mib, 3 * own_mib, own_mib / 4);
+    stand_by();
+    minutes(WINDOW_MIN + 1);
+    use(g, 1.8);
+    minutes(2 * WINDOW_MIN);
+    assert_int_equal(g->kernel.kills, 0);
+    assert_rests();
+
+    restart_policy();
+    lh_run(&h, 10 * VI_SEC);
+    assert_true(policy_own_load(h.ph.p)->free_kb >= kb(1));
+}
+
 /* ---- offers ---- */
 
 static void a_guest_that_migrates_is_offered_nothing(void **unused)
@@ -340,12 +432,20 @@ int main(void)
         SMALL(recurring_jobs_keep_their_memory),
         BOTH(a_start_gets_unused_memory_at_once),
         BOTH(data_that_is_read_in_cycles_gets_its_cache),
+        cmocka_unit_test_setup_teardown(data_that_is_read_in_cycles_gets_its_cache, tiny,
+                                        tear_down),
         SMALL(borrowed_cache_does_not_block_a_drain),
+        SMALL(a_drain_takes_only_what_lets_a_guest_leave),
+        SMALL(a_drain_takes_nothing_during_a_rise),
+        SMALL(only_active_cache_is_inherited),
+        SMALL(a_trial_ends_when_the_host_has_no_more),
+        SMALL(a_backup_does_not_pass_for_the_container),
         SMALL(a_container_beside_a_backup_gains_nothing),
         SMALL(a_container_that_reads_most_gains_nothing),
         BOTH(growth_leaves_what_a_failover_needs),
         BOTH(a_new_standby_takes_back_what_is_unused),
         SMALL(a_lender_gets_its_own_memory_before_a_failover),
+        SMALL(a_failover_does_not_wait_for_a_lender),
         SMALL(a_guest_that_migrates_is_offered_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

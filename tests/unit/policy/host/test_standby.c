@@ -1,8 +1,11 @@
 /* Where a guest goes whose disks have a standby copy. */
+#include "policy/envmove/survey.h"
+#include "policy/host/growth/standby.h"
 #include "policy/host/internal.h"
 #include "tests/unit/policy/host/one_host.h"
 
 static unsigned hungry;
+static struct policy_host other;
 
 /* It wants more memory than its host has. */
 static int set_up(void **unused)
@@ -83,12 +86,65 @@ static void balancing_leaves_what_a_failover_needs(void **unused)
 
     assert_true(takes(1, 5000));
     assert_false(takes(1, 10000));
-    assert_true(takes(0, 10000)); /* it is the protected guest itself */
+    assert_false(takes(0, 10000)); /* its size doesn't make it the protected guest */
+
+    struct envmove_seen seen;
+    struct vi_id any = {0}, home = ph_id('d', 0);
+    survey_look(h.p, h.now, 0, 0, NULL, 0, &any, &home, &seen);
+    assert_in_range(seen.free_kb, 5000 * PH_MIB, policy_own_load(h.p)->free_kb - guest.kb);
+}
+
+static void only_failovers_that_fit_are_kept(void **unused)
+{
+    struct policy_failover guest = {ph_id('p', 0), 10000 * PH_MIB}, both[] = {guest, guest};
+    (void)unused;
+    h.s.failovers = both;
+    h.s.n_failovers = 2;
+    ph_open(&h);
+    ph_run(&h, 2);
+
+    assert_in_range(failover_kept_kb(h.p, h.now), guest.kb, 10200 * PH_MIB);
+    assert_true(takes(1, 5000));
+    assert_false(takes(1, 7000));
+}
+
+static void a_guest_that_must_grow_gets_what_is_kept_for_it(void **unused)
+{
+    struct policy_failover guest = {ph_id('p', 9), h.guest[hungry].own_kb};
+    uint8_t question[POLICY_PROBE], answer[POLICY_PROBE];
+    struct policy_room room;
+    (void)unused;
+    ph_init(&other);
+    other.s.total_kb = (512 + 128 + 1800) * PH_MIB;
+    other.s.failovers = &guest;
+    other.s.n_failovers = 1;
+    ph_open(&other);
+    ph_run(&other, 2);
+
+    h.guest[hungry].swaps_with = h.peer[ph_peer(&h, 1800, 0)].id;
+    ph_open(&h);
+    for (unsigned i = 0; i < 10 && !h.t.probes; i++)
+        ph_evaluate(&h);
+
+    const struct policy_effect *first = &h.t.probe[0];
+    int len = policy_probe_answer(other.p, other.now, &guest.host, first->data, first->len, 0, 0, 0,
+                                  answer);
+    size_t n = failover_ask_again(h.p, &first->guest, answer, (size_t)len, question);
+    assert_true(n > 0);
+
+    len = policy_probe_answer(other.p, other.now, &guest.host, question, n, 0, 0, 0, answer);
+    assert_int_equal(decode_as(policy_room, &room, answer, (size_t)len), 0);
+    assert_true(room.fits);
+    assert_int_equal(failover_ask_again(h.p, &first->guest, answer, (size_t)len, question), 0);
+    ph_close(&other);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(only_failovers_that_fit_are_kept, set_up_empty, tear_down),
+        cmocka_unit_test_setup_teardown(a_guest_that_must_grow_gets_what_is_kept_for_it, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(balancing_leaves_what_a_failover_needs, set_up_empty,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_a_protected_guest_goes_only_to_its_standby, set_up,

@@ -101,11 +101,52 @@ static void more_than_it_has(void **unused)
     ph_close(&h);
 }
 
+static void open_as_borrower(uint64_t mib, uint64_t used_mib)
+{
+    ph_init(&h);
+    ph_guest(&h, mib, used_mib, 8192);
+    h.guest[0].own_kb = 1024 * PH_MIB;
+    h.guest[0].min_kb = 0;
+    h.silent[0] = h.guest[0].by_tools = true;
+    ph_open(&h);
+}
+
+static void a_start_leaves_a_borrower_its_peak(void **unused)
+{
+    (void)unused;
+    open_as_borrower(4096, 2100);
+    runs_for(2 * LOOKS_EVERY);
+    h.used_kb[0] = 300 * PH_MIB;
+    runs_for(LOOKS_EVERY);
+
+    h.s.reserved_kb = h.s.total_kb;
+    pass(VI_MIN);
+    assert_in_range(h.guest[0].target_kb, 2800 * PH_MIB, 2900 * PH_MIB);
+    ph_close(&h);
+}
+
+static void a_figure_from_before_its_growth_frees_nothing(void **unused)
+{
+    (void)unused;
+    open_as_borrower(1024, 300);
+    runs_for(2 * LOOKS_EVERY);
+    h.used_kb[0] = 900 * PH_MIB;
+    runs_for(LOOKS_EVERY);
+
+    h.s.reserved_kb = h.s.total_kb;
+    pass(VI_MIN);
+    assert_int_equal(h.guest[0].target_kb, 2048 * PH_MIB);
+    ph_close(&h);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(shrinks_into_its_range_and_grows),
-                                       cmocka_unit_test(a_figure_of_unknown_age_does_nothing),
-                                       cmocka_unit_test(tools_that_die_after_a_step),
-                                       cmocka_unit_test(more_than_it_has)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(shrinks_into_its_range_and_grows),
+        cmocka_unit_test(a_figure_of_unknown_age_does_nothing),
+        cmocka_unit_test(tools_that_die_after_a_step),
+        cmocka_unit_test(a_start_leaves_a_borrower_its_peak),
+        cmocka_unit_test(a_figure_from_before_its_growth_frees_nothing),
+        cmocka_unit_test(more_than_it_has)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
