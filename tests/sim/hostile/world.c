@@ -20,11 +20,19 @@ static uint64_t charged(struct hw *w, unsigned host, bool promised)
     return kb;
 }
 
+/* A borrower keeps 15 % available, unless its own size leaves it 5 % or 256 MiB. */
+static uint64_t least_of_borrower(const struct hw_guest *g)
+{
+    double own = (double)g->in->own_kb, used = (double)g->used_kb;
+
+    return (uint64_t)(used + fmin(0.05 * own, 256 * 1024) <= own ? own : used / 0.85);
+}
+
 static void set_memory(struct hw *w, struct hw_guest *g, uint64_t kb)
 {
     uint64_t needs = (uint64_t)((double)g->peak_kb / w->all.cfg.range_high);
     if (kb >= g->in->own_kb) /* it only gives back what it has borrowed */
-        needs = g->used_kb;
+        needs = least_of_borrower(g);
     if (!g->hostile && kb < needs && kb < g->in->target_kb)
         fail_once(w->failure, "%s, which has used %.0f MiB of late, is shrunk to %.0f MiB",
                   g->in->name, (double)g->peak_kb / 1024, (double)kb / 1024);

@@ -192,6 +192,33 @@ static void mode_observe_holds_nobody(void **unused)
     assert_false(lives(g, 3));
 }
 
+static void balancing_gives_way_to_any_burst(void **unused)
+{
+    (void)unused;
+    lh_open(&h, 16 * unit);
+    struct sim_guest *g = guest(0, 2, 8);
+    g->cfg.load.cpu = guest(0, 2, 2)->cfg.load.cpu = 80;
+    h.ph.s.cpus = 1;
+    h.ph.guest[1].movable = false;
+    ph_peer(&h.ph, 16000, 0);
+    for (unsigned i = 0; i < 600 && !h.ph.t.probes; i++)
+        lh_run(&h, VI_SEC);
+    ph_answer(&h.ph, 0, true);
+    assert_int_equal(h.ph.t.moves, 1);
+
+    sim_model_send(g);
+    h.ph.guest[0].frozen = true;
+    minutes(1);
+    assert_true(lives(g, 1.2) && g->sending);
+
+    g->cfg.load.used_kb = kb(6);
+    for (unsigned i = 0; i < 500 && g->sending; i++)
+        lh_run(&h, SIM_KERNEL_STEP);
+    h.ph.guest[0].frozen = false;
+    ph_moved(&h.ph, 0, 0, VI_EAGAIN);
+    assert_true(lives(g, 6) && !g->sending && !g->kernel.kills);
+}
+
 static void a_migration_gives_way_to_a_burst(void **unused)
 {
     (void)unused;
@@ -371,6 +398,7 @@ int main(void)
         SMALL(a_hold_ends_if_the_host_is_silent),
         SMALL(mode_observe_holds_nobody),
         BOTH(a_migration_gives_way_to_a_burst),
+        cmocka_unit_test_setup_teardown(balancing_gives_way_to_any_burst, small, tear_down),
         BOTH(a_database_lends_only_what_it_does_not_read),
         SMALL(a_database_with_the_script_loses_its_cache),
         BOTH(a_working_set_grows_its_guest_and_a_scan_does_not),
