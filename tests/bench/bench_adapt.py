@@ -23,7 +23,7 @@ from lab import wait_for  # noqa: E402
 QUICK = os.environ.get("QUICK", "0") != "0"
 RUNS, ROUNDS, BURSTS = (5, 1, 4) if QUICK else (21, 6, 10)
 SMALL_MIB, TURN_MIB, PEAK_MIB, STEADY_MIB = 512, 384, 1280, 1024
-LATE_S, STEADY_PCT = 4, 88
+LATE_S, STEADY_PCT, GIVES_UP_S = 4, 88, 20
 # Client and server share a vCPU, because waking another one is slow and erratic in an emulator.
 POSTGRES = "cd /; PATH=$(echo /usr/lib/postgresql/*/bin):$PATH taskset 1 setpriv --reuid postgres"
 PGBENCH = f"{POSTGRES} pgbench --no-vacuum --select-only --protocol prepared"
@@ -182,6 +182,8 @@ def turns(system, *guests):
     """A job fills one large buffer four times. A peak includes the 200 MiB that an idle guest uses."""
     system.start()
     command = f"dd if=/dev/zero of=/dev/null bs={PEAK_MIB - 200}M count=4 iflag=fullblock"
+    if system.is_slow and QUICK:  # each job would swap for minutes
+        command = f"timeout {GIVES_UP_S} {command}"
     return {"seconds": [sum(timed(g, command) for g in guests) for _ in range(1 if system.is_slow else ROUNDS)]}
 
 
@@ -267,7 +269,8 @@ def main():
             for system in systems:
                 if system != "oracle" or case == "burst":
                     measure(report, case, system, guests)
-    report.notes = {"emulated": True, "note": "a job that failed, by a kill or a refused allocation, has ended early"}
+    report.notes = {"emulated": True,
+                    "note": "a job that failed, by a kill, a refused allocation or a timeout, has ended early"}
     report.write()
     return judge(report)
 

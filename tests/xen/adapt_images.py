@@ -36,7 +36,8 @@ exec socat TCP-LISTEN:22,reuseaddr,fork EXEC:/bin/bash,stderr
 
 HEARTBEAT = os.path.join(ROOT, "tests", "bench", "heartbeat")
 UNITS = "/etc/systemd/system"
-GUEST_UNITS = {"default.target": "[Unit]\nAllowIsolate=yes\nWants=violin-report.service heartbeat.service lab.service\n",
+GUEST_UNITS = {"default.target": "[Unit]\nAllowIsolate=yes\n"
+                                 "Wants=violin-report.service heartbeat.service lab.service\n",
                "sysinit.target": "[Unit]\n",
                "lab.service": "[Service]\nExecStart=/bin/lab\nIgnoreSIGPIPE=no\nOOMPolicy=continue\n"}
 GUEST_SHELL = """#!/bin/sh
