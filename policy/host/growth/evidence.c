@@ -2,8 +2,9 @@
 #include "policy/host/internal.h"
 
 /* Parts of its memory. */
-#define RISE_PARTS  16
-#define CREEP_PARTS 128
+#define RISE_PARTS     16
+#define CREEP_PARTS    128
+#define UNSERVED_PARTS 64
 /* A rise is over after so long without a creep. That is too short for a migration to be chosen. */
 #define RISE_PAUSE (10 * VI_SEC)
 
@@ -75,8 +76,12 @@ bool evidence_of_rise(const struct policy *p, vi_time now, const struct guest_st
 bool evidence_of_danger(const struct policy *p, vi_time now, const struct guest_state *g)
 {
     bool is_steady = !within(now, g->evidence.crept_at, p->cfg.shrink_window);
+    /* Memory that lenders give up comes in pieces, and the first would leave it at the edge. */
+    bool is_half_served =
+        within(now, g->need.burst_at, RISE_PAUSE) &&
+        policy_safe_size(g->used_kb) > g->in.target_kb + g->in.target_kb / UNSERVED_PARTS;
 
-    return policy_bare_kb(g, now) > g->in.target_kb &&
+    return (policy_bare_kb(g, now) > g->in.target_kb || is_half_served) &&
            !(is_steady && borrowed_is_needless(g, policy_need_kb(g, now, 1)));
 }
 
