@@ -63,7 +63,8 @@ def lower_priority_gives_way():
     for h, guests in pairs:
         for name, bridge in guests:
             lab.guest(h, name, bridge=bridge, memory=256, maxmem=512, used=100)
-        wait_for("they are there", lambda h=h: len(h.json("guests")) == 2, 60)
+        # Only a rise from a known use lets a guest grow.
+        wait_for("their use is known", lambda h=h: sum("used_mib" in g for g in h.json("guests")) == 2, 60)
     for h, guests in pairs:
         for name, _ in guests:
             h.sim(f"load {name} used=240")
