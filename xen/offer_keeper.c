@@ -4,15 +4,12 @@
 /* The agent's own grace covers its period. So what is left of the lease only has to cover a host
  * that reads a report late. */
 #define RENEW_AFTER_MS 2000
-/* At 0, an agent up to 441c426 would also end its overcommit, without which running programs may
- * fail to fork. This much ends only its holds. */
-#define TOKEN_KB 1
 
 void offer_keeper_inherit(struct offer_keeper *k, const char *text, size_t len)
 {
     k->node = memory_offer_parse(text, len);
     k->orphaned = k->node.kb || k->node.expires;
-    k->is_old_agent = k->node.kb == TOKEN_KB || !k->node.expires; /* until it reports */
+    k->is_old_agent = k->node.kb == OFFER_TOKEN_KB || !k->node.expires; /* until it reports */
 }
 
 void offer_keeper_set(struct offer_keeper *k, uint64_t kb)
@@ -90,7 +87,7 @@ static struct memory_offer present_offer(const struct offer_keeper *k)
     if (k->kb && can_deliver)
         return (struct memory_offer){
             .kb = k->kb, .expires = true, .until_ms = k->report_ms + OFFER_LEASE_MS};
-    return (struct memory_offer){.kb = may_return && k->is_old_agent ? TOKEN_KB : 0,
+    return (struct memory_offer){.kb = may_return && k->is_old_agent ? OFFER_TOKEN_KB : 0,
                                  .expires = may_return};
 }
 

@@ -14,6 +14,9 @@
 #define OFFER_RENEWAL_GAP VI_SEC
 /* A new peer that makes no offer for so long doesn't balloon the guest. */
 #define OFFER_ORPHAN_LASTS (30 * VI_SEC)
+/* A withdrawn offer for an agent up to 441c426. At 0 it would also end its overcommit, without
+ * which running programs may fail to fork. This much ends only its holds. */
+#define OFFER_TOKEN_KB 1
 
 /* It begins with all zeros, which stands for a guest without the node. */
 struct offer_keeper {
