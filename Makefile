@@ -23,7 +23,7 @@ MAKEFLAGS += --no-print-directory
 endif
 
 comma     := ,
-HOOK      := xen/libxl/hook/rounds.c xen/libxl/hook/logdirty.c
+HOOK      := $(filter-out %/tracker.c,$(wildcard xen/libxl/hook/*.c))
 AGENT     := $(wildcard deploy/guest/agent/*.c)
 SRC       := $(filter-out peer/main.c $(HOOK),$(sort $(shell find gossip overlay policy xen peer -name '*.c')))
 OBJ       := $(SRC:%.c=$(BUILD)/obj/%.o)

@@ -60,8 +60,14 @@ void backend_rounds_open(struct backend *lx)
     if (!lx->hook)
         vi_log(VI_LOG_WARN, "xen",
                "%s%s" HOOK_FILE " is missing, so Xen suspends a migrating guest after five rounds, "
-               "however much is left: install Violin again",
+               "however much is left, and arriving guests get no superpages: install Violin again",
                folder, places[0]);
+}
+
+/* libxl is restoring a guest that can have superpages (hook/superpages.c). */
+static bool restores_superpages(const struct backend_op *op)
+{
+    return op->pipe >= 0 && op->ao && op->d && op->d->type != HV_PV;
 }
 
 pid_t backend_rounds_fork(void *backend)
@@ -75,6 +81,8 @@ pid_t backend_rounds_fork(void *backend)
 
             snprintf(sockets, sizeof sockets, "%s" SOCKETS, lx->state_folder);
             setenv(HOOK_VARIABLE, sockets, 1);
+            setenv("LD_PRELOAD", lx->hook, 1);
+        } else if (lx->hook && restores_superpages(op)) {
             setenv("LD_PRELOAD", lx->hook, 1);
         }
     return pid;

@@ -17,6 +17,9 @@
 #define REPLACES   __attribute__((visibility("default")))
 #define XENS(name) (__extension__(__typeof__(name) *) dlsym(RTLD_NEXT, #name))
 
+/* ---- preload.c */
+bool hook_in_helper(void);
+
 /* ---- rounds.c */
 /* The agent's answer; 0 if the agent is gone, or the migration has lost its stream. */
 char hook_ask(const void *message, size_t len);
