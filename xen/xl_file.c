@@ -78,8 +78,7 @@ bool xl_piece_is(struct xl_piece p, const char *word)
 
 /* ---- whose it is ---- */
 
-/* The last assignment counts. `out` is empty if that isn't a plain string. False: there is none. */
-static bool value_of(const char *text, const char *key, struct xl_piece *out)
+bool xl_file_value(const char *text, const char *key, struct xl_piece *out)
 {
     struct xl_statement s;
     struct xl_piece quoted;
@@ -101,9 +100,9 @@ bool xl_file_is_of(const char *text, const char *name, const struct vi_id *uuid)
     char id[VI_UUID_TEXT];
     struct xl_piece v;
 
-    if (!name[0] || !value_of(text, "name", &v) || !xl_piece_is(v, name))
+    if (!name[0] || !xl_file_value(text, "name", &v) || !xl_piece_is(v, name))
         return false;
-    return !value_of(text, "uuid", &v) ||
+    return !xl_file_value(text, "uuid", &v) ||
            (v.len == VI_UUID_TEXT - 1 && !strncasecmp(v.at, vi_uuid_format(uuid, id), v.len));
 }
 

@@ -27,6 +27,8 @@ bool xl_file_next(const char **text, struct xl_statement *s);
 /* Takes the next string off a value. `quoted` has its quotation marks, and escapes as they are. */
 bool xl_file_string(struct xl_piece *value, struct xl_piece *quoted);
 bool xl_piece_is(struct xl_piece p, const char *word);
+/* The last assignment counts. `out` is empty if that isn't a plain string. False: there is none. */
+bool xl_file_value(const char *text, const char *key, struct xl_piece *out);
 
 /* Does it give this name, and this UUID or none? */
 bool xl_file_is_of(const char *text, const char *name, const struct vi_id *uuid);

@@ -517,6 +517,10 @@ void backend_view_seen(struct backend *lx, struct backend_dom *dom);
 /* ---- create.c: new guests from images */
 /* Makes a paused domain from op->config, and continues with `then`; op->rc has the result. */
 void backend_make_then(struct backend_op *op, backend_step *then);
+
+/* ---- affinity.c */
+/* Call this when the domain of op->config is made, and before it runs. */
+void backend_obey_cpumask(const struct backend_op *op);
 void backend_step_create(struct backend_op *op);
 void backend_step_can_create(struct backend_op *op);
 void backend_step_image(struct backend_op *op);

@@ -389,6 +389,7 @@ static void restore_ended(struct backend_op *op)
         return;
     if (whole && backend_shared_fine(op) && take_memory(op) == 0 && backend_early_finish(op) &&
         backend_mark_set(lx, op->domid, BACKEND_MARK_INCOMING) == 0) {
+        backend_obey_cpumask(op);
         backend_dm_started(op);
         backend_finish(op, 0, "%s", "");
         return;

@@ -129,6 +129,7 @@ static void let_run(struct backend_op *op)
 
     if (backend_mark_set(lx, op->domid, BACKEND_MARK_OWNED))
         vi_log(VI_LOG_WARN, "xen", "domain %u can't be marked as Violin's in xenstore", op->domid);
+    backend_obey_cpumask(op);
     backend_dm_started(op);
     unpause(op);
 }
