@@ -167,7 +167,7 @@ struct hv_host {
     struct vi_id boot_id; /* changes at every boot of the host */
     char kind[16];        /* "libxl" or "simulated" */
     char version[32];
-    uint32_t cpus;
+    uint32_t cpus, cores;       /* each thread of a core is a CPU; cores is 0 if it isn't known */
     uint64_t total_kb, free_kb; /* free_kb is given to no domain */
     uint64_t dom0_kb;
     uint32_t dom0_weight, dom0_own_weight; /* as in struct hv_guest; 0: not known */

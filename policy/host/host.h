@@ -51,6 +51,7 @@ struct policy_config {
     unsigned needed, of;
     uint64_t floor_kb, reserve_kb;
     double dom0_pct;
+    double smt_yield; /* the part of a CPU that each further thread of a core adds */
     /* a guest that has just started doesn't migrate for this long, because booting isn't its usual
      * load */
     vi_time settle;
@@ -155,9 +156,9 @@ struct policy_failover {
 };
 
 struct policy_snapshot {
-    vi_time at;       /* when the counters were read; 0: now */
-    vi_time asked_at; /* targets that were set since then may not show yet; 0: all do */
-    uint32_t cpus;
+    vi_time at;           /* when the counters were read; 0: now */
+    vi_time asked_at;     /* targets that were set since then may not show yet; 0: all do */
+    uint32_t cpus, cores; /* each thread is a CPU; cores is 0 if it isn't known */
     uint64_t total_kb, free_kb, dom0_kb;
     struct io_host io;
     uint64_t reserved_kb; /* promised to guests that are arriving */
@@ -212,6 +213,7 @@ struct policy_load {
     /* What guests get of its CPU, and its time stamp counter, as the owner encodes them
      * (xen/cpu.h). The policy only passes them on. 0: not known, as of the previous release. */
     uint64_t cpu, tsc;
+    uint32_t cores; /* 0: not known */
 };
 
 struct policy_peer {

@@ -343,6 +343,7 @@ struct policy {
     struct env_moves moves[POLICY_ENVS];
     struct vi_id self;
     vi_time mended_at, gathered_at;
+    vi_time cores_shared_for, cores_again; /* cores.c */
     char rule_text[POLICY_RULE_TEXT];
     unsigned n_rules, n_places;
     struct policy_rule rules[POLICY_RULES];

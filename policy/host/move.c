@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
-#include "policy/host/internal.h"
+#include "policy/host/cores.h"
 #include "policy/host/payoff.h"
 
 #define PROBE_TIME (5 * VI_SEC)
@@ -351,6 +351,8 @@ static const char *pays_not(const struct policy *p, const struct guest_state *g,
                  payoff_lasting_loss(there, g) *
                      (c->precaution ? PRECAUTION_LOSS_S : fmax(LOSS_S, policy_horizon_s(p)));
     const char *busy = policy_io_unfit(p, g, there, c->mends);
+    if (!busy && !strcmp(c->mends, CORES_REASON))
+        return cores_unfit(p, g, host, there);
     if (busy || c->mends[0])
         return busy;
     if (net > 0 &&
@@ -662,6 +664,8 @@ void policy_consider_move(struct policy *p, vi_time now)
         policy_consider_mend(p, now);
         if (!p->choosing.active)
             policy_consider_io(p, now);
+        if (!p->cfg.pack && !p->choosing.active)
+            cores_consider(p, now);
         if (!p->choosing.active)
             policy_consider_gather(p, now);
         if (p->cfg.pack && !p->choosing.active)

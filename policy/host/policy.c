@@ -10,7 +10,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
-#include "policy/host/internal.h"
+#include "policy/host/cores.h"
 
 /* an unchanged refusal or shortage is reported again after this time */
 #define SAY_AGAIN VI_MIN
@@ -30,6 +30,7 @@ void policy_config_init(struct policy_config *c)
     c->floor_kb = 64 * 1024;
     c->reserve_kb = 128 * 1024;
     c->dom0_pct = 25;
+    c->smt_yield = 0.25;
     c->shrink_window = 10 * VI_MIN;
     c->settle = VI_MIN;
     c->cooldown = 5 * VI_MIN;
@@ -304,6 +305,7 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
     p->load.packs = p->cfg.pack;
     p->load.cpu = s->cpu;
     p->load.tsc = s->tsc;
+    p->load.cores = s->cores;
     if (now < from) {
         take_newcomers(p, now, s);
         policy_count_room(p, now, s);
@@ -330,6 +332,7 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
         policy_plan_memory(p, now, s);
         policy_judge_host(p, now);
         policy_watch_shortages(p, now);
+        cores_watch(p);
     }
     if (p->load.draining)
         policy_consider_drain(p, now);

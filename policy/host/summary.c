@@ -12,6 +12,8 @@
 #include "policy/host/host.h"
 
 enum { OBSERVES = 1, DRAINING = 2, LASTING = 4, PACKS = 8, SPREAD_SHIFT = 4 };
+/* The field `more`. Earlier releases ignore its upper bits. */
+enum { PAUSED = 1, DRAINED = 2, CORES_SHIFT = 2, CORES_MASK = (1 << 14) - 1 };
 #define SPREAD_PARTS 40
 #define MOST_MIB     ((uint64_t)1 << 30) /* one pebibyte */
 #define MOST_PCT     ((uint64_t)100 * 65536)
@@ -21,7 +23,7 @@ struct summary {
     struct policy_load l;
     unsigned flags, n_later;
     bool has_cpu, has_tsc, has_more;
-    uint64_t io, later[2];
+    uint64_t more, io, later[2];
 };
 
 /* clang-format off */
@@ -38,8 +40,7 @@ static const struct codec summary_codec = CODEC(summary, POLICY_SUMMARY, F_TUPLE
     F_UINT(summary, flags, 255),
     F_OPTIONAL_IF(summary, has_cpu, F_ANY(summary, l.cpu)),
     F_OPTIONAL_IF(summary, has_tsc, F_ANY(summary, l.tsc)),
-    F_OPTIONAL_IF(summary, has_more,
-        F_FLAGS(UINT64_MAX, F_BOOL(summary, l.paused), F_BOOL(summary, l.drained))),
+    F_OPTIONAL_IF(summary, has_more, F_ANY(summary, more)),
     F_OPTIONAL_IF(summary, l.io.known, F_ANY(summary, io)),
     F_REST(summary, later, n_later, F_ANY(summary, later[0])))); /* of later releases */
 /* clang-format on */
@@ -83,7 +84,9 @@ static void unpack_io(struct policy_io *io, uint32_t all)
 int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)
 {
     struct summary s = {.l = *l, .flags = flags_of(l), .io = l->io.known ? pack_io(&l->io) : 0};
-    s.has_more = l->io.known || l->paused || l->drained;
+    s.more = (l->paused ? PAUSED : 0U) | (l->drained ? DRAINED : 0U) |
+             (l->cores <= CORES_MASK ? l->cores << CORES_SHIFT : 0U);
+    s.has_more = l->io.known || s.more;
     s.has_cpu = s.has_tsc = s.has_more || l->cpu;
     if (l->lasting_known)
         s.l.entitled_pct = l->lasting_pct;
@@ -97,6 +100,9 @@ int policy_summary_decode(struct policy_load *l, const uint8_t *data, size_t len
 
     *l = s.l;
     l->cpu = s.has_tsc ? l->cpu : 0;
+    l->paused = s.more & PAUSED;
+    l->drained = s.more & DRAINED;
+    l->cores = s.more >> CORES_SHIFT & CORES_MASK;
     l->observes = s.flags & OBSERVES;
     l->draining = s.flags & DRAINING;
     l->packs = s.flags & PACKS;

@@ -176,6 +176,7 @@ void backend_step_host(struct backend_op *op)
     snprintf(host.version, sizeof host.version, "%d.%d%s", v->xen_version_major,
              v->xen_version_minor, v->xen_version_extra ? v->xen_version_extra : "");
     host.cpus = p.nr_cpus;
+    host.cores = p.threads_per_core ? p.nr_cpus / p.threads_per_core : 0;
     host.total_kb = p.total_pages * kb_per_page;
     host.free_kb = (p.free_pages + p.scrub_pages) * kb_per_page;
     uint64_t promised = p.outstanding_pages * kb_per_page + backend_memory_awaited(lx, NULL, false);

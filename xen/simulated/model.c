@@ -232,7 +232,7 @@ void sim_model_host(const struct sim_model *m, struct hv_host *out)
     out->boot_id = m->host.boot_id;
     snprintf(out->kind, sizeof out->kind, "simulated");
     snprintf(out->version, sizeof out->version, "1");
-    out->cpus = m->host.cpus;
+    out->cpus = out->cores = m->host.cpus;
     out->total_kb = m->host.total_kb;
     out->free_kb = free_kb(m);
     out->dom0_kb = m->host.dom0_kb;

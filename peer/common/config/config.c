@@ -205,6 +205,9 @@ static const struct key keys[] = {
             "memory. dom0's own memory isn't "
             "part of it."),
     K_WHOLE("dom0-cpu", dom0_cpu, 25, 0, 3200, "percent of one CPU", "CPU that is kept for dom0."),
+    K_REAL("smt-yield", smt_yield, 0.25, 0, 1, NULL,
+           "Part of a CPU that each further thread of a core adds. Busy guests that share cores "
+           "migrate to idle ones. With 1, threads count as whole CPUs."),
     K_WHOLE("evaluation-period", evaluation_period, 5, 1, 3600, "s",
             "Time between two evaluations of what the guests use."),
     K_WHOLE("evaluations-needed", evaluations_needed, 3, 1, 20, NULL,

@@ -72,7 +72,7 @@ struct config {
     long evaluation_period; /* s */
     long evaluations_needed, evaluations_of;
     double range_low, range_high;
-    double saturation;
+    double saturation, smt_yield;
     long uplink_speed, disk_speed;                        /* MiB/s, 0: measured */
     long memory_floor, min_memory;                        /* MiB */
     long shrink_window, settle_time, cooldown, no_return; /* s */

@@ -22,6 +22,7 @@ static void write_hypervisor(struct daemon *d, struct vi_writer *w)
         put_text(w, "kind", host_machine(d)->kind);
         put_text(w, "version", host_machine(d)->version);
         put_uint(w, "cpus", host_machine(d)->cpus);
+        put_uint(w, "cores", host_machine(d)->cores);
     }
     vi_close(w);
 }

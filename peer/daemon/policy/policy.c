@@ -91,6 +91,7 @@ static struct policy_config configured(struct daemon *d)
     p.floor_kb = (uint64_t)c->memory_floor * 1024;
     p.reserve_kb = (uint64_t)c->memory_reserve * 1024;
     p.dom0_pct = (double)c->dom0_cpu;
+    p.smt_yield = c->smt_yield;
     p.shrink_window = c->shrink_window * VI_SEC;
     p.settle = c->settle_time * VI_SEC;
     p.cooldown = c->cooldown * VI_SEC;
@@ -282,6 +283,7 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     s->at = host_guests(d)->at;
     s->asked_at = host_figures_of(d);
     s->cpus = host_machine(d)->cpus;
+    s->cores = host_machine(d)->cores;
     s->total_kb = host_machine(d)->total_kb;
     s->free_kb = host_machine(d)->free_kb;
     s->dom0_kb = host_machine(d)->dom0_kb;

@@ -39,8 +39,8 @@
 struct pw_domain {
     char name[PW_NAME];
     unsigned hosts, first; /* first: the number of its first host */
-    unsigned cpus;
-    uint64_t kb; /* for guests, of each host */
+    unsigned cpus, cores;  /* cores: 0 unless the scenario says */
+    uint64_t kb;           /* for guests, of each host */
 };
 
 struct pw_stage {

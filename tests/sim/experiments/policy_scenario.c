@@ -107,7 +107,9 @@ static void kw_domain(struct words *w, struct pw_scenario *s)
     d.hosts =
         words_whole(w, 1, PW_FILE_HOSTS - s->n_hosts, "1 to 1000 hosts, of all domains together");
     while (*words_peek(w)) {
-        if (words_either(w, "memory", "cpus"))
+        if (words_take(w, "cores"))
+            d.cores = words_whole(w, 1, d.cpus, "at most as many cores as CPUs");
+        else if (words_either(w, "memory", "cpus"))
             d.cpus = words_whole(w, 1, 1024, "1 to 1024 CPUs");
         else
             d.kb = memory(w);

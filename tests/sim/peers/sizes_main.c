@@ -54,6 +54,10 @@ static const struct story stories[] = {
      GUESTS("large", "2 vcpus 64 memory 192GB", "100%")
      GUESTS("small", "2 vcpus 8 memory 2GB data 32GB", "100%"),
      .served_min = 20, .moves = 2, .warns = true},
+    {"112 busy vCPUs on 64 cores with 128 threads spread to an empty host, and stay so",
+     "domain A hosts 2 cpus 128 cores 64 memory 512GB\n" BALLAST("512GB")
+     GUESTS("busy", "7 vcpus 16 memory 8GB", "100%"),
+     .served_min = 60, .moves = 3},
     {"another domain has the room",
      HOSTS("B", 1) HOSTS("A", 1) THREE_BUSY("heavy", "2048GB") THREE_BUSY("light", "512GB"),
      .quiet_min = 30, .served_min = 120, .moves = 3, .warns = true},

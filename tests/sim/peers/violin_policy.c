@@ -169,6 +169,7 @@ static void evaluate(struct vn_host *h)
     vn_catch_up(h->v);
     pw_settle_host(h->v->pw, h->m.n);
     s->cpus = d->cpus;
+    s->cores = d->cores;
     s->total_kb = d->kb;
     s->arrivals = handover_promised(h->sim->handovers, &s->reserved_kb, &s->reserved_pct);
     (void)envmove_leased(h->sim->moves, &leased_kb, &leased_pct);

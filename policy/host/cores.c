@@ -1,0 +1,113 @@
+/* Spreads busy guests over idle cores. See cores.h. */
+#include "policy/host/cores.h"
+
+#include <math.h>
+
+#include "policy/host/payoff.h"
+
+#define PATIENCE   12 /* evaluations with shared cores before a guest leaves */
+#define LOOK_EVERY 6  /* evaluations */
+#define LOOK_AT    64 /* hosts */
+/* The part of a guest's demand that must get cores of its own. Less may be the noise of two hosts
+ * that are equally full. */
+#define LEAST_PART 0.25
+
+/* The demand up to which no core is shared. A host that doesn't tell is taken to be like ours. */
+static double unshared_pct(const struct policy *p, const struct policy_load *l)
+{
+    if (l->cores)
+        return fmin(l->capacity_pct, 100.0 * l->cores);
+    if (p->load.cores && p->load.cores < p->cpus)
+        return l->capacity_pct * p->load.cores / p->cpus;
+    return l->capacity_pct;
+}
+
+double cores_throughput_pct(const struct policy *p, const struct policy_load *l)
+{
+    return l->capacity_pct - (1 - p->cfg.smt_yield) * (l->capacity_pct - unshared_pct(p, l));
+}
+
+/* The demand here that runs on further threads. */
+static double sharing_pct(const struct policy *p)
+{
+    return fmax(0, fmin(p->load.demand_pct, p->load.capacity_pct) - unshared_pct(p, &p->load));
+}
+
+void cores_watch(struct policy *p)
+{
+    if (sharing_pct(p) > 0 && p->cores_shared_for < p->cfg.horizon + PATIENCE * p->cfg.period)
+        p->cores_shared_for += p->cfg.period;
+    else if (sharing_pct(p) <= 0)
+        p->cores_shared_for /= 2;
+}
+
+/* In CPU seconds. Sharing is expected to go on for as long as it has lasted. */
+static double gain(const struct policy *p, const struct guest_state *g, const struct vi_id *host,
+                   const struct policy_load *there)
+{
+    double busy = fmax(there->demand_pct, there->lasting_known ? there->lasting_pct : 0);
+    double idle = fmax(0, unshared_pct(p, there) - busy);
+    double freed = fmin(g->demand_pct, sharing_pct(p)) - fmax(0, g->demand_pct - idle);
+
+    if (freed <= LEAST_PART * g->demand_pct)
+        return 0;
+
+    double seconds = (double)p->cores_shared_for / VI_SEC - payoff_seconds(p, g, host);
+    return (1 - p->cfg.smt_yield) * freed / 100 * seconds - payoff_clock_loss(p, g, host);
+}
+
+const char *cores_unfit(const struct policy *p, const struct guest_state *g,
+                        const struct vi_id *host, const struct policy_load *there)
+{
+    return gain(p, g, host, there) > payoff_precaution_cost(p, g) ? NULL
+                                                                  : "it has too few idle cores";
+}
+
+static double best_gain(struct policy *p, vi_time now, const struct guest_state *g)
+{
+    struct policy_needs needs;
+    double most = 0;
+
+    policy_needs_of(g, &needs);
+    for (unsigned i = 0; i < p->n_peers; i++) {
+        struct policy_peer q = p->peers[i];
+        if (g->in.has_standby && !policy_swaps(g, &q.id))
+            continue;
+
+        double with_it = gain(p, g, &q.id, &q.load);
+        q.age = 0; /* the choice asks for a new summary if it needs one */
+        if (with_it > most && !policy_peer_unfit(p, now, g, &q, &needs) &&
+            !policy_io_unfit(p, g, &q.load, ""))
+            most = with_it;
+    }
+    return most;
+}
+
+void cores_consider(struct policy *p, vi_time now)
+{
+    struct guest_state *best = NULL;
+    double most = 0;
+
+    if (p->cores_shared_for < PATIENCE * p->cfg.period || now < p->cores_again)
+        return;
+
+    policy_look(p, now, LOOK_AT);
+    for (struct guest_state *g = p->guests; g < p->guests + p->top; g++) {
+        if (!g->used || !g->in.running || policy_rather_stays(p, now, g))
+            continue;
+
+        double net = best_gain(p, now, g) - payoff_precaution_cost(p, g);
+        if (net > most) {
+            most = net;
+            best = g;
+        }
+    }
+
+    if (best) {
+        policy_probe(p, now, best, NULL, policy_only_to(best), CORES_REASON);
+        p->choosing.cost = payoff_precaution_cost(p, best);
+        p->choosing.gain = most + p->choosing.cost;
+    }
+    if (!p->seeking)
+        p->cores_again = now + LOOK_EVERY * p->cfg.period;
+}
