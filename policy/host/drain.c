@@ -6,7 +6,38 @@
 #include <stdio.h>
 
 #include "peer/base/assert.h"
+#include "policy/host/payoff.h"
 #include "policy/host/rush.h"
+
+#define LANES_LEAST    2 /* one copies while the other is set up */
+#define LANES_CHOSEN   8 /* at most, without a setting */
+#define VCPUS_FOR_LANE 2 /* of dom0: one reads the guest's memory, and one encrypts it */
+
+/* Summaries don't tell `arrivals-max`, so this host's own stands in. */
+static unsigned others_take(struct policy *p, vi_time now)
+{
+    unsigned guests = 0;
+
+    policy_look(p, now, POLICY_PEERS);
+    for (unsigned i = 0; i < p->n_peers; i++)
+        if (!p->peers[i].load.draining && p->peers[i].load.free_kb)
+            guests += p->cfg.arrivals_max;
+    return guests;
+}
+
+static unsigned drain_lanes(struct policy *p, vi_time now)
+{
+    unsigned by_dom0 = p->dom0_vcpus / VCPUS_FOR_LANE;
+
+    if (p->cfg.departures_max)
+        return (unsigned)fmin(p->cfg.departures_max, fmax(LANES_LEAST, others_take(p, now)));
+    /* Whoever limits each migration doesn't want the link filled. */
+    if (p->cfg.bandwidth_limit_kbps > 0 || by_dom0 <= LANES_LEAST)
+        return LANES_LEAST;
+
+    double lanes = fmin(ceil(payoff_streams_in_uplink(p)), fmin(by_dom0, others_take(p, now)));
+    return (unsigned)fmax(LANES_LEAST, fmin(lanes, LANES_CHOSEN));
+}
 
 /* Other hosts are told soon. */
 static void change(struct policy *p, vi_time now, bool *what, bool to)
@@ -186,11 +217,12 @@ static void leave(struct policy *p, vi_time now, struct guest_state *g,
 }
 
 /* Fills the free lanes. `r` is NULL unless this is a rush. */
-static void send_guests(struct policy *p, vi_time now, struct rush *r, unsigned leaving)
+static void send_guests(struct policy *p, vi_time now, struct rush *r, unsigned leaving,
+                        unsigned lanes)
 {
     bool seen[POLICY_GUESTS] = {false}, chosen[POLICY_PEERS] = {false};
     struct guest_state *g;
-    while (leaving < DRAIN_LANES && (g = next_guest(p, now, r, seen))) {
+    while (leaving < lanes && (g = next_guest(p, now, r, seen))) {
         const char *ruled = policy_ruled_here(p, g);
         struct policy_needs needs;
         char none[POLICY_REASON];
@@ -224,22 +256,24 @@ static void send_guests(struct policy *p, vi_time now, struct rush *r, unsigned 
 static void drain_in_rush(struct policy *p, vi_time now)
 {
     struct rush r;
+    if (!p->rush.lanes) /* guests keep their lanes, so the number stays */
+        p->rush.lanes = drain_lanes(p, now);
     rush_plan(p, now, &r);
     for (unsigned i = 0; i < r.n_waiting; i++)
         if (r.waiting[i]->rush.booked)
             r.waiting[i]->stays[0] = 0;
     rush_make_way(p, &r);
-    send_guests(p, now, &r, r.n_sending);
+    send_guests(p, now, &r, r.n_sending, r.lanes);
 }
 
 static void drain_at_leisure(struct policy *p, vi_time now)
 {
-    unsigned leaving = 0;
+    unsigned leaving = 0, lanes = drain_lanes(p, now);
     for (unsigned i = 0; i < p->top; i++)
         leaving += p->guests[i].used && p->guests[i].in.frozen;
-    for (unsigned i = 0; i < p->top && leaving < DRAIN_LANES; i++)
+    for (unsigned i = 0; i < p->top && leaving < lanes; i++)
         p->guests[i].stays[0] = 0;
-    send_guests(p, now, NULL, leaving);
+    send_guests(p, now, NULL, leaving, lanes);
 }
 
 void policy_consider_drain(struct policy *p, vi_time now)

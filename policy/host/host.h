@@ -60,6 +60,7 @@ struct policy_config {
     vi_time forecast_after;
     vi_time max_pause; /* a guest with a longer pause_s migrates only by order, or in a drain */
     unsigned moves_per_hour, arrivals_max;
+    unsigned departures_max; /* of a drain at a time; 0: as the uplink and dom0 allow */
     /* KiB per second: what a migration is assumed to carry if the uplink tells no speed, and the
      * most that it may (0: no limit) */
     double bandwidth_kbps, bandwidth_limit_kbps;
@@ -159,6 +160,7 @@ struct policy_snapshot {
     vi_time at;           /* when the counters were read; 0: now */
     vi_time asked_at;     /* targets that were set since then may not show yet; 0: all do */
     uint32_t cpus, cores; /* each thread is a CPU; cores is 0 if it isn't known */
+    uint32_t dom0_vcpus;  /* 0: not known */
     uint64_t total_kb, free_kb, dom0_kb;
     struct io_host io;
     uint64_t reserved_kb; /* promised to guests that are arriving */

@@ -106,7 +106,7 @@ struct guest_need {
         killed_with_kb; /* its size then; 0: it used little, so a cgroup's limit was the cause */
 };
 
-#define DRAIN_LANES 2 /* migrations at a time */
+#define DRAIN_LANES_MOST 16 /* migrations at a time */
 
 enum rush_chance {
     RUSH_LIKELY,
@@ -135,9 +135,10 @@ struct guest_rush {
 };
 
 struct host_rush {
-    vi_time until;                 /* 0: there is no rush */
-    uint64_t lane_kb[DRAIN_LANES]; /* the data of all guests that were put into each lane */
-    uint64_t most_kb;              /* more can't be copied in time; 0: not known */
+    vi_time until;                      /* 0: there is no rush */
+    uint64_t lane_kb[DRAIN_LANES_MOST]; /* the data of all guests that were put into each lane */
+    uint64_t most_kb;                   /* more can't be copied in time; 0: not known */
+    unsigned lanes;                     /* 0: not chosen yet */
     bool needs_link;
 };
 
@@ -313,7 +314,7 @@ struct policy {
     bool undoing;         /* what is decided just now is done although the policy only observes */
     vi_time weighed_by;   /* cpu.c: `at` of the last snapshot */
     unsigned next_weight; /* cpu.c: whose turn it is, if not all weights could be changed */
-    uint32_t cpus;
+    uint32_t cpus, dom0_vcpus;
     unsigned n_envs;
     struct policy_env envs[POLICY_ENVS];
     /* looked: how many hosts were requested in this step; 0: none yet */

@@ -36,11 +36,20 @@ static double at_most(double speed, double limit)
     return limit > 0 ? fmin(speed, limit) : speed;
 }
 
+static double uplink_bytes_s(const struct policy *p)
+{
+    return p->cfg.uplink_bytes_s > 0 ? p->cfg.uplink_bytes_s : (double)p->io.was.uplink_bytes_s;
+}
+
+double payoff_streams_in_uplink(const struct policy *p)
+{
+    return LINK_PART * uplink_bytes_s(p) / 1024 / STREAM_KB_S;
+}
+
 /* The slower one of the two hosts' links counts. */
 static double assumed_kb_s(const struct policy *p, const struct vi_id *host)
 {
-    double link =
-        p->cfg.uplink_bytes_s > 0 ? p->cfg.uplink_bytes_s : (double)p->io.was.uplink_bytes_s;
+    double link = uplink_bytes_s(p);
     struct policy_peer there;
 
     if (link <= 0)

@@ -36,5 +36,7 @@ double payoff_clock_loss(const struct policy *p, const struct guest_state *g,
                          const struct vi_id *host);
 /* Returns the most that any precaution could gain on this host. */
 double payoff_at_stake(const struct policy *p);
+/* How many migrations at full speed fill the uplink; 0: it tells no speed. */
+double payoff_streams_in_uplink(const struct policy *p);
 
 #endif

@@ -54,7 +54,7 @@ static bool is_good(const struct policy_config *c)
 {
     return c->range_low > 0 && c->range_low < c->range_high && c->range_high < 1 && c->period > 0 &&
            c->needed > 0 && c->needed <= c->of && c->of <= 20 && c->bandwidth_kbps > 0 &&
-           c->shrink_window > 0;
+           c->shrink_window > 0 && c->departures_max <= DRAIN_LANES_MOST;
 }
 
 struct policy *policy_new(const struct policy_config *c, struct vi_rng *rng, vi_time now)
@@ -245,6 +245,7 @@ static void take_snapshot(struct policy *p, vi_time now, const struct policy_eve
 {
     const struct policy_snapshot *s = &ev->snapshot;
     p->cpus = s->cpus;
+    p->dom0_vcpus = s->dom0_vcpus;
     p->unmanaged_pct = s->unmanaged_pct;
     p->read_at = s->at;
     p->n_envs = s->n_envs < POLICY_ENVS ? s->n_envs : POLICY_ENVS;

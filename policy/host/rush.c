@@ -122,7 +122,7 @@ static void join_shortest_lane(struct policy *p, struct guest_rush *s, uint64_t 
 
     s->has_lane = true;
     s->lane = 0;
-    for (unsigned i = 1; i < DRAIN_LANES; i++)
+    for (unsigned i = 1; i < p->rush.lanes; i++)
         if (p->rush.lane_kb[i] < p->rush.lane_kb[s->lane])
             s->lane = i;
     p->rush.lane_kb[s->lane] += SETUP_KB + kb;
@@ -163,9 +163,9 @@ bool rush_before(const struct rush *r, const struct guest_state *a, const struct
 
 void rush_sent(struct rush *r, vi_time now, struct guest_state *g)
 {
-    VI_ASSERT(r->n_sending < DRAIN_LANES);
+    VI_ASSERT(r->n_sending < r->lanes);
     while (is_busy(r, g->rush.lane))
-        g->rush.lane = (g->rush.lane + 1) % DRAIN_LANES;
+        g->rush.lane = (g->rush.lane + 1) % r->lanes;
     g->rush.has_lane = true;
     g->rush.progress = (struct rush_progress){.since = now, .from_kb = g->rush.copy_kb};
     r->sending[r->n_sending++] = g;
@@ -186,7 +186,7 @@ static bool priority_presses(const struct rush *r)
 void rush_plan(struct policy *p, vi_time now, struct rush *r)
 {
     VI_ASSERT(now < p->rush.until);
-    *r = (struct rush){.left_s = (double)(p->rush.until - now) / VI_SEC};
+    *r = (struct rush){.left_s = (double)(p->rush.until - now) / VI_SEC, .lanes = p->rush.lanes};
     for (struct guest_state *g = p->guests; g < p->guests + p->top; g++) {
         if (!g->used)
             continue;

@@ -11,7 +11,7 @@
 /* What one evaluation knows. */
 struct rush {
     double left_s;
-    unsigned n_waiting, n_sending;
+    unsigned lanes, n_waiting, n_sending;
     struct guest_state *waiting[POLICY_GUESTS]; /* the most deserving first */
     struct guest_state *sending[POLICY_GUESTS];
     uint64_t booked_kb[POLICY_PEERS]; /* for waiting guests, by the index of the host */

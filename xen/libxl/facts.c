@@ -182,6 +182,7 @@ void backend_step_host(struct backend_op *op)
     uint64_t promised = p.outstanding_pages * kb_per_page + backend_memory_awaited(lx, NULL, false);
     host.free_kb = host.free_kb > promised ? host.free_kb - promised : 0;
     host.dom0_kb = dom0.current_memkb;
+    host.dom0_vcpus = dom0.vcpu_online;
     const struct own_value *weight = backend_dom0_weight(lx);
     host.dom0_weight = (uint32_t)weight->had;
     host.dom0_own_weight = (uint32_t)weight->own;

@@ -255,6 +255,9 @@ static const struct key keys[] = {
             "How many guests of one environment the policy may migrate within an hour."),
     K_WHOLE("arrivals-max", arrivals_max, 2, 1, 64, NULL,
             "How many guests may be migrating to this host at the same time."),
+    K_WHOLE("departures-max", departures_max, 0, 0, 16, NULL,
+            "How many running guests a drain or a shutdown migrates at the same time. 0 chooses "
+            "2 to 8, by the uplink's speed and dom0's vCPUs."),
     K_WHOLE("payoff-horizon", payoff_horizon, 600, 10, 86400, "s",
             "Time within which a migration must gain more than it costs; "
             "sixfold for a precaution. A shortage that has lasted longer extends it."),

@@ -76,7 +76,7 @@ struct config {
     long uplink_speed, disk_speed;                        /* MiB/s, 0: measured */
     long memory_floor, min_memory;                        /* MiB */
     long shrink_window, settle_time, cooldown, no_return; /* s */
-    long moves_per_hour, arrivals_max;
+    long moves_per_hour, arrivals_max, departures_max;
     long env_cooldown;      /* s */
     long foreign_disk_size; /* MiB */
     long env_moves_at_once;

@@ -15,11 +15,12 @@ static const char *const live[] = {
     /* hosts that sleep */
     "sleep-after", "sleep-headroom", "sleep-exempt", "wake-timeout",
     /* the policy */
-    "mode", "placement", "memory-reserve", "dom0-cpu", "smt-yield", "evaluation-period",
-    "evaluations-needed", "evaluations-of", "range-low", "range-high", "memory-floor", "min-memory",
-    "shrink-window", "settle-time", "cooldown", "no-return", "moves-per-hour", "arrivals-max",
-    "payoff-horizon", "forecast-after", "report-stale", "saturation", "uplink-speed", "disk-speed",
-    "env-cooldown", "foreign-disk-size", "env-moves-at-once", "max-pause", "grow-into-failover"};
+    "mode", "placement", "memory-reserve", "dom0-cpu", "evaluation-period", "evaluations-needed",
+    "evaluations-of", "range-low", "range-high", "memory-floor", "min-memory", "shrink-window",
+    "settle-time", "cooldown", "no-return", "moves-per-hour", "arrivals-max", "payoff-horizon",
+    "forecast-after", "report-stale", "saturation", "uplink-speed", "disk-speed", "env-cooldown",
+    "foreign-disk-size", "env-moves-at-once", "max-pause", "grow-into-failover", "smt-yield",
+    "departures-max"};
 
 bool config_is_live(const char *name)
 {

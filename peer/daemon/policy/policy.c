@@ -102,6 +102,7 @@ static struct policy_config configured(struct daemon *d)
     p.report_stale = c->report_stale * VI_SEC;
     p.moves_per_hour = (unsigned)c->moves_per_hour;
     p.arrivals_max = (unsigned)c->arrivals_max;
+    p.departures_max = (unsigned)c->departures_max;
     if (c->migration_bandwidth)
         p.bandwidth_kbps = p.bandwidth_limit_kbps = (double)c->migration_bandwidth * 1024;
     p.peers = peers_of;
@@ -284,6 +285,7 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     s->asked_at = host_figures_of(d);
     s->cpus = host_machine(d)->cpus;
     s->cores = host_machine(d)->cores;
+    s->dom0_vcpus = host_machine(d)->dom0_vcpus;
     s->total_kb = host_machine(d)->total_kb;
     s->free_kb = host_machine(d)->free_kb;
     s->dom0_kb = host_machine(d)->dom0_kb;

@@ -62,6 +62,36 @@ static void test_all_leave(void **unused)
     assert_non_null(strstr(h.t.decision[POLICY_REFUSE].text, "passed through"));
 }
 
+static unsigned leave_at_once(double gbit_s, uint32_t dom0_vcpus, unsigned setting)
+{
+    ph_close(&h);
+    ph_init(&h);
+    for (unsigned i = 0; i < 12; i++) {
+        ph_guest(&h, 256, 128, 256);
+        ph_peer(&h, 8000, 0);
+    }
+    h.cfg.uplink_bytes_s = gbit_s * 1e9 / 8;
+    h.cfg.departures_max = setting;
+    h.s.dom0_vcpus = dom0_vcpus;
+
+    ph_open(&h);
+    policy_set_draining(h.p, h.now, true);
+    ph_evaluate(&h);
+    return h.t.moves;
+}
+
+static void test_link_and_dom0_decide_how_many_leave(void **unused)
+{
+    (void)unused;
+    assert_int_equal(leave_at_once(0, 16, 0), 2);
+    assert_int_equal(leave_at_once(10, 16, 0), 2);
+    assert_int_equal(leave_at_once(25, 16, 0), 4);
+    assert_int_equal(leave_at_once(25, 6, 0), 3);
+    assert_int_equal(leave_at_once(100, 64, 0), 8);
+    assert_int_equal(leave_at_once(100, 64, 1), 1);
+    assert_int_equal(leave_at_once(1, 1, 10), 10);
+}
+
 static void test_nowhere(void **unused)
 {
     unsigned full = ph_peer(&h, 100, 0), drained = ph_peer(&h, 9000, 0);
@@ -253,6 +283,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_all_leave, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_link_and_dom0_decide_how_many_leave, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_nowhere, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_who_waits, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_others_hear, set_up, tear_down),

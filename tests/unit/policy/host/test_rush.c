@@ -86,7 +86,7 @@ static void copy_for_a_second(void)
     unsigned streams = 0;
     for (unsigned g = 0; g < h.s.n_guests; g++)
         streams += w.copy[g].goes_on;
-    assert_true(streams <= 2);
+    assert_true(streams <= (h.cfg.departures_max ? h.cfg.departures_max : 2));
 
     uint64_t kb = w.shared && streams ? GIB / streams : GIB;
     for (unsigned g = 0; g < h.s.n_guests; g++) {
@@ -138,6 +138,21 @@ static void test_large_memory_and_disks_hold_nobody_up(void **unused)
             guests(5, 256, 0, env);
             guests(5, 1, 4096, env);
             assert_int_equal(shut_down(), 20);
+        }
+}
+
+static void test_any_number_of_lanes_saves_the_small_guests(void **unused)
+{
+    (void)unused;
+    for (unsigned lanes = 1; lanes <= 16; lanes *= 2)
+        for (unsigned i = 0; i < 2 * WORLDS; i++) {
+            set_up_world(i % WORLDS);
+            h.cfg.departures_max = h.cfg.arrivals_max = lanes;
+            guests(20, 4, 0, 0);
+            guests(16, 256, 0, i / WORLDS);
+            unsigned saved = shut_down();
+            if (saved != 20)
+                fail_msg("%u lanes save %u guests in world %u", lanes, saved, i);
         }
 }
 
@@ -276,6 +291,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_large_memory_and_disks_hold_nobody_up),
+        cmocka_unit_test(test_any_number_of_lanes_saves_the_small_guests),
         cmocka_unit_test(test_a_thousand_guests),
         cmocka_unit_test(test_priority_comes_before_numbers),
         cmocka_unit_test(test_all_leave_if_a_plain_drain_has_the_time),
