@@ -68,6 +68,8 @@ enum hv_not_live {
     HV_NOT_LIVE_FAILED
 };
 
+#define HV_AWAITS_SCAN "it waits until other migrations leave dom0 the memory for a live copy"
+
 enum hv_disk_kind {
     HV_DISK_IMAGE,  /* read-only file in one of the host's image folders, known by its hash */
     HV_DISK_SHARED, /* storage that several hosts can reach, known by its storage id */
@@ -156,6 +158,7 @@ struct hv_guest {
     /* Only a scan of its memory finds its changed pages, and one scan is part of its downtime. This
      * is the expected time; 0: it needs none, or it `pauses`. */
     uint32_t scan_ms;
+    bool awaits_scan; /* it can migrate live when other migrations have ended: HV_AWAITS_SCAN */
     struct hv_cpu cpu;
     uint32_t tsc_khz;  /* of its time stamp counter; 0: no host changes how fast it reads that */
     uint64_t extra_kb; /* memory that a host needs for it in addition to its own */

@@ -73,8 +73,9 @@ struct report_watch {
 struct backend_scanning {
     enum hv_not_live why_not;
     vi_time good_until, failed_until;
-    uint64_t generation; /* of its p2m list */
-    bool promised;       /* it could when it was last described */
+    uint64_t generation, pages; /* of its p2m list */
+    bool waits;                 /* for the memory that other scans have */
+    bool promised;              /* it could when it was last described */
 };
 
 struct backend_dom {
@@ -191,7 +192,8 @@ struct backend_op {
     bool slows;
     struct {
         bool wanted, hooked, failed, cut;
-        uint64_t pages; /* that the hook tracks; 0: Xen finds the changed ones */
+        uint64_t booked; /* pages for which dom0's memory is set aside */
+        uint64_t pages;  /* that the hook tracks; 0: Xen finds the changed ones */
         uint64_t changed_kb, tables_kb, took_us; /* of the last scan */
     } scan;
 
@@ -238,8 +240,9 @@ struct backend {
     uint32_t xen;                 /* its version, as in struct hv_cpu */
     struct hv_offer offer;
     struct hv_tsc tsc;
-    double scan_kb_s;   /* of the last scan of a guest's memory */
-    vi_time scan_holds; /* until then it is believed */
+    double scan_kb_s;     /* of the last scan of a guest's memory */
+    vi_time scan_holds;   /* until then it is believed */
+    vi_time scan_lingers; /* until then, a scan that has ended may still have its memory */
     /* What a guest's description may have as cpu_features: see backend_cpu_suits(). */
     uint8_t cpu_features[32], cpu_features_417[32], offer_hash[HV_OFFER_HASH];
 
@@ -483,11 +486,12 @@ void backend_step_steer(struct backend_op *op);
 bool backend_needs_scanning(const struct backend *lx, enum hv_type type);
 /* pages: the length of the p2m list, which the guest chooses. available_kb: of dom0. */
 enum hv_not_live backend_scanning_size(uint64_t pages, uint64_t max_kb, uint64_t available_kb);
-/* Fills in pauses, not_live and scan_ms. */
+/* Fills in pauses, not_live, scan_ms and awaits_scan. */
 void backend_scanning_list(struct backend *lx, struct backend_dom *dom, struct hv_guest *g);
 /* Sets op->scan.wanted. False: op is finished, since nobody expects a suspended copy. */
 bool backend_scanning_begin(struct backend_op *op, struct backend_dom *dom);
 bool backend_scanning_allows(struct backend_op *op, uint64_t pages);
+void backend_scanning_end(const struct backend_op *op);
 void backend_scanning_measured(struct backend_op *op, uint64_t took_us);
 /* Call it when a copy has failed. If a suspended one wouldn't have, this returns the cause, and the
  * guest `pauses` for a while. Else NULL. */

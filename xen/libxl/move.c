@@ -264,6 +264,7 @@ static void suspended(struct backend_op *op)
 static void sent(struct backend_op *op)
 {
     backend_rounds_end(op);
+    backend_scanning_end(op);
     backend_downtime_begins(op->lx);
     backend_shared_leave_then(op, suspended);
 }

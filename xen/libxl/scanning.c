@@ -21,6 +21,7 @@
 #define ASSUMED_KBS (1024.0 * 1024)     /* for each thread, until a scan has been measured */
 #define SPEED_HOLDS (24 * 60 * VI_MIN)
 #define FAILED_FOR  (60 * VI_MIN)
+#define LINGERS     VI_MIN /* a large guest is unmapped long after its migration */
 #define LOOK_SELDOM (30 * VI_SEC)
 #define LOOK_OFTEN  (3 * VI_SEC) /* a kernel that boots tells of its p2m list only after a while */
 
@@ -49,7 +50,7 @@ static uint64_t available_kb(const struct backend *lx, uint32_t domid)
 
     for (const struct backend_op *op = lx->ops; op; op = op->next)
         if (op->domid != domid && !op->scan.took_us)
-            promised += op->scan.pages * TRACKER_PAGE_COST / 1024;
+            promised += op->scan.booked * TRACKER_PAGE_COST / 1024;
     return kb > promised ? kb - promised : 0;
 }
 
@@ -88,16 +89,29 @@ static enum hv_not_live judge(const struct backend *lx, struct backend_dom *dom,
         return HV_NOT_LIVE_KERNEL;
 
     dom->scanning.generation = layout.p2m_generation;
+    dom->scanning.pages = layout.max_pfn;
     return backend_scanning_size(layout.max_pfn, dom->st.max_kb, available_kb(lx, dom->domid));
+}
+
+static bool others_scan(const struct backend *lx, uint32_t domid, vi_time now)
+{
+    for (const struct backend_op *op = lx->ops; op; op = op->next)
+        if (op->domid != domid && op->scan.wanted)
+            return true;
+    return now < lx->scan_lingers;
 }
 
 static void look(const struct backend *lx, struct backend_dom *dom)
 {
     struct backend_scanning *s = &dom->scanning;
     vi_time now = vi_clock_boottime();
+    enum hv_not_live why_not = judge(lx, dom, now);
 
-    s->why_not = judge(lx, dom, now);
-    s->good_until = now + (s->why_not == HV_NOT_LIVE_KERNEL ? LOOK_OFTEN : LOOK_SELDOM);
+    /* A guest that didn't fit before the other scans either would wait in vain. */
+    s->waits =
+        why_not == HV_NOT_LIVE_DOM0 && s->why_not == HV_LIVE && others_scan(lx, dom->domid, now);
+    s->why_not = s->waits ? HV_LIVE : why_not;
+    s->good_until = now + (s->waits || why_not == HV_NOT_LIVE_KERNEL ? LOOK_OFTEN : LOOK_SELDOM);
 }
 
 bool backend_needs_scanning(const struct backend *lx, enum hv_type type)
@@ -115,6 +129,7 @@ void backend_scanning_list(struct backend *lx, struct backend_dom *dom, struct h
         look(lx, dom);
 
     g->not_live = dom->scanning.why_not;
+    g->awaits_scan = dom->scanning.waits;
     g->pauses = g->not_live != HV_LIVE;
     if (g->pauses)
         return;
@@ -131,6 +146,10 @@ bool backend_scanning_begin(struct backend_op *op, struct backend_dom *dom)
 
     if (s->why_not == HV_LIVE)
         look(op->lx, dom);
+    if (s->waits) {
+        backend_finish(op, VI_EAGAIN, "%s", HV_AWAITS_SCAN);
+        return false;
+    }
     if (s->why_not != HV_LIVE && s->promised) {
         s->promised = false;
         backend_finish(op, VI_EAGAIN, "it can't migrate live any more: %s",
@@ -142,17 +161,23 @@ bool backend_scanning_begin(struct backend_op *op, struct backend_dom *dom)
         return false;
     }
     op->scan.wanted = s->why_not == HV_LIVE;
+    op->scan.booked = op->scan.wanted ? s->pages : 0;
+
+    /* The next list shows who has to wait now, before the disks of those are copied. */
+    for (unsigned i = 0; op->scan.wanted && i < op->lx->n_doms; i++)
+        op->lx->doms[i].scanning.good_until = 0;
     return true;
 }
 
 bool backend_scanning_allows(struct backend_op *op, uint64_t pages)
 {
     const struct backend_dom *dom = backend_find(op->lx, op->domid);
+    /* A scan that began later has left the booked memory alone. */
+    uint64_t kb = pages <= op->scan.booked ? UINT64_MAX : available_kb(op->lx, op->domid);
 
     op->scan.failed =
-        !dom || !op->scan.wanted ||
-        backend_scanning_size(pages, dom->st.max_kb, available_kb(op->lx, op->domid)) != HV_LIVE;
-    op->scan.pages = op->scan.failed ? 0 : pages;
+        !dom || !op->scan.wanted || backend_scanning_size(pages, dom->st.max_kb, kb) != HV_LIVE;
+    op->scan.booked = op->scan.pages = op->scan.failed ? 0 : pages;
     return !op->scan.failed;
 }
 
@@ -161,6 +186,12 @@ void backend_scanning_measured(struct backend_op *op, uint64_t took_us)
     op->scan.took_us = took_us + 1;
     op->lx->scan_kb_s = fmax((double)op->kb, 1) * 1e6 / (double)op->scan.took_us;
     op->lx->scan_holds = vi_clock_boottime() + SPEED_HOLDS;
+}
+
+void backend_scanning_end(const struct backend_op *op)
+{
+    if (op->scan.wanted)
+        op->lx->scan_lingers = vi_clock_boottime() + LINGERS;
 }
 
 const char *backend_scanning_failure(struct backend_op *op)

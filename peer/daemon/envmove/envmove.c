@@ -149,7 +149,8 @@ static bool is_hindered(const struct daemon *d, const struct hv_guest *g)
     struct job_request r = job_for_guest(JOB_ENV_MOVE, &g->uuid);
 
     r.ignores = JOBS_MOVING; /* the core knows of these */
-    return obstacles_transient(&g->obstacles) || host_job_obstacle(d, r).verdict == JOB_WAITS;
+    return obstacles_transient(&g->obstacles) || g->awaits_scan ||
+           host_job_obstacle(d, r).verdict == JOB_WAITS;
 }
 
 static bool guest(void *arg, const struct vi_id *uuid, bool *busy)

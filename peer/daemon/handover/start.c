@@ -532,6 +532,9 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
                                : "it has only just appeared; try again in a few seconds");
         return call && (!g->why_not[0] || !hv_guest_stays(g)) ? VI_EAGAIN : VI_EUNSUPPORTED;
     }
+    if (g->awaits_scan)
+        return vi_fail(call ? VI_EAGAIN : VI_ESTATE, why, cap,
+                       "%s can't migrate yet: " HV_AWAITS_SCAN, g->name);
     if (net_foreign(d, peer, &cert) && envs_joined_by(d, g)) {
         snprintf(why, cap,
                  "%s has network interfaces in several environments, so it stays in this domain",

@@ -71,6 +71,8 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
         why = HOST_HAS_SNAPSHOTS;
     else if (host_pinned(d, g->name))
         why = "pinned by the configuration of this host";
+    else if (g->awaits_scan)
+        why = HV_AWAITS_SCAN;
     else if (!s.view.running || guest_is_ending(&s)) {
         snprintf(out, cap, "it is %s, and only running guests migrate",
                  s.state == STATUS_OFF ? "shut down" : guest_state_name(s.state));

@@ -217,6 +217,11 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
         p->movable_soon = job.verdict == JOB_WAITS;
         snprintf(p->why_not, sizeof p->why_not, "it %s", job_phrase(job.kind));
     }
+    if (p->movable && g->awaits_scan) {
+        p->movable = false;
+        p->movable_soon = true;
+        strcpy(p->why_not, HV_AWAITS_SCAN);
+    }
     if (p->movable && guest_is_ending(&s)) {
         p->movable = false;
         snprintf(p->why_not, sizeof p->why_not, "it is %s", guest_state_name(s.state));
