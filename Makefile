@@ -94,6 +94,7 @@ help:
 	@echo 'make check-web  the status page in Chromium, with pictures of it in $(BUILD)/web/ (installs Chromium; one minute)'
 	@echo 'make check-openvswitch  a VLAN of a real Open vSwitch as an environment (installs it; seconds)'
 	@echo 'make check-address  guests on different hosts share an address by VRRP, as on one plain bridge (installs keepalived; two minutes)'
+	@echo 'make check-second-network  traffic takes the network of `advertise`, falls back and returns (three minutes)'
 	@echo 'make check-neighbours  hosts beside Docker, NetworkManager and firewalld, each as its Debian package starts it (some minutes)'
 	@echo 'make check-jobs  pairs of jobs for one guest, against the table in the manual (25 minutes)'
 	@echo 'make check-crowd  a real peer with 10,000 members in its tables, and what they cost it (two minutes)'

@@ -65,6 +65,9 @@ check-web: need-web
 	    $(RUN) --show --timeout 900 web "$(PYTHON) tests/web/check_page.py" "$(PYTHON) tests/web/check_move.py"
 
 # Guests on different hosts share an address by VRRP, with Debian's keepalived, beside the same on one plain bridge.
+.PHONY: check-second-network
+check-second-network: faults
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 900 second-network "$(PYTHON) tests/net/check_second_network.py"
 .PHONY: check-address
 check-address: need-address
 	$(Q)$(MAKE) faults
@@ -187,7 +190,7 @@ LONG := $(addprefix long-,sim survive twice weeks net late faults fuzz xen-memor
 .PHONY: $(LONG)
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
-	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-openvswitch check-neighbours \
+	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-second-network check-openvswitch check-neighbours \
 	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-xenstore check-agent check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-sim:

@@ -323,6 +323,17 @@ static int on_set_addr(struct mesh *m, vi_time now, const struct mesh_event *ev)
     return 0;
 }
 
+static int on_prefer(struct mesh *m, vi_time now, const struct mesh_event *ev)
+{
+    struct mesh_peer *p = mesh_peer_get(m, &ev->set_addr.peer);
+
+    if (!p || !p->cur)
+        return VI_ENOTFOUND;
+    mesh_path_prefer(m, p, &ev->set_addr.addr, now);
+    mesh_touch(m, p);
+    return 0;
+}
+
 static int on_routes(struct mesh *m, vi_time now)
 {
     for (size_t i = 0; i < m->npeers; i++) {
@@ -369,6 +380,7 @@ int mesh_step(struct mesh *m, vi_time now, const struct mesh_event *ev)
     case MESH_EV_RELAYS: return on_relays(m, ev);
     case MESH_EV_SELF: mesh_set_self(m, &ev->self.addr, ev->self.also); return 0;
     case MESH_EV_ROUTES: return on_routes(m, now);
+    case MESH_EV_PREFER: return on_prefer(m, now, ev);
     default: return VI_EINVAL;
     }
 }

@@ -87,6 +87,8 @@ struct mesh_probe {
 struct mesh_path {
     /* the direct address in use, or the last one that was */
     struct mesh_addr direct;
+    struct mesh_addr preferred; /* it is being probed for MESH_EV_PREFER */
+    vi_time stays_until;        /* it has answered, and the peer may not have followed yet */
     struct mesh_addr cand[MESH_CANDIDATES]; /* other addresses where the peer was seen */
     unsigned next_cand;
     struct mesh_probe probe[MESH_PROBES];
@@ -344,6 +346,7 @@ void mesh_path_say(struct mesh *m, struct mesh_peer *p, const struct mesh_path_m
 void mesh_path_said(struct mesh_peer *p, vi_time now);
 void mesh_path_down(struct mesh *m, struct mesh_peer *p, enum mesh_down why, vi_time now);
 void mesh_path_hint(struct mesh_peer *p, const struct mesh_addr *a, vi_time now);
+void mesh_path_prefer(struct mesh *m, struct mesh_peer *p, const struct mesh_addr *a, vi_time now);
 void mesh_path_message(struct mesh *m, struct mesh_peer *p, const struct mesh_addr *from,
                        const uint8_t *data, size_t len, vi_time now);
 void mesh_path_tick(struct mesh *m, struct mesh_peer *p, vi_time now);

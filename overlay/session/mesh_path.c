@@ -158,6 +158,8 @@ void mesh_path_heard(struct mesh *m, struct mesh_peer *p, const struct mesh_addr
     if (mesh_direct(from)) {
         if (relayed(p))
             return; /* packets arrive this way; a probe must show that they also get there */
+        if (now < path->stays_until)
+            return;
         m->n.roamed++;
     } else if (relayed(p) ? now - path->heard_here < TRUST &&
                                 memcmp(from->ip, p->addr.ip, sizeof from->ip) > 0
@@ -310,6 +312,15 @@ static void probe(struct mesh *m, struct mesh_peer *p, const struct mesh_addr *t
     mesh_path_say(m, p, &msg, to);
 }
 
+/* The peer follows the first probe at once. The second one brings it back, in case the preferred
+ * path works only towards it. */
+void mesh_path_prefer(struct mesh *m, struct mesh_peer *p, const struct mesh_addr *a, vi_time now)
+{
+    p->path.preferred = mesh_from_any(a);
+    probe(m, p, &p->path.preferred, false, now);
+    probe(m, p, &p->addr, false, now);
+}
+
 static void add_candidate(struct mesh_peer *p, const struct mesh_addr *a)
 {
     struct mesh_path *path = &p->path;
@@ -373,7 +384,13 @@ static void on_ack(struct mesh *m, struct mesh_peer *p, const struct mesh_addr *
     if (m->self.family && mesh_direct(&msg->addr) && !mesh_is_self(m, &msg->addr))
         m->nat_at = now;
     path->proven_at = now;
-    if (relayed(p) || (path->failing && !mesh_addr_equal(&to, &p->addr))) {
+
+    bool preferred = mesh_addr_equal(&to, &path->preferred);
+    if (preferred) {
+        path->preferred = (struct mesh_addr){0};
+        path->stays_until = now + TRUST;
+    }
+    if (relayed(p) || preferred || (path->failing && !mesh_addr_equal(&to, &p->addr))) {
         bool before = mesh_addr_equal(&to, &path->direct);
         bool punched = (!before || path->punched) && !mesh_told_us(p, &to);
 

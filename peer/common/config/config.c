@@ -70,7 +70,7 @@ static const struct key keys[] = {
     K_WHOLE("port", port, 7411, 1, 65535, NULL, "Port at which the peer listens, for UDP and TCP."),
     K_TEXT("advertise", advertise, "",
            "Address and port at which other hosts reach this one, like `192.0.2.1:7411`. If it is "
-           "empty, the peer finds them out."),
+           "empty, the peer finds them out. Migration and replication prefer its network."),
     K_LIST("seeds", seeds, n_seeds,
            "Members that the peer contacts first, each as `key@host:port`."),
     K_WHOLE("probe-interval", probe_interval, 1000, 100, 60000, "ms",

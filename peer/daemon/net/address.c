@@ -15,8 +15,7 @@
 #define ROUTES_EVERY  VI_SEC
 #define PEERS_MOST    32 /* to so many peers the routes are looked up */
 
-/* The source address that the system's routes give for packets to `to`. Nothing is sent. */
-static bool local_towards(const struct mesh_addr *to, struct mesh_addr *out)
+bool net_local_towards(const struct mesh_addr *to, struct mesh_addr *out)
 {
     struct sockaddr_storage ss;
     socklen_t len = netaddr_to_sockaddr(to, &ss);
@@ -44,7 +43,7 @@ static void count_route(struct routes *r, const struct mesh_addr *to)
 {
     struct mesh_addr from;
     if (r->peers >= PEERS_MOST || (to->family != 4 && to->family != 6) || netaddr_is_loopback(to) ||
-        !local_towards(to, &from))
+        !net_local_towards(to, &from))
         return;
     r->peers++;
     for (unsigned i = 0; i < r->n; i++) {
@@ -109,7 +108,7 @@ static bool find_outside(struct daemon *d)
     bool changed = false;
     for (unsigned i = 0; i < 1U + d->net->v6; i++) {
         struct mesh_addr to, from = {0};
-        if (mesh_addr_parse(&to, far[i]) || !local_towards(&to, &from))
+        if (mesh_addr_parse(&to, far[i]) || !net_local_towards(&to, &from))
             memset(&from, 0, sizeof from);
         from.port = 0; /* the system chooses another one each time */
         changed |= !mesh_addr_equal(&from, &d->net->outside[i]);

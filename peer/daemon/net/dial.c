@@ -35,6 +35,8 @@ struct dial {
     int fd; /* each attempt gets a duplicate */
     uint64_t bandwidth;
     enum stage stage;
+    struct mesh_addr tried; /* for a direct connection */
+    bool had_path;          /* datagrams went there at that time */
     struct bulk *bulk;
     vi_time silence;
     bool packs, resumes;
@@ -179,6 +181,16 @@ vi_time net_dial_carried_at(const struct dial *l)
     return l->bulk ? bulk_carried_at(l->bulk) : 0;
 }
 
+bool net_dial_strays(const struct dial *l)
+{
+    struct mesh_addr advertised;
+
+    if (!net_advertised_address(l->d, &l->peer, &advertised))
+        return false;
+    /* If only datagrams passed there, a new stream would take the same detour. */
+    return !mesh_addr_equal(&l->tried, &advertised) || (l->stage != DIRECT && !l->had_path);
+}
+
 void net_dial_limit(struct dial *l, uint64_t bandwidth)
 {
     l->bandwidth = bandwidth;
@@ -320,6 +332,8 @@ static void direct(struct dial *l)
     bool likely;
     int fd = copy_fd(l);
     (void)address_of(d, &l->peer, &to, &likely); /* without an address this way fails at once */
+    l->tried = to;
+    l->had_path = likely;
     if (fd >= 0)
         (void)begun(l,
                     bulk_send(&d->loop, &d->net->mesh_cfg, &d->rng, &to, segment_of(d, &l->peer),

@@ -28,6 +28,8 @@ void net_dial_cancel(struct dial *l);
 uint64_t net_dial_bytes(const struct dial *l);
 void net_dial_figures(const struct dial *l, struct bulk_figures *f);
 vi_time net_dial_carried_at(const struct dial *l);
+/* Would a new stream take the network of `advertise`, which this one doesn't? */
+bool net_dial_strays(const struct dial *l);
 /* Changes the bandwidth of a running stream, in KiB/s. */
 void net_dial_limit(struct dial *l, uint64_t bandwidth);
 /* Answer other peers' questions CALL_CONNECT ("connect to me, or to that relay, for a stream of

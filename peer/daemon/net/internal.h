@@ -56,6 +56,13 @@ struct checkup_probe {
 #define CHECKUP_PROBES  16
 #define CHECKUP_MEMBERS 32 /* that are asked at once */
 
+/* Members are reached over another network than that of `advertise`. */
+struct net_fallback {
+    vi_time next, since; /* since: 0 if none is */
+    bool had_address;    /* the advertised address has been one of this host's own */
+    char warning[240];
+};
+
 #define NET_UNSTORED 256
 
 struct net {
@@ -76,6 +83,7 @@ struct net {
     struct mesh_addr uplink[MESH_ALSO_MOST + 1]; /* own addresses at network cards */
     struct mesh_addr outside[2]; /* the source addresses of the default routes, IPv4 and IPv6 */
     struct net_check check;
+    struct net_fallback fallback;
     struct net_twins twins;
     struct checkup_probe probe[CHECKUP_PROBES];
     struct checkup_run *checkup; /* NULL: nobody asks what other members see of this host */
@@ -109,6 +117,12 @@ void net_gossip_seed(struct daemon *d, const struct vi_id *id, const struct mesh
  * NULL. */
 bool net_introduce(struct daemon *d, const struct vi_id *peer, const struct gossip_addr *addr);
 
+/* advertised.c */
+void net_advertised_turn(struct daemon *d, vi_time now);
+/* Finds a member's address in the network of `advertise`. False: it isn't reached there now. */
+bool net_advertised_address(const struct daemon *d, const struct vi_id *peer,
+                            struct mesh_addr *out);
+
 /* members.c */
 void net_members_changed(struct daemon *d, const struct gossip_effect *fx);
 
@@ -133,6 +147,8 @@ void net_nearby_turn(struct daemon *d, vi_time now);
 void net_nearby_found(struct daemon *d, const struct vi_id *peer, const struct mesh_addr *at);
 
 /* address.c */
+/* The source address that the system's routes give for packets to `to`. Nothing is sent. */
+bool net_local_towards(const struct mesh_addr *to, struct mesh_addr *out);
 /* This host's addresses at other uplinks, so that the members can reach it when the first one
  * fails. */
 void net_other_addresses(struct daemon *d, struct mesh_addr out[MESH_ALSO_MOST]);

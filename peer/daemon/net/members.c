@@ -144,9 +144,10 @@ static void warn(struct daemon *d, bool aside)
     const char *text =
         aside ? "this host's own probes fail: it judges nobody and may be removed by others until "
                 "they are answered"
-        : d->net->wrong_advertise[0] ? d->net->wrong_advertise
-        : d->net->wrong_address[0]   ? d->net->wrong_address
-                                     : d->net->wrong_seed;
+        : d->net->wrong_advertise[0]  ? d->net->wrong_advertise
+        : d->net->fallback.warning[0] ? d->net->fallback.warning
+        : d->net->wrong_address[0]    ? d->net->wrong_address
+                                      : d->net->wrong_seed;
     daemon_warn(d, WARN_ASIDE, text[0] ? "%s" : NULL, text);
 }
 

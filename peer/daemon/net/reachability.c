@@ -45,6 +45,7 @@ void net_reach_turn(struct daemon *d, vi_time now)
         net_seeds_turn(d, now);
         net_nearby_turn(d, now);
         net_check_turn(d, now);
+        net_advertised_turn(d, now);
     }
     net_checkup_turn(d, now);
     if (now < d->net->next_reach)

@@ -34,6 +34,7 @@ struct mirror {
     char why[HANDOVER_WHY];
     uint32_t waited; /* a bit for each of the latest looks: a write had been waiting for long */
     bool slow;
+    vi_time strays_since;     /* it could have used the network of `advertise`; 0: no */
     unsigned n, synced, held; /* disks */
     struct mirror_disk disk[HANDOVER_DISKS];
 };
@@ -43,7 +44,7 @@ struct standby {
     uint64_t changes;
     unsigned own_failed; /* disks */
     unsigned dialed;     /* disks, since looked_at */
-    vi_time looked_at;
+    vi_time looked_at, next_return;
 };
 
 enum mirror_side { MIRROR_STANDBY, MIRROR_SOURCE, MIRROR_SUCCESSOR };
@@ -65,6 +66,9 @@ void mirror_forget(struct mirror *m);
 /* Forgets all mirrors from this host for that guest, except `kept`, which may be NULL. */
 void mirrors_forget(struct daemon *d, const struct vi_id *guest, const struct mirror *kept);
 void mirror_unref(struct mirror *m);
+
+/* network.c */
+void mirrors_return(struct daemon *d, vi_time now);
 
 /* source.c */
 /* Gives the disk to the agent if all of its streams are open. */

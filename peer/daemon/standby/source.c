@@ -209,6 +209,7 @@ void standby_turn(struct daemon *d, vi_time now)
     d->standby->looked_at = now;
     d->standby->dialed = 0;
     count_failed(d);
+    mirrors_return(d, now);
 
     LIST_FOREACH (m, &d->standby->mirrors, link) {
         if (!m->source || m->state == STANDBY_BROKEN)

@@ -58,6 +58,28 @@ static void uses_the_other_network(void **state)
     assert_int_equal(B->delivered, 1);
 }
 
+/* Datagrams that are still under way in the other network don't undo the return. */
+static void returns_to_the_preferred_network(void **state)
+{
+    struct mesh_event prefer = {.kind = MESH_EV_PREFER, .set_addr = {B->id, B->addr}};
+
+    uses_the_other_network(state);
+    w.jitter = 20 * VI_MSEC;
+    for (unsigned outage = 0; outage < 10; outage++) {
+        w.no_first = true;
+        talk(A, B, 15 * VI_SEC);
+        assert_int_equal(step(A, &prefer), 0);
+        talk(A, B, VI_SEC);
+        assert_true(at(A, B, &B->second) && at(B, A, &A->second));
+
+        w.no_first = false;
+        assert_int_equal(step(A, &prefer), 0);
+        talk(A, B, 5 * VI_SEC);
+        assert_true(at(A, B, &B->addr) && at(B, A, &A->addr));
+    }
+    assert_int_equal(A->downs + B->downs, 0);
+}
+
 /* The session was lost meanwhile: a handshake finds the other address, too. */
 static void new_session_in_the_other_network(void **state)
 {
@@ -115,7 +137,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         T(answers_from_where_it_was_asked),  T(uses_the_other_network),
         T(new_session_in_the_other_network), T(no_nat_if_the_peer_tells_it),
-        T(other_domains_are_not_told),
+        T(other_domains_are_not_told),       T(returns_to_the_preferred_network),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
