@@ -1,5 +1,6 @@
 /* Opens the UDP sockets of the port. See udp.h. */
 #include "overlay/datapath/udp.h"
+#include "overlay/datapath/datapath.h"
 #include "overlay/datapath/uplink.h"
 
 #include <arpa/inet.h>
@@ -41,7 +42,32 @@ static int address_of(const char *listen, uint16_t port, struct sockaddr_storage
     return VI_EINVAL;
 }
 
-static int open_one(const struct sockaddr_storage *ss, socklen_t len, int buffer)
+/* Gives the socket's datagrams a queue of their own in fq_codel, although all sockets have one
+ * port. Linux draws a flow hash when a socket connects, and keeps it afterwards. Nothing is sent.
+ * If this fails, the socket shares the others' queue.
+ *
+ * An IPv6 socket also keeps the address, and then only gets datagrams by way of the port's other
+ * sockets and their program. So some sockets of the port must do without this. */
+static void take_own_flow(int fd)
+{
+    struct sockaddr_in here = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct sockaddr none = {.sa_family = AF_UNSPEC};
+
+    (void)connect(fd, (const struct sockaddr *)&here, sizeof here);
+    (void)connect(fd, &none, sizeof none);
+}
+
+enum flow { FLOW_OF_PORT, FLOW_OF_SOCKET };
+
+/* Heavy flows keep the hash of their addresses, so that those to different hosts are spread. */
+static enum flow flow_of_data(unsigned socket)
+{
+    bool is_light_lane = socket % DATAPATH_LANES != 0;
+
+    return is_light_lane ? FLOW_OF_SOCKET : FLOW_OF_PORT;
+}
+
+static int open_one(const struct sockaddr_storage *ss, socklen_t len, int buffer, enum flow flow)
 {
     int one = 1, zero = 0;
     int fd = socket(ss->ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -49,6 +75,8 @@ static int open_one(const struct sockaddr_storage *ss, socklen_t len, int buffer
         return -1;
     if (ss->ss_family == AF_INET6)
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof zero);
+    if (flow == FLOW_OF_SOCKET)
+        take_own_flow(fd);
     uplink_watch(fd);
     /* The system may allow less. A smaller buffer only loses datagrams earlier. */
     setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &buffer, sizeof buffer);
@@ -115,10 +143,11 @@ int udp_open(struct udp_sockets *s, const char *listen, uint16_t port, unsigned 
         return vi_fail(VI_EINVAL, why, cap, "listen: `%s` is no IPv4 or IPv6 address", listen);
     errno = taken(&ss, len);
     if (!errno) {
-        s->control = open_one(&ss, len, BUFFER);
+        s->control = open_one(&ss, len, BUFFER, FLOW_OF_SOCKET);
         if (s->control >= 0)
-            s->first = open_one(&ss, len, BUFFER_FIRST);
-        while (s->first >= 0 && s->n < n && (s->data[s->n] = open_one(&ss, len, BUFFER)) >= 0)
+            s->first = open_one(&ss, len, BUFFER_FIRST, FLOW_OF_PORT);
+        while (s->first >= 0 && s->n < n &&
+               (s->data[s->n] = open_one(&ss, len, BUFFER, flow_of_data(s->n))) >= 0)
             s->n++;
     }
     if (s->n == n) {

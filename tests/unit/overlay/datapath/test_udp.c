@@ -129,6 +129,42 @@ static void both_families(void **state)
     close(fd);
 }
 
+#define RECEIVE_FLOWINFO 11 /* IPV6_FLOWINFO; <linux/in6.h> clashes with the C library's headers   \
+                             */
+
+/* Linux makes the label from the hash by which its queues tell flows apart. 0: there is none. */
+static uint32_t flow_label(int sender)
+{
+    struct sockaddr_in6 to = {
+        .sin6_family = AF_INET6, .sin6_port = htons(port), .sin6_addr = IN6ADDR_LOOPBACK_INIT};
+    _Alignas(struct cmsghdr) char space[256];
+    struct msghdr m = {.msg_control = space, .msg_controllen = sizeof space};
+    uint32_t label = 0;
+
+    if (setsockopt(u.control, IPPROTO_IPV6, RECEIVE_FLOWINFO, &(int){1}, sizeof(int)) ||
+        sendto(sender, "x", 1, 0, (struct sockaddr *)&to, sizeof to) != 1)
+        return 0;
+    assert_int_equal(poll(&(struct pollfd){.fd = u.control, .events = POLLIN}, 1, SOON), 1);
+    assert_int_equal(recvmsg(u.control, &m, 0), 0);
+
+    for (struct cmsghdr *c = CMSG_FIRSTHDR(&m); c; c = CMSG_NXTHDR(&m, c))
+        if (c->cmsg_type == RECEIVE_FLOWINFO)
+            memcpy(&label, CMSG_DATA(c), sizeof label);
+    return label;
+}
+
+static void light_and_control_are_flows_of_their_own(void **state)
+{
+    (void)state;
+    if (udp_open(&u, "::1", port, 2, why, sizeof why) || !flow_label(u.data[0]))
+        skip(); /* a kernel without IPv6, or without automatic labels */
+
+    uint32_t heavy = flow_label(u.data[0]);
+    assert_int_equal(flow_label(u.first), heavy);
+    assert_int_not_equal(flow_label(u.data[1]), heavy);
+    assert_int_not_equal(flow_label(u.control), heavy);
+}
+
 static void what_cannot_be(void **state)
 {
     struct udp_sockets second;
@@ -187,6 +223,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(sorted_by_first_byte, set_up, tear_down),
         cmocka_unit_test_setup_teardown(control_goes_before_data, set_up, tear_down),
         cmocka_unit_test_setup_teardown(both_families, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(light_and_control_are_flows_of_their_own, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(what_cannot_be, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
