@@ -255,6 +255,8 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         d->envs->hooks->known(d, e);
         daemon_tell(d, EVENT_OF_ENV, def->name, "environment %s is known, bridge %s", def->name,
                     def->bridge[0] ? def->bridge : bridge);
+        if (def->bridge[0]) /* the last list says that the guests on it can't migrate */
+            host_look_again(d);
         open_env(d, e);
         envs_participants(d);
         return;
