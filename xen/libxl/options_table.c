@@ -1,4 +1,4 @@
-/* The decision about each key of libxl's JSON configuration, up to libxl 4.20. See options.h.
+/* The decision about each key of libxl's JSON configuration, up to libxl 4.21. See options.h.
  *
  * A value that `usual` has is what libxl takes by itself, or what the description says. For all
  * others a reason must be short: people read it after "NAME can't migrate: `option`: ". */
@@ -216,6 +216,10 @@ static const struct option table[] = {
      .soft = true},
     WORD(B "altp2m", "altp2m", "disabled", "disabled mixed external limited",
          "Violin doesn't know this mode"),
+    /* libxl takes 10 with `altp2m`, and otherwise 0. */
+    NUMBER(B "altp2m_count", "altp2m_count", "0 10", 0, 512),
+    REFUSED(B "trap_unmapped_accesses", "trap_unmapped_accesses", OPTION_SWITCH, "0",
+            "only Xen on Arm has it"),
     REFUSED(B "vmtrace_buf_kb", "vmtrace_buf_kb", OPTION_NUMBER, "0",
             "a trace stays on the host that began it"),
     SWITCH(B "vpmu", "vpmu", "0"),
@@ -292,6 +296,7 @@ static const struct option table[] = {
     WORD(H "soundhw", "soundhw", NULL, "ac97 adlib cs4231a es1370 gus hda sb16",
          "Violin doesn't know this sound card"),
     SWITCH(H "xen_platform_pci", "xen_platform_pci", "1"),
+    SWITCH(H "xen_platform_pci_bar_uc", "xen_platform_pci_bar_uc", "1"),
     WORD(H "vendor_device", "vendor_device", "none", "none xenserver",
          "Violin doesn't know this device"),
     LIST(H "ms_vm_genid", "ms_vm_genid", OPTION_BYTES, 255),

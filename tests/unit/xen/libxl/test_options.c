@@ -73,6 +73,20 @@ static void test_usual(void **unused)
     assert_string_equal(out, "~msr_relaxed=0\n");
 }
 
+static void test_defaults_of_xen_4_21(void **unused)
+{
+    char out[HV_OPTIONS_MAX], why[200];
+    char json[] = "{'b_info':{'max_vcpus':2,'altp2m_count':0,'trap_unmapped_accesses':'False',"
+                  "'type.hvm':{'xen_platform_pci_bar_uc':'True'}},'on_soft_reset':'soft_reset'}";
+    (void)unused;
+
+    quoted(json);
+    assert_int_equal(take_json(json, out, why), 0);
+    assert_string_equal(out, "");
+    assert_int_equal(take("", ",'altp2m_count':4", "", "", out, why), 0);
+    assert_non_null(strstr(out, "altp2m_count=4\n"));
+}
+
 /* What libxl has added to the configuration of a guest that Violin has started again. */
 static void test_filled_in(void **unused)
 {
@@ -451,12 +465,17 @@ static void test_all_keys(void **unused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_usual),    cmocka_unit_test(test_filled_in),
-        cmocka_unit_test(test_watchdog), cmocka_unit_test(test_there_and_back),
-        cmocka_unit_test(test_read),     cmocka_unit_test(test_several_environments),
-        cmocka_unit_test(test_refused),  cmocka_unit_test(test_interface_names),
-        cmocka_unit_test(test_too_many), cmocka_unit_test(test_hostile),
-        cmocka_unit_test(test_all_keys)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_usual),
+                                       cmocka_unit_test(test_defaults_of_xen_4_21),
+                                       cmocka_unit_test(test_filled_in),
+                                       cmocka_unit_test(test_watchdog),
+                                       cmocka_unit_test(test_there_and_back),
+                                       cmocka_unit_test(test_read),
+                                       cmocka_unit_test(test_several_environments),
+                                       cmocka_unit_test(test_refused),
+                                       cmocka_unit_test(test_interface_names),
+                                       cmocka_unit_test(test_too_many),
+                                       cmocka_unit_test(test_hostile),
+                                       cmocka_unit_test(test_all_keys)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
