@@ -117,7 +117,7 @@ void net_gossip_seed(struct daemon *d, const struct vi_id *id, const struct mesh
  * NULL. */
 bool net_introduce(struct daemon *d, const struct vi_id *peer, const struct gossip_addr *addr);
 
-/* advertised.c */
+/* own/advertised.c */
 void net_advertised_turn(struct daemon *d, vi_time now);
 /* Finds a member's address in the network of `advertise`. False: it isn't reached there now. */
 bool net_advertised_address(const struct daemon *d, const struct vi_id *peer,
@@ -146,14 +146,14 @@ void net_nearby_turn(struct daemon *d, vi_time now);
 /* There is a session with this peer. */
 void net_nearby_found(struct daemon *d, const struct vi_id *peer, const struct mesh_addr *at);
 
-/* address.c */
+/* own/address.c */
 /* The source address that the system's routes give for packets to `to`. Nothing is sent. */
 bool net_local_towards(const struct mesh_addr *to, struct mesh_addr *out);
 /* This host's addresses at other uplinks, so that the members can reach it when the first one
  * fails. */
 void net_other_addresses(struct daemon *d, struct mesh_addr out[MESH_ALSO_MOST]);
 
-/* check.c */
+/* own/check.c */
 void net_check_turn(struct daemon *d, vi_time now);
 /* An echo has arrived. */
 void net_check_heard(void *arg, const uint8_t nonce[ECHO_NONCE]);
