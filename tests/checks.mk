@@ -14,7 +14,7 @@ SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests
 # These have many hosts, load the machine, or take minutes. It leaves them to check-net-slow.
 NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup copies detach disk_mishaps disks drain env_changes envcreate \
     envmove failover_capacity fair federation flood full_host guarantees guest_set images isolation keys large leftovers manual many nat off \
-    offers operations own_file owners protect_changes protect_off quota rules same_env shared shutdown_order sleep stalls threads transient \
+    offers operations own_file owners protect_changes protect_off quota rules same_env sequences shared shutdown_order sleep stalls threads transient \
     verdict vlans whole years)
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
@@ -37,7 +37,7 @@ check-pairs: need $(BUILD)/tests/handover
 # Long files begin first, and before them these short ones, which take long.
 NET_FIRST := $(patsubst %,tests/net/test_%.py,apart bridges_guests demo images_foreign manual protect_changes quota same_env unmanaged years)
 net_parts  = $(shell $(PYTHON) tests/net/harness.py $(call brief,$(1)))
-NET_FILES := $(sort $(wildcard tests/net/test_*.py))
+NET_FILES := $(sort $(wildcard tests/net/test_*.py tests/operator/test_*.py))
 NETTESTS   = $(call net_parts,$(filter $(NET_FIRST),$(NET_FILES))) $(call net_parts,$(filter-out $(NET_FIRST),$(NET_FILES)))
 .PHONY: check-net-slow
 check-net-slow: NET_FILES = $(NET_SLOW)
@@ -186,13 +186,20 @@ check-crowd: need $(BUILD)/violin $(BUILD)/tests/crowd
 .PHONY: check-jobs
 check-jobs: need $(BUILD)/violin
 	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 jobs "$(PYTHON) tests/net/check_jobs.py"
-LONG := $(addprefix long-,sim survive twice weeks net late faults fuzz xen-memory xen-guests xen-pause xen-adapt xen)
+# The random operator for the whole product. tests/operator/README.md has its variables; a shell would reset SECONDS.
+.PHONY: check-operator
+check-operator: need $(if $(VIOLIN),,$(BUILD)/violin)
+	$(Q)VIOLIN=$(or $(VIOLIN),$(BUILD)/violin) PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 86400 operator \
+	    "env SECONDS=$(SECONDS) $(PYTHON) tests/operator/check_operator.py"
+LONG := $(addprefix long-,operator sim survive twice weeks net late faults fuzz xen-memory xen-guests xen-pause xen-adapt xen)
 .PHONY: $(LONG)
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-second-network check-openvswitch check-neighbours \
 	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-xenstore check-agent check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
+long-operator:
+	$(Q)$(MAKE) check-operator COMMANDS=20000 LABS=2 SEED=$$(date +%s)
 long-sim:
 	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive %/twice,$(SIMS))"
 long-survive: need $(BUILD)/tests/survive

@@ -1,0 +1,65 @@
+"""What an action is. README.md says how to add one."""
+from command import Command
+from model import require
+
+ACTIONS = []
+
+
+class Action:
+    """One thing that an operator does. The subclasses that have a `kind` are played."""
+    kind = None  # the command's name, and perhaps an option that makes it a kind of its own
+    weight = 2
+    job = None  # its row in the manual's table of jobs
+    piecemeal = False  # If it fails, it may have reached some of the guests.
+    works_abroad = solitary = False
+    guest = disk = None  # what it is about; neither: the whole environment
+    on = None  # the host where it must be typed; None: any
+
+    def __init_subclass__(cls):
+        if "kind" in vars(cls):
+            ACTIONS.append(cls)
+
+    def __init__(self, lane):
+        self.lane, self.env, self.dice = lane, lane.env, lane.dice
+        self.words = self.choose(lane.state)
+
+    def choose(self, state):
+        """Returns the command line. Raises Impossible if there is nothing to do it with."""
+        raise NotImplementedError
+
+    def apply(self, state):
+        """Changes the state as a success does. Raises Impossible if the command must be refused."""
+
+    def begin(self, host):
+        return Command(host, self.words)
+
+    def has_effect(self):
+        return self.command.ok
+
+    def pick(self, choices):
+        require(choices)
+        return self.dice.choice(list(choices))
+
+    def maybe(self, option, chance=0.5):
+        return f" {option}" if self.dice.random() < chance else ""
+
+    def mostly(self, sensible):
+        """Now and then an operator gives a command that makes no sense, and that must do no harm."""
+        require(sensible or self.dice.random() < 0.06)
+
+    def take_guest(self, state):
+        """The commands of one round are about the same guest, so that they meet."""
+        self.guest = self.lane.focus
+        return state.guest(self.guest)
+
+    def take_disk(self, state, keys):
+        """Returns its name, or its id if the name has several meanings."""
+        self.disk = self.pick(sorted(keys, key=lambda key: state.disks[key].name))
+        name = state.disks[self.disk].name
+        namesakes = {copy["id"] for _, copy in self.lane.copies if copy["name"] == name}
+        return name if namesakes == {self.disk} else self.disk
+
+    def alone(self):
+        """Keeps other commands out of the round. It is for actions that rest on the latest observation."""
+        require(not self.lane.round)
+        self.solitary = True

@@ -1,0 +1,135 @@
+#!/usr/bin/env python3
+"""A seeded random operator for the whole product. README.md has its variables, and says how to read a failure."""
+import collections
+import concurrent.futures
+import math
+import multiprocessing
+import os
+import string
+import sys
+import threading
+import time
+import traceback
+from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "net"))
+
+import checks  # noqa: E402
+import mishaps  # noqa: E402
+from action import ACTIONS  # noqa: E402
+from command import Command  # noqa: E402
+from lane import Lane  # noqa: E402
+from observe import Surveyor  # noqa: E402
+from world import World, files_in_memory  # noqa: E402
+
+EVERY_KIND_FROM = 5000  # commands; a shorter run may miss a rare kind by chance
+Result = collections.namedtuple("Result", "given succeeded happened cpu memory failures")
+
+
+def number(name, default):
+    return int(os.environ.get(name) or default)
+
+
+def chosen(variable, kinds):
+    if not os.environ.get(variable):
+        return list(kinds)
+
+    names = os.environ[variable].split(",")
+    if unknown := set(names) - {"none", *(kind.kind for kind in kinds)}:
+        sys.exit(f"{variable} can't have `{unknown.pop()}`: use {','.join(kind.kind for kind in kinds)}")
+    return [kind for kind in kinds if kind.kind in names]
+
+
+LABS, LANES, SEED = number("LABS", 1), number("LANES", 12), number("SEED", 1)
+COMMANDS = number("COMMANDS", 0) or math.inf
+SECONDS = number("SECONDS", 120 if COMMANDS == math.inf else 0) or math.inf
+PLAYED, MISHAPS = chosen("ACTIONS", ACTIONS), chosen("MISHAPS", mishaps.OUTAGES + mishaps.POLICIES)
+
+
+def start(world, work, *arguments):
+    def guarded():
+        try:
+            work(*arguments)
+        except Exception:
+            world.fail("operator", traceback.format_exc())
+            world.ending.set()
+
+    thread = threading.Thread(target=guarded, daemon=True)
+    thread.start()
+    return thread
+
+
+def operate(world, processes):
+    surveyor, end = Surveyor(world), time.monotonic() + SECONDS
+    lanes = world.lanes = [Lane(world, surveyor, letter, PLAYED) for letter in string.ascii_lowercase[:LANES]]
+    threads = [start(world, lane.run) for lane in lanes]
+    for kinds in mishaps.OUTAGES, mishaps.POLICIES:
+        threads.append(start(world, mishaps.cause, world, [kind for kind in kinds if kind in MISHAPS]))
+
+    twice = set()
+    while any(thread.is_alive() for thread in threads):
+        for name in checks.running_twice(world) - twice:
+            twice.add(name)
+            world.fail("hosts", f"{name} runs twice")
+        processes.sample()
+        if time.monotonic() > end or world.given.total() * LABS >= COMMANDS:
+            world.ending.set()
+        time.sleep(1)
+
+    processes.judge()
+    checks.check_leftovers(world, {env for lane in lanes for env in lane.removed})
+
+
+def play(seed):
+    """One lab, in a process of its own."""
+    with files_in_memory():
+        world = World(seed)
+        with world.lab:
+            world.form()
+            before, processes = os.times(), checks.Processes(world)
+            operate(world, processes)
+            if world.failures:
+                print(f"the commands are in {world.journal.name}")
+                world.lab.keep_logs()
+
+    cpu = collections.Counter(operator=sum(os.times()[:2]) - sum(before[:2]), commands=Command.cpu)
+    for (_, role, _, _), seconds in processes.cpu.items():
+        cpu[role + "s"] += seconds
+    return Result(world.given, world.succeeded, world.happened, cpu, processes.report(), len(world.failures))
+
+
+def report(results, seconds):
+    """Returns whether enough commands have succeeded."""
+    given, succeeded, happened, cpu = (sum((getattr(result, name) for result in results), collections.Counter())
+                                       for name in ("given", "succeeded", "happened", "cpu"))
+    kinds = sorted({*given, *(action.kind for action in PLAYED if not action.kind.startswith("xl "))})
+
+    print(f"{'command':28}{'given':>8}{'succeeded':>11}")
+    for kind in kinds:
+        print(f"{kind:28}{given[kind]:8}{succeeded[kind]:11}")
+    print(f"{'all':28}{given.total():8}{succeeded.total():11}\n")
+    print(", ".join(f"{what}: {n}" for what, n in sorted(happened.items())))
+    print(f"{given.total() / seconds:.1f} commands a second, and {given.total() / cpu.total():.1f} a CPU second")
+    print("CPU seconds: " + ", ".join(f"{who} {used:.0f}" for who, used in cpu.most_common()))
+    print("memory in each third of the run:", *(line for result in results for line in result.memory), sep="\n  ")
+
+    lacks = [f"no `{kind}` has succeeded" for kind in kinds if not succeeded[kind] and given.total() >= EVERY_KIND_FROM]
+    if 2 * succeeded.total() < given.total():
+        lacks.append("fewer than half of the commands have succeeded")
+    for text in lacks:
+        print(f"FAIL  {text}")
+    return not lacks
+
+
+def main():
+    began = time.monotonic()
+    with concurrent.futures.ProcessPoolExecutor(LABS, multiprocessing.get_context("fork")) as pool:
+        results = list(pool.map(play, range(SEED, SEED + LABS)))
+
+    verdicts = [not result.failures for result in results] + [report(results, time.monotonic() - began)]
+    print(f"check_operator: {verdicts.count(True)} passed, {verdicts.count(False)} failed")
+    return not all(verdicts)
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,282 @@
+"""Commands for one guest, and what is done to guests behind Violin's back."""
+import time
+import uuid
+from dataclasses import replace
+
+from action import Action
+from lab import call
+from model import ANY, HOME, Disk, Guest, require
+from observe import env_of
+from world import UNREACHABLE
+
+GUESTS_MOST = 4
+
+
+class Migrate(Action):
+    kind = job = "migrate"
+    weight = 8
+
+    def choose(self, state):
+        here = self.take_guest(state).host
+        self.to = self.pick([host for host in HOME if host != here] * 2 + [""])
+        self.drops = self.maybe("--drop-snapshots", 0.8 if state.protected else 0.2)
+        return f"migrate {self.guest} {self.to}{self.drops}"
+
+    def apply(self, state):
+        here = state.guest(self.guest).host
+        state.move(self.guest, self.to or tuple(host for host in HOME if host != here))
+        state.change_guest(self.guest, kept=True)
+        if self.drops:
+            state.drop_snapshots(self.guest)
+
+
+class Start(Action):
+    kind, job, weight, works_abroad = "guest start", "guest.start", 8, True
+
+    def choose(self, state):
+        self.mostly(not self.take_guest(state).runs)
+        return f"guest start {self.guest}"
+
+    def apply(self, state):
+        guest = state.guest(self.guest)
+        if state.rules and guest.runs is not True and not guest.abroad:
+            state.move(self.guest, HOME)
+        state.change_guest(self.guest, runs=True)
+
+
+class Stop(Action):
+    kind, job, weight, works_abroad = "guest stop", "guest.stop", 4, True
+
+    def choose(self, state):
+        self.mostly(self.take_guest(state).runs)
+        return f"{self.kind} {self.guest}"
+
+    def apply(self, state):
+        state.stop(self.guest)
+
+
+class ForcedStop(Stop):
+    kind, job, weight = "guest stop --force", "guest.stop.force", 2
+
+
+class Reboot(Action):
+    kind, job, works_abroad = "guest reboot", "guest.reboot", True
+
+    def choose(self, state):
+        self.mostly(self.take_guest(state).runs)
+        return f"guest reboot {self.guest}"
+
+    def apply(self, state):
+        require(state.guest(self.guest).runs)
+
+
+class Set(Action):
+    kind, job, weight = "guest set", "guest.set", 4
+    VALUES = {"memory": range(64, 128, 4), "vcpus": (1, 2), "on_crash": ("restart", "destroy")}
+
+    def choose(self, state):
+        self.take_guest(state)
+        self.setting = self.pick(self.VALUES)
+        self.value = self.pick(self.VALUES[self.setting])
+        return f"guest set {self.guest} --{self.setting.replace('_', '-')} {self.value}"
+
+    def apply(self, state):
+        state.change_guest(self.guest, kept=True, **{self.setting: self.value})
+
+
+class Eject(Action):
+    kind, job, weight = "guest eject", "guest.eject", 1
+
+    def choose(self, state):
+        require(self.take_guest(state).origin == "made")
+        self.mostly(self.lane.has_discs)
+        return f"guest eject {self.guest}"
+
+
+class Remove(Action):
+    kind, job, works_abroad = "guest remove", "guest.remove", True
+
+    def choose(self, state):
+        self.mostly(not self.take_guest(state).runs)
+        self.disks = self.maybe("--disks", 0.3)
+        return f"guest remove {self.guest} --yes{self.disks}"
+
+    def apply(self, state):
+        require(state.guest(self.guest).runs is not True)
+        state.remove(self.guest, bool(self.disks))
+
+
+class Forget(Action):
+    kind, job = "guest forget", "guest.remove"
+
+    def choose(self, state):
+        guest = self.take_guest(state)
+        self.mostly(not guest.runs and guest.origin != "made")
+        return f"guest forget {self.guest}"
+
+    def apply(self, state):
+        guest = state.guest(self.guest)
+        require(guest.runs is not True and guest.origin != "made")
+        state.remove(self.guest)
+
+
+# ---- backups
+
+class Backup(Action):
+    kind, job, weight, works_abroad = "guest backup", "guest.backup", 3, True
+
+    def choose(self, state):
+        self.take_guest(state)
+        self.path = f"{self.lane.folder}/{self.lane.new_name('backup')}.tar"
+        return f"guest backup {self.guest} {self.path}"
+
+    def apply(self, state):
+        state.archives[self.path] = self.guest, state.guest(self.guest), state.disks_of(self.guest)
+
+
+class Restore(Action):
+    """Brings back a guest that was removed."""
+    kind, job, weight = "guest restore", "guest.restore", 4
+
+    def choose(self, state):
+        path = self.take_archive(state, lambda name: name not in state.guests)
+        self.to = self.pick(HOME)
+        return f"guest restore {path} {self.to}"
+
+    def take_archive(self, state, fits):
+        path = self.pick([path for path, (name, _, _) in state.archives.items() if fits(name)])
+        self.guest, self.saved, self.saved_disks = state.archives[path]
+        return path
+
+    def create(self, state, host, same_ids=()):
+        require(state.settings)
+        state.guests[self.guest] = replace(self.saved, host=host, runs=False, kept=True, optional=False)
+        for key, disk in self.saved_disks.items():
+            owned = ANY if self.saved.origin == "made" else False
+            restored = Disk(host=host, user=self.guest, mib=disk.mib, data=disk.data, owned=owned)
+            state.disks[key if key in same_ids else f"new {self.guest} {key}"] = restored
+
+    def apply(self, state):
+        require(self.guest not in state.guests)
+        self.set_aside(state)
+        self.create(state, self.to)
+
+    def set_aside(self, state):
+        """Disks that the guest has given up since the backup may become stale copies."""
+        for key in self.saved_disks.keys() & state.disks_of(None).keys():
+            state.change_disk(key, optional=True, name=ANY)
+
+
+class Replace(Restore):
+    kind, weight = "guest restore --replace", 6
+
+    def choose(self, state):
+        self.mostly(not self.take_guest(state).runs and not state.snapshots_of(self.guest))
+        path = self.take_archive(state, lambda name: name == self.guest)
+        if self.saved_disks.keys() != state.disks_of(self.guest).keys():
+            self.alone()  # The model can't say which disk an id will mean.
+        return f"guest restore {path} --replace"
+
+    def apply(self, state):
+        original = state.guests.get(self.guest)
+        require(not original or original.runs is not True)
+
+        former = state.disks_of(self.guest)
+        for key in former:
+            state.change_disk(key, user=None, owned=ANY, optional=True, name=ANY)
+        self.set_aside(state)
+        self.create(state, original.host if original else HOME, () if self.solitary else former)
+
+
+class TrialCopy(Restore):
+    kind, weight = "guest restore --name", 1
+
+    def choose(self, state):
+        require(len(state.guests) < GUESTS_MOST)
+        path = self.take_archive(state, lambda name: True)
+        self.guest, self.saved = self.lane.new_name("copy"), replace(self.saved, origin="copy")
+        self.to = self.pick(HOME)
+        return f"guest restore {path} {self.to} --name {self.guest} --env {self.env}"
+
+    def apply(self, state):
+        self.create(state, self.to)
+
+
+# ---- cancelling
+
+class CancelMigration(Action):
+    kind, weight = "handover cancel", 8
+
+    def choose(self, state):
+        require(any(isinstance(other, Migrate) for other in self.lane.under_way))
+        self.take_guest(state)
+        return f"handover cancel {self.guest}"
+
+
+class CancelOperation(Action):
+    kind, weight, works_abroad = "operation cancel", 12, True
+
+    def choose(self, state):
+        host = self.pick(self.lane.under_way).command.host
+        operations = [operation["id"] for operation in call(host.socket, "operation.list", {})
+                      if operation["state"] == "running" and operation["cancellable"]
+                      and env_of(operation.get("subject", "")) == self.env]
+        return f"operation cancel {self.pick(operations)}"
+
+
+# ---- xl
+
+class XlCommand:
+    """Like a Command, for a line to the simulated hypervisor."""
+    hung = False
+
+    def __init__(self, host, line):
+        self.host, self.line, self.began = host, line, time.monotonic()
+        try:
+            self.ok, self.said = True, host.sim(line)
+        except UNREACHABLE as error:
+            self.ok, self.said = False, str(error)
+
+    def end(self):
+        return self
+
+    def __str__(self):
+        return f"{self.host.name}$ xl {self.line} -> {self.said or 'ok'}"
+
+
+class Xl(Action):
+    def begin(self, host):
+        return XlCommand(host, self.words)
+
+
+class XlCreate(Xl):
+    kind, weight = "xl create", 6
+
+    def choose(self, state):
+        self.alone()
+        require(len(state.guests) < GUESTS_MOST and state.settings)
+        self.take_disk(state, [key for key, disk in state.disks_of(None).items() if disk.host in HOME])
+        self.guest, self.on = self.lane.new_name("xl"), state.disks[self.disk].host
+
+        bridge = call(self.lane.world.hosts[self.on].socket, "env.show", {"name": self.env})["bridge"]
+        return (f"create name={self.guest} uuid={uuid.UUID(bytes=self.dice.randbytes(16))} memory=64 maxmem=128 "
+                f"vcpus=1 cpu=5 used=32 mac=00:16:3e:{self.dice.randbytes(3).hex(':')} bridge={bridge} "
+                f"disk={self.disk}")
+
+    def apply(self, state):
+        state.guests[self.guest] = Guest(self.on, origin="xl", kept=False)
+        state.change_disk(self.disk, user=self.guest)
+
+
+class XlShutdown(Xl):
+    kind, weight = "xl shutdown", 0.5
+
+    def choose(self, state):
+        self.alone()
+        guest = self.take_guest(state)
+        require(guest.runs)
+        self.on = guest.host
+        return f"shutdown {self.guest}"
+
+    def apply(self, state):
+        state.stop(self.guest)

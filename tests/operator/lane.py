@@ -1,0 +1,259 @@
+"""A lane works on one environment at a time: it creates that, plays rounds, and removes all of it again.
+
+A round is one command or two at once. Then the lane waits for rest, and compares what it sees with the model. During
+an outage not everything can be seen, so the round goes on with further commands until the host is back."""
+import contextlib
+import itertools
+import random
+import tempfile
+import time
+
+import disk_actions
+import env_actions
+import guest_actions
+import refusals
+from lab import call
+from mishaps import FAILOVER
+from model import ANY, Impossible, State, distinct, outcomes, reconcile
+from observe import Observation, Restless
+from world import UNREACHABLE
+
+ROUNDS = 60
+GAPS = 0, 0, 0.01, 0.03, 0.1, 0.3  # seconds between two commands that are given at once
+REST_WITHIN, AGREE_WITHIN = 100, 25  # seconds, from the last command or outage
+
+
+class Abandoned(Exception):
+    """Nothing more can be learned from this environment."""
+
+
+class Lane:
+    def __init__(self, world, surveyor, letter, actions):
+        self.world, self.surveyor, self.letter, self.actions = world, surveyor, letter, actions
+        self.removed = set()
+
+    def run(self):
+        for number in itertools.count(1):
+            if self.world.ending.is_set():
+                return
+            with tempfile.TemporaryDirectory(dir=self.world.lab.dir) as self.folder:
+                try:
+                    self.live(f"{self.letter}{number}")
+                except Abandoned as why:
+                    self.world.fail(self.env, str(why))
+
+    def live(self, env):
+        self.env, self.dice, self.numbers = env, random.Random(f"{self.world.seed} {env}"), itertools.count(1)
+        self.has_discs, self.focus, self.history = self.dice.random() < 0.15, None, []
+        self.go_on_from(State(), [], time.monotonic())
+
+        # Each environment has its own favourites, so that rare sequences are common somewhere.
+        self.weights = [action.weight * self.dice.choice([0.3, 1, 1, 3]) for action in self.actions]
+        self.do(env_actions.Create)
+        for _ in range(ROUNDS):
+            if self.state.guests and self.state.settings and not self.world.ending.is_set():
+                self.play_round()
+        self.wind_up()
+
+    def go_on_from(self, state, copies, seen_at):
+        self.state, self.copies, self.seen_at = state, copies, seen_at
+        self.possible, self.passed = [state], [state]  # now; at any time in this round
+        self.round, self.under_way, self.writer = [], [], None
+        self.pending = []  # actions that have failed, and may still take effect
+
+    def new_name(self, what):
+        return f"{self.env}-{what}{next(self.numbers)}"
+
+    def mishaps(self):
+        return self.world.mishaps_since(self.seen_at)
+
+    # ---- giving commands
+
+    def choose(self, family=object):
+        """None if the dice have found nothing to do."""
+        is_abroad = self.state.guests[self.focus].abroad
+        for kind in self.dice.choices(self.actions, self.weights, k=100):
+            if issubclass(kind, family) and (kind.works_abroad or not is_abroad):
+                with contextlib.suppress(Impossible, *UNREACHABLE):
+                    return kind(self)
+
+    def begin(self, action):
+        if action:
+            host = self.world.hosts.get(action.on) or self.dice.choice([h for h in self.world.home if h.proc])
+            action.command = action.begin(host)
+            self.round.append(action)
+            self.history.append(action)
+            self.under_way.append(action)
+
+    def do(self, kind):
+        with contextlib.suppress(Impossible):
+            self.begin(kind(self))
+        self.finish()
+        self.check()
+
+    def play_round(self):
+        self.focus = self.dice.choice(sorted(self.state.guests))
+        if self.state.guests[self.focus].runs and self.dice.random() < 0.2:
+            self.let_write()
+
+        self.begin(first := self.choose())
+        has_company = first and not first.solitary
+        if self.dice.random() < 0.6 and has_company:
+            time.sleep(self.dice.choice(GAPS))
+            two_settings = isinstance(first, env_actions.Setting) and self.dice.random() < 0.5
+            self.begin(self.choose(env_actions.Setting if two_settings else object))
+        self.finish()
+        self.check(works_on=has_company)
+
+    def let_write(self):
+        """The next observation makes it stop."""
+        self.writer = self.focus
+        with contextlib.suppress(*UNREACHABLE):
+            self.world.hosts[self.state.guests[self.focus].host].sim(f"load {self.focus} writes=20")
+        time.sleep(0.15)
+
+    def work_during(self, outage):
+        """Gives one command early. Once the host counts as lost, an operator would start its guests elsewhere."""
+        if not outage.over.wait(self.dice.uniform(0, 4)):
+            self.begin(self.choose())
+            self.finish()
+
+        if not outage.over.wait(outage.began + FAILOVER - time.monotonic()):
+            lost = [name for name, guest in self.state.guests.items() if guest.host == outage.host.name]
+            self.focus = self.dice.choice(lost or [self.focus])
+            is_wanted = lost and self.state.protected and not self.state.guests[self.focus].runs
+            self.begin(self.choose((guest_actions.Start, env_actions.Start) if is_wanted else object))
+            self.finish()
+
+    # ---- judging
+
+    def meanwhile(self, state):
+        state = state.copy()
+        if self.writer:
+            state.let_write(self.writer)
+        for name, guest in state.guests.items():
+            if state.protected and not guest.kept:
+                state.change_guest(name, kept=ANY)
+
+        states = [state]
+        for mishap in self.mishaps():
+            worse = [state.copy() for state in states]
+            for state in worse:
+                mishap.consequences(state)
+            states = distinct(states + worse)
+        return states
+
+    def finish(self):
+        """Waits for the commands that are under way, and works out what may be true after them."""
+        actions, self.under_way = self.under_way, []
+        for action in actions:
+            self.world.log(self.env, action.command.end())
+            if isinstance(action, guest_actions.Xl):
+                self.world.note(action.kind)
+            else:
+                self.world.count(action.kind, action.command.ok)
+        if len(actions) > 1:
+            self.world.note("two commands at once")
+
+        anything = outcomes(self.possible, [], [action.apply for action in actions], self.meanwhile)
+        self.passed = distinct(self.passed + anything)
+        certain, uncertain = [], []
+        for action in actions:
+            case = refusals.Case(action, [other for other in self.round if other is not action], self.passed,
+                                 self.mishaps())
+            if complaint := refusals.complaint(case):
+                self.world.fail(self.env, f"{complaint}: {case}")
+            if refusals.is_open(case):
+                self.pending.append(action.apply)
+            elif action.has_effect():
+                certain.append(action.apply)
+            elif action.piecemeal:
+                uncertain.append(action.apply)
+
+        self.possible = outcomes(self.possible, certain, uncertain + self.pending, self.meanwhile)
+        if not self.possible:
+            self.possible = anything
+            if len({(action.job, action.guest, action.disk) for action in actions}) == len(actions):  # no repetition
+                self.world.fail(self.env, "should have been refused: " + "; ".join(str(a.command) for a in actions))
+
+    def look(self):
+        """Returns the state, the copies of disks, and the complaints."""
+        asks_domains = any(isinstance(action, env_actions.Setting) for action in self.round)  # That asks all hosts.
+        seen = Observation(self.world, self.surveyor, self.env, asks_domains)
+        if seen.state.settings:
+            seen.state.settings.setdefault("allowed", self.state.settings.get("allowed", False))
+
+        state, complaints = reconcile(outcomes(self.possible, [], [], self.meanwhile), seen.state)
+        return state, seen.copies, complaints
+
+    def check(self, works_on=False):
+        began, differs_since = time.monotonic(), None
+        while True:
+            if outage := self.world.outage():
+                if works_on:
+                    self.work_during(outage)
+                outage.over.wait()
+                if self.pending:
+                    time.sleep(max(0, outage.ended - time.monotonic()))
+                began, differs_since, works_on = time.monotonic(), None, False
+
+            now = time.monotonic()
+            try:
+                state, copies, complaints = self.look()
+                differs_since = differs_since or now
+                if not complaints or now > differs_since + AGREE_WITHIN:
+                    break
+            except (Restless, *UNREACHABLE) as why:
+                if now > began + REST_WITHIN:
+                    raise Abandoned(f"no rest: {why}{self.story()}")
+            time.sleep(min(2, (now - began) / 4))
+
+        if complaints:
+            self.world.fail(self.env, "; ".join(complaints) + self.story())
+        self.note_unordered_moves(state)
+        self.log_state(state, now - began)
+        self.go_on_from(state, copies, now)
+
+    def note_unordered_moves(self, state):
+        if any(action.kind in ("migrate", "env move", "env rehearse", "guest start") for action in self.round):
+            return
+        for name in state.guests.keys() & self.state.guests.keys():
+            if state.guests[name].host != self.state.guests[name].host:
+                self.world.note("guests moved by the policy or a failover")
+
+    def story(self):
+        events = [f"`{action.words}`" + " (failed)" * (not action.command.ok) for action in self.round]
+        return ", after " + ", ".join(map(str, events + self.mishaps())).replace(self.folder + "/", "")
+
+    def log_state(self, state, waited):
+        guests = [f"{name} {'runs' if g.runs else 'is off'} on {g.host}" for name, g in state.guests.items()]
+        self.world.log(self.env, f"-- after {waited:.1f} s: " + ", ".join(guests + ["protected"] * state.protected))
+
+    # ---- the end of an environment
+
+    def next_removal(self):
+        if any(guest.abroad and guest.origin != "made" for guest in self.state.guests.values()):
+            return env_actions.Move
+        for self.focus, guest in self.state.guests.items():
+            if guest.origin != "made" or not self.state.settings:
+                return guest_actions.Stop if guest.runs else guest_actions.Remove
+        if self.state.settings:
+            return env_actions.Remove
+        return disk_actions.Remove if self.state.disks else None
+
+    def wind_up(self):
+        attempts = 0
+        while kind := self.next_removal():
+            before = self.state
+            self.do(kind)
+            if self.state == before:
+                attempts += 1
+                if attempts == 8:
+                    raise Abandoned(f"`{kind.kind}` keeps failing")
+                time.sleep(2 * attempts)
+
+        # Stale copies of the disks that an operator has made or detached are his to remove.
+        for host, copy in self.copies:
+            with contextlib.suppress(*UNREACHABLE):
+                call(host.socket, "disk.remove", {"disk": copy["id"], "force": 1})
+        self.removed.add(self.env)

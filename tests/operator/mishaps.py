@@ -1,0 +1,190 @@
+"""What happens to the hosts while the lanes work, and what that may do to an environment."""
+import contextlib
+import glob
+import math
+import os
+import random
+import threading
+import time
+
+from command import Command
+from lab import call, wait_for
+from model import ANY, AWAY, HOME
+from mortal import kill
+from observe import domains_on
+from world import TENURE, UNREACHABLE
+
+AFTERMATH = 10  # seconds for which a mishap still explains things after all hosts have seen its end
+FAILOVER = 1.85 * TENURE
+
+
+class Mishap:
+    is_outage = False
+
+    def __init__(self, world, dice, host):
+        self.world, self.dice, self.host = world, dice, host
+        self.domain = world.home if host in world.home else world.away
+        self.began, self.ended, self.over = time.monotonic(), math.inf, threading.Event()
+
+    def happen(self):
+        self.world.mishaps.append(self)
+        self.world.note(self.kind)
+        self.world.log("hosts", f"{self} begins")
+        try:
+            self.play()
+        finally:
+            self.ended = time.monotonic() + AFTERMATH
+            self.over.set()
+            self.world.log("hosts", f"{self} is over")
+
+    def consequences(self, state):
+        """Changes the state into the worst that may follow. Each guest may also be spared."""
+
+    def __str__(self):
+        return f"{self.kind} of {self.host.name}"
+
+
+class Outage(Mishap):
+    is_outage = True
+    is_long = False
+
+    def last(self):
+        """Either nobody notices, or there is time for a failover and for commands after it."""
+        self.world.ending.wait(FAILOVER + 8 if self.is_long else self.dice.uniform(1, 4))
+
+    def await_return(self):
+        def knows_all(host):
+            known = [m for m in host.json("members") if m["state"] == "alive" and "memory_free_mib" in m]
+            return len(known) == len(self.domain)
+
+        wait_for(f"{self.host.name} is back", lambda: all(map(knows_all, self.domain)), 120)
+
+    def fail_over(self, state):
+        for name, guest in state.guests.items():
+            may_be_there = guest.host == self.host.name or isinstance(guest.host, tuple)
+            if state.protected and may_be_there and not guest.abroad:
+                state.move(name, HOME)
+                state.drop_snapshots(name)
+
+
+class Restart(Outage):
+    kind = "restart"
+
+    def play(self):
+        self.host.stop(seconds=90)
+        self.host.start()
+        self.await_return()
+
+
+class PowerCut(Outage):
+    kind = "power cut"
+    victims = ()
+
+    def play(self):
+        self.is_long = self.dice.random() < 0.5
+        kill(self.host)
+        self.victims = [domain["name"] for domain in domains_on(self.host)]
+        for pattern in "guests/*", "boot*", "watchdog", "disks/*.held":
+            for path in glob.glob(f"{self.host.dir}/sim/{pattern}"):
+                os.unlink(path)
+
+        self.last()
+        self.host.start()
+        self.await_return()
+
+    def consequences(self, state):
+        self.fail_over(state)
+        for name, guest in state.guests.items():
+            if name in self.victims and guest.kept is not True:
+                state.stop(name)
+                state.change_guest(name, runs=ANY)
+
+
+class CutLink(Outage):
+    kind = "cut link"
+
+    def play(self):
+        self.is_long = self.dice.random() < 0.4
+        self.host.link(False)
+        self.last()
+        self.host.link(True)
+        self.await_return()
+
+    def consequences(self, state):
+        self.fail_over(state)
+
+
+class Policy(Mishap):
+    """Violin migrates guests by itself meanwhile."""
+
+    def order(self, words):
+        """Only an outage may keep it from succeeding."""
+        while True:
+            if outage := self.world.outage():
+                outage.over.wait()
+            command = Command(self.dice.choice(self.domain), words).end()
+            self.world.log("hosts", command)
+            self.world.count(words.split()[0], command.ok)
+            if command.ok:
+                return
+            assert any(mishap.is_outage for mishap in self.world.mishaps_since(command.began)), str(command)
+            time.sleep(1)
+
+
+class Drain(Policy):
+    kind, commands = "drain", ("drain", "undrain")
+
+    def play(self):
+        self.order(f"drain {self.host.name} --within-domain")
+        self.world.ending.wait(self.dice.uniform(3, 10))
+        self.order(f"undrain {self.host.name}")
+
+    def consequences(self, state):
+        for name, guest in state.guests.items():
+            if guest.host == self.host.name:
+                state.move(name, tuple(host.name for host in self.domain))
+
+
+class Overload(Policy):
+    """In mode `auto`, the guests of one host want all their CPU time, and more memory."""
+    kind, commands = "overload", ("mode",)
+
+    def load(self, busy_host):
+        for host in self.world.lab.hosts:
+            for domain in domains_on(host):
+                with contextlib.suppress(*UNREACHABLE):
+                    host.sim(f"load {domain['name']} " + ("cpu=200 used=60" if host is busy_host else "cpu=5 used=32"))
+
+    def play(self):
+        self.host = max(self.domain, key=lambda host: len(domains_on(host)))
+        self.order("mode --domain auto")
+        for _ in range(10):  # The policy acts after three of its evaluations.
+            self.load(self.host)
+            self.world.ending.wait(3)
+
+        self.order("mode --domain observe")
+        self.load(None)
+        wait_for("all hosts observe",
+                 lambda: all(call(host.socket, "mode.get", {})["mode"] == "observe" for host in self.domain), 180)
+
+    def consequences(self, state):
+        for name in state.guests:
+            state.move(name, HOME + AWAY if state.settings.get("allowed") else HOME)
+
+
+OUTAGES, POLICIES = (Restart, PowerCut, CutLink), (Overload, Drain)
+
+
+def cause(world, kinds):
+    """Plays these kinds in shuffled turns, so that a short run has all of them."""
+    dice = random.Random(f"{world.seed} {[kind.kind for kind in kinds]}")
+
+    # A leak shows only in a process that lives long, so one host of each domain is never restarted.
+    spared = [hosts[world.seed % len(hosts)] for hosts in (world.home, world.away)]
+    while kinds:
+        for kind in dice.sample(kinds, len(kinds)):
+            if world.ending.wait(dice.uniform(10, 25) if len(world.mishaps) < 5 else dice.uniform(25, 60)):
+                return
+            hosts = [host for host in world.home * 3 + world.away
+                     if kind not in (Restart, PowerCut) or host not in spared]
+            kind(world, dice, dice.choice(hosts)).happen()

@@ -1,0 +1,324 @@
+"""Why a command may fail. An error is explained if it gives a reason that the model knows to be true."""
+import re
+
+from jobs import TABLE
+from model import AWAY, allows
+
+REASONS = []
+REMOVALS = "guest remove", "guest forget", "env resize", "env apply", "env remove"
+UNSURE = "may have been carried out|goes on trying|stays ordered|may still do so|closed the connection"
+
+
+class Case:
+    """A command that has ended, the others of its round, the states that it may have met, and the mishaps."""
+
+    def __init__(self, action, others, states, mishaps):
+        self.action, self.others, self.states, self.mishaps = action, others, states, mishaps
+        self.command = action.command
+
+    def state(self, condition):
+        return any(map(condition, self.states))
+
+    def names(self, state):
+        return [self.action.guest] if self.action.guest else list(state.guests)
+
+    def guest(self, condition):
+        """Was that true of its guest, or of any guest if the command is for the environment?"""
+        return any(condition(state.guests[name]) for state in self.states for name in self.names(state)
+                   if name in state.guests)
+
+    def disk(self, condition):
+        """The same for its disk, or for any disk of its guests."""
+        return any(condition(disk) for state in self.states for key, disk in state.disks.items()
+                   if (key == self.action.disk if self.action.disk else disk.user in self.names(state)))
+
+    def is_a(self, *kinds):
+        return self.action.kind.startswith(kinds)
+
+    def beside(self, *kinds):
+        return any(other.kind.startswith(kinds) for other in self.others)
+
+    def during(self, *kinds):
+        return any(mishap.kind in kinds for mishap in self.mishaps)
+
+    def __str__(self):
+        beside = [other.kind for other in self.others] + list(map(str, self.mishaps))
+        return f"{self.command} [beside {', '.join(beside) or 'nothing'}]"
+
+
+def complaint(case):
+    """What is wrong with the way in which the command has ended, or None."""
+    command = case.command
+    if command.ok or case.is_a("xl "):
+        return None
+    if command.hung:
+        return "never ends"
+    if not any(pattern.search(command.error) and is_true(case) for pattern, is_true in REASONS):
+        return "unexplained"
+
+
+def is_open(case):
+    """Has the command said that its outcome is unknown?"""
+    if case.is_a("xl "):
+        return outage(case) or policy(case)
+    return bool(re.search(UNSURE, case.command.said))
+
+
+def explains(*patterns):
+    def register(is_true):
+        REASONS.append((re.compile("|".join(patterns)), is_true))
+        return is_true
+    return register
+
+
+def outage(case):
+    return any(mishap.is_outage for mishap in case.mishaps)
+
+
+def policy(case):
+    return case.during("drain", "overload")
+
+
+# ---- two jobs for one guest
+
+JOBS = {"is migrating": ["migrate", "env.move"], "is being backed up": ["guest.backup"],
+        "is being restored": ["guest.restore"], "is getting a snapshot": ["guest.snapshot"],
+        "is having a snapshot removed": ["guest.snapshot.remove"], "is being rolled back": ["guest.rollback"],
+        "is busy with `disk grow`": ["disk.grow"], "is busy with `disk move`": ["disk.move"],
+        "is getting a disk": ["disk.attach"], "is giving up a disk": ["disk.detach"]}
+
+
+def jobs_beside(case):
+    jobs = {other.job for other in case.others}
+    start_may_migrate = case.beside("guest start") and case.state(lambda state: state.rules)
+    if policy(case) or start_may_migrate or case.beside("env move"):
+        jobs.add("migrate")
+    return jobs
+
+
+@explains(*JOBS)
+def the_table_of_jobs_says_so(case):
+    """A job that must wait gives up only if an outage holds the other one up, or a whole environment moves."""
+    named = {job for phrase, jobs in JOBS.items() if phrase in case.command.error for job in jobs}
+    refusing = "RrPEWw" if outage(case) or case.beside("env move") else "RrPE"
+    return case.action.job and any(TABLE[case.action.job][job] in refusing for job in named & jobs_beside(case))
+
+
+@explains("cancelled")
+def it_was_cancelled(case):
+    return case.beside("handover cancel", "operation cancel")
+
+
+@explains("too late", "no guest .* is migrating", "point of no return", "has ended already")
+def there_is_nothing_to_cancel(case):
+    return case.is_a("handover cancel", "operation cancel")
+
+
+@explains("being stopped by force")
+def a_forced_stop_ends_a_migration(case):
+    return case.beside("guest stop --force")
+
+
+# ---- guests
+
+@explains("isn't off")
+def the_guest_runs(case):
+    return case.guest(lambda guest: guest.runs)
+
+
+@explains("is off")
+def the_guest_is_off(case):
+    return case.guest(lambda guest: guest.runs is not True)
+
+
+@explains("no guest `", "belongs to host")
+def there_is_no_such_guest(case):
+    is_gone = case.action.guest and case.state(lambda state: case.action.guest not in state.guests)
+    return is_gone or case.guest(lambda guest: guest.optional)
+
+
+@explains("Violin has made .*: use `violin guest remove")
+def violin_has_made_it(case):
+    return case.guest(lambda guest: guest.origin == "made")
+
+
+@explains(r"is on host\d already")
+def it_is_there_already(case):
+    return case.guest(lambda guest: allows(guest.host, case.action.to))
+
+
+@explains(r"rule \d+ \(")
+def a_rule_forbids_it(case):
+    return case.state(lambda state: state.rules)
+
+
+# ---- disks and snapshots
+
+@explains("no guest on this host has that disk")
+def the_disk_is_free(case):
+    return case.disk(lambda disk: disk.user is None) or there_is_no_such_disk(case)
+
+
+@explains("no disk `", "was removed meanwhile")
+def there_is_no_such_disk(case):
+    return case.action.disk and case.state(lambda state: case.action.disk not in state.disks)
+
+
+@explains("has .* already: use `violin disk detach", "has it: use `violin disk detach")
+def the_disk_is_attached(case):
+    return case.disk(lambda disk: disk.user)
+
+
+@explains("no guest .* on this host", "is an old copy on this host", "no disk `")
+def the_disk_and_the_guest_are_apart(case):
+    """`disk attach` stays on a host that has any copy of the disk."""
+    return case.is_a("disk attach") and (
+        case.guest(lambda guest: case.disk(lambda disk: disk.host != guest.host))
+        or any(host is case.command.host and copy["id"] == case.action.disk for host, copy in case.action.lane.copies))
+
+
+@explains("isn't in `disk-pool`")
+def the_disk_is_outside_the_pool(case):
+    return case.disk(lambda disk: disk.pooled is not True)
+
+
+@explains("would lose the .* snapshot", "snapshots would be lost", "its snapshots need a `disk-pool`")
+def it_has_snapshots(case):
+    return case.disk(lambda disk: disk.snapshots)
+
+
+@explains("may have a newer copy")
+def it_has_several_stale_copies(case):
+    return sum(copy["id"] == case.action.disk for _, copy in case.action.lane.copies) > 1
+
+
+@explains("have just changed", "it has just grown", "hasn't the true copy of one of its disks")
+def disks_have_changed_since_the_archive_was_begun(case):
+    return case.is_a("guest backup") and case.beside("disk attach", "disk detach", "disk grow", "guest restore",
+                                                     *REMOVALS)
+
+
+@explains("its standby copy is being made or given up", "isn't ready for it")
+def its_protection_may_be_changing(case):
+    return case.is_a("guest backup", "env rehearse") and it_is_protected(case)
+
+
+@explains("has no pool")
+def there_is_no_pool(case):
+    return not case.action.lane.world.has_pools
+
+
+@explains("has no snapshot `")
+def there_is_no_such_snapshot(case):
+    return case.state(lambda state: case.action.name not in state.snapshots_of(*case.names(state)))
+
+
+# ---- environments
+
+@explains("differ from the file")
+def guests_were_changed(case):
+    changing = "guest set", "guest eject", "guest restore", "disk attach", "disk detach", "disk grow"
+    return any(action.kind.startswith(changing) for action in case.action.lane.history)
+
+
+@explains("has a job already", "environment is being removed")
+def another_command_has_the_environment(case):
+    return case.beside("env start", "env stop", "env resize", "env apply", "env remove")
+
+
+@explains("has migrated meanwhile, or was removed")
+def a_guest_is_removed(case):
+    return case.beside(*REMOVALS)
+
+
+@explains("no environment `")
+def there_is_no_such_environment(case):
+    return case.state(lambda state: not state.settings)
+
+
+@explains("Violin has made no guest of it")
+def it_has_no_made_guest(case):
+    return case.state(lambda state: not state.made())
+
+
+@explains("no guest .* is known: use its UUID")
+def a_rule_names_a_guest_that_is_not_at_home(case):
+    return case.state(lambda state: any(name not in state.guests or state.guests[name].abroad
+                                        for name in case.action.named))
+
+
+@explains("is protected")
+def it_is_protected(case):
+    return case.state(lambda state: state.protected)
+
+
+# ---- the other domain
+
+@explains("has guests in (another|the) domain")
+def some_guest_is_abroad(case):
+    return case.state(lambda state: any(guest.abroad for guest in state.guests.values())) or case.beside("env move")
+
+
+@explains("no guest .* on this host", "no disk `", "only the true copy")
+def it_is_abroad(case):
+    return not case.action.works_abroad and (case.guest(lambda guest: guest.abroad) or
+                                             case.disk(lambda disk: disk.host in AWAY))
+
+
+@explains("no guest of .* is in another one")
+def all_guests_are_at_home(case):
+    return case.state(lambda state: not any(guest.abroad for guest in state.guests.values()))
+
+
+@explains("no guest of it in this domain may move")
+def no_guest_may_move(case):
+    return case.state(lambda state: all(guest.runs is not True or state.snapshots_of(name)
+                                        for name, guest in state.guests.items()))
+
+
+@explains("or had them a moment ago")
+def a_move_has_left_a_lease(case):
+    return any(action.kind == "env move" and action.command.began > case.command.began - 180
+               for action in case.action.lane.history)
+
+
+@explains("may not be in away")
+def it_is_not_allowed_there(case):
+    return case.state(lambda state: not state.settings.get("allowed"))
+
+
+@explains("it is moving already")
+def it_is_moving(case):
+    return case.beside("env move") or case.during("overload")
+
+
+@explains("another environment of your domain is moving here already")
+def other_environments_are_moving(case):
+    """A failed move keeps its reservation for two minutes."""
+    moves = [action for lane in case.action.lane.world.lanes for action in lane.history
+             if action.kind == "env move" and action is not case.action]
+    return any(move.command.began > case.command.began - 180 for move in moves)
+
+
+# ---- mishaps
+
+@explains("does(n't| not) answer", "is absent", "no living member", "has restarted Violin", "may have been carried out",
+          "no host of this domain confirms", "only the true copy", "there is no operation", "belongs to host",
+          "is known: use its UUID")
+def a_host_is_away(case):
+    return outage(case)
+
+
+@explains("no peer answers", "the peer closed the connection")
+def its_own_host_is_down(case):
+    return any(mishap.host is case.command.host for mishap in case.mishaps if mishap.kind in ("restart", "power cut"))
+
+
+@explains("is being drained")
+def a_host_is_drained(case):
+    return case.during("drain")
+
+
+@explains("of a CPU, .* are free")
+def a_host_is_overloaded(case):
+    return case.during("overload")

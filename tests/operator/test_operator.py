@@ -1,0 +1,88 @@
+#!/usr/bin/env python3
+"""The operator knows every command, and its judges can say no. No lab is needed."""
+import os
+import re
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+sys.path.append(str(Path(__file__).resolve().parents[1] / "net"))
+
+import lane  # noqa: E402, F401; it registers all actions
+import refusals  # noqa: E402
+from action import ACTIONS  # noqa: E402
+from checks import Sample, growth  # noqa: E402
+from excused import EXCUSED  # noqa: E402
+from harness import main, test  # noqa: E402
+from lab import ROOT, run  # noqa: E402
+from mishaps import POLICIES  # noqa: E402
+from model import Bytes, Disk, Guest, State, outcomes, reconcile  # noqa: E402
+
+
+def shop(**disk):
+    return State({"web": Guest("host1")}, {"id": Disk("data", "host1", "web", **disk)}, {"priority": 50})
+
+
+@test
+def each_command_is_played_or_excused():
+    completion = run(os.environ.get("VIOLIN") or f"{ROOT}/build/violin", "manual", "bash-completion").stdout
+    commands = set(re.findall(r"^    '([a-z -]+)'\) args=", completion, re.M))
+    families = {command.split()[0] for command in commands if " " in command}
+    played = {re.split(r" --| \(", action.kind)[0] for action in ACTIONS if not action.kind.startswith("xl ")}
+    played |= {command for mishap in POLICIES for command in mishap.commands}
+    excused = {command for commands in EXCUSED.values() for command in commands}
+
+    missing = commands - families - played - excused
+    assert not missing, f"add {sorted(missing)} to tests/operator/, as actions or to excused.py"
+    assert played | excused <= commands, f"these aren't commands: {(played | excused) - commands}"
+    assert not played & excused, played & excused
+
+
+@test
+def a_detached_disk_must_outlive_its_guest():
+    def detach(state):
+        state.change_disk("id", user=None, owned=False, detached=True)
+
+    def complaints(certain, uncertain):
+        possible = outcomes([shop(owned=True)], [lambda s: s.remove("web"), *certain], uncertain, lambda s: [s])
+        return reconcile(possible, State(settings={"priority": 50}))[1]
+
+    assert complaints([detach], []) == ["disk data (id) is deleted, although it was detached"]
+    assert not complaints([], [detach])
+
+
+@test
+def bytes_and_settings_must_stay():
+    written, overwritten = frozenset({(3, 111)}), Bytes(frozenset({(3, 222)}))
+    assert reconcile([shop(data=Bytes(written))], shop(data=overwritten))[1]
+    assert not reconcile([shop(data=Bytes(written, True))], shop(data=overwritten))[1]
+    assert reconcile([shop(data=Bytes(written, True))], shop())[1]
+
+    ruled = shop()
+    ruled.change_setting("rule spread", True)
+    assert reconcile([ruled], shop())[1]
+
+
+@test
+def a_refusal_needs_a_true_reason():
+    def complaint(error, *jobs):
+        command = SimpleNamespace(ok=False, hung=False, error=error)
+        action = SimpleNamespace(kind="guest remove", job="guest.remove", guest="web", disk=None, command=command)
+        others = [SimpleNamespace(kind=job, job=job) for job in jobs]
+        return refusals.complaint(refusals.Case(action, others, [shop()], []))
+
+    assert not complaint("web isn't off") and complaint("web is off")
+    assert not complaint("web is migrating", "migrate") and complaint("web is migrating")
+    assert complaint("web is being backed up", "guest.backup"), "the table lets both run"
+    assert complaint("host2 doesn't answer") and complaint("something new")
+
+
+@test
+def memory_must_level_off():
+    commands = range(0, 10000, 10)
+    assert growth([Sample(n, 13 + n / 500, 30) for n in commands])
+    assert growth([Sample(n, 13, 30 + n / 10) for n in commands])
+    assert not growth([Sample(n, 13 + min(n, 2000) / 100 + 20 * (n % 70 == 0), 30) for n in commands])
+
+
+main()
