@@ -3,11 +3,13 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/client/cli/command.h"
 
 #define MISSING_NAMED 5
-#define SEARCHES      4 /* for a guest or disk that migrates on while the command waits */
+#define SEARCHES      6   /* for a guest or disk that migrates on while the command waits */
+#define TRANSIT_MS    200 /* times the number of searches so far */
 
 static int use_other(struct cli_client *c)
 {
@@ -110,17 +112,52 @@ static const msgpack_object *locate(struct cli_client *c, const char *kind)
     return roster;
 }
 
-/* After an error of this host. False: that error stands, and is printed. */
-static bool go_where_it_is(struct cli_client *c, const char *kind)
+/* The error of this host stays, in case that no other has it either. */
+static const msgpack_object *search(struct cli_client *c, const char *kind)
 {
-    const msgpack_object *there;
     bool quiet = c->quiet;
     int code = c->code;
 
     const msgpack_object *r = locate(c, kind);
     c->quiet = quiet;
     c->code = code;
-    if (!(there = choose(c, r)) || !cli_get_text(there, "host_id", c->other, sizeof c->other))
+    return r;
+}
+
+static bool is_in_transit(const msgpack_object *roster)
+{
+    for (const msgpack_object *place = NULL; cli_each(cli_get(roster, "found"), &place);)
+        if (cli_text_is(place, "state", "migrating") || cli_text_is(place, "state", "arriving"))
+            return true;
+    return false;
+}
+
+static bool is_here(const msgpack_object *roster)
+{
+    const msgpack_object *found = cli_get(roster, "found");
+
+    for (const msgpack_object *place = NULL; cli_each(found, &place);)
+        if (cli_is_true(place, "here") && counts(found, place))
+            return true;
+    return false;
+}
+
+/* A host says that it lacks the guest, although the search has found it there. Then the guest is
+ * between two hosts, or has migrated between the two questions. */
+static bool has_slipped(const struct cli_client *c, bool in_transit, unsigned searches)
+{
+    bool lacks_guest = strstr(c->error, PHRASE_NO_GUEST) || strstr(c->error, PHRASE_USE_THERE);
+
+    return c->code == VI_ENOTFOUND && lacks_guest &&
+           searches < (in_transit ? SEARCHES : SEARCHES / 2);
+}
+
+/* False: the error of this host stands, and is printed. */
+static bool go_where_it_is(struct cli_client *c, const msgpack_object *roster)
+{
+    const msgpack_object *there = choose(c, roster);
+
+    if (!there || !cli_get_text(there, "host_id", c->other, sizeof c->other))
         return false;
 
     c->found = true;
@@ -179,7 +216,8 @@ static void come_back(struct cli_client *c)
 }
 
 /* Tries this host, and then the one that has the guest or disk. If the call has waited there, a
- * migration may have taken that away, so the search begins anew. */
+ * migration may have taken that away, so the search begins anew. It also does near the end of a
+ * migration, when neither host takes commands for the guest. */
 static int call_where_it_is(struct cli_client *c, const char *kind, const char *method,
                             const struct cli_param *params, msgpack_object *result)
 {
@@ -190,13 +228,22 @@ static int call_where_it_is(struct cli_client *c, const char *kind, const char *
         err = call_quietly(c, method, params, result, &has_waited);
         if (!may_be_elsewhere(c, err))
             break;
-        if (!go_where_it_is(c, kind) || (err = use_other(c)))
+
+        const msgpack_object *roster = search(c, kind);
+        bool migrates = is_in_transit(roster);
+        if (is_here(roster) && has_slipped(c, migrates, searches)) {
+            cli_pause(migrates ? searches * TRANSIT_MS : 0);
+            continue;
+        }
+        if (!go_where_it_is(c, roster) || (err = use_other(c)))
             return err;
 
         err = call_quietly(c, method, params, result, &has_waited);
-        if (!has_waited || !may_be_elsewhere(c, err) || searches == SEARCHES)
+        bool may_have_left = has_waited || has_slipped(c, migrates, searches);
+        if (!may_have_left || !may_be_elsewhere(c, err) || searches == SEARCHES)
             break;
         come_back(c);
+        cli_pause(migrates ? searches * TRANSIT_MS : 0);
     }
     return err == CLI_FAILED && c->code && !c->quiet ? cli_print_error(c) : err;
 }

@@ -71,7 +71,7 @@ static void add_status(const struct daemon *d, struct roster_entry *e)
     struct guest_status s = guest_status(d->keeper, &e->id);
     vi_time ms = s.view.age / VI_MSEC;
 
-    if (!e->state[0]) /* else it is being restored */
+    if (!e->state[0]) /* else it is being restored, or is in transit */
         snprintf(e->state, sizeof e->state, "%s", guest_state_as(&s, AS_LOCATE));
     e->status = (uint8_t)s.state;
     e->reason = (uint8_t)s.reason;
@@ -124,6 +124,23 @@ static void add_restored(struct daemon *d, const struct roster_question *q, stru
         snprintf(e.name, sizeof e.name, "%s", g->name);
         if (is_meant(q, g->name, &g->uuid))
             roster_page_add(p, &q->after, &e);
+    }
+}
+
+/* Near the end of its migration, a guest that is off has neither a domain nor a record. */
+static void add_in_transit(struct daemon *d, const struct roster_question *q, struct roster_page *p)
+{
+    struct handover_view v;
+
+    for (unsigned pos = 0; q->name[0] && handover_next(d->handovers, &pos, &v);) {
+        struct roster_entry e = {.id = v.guest->uuid, .env = v.guest->env};
+        if (v.over || !v.guest->off || !host_is_moving(d, &e.id) ||
+            !is_meant(q, v.guest->name, &e.id))
+            continue;
+
+        snprintf(e.name, sizeof e.name, "%s", v.guest->name);
+        strcpy(e.state, v.role == HANDOVER_SOURCE ? "migrating" : "arriving");
+        roster_page_add(p, &q->after, &e);
     }
 }
 
@@ -225,6 +242,7 @@ int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8
         add_listed(d, NULL, &q, &p);
         add_kept(d, NULL, &q, &p);
         add_restored(d, &q, &p);
+        add_in_transit(d, &q, &p);
     }
     for (unsigned i = 0; i < p.n && !q.disks; i++) {
         add_status(d, &p.entry[i]);
