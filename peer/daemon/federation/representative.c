@@ -465,6 +465,14 @@ static bool rules_of(struct daemon *d, const struct gossip_record *r, bool ours)
     return e && ours == !strcmp(e->def.home, d->me.cert.domain) && (!ours || e->def.n_allowed);
 }
 
+/* Domains that have heard of an environment must also hear of its last `env deny`, and its end. */
+static bool has_gone_out(const struct daemon *d, const struct gossip_record *r)
+{
+    struct gossip_record earlier;
+
+    return gossip_record_get(d->federation->gossip, r->kind, &r->key, &earlier);
+}
+
 /* Does a record of the domain's gossip concern other domains? */
 static bool goes_out(struct daemon *d, const struct gossip_record *r)
 {
@@ -472,8 +480,8 @@ static bool goes_out(struct daemon *d, const struct gossip_record *r)
     struct federation_presence p;
     struct cert c;
     if (r->kind == ENV_RECORD_DEFINITION)
-        return !env_definition_decode(&e, r->bytes, r->len) && e.n_allowed &&
-               !strcmp(e.home, d->me.cert.domain);
+        return !env_definition_decode(&e, r->bytes, r->len) &&
+               (e.n_allowed || has_gone_out(d, r)) && !strcmp(e.home, d->me.cert.domain);
     if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION ||
         r->kind == ENV_RECORD_GRANT)
         return rules_of(d, r, true);
