@@ -236,7 +236,7 @@ static struct disk_info *listed_as(struct disk_job *j, const struct disk_record 
             return &j->list[i];
     if (j->n == DISKS_MAX || !r->sectors)
         return NULL;
-    j->list[j->n].record = *r;
+    j->list[j->n] = (struct disk_info){.record = *r};
     return &j->list[j->n++];
 }
 

@@ -67,7 +67,8 @@ static void list_work(struct disk_job *j)
 
     unsigned n = disk_store_count(h->store);
     j->space = (struct disk_space){disk_store_room(h->store), disk_store_pool(h->store)};
-    j->list = calloc(DISKS_MAX, sizeof *j->list);
+    /* To clear all of it would touch megabytes for each list. */
+    j->list = malloc(DISKS_MAX * sizeof *j->list);
     if (!j->list) {
         j->err = VI_ENOMEM;
         return;
@@ -76,7 +77,7 @@ static void list_work(struct disk_job *j)
     for (unsigned i = 0; i < n; i++) {
         struct disk_info *d = &j->list[i];
         char why[DISK_WHY];
-        d->record = *disk_store_at(h->store, i);
+        *d = (struct disk_info){.record = *disk_store_at(h->store, i)};
         d->busy = disk_store_used(h->store, &d->record.id);
         (void)disk_store_holds(h->store, &d->record.id, &d->hold, why, sizeof why);
         d->in_file = disk_store_in_file(h->store, &d->record);
