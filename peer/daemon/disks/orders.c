@@ -433,8 +433,9 @@ static void remove_copy(struct daemon *d, struct rpc_call *call, const struct di
     if (!o)
         return;
     memcpy(o->name, k->record.name, sizeof o->name);
-    o->unused = unused;
     const char *user = k->record.kind == DISK_TRUE ? recorded_user(d, k) : NULL;
+    bool outlasts_its_guest = k->record.kind == DISK_TRUE && !user && k->hold != DISK_FREE;
+    o->unused = unused || outlasts_its_guest; /* its standby copy is about to be given up */
     snprintf(o->guest_name, sizeof o->guest_name, "%s", user ? user : "");
     host_disk_is_unwanted(d, &k->record.id);
     if (k->record.kind == DISK_ARRIVING) /* its migration is forgotten, and can't discard it */

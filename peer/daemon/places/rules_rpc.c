@@ -164,47 +164,73 @@ static const struct gather_kind names_gathering = {.method = CALL_GUEST,
                                                    .answer = take_uuid,
                                                    .done = made};
 
+static void ask_host(struct making *m, const struct vi_id *host, unsigned guest)
+{
+    if (m->n_asked == ASKED_MOST)
+        return;
+    m->asked[m->n_asked].host = *host;
+    m->asked[m->n_asked++].guest = guest;
+}
+
 static void ask_for(struct making *m, const struct env *e, unsigned guest)
 {
     m->env_id = e->def.id;
-    for (unsigned i = 0; i < e->n_participants && m->n_asked < ASKED_MOST; i++) {
-        m->asked[m->n_asked].host = e->participants[i];
-        m->asked[m->n_asked++].guest = guest;
+    for (unsigned i = 0; i < e->n_participants; i++)
+        ask_host(m, &e->participants[i], guest);
+}
+
+/* A guest reaches a host before the news that this takes part. */
+static void ask_others(struct making *m, const struct env *e)
+{
+    const struct gossip *g = m->d->gossip;
+    struct gossip_member other;
+
+    for (size_t pos = 0; !gossip_is_large(g) && gossip_member_next(g, &pos, &other);) {
+        if (other.self || !member_may_live(&other) || envs_has_host(e, &other.id))
+            continue;
+        for (unsigned i = 0; i < m->rule.n; i++)
+            if (!m->known[i])
+                ask_host(m, &other.id, i);
     }
+}
+
+/* Whether it runs or is off. */
+static bool find_here(struct daemon *d, const struct vi_id *env, const char *name,
+                      struct vi_id *out)
+{
+    struct found_guest g;
+    if (!host_find_by_name(d, name, &g))
+        return false;
+
+    const struct env *e = g.listed ? envs_of_guest(d, g.listed) : envs_by_id(d, &g.kept->is.env);
+    *out = g.uuid;
+    return e && vi_id_equal(&e->def.id, env);
 }
 
 int places_rules_named(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out)
 {
     char name[NAME_MAX_LEN];
-    struct vi_id env;
+    struct vi_id env, guest;
     if (len <= VI_ID_SIZE || len - VI_ID_SIZE >= sizeof name)
         return VI_EPROTO;
     memcpy(env.b, body, VI_ID_SIZE);
     memcpy(name, body + VI_ID_SIZE, len - VI_ID_SIZE);
     name[len - VI_ID_SIZE] = 0;
-    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
-        const struct env *e = envs_of_guest(d, g);
-        if (e && vi_id_equal(&e->def.id, &env) && !g->incoming && !strcmp(g->name, name)) {
-            memcpy(out, g->uuid.b, VI_ID_SIZE);
-            return VI_ID_SIZE;
-        }
-    }
-    return VI_ENOTFOUND;
+    if (!find_here(d, &env, name, &guest))
+        return VI_ENOTFOUND;
+
+    memcpy(out, guest.b, VI_ID_SIZE);
+    return VI_ID_SIZE;
 }
 
 /* Finds a guest without asking other hosts: by its name on this host, by its UUID, or by the first
  * digits of a UUID that another host states. */
 static bool known_here(struct daemon *d, const struct env *e, const char *name, struct vi_id *out)
 {
-    const struct hv_guest *g = host_guest_named(d, name);
     struct switch_place p;
     unsigned pos = 0;
     char text[VI_UUID_TEXT];
-    if (g && envs_of_guest(d, g) == e) {
-        *out = g->uuid;
-        return true;
-    }
-    if (vi_id_parse(out, name) == 0)
+    if (find_here(d, &e->def.id, name, out) || vi_id_parse(out, name) == 0)
         return true;
     while (strlen(name) >= UUID_LEAST && switch_place_next(d->vswitch, &e->def.id, &pos, &p))
         if (!p.learned && !strncmp(vi_uuid_format(&p.guest, text), name, strlen(name))) {
@@ -280,6 +306,7 @@ void places_do_env_rule(struct daemon *d, struct rpc_call *call)
         else
             ask_for(m, e, i);
     }
+    ask_others(m, e);
     gather_begin(m, m->n_asked);
 }
 

@@ -310,6 +310,10 @@ vi_time policy_off_deadline(const struct daemon *d)
 static struct errand *errand_for(struct daemon *d, struct rpc_call *call, const struct vi_id *guest)
 {
     struct errand *e = errand_of(d, guest);
+    if (e && e->kind == ERRAND_START && !host_is_moving(d, guest)) {
+        rpc_error(call, VI_EAGAIN, "it is just being started: try again in a moment");
+        return NULL;
+    }
     if (e || host_is_moving(d, guest)) {
         rpc_error(call, VI_ESTATE, "it is migrating already: see `violin handover list`");
         return NULL;

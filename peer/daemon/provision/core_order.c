@@ -397,9 +397,9 @@ static void seek(struct provision *m, vi_time now, struct provision_job *j,
                  struct provision_item *t)
 {
     if (now - t->left_at > SEEK_MOST) {
-        provision_say(t->why, "it has migrated meanwhile; try again");
+        provision_say(t->why, "it has migrated meanwhile, or was removed; try again");
         j->err = VI_EAGAIN;
-        provision_say(j->why, "a guest has migrated meanwhile; try again");
+        provision_say(j->why, "a guest has migrated meanwhile, or was removed; try again");
         t->done = true;
         return;
     }

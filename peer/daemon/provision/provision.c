@@ -14,10 +14,10 @@
 #include "peer/daemon/federation/visitors.h"
 
 /* An environment's definition is removed once no host takes part in it any more. A host may still
- * do so for the length of a lease of an environment move. If no guest had to be removed, the hosts
- * that take part have guests that Violin didn't make, and waiting is in vain. */
+ * do so for the length of a lease of an environment move. If no guest had to be removed, only the
+ * news of an earlier removal may still be on its way. */
 #define CLOSE_MOST  (2 * VI_MIN)
-#define CLOSE_SOON  (1 * VI_SEC)
+#define CLOSE_SOON  (8 * VI_SEC)
 #define CLOSE_EVERY (500 * VI_MSEC) /* how often it is tried */
 
 /* ---- the core's questions ---- */

@@ -355,6 +355,10 @@ static void begin(struct making *m)
     else if (!err)
         err = provision_begin(core, daemon_now(), &m->job, &e->def.id, e->def.name, &m->spec,
                               m->first, m->guests, m->head, &m->head_host, fresh, why, sizeof why);
+
+    /* So other hosts have it when the command ends. If that fails, the environment goes with it. */
+    if (!err && fresh && !m->look)
+        provision_keep_template(m->d, envs_by_id(m->d, &e->def.id), &m->spec);
     if (err && fresh)
         (void)envs_remove(m->d, m->name, gone, sizeof gone);
     if (!rpc_failed(m->call, err, why))
