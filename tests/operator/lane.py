@@ -156,11 +156,11 @@ class Lane:
             self.world.note("two commands at once")
 
         anything = outcomes(self.possible, [], [action.apply for action in actions], self.meanwhile)
-        self.passed = distinct(self.passed + anything)
         certain, uncertain = [], []
         for action in actions:
-            case = refusals.Case(action, [other for other in self.round if other is not action], self.passed,
-                                 self.mishaps())
+            beside = [other.apply for other in actions if other is not action]
+            met = self.passed + outcomes(self.possible, [], beside, self.meanwhile)
+            case = refusals.Case(action, [other for other in self.round if other is not action], met, self.mishaps())
             if complaint := refusals.complaint(case):
                 self.world.fail(self.env, f"{complaint}: {case}")
             if refusals.is_open(case):
@@ -170,6 +170,7 @@ class Lane:
             elif action.piecemeal:
                 uncertain.append(action.apply)
 
+        self.passed = distinct(self.passed + self.possible)
         self.possible = outcomes(self.possible, certain, uncertain + self.pending, self.meanwhile)
         if not self.possible:
             self.possible = anything

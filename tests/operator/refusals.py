@@ -109,7 +109,8 @@ def it_was_cancelled(case):
     return case.beside("handover cancel", "operation cancel")
 
 
-@explains("too late", "no guest .* is migrating", "point of no return", "has ended already")
+@explains("too late", "no guest .* is migrating", "point of no return", "has ended already",
+          "only a job that makes guests")
 def there_is_nothing_to_cancel(case):
     return case.is_a("handover cancel", "operation cancel")
 
@@ -126,7 +127,7 @@ def the_guest_runs(case):
     return case.guest(lambda guest: guest.runs)
 
 
-@explains("is off")
+@explains("is off", "hasn't come back on its host")
 def the_guest_is_off(case):
     return case.guest(lambda guest: guest.runs is not True)
 
@@ -226,7 +227,7 @@ def another_command_has_the_environment(case):
     return case.beside("env start", "env stop", "env resize", "env apply", "env remove")
 
 
-@explains("has migrated meanwhile, or was removed")
+@explains("has migrated meanwhile, or was removed", "it is being removed")
 def a_guest_is_removed(case):
     return case.beside(*REMOVALS)
 
@@ -276,7 +277,7 @@ def no_guest_may_move(case):
                                         for name, guest in state.guests.items()))
 
 
-@explains("or had them a moment ago")
+@explains("or had them a moment ago", "can't be protected while it has guests in another")
 def a_move_has_left_a_lease(case):
     return any(action.kind == "env move" and action.command.began > case.command.began - 180
                for action in case.action.lane.history)
