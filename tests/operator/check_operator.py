@@ -59,10 +59,11 @@ def start(world, work, *arguments):
     return thread
 
 
-def operate(world, processes):
-    surveyor, end = Surveyor(world), time.monotonic() + SECONDS
-    lanes = world.lanes = [Lane(world, surveyor, letter, PLAYED) for letter in string.ascii_lowercase[:LANES]]
-    threads = [start(world, lane.run) for lane in lanes]
+def work_shift(world, processes, seconds, up_to_commands):
+    """At its end the hosts are empty and at rest."""
+    end = time.monotonic() + seconds
+    world.ending.clear()
+    threads = [start(world, lane.run) for lane in world.lanes]
     for kinds in mishaps.OUTAGES, mishaps.POLICIES:
         threads.append(start(world, mishaps.cause, world, [kind for kind in kinds if kind in MISHAPS]))
 
@@ -71,13 +72,25 @@ def operate(world, processes):
         for name in checks.running_twice(world) - twice:
             twice.add(name)
             world.fail("hosts", f"{name} runs twice")
-        processes.sample()
-        if time.monotonic() > end or world.given.total() * LABS >= COMMANDS:
+        processes.watch()
+        if time.monotonic() > end or world.given.total() >= up_to_commands:
             world.ending.set()
         time.sleep(1)
 
+    checks.check_leftovers(world, {env for lane in world.lanes for env in lane.removed})
+
+
+def operate(world, processes):
+    surveyor = Surveyor(world)
+    world.lanes = [Lane(world, surveyor, letter, PLAYED) for letter in string.ascii_lowercase[:LANES]]
+    is_long = COMMANDS / LABS >= 2 * checks.WARM_AFTER and SECONDS >= 600
+    shifts = 2 if is_long else 1
+
+    processes.sample()
+    for shift in range(1, shifts + 1):
+        work_shift(world, processes, SECONDS / shifts, COMMANDS / LABS * shift / shifts)
+        processes.sample()
     processes.judge()
-    checks.check_leftovers(world, {env for lane in lanes for env in lane.removed})
 
 
 def play(seed):
@@ -111,7 +124,7 @@ def report(results, seconds):
     print(", ".join(f"{what}: {n}" for what, n in sorted(happened.items())))
     print(f"{given.total() / seconds:.1f} commands a second, and {given.total() / cpu.total():.1f} a CPU second")
     print("CPU seconds: " + ", ".join(f"{who} {used:.0f}" for who, used in cpu.most_common()))
-    print("memory in each third of the run:", *(line for result in results for line in result.memory), sep="\n  ")
+    print("memory at rest, by the number of commands:", *(line for result in results for line in result.memory), sep="\n  ")
 
     lacks = [f"no `{kind}` has succeeded" for kind in kinds if not succeeded[kind] and given.total() >= EVERY_KIND_FROM]
     if 2 * succeeded.total() < given.total():

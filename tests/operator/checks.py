@@ -2,15 +2,15 @@
 import collections
 import contextlib
 import os
-import statistics
 from pathlib import Path
 
 from lab import call, wait_for
 from observe import domains_on, env_of
 
+Process = collections.namedtuple("Process", "host role supervisor pid")
 Sample = collections.namedtuple("Sample", "commands mib descriptors")
 WARM_AFTER = 2500  # commands of its lab, within which a process's caches and bounded tables fill
-MIB_MOST = 96
+MIB_MOST = 48
 
 
 def running_twice(world):
@@ -26,64 +26,61 @@ def running_twice(world):
 
 
 def growth(samples):
-    """Says what hasn't levelled off, or None. Work under way makes peaks, so the lower quartiles are compared."""
-    if statistics.median(sample.mib for sample in samples[-20:]) > MIB_MOST:
-        return f"it has more than {MIB_MOST} MiB"
-    if samples[-1].commands - samples[0].commands < WARM_AFTER:
+    """Says what hasn't levelled off, or None. The samples are taken at rest, when the hosts are empty."""
+    before, last = samples[max(0, len(samples) - 2)], samples[-1]
+    if last.mib > MIB_MOST:
+        return f"it has {last.mib:.0f} MiB"
+    if before.commands < WARM_AFTER:
         return None
-
-    for unit, slack in ("mib", 2), ("descriptors", 100):
-        _, middle, last = levels(samples, unit)
-        if last > 1.1 * middle + slack:
-            return f"its {unit} rose from {middle:.0f} to {last:.0f} in the last third of its life"
-
-
-def levels(samples, unit):
-    values, third = [getattr(sample, unit) for sample in samples], len(samples) // 3
-    return [sorted(values[i * third:(i + 1) * third])[third // 4] for i in range(3)]
+    if last.mib > 1.1 * before.mib + 2:
+        return f"it grew from {before.mib:.1f} to {last.mib:.1f} MiB"
+    if last.descriptors > before.descriptors + 10:
+        return f"its descriptors rose from {before.descriptors} to {last.descriptors}"
 
 
 class Processes:
     def __init__(self, world):
         self.world = world
-        self.samples = collections.defaultdict(list)  # by host, role, supervisor and process id
-        self.cpu = {}  # seconds, likewise
+        self.born, self.cpu = {}, {}  # by Process: after how many commands; seconds
+        self.samples = collections.defaultdict(list)
+
+    def living(self):
+        for host in self.world.lab.hosts:
+            if not (supervisor := host.proc):
+                continue
+            yield Process(host.name, "supervisor", supervisor.pid, supervisor.pid)
+            for pid in Path(f"/proc/{supervisor.pid}/task/{supervisor.pid}/children").read_text().split():
+                for word in {"agent", "peer-child"} & set(Path(f"/proc/{pid}/cmdline").read_text().split("\0")):
+                    yield Process(host.name, word.removesuffix("-child"), supervisor.pid, pid)
+
+    def watch(self):
+        with contextlib.suppress(OSError):  # A mishap may be ending one.
+            for process in self.living():
+                stat = Path(f"/proc/{process.pid}/stat").read_text().rpartition(")")[2].split()
+                self.cpu[process] = (int(stat[11]) + int(stat[12])) / os.sysconf("SC_CLK_TCK")
+                self.born.setdefault(process, self.world.given.total())
 
     def sample(self):
-        for host in self.world.lab.hosts:
-            if supervisor := host.proc:
-                with contextlib.suppress(OSError):
-                    children = Path(f"/proc/{supervisor.pid}/task/{supervisor.pid}/children").read_text().split()
-                    for pid in supervisor.pid, *children:
-                        self.sample_one(host, supervisor.pid, pid)
-
-    def sample_one(self, host, supervisor, pid):
-        words = Path(f"/proc/{pid}/cmdline").read_text().split("\0")
-        role = "supervisor" if pid == supervisor else next((w for w in words if w in ("agent", "peer-child")), None)
-        _, resident, of_files, *_ = map(int, Path(f"/proc/{pid}/statm").read_text().split())
-        stat = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
-
-        if role:
-            key = host.name, role.removesuffix("-child"), supervisor, pid
+        self.watch()
+        for process in self.living():
+            _, resident, of_files, *_ = map(int, Path(f"/proc/{process.pid}/statm").read_text().split())
             mib = (resident - of_files) * os.sysconf("SC_PAGESIZE") / (1 << 20)
-            sample = Sample(self.world.given.total(), mib, len(os.listdir(f"/proc/{pid}/fd")))
-            self.samples[key].append(sample)
-            self.cpu[key] = (int(stat[11]) + int(stat[12])) / os.sysconf("SC_CLK_TCK")
+            age = self.world.given.total() - self.born[process]
+            self.samples[process].append(Sample(age, mib, len(os.listdir(f"/proc/{process.pid}/fd"))))
 
     def judge(self):
-        for (host, role, _), lives in collections.Counter(key[:3] for key in self.samples).items():
+        for (host, role, _), lives in collections.Counter(process[:3] for process in self.born).items():
             if lives > 1:
                 self.world.fail(host, f"its {role} has ended by itself")
-        for (host, role, _, _), samples in self.samples.items():
+        for process, samples in self.samples.items():
             if why := growth(samples):
-                self.world.fail(host, f"its {role} doesn't level off: {why}")
+                self.world.fail(process.host, f"its {process.role} doesn't level off: {why}")
 
     def report(self):
         """Lines about the processes that have lived through the whole run."""
-        longest = max(map(len, self.samples.values()))
-        return [f"seed {self.world.seed}, {role} of {host}: "
-                + ", ".join(f"{mib:.1f}" for mib in levels(samples, "mib")) + " MiB"
-                for (host, role, _, _), samples in self.samples.items() if len(samples) == longest >= 3]
+        return [f"seed {self.world.seed}, {process.role} of {process.host}: "
+                + ", ".join(f"{sample.mib:.1f} MiB after {sample.commands}" for sample in self.samples[process])
+                for process in self.living() if self.born[process] == 0]
 
 
 def leftovers(world, removed):

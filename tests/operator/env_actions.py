@@ -123,7 +123,7 @@ class Move(Action):
 
 
 class Rehearse(Action):
-    kind, weight, piecemeal = "env rehearse", 0.5, True
+    kind, weight, piecemeal = "env rehearse", 2, True
 
     def choose(self, state):
         self.alone()

@@ -30,15 +30,13 @@ class Abandoned(Exception):
 class Lane:
     def __init__(self, world, surveyor, letter, actions):
         self.world, self.surveyor, self.letter, self.actions = world, surveyor, letter, actions
-        self.removed = set()
+        self.removed, self.lives, self.history = set(), itertools.count(1), []
 
     def run(self):
-        for number in itertools.count(1):
-            if self.world.ending.is_set():
-                return
+        while not self.world.ending.is_set():
             with tempfile.TemporaryDirectory(dir=self.world.lab.dir) as self.folder:
                 try:
-                    self.live(f"{self.letter}{number}")
+                    self.live(f"{self.letter}{next(self.lives)}")
                 except Abandoned as why:
                     self.world.fail(self.env, str(why))
 

@@ -177,7 +177,7 @@ OUTAGES, POLICIES = (Restart, PowerCut, CutLink), (Overload, Drain)
 
 def cause(world, kinds):
     """Plays these kinds in shuffled turns, so that a short run has all of them."""
-    dice = random.Random(f"{world.seed} {[kind.kind for kind in kinds]}")
+    dice = random.Random(f"{world.seed} {len(world.mishaps)} {[kind.kind for kind in kinds]}")
 
     # A leak shows only in a process that lives long, so one host of each domain is never restarted.
     spared = [hosts[world.seed % len(hosts)] for hosts in (world.home, world.away)]

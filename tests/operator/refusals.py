@@ -6,7 +6,8 @@ from model import AWAY, allows
 
 REASONS = []
 REMOVALS = "guest remove", "guest forget", "env resize", "env apply", "env remove"
-UNSURE = "may have been carried out|goes on trying|stays ordered|may still do so|closed the connection"
+UNSURE = ("may have been carried out|goes on trying|stays ordered|may still do so|closed the connection"
+          "|how it ended isn't known")
 
 
 class Case:
@@ -127,7 +128,7 @@ def the_guest_runs(case):
     return case.guest(lambda guest: guest.runs)
 
 
-@explains("is off", "hasn't come back on its host")
+@explains("is off", "hasn't come back on its host", "this guest is not on this host")
 def the_guest_is_off(case):
     return case.guest(lambda guest: guest.runs is not True)
 
@@ -160,7 +161,7 @@ def the_disk_is_free(case):
     return case.disk(lambda disk: disk.user is None) or there_is_no_such_disk(case)
 
 
-@explains("no disk `", "was removed meanwhile")
+@explains("no disk `", "was removed meanwhile", "only the true copy")
 def there_is_no_such_disk(case):
     return case.action.disk and case.state(lambda state: case.action.disk not in state.disks)
 
@@ -308,6 +309,11 @@ def other_environments_are_moving(case):
           "is known: use its UUID")
 def a_host_is_away(case):
     return outage(case)
+
+
+@explains("there is no handover", "there is no such move")
+def a_host_has_lost_its_memory(case):
+    return case.during("power cut", "restart")
 
 
 @explains("no peer answers", "the peer closed the connection")

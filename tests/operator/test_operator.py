@@ -79,10 +79,10 @@ def a_refusal_needs_a_true_reason():
 
 @test
 def memory_must_level_off():
-    commands = range(0, 10000, 10)
-    assert growth([Sample(n, 13 + n / 500, 30) for n in commands])
-    assert growth([Sample(n, 13, 30 + n / 10) for n in commands])
-    assert not growth([Sample(n, 13 + min(n, 2000) / 100 + 20 * (n % 70 == 0), 30) for n in commands])
+    cold, warm = Sample(0, 4, 30), Sample(5000, 13, 30)
+    assert not growth([cold, warm]) and not growth([cold, warm, Sample(10000, 14, 31)])
+    assert growth([cold, warm, Sample(10000, 20, 30)]) and growth([cold, warm, Sample(10000, 13, 60)])
+    assert growth([Sample(1000, 59, 30)])
 
 
 main()
