@@ -23,6 +23,7 @@ struct allowed {
     char vnc_listen[ALLOWED_TEXT];
     char disk_pool[ALLOWED_TEXT];
     unsigned disk_overcommit;
+    unsigned simulated_pool_size;
 };
 
 bool allowed_has(const struct allowed_list *l, const char *value);

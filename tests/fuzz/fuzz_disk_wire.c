@@ -7,7 +7,7 @@
 
 #include "xen/disks/snap.h"
 #include "xen/disks/pool/delta.h"
-#include "xen/disks/store/store.h"
+#include "xen/disks/store/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

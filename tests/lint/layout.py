@@ -31,7 +31,7 @@ PUBLIC = {
     "overlay/bulk": {"leftovers.h"},
     "policy": {"policy.h"}, "policy/host": {"standby.h"}, "policy/handover": set(), "policy/envmove": set(),
     "policy/survive": {"survive.h"},
-    "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "inspect.h", "orphan.h", "snap.h", "disk.h", "disks.h", "store.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},
+    "xen": {"hypervisor.h", "fencing.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "inspect.h", "orphan.h", "snap.h", "disk.h", "disks.h", "record.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},
     "xen/shared": {"shared.h"}, "xen/libxl": {"backend.h"}, "xen/simulated": {"simulated.h"},
     "peer/common/keys": {"keys.h"}, "peer/common/config": {"config.h", "characters.h"}, "peer/common/link": {"fence.h", "client.h", "iface.h", "link.h", "request.h", "wire.h"},
     "peer/root/supervisor": {"supervisor.h", "notify.h"}, "peer/root/agent": {"agent.h"}, "peer/client/setup": {"setup.h"},

@@ -37,7 +37,7 @@ COMMANDS = {
     "disk.remove": "disk remove {name}-xvda --force",
 }
 NEVER_SECOND = {"env.move": "it needs a second domain", "guest.restore.plan": "every restore begins with it"}
-NEVER_FIRST = {"env.move": "it needs a second domain", "disk.move": "a simulated pool has no space",
+NEVER_FIRST = {"env.move": "it needs a second domain", "disk.move": "the lab's disks are in the pool already",
                "guest.snapshot.remove": "nothing holds it up between its two requests to the agent"}
 NEEDS_RUNNING = {"disk.attach", "guest.reboot", "guest.stop.force"}
 NEEDS_OFF = {"guest.restore", "guest.restore.plan", "guest.rollback", "guest.remove"}

@@ -4,7 +4,7 @@ A Lab makes one namespace for the hosts' network (a bridge) and one per host; gu
 simulated hypervisor are namespaces too. Everything has the lab's own prefix, nothing outside is
 touched, and close() ends every process and removes every namespace and file, also after a failure
 and on Ctrl-C."""
-import atexit, glob, json, os, re, shutil, signal, socket, subprocess, sys, tempfile, time, uuid
+import atexit, functools, glob, json, os, re, shutil, signal, socket, subprocess, sys, tempfile, time, uuid
 
 import msgpack
 
@@ -74,6 +74,19 @@ def call(path, method, params):
     raise RuntimeError(f"{method}: the peer closed the connection")
 
 
+POOL = "simulated/violin"
+NO_POOL = {"disk-pool": ""}  # settings for hosts whose disks are to be files of `disk-folder`
+
+
+@functools.cache
+def simulates_pools(program):
+    """Released programs don't. Nor does a script in the place of the program count, which may run any."""
+    if not os.path.isfile(program):
+        return False
+    with open(program, "rb") as f:
+        return b"simulated-pool-size" in f.read()
+
+
 class Host:
     def __init__(self, lab, n, cpus, memory, conf):
         self.lab, self.n, self.name = lab, n, f"host{n}"
@@ -82,7 +95,7 @@ class Host:
         self.dir = os.path.join(lab.dir, self.name)
         self.proc = None
         lab.made.append(self)
-        self.program = lab.program  # a test may give a host another one before it starts
+        self._program = lab.program
         self.clock = 0  # seconds by which it is wrong, with fault points only
         for d in ("state", "run", "sim"):
             os.makedirs(os.path.join(self.dir, d))
@@ -103,9 +116,37 @@ class Host:
                     "hypervisor": "simulated", "simulated-dir": os.path.join(self.dir, "sim")}
         settings.update(lab.settings)
         settings.update(conf)
+        if settings["hypervisor"] == "simulated" and simulates_pools(self.program):
+            settings.setdefault("disk-pool", POOL)
+        if settings.get("disk-pool") == "":  # the first releases don't know that setting
+            del settings["disk-pool"]
         with open(self.conf, "w") as f:
             for k, v in settings.items():
                 f.write(f"{k} = {v if isinstance(v, (int, float)) or str(v).startswith('{') else json.dumps(v)}\n")
+
+    @property
+    def program(self):
+        return self._program
+
+    @program.setter
+    def program(self, path):
+        """A test may give a host another one before it starts. A released one costs the host its pool, and an upgrade
+        doesn't bring that back."""
+        self._program = path
+        if not simulates_pools(path):
+            with open(self.conf) as f:
+                text = f.read()
+            with open(self.conf, "w") as f:
+                f.write(text.replace(f'disk-pool = "{POOL}"\n', ""))
+
+    def set_pool(self, mib):
+        """Gives the running host a simulated pool of this size, or none for 0."""
+        with open(self.conf) as f:
+            lines = [line for line in f if not line.startswith(("disk-pool", "simulated-pool-size"))]
+        with open(self.conf, "w") as f:
+            f.writelines(lines + ([f'disk-pool = "{POOL}"\nsimulated-pool-size = {mib}\n'] if mib else []))
+        self.violin("config", "reload")
+        wait_for(f"{self.name} has that pool", lambda: self.json("disk", "list").get("pool", {}).get("size", 0) == mib << 20)
 
     def violin(self, *args, check=True, **kw):
         if self.clock:

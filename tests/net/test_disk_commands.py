@@ -4,10 +4,11 @@ commands print, refuse and leave behind."""
 import hashlib, json, os
 
 from harness import main, test
-from lab import Lab, wait_for
+from lab import NO_POOL, Lab, wait_for
 
 MIB = 1 << 20
-lab = Lab(hosts=3, memory=4096, settings={"mode": "observe", "evaluation-period": 1, "migration-bandwidth": 64})
+lab = Lab(hosts=3, memory=4096,
+          settings={"mode": "observe", "evaluation-period": 1, "migration-bandwidth": 64, **NO_POOL})
 h1, h2, h3 = lab.hosts
 for h in lab.hosts:
     for d in ("images", "mine"):

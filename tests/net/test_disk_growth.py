@@ -7,11 +7,12 @@ import signal
 import subprocess
 
 from harness import main, test
-from lab import Lab, call, wait_for
+from lab import NO_POOL, Lab, call, wait_for
 from mortal import kill, running_on
 
 MIB = 1 << 20
-lab = Lab(hosts=3, memory=4096, settings={"protect-tenure": 8, "settle-time": 0, "mode": "observe"})
+lab = Lab(hosts=3, memory=4096, settings={"protect-tenure": 8, "settle-time": 0, "mode": "observe"},
+          conf=lambda n: NO_POOL if n == 2 else {})
 h1, h2, h3 = lab.hosts
 os.makedirs(MINE := os.path.join(h1.dir, "mine"))
 with open(h1.conf, "a") as f:

@@ -217,6 +217,7 @@ def no_room():
     os.makedirs(folder, exist_ok=True)
     run("mount", "-t", "tmpfs", "-o", f"size={MIB * 3 // 2}m,mode=0700", "tmpfs", folder)
     mounts.append(folder)
+    o.set_pool(0)
     o.stop()
     with open(o.conf, "a") as f:
         f.write(f'disk-folder = "{folder}"\n')

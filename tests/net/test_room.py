@@ -5,10 +5,10 @@ import os
 
 from advice import Advice
 from harness import main, part, test
-from lab import Lab, run, wait_for
+from lab import NO_POOL, Lab, run, wait_for
 from mortal import events, kill, running_on
 
-lab = Lab(hosts=3, settings={"protect-tenure": 8, "settle-time": 0})
+lab = Lab(hosts=3, settings={"protect-tenure": 8, "settle-time": 0, **NO_POOL})
 h1, h2, h3 = lab.hosts
 mounts = []
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Snapshots of guests and environments. Those of simulated guests are files; tests/disks/ has real ones."""
+"""Snapshots of guests and environments. The hosts have simulated pools; tests/disks/ has real ones."""
 import glob
 import os
 import re
@@ -246,25 +246,35 @@ def a_protected_guest():
 @test
 @needs(an_environment_is_rolled_back)
 def a_host_gets_a_pool():
-    """a simulated one has no space, which snapshots need, and a return to a stale file doesn't"""
+    """snapshots need one with space for them, on either host"""
+    for h in lab.hosts:
+        h.set_pool(0)
     violin("env create solo --guests 1 --kernel vmlinuz --memory 64 --disk 1M")
     home, = lab.where("solo-1")
     away = h2 if home is h1 else h1
     settles("solo-1", home)
     wait_for("the environment is known", lambda: any(e["name"] == "solo" for e in away.json("env", "list")))
     migrate("solo-1", away)
-    with open(home.conf, "a") as f:
-        f.write('disk-pool = "vg0/violin"\n')
-    violin("config reload", home)
-    wait_for("it has the pool", lambda: "pool" in home.status())
 
+    refused("guest snapshot solo-1 one", "disk-pool")
+    away.set_pool(1024)
+    refused("guest snapshot solo-1 one", "disk move solo-1-xvda")
+    before = write("solo-1")
+    violin("disk move solo-1-xvda", away)
+    assert content("solo-1") == before
     violin("guest snapshot solo-1 one")
     violin("guest snapshot solo-1 two")
+
+    refused(f"migrate solo-1 {home.name}", "--drop-snapshots")
+    settles("solo-1", away)
+    home.set_pool(1)
     refused(f"migrate solo-1 {home.name}", "its disks need 3 MiB")
     settles("solo-1", away)
-    migrate("solo-1", home, "--drop-snapshots")
+    migrate("solo-1", home, "--drop-snapshots")  # a return to a stale file needs no space
     assert not glob.glob(f"{home.dir}/**/*.through", recursive=True)
     wait_for("it is told", lambda: "`violin disk move solo-1-xvda`" in violin("history --kind disk", home))
+    for h in lab.hosts:
+        h.set_pool(1024)
 
 
 @test

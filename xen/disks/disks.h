@@ -19,8 +19,9 @@
 #define XEN_DISKS_H
 
 #include "xen/disks/backup_wire.h"
+#include "xen/disks/pool/budget.h"
 #include "xen/disks/snap.h"
-#include "xen/disks/store/store.h"
+#include "xen/disks/store/record.h"
 #include "xen/hypervisor.h"
 
 /* Disks that a host mirrors to standbys. It keeps as many standby copies for other hosts. */

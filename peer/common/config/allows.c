@@ -28,4 +28,5 @@ void config_allows(const struct config *c, const char *image_cache, struct allow
     snprintf(out->vnc_listen, sizeof out->vnc_listen, "%s", c->vnc_listen);
     snprintf(out->disk_pool, sizeof out->disk_pool, "%s", c->disk_pool);
     out->disk_overcommit = (unsigned)c->disk_overcommit;
+    out->simulated_pool_size = (unsigned)c->simulated_pool_size;
 }

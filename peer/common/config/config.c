@@ -134,6 +134,8 @@ static const struct key keys[] = {
            "Directory with the state of the simulated hypervisor."),
     K_TEXT("simulated-limbo", simulated_limbo, "",
            "Network namespace that holds the interfaces of suspended simulated guests."),
+    K_WHOLE("simulated-pool-size", simulated_pool_size, 65536, 1, 1 << 30, "MiB",
+            "Size of the pool that `disk-pool` names, if the hypervisor is simulated."),
     K_WORD("start-guests", start_guests, "yes", "yes|no",
            "Whether this host, after a reboot, starts the guests that Violin made, and those that "
            "Violin had migrated to it."),

@@ -39,6 +39,7 @@ struct config {
     char hypervisor[CONFIG_TEXT];
     char watchdog[CONFIG_TEXT];
     char simulated_dir[CONFIG_TEXT], simulated_limbo[CONFIG_TEXT];
+    long simulated_pool_size; /* MiB */
     char image_dirs[CONFIG_LIST][CONFIG_TEXT];
     unsigned n_image_dirs;
     char image_cache[CONFIG_TEXT];

@@ -12,6 +12,7 @@ static const char *const live[] = {
     /* what root allows; the agent reads them itself */
     "image-dirs", "disk-adopt", "disk-shared", "disk-scripts", "vif-scripts", "boot-loaders",
     "vnc-listen", "lan-bridges", "disk-properties", "disk-pool", "disk-overcommit",
+    "simulated-pool-size",
     /* hosts that sleep */
     "sleep-after", "sleep-headroom", "sleep-exempt", "wake-timeout",
     /* the policy */

@@ -7,7 +7,7 @@
 #define PEER_DISKCOPY_H
 
 #include "peer/base/codec.h"
-#include "xen/disks/store/store.h"
+#include "xen/disks/store/record.h"
 
 #define DISKCOPY_MAX 64 /* bytes of a question or an answer */
 /* Instead of an answer: an operator has removed the true copy there. Earlier releases take it for

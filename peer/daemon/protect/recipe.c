@@ -3,7 +3,7 @@
 
 #include "peer/base/codec.h"
 #include "peer/common/link/wire.h"
-#include "xen/disks/store/store.h"
+#include "xen/disks/store/record.h"
 
 #define VERSION 1
 #define KB_MOST (UINT64_C(1) << 40)

@@ -4,7 +4,7 @@
 
 #include "peer/daemon/provision/provision.h"
 #include "peer/daemon/provision/seed.h"
-#include "xen/disks/store/store.h"
+#include "xen/disks/store/record.h"
 
 /* The last step of removing an environment: its guests are gone, and its definition is removed as
  * soon as no host takes part in it any more. */

@@ -27,6 +27,8 @@ struct disk_devices {
     void (*will_release)(struct disk_job *j);
     /* Another host is going to write to the disk. */
     void (*forget_writes)(const struct disk_way *w);
+    /* Fills the draft, and puts it in the place of the disk's bytes. It has store_lock. */
+    int (*move)(struct disk_way *w, struct pool_move *m, char *why, size_t cap);
 
     /* A backup's snapshots (snapshot.h). One of the two takes them: in the loop's thread, or apart.
      */
@@ -42,5 +44,8 @@ struct disk_devices {
 };
 
 extern const struct disk_devices disk_devices_kernel, disk_devices_plain;
+
+/* The kernel's `move`, in host_move.c. */
+int disk_way_copy_and_switch(struct disk_way *w, struct pool_move *m, char *why, size_t cap);
 
 #endif

@@ -180,6 +180,7 @@ const struct disk_devices disk_devices_kernel = {
     .will_switch = will_switch,
     .will_release = will_release,
     .forget_writes = forget_writes,
+    .move = disk_way_copy_and_switch,
     .find_origin = find_origin,
     .take_in_loop = take_in_loop,
     .take_apart = take_apart,

@@ -67,6 +67,11 @@ static void forget_writes(const struct disk_way *w)
     unlink(w->writes.path);
 }
 
+static int move(struct disk_way *w, struct pool_move *m, char *why, size_t cap)
+{
+    return disk_store_move_plain(w->host->store, m, why, cap);
+}
+
 /* ---- backups */
 
 static int find_origin(struct disk_host *h, const struct disk_record *r, struct disk_saving *k,
@@ -126,6 +131,7 @@ const struct disk_devices disk_devices_plain = {
     .will_switch = will_switch,
     .will_release = will_release,
     .forget_writes = forget_writes,
+    .move = move,
     .find_origin = find_origin,
     .take_in_loop = take_in_loop,
     .take_apart = take_apart,

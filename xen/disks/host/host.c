@@ -582,6 +582,7 @@ void disk_host_allow(struct disks *s, const struct allowed *allowed)
     pthread_mutex_lock(&h->lock);
     (void)pool_name_parse(h->pool.name, allowed->disk_pool);
     h->pool.overcommit = allowed->disk_overcommit;
+    h->pool.simulated = ((uint64_t)allowed->simulated_pool_size << 20) / DISK_SECTOR;
     h->adopt.declared = 0;
     for (unsigned i = 0; i < allowed->disk_properties.n; i++)
         h->adopt.declared |= disk_properties_declared(allowed->disk_properties.at[i]);

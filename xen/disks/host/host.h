@@ -5,6 +5,7 @@
 #include <uv.h>
 
 #include "xen/allowed.h"
+#include "xen/disks/copy/user.h"
 #include "xen/disks/disks.h"
 #include "xen/obstacles.h"
 

@@ -1,4 +1,5 @@
 /* The list of this host's disks, and its space. See disks.h. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -48,12 +49,14 @@ static void describe_adopted(struct disk_info *d)
 
 static void describe_volume(const struct disk_store *s, struct disk_info *d)
 {
+    char bytes[DISK_PATH * 2];
     uint64_t sectors;
 
-    if (!disk_store_in_pool(s, &d->record))
+    if (!disk_store_is_pooled(s, &d->record))
         return;
-    memcpy(d->volume, disk_store_outside(s, &d->record).path, sizeof d->volume);
-    (void)home_measure(HOME_THIN, d->volume, &sectors, &d->used);
+    disk_store_bytes(s, &d->record, bytes);
+    snprintf(d->volume, sizeof d->volume, "%.*s", DISK_PATH - 1, bytes);
+    (void)home_measure(d->in_file ? HOME_FILE : HOME_THIN, d->volume, &sectors, &d->used);
 }
 
 /* The peer asks when a migration has brought all its disks. So no guest waits for their names. */

@@ -4,7 +4,7 @@
 #include <sys/socket.h>
 
 #include "peer/base/fail.h"
-#include "xen/disks/host/host_internal.h"
+#include "xen/disks/host/devices.h"
 #include "xen/disks/internal.h"
 
 #define WHY (DISK_WHY - DISK_NAME - 8)
@@ -39,7 +39,7 @@ static void *serve(void *arg)
 }
 
 /* Has store_lock when it is called and when it returns: a suspended guest must not wait for it. */
-static int copy_and_switch(struct disk_way *w, struct pool_move *m, char *why)
+int disk_way_copy_and_switch(struct disk_way *w, struct pool_move *m, char *why, size_t cap)
 {
     struct disk_host *h = w->host;
     struct server s = {w->hashes, .volume = disk_store_outside(h->store, &m->draft),
@@ -48,25 +48,25 @@ static int copy_and_switch(struct disk_way *w, struct pool_move *m, char *why)
     pthread_t thread;
 
     if (disk_thread(&thread, serve, &s))
-        return vi_fail(VI_ENOMEM, why, WHY, "the agent has no thread left");
+        return vi_fail(VI_ENOMEM, why, cap, "the agent has no thread left");
 
     pthread_mutex_unlock(&h->store_lock);
-    int err = disk_copy_begin(w->copy, -1, why, WHY);
+    int err = disk_copy_begin(w->copy, -1, why, cap);
     while (!err && state != DISK_COPY_WHOLE)
-        err = disk_copy_step(w->copy, &state, why, WHY);
+        err = disk_copy_step(w->copy, &state, why, cap);
     disk_drop_cache(s.volume.path); /* writes most of it out before the guest has to wait */
     pthread_mutex_lock(&h->store_lock);
 
-    if (err || (err = disk_copy_finish(w->copy, why, WHY)))
+    if (err || (err = disk_copy_finish(w->copy, why, cap)))
         shutdown(w->fd, SHUT_RDWR);
     pthread_join(thread, NULL);
 
     if (s.err == VI_EFULL)
-        err = vi_fail(VI_EFULL, why, WHY, "`disk-pool` is nearly full");
+        err = vi_fail(VI_EFULL, why, cap, "`disk-pool` is nearly full");
     else if (s.err && !err)
-        err = vi_fail(s.err, why, WHY, "%s", s.why);
+        err = vi_fail(s.err, why, cap, "%s", s.why);
     if (!err)
-        err = disk_store_switch(h->store, m, why, WHY);
+        err = disk_store_switch(h->store, m, why, cap);
     disk_copy_end(w->copy);
     disk_way_note_failure(w);
     return err;
@@ -85,7 +85,7 @@ void *disk_way_run_move(void *way)
     int err = disk_store_begin_move(
         h->store, &m, &w->id, w->forced ? DISK_PROPERTIES : entries.declared, named, sizeof named);
     if (!err) {
-        err = copy_and_switch(w, &m, why);
+        err = h->devices->move(w, &m, why, sizeof why);
         snprintf(named, sizeof named, "disk %s: %s", w->name, why);
         disk_store_end_move(h->store, &m);
         disk_host_look(h);

@@ -9,9 +9,12 @@
 #define POOL_NAME_PART 48 /* characters of a group's name, and of a pool's */
 #define POOL_NAME      (2 * POOL_NAME_PART + 2)
 
+#define DISK_NO_POOL "this host has no pool: set `disk-pool`, and use `violin config reload`"
+
 struct pool_setting {
     char name[POOL_NAME]; /* GROUP/POOL; "": this host has none */
     unsigned overcommit;  /* percent that may be promised beyond its capacity */
+    uint64_t simulated;   /* its sectors, if this host is simulated */
 };
 
 enum pool_health {
@@ -22,7 +25,7 @@ enum pool_health {
     POOL_NO_ZEROING,
     POOL_LARGE_SECTORS,
     POOL_FAILED,
-    POOL_SIMULATED
+    POOL_SIMULATED /* only the agent of an earlier release says so */
 };
 
 /* All sizes are in sectors. */

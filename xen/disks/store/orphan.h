@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "xen/disks/store/store.h"
+#include "xen/disks/store/record.h"
 
 #define DISK_ORPHAN_BYTES 4
 

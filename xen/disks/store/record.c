@@ -8,7 +8,7 @@
 #include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/text.h"
-#include "xen/disks/store/store.h"
+#include "xen/disks/store/record.h"
 
 #define HEAD "violin disk 1"
 

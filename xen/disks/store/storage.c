@@ -32,12 +32,12 @@ static uint64_t room(const struct disk_store *s, uint64_t yielding)
 
 static uint64_t share(const struct disk_store *s, const struct disk_record *r)
 {
-    return disk_store_outside(s, r).path[0] ? 0 : r->sectors;
+    return r->below[0] || disk_store_is_pooled(s, r) ? 0 : r->sectors;
 }
 
 static unsigned properties(const struct disk_store *s)
 {
-    return (s->plain ? 0 : home_properties(s->folder)) |
+    return s->devices->properties(s->folder, false) |
            (loop_can_write_through(s->folder) ? DISK_WRITE_THROUGH : 0);
 }
 
@@ -69,22 +69,33 @@ static int allocate(struct disk_store *s, const struct disk_record *r, char *why
     return store_said(why, cap, err == ENOSPC ? VI_EFULL : VI_EIO, r, strerror(err));
 }
 
-const struct storage storage_folder = {"the disks' folder", room,     share,
-                                       properties,          allocate, store_enlarge_file};
+const struct storage storage_folder = {
+    .name = "the disks' folder",
+    .room = room,
+    .share = share,
+    .properties = properties,
+    .allocate = allocate,
+    .enlarge = store_enlarge_file,
+};
 
 /* ---- either */
 
+bool disk_store_is_pooled(const struct disk_store *s, const struct disk_record *r)
+{
+    return s->pooled->has(s, r);
+}
+
 const struct storage *storage_of(const struct disk_store *s, const struct disk_record *r)
 {
-    return disk_store_in_pool(s, r) ? &storage_pool : &storage_folder;
+    return disk_store_is_pooled(s, r) ? s->pooled : &storage_folder;
 }
 
 const struct storage *storage_for(const struct disk_store *s, unsigned wanted)
 {
     if (!s->pool->thin.setting.name[0] ||
-        (wanted && (storage_folder.properties(s) & wanted) > (storage_pool.properties(s) & wanted)))
+        (wanted && (storage_folder.properties(s) & wanted) > (s->pooled->properties(s) & wanted)))
         return &storage_folder;
-    return &storage_pool;
+    return s->pooled;
 }
 
 int storage_allocate(struct disk_store *s, const struct storage *in, const struct disk_record *r,
@@ -92,37 +103,6 @@ int storage_allocate(struct disk_store *s, const struct storage *in, const struc
 {
     pool_unlink(s, file_of(&r->id, BYTES).name);
     return in->allocate(s, r, why, cap);
-}
-
-static bool copy_data(int from, int to)
-{
-    for (off_t at = 0; (at = lseek(from, at, SEEK_DATA)) >= 0;) {
-        off_t end = lseek(from, at, SEEK_HOLE), there = at;
-        if (end < 0 || copy_file_range(from, &at, to, &there, (size_t)(end - at), 0) <= 0)
-            return false;
-    }
-    return errno == ENXIO;
-}
-
-int storage_clone(struct disk_store *s, const struct disk_record *draft, const char *origin,
-                  char *why, size_t cap)
-{
-    if (!s->plain)
-        return pool_make(s, draft, origin, why, cap);
-
-    int err = allocate(s, draft, why, cap);
-    if (err)
-        return err;
-
-    int from = open(origin, O_RDONLY | O_CLOEXEC);
-    int to = openat(s->fd, file_of(&draft->id, BYTES).name, O_WRONLY | O_CLOEXEC);
-    if (from < 0 || to < 0 || !copy_data(from, to))
-        err = store_said(why, cap, VI_EIO, draft, "its file can't be copied");
-    if (from >= 0)
-        close(from);
-    if (to >= 0)
-        close(to);
-    return err;
 }
 
 int disk_store_begin_beside(struct disk_store *s, const struct vi_id *of, struct disk_record *r,
@@ -139,7 +119,7 @@ int disk_store_begin_beside(struct disk_store *s, const struct vi_id *of, struct
 
 static uint64_t room_at_most(const struct disk_store *s, const struct storage *in)
 {
-    uint64_t yielding = in == &storage_pool ? templates_sectors(s) + snaps_yielding(s) : 0;
+    uint64_t yielding = in == s->pooled ? templates_sectors(s) + snaps_yielding(s) : 0;
 
     for (unsigned i = 0; i < s->n; i++)
         if (disk_gives_way(&s->disks[i]))
@@ -181,7 +161,7 @@ bool storage_drop_spare(struct disk_store *s, const struct storage *in)
 
 static bool give_way(struct disk_store *s, const struct storage *in)
 {
-    return (in == &storage_pool && (templates_drop_oldest(s, 0) || snaps_drop_oldest(s))) ||
+    return (in == s->pooled && (templates_drop_oldest(s, 0) || snaps_drop_oldest(s))) ||
            storage_drop_spare(s, in);
 }
 
@@ -232,6 +212,6 @@ void storage_relieve(struct disk_store *s)
     struct pool_budget b = disk_store_pool(s);
     if (b.health == POOL_FAILED)
         seals_break(&s->seals);
-    while (pool_is_tight(&b) && give_way(s, &storage_pool))
+    while (pool_is_tight(&b) && give_way(s, s->pooled))
         b = disk_store_pool(s);
 }

@@ -1,7 +1,8 @@
 /* The storage that Violin manages, for the copies without `below`: the folder, and the pool.
  *
  * Such a copy's bytes are ID.img in the folder. That is a file, or a symbolic link to a volume of
- * the pool. So records don't differ, and one rename changes a copy's storage. */
+ * the pool. So records don't differ, and one rename changes a copy's storage. A simulated host
+ * has a simulated pool in the place of LVM's. */
 #ifndef XEN_DISK_STORAGE_H
 #define XEN_DISK_STORAGE_H
 
@@ -21,9 +22,30 @@ struct storage {
     int (*allocate)(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
     /* Gives it at least the record's size. */
     int (*enlarge)(struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+
+    /* ---- Only a pool has the rest. `frozen` names a snapshot's bytes in the folder. */
+
+    struct pool_budget (*look)(const struct disk_store *s);
+    /* Are the copy's bytes in such a pool, even if `disk-pool` no longer names it? */
+    bool (*has)(const struct disk_store *s, const struct disk_record *r);
+    /* Both give a draft the bytes at `origin`, and then zeros. They reserve nothing. */
+    int (*clone)(struct disk_store *s, const struct disk_record *draft, const char *origin,
+                 char *why, size_t cap);
+    int (*snapshot)(struct disk_store *s, const struct disk_record *draft, const char *origin,
+                    char *why, size_t cap);
+    /* See disk_snap_path(). */
+    int (*snapshot_path)(const struct disk_store *s, const char *frozen, char path[DISK_PATH * 2],
+                         char *why, size_t cap);
+    /* What its removal gives back. 0: it can't be removed now. */
+    uint64_t (*snapshot_share)(const struct disk_store *s, const char *frozen);
+    /* See seal.h. */
+    void (*seal)(struct seals *seals, const char *path, bool doubtful);
+    enum seal_state (*check_seal)(const struct seals *seals, const char *path);
 };
 
-extern const struct storage storage_folder, storage_pool;
+/* Only storage_pool shares blocks among volumes. So it alone has templates, and snapshots for
+ * Violin's own use. */
+extern const struct storage storage_folder, storage_pool, storage_simulated;
 
 struct store_pool {
     struct thin_pool thin;
@@ -39,9 +61,6 @@ const struct storage *storage_for(const struct disk_store *s, unsigned propertie
 /* Replaces whatever bytes the copy has. */
 int storage_allocate(struct disk_store *s, const struct storage *in, const struct disk_record *r,
                      char *why, size_t cap);
-/* Gives a draft the bytes at `origin`, and then zeros. It reserves nothing in the pool. */
-int storage_clone(struct disk_store *s, const struct disk_record *draft, const char *origin,
-                  char *why, size_t cap);
 /* Removes what gives way until so many sectors are free for r. That moves the records. */
 int storage_make_room(struct disk_store *s, const struct storage *in, const struct disk_record *r,
                       uint64_t sectors, char *why, size_t cap);
@@ -60,14 +79,13 @@ void storage_relieve(struct disk_store *s);
 
 /* VI_EFULL or VI_ESTATE: the pool takes no volume now. */
 int pool_check(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap);
+/* The `room` of either pool. */
+uint64_t pool_unreserved(const struct disk_store *s, uint64_t yielding);
 /* The two steps of allocate. origin: as for thin_create(). */
 int pool_reserve(struct disk_store *s, const struct disk_record *r, uint64_t sectors, char *why,
                  size_t cap);
 int pool_make(struct disk_store *s, const struct disk_record *r, const char *origin, char *why,
               size_t cap);
-/* The same, but read-only. */
-int pool_make_snapshot(struct disk_store *s, const struct disk_record *r, const char *origin,
-                       char *why, size_t cap);
 /* False: it is no link to a volume. */
 bool pool_read_link(const struct disk_store *s, const char *link, char volume[DISK_PATH]);
 /* Visits the links whose names end so. False: some may have been missed. */
@@ -78,6 +96,14 @@ bool pool_each_link(const struct disk_store *s, const char *ending, pool_visitor
  */
 void pool_unlink(const struct disk_store *s, const char *name);
 void pool_empty_trash(const struct disk_store *s);
+
+/* ---- simulated/pool.c */
+
+/* Makes the copy's file in the folder one of the pool. Its guest may keep it open. */
+bool simulated_take_in(const struct disk_store *s, const struct disk_record *r);
+/* Writes the data of the file `origin` to a draft of zeros. */
+bool simulated_fill(const struct disk_store *s, const struct disk_record *draft,
+                    const char *origin);
 
 /* ---- store_template.c */
 

@@ -30,10 +30,7 @@ void disk_store_set_pool(struct disk_store *s, const struct pool_setting *settin
 
 struct pool_budget disk_store_pool(const struct disk_store *s)
 {
-    struct pool_budget simulated = {.health = POOL_SIMULATED};
-
-    memcpy(simulated.name, s->pool->thin.setting.name, sizeof simulated.name);
-    return s->plain && simulated.name[0] ? simulated : thin_look(&s->pool->thin);
+    return s->pooled->look(s);
 }
 
 int pool_check(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
@@ -174,7 +171,7 @@ void pool_empty_trash(const struct disk_store *s)
 
 /* ---- struct storage */
 
-static uint64_t room(const struct disk_store *s, uint64_t yielding)
+uint64_t pool_unreserved(const struct disk_store *s, uint64_t yielding)
 {
     const struct pool_budget b = disk_store_pool(s);
     return pool_room(&b, yielding);
@@ -202,7 +199,7 @@ int pool_reserve(struct disk_store *s, const struct disk_record *r, uint64_t sec
     s->pool->thin.list_again = 0;
     int err = pool_check(s, r, why, cap);
     return err ? err
-               : storage_make_room(s, &storage_pool, r, thin_round_up(&s->pool->thin, sectors), why,
+               : storage_make_room(s, s->pooled, r, thin_round_up(&s->pool->thin, sectors), why,
                                    cap);
 }
 
@@ -232,8 +229,8 @@ int pool_make(struct disk_store *s, const struct disk_record *r, const char *ori
     return make(s, r, origin, false, why, cap);
 }
 
-int pool_make_snapshot(struct disk_store *s, const struct disk_record *r, const char *origin,
-                       char *why, size_t cap)
+static int snapshot(struct disk_store *s, const struct disk_record *r, const char *origin,
+                    char *why, size_t cap)
 {
     return make(s, r, origin, true, why, cap);
 }
@@ -265,4 +262,44 @@ static int enlarge(struct disk_store *s, const struct disk_record *r, char *why,
     return err ? err : thin_extend(&s->pool->thin, at.path, r->sectors, why, cap);
 }
 
-const struct storage storage_pool = {"`disk-pool`", room, share, properties, allocate, enlarge};
+static struct pool_budget look(const struct disk_store *s)
+{
+    return thin_look(&s->pool->thin);
+}
+
+static int snapshot_path(const struct disk_store *s, const char *frozen, char path[DISK_PATH * 2],
+                         char *why, size_t cap)
+{
+    if (!pool_read_link(s, frozen, path) || access(path, F_OK))
+        return vi_fail(VI_ENOTFOUND, why, cap,
+                       "the snapshot %s is missing, or needs `lvchange -ay`", path);
+    if (store_identify_volume(s, path) != COPY_SAME || !thin_is_read_only(path))
+        return vi_fail(VI_ESTATE, why, cap, "the snapshot %s was replaced, or made writable", path);
+    return 0;
+}
+
+static uint64_t snapshot_share(const struct disk_store *s, const char *frozen)
+{
+    char volume[DISK_PATH];
+
+    if (!pool_read_link(s, frozen, volume) || thin_is_open(volume))
+        return 0;
+    return thin_sectors(&s->pool->thin, volume);
+}
+
+const struct storage storage_pool = {
+    .name = "`disk-pool`",
+    .room = pool_unreserved,
+    .share = share,
+    .properties = properties,
+    .allocate = allocate,
+    .enlarge = enlarge,
+    .look = look,
+    .has = disk_store_in_pool,
+    .clone = pool_make,
+    .snapshot = snapshot,
+    .snapshot_path = snapshot_path,
+    .snapshot_share = snapshot_share,
+    .seal = seal_make,
+    .check_seal = seal_check,
+};

@@ -252,6 +252,8 @@ struct disk_store *disk_store_open(const char *folder, char *why, size_t cap)
     s->fd = mkdir(folder, 0700) && errno != EEXIST
                 ? -1
                 : open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    s->devices = &store_devices_kernel;
+    s->pooled = &storage_pool;
     s->seals.folder = s->fd;
     s->foreign = s->fd < 0 ? NULL : foreign_new();
     s->pool = calloc(1, sizeof *s->pool);
@@ -266,11 +268,6 @@ struct disk_store *disk_store_open(const char *folder, char *why, size_t cap)
     s->opens = false;
     closedir(d);
     return s;
-}
-
-void disk_store_plain_files(struct disk_store *s)
-{
-    s->plain = true;
 }
 
 void disk_store_set_users(struct disk_store *s, const struct disk_users *users)

@@ -13,87 +13,15 @@
 #include "peer/base/id.h"
 #include "xen/disks/kernel/foreign.h"
 #include "xen/disks/pool/budget.h"
-#include "xen/disks/store/home.h"
+#include "xen/disks/store/record.h"
 #include "xen/disks/copy/note.h"
 #include "xen/disks/copy/user.h"
-
-#define DISKS_MAX       1024 /* copies of disks on one host */
-#define DISK_RECORD_MAX 1024
-
-enum disk_kind {
-    DISK_TRUE,     /* the copy that its guest runs on, or starts from */
-    DISK_ARRIVING, /* being made by a handover; not usable yet */
-    /* Left by a handover at the source. No guest starts from it. It saves copying when the guest
-     * comes back. */
-    DISK_OLD,
-    /* Follows the true copy on another host. It has no device, and keeps its room. */
-    DISK_STANDBY
-};
-
-/* What a migration has done to a standby copy. It isn't stored, and ends with the copy's kind. */
-enum disk_swap {
-    DISK_NO_SWAP,
-    DISK_IS_NEW,       /* its volume or file was made for a guest that hasn't been offered yet */
-    DISK_AWAITS_GUEST, /* it has a device, for the guest that is being received */
-    DISK_IS_EQUAL      /* it was the true copy, and its next mirror needn't look for differences */
-};
-
-/* Whether an old copy in the folder may be removed when its room is needed. */
-enum disk_worth {
-    DISK_MAY_BE_LAST, /* no: it may be all that is left of the disk */
-    DISK_IS_SPARE,    /* another host has the true copy; this isn't stored */
-    DISK_IS_VISITORS, /* its guest belongs to another domain, where nobody can be asked */
-    DISK_IS_ORPHAN    /* only as an order: its disk was restored, so it gets an id of its own */
-};
-
-struct disk_record {
-    struct vi_id id;
-    /* [A-Za-z0-9_.-], beginning with a letter or digit; also names the device */
-    char name[DISK_NAME];
-    enum disk_kind kind;
-    uint64_t sectors, generation;
-    /* The handover that made this copy, or that took the guest away from it. Zero: an operator made
-     * the disk here. A standby copy has its own id here, and keeps it when its kind changes. */
-    struct vi_id by;
-    /* The adopted block device or raw file. "": the bytes are in the folder or the pool. */
-    char below[DISK_PATH];
-    /* Bytes in a sector of the loop device on the file. 0: 512, or the bytes are on a device. */
-    unsigned sector_size;
-    /* With `below`, the bytes are at this home, or set aside there. Without it, this host had no
-     * place for them. Adopted disks have none. */
-    struct disk_home home;
-    bool made; /* Violin has made `below`, and may remove it */
-    enum disk_swap swap;
-    enum disk_worth worth;
-    unsigned replacements; /* how often a start has found another `below`; it isn't stored */
-    uint64_t promised; /* sectors that a thin copy will take when it is whole; it isn't stored */
-};
 
 /* Where an arriving copy wants to be, and what root allows. The wish may have no home. */
 struct disk_placing {
     struct home_wish wish;
     const struct home_entries *entries;
 };
-
-/* A record as text. encode returns its length, and decode returns VI_EPROTO for anything that isn't
- * a valid record. Both are pure, in xen/disks/store/record.c. */
-int disk_record_encode(const struct disk_record *r, char *out, size_t cap);
-int disk_record_decode(struct disk_record *r, const char *text, size_t len);
-bool disk_name_ok(const char *name);
-/* "true", "arriving", "old" or "standby" */
-const char *disk_kind_name(enum disk_kind kind);
-bool disk_kind_has_device(enum disk_kind kind);
-/* The device mapper's name for the disk's device, as disk_copy_begin() wants it. */
-void disk_device_name(const char *name, char out[DISK_NAME]);
-
-/* These are pure, too, in xen/disks/store/store_home.c. A misnamed copy is still to be renamed. */
-bool disk_is_at_home(const struct disk_record *r);
-bool disk_is_qcow2(const struct disk_record *r);
-bool disk_is_misnamed(const struct disk_record *r);
-/* Is it a stale copy with a name like GUEST-xvda? A guest that is made again needs that name for
- * its new disk, so the copy gets another one then. */
-bool disk_yields_name(const struct disk_record *r);
-void disk_name_of_home(const struct disk_home *h, char out[DISK_NAME]);
 
 struct disk_store;
 
@@ -106,7 +34,7 @@ void disk_store_close(struct disk_store *s); /* the devices stay */
  * guest may be using a copy. Then it removes old copies while the file system is nearly full. */
 void disk_store_refresh(struct disk_store *s);
 /* From now on this works without the device mapper: a disk's device is its file, and whoever uses
- * the disk locks the file. */
+ * the disk locks the file. The pool is a simulated one. */
 void disk_store_plain_files(struct disk_store *s);
 /* Locks such a file, which is open for writing, until it is closed. False: it is in use. */
 bool disk_store_lock_plain(int fd);
@@ -118,16 +46,17 @@ const struct disk_record *disk_store_find(const struct disk_store *s, const stru
 /* Free sectors for new disks, counting the old copies that may be removed. */
 uint64_t disk_store_room(const struct disk_store *s);
 
-#define DISK_NO_POOL "this host has no pool: set `disk-pool`, and use `violin config reload`"
 /* New copies go to this pool instead of the folder. Those that exist stay where they are. */
 void disk_store_set_pool(struct disk_store *s, const struct pool_setting *setting);
 struct pool_budget disk_store_pool(const struct disk_store *s);
-/* Any thread may ask these two. outside gives `below`, or the volume in a pool, or "". */
+/* Any thread may ask these three. outside gives `below`, or the thin volume, or "". in_pool is true
+ * for such a volume, and is_pooled also for a file of the simulated pool. */
 struct disk_place {
     char path[DISK_PATH];
 };
 struct disk_place disk_store_outside(const struct disk_store *s, const struct disk_record *r);
 bool disk_store_in_pool(const struct disk_store *s, const struct disk_record *r);
+bool disk_store_is_pooled(const struct disk_store *s, const struct disk_record *r);
 
 /* Does a guest use it? */
 bool disk_store_used(struct disk_store *s, const struct vi_id *id);
@@ -211,13 +140,6 @@ int disk_store_remove(struct disk_store *s, const struct vi_id *id, char *why, s
 int disk_store_set_worth(struct disk_store *s, const struct vi_id *id, enum disk_worth worth,
                          char *why, size_t cap);
 int disk_store_revive(struct disk_store *s, const struct vi_id *id, char *why, size_t cap);
-/* Does its room count as free? Pure. */
-bool disk_gives_way(const struct disk_record *r);
-/* Does disk_store_remove() delete its bytes? Pure. */
-bool disk_is_deleted_by_remove(const struct disk_record *r);
-#define DISK_OLD_ADVICE 150
-/* For an operator who wants to use it. The advice never deletes anything. Pure. Returns out. */
-const char *disk_old_advice(const struct disk_record *r, char out[DISK_OLD_ADVICE]);
 /* A copy is partial from another host's first write until it is whole. Any thread may call these.
  */
 void disk_store_set_partial(const struct disk_store *s, const struct vi_id *id, bool partial);
@@ -245,10 +167,6 @@ int disk_store_grow(struct disk_store *s, const struct vi_id *id, uint64_t secto
                     size_t cap);
 /* The sectors that its volume or file has room for, and at least those of the record. */
 uint64_t disk_store_capacity(const struct disk_store *s, const struct disk_record *r);
-#define DISK_ADVICE (DISK_PATH + 80)
-/* How its operator enlarges `below`: "use `lvextend …`". Pure. Returns out. */
-const char *disk_growth_advice(const struct disk_record *r, uint64_t sectors,
-                               char out[DISK_ADVICE]);
 
 /* For handovers: HANDOVER_OP_MAKE, OWN, RETIRE and DISCARD. make makes an arriving copy, with
  * `base` from the old or standby copy that is here, which may be smaller. own makes an arriving
@@ -290,9 +208,6 @@ int disk_store_stay(struct disk_store *s, const struct vi_id *copy, const struct
                     bool equal, char *why, size_t cap);
 /* True once, after stay with `equal`. */
 bool disk_store_take_equal(struct disk_store *s, const struct vi_id *id);
-/* Both are pure. */
-bool disk_can_stay(const struct disk_record *r);
-bool disk_has_device(const struct disk_record *r);
 
 /* Do the disk's writes wait for a standby? unhold lets them go on without it. */
 int disk_store_holds(struct disk_store *s, const struct vi_id *id, enum disk_hold *hold, char *why,

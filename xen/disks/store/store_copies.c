@@ -138,8 +138,8 @@ static int make_again(struct disk_store *s, struct disk_record r,
 static bool yields_to_snapshots(const struct disk_store *s, const struct disk_record *there,
                                 const struct disk_record *r, const struct disk_placing *placing)
 {
-    if (!store_wishes_snapshots(placing) || s->plain || !disk_gives_way(there) ||
-        storage_of(s, there) != &storage_folder || storage_for(s, 0) != &storage_pool)
+    if (!store_wishes_snapshots(placing) || !disk_gives_way(there) ||
+        storage_of(s, there) != &storage_folder || storage_for(s, 0) != s->pooled)
         return false;
 
     s->pool->thin.list_again = 0;

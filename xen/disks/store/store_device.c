@@ -9,6 +9,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/kernel/written.h"
 #include "xen/disks/store/store_internal.h"
 
 void disk_store_bytes(const struct disk_store *s, const struct disk_record *r,
@@ -69,38 +70,10 @@ unsigned disk_store_sector_size(const struct disk_store *s, const struct disk_re
     return r->sector_size ? r->sector_size : DISK_SECTOR;
 }
 
-/* Only the first byte, since QEMU's tools lock others. */
-static const struct flock IN_USE = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_len = 1};
-
-bool disk_store_lock_plain(int fd)
-{
-    return !fcntl(fd, F_OFD_SETLK, &IN_USE);
-}
-
-/* Takes no lock, which would refuse a guest that starts just then. */
-static bool locked(const char *path)
-{
-    struct flock lock = IN_USE;
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    bool is = fd >= 0 && !fcntl(fd, F_OFD_GETLK, &lock) && lock.l_type != F_UNLCK;
-    if (fd >= 0)
-        close(fd);
-    return is;
-}
-
 bool disk_store_used(struct disk_store *s, const struct vi_id *id)
 {
     const struct disk_record *r = disk_store_find(s, id);
-    char path[DISK_PATH * 2], name[DISK_NAME], why[128];
-    unsigned n = 0;
-    if (!r)
-        return false;
-    if (s->plain) {
-        disk_store_bytes(s, r, path);
-        return locked(path);
-    }
-    disk_device_name(r->name, name);
-    return disk_users(name, &n, why, sizeof why) == 0 && n > 0;
+    return r && s->devices->is_used(s, r);
 }
 
 bool store_is_served(const struct disk_store *s, const struct disk_record *r)
@@ -116,7 +89,7 @@ enum device_state store_device_state(const struct disk_store *s, const struct di
     char name[DISK_NAME], below[DISK_PATH], bytes[DISK_PATH * 2];
 
     disk_device_name(r->name, name);
-    if (s->plain || disk_below(name, below, NULL, 0))
+    if (s->devices->below(name, below, NULL, 0))
         return DEVICE_NONE;
     disk_store_bytes(s, r, bytes);
     return (disk_is_qcow2(r) || store_is_served(s, r) ? qcow2_lies_on : disk_lies_on)(below, bytes)
@@ -158,9 +131,8 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
                       char below[DISK_PATH], char *why, size_t cap)
 {
     const struct disk_record *r = disk_store_find(s, id);
-    char name[DISK_NAME], bytes[DISK_PATH * 2];
-    bool file;
-    int err, held = -1;
+    char bytes[DISK_PATH * 2];
+
     if (r && r->kind == DISK_STANDBY && !disk_has_device(r))
         return store_said(why, cap, VI_ESTATE, r, "this host has only a standby copy");
     if (!r || r->kind == DISK_OLD) {
@@ -173,10 +145,17 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
     if (store_rolls_back(s, id))
         return store_said(why, cap, VI_EIO, r, "its rollback isn't finished: " FOLDER_FAILS);
     disk_store_bytes(s, r, bytes);
-    if (s->plain) {
-        below[0] = '\0';
-        return (size_t)snprintf(path, DISK_PATH, "%s", bytes) < DISK_PATH ? 0 : VI_EINVAL;
-    }
+    return s->devices->open(s, r, bytes, path, below, why, cap);
+}
+
+static int open_device(struct disk_store *s, const struct disk_record *r, const char *bytes,
+                       char path[DISK_PATH], char below[DISK_PATH], char *why, size_t cap)
+{
+    const struct vi_id *id = &r->id;
+    char name[DISK_NAME];
+    bool file;
+    int err, held = -1;
+
     disk_device_name(r->name, name);
     if (!disk_below(name, below, why, cap)) { /* it may be left by another disk of the same name */
         if (store_device_state(s, r) != DEVICE_FITS)
@@ -273,20 +252,12 @@ static int remove_device(const struct disk_store *s, const struct disk_record *r
     return err ? store_said(why, cap, VI_ESTATE, r, "a guest still uses it") : 0;
 }
 
-static int release_plain(const struct disk_store *s, const struct disk_record *r, const char *bytes,
-                         char *why, size_t cap)
-{
-    unlink(disk_store_written(s, &r->id).path);
-    return locked(bytes) ? store_said(why, cap, VI_ESTATE, r, "a guest still uses it")
-                         : disk_store_set_file_hold(s, &r->id, DISK_FREE);
-}
-
 int store_release(const struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
 {
     char bytes[DISK_PATH * 2];
 
     disk_store_bytes(s, r, bytes);
-    int err = (s->plain ? release_plain : remove_device)(s, r, bytes, why, cap);
+    int err = s->devices->release(s, r, bytes, why, cap);
     if (!err && r->kind != DISK_STANDBY)
         foreign_unwatch(s->foreign, &r->id);
     return err;
@@ -304,3 +275,86 @@ int store_let_go(const struct disk_store *s, const struct disk_record *r, char *
         return store_said(why, cap, VI_ESTATE, r, "a guest still uses it");
     return store_release(s, r, why, cap);
 }
+
+/* ---- the rest of store_devices_kernel */
+
+static bool serves(enum home_kind kind)
+{
+    return kind != HOME_NONE;
+}
+
+static bool is_open(const struct disk_store *s, const struct disk_record *r)
+{
+    return store_device_state(s, r) != DEVICE_NONE;
+}
+
+static bool is_used(const struct disk_store *s, const struct disk_record *r)
+{
+    char name[DISK_NAME];
+    unsigned users = 0;
+
+    (void)s;
+    disk_device_name(r->name, name);
+    return !disk_users(name, &users, NULL, 0) && users > 0;
+}
+
+static int holds(const struct disk_store *s, const struct disk_record *r, enum disk_hold *hold,
+                 char *why, size_t cap)
+{
+    char name[DISK_NAME];
+
+    (void)s;
+    disk_device_name(r->name, name);
+    return disk_holds(name, hold, why, cap);
+}
+
+static int unhold(struct disk_store *s, const struct disk_record *r, enum disk_hold hold, char *why,
+                  size_t cap)
+{
+    char name[DISK_NAME];
+
+    disk_device_name(r->name, name);
+    int err = disk_settle(name, r->sectors, why, cap);
+    if (hold == DISK_OWN_FAILED) /* perhaps while no mirror ran, which would have noted it */
+        seals_break(&s->seals);
+    return err;
+}
+
+/* While a device lies on a volume, closing that volume doesn't write its cache out. */
+static void forget_writes(const struct disk_store *s, const struct disk_record *r,
+                          const char *bytes)
+{
+    char name[DISK_NAME];
+
+    (void)s;
+    disk_device_name(r->name, name);
+    (void)written_rename_hold(name, 0);
+    written_forget(name);
+    disk_drop_cache(bytes);
+}
+
+/* A note must go when its disk fails, and the folder may not allow that then. */
+static void place_note(const struct disk_store *s, const struct disk_record *r, struct note *note)
+{
+    (void)s;
+    snprintf(note->path, sizeof note->path, "/run/violin-%s", file_of(&r->id, ".note").name);
+}
+
+static unsigned properties(const char *path, bool through)
+{
+    return home_properties(path) | (through ? DISK_WRITE_THROUGH : 0);
+}
+
+const struct store_devices store_devices_kernel = {
+    .serves = serves,
+    .open = open_device,
+    .release = remove_device,
+    .below = disk_below,
+    .is_open = is_open,
+    .is_used = is_used,
+    .holds = holds,
+    .unhold = unhold,
+    .forget_writes = forget_writes,
+    .place_note = place_note,
+    .properties = properties,
+};

@@ -123,7 +123,7 @@ static int fit_device(struct disk_store *s, const struct disk_record *r, char *w
     char name[DISK_NAME], path[DISK_PATH], below[DISK_PATH];
 
     disk_device_name(r->name, name);
-    if (s->plain || disk_below(name, below, why, cap))
+    if (s->devices->below(name, below, why, cap))
         return 0;
     return disk_store_device(s, &r->id, path, below, why, cap);
 }

@@ -76,7 +76,7 @@ static bool has_kept_its_bytes(const struct disk_store *s, const struct disk_sna
 
     if (disk_snap_path(s, snap, path, why, sizeof why))
         return false;
-    if (s->plain || seal_check(&s->seals, path) == SEAL_INTACT)
+    if (s->pooled->check_seal(&s->seals, path) == SEAL_INTACT)
         return true;
     vi_log(VI_LOG_INFO, "disk",
            "no copy relies on %s: its storage may have failed or been repaired since", path);
@@ -98,12 +98,18 @@ bool disk_history_confirm(struct disk_store *s, const struct disk_snap *snap)
 
 /* ---- space */
 
+/* Otherwise a snapshot of Violin's own would cost more than it saves. */
+static bool shares_blocks(const struct disk_store *s)
+{
+    return s->pooled == &storage_pool;
+}
+
 /* 0: the copy isn't in the pool. */
 static uint64_t size_in_pool(const struct disk_store *s, const struct vi_id *disk)
 {
     const struct disk_record *r = disk_store_find(s, disk);
 
-    return r ? storage_pool.share(s, r) : 0;
+    return r ? s->pooled->share(s, r) : 0;
 }
 
 static uint64_t unreserved(const struct disk_store *s, uint64_t yielding)
@@ -115,7 +121,7 @@ static uint64_t unreserved(const struct disk_store *s, uint64_t yielding)
 
 bool disk_history_has_space(const struct disk_store *s, const struct snap_draft *of, unsigned n)
 {
-    uint64_t space = unreserved(s, 0);
+    uint64_t space = shares_blocks(s) ? unreserved(s, 0) : 0;
 
     for (unsigned i = 0; i < n; i++) {
         uint64_t size = size_in_pool(s, &of[i].snap.disk);
@@ -138,8 +144,9 @@ bool disk_history_fits(const struct disk_store *s, const struct vi_id *disk, uin
     seek_space_for(s, NULL);
 
     if (n)
-        return s->plain || (size && n * size <= room);
-    return size && delta_is_installed() && size <= unreserved(s, size * count_common(s, disk));
+        return size && n * size <= room;
+    return size && shares_blocks(s) && delta_is_installed() &&
+           size <= unreserved(s, size * count_common(s, disk));
 }
 
 void disk_history_drop(struct disk_store *s, const struct vi_id *disk, const struct vi_id *id)

@@ -165,7 +165,7 @@ int store_home_choose(struct disk_store *s, struct disk_record *r, const struct 
     const struct disk_record *other;
     char problem[WHY];
 
-    if (!store_wishes_home(p) || (s->plain && p->wish.home.kind != HOME_FILE))
+    if (!store_wishes_home(p) || !s->devices->serves(p->wish.home.kind))
         return 0;
     if (store_wishes_snapshots(p)) { /* only the pool keeps them */
         r->home = p->wish.home;

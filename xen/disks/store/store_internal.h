@@ -7,6 +7,7 @@
 #include "peer/base/clock.h"
 #include "xen/disks/snap.h"
 #include "xen/disks/store/storage.h"
+#include "xen/disks/store/store_devices.h"
 
 #define FOLDER_FAILS "disk-folder can't be written to"
 #define NO_SNAPSHOT  "this host has no such snapshot"
@@ -18,8 +19,9 @@ struct store_snap {
 
 struct disk_store {
     char folder[DISK_PATH];
-    int fd;                         /* the folder */
-    bool plain;                     /* disks are plain files without devices */
+    int fd; /* the folder */
+    const struct store_devices *devices;
+    const struct storage *pooled;   /* what `disk-pool` names on this host */
     const struct disk_users *users; /* NULL: no guest uses a disk directly */
     struct foreign *foreign;
     struct store_pool *pool;

@@ -37,11 +37,11 @@ int disk_store_begin_move(struct disk_store *s, struct pool_move *m, const struc
     int err = pool_check(s, r, why, cap);
     if (err)
         return err;
-    if (storage_pool.share(s, r))
+    if (s->pooled->share(s, r))
         return store_said(why, cap, VI_EEXIST, r, "it is in the pool already");
 
     unsigned lost =
-        disk_store_properties(s, r) & ~(storage_pool.properties(s) | may_lose | DISK_WRITE_THROUGH);
+        disk_store_properties(s, r) & ~(s->pooled->properties(s) | may_lose | DISK_WRITE_THROUGH);
     if (lost)
         return vi_fail(VI_EREFUSED, why, cap,
                        "disk %s is %s, unlike `disk-pool`; `--force` accepts that", r->name,
@@ -54,7 +54,7 @@ int disk_store_begin_move(struct disk_store *s, struct pool_move *m, const struc
     unsigned size = disk_store_sector_size(s, r);
     if (gets_no_flushes(s, r) && size != DISK_SECTOR)
         return store_said(why, cap, VI_EUNSUPPORTED, r, POOL_NOT_THROUGH);
-    if (gets_no_flushes(s, r) && !(storage_pool.properties(s) & DISK_WRITE_THROUGH))
+    if (gets_no_flushes(s, r) && !(s->pooled->properties(s) & DISK_WRITE_THROUGH))
         return store_said(
             why, cap, VI_EUNSUPPORTED, r,
             "its guest sends no flushes, so the pool needs qemu-nbd: install qemu-utils");
@@ -64,7 +64,7 @@ int disk_store_begin_move(struct disk_store *s, struct pool_move *m, const struc
         .draft = {.sectors = r->sectors, .sector_size = size == DISK_SECTOR ? 0 : size}};
     memcpy(m->draft.name, r->name, sizeof r->name);
     randombytes_buf(&m->draft.id, sizeof m->draft.id);
-    return storage_pool.allocate(s, &m->draft, why, cap);
+    return s->pooled->allocate(s, &m->draft, why, cap);
 }
 
 /* ---- the switch */
@@ -159,6 +159,17 @@ static int begin_switch(struct disk_store *s, const struct pool_move *m, const c
     return err;
 }
 
+static struct disk_record as_moved(const struct pool_move *m)
+{
+    struct disk_record r = m->former;
+
+    r.below[0] = '\0';
+    r.home = (struct disk_home){HOME_NONE};
+    r.made = false;
+    r.sector_size = m->draft.sector_size;
+    return r;
+}
+
 int disk_store_switch(struct disk_store *s, struct pool_move *m, char *why, size_t cap)
 {
     const struct disk_record *there = disk_store_find(s, &m->former.id);
@@ -175,10 +186,7 @@ int disk_store_switch(struct disk_store *s, struct pool_move *m, char *why, size
     if (err || (err = begin_switch(s, m, device, why, cap)))
         return err;
 
-    r.below[0] = '\0';
-    r.home = (struct disk_home){HOME_NONE};
-    r.made = false;
-    r.sector_size = m->draft.sector_size;
+    r = as_moved(m);
     /* After a failure nobody knows which bytes a reboot would find, so the guest may write to
      * neither. */
     while (fsync(s->fd) || store_put_record(s, &r, why, cap) || dm_resume(device, why, cap)) {
@@ -187,6 +195,31 @@ int disk_store_switch(struct disk_store *s, struct pool_move *m, char *why, size
     }
     foreign_track_writers(s->foreign, &r.id, NULL);
     foreign_watch(s->foreign, &r.id, disk_store_outside(s, &r).path);
+    m->switched = m->proven = true;
+    return 0;
+}
+
+int disk_store_move_plain(struct disk_store *s, struct pool_move *m, char *why, size_t cap)
+{
+    const struct disk_record *r = &m->former, moved = as_moved(m);
+
+    if (!r->below[0]) {
+        m->switched = simulated_take_in(s, r);
+        return m->switched ? 0 : vi_fail(VI_EIO, why, cap, FOLDER_FAILS);
+    }
+
+    if (disk_store_used(s, &r->id))
+        return vi_fail(VI_EUNSUPPORTED, why, cap,
+                       "a simulated guest keeps its adopted file open: stop the guest first");
+    if (!simulated_fill(s, &m->draft, r->below) || !switch_link(s, r, &m->draft))
+        return vi_fail(VI_EIO, why, cap, "its file can't be copied");
+
+    int err = store_put_record(s, &moved, why, cap);
+    if (err) {
+        store_remove_file(s, r, BYTES);
+        return err;
+    }
+    foreign_unwatch(s->foreign, &r->id);
     m->switched = m->proven = true;
     return 0;
 }
@@ -282,7 +315,7 @@ void disk_store_recover_moves(struct disk_store *s)
     s->opens = true;
     for (unsigned i = 0; i < s->n; i++) {
         const struct disk_record r = s->disks[i];
-        struct pool_move m = {.switched = disk_store_in_pool(s, &r)};
+        struct pool_move m = {.switched = disk_store_is_pooled(s, &r)};
 
         if (!store_read_record(s, file_of(&r.id, MOVING).name, &m.former) || fsync(s->fd))
             continue;

@@ -33,6 +33,8 @@ int disk_store_begin_move(struct disk_store *s, struct pool_move *m, const struc
                           unsigned may_lose, char *why, size_t cap);
 /* The draft is equal, and the device suspended. After an error, the caller settles that. */
 int disk_store_switch(struct disk_store *s, struct pool_move *m, char *why, size_t cap);
+/* For plain files, in the place of the mirror and the switch. */
+int disk_store_move_plain(struct disk_store *s, struct pool_move *m, char *why, size_t cap);
 /* Call it when the mirror has ended. A former volume or file of the operator's becomes an old copy.
  */
 void disk_store_end_move(struct disk_store *s, const struct pool_move *m);

@@ -16,11 +16,10 @@ static bool is_raw_file(const struct disk_store *s, const struct disk_record *r)
 
 unsigned disk_store_properties(const struct disk_store *s, const struct disk_record *r)
 {
-    if (s->plain)
-        return 0;
     const struct disk_place at = disk_store_outside(s, r);
-    return home_properties(at.path[0] ? at.path : s->folder) |
-           (disk_store_writes_through(s, &r->id) ? DISK_WRITE_THROUGH : 0);
+
+    return s->devices->properties(at.path[0] ? at.path : s->folder,
+                                  disk_store_writes_through(s, &r->id));
 }
 
 /* ---- space */
@@ -129,14 +128,14 @@ int store_admit(const struct disk_store *s, const struct disk_record *r, bool ba
     bool is_new = !base && !r->below[0];
     char text[WHY];
 
-    int err = is_new && in == &storage_pool ? pool_check(s, r, why, cap) : 0;
+    int err = is_new && in == s->pooled ? pool_check(s, r, why, cap) : 0;
     if (err)
         return err;
 
-    if (store_wishes_snapshots(p) && (r->below[0] || (in != &storage_pool && !s->plain)))
+    if (store_wishes_snapshots(p) && (r->below[0] || in != s->pooled))
         return store_said(
             why, cap, VI_EREFUSED, r,
-            storage_for(s, 0) == &storage_pool
+            storage_for(s, 0) == s->pooled
                 ? "its snapshots need the pool: `violin disk remove` its old copy there"
                 : "its snapshots need a `disk-pool` there, or use `--drop-snapshots`");
     if (!exists && !is_raw_file(s, r) && !disk_is_qcow2(r))
@@ -152,10 +151,10 @@ int store_admit(const struct disk_store *s, const struct disk_record *r, bool ba
     if (lost == DISK_ENCRYPTED && r->kind == DISK_STANDBY)
         return store_said(why, cap, VI_EREFUSED, r, "its standby copy wouldn't be encrypted");
 
-    const char *place = exists                ? "its copy there"
-                        : r->below[0]         ? "its directory there"
-                        : in == &storage_pool ? "`disk-pool` there"
-                                              : "`disk-folder` there";
+    const char *place = exists            ? "its copy there"
+                        : r->below[0]     ? "its directory there"
+                        : in == s->pooled ? "`disk-pool` there"
+                                          : "`disk-folder` there";
     err = disk_properties_refuse(lost, place, text, sizeof text);
     return err ? store_said(why, cap, err, r, text) : 0;
 }

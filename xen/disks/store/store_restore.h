@@ -5,6 +5,7 @@
 #define XEN_DISK_STORE_RESTORE_H
 
 #include "xen/disks/disks.h"
+#include "xen/disks/store/store.h"
 
 /* Makes the draft for the set's i-th disk. A new volume may have any bytes. */
 int disk_store_draft(struct disk_store *s, const struct disk_set *set, unsigned i,

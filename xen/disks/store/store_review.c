@@ -6,7 +6,6 @@
 #include "peer/base/log.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/store/store_internal.h"
-#include "xen/disks/kernel/written.h"
 
 struct foreign *disk_store_foreign(const struct disk_store *s)
 {
@@ -30,22 +29,6 @@ static bool holds(struct disk_store *s, const struct disk_record *r)
     return disk_store_holds(s, &r->id, &hold, NULL, 0) || hold != DISK_FREE;
 }
 
-/* The next standby compares all of the disk. While a device lies on a volume, closing that volume
- * doesn't write its cache out. */
-static void drop_shortcuts(struct disk_store *s, const struct disk_record *r, const char *bytes)
-{
-    char name[DISK_NAME];
-
-    if (s->plain) {
-        unlink(disk_store_written(s, &r->id).path);
-        return;
-    }
-    disk_device_name(r->name, name);
-    (void)written_rename_hold(name, 0);
-    written_forget(name);
-    disk_drop_cache(bytes);
-}
-
 /* Would a guest get other bytes from the device than are at the path? A stray device that was never
  * seen to fit may be another disk's. */
 static bool is_outdated(struct disk_store *s, const struct disk_record *r, const char *bytes,
@@ -65,8 +48,8 @@ static void count_if_idle(struct disk_store *s, const struct disk_record *r)
     struct dm_info info;
 
     disk_device_name(r->name, name);
-    if (!s->plain && disk_store_outside(s, r).path[0] && !dm_info(name, &info, NULL, 0) &&
-        !info.users)
+    if (disk_store_outside(s, r).path[0] && store_device_state(s, r) != DEVICE_NONE &&
+        !dm_info(name, &info, NULL, 0) && !info.users)
         foreign_count(s->foreign, &r->id, info.number);
 }
 
@@ -76,7 +59,7 @@ int disk_store_review(struct disk_store *s, const struct disk_record *r, bool co
     enum device_state device = store_device_state(s, r);
     char bytes[DISK_PATH * 2];
 
-    if (device == DEVICE_NONE && !s->plain)
+    if (device == DEVICE_NONE && !s->devices->is_open(s, r))
         return 0;
     count_if_idle(s, r);
 
@@ -86,7 +69,7 @@ int disk_store_review(struct disk_store *s, const struct disk_record *r, bool co
 
     if (writes == FOREIGN_SEEN ||
         (writes == FOREIGN_UNKNOWN && idle && disk_store_outside(s, r).path[0]))
-        drop_shortcuts(s, r, bytes);
+        s->devices->forget_writes(s, r, bytes);
 
     if (idle && is_outdated(s, r, bytes, device)) {
         if (!copied && !holds(s, r))

@@ -101,7 +101,7 @@ static int make_clone(struct disk_store *s, const struct vi_id *disk, const stru
         return err;
 
     const struct disk_record *r = disk_store_find(s, disk), draft = store_draft_for(r, r->sectors);
-    err = storage_clone(s, &draft, origin, why, cap);
+    err = s->pooled->clone(s, &draft, origin, why, cap);
     if (!err && renameat(s->fd, file_of(&draft.id, BYTES).name, s->fd, file_of(disk, ROLLED).name))
         err = vi_fail(VI_EIO, why, cap, FOLDER_FAILS);
     disk_store_abandon(s, &draft);

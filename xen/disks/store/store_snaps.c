@@ -117,15 +117,9 @@ int disk_snap_path(const struct disk_store *s, const struct disk_snap *snap,
 {
     const struct file link = file_of(&entry_of(snap)->key, FROZEN);
 
-    if (s->plain) {
-        snprintf(path, DISK_PATH * 2, "%s/%s", s->folder, link.name);
-        return 0;
-    }
-    if (!pool_read_link(s, link.name, path) || access(path, F_OK))
-        return vi_fail(VI_ENOTFOUND, why, cap,
-                       "the snapshot %s is missing, or needs `lvchange -ay`", path);
-    if (store_identify_volume(s, path) != COPY_SAME || !thin_is_read_only(path))
-        return vi_fail(VI_ESTATE, why, cap, "the snapshot %s was replaced, or made writable", path);
+    int err = s->pooled->snapshot_path(s, link.name, path, why, cap);
+    if (err)
+        return err;
     if (snaps_is_damaged(s, snap))
         return vi_fail(VI_ESTATE, why, cap,
                        "the snapshot %s has lost data, as by a repair of its pool", path);
@@ -235,15 +229,12 @@ void snaps_disown(struct disk_store *s, const struct disk_record *copy)
 static uint64_t yields(const struct disk_store *s, const struct store_snap *e)
 {
     const struct disk_record *copy = disk_store_find(s, &e->is.disk);
-    char volume[DISK_PATH];
 
     if (store_needs_fallback(s, &e->is))
         return 0;
     if (e->is.name[0] && !(copy && (disk_gives_way(copy) || is_unconfirmed(&e->is, copy))))
         return 0;
-    if (!pool_read_link(s, file_of(&e->key, FROZEN).name, volume) || thin_is_open(volume))
-        return 0;
-    return thin_sectors(&s->pool->thin, volume);
+    return s->pooled->snapshot_share(s, file_of(&e->key, FROZEN).name);
 }
 
 uint64_t snaps_yielding(const struct disk_store *s)
@@ -299,10 +290,10 @@ static int prepare(struct disk_store *s, struct snap_draft *d, uint64_t now, cha
 
     if (!r)
         return vi_fail(VI_ENOTFOUND, why, cap, "this host has no such disk");
-    int err = s->plain ? 0 : pool_check(s, r, why, cap);
+    int err = pool_check(s, r, why, cap);
     if (err)
         return err;
-    if (s->plain ? r->below[0] != '\0' : !storage_pool.share(s, r))
+    if (!s->pooled->share(s, r))
         return vi_fail(VI_EUNSUPPORTED, why, cap,
                        "disk %s isn't in `disk-pool`: use `violin disk move %s`", r->name, r->name);
     if (disk_snap_find(s, &r->id, &d->snap.id))
@@ -336,7 +327,7 @@ int disk_snaps_prepare(struct disk_store *s, struct snap_draft *drafts, unsigned
 
     for (unsigned i = 0; i < n && !err; i++)
         if (!(err = prepare(s, &drafts[i], now, why, cap)))
-            sectors += storage_pool.share(s, disk_store_find(s, &drafts[i].snap.disk));
+            sectors += s->pooled->share(s, disk_store_find(s, &drafts[i].snap.disk));
     if (err || !sectors)
         return err;
     return pool_reserve(s, &(struct disk_record){.name = "snapshot"}, sectors, why, cap);
@@ -351,8 +342,7 @@ int disk_snap_take(struct disk_store *s, struct snap_draft *d, char *why, size_t
         return store_said(why, cap, VI_ESTATE, &d->bytes, "it was removed or replaced");
     disk_store_bytes(s, r, origin);
     disk_drop_cache(origin);
-    return s->plain ? storage_clone(s, &d->bytes, origin, why, cap)
-                    : pool_make_snapshot(s, &d->bytes, origin, why, cap);
+    return s->pooled->snapshot(s, &d->bytes, origin, why, cap);
 }
 
 static bool write_files(const struct disk_store *s, const struct snap_draft *drafts, unsigned n)
@@ -379,8 +369,9 @@ int disk_snaps_commit(struct disk_store *s, const struct snap_draft *drafts, uns
     if (err)
         return err;
 
-    for (unsigned i = 0; i < n && !s->plain; i++)
-        seal_make(&s->seals, disk_store_outside(s, &drafts[i].bytes).path, drafts[i].doubtful);
+    for (unsigned i = 0; i < n; i++)
+        s->pooled->seal(&s->seals, disk_store_outside(s, &drafts[i].bytes).path,
+                        drafts[i].doubtful);
 
     bool written = write_files(s, drafts, n);
     for (const struct snap_draft *d = drafts; d < drafts + n; d++)

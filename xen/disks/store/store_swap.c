@@ -27,7 +27,7 @@ static bool find_device(const struct disk_store *s, const struct disk_record *r,
                         size_t cap)
 {
     disk_device_name(r->name, name);
-    *err = s->plain ? VI_ENOTFOUND : disk_below(name, below, why, cap);
+    *err = s->devices->below(name, below, why, cap);
     if (*err != VI_ENOTFOUND && *err != VI_EUNSUPPORTED)
         return !*err;
 

@@ -80,7 +80,8 @@ bool disk_store_begin_template(struct disk_store *s, struct disk_record *draft,
 
     *draft = (struct disk_record){.name = "image", .sectors = sectors};
     randombytes_buf(&draft->id, sizeof draft->id);
-    return !pool_check(s, draft, why, sizeof why) && !find(s, key, volume) &&
+    return storage_for(s, 0) == &storage_pool && !pool_check(s, draft, why, sizeof why) &&
+           !find(s, key, volume) &&
            storage_pool.room(s, templates_sectors(s)) >=
                thin_round_up(p, sectors) + thin_round_up(p, clone_sectors) &&
            !storage_pool.allocate(s, draft, why, sizeof why);

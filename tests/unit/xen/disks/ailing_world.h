@@ -12,6 +12,7 @@
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "tests/unit/xen/disks/judging_guest.h"
+#include "xen/disks/store/store.h"
 #include "xen/disks/kernel/routes.h"
 
 #define FOLDER_BYTES (16 << 20)

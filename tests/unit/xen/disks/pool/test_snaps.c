@@ -1,4 +1,5 @@
-/* Lasting snapshots of plain files, and a crash at each step of taking them and of a rollback. */
+/* Lasting snapshots in a simulated pool, and a crash at each step of taking them and of a rollback.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,16 +11,19 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "peer/base/err.h"
 #include "peer/base/rng.h"
+#include "xen/disks/store/store_pool.h"
 #include "xen/disks/store/store_snaps.h"
 
 #define WHY     why, sizeof why
 #define SECTORS 64
+#define POOL    4000 /* sectors, of which 3800 may be reserved */
 #define CRASHED 77
 
 static const struct vi_id disks[] = {{{1}}, {{2}}}, first = {{11}}, second = {{12}};
@@ -46,11 +50,20 @@ int fsync(int fd)
     return 0;
 }
 
+static void set_pool(const char *name, uint64_t sectors, unsigned overcommit)
+{
+    struct pool_setting pool = {.simulated = sectors, .overcommit = overcommit};
+
+    strcpy(pool.name, name);
+    disk_store_set_pool(store, &pool);
+}
+
 static void reopen(void)
 {
     disk_store_close(store);
     assert_non_null(store = disk_store_open(folder, WHY));
     disk_store_plain_files(store);
+    set_pool("a/pool", POOL, 0);
 }
 
 static size_t files(bool removes)
@@ -210,6 +223,94 @@ static void a_guest_returns_only_with_those_that_it_has(void **state)
     assert_string_equal(disk_snap_find(store, &disks[0], &second)->name, "second");
 }
 
+static void what_is_reserved_is_refused(void **state)
+{
+    const struct vi_id third = {{3}};
+
+    (void)state;
+    assert_int_equal(disk_store_grow(store, &disks[0], POOL, WHY), VI_EFULL);
+    assert_int_equal(disk_store_grow(store, &disks[0], POOL / 2, WHY), 0);
+    assert_int_equal(take_first(), VI_EFULL);
+    assert_int_equal(disk_store_create(store, &third, "c", POOL / 2, WHY), VI_EFULL);
+
+    /* A spare copy gives way. */
+    assert_int_equal(disk_store_retire(store, &second, &disks[0], 1, WHY), 0);
+    assert_int_equal(disk_store_create(store, &third, "c", POOL / 2, WHY), 0);
+    assert_null(disk_store_find(store, &disks[0]));
+}
+
+static void an_overcommitted_pool_fills_up(void **state)
+{
+    (void)state;
+    set_pool("a/pool", POOL, 1000);
+    assert_int_equal(disk_store_grow(store, &disks[0], POOL, WHY), 0);
+    assert_int_equal(take_first(), 0);
+
+    for (unsigned sector = 0; sector < POOL; sector += 8)
+        at(0, sector, 'n');
+    assert_int_equal(disk_store_pool(store).health, POOL_FULL);
+    assert_int_equal(take(second, "second"), VI_EFULL);
+
+    assert_int_equal(roll_back(), 0);
+    assert_int_equal(take(second, "second"), 0);
+}
+
+static void move_into_pool(const struct vi_id *disk)
+{
+    struct pool_move m;
+
+    assert_int_equal(disk_store_begin_move(store, &m, disk, 0, WHY), 0);
+    assert_int_equal(disk_store_move_plain(store, &m, WHY), 0);
+    disk_store_end_move(store, &m);
+}
+
+static void only_disks_in_the_pool_have_snapshots(void **state)
+{
+    char adopted[80];
+
+    (void)state;
+    set_pool("", POOL, 0);
+    for (unsigned i = 0; i < 2; i++)
+        assert_int_equal(disk_store_remove(store, &disks[i], WHY), 0);
+    snprintf(adopted, sizeof adopted, "%s/mine", folder);
+    assert_true(!close(creat(adopted, 0600)) && !truncate(adopted, SECTORS * DISK_SECTOR));
+    assert_int_equal(disk_store_create(store, &disks[0], "a", SECTORS, WHY), 0);
+    assert_int_equal(disk_store_adopt(store, &disks[1], "b", adopted, WHY), 0);
+    assert_int_equal(take_first(), VI_ESTATE);
+
+    set_pool("a/pool", POOL, 0);
+    for (unsigned i = 0; i < 2; i++) {
+        assert_int_equal(take_first(), VI_EUNSUPPORTED);
+        at(i, 9, 'm');
+        move_into_pool(&disks[i]);
+        assert_int_equal(at(i, 9, 0), 'm');
+    }
+    assert_int_equal(take_first(), 0);
+    assert_int_equal(disk_store_pool(store).reserved, 4 * SECTORS);
+}
+
+/* Its simulated hosts took them without a pool, as ordinary files. */
+static void those_of_an_earlier_release_still_work(void **state)
+{
+    char pattern[80];
+    glob_t all;
+
+    (void)state;
+    assert_int_equal(take_first(), 0);
+    snprintf(pattern, sizeof pattern, "%s/*", folder);
+    assert_int_equal(glob(pattern, 0, NULL, &all), 0);
+    for (size_t i = 0; i < all.gl_pathc; i++)
+        assert_int_equal(chmod(all.gl_pathv[i], 0600), 0);
+    globfree(&all);
+    reopen();
+    set_pool("", POOL, 0);
+
+    at(0, 0, 'n');
+    assert_int_equal(roll_back(), 0);
+    assert_int_equal(at(0, 0, 0), 'o');
+    assert_int_equal(disk_store_grow(store, &disks[0], 2 * SECTORS, WHY), 0);
+}
+
 static void a_damaged_record_is_refused_or_valid(void **state)
 {
     struct disk_snap is = {.disk = first, .id = second, .name = "x", .sectors = 8}, read;
@@ -237,6 +338,10 @@ int main(void)
         TEST(a_grown_disk_keeps_its_size),
         TEST(names_are_unique_and_limited),
         TEST(a_guest_returns_only_with_those_that_it_has),
+        TEST(what_is_reserved_is_refused),
+        TEST(an_overcommitted_pool_fills_up),
+        TEST(only_disks_in_the_pool_have_snapshots),
+        TEST(those_of_an_earlier_release_still_work),
         cmocka_unit_test(a_damaged_record_is_refused_or_valid),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
