@@ -23,7 +23,7 @@ def violin(words, host=h1):
 
 def refused(words, says, host=h1):
     r = host.violin(*words.split(), check=False, timeout=180)
-    assert r.returncode == 1 and says in r.stderr, (words, r.returncode, r.stderr)
+    assert r.returncode == 1 and says in " ".join(r.stderr.split()), (words, r.returncode, r.stderr)
 
 
 def disk(h, name):
@@ -256,7 +256,8 @@ def a_host_gets_a_pool():
     wait_for("the environment is known", lambda: any(e["name"] == "solo" for e in away.json("env", "list")))
     migrate("solo-1", away)
 
-    refused("guest snapshot solo-1 one", "disk-pool")
+    refused("guest snapshot solo-1 one", f'On {away.name}, add `disk-pool = "simulated/violin"` to violin.conf, '
+            "and use `violin config reload` and `violin disk move solo-1-xvda`")
     away.set_pool(1024)
     refused("guest snapshot solo-1 one", "disk move solo-1-xvda")
     before = write("solo-1")

@@ -7,9 +7,11 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/base/text.h"
 #include "peer/daemon/protect/protect.h"
 
 #define STANDBY_WAIT (30 * VI_SEC)
+#define COMMANDS     600 /* bytes of advice */
 #define OF_DISK      "disk:"
 
 const char *const snapshots_steps[] = {"prepare", "freeze", "take",  "commit",
@@ -383,6 +385,39 @@ static bool add_disk(struct part *p, const struct vi_id *guest, const struct vi_
     return true;
 }
 
+/* Names each command that is still needed to bring the guest's disks into a pool. */
+static bool refuse_outside_pool(struct part *p, const struct hv_description *g,
+                                const struct disk_info *first)
+{
+    bool has_pool = p->d->cfg.disk_pool[0],
+         is_simulated = !strcmp(p->d->cfg.hypervisor, "simulated");
+    char steps[COMMANDS] = "";
+
+    if (!has_pool && !is_simulated)
+        vi_text_add(steps, sizeof steps,
+                    "use `lvcreate -T -Zy -c 64k -l 90%%FREE GROUP/violin` with a group that `vgs` "
+                    "lists, ");
+    if (!has_pool)
+        vi_text_add(steps, sizeof steps, "add `disk-pool = \"%s/violin\"` to violin.conf, and ",
+                    is_simulated ? "simulated" : "GROUP");
+
+    char commands[COMMANDS] = "";
+    if (!has_pool)
+        vi_text_add(commands, sizeof commands, "`violin config reload`");
+    for (unsigned i = 0; i < g->n_disks; i++) {
+        const struct disk_info *copy = host_disk(p->d, &g->disks[i].id);
+        if (copy && !copy->volume[0])
+            vi_text_item(commands, sizeof commands, " and ", "`violin disk move %s`",
+                         copy->record.name);
+    }
+
+    return rpc_refuse(p->call, has_pool || first->direct ? VI_EUNSUPPORTED : VI_ESTATE,
+                      "disk %s isn't in `disk-pool`, which snapshots need. On %s, %suse %s%s",
+                      first->record.name, p->d->me.name, steps, commands,
+                      first->hold == DISK_FREE ? ""
+                                               : ". A move needs `violin env unprotect` first");
+}
+
 static bool add_all_disks(struct part *p, const struct hv_description *g)
 {
     for (const struct hv_disk *k = g->disks; k < g->disks + g->n_disks; k++) {
@@ -393,10 +428,8 @@ static bool add_all_disks(struct part *p, const struct hv_description *g)
                 p->call, VI_EUNSUPPORTED,
                 "the disk %s of %s %s, and only disks in `disk-pool` have snapshots", k->vdev,
                 g->name, k->kind == HV_DISK_SHARED ? "is on shared storage" : "isn't Violin's");
-        if (copy && copy->direct)
-            return rpc_refuse(p->call, VI_EUNSUPPORTED,
-                              "disk %s isn't in `disk-pool`: use `violin disk move %s`",
-                              copy->record.name, copy->record.name);
+        if (copy && !copy->volume[0])
+            return refuse_outside_pool(p, g, copy);
         if (!add_disk(p, &g->uuid, &k->id))
             return false;
     }
