@@ -130,6 +130,15 @@ def a_protected_disk_that_has_grown():
 
 
 @test
+def a_restored_disk_keeps_its_snapshots():
+    """and migrates with them, although it shares no chunk with them"""
+    was = content(in_pool(0, 1, overcommit=200))
+    restored = content(ask("snap 0 all,x", "rollback 0"))
+    assert b"restore" in restored and content(ask("migrate 0")) == restored
+    assert content(ask("snap 1 rollback,x", "start 1")) == was
+
+
+@test
 def a_rollback_trusts_nothing():
     sh(f"mke2fs -F -t ext4 {(device := in_pool(0))}")
     ask("snap 0 all,x")

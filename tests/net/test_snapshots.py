@@ -125,9 +125,30 @@ def disks_come_and_go():
     assert content(guest) == before + bytes(MIB)
     violin(f"guest snapshot {guest} --remove both")
     assert "snapshots" not in disk(h1, "more")
+    violin(f"guest start {guest}")
 
+
+@test
+@needs(an_environment_is_rolled_back)
+def a_restore_keeps_snapshots():
+    """also one of the disk after it has grown"""
+    guest = guest_on(h1)
+    saved = write(guest)
     violin(f"guest backup {guest} {h1.dir}/backup.tar")
-    refused(f"guest restore {h1.dir}/backup.tar --replace", "would lose the 1 snapshot(s)")
+    violin(f"disk grow {guest}-xvda 3M")
+    later = write(guest)
+    violin(f"guest snapshot {guest} later")
+    violin(f"guest stop {guest}")
+
+    refused(f"guest restore {h1.dir}/backup.tar --replace --storage {h1.dir}/sim/disks", "leave out `--storage`")
+    violin(f"guest restore {h1.dir}/backup.tar --replace")
+    assert content(guest) == saved.ljust(3 * MIB, b"\0") and names("guest", guest) == ["first", "later"]
+    aside, = [d["name"] for d in h1.json("disk", "list")["disks"] if "-old-" in d["name"]]
+    violin(f"disk remove {aside} --force")
+
+    violin(f"guest rollback {guest} later --yes")
+    assert content(guest) == later
+    violin(f"guest snapshot {guest} --remove later")
     violin(f"guest start {guest}")
 
 

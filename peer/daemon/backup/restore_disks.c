@@ -170,10 +170,10 @@ static void judge_copy(struct backup_job *j, const struct disk_info *copy)
         restore_obstacle(j, VI_EEXIST,
                          "%s still has the guest's disks: `--replace` sets them aside",
                          j->d->me.name);
-    else if (j->m.disks.replaces && copy->snapshots)
+    else if (j->m.disks.replaces && copy->snapshots && j->m.disks.storage[0])
         restore_obstacle(j, VI_ESTATE,
-                         "the guest would lose the %u snapshot(s) of %s: remove them with `violin "
-                         "guest snapshot --remove`, or restore it under another `--name`",
+                         "the %u snapshot(s) of %s keep it in `disk-pool`: leave out `--storage`, "
+                         "or remove them with `violin guest snapshot --remove`",
                          copy->snapshots, copy->record.name);
 }
 

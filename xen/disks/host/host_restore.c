@@ -93,7 +93,7 @@ static bool receive(struct disk_set_work *w, struct target *targets)
     struct backup_record r;
 
     for (unsigned i = 0; i < w->set.n; i++)
-        sectors[i] = w->made[i].sectors;
+        sectors[i] = w->set.disk[i].sectors;
     while (disk_set_agent_stays(w) &&
            disk_set_transfer(w, false, head, sizeof head, disk_set_agent_stays)) {
         if (backup_record_decode(&r, head, sectors, w->set.n) || r.kind == BACKUP_FAILED)

@@ -7,6 +7,7 @@
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,6 +15,7 @@
 #include "peer/base/text.h"
 #include "xen/disks/store/orphan.h"
 #include "xen/disks/store/store_internal.h"
+#include "xen/disks/store/store_snaps.h"
 
 #define WHY       200
 #define NAME_KEPT 36 /* characters of a disk's name before a suffix */
@@ -60,6 +62,20 @@ static int draft_at(struct disk_store *s, struct disk_record *r, struct disk_pla
     return err;
 }
 
+/* The size of the largest snapshot that a restored disk takes over from the one that it replaces.
+ * 0: there is none. */
+static uint64_t largest_snapshot(const struct disk_store *s, const struct vi_id *disk)
+{
+    const struct disk_record *r = disk_store_find(s, disk);
+    const struct disk_snap *snap;
+    uint64_t sectors = 0;
+
+    for (unsigned i = 0; r && r->kind == DISK_TRUE && (snap = disk_snap_at(s, i)); i++)
+        if (snap->name[0] && vi_id_equal(&snap->disk, disk))
+            sectors = MAX(sectors, snap->sectors);
+    return sectors;
+}
+
 static int make_draft(struct disk_store *s, const struct disk_set *set, unsigned i,
                       const struct home_entries *entries, struct disk_record *draft, char *why,
                       size_t cap)
@@ -74,6 +90,16 @@ static int make_draft(struct disk_store *s, const struct disk_set *set, unsigned
     randombytes_buf(blank.id.b, sizeof blank.id.b);
     name_with(&blank, k->name, "new");
     *draft = blank;
+
+    /* It must be in their pool, and large enough to be rolled back to each. */
+    uint64_t snapshot = largest_snapshot(s, &k->id);
+    if (snapshot && set->storage[0])
+        return vi_fail(VI_ESTATE, why, cap, "disk %s has snapshots, so it stays in `disk-pool`",
+                       k->name);
+    if (snapshot)
+        return store_begin_in(s, storage_for(s, 0), draft, &blank.id, blank.name,
+                              MAX(k->sectors, snapshot), why, cap);
+
     if (set->storage[0]) {
         if (!realpath(set->storage, place)) /* a group without volumes has no folder */
             strcpy(place, set->storage);
@@ -321,6 +347,11 @@ int disk_store_settle_drafts(struct disk_store *s, const struct disk_set *set,
     }
     for (unsigned i = 0; i < set->n && err; i++)
         undo(s, &set->disk[i], &was[i], i < settled);
+
+    /* Snapshots are the guest's. Until here they went with the former bytes, as undo() needs. */
+    for (unsigned i = 0; i < set->n && !err; i++)
+        if (was[i].kind == DISK_TRUE && disk_snaps_named(s, &set->disk[i].aside))
+            snaps_follow(s, &set->disk[i].aside, &set->disk[i].id);
     disk_store_tidy(s);
     return err;
 }
