@@ -14,7 +14,7 @@ SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests
 # These have many hosts, load the machine, or take minutes. It leaves them to check-net-slow.
 NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup copies detach disk_mishaps disks drain env_changes envcreate \
     envmove failover_capacity fair federation flood full_host guarantees guest_set images isolation keys large leftovers manual many nat off \
-    offers operations own_file owners protect_changes protect_off quota rules same_env sequences shared shutdown_order sleep stalls threads transient \
+    offers operations own_file owners protect_changes protect_off quota record rules same_env sequences shared shutdown_order sleep stalls threads transient \
     verdict vlans whole years)
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
@@ -163,10 +163,14 @@ released = $(shell git cat-file -e $(1) 2>/dev/null && echo $(BUILD)/released/$(
 upgrades = $(foreach check,$(2),$(if $(call released,$(1)),"env RELEASED=$(call released,$(1)) $(PYTHON) tests/net/check_$(check).py", \
     "echo NOT RUN $(check): this clone lacks the commit $(1)"))
 UPGRADE  = VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3
-.PHONY: check-upgrade-last
-check-upgrade: check-upgrade-first check-upgrade-protected check-upgrade-last
+.PHONY: check-upgrade-last check-upgrade-stores
+check-upgrade: check-upgrade-stores check-upgrade-first check-upgrade-protected check-upgrade-last
 check-upgrade-last: need $(BUILD)/violin $(call released,0773e67)
 	$(Q)$(UPGRADE) upgrade-last $(call upgrades,0773e67,protected_upgrade operations_upgrade site_upgrade changes_upgrade)
+STORES := $(FIRST) $(PROTECTING) 0773e67 441c426
+check-upgrade-stores: need $(BUILD)/faults/violin $(foreach commit,$(STORES),$(call released,$(commit)))
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3 upgrade-stores \
+	    $(foreach commit,$(STORES),$(call upgrades,$(commit),store_upgrade))
 check-upgrade-first: need $(BUILD)/violin $(call released,$(FIRST))
 	$(Q)$(UPGRADE) upgrade $(call upgrades,$(FIRST),interface domain_upgrade upgrade auto_upgrade)
 check-upgrade-protected: need $(BUILD)/violin $(call released,$(PROTECTING))

@@ -293,9 +293,21 @@ static int64_t user_version(struct store *s)
     return v;
 }
 
+bool store_is_outdated(struct store *s)
+{
+    return user_version(s) < STORE_VERSION;
+}
+
+int store_mark_converted(struct store *s)
+{
+    char sql[64];
+
+    snprintf(sql, sizeof sql, "PRAGMA user_version = %d", STORE_VERSION);
+    return exec(s, sql);
+}
+
 static int make_schema(struct store *s)
 {
-    char version[64];
     sqlite3_stmt *st;
     struct vi_id id;
     int err = exec(s, "BEGIN IMMEDIATE");
@@ -311,9 +323,8 @@ static int make_schema(struct store *s)
         bind_id(st, 1, &id);
         err = finish_write(s, st);
     }
-    snprintf(version, sizeof version, "PRAGMA user_version = %d", STORE_VERSION);
     if (!err)
-        err = exec(s, version);
+        err = store_mark_converted(s);
     if (!err)
         err = exec(s, "COMMIT");
     if (err)

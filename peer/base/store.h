@@ -11,7 +11,8 @@
 #include "peer/base/clock.h"
 #include "peer/base/id.h"
 
-#define STORE_VERSION     1
+/* 1: guests are in STORE_KEPT and STORE_MOVED. 2: they are in STORE_GUEST. */
+#define STORE_VERSION     2
 #define STORE_RECORD_MAX  32768 /* size of a record in bytes */
 #define STORE_HISTORY_MAX 20000 /* rows; the oldest are deleted */
 /* Rows older than this are deleted, too, but the newest STORE_HISTORY_LEAST rows stay. */
@@ -20,7 +21,7 @@
 
 struct store;
 
-/* Opens dir/violin.db, and makes or upgrades it if necessary. A database of a newer version is
+/* Opens dir/violin.db, and makes it if necessary. A database of a newer version is
  * refused. Returns NULL with a sentence in why if it fails. */
 struct store *store_open(const char *dir, char *why, size_t cap);
 /* The same for whoever opens it first: also refuses a file that is empty or damaged anywhere.
@@ -44,6 +45,11 @@ uint64_t store_life(struct store *s);
  * does, and store_end() returns it. Call store_end() also if store_begin() has failed. */
 int store_begin(struct store *s);
 int store_end(struct store *s, int err);
+
+/* Has it an earlier format than STORE_VERSION? Whoever converts it calls the second function in the
+ * same transaction. Earlier releases refuse the store from then on. */
+bool store_is_outdated(struct store *s);
+int store_mark_converted(struct store *s);
 
 /* Until this connection is closed, all use a write-ahead log: a change then costs one sync instead
  * of five. On a disk that is nearly full it does nothing. */
@@ -77,10 +83,11 @@ enum store_kind {
     STORE_ATTACHED = 7,
     STORE_COPY = 8,         /* a guest that is paused as a copy: peer/daemon/host/copies.c */
     STORE_HOME = 9,         /* where this identity lives: peer/daemon/net/home.c */
-    STORE_KEPT = 30,        /* a guest that Violin made: peer/common/keeper/record.h */
+    STORE_KEPT = 30,        /* in format 1, a guest that Violin made */
     STORE_MAKING = 31,      /* an environment whose guests are being made */
     STORE_LEFT_DISK = 32,   /* the environment of an old copy of such a guest's disk */
-    STORE_MOVED = 33,       /* a guest that Violin has migrated: the same */
+    STORE_MOVED = 33,       /* in format 1, a guest that Violin has migrated */
+    STORE_GUEST = 36,       /* a guest's record: peer/common/keeper/record.h */
     STORE_GUEST_FILE = 37,  /* a guest's own file: peer/daemon/guests/file.c */
     STORE_REGISTER = 40,    /* that this host witnesses: policy/survive/wire.h */
     STORE_REPLICA = 41,     /* this host's part in a protected guest: the same */

@@ -62,9 +62,6 @@ static vi_time earliest(struct daemon *d)
     return min;
 }
 
-static const struct disks_hooks disks_hooks = {.renew = protect_renew,
-                                               .is_outdated = protect_is_outdated};
-
 static void turn(struct daemon *d)
 {
     vi_time now = daemon_now();
@@ -82,7 +79,7 @@ static void turn(struct daemon *d)
         host_disks_turn(d, now);
         host_room_turn(d, now);
         disks_growth_turn(d, now, protect_has_standby);
-        disks_attach_turn(d, &disks_hooks);
+        disks_attach_turn(d);
         disks_spares_turn(d, now);
         standby_turn(d, now);
         envs_turn(d, now);
@@ -96,6 +93,7 @@ static void turn(struct daemon *d)
         guests_turn(d, now);
         images_turn(d, now);
         protect_turn(d, now); /* it may let a handover go on */
+        guests_waits_turn(d, protect_is_outdated);
         handover_turn(d, now);
         sleep_turn(d, now);
         answers_load_turn(d, now);
@@ -272,6 +270,7 @@ static void close_all(struct peer *p)
     standby_close(d);
     disks_growth_close(d);
     disks_attach_close(d);
+    guests_waits_close(d);
     handover_close(d);
     net_stop_listening(d);
     ethernet_lan_close(d);

@@ -19,6 +19,7 @@
 #include "peer/daemon/shared/shared.h"
 #include "peer/daemon/standby/standby.h"
 #include "peer/daemon/sleep/sleep.h"
+#include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/snapshots/snapshots.h"
 #include "peer/daemon/usage/usage.h"
@@ -47,15 +48,9 @@ static const char *name_of(struct daemon *d, const struct vi_id *id)
 
 static const char *env_of(struct daemon *d, const char *guest)
 {
-    const struct hv_guest *g = host_guest_named(d, guest);
-    const struct env *e = g ? envs_of_guest(d, g) : NULL;
-    const struct kept_guest *kept;
-    struct vi_id id;
-    bool is_id = !vi_id_parse(&id, guest);
+    struct found_guest g;
+    const struct env *e = host_find_by_name(d, guest, &g) ? envs_of_found(d, &g) : NULL;
 
-    for (unsigned pos = 0; !e && (kept = keeper_next(d->keeper, &pos));)
-        if (is_id ? vi_id_equal(&kept->is.uuid, &id) : !strcmp(kept->is.name, guest))
-            e = envs_by_id(d, &kept->is.env);
     return e ? e->def.name : NULL;
 }
 
@@ -236,7 +231,7 @@ static const struct authority_hooks authority_hooks = {.turned_out = turned_out,
 /* ---- host/ ---- */
 
 /* A new list of guests has come, and host/ still has the old one. */
-static void guests_change(struct daemon *d, const struct hv_guest *now, unsigned n)
+static void list_changes(struct daemon *d, const struct hv_guest *now, unsigned n)
 {
     envs_say_changes(d, now, n);
     policy_guests_change(d, now, n);
@@ -325,7 +320,7 @@ static void pin(struct daemon *d, struct hv_guest *guests, unsigned n)
 }
 
 static const struct host_hooks host_hooks = {
-    .change = guests_change,
+    .change = list_changes,
     .pin = pin,
     .listed = guests_listed,
     .hypervisor_known = recover_moves,

@@ -351,6 +351,8 @@ void standbys_adopt(struct survive *s, struct replica *r, const struct survive_e
 void standbys_tend(struct survive *s, struct replica *r, bool wanted);
 void standbys_wish(const struct replica *r, struct survive_entry *e);
 bool standbys_mirrored(const struct replica *r);
+/* Has each listed standby said that it is ready for the latest entry? */
+bool standbys_know_entry(const struct replica *r);
 /* The standby of disks that is listed, and whose mirror holds; or NULL. */
 const struct invitation *standbys_holder(const struct replica *r);
 /* NULL: that host isn't invited. With a zero host it finds a free place. */

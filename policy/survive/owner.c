@@ -59,6 +59,14 @@ static bool needs_fence(enum survive_state state)
     return state == SURVIVE_RUNS || state == SURVIVE_GIVEN;
 }
 
+/* Standbys of another recipe go first, unless they only need to fetch the new one. */
+static bool standbys_fit(const struct replica *r, const struct survive_entry *e)
+{
+    bool is_amended = r->facts.amends && r->facts.amends == e->recipe;
+
+    return (r->facts.recipe == e->recipe || is_amended) && r->facts.disks == e->disks;
+}
+
 static void describe(const struct replica *r, struct survive_entry *e)
 {
     if (r->note.role != SURVIVE_OWNER || !r->facts.known || !r->facts.wanted ||
@@ -70,7 +78,7 @@ static void describe(const struct replica *r, struct survive_entry *e)
     if (e->epoch < r->facts.epoch)
         e->epoch = r->facts.epoch;
 
-    if (!standbys_best(r)) { /* standbys of another recipe go first */
+    if (!standbys_best(r) || standbys_fit(r, e)) {
         e->recipe = r->facts.recipe;
         e->disks = r->facts.disks;
     }
@@ -103,7 +111,7 @@ static bool wants_standbys(const struct survive *s, const struct replica *r)
         return true; /* but of disks only those that swap_keeps() */
     if (r->note.role == SURVIVE_TAKING || state == SURVIVE_KEPT)
         return !e->disks;
-    return !r->facts.known || (r->facts.recipe == e->recipe && r->facts.disks == e->disks);
+    return !r->facts.known || standbys_fit(r, e);
 }
 
 /* ---- what it does ---- */

@@ -139,6 +139,7 @@ void replica_view(const struct survive *s, const struct replica *r, struct survi
         .resigned = r->resigned,
         .until = r->until,
         .swaps_with = partner ? partner->copy.host : (struct vi_id){0},
+        .recipe_has_spread = r->chosen && standbys_know_entry(r),
         .lack = r->lack,
         .since = r->since,
         .answering = voters_answering(s, r, STAY_STOPPING),

@@ -361,6 +361,19 @@ void standbys_tend(struct survive *s, struct replica *r, bool wanted)
         (destination_is_awaited(r) ? keep_destination : keep_enough)(s, r);
 }
 
+bool standbys_know_entry(const struct replica *r)
+{
+    const struct survive_entry *e = &r->note.entry;
+    unsigned listed = 0, knowing = 0;
+
+    for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
+        listed += !vi_id_is_zero(&e->standby[i].host);
+    for (const struct invitation *v = r->invited; v < r->invited + INVITATIONS; v++)
+        knowing += is_ready(v) && survive_rank(e, &v->copy.host, &v->copy.id) >= 0 &&
+                   !survive_stamp_compare(&v->knows, &r->note.stamp);
+    return knowing == listed;
+}
+
 void standbys_wish(const struct replica *r, struct survive_entry *e)
 {
     unsigned n = 0;

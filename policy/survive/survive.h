@@ -113,6 +113,7 @@ struct survive_view {
     vi_time until; /* of the tenure */
     /* The host to which it can migrate and keep its second copy; zero: there is none. */
     struct vi_id swaps_with;
+    bool recipe_has_spread; /* a quorum has the entry, and each listed standby its recipe */
     enum survive_lack lack;
     vi_time since;              /* when `lack` became NOTHING, or ceased to be */
     unsigned answering, ailing; /* masks of entry->voter */
@@ -142,6 +143,7 @@ struct survive_facts {
     unsigned witnesses; /* 3 or 5 */
     unsigned order;     /* up to SURVIVE_ORDER_LAST */
     uint64_t epoch, recipe;
+    uint64_t amends; /* a former recipe whose standbys are good for `recipe`, too; 0: none */
 };
 
 enum survive_record_kind { SURVIVE_RECORD_REGISTER = 1, SURVIVE_RECORD_REPLICA };

@@ -122,11 +122,10 @@ static void feed(struct provision *m, struct keeper *k, const uint8_t *data, siz
     (void)provision_wire_check(data, size);
     memset(&key, 0, sizeof key);
     if (size > 22)
-        memcpy(key.b, data + 6, 16); /* where a guest's record has its own */
+        memcpy(key.b, data + 7, 16); /* where a guest's record has its own */
     (void)provision_load(m, now, PROVISION_RECORD_GUEST, &key, data, size);
     (void)provision_load(m, now, PROVISION_RECORD_JOB, &key, data, size);
-    (void)keeper_load(k, ROW_MADE, &key, data, size);
-    (void)keeper_load(k, ROW_MIGRATED, &key, data, size);
+    (void)keeper_load(k, ROW_GUEST, &key, data, size);
     keeper_booted(k, &boot);
     provision_loaded(m, now);
     (void)provision_order(m, now, &job, &env, "e", PROVISION_LOOK, false, 0, NULL, why, sizeof why);

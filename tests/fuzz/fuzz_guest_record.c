@@ -13,8 +13,9 @@ static void try_row(enum guest_row row, const uint8_t *data, size_t size)
     struct vi_id key = {{0}};
     struct guest_record g;
     int n;
-    if (size > 21)
-        memcpy(key.b, data + 5, sizeof key.b); /* where the row of a made guest has its UUID */
+    size_t uuid_at = row == ROW_GUEST ? 7 : 5;
+    if (size > uuid_at + sizeof key.b)
+        memcpy(key.b, data + uuid_at, sizeof key.b);
     if (guest_row_decode(row, &key, &g, data, size))
         return;
 

@@ -186,9 +186,10 @@ def for_a_guest_whose_host_has_died():
     wait_for("it is protected", lambda: [g for g in h1.json("env", "protection", "b")["guests"] if g["holds"]], 180)
     assert target(h1, "idle") == 6000
     h2.sim("weight ward 500")
-    wait_for("the stale weight is named", lambda: "weight 256 instead of 500" in str(h2.json("history", "ward")))
+    has(h2, "ward", weight=500)
+    h2.order("guest", "set", "ward", "--vcpus", "1")  # it waits until the standby has the whole record
     kill(h2)
-    has(h1, "ward", state="running", memory_mib=5000)
+    has(h1, "ward", state="running", memory_mib=5000, weight=500)
 
 
 part("leaving", begin, with_a_lender)

@@ -114,11 +114,9 @@ def a_protected_guest_and_its_former_standby():
         (standby,) = [h for h in lab.hosts if h.name in protected(h1)["standbys"]]
         do(standby, f"guest backup shop-1 {lab.dir}/shop.tar", f"guest restore {lab.dir}/shop.tar --replace")
 
-        def has_forgotten_it():
-            said = standby.violin("-H", standby.name, "guest", "start", "shop-1", check=False).stderr
-            assert "belongs to" in said or "no guest" in said, said
-            return "no guest" in said
-        wait_for("the former standby forgets it", has_forgotten_it, 120)
+        said = standby.violin("-H", standby.name, "guest", "start", "shop-1", check=False).stderr
+        assert "belongs to" in said or "no guest" in said, said
+        protected(h1)  # anew, though it is off
         assert "wants shop-1 started" not in standby.violin("history").stdout
 
         do(standby, "guest start shop-1")

@@ -67,7 +67,8 @@ def travels():
     form()
     h1.violin("disk", "create", "root", "4M")
     start_web(disk="root")
-    assert file_on(h1) == file_on(h1, "--here") == FILE
+    assert file_on(h1) == FILE
+    assert f"target={h1.json('disk', 'show', 'root')['device']}'" in file_on(h1, "--here")  # as after `disk move`
     move(h1, h3)
     wait_for("host3 has it", lambda: file_on(h3) == FILE)
     move(h3, h2)

@@ -155,7 +155,7 @@ def a_restore_keeps_snapshots():
 @test
 @needs()
 def a_guest_of_xl_is_rolled_back_by_its_disks():
-    """Violin forgets it when it ends"""
+    """or by its name, because Violin remembers it"""
     lab.guest(h1, "own", bridge=h1.json("env", "create", "mine")["bridge"], memory=64, maxmem=64)
     wait_for("it is listed", lambda: [g for g in h1.json("guests") if g["name"] == "own"])
     homes["own"] = h1
@@ -170,7 +170,7 @@ def a_guest_of_xl_is_rolled_back_by_its_disks():
 
     violin("guest stop own")
     wait_for("nobody has the disk", lambda: "guest" not in disk(h1, "own-xvda"))
-    refused("guest rollback own early --yes", "disk:NAME")
+    assert names("guest", "own") == ["early"]
     refused("guest rollback disk:none early --yes", "primary copy")
     refused("guest rollback disk:own-xvda early --yes", "--force")
     refused("guest snapshot disk:own-xvda late", "only guests")

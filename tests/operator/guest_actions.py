@@ -172,6 +172,7 @@ class Replace(Restore):
 
     def choose(self, state):
         self.mostly(not self.take_guest(state).runs and not state.snapshots_of(self.guest))
+        require(state.guests[self.guest].kept)
         path = self.take_archive(state, lambda name: name == self.guest)
         if self.saved_disks.keys() != state.disks_of(self.guest).keys():
             self.alone()  # The model can't say which disk an id will mean.

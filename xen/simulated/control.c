@@ -371,6 +371,42 @@ static void do_reboot_host(struct sim *s, struct connection *c)
     say(c, "ok");
 }
 
+static void ignore_outcome(void *arg, int err, const char *detail)
+{
+    (void)arg, (void)err, (void)detail;
+}
+
+/* `words` is "DISK VDEV" or "DISK". Both operations change the guest before they return. */
+static int plug_disk(struct sim *s, const struct sim_guest *g, bool attaches, const char *words)
+{
+    struct hypervisor *h = (struct hypervisor *)s;
+    char name[64], vdev[16] = "";
+    unsigned had = g->cfg.n_disks;
+    struct vi_id id;
+
+    if (sscanf(words, "%63s %15s", name, vdev) < 1 || attaches != hv_vdev_ok(vdev))
+        return VI_EINVAL;
+    if (!s->disks || !disk_host_named(s->disks, name, &id))
+        return VI_ENOTFOUND;
+
+    int err = attaches ? h->ops->attach(h, g->domid, &g->cfg.uuid, &id, vdev, ignore_outcome, NULL)
+                       : h->ops->detach(h, g->domid, &g->cfg.uuid, &id, ignore_outcome, NULL);
+    return !err && g->cfg.n_disks == had ? VI_ESTATE : err;
+}
+
+/* The new card is on the bridge of the first one. */
+static int add_card(struct sim *s, struct sim_guest *g)
+{
+    if (!g->cfg.n_vifs || g->cfg.n_vifs == HV_VIFS_MAX || g->cfg.netns[0])
+        return VI_EUNSUPPORTED;
+
+    g->cfg.vifs[g->cfg.n_vifs] = g->cfg.vifs[0];
+    g->cfg.vifs[g->cfg.n_vifs].mac[1] ^= (uint8_t)g->cfg.n_vifs;
+    g->cfg.n_vifs++;
+    sim_save(s, g);
+    return 0;
+}
+
 /* Commands whose first argument is a guest's name. */
 static void on_guest(struct sim *s, struct connection *c, const char *what, struct sim_guest *g,
                      const char *rest)
@@ -408,6 +444,10 @@ static void on_guest(struct sim *s, struct connection *c, const char *what, stru
         sim_drop(s, g);
     } else if (!strcmp(what, "fail-disks")) {
         sim_disks_fail(s, &g->cfg.uuid);
+    } else if (!strcmp(what, "block-attach") || !strcmp(what, "block-detach")) {
+        err = plug_disk(s, g, !strcmp(what, "block-attach"), rest);
+    } else if (!strcmp(what, "network-attach")) {
+        err = add_card(s, g);
     } else if (!strcmp(what, "rename")) {
         err = sim_name_ok(rest) ? sim_model_rename(s->model, g, rest) : VI_EINVAL;
         if (!err) {
@@ -436,8 +476,9 @@ static void do_late(struct connection *c, vi_time *late, const char *ms)
 static void on_line(struct connection *c, char *line)
 {
     static const char *const with_guest[] = {
-        "load",    "destroy", "shutdown",   "reboot", "crash",   "rename", "verify",
-        "mem-set", "unpause", "fail-disks", "weight", "outside", "offer"};
+        "load",   "destroy",      "shutdown",     "reboot",        "crash",  "rename",
+        "verify", "mem-set",      "unpause",      "fail-disks",    "weight", "outside",
+        "offer",  "block-attach", "block-detach", "network-attach"};
     struct sim *s = c->control->sim;
     char *rest = line + strcspn(line, " ");
     if (*rest)

@@ -39,17 +39,18 @@ static unsigned files(const char *folder, const char *end)
 }
 
 /* A guest that has left keeps a row, too. One that can't be decoded may be a later release's. */
-static unsigned count_migrated(struct store *s)
+static void count_rows(struct store *s, enum store_kind kind, enum guest_row format, struct kept *n)
 {
     struct guest_record g;
-    unsigned n = 0;
 
-    for (struct store_rows r = store_rows(s, STORE_MOVED); store_next(&r);) {
-        bool has_left = !guest_row_decode(ROW_MIGRATED, &r.key, &g, r.value, r.len) &&
-                        g.want == WANT_NOTHING && !g.len;
-        n += !has_left;
+    for (struct store_rows r = store_rows(s, kind); store_next(&r);) {
+        bool is_unread = guest_row_decode(format, &r.key, &g, r.value, r.len) != 0;
+
+        if (g.origin == ORIGIN_MADE)
+            n->made++;
+        else if (is_unread || guest_is_kept(&g))
+            n->migrated++;
     }
-    return n;
 }
 
 static int count_kept(const struct config *c, struct kept *n)
@@ -59,8 +60,10 @@ static int count_kept(const struct config *c, struct kept *n)
     int err;
     if (store_open_whole(&s, c->state_dir, why, sizeof why))
         return cli_fail("%s", why);
+    /* No peer may have converted the store yet. */
     n->made = store_count(s, STORE_KEPT);
-    n->migrated = count_migrated(s);
+    count_rows(s, STORE_MOVED, ROW_MIGRATED, n);
+    count_rows(s, STORE_GUEST, ROW_GUEST, n);
     n->protected = store_count(s, STORE_RECIPE);
     err = store_unread(s);
     if (err)

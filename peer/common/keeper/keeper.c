@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/assert.h"
 #include "peer/base/err.h"
 
 struct keeper *keeper_new(const struct vi_id *self, const struct keeper_hooks *hooks)
@@ -128,18 +129,20 @@ static int forget_row(struct keeper *k, struct kept_guest *g, enum guest_row row
     return err;
 }
 
-/* If a crash leaves both rows, that of a made guest counts: keeper_load(). */
 int keeper_write(struct keeper *k, struct kept_guest *g)
 {
-    int err;
-    if (g->is.origin != ORIGIN_MADE) {
-        err = forget_row(k, g, ROW_MADE);
-        return err ? err : save_row(k, g, ROW_MIGRATED);
-    }
+    int err = save_row(k, g, ROW_GUEST);
 
-    err = save_row(k, g, ROW_MADE);
-    if (!err)
-        (void)forget_row(k, g, ROW_MIGRATED);
+    g->unsaved = err != 0;
+    return err;
+}
+
+/* Writes a changed record, or else goes back to what it was. */
+static int write_or_undo(struct keeper *k, struct kept_guest *g, const struct kept_guest *before)
+{
+    int err = keeper_write(k, g);
+    if (err)
+        *g = *before;
     return err;
 }
 
@@ -194,6 +197,8 @@ static void replace(struct keeper *k, struct kept_guest *g, const struct guest_r
     struct guest_owner owner = g->is.owner;
     g->is = *by;
     g->is.owner = owner;
+    g->revision++;
+    g->asks_domain = false;
     g->watch = (struct guest_watch){.describing = g->watch.describing};
     g->crashes = (struct guest_crashes){0};
     g->starting = g->wiped = g->ordered = false;
@@ -218,7 +223,7 @@ int keeper_load(struct keeper *k, enum guest_row row, const struct vi_id *key, c
     struct kept_guest *g;
     if (guest_row_decode(row, key, &r, data, len))
         return VI_EPROTO;
-    if (row == ROW_MADE && r.want == WANT_NOTHING)
+    if (r.origin == ORIGIN_MADE && r.want == WANT_NOTHING)
         return 0; /* it is still being made */
     if (!(g = record_of(k, key)))
         return VI_EFULL;
@@ -226,7 +231,7 @@ int keeper_load(struct keeper *k, enum guest_row row, const struct vi_id *key, c
     g->rows |= 1U << row;
     if (row == ROW_OWNER)
         g->is.owner = r.owner;
-    else if (g->is.origin != ORIGIN_MADE)
+    else
         replace(k, g, &r);
     return 0;
 }
@@ -341,28 +346,28 @@ int keeper_given(struct keeper *k, vi_time wall, const struct vi_id *guest, cons
 {
     struct guest_record gone = {.uuid = *guest, .origin = ORIGIN_MIGRATED, .moved_at = wall};
     struct kept_guest *g = record_of(k, guest);
-    int err;
     if (!g)
         return VI_EFULL;
 
-    if (g->is.origin == ORIGIN_MADE) {
-        if (guest_has_disks(&g->is.disks))
-            k->hooks.left(k->hooks.arg, &g->is);
-        if ((err = forget_row(k, g, ROW_MADE)))
-            return err; /* a later tick finds that it isn't owned */
-        keeper_fault(k, "envmake.guest.forgotten");
-    }
+    struct kept_guest before = *g;
+    bool was_made = g->is.origin == ORIGIN_MADE;
+    if (was_made && guest_has_disks(&g->is.disks))
+        k->hooks.left(k->hooks.arg, &g->is);
 
     snprintf(gone.name, sizeof gone.name, "%s", name ? name : g->is.name);
     replace(k, g, &gone);
-    return keeper_write(k, g);
+    if (!was_made)
+        return keeper_write(k, g);
+
+    int err = write_or_undo(k, g, &before); /* else a later tick finds that it isn't owned */
+    if (!err)
+        keeper_fault(k, "envmake.guest.forgotten");
+    return err;
 }
 
 int keeper_forget(struct keeper *k, struct kept_guest *g)
 {
-    int err = forget_row(k, g, ROW_MIGRATED);
-    if (!err)
-        err = forget_row(k, g, ROW_MADE);
+    int err = forget_row(k, g, ROW_GUEST);
     if (err)
         return err;
 
@@ -372,20 +377,53 @@ int keeper_forget(struct keeper *k, struct kept_guest *g)
     return 0;
 }
 
-/* Writes a changed record, or else goes back to what it was. */
-static int write_or_undo(struct keeper *k, struct kept_guest *g, const struct kept_guest *before)
+static bool is_described_alike(const struct guest_record *a, const struct guest_record *b)
 {
-    int err = keeper_write(k, g);
+    return a->len == b->len && !memcmp(a->description, b->description, a->len);
+}
+
+int keeper_change(struct keeper *k, struct kept_guest *g, const struct guest_change *c)
+{
+    struct kept_guest before = *g;
+    int err = guest_apply(&g->is, c);
     if (err)
-        *g = *before;
+        return err;
+
+    bool is_of_intent = g->is.intent.kind != before.is.intent.kind;
+    if (!is_of_intent && is_described_alike(&g->is, &before.is) && !g->unsaved)
+        return 0;
+
+    g->revision++;
+    if (is_of_intent) {
+        g->asks_domain = c->kind == GUEST_INTEND;
+        g->watch.followed = 0;
+    }
+    return is_of_intent && !g->asks_domain ? keeper_write(k, g) : write_or_undo(k, g, &before);
+}
+
+int keeper_remember(struct keeper *k, vi_time wall, const struct hv_description *outline)
+{
+    struct kept_guest *g = record_of(k, &outline->uuid);
+    if (!g)
+        return VI_EFULL;
+
+    VI_ASSERT(g->is.origin == ORIGIN_UNKNOWN || g->is.origin == ORIGIN_XL);
+    g->is.origin = ORIGIN_XL;
+    g->is.moved_at = wall;
+
+    int err = keeper_change(k, g, &(struct guest_change){GUEST_DESCRIBE, .description = outline});
+    if (!g->is.len)
+        clear(k, g);
     return err;
 }
 
-int keeper_describe(struct keeper *k, struct kept_guest *g, const struct hv_description *d)
+int keeper_set_renews(struct keeper *k, struct kept_guest *g, bool renews)
 {
-    struct kept_guest before = *g;
-    int err = guest_describe(&g->is, d);
-    return err ? err : write_or_undo(k, g, &before);
+    if (g->is.renews == renews)
+        return 0;
+
+    g->is.renews = renews;
+    return keeper_write(k, g);
 }
 
 int keeper_seen_running(struct keeper *k, struct kept_guest *g)
@@ -470,6 +508,8 @@ const char *keeper_broken(const struct keeper *k)
             return "a guest is kept here, and nobody knows what it is made of";
         if (g->is.origin == ORIGIN_MADE && g->is.want == WANT_NOTHING)
             return "a guest is kept here, and nothing is wanted of it";
+        if (g->is.origin == ORIGIN_XL && guest_is_kept(&g->is))
+            return "a guest is kept here, though `xl` starts it";
         if (g->starting && g->is.want != WANT_RUN)
             return "a guest is started that shall not run";
         if (g->ordered && !g->starting)

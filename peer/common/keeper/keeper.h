@@ -6,6 +6,7 @@
 #ifndef PEER_KEEPER_KEEPER_H
 #define PEER_KEEPER_KEEPER_H
 
+#include "peer/common/keeper/change.h"
 #include "peer/common/keeper/may_run.h"
 #include "peer/common/keeper/record.h"
 #include "peer/common/keeper/settings.h"
@@ -95,7 +96,10 @@ struct kept_guest {
     enum guest_reason reason;
     char why[GUEST_WHY]; /* it isn't as it should be; "": nothing is wrong */
 
-    /* For peer/daemon/guests/migrated.c, and zero when the guest comes. */
+    unsigned revision; /* grows with each change of its description */
+    bool asks_domain;  /* this process awaits the outcome of is.intent */
+
+    /* For peer/daemon/guests/, and zero when the guest comes. */
     struct guest_watch {
         bool describing;
         unsigned failures; /* to describe it, in a row */
@@ -105,7 +109,9 @@ struct kept_guest {
         bool ends_at_crash; /* its domain is destroyed then, whatever was set since */
         bool stopped;       /* a command has asked it to power off, and it was still listed */
         bool moves_off;     /* its latest migration was one without a domain */
-        uint64_t devices;   /* a hash of them when it was last described */
+        /* Hashes of its domain: in the latest list, and as the record has it. */
+        uint64_t listed, followed;
+        char refusal[GUEST_WHY]; /* why it can't be described; "": it can, or waiting helps */
     } watch;
 
     /* For peer/daemon/policy/off.c: why a drain has left it here; "": it hasn't tried yet. */
@@ -120,8 +126,8 @@ struct kept_guest {
 
     /* The core's own. */
     bool used;
-    unsigned rows; /* that the store has, as a mask */
-    bool owner_unsaved;
+    unsigned rows;               /* that the store has, as a mask */
+    bool unsaved, owner_unsaved; /* the store is behind, and the tick tries again */
     bool busy, wiped;
     bool ordered;  /* an operator waits for this start of a migrated guest */
     vi_time again; /* the next operation may begin */
@@ -133,7 +139,8 @@ struct kept_guest {
 struct keeper;
 struct keeper *keeper_new(const struct vi_id *self, const struct keeper_hooks *hooks);
 void keeper_free(struct keeper *k);
-/* Each stored row is handed in first. Returns VI_EPROTO or VI_EFULL for one that can't be used. */
+/* Each ROW_GUEST and ROW_OWNER is handed in first. Returns VI_EPROTO or VI_EFULL for one that can't
+ * be used. */
 int keeper_load(struct keeper *k, enum guest_row row, const struct vi_id *key, const uint8_t *data,
                 size_t len);
 /* The host's present boot is known. Guests that ran in an earlier one have ended with it. */
@@ -174,8 +181,14 @@ int keeper_store(struct keeper *k, struct kept_guest *g);
 int keeper_given(struct keeper *k, vi_time wall, const struct vi_id *guest, const char *name);
 /* Forgets all but its owner. */
 int keeper_forget(struct keeper *k, struct kept_guest *g);
-/* Changes what a kept guest is started from. After an error nothing has changed. */
-int keeper_describe(struct keeper *k, struct kept_guest *g, const struct hv_description *d);
+/* The only function that changes the description of a guest which is here. Errors are those of
+ * guest_apply() and VI_EIO, and nothing has changed then. But an intent ends in memory in any case:
+ * the next process would find it, and ask the domain. */
+int keeper_change(struct keeper *k, struct kept_guest *g, const struct guest_change *c);
+/* Makes or renews the record of a guest that stays `xl`'s. It has no other record. */
+int keeper_remember(struct keeper *k, vi_time wall, const struct hv_description *outline);
+/* Sets is.renews. It holds in memory also if it can't be written. */
+int keeper_set_renews(struct keeper *k, struct kept_guest *g, bool renews);
 /* It runs. */
 int keeper_seen_running(struct keeper *k, struct kept_guest *g);
 /* A migrated guest has ended, and stays off. It does so in memory also if that can't be written. */

@@ -9,6 +9,7 @@
 #include "peer/common/keeper/settings.h"
 #include "xen/disks/disk.h"
 
+#define GUEST_VERSION    1
 #define MADE_TAG         3 /* among the messages of peer/daemon/provision/core_wire.c */
 #define MIGRATED_VERSION 1
 /* So long an operator is reminded. It may be the same guest, which somebody started elsewhere while
@@ -42,6 +43,29 @@ static const struct codec owner_codec = CODEC(row, GUEST_ROW_MAX, F_TUPLE(
     F_ANY(row, is.owner.epoch),
     F_ANY(row, is.owner.at)));
 
+static const struct codec guest_codec = CODEC(row, GUEST_ROW_MAX, F_TUPLE(
+    F_CONST(GUEST_VERSION),
+    F_RANGE(row, is.origin, ORIGIN_MADE, ORIGIN_XL),
+    F_BYTES(row, is.uuid),
+    F_BYTES(row, is.env),
+    F_TEXT(row, is.name),
+    F_BIN(row, is.description, is.len),
+    F_UINT(row, is.want, WANT_REMOVE),
+    F_BYTES(row, is.boot),
+    F_BOOL(row, is.begun),
+    F_BOOL(row, is.renews),
+    F_TUPLE(
+        F_UINT(row, is.intent.kind, PLUG_EJECT),
+        F_NIL_IF_ZERO(row, is.intent.disk, F_BYTES(row, is.intent.disk)),
+        F_TEXT(row, is.intent.vdev)),
+    F_ANY(row, is.moved_at),
+    F_TEXT(row, is.namesake_on),
+    F_BYTES(row, is.job),
+    F_BYTES(row, is.maker),
+    F_UINT(row, is.number, UINT8_MAX),
+    F_BOOL(row, is.head),
+    F_CUSTOM(row, is.disks, guest_disks_write, guest_disks_read)));
+
 static const struct codec made_codec = CODEC(row, GUEST_ROW_MAX, F_TUPLE(
     F_CONST(MADE_TAG),
     F_BOOL(row, kept),
@@ -67,15 +91,17 @@ static const struct codec migrated_codec = CODEC(row, GUEST_ROW_MAX, F_TUPLE(
     F_ADDED(F_TEXT(row, is.namesake_on), F_OPTIONAL(F_BOOL(row, off)))));
 /* clang-format on */
 
-static const struct codec *const codec_of[GUEST_ROWS] = {
-    [ROW_OWNER] = &owner_codec, [ROW_MADE] = &made_codec, [ROW_MIGRATED] = &migrated_codec};
+static const struct codec *const codec_of[GUEST_ROWS] = {[ROW_OWNER] = &owner_codec,
+                                                         [ROW_GUEST] = &guest_codec,
+                                                         [ROW_MADE] = &made_codec,
+                                                         [ROW_MIGRATED] = &migrated_codec};
 
 int guest_row_encode(enum guest_row row, const struct guest_record *g, uint8_t *out, size_t cap)
 {
     struct row r = {*g, .kept = g->want != WANT_NOTHING, .off = g->want == WANT_STOP};
     if (g->want == WANT_KILL)
         r.is.want = WANT_STOP;
-    if (row == ROW_MADE && g->begun) /* that row says so by a boot of zero */
+    if (g->origin == ORIGIN_MADE && g->begun) /* so the next process goes on with its start */
         r.is.boot = (struct vi_id){0};
     return codec_encode(codec_of[row], &r, out, cap);
 }
@@ -105,12 +131,21 @@ static void finish_migrated(struct row *r)
         r->is.env = d.vifs[0].environment;
 }
 
+static bool finish_guest(struct row *r, const struct vi_id *key)
+{
+    r->kept = guest_is_kept(&r->is);
+    if (r->is.origin == ORIGIN_MADE)
+        return finish_made(r, key);
+    return vi_id_equal(key, &r->is.uuid) && !(r->is.origin == ORIGIN_XL && r->kept);
+}
+
 int guest_row_decode(enum guest_row row, const struct vi_id *key, struct guest_record *g,
                      const uint8_t *data, size_t len)
 {
     struct row r;
     memset(g, 0, sizeof *g);
-    if (codec_decode(codec_of[row], &r, data, len) || (row == ROW_MADE && !finish_made(&r, key)))
+    if (codec_decode(codec_of[row], &r, data, len) || (row == ROW_MADE && !finish_made(&r, key)) ||
+        (row == ROW_GUEST && !finish_guest(&r, key)))
         return VI_EPROTO;
 
     if (row == ROW_MIGRATED)
@@ -143,10 +178,51 @@ int guest_describe(struct guest_record *g, const struct hv_description *d)
     return 0;
 }
 
+bool guest_is_kept(const struct guest_record *g)
+{
+    return g->want != WANT_NOTHING;
+}
+
+const struct hv_disk *guest_disk_by_id(const struct hv_disk *disks, unsigned n,
+                                       const struct vi_id *id)
+{
+    for (const struct hv_disk *k = disks; k < disks + n; k++)
+        if (k->kind == HV_DISK_MOVABLE && vi_id_equal(&k->id, id))
+            return k;
+    return NULL;
+}
+
+const struct hv_disk *guest_disk_by_vdev(const struct hv_disk *disks, unsigned n, const char *vdev)
+{
+    for (const struct hv_disk *k = disks; k < disks + n; k++)
+        if (!strcmp(k->vdev, vdev))
+            return k;
+    return NULL;
+}
+
 void guest_disk_id(const struct vi_id *guest, unsigned place, struct vi_id *out)
 {
     uint8_t n = (uint8_t)place;
     vi_id_hash(out, "violin guest's disk", guest->b, VI_ID_SIZE, &n, 1);
+}
+
+unsigned guest_disk_place(const struct vi_id *guest, const struct vi_id *disk)
+{
+    struct vi_id id;
+
+    for (unsigned place = 0; place < GUEST_DISKS; place++) {
+        guest_disk_id(guest, place, &id);
+        if (vi_id_equal(&id, disk))
+            return place;
+    }
+    return GUEST_DISKS;
+}
+
+bool guest_owns_disk(const struct guest_record *g, const struct vi_id *disk)
+{
+    unsigned place = guest_disk_place(&g->uuid, disk);
+
+    return g->origin == ORIGIN_MADE && place < GUEST_DISKS && g->disks.sectors[place];
 }
 
 /* By a disk's place. Its id alone would make it the guest's again on the next host. */
@@ -189,10 +265,7 @@ static bool has_disk_of(const struct hv_description *d, unsigned place)
     struct vi_id id;
 
     guest_disk_id(&d->uuid, place, &id);
-    for (unsigned i = 0; i < d->n_disks; i++)
-        if (d->disks[i].kind == HV_DISK_MOVABLE && vi_id_equal(&d->disks[i].id, &id))
-            return true;
-    return false;
+    return guest_disk_by_id(d->disks, d->n_disks, &id) != NULL;
 }
 
 bool guest_described(const struct guest_record *g, struct hv_description *out)

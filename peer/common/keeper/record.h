@@ -1,8 +1,8 @@
 /* All that a host remembers of one guest: what it is made of, where it came from, whose it is, and
  * whether it should run. Pure.
  *
- * The store has a record in up to two rows, whose key is the UUID: one for the owner, and one for
- * the rest, in the format of the guest's origin. */
+ * The store has a record in one row, whose key is the UUID. The owner has a second row, because it
+ * outlives the rest. change.h has the changes of a description. */
 #ifndef PEER_KEEPER_RECORD_H
 #define PEER_KEEPER_RECORD_H
 
@@ -12,7 +12,7 @@
 
 #define GUEST_DISKS   4 /* that Violin makes a guest with: images and writable disks */
 #define GUEST_WHY     160
-#define GUEST_ROW_MAX (HV_DESCRIPTION_MAX + 512)
+#define GUEST_ROW_MAX (HV_DESCRIPTION_MAX + 768)
 /* Bytes of the description of a guest while Violin makes it: it must fit into a datagram. */
 #define GUEST_MADE_DESCRIPTION 760
 
@@ -23,12 +23,16 @@
 #define GUEST_SOURCE       "~source="
 #define GUEST_SOURCE_BYTES 32 /* that the line adds to a description at most */
 
+/* The numbers are stored. */
 enum guest_origin {
     ORIGIN_UNKNOWN, /* only its owner is known */
     ORIGIN_MADE,    /* Violin made it, here or on another host */
     /* An operator made it with `xl create`, and `xl` has lost sight of it by a migration. Also any
      * guest that went from here to another host: a file in /etc/xen/auto may still name it. */
-    ORIGIN_MIGRATED
+    ORIGIN_MIGRATED,
+    /* `xl` starts it, and Violin only remembers it for its disks. It has WANT_NOTHING, and its
+     * description has only what the hypervisor's list shows. */
+    ORIGIN_XL
 };
 
 /* The numbers are stored, and sent to other hosts. */
@@ -55,6 +59,16 @@ struct guest_disks {
     uint8_t image[GUEST_DISKS][HV_HASH_SIZE];
 };
 
+/* The numbers are stored. */
+enum guest_plug_kind { PLUG_NONE, PLUG_ATTACH, PLUG_DETACH, PLUG_EJECT };
+
+/* A change of a guest's drives, which its domain may refuse. */
+struct guest_plug {
+    enum guest_plug_kind kind;
+    struct vi_id disk; /* PLUG_ATTACH and PLUG_DETACH */
+    char vdev[16];     /* PLUG_ATTACH */
+};
+
 struct guest_record {
     struct vi_id uuid, env;
     char name[HV_NAME_MAX];
@@ -66,6 +80,10 @@ struct guest_record {
     /* This host has begun to start it. So a paused domain of it is ours, and nobody else's who is
      * just restoring it from a file. */
     bool begun;
+    /* Its domain was asked for this, and the description doesn't have the outcome yet. */
+    struct guest_plug intent;
+    /* Its protection is to end and begin anew, even while it is off. */
+    bool renews;
 
     /* ORIGIN_MADE. job and maker are zero if it has migrated here. */
     struct vi_id job, maker;
@@ -85,7 +103,14 @@ struct guest_record {
     uint8_t description[HV_DESCRIPTION_MAX];
 };
 
-enum guest_row { ROW_OWNER, ROW_MADE, ROW_MIGRATED, GUEST_ROWS };
+enum guest_row {
+    ROW_OWNER,
+    ROW_GUEST,
+    /* A store of format 1 has one of these instead of ROW_GUEST. */
+    ROW_MADE,
+    ROW_MIGRATED,
+    GUEST_ROWS
+};
 
 /* Returns the length or a vi_err. A guest that is still being made has WANT_NOTHING. */
 int guest_row_encode(enum guest_row row, const struct guest_record *g, uint8_t *out, size_t cap);
@@ -99,11 +124,22 @@ int guest_describe(struct guest_record *g, const struct hv_description *d);
 /* False: it has none from which it could be started. */
 bool guest_described(const struct guest_record *g, struct hv_description *out);
 
+/* Does this host start and stop it? */
+bool guest_is_kept(const struct guest_record *g);
+/* Both return NULL if there is none. The first finds only disks of the kind HV_DISK_MOVABLE. */
+const struct hv_disk *guest_disk_by_id(const struct hv_disk *disks, unsigned n,
+                                       const struct vi_id *id);
+const struct hv_disk *guest_disk_by_vdev(const struct hv_disk *disks, unsigned n, const char *vdev);
+
 /* Should an operator still be told that it wasn't started, because there is one of its name? */
 bool guest_has_namesake(const struct guest_record *g, vi_time wall);
 
 /* The id of the disk that Violin makes with a guest at this place. */
 void guest_disk_id(const struct vi_id *guest, unsigned place, struct vi_id *out);
+/* The place of such a disk, or GUEST_DISKS for any other. */
+unsigned guest_disk_place(const struct vi_id *guest, const struct vi_id *disk);
+/* Is the disk removed with this guest? */
+bool guest_owns_disk(const struct guest_record *g, const struct vi_id *disk);
 /* Such a disk is the operator's once it was detached, also if it is attached again. The options
  * from guest_described() tell that to other hosts and to backups. */
 bool guest_was_detached(const char *options, unsigned place);

@@ -12,6 +12,7 @@
 
 #define LINE_SIZE  96
 #define MIN_MEMORY "min_memory="
+#define FIRST_NAME "first_name="
 #define HOSTS_OWN  "hosts_own="
 
 /* `name` ends with its "=". NULL: there is no such line. */
@@ -23,7 +24,7 @@ static const char *line_of(const char *options, const char *name)
     return NULL;
 }
 
-static void drop(char *options, const char *name)
+void guest_drop_option(char *options, const char *name)
 {
     for (const char *line; (line = line_of(options, name));) {
         const char *next = strchr(line, '\n') + 1;
@@ -64,8 +65,8 @@ bool guest_settings_write(const struct guest_settings *s, char options[HV_OPTION
     if (s->min_mib)
         vi_text_add(line, sizeof line, "~" MIN_MEMORY "%" PRIu32 "\n", s->min_mib);
     strcpy(changed, options);
-    drop(changed, MIN_MEMORY);
-    drop(changed, "set=");
+    guest_drop_option(changed, MIN_MEMORY);
+    guest_drop_option(changed, "set=");
     if (!hv_options_add(changed, line))
         return false;
 
@@ -75,7 +76,7 @@ bool guest_settings_write(const struct guest_settings *s, char options[HV_OPTION
 
 void guest_set_hosts_own(char options[HV_OPTIONS_MAX], bool own)
 {
-    drop(options, HOSTS_OWN);
+    guest_drop_option(options, HOSTS_OWN);
     if (own)
         (void)hv_options_add(options, "~" HOSTS_OWN "1\n");
 }
@@ -85,9 +86,33 @@ bool guest_is_hosts_own(const char *options)
     return line_of(options, HOSTS_OWN) != NULL;
 }
 
+void guest_note_first_name(char options[HV_OPTIONS_MAX], const char *name)
+{
+    char line[LINE_SIZE];
+
+    snprintf(line, sizeof line, "~" FIRST_NAME "%s\n", name);
+    if (!line_of(options, FIRST_NAME))
+        (void)hv_options_add(options, line);
+}
+
+bool guest_first_name(const char *options, char out[HV_NAME_MAX])
+{
+    const char *line = line_of(options, FIRST_NAME);
+    if (!line)
+        return false;
+
+    const char *name = strchr(line, '=') + 1;
+    snprintf(out, HV_NAME_MAX, "%.*s", (int)strcspn(name, "\n"), name);
+    return true;
+}
+
 void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from)
 {
     struct guest_settings s;
+    char name[HV_NAME_MAX];
+
+    if (guest_first_name(from, name))
+        guest_note_first_name(to, name);
     if (guest_is_hosts_own(from))
         guest_set_hosts_own(to, true);
     if (guest_settings_read(&s, from))
@@ -99,7 +124,7 @@ static void apply_vcpus(struct hv_description *d, uint32_t vcpus)
 {
     bool pinned = line_of(d->options, "cpus=") || line_of(d->options, "cpus_soft=");
     char line[LINE_SIZE];
-    drop(d->options, "vcpus=");
+    guest_drop_option(d->options, "vcpus=");
     snprintf(line, sizeof line, vcpus > 1 ? "vcpus=0-%" PRIu32 "\n" : "vcpus=%" PRIu32 "\n",
              vcpus - 1);
     if (pinned && vcpus < d->vcpus)
@@ -129,8 +154,8 @@ void guest_settings_apply(struct hv_description *d)
         apply_vcpus(d, s.vcpus);
     if (s.on_crash) {
         d->on_crash = (enum hv_action)(s.on_crash - 1);
-        drop(d->options, "on_crash=");
-        drop(d->options, "on_crash_chosen=");
+        guest_drop_option(d->options, "on_crash=");
+        guest_drop_option(d->options, "on_crash_chosen=");
         if (d->on_crash == HV_ACT_DESTROY)
             (void)hv_options_add(d->options, GUEST_CRASH_ENDS);
     }

@@ -30,6 +30,13 @@ void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from);
  * no right over it. guest_settings_copy() takes the mark along. */
 void guest_set_hosts_own(char options[HV_OPTIONS_MAX], bool own);
 bool guest_is_hosts_own(const char *options);
+/* The name that Violin has made a guest with, by which `env apply` knows it after a rename. Only
+ * the first one is noted, and guest_settings_copy() takes it along. False: it was never renamed. */
+void guest_note_first_name(char options[HV_OPTIONS_MAX], const char *name);
+bool guest_first_name(const char *options, char out[HV_NAME_MAX]);
+
+/* Removes the lines that begin with `name`, with or without a ~ before it. */
+void guest_drop_option(char *options, const char *name);
 /* Makes it the description that the guest starts from, by its own line. */
 void guest_settings_apply(struct hv_description *d);
 

@@ -44,12 +44,14 @@ static void judge_domain(struct guest_status *s)
 
 static void judge_record(const struct keeper *k, const struct vi_id *guest, struct guest_status *s)
 {
-    const struct kept_guest *g = s->kept;
+    const struct kept_guest *g = s->kept, *record = keeper_find(k, guest);
 
     if (!g && s->view.standby)
         set(s, STATUS_ABSENT, REASON_STANDBY);
     else if (!keeper_owns(k, guest))
         set(s, STATUS_ABSENT, REASON_ELSEWHERE);
+    else if (record && record->is.origin == ORIGIN_XL)
+        set(s, s->view.reboots ? STATUS_REBOOTING : STATUS_OFF, REASON_LEFT_TO_XL);
     else if (!g)
         set(s, STATUS_ABSENT, REASON_NONE);
     else if (may_be_rebooting(k, g, s->view.now) || (g->watch.stopped && s->view.reboots))
@@ -141,7 +143,8 @@ const char *guest_reason_name(unsigned reason)
                                                      [REASON_DUPLICATE] = "duplicate",
                                                      [REASON_PAUSED] = "paused",
                                                      [REASON_UNDECIDED] = "undecided",
-                                                     [REASON_FAILED] = "failed"};
+                                                     [REASON_FAILED] = "failed",
+                                                     [REASON_LEFT_TO_XL] = "left-to-xl"};
     return reason < GUEST_REASONS ? names[reason] : "unknown";
 }
 

@@ -40,6 +40,7 @@ enum guest_reason {
     REASON_PAUSED,
     REASON_UNDECIDED,
     REASON_FAILED,
+    REASON_LEFT_TO_XL,
     GUEST_REASONS
 };
 

@@ -335,6 +335,13 @@ static void step(const struct step *s)
     if (s->view.migrating || !s->view.known)
         return;
 
+    /* No domain is left that could refuse it, and a start or removal must see the outcome. */
+    if (g->is.intent.kind && !here) {
+        if (g->asks_domain)
+            return;
+        (void)keeper_change(s->k, g, &(struct guest_change){.kind = GUEST_CONFIRM});
+    }
+
     if (is_made(g) && !keeper_owns(s->k, &g->is.uuid))
         forgetting_ended(s, keeper_given(s->k, s->wall, &g->is.uuid, NULL));
     else if (is_made(g) && !here && (g->is.want == WANT_REMOVE || h->env_gone(h->arg, &g->is.env)))
@@ -365,6 +372,8 @@ void keeper_tick(struct keeper *k, vi_time now, vi_time wall)
         if (s.g->is.want == WANT_NOTHING)
             continue;
 
+        if (s.g->unsaved && !k->working)
+            (void)keeper_write(k, s.g);
         if (!s.g->busy && now >= s.g->again) {
             keeper_view(k, &s.g->is.uuid, &s.view);
             step(&s);

@@ -244,7 +244,7 @@ static bool original_stays_known(const struct backup_job *j, const struct roster
 /* The original stays protected until the whole backup has been read. False: ask again. */
 static bool release_original(struct backup_job *j)
 {
-    bool ended = protect_end_until_start(j->d, &j->m.guest.uuid), busy = false;
+    bool ended = protect_interrupt(j->d, &j->m.guest.uuid), busy = false;
 
     for (unsigned i = 0; i < j->m.disks.n; i++) {
         const struct disk_info *k = host_disk(j->d, &j->m.disks.disk[i].id);

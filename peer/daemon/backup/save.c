@@ -294,18 +294,20 @@ void backup_do_backup(struct daemon *d, struct rpc_call *call)
         !rpc_param_text(call, "guest", true, name, sizeof name))
         return;
 
-    const struct hv_guest *listed = host_guests_unknown(d) ? NULL : host_guest_named(d, name);
-    const struct kept_guest *kept =
-        listed ? keeper_find(d->keeper, &listed->uuid) : guests_unlisted_named(d, name);
-    if (!listed && !kept) {
+    struct found_guest g;
+    unsigned n = host_guests_unknown(d) ? 0 : host_find_by_name(d, name, &g);
+    if (n && found_is_left_to_xl(&g)) {
+        rpc_error(call, VI_ENOTFOUND, GUEST_LEFT_TO_XL, g.name, d->me.name);
+        return;
+    }
+    if (!n || (!g.listed && (n > 1 || !guests_is_unlisted(d, g.kept)))) {
         rpc_error(call, VI_ENOTFOUND,
                   "%s has no guest `%s`, or several: `violin guests --all` shows all guests",
                   d->me.name, name);
         return;
     }
 
-    const struct vi_id *uuid = listed ? &listed->uuid : &kept->is.uuid;
-    if (!host_job_may_begin(d, call, job_for_guest(JOB_BACKUP, uuid)) ||
+    if (!host_job_may_begin(d, call, job_for_guest(JOB_BACKUP, &g.uuid)) ||
         !(j = backup_job_new(d, call, JOB_SAVES, &stream)))
         return;
 
@@ -313,8 +315,8 @@ void backup_do_backup(struct daemon *d, struct rpc_call *call)
     j->to = to;
     strcpy(j->without, without);
     j->m.disks.room = (room + DISK_SECTOR - 1) / DISK_SECTOR;
-    j->m.guest.uuid = *uuid;
-    memcpy(j->m.guest.name, listed ? listed->name : kept->is.name, HV_NAME_MAX);
+    j->m.guest.uuid = g.uuid;
+    memcpy(j->m.guest.name, g.name, HV_NAME_MAX);
     if (may_go_on(j))
-        describe(j, listed, kept);
+        describe(j, g.listed, g.kept);
 }

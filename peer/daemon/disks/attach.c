@@ -1,5 +1,4 @@
-/* `violin disk attach` and `violin disk detach`. A guest's disks are named by its domain, by its
- * record and by its standby's recipe. README.md says in which order these change, and why. */
+/* `violin disk attach` and `violin disk detach`. README.md has their steps. */
 #include "peer/daemon/disks/internal.h"
 
 #include <stdio.h>
@@ -11,34 +10,30 @@
 #include "peer/daemon/federation/visitors.h"
 
 #define LETTERS   16            /* xvda to xvdp */
-#define WAIT_MOST (20 * VI_SEC) /* for the guest, and again for its witnesses */
+#define WAIT_MOST (20 * VI_SEC) /* for the guest */
 #define NOT_NOW   "the hypervisor can't be asked now: try again in a moment"
 
 enum change_phase {
-    CHANGE_WAITS,   /* to begin */
-    CHANGE_ASKED,   /* the agent changes the domain */
-    CHANGE_SPREADS, /* this host has it, and the witnesses may not */
+    CHANGE_WAITS, /* to begin */
+    CHANGE_ASKED, /* the agent changes the domain */
 };
 
 /* One command. It lives in its call, so it must have left the list when that is answered. */
 struct disk_change {
     LIST_ENTRY(disk_change) link;
     struct daemon *d;
-    const struct disks_hooks *hooks;
     struct rpc_call *call;
     bool attaches;
     enum change_phase phase;
-    vi_time until; /* it stops waiting in this phase */
+    vi_time until; /* it stops waiting to begin */
     struct vi_id disk, guest;
     char name[DISK_NAME], guest_name[DAEMON_NAME], vdev[16];
-    uint64_t owned; /* for provision_own_again() */
-    bool unrecorded, standby_renewed;
+    bool standby_renewed;
+    struct guest_wait wait;
 };
 
 static void enter(struct disk_change *c, enum change_phase phase)
 {
-    if (phase != c->phase)
-        c->until = daemon_now() + WAIT_MOST;
     c->phase = phase;
     LIST_INSERT_HEAD(&c->d->disk_orders->changes, c, link);
 }
@@ -73,53 +68,39 @@ static bool is_admitted(struct disk_change *c)
     return !err;
 }
 
-/* ---- after the domain has changed ---- */
+/* ---- the record, the domain and the standby ---- */
 
-static void answer(const struct disk_change *c, bool witnessed)
+static void answer(void *arg, enum guest_spread how)
 {
-    const char *why = "";
+    const struct disk_change *c = arg;
 
-    if (!witnessed)
-        why =
-            "the guest's witnesses haven't confirmed that. If this host fails before they do, the "
-            "guest has its former disks, and a detached one may be removed with it: see `violin "
-            "env protection`";
-    else if (c->unrecorded)
-        why = "the guest's record can't be changed: when violin starts the guest again, it has the "
-              "disks from before";
+    if (how == SPREAD_TAKEN && c->standby_renewed) {
+        rpc_error(c->call, VI_ESTATE,
+                  "another host has taken %s meanwhile, perhaps with its former disks: see `violin "
+                  "disk show %s`, and repeat the command there",
+                  c->guest_name, c->name);
+        return;
+    }
 
     struct vi_writer *w = rpc_begin_map(c->call);
     put_text(w, "disk", c->name);
     put_text(w, "guest", c->guest_name);
-    put_text(w, "why", why);
+    put_text(w, "why",
+             how != SPREAD_UNCONFIRMED
+                 ? ""
+                 : "the guest's witnesses haven't confirmed that. If this host fails before they "
+                   "do, the guest has its former disks, and a detached one may be removed with it: "
+                   "see `violin env protection`");
     if (c->attaches)
         put_text(w, "vdev", c->vdev);
     put_bool(w, "standby_renewed", c->standby_renewed);
     rpc_end(c->call);
 }
 
-static void await_witnesses(struct disk_change *c)
-{
-    bool witnessed = !c->hooks->is_outdated(c->d, &c->guest);
-
-    if (c->standby_renewed && !host_owns(c->d, &c->guest))
-        rpc_error(c->call, VI_ESTATE,
-                  "another host has taken %s meanwhile, perhaps with its former disks: see `violin "
-                  "disk show %s`, and repeat the command there",
-                  c->guest_name, c->name);
-    else if (witnessed || daemon_now() > c->until)
-        answer(c, witnessed);
-    else
-        enter(c, CHANGE_SPREADS);
-}
-
-static void record(struct disk_change *c)
+static void spread(struct disk_change *c)
 {
     struct daemon *d = c->d;
-    int err = c->attaches ? provision_attached(provision_core(d), &c->guest, &c->disk, c->vdev)
-                          : provision_detached(provision_core(d), &c->guest, &c->disk);
 
-    c->unrecorded = err && err != VI_ENOTFOUND;
     if (c->attaches)
         daemon_tell(d, EVENT_OF_DISK, c->name, "disk %s is attached to %s as %s", c->name,
                     c->guest_name, c->vdev);
@@ -127,30 +108,64 @@ static void record(struct disk_change *c)
         daemon_tell(d, EVENT_OF_DISK, c->name, "disk %s is detached from %s", c->name,
                     c->guest_name);
     host_disks_changed(d);
-    (void)host_guests_changed(d); /* reconcile.c must not undo this by an older list */
 
-    c->standby_renewed = c->hooks->renew(d, &c->guest);
-    if (c->standby_renewed)
-        enter(c, CHANGE_SPREADS);
-    else
-        answer(c, true);
+    c->wait = (struct guest_wait){.guest = c->guest, .done = answer, .arg = c};
+    guests_await_standby(d, &c->wait);
 }
 
 static void on_changed(void *arg, int err, const char *detail)
 {
     struct disk_change *c = arg;
-    bool may_have_happened = err == VI_ECANCELED || err == VI_EIO || err == VI_ETIMEDOUT;
 
     VI_ASSERT(c->phase == CHANGE_ASKED);
     LIST_REMOVE(c, link);
-    if (!err) {
+    if (!err)
         daemon_fault(c->d, "disk.domain.changed");
-        record(c);
+
+    guests_domain_answered(c->d, &c->guest, err);
+    if (err)
+        rpc_error(c->call, err, "%s", detail && detail[0] ? detail : vi_strerror(err));
+    else
+        spread(c);
+}
+
+static void ask_domain(struct disk_change *c, uint32_t domid)
+{
+    struct hypervisor *h = host_hypervisor(c->d);
+    int err = c->attaches ? h->ops->attach(h, domid, &c->guest, &c->disk, c->vdev, on_changed, c)
+                          : h->ops->detach(h, domid, &c->guest, &c->disk, on_changed, c);
+    if (!err) {
+        enter(c, CHANGE_ASKED);
         return;
     }
-    if (!may_have_happened)
-        provision_own_again(provision_core(c->d), &c->guest, &c->disk, c->owned);
-    rpc_error(c->call, err, "%s", detail && detail[0] ? detail : vi_strerror(err));
+
+    guests_domain_answered(c->d, &c->guest, VI_EREFUSED);
+    rpc_error(c->call, err, NOT_NOW);
+}
+
+/* domain: NULL if only the record changes. */
+static void carry_out(struct disk_change *c, const struct hv_guest *domain)
+{
+    const struct kept_guest *record = keeper_find(c->d->keeper, &c->guest);
+    struct guest_change change = {
+        domain ? GUEST_INTEND : GUEST_PLUG,
+        .plug = {c->attaches ? PLUG_ATTACH : PLUG_DETACH, .disk = c->disk}};
+
+    /* A record has one intent at a time. */
+    if (record && record->is.intent.kind && daemon_now() <= c->until) {
+        enter(c, CHANGE_WAITS);
+        return;
+    }
+
+    memcpy(change.plug.vdev, c->vdev, sizeof change.plug.vdev);
+    if (!guests_change(c->d, c->call, &c->guest, &change))
+        return;
+
+    c->standby_renewed = host_guest_protected(c->d, &c->guest) || (record && record->is.renews);
+    if (domain)
+        ask_domain(c, domain->domid);
+    else
+        spread(c);
 }
 
 /* ---- attach ---- */
@@ -205,9 +220,9 @@ static bool choose_vdev(struct rpc_call *call, const struct hv_guest *g, char vd
         return rpc_refuse(call, VI_EINVAL,
                           "`%s` is no name for a disk in a guest: use one like `xvdb`", vdev);
     for (unsigned i = first;
-         !given && i < LETTERS && (!vdev[0] || disks_have_vdev(g->disks, g->n_disks, vdev)); i++)
+         !given && i < LETTERS && (!vdev[0] || guest_disk_by_vdev(g->disks, g->n_disks, vdev)); i++)
         snprintf(vdev, 16, "xvd%c", (char)('a' + i));
-    if (!disks_have_vdev(g->disks, g->n_disks, vdev))
+    if (!guest_disk_by_vdev(g->disks, g->n_disks, vdev))
         return true;
     rpc_error(call, VI_EEXIST,
               given ? "%s has a disk %s already: use another name, or none to get the next free one"
@@ -219,9 +234,12 @@ static bool choose_vdev(struct rpc_call *call, const struct hv_guest *g, char vd
 static void say_unlisted(struct daemon *d, struct rpc_call *call, const char *guest)
 {
     const struct kept_guest *kept = guests_unlisted_named(d, guest);
+    struct found_guest g;
 
     if (host_guests_unknown(d))
         rpc_error(call, VI_EAGAIN, "%s", host_guests_unknown(d));
+    else if (host_find_by_name(d, guest, &g) && found_is_left_to_xl(&g))
+        rpc_error(call, VI_ENOTFOUND, GUEST_LEFT_TO_XL, g.name, d->me.name);
     else if (!kept)
         rpc_error(call, VI_ENOTFOUND,
                   "there is no guest `%.64s` on this host: `violin guests` shows those that are",
@@ -235,7 +253,6 @@ static void say_unlisted(struct daemon *d, struct rpc_call *call, const char *gu
 
 static void attach(struct disk_change *c, const struct disk_info *k)
 {
-    struct hypervisor *h = host_hypervisor(c->d);
     const struct hv_guest *g = host_guest_named(c->d, c->guest_name);
 
     if (!g) {
@@ -248,35 +265,25 @@ static void attach(struct disk_change *c, const struct disk_info *k)
         return;
 
     snprintf(c->guest_name, sizeof c->guest_name, "%s", g->name);
-    int err = h->ops->attach(h, g->domid, &g->uuid, &c->disk, c->vdev, on_changed, c);
-    if (err)
-        rpc_error(c->call, err, NOT_NOW);
-    else
-        enter(c, CHANGE_ASKED);
+    carry_out(c, g);
 }
 
 /* ---- detach ---- */
 
-static bool includes(const struct hv_disk *disks, unsigned n, const struct vi_id *disk)
-{
-    for (unsigned i = 0; i < n; i++)
-        if (disks[i].kind == HV_DISK_MOVABLE && vi_id_equal(&disks[i].id, disk))
-            return true;
-    return false;
-}
-
-/* Finds the guest that has the disk in its domain, or that Violin made and would start with it. */
-static bool find_user(struct disk_change *c, const struct hv_guest *listed)
+static bool find_user(struct disk_change *c)
 {
     static struct provision_guest_view v;
+    struct found_guest g;
 
-    if (listed) {
-        c->guest = listed->uuid;
-        snprintf(c->guest_name, sizeof c->guest_name, "%s", listed->name);
+    if (host_find_by_disk(c->d, &c->disk, &g)) {
+        c->guest = g.uuid;
+        snprintf(c->guest_name, sizeof c->guest_name, "%s", g.name);
         return true;
     }
+
+    /* The keeper doesn't have a guest yet that is still being made. */
     for (unsigned pos = 0; provision_guest_next(provision_core(c->d), &pos, &v);)
-        if (includes(v.description.disks, v.description.n_disks, &c->disk)) {
+        if (guest_disk_by_id(v.description.disks, v.description.n_disks, &c->disk)) {
             c->guest = v.uuid;
             snprintf(c->guest_name, sizeof c->guest_name, "%s", v.description.name);
             return true;
@@ -296,30 +303,11 @@ static bool must_wait(const struct disk_change *c, const struct hv_guest *listed
     return !listed && (list_is_behind || keeper_works || s.view.reboots || s.view.failover);
 }
 
-static void take_away(struct disk_change *c, const struct hv_guest *listed)
-{
-    struct hypervisor *h = host_hypervisor(c->d);
-    int err = provision_disown(provision_core(c->d), &c->guest, &c->disk, &c->owned);
-
-    if (err) {
-        rpc_error(c->call, err,
-                  "%s keeps %s, because its record can't be written: see `violin status`",
-                  c->guest_name, c->name);
-    } else if (!listed) {
-        record(c);
-    } else if ((err = h->ops->detach(h, listed->domid, &c->guest, &c->disk, on_changed, c))) {
-        provision_own_again(provision_core(c->d), &c->guest, &c->disk, c->owned);
-        rpc_error(c->call, err, NOT_NOW);
-    } else {
-        enter(c, CHANGE_ASKED);
-    }
-}
-
 static void detach(struct disk_change *c)
 {
     const struct hv_guest *listed = host_disk_guest(c->d, &c->disk);
 
-    if (!find_user(c, listed))
+    if (!find_user(c))
         rpc_error(c->call, VI_ENOTFOUND, "no guest on this host has that disk");
     else if (!is_admitted(c))
         return;
@@ -327,7 +315,7 @@ static void detach(struct disk_change *c)
         rpc_error(c->call, VI_EUNSUPPORTED,
                   "this host's hypervisor can't detach disks from running guests");
     else if (!must_wait(c, listed))
-        take_away(c, listed);
+        carry_out(c, listed);
     else if (daemon_now() > c->until)
         rpc_error(c->call, VI_EAGAIN,
                   "%s is being created, started, changed or removed: try again in a moment",
@@ -350,20 +338,18 @@ static void begin(struct disk_change *c)
         detach(c);
 }
 
-/* Each step either answers the call, or enters a phase and with that the list's head. */
-void disks_attach_turn(struct daemon *d, const struct disks_hooks *hooks)
+/* A change that goes on waiting enters the list at its head. */
+void disks_attach_turn(struct daemon *d)
 {
     struct disk_change *next;
 
-    disks_reconcile(d);
     for (struct disk_change *c = LIST_FIRST(&d->disk_orders->changes); c; c = next) {
         next = LIST_NEXT(c, link);
         if (c->phase == CHANGE_ASKED)
             continue;
 
         LIST_REMOVE(c, link);
-        c->hooks = hooks;
-        (c->phase == CHANGE_WAITS ? begin : await_witnesses)(c);
+        begin(c);
     }
 }
 

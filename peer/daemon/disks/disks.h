@@ -37,14 +37,7 @@ void disks_growth_turn(struct daemon *d, vi_time now, disks_has_standby *has_sta
 /* Answers the commands that wait. */
 void disks_growth_close(struct daemon *d);
 
-/* What attaching and detaching need of protect/. */
-struct disks_hooks {
-    bool (*renew)(struct daemon *d, const struct vi_id *guest); /* protect_renew() */
-    bool (*is_outdated)(const struct daemon *d,
-                        const struct vi_id *guest); /* protect_is_outdated() */
-};
-/* `hooks` must stay valid. */
-void disks_attach_turn(struct daemon *d, const struct disks_hooks *hooks);
+void disks_attach_turn(struct daemon *d);
 /* Answers the commands that wait. */
 void disks_attach_close(struct daemon *d);
 

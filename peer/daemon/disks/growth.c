@@ -77,18 +77,12 @@ static bool fits_grant(struct daemon *d, struct rpc_call *call, const struct dis
                        uint64_t bytes)
 {
     const struct grant_size size = {.disk_mib = (uint32_t)(bytes >> 20)};
-    const struct kept_guest *g;
-    struct hv_description desc;
+    struct found_guest g;
     char why[WHY];
 
-    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
-        if (!envs_check_limits(visitor_or_own_env(d, &g->is.uuid), 0, &size, why, sizeof why) ||
-            !guest_described(&g->is, &desc))
-            continue;
-        for (unsigned i = 0; i < desc.n_disks; i++)
-            if (vi_id_equal(&desc.disks[i].id, &k->record.id))
-                return rpc_refuse(call, VI_EAUTH, "%s", why);
-    }
+    if (host_find_by_disk(d, &k->record.id, &g) && g.kept &&
+        envs_check_limits(visitor_or_own_env(d, &g.uuid), 0, &size, why, sizeof why))
+        return rpc_refuse(call, VI_EAUTH, "%s", why);
     return true;
 }
 

@@ -74,7 +74,6 @@ struct disk_orders {
     unsigned n_spares, telling;
     vi_time next_spares;
     LIST_HEAD(, disk_change) changes; /* attach.c */
-    vi_time reconciled; /* `asked` of the last list of guests that reconcile.c has seen */
 };
 
 /* A disk's size is rounded up to a multiple of the largest sector. */
@@ -82,10 +81,6 @@ static inline uint64_t disks_sectors_for(uint64_t bytes)
 {
     return (bytes + DISK_SECTOR_MAX - 1) / DISK_SECTOR_MAX * (DISK_SECTOR_MAX / DISK_SECTOR);
 }
-
-/* reconcile.c */
-void disks_reconcile(struct daemon *d);
-bool disks_have_vdev(const struct hv_disk *disks, unsigned n, const char *vdev);
 
 /* copies.c */
 /* Asks the other hosts, and has `then` answer the call later. NULL: the call has its error. */

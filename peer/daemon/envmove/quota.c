@@ -247,15 +247,17 @@ uint64_t quotas_max_kb(struct daemon *d, const struct hv_guest *g)
 
 static uint64_t sectors_of_stopped(struct daemon *d, const char *domain)
 {
-    const struct kept_guest *g;
-    struct hv_description desc;
+    struct hv_disk disks[HV_DISKS_MAX];
+    struct found_guest g;
     uint64_t sectors = 0;
 
-    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
-        const struct env *e = host_guest(d, &g->is.uuid) ? NULL : visitor_env(d, &g->is.uuid);
-        if (!e || strcmp(e->def.home, domain) || !guest_described(&g->is, &desc))
+    for (unsigned pos = 0; host_find_next(d, &pos, &g);) {
+        const struct env *e = g.listed ? NULL : visitor_env(d, &g.uuid);
+        if (!e || strcmp(e->def.home, domain))
             continue;
-        for (const struct hv_disk *k = desc.disks; k < desc.disks + desc.n_disks; k++)
+
+        unsigned n = found_disks(&g, disks);
+        for (const struct hv_disk *k = disks; k < disks + n; k++)
             if (k->kind == HV_DISK_MOVABLE && host_disk(d, &k->id))
                 sectors += host_disk(d, &k->id)->record.sectors;
     }

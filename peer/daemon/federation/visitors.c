@@ -6,6 +6,7 @@
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
 #include "peer/common/keeper/settings.h"
+#include "peer/daemon/envs/lookup.h"
 
 /* All that an environment's home may call here. What has no row is refused. */
 static const struct visit_rule rules[] = {
@@ -64,17 +65,19 @@ bool visit_from_home(struct daemon *d, const struct vi_id *from, const struct en
 
 const struct env *visitor_env(struct daemon *d, const struct vi_id *guest)
 {
-    const struct kept_guest *g = keeper_find(d->keeper, guest);
-    const struct hv_guest *listed = host_guest(d, guest);
-    const struct env *e = g && g->is.want != WANT_NOTHING ? envs_by_id(d, &g->is.env) : NULL;
+    struct found_guest g;
+    if (!host_find_by_id(d, guest, &g) || !g.kept)
+        return NULL;
+
+    const struct env *e = envs_by_id(d, &g.kept->is.env);
     struct hv_description desc;
-    if (!e || !strcmp(e->def.home, d->me.cert.domain) || !guest_described(&g->is, &desc) ||
+    if (!e || !strcmp(e->def.home, d->me.cert.domain) || !guest_described(&g.kept->is, &desc) ||
         guest_is_hosts_own(desc.options))
         return NULL;
 
     /* Another domain chooses its guests' UUIDs, so a domain with that UUID may be somebody else's.
-     * One that is being built or destroyed has no interfaces. */
-    return listed && listed->n_vifs && envs_of_guest(d, listed) != e ? NULL : e;
+     */
+    return envs_of_found(d, &g) == e ? e : NULL;
 }
 
 void visitor_describe(struct daemon *d, const struct vi_id *guest, struct hv_description *out)

@@ -1,71 +1,66 @@
 /* `violin guest eject`. The drives stay, so a guest's devices are the same with and without discs.
- * The hypervisor is asked first, because a guest can lock its drive. */
+ * A guest that runs can lock its drive, and so refuse it. */
 #include "peer/daemon/guests/internal.h"
 
 #include <stdio.h>
-#include <string.h>
 
 struct ejection {
     struct daemon *d;
     struct rpc_call *call;
-    struct vi_id guest;
+    struct guest_wait wait;
     char name[HV_NAME_MAX];
+    bool had_disc; /* in its record or in its domain */
 };
 
-/* False: it has no disc. An HVM guest that Violin has made has no other images. */
-static bool empty_drives(struct hv_description *desc)
+static void answer(void *arg, enum guest_spread how)
 {
-    bool any = false;
+    static const char warnings[][OBJECTION_TEXT] = {GUEST_UNCONFIRMED};
+    const struct ejection *e = arg;
 
-    for (unsigned i = 0; desc->type == HV_HVM && i < desc->n_disks; i++) {
-        struct hv_disk *k = &desc->disks[i];
-        char line[32];
-        snprintf(line, sizeof line, "disk%u.cdrom=1\n", i);
-        bool drive = strstr(desc->options, line) || (desc->kept && k->kind == HV_DISK_IMAGE);
-        if (!drive || hv_drive_is_empty(k))
-            continue;
-        k->kind = HV_DISK_SHARED;
-        strcpy(k->storage_id, HV_STORAGE_NO_DISC);
-        any = true;
-    }
-    return any;
-}
-
-static void record_and_answer(struct ejection *e, bool ejected)
-{
-    struct kept_guest *g = keeper_find(e->d->keeper, &e->guest);
-    struct hv_description desc;
-
-    if (g && g->is.want != WANT_NOTHING && guest_described(&g->is, &desc) && empty_drives(&desc)) {
-        if (rpc_failed(e->call, keeper_describe(e->d->keeper, g, &desc), store_error(e->d->store)))
-            return;
-        ejected = true;
-    }
-    if (ejected)
+    if (e->had_disc)
         daemon_record(e->d, EVENT_OF_GUEST, e->name, "an operator has ejected the disc of %s",
                       e->name);
 
     struct vi_writer *w = rpc_begin_map(e->call);
     put_text(w, "name", e->name);
-    put_bool(w, "ejected", ejected);
+    put_bool(w, "ejected", e->had_disc);
+    if (how != SPREAD_DONE)
+        put_texts(w, "warnings", warnings, 1);
     rpc_end(e->call);
 }
 
 static void on_ejected(void *arg, int err, const char *detail)
 {
     struct ejection *e = arg;
+    bool is_empty = !err || err == VI_EEXIST;
 
-    host_look_again(e->d);
-    if (!err || err == VI_EEXIST)
-        record_and_answer(e, !err);
+    e->had_disc |= !err;
+    guests_domain_answered(e->d, &e->wait.guest, is_empty ? 0 : err);
+    if (is_empty)
+        guests_await_standby(e->d, &e->wait);
     else
         rpc_error(e->call, err, "%s keeps its disc: %s", e->name,
                   detail[0] ? detail : vi_strerror(err));
 }
 
+static void eject(struct ejection *e, const struct hv_guest *listed)
+{
+    const struct guest_change c = {listed ? GUEST_INTEND : GUEST_PLUG, .plug.kind = PLUG_EJECT};
+    struct hypervisor *h = host_hypervisor(e->d);
+
+    if (!guests_change(e->d, e->call, &e->wait.guest, &c))
+        return;
+
+    if (!listed)
+        guests_await_standby(e->d, &e->wait);
+    else if (!h->ops->change ||
+             h->ops->change(h, listed->domid, &listed->uuid, HV_SET_NO_DISC, 0, on_ejected, e))
+        on_ejected(e, VI_EIO, "this host's hypervisor can't be reached");
+}
+
 void guests_do_eject(struct daemon *d, struct rpc_call *call)
 {
-    struct hypervisor *h = host_hypervisor(d);
+    struct hv_description desc;
     struct ejection *e;
     struct meant m;
     if (!guests_find(d, call, &m))
@@ -76,13 +71,14 @@ void guests_do_eject(struct daemon *d, struct rpc_call *call)
     if (!may || !(e = rpc_state(call, sizeof *e)))
         return;
 
-    *e = (struct ejection){d, call, m.listed ? m.listed->uuid : m.kept->is.uuid, ""};
+    *e = (struct ejection){d, call, .wait = {.done = answer, .arg = e}};
+    e->wait.guest = m.listed ? m.listed->uuid : m.kept->is.uuid;
+    e->had_disc = m.kept && guest_described(&m.kept->is, &desc) && guest_has_disc(&desc);
     snprintf(e->name, sizeof e->name, "%s", m.name);
+
     if (!m.listed && m.kept->busy)
-        on_ejected(e, VI_EAGAIN, "it is just being started or stopped");
-    else if (!m.listed)
-        record_and_answer(e, false);
-    else if (!h->ops->change ||
-             h->ops->change(h, m.listed->domid, &e->guest, HV_SET_NO_DISC, 0, on_ejected, e))
-        on_ejected(e, VI_EIO, "this host's hypervisor can't be reached");
+        rpc_error(call, VI_EAGAIN, "%s keeps its disc: it is just being started or stopped",
+                  m.name);
+    else
+        eject(e, m.listed);
 }

@@ -74,8 +74,10 @@ static bool is_standby_of(struct daemon *d, const struct vi_id *guest)
 static bool is_unused(struct daemon *d, const struct vi_id *guest)
 {
     const struct kept_guest *g = keeper_find(d->keeper, guest);
-    return (!g || g->is.origin != ORIGIN_MIGRATED) && !host_guest(d, guest) &&
-           !host_is_moving(d, guest) && !is_standby_of(d, guest);
+    bool is_from_xl = g && (g->is.origin == ORIGIN_MIGRATED || g->is.origin == ORIGIN_XL);
+
+    return !is_from_xl && !host_guest(d, guest) && !host_is_moving(d, guest) &&
+           !is_standby_of(d, guest);
 }
 
 static void sweep(struct daemon *d)

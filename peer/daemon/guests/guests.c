@@ -5,13 +5,14 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/common/keeper/convert.h"
 #include "peer/daemon/shared/shared.h"
 #include "policy/survive/survive.h"
 
 #define LOOK_EVERY (1 * VI_SEC)
 
 static const enum store_kind kind_of[GUEST_ROWS] = {
-    [ROW_OWNER] = STORE_OWNER, [ROW_MADE] = STORE_KEPT, [ROW_MIGRATED] = STORE_MOVED};
+    [ROW_OWNER] = STORE_OWNER, [ROW_GUEST] = STORE_GUEST};
 
 /* ---- the keeper's questions ---- */
 
@@ -20,7 +21,7 @@ static int save(void *arg, enum guest_row row, const struct vi_id *key, const ui
 {
     struct daemon *d = arg;
     int err = store_put(d->store, kind_of[row], key, data, len);
-    if (err || row == ROW_MADE)
+    if (err || row == ROW_GUEST)
         daemon_warn(d, WARN_STORE, err ? "%s" : NULL, store_error(d->store));
     return err;
 }
@@ -84,10 +85,14 @@ int guests_open(struct daemon *d, char *why, size_t cap)
                                        .fault = daemon_fault};
     d->guests = calloc(1, sizeof *d->guests);
     d->keeper = keeper_new(&d->me.id, &hooks);
-    if (d->guests && d->keeper)
-        return 0;
+    if (!d->guests || !d->keeper)
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
 
-    return vi_fail(VI_ENOMEM, why, cap, "out of memory");
+    int err = guest_rows_convert(d->store, daemon_fault, d);
+    if (err)
+        return vi_fail(err, why, cap, "the records of guests can't be converted: %s",
+                       store_error(d->store));
+    return 0;
 }
 
 void guests_free(struct daemon *d)
@@ -115,10 +120,16 @@ static void load_rows(struct daemon *d, enum guest_row row)
 
 void guests_load(struct daemon *d)
 {
-    /* If there were too many, this host's own guests have their places first. */
-    load_rows(d, ROW_MADE);
-    load_rows(d, ROW_MIGRATED);
+    /* If there were too many, whole records have their places first. */
+    load_rows(d, ROW_GUEST);
     load_rows(d, ROW_OWNER);
+
+    unsigned unread = store_count(d->store, STORE_KEPT) + store_count(d->store, STORE_MOVED);
+    if (unread)
+        daemon_warn(d, WARN_GUEST,
+                    "%u record(s) of guests from before an upgrade can't be used; those guests "
+                    "aren't started",
+                    unread);
 }
 
 void guests_boot(struct daemon *d)
@@ -200,6 +211,7 @@ void guests_turn(struct daemon *d, vi_time now)
     if (!host_recovered(d))
         return;
 
+    guests_follow(d, now);
     if (keeper_deadline(d->keeper) <= now) {
         keeper_tick(d->keeper, now, vi_clock_wall());
         provision_guests_changed(d);

@@ -6,6 +6,8 @@
 #ifndef PEER_GUESTS_GUESTS_H
 #define PEER_GUESTS_GUESTS_H
 
+#include <sys/queue.h>
+
 #include "peer/daemon/provision/provision.h"
 
 /* ---- guests.c: the daemon's life ---- */
@@ -23,6 +25,46 @@ bool guests_is_ours(const struct daemon *d, const struct vi_id *guest);
 const struct hv_description *guests_next_description(const struct daemon *d, unsigned *pos);
 /* From now on no guest is started, and none that ends stays off. */
 void guests_host_shuts_down(struct daemon *d);
+
+/* ---- change.c: a command changes a guest ---- */
+
+enum guest_spread {
+    SPREAD_DONE,        /* no host would start the guest as it was */
+    SPREAD_UNCONFIRMED, /* a standby still might */
+    SPREAD_TAKEN        /* another host has the guest by now */
+};
+#define GUEST_UNCONFIRMED                                                                          \
+    "its standby hasn't confirmed the change, so a failover may undo it: see `violin env "         \
+    "protection`"
+
+/* It must stay until `done` is called, which may be at once. */
+struct guest_wait {
+    struct vi_id guest;
+    void (*done)(void *arg, enum guest_spread how);
+    void *arg;
+
+    LIST_ENTRY(guest_wait) link;
+    vi_time until;
+};
+
+/* keeper_change() for a command. A guest without a description has nothing to change. False: the
+ * call has its error. */
+bool guests_change(struct daemon *d, struct rpc_call *call, const struct vi_id *guest,
+                   const struct guest_change *c);
+/* Ends a GUEST_INTEND with the hypervisor's answer. */
+void guests_domain_answered(struct daemon *d, const struct vi_id *guest, int err);
+/* The last step of each such command, also if the guest isn't protected. */
+void guests_await_standby(struct daemon *d, struct guest_wait *w);
+
+typedef bool guests_is_outdated(struct daemon *d, const struct vi_id *guest);
+void guests_waits_turn(struct daemon *d, guests_is_outdated *at_standby);
+void guests_waits_close(struct daemon *d);
+
+/* ---- follow.c: records follow their domains ---- */
+
+/* Has the record all that the list shows of this domain? */
+bool guests_has_followed(const struct daemon *d, const struct kept_guest *g,
+                         const struct hv_guest *domain);
 
 /* ---- moves.c: a guest's record goes with it ---- */
 
@@ -44,6 +86,8 @@ void guests_disowned(struct daemon *d, const struct vi_id *guest);
 
 /* ---- migrated.c ---- */
 
+/* A running guest of `xl` becomes Violin's, as by a migration. It is described a moment later. */
+void guests_keep(struct daemon *d, const struct hv_guest *have);
 /* Has this host a record of it, and no domain? */
 bool guests_is_unlisted(const struct daemon *d, const struct kept_guest *g);
 
@@ -62,6 +106,9 @@ int guests_file_answer(struct daemon *d, const struct vi_id *from, const uint8_t
                        uint8_t *out);
 
 /* ---- rpc.c ---- */
+
+/* A format that takes the names of a guest and of its host. */
+#define GUEST_LEFT_TO_XL "%s is off, and Violin doesn't keep it: `xl create` on %s starts it"
 
 /* NULL unless exactly one guest of this name is kept here, and has no domain. */
 struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_uuid);

@@ -46,6 +46,11 @@ struct guests {
     vi_time next_look;
     struct hv_description described; /* by guests_next_description() */
     struct guests_files files;
+    vi_time followed; /* `asked` of the latest list that follow.c has seen */
+
+    /* change.c */
+    LIST_HEAD(, guest_wait) waits;
+    bool waits_closed;
 
     /* whose.c */
     struct whose_wanted wanted[KEEPER_MADE + HV_GUESTS_MAX];
@@ -60,6 +65,16 @@ struct guests {
     char text[TOLD_MOST]; /* of that file, while it is put together */
 };
 
+/* Not zero, which would mean that a guest without a card has no description. */
+#define GUESTS_NO_ENVIRONMENT ((struct vi_id){.b[VI_ID_SIZE - 1] = 1})
+
+/* follow.c: brings the records up to each new list. */
+void guests_follow(struct daemon *d, vi_time now);
+
+/* remembered.c: guests that stay `xl`'s. */
+void guests_remember(struct daemon *d, const struct hv_guest *domain);
+void guests_review_remembered(struct daemon *d);
+
 /* migrated.c: compares the records of migrated guests with the hypervisor's list. */
 void guests_look(struct daemon *d, vi_time now);
 /* Is it kept here, though it is in no environment any more? Then it is its operator's again. */
@@ -70,15 +85,18 @@ struct guest_record guests_made_record(const struct hv_description *desc,
                                        const struct handover_disk *disks, unsigned n);
 
 /* rpc.c. If one of these returns false, the call has its error. */
-/* A guest of this host: in the hypervisor's list, kept, or both. */
+/* A guest of this host: in the hypervisor's list, kept, or both. See struct found_guest. */
 struct meant {
     const struct hv_guest *listed;
     struct kept_guest *kept;
     const char *name;
     struct guest_status status;
+    struct kept_guest *record;
 };
 
 bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m);
+/* It also finds a guest that is off and left to `xl`, which has only `record`. */
+bool guests_find_any(struct daemon *d, struct rpc_call *call, struct meant *m);
 /* Is no other job in the way, and is it not being taken over? The next two include this. */
 bool guests_may_begin(struct daemon *d, struct rpc_call *call, const struct meant *m,
                       enum job_kind job);

@@ -5,14 +5,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
-
-static bool has_vdev(const struct hv_description *d, const char *vdev)
-{
-    for (unsigned i = 0; i < d->n_disks; i++)
-        if (!strcmp(d->disks[i].vdev, vdev))
-            return true;
-    return false;
-}
+#include "xen/storage_id.h"
 
 struct guest_record guests_made_record(const struct hv_description *desc,
                                        const struct handover_disk *disks, unsigned n)
@@ -50,10 +43,11 @@ void guests_describe(const struct daemon *d, const struct vi_id *guest, struct h
     memcpy(out->kernel, made.kernel, sizeof out->kernel);
     memcpy(out->ramdisk, made.ramdisk, sizeof out->ramdisk);
     memcpy(out->cmdline, made.cmdline, sizeof out->cmdline);
-    /* Disks that migrate may have been attached or detached since: for them the hypervisor is
+    /* Disks with data may have been attached or detached since: for them the hypervisor is
      * right. */
     for (unsigned i = 0; i < made.n_disks && out->n_disks < HV_DISKS_MAX; i++)
-        if (made.disks[i].kind != HV_DISK_MOVABLE && !has_vdev(out, made.disks[i].vdev))
+        if (made.disks[i].kind != HV_DISK_MOVABLE && !storage_id_of(&made.disks[i], NULL) &&
+            !guest_disk_by_vdev(out->disks, out->n_disks, made.disks[i].vdev))
             out->disks[out->n_disks++] = made.disks[i];
 }
 

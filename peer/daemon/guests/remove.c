@@ -24,7 +24,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct guest_r
         put_id(w, "id", &k->record.id);
         if (k->snapshots)
             put_uint(w, "snapshots", k->snapshots);
-        put_bool(w, "made_with", provision_owns(g, &k->record.id));
+        put_bool(w, "made_with", guest_owns_disk(g, &k->record.id));
         vi_close(w);
     }
     vi_close(w);
@@ -34,12 +34,12 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct guest_r
 /* False: the call has its error. The same holds for the next function. */
 static bool may_go(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
-    if (m->listed || m->kept->busy)
+    if (m->listed || m->record->busy)
         rpc_error(call, VI_ESTATE, "%s isn't off: use `violin guest stop %s` first", m->name,
                   m->name);
-    else if (m->kept->is.origin != ORIGIN_MADE)
+    else if (m->record->is.origin != ORIGIN_MADE)
         return guests_takes_orders(d, call, m, JOB_REMOVE);
-    else if (!host_disks(d)->known && guest_has_disks(&m->kept->is.disks))
+    else if (!host_disks(d)->known && guest_has_disks(&m->record->is.disks))
         rpc_error(call, VI_EAGAIN, "this host is just reading its disks: try again in a moment");
     else
         return guests_may_begin(d, call, m, JOB_REMOVE);
@@ -60,11 +60,11 @@ void guests_do_remove(struct daemon *d, struct rpc_call *call)
 {
     uint64_t check = 0;
     struct meant m;
-    if (!rpc_param_uint(call, "check", 1, &check) || !guests_find(d, call, &m) ||
+    if (!rpc_param_uint(call, "check", 1, &check) || !guests_find_any(d, call, &m) ||
         !may_go(d, call, &m))
         return;
 
-    struct guest_record was = m.kept->is;
-    if (check || (was.origin == ORIGIN_MADE ? remove_made : guests_forget)(d, call, m.kept))
+    struct guest_record was = m.record->is;
+    if (check || (was.origin == ORIGIN_MADE ? remove_made : guests_forget)(d, call, m.record))
         answer(d, call, &was, !check);
 }

@@ -7,8 +7,9 @@ int guests_restored(struct daemon *d, const struct hv_description *desc,
     struct guest_record r =
         desc->kept ? guests_made_record(desc, disks, n)
                    : (struct guest_record){.uuid = desc->uuid, .origin = ORIGIN_MIGRATED};
-    bool replaces = keeper_kept(d->keeper, &desc->uuid, ORIGIN_MADE) ||
-                    keeper_kept(d->keeper, &desc->uuid, ORIGIN_MIGRATED);
+    const struct kept_guest *replaces = guest_status(d->keeper, &desc->uuid).kept;
+
+    r.renews = replaces && replaces->is.renews;
     int err = guest_describe(&r, desc);
     if (!err)
         err = keeper_arrived_off(d->keeper, vi_clock_wall(), &r, false);

@@ -13,18 +13,6 @@
 
 /* ---- which guest ---- */
 
-static bool is_migrated(const struct kept_guest *g)
-{
-    return g->is.origin == ORIGIN_MIGRATED && g->is.want != WANT_NOTHING;
-}
-
-static bool is_named(const struct kept_guest *g, const char *name_or_uuid)
-{
-    struct vi_id id;
-    return vi_id_parse(&id, name_or_uuid) ? !strcmp(g->is.name, name_or_uuid)
-                                          : vi_id_equal(&id, &g->is.uuid);
-}
-
 /* False: the call has its error. */
 static bool find_named(struct daemon *d, struct rpc_call *call, const char *name, struct meant *m)
 {
@@ -34,7 +22,7 @@ static bool find_named(struct daemon *d, struct rpc_call *call, const char *name
 
     unsigned n = host_find_by_name(d, name, &g);
     if (n == 1) {
-        *m = (struct meant){g.listed, g.kept, g.name, guest_status(d->keeper, &g.uuid)};
+        *m = (struct meant){g.listed, g.kept, g.name, guest_status(d->keeper, &g.uuid), g.record};
         return true;
     }
 
@@ -52,30 +40,38 @@ static bool find_named(struct daemon *d, struct rpc_call *call, const char *name
     return false;
 }
 
-bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m)
+bool guests_find_any(struct daemon *d, struct rpc_call *call, struct meant *m)
 {
     char name[DAEMON_NAME];
     return rpc_param_text(call, "guest", true, name, sizeof name) && find_named(d, call, name, m);
+}
+
+/* By this error a command goes on to look for a guest of that name on other hosts. */
+static bool is_not_left_to_xl(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    return m->listed || m->kept ||
+           rpc_refuse(call, VI_ENOTFOUND, GUEST_LEFT_TO_XL, m->name, d->me.name);
+}
+
+bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m)
+{
+    return guests_find_any(d, call, m) && is_not_left_to_xl(d, call, m);
 }
 
 /* ---- guests that are off ---- */
 
 struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_uuid)
 {
-    struct kept_guest *g, *found = NULL;
-    unsigned n = 0;
-    if (host_guests_unknown(d) || host_guest_named(d, name_or_uuid))
-        return NULL;
+    struct found_guest g;
 
-    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
-        if (is_named(g, name_or_uuid) && guests_is_unlisted(d, g) && !n++)
-            found = g;
-    return n == 1 ? found : NULL;
+    if (host_guests_unknown(d) || host_find_by_name(d, name_or_uuid, &g) != 1)
+        return NULL;
+    return g.kept && guests_is_unlisted(d, g.kept) ? g.kept : NULL;
 }
 
 static void write_guest(struct daemon *d, struct vi_writer *w, const struct meant *m)
 {
-    const struct kept_guest *g = m->kept;
+    const struct kept_guest *g = m->listed ? m->kept : m->record;
     const struct vi_id *uuid = g ? &g->is.uuid : &m->listed->uuid;
     const struct env *e = g ? envs_by_id(d, &g->is.env) : NULL;
     struct hv_description desc;
@@ -92,7 +88,7 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
         host_put_job(w, job_name(job), operation);
     if (m->listed)
         put_uint(w, "domid", m->listed->domid);
-    if (g && guest_described(&g->is, &desc)) {
+    if (g && guest_is_kept(&g->is) && guest_described(&g->is, &desc)) {
         put_uint(w, "vcpus", desc.vcpus);
         put_number(w, "max_mib", MIB(desc.max_kb));
         put_number(w, "boot_mib", MIB(desc.target_kb));
@@ -106,11 +102,11 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
 
 void guests_write_off(struct daemon *d, struct vi_writer *w)
 {
-    struct kept_guest *g;
-    unsigned pos = 0;
-    while (!host_guests_unknown(d) && (g = keeper_next(d->keeper, &pos)))
-        if (is_migrated(g) ? !host_guest(d, &g->is.uuid) : guests_is_unlisted(d, g))
-            write_guest(d, w, &(struct meant){.kept = g, .name = g->is.name});
+    struct found_guest g;
+
+    for (unsigned pos = 0; !host_guests_unknown(d) && host_find_next(d, &pos, &g);)
+        if (!g.listed && (g.record->is.origin != ORIGIN_MADE || guests_is_unlisted(d, g.record)))
+            write_guest(d, w, &(struct meant){.record = g.record, .name = g.name});
 }
 
 static void answer(struct daemon *d, struct rpc_call *call, const struct meant *m)
@@ -123,7 +119,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct meant *
 bool guests_may_begin(struct daemon *d, struct rpc_call *call, const struct meant *m,
                       enum job_kind job)
 {
-    const struct vi_id *guest = m->listed ? &m->listed->uuid : &m->kept->is.uuid;
+    const struct vi_id *guest = m->listed ? &m->listed->uuid : &m->record->is.uuid;
 
     if (!host_job_may_begin(d, call, job_for_guest(job, guest)))
         return false;
@@ -136,7 +132,7 @@ bool guests_may_begin(struct daemon *d, struct rpc_call *call, const struct mean
 bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m,
                          enum job_kind job)
 {
-    if (!is_migrated(m->kept))
+    if (m->record->is.origin == ORIGIN_MADE)
         rpc_error(call, VI_ESTATE, "Violin has made %s: use `violin guest remove %s`", m->name,
                   m->name);
     else if (m->status.reason == REASON_JUST_ENDED)
@@ -149,7 +145,7 @@ bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct m
 void guests_do_show(struct daemon *d, struct rpc_call *call)
 {
     struct meant m;
-    if (guests_find(d, call, &m))
+    if (guests_find_any(d, call, &m))
         answer(d, call, &m);
 }
 
@@ -220,8 +216,10 @@ static void stop_listed(struct daemon *d, struct rpc_call *call, const struct me
 
 bool guests_is_being_built(struct daemon *d, const struct hv_guest *g)
 {
-    return !envs_of_guest(d, g) &&
-           (g->unread || (g->state != HV_RUNNING && keeper_find(d->keeper, &g->uuid)));
+    const struct kept_guest *record = keeper_find(d->keeper, &g->uuid);
+    bool may_be_ours = record && record->is.origin != ORIGIN_XL;
+
+    return !envs_of_guest(d, g) && (g->unread || (g->state != HV_RUNNING && may_be_ours));
 }
 
 bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
@@ -350,7 +348,7 @@ void guests_start(struct daemon *d, struct rpc_call *call, const struct vi_id *g
 {
     char uuid[VI_UUID_TEXT];
     struct meant m;
-    if (find_named(d, call, vi_uuid_format(guest, uuid), &m))
+    if (find_named(d, call, vi_uuid_format(guest, uuid), &m) && is_not_left_to_xl(d, call, &m))
         start(d, call, &m);
 }
 
@@ -371,14 +369,15 @@ bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g
 void guests_do_forget(struct daemon *d, struct rpc_call *call)
 {
     struct meant m;
-    if (!guests_find(d, call, &m) || (!m.listed && !guests_takes_orders(d, call, &m, JOB_REMOVE)))
+    if (!guests_find_any(d, call, &m) ||
+        (!m.listed && !guests_takes_orders(d, call, &m, JOB_REMOVE)))
         return;
-    if (!m.kept || m.kept->busy || (m.listed && !guests_is_let_go(d, m.kept))) {
+    if (!m.record || m.record->busy || (m.listed && !guests_is_let_go(d, m.record))) {
         rpc_error(call, VI_ESTATE, "%s isn't off: end it with `xl shutdown` first", m.name);
         return;
     }
 
-    if (guests_forget(d, call, m.kept))
+    if (guests_forget(d, call, m.record))
         rpc_answer_nothing(call);
 }
 
@@ -433,17 +432,43 @@ static void find_places(struct daemon *d, const struct hv_description *desc, str
     }
 }
 
+/* Has a disk come or moved since `xl` read this file? */
+static bool lacks_a_disk(const struct showing *s, const char *text,
+                         const struct hv_description *desc)
+{
+    for (unsigned i = 0; i < desc->n_disks; i++) {
+        const struct disk_info *copy = host_disk(s->d, &desc->disks[i].id);
+
+        if (copy && !copy->direct && !strstr(text, s->at.disk[i]))
+            return true;
+    }
+    return false;
+}
+
+/* Writes s->text. False: the file fits as it is, or nothing better is known. */
+static bool adapt(struct showing *s, const char *text, bool local)
+{
+    const struct kept_guest *g = keeper_find(s->d->keeper, &s->guest);
+    struct hv_description desc;
+    if (!g || g->is.origin == ORIGIN_MADE || !guest_described(&g->is, &desc))
+        return false;
+
+    find_places(s->d, &desc, &s->at);
+    if (local && !lacks_a_disk(s, text, &desc))
+        return false;
+
+    /* The other paths in this host's own file still hold. */
+    for (unsigned i = 0; local && i < desc.n_disks; i++)
+        if (!s->at.disk[i][0])
+            desc.disks[i].kind = HV_DISK_SHARED;
+    file_for_here(text, &desc, &s->at, s->text);
+    return true;
+}
+
 /* local: it is the file of this host from which `xl` has started the guest. */
 static void show_file(struct showing *s, const char *text, bool local)
 {
-    const struct kept_guest *g = keeper_kept(s->d->keeper, &s->guest, ORIGIN_MIGRATED);
-    struct hv_description desc;
-    bool adapts = s->here && !local && g && guest_described(&g->is, &desc);
-
-    if (adapts) {
-        find_places(s->d, &desc, &s->at);
-        file_for_here(text, &desc, &s->at, s->text);
-    }
+    bool adapts = s->here && adapt(s, text, local);
 
     struct vi_writer *w = rpc_begin_map(s->call);
     put_text(w, "name", s->name);
@@ -457,11 +482,14 @@ static void on_file(void *arg, int err, const char *detail, const char *text)
 {
     struct showing *s = arg;
     char stored[XL_FILE_SIZE];
+    bool is_left_to_xl = guest_status(s->d->keeper, &s->guest).reason == REASON_LEFT_TO_XL;
 
     if (!err)
         show_file(s, text, true);
     else if (guests_file_stored(s->d, &s->guest, stored))
-        show_file(s, stored, false);
+        show_file(s, stored, is_left_to_xl);
+    else if (is_left_to_xl)
+        rpc_error(s->call, VI_ENOTFOUND, "no file in /etc/xen was plainly that of %s", s->name);
     else if (keeper_kept(s->d->keeper, &s->guest, ORIGIN_MADE))
         rpc_error(s->call, VI_ENOTFOUND, "%s has no file, because Violin has made it", s->name);
     else if (guests_is_ours(s->d, &s->guest))
@@ -479,14 +507,16 @@ void guests_do_file(struct daemon *d, struct rpc_call *call)
     struct showing *s;
     struct meant m;
     uint64_t here = 0;
-    if (!rpc_param_uint(call, "here", 1, &here) || !guests_find(d, call, &m) ||
+    if (!rpc_param_uint(call, "here", 1, &here) || !guests_find_any(d, call, &m) ||
         !(s = rpc_state(call, sizeof *s)))
         return;
 
     s->d = d;
     s->call = call;
-    s->guest = m.listed ? m.listed->uuid : m.kept->is.uuid;
+    s->guest = m.listed ? m.listed->uuid : m.record->is.uuid;
     s->here = here;
+    if (m.listed && !m.kept) /* a disk may have moved since the last list */
+        guests_remember(d, m.listed);
     snprintf(s->name, sizeof s->name, "%s", m.name);
     if (!m.listed || h->ops->file(h, m.listed->domid, &s->guest, on_file, s))
         on_file(s, VI_EIO, "this host's hypervisor can't be reached", "");

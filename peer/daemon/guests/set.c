@@ -33,12 +33,18 @@ struct setting {
     unsigned n;
     struct change change[5], *asked;
     struct objections found;
+    struct guest_wait wait;
 };
 
 /* ---- the running guest ---- */
 
-static void answer(struct setting *s)
+static void answer(void *arg, enum guest_spread how)
 {
+    struct setting *s = arg;
+
+    if (how != SPREAD_DONE)
+        objections_warn(&s->found, GUEST_UNCONFIRMED);
+
     struct vi_writer *w = rpc_begin_map(s->call);
     put_text(w, "name", s->name);
     put_bool(w, "made", s->made);
@@ -97,7 +103,8 @@ static void go_on(struct setting *s)
     }
     if (!c) {
         host_look_again(s->d);
-        answer(s);
+        s->wait = (struct guest_wait){.guest = s->guest, .done = answer, .arg = s};
+        guests_await_standby(s->d, &s->wait);
         return;
     }
 
@@ -192,7 +199,7 @@ static bool read_settings(struct rpc_call *call, struct guest_settings *to)
     return false;
 }
 
-/* A guest that `xl` has made becomes Violin's, as by a migration. migrated.c then describes it. */
+/* A guest that `xl` has made becomes Violin's, as by a migration. */
 static void take_in(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
     const struct hv_guest *g = m->listed;
@@ -203,9 +210,7 @@ static void take_in(struct daemon *d, struct rpc_call *call, const struct meant 
         return;
     }
 
-    if (!host_owner_find(d, &g->uuid))
-        host_owner_set(d, &g->uuid, &d->me.id, host_guest_epoch(d, &g->uuid));
-    guests_file_read(d, &g->uuid);
+    guests_keep(d, g);
     rpc_error(call, VI_EAGAIN, "%s is just being described: try again in a moment", m->name);
 }
 
@@ -278,7 +283,7 @@ static bool check_grant(struct setting *s, const struct kept_guest *g,
 }
 
 static bool store(struct daemon *d, struct rpc_call *call, struct kept_guest *g,
-                  struct hv_description *desc, const struct guest_settings *to)
+                  const struct hv_description *desc, const struct guest_settings *to)
 {
     struct guest_settings all;
     (void)guest_settings_read(&all, desc->options);
@@ -288,15 +293,12 @@ static bool store(struct daemon *d, struct rpc_call *call, struct kept_guest *g,
                                   .vcpus = to->vcpus ? to->vcpus : all.vcpus,
                                   .on_crash = to->on_crash ? to->on_crash : all.on_crash};
 
-    int err =
-        guest_settings_write(&all, desc->options) ? keeper_describe(d->keeper, g, desc) : VI_EFULL;
-    if (err)
-        rpc_error(call, err, "%s stays as it is: %s", g->is.name,
-                  err == VI_EFULL ? "its description would be too large" : store_error(d->store));
-    else
-        daemon_record(d, EVENT_OF_GUEST, g->is.name, "an operator has changed the settings of %s",
-                      g->is.name);
-    return !err;
+    if (!guests_change(d, call, &g->is.uuid, &(struct guest_change){GUEST_SET, .settings = all}))
+        return false;
+
+    daemon_record(d, EVENT_OF_GUEST, g->is.name, "an operator has changed the settings of %s",
+                  g->is.name);
+    return true;
 }
 
 void guests_do_set(struct daemon *d, struct rpc_call *call)

@@ -83,6 +83,9 @@ int handover_offers_answer(const struct daemon *d, uint8_t *out);
  * handover, now or when it has begun. Otherwise returns false, and call is still the caller's. */
 bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer,
                    struct rpc_call *call);
+/* Adds to the hypervisor's description of a running guest its environments, and what its record
+ * says. After an error, *why is a static sentence. */
+int handover_complete(struct daemon *d, struct hv_description *desc, const char **why);
 /* Encodes a guest's description with its environments. Returns its length, or an error with a
  * sentence in *why, which is static. */
 int handover_describe(struct daemon *d, const struct vi_id *uuid, const struct hv_description *desc,

@@ -99,29 +99,52 @@ static void fill_guest(struct daemon *d, struct handover_guest *g, const struct 
             memcpy(g->macs[g->n_macs++], have->vifs[i].mac, 6);
 }
 
-int handover_describe(struct daemon *d, const struct vi_id *uuid, const struct hv_description *desc,
-                      uint8_t *out, size_t cap, const char **why)
+static const char outside_environments[] =
+    "one of its network interfaces is not in an environment, so it can't migrate";
+
+int handover_complete(struct daemon *d, struct hv_description *desc, const char **why)
 {
-    const struct hv_guest *have = host_guest(d, uuid);
+    const struct hv_guest *have = host_guest(d, &desc->uuid);
     const struct env *e = have ? envs_of_guest(d, have) : NULL;
-    struct hv_description full = *desc;
     *why = "the guest is gone";
     if (!e)
         return VI_ENOTFOUND;
-    d->streams->hooks->describe(d, uuid, &full);
-    full.vifs[0].environment = e->def.id; /* it may have no card */
-    for (unsigned i = 0; i < full.n_vifs; i++) {
-        const struct env *of = i < have->n_vifs ? envs_by_bridge(d, have->vifs[i].bridge) : NULL;
-        *why = "one of its network interfaces is not in an environment, so it can't migrate";
-        if (!of && !envs_leads_outside(d, have))
+
+    d->streams->hooks->describe(d, &have->uuid, desc);
+    desc->vifs[0].environment = e->def.id; /* it may have no card */
+    *why = outside_environments;
+    for (unsigned i = 1; i < desc->n_vifs; i++) {
+        const char *bridge = i < have->n_vifs ? have->vifs[i].bridge : "";
+        const struct env *of = i < have->n_vifs ? envs_by_bridge(d, bridge) : NULL;
+        bool leads_outside = i == 1 && bridge[0] && !strcmp(bridge, d->cfg.outside_bridge);
+
+        if (!of && !leads_outside)
             return VI_EUNSUPPORTED;
-        full.vifs[i].environment = of ? of->def.id : (struct vi_id){0};
+        desc->vifs[i].environment = of ? of->def.id : (struct vi_id){0};
     }
+
     /* The previous release refuses a description that has these. */
-    full.boot_kb = full.wanted_kb = 0;
+    desc->boot_kb = desc->wanted_kb = 0;
     *why = "its description is larger than an offer can hold";
-    if (envs_joined_by(d, have) && !hv_options_add(full.options, HV_OPTION_ENVIRONMENTS "\n"))
+    if (envs_joined_by(d, have) && !hv_options_add(desc->options, HV_OPTION_ENVIRONMENTS "\n"))
         return VI_EFULL;
+    return 0;
+}
+
+int handover_describe(struct daemon *d, const struct vi_id *uuid, const struct hv_description *desc,
+                      uint8_t *out, size_t cap, const char **why)
+{
+    struct hv_description full = *desc;
+    int err = handover_complete(d, &full, why);
+    if (err)
+        return err;
+
+    /* Any guest can start with an interface to the outside, but only a head migrates with one. */
+    bool has_outside = full.n_vifs > 1 && vi_id_is_zero(&full.vifs[1].environment);
+    if (has_outside && !envs_leads_outside(d, host_guest(d, uuid))) {
+        *why = outside_environments;
+        return VI_EUNSUPPORTED;
+    }
     return hv_description_encode(&full, out, cap);
 }
 

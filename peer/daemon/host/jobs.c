@@ -128,6 +128,12 @@ struct job_request job_for_disk(const struct daemon *d, enum job_kind kind,
     return r;
 }
 
+/* A host that has just come back doesn't know yet whether a standby has taken the guest. */
+static bool may_run_elsewhere(const struct daemon *d, const struct vi_id *guest)
+{
+    return host_guest_protected(d, guest) && guest_status(d->keeper, guest).view.fenced;
+}
+
 int host_job_admit(struct daemon *d, struct job_request r, char *why, size_t cap)
 {
     /* A method for a guest waits for the journal by RPC_GUESTS, but one for a disk doesn't. */
@@ -135,6 +141,12 @@ int host_job_admit(struct daemon *d, struct job_request r, char *why, size_t cap
         return vi_fail(VI_EAGAIN, why, cap,
                        "this host doesn't know yet which migrations aren't over: try again in a "
                        "moment, or see what `violin status` says");
+
+    if (r.job.kind == JOB_REMOVE && may_run_elsewhere(d, &r.job.guest))
+        return vi_fail(VI_EAGAIN, why, cap,
+                       "its witnesses haven't confirmed that %s is still this host's: see `violin "
+                       "env protection`",
+                       subject_of(d, &r.job));
 
     struct job_search s = judge(d, &r);
     if (s.verdict == JOB_ENDS_IT) {

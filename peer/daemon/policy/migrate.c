@@ -200,6 +200,17 @@ static void not_here(struct daemon *d, struct rpc_call *call, const char *guest,
         say_missing(call, guest);
 }
 
+static void say_not_kept(struct daemon *d, struct rpc_call *call, const char *name,
+                         const char *host)
+{
+    struct found_guest g;
+
+    if (host_find_by_name(d, name, &g) && found_is_left_to_xl(&g))
+        rpc_error(call, VI_ENOTFOUND, GUEST_LEFT_TO_XL, g.name, d->me.name);
+    else
+        not_here(d, call, name, host);
+}
+
 static bool may_begin(struct daemon *d, struct rpc_call *call, const struct vi_id *guest)
 {
     struct job_request r = job_for_guest(JOB_MIGRATE, guest);
@@ -230,7 +241,7 @@ void policy_do_migrate(struct daemon *d, struct rpc_call *call)
     }
     off = g ? NULL : guests_unlisted_named(d, name);
     if (!g && !off) {
-        not_here(d, call, name, host);
+        say_not_kept(d, call, name, host);
         return;
     }
     if (g && guests_is_being_built(d, g)) {

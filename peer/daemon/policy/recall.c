@@ -101,8 +101,7 @@ static void reset_guests_that_are_off(struct daemon *d)
             desc.weight == HV_WEIGHT)
             continue;
 
-        desc.weight = HV_WEIGHT;
-        if (!keeper_describe(d->keeper, g, &desc))
+        if (!keeper_change(d->keeper, g, &(struct guest_change){GUEST_WEIGH, .weight = HV_WEIGHT}))
             daemon_record(d, EVENT_OF_GUEST, g->is.name, HOST_WEIGHT_LOST, g->is.name, g->is.name);
     }
 }

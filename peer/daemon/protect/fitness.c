@@ -205,6 +205,11 @@ static bool is_forced(const struct protected_guest *pg, const struct survive_vie
 
 /* ---- the core's question ---- */
 
+static bool owner_is_gone(const struct survive_view *v)
+{
+    return v->orphaned || v->claiming || v->waits;
+}
+
 static enum survive_fitness as_standby(struct protected_guest *pg, const struct survive_view *v,
                                        char why[SURVIVE_WHY])
 {
@@ -217,7 +222,10 @@ static enum survive_fitness as_standby(struct protected_guest *pg, const struct 
 
     if (!e || !e->open)
         return say(why, SURVIVE_GETTING_READY, "the environment isn't ready there");
-    if (!listed && !pg->checked) {
+
+    bool rechecks = pg->amended && !owner_is_gone(v) && !host_is_moving(d, &pg->guest) &&
+                    !host_guest(d, &pg->guest);
+    if ((!listed || rechecks) && !pg->checked) {
         if (may_step(pg) && !host_is_moving(d, &pg->guest))
             check(pg);
         return under_way(pg, why, "it checks whether it could start the guest");
@@ -259,12 +267,19 @@ enum survive_fitness protect_fitness(void *arg, const struct survive_view *v, ch
         if (pg->busy)
             return say(why, SURVIVE_GETTING_READY, "it is busy with an earlier copy");
         pg->copy = v->copy;
-        pg->checked = pg->prepared = pg->inherited = false;
+        pg->checked = pg->prepared = pg->inherited = pg->amended = false;
         pg->proved_at = 0;
         protected_step_ended(pg, 0, "");
     }
 
-    if (pg->hash != v->entry->recipe) {
+    /* The owner has died during a change, which no command has confirmed. A copy stays listed only
+     * through changes that leave its disks alone, so the former recipe is good enough. */
+    bool listed = survive_lists(v->entry, &d->me.id, &v->copy);
+    bool makes_do = listed && pg->hash && owner_is_gone(v);
+
+    if (pg->hash != v->entry->recipe && !makes_do) {
+        pg->amended = listed;
+        pg->checked = false;
         if (may_step(pg))
             protected_fetch(pg, &pg->owner, v->entry->recipe);
         return under_way(pg, why, "it fetches the guest's description");

@@ -5,7 +5,7 @@
 #include <sodium.h>
 
 /* How well a host suits; it counts more than the hash. */
-enum merit { MERIT_NONE, MERIT_POOR, MERIT_UNKNOWN, MERIT_GOOD };
+enum merit { MERIT_NONE, MERIT_POOR, MERIT_UNKNOWN, MERIT_GOOD, MERIT_HAS_COPY };
 
 /* load is NULL if the host's summary isn't known. */
 typedef enum merit judge_host(struct daemon *d, const struct protected_guest *pg,
@@ -20,6 +20,11 @@ static uint64_t score_of(const struct vi_id *key, const struct vi_id *host, enum
     for (unsigned i = 1; i < sizeof hash; i++)
         score = score << 8 | hash[i];
     return score;
+}
+
+static enum merit best_merit(const struct protected_guest *pg, const struct vi_id *host)
+{
+    return pg && vi_id_equal(host, &pg->former_standby) ? MERIT_HAS_COPY : MERIT_GOOD;
 }
 
 static enum merit merit_of(struct daemon *d, const struct protected_guest *pg,
@@ -48,8 +53,9 @@ static unsigned best_hosts(struct daemon *d, const struct vi_id *key,
 
     while (gossip_member_next(d->gossip, &pos, &m)) {
         uint64_t least = n == SURVIVE_CANDIDATES ? scores[n - 1] : 0, score;
-        enum merit merit =
-            score_of(key, &m.id, MERIT_GOOD) > least ? merit_of(d, pg, &m, judge) : MERIT_NONE;
+        enum merit merit = score_of(key, &m.id, best_merit(pg, &m.id)) > least
+                               ? merit_of(d, pg, &m, judge)
+                               : MERIT_NONE;
         unsigned at;
 
         if (merit == MERIT_NONE || (score = score_of(key, &m.id, merit)) <= least)
@@ -89,7 +95,7 @@ static enum merit as_standby(struct daemon *d, const struct protected_guest *pg,
     return load->draining || load->free_kb < pg->recipe.kb ||
                    places_rules_against(d, e, &pg->guest, host, rule)
                ? MERIT_POOR
-               : MERIT_GOOD;
+               : best_merit(pg, host);
 }
 
 unsigned protect_witnesses(void *arg, const struct vi_id *env, struct vi_id *out)

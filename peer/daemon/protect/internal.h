@@ -13,9 +13,6 @@
 /* If the agent needs longer for a step, another host should stand by. */
 #define PROTECT_STEP_MOST (30 * VI_SEC)
 
-/* How far a protection is that ends and begins anew, because its guest has other disks. */
-enum protect_renewal { RENEWAL_NONE, RENEWAL_ENDS, RENEWAL_BEGINS };
-
 /* A guest that this host protects, is about to, or stands by for. Callbacks get a pointer to it, so
  * it stays while `busy` or `working`. */
 struct protected_guest {
@@ -25,7 +22,7 @@ struct protected_guest {
     uint64_t hash; /* of the recipe; 0: there is none */
     struct recipe recipe;
 
-    /* One step at a time describes the guest, or prepares this host as its standby. */
+    /* One step at a time rebinds a disk, or prepares this host as its standby. */
     bool busy;
     vi_time again; /* the next step may begin */
     bool refused;  /* the last one has failed in a way that waiting doesn't mend */
@@ -33,18 +30,18 @@ struct protected_guest {
 
     /* own.c and warn.c */
     vi_time needed_at, began;
-    uint32_t domid;       /* that was described; 0: none by this process */
-    uint32_t told_weight; /* its own, when that was last compared with the recipe */
-    bool ends;            /* its present protection must end */
+    uint32_t domid; /* that the recipe has followed; 0: none in this process */
+    bool ends;      /* its present protection must end */
     bool said_holds;
-    uint64_t fits_also; /* a `made_of` for which the recipe is good enough; see take_recipe() */
 
-    /* renewal.c */
-    enum protect_renewal renewal;
+    /* follow.c */
+    uint64_t amends;             /* see survive_facts */
+    struct vi_id former_standby; /* it has the unchanged disks of a protection that begins anew */
 
     /* fitness.c */
     struct vi_id copy;
     bool checked, prepared; /* for that copy */
+    bool amended;           /* the recipe has changed since that copy was listed */
     bool inherited;         /* that copy was named by an earlier process */
     struct vi_id owner;     /* zero: this host doesn't stand by */
     unsigned order;
@@ -127,13 +124,14 @@ bool protect_moves_other_disks(const struct daemon *d, const struct vi_id *hando
 void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *out);
 /* Its record, if this host could start it again; else NULL. */
 const struct kept_guest *protected_kept(const struct protected_guest *pg);
-/* Fills in the disks from the description. False: the list of disks lacks a true copy. */
-bool protect_list_disks(const struct daemon *d, struct recipe *r);
 /* Founds its register. False: that isn't possible now. */
 bool protected_enrol(struct protected_guest *pg);
 
-/* renewal.c */
-void protected_tend_renewal(struct protected_guest *pg);
+/* follow.c */
+/* Makes the recipe from the guest's record. False: it doesn't have all of that yet. */
+bool protected_follow(struct protected_guest *pg);
+/* Protects the guests anew that are off, and whose records ask for it. */
+void protect_renew_stopped(struct daemon *d);
 
 /* hosts.c and fitness.c: hooks of the core */
 unsigned protect_witnesses(void *arg, const struct vi_id *env, struct vi_id *out);

@@ -1,16 +1,13 @@
-/* This host's own guests: which of them should be protected and can be, what they are started from,
- * and what the core must know about them. */
+/* This host's own guests: which of them should be protected and can be, and what
+ * the core must know about them. */
 #include "peer/daemon/protect/internal.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/wire.h"
-
 /* A guest that somebody has just started may yet turn out to be a copy of another host's. */
-#define SETTLED_MS        3000
-#define DESCRIBED_AT_ONCE 4
-#define UNHEARD_LEASES    2 /* without a tenure, before other hosts are asked for the guest */
+#define SETTLED_MS     3000
+#define UNHEARD_LEASES 2 /* without a tenure, before other hosts are asked for the guest */
 
 /* ---- which guests ---- */
 
@@ -71,186 +68,6 @@ bool protect_impossible(struct daemon *d, const struct hv_guest *g, bool disks,
     return why[0];
 }
 
-/* ---- their recipes ---- */
-
-/* False: nothing was set. */
-static bool settings_of(const struct daemon *d, const struct vi_id *guest, struct guest_settings *s)
-{
-    const struct kept_guest *kept = keeper_find(d->keeper, guest);
-    struct hv_description desc;
-    return kept && guest_described(&kept->is, &desc) && guest_settings_read(s, desc.options);
-}
-
-/* A hash of what may change about a guest while it runs, or when it comes to another host. */
-static uint64_t made_of(const struct daemon *d, const struct hv_guest *g)
-{
-    uint8_t bytes[1280];
-    struct guest_settings set;
-    struct vi_writer w;
-    vi_writer_init(&w, bytes, sizeof bytes);
-    vi_write_str(&w, g->name);
-    if (settings_of(d, &g->uuid, &set)) /* stored hashes of earlier releases must still fit */
-        vi_write_bin(&w, &set, set.min_mib ? sizeof set : offsetof(struct guest_settings, min_mib));
-    for (unsigned i = 0; i < g->n_vifs; i++) {
-        vi_write_bin(&w, g->vifs[i].mac, sizeof g->vifs[i].mac);
-        vi_write_str(&w, g->vifs[i].bridge);
-    }
-    for (unsigned i = 0; i < g->n_disks; i++) {
-        const struct disk_info *disk = host_disk(d, &g->disks[i].id);
-        vi_write_str(&w, g->disks[i].vdev);
-        vi_write_bin(&w, g->disks[i].hash, HV_HASH_SIZE);
-        vi_write_id(&w, &g->disks[i].id);
-        vi_write_uint(&w, disk ? disk->record.generation : 0);
-        if (storage_id_of(&g->disks[i], NULL))
-            vi_write_uint(&w, recipe_hash((const uint8_t *)g->disks[i].storage_id,
-                                          strlen(g->disks[i].storage_id)));
-    }
-    return recipe_hash(bytes, w.len);
-}
-
-bool protect_list_disks(const struct daemon *d, struct recipe *r)
-{
-    struct hv_description *desc = &r->description;
-
-    for (unsigned i = 0; i < desc->n_disks; i++) {
-        const struct disk_info *disk = host_disk(d, &desc->disks[i].id);
-        struct handover_disk *k = &r->disk[r->n_disks];
-
-        storage_set_proof(&desc->disks[i], 0); /* each standby asks for its own */
-        if (desc->disks[i].kind != HV_DISK_MOVABLE)
-            continue;
-        if (!disk || disk->record.kind != DISK_TRUE || r->n_disks++ == HANDOVER_DISKS)
-            return false;
-
-        snprintf(k->name, sizeof k->name, "%s", disk->record.name);
-        k->id = disk->record.id;
-        k->sectors = disk->record.sectors;
-        k->generation = disk->record.generation;
-    }
-    return true;
-}
-
-/* Completes what the hypervisor has said. False: the lists of guests or disks are behind it. */
-static bool complete(struct daemon *d, const struct hv_guest *g, struct recipe *r)
-{
-    struct hv_description *desc = &r->description;
-
-    guests_describe(d, &g->uuid, desc);
-    if (desc->boot_kb) /* its present memory may be too little to boot with */
-        desc->target_kb = desc->boot_kb;
-    desc->boot_kb = desc->wanted_kb = 0;
-    guest_settings_apply(desc);
-    memset(desc->cpu_features, 0, sizeof desc->cpu_features); /* only a migration needs them */
-
-    r->kb = desc->target_kb + g->extra_kb;
-    r->made_of = made_of(d, g);
-
-    if (!g->n_vifs && envs_of_guest(d, g))
-        desc->vifs[0].environment = envs_of_guest(d, g)->def.id;
-    for (unsigned i = 0; i < desc->n_vifs && i < g->n_vifs; i++) {
-        const struct env *e = envs_by_bridge(d, g->vifs[i].bridge);
-        desc->vifs[i].environment = e ? e->def.id : (struct vi_id){0};
-    }
-
-    return protect_list_disks(d, r) && desc->n_vifs == g->n_vifs;
-}
-
-static bool has_standby(const struct protected_guest *pg)
-{
-    struct survive_view v;
-    return survive_find(pg->d->survive, &pg->guest, &v) && survive_has_standby(v.entry);
-}
-
-/* Does it differ from the present recipe only in what each host has its own way? */
-static bool starts_the_same(const struct protected_guest *pg, const struct recipe *r)
-{
-    struct recipe same = *r;
-    uint8_t bytes[RECIPE_MAX];
-
-    same.kb = pg->recipe.kb;
-    same.made_of = pg->recipe.made_of;
-    for (unsigned i = 0; i < same.n_disks; i++) {
-        same.disk[i].generation = pg->recipe.disk[i].generation;
-        memcpy(same.disk[i].name, pg->recipe.disk[i].name, sizeof same.disk[i].name);
-    }
-
-    int len = recipe_encode(&same, bytes);
-    return len > 0 && recipe_hash(bytes, (size_t)len) == pg->hash;
-}
-
-/* A guest that has migrated keeps its recipe for as long as it keeps its standby copy. */
-static int take_recipe(struct protected_guest *pg, struct recipe *r)
-{
-    uint8_t bytes[RECIPE_MAX];
-    struct survive_view v;
-    bool same_disks = r->n_disks == pg->recipe.n_disks;
-    int len;
-    for (unsigned i = 0; i < r->n_disks; i++)
-        same_disks &= protected_has_disk(pg, &r->disk[i].id);
-    if (survive_find(pg->d->survive, &pg->guest, &v)) {
-        if (!same_disks || v.role != SURVIVE_OWNER)
-            return VI_EAGAIN;
-        /* A new weight isn't worth another recipe, which needs other standby copies. */
-        uint32_t weight = r->description.weight;
-        r->description.weight = pg->recipe.description.weight;
-        if (!starts_the_same(pg, r))
-            r->description.weight = weight;
-    }
-    pg->fits_also = r->n_disks && has_standby(pg) && starts_the_same(pg, r) ? r->made_of : 0;
-    if (pg->fits_also)
-        return 0;
-
-    len = recipe_encode(r, bytes);
-    if (len < 0)
-        return len;
-    return recipe_hash(bytes, (size_t)len) == pg->hash
-               ? 0
-               : protected_set_recipe(pg, bytes, (size_t)len);
-}
-
-static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
-{
-    struct protected_guest *pg = arg;
-    const struct hv_guest *g = host_guest(pg->d, &pg->guest);
-    struct recipe r = {0};
-    if (!err)
-        r.description = *desc;
-    if (!err && (!g || host_is_moving(pg->d, &pg->guest) || !complete(pg->d, g, &r)))
-        err = VI_EAGAIN;
-    if (!err) {
-        err = take_recipe(pg, &r);
-        pg->domid = err ? 0 : g->domid;
-        detail = "its description can't be stored";
-    }
-    protected_step_ended(pg, err, detail);
-    pg->d->protect->next_look = 0;
-}
-
-static void describe(struct protected_guest *pg, const struct hv_guest *g)
-{
-    struct hypervisor *h = host_hypervisor(pg->d);
-    const struct protected_guest *other;
-    unsigned busy = 0;
-    LIST_FOREACH (other, &pg->d->protect->guests, link)
-        busy += other->busy && vi_id_is_zero(&other->owner);
-    if (!pg->busy && busy < DESCRIBED_AT_ONCE && daemon_now() >= pg->again)
-        pg->busy = h->ops->describe(h, g->domid, &g->uuid, on_described, pg) == 0;
-}
-
-static void tell_of_weight(struct protected_guest *pg, const struct hv_guest *g,
-                           const struct env *e)
-{
-    if (!host_recalled(pg->d) || pg->told_weight == g->own_weight)
-        return;
-
-    pg->told_weight = g->own_weight;
-    if (pg->recipe.description.weight != g->own_weight)
-        daemon_record(pg->d, EVENT_OF_GUEST, g->name,
-                      "a failover would start %s with CPU weight %u instead of %u: use `violin env "
-                      "unprotect %s`, and protect it again",
-                      g->name, pg->recipe.description.weight, g->own_weight, e->def.name);
-}
-
 /* ---- disks that guests use directly ---- */
 
 #define REBIND_AGAIN (30 * VI_SEC) /* each attempt may pause the guest */
@@ -285,49 +102,16 @@ static void rebind(struct protected_guest *pg, const struct vi_id *disk)
 
 /* ---- disks that grow ---- */
 
-/* True: a disk here has another size by now. `r` may be NULL, or gets the sizes. */
-static bool has_other_sizes(const struct protected_guest *pg, struct recipe *r)
+static bool has_other_sizes(const struct protected_guest *pg)
 {
-    bool has = false;
     for (unsigned i = 0; i < pg->recipe.n_disks; i++) {
         const struct disk_info *disk = host_disk(pg->d, &pg->recipe.disk[i].id);
-        if (!disk || disk->record.kind != DISK_TRUE)
-            continue;
-        has |= disk->record.sectors != pg->recipe.disk[i].sectors;
-        if (r)
-            r->disk[i].sectors = disk->record.sectors;
+
+        if (disk && disk->record.kind == DISK_TRUE &&
+            disk->record.sectors != pg->recipe.disk[i].sectors)
+            return true;
     }
-    return has;
-}
-
-/* This needs no description, so it works for a guest that is off, too. */
-static void follow_growth(struct protected_guest *pg)
-{
-    if (!pg || !has_other_sizes(pg, NULL) || host_is_moving(pg->d, &pg->guest))
-        return;
-    struct recipe r = pg->recipe;
-    (void)has_other_sizes(pg, &r);
-    (void)take_recipe(pg, &r); /* if it fails, the next look tries again */
-}
-
-/* A guest that is off can't be described, but it may have migrated or got other settings. */
-static void follow_record(struct protected_guest *pg)
-{
-    if (!pg || !pg->hash || host_guest(pg->d, &pg->guest) || host_is_moving(pg->d, &pg->guest))
-        return;
-
-    struct recipe r = pg->recipe;
-    struct guest_settings set;
-    if (settings_of(pg->d, &pg->guest, &set) && guest_settings_write(&set, r.description.options))
-        guest_settings_apply(&r.description);
-    r.kb = r.kb - pg->recipe.description.target_kb + r.description.target_kb;
-
-    for (unsigned i = 0; i < r.n_disks; i++) {
-        const struct disk_info *disk = host_disk(pg->d, &r.disk[i].id);
-        if (disk && disk->record.kind == DISK_TRUE)
-            r.disk[i].generation = disk->record.generation;
-    }
-    (void)take_recipe(pg, &r); /* if it fails, the next look tries again */
+    return false;
 }
 
 bool protect_has_standby(struct daemon *d, const struct vi_id *disk)
@@ -352,8 +136,7 @@ bool protected_enrol(struct protected_guest *pg)
         protect_step(d, &ev))
         return false;
 
-    pg->renewal = RENEWAL_NONE;
-    /* This makes the guest Violin's, so that xendomains neither saves nor starts it. */
+    (void)keeper_set_renews(d->keeper, keeper_find(d->keeper, &pg->guest), false);
     if (!host_owner_find(d, &pg->guest))
         host_owner_set(d, &pg->guest, &d->me.id, host_guest_epoch(d, &pg->guest));
     return true;
@@ -383,33 +166,53 @@ bool protect_moves_other_disks(const struct daemon *d, const struct vi_id *hando
     return pg && v.guest->n_disks != pg->recipe.n_disks;
 }
 
-/* A replica's writable disks never change: they are the ones that are released, retired or
- * discarded at its end. So if one is attached or detached, the protection ends and begins anew. It
- * does so, too, if `xl` has started the guest past the mirror. */
-static void look_at(struct daemon *d, const struct hv_guest *g, const struct env *e)
+/* The guest becomes Violin's first, so that xendomains neither saves nor starts it. */
+static void begin_protection(struct protected_guest *pg, const struct found_guest *g)
 {
+    const struct protect *p = pg->d->protect;
+
+    if (host_guest_for(pg->d, &g->uuid) < SETTLED_MS || !p->fence_known || p->fence.orphans)
+        return;
+
+    if (!g->kept) {
+        guests_keep(pg->d, g->listed);
+    } else if (guests_has_followed(pg->d, g->kept, g->listed) && protected_follow(pg)) {
+        pg->domid = g->listed->domid;
+        pg->ends = has_other_disks(pg, g->listed);
+        if (!pg->ends)
+            (void)protected_enrol(pg);
+    }
+}
+
+/* The protection ends if the domain has what no standby would give it, or if `xl` has started the
+ * guest past the mirror. */
+static void look_at(struct daemon *d, const struct found_guest *found, const struct env *e)
+{
+    const struct hv_guest *g = found->listed;
     struct protected_guest *pg = protected_get(d, &g->uuid);
     struct survive_view v;
-    bool has_replica = survive_find(d->survive, &g->uuid, &v), fits, impossible;
+    bool has_replica = survive_find(d->survive, &g->uuid, &v);
     char why[PROTECT_WHY];
     if (!pg || g->state != HV_RUNNING || (has_replica && v.role != SURVIVE_OWNER))
         return;
-    fits = pg->hash && (pg->recipe.made_of == made_of(d, g) ||
-                        (pg->fits_also == made_of(d, g) && has_standby(pg)));
-    impossible = protect_impossible(d, g, e->protection.disks, why);
+
+    bool impossible = protect_impossible(d, g, e->protection.disks, why);
+    bool cannot_follow = impossible || (found->kept && found->kept->watch.refusal[0]);
     const struct vi_id *direct = direct_disk(d, g);
+
     pg->ends = direct || device_against(d, g, e->protection.disks) || has_other_disks(pg, g) ||
-               (!fits && (pg->refused || impossible));
-    if (impossible || (has_replica && pg->ends) || host_is_moving(d, &g->uuid))
+               (cannot_follow && !guest_has_devices_of(&pg->recipe.description, g));
+    if (host_is_moving(d, &g->uuid))
         return;
-    if (direct)
+
+    if (has_replica) {
+        if (survive_has_standby(v.entry))
+            pg->former_standby = pg->ends ? v.entry->standby[0].host : (struct vi_id){0};
+    } else if (!impossible && direct) {
         rebind(pg, direct);
-    else if (!fits || pg->domid != g->domid) /* a new domain may have another configuration */
-        describe(pg, g);
-    else if (!has_replica && !pg->ends && host_guest_for(d, &g->uuid) >= SETTLED_MS)
-        (void)protected_enrol(pg);
-    else if (has_replica)
-        tell_of_weight(pg, g, e);
+    } else if (!impossible) {
+        begin_protection(pg, found);
+    }
 }
 
 /* `xl` may have given its disks to a new guest. */
@@ -436,16 +239,6 @@ static void look_for_missing(struct daemon *d, const struct vi_id *guest)
         pg->ends = true;
 }
 
-bool protect_end_until_start(struct daemon *d, const struct vi_id *guest)
-{
-    struct protected_guest *pg = protected_find(d, guest);
-    if (pg) {
-        pg->ends = true;
-        pg->renewal = RENEWAL_NONE;
-    }
-    return !host_guest_protected(d, guest);
-}
-
 /* After a long absence all witnesses that this host knows may be gone. If the guest's Ethernet
  * shows it on another host with a later epoch, this host has lost it all the same. */
 static void look_elsewhere(struct daemon *d, const struct survive_entry *e)
@@ -469,19 +262,21 @@ void protect_look_at_guests(struct daemon *d, vi_time now)
     if (host_guests_unknown(d) || !host_recovered(d))
         return;
 
-    struct protected_guest *pg;
-    LIST_FOREACH (pg, &d->protect->guests, link)
-        protected_tend_renewal(pg);
-    for (unsigned i = 0; i < host_guests(d)->n; i++) {
-        const struct env *e = protect_ordered(d, &host_guests(d)->guest[i]);
+    struct found_guest g;
+    for (unsigned at = 0; host_find_next(d, &at, &g) && g.listed;) {
+        const struct env *e = protect_ordered(d, g.listed);
         if (e)
-            look_at(d, &host_guests(d)->guest[i], e);
+            look_at(d, &g, e);
     }
+    protect_renew_stopped(d);
+
     while (survive_next(d->survive, &pos, &v)) {
-        if (v.role == SURVIVE_OWNER) {
-            look_for_missing(d, &v.entry->guest);
-            follow_growth(protected_find(d, &v.entry->guest));
-            follow_record(protected_find(d, &v.entry->guest));
+        struct protected_guest *pg = protected_find(d, &v.entry->guest);
+
+        if (pg && v.role == SURVIVE_OWNER) {
+            look_for_missing(d, &pg->guest);
+            if (protected_follow(pg) && host_guest(d, &pg->guest))
+                pg->domid = host_guest(d, &pg->guest)->domid;
         }
         if (protect_owns(&v) && v.lack == SURVIVE_LACKS_TENURE &&
             now - v.since > UNHEARD_LEASES * v.entry->lease)
@@ -574,7 +369,9 @@ void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *o
     out->suspended = g && g->state == HV_SUSPENDED;
     if (!e)
         return;
-    out->wanted = e->protection.on && !pg->ends && pg->renewal != RENEWAL_ENDS &&
+
+    const struct kept_guest *record = keeper_find(d->keeper, guest);
+    out->wanted = e->protection.on && !pg->ends && !(record && record->is.renews) &&
                   !host_copy(d, guest) && (!g || !g->n_vifs || envs_of_guest(d, g) == e);
     add_keeping(pg, out);
     out->disk_failed =
@@ -582,10 +379,11 @@ void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *o
     out->salvaged = handover_salvages(d, guest);
     out->needs_copy = handover_needs_copy(d, guest);
     out->cannot_stay = !can_stay(pg);
-    out->disk_grows = !out->disk_failed && (has_other_sizes(pg, NULL) || job_forbids_standby(pg));
+    out->disk_grows = !out->disk_failed && (has_other_sizes(pg) || job_forbids_standby(pg));
     out->env = e->def.id;
     out->witnesses = e->protection.witnesses;
     out->order = start_order(e, &pg->recipe.description);
     out->epoch = host_guest_epoch(d, guest);
     out->recipe = pg->hash;
+    out->amends = pg->amends;
 }

@@ -31,8 +31,6 @@ bool protect_allows(void *d, const struct vi_id *handover, const struct vi_id *g
 void protect_guests_listed(struct daemon *d, const struct hv_guest *guests, unsigned n);
 /* Does the register list a standby copy of this disk, or is one being made? */
 bool protect_has_standby(struct daemon *d, const struct vi_id *disk);
-/* Ends the protection of a guest that is off, until it runs again. True: it has ended. */
-bool protect_end_until_start(struct daemon *d, const struct vi_id *guest);
 /* Answers CALL_RECIPE. Returns the answer's length or an error. */
 int protect_recipe_answer(struct daemon *d, const uint8_t *body, size_t len, uint8_t *out);
 /* The same for CALL_HOME. */
@@ -44,12 +42,12 @@ uint64_t protect_promised_kb(const struct daemon *d);
 /* For host_failovers(). Guests whose memory is promised already are left out. */
 unsigned protect_failovers(const struct daemon *d, struct policy_failover out[POLICY_GUESTS]);
 
-/* ---- renewal.c ---- */
+/* ---- follow.c ---- */
 
-/* The guest has other disks now, so its protection ends and begins anew. False: it has none. */
-bool protect_renew(struct daemon *d, const struct vi_id *guest);
-/* Could a standby still start it with its former disks? */
-bool protect_is_outdated(const struct daemon *d, const struct vi_id *guest);
+/* Ends the protection of a guest that is off, until its restore is over. True: it has ended. */
+bool protect_interrupt(struct daemon *d, const struct vi_id *guest);
+/* Passes the guest's record on to its standbys. True: one could still start it as it was. */
+bool protect_is_outdated(struct daemon *d, const struct vi_id *guest);
 
 /* ---- report.c: for people ---- */
 

@@ -64,10 +64,7 @@ struct standby_disks protected_disks(const struct protected_guest *pg)
 
 bool protected_has_disk(const struct protected_guest *pg, const struct vi_id *disk)
 {
-    for (unsigned i = 0; i < pg->recipe.n_disks; i++)
-        if (vi_id_equal(&pg->recipe.disk[i].id, disk))
-            return true;
-    return false;
+    return recipe_disk(&pg->recipe, disk) != NULL;
 }
 
 bool protected_shares_disk(const struct protected_guest *pg)
@@ -181,6 +178,7 @@ int protected_set_recipe(struct protected_guest *pg, const uint8_t *data, size_t
     expect(pg, false);
     pg->recipe = r;
     pg->hash = recipe_hash(data, len);
+    pg->amends = 0;
     return 0;
 }
 

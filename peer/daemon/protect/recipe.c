@@ -1,6 +1,8 @@
 /* Encodes and decodes recipes, and the question for one. See recipe.h. */
 #include "peer/daemon/protect/recipe.h"
 
+#include <string.h>
+
 #include "peer/base/codec.h"
 #include "peer/common/link/wire.h"
 #include "xen/disks/store/record.h"
@@ -64,6 +66,88 @@ uint64_t recipe_hash(const uint8_t *data, size_t len)
         hash = hash << 8 | all.b[i];
     return hash | 1;
 }
+
+/* ---- comparing ---- */
+
+const struct handover_disk *recipe_disk(const struct recipe *r, const struct vi_id *id)
+{
+    for (unsigned i = 0; i < r->n_disks; i++)
+        if (vi_id_equal(&r->disk[i].id, id))
+            return &r->disk[i];
+    return NULL;
+}
+
+static bool has_same_copies(const struct recipe *a, const struct recipe *b)
+{
+    for (const struct handover_disk *k = a->disk; k < a->disk + a->n_disks; k++) {
+        const struct handover_disk *other = recipe_disk(b, &k->id);
+
+        if (!other || other->sectors != k->sectors || other->generation != k->generation)
+            return false;
+    }
+    return a->n_disks == b->n_disks;
+}
+
+static bool has_medium(const struct hv_description *d, const struct hv_disk *wanted)
+{
+    if (wanted->kind == HV_DISK_MOVABLE || hv_drive_is_empty(wanted))
+        return true;
+
+    for (const struct hv_disk *k = d->disks; k < d->disks + d->n_disks; k++) {
+        bool is_same = k->kind == HV_DISK_IMAGE ? !memcmp(k->hash, wanted->hash, HV_HASH_SIZE)
+                                                : !strcmp(k->storage_id, wanted->storage_id);
+        if (k->kind == wanted->kind && is_same)
+            return true;
+    }
+    return false;
+}
+
+static bool has_network(const struct hv_description *d, const struct vi_id *env)
+{
+    for (unsigned i = 0; i < d->n_vifs; i++)
+        if (vi_id_equal(&d->vifs[i].environment, env))
+            return true;
+    return false;
+}
+
+bool recipe_amends(const struct recipe *next, const struct recipe *was)
+{
+    const struct hv_description *a = &next->description, *b = &was->description;
+
+    for (unsigned i = 0; i < a->n_disks; i++)
+        if (!has_medium(b, &a->disks[i]))
+            return false;
+    for (unsigned i = 0; i < a->n_vifs; i++)
+        if (!has_network(b, &a->vifs[i].environment))
+            return false;
+
+    bool boots_alike = a->type == b->type && !memcmp(a->kernel, b->kernel, HV_HASH_SIZE) &&
+                       !memcmp(a->ramdisk, b->ramdisk, HV_HASH_SIZE);
+    return boots_alike && has_same_copies(next, was);
+}
+
+/* The sum doesn't depend on the order of the options. */
+static uint64_t hash_of_start(const struct hv_description *d)
+{
+    struct hv_description plain = *d;
+    uint8_t bytes[HV_DESCRIPTION_MAX];
+
+    plain.options[0] = '\0';
+    int len = hv_description_encode(&plain, bytes, sizeof bytes);
+    uint64_t sum = len > 0 ? recipe_hash(bytes, (size_t)len) : 0;
+
+    for (const char *line = d->options, *end; (end = strchr(line, '\n')); line = end + 1)
+        sum += recipe_hash((const uint8_t *)line, (size_t)(end - line));
+    return sum;
+}
+
+bool recipe_starts_alike(const struct recipe *a, const struct recipe *b)
+{
+    return has_same_copies(a, b) &&
+           hash_of_start(&a->description) == hash_of_start(&b->description);
+}
+
+/* ---- the question ---- */
 
 /* clang-format off */
 static const struct codec question_codec = CODEC(recipe_question, RECIPE_QUESTION,

@@ -13,7 +13,7 @@
 struct recipe {
     struct hv_description description; /* with the memory that the guest boots with */
     uint64_t kb;                       /* that it takes of a host */
-    uint64_t made_of;                  /* a hash of the guest's devices when it was described */
+    uint64_t made_of;                  /* only earlier releases compare this hash of its devices */
     unsigned n_disks;                  /* the writable ones of the description, in its order */
     struct handover_disk disk[HANDOVER_DISKS];
 };
@@ -24,6 +24,13 @@ int recipe_encode(const struct recipe *r, uint8_t out[RECIPE_MAX]);
 int recipe_decode(struct recipe *r, const uint8_t *data, size_t len);
 /* Never 0. */
 uint64_t recipe_hash(const uint8_t *data, size_t len);
+
+/* Its entry for that disk, or NULL. */
+const struct handover_disk *recipe_disk(const struct recipe *r, const struct vi_id *id);
+/* Is a standby of `was` ready for `next`, too? It needs no other copy, image or network then. */
+bool recipe_amends(const struct recipe *next, const struct recipe *was);
+/* Do they differ only in the order of options, and in what each host has its own way? */
+bool recipe_starts_alike(const struct recipe *a, const struct recipe *b);
 
 struct recipe_question {
     struct vi_id guest;

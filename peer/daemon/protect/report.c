@@ -140,6 +140,7 @@ static void report_guest(struct daemon *d, const struct hv_guest *g, const struc
                          struct protect_report *out)
 {
     const struct protected_guest *pg = protected_find(d, &g->uuid);
+    const struct kept_guest *kept = keeper_find(d->keeper, &g->uuid);
 
     *out = (struct protect_report){
         .guest = g->uuid, .env = e->def.id, .lasting = pg ? daemon_now() - pg->began : 0};
@@ -147,11 +148,12 @@ static void report_guest(struct daemon *d, const struct hv_guest *g, const struc
 
     if (!protect_impossible(d, g, e->protection.disks, out->missing))
         snprintf(out->missing, PROTECT_WHY, "%s",
-                 d->protect->fence.orphans     ? "this host has lost its state: see `violin status`"
-                 : pg && pg->refused           ? pg->why
-                 : host_is_moving(d, &g->uuid) ? "its protection begins " PHRASE_AFTER_MIGRATION
-                 : g->state != HV_RUNNING      ? "its protection begins when it runs"
-                                               : "its protection is just beginning");
+                 d->protect->fence.orphans ? "this host has lost its state: see `violin status`"
+                 : pg && pg->refused       ? pg->why
+                 : kept && kept->watch.refusal[0] ? kept->watch.refusal
+                 : host_is_moving(d, &g->uuid)    ? "its protection begins " PHRASE_AFTER_MIGRATION
+                 : g->state != HV_RUNNING         ? "its protection begins when it runs"
+                                                  : "its protection is just beginning");
 }
 
 /* Positions up to SURVIVE_REPLICAS are the core's; the others are places in the list of guests. */

@@ -168,7 +168,8 @@ static int load_guest(struct provision *m, vi_time now, const struct vi_id *key,
 {
     struct provision_guest *g;
     struct guest_record r;
-    if (guest_row_decode(ROW_MADE, key, &r, data, len) || r.want != WANT_NOTHING)
+    if (guest_row_decode(ROW_GUEST, key, &r, data, len) || r.origin != ORIGIN_MADE ||
+        r.want != WANT_NOTHING)
         return 0;
     if (!(g = provision_guest_place(m)))
         return VI_EFULL;

@@ -371,21 +371,6 @@ const char *provision_making(const struct provision *m, const struct vi_id *gues
 /* How many guests of the environment are made or kept here, running or not. */
 unsigned provision_kept_of(const struct provision *m, const struct vi_id *env);
 
-/* An operator has attached a disk to a guest, or detached one: the guest is started like that from
- * now on. A disk that was made with its guest and is detached isn't removed with it any more.
- * Returns VI_ENOTFOUND if the guest isn't kept here, VI_EFULL or VI_EIO. */
-int provision_attached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
-                       const char *vdev);
-int provision_detached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk);
-/* Is the disk removed with this guest? */
-bool provision_owns(const struct guest_record *g, const struct vi_id *disk);
-/* Stores that it isn't, though the guest still has it. After an error nothing has changed.
- * provision_own_again() undoes that, and needs `sectors` for it. */
-int provision_disown(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
-                     uint64_t *sectors);
-void provision_own_again(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
-                         uint64_t sectors);
-
 /* Room that is promised to guests which aren't in the hypervisor's list yet. */
 void provision_promised(const struct provision *m, uint64_t *kb, double *pct);
 /* Sectors that are promised to disks which aren't made yet, without those of `guest` (NULL: of

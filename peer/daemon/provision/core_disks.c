@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "peer/base/array.h"
-#include "peer/base/assert.h"
 #include "peer/base/err.h"
 #include "peer/daemon/provision/deleted.h"
 #include "peer/daemon/provision/seed.h"
@@ -26,24 +25,11 @@ void provision_disks_of_spec(const struct provision_spec *s, struct guest_disks 
     }
 }
 
-/* Returns the place of a disk that was made with its guest, or GUEST_DISKS for another one. */
-static unsigned place_of(const struct vi_id *guest, const struct vi_id *disk)
-{
-    struct vi_id id;
-    unsigned i = 0;
-    for (; i < GUEST_DISKS; i++) {
-        guest_disk_id(guest, i, &id);
-        if (vi_id_equal(&id, disk))
-            break;
-    }
-    return i;
-}
-
 bool provision_disks_fit(const struct guest_disks *k, const struct hv_description *d)
 {
     bool there[GUEST_DISKS] = {false};
     for (unsigned i = 0; i < d->n_disks; i++) {
-        unsigned p = place_of(&d->uuid, &d->disks[i].id);
+        unsigned p = guest_disk_place(&d->uuid, &d->disks[i].id);
         if (d->disks[i].kind != HV_DISK_MOVABLE)
             continue;
         if (p == GUEST_DISKS || there[p])
@@ -69,6 +55,7 @@ uint64_t provision_spec_hash(const struct hv_description *d, const struct guest_
     c.target_kb = 4096;
     c.weight = 1;
     c.cap = 0;
+    (void)guest_first_name(d->options, c.name);
     /* A guest that was restored on a rebuilt site has the MACs of its former environment. */
     for (unsigned i = 0; i < c.n_vifs; i++)
         provision_mac(&c.vifs[0].environment, c.vifs[i].mac[5], c.vifs[i].mac);
@@ -80,7 +67,7 @@ uint64_t provision_spec_hash(const struct hv_description *d, const struct guest_
     if (seed_belongs_to(d))
         memset(c.kernel, 0, sizeof c.kernel);
     for (unsigned i = 0; i < d->n_disks; i++) {
-        unsigned p = place_of(&d->uuid, &d->disks[i].id);
+        unsigned p = guest_disk_place(&d->uuid, &d->disks[i].id);
         bool movable = d->disks[i].kind == HV_DISK_MOVABLE;
         if (movable && p == GUEST_DISKS)
             continue; /* an operator has attached it later */
@@ -122,90 +109,7 @@ void provision_copied(struct provision *m, const struct vi_id *guest, unsigned p
         g->percent = percent > 100 ? 100 : percent;
 }
 
-/* ---- disks that an operator attaches or detaches ---- */
-
-static struct kept_guest *kept(struct provision *m, const struct vi_id *guest,
-                               struct hv_description *d)
-{
-    struct kept_guest *g = keeper_find(m->cfg.keeper, guest);
-    return g && g->is.want != WANT_NOTHING && guest_described(&g->is, d) ? g : NULL;
-}
-
-int provision_attached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
-                       const char *vdev)
-{
-    struct hv_description d;
-    struct kept_guest *g = kept(m, guest, &d);
-    struct hv_disk *k;
-    if (!g)
-        return VI_ENOTFOUND;
-    for (unsigned i = 0; i < d.n_disks; i++)
-        if (d.disks[i].kind == HV_DISK_MOVABLE && vi_id_equal(&d.disks[i].id, disk))
-            return 0;
-    if (d.n_disks == HV_DISKS_MAX)
-        return VI_EFULL;
-    k = &d.disks[d.n_disks++];
-    memset(k, 0, sizeof *k);
-    k->kind = HV_DISK_MOVABLE;
-    k->id = *disk;
-    snprintf(k->vdev, sizeof k->vdev, "%s", vdev);
-    return keeper_describe(m->cfg.keeper, g, &d);
-}
-
-int provision_disown(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
-                     uint64_t *sectors)
-{
-    struct kept_guest *g = keeper_kept(m->cfg.keeper, guest, ORIGIN_MADE);
-    unsigned p = place_of(guest, disk);
-
-    *sectors = g && p < GUEST_DISKS ? g->is.disks.sectors[p] : 0;
-    if (!*sectors)
-        return 0;
-
-    g->is.disks.sectors[p] = 0;
-    int err = keeper_store(m->cfg.keeper, g);
-    if (err)
-        g->is.disks.sectors[p] = *sectors;
-    return err;
-}
-
-void provision_own_again(struct provision *m, const struct vi_id *guest, const struct vi_id *disk,
-                         uint64_t sectors)
-{
-    struct kept_guest *g = keeper_kept(m->cfg.keeper, guest, ORIGIN_MADE);
-    unsigned p = place_of(guest, disk);
-
-    if (!g || !sectors)
-        return;
-    VI_ASSERT(p < GUEST_DISKS);
-    g->is.disks.sectors[p] = sectors;
-    (void)keeper_store(m->cfg.keeper, g); /* at worst the disk outlives its guest */
-}
-
-bool provision_owns(const struct guest_record *g, const struct vi_id *disk)
-{
-    unsigned p = place_of(&g->uuid, disk);
-    return g->origin == ORIGIN_MADE && p < GUEST_DISKS && g->disks.sectors[p];
-}
-
-int provision_detached(struct provision *m, const struct vi_id *guest, const struct vi_id *disk)
-{
-    struct hv_description d;
-    struct kept_guest *g = kept(m, guest, &d);
-    unsigned p = place_of(guest, disk);
-    if (!g)
-        return VI_ENOTFOUND;
-
-    for (unsigned i = 0; i < d.n_disks; i++) {
-        if (d.disks[i].kind != HV_DISK_MOVABLE || !vi_id_equal(&d.disks[i].id, disk))
-            continue;
-        hv_description_drop_disk(&d, i);
-        if (p < GUEST_DISKS)
-            g->is.disks.sectors[p] = 0; /* it stays when the guest is removed */
-        return keeper_describe(m->cfg.keeper, g, &d);
-    }
-    return 0;
-}
+/* ---- disks that were deleted ---- */
 
 /* A detached disk has no sectors here, so it isn't noted. */
 void provision_note_deleted(struct provision *m, vi_time now, const struct guest_record *g)

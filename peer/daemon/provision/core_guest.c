@@ -60,7 +60,7 @@ static void view_of(const struct provision *m, const struct provision_guest *g,
 static int write_guest(struct provision *m, const struct provision_guest *g)
 {
     uint8_t b[GUEST_ROW_MAX];
-    int n = guest_row_encode(ROW_MADE, &g->is, b, sizeof b);
+    int n = guest_row_encode(ROW_GUEST, &g->is, b, sizeof b);
     return n < 0 ? n
                  : m->cfg.hooks.save(m->cfg.hooks.arg, PROVISION_RECORD_GUEST, &g->is.uuid, b,
                                      (size_t)n);

@@ -24,7 +24,7 @@
 
 static enum store_kind store_kind_of(enum provision_record kind)
 {
-    return kind == PROVISION_RECORD_GUEST ? STORE_KEPT : STORE_MAKING;
+    return kind == PROVISION_RECORD_GUEST ? STORE_GUEST : STORE_MAKING;
 }
 
 static int save(void *arg, enum provision_record kind, const struct vi_id *key, const uint8_t *data,

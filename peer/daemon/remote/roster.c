@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/common/keeper/status.h"
 
 #define AT_ONCE      32
 #define OPEN_MOST    8
@@ -91,9 +92,27 @@ static int by_name(const void *a, const void *b)
     return order ? order : (x->host > y->host) - (x->host < y->host);
 }
 
+/* A guest that is only remembered must not make another one's name ambiguous. */
+static void drop_remembered(struct roster *r)
+{
+    bool is_wanted = r->question.remembered;
+    unsigned n = 0;
+
+    for (unsigned i = 0; r->question.name[0] && i < r->n_rows; i++)
+        is_wanted &= r->row[i].is.reason == REASON_LEFT_TO_XL;
+    if (is_wanted)
+        return;
+
+    for (unsigned i = 0; i < r->n_rows; i++)
+        if (r->row[i].is.reason != REASON_LEFT_TO_XL)
+            r->row[n++] = r->row[i];
+    r->n_rows = n;
+}
+
 static void finish(void *state)
 {
     struct roster *r = state;
+    drop_remembered(r);
     if (r->judge)
         r->judge(r);
     if (r->n_rows)

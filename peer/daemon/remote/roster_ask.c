@@ -212,12 +212,14 @@ void remote_do_guests_all(struct daemon *d, struct rpc_call *call)
     if (name[0] && !e)
         rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`", name);
     else
-        ask(d, call, &(struct roster_question){.env = e ? e->def.id : (struct vi_id){{0}}});
+        ask(d, call,
+            &(struct roster_question){.env = e ? e->def.id : (struct vi_id){{0}},
+                                      .remembered = true});
 }
 
 void remote_do_locate(struct daemon *d, struct rpc_call *call)
 {
-    struct roster_question guest = {0}, disk = {.disks = true};
+    struct roster_question guest = {.remembered = true}, disk = {.disks = true};
     if (!rpc_param_text(call, "guest", false, guest.name, sizeof guest.name) ||
         !rpc_param_text(call, "disk", false, disk.name, sizeof disk.name))
         return;

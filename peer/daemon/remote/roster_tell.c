@@ -56,7 +56,8 @@ static void add_kept(struct daemon *d, const struct vi_id *home, const struct ro
     const struct kept_guest *g;
     for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
         struct roster_entry e = {.id = g->is.uuid, .env = g->is.env};
-        if (g->is.want == WANT_NOTHING || !is_meant(q, g->is.name, &g->is.uuid))
+        bool is_here = guest_is_kept(&g->is) || g->is.origin == ORIGIN_XL;
+        if (!is_here || !is_meant(q, g->is.name, &g->is.uuid))
             continue;
         if (home && !is_asked_for(d, home, q, visitor_env(d, &g->is.uuid)))
             continue;
@@ -105,13 +106,14 @@ static void add_size(const struct daemon *d, struct roster_entry *e, uint64_t ma
 /* A guest's settings may differ from what it runs with, until its next start. */
 static void add_sizes(struct daemon *d, struct roster_entry *e)
 {
-    const struct kept_guest *kept = keeper_find(d->keeper, &e->id);
-    const struct hv_guest *g = host_guest(d, &e->id);
     struct hv_description next;
+    struct found_guest g;
 
-    if (g)
-        add_size(d, e, g->max_kb, g->vcpus, g->disks, g->n_disks);
-    if (kept && guest_described(&kept->is, &next))
+    if (!host_find_by_id(d, &e->id, &g))
+        return;
+    if (g.listed)
+        add_size(d, e, g.listed->max_kb, g.listed->vcpus, g.listed->disks, g.listed->n_disks);
+    if (g.kept && guest_described(&g.kept->is, &next))
         add_size(d, e, next.max_kb, next.vcpus, next.disks, next.n_disks);
 }
 

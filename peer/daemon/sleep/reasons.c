@@ -64,7 +64,8 @@ static const char *by_environments(struct daemon *d)
 {
     const struct kept_guest *g;
     for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
-        if (guest_status(d->keeper, &g->is.uuid).state != STATUS_ABSENT)
+        if (g->is.origin != ORIGIN_XL &&
+            guest_status(d->keeper, &g->is.uuid).state != STATUS_ABSENT)
             return "it keeps stopped guests of an environment";
 
     for (const struct env *e = envs_first(d); e; e = envs_next(d, e)) {

@@ -357,7 +357,9 @@ static void begin(struct daemon *d, struct rpc_call *call, enum verb verb, bool 
         pump(o);
     } else if (!(e = envs_by_name(d, o->subject))) {
         rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`", o->subject);
-    } else if (!remote_ask_roster(d, &(struct roster_question){.env = e->def.id}, on_roster, o)) {
+    } else if (!remote_ask_roster(d,
+                                  &(struct roster_question){.env = e->def.id, .remembered = true},
+                                  on_roster, o)) {
         rpc_error(call, VI_EAGAIN, "too many questions are under way; try again in a moment");
     }
 }

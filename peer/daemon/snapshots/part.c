@@ -8,6 +8,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/text.h"
+#include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/protect/protect.h"
 
 #define STANDBY_WAIT (30 * VI_SEC)
@@ -117,10 +118,10 @@ static void add_guest(struct part *p, const struct vi_id *guest)
 /* Gives the guest's name and its writable disks. */
 static void describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
 {
-    const struct hv_guest *listed = host_guest(d, guest);
-    const struct kept_guest *kept = keeper_find(d->keeper, guest);
+    struct hv_disk disks[HV_DISKS_MAX];
+    struct found_guest g;
 
-    if (!listed && !kept) {
+    if (!host_find_by_id(d, guest, &g)) {
         const struct disk_info *k = host_disk(d, guest);
         *out = (struct hv_description){
             .uuid = *guest, .n_disks = 1, .disks = {{.kind = HV_DISK_MOVABLE, .id = *guest}}};
@@ -128,10 +129,9 @@ static void describe(const struct daemon *d, const struct vi_id *guest, struct h
         return;
     }
 
-    unsigned n = listed ? listed->n_disks : guest_described(&kept->is, out) ? out->n_disks : 0;
-    const struct hv_disk *disks = listed ? listed->disks : out->disks;
+    unsigned n = found_disks(&g, disks);
 
-    memcpy(out->name, listed ? listed->name : kept->is.name, sizeof out->name);
+    memcpy(out->name, g.name, sizeof out->name);
     out->uuid = *guest;
     out->n_disks = 0;
     for (unsigned i = 0; i < n; i++)
@@ -142,13 +142,10 @@ static void describe(const struct daemon *d, const struct vi_id *guest, struct h
 
 static bool has_disk(const struct hv_description *g, const struct vi_id *disk)
 {
-    for (unsigned i = 0; i < g->n_disks; i++)
-        if (g->disks[i].kind == HV_DISK_MOVABLE && vi_id_equal(&g->disks[i].id, disk))
-            return true;
-    return false;
+    return guest_disk_by_id(g->disks, g->n_disks, disk) != NULL;
 }
 
-/* Violin forgets a guest of `xl` when it ends, so only its disks lead to its snapshots. */
+/* For a disk that no guest has, or a guest of `xl` that is off. */
 static bool find_disk(struct part *p, const char *name)
 {
     const struct disk_info *k = host_disk_named(p->d, name);
@@ -160,7 +157,7 @@ static bool find_disk(struct part *p, const char *name)
             "%s lacks the primary copy of `%s`: see `violin disk show %s`, and use `-H`",
             p->d->me.name, name, name);
 
-    if (host_find_by_disk(p->d, &k->record.id, &user))
+    if (host_find_by_disk(p->d, &k->record.id, &user) && !found_is_left_to_xl(&user))
         return rpc_refuse(p->call, VI_ESTATE, "%s has the disk %s: name that guest instead",
                           user.name, name);
 
@@ -187,28 +184,44 @@ static bool is_between_hosts(const struct daemon *d, const char *name_or_uuid)
 
 static bool find_named(struct part *p)
 {
-    const struct hv_guest *listed = host_guest_named(p->d, p->guest);
-    const struct kept_guest *kept = guests_unlisted_named(p->d, p->guest);
+    struct found_guest g;
+    unsigned n = host_find_by_name(p->d, p->guest, &g);
 
-    if (!listed && !kept && !strncmp(p->guest, OF_DISK, strlen(OF_DISK)))
+    if (n && (g.listed || (n == 1 && (!g.kept || guests_is_unlisted(p->d, g.kept))))) {
+        add_guest(p, &g.uuid);
+        return true;
+    }
+
+    if (!strncmp(p->guest, OF_DISK, strlen(OF_DISK)))
         return find_disk(p, p->guest + strlen(OF_DISK));
-    if (!listed && !kept && is_between_hosts(p->d, p->guest))
+    if (is_between_hosts(p->d, p->guest))
         return rpc_refuse(p->call, VI_EAGAIN, "%s is migrating: see `violin handover list`",
                           p->guest);
-    if (!listed && !kept)
-        return rpc_refuse(p->call, VI_ENOTFOUND,
-                          "%s has no guest `%s`, or several: see `violin guests --all`. For a "
-                          "guest of `xl` that is off, name each disk as `" OF_DISK "NAME`",
-                          p->d->me.name, p->guest);
-    add_guest(p, listed ? &listed->uuid : &kept->is.uuid);
-    return true;
+    return rpc_refuse(p->call, VI_ENOTFOUND,
+                      "%s has no guest `%s`, or several: see `violin guests --all`. Name a disk "
+                      "without a guest as `" OF_DISK "NAME`",
+                      p->d->me.name, p->guest);
+}
+
+/* A guest of `xl` may have ended for good, so it must not make its environment's snapshots fail. */
+static bool has_or_takes_snapshots(const struct daemon *d, const struct vi_id *guest)
+{
+    struct hv_description g;
+    bool is_pooled = true;
+
+    describe(d, guest, &g);
+    for (unsigned i = 0; i < g.n_disks; i++) {
+        const struct disk_info *copy = host_disk(d, &g.disks[i].id);
+        is_pooled &= copy && copy->volume[0];
+    }
+    return is_pooled || host_has_snapshots(d, g.disks, g.n_disks);
 }
 
 static bool find_guests(struct part *p)
 {
     struct daemon *d = p->d;
     const struct env *e = envs_by_name(d, p->env);
-    const struct kept_guest *kept;
+    struct found_guest g;
 
     if (host_guests_unknown(d) || !host_recovered(d))
         return rpc_refuse(p->call, VI_EAGAIN, "%s doesn't know its guests now", d->me.name);
@@ -217,13 +230,9 @@ static bool find_guests(struct part *p)
     if (!e)
         return rpc_refuse(p->call, VI_ENOTFOUND, "there is no environment `%s`", p->env);
 
-    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
-        if (envs_of_guest(d, g) == e)
-            add_guest(p, &g->uuid);
-    for (unsigned pos = 0; (kept = keeper_next(d->keeper, &pos));)
-        if (kept->is.want != WANT_NOTHING && vi_id_equal(&kept->is.env, &e->def.id) &&
-            !host_guest(d, &kept->is.uuid))
-            add_guest(p, &kept->is.uuid);
+    for (unsigned pos = 0; envs_find_guest(d, e, &pos, &g);)
+        if (!found_is_left_to_xl(&g) || has_or_takes_snapshots(d, &g.uuid))
+            add_guest(p, &g.uuid);
     return true;
 }
 

@@ -47,7 +47,8 @@ static void facts(void *arg, const struct vi_id *id, struct survive_facts *out)
         .witnesses = h->w->witnesses,
         .order = guest->order,
         .epoch = p->epoch,
-        .recipe = guest->recipe};
+        .recipe = guest->recipe,
+        .amends = guest->amends};
 }
 
 static unsigned propose(const struct sv_host *h, unsigned first, bool for_guests, struct vi_id *out)

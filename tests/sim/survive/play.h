@@ -27,6 +27,7 @@ enum sv_deed {
     SV_VOTER_FIVE,
     SV_VOTER_THREE,
     SV_END_GUESTS, /* a drawn story has only those above */
+    SV_AMEND_RECIPE,
     SV_FAIL_STARTS,
     SV_KILL,
     SV_AT_POINT, /* the next act waits for the story's `point` */

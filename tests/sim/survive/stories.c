@@ -27,6 +27,8 @@ const struct sv_story sv_stories[] = {
     {"drain and shut down", 4, SV_UNDISTURBED, 2,
      .act = {{SV_DRAIN, 0, 0}, {SV_MIGRATE, 2, 15}, {SV_STOP, 0, 7}, {SV_KILL, 0, 10}}},
     {"new recipe", 3, SV_UNDISTURBED, 0, .act = {{SV_CHANGE_RECIPE, 0, 10}}},
+    {"amended recipe", 3, SV_UNDISTURBED, 0, {{SV_AMEND_RECIPE, 0, 10}},
+     .covered_from = "the story begins"},
     {"crowded standby", 4, SV_RESTARTED, SV_ALL, .act = {{SV_CROWD, 1, 30}, {SV_KILL, 0, 30}}},
     {"guest reboots", 3, SV_RESTARTED, 0, .act = {{SV_REBOOT_GUESTS, 0, 5}}},
     {"guest ends", 3, SV_ANY_ENDING, 0, .act = {{SV_END_GUESTS, 0, 30}}},
@@ -237,6 +239,9 @@ static void do_to_guest(struct sv_world *w, unsigned g, const struct sv_act *act
         guest->wanted = act->deed == SV_PROTECT;
     } else if (act->deed == SV_CHANGE_RECIPE) {
         guest->recipe++;
+        guest->amends = 0;
+    } else if (act->deed == SV_AMEND_RECIPE) {
+        guest->amends = guest->recipe++;
     } else if (act->deed == SV_POWER_ON) {
         guest->off = false;
     } else if (listens && act->deed == SV_POWER_OFF) {

@@ -59,6 +59,7 @@ struct sv_guest {
     bool disks, wanted, ended, moved_unprotected;
     bool off, kept; /* kept: it has been off, and its host still knows it then */
     unsigned order;
+    uint64_t amends;
     uint64_t recipe, steps, writes; /* the last write that it was told is done */
     unsigned starts, takeovers, pauses;
     vi_time started_at, served_at, longest_gap;

@@ -101,6 +101,7 @@ const struct cli_option cli_guest_set_options[] = {
 
 void cli_print_ejected(const msgpack_object *r)
 {
+    cli_print_doubts(r);
     printf("%s: %s\n", cli_text(r, "name"),
            cli_is_true(r, "ejected") ? "its disc is ejected" : "it has no disc");
 }

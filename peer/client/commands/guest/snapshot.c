@@ -169,7 +169,7 @@ const struct cli_command cli_guest_snapshot_commands[] = {
      .args = "GUEST NAME",
      .what = "Roll a guest's disks back to a snapshot.",
      .text = "The guest must be off. All snapshots stay, also later ones. A disk that has grown "
-             "keeps its size. For a guest of `xl`, give `disk:NAME` as GUEST, once for each disk.",
+             "keeps its size. For a disk without a guest, give `disk:NAME` as GUEST.",
      .options = rollback_options,
      .ask = do_rollback},
     {.name = NULL}};

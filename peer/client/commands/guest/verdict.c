@@ -292,7 +292,9 @@ static void judge_state(const struct verdict_facts *f, struct guest_verdict *v)
         SAY(x->text, " (%s)", f->reason);
     SAY(x->text, ", so nothing can be measured.");
 
-    if (is_in_state(f, "off")) {
+    if (!strcmp(f->reason, "left-to-xl")) {
+        SAY(x->remedy, "Start it with `xl create` on its host.");
+    } else if (is_in_state(f, "off")) {
         SAY(x->remedy, "Start it.");
         SAY(x->command, "violin %sguest start %s", f->host_option, f->guest);
     } else if (is_in_state(f, "paused") && !f->reason[0]) {

@@ -62,6 +62,34 @@ static void recipes(void **unused)
     }
 }
 
+static void amendments(void **unused)
+{
+    struct recipe was, next;
+    struct vi_rng rng;
+
+    (void)unused;
+    vi_rng_seed(&rng, 1);
+    do
+        draw_recipe(&rng, &was);
+    while (!was.n_disks);
+    strcpy(was.description.options, "a=1\nb=2\n");
+
+    next = was;
+    strcpy(next.description.options, "b=2\na=1\n");
+    assert_true(recipe_starts_alike(&next, &was));
+    next.description.vcpus++;
+    assert_true(!recipe_starts_alike(&next, &was) && recipe_amends(&next, &was));
+
+    next.disk[0].sectors++;
+    assert_false(recipe_amends(&next, &was));
+    next = was;
+    next.description.kernel[0]++;
+    assert_false(recipe_amends(&next, &was));
+    next = was;
+    next.description.vifs[0].environment.b[0]++;
+    assert_false(recipe_amends(&next, &was));
+}
+
 static void questions(void **unused)
 {
     struct recipe_question q = {.guest = {{7}}, .hash = UINT64_MAX, .offset = RECIPE_MAX}, back;
@@ -76,6 +104,7 @@ static void questions(void **unused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(recipes), cmocka_unit_test(questions)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(recipes), cmocka_unit_test(amendments),
+                                       cmocka_unit_test(questions)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -431,6 +431,14 @@ static void test_promised_disks(void **state)
     world_free();
 }
 
+static int plug(struct host *h, const struct vi_id *guest, enum guest_plug_kind kind,
+                const struct vi_id *disk)
+{
+    const struct guest_change c = {GUEST_PLUG, .plug = {kind, *disk, "xvdd"}};
+
+    return keeper_change(h->keeper, keeper_find(h->keeper, guest), &c);
+}
+
 /* Its old copies are told of where it was; what an operator attaches and takes away is remembered,
  * and not removed. */
 static void test_disks_move_and_change(void **state)
@@ -446,16 +454,15 @@ static void test_disks_move_and_change(void **state)
     assert_true(run_until_over(120 * VI_SEC));
     guest = a_guest_of(a, &made);
     assert_int_equal(made.n_disks, 2);
-    assert_int_equal(provision_attached(a->core, &guest, &data, "xvdd"), 0);
-    assert_int_equal(provision_attached(a->core, &guest, &data, "xvdd"), 0);
+    assert_int_equal(plug(a, &guest, PLUG_ATTACH, &data), 0);
+    assert_int_equal(plug(a, &guest, PLUG_ATTACH, &data), 0);
     assert_true(is_kept(a, &guest, &now) && now.n_disks == 3 &&
                 vi_id_equal(&now.disks[2].id, &data));
     print = provision_spec_hash(&made, &(struct guest_disks){.sectors = {0, 2048}});
     assert_true(provision_spec_hash(&now, &(struct guest_disks){.sectors = {0, 2048}}) == print);
     assert_true(provision_spec_hash(&now, &(struct guest_disks){.sectors = {0, 4096}}) != print);
-    assert_int_equal(provision_detached(a->core, &guest, &data), 0);
+    assert_int_equal(plug(a, &guest, PLUG_DETACH, &data), 0);
     assert_true(is_kept(a, &guest, &now) && now.n_disks == 2);
-    assert_int_equal(provision_attached(a->core, &data, &data, "xvdd"), VI_ENOTFOUND);
     handed_over(a, b, &made);
     disown(a, &guest);
     run_for(10 * VI_SEC);
@@ -466,7 +473,7 @@ static void test_disks_move_and_change(void **state)
     run_for(30 * VI_SEC);
     assert_int_equal(domains(true), 4);
     guest_disk_id(&guest, 1, &own);
-    assert_int_equal(provision_detached(b->core, &guest, &own), 0);
+    assert_int_equal(plug(b, &guest, PLUG_DETACH, &own), 0);
     order(PROVISION_REMOVE, true);
     assert_int_equal(w.over_err, 0);
     assert_int_equal(disks(false), 1); /* the operator's now */

@@ -246,7 +246,7 @@ static bool restarts(void *arg)
 
 static unsigned row_kind(enum guest_row row)
 {
-    return row == ROW_MADE ? PROVISION_RECORD_GUEST : 10 + row;
+    return row == ROW_GUEST ? PROVISION_RECORD_GUEST : 10 + row;
 }
 
 static int save_row(void *arg, enum guest_row row, const struct vi_id *key, const uint8_t *data,

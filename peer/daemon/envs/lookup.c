@@ -1,0 +1,18 @@
+/* See lookup.h. */
+#include "peer/daemon/envs/lookup.h"
+
+const struct env *envs_of_found(struct daemon *d, const struct found_guest *g)
+{
+    /* A domain that is being built or destroyed has no interfaces. */
+    bool domain_tells = g->listed && (g->listed->n_vifs || !g->record);
+
+    return domain_tells ? envs_of_guest(d, g->listed) : envs_by_id(d, &g->record->is.env);
+}
+
+bool envs_find_guest(struct daemon *d, const struct env *e, unsigned *pos, struct found_guest *out)
+{
+    while (host_find_next(d, pos, out))
+        if (envs_of_found(d, out) == e)
+            return true;
+    return false;
+}

@@ -1,0 +1,260 @@
+/* Brings each record up to its guest's domain, which `xl` may change at any time.
+ *
+ * The list has the name, the weight and Violin's disks, also of a guest that can't be described.
+ * For the rest the hypervisor is asked. A guest of `xl` is described after each change, because a
+ * new domain may come from another file. One that Violin made is only if its devices differ. */
+#include "peer/daemon/guests/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/log.h"
+
+#define DESCRIBED_A_LIST 16 /* the agent refuses large bursts */
+
+/* A hash of the domain, and of what an operator may change about it. Never 0. */
+static uint64_t print_of(const struct daemon *d, const struct hv_guest *g)
+{
+    const uint64_t figures[] = {g->domid, g->max_kb, g->own_weight, host_recalled(d)};
+    struct vi_id devices;
+
+    vi_id_hash(&devices, g->name, g->disks, g->n_disks * sizeof *g->disks, g->vifs,
+               g->n_vifs * sizeof *g->vifs);
+    return (vi_bucket(&devices, sizeof devices) + vi_bucket(figures, sizeof figures)) | 1;
+}
+
+bool guests_has_followed(const struct daemon *d, const struct kept_guest *g,
+                         const struct hv_guest *domain)
+{
+    return g->watch.followed == print_of(d, domain);
+}
+
+/* ---- what the hypervisor describes ---- */
+
+struct describing {
+    struct daemon *d;
+    struct vi_id guest;
+    uint64_t print;
+    unsigned revision;
+};
+
+/* After an error, what was known before still counts. */
+static int take(struct daemon *d, struct kept_guest *g, const struct hv_description *desc,
+                const char **why)
+{
+    const struct hv_guest *domain = host_guest(d, &g->is.uuid);
+    struct hv_description full = *desc;
+
+    *why = "it has changed meanwhile";
+    if (!domain || !guest_has_devices_of(desc, domain))
+        return VI_EAGAIN;
+
+    g->watch.ends_at_crash = desc->on_crash == HV_ACT_DESTROY;
+    if (desc->boot_kb) /* its present memory may be too little to boot with */
+        full.target_kb = desc->boot_kb;
+    int err = handover_complete(d, &full, why);
+    if (err)
+        return err;
+
+    /* Its environment's commands would lose a guest that Violin made. */
+    *why = "its first network interface has left its environment";
+    if (g->is.origin == ORIGIN_MADE && !vi_id_equal(&full.vifs[0].environment, &g->is.env))
+        return VI_EUNSUPPORTED;
+
+    *why = "its description can't be stored";
+    return keeper_change(d->keeper, g,
+                         &(struct guest_change){GUEST_DESCRIBE, .description = &full});
+}
+
+/* Soon at first: the agent may only have been restarted. A protection may be waiting for it. */
+static void describe_later(struct kept_guest *g, vi_time now)
+{
+    g->watch.describe_again = now + vi_backoff(g->watch.failures++, 2 * VI_SEC, 30 * VI_SEC);
+}
+
+static void not_described(struct kept_guest *g, int err, const char *why)
+{
+    bool passes = err == VI_EAGAIN || err == VI_ETIMEDOUT;
+
+    if (!g->watch.failures)
+        vi_log(VI_LOG_INFO, "guest", "%s isn't started again as it is now: %s", g->is.name, why);
+    snprintf(g->watch.refusal, sizeof g->watch.refusal, "%s", passes ? "" : why);
+    describe_later(g, daemon_now());
+}
+
+static void has_followed(struct kept_guest *g, uint64_t print)
+{
+    g->watch.followed = print;
+    g->watch.failures = 0;
+    g->watch.refusal[0] = '\0';
+}
+
+static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
+{
+    struct describing q = *(struct describing *)arg;
+    struct kept_guest *g = keeper_find(q.d->keeper, &q.guest);
+
+    free(arg);
+    if (!g)
+        return;
+
+    g->watch.describing = false;
+    if (!guest_is_kept(&g->is) || g->revision != q.revision)
+        return; /* the answer would undo a later change, so the next list asks again */
+
+    if (!err)
+        err = take(q.d, g, desc, &detail);
+    if (err)
+        not_described(g, err, detail[0] ? detail : vi_strerror(err));
+    else
+        has_followed(g, q.print);
+}
+
+/* False: the hypervisor wasn't asked. */
+static bool describe(struct daemon *d, vi_time now, struct kept_guest *g,
+                     const struct hv_guest *domain)
+{
+    struct hypervisor *h = host_hypervisor(d);
+    struct describing *q;
+    if (g->watch.describing || now < g->watch.describe_again || !(q = malloc(sizeof *q)))
+        return false;
+
+    *q = (struct describing){d, g->is.uuid, g->watch.listed, g->revision};
+    g->watch.describing = !h->ops->describe(h, domain->domid, &domain->uuid, on_described, q);
+    if (!g->watch.describing) {
+        free(q);
+        describe_later(g, now);
+    }
+    return g->watch.describing;
+}
+
+/* ---- what the list shows. After false, the next list tries again. ---- */
+
+static bool change(struct daemon *d, struct kept_guest *g, struct guest_change c)
+{
+    return keeper_change(d->keeper, g, &c) == 0;
+}
+
+static bool plug(struct daemon *d, struct kept_guest *g, enum guest_plug_kind kind,
+                 const struct hv_disk *k)
+{
+    struct guest_change c = {GUEST_PLUG, .plug = {kind, .disk = k->id}};
+
+    memcpy(c.plug.vdev, k->vdev, sizeof c.plug.vdev);
+    return change(d, g, c);
+}
+
+/* is_steady: the list before has shown the same. */
+static bool follow_disks(struct daemon *d, struct kept_guest *g, const struct hv_description *was,
+                         const struct hv_guest *domain, bool is_steady)
+{
+    bool done = true;
+
+    for (const struct hv_disk *k = domain->disks; k < domain->disks + domain->n_disks; k++) {
+        const struct hv_disk *had = guest_disk_by_vdev(was->disks, was->n_disks, k->vdev);
+        if (k->kind != HV_DISK_MOVABLE || (had && vi_id_equal(&had->id, &k->id)))
+            continue;
+
+        /* A volume that `xl` gives a made guest directly stays only until the guest stops. */
+        const struct disk_info *copy = host_disk(d, &k->id);
+        done &= copy && !copy->direct && plug(d, g, PLUG_ATTACH, k);
+    }
+
+    /* A disk that fails is listed without its id. A domain that is destroyed while the list is made
+     * may lack any disk. */
+    for (const struct hv_disk *k = was->disks; k < was->disks + was->n_disks; k++)
+        if (k->kind == HV_DISK_MOVABLE &&
+            !guest_disk_by_vdev(domain->disks, domain->n_disks, k->vdev) &&
+            !guest_disk_by_id(domain->disks, domain->n_disks, &k->id))
+            done &= is_steady && plug(d, g, PLUG_DETACH, k);
+    return done;
+}
+
+static bool follow_list(struct daemon *d, struct kept_guest *g, const struct hv_guest *domain,
+                        bool is_steady)
+{
+    struct hv_description was;
+    if (!guest_described(&g->is, &was))
+        return false;
+
+    bool done = follow_disks(d, g, &was, domain, is_steady);
+    if (strcmp(was.name, domain->name) != 0) {
+        const struct guest_change c = {GUEST_RENAME, .name = domain->name};
+        done &= keeper_change(d->keeper, g, &c) != VI_EIO; /* `xl` allows more names than Violin */
+    }
+    if (host_recalled(d) && was.weight != domain->own_weight)
+        done &= change(d, g, (struct guest_change){GUEST_WEIGH, .weight = domain->own_weight});
+    return done;
+}
+
+/* ---- each new list ---- */
+
+/* Returns whether the hypervisor must describe it, too. */
+static bool follow_kept(struct daemon *d, struct kept_guest *g, const struct hv_guest *domain)
+{
+    uint64_t print = print_of(d, domain);
+    bool is_steady = g->watch.listed == print;
+    struct hv_description desc;
+
+    g->watch.listed = print;
+    if (!is_steady)
+        g->watch.describe_again = 0;
+    if (g->watch.followed == print && !guests_is_let_go(d, g))
+        return false;
+
+    bool done = follow_list(d, g, domain, is_steady);
+    if (g->is.origin != ORIGIN_MADE)
+        return true;
+    if (!done)
+        return false;
+    if (!guest_described(&g->is, &desc) || !guest_has_devices_of(&desc, domain))
+        return is_steady;
+
+    has_followed(g, print);
+    return false;
+}
+
+/* The answer to this intent was lost. */
+static void settle(struct daemon *d, const struct found_guest *g)
+{
+    bool happened = !g->listed || guest_domain_shows(g->listed, &g->record->is.intent);
+
+    (void)change(d, g->record,
+                 (struct guest_change){.kind = happened ? GUEST_CONFIRM : GUEST_GIVE_UP});
+}
+
+static bool may_follow(const struct daemon *d, const struct found_guest *g)
+{
+    bool runs = g->listed && g->listed->state == HV_RUNNING && !g->listed->incoming;
+    bool is_final = d->guests->host_shuts_down && g->record && g->record->is.len;
+
+    return runs && !is_final && host_owns(d, &g->uuid) && !host_is_moving(d, &g->uuid);
+}
+
+void guests_follow(struct daemon *d, vi_time now)
+{
+    bool is_new = host_guests(d)->asked != d->guests->followed;
+    unsigned described = 0;
+    struct found_guest g;
+
+    if (!is_new || host_guests_unknown(d) || !host_guests_are_current(d) || host_polls_wait(d))
+        return;
+    d->guests->followed = host_guests(d)->asked;
+
+    for (unsigned pos = 0; host_find_next(d, &pos, &g);) {
+        if ((g.listed && g.listed->unread) || (g.record && g.record->asks_domain))
+            continue;
+        if (g.record && g.record->is.intent.kind)
+            settle(d, &g);
+        if (!may_follow(d, &g))
+            continue;
+
+        if (!g.kept)
+            guests_remember(d, g.listed);
+        else if (follow_kept(d, g.kept, g.listed) && envs_of_guest(d, g.listed) &&
+                 described < DESCRIBED_A_LIST)
+            described += describe(d, now, g.kept, g.listed);
+    }
+    guests_review_remembered(d);
+}
