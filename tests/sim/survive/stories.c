@@ -27,8 +27,6 @@ const struct sv_story sv_stories[] = {
     {"drain and shut down", 4, SV_UNDISTURBED, 2,
      .act = {{SV_DRAIN, 0, 0}, {SV_MIGRATE, 2, 15}, {SV_STOP, 0, 7}, {SV_KILL, 0, 10}}},
     {"new recipe", 3, SV_UNDISTURBED, 0, .act = {{SV_CHANGE_RECIPE, 0, 10}}},
-    {"amended recipe", 3, SV_UNDISTURBED, 0, {{SV_AMEND_RECIPE, 0, 10}},
-     .covered_from = "the story begins"},
     {"crowded standby", 4, SV_RESTARTED, SV_ALL, .act = {{SV_CROWD, 1, 30}, {SV_KILL, 0, 30}}},
     {"guest reboots", 3, SV_RESTARTED, 0, .act = {{SV_REBOOT_GUESTS, 0, 5}}},
     {"guest ends", 3, SV_ANY_ENDING, 0, .act = {{SV_END_GUESTS, 0, 30}}},
@@ -149,6 +147,8 @@ const struct sv_story sv_stories[] = {
      .act = {{SV_ISOLATE, SV_ALL, 35}, {SV_REJOIN, 1, 0}, {SV_REJOIN, 2, 8}, {SV_REJOIN, 0, 15}}},
     {"a host dies while the switch reboots", 3, SV_RESTARTED, SV_ALL,
      .act = {{SV_ISOLATE, SV_ALL, 35}, {SV_KILL, 0, 0}, {SV_REJOIN, SV_ALL, 20}}},
+    {"amended recipe", 3, SV_UNDISTURBED, 0, {{SV_AMEND_RECIPE, 0, 10}},
+     .covered_from = "the story begins"},
 };
 // clang-format on
 const unsigned sv_n_stories = sizeof sv_stories / sizeof *sv_stories;
