@@ -77,6 +77,17 @@ static void note_storage(struct disk_of_set *k, const struct disk_info *copy)
     disk_demand_write(k->wish, sizeof k->wish, demand);
 }
 
+/* Its record follows the domain in a moment, except for a volume that the guest uses directly. */
+static bool refuse_unrecorded(struct backup_job *j, const struct hv_disk *k)
+{
+    const struct disk_info *copy = host_disk(j->d, &k->id);
+
+    if (copy && !copy->direct)
+        return refuse(j, VI_EAGAIN, "its disks have just changed: try again");
+    return refuse(j, VI_EUNSUPPORTED,
+                  "Violin hasn't given it its disk %s: use `violin disk attach` for that", k->vdev);
+}
+
 static bool list_disks(struct backup_job *j)
 {
     struct manifest *m = &j->m;
@@ -92,9 +103,7 @@ static bool list_disks(struct backup_job *j)
     for (unsigned i = 0; listed && i < listed->n_disks; i++)
         if (listed->disks[i].kind == HV_DISK_MOVABLE &&
             !backup_uses_disk(&m->guest, &listed->disks[i].id))
-            return refuse(j, VI_EUNSUPPORTED,
-                          "Violin hasn't given it its disk %s: use `violin disk attach` for that",
-                          listed->disks[i].vdev);
+            return refuse_unrecorded(j, &listed->disks[i]);
 
     for (unsigned i = 0; i < m->disks.n; i++) {
         struct disk_of_set *k = &m->disks.disk[i];
