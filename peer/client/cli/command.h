@@ -37,7 +37,7 @@ struct args {
         const char *key, *text; /* of the other options that add up when they are repeated */
     } listed[CLI_ARGS_MAX];
     unsigned n_listed;
-    const char *owner, *max_disk;
+    const char *owner, *max_disk, *max_snapshots, *rebuild, *month;
     bool no_env;
     const char *storage;
     bool replace, drop_snapshots;
@@ -66,6 +66,8 @@ struct cli_option {
         name, letter, value, offsetof(struct args, field), what, words                             \
     }
 
+#define CLI_YES CLI_FLAG("yes", 'y', yes, "Don't ask before data is deleted.")
+
 /* One command: what the program does for it, and all that `help`, `--help`, the manual page and the
  * shell's completion say of it.
  *
@@ -91,6 +93,7 @@ struct cli_command {
     /* "guest" or "disk": its first argument is one. If this host hasn't it, the command acts on the
      * host that has. NULL: it stays here. */
     const char *finds;
+    bool deletes;   /* data, so it takes `--yes`, and is never suggested for an unknown word */
     bool only_here; /* it reads this host's files, so `--host` is refused */
     bool hidden;    /* from lists and manual pages: for programs that build or pack violin */
 };
@@ -119,6 +122,10 @@ const char *cli_option_text(const struct args *a, const struct cli_option *o);
 
 /* abbreviations.c: did these `len` letters mean that option in a release's command `word`? */
 bool cli_abbreviated(const char *word, const char *letters, size_t len, const char *option);
+
+/* suggestions.c: says that `word` is no command, and which one may be meant. family: the word
+ * before it, or NULL. Returns CLI_USAGE. */
+int cli_unknown_command(const char *family, const char *word);
 
 /* help.c */
 void cli_print_help(const struct cli_command *c, FILE *out);
@@ -153,10 +160,18 @@ bool cli_since(const char *what, const char *text, uint64_t *seconds);
 bool cli_until(const char *what, const char *text, unsigned days, uint64_t *seconds);
 /* As cli_until(), in seconds since 1970. A day without a time of day counts whole. */
 bool cli_end_date(const char *what, const char *text, unsigned days, uint64_t *at);
+/* The first or the last day that a text means, like 2026-12-01. text NULL: `out` stays. */
+#define CLI_DAY_TEXT 16
+bool cli_day(const char *what, const char *text, bool last, char out[CLI_DAY_TEXT]);
 
 /* Ends the question that was just printed with "[y/N]", and reads the answer. Returns CLI_OK for
  * yes; otherwise it says that nothing was done. */
 int cli_confirm(void);
+/* Is there a terminal to ask at, and neither `--yes` nor `--json`? */
+bool cli_may_ask(const struct args *a);
+/* These ask "Go on?" below the list of what is deleted, and differ in what silence means. */
+int cli_confirm_or_go_on(void);
+int cli_confirm_or_give_up(void);
 
 /* A token or a card: the argument itself, what the file of that name holds, or standard input for
  * `-`. Returns it, perhaps in `room`; NULL with the reason printed. */

@@ -91,8 +91,8 @@ static void format_size(double b, unsigned u, double most, char *out, size_t cap
     snprintf(out, cap, "%.*f %s", b < 99.95 && fabs(b - round(b)) >= 0.05 ? 1 : 0, b, units[u]);
 }
 
-/* The date is left out if it is today. */
-static void format_time(double d, char *out, size_t cap)
+/* The date is left out if it is today, unless it is wanted in full. */
+static void format_time(double d, bool in_full, char *out, size_t cap)
 {
     time_t t = d > -1e11 && d < 1e11 ? (time_t)d : 0, now = time(NULL);
     struct tm tm, today;
@@ -101,7 +101,7 @@ static void format_time(double d, char *out, size_t cap)
         return;
     }
     bool same = tm.tm_yday == today.tm_yday && tm.tm_year == today.tm_year;
-    if (!strftime(out, cap, same ? "%H:%M:%S" : "%Y-%m-%d %H:%M:%S", &tm))
+    if (!strftime(out, cap, in_full ? "%F %T %Z" : same ? "%T" : "%F %T", &tm))
         snprintf(out, cap, "-");
 }
 
@@ -175,7 +175,8 @@ char *cli_format_value(const msgpack_object *v, enum cli_format f, char *out, si
     case CLI_SECONDS: format_duration(d, out, cap); break;
     case CLI_BYTES: format_size(d, 0, 1024, out, cap); break;
     case CLI_YESNO: snprintf(out, cap, "%s", d != 0 ? "yes" : "no"); break;
-    case CLI_TIME: format_time(d, out, cap); break;
+    case CLI_TIME:
+    case CLI_DATE: format_time(d, f == CLI_DATE, out, cap); break;
     default: snprintf(out, cap, "%.0f", d);
     }
     return out;
@@ -355,6 +356,15 @@ static void print_row(const struct table *t, const msgpack_object *row)
     }
 }
 
+/* For a table whose numbers and headings alone are too wide. */
+static void print_as_lists(const struct table *t)
+{
+    for (uint32_t i = 0; i < t->rows->via.array.size; i++) {
+        printf("%s", i ? "\n" : "");
+        cli_list(&t->rows->via.array.ptr[i], t->fields);
+    }
+}
+
 void cli_table(const msgpack_object *rows, const struct cli_field *fields, const char *none)
 {
     struct table t = {.rows = rows, .fields = fields, .line = cli_columns()};
@@ -374,6 +384,11 @@ void cli_table(const msgpack_object *rows, const struct cli_field *fields, const
     }
     if (t.line)
         fit(&t);
+    if (t.line && line_of(&t) > t.line) {
+        print_as_lists(&t);
+        return;
+    }
+
     print_row(&t, NULL);
     for (uint32_t i = 0; i < rows->via.array.size; i++)
         print_row(&t, &rows->via.array.ptr[i]);
@@ -421,6 +436,10 @@ void cli_list(const msgpack_object *map, const struct cli_field *fields)
             printf("%s:\n", above);
         above = NULL;
         cli_format_value(v, f->format, cell, sizeof cell);
+        if (cli_columns() && width + 2 + cli_width(cell) > cli_columns()) {
+            cli_line(width + 2, "%s:%*s %s", f->heading, width - cli_width(f->heading), "", cell);
+            continue;
+        }
         printf("%s:%*s ", f->heading, width - cli_width(f->heading), "");
         print_coloured(cell, strstr(f->key, "state") ? cli_colour_of(cell) : CLI_PLAIN);
         printf("\n");

@@ -14,6 +14,7 @@ enum cli_format {
     CLI_RATIO,   /* 0…1, shown as percent */
     CLI_SECONDS, /* a duration */
     CLI_TIME,    /* seconds since 1970, shown as local time of day */
+    CLI_DATE,    /* the same with its day and its zone */
     CLI_YESNO,
     CLI_REACHED,  /* the state of the hypervisor: "there" or "not there" */
     CLI_SHORT_ID, /* the first eight digits */
@@ -53,7 +54,7 @@ void cli_line(int indent, const char *fmt, ...) __attribute__((format(printf, 2,
 /* Prints an array of maps as a table, or `none` if it is empty. fields ends with a NULL key. In a
  * file or a pipe every line is whole. On a terminal the table fits its width: columns without any
  * value and spare ones are left out, the last text goes on in further lines, and then the longest
- * texts are cut. */
+ * texts are cut. If that is not enough, each row is printed as a list. */
 void cli_table(const msgpack_object *rows, const struct cli_field *fields, const char *none);
 /* The same for the list in a map, after an empty line; nothing if it has no rows. */
 void cli_table_below(const msgpack_object *map, const char *key, const struct cli_field *fields);

@@ -77,7 +77,7 @@ static void show(const msgpack_object *r)
         printf("no guest is listed, but it isn't known yet whether one is here, leaves, arrives or "
                "starts");
     if (cli_get(r, "deadline"))
-        printf(", until %s", cli_shown(r, "deadline", CLI_TIME));
+        printf(", until %s", cli_shown(r, "deadline", CLI_DATE));
     printf("\n");
     cli_table(cli_get(r, "guests"), staying_fields, "");
     if (cli_is_true(r, "stuck"))

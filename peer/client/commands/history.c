@@ -107,7 +107,7 @@ static void print_summary(const msgpack_object *r)
     vi_text_add(line, sizeof line, "; %.0f records", cli_get_number(s, "records", 0));
     if (cli_get(r, "kept.since"))
         vi_text_add(line, sizeof line, " of %.0f since %s", cli_get_number(r, "kept.records", 0),
-                    cli_shown(r, "kept.since", CLI_TIME));
+                    cli_shown(r, "kept.since", CLI_DATE));
     printf("\n");
     cli_line(2, "%s", line);
 }

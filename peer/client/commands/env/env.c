@@ -17,7 +17,7 @@ static const struct cli_field env_show_fields[] = {
     {"removed", "removed", CLI_YESNO},
     {"grant.owner", "owner", CLI_TEXT},
     {"grant.max_guests", "  guests at most", CLI_COUNT},
-    {"grant.until", "  until", CLI_TIME},
+    {"grant.until", "  until", CLI_DATE},
     {"shares", "shares", CLI_COUNT},
     {"priority", "priority", CLI_COUNT},
     {"strict", "strict", CLI_YESNO},

@@ -12,7 +12,7 @@ const struct cli_field cli_grant_fields[] = {{"name", "environment", CLI_TEXT},
                                              {"grant.max_mib", "  memory of each", CLI_MIB},
                                              {"grant.max_vcpus", "  vCPUs of each", CLI_COUNT},
                                              {"grant.max_disk_mib", "  size of a disk", CLI_MIB},
-                                             {"grant.until", "until", CLI_TIME},
+                                             {"grant.until", "until", CLI_DATE},
                                              {"grant.ended", "  ended", CLI_YESNO},
                                              {NULL, NULL, CLI_TEXT}};
 
@@ -73,7 +73,7 @@ static int do_owners(struct cli_client *c, struct args *a)
         {"name", "ENVIRONMENT", CLI_TEXT},       {"home", "HOME", CLI_TEXT | CLI_SPARE},
         {"grant.owner", "OWNER", CLI_TEXT},      {"grant.max_guests", "GUESTS", CLI_COUNT},
         {"grant.max_mib", "MEMORY", CLI_MIB},    {"grant.max_vcpus", "VCPUS", CLI_COUNT},
-        {"grant.max_disk_mib", "DISK", CLI_MIB}, {"grant.until", "UNTIL", CLI_TIME},
+        {"grant.max_disk_mib", "DISK", CLI_MIB}, {"grant.until", "UNTIL", CLI_DATE},
         {"grant.ended", "ENDED", CLI_YESNO},     {NULL, NULL, CLI_TEXT}};
     int err = cli_ask(c, a, "env.grants", NULL, fields, "no owners: `violin env grant` names one");
     if (!err)

@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "peer/client/cli/command.h"
+#include "peer/client/cli/dates.h"
 #include "tests/unit/unit.h"
 
 static bool since(const char *text, double *ago)
@@ -119,9 +120,9 @@ static void test_until(void **unused)
 static void test_no_times(void **unused)
 {
     static const char *const wrong[] = {"tomorrow",   "31.2.2026",   "2026-02-29", "2026-13-01",
-                                        "25:00",      "18:60",       "12/24/2026", "2026-12",
+                                        "25:00",      "18:60",       "12/24/2026", "2026-13",
                                         "2999-01-01", "yesterday 1", "18:30 mars", "18:30+99:00",
-                                        "@",          "now or so",   "Dec"};
+                                        "@",          "now or so",   "Dec 32"};
     double ago;
     (void)unused;
     for (unsigned i = 0; i < sizeof wrong / sizeof *wrong; i++)
@@ -129,12 +130,76 @@ static void test_no_times(void **unused)
             fail_msg("`%s` is %.0f s ago", wrong[i], ago);
 }
 
+#define NOW 1801396800 /* Sunday, 31 January 2027, at noon in UTC */
+
+static void assert_point(double at, const char *day, const char *clock)
+{
+    char has[64], wanted[64];
+
+    assert_true(strftime(has, sizeof has, "%F %T", localtime(&(time_t){(time_t)at})));
+    snprintf(wanted, sizeof wanted, "%s %s", day, clock);
+    assert_string_equal(has, wanted);
+}
+
+static void assert_days(const char *text, bool past, const char *first, const char *last)
+{
+    struct date_span span = {0};
+
+    if (!date_read(text, past, NOW, &span))
+        fail_msg("`%s` is refused", text);
+    assert_point(span.first, first, "00:00:00");
+    assert_point(span.last, last, "23:59:59");
+}
+
+static void test_days_and_months(void **unused)
+{
+    double s;
+    (void)unused;
+    setenv("TZ", "Europe/Berlin", 1);
+    tzset();
+
+    assert_days("Dec 2026", true, "2026-12-01", "2026-12-31");
+    assert_days("december", true, "2026-12-01", "2026-12-31");
+    assert_days("last month", true, "2026-12-01", "2026-12-31");
+    assert_days("2028-02", false, "2028-02-01", "2028-02-29");
+    assert_days("Friday", true, "2027-01-29", "2027-01-29");
+    assert_days("Friday", false, "2027-02-05", "2027-02-05");
+    assert_days("Jan 31", true, "2027-01-31", "2027-01-31");
+    assert_days("30 June", false, "2027-06-30", "2027-06-30");
+
+    assert_true(date_read_duration("1 month", false, NOW, &s));
+    assert_point(NOW + s, "2027-02-28", "13:00:00");
+    assert_true(date_read_duration("1y", true, NOW, &s));
+    assert_point(NOW - s, "2026-01-31", "13:00:00");
+}
+
+static void test_any_day_in_any_form(void **unused)
+{
+    static const char *const forms[] = {"%F",         "%Y/%m/%d",  "%d.%m.%y",
+                                        "%B %-d, %Y", "%-d %B %Y", "%d-%b-%Y"};
+    unsigned seed = 1;
+    (void)unused;
+
+    for (unsigned i = 0; i < 600; i++) {
+        time_t at = NOW + (time_t)(rand_r(&seed) % 8000 - 4000) * 86400;
+        char day[32], text[64];
+
+        assert_true(strftime(day, sizeof day, "%F", localtime(&at)));
+        assert_true(strftime(text, sizeof text, forms[i % 6], localtime(&at)));
+        assert_days(text, at < NOW, day, day);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_points),    cmocka_unit_test(test_days),
-        cmocka_unit_test(test_durations), cmocka_unit_test(test_until),
+        cmocka_unit_test(test_points),
+        cmocka_unit_test(test_days),
+        cmocka_unit_test(test_durations),
+        cmocka_unit_test(test_until),
         cmocka_unit_test(test_no_times),
+        cmocka_unit_test(test_days_and_months),
+        cmocka_unit_test(test_any_day_in_any_form),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
