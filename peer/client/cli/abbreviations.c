@@ -13,17 +13,18 @@ static const struct {
     {"backup", "passphrase-file"},
     {"clear", "within"},
     {"delegate", "ttl"},
-    {"disk", "copy force"},
+    {"disk", "copy force | yes"},
     {"drain", "deadline wait within-domain | empty"},
     {"env", "append check copy disk force guests head image kernel max-memory memory network "
             "on-crash on-poweroff on-reboot priority ramdisk remove shares spread strict vcpus "
             "weight | disks type wait witnesses yes | bridge cdrom cloud dns firmware gateway "
-            "max-pause packing sharing spare ssh-key user-data"},
+            "max-pause packing sharing spare ssh-key user-data | lost max-disk max-guests "
+            "max-vcpus min-memory owner until"},
     {"events", "after follow limit | since"},
     {"explain", "host on"},
     {"federate", "card cpu guests memory | by-name"},
-    {"guest",
-     "check disks env follow force here max-memory memory name on-crash port room vcpus yes"},
+    {"guest", "check disks env follow force here max-memory memory name on-crash port room vcpus "
+              "yes | min-memory remove replace storage without"},
     {"guests", "all off unmanaged"},
     {"history", "kind limit since"},
     {"image", "name | all"},
@@ -41,6 +42,7 @@ static const struct {
     {"status", "check"},
     {"top", "interval times"},
     {"trace", "limit"},
+    {"usage", "by csv since until"},
     {"wake", "wait"},
     {"web", "listen"}};
 

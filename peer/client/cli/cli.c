@@ -84,50 +84,6 @@ static const struct cli_command *find(const char *first, const char *second, uns
 
 /* ---- what is said of a wrong command line ---- */
 
-/* Words that people know from other programs: `xl list`, `rm`, `virsh start`. */
-static const char *meant(const char *family, const char *word)
-{
-    static const struct {
-        const char *typed, *means;
-    } words[] = {
-        {"delete", "remove"},  {"del", "remove"},    {"rm", "remove"},      {"destroy", "remove"},
-        {"add", "create"},     {"new", "create"},    {"make", "create"},    {"info", "show"},
-        {"shutdown", "stop"},  {"list", "guests"},   {"ls", "guests"},      {"ls", "list"},
-        {"ps", "guests"},      {"move", "migrate"},  {"hosts", "members"},  {"nodes", "members"},
-        {"log", "events"},     {"logs", "events"},   {"why", "explain"},    {"token", "invite"},
-        {"version", "status"}, {"stop", "env stop"}, {"start", "env start"}};
-    char name[80];
-    unsigned used;
-    for (unsigned i = 0; i < ARRAY_SIZE(words); i++) {
-        const struct cli_command *c;
-        if (strcmp(word, words[i].typed))
-            continue;
-        snprintf(name, sizeof name, "%s", family ? family : words[i].means);
-        c = find(name, family ? words[i].means : NULL, &used);
-        if (c && used == (family ? 2U : 1U))
-            return words[i].means;
-    }
-    return NULL;
-}
-
-/* word: what was typed. family: of which commands it should be one; NULL: it is the first word. */
-static int unknown_command(const char *family, const char *word)
-{
-    struct nearest n = nearest_to(word);
-    const char *known = meant(family, word);
-    for (const struct cli_command *c = cli_next(NULL); c; c = cli_next(c))
-        if (!c->hidden && (family ? cli_in_family(c, family) : !strchr(c->name, ' ')))
-            nearest_try(&n, family ? c->name + strlen(family) + 1 : c->name);
-    n.best = known ? known : n.best;
-    if (n.best)
-        return cli_usage("`%s%s%s` is not a command: did you mean `violin %s%s%s`?",
-                         family ? family : "", family ? " " : "", word, family ? family : "",
-                         family ? " " : "", n.best);
-    return cli_usage("`%s%s%s` is not a command: `violin help%s%s` lists them",
-                     family ? family : "", family ? " " : "", word, family ? " " : "",
-                     family ? family : "");
-}
-
 static bool has_family(const struct cli_command *c)
 {
     const struct cli_command *next = cli_next(c);
@@ -468,7 +424,7 @@ static int run_line(const struct cli_context *x, int argc, char **argv)
         cut_line_end(argv[i]);
     a.command = find(argv[0], argc > 1 ? argv[1] : NULL, &used);
     if (!a.command)
-        return unknown_command(NULL, argv[0]);
+        return cli_unknown_command(NULL, argv[0]);
     collect_options(&r, argv[0]);
     add_abbreviations(&r, argc, argv);
     err = read_options(&r, a.command, argc, argv);
@@ -482,7 +438,7 @@ static int run_line(const struct cli_context *x, int argc, char **argv)
     argv += optind + (int)used - 1;
     a.n = (unsigned)(argc - optind - (int)used + 1);
     if (a.n && has_family(a.command) && (cli_is_head(a.command) || !a.command->args[0]))
-        return unknown_command(a.command->name, argv[0]);
+        return cli_unknown_command(a.command->name, argv[0]);
     if (cli_is_head(a.command))
         return cli_usage("which command? `violin help %s` lists those of `violin %s`",
                          a.command->name, a.command->name);

@@ -66,16 +66,6 @@ void cli_error_as_json(void)
     msgpack_unpacked_destroy(&u);
 }
 
-int cli_confirm(void)
-{
-    char answer[16] = "";
-    fprintf(stderr, " [y/N] ");
-    if (fgets(answer, sizeof answer, stdin) &&
-        (!strcasecmp(answer, "y\n") || !strcasecmp(answer, "yes\n")))
-        return CLI_OK;
-    return cli_fail("nothing was done");
-}
-
 const char *cli_code(const char *what, const char *arg, char room[CLI_CODE_MAX])
 {
     bool piped = !strcmp(arg, "-");

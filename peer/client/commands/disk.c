@@ -329,13 +329,38 @@ static void copy_hosts(const msgpack_object *r, char *out, size_t cap)
     }
 }
 
+/* A yes for a primary copy stands for `--force`. One for a stale copy doesn't: who gives it
+ * believes that the primary copy exists, so the peer must still check that. */
+static int confirm_removal(struct cli_client *c, struct args *a)
+{
+    if (a->force || (!a->yes && !cli_may_ask(a)))
+        return CLI_OK;
+
+    const msgpack_object *r = cli_peek(c, "disk.show", CLI_PARAM("disk", a->arg[0]));
+    bool keeps_its_bytes = or_empty(cli_text(r, "adopted"))[0];
+    if (!r || keeps_its_bytes)
+        return CLI_OK;
+
+    a->force = cli_text_is(r, "kind", "true");
+    if (a->yes)
+        return CLI_OK;
+
+    fprintf(stderr, "This deletes %s of the disk %s (%s), with any snapshots.\n",
+            a->force ? "all data" : "this host's copy", cli_text(r, "name"),
+            cli_shown(r, "size", CLI_BYTES));
+    return a->force ? cli_confirm_or_give_up() : cli_confirm_or_go_on();
+}
+
 /* With --force the true copy goes, but old ones on other hosts stay. The
  * hosts that have them are asked first, because afterwards this host no longer knows the disk. */
 static int do_remove(struct cli_client *c, struct args *a)
 {
     char hosts[400] = "", id[64] = "";
     bool lost = false;
-    int err;
+    int err = confirm_removal(c, a);
+    if (err)
+        return err;
+
     if (a->force && !a->json) {
         msgpack_object r;
         err = cli_call(c, "disk.show", CLI_PARAM("disk", a->arg[0]), &r);
@@ -434,6 +459,7 @@ static const struct cli_option remove_options[] = {
     CLI_FLAG("force", 'F', force,
              "Remove it although it is the primary copy or may be the last one, and what is on it "
              "is lost."),
+    CLI_YES,
     {0}};
 
 const struct cli_command cli_disk_commands[] = {
@@ -524,6 +550,7 @@ const struct cli_command cli_disk_commands[] = {
      .options = revive_options,
      .ask = do_revive},
     {.name = "disk remove",
+     .deletes = true,
      .args = "DISK",
      .what = "Remove a disk that no guest has.",
      .text = "It refuses a disk that a guest has or is started from, and a copy that is arriving. "

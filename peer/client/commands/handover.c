@@ -40,9 +40,18 @@ static int do_resolve(struct cli_client *c, struct args *a)
         return cli_usage("`%s` does not say what to do with the copy on this host: use `keep-here` "
                          "or `give-up`",
                          a->arg[1]);
+    if (!strcmp(a->arg[1], "give-up") && cli_may_ask(a)) {
+        fprintf(stderr, "This destroys this host's copy of the guest in the handover %s.\n",
+                a->arg[0]);
+        if (cli_confirm_or_go_on())
+            return CLI_FAILED;
+    }
+
     return cli_order(c, a, "handover.resolve",
                      CLI_PARAMS(P_TEXT("id", a->arg[0]), P_TEXT("action", a->arg[1])), NULL);
 }
+
+static const struct cli_option resolve_options[] = {CLI_YES, {0}};
 
 const struct cli_command cli_handover_commands[] = {
     {.name = "handover",
@@ -64,6 +73,7 @@ const struct cli_command cli_handover_commands[] = {
      .fails = "the guest isn't migrating, or the other host has it already",
      .ask = do_cancel},
     {.name = "handover resolve",
+     .deletes = true,
      .args = "ID keep-here|give-up",
      .what = "Decide a handover that only a person can decide.",
      .text = "keep-here\tRun the copy on this host.\n"
@@ -71,5 +81,6 @@ const struct cli_command cli_handover_commands[] = {
              "Make sure first that the other host's copy is gone if you keep this one, and that it "
              "runs if you give this one up. ID is as `violin handover list` shows it, or its "
              "beginning.",
+     .options = resolve_options,
      .ask = do_resolve},
     {.name = NULL}};

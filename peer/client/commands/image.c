@@ -242,6 +242,15 @@ static int do_cancel(struct cli_client *c, struct args *a)
 
 static int do_remove(struct cli_client *c, struct args *a)
 {
+    if (cli_may_ask(a)) {
+        fprintf(stderr, "This deletes the image %s on %s.\n", a->arg[0],
+                a->all        ? "all hosts"
+                : c->other[0] ? c->other
+                              : "this host");
+        if (cli_confirm_or_go_on())
+            return CLI_FAILED;
+    }
+
     return order(c, a, "image.remove");
 }
 
@@ -261,6 +270,13 @@ static const struct cli_option all_options[] = {
     CLI_FLAG("all", 'a', all,
              "Do it on every host of the domain, and name those that fail. With `--json`, each "
              "host's name has its answer."),
+    {0}};
+
+static const struct cli_option remove_options[] = {
+    CLI_FLAG("all", 'a', all,
+             "Remove it on every host of the domain, and name those that fail. With `--json`, each "
+             "host's name has its answer."),
+    CLI_YES,
     {0}};
 
 const struct cli_command cli_image_commands[] = {
@@ -304,9 +320,10 @@ const struct cli_command cli_image_commands[] = {
      .ask = do_fetch},
     {.name = "image cancel", .args = "IMAGE", .what = "Stop fetching an image.", .ask = do_cancel},
     {.name = "image remove",
+     .deletes = true,
      .args = "IMAGE",
      .what = "Remove an image that is not in use.",
      .text = "If it has several names and IMAGE is one of them, only that name goes.",
-     .options = all_options,
+     .options = remove_options,
      .ask = do_remove},
     {.name = NULL}};

@@ -37,10 +37,13 @@ bool cli_config_starts(const struct config *c);
 /* status.c: asks whether the hypervisor is gone, so that this host may have guests which the peer
  * doesn't know. */
 bool cli_guests_unknown(struct cli_client *c);
+int cli_guest_list(struct cli_client *c, struct args *a);
 #define CLI_NO_HYPERVISOR "the hypervisor cannot be reached, so this host's guests aren't known"
 
 /* migrate.c: shows a handover's progress, and sums it up. arg: a struct cli_migration. */
 cli_progress cli_show_handover;
+extern const struct cli_option cli_migrate_options[];
+int cli_migrate(struct cli_client *c, struct args *a);
 
 /* guest/change.c */
 extern const struct cli_option cli_guest_set_options[], cli_guest_remove_options[];

@@ -11,20 +11,20 @@ static const struct cli_field cert_fields[] = {
     {"state", "certificate", CLI_TEXT},
     {"issued_by", "  issued by", CLI_TEXT},
     {"not_before", "  from", CLI_TIME},
-    {"not_after", "  until", CLI_TIME},
+    {"not_after", "  until", CLI_DATE},
     {"renews_at", "  is renewed from", CLI_TIME},
     {"rights", "  rights", CLI_TEXT},
     {"trouble", "  last renewal failed", CLI_TEXT},
     {"may_change_environments", "may change environments", CLI_YESNO},
     {"may_operate", "may change other hosts", CLI_YESNO},
     {"capabilities", "may act for the authority", CLI_TEXT},
-    {"capabilities_until", "  until", CLI_TIME},
+    {"capabilities_until", "  until", CLI_DATE},
     {"authority", "authority", CLI_TEXT},
     {"authority_here", "  its secret key is here", CLI_YESNO},
     {NULL, NULL, CLI_TEXT}};
 static const struct cli_field authority_fields[] = {{"id", "AUTHORITY", CLI_TEXT},
                                                     {"state", "STATE", CLI_TEXT},
-                                                    {"until", "UNTIL", CLI_TIME},
+                                                    {"until", "UNTIL", CLI_DATE},
                                                     {NULL, NULL, CLI_TEXT}};
 
 static int do_invite(struct cli_client *c, struct args *a)
@@ -42,7 +42,7 @@ static int do_invite(struct cli_client *c, struct args *a)
         cli_print_doubts(&r);
     if (err || a->json)
         return err;
-    const char *when = cli_shown(&r, "expires_at", CLI_TIME);
+    const char *when = cli_shown(&r, "expires_at", CLI_DATE);
     if (uses == 1)
         fprintf(stderr, "On one new host (`--uses N` allows more), until %s:\n\n", when);
     else
@@ -65,7 +65,7 @@ static void print_cert(const msgpack_object *r)
 
 static void print_renewed(const msgpack_object *r)
 {
-    printf("the certificate is renewed until %s\n", cli_shown(r, "not_after", CLI_TIME));
+    printf("the certificate is renewed until %s\n", cli_shown(r, "not_after", CLI_DATE));
 }
 
 static int do_revoke(struct cli_client *c, struct args *a)
@@ -205,6 +205,7 @@ const struct cli_command cli_keys_commands[] = {
      .what = "Renew this host's certificate now.",
      .call = {"cert.renew", NULL, print_renewed}},
     {.name = "revoke",
+     .deletes = true,
      .args = "HOST|ID",
      .what = "Revoke a host's key, for good.",
      .text = "Every peer that hears of it ends its sessions with the host and refuses it from then "

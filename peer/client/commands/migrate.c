@@ -80,7 +80,7 @@ void cli_show_handover(void *arg, const msgpack_object *h, const msgpack_object 
         say_moved(h, cli_text(operation, "subject"));
 }
 
-static int do_migrate(struct cli_client *c, struct args *a)
+int cli_migrate(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
     char pause[256], why[200];
@@ -108,7 +108,7 @@ static int do_migrate(struct cli_client *c, struct args *a)
     return CLI_OK;
 }
 
-static const struct cli_option options[] = {
+const struct cli_option cli_migrate_options[] = {
     CLI_FLAG("force", 'F', force,
              "Migrate it to HOST although a rule of its environment forbids that, no CPU time is "
              "left there, or a disk loses a property such as encryption or redundancy."),
@@ -143,7 +143,7 @@ const struct cli_command cli_migrate_commands[] = {
              "runs, and `violin status` warns of it.\n"
              "If that happened, stop violin on this host, `xl unpause` the guest and `xl migrate` "
              "it back to where it was. Then start violin, and use `violin migrate` there.",
-     .options = options,
+     .options = cli_migrate_options,
      .fails = "the guest was not moved, and is where it was",
-     .ask = do_migrate},
+     .ask = cli_migrate},
     {.name = NULL}};

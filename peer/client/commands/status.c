@@ -127,7 +127,7 @@ static void print_guests(const msgpack_object *guests)
     cli_print_obstacles(guests->via.array.ptr, cli_length(guests), "name");
 }
 
-static int do_domain_guests(struct cli_client *c, const struct args *a)
+int cli_guest_list(struct cli_client *c, struct args *a)
 {
     static const struct cli_field fields[] = {{"name", "NAME", CLI_TEXT},
                                               {"host", "HOST", CLI_TEXT},
@@ -150,7 +150,7 @@ static int do_guests(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
     if (a->all)
-        return do_domain_guests(c, a);
+        return cli_guest_list(c, a);
 
     /* Scripts get guests in no environment, and those that are off, only if they ask for them. */
     const struct cli_param *p = CLI_PARAMS(P_NUMBER("unmanaged", !a->json || a->unmanaged),

@@ -55,7 +55,8 @@ static void look_at_guest(struct plan *n, const msgpack_object *g, unsigned numb
     if (cli_is_true(g, "differs") && number <= f->guests) {
         n->differ++;
         const char *what = cli_get(g, "differences") ? cli_text(g, "differences") : "other";
-        vi_text_item(n->differing, sizeof n->differing, ", ", "%s (%s)", name, what);
+        vi_text_item(n->differing, sizeof n->differing, ", ", "%s (%s%s)", name, what,
+                     vi_text_ending(what, "other") ? " settings" : "");
         n->other |= strstr(what, "other") != NULL;
         n->disc |= strstr(what, "cdrom") != NULL;
     }
@@ -164,9 +165,9 @@ static void print_differences(const struct plan *n, const struct envfile *f)
     else if (n->disc)
         printf("  cdrom: `violin guest eject GUEST` takes the disc out\n");
     if (n->other)
-        printf(
-            "  other: type, kernel, ramdisk, command line, size, disks, firmware, a cloud image's "
-            "keys, user data or network, or what follows a power-off or reboot\n");
+        printf("  other settings are: type, kernel, ramdisk, command line, size, disks, firmware, "
+               "a cloud image's "
+               "keys, user data or network, or what follows a power-off or reboot\n");
 }
 
 static void print_plan(const struct plan *n, const struct envfile *f, bool json, bool did)
@@ -247,6 +248,19 @@ static int fill_up(struct cli_client *c, const struct args *a, const struct envf
         head = false;
     }
     return err;
+}
+
+/* The peer refuses guests that run, unless `--force` is given. */
+static int confirm_extra(const struct args *a, const struct envfile *f, const struct plan *n)
+{
+    if (!n->extra || a->force || n->running[0] || !cli_may_ask(a))
+        return CLI_OK;
+
+    fprintf(stderr, "The file has fewer guests, so this deletes these with their disks:\n");
+    for (unsigned number = (unsigned)f->guests + 1; number <= GUESTS_MOST; number++)
+        if (n->there[number])
+            fprintf(stderr, "  %s-%u\n", f->name, number);
+    return cli_confirm_or_go_on();
 }
 
 static int remove_extra(struct cli_client *c, const struct args *a, const struct envfile *f)
@@ -346,7 +360,8 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
             print_plan(&n, f, a->json, false);
         return err;
     }
-    if (n.extra)
+    err = confirm_extra(a, f, &n);
+    if (!err && n.extra)
         err = remove_extra(c, a, f);
     if (!err)
         err = fill_up(c, a, f, &n);
@@ -467,11 +482,13 @@ static const struct cli_option options[] = {
              "Only say what would be done, or what is missing for it: an image, or a bridge for "
              "the head."),
     CLI_FLAG("force", 'F', force,
-             "Remove guests that are too many even if they run or have an owner."),
+             "Remove guests that are too many even if they run or have an owner, and don't ask."),
+    CLI_YES,
     {0}};
 
 const struct cli_command cli_env_apply_commands[] = {
     {.name = "env apply",
+     .deletes = true,
      .args = "FILE",
      .what = "Make an environment as a file describes it.",
      .text =

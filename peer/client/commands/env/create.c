@@ -225,6 +225,26 @@ static void name_absent(struct cli_client *c, const char *env)
                     cli_text(h, "host"), env);
 }
 
+static int confirm_removal(struct cli_client *c, const char *env)
+{
+    const msgpack_object *r = cli_peek(c, "guests.all", CLI_PARAM("env", env));
+    char names[8192] = "";
+
+    for (const msgpack_object *g = NULL; cli_each(cli_get(r, "guests"), &g);)
+        if (cli_text_is(g, "environment", env))
+            vi_text_add(names, sizeof names, "  %s on %s (%s)\n", cli_text(g, "name"),
+                        cli_text(g, "host"), cli_text(g, "state"));
+    bool is_empty = r && !names[0] && !cli_length(cli_get(r, "missing"));
+    if (is_empty || !(r = cli_peek(c, "env.show", CLI_PARAM("name", env))))
+        return CLI_OK;
+
+    if (cli_get(r, "grant.owner"))
+        fprintf(stderr, "%s belongs to %s.\n", env, cli_text(r, "grant.owner"));
+    fprintf(stderr, "This deletes the guests that Violin made for %s, with their disks.%s\n%s", env,
+            names[0] ? " It has these guests:" : "", names);
+    return cli_confirm_or_go_on();
+}
+
 static int do_remove(struct cli_client *c, struct args *a)
 {
     bool of_bridge = cli_get(cli_peek(c, "env.show", CLI_PARAM("name", a->arg[0])), "lan");
@@ -233,6 +253,9 @@ static int do_remove(struct cli_client *c, struct args *a)
         return cli_fail("the guests of %s have snapshots, which go with their disks: add `--force`",
                         a->arg[0]);
     name_absent(c, a->arg[0]);
+    if (!a->force && cli_may_ask(a) && confirm_removal(c, a->arg[0]))
+        return CLI_FAILED;
+
     err = by_name(c, a, "env.remove", "removed");
     if (!err && of_bridge && !a->json)
         fprintf(stderr, "Its guests run on. Those that Violin has migrated have no file on their "
@@ -319,7 +342,10 @@ static const struct cli_option create_options[] = {
 static const struct cli_option stop_options[] = {
     CLI_FLAG("force", 'F', force, "Destroy guests that do not power off within 60 s."), {0}};
 static const struct cli_option remove_options[] = {
-    CLI_FLAG("force", 'F', force, "Remove guests even if they run or have snapshots."), {0}};
+    CLI_FLAG("force", 'F', force,
+             "Remove guests even if they run or have snapshots, and don't ask."),
+    CLI_YES,
+    {0}};
 
 const struct cli_command cli_env_create_commands[] = {
     {.name = "env create",
@@ -385,10 +411,13 @@ const struct cli_command cli_env_create_commands[] = {
      .fails = "guests are out of reach, or still run",
      .ask = do_stop},
     {.name = "env remove",
+     .deletes = true,
      .args = "ENV",
      .what = "Remove an environment and the guests that violin made for it.",
      .text = "Guests that `xl create` made, or that were restored under a new name, are left "
-             "alone: stop those first. Guests in another domain are removed there.",
+             "alone: stop those first. Guests in another domain are removed there.\n"
+             "The guests' disks are deleted. At a terminal, the command lists the guests and asks. "
+             "It goes on after ten seconds without an answer.",
      .options = remove_options,
      .ask = do_remove},
     {.name = "env jobs",

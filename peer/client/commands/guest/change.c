@@ -124,6 +124,21 @@ static void read_removal(const struct args *a, const msgpack_object *r, struct r
     }
 }
 
+static int confirm_removal(const struct args *a, const struct removal *what)
+{
+    if (!cli_may_ask(a) && what->gone[0] && !a->yes)
+        return cli_fail("this removes %s and all data of %s: add `--yes`", a->arg[0], what->gone);
+    if (!cli_may_ask(a))
+        return CLI_OK;
+
+    if (!what->gone[0]) {
+        fprintf(stderr, "This deletes the configuration of %s, but no disk.\n", a->arg[0]);
+        return cli_confirm_or_go_on();
+    }
+    fprintf(stderr, "This deletes %s and all data of %s.\n", a->arg[0], what->gone);
+    return cli_confirm_or_give_up();
+}
+
 int cli_guest_remove(struct cli_client *c, struct args *a)
 {
     struct removal what;
@@ -134,8 +149,8 @@ int cli_guest_remove(struct cli_client *c, struct args *a)
     if ((err = cli_call(c, "guest.remove", p, &r)))
         return err;
     read_removal(a, &r, &what);
-    if (what.gone[0] && !a->yes)
-        return cli_fail("this removes %s and all data of %s: add `--yes`", a->arg[0], what.gone);
+    if ((err = confirm_removal(a, &what)))
+        return err;
 
     c->with_disks = a->disks;
     if ((err = cli_begin(c, "guest.remove", CLI_PARAM("guest", what.uuid), &r)))

@@ -142,6 +142,12 @@ static int do_forget(struct cli_client *c, struct args *a)
     msgpack_object r;
     int err;
 
+    if (cli_may_ask(a)) {
+        fprintf(stderr, "This deletes the configuration of %s, but no disk.\n", a->arg[0]);
+        if (cli_confirm_or_go_on())
+            return CLI_FAILED;
+    }
+
     if ((err = cli_call(c, "guest.forget", CLI_PARAM("guest", a->arg[0]), &r)))
         return err;
     if (a->json)
@@ -169,6 +175,8 @@ static const struct cli_option start_options[] = {
 static const struct cli_option stop_options[] = {
     CLI_FLAG("force", 'F', force, "Destroy it at once, as if its power were cut."), {0}};
 
+static const struct cli_option forget_options[] = {CLI_YES, {0}};
+
 const struct cli_command cli_guest_commands[] = {
     {.name = "guest",
      .args = "COMMAND",
@@ -177,6 +185,11 @@ const struct cli_command cli_guest_commands[] = {
              "them, also those that are off.\n"
              "A guest that Violin has migrated has no file in /etc/xen on its new host. So Violin "
              "keeps it there, also after `xl shutdown`."},
+    {.name = "guest list",
+     .args = "",
+     .what = "List the guests of all hosts, also those that are off.",
+     .text = "This is the same as `violin guests --all`.",
+     .ask = cli_guest_list},
     {.name = "guest show",
      .args = "GUEST",
      .what = "Show where a guest is, its state and its addresses.",
@@ -226,6 +239,14 @@ const struct cli_command cli_guest_commands[] = {
          "`on_reboot` is `destroy` ends.",
      .fails = "it hasn't rebooted after three minutes, or doesn't come back",
      .ask = do_reboot},
+    {.name = "guest migrate",
+     .finds = "guest",
+     .args = "GUEST [HOST]",
+     .what = "Migrate a guest to another host.",
+     .text = "This is the same as `violin migrate`, whose help has the details.",
+     .options = cli_migrate_options,
+     .fails = "the guest was not moved, and is where it was",
+     .ask = cli_migrate},
     {.name = "guest set",
      .finds = "guest",
      .args = "GUEST",
@@ -245,19 +266,22 @@ const struct cli_command cli_guest_commands[] = {
              "without the disc. The file of a guest that `xl` has made isn't changed.",
      .call = {"guest.eject", "guest", cli_print_ejected}},
     {.name = "guest remove",
+     .deletes = true,
      .finds = "guest",
      .args = "GUEST",
      .what = "Remove a guest that is off, and its disks.",
      .text = "The disks that Violin has made with the guest are removed. Its other disks stay, and "
              "are named. So do all disks of a guest that was restored under a new name. If a disk "
-             "is to be removed, the command needs `--yes`.",
+             "is to be removed, the command asks at a terminal, and needs `--yes` elsewhere.",
      .options = cli_guest_remove_options,
      .ask = cli_guest_remove},
     {.name = "guest forget",
+     .deletes = true,
      .finds = "guest",
      .args = "GUEST",
      .what = "Forget a guest that is off, and its file.",
      .text = "Its disks stay; `violin disk remove` removes them. A guest that is in no "
              "environment any more may also be running.",
+     .options = forget_options,
      .ask = do_forget},
     {.name = NULL}};

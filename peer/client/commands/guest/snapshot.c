@@ -67,6 +67,12 @@ static int do_snapshot(struct cli_client *c, struct args *a)
 
     if (a->remove && a->arg[1])
         return cli_usage("give either a new snapshot's name or `--remove NAME`");
+    if (a->remove && cli_may_ask(a)) {
+        fprintf(stderr, "This deletes the snapshot %s of %s.\n", a->remove, a->arg[0]);
+        if (cli_confirm_or_go_on())
+            return CLI_FAILED;
+    }
+
     int err = a->remove ? order(c, a, "snapshot.remove", a->remove, &r)
                         : order(c, a, "snapshot", a->arg[1], &r);
     if (err || a->json)
@@ -141,7 +147,7 @@ static int do_rollback(struct cli_client *c, struct args *a)
 }
 
 static const struct cli_option snapshot_options[] = {
-    CLI_VALUE("remove", 'r', "NAME", remove, "Remove this snapshot instead."), {0}};
+    CLI_VALUE("remove", 'r', "NAME", remove, "Remove this snapshot instead."), CLI_YES, {0}};
 
 static const struct cli_option rollback_options[] = {
     CLI_FLAG("yes", 'y', yes, "Confirm that all later writes are lost."),
@@ -165,6 +171,7 @@ const struct cli_command cli_guest_snapshot_commands[] = {
      .what = "List a guest's snapshots.",
      .ask = do_list},
     {.name = "guest rollback",
+     .deletes = true,
      .finds = "guest",
      .args = "GUEST NAME",
      .what = "Roll a guest's disks back to a snapshot.",
@@ -187,6 +194,7 @@ const struct cli_command cli_env_snapshot_commands[] = {
      .what = "List an environment's snapshots.",
      .ask = do_list},
     {.name = "env rollback",
+     .deletes = true,
      .args = "ENV NAME",
      .what = "Roll all guests' disks back to a snapshot.",
      .text = "All guests must be off. If a host fails meanwhile, repeat the command before you "
