@@ -106,6 +106,7 @@ void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add
 int cli_env_read_seed(struct envfile *f, const char *beside);
 /* The same for one file of keys, which are added to `all`. */
 int cli_read_keys(const char *name, const char *beside, char all[ENVFILE_KEYS + 1]);
+int cli_read_user_data(const char *name, const char *beside, char out[ENVFILE_USER_DATA + 1]);
 extern const struct cli_field cli_move_fields[]; /* env/move.c: a migration to another domain */
 
 /* env/protect.c: calls env.protect. witnesses: "3", "5" or NULL. */

@@ -283,7 +283,8 @@ static void judge_grant(struct backup_job *j)
     for (unsigned i = 0; i < j->m.disks.n; i++)
         if (j->m.disks.disk[i].sectors >> 11 > size.disk_mib)
             size.disk_mib = (uint32_t)(j->m.disks.disk[i].sectors >> 11);
-    if (envs_check_limits(e, g->kept ? g->vifs[0].mac[5] : 0, &size, why, sizeof why))
+    if (envs_check_limits(envs_if_granted(e, g->name), g->kept ? g->vifs[0].mac[5] : 0, &size, why,
+                          sizeof why))
         restore_obstacle(j, VI_EAUTH, "%s", why);
 }
 

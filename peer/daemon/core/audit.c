@@ -80,10 +80,15 @@ static bool is_secret(const char *key)
 }
 
 /* For the others, 0 is the same as leaving them out. */
-static bool zero_matters(const char *key)
+static bool zero_matters(const char *method, const char *key)
 {
-    return !strcmp(key, "allow") || !strcmp(key, "guests") || !strcmp(key, "max_guests") ||
-           !strcmp(key, "until") || !strcmp(key, "priority");
+    static const char *const setters[] = {"env.grant", "env.limit", "env.memory", "env.migration"};
+
+    for (unsigned i = 0; i < ARRAY_SIZE(setters); i++)
+        if (!strcmp(method, setters[i]))
+            return true;
+    return !strcmp(key, "allow") || !strcmp(key, "guests") || !strcmp(key, "min_mib") ||
+           !strcmp(key, "priority");
 }
 
 /* Returns the name of the parameter that has it, or "". */
@@ -127,7 +132,7 @@ static void list_details(struct audit *a, struct vi_reader params, const char *b
         if (*vi_field_text(params, key, text, sizeof text) ||
             *join_texts(vi_field_items(params, key), text, sizeof text))
             vi_text_item(a->details, sizeof a->details, " ", "%s=%s", key, text);
-        else if (number || zero_matters(key))
+        else if (number || zero_matters(a->method, key))
             vi_text_item(a->details, sizeof a->details, " ", "%s=%.15g", key, number);
     }
 }
@@ -277,6 +282,26 @@ void audit_end(struct audit *a, int err, const char *why)
         record(a, err, a->has_input ? vi_strerror(err) : why);
     }
     free(a);
+}
+
+void audit_outcome(struct daemon *d, const struct rpc_caller *by, const char *method,
+                   const char *subject, int err, const char *text)
+{
+    struct audit a = {.d = d};
+    if (!hooks || !by || !by->user[0])
+        return;
+
+    a.by = *by;
+    snprintf(a.method, sizeof a.method, "%s", method);
+    snprintf(a.subject, sizeof a.subject, "%s", subject);
+    snprintf(a.details, sizeof a.details, "%s", err ? "" : text);
+    if (strncmp(method, "env.", 4))
+        find_env(&a);
+    else
+        memcpy(a.env, a.subject, sizeof a.env);
+
+    name_subject(&a);
+    record(&a, err, text);
 }
 
 void audit_peer(struct daemon *d, const struct vi_id *from, const char *action, const char *guest,

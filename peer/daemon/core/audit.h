@@ -23,6 +23,11 @@ struct audit *audit_begin(struct daemon *d, const struct rpc_caller *by, const s
 void audit_end(struct audit *a, int err, const char *why);
 void audit_set_subject(struct audit *a, const char *subject);
 
+/* A further record of an accepted command: a change that its parameters don't show, or with `err`
+ * why its work has failed. by may be NULL, as from rpc_caller(). */
+void audit_outcome(struct daemon *d, const struct rpc_caller *by, const char *method,
+                   const char *subject, int err, const char *text);
+
 /* Records what another host has ordered by other means than a method. guest may be NULL. Hosts
  * repeat their questions, so the same refusal is recorded only once a minute. */
 void audit_peer(struct daemon *d, const struct vi_id *from, const char *action, const char *guest,

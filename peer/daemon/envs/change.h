@@ -38,6 +38,9 @@ enum env_part {
     ENV_PART_MAX_VCPUS,
     ENV_PART_MAX_DISK,
     ENV_PART_UNTIL,
+    ENV_PART_GUESTS,
+    ENV_PART_REBUILD,
+    ENV_PART_MAX_SNAPSHOTS,
     ENV_PARTS
 };
 
@@ -52,6 +55,7 @@ struct env_value {
     char owner[GRANT_OWNER];
     unsigned n_keys;
     uint8_t key[GRANT_KEYS][GRANT_KEY_SIZE];
+    struct grant_guests guests;
 };
 
 struct env_change {

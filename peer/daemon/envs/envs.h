@@ -158,6 +158,10 @@ const struct policy_rule *envs_rule_like(const struct env *e, const struct polic
 /* ---- grant.c ---- */
 /* The owner's name, also after the grant's end date; "": it has none. e may be NULL. */
 const char *envs_owner(const struct env *e);
+/* Returns e, which may be NULL, if its grant covers the guest of this name; otherwise NULL. */
+const struct env *envs_if_granted(const struct env *e, const char *guest);
+/* Has it an owner, or has it had one? */
+bool envs_ever_granted(struct daemon *d, const struct env *e);
 /* Does its grant, if it has one, let a guest of this number and size run? 0, or VI_EAUTH with why.
  * e and size may be NULL. */
 int envs_check_grant(const struct env *e, unsigned number, const struct grant_size *size, char *why,

@@ -10,6 +10,17 @@ const char *envs_owner(const struct env *e)
     return e ? e->grant.owner : "";
 }
 
+const struct env *envs_if_granted(const struct env *e, const char *guest)
+{
+    return e && grant_covers(&e->grant, e->def.name, guest) ? e : NULL;
+}
+
+bool envs_ever_granted(struct daemon *d, const struct env *e)
+{
+    struct stored_annex s;
+    return envs_annex_read(d, ENV_RECORD_GRANT, e, &s);
+}
+
 int envs_check_grant(const struct env *e, unsigned number, const struct grant_size *size, char *why,
                      size_t cap)
 {
@@ -94,6 +105,13 @@ int envs_may_grant(const struct daemon *d, const struct env *e, char *why, size_
     return net_check_env_right(d, why, cap);
 }
 
+static uint32_t last_lapse(const struct env_grant *before)
+{
+    if (grant_has_ended(before, vi_clock_wall()))
+        return (uint32_t)(vi_clock_wall() / VI_SEC);
+    return before->lapsed ? before->lapsed : GRANT_NEVER_LAPSED;
+}
+
 int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, char *why,
                    size_t cap)
 {
@@ -103,11 +121,14 @@ int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, c
     if (err)
         return err;
 
-    for (enum env_part part = ENV_PART_KEYS; part <= ENV_PART_UNTIL; part++) {
+    for (enum env_part part = ENV_PART_KEYS; part <= ENV_PART_MAX_SNAPSHOTS; part++) {
         before[part] = (struct env_value){.part = part};
         envs_part_read(e, &before[part]);
     }
-    err = publish(d, e, g, false);
+
+    struct env_grant next = *g;
+    next.lapsed = last_lapse(&e->grant);
+    err = publish(d, e, &next, false);
     if (err)
         return vi_fail(err, why, cap, "the grant of %s can't be published: %s", e->def.name,
                        vi_strerror(err));
@@ -115,7 +136,7 @@ int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, c
     /* A new limit says nothing about the owner, so it doesn't undo a withdrawal elsewhere. */
     if (withdraws || new_owner)
         envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_OWNER});
-    for (enum env_part part = ENV_PART_KEYS; part <= ENV_PART_UNTIL && !withdraws; part++)
+    for (enum env_part part = ENV_PART_KEYS; part <= ENV_PART_MAX_SNAPSHOTS && !withdraws; part++)
         if (new_owner || envs_part_lacks(e, &before[part]))
             envs_part_ordered(d, e, (struct env_value){.part = part});
     return 0;

@@ -38,6 +38,9 @@ static uint64_t number_of(const struct env *e, const struct env_value *v)
     case ENV_PART_MAX_VCPUS: return e->grant.max.vcpus;
     case ENV_PART_MAX_DISK: return e->grant.max.disk_mib;
     case ENV_PART_UNTIL: return e->grant.until;
+    case ENV_PART_REBUILD: return e->grant.may_rebuild;
+    case ENV_PART_MAX_SNAPSHOTS: return e->grant.max_snapshots;
+    case ENV_PART_GUESTS:
     case ENV_PART_OWNER:
     case ENV_PART_KEYS:
     case ENV_PARTS: break;
@@ -50,6 +53,8 @@ void envs_part_read(const struct env *e, struct env_value *v)
     v->number = number_of(e, v);
     if (env_part_record(v->part) == ENV_RECORD_GRANT)
         memcpy(v->owner, e->grant.owner, sizeof v->owner);
+    if (v->part == ENV_PART_GUESTS)
+        v->guests = e->grant.guests;
     if (v->part == ENV_PART_KEYS) {
         v->n_keys = e->grant.n_keys;
         memcpy(v->key, e->grant.key, sizeof v->key);
@@ -68,6 +73,7 @@ bool envs_part_lacks(const struct env *e, const struct env_value *v)
         return v->n_keys != e->grant.n_keys ||
                memcmp(v->key, e->grant.key, v->n_keys * sizeof v->key[0]);
     case ENV_PART_WITNESSES: return e->protection.on && v->number && has != v->number;
+    case ENV_PART_GUESTS: return !grant_guests_equal(&v->guests, &e->grant.guests);
     case ENV_PART_LOST: return has < v->number;
     default: return has != v->number;
     }
@@ -105,6 +111,7 @@ static struct env_grant grant_with(struct env_grant g, const struct env_value *v
     case ENV_PART_OWNER:
         memset(&g, 0, sizeof g);
         memcpy(g.owner, v->owner, sizeof g.owner);
+        g.guests.only_named = true;
         break;
     case ENV_PART_KEYS:
         g.n_keys = v->n_keys;
@@ -115,6 +122,9 @@ static struct env_grant grant_with(struct env_grant g, const struct env_value *v
     case ENV_PART_MAX_VCPUS: g.max.vcpus = (uint32_t)v->number; break;
     case ENV_PART_MAX_DISK: g.max.disk_mib = (uint32_t)v->number; break;
     case ENV_PART_UNTIL: g.until = (uint32_t)v->number; break;
+    case ENV_PART_GUESTS: g.guests = v->guests; break;
+    case ENV_PART_REBUILD: g.may_rebuild = v->number; break;
+    case ENV_PART_MAX_SNAPSHOTS: g.max_snapshots = (unsigned)v->number; break;
     default: break;
     }
     return g;

@@ -156,12 +156,16 @@ struct env_migration_record {
     struct env_migration is;
 };
 
-#define GRANT_OWNER      32 /* with NUL */
-#define GRANT_KEYS       4  /* no more fit beside the longest certificate */
-#define GRANT_KEY_SIZE   32
-#define GRANT_GUESTS_MAX 64
-#define GRANT_VCPUS_MAX  128
-#define GRANT_UNTIL_MAX  UINT32_MAX
+#define GRANT_OWNER         32 /* with NUL */
+#define GRANT_KEYS          4  /* no more fit beside the longest certificate */
+#define GRANT_KEY_SIZE      32
+#define GRANT_GUESTS_MAX    64
+#define GRANT_VCPUS_MAX     128
+#define GRANT_UNTIL_MAX     UINT32_MAX
+#define GRANT_SNAPSHOTS_MAX 16
+#define GRANT_NAMED         8 /* fit beside the longest certificate that is issued */
+#define GRANT_NAME_TAG      4
+#define GRANT_NEVER_LAPSED  1
 
 /* Of one guest. As a limit, 0 means none. */
 struct grant_size {
@@ -170,7 +174,15 @@ struct grant_size {
     uint32_t disk_mib; /* of each writable disk */
 };
 
-/* All zeros: there is none, or it was withdrawn. */
+/* The guests that a grant covers beside the nodes and the head. They are known by hashes of their
+ * names, since a guest of `xl` may have another UUID at each start. */
+struct grant_guests {
+    bool only_named; /* false: all guests of the environment, as in earlier releases' grants */
+    unsigned n;
+    uint8_t named[GRANT_NAMED][GRANT_NAME_TAG];
+};
+
+/* Without an owner there is none, or it was withdrawn. */
 struct env_grant {
     char owner[GRANT_OWNER];
     unsigned n_keys;
@@ -178,6 +190,12 @@ struct env_grant {
     unsigned max_guests;                     /* the highest number of a guest; a head has 0 */
     struct grant_size max;
     uint32_t until; /* seconds since 1970; 0: it has no end */
+    struct grant_guests guests;
+    bool may_rebuild;
+    unsigned max_snapshots; /* that the owner may have of each guest */
+    /* The last time that it was changed after its end, like `until`. So a host that was away can
+     * tell whether an extension came in time. 0: an earlier release has signed it. */
+    uint32_t lapsed;
 };
 
 struct env_grant_record {
@@ -190,6 +208,15 @@ void env_grant_key(struct vi_id *out, const struct vi_id *env);
 /* Letters, digits and . _ - @ +, beginning with a letter or digit. */
 bool grant_owner_valid(const char *name);
 bool grant_has_key(const struct env_grant *g, const uint8_t key[GRANT_KEY_SIZE]);
+/* N for the guest ENV-N, 0 for ENV-head, and -1 for any other. */
+int grant_node_number(const char *env, const char *guest);
+bool grant_covers(const struct env_grant *g, const char *env, const char *guest);
+/* False: the list is full. */
+bool grant_name_guest(struct grant_guests *list, const char *guest);
+bool grant_equal(const struct env_grant *a, const struct env_grant *b);
+bool grant_guests_equal(const struct grant_guests *a, const struct grant_guests *b);
+/* A guest was stopped for the end date `until`, and the grant holds now. Has it held all along? */
+bool grant_never_ended(const struct env_grant *g, uint32_t until);
 bool grant_has_ended(const struct env_grant *g, vi_time wall);
 /* Is a guest of this number and size beyond it? Then `limit` has a phrase such as "8 guests". */
 #define GRANT_LIMIT_TEXT 64

@@ -37,6 +37,9 @@ static const struct {
     [ENV_PART_MAX_VCPUS] = {"owner's vCPU limit", ENV_RECORD_GRANT, GRANT_VCPUS_MAX},
     [ENV_PART_MAX_DISK] = {"owner's disk limit", ENV_RECORD_GRANT, UINT32_MAX},
     [ENV_PART_UNTIL] = {"grant's end date", ENV_RECORD_GRANT, GRANT_UNTIL_MAX},
+    [ENV_PART_GUESTS] = {"owner's guests", ENV_RECORD_GRANT, 0},
+    [ENV_PART_REBUILD] = {"owner's right to rebuild", ENV_RECORD_GRANT, 1},
+    [ENV_PART_MAX_SNAPSHOTS] = {"owner's snapshot limit", ENV_RECORD_GRANT, GRANT_SNAPSHOTS_MAX},
 };
 
 unsigned env_part_record(enum env_part part)
@@ -68,6 +71,9 @@ const struct signed_codec env_change_signed = {ENV_LABEL, 0,
             F_BIN(env_change, is.rule.guest, is.rule.n)),
         F_WHEN(env_change, is.part, IS(ENV_PART_KEYS),
             F_BIN(env_change, is.key, is.n_keys)),
+        F_WHEN(env_change, is.part, IS(ENV_PART_GUESTS),
+            F_BOOL(env_change, is.guests.only_named),
+            F_BIN(env_change, is.guests.named, is.guests.n)),
         F_LATER))};
 /* clang-format on */
 
@@ -170,5 +176,7 @@ enum env_remedy env_change_remedy(const struct env_change *c, uint64_t record_ve
 {
     if (env_change_has_expired(c, wall) || record_version < c->record_version)
         return ENV_REMEDY_NONE;
+    if (c->is.part == ENV_PART_GUESTS) /* an earlier release drops it, which widens the grant */
+        return ENV_REMEDY_RESTORE;
     return record_version == with_mark(record_version) ? ENV_REMEDY_RESTORE : ENV_REMEDY_YIELD;
 }

@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/daemon/envs/record_internal.h"
@@ -32,6 +33,12 @@ const struct signed_codec env_grant_record_signed = {ENV_LABEL, 0,
         F_UINT(env_grant_record, is.max.vcpus, GRANT_VCPUS_MAX),
         F_ANY(env_grant_record, is.max.disk_mib),
         F_ANY(env_grant_record, is.until),
+        F_ADDED(
+            F_FLAGS(127, F_BOOL(env_grant_record, is.guests.only_named),
+                F_BOOL(env_grant_record, is.may_rebuild)),
+            F_BIN(env_grant_record, is.guests.named, is.guests.n),
+            F_UINT(env_grant_record, is.max_snapshots, GRANT_SNAPSHOTS_MAX),
+            F_ANY(env_grant_record, is.lapsed)),
         F_LATER))};
 /* clang-format on */
 
@@ -46,6 +53,84 @@ bool grant_has_key(const struct env_grant *g, const uint8_t key[GRANT_KEY_SIZE])
         if (!memcmp(g->key[i], key, GRANT_KEY_SIZE))
             return true;
     return false;
+}
+
+int grant_node_number(const char *env, const char *guest)
+{
+    size_t len = strlen(env);
+    if (strncmp(guest, env, len) || guest[len] != '-')
+        return -1;
+
+    const char *rest = guest + len + 1;
+    if (!strcmp(rest, "head"))
+        return 0;
+
+    char *end;
+    long number = strtol(rest, &end, 10);
+    bool is_plain = rest[0] >= '1' && rest[0] <= '9' && !*end;
+    return is_plain && number <= GRANT_GUESTS_MAX ? (int)number : -1;
+}
+
+static struct vi_id hash_of_name(const char *guest)
+{
+    struct vi_id hash;
+
+    vi_id_hash(&hash, "violin guest of a grant", guest, strlen(guest), NULL, 0);
+    return hash;
+}
+
+static bool is_named(const struct grant_guests *list, const char *guest)
+{
+    struct vi_id hash = hash_of_name(guest);
+
+    for (unsigned i = 0; i < list->n; i++)
+        if (!memcmp(list->named[i], hash.b, GRANT_NAME_TAG))
+            return true;
+    return false;
+}
+
+bool grant_covers(const struct env_grant *g, const char *env, const char *guest)
+{
+    return g->owner[0] && (!g->guests.only_named || grant_node_number(env, guest) >= 0 ||
+                           is_named(&g->guests, guest));
+}
+
+bool grant_name_guest(struct grant_guests *list, const char *guest)
+{
+    struct vi_id hash = hash_of_name(guest);
+    if (is_named(list, guest))
+        return true;
+    if (list->n == GRANT_NAMED)
+        return false;
+
+    memcpy(list->named[list->n++], hash.b, GRANT_NAME_TAG);
+    return true;
+}
+
+bool grant_guests_equal(const struct grant_guests *a, const struct grant_guests *b)
+{
+    return a->only_named == b->only_named && a->n == b->n &&
+           !memcmp(a->named, b->named, a->n * sizeof a->named[0]);
+}
+
+bool grant_equal(const struct env_grant *a, const struct env_grant *b)
+{
+    bool same_keys =
+        a->n_keys == b->n_keys && !memcmp(a->key, b->key, a->n_keys * sizeof a->key[0]);
+    bool same_limits = a->max_guests == b->max_guests && !memcmp(&a->max, &b->max, sizeof a->max) &&
+                       a->until == b->until;
+    bool same_rights = a->may_rebuild == b->may_rebuild && a->max_snapshots == b->max_snapshots;
+
+    return !strcmp(a->owner, b->owner) && same_keys && same_limits && same_rights &&
+           grant_guests_equal(&a->guests, &b->guests);
+}
+
+bool grant_never_ended(const struct env_grant *g, uint32_t until)
+{
+    bool clock_was_wrong = g->until == until;
+    bool changed_in_time = g->lapsed && g->lapsed < until;
+
+    return clock_was_wrong || changed_in_time;
 }
 
 bool grant_has_ended(const struct env_grant *g, vi_time wall)

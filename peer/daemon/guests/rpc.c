@@ -308,7 +308,7 @@ static void start(struct daemon *d, struct rpc_call *call, const struct meant *m
 {
     const struct env *e = m->kept ? visitor_or_own_env(d, &m->kept->is.uuid) : NULL;
     char why[300] = "";
-    int err = envs_check_grant(e, 0, NULL, why, sizeof why);
+    int err = envs_check_grant(envs_if_granted(e, m->name), 0, NULL, why, sizeof why);
     if (rpc_failed(call, err, why))
         return;
 

@@ -35,6 +35,10 @@ void images_pin(struct daemon *d, struct hv_guest *guests, unsigned n);
 /* Makes an image of a few MiB at most, unless it is here. It blocks meanwhile. (put.c) */
 int images_put(struct daemon *d, const uint8_t *bytes, size_t len, char *why, size_t cap);
 
+/* Fetches an image of an environment unless it is here. Returns 0, VI_EAGAIN while it comes, or
+ * VI_ENOTFOUND if it can't be had. (put.c) */
+int images_obtain(struct daemon *d, const uint8_t hash[IMAGE_HASH], const struct vi_id *env);
+
 /* ---- images that an arriving guest needs ---- */
 /* Begins to fetch the guest's images that aren't here, and asks the host `from` first. why gets the
  * reason to refuse the guest for now, and stays as it is if all images are here. */

@@ -1,5 +1,5 @@
-/* Makes images of a few bytes that the daemon has itself. They are like fetched ones: they go when
- * room is needed and no guest uses them. */
+/* Makes images of a few bytes that the daemon has or needs itself. They are like fetched ones: they
+ * go when room is needed and no guest uses them. */
 #include "peer/daemon/images/internal.h"
 
 #include <stdio.h>
@@ -7,7 +7,8 @@
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 
-#define FILE_NAME ".add-of-the-peer"
+#define FILE_NAME     ".add-of-the-peer"
+#define FAILURE_HOLDS (5 * VI_MIN)
 
 int images_put(struct daemon *d, const uint8_t *bytes, size_t len, char *why, size_t cap)
 {
@@ -33,4 +34,16 @@ int images_put(struct daemon *d, const uint8_t *bytes, size_t len, char *why, si
         return 0;
     snprintf(why, cap, "this host has %d images, which is the most: remove some", IMAGE_FILES_MAX);
     return VI_EFULL;
+}
+
+int images_obtain(struct daemon *d, const uint8_t hash[IMAGE_HASH], const struct vi_id *env)
+{
+    const struct fetching *f = image_getting(d, hash);
+    char why[IMAGE_WHY];
+    if (image_here(d, hash))
+        return 0;
+
+    bool has_failed = f && f->over && f->err && daemon_now() - f->ended < FAILURE_HOLDS;
+    return has_failed || image_get(d, hash, NULL, NULL, env, why, sizeof why) ? VI_ENOTFOUND
+                                                                              : VI_EAGAIN;
 }

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/core/audit.h"
 
 #define KEPT_FOR        (60 * VI_MIN)
 #define UNATTENDED_REST (2 * VI_SEC) /* between two looks at work that nobody waits for */
@@ -94,12 +95,23 @@ void operations_call(struct running *r, const struct operation_call *c, rpc_done
     }
 }
 
+/* The order's own record only says that it was accepted. */
+static void audit_failure(const struct running *r)
+{
+    const struct operation *o = &r->op;
+    bool has_failed = o->over && o->err && o->err != VI_ECANCELED && o->accepted.bytes;
+
+    if (has_failed && !o->kind->unlisted && !r->d->stopping)
+        audit_outcome(r->d, &r->caller, o->kind->method, o->subject, o->err, o->why);
+}
+
 static void on_answer(void *arg, int err, const void *bytes, size_t len)
 {
     struct running *r = arg;
 
     r->calling = false;
     operation_answered(&r->op, daemon_now(), err, bytes, len);
+    audit_failure(r);
     operations_tell(r, daemon_now());
 }
 

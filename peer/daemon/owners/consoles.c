@@ -41,16 +41,14 @@ static void on_ticket(void *arg, int err, const void *bytes, size_t len)
     if (owner_failed(q, err) || !(c = free_place(q)))
         return;
 
-    *c = (struct owner_console){q->is, ticket, q->host, daemon_now() + JOIN_WITHIN};
+    *c = (struct owner_console){q->is, ticket, q->host, daemon_now() + JOIN_WITHIN, ""};
+    memcpy(c->guest, q->name, sizeof c->guest);
     rpc_pass(q->call, bytes, len);
 }
 
 static void ask_for_ticket(struct owner_request *q)
 {
-    const struct rpc_entry *m = owners_method(q->d, "guest.console");
-    const struct rpc_caller *by = rpc_caller(q->call);
     uint8_t params[OWNER_PARAMS];
-    struct rpc_call *call;
     struct vi_writer w;
     if (!free_place(q))
         return;
@@ -59,12 +57,7 @@ static void ask_for_ticket(struct owner_request *q)
     vi_write_map(&w, 2);
     put_uuid(&w, "guest", &q->guest);
     put_uint(&w, "position", q->position);
-    if (vi_id_equal(&q->host, &q->d->me.id)) {
-        rpc_run_for(by, m, q->d, params, w.len, on_ticket, q);
-    } else if ((call = rpc_call_new(on_ticket, q))) {
-        rpc_attribute(call, q->d, by, m, (struct vi_reader){params, params + w.len, 0}, &q->host);
-        remote_forward(q->d, call, &q->host, m, params, w.len);
-    }
+    owner_call_host(q, "guest.console", params, w.len, on_ticket);
 }
 
 void owner_do_console(struct daemon *d, struct rpc_call *call)
@@ -97,7 +90,7 @@ void owner_consoles_turn(struct daemon *d, vi_time now)
         if (vi_id_is_zero(&c->is.env) || now < c->join_until)
             continue;
 
-        if (!owner_env(d, &c->is, true))
+        if (!envs_if_granted(owner_env(d, &c->is, true), c->guest))
             remote_tunnel_cut(d, &c->ticket);
         if (!remote_tunnel_is_joined(d, &c->ticket))
             *c = (struct owner_console){0};

@@ -25,19 +25,24 @@ static unsigned stage_of(const struct env_grant *g)
     return stage;
 }
 
+const char *grant_date(uint32_t at, char out[GRANT_DATE_TEXT])
+{
+    struct tm tm;
+    bool known =
+        localtime_r(&(time_t){at}, &tm) && strftime(out, GRANT_DATE_TEXT, "%Y-%m-%d %H:%M %Z", &tm);
+
+    return known ? out : "an unknown time";
+}
+
 bool grant_say_end(const struct env *e, char *out, size_t cap)
 {
     unsigned stage = stage_of(&e->grant);
-    time_t until = e->grant.until;
-    char when[48] = "";
-    struct tm tm;
+    char when[GRANT_DATE_TEXT];
     if (!stage)
         return false;
 
-    if (localtime_r(&until, &tm))
-        strftime(when, sizeof when, "%Y-%m-%d %H:%M %Z", &tm);
     snprintf(out, cap, "the grant of %s to %s %s at %s: %s, and their disks stay", e->def.name,
-             e->grant.owner, stage == ENDED ? "ended" : "ends", when,
+             e->grant.owner, stage == ENDED ? "ended" : "ends", grant_date(e->grant.until, when),
              stage == ENDED ? "its guests may not run" : "its guests stop then");
     return true;
 }
@@ -45,16 +50,14 @@ bool grant_say_end(const struct env *e, char *out, size_t cap)
 /* ---- stopping ---- */
 
 /* What fails is tried again at the next look. */
-static void ignore(void *arg, int err, const void *bytes, size_t len)
-{
-    (void)arg, (void)err, (void)bytes, (void)len;
-}
-
 static void stop(struct daemon *d, const struct env *e, const struct vi_id *guest)
 {
     uint8_t params[OWNER_PARAMS];
     char bridge[ENV_BRIDGE_MAX];
     struct vi_writer w;
+
+    if (guest)
+        grant_note_stop(d, e, guest);
 
     vi_writer_init(&w, params, sizeof params);
     vi_write_map(&w, 2);
@@ -63,7 +66,8 @@ static void stop(struct daemon *d, const struct env *e, const struct vi_id *gues
     else
         put_text(&w, "name", owners_env_name(d, e, bridge));
     put_uint(&w, "force", daemon_now() >= d->owners->watch[e->place].stop_at + SHUTDOWN_MOST);
-    rpc_run(owners_method(d, guest ? "guest.stop" : "env.stop"), d, params, w.len, ignore, NULL);
+    rpc_run(owners_method(d, guest ? "guest.stop" : "env.stop"), d, params, w.len, owners_ignore,
+            NULL);
 }
 
 /* Another domain's grant doesn't stop a guest that this domain has put on its bridge. */
@@ -73,14 +77,17 @@ static void stop_here(struct daemon *d, const struct env *e, bool running_too)
 
     for (unsigned pos = 0; (k = keeper_next(d->keeper, &pos));)
         if (k->is.want == WANT_RUN && vi_id_equal(&k->is.env, &e->def.id) &&
-            (k->starting || !host_guest(d, &k->is.uuid)) && visitor_or_own_env(d, &k->is.uuid) == e)
+            (k->starting || !host_guest(d, &k->is.uuid)) &&
+            envs_if_granted(visitor_or_own_env(d, &k->is.uuid), k->is.name) == e)
             stop(d, e, &k->is.uuid);
     for (const struct hv_guest *g = host_first(d); g && running_too; g = host_next(d, g))
-        if (envs_of_guest(d, g) == e && visitor_or_own_env(d, &g->uuid) == e)
+        if (envs_of_guest(d, g) == e &&
+            envs_if_granted(visitor_or_own_env(d, &g->uuid), g->name) == e)
             stop(d, e, &g->uuid);
 }
 
-/* Hosts of release 0.3 know no grants, so the signer looks for guests that still run. */
+/* Hosts of release 0.3 know no grants, so the signer looks for guests that still run there. Such
+ * hosts tell no `max_mib`. All others go by their own clocks, since this one may be wrong. */
 static void on_survey(struct roster *r)
 {
     const struct grant_watch *w = r->call;
@@ -89,7 +96,8 @@ static void on_survey(struct roster *r)
     bool any = false;
 
     for (unsigned i = 0; i < r->n_rows; i++)
-        any |= vi_id_equal(&r->row[i].is.env, &w->env) && r->row[i].is.vcpus;
+        any |=
+            vi_id_equal(&r->row[i].is.env, &w->env) && r->row[i].is.vcpus && !r->row[i].is.max_mib;
     if (any && !d->stopping && e && stage_of(&e->grant) == ENDED)
         stop(d, e, NULL);
 }

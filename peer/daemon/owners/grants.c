@@ -1,5 +1,5 @@
 /* The operator's methods that give, change, withdraw and list grants. */
-#include "peer/daemon/owners/internal.h"
+#include "peer/daemon/owners/granting.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -7,17 +7,8 @@
 
 #include "peer/common/doctor/doctor.h"
 #include "peer/daemon/envs/named.h"
-#include "peer/daemon/provision/input/input.h"
 
-#define KEYS_TEXT 16384
-#define UNSAID    UINT32_MAX
-
-struct granting {
-    struct rpc_call *call;
-    struct vi_id env;
-    struct env_grant before, is;
-    struct objections found;
-};
+#define UNSAID UINT32_MAX
 
 /* ---- showing ---- */
 
@@ -53,6 +44,9 @@ void owners_write_grant(struct vi_writer *w, const struct env *e)
     put_limit(w, "max_vcpus", g->max.vcpus);
     put_limit(w, "max_disk_mib", g->max.disk_mib);
     put_limit(w, "until", g->until);
+    put_limit(w, "max_snapshots", g->max_snapshots);
+    put_flag(w, "rebuild", g->may_rebuild);
+    put_flag(w, "all_guests", !g->guests.only_named);
     put_flag(w, "ended", grant_has_ended(g, vi_clock_wall()));
     vi_close(w);
 }
@@ -89,7 +83,7 @@ void owners_write_status(struct daemon *d, struct vi_writer *w)
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         const struct env *e = has_root_qemu(g) ? envs_of_guest(d, g) : NULL;
         all += e != NULL;
-        owned += e && e->grant.owner[0];
+        owned += envs_if_granted(e, g->name) != NULL;
     }
     if (!all)
         return;
@@ -128,9 +122,9 @@ static bool read_keys(struct granting *g, const char *text)
 
 static bool read_owner(struct granting *g)
 {
-    char owner[DAEMON_NAME], keys[KEYS_TEXT + 1];
+    char owner[DAEMON_NAME], *keys = g->keys;
     if (!rpc_param_name(g->call, "owner", owner, sizeof owner) ||
-        !rpc_param_text(g->call, "ssh_keys", false, keys, sizeof keys))
+        !rpc_param_text(g->call, "ssh_keys", false, keys, sizeof g->keys))
         return false;
 
     if (owner[0] && !grant_owner_valid(owner))
@@ -139,7 +133,7 @@ static bool read_owner(struct granting *g)
                           "and begin with a letter or digit",
                           owner, GRANT_OWNER - 1);
     if (owner[0] && strcmp(owner, g->is.owner)) { /* nothing of another owner's grant stays */
-        g->is = (struct env_grant){.max_guests = UNSAID};
+        g->is = (struct env_grant){.max_guests = UNSAID, .guests.only_named = true};
         memcpy(g->is.owner, owner, strlen(owner) + 1);
     }
     if (!g->is.owner[0] || (!g->is.n_keys && !keys[0]))
@@ -157,20 +151,49 @@ static bool read_limit(struct rpc_call *call, const char *key, uint32_t most, ui
     return true;
 }
 
-/* ---- giving and withdrawing ---- */
-
-/* 0 for a head, and for a guest that Violin hasn't made. */
-static unsigned number_of(const struct env *e, const char *guest)
+static bool read_guests(struct granting *g)
 {
-    char name[HV_NAME_MAX];
+    char text[2 * sizeof g->included];
+    if (!rpc_param_name(g->call, "include", text, sizeof text))
+        return false;
+    if (!text[0])
+        return true;
 
-    for (unsigned n = 1; n <= PROVISION_GUESTS; n++) {
-        provision_guest_name(e->def.name, n, name);
-        if (!strcmp(name, guest))
-            return n;
+    g->is.guests = (struct grant_guests){.only_named = strcmp(text, "all") != 0};
+    if (!strcmp(text, "all") || !strcmp(text, "none"))
+        return true;
+
+    for (char *rest = text, *name; (name = strtok_r(rest, ", ", &rest));) {
+        if (g->n_included == GRANT_NAMED || !grant_name_guest(&g->is.guests, name))
+            return rpc_refuse(g->call, VI_EFULL,
+                              "a grant names at most %d guests: use `--include all` for more",
+                              GRANT_NAMED);
+        snprintf(g->included[g->n_included++], HV_NAME_MAX, "%s", name);
     }
-    return 0;
+    return true;
 }
+
+static bool read_rights(struct granting *g)
+{
+    uint32_t rebuild = g->is.may_rebuild;
+    if (!read_limit(g->call, "rebuild", 1, &rebuild))
+        return false;
+
+    g->is.may_rebuild = rebuild;
+    return read_limit(g->call, "max_snapshots", GRANT_SNAPSHOTS_MAX, &g->is.max_snapshots);
+}
+
+static bool read_user_data(struct granting *g)
+{
+    if (!rpc_param_text(g->call, "user_data", false, g->user_data, sizeof g->user_data))
+        return false;
+
+    if (g->user_data[0])
+        user_data_check(g->user_data, true, &g->found);
+    return true;
+}
+
+/* ---- giving and withdrawing ---- */
 
 static uint32_t larger(uint32_t a, uint32_t b)
 {
@@ -194,6 +217,18 @@ static void name_missing(struct granting *g, const struct env *e, const struct r
     }
 }
 
+static void name_unknown(struct granting *g, const struct env *e, const struct roster *r)
+{
+    for (unsigned k = 0; k < g->n_included; k++) {
+        bool exists = false;
+
+        for (unsigned i = 0; i < r->n_rows; i++)
+            exists |= !strcmp(r->row[i].is.name, g->included[k]);
+        if (!exists)
+            objections_warn(&g->found, "%s has no guest `%s` now", e->def.name, g->included[k]);
+    }
+}
+
 /* A grant must cover what is there. From then on, nothing grows beyond it. */
 static void compare(struct granting *g, const struct env *e, const struct roster *r)
 {
@@ -205,15 +240,17 @@ static void compare(struct granting *g, const struct env *e, const struct roster
 
     for (unsigned i = 0; i < r->n_rows; i++) {
         const struct roster_entry *guest = &r->row[i].is;
-        if (!vi_id_equal(&guest->env, &g->env))
+        if (!vi_id_equal(&guest->env, &g->env) || !grant_covers(&g->is, e->def.name, guest->name))
             continue;
-        unsigned number = number_of(e, guest->name);
-        highest = larger(highest, number);
+
+        int number = grant_node_number(e->def.name, guest->name);
+        highest = larger(highest, number > 0 ? (unsigned)number : 0);
         size.memory_mib = larger(size.memory_mib, guest->max_mib);
         size.vcpus = larger(size.vcpus, larger(guest->vcpus, guest->max_vcpus));
         size.disk_mib = larger(size.disk_mib, guest->max_disk_mib);
     }
     name_missing(g, e, r);
+    name_unknown(g, e, r);
     if (g->is.max_guests == UNSAID)
         g->is.max_guests = highest;
 
@@ -231,9 +268,36 @@ static void compare(struct granting *g, const struct env *e, const struct roster
         objections_warn(&g->found, DOCTOR_QEMU ". " DOCTOR_QEMU_REMEDY);
     if (e->def.bridge[0] && !env_is_cardless(&e->def))
         objections_warn(&g->found,
-                        "the owner gets every guest on the bridge %s, and reaches the "
-                        "hosts on that LAN",
-                        e->def.bridge);
+                        "the owner gets %s on the bridge %s, and reaches the hosts on that LAN",
+                        g->is.guests.only_named ? "guests" : "every guest", e->def.bridge);
+}
+
+static void write_guests(struct vi_writer *w, const char *key, const struct env *e,
+                         const struct roster *r, bool covered)
+{
+    put_array(w, key);
+    for (unsigned i = 0; i < r->n_rows; i++) {
+        const struct roster_entry *guest = &r->row[i].is;
+        bool listed_twice = i && vi_id_equal(&guest->id, &r->row[i - 1].is.id); /* it migrates */
+
+        if (vi_id_equal(&guest->env, &e->def.id) && !listed_twice &&
+            grant_covers(&e->grant, e->def.name, guest->name) == covered)
+            vi_write_str(w, guest->name);
+    }
+    vi_close(w);
+}
+
+/* The template comes first, so that the new owner makes no node from the former one. */
+static int store(struct granting *g, struct env *e, char *why, size_t cap)
+{
+    const struct env_template former = e->template;
+    int err = grant_reseed(g, e, why, cap);
+
+    if (!err)
+        err = envs_set_grant(g->d, e, &g->is, why, cap);
+    if (err)
+        (void)envs_set_template(g->d, e, former.bytes, former.len);
+    return err;
 }
 
 static void on_roster(struct roster *r)
@@ -242,19 +306,22 @@ static void on_roster(struct roster *r)
     struct daemon *d = r->arg;
     struct env *e = d->stopping ? NULL : envs_by_id(d, &g->env);
     char why[300] = "";
-    if (!e || memcmp(&e->grant, &g->before, sizeof g->before)) {
+    if (!e || !grant_equal(&e->grant, &g->before)) {
         rpc_error(g->call, VI_EAGAIN, "the environment has changed meanwhile: try again");
         return;
     }
 
     compare(g, e, r);
     if (rpc_failed(g->call, g->found.refusal[0] ? VI_EINVAL : 0, g->found.refusal) ||
-        rpc_failed(g->call, envs_set_grant(d, e, &g->is, why, sizeof why), why))
+        rpc_failed(g->call, store(g, e, why, sizeof why), why))
         return;
 
     struct vi_writer *w = rpc_begin_map(g->call);
     put_text(w, "name", e->def.name);
     owners_write_grant(w, e);
+    write_guests(w, "guests", e, r, true);
+    write_guests(w, "other_guests", e, r, false);
+    grant_tell_changes(g, e, w);
     put_texts(w, "warnings", g->found.warning, g->found.n);
     d->owners->next_look = 0;
     rpc_end(g->call);
@@ -269,8 +336,10 @@ void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
         !(g = rpc_state(call, sizeof *g)))
         return;
 
-    *g = (struct granting){.call = call, .env = e->def.id, .before = e->grant, .is = e->grant};
-    if (read_owner(g) && read_limit(call, "max_guests", GRANT_GUESTS_MAX, &g->is.max_guests) &&
+    *g = (struct granting){
+        .d = d, .call = call, .env = e->def.id, .before = e->grant, .is = e->grant};
+    if (read_owner(g) && read_guests(g) && read_rights(g) && read_user_data(g) &&
+        read_limit(call, "max_guests", GRANT_GUESTS_MAX, &g->is.max_guests) &&
         read_limit(call, "max_mib", UINT32_MAX, &g->is.max.memory_mib) &&
         read_limit(call, "max_vcpus", GRANT_VCPUS_MAX, &g->is.max.vcpus) &&
         read_limit(call, "max_disk_mib", UINT32_MAX, &g->is.max.disk_mib) &&

@@ -6,6 +6,7 @@
 #include "peer/base/fields.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/owners/owners.h"
+#include "xen/disks/snap.h"
 
 /* All owners together leave the operator some of what a host can do at a time. */
 #define OWNER_REQUESTS      4
@@ -33,12 +34,17 @@ struct owner_request {
     struct vi_id guest, host;
     void (*found)(struct owner_request *q); /* when those two are known */
     char surplus_id[VI_ID_TEXT];
+    char name[ROSTER_NAME]; /* of the guest */
+    bool abroad, off;
+    char snapshot[SNAP_NAME]; /* as the operator sees it */
+    bool *snapshotting;       /* its place in that array, or NULL */
 };
 
 struct owner_console {
     struct owner_session is; /* zeros: this place is free */
     struct vi_id ticket, host;
     vi_time join_until; /* 0: it is joined */
+    char guest[ROSTER_NAME];
 };
 
 /* How near a grant's end is. */
@@ -54,12 +60,15 @@ struct owners {
     struct rpc *socket;
     vi_time next_look;
     bool saw_guests;
+    bool none_expired;                   /* the store has no STORE_EXPIRED */
+    bool snapshotting[ENV_MAX];          /* by the environment's place */
     struct vi_id asking[OWNER_REQUESTS]; /* environments; zero: free */
     struct owner_console console[OWNER_CONSOLES];
     struct grant_watch watch[ENV_MAX]; /* by the environment's place */
 };
 
 /* owners.c */
+rpc_done owners_ignore;
 const struct rpc_entry *owners_method(const struct daemon *d, const char *name);
 /* A text by which methods find this very environment, even if another has its name. */
 const char *owners_env_name(struct daemon *d, const struct env *e, char out[ENV_BRIDGE_MAX]);
@@ -72,7 +81,12 @@ const struct env *owner_env(struct daemon *d, const struct owner_session *s, boo
 
 /* requests.c */
 rpc_method owner_do_show, owner_do_locate, owner_do_usage, owner_do_env, owner_do_resize,
-    owner_do_guest, owner_do_wait;
+    owner_do_guest, owner_do_remove, owner_do_wait;
+/* Begins the operator's method of the same name for the guest that was found. */
+void owner_begin_for_guest(struct owner_request *q);
+/* Calls a method on that guest's host. `done` gets q. */
+void owner_call_host(struct owner_request *q, const char *method, const uint8_t *params, size_t len,
+                     rpc_done *done);
 /* NULL: the call has its error. */
 struct owner_request *owner_request_new(struct daemon *d, struct rpc_call *call);
 /* Looks for the parameter `guest` among the owner's guests. */
@@ -87,7 +101,17 @@ void owner_consoles_turn(struct daemon *d, vi_time now);
 /* grants.c */
 const char *grant_fingerprint(const uint8_t key[GRANT_KEY_SIZE], char out[FINGERPRINT_TEXT]);
 
+/* snapshots.c */
+rpc_method owner_do_snapshots, owner_do_snapshot;
+
+/* restart.c */
+/* Call it before the end date stops the guest. */
+void grant_note_stop(struct daemon *d, const struct env *e, const struct vi_id *guest);
+void grant_restart_turn(struct daemon *d);
+
 /* expiry.c */
+#define GRANT_DATE_TEXT 48
+const char *grant_date(uint32_t at, char out[GRANT_DATE_TEXT]);
 void grant_expiry_turn(struct daemon *d, vi_time now);
 /* Is the end near, or past? Then `out` says so. */
 bool grant_say_end(const struct env *e, char *out, size_t cap);

@@ -41,6 +41,8 @@ void owners_turn(struct daemon *d, vi_time now)
     d->owners->next_look = now + LOOK_EVERY;
     d->owners->saw_guests = sees_guests;
     grant_expiry_turn(d, now);
+    if (sees_guests)
+        grant_restart_turn(d);
 }
 
 const struct rpc_entry *owners_method(const struct daemon *d, const char *name)
@@ -53,4 +55,9 @@ const char *owners_env_name(struct daemon *d, const struct env *e, char out[ENV_
     if (envs_by_name(d, e->def.name) == e)
         return e->def.name;
     return envs_by_name(d, env_bridge_name(&e->def.id, out)) == e ? out : "";
+}
+
+void owners_ignore(void *arg, int err, const void *bytes, size_t len)
+{
+    (void)arg, (void)err, (void)bytes, (void)len;
 }

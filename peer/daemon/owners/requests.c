@@ -63,6 +63,9 @@ static const char *sentence_for(const char *method, int err)
         return "the resize has failed. If a node migrates, or `show` warns of hosts that don't "
                "answer, try again later. Otherwise try fewer new nodes, or ask the operator, who "
                "can see the reason";
+    if (!strcmp(method, "guest.snapshot"))
+        return "the snapshot can't be taken, perhaps because the host has no pool with space for "
+               "it: ask the operator, who can see the reason";
     if (stops || !strcmp(method, "guest.reboot"))
         return "a guest didn't shut down, migrates, or is out of reach: see `show`. `stop --force` "
                "cuts its power";
@@ -83,7 +86,7 @@ static const struct env *keep_own(struct roster *r)
     unsigned n = 0;
 
     for (unsigned i = 0; e && i < r->n_rows; i++)
-        if (vi_id_equal(&r->row[i].is.env, &e->def.id))
+        if (vi_id_equal(&r->row[i].is.env, &e->def.id) && envs_if_granted(e, r->row[i].is.name))
             r->row[n++] = r->row[i];
     r->n_rows = n;
 
@@ -169,6 +172,10 @@ static void on_found(struct roster *r)
     } else {
         q->guest = best->is.id;
         q->host = r->host[best->host].id;
+        q->abroad = r->host[best->host].domain[0];
+        q->off = !best->is.vcpus;
+        memcpy(q->name, best->is.name, sizeof q->name);
+        places_keep_guest_name(q->d, &q->guest, q->name);
         q->found(q);
     }
 }
@@ -179,6 +186,21 @@ void owner_find_guest(struct owner_request *q, void (*found)(struct owner_reques
     ask_roster(q, true, on_found);
 }
 
+void owner_call_host(struct owner_request *q, const char *method, const uint8_t *params, size_t len,
+                     rpc_done *done)
+{
+    const struct rpc_entry *m = owners_method(q->d, method);
+    const struct rpc_caller *by = rpc_caller(q->call);
+    struct rpc_call *call;
+
+    if (vi_id_equal(&q->host, &q->d->me.id)) {
+        rpc_run_for(by, m, q->d, params, len, done, q);
+    } else if ((call = rpc_call_new(done, q))) {
+        rpc_attribute(call, q->d, by, m, (struct vi_reader){params, params + len, 0}, &q->host);
+        remote_forward(q->d, call, &q->host, m, params, len);
+    }
+}
+
 /* ---- operations ---- */
 
 static void on_begun(void *arg, int err, const void *bytes, size_t len)
@@ -186,6 +208,9 @@ static void on_begun(void *arg, int err, const void *bytes, size_t len)
     struct owner_request *q = arg;
     struct vi_reader result;
     char id[DAEMON_NAME];
+
+    if (q->snapshotting && !q->d->stopping)
+        *q->snapshotting = false;
     if (owner_failed(q, err))
         return;
 
@@ -213,6 +238,7 @@ static void begin(struct owner_request *q, const uint64_t *guests)
     if (guests)
         put_uint(&w, "guests", *guests);
     put_text_if_any(&w, "surplus_id", q->surplus_id);
+    put_text_if_any(&w, "snapshot", q->snapshot);
     if (q->force && strstr(q->entry->takes, "force"))
         put_uint(&w, "force", 1);
     if (!strcmp(method, "guest.start"))
@@ -224,7 +250,7 @@ static void begin(struct owner_request *q, const uint64_t *guests)
     operations_start_owned(q->d, &o, on_begun, q);
 }
 
-static void begin_for_guest(struct owner_request *q)
+void owner_begin_for_guest(struct owner_request *q)
 {
     begin(q, NULL);
 }
@@ -233,7 +259,33 @@ void owner_do_guest(struct daemon *d, struct rpc_call *call)
 {
     struct owner_request *q = owner_request_new(d, call);
     if (q)
-        owner_find_guest(q, begin_for_guest);
+        owner_find_guest(q, owner_begin_for_guest);
+}
+
+/* Only what `env.resize` can make again may go. */
+static void remove_node(struct owner_request *q)
+{
+    const struct env *e = envs_by_id(q->d, &q->is.env);
+    struct provision_spec spec;
+
+    if (grant_node_number(e->def.name, q->name) < 1)
+        rpc_error(q->call, VI_EAUTH, "%s is not a node, so it can't be rebuilt", q->name);
+    else if (!provision_template(e, &spec))
+        rpc_error(q->call, VI_ESTATE, "no new nodes can be made: ask the operator");
+    else
+        owner_begin_for_guest(q);
+}
+
+void owner_do_remove(struct daemon *d, struct rpc_call *call)
+{
+    struct owner_request *q = owner_request_new(d, call);
+    if (!q)
+        return;
+
+    if (envs_by_id(d, &q->is.env)->grant.may_rebuild)
+        owner_find_guest(q, remove_node);
+    else
+        rpc_error(call, VI_EAUTH, "your grant doesn't allow rebuilding: ask the operator");
 }
 
 void owner_do_env(struct daemon *d, struct rpc_call *call)

@@ -226,3 +226,28 @@ void provision_seed_drop(struct daemon *d, const struct hv_description *desc)
     if (seed_belongs_to(desc))
         unlink(path);
 }
+
+/* ---- an environment's template ---- */
+
+int provision_template_seed(struct daemon *d, const struct env *e, const struct provision_spec *s,
+                            struct seed_template *out)
+{
+    const uint8_t *hash = s->disk[s->n_disks - 1];
+    int err = images_obtain(d, hash, &e->def.id);
+
+    return err ? err : read_template(d, hash, out);
+}
+
+int provision_template_set_seed(struct daemon *d, struct env *e, struct provision_spec *s,
+                                const struct seed_template *t, char *why, size_t cap)
+{
+    uint8_t bytes[SEED_TEMPLATE_MAX];
+    int len = seed_template_encode(t, bytes);
+    int err =
+        len < 0 ? len : make_image(d, bytes, (size_t)len, true, s->disk[s->n_disks - 1], why, cap);
+    if (err)
+        return err;
+
+    len = provision_spec_encode(s, bytes, ENV_TEMPLATE_MAX);
+    return len < 0 ? len : envs_set_template(d, e, bytes, (size_t)len);
+}

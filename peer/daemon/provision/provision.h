@@ -76,6 +76,12 @@ void provision_write_env(struct daemon *d, struct vi_writer *w,
 void provision_do_env_resize(struct daemon *d, struct rpc_call *call);
 /* What `env.resize` makes new guests from. False: the environment has no template. */
 bool provision_template(const struct env *e, struct provision_spec *out);
+/* cloud.c: the seed of a template `s` with a cloud image. Reading fails as images_obtain() does. */
+struct seed_template;
+int provision_template_seed(struct daemon *d, const struct env *e, const struct provision_spec *s,
+                            struct seed_template *out);
+int provision_template_set_seed(struct daemon *d, struct env *e, struct provision_spec *s,
+                                const struct seed_template *t, char *why, size_t cap);
 struct grant_size provision_size_of(const struct provision_spec *s);
 
 /* input/sizes.c. What is 0 isn't checked. certain: more memory than any host has is refused. */

@@ -110,6 +110,11 @@ int cli_read_keys(const char *name, const char *beside, char all[ENVFILE_KEYS + 
     return err;
 }
 
+int cli_read_user_data(const char *name, const char *beside, char out[ENVFILE_USER_DATA + 1])
+{
+    return add_text("user-data", name, beside, out, ENVFILE_USER_DATA);
+}
+
 int cli_env_read_seed(struct envfile *f, const char *beside)
 {
     int err = CLI_OK;
@@ -117,7 +122,7 @@ int cli_env_read_seed(struct envfile *f, const char *beside)
     for (unsigned i = 0; !err && i < f->n_key_files; i++)
         err = cli_read_keys(f->ssh_key[i], beside, f->keys_text);
     if (!err && f->user_data[0])
-        err = add_text("user-data", f->user_data, beside, f->user_data_text, ENVFILE_USER_DATA);
+        err = cli_read_user_data(f->user_data, beside, f->user_data_text);
 
     if (!err && f->cloud.image[0] && !f->n_key_files && !f->user_data[0])
         fprintf(stderr, "violin: warning: without `ssh-key` or `user-data`, nobody can log in to a "

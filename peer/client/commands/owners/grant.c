@@ -1,20 +1,25 @@
 /* The operator's commands about owners: `env grant`, `env ungrant` and `owners`. */
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/client/commands/owners/owners.h"
 
 #define DAYS_MOST 18300
 
-const struct cli_field cli_grant_fields[] = {{"name", "environment", CLI_TEXT},
-                                             {"grant.owner", "owner", CLI_TEXT},
-                                             {"grant.keys", "keys", CLI_TEXT},
-                                             {"grant.max_guests", "nodes at most", CLI_COUNT},
-                                             {"grant.max_mib", "  memory of each", CLI_MIB},
-                                             {"grant.max_vcpus", "  vCPUs of each", CLI_COUNT},
-                                             {"grant.max_disk_mib", "  size of a disk", CLI_MIB},
-                                             {"grant.until", "until", CLI_DATE},
-                                             {"grant.ended", "  ended", CLI_YESNO},
-                                             {NULL, NULL, CLI_TEXT}};
+const struct cli_field cli_grant_fields[] = {
+    {"name", "environment", CLI_TEXT},
+    {"grant.owner", "owner", CLI_TEXT},
+    {"grant.keys", "keys", CLI_TEXT},
+    {"grant.max_guests", "nodes at most", CLI_COUNT},
+    {"grant.max_mib", "  memory of each", CLI_MIB},
+    {"grant.max_vcpus", "  vCPUs of each", CLI_COUNT},
+    {"grant.max_disk_mib", "  size of a disk", CLI_MIB},
+    {"grant.max_snapshots", "  snapshots of each", CLI_COUNT},
+    {"grant.rebuild", "may rebuild", CLI_YESNO},
+    {"grant.all_guests", "covers any guest", CLI_YESNO},
+    {"grant.until", "until", CLI_DATE},
+    {"grant.ended", "  ended", CLI_YESNO},
+    {NULL, NULL, CLI_TEXT}};
 
 static bool read_end(const char *text, uint64_t *until)
 {
@@ -30,33 +35,81 @@ static void say_if_disabled(const struct cli_client *c, const struct args *a)
         fprintf(stderr, "Owners can't log in on this host: `violin owners enable` allows it.\n");
 }
 
+static int read_lists(const struct args *a, char keys[ENVFILE_KEYS + 1], char include[CLI_TEXT_MAX])
+{
+    for (unsigned i = 0; i < a->n_listed; i++) {
+        const char *text = a->listed[i].text;
+        bool is_key = !strcmp(a->listed[i].key, "ssh-key");
+
+        if (is_key && cli_read_keys(text, NULL, keys))
+            return CLI_USAGE;
+        if (!is_key && (!text[0] || !vi_text_item(include, CLI_TEXT_MAX, ",", "%s", text)))
+            return cli_usage("`--include` needs the names of a few guests, `all` or `none`");
+    }
+    return CLI_OK;
+}
+
+static void print_names(const char *lead, const msgpack_object *names)
+{
+    char all[16384];
+
+    if (cli_length(names))
+        cli_line(2, "%s %s", lead, cli_format_value(names, CLI_TEXT, all, sizeof all));
+}
+
+static void print_granted(const msgpack_object *r)
+{
+    const msgpack_object *changes = cli_get(r, "changes");
+
+    cli_list(r, cli_grant_fields);
+    if (!changes) /* a peer of an earlier release */
+        return;
+
+    printf("\n%s\n", cli_length(changes) ? "Changes:" : "Nothing has changed.");
+    for (const msgpack_object *change = NULL; cli_each(changes, &change);)
+        cli_line(4, "  %s", cli_text_of(change));
+
+    if (!cli_length(cli_get(r, "guests")))
+        printf("The grant covers no guest yet.\n");
+    print_names("The grant covers:", cli_get(r, "guests"));
+    print_names("These stay yours, unless `--include` names them:", cli_get(r, "other_guests"));
+}
+
 static int do_grant(struct cli_client *c, struct args *a)
 {
-    uint64_t guests = 0, mib = 0, vcpus = 0, disk = 0, until = 0;
-    char keys[ENVFILE_KEYS + 1] = "";
+    uint64_t guests = 0, mib = 0, vcpus = 0, disk = 0, until = 0, snapshots = 0;
+    char keys[ENVFILE_KEYS + 1] = "", user_data[ENVFILE_USER_DATA + 1] = "",
+                             include[CLI_TEXT_MAX] = "";
+    int rebuild = a->rebuild ? config_yes(a->rebuild) : 0;
     msgpack_object r;
     if (!cli_number("`--max-guests`", a->guests, 0, 64, &guests) ||
         !cli_amount("`--max-memory`", a->max_memory, "MiB", 0, UINT32_MAX, &mib) ||
         !cli_number("`--max-vcpus`", a->vcpus, 0, 128, &vcpus) ||
         !cli_amount("`--max-disk`", a->max_disk, "MiB", 0, UINT32_MAX, &disk) ||
+        !cli_number("`--max-snapshots`", a->max_snapshots, 0, 16, &snapshots) ||
         !read_end(a->deadline, &until))
         return CLI_USAGE;
-    for (unsigned i = 0; i < a->n_listed; i++)
-        if (cli_read_keys(a->listed[i].text, NULL, keys))
-            return CLI_USAGE;
+    if (rebuild < 0)
+        return cli_usage("`%s` is not allowed for `--rebuild`: use `yes` or `no`", a->rebuild);
+    if (read_lists(a, keys, include) ||
+        (a->user_data && cli_read_user_data(a->user_data, NULL, user_data)))
+        return CLI_USAGE;
 
     const struct cli_param *p = CLI_PARAMS(
         P_TEXT("name", a->arg[0]), P_TEXT("owner", a->owner), P_TEXT("ssh_keys", keys),
         P_NUMBER_IF(a->guests, "max_guests", guests), P_NUMBER_IF(a->max_memory, "max_mib", mib),
         P_NUMBER_IF(a->vcpus, "max_vcpus", vcpus), P_NUMBER_IF(a->max_disk, "max_disk_mib", disk),
-        P_NUMBER_IF(a->deadline, "until", until));
+        P_NUMBER_IF(a->deadline, "until", until), P_TEXT_IF(include[0], "include", include),
+        P_NUMBER_IF(a->rebuild, "rebuild", rebuild > 0),
+        P_NUMBER_IF(a->max_snapshots, "max_snapshots", snapshots),
+        P_TEXT_IF(user_data[0], "user_data", user_data));
     int err = cli_order(c, a, "env.grant", p, &r);
     if (err)
         return err;
 
     cli_print_doubts(&r);
     if (!a->json)
-        cli_list(&r, cli_grant_fields);
+        print_granted(&r);
     say_if_disabled(c, a);
     return CLI_OK;
 }
@@ -83,8 +136,9 @@ static int do_owners(struct cli_client *c, struct args *a)
 
 static const struct cli_option grant_options[] = {
     CLI_VALUE("owner", 0, "NAME", owner, "The owner's name, for usage and history."),
-    CLI_VALUE("ssh-key", 0, "FILE", listed,
-              "The owner's public keys, 4 at most. It may be repeated."),
+    CLI_VALUE(
+        "ssh-key", 0, "FILE", listed,
+        "The owner's public keys, 4 at most. It may be repeated, and replaces all former keys."),
     CLI_VALUE("max-guests", 0, "N", guests,
               "The most guests beside the head; the default is their present number."),
     CLI_VALUE("max-memory", 0, "MIB", max_memory,
@@ -93,7 +147,15 @@ static const struct cli_option grant_options[] = {
     CLI_VALUE("max-disk", 0, "SIZE", max_disk,
               "The size of the largest disk, like 40G. 0 means no limit."),
     CLI_VALUE("until", 0, "TIME", deadline,
-              "The last day, like 2027-06-30, or a time like 90d; the default is `never`."),
+              "The last day, like 2027-06-30, or a time like 90d or 6mo; the default is `never`."),
+    CLI_VALUE("include", 0, "GUESTS", listed,
+              "Give the owner these guests beside the nodes and the head: up to 8 names with "
+              "commas between them, `all`, or `none`, which is the default."),
+    CLI_CHOICE("rebuild", 0, "yes|no", rebuild,
+               "Whether the owner may replace a node by a fresh one; the default is no.", "yes no"),
+    CLI_VALUE("max-snapshots", 0, "N", max_snapshots,
+              "The most snapshots that the owner may take of each guest; the default is 0."),
+    CLI_VALUE("user-data", 0, "FILE", user_data, "Give this file to cloud-init in new nodes."),
     {0}};
 
 const struct cli_command cli_env_grant_commands[] = {
@@ -102,7 +164,8 @@ const struct cli_command cli_env_grant_commands[] = {
      .what = "Give an environment an owner, or change the grant.",
      .text = "The owner can show, resize, start, stop and reboot it by ssh, and use its consoles. "
              "At the end date its guests stop, and nothing is deleted. For the same owner, options "
-             "that are left out keep their values.\n"
+             "that are left out keep their values. Another owner inherits none of them, and new "
+             "nodes no longer get the former keys and user data.\n"
              "Give other people PVH guests: the QEMU of a default cloud guest runs as root.",
      .options = grant_options,
      .fails = "this host lacks `operate`, or the guests exceed the limits already",

@@ -11,6 +11,9 @@
 #define PLAIN   "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-+" DIGITS
 #define BETWEEN " \t\r\n=,"
 
+#define DELETING                                                                                   \
+    (1U << OWNER_RESIZE | 1U << OWNER_REBUILD | 1U << OWNER_SNAPSHOT | 1U << OWNER_ROLLBACK)
+
 #define refuse(l, ...) (snprintf((l)->why, sizeof(l)->why, __VA_ARGS__), false)
 
 const char owner_help[] =
@@ -21,7 +24,11 @@ const char owner_help[] =
     "  stop [GUEST...]         shut down; --force cuts the power if need be\n"
     "  reboot [GUEST...]       reboot these guests, or all, in turn\n"
     "  console GUEST           use its console, with `ssh -t`; Ctrl-] leaves it\n"
-    "  usage [--since DAY] [--until DAY] [--csv]\n"
+    "  rebuild NODE [--yes]    delete a node with its disks, and make it anew\n"
+    "  snapshot GUEST NAME     take a snapshot of its disks; --remove deletes it\n"
+    "  snapshots GUEST         list your snapshots of it\n"
+    "  rollback GUEST NAME     discard all that it has written since; stop it first\n"
+    "  usage [--month 2027-06] [--since DAY] [--until DAY] [--csv]\n"
     "                          show CPU, memory and disk hours\n\n"
     "GUEST is a name, a node's number, or `head`. DAY is like 2027-06-30 or 7d.\n"
     "--json prints for programs. If you own several environments, add --env NAME.\n";
@@ -36,7 +43,11 @@ static const struct {
                         [OWNER_STOP] = {"stop", "stop [GUEST...]", 0, OWNER_ARGS},
                         [OWNER_REBOOT] = {"reboot", "reboot [GUEST...]", 0, OWNER_ARGS},
                         [OWNER_CONSOLE] = {"console", "console GUEST", 1, 1},
-                        [OWNER_USAGE] = {"usage", "usage", 0, 1}};
+                        [OWNER_USAGE] = {"usage", "usage", 0, 1},
+                        [OWNER_REBUILD] = {"rebuild", "rebuild NODE", 1, 1},
+                        [OWNER_SNAPSHOT] = {"snapshot", "snapshot GUEST NAME", 2, 2},
+                        [OWNER_SNAPSHOTS] = {"snapshots", "snapshots GUEST", 1, 1},
+                        [OWNER_ROLLBACK] = {"rollback", "rollback GUEST NAME", 2, 2}};
 
 struct reading {
     char *rest;
@@ -64,7 +75,9 @@ static bool take_option(struct owner_line *l, struct reading *r, const char *wor
     } options[] = {{"--help", "-h", ~0U, &r->help, NULL},
                    {"--env", "-e", ~0U, NULL, l->env},
                    {"--json", "-j", ~(1U << OWNER_CONSOLE), &l->json, NULL},
-                   {"--yes", "-y", 1U << OWNER_RESIZE, &l->yes, NULL},
+                   {"--yes", "-y", DELETING, &l->yes, NULL},
+                   {"--remove", "-r", 1U << OWNER_SNAPSHOT, &l->remove, NULL},
+                   {"--month", "", 1U << OWNER_USAGE, NULL, l->month},
                    {"--force", "-F", 1U << OWNER_STOP | 1U << OWNER_RESIZE, &l->force, NULL},
                    {"--csv", "", 1U << OWNER_USAGE, &l->csv, NULL},
                    {"--since", "", 1U << OWNER_USAGE, NULL, l->since},

@@ -17,6 +17,10 @@ enum owner_verb {
     OWNER_REBOOT,
     OWNER_CONSOLE,
     OWNER_USAGE,
+    OWNER_REBUILD,
+    OWNER_SNAPSHOT,
+    OWNER_SNAPSHOTS,
+    OWNER_ROLLBACK,
     OWNER_VERBS
 };
 
@@ -24,8 +28,9 @@ enum owner_verb {
 struct owner_line {
     enum owner_verb verb;
     char arg[OWNER_ARGS][OWNER_WORD], env[OWNER_WORD], since[OWNER_WORD], until[OWNER_WORD];
+    char month[OWNER_WORD];
     unsigned n_args, guests;
-    bool json, csv, yes, force;
+    bool json, csv, yes, force, remove;
     char why[200];
 };
 

@@ -209,6 +209,86 @@ static int resize(struct shell *s, const char *confirmed)
     return cli_confirm() ? CLI_FAILED : resize(s, surplus_id);
 }
 
+/* ---- what a grant may allow beside that ---- */
+
+static int confirm(const struct shell *s, const char *loss)
+{
+    if (s->line.yes)
+        return CLI_OK;
+    if (s->line.json || !isatty(STDIN_FILENO))
+        return cli_fail("this deletes %s of %s: add `--yes`", loss, s->guest);
+
+    fprintf(stderr, "Delete %s of %s?", loss, s->guest);
+    return cli_confirm();
+}
+
+/* 0: it is no node. */
+static unsigned node_number(const struct shell *s, const char *name)
+{
+    return is_node_or_head(s, name) ? (unsigned)strtoul(name + strlen(s->env) + 1, NULL, 10) : 0;
+}
+
+/* A resize to the present size makes the node that is missing. */
+static int rebuild(struct shell *s)
+{
+    const struct cli_param *node = CLI_PARAM("guest", s->guest);
+    unsigned size = 0;
+    int err = cli_call(s->c, "env.show", CLI_PARAM("name", s->env), &s->answer);
+    if (err)
+        return cli_ended(s->c, err);
+
+    if (!cli_is_true(&s->answer, "grant.rebuild"))
+        return cli_fail_with(VI_EAUTH, "your grant doesn't allow rebuilding: ask the operator");
+    if (!node_number(s, s->guest))
+        return cli_fail("%s is not a node, so it can't be rebuilt", s->guest);
+    if (cli_length(cli_get(&s->answer, "missing")))
+        return cli_fail("some hosts don't answer, so no node can be made: try again later");
+
+    for (const msgpack_object *g = NULL; cli_each(cli_get(&s->answer, "guests"), &g);) {
+        unsigned number = node_number(s, cli_text(g, "name"));
+        size = number > size ? number : size;
+    }
+    if (confirm(s, "the disks and snapshots"))
+        return CLI_FAILED;
+
+    err = operate(s, "guest.stop", CLI_PARAMS(P_TEXT("guest", s->guest), P_NUMBER("force", 1)));
+    if (err || (err = operate(s, "guest.remove", node)))
+        return cli_ended(s->c, err);
+
+    fprintf(stderr, "%s is deleted. If this command fails now, `resize %u` makes it anew.\n",
+            s->guest, size);
+    err = operate(s, "env.resize", CLI_PARAMS(P_TEXT("env", s->env), P_NUMBER("guests", size)));
+    return conclude(s, err, "is rebuilt");
+}
+
+static int list_snapshots(struct shell *s)
+{
+    static const struct cli_field fields[] = {
+        {"name", "SNAPSHOT", CLI_TEXT}, {"at", "TAKEN", CLI_DATE}, {NULL, NULL, CLI_TEXT}};
+    int err = cli_call(s->c, "guest.snapshots", CLI_PARAM("guest", s->guest), &s->answer);
+
+    if (!err && s->line.json)
+        cli_json(&s->answer, true);
+    else if (!err)
+        cli_table(cli_get(&s->answer, "snapshots"), fields, "no snapshots");
+    return cli_ended(s->c, err);
+}
+
+static int use_snapshot(struct shell *s)
+{
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("guest", s->guest), P_TEXT("snapshot", s->line.arg[1]));
+    bool rolls_back = s->line.verb == OWNER_ROLLBACK;
+
+    if (!rolls_back && !s->line.remove)
+        return conclude(s, operate(s, "guest.snapshot", p), "has the snapshot");
+    if (confirm(s, rolls_back ? "all writes since that snapshot" : "that snapshot"))
+        return CLI_FAILED;
+    if (rolls_back)
+        return conclude(s, operate(s, "guest.rollback", p), "is rolled back: use `start`");
+    return conclude(s, operate(s, "guest.snapshot.remove", p), "no longer has the snapshot");
+}
+
 /* ---- the operator's commands that an owner shares ---- */
 
 static int console(struct shell *s)
@@ -227,15 +307,22 @@ static int usage(struct shell *s)
                                                         .arg = {s->env},
                                                         .json = l->json,
                                                         .csv = l->csv,
+                                                        .month = l->month[0] ? l->month : NULL,
                                                         .since = l->since[0] ? l->since : NULL,
                                                         .deadline = l->until[0] ? l->until : NULL});
 }
 
 /* ---- the session ---- */
 
+static bool takes_many_guests(const struct shell *s)
+{
+    return s->line.verb == OWNER_START || s->line.verb == OWNER_STOP ||
+           s->line.verb == OWNER_REBOOT;
+}
+
 static void name_guest(struct shell *s, const char *arg)
 {
-    bool all = s->line.verb != OWNER_CONSOLE && (!strcmp(arg, "all") || !strcmp(arg, s->env));
+    bool all = takes_many_guests(s) && (!strcmp(arg, "all") || !strcmp(arg, s->env));
 
     s->guest[0] = '\0';
     if (!arg[0] || all || s->line.verb == OWNER_RESIZE)
@@ -257,6 +344,10 @@ static int run_for(struct shell *s, const char *arg)
     case OWNER_REBOOT: return s->guest[0] ? order(s, "reboot", "has rebooted") : reboot_all(s);
     case OWNER_CONSOLE: return console(s);
     case OWNER_USAGE: return usage(s);
+    case OWNER_REBUILD: return rebuild(s);
+    case OWNER_SNAPSHOTS: return list_snapshots(s);
+    case OWNER_SNAPSHOT:
+    case OWNER_ROLLBACK: return use_snapshot(s);
     default: return show(s);
     }
 }
@@ -270,6 +361,9 @@ static int run(struct shell *s, const struct cli_param *login)
     s->c->login = login;
     cli_get_text(&s->answer, "name", s->env, sizeof s->env);
     cli_print_doubts(&s->answer);
+
+    if (!takes_many_guests(s))
+        return run_for(s, s->line.arg[0]);
 
     for (unsigned i = 0; (!err || err == CLI_FAILED) && (!i || i < s->line.n_args); i++) {
         int status = run_for(s, s->line.arg[i]);

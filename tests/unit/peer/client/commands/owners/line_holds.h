@@ -23,8 +23,8 @@ static inline bool owner_line_holds(const char *text)
         if (!is_harmless(l.arg[i], text))
             return false;
     return l.verb < OWNER_VERBS && strlen(text) <= OWNER_LINE_MAX && l.n_args <= OWNER_ARGS &&
-           is_harmless(l.env, text) && is_harmless(l.since, text) && is_harmless(l.until, text) &&
-           (!l.yes || strstr(text, "-y")) &&
+           is_harmless(l.env, text) && is_harmless(l.month, text) && is_harmless(l.since, text) &&
+           is_harmless(l.until, text) && (!l.yes || strstr(text, "-y")) &&
            (l.arg[0][0] || (l.verb != OWNER_RESIZE && l.verb != OWNER_CONSOLE));
 }
 

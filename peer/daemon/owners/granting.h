@@ -1,0 +1,29 @@
+/* One call of `env.grant`, and its steps outside grants.c. */
+#ifndef PEER_OWNERS_GRANTING_H
+#define PEER_OWNERS_GRANTING_H
+
+#include "peer/daemon/owners/internal.h"
+#include "peer/daemon/provision/input/input.h"
+#include "peer/daemon/provision/seed.h"
+
+struct granting {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct vi_id env;
+    struct env_grant before, is;
+    struct objections found;
+    char keys[SEED_KEYS + 1], user_data[SEED_USER_DATA + 1]; /* "": not given */
+    unsigned n_included;
+    char included[GRANT_NAMED][HV_NAME_MAX];
+    bool reseeded;
+};
+
+/* reseed.c: takes from the template what belongs to a former owner, or to a withdrawn key. Returns
+ * 0, or an error with why. */
+int grant_reseed(struct granting *g, struct env *e, char *why, size_t cap);
+
+/* differences.c: writes the field `changes`, records each in the audit, and adds warnings of what
+ * is lost by the way. */
+void grant_tell_changes(struct granting *g, const struct env *e, struct vi_writer *w);
+
+#endif
