@@ -90,6 +90,7 @@ static void turn(struct daemon *d)
         envmove_turn(d, now);
         provision_turn(d, now);
         owners_turn(d, now);
+        usage_turn(d, now);
         guests_turn(d, now);
         images_turn(d, now);
         protect_turn(d, now); /* it may let a handover go on */

@@ -261,7 +261,7 @@ def a_grant_binds_only_visitors():
     venus.violin("guest", "stop", "tenant", "--force")
     earth.violin("env", "stop", "job")
     earth.violin("env", "grant", "job", "--owner", "ada", "--ssh-key", make_key(lab, "ada") + ".pub",
-                 "--max-memory", "128")
+                 "--max-memory", "128", "--include", "all")
     end_at(1)
     assert "has ended" in fails(earth, "guest", "start", "job-1")
     venus.violin("guest", "set", "tenant", "--memory", "256")

@@ -18,6 +18,7 @@ from sshd import make_key, read
 #   withdrawn  an owner who logged in before the grant was withdrawn
 #   nobody     a connection without a login
 #   stranger   a domain that is federated, and has guests of its own on the same host
+# `trusted` is an owner whose grant allows rebuilding and snapshots; only these further methods are tried.
 # `home` is the environment's domain, when the guest is abroad. The calls are made in this order.
 TABLE = {
     "owner.key": "owner other expired",
@@ -38,8 +39,12 @@ TABLE = {
     "guest.file": "home",
     "guest.backup": "home",
     "guest.stop": "owner home",
+    "guest.snapshot": "trusted",
+    "guest.snapshots": "trusted",
+    "guest.rollback": "trusted",
+    "guest.snapshot.remove": "trusted",
     "guest.start": "owner home",
-    "guest.remove": "home",
+    "guest.remove": "trusted home",
     "env.recall": "home",
     "guest.recall": "home",
 }
@@ -205,6 +210,26 @@ def at_home():
     call_all("expired", c)
     grant("physics", "ada", ada)
     c.finish(c.must("env.start")["operation"])
+
+
+@test
+@needs()
+def with_further_rights():
+    """they reach only the owner's own guests, and end with their withdrawal"""
+    for env in "physics", "chemistry":
+        earth.violin("env", "grant", env, "--rebuild", "yes", "--max-snapshots", "1")
+    c = login(ada)
+    c.finish(c.must("env.stop")["operation"])
+    for method in (m for m, callers in TABLE.items() if "trusted" in callers):
+        params = {"guest": "physics-1", **({"snapshot": "a"} if "snapshot" in methods()[method][1] else {})}
+        assert login(bob).ask(method, **params)[0]["code"] == NOT_ALLOWED, method
+        if operation := c.must(method, **params).get("operation"):
+            c.finish(operation)
+    c.finish(c.must("env.resize", guests=1)["operation"])
+
+    for env in "physics", "chemistry":
+        earth.violin("env", "grant", env, "--rebuild", "no", "--max-snapshots", "0")
+    assert c.ask("guest.remove", guest="physics-1")[0]["code"] == NOT_ALLOWED
 
 
 @test

@@ -198,7 +198,7 @@ def guests_that_are_no_nodes():
     h1.violin("env", "create", "mixed", "--guests", "1", *SMALL)
     h1.violin("guest", "backup", "mixed-1", archive := lab.dir + "/mixed-1.tar")
     h1.violin("guest", "restore", archive, "--name", "trial")
-    grant(f"mixed --owner dan --ssh-key {(dan := make_key(lab, 'dan'))}.pub")
+    grant(f"mixed --owner dan --ssh-key {(dan := make_key(lab, 'dan'))}.pub --include trial")
 
     said = sshd.ssh(dan, "start").stderr
     assert "`start trial`" in said and "mixed-1" not in said and not lab.where("trial"), said
@@ -242,7 +242,7 @@ def the_operator_cleans_up():
     assert "at most 1 guest" in fails(h1, f"guest restore {archive}")
     wait_for("its record", lambda: "`guest.restore` for old-2" in h1.violin("history").stdout)
     h1.violin("env", "create", "small")
-    grant(f"small --owner eve --ssh-key {lab.dir}/eve.pub --max-disk 2M")
+    grant(f"small --owner eve --ssh-key {lab.dir}/eve.pub --max-disk 2M --include all")
     assert "2 MiB for a disk" in fails(h1, f"guest restore {archive} --name copy --env small")
     h1.violin("env", "remove", "old", "--force", timeout=180)
     wait_for("its disks are gone", lambda: "old-" not in str(disks()))

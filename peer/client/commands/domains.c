@@ -73,7 +73,11 @@ static int do_federate(struct cli_client *c, struct args *a)
 
 static int do_unfederate(struct cli_client *c, struct args *a)
 {
-    int err = cli_order(c, a, "unfederate", CLI_PARAM("domain", a->arg[0]), NULL);
+    msgpack_object r;
+    int err = cli_order(c, a, "unfederate", CLI_PARAM("domain", a->arg[0]), &r);
+
+    if (!err)
+        cli_print_doubts(&r);
     if (!err && !a->json)
         printf(
             "%s is no longer trusted; its hosts lose their sessions with every member that hears "
@@ -119,6 +123,7 @@ const struct cli_command cli_domains_commands[] = {
     {.name = "unfederate",
      .args = "DOMAIN",
      .what = "Stop trusting another domain.",
-     .text = "Its hosts lose their sessions with every member of this domain.",
+     .text = "Its hosts lose their sessions with every member of this domain. Before that, the "
+             "command takes some seconds to copy what your environments have used there.",
      .ask = do_unfederate},
     {.name = NULL}};

@@ -132,6 +132,12 @@ static int do_history(struct cli_client *c, struct args *a)
     for (const msgpack_object *item = NULL; cli_each(list, &item);)
         print_record(item);
     print_summary(&r);
+    fflush(stdout);
+    if (a->arg[0] && !cli_length(list) && !a->kind && !a->since)
+        fprintf(stderr,
+                "violin: warning: nothing here is about `%s`: check the name, or ask another host "
+                "with `--host`\n",
+                a->arg[0]);
     return 0;
 }
 

@@ -79,6 +79,7 @@ static int do_revoke(struct cli_client *c, struct args *a)
         cli_order(c, a, "revoke", CLI_PARAMS(P_TEXT("host", a->arg[0]), P_TEXT("why", a->why)), &r);
     if (err || a->json)
         return err;
+    cli_print_doubts(&r);
     if (cli_get(&r, "peer"))
         printf("%s (%.8s) is revoked; every peer that hears of it ends its sessions with it\n",
                a->arg[0], cli_text(&r, "peer"));

@@ -44,7 +44,6 @@ void authority_write_member(struct daemon *d, struct vi_writer *w, const struct 
 vi_time authority_renew_at(const struct daemon *d);
 void authority_do_cert(struct daemon *d, struct rpc_call *call);
 void authority_do_cert_renew(struct daemon *d, struct rpc_call *call);
-void authority_do_revoke(struct daemon *d, struct rpc_call *call);
 void authority_do_revocations(struct daemon *d, struct rpc_call *call);
 void authority_do_delegate(struct daemon *d, struct rpc_call *call);
 void authority_do_rollover(struct daemon *d, struct rpc_call *call);
@@ -63,5 +62,11 @@ int authority_open(struct daemon *d, char *why, size_t cap);
 void authority_load(struct daemon *d);
 void authority_turn(struct daemon *d, vi_time now);
 void authority_free(struct daemon *d);
+
+/* issue.c. who: a member's name, or the beginning of its id. */
+bool authority_find_host(struct daemon *d, const char *who, struct vi_id *peer);
+/* Returns 0, or a vi_err with why. */
+int authority_revoke(struct daemon *d, const char *who, const char *text, struct vi_id *peer,
+                     char *why, size_t cap);
 
 #endif

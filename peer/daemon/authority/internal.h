@@ -69,8 +69,6 @@ const char *authority_issuer(struct daemon *d, bool delegated, const struct cert
 /* issue.c */
 /* The operator's commands. who is a member's name or the beginning of its id. Each returns 0, or a
  * vi_err with a sentence in why. */
-int authority_revoke(struct daemon *d, const char *who, const char *text, struct vi_id *peer,
-                     char *why, size_t cap);
 int authority_delegate(struct daemon *d, const char *who, uint32_t caps, vi_time ttl,
                        struct vi_id *peer, char *why, size_t cap);
 int authority_rollover(struct daemon *d, vi_time overlap, char *why, size_t cap);

@@ -107,6 +107,17 @@ static int find_member(struct daemon *d, const char *text, struct wanted *w, cha
     return w->found ? VI_EEXIST : VI_ENOTFOUND;
 }
 
+bool authority_find_host(struct daemon *d, const char *who, struct vi_id *peer)
+{
+    struct wanted w;
+    char why[200];
+    if (find_member(d, who, &w, why, sizeof why))
+        return false;
+
+    *peer = w.id;
+    return true;
+}
+
 /* ---- revocations ---- */
 
 /* Signs with the authority's key if it is on this host, else with this host's delegation. The

@@ -103,18 +103,6 @@ static void answer_peer(struct rpc_call *call, int err, const char *why, const s
     rpc_end(call);
 }
 
-void authority_do_revoke(struct daemon *d, struct rpc_call *call)
-{
-    char who[128], text[256], why[400] = "";
-    struct vi_id peer;
-    int err;
-    if (!rpc_param_text(call, "host", true, who, sizeof who) ||
-        !rpc_param_text(call, "why", false, text, sizeof text))
-        return;
-    err = authority_revoke(d, who, text, &peer, why, sizeof why);
-    answer_peer(call, err, why, &peer);
-}
-
 void authority_do_revocations(struct daemon *d, struct rpc_call *call)
 {
     const struct blocklist *b = &d->keyring->revoked;

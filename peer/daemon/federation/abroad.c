@@ -11,12 +11,17 @@ bool abroad_is_ours(const struct daemon *d, const struct env *e)
     return e && !e->removed && !strcmp(e->def.home, d->me.cert.domain);
 }
 
+static bool is_given_up(struct daemon *d, const struct env *e, const char *domain)
+{
+    return !env_allows(&e->def, domain) || !federation_find(d, domain);
+}
+
 static bool may_have(struct daemon *d, const struct federation_host *h, const struct env *e)
 {
     for (unsigned i = 0; i < h->said.n; i++)
         if (!memcmp(e->def.id.b, h->said.envs[i], ENV_TAG_SIZE))
             return abroad_is_ours(d, e) &&
-                   (env_allows(&e->def, h->cert.domain) || h->said.version > e->migration.lost);
+                   (!is_given_up(d, e, h->cert.domain) || h->said.version > e->migration.lost);
     return false;
 }
 
@@ -42,7 +47,7 @@ bool abroad_next(struct daemon *d, const struct env *e, unsigned *pos, struct ab
 
         *out = (struct abroad_host){.id = h->id, .absent = h->absent};
         memcpy(out->domain, h->cert.domain, sizeof out->domain);
-        out->given_up = !env_allows(&of->def, out->domain) || !federation_find(d, out->domain);
+        out->given_up = is_given_up(d, of, out->domain);
         return true;
     }
     return false;

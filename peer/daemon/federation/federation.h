@@ -27,6 +27,8 @@ struct federation_domain {
 struct federation_domain *federation_find(struct daemon *d, const char *domain);
 struct federation_domain *federation_find_key(struct daemon *d, const struct vi_id *key);
 bool federation_knows(struct daemon *d, const char *domain);
+/* Returns 0, or a vi_err with why. */
+int federation_unfederate(struct daemon *d, const char *domain, char *why, size_t cap);
 /* Does this domain trust any other? */
 bool federation_any(const struct daemon *d);
 /* The i-th place of the table, up to FEDERATION_DOMAINS; see `used`. */
@@ -101,7 +103,6 @@ void federation_self(struct daemon *d, const struct gossip_event *ev);
 void federation_do_domains(struct daemon *d, struct rpc_call *call);
 void federation_do_federation_card(struct daemon *d, struct rpc_call *call);
 void federation_do_federate(struct daemon *d, struct rpc_call *call);
-void federation_do_unfederate(struct daemon *d, struct rpc_call *call);
 void federation_do_env_allow(struct daemon *d, struct rpc_call *call);
 
 /* ---- for peer/daemon/peer.c: opening, the turn, closing ---- */

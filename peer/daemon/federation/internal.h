@@ -136,7 +136,6 @@ void federation_take_trust(struct daemon *d, const uint8_t *bytes, size_t len);
  * it. Each returns 0, or a vi_err with a sentence in why. */
 int federation_federate(struct daemon *d, const struct federation_card *card,
                         const struct federation_limits *limits, char *why, size_t cap);
-int federation_unfederate(struct daemon *d, const char *domain, char *why, size_t cap);
 /* Signs trust records again that a host which joins now would not believe: signed by a revoked host
  * or under a retired authority, or naming a retired authority of the other domain. Does nothing on
  * a host that may not federate. */

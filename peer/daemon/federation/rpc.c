@@ -143,15 +143,14 @@ void federation_do_federate(struct daemon *d, struct rpc_call *call)
     rpc_end(call);
 }
 
-void federation_do_unfederate(struct daemon *d, struct rpc_call *call)
+static bool has_to_do_with(struct daemon *d, const struct env *e, const char *domain)
 {
-    char domain[CERT_NAME_MAX + 1], why[400] = "";
-    int err;
-    if (!rpc_param_text(call, "domain", true, domain, sizeof domain))
-        return;
-    err = federation_unfederate(d, domain, why, sizeof why);
-    if (!rpc_failed(call, err, why))
-        rpc_answer_nothing(call);
+    struct abroad_host h;
+
+    for (unsigned pos = 0; e && abroad_next(d, e, &pos, &h);)
+        if (!strcmp(h.domain, domain))
+            return true;
+    return e && env_allows(&e->def, domain);
 }
 
 void federation_do_env_allow(struct daemon *d, struct rpc_call *call)
@@ -163,9 +162,20 @@ void federation_do_env_allow(struct daemon *d, struct rpc_call *call)
         !rpc_param_text(call, "domain", true, domain, sizeof domain) ||
         !rpc_param_uint(call, "allow", 1, &allow) || !rpc_param_uint(call, "lost", 1, &lost))
         return;
+
+    bool is_slip = !allow && !has_to_do_with(d, envs_by_name(d, name), domain);
     err = envs_allow(d, name, domain, allow, why, sizeof why);
     if (!err && lost && !allow)
         err = abroad_lose(d, envs_by_name(d, name), domain, why, sizeof why);
-    if (!rpc_failed(call, err, why))
-        rpc_answer_nothing(call);
+    if (rpc_failed(call, err, why))
+        return;
+
+    struct vi_writer *w = rpc_begin_map(call);
+    if (is_slip) {
+        snprintf(why, sizeof why, "%s wasn't allowed in a domain `%s`, and has no guests there",
+                 name, domain);
+        put_array_of(w, "warnings", 1);
+        vi_write_str(w, why);
+    }
+    rpc_end(call);
 }

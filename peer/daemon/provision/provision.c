@@ -224,10 +224,14 @@ bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t c
 
     for (unsigned pos = 0; abroad_next(d, e, &pos, &h);)
         if (h.given_up || h.absent) {
-            snprintf(why, cap,
-                     "guests of it may be out of reach in %.24s: recall them, or use `violin env "
-                     "deny %s %.24s --lost`",
-                     h.domain, e->def.name, h.domain);
+            int len = snprintf(why, cap,
+                               "guests of it may be out of reach in %s: recall them, or use "
+                               "`violin env deny %s %s --lost`",
+                               h.domain, e->def.name, h.domain);
+            if ((size_t)len >= cap) /* the command must stay whole */
+                snprintf(why, cap,
+                         "if its guests abroad are lost, use `violin env deny %s %s --lost`",
+                         e->def.name, h.domain);
             return true;
         }
     return abroad_say_silent(d, e, why, cap) || envs_say_absent(d, e, why, cap);

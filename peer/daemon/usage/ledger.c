@@ -1,4 +1,5 @@
-/* Books this host's usage by environment, owner and day, stores it, and tells it to members. */
+/* Books this host's usage by environment, owner, guest and day, stores it, and tells it to members.
+ */
 #include "peer/daemon/usage/internal.h"
 
 #include <stdio.h>
@@ -6,14 +7,14 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
+#include "peer/daemon/federation/visitors.h"
 
 #define STORE_EVERY  VI_MIN         /* a power cut loses so much */
 #define STORE_SOON   (3 * VI_SEC)   /* after a guest has come or gone */
 #define DISKS_WAIT   (30 * VI_SEC)  /* for the first list of disks */
 #define PENDING_MOST (32 * ENV_MAX) /* while the store fails; further days are lost */
 #define ROWS_AT_ONCE 2000           /* that are read for one page */
-
-_Static_assert(32 + USAGE_PAGE_ROWS * USAGE_ROW_MAX <= CALL_BODY_MAX, "a page is one answer");
 
 struct pending {
     uint32_t day;
@@ -105,16 +106,28 @@ static struct pending *pending_of(struct usage *u, const struct usage_row *accou
     return &all[u->n++];
 }
 
-static void book(struct daemon *d, const struct meter_sample *s, const struct env *e,
-                 struct usage_amount used, uint64_t disk_kb)
+/* Another domain learns no name of a guest that this one has put on its network. */
+static struct usage_row account_of(struct daemon *d, const struct env *e, const struct vi_id *guest,
+                                   const char *name)
 {
-    struct usage *u = d->usage;
     struct usage_row account = {.env = e->def.id};
-    vi_time span = meter_span(&u->meter, s);
+    bool is_at_home = !strcmp(e->def.home, d->me.cert.domain);
 
     memcpy(account.name, e->def.name, sizeof account.name);
     memcpy(account.home, e->def.home, sizeof account.home);
-    snprintf(account.owner, sizeof account.owner, "%s", envs_owner(e));
+    if (grant_covers(&e->grant, e->def.name, name))
+        snprintf(account.owner, sizeof account.owner, "%s", envs_owner(e));
+    if (vi_text_is_utf8(name) && (is_at_home || visitor_env(d, guest) == e))
+        snprintf(account.guest, sizeof account.guest, "%s", name);
+    return account;
+}
+
+static void book(struct daemon *d, const struct meter_sample *s, struct usage_row account,
+                 struct usage_amount used, uint64_t disk_kb)
+{
+    struct usage *u = d->usage;
+    vi_time span = meter_span(&u->meter, s);
+
     if (u->meter.disk_kb) /* else the stored meter may be much older than the disks */
         used.disk_mib_s = (double)disk_kb / 1024 * (double)span / VI_SEC;
 
@@ -150,7 +163,7 @@ static uint64_t count_running(struct daemon *d, const struct meter_sample *s)
             continue;
 
         uint64_t kb = primary_kb(d, g->disks, g->n_disks);
-        book(d, s, e, meter_used(&d->usage->meter, s, g), kb);
+        book(d, s, account_of(d, e, &g->uuid, g->name), meter_used(&d->usage->meter, s, g), kb);
         all += kb;
     }
     return all;
@@ -170,14 +183,13 @@ static uint64_t count_stopped(struct daemon *d, const struct meter_sample *s)
         const struct env *e = envs_by_id(d, &g->is.env);
         uint64_t kb = e ? primary_kb(d, is.disks, is.n_disks) : 0;
         if (kb)
-            book(d, s, e, (struct usage_amount){0}, kb);
+            book(d, s, account_of(d, e, &g->is.uuid, g->is.name), (struct usage_amount){0}, kb);
         all += kb;
     }
     return all;
 }
 
-/* A sync must not add to a guest's downtime. */
-static bool guest_migrates(const struct daemon *d)
+bool usage_sync_disturbs(const struct daemon *d)
 {
     struct handover_view v;
 
@@ -205,7 +217,7 @@ void usage_count(struct daemon *d)
     }
     u->meter.disk_kb = disk_kb;
 
-    if (s.at >= u->store_at + (guest_migrates(d) ? STORE_EVERY : 0)) {
+    if (s.at >= u->store_at + (usage_sync_disturbs(d) ? STORE_EVERY : 0)) {
         u->store_at = s.at + STORE_EVERY;
         (void)store_all(d);
     }
@@ -214,32 +226,36 @@ void usage_count(struct daemon *d)
 /* ---- telling ---- */
 
 /* False: the page is full. */
-static bool add_to_page(struct usage_page *p, const struct usage_row *row)
+static bool add_to_page(struct usage_page *p, const struct usage_question *q, struct usage_row *row)
 {
+    if (!q->by_guest)
+        row->guest[0] = '\0';
+
     if (p->n && usage_same_account(&p->row[p->n - 1], row))
         usage_add(&p->row[p->n - 1].used, &row->used, 1);
-    else if (p->n < USAGE_PAGE_ROWS)
+    else if (p->n < usage_rows_in_page(q))
         p->row[p->n++] = *row;
     else
         return false;
     return true;
 }
 
-int usage_own_page(struct daemon *d, const struct usage_question *q, uint8_t *out)
+int usage_stored_page(struct daemon *d, enum store_kind kind, usage_filter *counts,
+                      const struct usage_question *q, uint8_t *out)
 {
     struct usage_page p = {.n = 0};
     struct usage_row row;
     unsigned read = 0;
     bool full = false;
-    int err = vi_id_is_zero(&q->after) ? store_all(d) : 0;
-    if (err)
-        return err;
 
-    struct store_rows r = store_rows_after(d->store, STORE_USAGE, &q->after, ROWS_AT_ONCE);
+    struct store_rows r = store_rows_after(d->store, kind, &q->after, ROWS_AT_ONCE);
     for (; store_next(&r); read++) {
-        if (!full && !decode_as(usage_row, &row, r.value, r.len) &&
-            usage_is_asked(q, &row, usage_day_of(&r.key)))
-            full = !add_to_page(&p, &row);
+        uint32_t day = usage_day_of(&r.key);
+        bool is_in_time = day >= q->first && day <= q->last;
+
+        if (!full && is_in_time && !decode_as(usage_row, &row, r.value, r.len) &&
+            usage_is_asked(q, &row, day) && (!counts || counts(d, &row)))
+            full = !add_to_page(&p, q, &row);
         if (!full)
             p.next = r.key;
     }
@@ -247,4 +263,10 @@ int usage_own_page(struct daemon *d, const struct usage_question *q, uint8_t *ou
     if (!full && read < ROWS_AT_ONCE)
         p.next = (struct vi_id){0};
     return r.err ? r.err : encode_as(usage_page, &p, out, CALL_BODY_MAX);
+}
+
+int usage_own_page(struct daemon *d, const struct usage_question *q, uint8_t *out)
+{
+    int err = vi_id_is_zero(&q->after) ? store_all(d) : 0;
+    return err ? err : usage_stored_page(d, STORE_USAGE, NULL, q, out);
 }

@@ -27,6 +27,17 @@ void usage_add(struct usage_amount *to, const struct usage_amount *a, double par
     to->disk_mib_s += a->disk_mib_s * part;
 }
 
+bool usage_raise(struct usage_amount *to, const struct usage_amount *a)
+{
+    bool rises = a->cpu_s > to->cpu_s || a->memory_mib_s > to->memory_mib_s ||
+                 a->disk_mib_s > to->disk_mib_s;
+
+    to->cpu_s = fmax(to->cpu_s, a->cpu_s);
+    to->memory_mib_s = fmax(to->memory_mib_s, a->memory_mib_s);
+    to->disk_mib_s = fmax(to->disk_mib_s, a->disk_mib_s);
+    return rises;
+}
+
 vi_time meter_span(const struct usage_meter *m, const struct meter_sample *s)
 {
     bool rebooted = !vi_id_equal(&m->boot, &s->boot);

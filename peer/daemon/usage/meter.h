@@ -17,6 +17,8 @@ struct usage_amount {
     double cpu_s, memory_mib_s, disk_mib_s;
 };
 void usage_add(struct usage_amount *to, const struct usage_amount *a, double part);
+/* Raises each amount of `to` that is lower than that of `a`. Returns whether there was one. */
+bool usage_raise(struct usage_amount *to, const struct usage_amount *a);
 
 struct usage_meter {
     struct vi_id boot; /* zero: it has never had a sample */

@@ -10,13 +10,11 @@
 #include "peer/base/text.h"
 
 #define LINES_MOST   16384
-#define PAGES_MOST   8192         /* of one host */
-#define ABROAD_WAIT  (8 * VI_SEC) /* another domain may wait for a silent host itself */
-#define EXPORTS_EACH 2            /* that are gathered for one domain at a time */
+#define EXPORTS_EACH 2 /* that are gathered for one domain at a time */
 #define HOUR_S       3600.0
 #define GIB_HOUR     (1024 * HOUR_S)
 
-enum grouping { BY_ENVIRONMENT, BY_OWNER, BY_DOMAIN };
+enum grouping { BY_ENVIRONMENT, BY_OWNER, BY_DOMAIN, BY_GUEST };
 
 struct line {
     struct usage_row is;
@@ -26,7 +24,9 @@ struct line {
 struct source {
     struct vi_id id, after;
     unsigned pages;
-    bool alive;
+    bool alive, knows_no_guests;
+    enum usage_subject subject;
+    struct usage_row copy;           /* the sum so far of the account that it is telling */
     char domain[ENV_DOMAIN_MAX];     /* that it represents; "": it is a member */
     char missing[USAGE_MISSING_MAX]; /* hosts of that domain */
     vi_time asked;
@@ -40,8 +40,9 @@ struct report {
     struct usage_question question;
     enum grouping by;
     bool overflows;
-    unsigned n_lines, n_sources;
-    struct line *line; /* sorted */
+    unsigned n_lines, n_sources, n_copies;
+    struct usage_row *copy; /* the largest of each account */
+    struct line *line;      /* sorted */
     struct source *source;
 };
 
@@ -52,6 +53,7 @@ static int compare(const struct line *a, const struct line *b)
     int c = strcmp(a->is.name, b->is.name);
 
     c = c ? c : strcmp(a->is.home, b->is.home);
+    c = c ? c : strverscmp(a->is.guest, b->is.guest);
     c = c ? c : strcmp(a->is.owner, b->is.owner);
     c = c ? c : strcmp(a->domain, b->domain);
     return c ? c : vi_id_compare(&a->is.env, &b->is.env);
@@ -61,7 +63,11 @@ static struct line grouped(enum grouping by, const struct usage_row *row, const 
 {
     struct line l = {.is = *row};
 
-    if (by != BY_ENVIRONMENT) {
+    l.is.host = (struct vi_id){0};
+    l.is.domain[0] = '\0';
+    if (by != BY_GUEST)
+        l.is.guest[0] = '\0';
+    if (by == BY_OWNER || by == BY_DOMAIN) {
         l.is.env = (struct vi_id){0};
         l.is.name[0] = '\0';
     }
@@ -93,11 +99,54 @@ static void add_row(struct report *r, const struct usage_row *row, const char *d
     r->line = all;
 }
 
+/* Several members have copies of an account, and each may tell it in several pages. */
+static void take_copy(struct report *r, struct source *s, const struct usage_row *row)
+{
+    if (usage_same_account(&s->copy, row))
+        usage_add(&s->copy.used, &row->used, 1);
+    else
+        s->copy = *row;
+
+    for (unsigned i = 0; i < r->n_copies; i++)
+        if (usage_same_account(&r->copy[i], row)) {
+            (void)usage_raise(&r->copy[i].used, &s->copy.used);
+            return;
+        }
+
+    struct usage_row *all =
+        r->n_copies < LINES_MOST ? realloc(r->copy, (r->n_copies + 1) * sizeof *all) : NULL;
+    r->overflows |= !all;
+    if (!all)
+        return;
+    r->copy = all;
+    all[r->n_copies++] = s->copy;
+}
+
+/* A member may know of a retirement before this host does. */
+static bool was_asked_itself(const struct report *r, const struct usage_row *copy)
+{
+    for (const struct source *s = r->source; s < r->source + r->n_sources; s++)
+        if (copy->domain[0] ? !strcmp(s->domain, copy->domain) : vi_id_equal(&s->id, &copy->host))
+            return true;
+    return false;
+}
+
+static void add_copies(struct report *r)
+{
+    for (unsigned i = 0; i < r->n_copies; i++) {
+        const struct usage_row *copy = &r->copy[i];
+
+        if (!was_asked_itself(r, copy))
+            add_row(r, copy, copy->domain[0] ? copy->domain : r->d->me.cert.domain);
+    }
+}
+
 /* ---- the result ---- */
 
 static void write_line(struct vi_writer *w, const struct line *l)
 {
     vi_open_map(w);
+    put_text_if_any(w, "guest", l->is.guest);
     put_text_if_any(w, "environment", l->is.name);
     if (l->is.name[0])
         put_id(w, "id", &l->is.env);
@@ -122,6 +171,8 @@ static void answer_client(void *state)
 {
     struct report *r = state;
     char name[CERT_NAME_MAX + 1];
+
+    add_copies(r);
     if (r->overflows) {
         rpc_error(r->call, VI_EFULL, "the report has too many rows: ask for fewer days");
         return;
@@ -132,6 +183,7 @@ static void answer_client(void *state)
     for (unsigned i = 0; i < r->n_lines; i++)
         write_line(w, &r->line[i]);
 
+    put_flag(w, "no_such_environment", r->question.name[0] && !r->n_lines);
     put_array(w, "missing");
     for (unsigned i = 0; i < r->n_sources; i++) {
         struct source *s = &r->source[i];
@@ -148,32 +200,56 @@ static void answer_client(void *state)
 
 /* ---- asking ---- */
 
+/* Returns whether the host is asked again. */
+static bool take_error(const struct report *r, struct source *s, int err)
+{
+    if (err == VI_EPROTO && s->subject == USAGE_RETIRED) { /* its release keeps no copies */
+        s->why = NULL;
+    } else if (err == VI_EPROTO && r->question.by_guest && !s->knows_no_guests) {
+        s->knows_no_guests = true;
+        return true;
+    } else if (err == VI_EUNSUPPORTED || err == VI_EREFUSED) {
+        s->why = roster_reply_text(ROSTER_OLDER);
+    } else if (err == VI_EIO) {
+        s->why = "can't use its store";
+    }
+    return err == VI_ETIMEDOUT && s->domain[0] && daemon_now() - s->asked < USAGE_ABROAD_WAIT;
+}
+
+static void take_row(struct report *r, struct source *s, const struct usage_row *row)
+{
+    const char *own = r->d->me.cert.domain;
+
+    if (s->subject == USAGE_RETIRED)
+        take_copy(r, s, row);
+    else if (!s->domain[0])
+        add_row(r, row, own);
+    else if (!strcmp(row->home, own) && usage_is_asked(&r->question, row, r->question.first))
+        add_row(r, row, s->domain);
+}
+
+/* A member is asked for its own rows, and then for its copies. */
 static bool take_page(void *state, unsigned host, int err, const uint8_t *body, size_t len)
 {
     struct report *r = state;
     struct source *s = &r->source[host];
     struct usage_page p;
-
-    if (err == VI_ETIMEDOUT && s->domain[0] && daemon_now() - s->asked < ABROAD_WAIT)
-        return true;
-    if (err == VI_EUNSUPPORTED || err == VI_EREFUSED)
-        s->why = roster_reply_text(ROSTER_OLDER);
-    if (err == VI_EIO)
-        s->why = "can't use its store";
     if (err || decode_as(usage_page, &p, body, len))
-        return false;
+        return take_error(r, s, err);
 
     for (unsigned i = 0; i < p.n; i++)
-        if (!s->domain[0])
-            add_row(r, &p.row[i], r->d->me.cert.domain);
-        else if (!strcmp(p.row[i].home, r->d->me.cert.domain) &&
-                 usage_is_asked(&r->question, &p.row[i], r->question.first))
-            add_row(r, &p.row[i], s->domain);
+        take_row(r, s, &p.row[i]);
     memcpy(s->missing, p.missing, sizeof s->missing);
     s->after = p.next;
-    if (vi_id_is_zero(&p.next))
-        s->why = NULL;
-    return s->why && ++s->pages < PAGES_MOST;
+    if (!vi_id_is_zero(&p.next))
+        return ++s->pages < USAGE_PAGES_MOST;
+
+    if (s->subject == USAGE_OWN && !s->domain[0]) {
+        s->subject = USAGE_RETIRED;
+        return true;
+    }
+    s->why = NULL;
+    return false;
 }
 
 static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
@@ -188,9 +264,11 @@ static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t ou
     do {
         q.after = s->after;
         q.page = s->pages;
+        q.subject = s->subject;
+        q.by_guest &= !s->knows_no_guests;
         if (!vi_id_equal(to, &r->d->me.id))
             return s->alive ? encode_as(usage_question, &q, out, CALL_BODY_MAX) : GATHER_SKIP;
-        n = usage_own_page(r->d, &q, out);
+        n = usage_answer_member(r->d, to, &q, out);
     } while (take_page(r, host, n < 0 ? n : 0, out, (size_t)n));
     return GATHER_SKIP;
 }
@@ -227,16 +305,14 @@ static void list_sources(struct report *r)
 static void list_domains(struct report *r)
 {
     for (unsigned i = 0; i < FEDERATION_DOMAINS; i++) {
-        const struct federation_domain *f = federation_domain_at(r->d, i);
         unsigned at = r->n_sources;
-        struct vi_id representative;
-        if (!f->used || f->trust.withdrawn || !f->view.version)
+        struct pull_order other;
+        if (!usage_address_domain(federation_domain_at(r->d, i), &other))
             continue;
 
-        cert_peer_id(&representative, f->view.rep.ed);
-        add_source(r, &representative, true);
+        add_source(r, &other.host, true);
         if (at < r->n_sources)
-            memcpy(r->source[at].domain, f->trust.with.domain, ENV_DOMAIN_MAX);
+            memcpy(r->source[at].domain, other.domain, ENV_DOMAIN_MAX);
     }
 }
 
@@ -245,6 +321,7 @@ static void release(void *state)
     struct report *r = state;
     free(r->line);
     free(r->source);
+    free(r->copy);
 }
 
 /* ---- for other domains ---- */
@@ -255,6 +332,8 @@ static void export_done(void *state)
     struct usage_export *x = r->export;
     const char *domain = r->d->me.cert.domain;
     char name[CERT_NAME_MAX + 1];
+
+    add_copies(r);
     bool named = !r->overflows;
 
     for (unsigned i = 0; i < r->n_sources; i++)
@@ -287,17 +366,19 @@ static void export_begin(struct daemon *d, struct usage_export *x, const struct 
     free(x->line);
     *x = (struct usage_export){.ticket = q->ticket, .asked = daemon_now(), .gathering = true};
     memcpy(x->home, q->home, sizeof x->home);
-    *r = (struct report){.d = d, .export = x, .question = *q};
+    *r = (struct report){
+        .d = d, .export = x, .question = *q, .by = q->by_guest ? BY_GUEST : BY_ENVIRONMENT};
     list_sources(r);
     gather_begin(r, r->n_sources);
 }
 
-static int export_page(struct usage_export *x, unsigned page, uint8_t *out)
+static int export_page(struct usage_export *x, const struct usage_question *q, uint8_t *out)
 {
+    unsigned rows = usage_rows_in_page(q);
     struct usage_page p = {.n = 0};
 
     x->asked = daemon_now();
-    for (unsigned i = page * USAGE_PAGE_ROWS; i < x->n && p.n < USAGE_PAGE_ROWS; i++)
+    for (unsigned i = q->page * rows; i < x->n && p.n < rows; i++)
         p.row[p.n++] = x->line[i].is;
     p.next.b[0] = p.n > 0;
     if (!p.n)
@@ -313,7 +394,7 @@ static int answer_domain(struct daemon *d, const struct usage_question *q, uint8
     for (struct usage_export *x = all; x < all + USAGE_EXPORTS; x++) {
         bool theirs = !strcmp(x->home, q->home);
         if (theirs && x->ticket == q->ticket)
-            return x->gathering ? CALL_LATER : export_page(x, q->page, out);
+            return x->gathering ? CALL_LATER : export_page(x, q, out);
 
         gathering += theirs && x->gathering;
         if (!x->gathering && (!oldest || x->asked < oldest->asked))
@@ -334,8 +415,8 @@ int usage_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body
     struct cert c;
     int err = decode_as(usage_question, &q, body, len);
     if (err || net_is_member(d, from))
-        return err ? err : usage_own_page(d, &q, out);
-    if (!net_foreign(d, from, &c))
+        return err ? err : usage_answer_member(d, from, &q, out);
+    if (!net_foreign(d, from, &c) || q.subject != USAGE_OWN)
         return VI_EAUTH;
 
     snprintf(q.home, sizeof q.home, "%s", c.domain);
@@ -355,7 +436,7 @@ static bool read_day(struct rpc_call *call, const char *key, uint32_t *day)
 
 static bool read_grouping(struct rpc_call *call, enum grouping *by)
 {
-    static const char *const words[] = {"environment", "owner", "domain"};
+    static const char *const words[] = {"environment", "owner", "domain", "guest"};
     char text[DAEMON_NAME];
     if (!rpc_param_text(call, "by", false, text, sizeof text))
         return false;
@@ -363,9 +444,9 @@ static bool read_grouping(struct rpc_call *call, enum grouping *by)
     for (*by = 0; *by < ARRAY_SIZE(words); ++*by)
         if (!text[0] || !strcmp(text, words[*by]))
             return true;
-    return rpc_refuse(call, VI_EINVAL,
-                      "usage can't be added up by `%s`: use `environment`, `owner` or `domain`",
-                      text);
+    return rpc_refuse(
+        call, VI_EINVAL,
+        "usage can't be added up by `%s`: use `environment`, `owner`, `domain` or `guest`", text);
 }
 
 /* An earlier environment of the same name may have been somebody else's. */
@@ -419,6 +500,7 @@ void usage_do_usage(struct daemon *d, struct rpc_call *call)
         gather_cancel(r);
         return;
     }
+    r->question.by_guest = r->by == BY_GUEST;
     r->question.ticket = vi_rng_u64(&d->rng);
     list_sources(r);
     list_domains(r);

@@ -12,6 +12,12 @@ void usage_count(struct daemon *d);
 /* Stores what is counted, and frees the state. */
 void usage_close(struct daemon *d);
 
+/* copies.c */
+void usage_turn(struct daemon *d, vi_time now);
+
+/* parting.c: `revoke` and `unfederate`, after a last copy of the hours there. */
+rpc_method usage_do_revoke, usage_do_unfederate;
+
 /* report.c */
 /* CALL_USAGE. Another domain gets only what its own environments have used. */
 int usage_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,

@@ -5,9 +5,15 @@
 #include <time.h>
 
 #include "peer/base/text.h"
+#include "peer/daemon/net/call.h"
 
 #define AMOUNT_MAX (INT64_C(1) << 62)
+#define GUEST_AT   6
 #define DAY_AT     (VI_ID_SIZE - 4)
+#define PAGE_HEAD  32 /* bytes */
+
+_Static_assert((CALL_BODY_MAX - PAGE_HEAD) / USAGE_ROW_MAX == USAGE_PAGE_ROWS,
+               "a page is one answer");
 
 /* clang-format off */
 const struct codec usage_row_codec = CODEC(usage_row, CODEC_UNBOUNDED, F_TUPLE(
@@ -18,6 +24,8 @@ const struct codec usage_row_codec = CODEC(usage_row, CODEC_UNBOUNDED, F_TUPLE(
     F_ROUNDED(usage_row, used.cpu_s, 1000000, AMOUNT_MAX),
     F_ROUNDED(usage_row, used.memory_mib_s, 10, AMOUNT_MAX),
     F_ROUNDED(usage_row, used.disk_mib_s, 10, AMOUNT_MAX),
+    F_OPTIONAL(F_NAME(usage_row, guest, vi_text_is_utf8),
+        F_OPTIONAL(F_BYTES(usage_row, host), F_NAME(usage_row, domain, vi_text_is_utf8))),
     F_LATER));
 
 const struct codec usage_question_codec = CODEC(usage_question, CODEC_UNBOUNDED, F_TUPLE(
@@ -28,7 +36,9 @@ const struct codec usage_question_codec = CODEC(usage_question, CODEC_UNBOUNDED,
     F_BYTES(usage_question, env),
     F_TEXT(usage_question, name),
     F_TEXT(usage_question, home),
-    F_OPTIONAL(F_ANY(usage_question, ticket), F_UINT(usage_question, page, UINT16_MAX))));
+    F_OPTIONAL(F_ANY(usage_question, ticket), F_UINT(usage_question, page, UINT16_MAX),
+        F_OPTIONAL(F_BOOL(usage_question, by_guest),
+                   F_UINT(usage_question, subject, USAGE_COPY_ME)))));
 
 const struct codec usage_page_codec = CODEC(usage_page, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(1),
@@ -40,7 +50,26 @@ const struct codec usage_page_codec = CODEC(usage_page, CODEC_UNBOUNDED, F_TUPLE
 
 bool usage_same_account(const struct usage_row *a, const struct usage_row *b)
 {
-    return vi_id_equal(&a->env, &b->env) && !strcmp(a->owner, b->owner);
+    return vi_id_equal(&a->env, &b->env) && !strcmp(a->owner, b->owner) &&
+           !strcmp(a->guest, b->guest) && vi_id_equal(&a->host, &b->host) &&
+           !strcmp(a->domain, b->domain);
+}
+
+unsigned usage_rows_in_page(const struct usage_question *q)
+{
+    unsigned row = USAGE_ROW_MAX + (q->by_guest ? USAGE_GUEST_MAX : 0U) +
+                   (q->subject == USAGE_RETIRED ? USAGE_SOURCE_MAX : 0U);
+
+    return (CALL_BODY_MAX - PAGE_HEAD) / row;
+}
+
+static void mix_into(struct vi_id *key, unsigned from, const struct vi_id *id, const char *name)
+{
+    struct vi_id hash;
+
+    vi_id_hash(&hash, "violin usage in detail", id, sizeof *id, name, strlen(name));
+    for (unsigned i = from; i < DAY_AT; i++)
+        key->b[i] ^= hash.b[i];
 }
 
 struct vi_id usage_key(const struct usage_row *r, uint32_t day)
@@ -48,6 +77,11 @@ struct vi_id usage_key(const struct usage_row *r, uint32_t day)
     struct vi_id key;
 
     vi_id_hash(&key, "violin usage", &r->env, sizeof r->env, r->owner, strlen(r->owner));
+    if (r->domain[0] || !vi_id_is_zero(&r->host))
+        mix_into(&key, 0, &r->host, r->domain);
+    if (r->guest[0])
+        mix_into(&key, GUEST_AT, &r->env, r->guest);
+
     for (unsigned i = VI_ID_SIZE; i-- > DAY_AT; day >>= 8)
         key.b[i] = (uint8_t)day;
     return key;

@@ -6,7 +6,9 @@
 #include "peer/daemon/usage/meter.h"
 
 #define USAGE_OWNER_MAX   65
-#define USAGE_ROW_MAX     230 /* bytes */
+#define USAGE_ROW_MAX     230 /* bytes, without the following */
+#define USAGE_GUEST_MAX   66  /* that a guest's name adds */
+#define USAGE_SOURCE_MAX  84  /* that a copy adds */
 #define USAGE_MISSING_MAX 200
 #define USAGE_PAGE_ROWS   4
 
@@ -15,14 +17,26 @@ struct usage_row {
     struct vi_id env;
     char name[ENV_NAME_MAX], home[ENV_DOMAIN_MAX], owner[USAGE_OWNER_MAX];
     struct usage_amount used;
+    char guest[HV_NAME_MAX]; /* "": it isn't known, or wasn't asked for */
+    /* Of a copy: the host or the domain that has counted it. */
+    struct vi_id host;
+    char domain[ENV_DOMAIN_MAX];
 };
 bool usage_same_account(const struct usage_row *a, const struct usage_row *b);
 
-/* The store has a row for each day, counted from 1970 in UTC. Those of an account are adjacent. */
+/* The store has a row for each day, counted from 1970 in UTC. Those of an account are adjacent, and
+ * so are accounts that differ only in the guest. */
 struct vi_id usage_key(const struct usage_row *r, uint32_t day);
 uint32_t usage_day_of(const struct vi_id *key);
 /* Reads a date such as 2026-12-01. */
 bool usage_parse_day(const char *text, uint32_t *day);
+
+/* These numbers are sent. */
+enum usage_subject {
+    USAGE_OWN,
+    USAGE_RETIRED, /* the copies of hosts and domains that can't be asked any more */
+    USAGE_COPY_ME  /* the asker may be switched off soon; the answer is empty */
+};
 
 struct usage_question {
     struct vi_id after;   /* a key */
@@ -34,7 +48,12 @@ struct usage_question {
      * isn't used. */
     uint64_t ticket;
     unsigned page;
+    /* Earlier releases refuse a question that uses these. */
+    bool by_guest;
+    enum usage_subject subject;
 };
+/* How many rows of its answer fit into a page. */
+unsigned usage_rows_in_page(const struct usage_question *q);
 bool usage_is_asked(const struct usage_question *q, const struct usage_row *r, uint32_t day);
 
 /* Sums over the days. An account may go on in the next page. */

@@ -124,7 +124,12 @@ static int set_allowed(struct cli_client *c, const struct args *a, bool allow)
 {
     const struct cli_param *p = CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("domain", a->arg[1]),
                                            P_NUMBER("allow", allow), P_FLAG("lost", a->force));
-    return cli_order(c, a, "env.allow", p, NULL);
+    msgpack_object r;
+    int err = cli_order(c, a, "env.allow", p, &r);
+
+    if (!err)
+        cli_print_doubts(&r);
+    return err;
 }
 
 static int do_allow(struct cli_client *c, struct args *a)

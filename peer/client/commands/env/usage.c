@@ -3,12 +3,13 @@
 #include <string.h>
 #include <strings.h>
 #include <time.h>
+#include <unistd.h>
 
+#include "peer/client/cli/dates.h"
 #include "peer/client/commands/internal.h"
 
-#define DATE_TEXT 16
-
-static const struct cli_field columns[] = {{"environment", "ENVIRONMENT", CLI_TEXT},
+static const struct cli_field columns[] = {{"guest", "GUEST", CLI_TEXT},
+                                           {"environment", "ENVIRONMENT", CLI_TEXT},
                                            {"owner", "OWNER", CLI_TEXT},
                                            {"home", "HOME", CLI_TEXT},
                                            {"domain", "RAN IN", CLI_TEXT},
@@ -59,7 +60,9 @@ static int print_report(const struct args *a, const msgpack_object *report)
     bool by_owner = a->by && !strcmp(a->by, "owner"), by_domain = a->by && !strcmp(a->by, "domain");
     struct cli_field fields[sizeof columns / sizeof *columns] = {0}, *to = fields;
 
-    for (const struct cli_field *f = columns + (by_domain ? 2 : by_owner); f->key; f++)
+    if (a->by && !strcmp(a->by, "guest"))
+        *to++ = columns[0];
+    for (const struct cli_field *f = columns + 1 + (by_domain ? 2 : by_owner); f->key; f++)
         if (!by_owner || strcmp(f->key, "domain"))
             *to++ = *f;
     if (a->json)
@@ -73,48 +76,73 @@ static int print_report(const struct args *a, const msgpack_object *report)
     for (const msgpack_object *m = NULL; cli_each(missing, &m);)
         fprintf(stderr, "warning: %s %s, so its usage is missing\n", cli_text(m, "host"),
                 cli_text(m, "why"));
+
+    bool is_unknown = cli_is_true(report, "no_such_environment");
+    if (is_unknown)
+        fprintf(
+            stderr,
+            "violin: warning: no environment `%s` exists, or has used anything in that time%s\n",
+            a->arg[0], is_month(a->arg[0]) ? ": a month needs `--month`" : "");
+    if (a->strict && (is_unknown || cli_length(missing)))
+        return cli_fail("the report is incomplete");
     return CLI_OK;
 }
 
-/* A date stays as it was typed, whatever the local zone is. */
-static bool read_date(const char *option, const char *text, char out[DATE_TEXT])
+static bool is_month(const char *text)
 {
-    struct tm tm = {0};
-    uint64_t ago;
-    if (!text)
-        return true;
+    struct date_span span;
+    return date_read(text, true, time(NULL), &span) && span.last - span.first > 27 * 86400;
+}
 
-    const char *end = strptime(text, "%Y-%m-%d", &tm);
-    if (!end || *end) {
-        if (!cli_since(option, text, &ago))
-            return false;
-        localtime_r(&(time_t){time(NULL) - (time_t)ago}, &tm);
-    }
-    return strftime(out, DATE_TEXT, "%Y-%m-%d", &tm) > 0;
+static bool read_days(const struct args *a, char since[CLI_DAY_TEXT], char until[CLI_DAY_TEXT])
+{
+    if (!a->month)
+        return cli_day("`--since`", a->since, false, since) &&
+               cli_day("`--until`", a->deadline, true, until);
+
+    if (a->since || a->deadline)
+        cli_usage("use either `--month`, or `--since` and `--until`");
+    else if (!is_month(a->month))
+        cli_usage("`%s` is not a month: use one like 2026-12, December or \"last month\"",
+                  a->month);
+    else
+        return cli_day("`--month`", a->month, false, since) &&
+               cli_day("`--month`", a->month, true, until);
+    return false;
 }
 
 static int do_usage(struct cli_client *c, struct args *a)
 {
-    char since[DATE_TEXT] = "", until[DATE_TEXT] = "";
+    char since[CLI_DAY_TEXT] = "", until[CLI_DAY_TEXT] = "";
     msgpack_object r;
     if (a->csv && a->json)
         return cli_usage("use either `--csv` or `--json`");
-    if (!read_date("`--since`", a->since, since) || !read_date("`--until`", a->deadline, until))
+    if (!read_days(a, since, until))
         return CLI_USAGE;
 
     int err = cli_call(c, "usage",
                        CLI_PARAMS(P_TEXT("env", a->arg[0]), P_TEXT("by", a->by),
                                   P_TEXT("since", since), P_TEXT("until", until)),
                        &r);
-    return err ? err : print_report(a, &r);
+    if (err)
+        return err;
+
+    if ((since[0] || until[0]) && isatty(STDERR_FILENO))
+        fprintf(stderr, "From %s to %s, in whole days of UTC:\n",
+                since[0] ? since : "the beginning", until[0] ? until : "today");
+    return print_report(a, &r);
 }
 
 static const struct cli_option options[] = {
-    CLI_CHOICE("by", 0, "WHAT", by, "Add up by `environment` (the default), `owner` or `domain`.",
-               "environment owner domain"),
+    CLI_CHOICE("by", 0, "WHAT", by,
+               "Add up by `environment` (the default), `owner`, `domain` or `guest`.",
+               "environment owner domain guest"),
     CLI_VALUE("since", 'I', "DAY", since,
               "Begin with this day, like 2026-12-01, yesterday or 30d."),
     CLI_VALUE("until", 0, "DAY", deadline, "End with this day, which counts."),
+    CLI_VALUE("month", 0, "MONTH", month,
+              "Show one month, like 2026-12, December or \"last month\"."),
+    CLI_FLAG("strict", 0, strict, "Fail if a host or domain is missing, or ENV matches nothing."),
     CLI_FLAG("csv", 0, csv, "Print CSV, for a spreadsheet."),
     {0}};
 
@@ -124,7 +152,8 @@ const struct cli_command cli_usage_commands[] = {
      .what = "Show CPU, memory and disk hours.",
      .text = "All hosts are asked, and a warning names each one that is missing. Days begin at "
              "midnight UTC. Without `--since`, all that was ever recorded counts, also of removed "
-             "environments.",
+             "environments, revoked hosts and former partners.",
+     .fails = "with `--strict`: the report is incomplete",
      .options = options,
      .ask = do_usage},
     {.name = NULL}};

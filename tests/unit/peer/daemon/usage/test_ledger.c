@@ -99,6 +99,11 @@ const char *envs_owner(const struct env *e)
     return e->grant.owner;
 }
 
+const struct env *visitor_env(struct daemon *d, const struct vi_id *guest)
+{
+    return envs_by_id(d, guest);
+}
+
 struct kept_guest *keeper_next(const struct keeper *k, unsigned *pos)
 {
     while (*pos < GUESTS)
@@ -137,8 +142,11 @@ static void look(struct site *s)
         r->kind = here ? DISK_TRUE : g->other;
         r->sectors = mib_of(g) * 2048ULL;
         if (!g->off && !s->booting && (here || g->migrates))
-            s->guests.guest[s->guests.n++] = (struct hv_guest){
-                .uuid = g->kept.is.uuid, .incoming = !here, .n_disks = 1, .disks = {g->disk}};
+            s->guests.guest[s->guests.n++] = (struct hv_guest){.uuid = g->kept.is.uuid,
+                                                               .name = {(char)('a' + (g - guests))},
+                                                               .incoming = !here,
+                                                               .n_disks = 1,
+                                                               .disks = {g->disk}};
     }
     usage_count(&s->d);
 }
