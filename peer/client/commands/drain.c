@@ -19,7 +19,7 @@ static const struct cli_option drain_options[] = {
     CLI_FLAG("empty", 0, empty,
              "As `--wait`, but also fail if anything is left that a drain doesn't take: a guest "
              "that Violin doesn't manage, one that is off and that no host takes, or the primary "
-             "copy of a disk."),
+             "copy of a disk, or the only copy of an image that `env resize` needs."),
     {0}};
 static const struct cli_option leave_options[] = {
     CLI_VALUE("within", 't', "TIME", deadline,
@@ -58,6 +58,24 @@ static void show_left(const msgpack_object *r)
         printf("and %u more: `violin drain` on that host shows all\n", n - named);
 }
 
+/* Returns the number of guests that a rule keeps here. out may be NULL. */
+static unsigned advise_on_rules(const msgpack_object *r, FILE *out)
+{
+    unsigned n = 0;
+
+    for (const msgpack_object *g = NULL; cli_each(cli_get(r, "guests"), &g);) {
+        const char *why = cli_text(g, "why_here"), *name = cli_text(g, "name");
+        if (strncmp(why, "rule ", 5) || n++ >= NAMED || !out)
+            continue;
+
+        fprintf(out, "A rule keeps %s here. To break it once:  violin migrate %s HOST --force\n",
+                name, name);
+        fprintf(out, "To drop it:  violin env rule ENV --remove %.*s\n", (int)strcspn(why + 5, " "),
+                why + 5);
+    }
+    return n;
+}
+
 static void show(const msgpack_object *r)
 {
     const char *host = cli_text(r, "host");
@@ -80,7 +98,7 @@ static void show(const msgpack_object *r)
         printf(", until %s", cli_shown(r, "deadline", CLI_DATE));
     printf("\n");
     cli_table(cli_get(r, "guests"), staying_fields, "");
-    if (cli_is_true(r, "stuck"))
+    if (!advise_on_rules(r, stdout) && cli_is_true(r, "stuck"))
         printf("no guest could leave for two minutes: `violin plan --without %s` shows what would "
                "make room\n",
                host);
@@ -121,18 +139,22 @@ static void say_stuck(struct cli_client *c, const msgpack_object *r)
     vi_text_add(c->error, sizeof c->error, ", and it still has %s",
                 n ? names : "guests that aren't known");
     cli_print_error(c);
-    print_commands(c, host);
+    if (!n || advise_on_rules(r, NULL) < guests_of(r))
+        print_commands(c, host);
     fprintf(stderr, "The draining goes on until `violin undrain`.\n");
     fprintf(stderr, "`violin guests` on %s shows all that keeps a guest there.\n", host);
 }
 
-static int is_empty(const msgpack_object *r)
+static int is_empty(struct cli_client *c, const struct args *a, const msgpack_object *r)
 {
-    if (cli_get(r, "left_here") && cli_get_number(r, "left_here", 0) < 1)
-        return CLI_OK;
+    const char *host = cli_text(r, "host");
+    double left = cli_get_number(r, "left_here", -1);
+    if (left < 0)
+        return cli_fail("the host is drained, but doesn't tell whether it is empty");
 
-    return cli_fail("the host is drained, but %s",
-                    cli_get(r, "left_here") ? "not empty" : "doesn't tell whether it is empty");
+    left += cli_name_last_images(c, host, a->json ? stderr : stdout);
+    fflush(stdout);
+    return left > 0 ? cli_fail("the host is drained, but not empty") : CLI_OK;
 }
 
 struct emptying {
@@ -160,8 +182,8 @@ static int wait_for_it(struct cli_client *c, const struct args *a)
     msgpack_object r;
     int err = cli_await(c, show_draining, &(struct emptying){a->json, UINT32_MAX}, &r);
     if (!err)
-        return a->empty ? is_empty(&r) : CLI_OK;
-    if (c->code != VI_ETIMEDOUT || !cli_is_true(&r, "stuck"))
+        return a->empty ? is_empty(c, a, &r) : CLI_OK;
+    if (c->code != VI_ETIMEDOUT || !(cli_is_true(&r, "stuck") || cli_is_true(&r, "ruled_out")))
         return cli_ended(c, err);
 
     say_stuck(c, &r);
@@ -273,9 +295,9 @@ const struct cli_command cli_drain_commands[] = {
              "shorter time is left. Another host obeys only a host that may operate, admit or "
              "revoke; see `violin delegate`.",
      .options = drain_options,
-     .fails =
-         "the host refused; or with `--wait`: no guest could leave for two minutes, or `violin "
-         "undrain` ended the draining; or with `--empty`: something is left on the host",
+     .fails = "the host refused; or with `--wait`: no guest could leave for two minutes, rules "
+              "keep all that are left, or `violin "
+              "undrain` ended the draining; or with `--empty`: something is left on the host",
      .ask = do_drain},
     {.name = "undrain",
      .args = "[HOST]",

@@ -50,12 +50,13 @@ static bool living_has_some(struct cli_client *c, const char *who, const char *i
 
     tells = cli_get(r, "left_here") != NULL;
     if (tells && cli_get_number(r, "guests_here", 0) + cli_get_number(r, "left_here", 0) < 1)
-        return false;
+        return cli_name_last_images(c, id, stderr) > 0;
     fprintf(stderr, "violin: these are on %s, and leave the domain with it:\n", who);
     name_all(r, "guests", "guests_here", "a guest of an environment");
     name_all(r, "left", "left_here", NULL);
     if (!tells)
         fprintf(stderr, "  any guests that are off, and their disks: it doesn't tell of these\n");
+    (void)cli_name_last_images(c, id, stderr);
     return true;
 }
 

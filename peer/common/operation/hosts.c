@@ -12,13 +12,16 @@ static void on_draining(struct operation *o, const struct operation_answer *a)
         return;
 
     op_counts(o, first - vi_field_number(a->is, "guests_here"), first);
-    if (!vi_field_flag(a->is, "stuck"))
+    bool ruled_out = vi_field_flag(a->is, "ruled_out");
+    if (!vi_field_flag(a->is, "stuck") && !ruled_out)
         o->until = a->now + STUCK_MAX;
 
     if (vi_field_flag(a->is, "drained"))
         op_done(o);
     else if (!vi_field_flag(a->is, "draining"))
         op_fail(o, VI_ECANCELED, "`violin undrain` ended the draining");
+    else if (a->now >= o->until && ruled_out)
+        op_fail(o, VI_ETIMEDOUT, "rules let no further guest leave %s", op_text(a->is, "host"));
     else if (a->now >= o->until)
         op_fail(o, VI_ETIMEDOUT, "no guest could leave %s for two minutes", op_text(a->is, "host"));
     else

@@ -45,6 +45,7 @@ static void write_file(struct daemon *d, struct vi_writer *w, const struct image
     put_uint(w, "size", f->size);
     put_text(w, "state", state_of(f));
     put_text(w, "path", f->path);
+    put_flag(w, "in_template", envs_template_has(d, f->hash));
     put_number(w, "used_at", (double)f->used / 1e6);
     if (by) {
         char users[IMAGE_USERS_NAMED * (HV_NAME_MAX + 2) + 24];

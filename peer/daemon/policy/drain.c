@@ -46,9 +46,40 @@ void policy_drain_close(struct daemon *d, bool closed)
 
 /* ---- why a guest is still here ---- */
 
+static bool is_witness(const struct daemon *d, const struct vi_id *host)
+{
+    struct gossip_summary s;
+    struct policy_load load;
+
+    return gossip_summary_get(d->gossip, daemon_now(), host, &s) &&
+           policy_summary_decode(&load, s.bytes, s.len);
+}
+
+/* Do rules bar it from all other hosts, so that waiting is in vain? A host that is away may return,
+ * the guests of a rule `together` follow each other, and another domain may take them all. */
+static bool is_ruled_out(struct daemon *d, const struct hv_guest *g, char rule[POLICY_RULE_TEXT])
+{
+    const struct env *e = envs_of_guest(d, g);
+    struct gossip_member m;
+    bool barred = false;
+    if (!e || host_is_moving(d, &g->uuid) || (e->def.n_allowed && !d->orders->drain_within))
+        return false;
+
+    for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);) {
+        if (m.self || keyring_revoked(d->keyring, &m.id) || is_witness(d, &m.id))
+            continue;
+
+        barred = places_rules_against(d, e, &g->uuid, &m.id, rule) &&
+                 !strstr(rule, policy_rule_kind_text(POLICY_RULE_TOGETHER));
+        if (!barred)
+            break;
+    }
+    return barred;
+}
+
 static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size_t cap)
 {
-    char elsewhere[DRAINWORD_WHY];
+    char elsewhere[DRAINWORD_WHY], rule[POLICY_RULE_TEXT];
     bool stuck;
     const char *why = policy_drain_why(d->policy, daemon_now(), &g->uuid, &stuck);
     const char *failed = stuck ? NULL : why;
@@ -73,6 +104,8 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
         why = "pinned by the configuration of this host";
     else if (g->awaits_scan)
         why = HV_AWAITS_SCAN;
+    else if (is_ruled_out(d, g, rule))
+        why = rule;
     else if (!s.view.running || guest_is_ending(&s)) {
         snprintf(out, cap, "it is %s, and only running guests migrate",
                  s.state == STATUS_OFF ? "shut down" : guest_state_name(s.state));
@@ -114,6 +147,9 @@ static void add_off(struct daemon *d, struct drainword *w)
 
 static void fill(struct daemon *d, struct drainword *w)
 {
+    char rule[POLICY_RULE_TEXT];
+    unsigned ruled_out = 0;
+
     memset(w, 0, sizeof *w);
     w->draining = d->orders->drain_until != 0;
     w->within = d->orders->drain_within;
@@ -123,6 +159,7 @@ static void fill(struct daemon *d, struct drainword *w)
         if (!envs_of_guest(d, g))
             continue;
         w->guests++;
+        ruled_out += w->draining && is_ruled_out(d, g, rule);
         if (w->n == DRAINWORD_GUESTS)
             continue;
         snprintf(w->guest[w->n].name, sizeof w->guest[w->n].name, "%s", g->name);
@@ -132,6 +169,7 @@ static void fill(struct daemon *d, struct drainword *w)
     add_off(d, w);
     add_standby_copies(d, w);
     w->drained = host_drained(d);
+    w->ruled_out = ruled_out && ruled_out == w->guests;
     w->stuck = w->draining && !w->drained && daemon_now() - d->orders->left_at > STUCK_FOR;
 }
 
@@ -161,7 +199,7 @@ static void warn(struct daemon *d, unsigned here)
     static struct drainword w;
     vi_time wall = vi_clock_wall(), left = d->orders->drain_until - wall,
             near = (d->orders->drain_until - d->orders->drain_since) / 5;
-    char list[160] = "";
+    char list[150] = "";
     near = d->orders->drain_since && near < NEAR_MOST ? near : NEAR_MOST;
     if (!here || d->orders->drain_until <= NO_DEADLINE || left > near) {
         daemon_warn(d, WARN_DRAIN, NULL);
@@ -169,7 +207,8 @@ static void warn(struct daemon *d, unsigned here)
     }
     fill(d, &w);
     for (unsigned i = 0; i < w.n && i < 2; i++)
-        vi_text_item(list, sizeof list, ", ", "%.24s (%.45s)", w.guest[i].name, w.guest[i].why);
+        if (!vi_text_item(list, sizeof list, ", ", "%s (%s)", w.guest[i].name, w.guest[i].why))
+            vi_text_item(list, sizeof list, ", ", "%s", w.guest[i].name);
     if (left > 0)
         daemon_warn(d, WARN_DRAIN,
                     "this host should be empty in %lld min, and %u guest(s) are still here: %s; "
@@ -249,6 +288,7 @@ static void answer(struct rpc_call *call, const char *host, const struct drainwo
     if (x->deadline_s)
         put_number(w, "deadline", (double)x->deadline_s);
     put_flag(w, "stuck", x->stuck);
+    put_flag(w, "ruled_out", x->ruled_out);
     put_uint(w, "guests_here", x->guests);
     write_list(w, "guests", x);
     if (left) {

@@ -15,7 +15,7 @@ const struct codec drainword_order_codec = CODEC(drainword_order, CODEC_UNBOUNDE
 static const struct codec answer_codec = CODEC(drainword, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(VERSION),
     F_FLAGS(255, F_BOOL(drainword, draining), F_BOOL(drainword, drained),
-        F_BOOL(drainword, within), F_BOOL(drainword, stuck)),
+        F_BOOL(drainword, within), F_BOOL(drainword, stuck), F_BOOL(drainword, ruled_out)),
     F_UINT(drainword, deadline_s, UINT64_C(1) << 36),
     F_UINT(drainword, guests, 100000),
     F_LIST(drainword, guest, n, F_TUPLE(

@@ -28,6 +28,7 @@ struct drainword_order {
 struct drainword {
     bool draining, drained, within;
     bool stuck;          /* no guest could leave for minutes; the previous release doesn't tell */
+    bool ruled_out;      /* rules bar all guests that are left from all other hosts */
     uint64_t deadline_s; /* wall clock, seconds since 1970; 0: none */
     unsigned guests;     /* that are still on the host */
     unsigned n;          /* of these, listed below */
