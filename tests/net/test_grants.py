@@ -1,0 +1,187 @@
+#!/usr/bin/env python3
+"""What a grant covers and allows, a change of owner, mistaken end dates, and the questions before deleting."""
+import os
+import pty
+import re
+import subprocess
+import time
+
+from harness import main, needs, part, test
+from lab import Lab, call, run, wait_for
+from seeds import disk_file, read_seed
+from sshd import make_key, read
+
+lab = Lab(hosts=2, settings={"settle-time": 0, "mode": "observe"})
+h1, h2 = lab.hosts
+ada, bob, cy = (make_key(lab, name) + ".pub" for name in ("ada", "bob", "cy"))
+SMALL = "--kernel vmlinuz --memory 64 --disk 4M"
+
+
+def do(line, h=h1):
+    return h.order(*line.split())
+
+
+def write(name, data):
+    with open(path := f"{lab.dir}/{name}", "wb") as f:
+        f.write(data)
+    return path
+
+
+def owner(key, line, status=0):
+    """Runs the command that sshd would force."""
+    allowed = run(h1.program, "-s", h1.socket + ".owners", "owner-keys", *read(key).split()[:2]).stdout
+    r = run(*re.search('command="(.*)"', allowed)[1].split(), env={**os.environ, "SSH_ORIGINAL_COMMAND": line},
+            check=False, timeout=200)
+    assert r.returncode == status, r
+    return r.stdout + r.stderr
+
+
+def at_terminal(line, typed, status):
+    ours, theirs = pty.openpty()
+    os.write(ours, typed)
+    r = subprocess.run([h1.program, "-c", h1.conf, *line.split()], stdin=theirs, capture_output=True, text=True,
+                       timeout=200)
+    os.close(ours)
+    os.close(theirs)
+    assert r.returncode == status, r
+    return r.stderr
+
+
+def guests():
+    return {g["name"]: g for g in h1.json("guest", "list")["guests"]}
+
+
+def form():
+    """two hosts with a kernel and a cloud image"""
+    lab.form()
+    do("image add " + write("vmlinuz", b"a kernel"))
+    do("image add " + write("debian", os.urandom(510) + b"\x55\xaa" + bytes((1 << 20) - 512)))
+    for h in lab.hosts:
+        wait_for("load is known", lambda: all("mode" in m for m in h.json("members")))
+
+
+part("first", form)
+
+
+@test
+@needs()
+def the_operators_guest_stays_the_operators():
+    """unless it is named; and after a real lapse, guests wait for `start`"""
+    do(f"env create physics --guests 1 {SMALL}")
+    bridge = h1.json("env", "show", "physics")["bridge"]
+    h1.sim(f"create name=files memory=256 mac=00:16:3e:00:01:01 bridge={bridge}")
+    wait_for("it is listed", lambda: guests()["files"]["environment"])
+    said = do(f"env grant physics --owner ada --ssh-key {ada} --max-memory 128").stdout
+    assert "covers: physics-1\n" in said and "names them: files\n" in said, said
+    assert "files" not in owner(ada, "show") and "no guest" in owner(ada, "reboot files", 1)
+
+    assert "no guest `flies`" in do("env grant physics --max-memory 0 --include files --include flies").stderr
+    assert "files" in owner(ada, "show")
+    audit = do("history physics --kind audit").stdout
+    assert "max-memory of 128 MiB is removed" in audit and run("ssh-keygen", "-lf", ada).stdout.split()[1] in audit
+
+    assert "as seconds" in do("env grant physics --include none --until 5").stderr
+    wait_for("the node stops", lambda: guests()["physics-1"]["state"] == "off", 180)
+    assert "stay off" in do("env grant physics --until 6mo").stderr
+    for h in lab.hosts:
+        wait_for("the warning ends", lambda: "grant" not in str(h.status()["warnings"]))
+    assert lab.where("files") and guests()["physics-1"]["state"] == "off"
+    do("env ungrant physics")
+
+
+@test
+@needs()
+def a_new_owner():
+    """new nodes have nothing of the former one, also if another host has the seed"""
+    def opens_for():
+        seed = str(read_seed(disk_file(lab, "cloud-1-xvdb")))
+        return [key for key in (ada, bob, cy) if read(key).split()[1] in seed] + re.findall("of-ada|of-bob", seed)
+
+    def script(name):
+        return write(name, f"#!/bin/sh\necho {name}\n".encode())
+
+    do("drain host1")
+    do("image fetch debian", h2)
+    do(f"env create cloud --guests 1 --cloud debian --memory 256 --ssh-key {ada} --user-data {script('of-ada')}", h2)
+    do("undrain host1")
+    wait_for("host1 has the template",
+             lambda: "no template" not in do(f"env grant cloud --owner ada --ssh-key {ada}").stderr)
+    assert "doesn't allow" in owner(ada, "rebuild 1 --yes", 1) and opens_for() == [ada, "of-ada"]
+
+    said = do(f"env grant cloud --owner bob --ssh-key {bob} --rebuild yes").stderr
+    assert "files of ada" in said and "former user data" in said, said
+    assert "add `--yes`" in owner(bob, "rebuild 1", 1)
+    owner(bob, "rebuild 1 --yes")
+    assert opens_for() == [bob]
+
+    do(f"env grant cloud --ssh-key {cy} --user-data {script('of-bob')}")
+    owner(cy, "rebuild 1 --yes")
+    assert opens_for() == [cy, "of-bob"]
+
+    do("env ungrant cloud")
+    assert "new nodes get the keys" in do(f"env grant cloud --owner ada --ssh-key {ada}").stdout
+    do("env ungrant cloud")
+
+
+@test
+@needs()
+def an_owners_snapshots():
+    """are limited, and apart from the operator's and the next owner's"""
+    do(f"env create snap --guests 1 {SMALL}")
+    do("guest snapshot snap-1 nightly")
+    do(f"env grant snap --owner ada --ssh-key {ada} --max-snapshots 1")
+    owner(ada, "snapshot 1 before")
+    assert "at most 1" in owner(ada, "snapshot 1 more", 1)
+    assert "before" in (listed := owner(ada, "snapshots 1")) and "nightly" not in listed
+    assert "no snapshot" in owner(ada, "snapshot 1 nightly --remove --yes", 1)
+    assert "isn't off" in owner(ada, "rollback 1 before --yes", 1)
+    owner(ada, "stop 1")
+    owner(ada, "rollback 1 before --yes")
+
+    do(f"env grant snap --owner bob --ssh-key {bob} --max-snapshots 1")
+    assert "no snapshot" in owner(bob, "rollback 1 before --yes", 1)
+    do("env ungrant snap")
+
+
+@test
+@needs()
+def questions():
+    """a no keeps the data, and a script's silence doesn't hang"""
+    do(f"env create old --guests 2 {SMALL}")
+    do("env stop old")
+    do("disk create spare 4M")
+    fewer = write("old.env", b"name = old\nguests = 1\nkernel = vmlinuz\nmemory = 64\ndisk = 4M\n")
+    for line, named in (("env remove old", "old-2 on host"), ("guest remove old-2", "old-2-xvda"),
+                        (f"env apply {fewer}", "old-2"), ("disk remove spare", "all data"),
+                        ("image remove debian", "debian")):
+        said = at_terminal(line, b"n\n", 1)
+        assert named in said and "nothing was done" in said, said
+
+    at_terminal("guest remove old-2", b"y\n", 0)
+    assert "Go on?" not in at_terminal("disk remove spare --yes", b"", 0)
+    assert "Go on?" in at_terminal("env remove old", b"", 0) and "old-1" not in guests()
+
+
+@test
+@needs()
+def a_missed_extension():
+    """the host that was cut off stops its guest, and starts it again, also after a restart"""
+    do(f"env create late --guests 2 --spread {SMALL}")
+    there = next(g for g in ("late-1", "late-2") if lab.where(g) == [h2])
+    do(f"env grant late --owner ada --ssh-key {ada} --until 30m")
+    until = h1.json("env", "show", "late")["grant"]["until"]
+    wait_for("host2 knows", lambda: h2.json("env", "show", "late")["grant"]["until"] == until)
+    h2.stop()
+    h2.link(False)
+    call(h1.socket, "env.grant", {"name": "late", "until": until + 86400 * 30})
+
+    h2.start({"VIOLIN_CLOCK": str(until - int(time.time()) - 6)})
+    wait_for("it stops", lambda: not lab.where(there), 180)
+    h2.stop()
+    h2.link(True)
+    h2.start({"VIOLIN_CLOCK": "1900"})
+    wait_for("it runs again", lambda: lab.where(there) == [h2], 180)
+
+
+with lab:
+    main()
