@@ -43,7 +43,7 @@ PUBLIC = {
     "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"convert.h", "jobs.h", "keeper.h", "manifest.h", "may_run.h", "record.h", "settings.h", "status.h"},
     "peer/daemon/guests": {"guests.h"},
     "peer/daemon/federation": {"federation.h", "abroad.h", "visitors.h"},
-    "peer/daemon/envmove": {"envmove.h", "quota.h", "recall.h"}, "peer/daemon/provision": {"provision.h", "input.h", "deleted.h"},
+    "peer/daemon/envmove": {"envmove.h", "quota.h", "recall.h"}, "peer/daemon/provision": {"provision.h", "input.h", "deleted.h", "seed.h"},
     "peer/daemon/disks": {"disks.h"}, "peer/daemon/policy": {"policy.h"}, "peer/daemon/power": {"power.h"}, "peer/daemon/answers": {"answers.h"}, "peer/daemon/service": {"service.h"},
     "peer/daemon/protect": {"protect.h"}, "peer/daemon/sleep": {"sleep.h"}, "peer/daemon/remote": {"remote.h"}, "policy/sleep": set(),
     "peer/daemon/snapshots": {"snapshots.h"}, "peer/daemon/backup": {"backup.h"}, "peer/daemon/usage": {"usage.h"},

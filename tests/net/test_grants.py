@@ -102,7 +102,8 @@ def a_new_owner():
 
     do("drain host1")
     do("image fetch debian", h2)
-    do(f"env create cloud --guests 1 --cloud debian --memory 256 --ssh-key {ada} --user-data {script('of-ada')}", h2)
+    create = f"env create cloud --guests 1 --cloud debian --memory 256 --ssh-key {ada} --user-data {script('of-ada')}"
+    do(create, h2)
     do("undrain host1")
     wait_for("host1 has the template",
              lambda: "no template" not in do(f"env grant cloud --owner ada --ssh-key {ada}").stderr)
@@ -111,6 +112,7 @@ def a_new_owner():
     said = do(f"env grant cloud --owner bob --ssh-key {bob} --rebuild yes").stderr
     assert "files of ada" in said and "former user data" in said, said
     assert "add `--yes`" in owner(bob, "rebuild 1", 1)
+    do(create)
     owner(bob, "rebuild 1 --yes")
     assert opens_for() == [bob]
 
@@ -159,7 +161,8 @@ def questions():
 
     at_terminal("guest remove old-2", b"y\n", 0)
     assert "Go on?" not in at_terminal("disk remove spare --yes", b"", 0)
-    assert "Go on?" in at_terminal("env remove old", b"", 0) and "old-1" not in guests()
+    assert "Go on?" in at_terminal("env remove old", b"", 0)
+    wait_for("its guest is gone", lambda: "old-1" not in guests())
 
 
 @test

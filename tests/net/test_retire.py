@@ -107,7 +107,8 @@ def a_federation_ends():
     before = bill()
     do("unfederate venus")
     assert bill() == before
-    do("env resize db 2")
+    do("env resize db 0 --yes")
+    do("env resize db 1")
     assert "wasn't allowed" in do("env deny db vneus").stderr
 
 

@@ -163,6 +163,7 @@ bool cli_end_date(const char *what, const char *text, unsigned days, uint64_t *a
 /* The first or the last day that a text means, like 2026-12-01. text NULL: `out` stays. */
 #define CLI_DAY_TEXT 16
 bool cli_day(const char *what, const char *text, bool last, char out[CLI_DAY_TEXT]);
+bool cli_is_month(const char *text);
 
 /* Ends the question that was just printed with "[y/N]", and reads the answer. Returns CLI_OK for
  * yes; otherwise it says that nothing was done. */

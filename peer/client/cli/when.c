@@ -111,6 +111,12 @@ bool cli_day(const char *what, const char *text, bool last, char out[CLI_DAY_TEX
     return localtime_r(&at, &tm) && strftime(out, CLI_DAY_TEXT, "%Y-%m-%d", &tm) > 0;
 }
 
+bool cli_is_month(const char *text)
+{
+    struct date_span span;
+    return date_read(text, true, time(NULL), &span) && span.last - span.first > 27 * DAY;
+}
+
 /* ---- the future ---- */
 
 /* "2h" or "in 2h". */

@@ -149,8 +149,8 @@ int cli_before_revoke(struct cli_client *c, const struct args *a);
 int cli_everywhere(struct cli_client *c, const struct args *a, const char *method,
                    const struct cli_param *p, const struct cli_field *fields, const char *none);
 
-/* last_images.c: prints the images that `env resize` needs, and that only this host has. Returns
- * their number. The client's last answer isn't valid afterwards. */
+/* env/last_images.c: prints the images that `env resize` needs, and that only this host has.
+ * Returns their number. The client's last answer isn't valid afterwards. */
 unsigned cli_name_last_images(struct cli_client *c, const char *host, FILE *out);
 
 /* guest/snapshot.c */

@@ -93,16 +93,6 @@ void authority_do_cert_renew(struct daemon *d, struct rpc_call *call)
         rpc_error(call, err, "%s", why);
 }
 
-static void answer_peer(struct rpc_call *call, int err, const char *why, const struct vi_id *peer)
-{
-    if (rpc_failed(call, err, why))
-        return;
-
-    struct vi_writer *w = rpc_begin_map(call);
-    put_id(w, "peer", peer);
-    rpc_end(call);
-}
-
 void authority_do_revocations(struct daemon *d, struct rpc_call *call)
 {
     const struct blocklist *b = &d->keyring->revoked;

@@ -194,6 +194,18 @@ static void note_leaving(struct daemon *d, vi_time now, unsigned here)
     d->orders->were_here = here;
 }
 
+/* Half a reason would only confuse. */
+static void add_staying(char *list, size_t cap, const char *name, const char *why)
+{
+    size_t len = strlen(list);
+
+    if (vi_text_item(list, cap, ", ", "%s (%s)", name, why))
+        return;
+    list[len] = '\0';
+    if (!vi_text_item(list, cap, ", ", "%s", name))
+        list[len] = '\0';
+}
+
 static void warn(struct daemon *d, unsigned here)
 {
     static struct drainword w;
@@ -207,8 +219,7 @@ static void warn(struct daemon *d, unsigned here)
     }
     fill(d, &w);
     for (unsigned i = 0; i < w.n && i < 2; i++)
-        if (!vi_text_item(list, sizeof list, ", ", "%s (%s)", w.guest[i].name, w.guest[i].why))
-            vi_text_item(list, sizeof list, ", ", "%s", w.guest[i].name);
+        add_staying(list, sizeof list, w.guest[i].name, w.guest[i].why);
     if (left > 0)
         daemon_warn(d, WARN_DRAIN,
                     "this host should be empty in %lld min, and %u guest(s) are still here: %s; "

@@ -16,7 +16,8 @@
 
 /* ---- the store ---- */
 
-bool usage_is_retired(struct daemon *d, const struct usage_row *row)
+/* Is it a copy whose host or domain isn't asked for reports any more? */
+static bool is_retired(struct daemon *d, const struct usage_row *row)
 {
     struct gossip_member m;
     uint8_t none;
@@ -138,6 +139,6 @@ int usage_answer_member(struct daemon *d, const struct vi_id *from, const struct
     if (q->subject == USAGE_COPY_ME)
         return d->usage->pulls < PULLS_MOST && usage_pull(d, &o) ? 0 : VI_EFULL;
     if (q->subject == USAGE_RETIRED)
-        return usage_stored_page(d, STORE_USAGE_COPY, usage_is_retired, q, out);
+        return usage_stored_page(d, STORE_USAGE_COPY, is_retired, q, out);
     return usage_own_page(d, q, out);
 }

@@ -42,8 +42,6 @@ int usage_stored_page(struct daemon *d, enum store_kind kind, usage_filter *coun
 bool usage_sync_disturbs(const struct daemon *d);
 
 /* copies.c */
-/* Is it a copy whose host or domain isn't asked for reports any more? */
-usage_filter usage_is_retired;
 /* Stores copies of one day's rows. */
 int usage_keep_copies(struct daemon *d, const struct usage_row *rows, unsigned n, uint32_t day);
 /* A member's question, or this host's own. Returns the answer's length or an error. */

@@ -5,7 +5,7 @@
 #include <time.h>
 
 #include "peer/base/text.h"
-#include "peer/daemon/net/call.h"
+#include "peer/daemon/net/net.h"
 
 #define AMOUNT_MAX (INT64_C(1) << 62)
 #define GUEST_AT   6

@@ -5,7 +5,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "peer/client/cli/dates.h"
 #include "peer/client/commands/internal.h"
 
 static const struct cli_field columns[] = {{"guest", "GUEST", CLI_TEXT},
@@ -82,16 +81,10 @@ static int print_report(const struct args *a, const msgpack_object *report)
         fprintf(
             stderr,
             "violin: warning: no environment `%s` exists, or has used anything in that time%s\n",
-            a->arg[0], is_month(a->arg[0]) ? ": a month needs `--month`" : "");
+            a->arg[0], cli_is_month(a->arg[0]) ? ": a month needs `--month`" : "");
     if (a->strict && (is_unknown || cli_length(missing)))
         return cli_fail("the report is incomplete");
     return CLI_OK;
-}
-
-static bool is_month(const char *text)
-{
-    struct date_span span;
-    return date_read(text, true, time(NULL), &span) && span.last - span.first > 27 * 86400;
 }
 
 static bool read_days(const struct args *a, char since[CLI_DAY_TEXT], char until[CLI_DAY_TEXT])
@@ -102,7 +95,7 @@ static bool read_days(const struct args *a, char since[CLI_DAY_TEXT], char until
 
     if (a->since || a->deadline)
         cli_usage("use either `--month`, or `--since` and `--until`");
-    else if (!is_month(a->month))
+    else if (!cli_is_month(a->month))
         cli_usage("`%s` is not a month: use one like 2026-12, December or \"last month\"",
                   a->month);
     else
