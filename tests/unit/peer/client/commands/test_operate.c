@@ -50,10 +50,10 @@ static void test_history(void **unused)
               " (ordered by an operator)\n");
     says(out,
          "north: 1 migrated away (20 MiB sent, mean pause 0.12 s), 0 arrived, 3 failed; 2 records "
-         "of 9 since 2001-09-09 01:46:39\n");
+         "of 9 since 2001-09-09 01:46:39 UTC\n");
     assert_int_equal(run("history", always(wide_history)), CLI_OK);
     says(out, "0 failed, 1 environments moved to other domains; 8 records of 8 since 2001-09-09 "
-              "01:46:39\n");
+              "01:46:39 UTC\n");
     assert_int_equal(run("history", always(no_history)), CLI_OK);
     assert_string_equal(asked, "history {since_s 0 limit 100}\n");
     says(out,
