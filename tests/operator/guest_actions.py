@@ -20,7 +20,7 @@ class Migrate(Action):
         here = self.take_guest(state).host
         self.to = self.pick([host for host in HOME if host != here] * 2 + [""])
         self.drops = self.maybe("--drop-snapshots", 0.8 if state.protected else 0.2)
-        return f"migrate {self.guest} {self.to}{self.drops}"
+        return f"{self.pick(['migrate', 'guest migrate'])} {self.guest} {self.to}{self.drops}"
 
     def apply(self, state):
         here = state.guest(self.guest).host
