@@ -56,10 +56,10 @@ class Attach(Action):
 
 
 class Detach(Action):
-    kind, job, weight = "disk detach", "disk.detach", 5
+    kind, job, weight = "disk detach", "disk.detach", 10
 
     def choose(self, state):
-        self.take_guest(state)
+        require(not self.take_guest(state).runs or self.dice.random() < 0.25)  # Guests run most of the time.
         disks = state.disks_of(self.guest)
         require(len(disks) > 1)
         return f"disk detach {self.take_disk(state, [key for key in disks if 'xvda' not in disks[key].name])}"

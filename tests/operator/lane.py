@@ -12,6 +12,7 @@ import disk_actions
 import env_actions
 import guest_actions
 import refusals
+from jobs import TABLE
 from lab import call
 from mishaps import FAILOVER
 from model import ANY, Impossible, State, distinct, outcomes, reconcile
@@ -19,6 +20,8 @@ from observe import Observation, Restless
 from world import UNREACHABLE
 
 ROUNDS = 60
+CHANGES = "guest.set", "guest.rollback", "guest.restore", "disk.detach", "disk.grow"  # of a guest that is off
+INVITERS_MOST, INVITES_FOR = 3, 60  # lanes, seconds
 GAPS = 0, 0, 0.01, 0.03, 0.1, 0.3  # seconds between two commands that are given at once
 REST_WITHIN, AGREE_WITHIN = 100, 25  # seconds, from the last command or outage
 
@@ -27,10 +30,17 @@ class Abandoned(Exception):
     """Nothing more can be learned from this environment."""
 
 
+def are_rivals(first, kind):
+    if isinstance(first, env_actions.Setting):
+        return issubclass(kind, env_actions.Setting)
+    return TABLE.get(kind.job, {}).get(first.job, "-") != "-"
+
+
 class Lane:
     def __init__(self, world, surveyor, letter, actions):
         self.world, self.surveyor, self.letter, self.actions = world, surveyor, letter, actions
         self.removed, self.lives, self.history = set(), itertools.count(1), []
+        self.invited = None  # the host whose outage it waits for
 
     def run(self):
         while not self.world.ending.is_set():
@@ -67,11 +77,11 @@ class Lane:
 
     # ---- giving commands
 
-    def choose(self, family=object):
+    def choose(self, fits=lambda kind: True):
         """None if the dice have found nothing to do."""
         is_abroad = self.state.guests[self.focus].abroad
         for kind in self.dice.choices(self.actions, self.weights, k=100):
-            if issubclass(kind, family) and (kind.works_abroad or not is_abroad):
+            if fits(kind) and (kind.works_abroad or not is_abroad):
                 with contextlib.suppress(Impossible, *UNREACHABLE):
                     return kind(self)
 
@@ -98,10 +108,26 @@ class Lane:
         has_company = first and not first.solitary
         if self.dice.random() < 0.6 and has_company:
             time.sleep(self.dice.choice(GAPS))
-            two_settings = isinstance(first, env_actions.Setting) and self.dice.random() < 0.5
-            self.begin(self.choose(env_actions.Setting if two_settings else object))
+            rival = self.dice.random() < 0.35 and self.choose(lambda kind: are_rivals(first, kind))
+            self.begin(rival or self.choose())
         self.finish()
+        has_changed_it = any(action.job in CHANGES and action.command.ok for action in self.round)
         self.check(works_on=has_company)
+
+        guest = self.state.guests.get(self.focus)
+        if has_changed_it and self.state.protected and guest and not guest.runs:
+            self.invite_outage(guest.host)
+
+    def invite_outage(self, host):
+        """Only a failover shows whether a change has reached the standby, and the guest's next start would hide it."""
+        if sum(bool(lane.invited) for lane in self.world.lanes) >= INVITERS_MOST:
+            return
+
+        self.invited, until = host, time.monotonic() + INVITES_FOR
+        while time.monotonic() < until and not self.world.outage() and not self.world.ending.wait(1):
+            pass
+        self.invited = None
+        self.check(works_on=True)
 
     def let_write(self):
         """The next observation makes it stop."""
@@ -112,15 +138,16 @@ class Lane:
 
     def work_during(self, outage):
         """Gives one command early. Once the host counts as lost, an operator would start its guests elsewhere."""
-        if not outage.over.wait(self.dice.uniform(0, 4)):
+        if self.round and not outage.over.wait(self.dice.uniform(0, 4)):
             self.begin(self.choose())
             self.finish()
 
-        if not outage.over.wait(outage.began + FAILOVER - time.monotonic()):
+        if not outage.over.wait(outage.began + FAILOVER + 2 - time.monotonic()):
             lost = [name for name, guest in self.state.guests.items() if guest.host == outage.host.name]
-            self.focus = self.dice.choice(lost or [self.focus])
+            if lost and self.focus not in lost:
+                self.focus = self.dice.choice(lost)
             is_wanted = lost and self.state.protected and not self.state.guests[self.focus].runs
-            self.begin(self.choose((guest_actions.Start, env_actions.Start) if is_wanted else object))
+            self.begin(self.choose(lambda kind: kind.job == "guest.start" or not is_wanted))
             self.finish()
 
     # ---- judging

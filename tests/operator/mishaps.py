@@ -18,6 +18,10 @@ AFTERMATH = 10  # seconds for which a mishap still explains things after all hos
 FAILOVER = 1.85 * TENURE
 
 
+def is_invited(world, host):
+    return any(lane.invited == host.name for lane in world.lanes)
+
+
 class Mishap:
     is_outage = False
 
@@ -46,7 +50,10 @@ class Mishap:
 
 class Outage(Mishap):
     is_outage = True
-    is_long = False
+
+    def __init__(self, world, dice, host):
+        super().__init__(world, dice, host)
+        self.is_long = dice.random() < 0.3 or is_invited(world, host)
 
     def last(self):
         """Either nobody notices, or there is time for a failover and for commands after it."""
@@ -81,7 +88,6 @@ class PowerCut(Outage):
     victims = ()
 
     def play(self):
-        self.is_long = self.dice.random() < 0.5
         kill(self.host)
         self.victims = [domain["name"] for domain in domains_on(self.host)]
         for pattern in "guests/*", "boot*", "watchdog", "disks/*.held":
@@ -104,7 +110,6 @@ class CutLink(Outage):
     kind = "cut link"
 
     def play(self):
-        self.is_long = self.dice.random() < 0.4
         self.host.link(False)
         self.last()
         self.host.link(True)
@@ -187,4 +192,5 @@ def cause(world, kinds):
                 return
             hosts = [host for host in world.home * 3 + world.away
                      if kind not in (Restart, PowerCut) or host not in spared]
-            kind(world, dice, dice.choice(hosts)).happen()
+            invited = [host for host in hosts if kind.is_outage and is_invited(world, host)]
+            kind(world, dice, dice.choice(invited or hosts)).happen()

@@ -6,7 +6,7 @@ from model import AWAY, allows
 
 REASONS = []
 REMOVALS = "guest remove", "guest forget", "env resize", "env apply", "env remove"
-UNSURE = ("may have been carried out|goes on trying|stays ordered|may still do so|closed the connection"
+UNSURE = ("may have been carried out|goes on trying|stays ordered|may still do so|peer closed the connection"
           "|how it ended isn't known")
 
 
@@ -306,7 +306,7 @@ def other_environments_are_moving(case):
 
 @explains("does(n't| not) answer", "is absent", "no living member", "has restarted Violin", "may have been carried out",
           "no host of this domain confirms", "only the true copy", "there is no operation", "belongs to host",
-          "is known: use its UUID")
+          "is known: use its UUID", "can't reach its hypervisor", "peer was restarted", "the other side closed")
 def a_host_is_away(case):
     return outage(case)
 
