@@ -6,6 +6,7 @@
 
 #define PHRASE_NO_GUEST        "no guest `"
 #define PHRASE_USE_THERE       "use the command there"
+#define PHRASE_MIGRATING_FROM  "is migrating from"
 #define PHRASE_IMAGE_FETCHED   "is being fetched"
 #define PHRASE_ENV_UNKNOWN     "isn't known there yet"
 #define PHRASE_DISKS_COPIED    "are being copied"

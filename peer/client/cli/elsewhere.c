@@ -79,7 +79,7 @@ static const msgpack_object *choose(struct cli_client *c, const msgpack_object *
                  "there is a `%.80s` on each of %s: choose with `violin --host HOST`", c->name,
                  hosts);
     }
-    if (!n)
+    if (!n || (here && cli_text_is(one, "state", "arriving")))
         name_missing(c, cli_get(roster, "missing"));
     if (!c->quiet)
         cli_print_error(c);
@@ -147,8 +147,9 @@ static bool is_here(const msgpack_object *roster)
 static bool has_slipped(const struct cli_client *c, bool in_transit, unsigned searches)
 {
     bool lacks_guest = strstr(c->error, PHRASE_NO_GUEST) || strstr(c->error, PHRASE_USE_THERE);
+    bool lacks_migration = strstr(c->error, PHRASE_MIGRATING_FROM);
 
-    return c->code == VI_ENOTFOUND && lacks_guest &&
+    return c->code == VI_ENOTFOUND && !lacks_migration && lacks_guest &&
            searches < (in_transit ? SEARCHES : SEARCHES / 2);
 }
 
