@@ -34,7 +34,11 @@ class Start(Action):
     kind, job, weight, works_abroad = "guest start", "guest.start", 8, True
 
     def choose(self, state):
-        self.mostly(not self.take_guest(state).runs)
+        guest = self.take_guest(state)
+        self.mostly(guest.kept and not guest.runs)
+        if self.lane.world.outage():  # Only its standby can start it without its host.
+            self.on = next((host.name for host, copy in self.lane.copies
+                            if copy["kind"] == "standby" and copy["id"] in state.disks_of(self.guest)), None)
         return f"guest start {self.guest}"
 
     def apply(self, state):
@@ -141,6 +145,7 @@ class Restore(Action):
     def choose(self, state):
         path = self.take_archive(state, lambda name: name not in state.guests)
         self.to = self.pick(HOME)
+        require(not any(state.disks[key].snapshots for key in self.saved_disks.keys() & state.disks.keys()))
         return f"guest restore {path} {self.to}"
 
     def take_archive(self, state, fits):
@@ -154,6 +159,10 @@ class Restore(Action):
         for key, disk in self.saved_disks.items():
             owned = ANY if self.saved.origin == "made" else False
             restored = Disk(host=host, user=self.guest, mib=disk.mib, data=disk.data, owned=owned)
+            if key in same_ids:
+                former = state.disks[key]
+                restored = replace(restored, snapshots=former.snapshots, snapshot_count=former.snapshot_count,
+                                   mib=ANY if former.snapshots else disk.mib)
             state.disks[key if key in same_ids else f"new {self.guest} {key}"] = restored
 
     def apply(self, state):
@@ -171,11 +180,13 @@ class Replace(Restore):
     kind, weight = "guest restore --replace", 6
 
     def choose(self, state):
-        self.mostly(not self.take_guest(state).runs and not state.snapshots_of(self.guest))
+        self.mostly(not self.take_guest(state).runs)
         require(state.guests[self.guest].kept)
         path = self.take_archive(state, lambda name: name == self.guest)
         if self.saved_disks.keys() != state.disks_of(self.guest).keys():
-            self.alone()  # The model can't say which disk an id will mean.
+            # The model can't say which disk an id will mean then, nor which one keeps whose snapshots.
+            self.alone()
+            require(not state.snapshots_of(self.guest, None))
         return f"guest restore {path} --replace"
 
     def apply(self, state):
@@ -218,8 +229,8 @@ class CancelOperation(Action):
     kind, weight, works_abroad = "operation cancel", 12, True
 
     def choose(self, state):
-        host = self.pick(self.lane.under_way).command.host
-        operations = [operation["id"] for operation in call(host.socket, "operation.list", {})
+        self.its_host = self.pick(self.lane.under_way).command.host
+        operations = [operation["id"] for operation in call(self.its_host.socket, "operation.list", {})
                       if operation["state"] == "running" and operation["cancellable"]
                       and env_of(operation.get("subject", "")) == self.env]
         return f"operation cancel {self.pick(operations)}"

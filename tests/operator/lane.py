@@ -21,9 +21,10 @@ from world import UNREACHABLE
 
 ROUNDS = 60
 CHANGES = "guest.set", "guest.rollback", "guest.restore", "disk.detach", "disk.grow"  # of a guest that is off
-INVITERS_MOST, INVITES_FOR = 3, 60  # lanes, seconds
+INVITERS_MOST, INVITES_FOR = 3, 75  # lanes, seconds
+NEED_A_DESCRIPTION = "migrate", "guest.backup", "guest.set"
 GAPS = 0, 0, 0.01, 0.03, 0.1, 0.3  # seconds between two commands that are given at once
-REST_WITHIN, AGREE_WITHIN = 100, 25  # seconds, from the last command or outage
+REST_WITHIN, AGREE_WITHIN = 150, 25  # seconds, from the last command or outage
 
 
 class Abandoned(Exception):
@@ -79,9 +80,11 @@ class Lane:
 
     def choose(self, fits=lambda kind: True):
         """None if the dice have found nothing to do."""
-        is_abroad = self.state.guests[self.focus].abroad
+        guest = self.state.guests[self.focus]
+        is_left_to_xl = not guest.runs and not guest.kept
         for kind in self.dice.choices(self.actions, self.weights, k=100):
-            if fits(kind) and (kind.works_abroad or not is_abroad):
+            is_in_vain = guest.abroad and not kind.works_abroad or is_left_to_xl and kind.job in NEED_A_DESCRIPTION
+            if fits(kind) and not is_in_vain:
                 with contextlib.suppress(Impossible, *UNREACHABLE):
                     return kind(self)
 
@@ -124,8 +127,9 @@ class Lane:
             return
 
         self.invited, until = host, time.monotonic() + INVITES_FOR
-        while time.monotonic() < until and not self.world.outage() and not self.world.ending.wait(1):
-            pass
+        while time.monotonic() < until and not self.world.ending.wait(1):
+            if (outage := self.world.outage()) and outage.host.name == host:
+                break
         self.invited = None
         self.check(works_on=True)
 

@@ -103,7 +103,6 @@ class PowerCut(Outage):
         for name, guest in state.guests.items():
             if name in self.victims and guest.kept is not True:
                 state.stop(name)
-                state.change_guest(name, runs=ANY)
 
 
 class CutLink(Outage):

@@ -142,10 +142,8 @@ class State:
 
     def stop(self, name):
         self.change_guest(name, runs=False)
-        if self.guests[name].kept is not True:
+        if self.guests[name].kept is not True and not self.disks_of(name):
             self.change_guest(name, optional=True)
-            for key in self.disks_of(name):
-                self.change_disk(key, user=(name, None))
 
     def remove(self, name, with_all_disks=False):
         del self.guests[name]

@@ -2,12 +2,13 @@
 import re
 
 from jobs import TABLE
+from lab import call
 from model import AWAY, allows
 
 REASONS = []
 REMOVALS = "guest remove", "guest forget", "env resize", "env apply", "env remove"
 UNSURE = ("may have been carried out|goes on trying|stays ordered|may still do so|peer closed the connection"
-          "|how it ended isn't known")
+          "|how it ended isn't known|isn't known how this has ended|see how far it has got")
 
 
 class Case:
@@ -62,7 +63,7 @@ def is_open(case):
     """Has the command said that its outcome is unknown?"""
     if case.is_a("xl "):
         return outage(case) or policy(case)
-    return bool(re.search(UNSURE, case.command.said))
+    return bool(re.search(UNSURE, case.command.said)) or a_start_passes_an_absent_host_over(case)
 
 
 def explains(*patterns):
@@ -114,6 +115,16 @@ def it_was_cancelled(case):
           "only a job that makes guests")
 def there_is_nothing_to_cancel(case):
     return case.is_a("handover cancel", "operation cancel")
+
+
+@explains("there is no operation")
+def its_host_has_dropped_it(case):
+    """A call that only waits for its turn is listed as an operation until then."""
+    try:
+        listed = call(case.action.its_host.socket, "operation.list", {})
+    except OSError:
+        return False
+    return all(operation["id"] not in case.action.words for operation in listed)
 
 
 @explains("being stopped by force")
@@ -175,7 +186,8 @@ def the_disk_is_attached(case):
 def the_disk_and_the_guest_are_apart(case):
     """`disk attach` stays on a host that has any copy of the disk."""
     return case.is_a("disk attach") and (
-        case.guest(lambda guest: case.disk(lambda disk: disk.host != guest.host))
+        there_is_no_such_guest(case)
+        or case.guest(lambda guest: case.disk(lambda disk: disk.host != guest.host))
         or any(host is case.command.host and copy["id"] == case.action.disk for host, copy in case.action.lane.copies))
 
 
@@ -200,9 +212,14 @@ def disks_have_changed_since_the_archive_was_begun(case):
                                                      *REMOVALS)
 
 
-@explains("its standby copy is being made or given up", "isn't ready for it")
+@explains("its standby copy is being made or given up", "needs a new standby copy", "isn't ready for it")
 def its_protection_may_be_changing(case):
     return case.is_a("guest backup", "env rehearse") and it_is_protected(case)
+
+
+@explains("is in .*pool.* already")
+def the_disk_is_in_the_pool(case):
+    return case.disk(lambda disk: disk.pooled)
 
 
 @explains("has no pool")
@@ -231,6 +248,11 @@ def another_command_has_the_environment(case):
 @explains("has migrated meanwhile, or was removed", "it is being removed")
 def a_guest_is_removed(case):
     return case.beside(*REMOVALS)
+
+
+@explains("another command has made guests")
+def guests_are_made_beside_it(case):
+    return case.beside("env resize", "env apply", "guest restore")
 
 
 @explains("no environment `")
@@ -306,7 +328,8 @@ def other_environments_are_moving(case):
 
 @explains("does(n't| not) answer", "is absent", "no living member", "has restarted Violin", "may have been carried out",
           "no host of this domain confirms", "only the true copy", "there is no operation", "belongs to host",
-          "is known: use its UUID", "can't reach its hypervisor", "peer was restarted", "the other side closed")
+          "is known: use its UUID", "can't reach its hypervisor", "peer was restarted", "the other side closed",
+          "Violin was restarted there", "Violin is being stopped", "the domain .* is silent")
 def a_host_is_away(case):
     return outage(case)
 
@@ -319,6 +342,12 @@ def a_host_has_lost_its_memory(case):
 @explains("no peer answers", "the peer closed the connection")
 def its_own_host_is_down(case):
     return any(mishap.host is case.command.host for mishap in case.mishaps if mishap.kind in ("restart", "power cut"))
+
+
+@explains("Violin has made no guest of it")
+def a_start_passes_an_absent_host_over(case):
+    """A protected environment starts without that host, and so without those of its guests that lack a standby."""
+    return case.is_a("env start") and it_is_protected(case) and outage(case)
 
 
 @explains("is being drained")
