@@ -292,10 +292,14 @@ static void failover_step_done(struct kept_guest *g, vi_time now, enum keeper_op
 
 static void stop(const struct step *s)
 {
+    /* The order has come after its domain was created, and before that was unpaused. */
+    bool has_never_run = s->g->is.begun || s->g->cleared;
+
     if (s->view.running) {
+        s->g->is.begun = s->g->cleared = false;
         operate(s, KEEPER_OP_SHUTDOWN);
         s->g->again = s->now + ASKED_TO_STOP;
-    } else if (s->view.paused) {
+    } else if (s->view.paused && !has_never_run) {
         keeper_say(s->g, REASON_PAUSED,
                    "it is paused, so it can't power off; use `xl unpause` first");
     } else if (s->view.here) {

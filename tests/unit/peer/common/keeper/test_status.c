@@ -130,10 +130,21 @@ static void test_failover_fails(void **state)
     assert_string_equal(g->why, "no memory");
 }
 
+static void test_stop_between_creation_and_start(void **state)
+{
+    (void)state;
+    keep(WANT_STOP);
+    assert_int_equal(step(paused, 0), -1); /* an operator has paused it */
+
+    g->cleared = true;
+    assert_int_equal(step(paused, 0), KEEPER_OP_DESTROY);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_states),
                                        cmocka_unit_test(test_failover_runs_only_its_own_domain),
+                                       cmocka_unit_test(test_stop_between_creation_and_start),
                                        cmocka_unit_test(test_failover_fails)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
