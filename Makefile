@@ -109,6 +109,7 @@ help:
 	@echo 'make bench      all benchmarks, or make bench-NAME (idle, gossip, scale, sleep, standby, disk, pool, policy: TRACES=FILE...; image, bulk, overlay, move: INSTALL=0 installs nothing to compare with)'
 	@echo 'make bench-migrate  real guests migrate over real lines, beside xl migrate; QUICK=1 (15 minutes), CASES=, SYSTEMS=, SAMPLES='
 	@echo 'make bench-downtime  downtime on emulated Xen hosts, beside xl migrate (an hour); CASES=, SYSTEMS=, RUNS='
+	@echo 'make bench-tunnels  the overlay beside VXLAN over WireGuard and IPsec, in QEMU; SYSTEMS=, RUNS='
 	@echo 'make bench-adapt  real programs in real guests gain from mode auto, beside fixed sizes; QUICK=1 (up to 40 minutes), CASES=, SYSTEMS='
 	@echo 'make fuzz       every fuzz target, SECONDS=30 each'
 	@echo 'make lint       who may include whom and other rules of the house, the format, warnings as errors, static analysis, the linters of scripts'

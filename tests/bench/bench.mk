@@ -3,7 +3,7 @@
 BENCHES := $(patsubst tests/bench/bench_%.py,bench-%,$(wildcard tests/bench/bench_*.py))
 .PHONY: bench $(BENCHES)
 bench: $(BENCHES)
-$(filter-out bench-pool bench-migrate bench-adapt bench-downtime,$(BENCHES)): $(BUILD)/violin-sim
+$(filter-out bench-pool bench-migrate bench-adapt bench-downtime bench-tunnels,$(BENCHES)): $(BUILD)/violin-sim
 $(BENCHES): bench-%: need $(BUILD)/violin
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/bench/bench_$*.py
 bench-standby: need-xen $(BUILD)/tests/standby_cost
@@ -12,6 +12,8 @@ bench-downtime: need-xen
 bench-pool: need-disk-faults $(BUILD)/tests/action_probe
 bench-sleep: $(BUILD)/tests/nights
 bench-overlay: $(BUILD)/tests/overlay_probe
+bench-tunnels: need-xen $(BUILD)/tests/tunnel_load
+bench-tunnels: export LOAD := $(abspath $(BUILD)/tests/tunnel_load)
 # Days of guests' CPU use, which the repository doesn't carry; without any a generated day is used.
 TRACES ?=
 bench-policy: export TRACES := $(TRACES)
@@ -21,7 +23,7 @@ SAMPLES      ?= $(BUILD)/samples
 bench-migrate: need-migrate $(LAST_RELEASE) $(BUILD)/tests/line_relay $(BUILD)/tests/xl_stream
 bench-migrate: export LAST_RELEASE := $(abspath $(LAST_RELEASE))
 bench-migrate: export SAMPLES := $(SAMPLES)
-bench-migrate bench-adapt bench-downtime: export VIOLIN := $(abspath $(BUILD)/violin)
+bench-migrate bench-adapt bench-downtime bench-tunnels: export VIOLIN := $(abspath $(BUILD)/violin)
 bench-adapt: need-migrate
 # The build of check-upgrade isn't optimised, and would be too easy to beat.
 $(BUILD)/optimised/%/violin: | need-upgrade
@@ -30,7 +32,7 @@ $(BUILD)/tests/xl_stream: $(BUILD)/obj/tests/bench/xl_stream.o $(BUILD)/libvioli
 	@echo '  LINK   $@'
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^ $(LDLIBS)
-$(BUILD)/tests/overlay_probe $(BUILD)/tests/line_relay: $(BUILD)/tests/%: $(BUILD)/obj/tests/bench/%.o
+$(BUILD)/tests/overlay_probe $(BUILD)/tests/line_relay $(BUILD)/tests/tunnel_load: $(BUILD)/tests/%: $(BUILD)/obj/tests/bench/%.o
 	@echo '  LINK   $@'
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(CFLAGS) $(LDFLAGS) -o $@ $^
