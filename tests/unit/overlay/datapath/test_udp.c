@@ -129,8 +129,8 @@ static void both_families(void **state)
     close(fd);
 }
 
-#define RECEIVE_FLOWINFO 11 /* IPV6_FLOWINFO; <linux/in6.h> clashes with the C library's headers   \
-                             */
+/* IPV6_FLOWINFO; <linux/in6.h> clashes with the C library's headers. */
+#define RECEIVE_FLOWINFO 11
 
 /* Linux makes the label from the hash by which its queues tell flows apart. 0: there is none. */
 static uint32_t flow_label(int sender)
