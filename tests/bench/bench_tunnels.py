@@ -140,7 +140,7 @@ def inside(systems: list[str]) -> None:
             report.add("stream", system, "instructions", "a byte", [n / BLOCK for _, n in measure(lab, BLOCK, 64, 2)])
             report.add("small", system, "instructions", "a round trip", [n for _, n in measure(lab, 64, 1, 600)])
             full_link(lab, report, "full-link", system)
-        report.write(show=False)
+        report.write(show=False)  # so that a later failure loses nothing
 
     if "violin" in systems:
         print("measuring violin over IPv6")
