@@ -150,6 +150,7 @@ int sv_boot_guest(struct sv_host *h, unsigned g)
 void sv_create(struct sv_host *h, unsigned g, bool disks)
 {
     h->w->guest[g].disks = disks;
+    h->w->guest[g].recipe = 1; /* a real hash is never 0, which `amends` takes for none */
     h->place[g] =
         (struct sv_place){.home = true, .epoch = 1, .disk.mark = disks ? SV_TRUE : SV_NO_DISK};
     (void)sv_boot_guest(h, g);
