@@ -8,6 +8,7 @@
 #include "peer/client/cli/command.h"
 
 #define MISSING_NAMED 5
+#define HOST_TEXT     256
 #define SEARCHES      6   /* for a guest or disk that migrates on while the command waits */
 #define TRANSIT_MS    200 /* times the number of searches so far */
 
@@ -49,9 +50,25 @@ static void name_missing(struct cli_client *c, const msgpack_object *missing)
                 cli_length(missing) > 1 ? ", or on another that `violin guests --all` names" : "");
 }
 
-/* Both hosts list a guest that migrates. */
+enum hold { HOLD_ARRIVING, HOLD_LEAVING, HOLD_SETTLED };
+
+static enum hold hold_of(const msgpack_object *place)
+{
+    const msgpack_object *status = cli_get(place, "status");
+
+    if (cli_text_is(place, "state", "arriving") || cli_text_is(status, "state", "arriving"))
+        return HOLD_ARRIVING;
+    if (cli_text_is(place, "state", "migrating") || cli_text_is(status, "state", "migrating"))
+        return HOLD_LEAVING;
+    return HOLD_SETTLED;
+}
+
+/* Both hosts list a guest that migrates, and they don't answer at the same instant. */
 static bool counts(const msgpack_object *found, const msgpack_object *place)
 {
+    for (const msgpack_object *other = NULL; cli_each(found, &other);)
+        if (hold_of(other) > hold_of(place) && cli_text_is(other, "uuid", cli_text(place, "uuid")))
+            return false;
     return cli_length(found) == 1 || !cli_text_is(place, "state", "arriving");
 }
 
@@ -79,7 +96,7 @@ static const msgpack_object *choose(struct cli_client *c, const msgpack_object *
                  "there is a `%.80s` on each of %s: choose with `violin --host HOST`", c->name,
                  hosts);
     }
-    if (!n || (here && cli_text_is(one, "state", "arriving")))
+    if (!n)
         name_missing(c, cli_get(roster, "missing"));
     if (!c->quiet)
         cli_print_error(c);
@@ -127,7 +144,7 @@ static const msgpack_object *search(struct cli_client *c, const char *kind)
 static bool is_in_transit(const msgpack_object *roster)
 {
     for (const msgpack_object *place = NULL; cli_each(cli_get(roster, "found"), &place);)
-        if (cli_text_is(place, "state", "migrating") || cli_text_is(place, "state", "arriving"))
+        if (hold_of(place) != HOLD_SETTLED)
             return true;
     return false;
 }
@@ -143,18 +160,24 @@ static bool is_here(const msgpack_object *roster)
 }
 
 /* A host says that it lacks the guest, although the search has found it there. Then the guest is
- * between two hosts, or has migrated between the two questions. */
-static bool has_slipped(const struct cli_client *c, bool in_transit, unsigned searches)
+ * between two hosts, or has migrated between the two questions. True: search again. */
+static bool has_slipped(struct cli_client *c, bool in_transit, unsigned searches)
 {
     bool lacks_guest = strstr(c->error, PHRASE_NO_GUEST) || strstr(c->error, PHRASE_USE_THERE);
     bool lacks_migration = strstr(c->error, PHRASE_MIGRATING_FROM);
 
-    return c->code == VI_ENOTFOUND && !lacks_migration && lacks_guest &&
-           searches < (in_transit ? SEARCHES : SEARCHES / 2);
+    if (c->code != VI_ENOTFOUND || !lacks_guest || lacks_migration)
+        return false;
+    if (in_transit && searches == SEARCHES) {
+        c->code = VI_ESTATE;
+        snprintf(c->error, sizeof c->error, "%.80s is migrating: see `violin handover list`",
+                 c->name);
+    }
+    return searches < (in_transit ? SEARCHES : SEARCHES / 2);
 }
 
 /* False: the error of this host stands, and is printed. */
-static bool go_where_it_is(struct cli_client *c, const msgpack_object *roster)
+static bool go_where_it_is(struct cli_client *c, const msgpack_object *roster, char told[HOST_TEXT])
 {
     const msgpack_object *there = choose(c, roster);
 
@@ -162,8 +185,8 @@ static bool go_where_it_is(struct cli_client *c, const msgpack_object *roster)
         return false;
 
     c->found = true;
-    if (cli_get(there, "host"))
-        fprintf(stderr, "%s is on %s\n", c->name, cli_text(there, "host"));
+    if (!cli_text_is(there, "host", told) && cli_get_text(there, "host", told, HOST_TEXT))
+        fprintf(stderr, "%s is on %s\n", c->name, told);
     return true;
 }
 
@@ -222,6 +245,7 @@ static void come_back(struct cli_client *c)
 static int call_where_it_is(struct cli_client *c, const char *kind, const char *method,
                             const struct cli_param *params, msgpack_object *result)
 {
+    char told[HOST_TEXT] = "";
     bool has_waited;
     int err;
 
@@ -236,7 +260,7 @@ static int call_where_it_is(struct cli_client *c, const char *kind, const char *
             cli_pause(migrates ? searches * TRANSIT_MS : 0);
             continue;
         }
-        if (!go_where_it_is(c, roster) || (err = use_other(c)))
+        if (!go_where_it_is(c, roster, told) || (err = use_other(c)))
             return err;
 
         err = call_quietly(c, method, params, result, &has_waited);

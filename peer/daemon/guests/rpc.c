@@ -168,7 +168,7 @@ static void want_of_made(struct daemon *d, struct rpc_call *call, const struct m
     keeper_want(d->keeper, m->kept, want);
     if ((m->kept->is.want == WANT_RUN) != (want == WANT_RUN))
         rpc_error(call, VI_EIO, "%s stays as it is: %s", m->name,
-                  m->kept->why[0] ? m->kept->why : "it is being removed");
+                  m->kept->is.want == WANT_REMOVE ? "it is being removed" : m->kept->why);
     else
         answer(d, call, m);
 }
