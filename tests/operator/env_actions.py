@@ -176,6 +176,10 @@ class Protect(Setting):
     weight, works_abroad = 2, False
 
 
+class ProtectFromTheStart(Protect):
+    arguments = "--disks --wait"
+
+
 class Unprotect(Setting):
     kind, key, values, arguments, weight = "env unprotect", "protect", ["no"], "", 2
 

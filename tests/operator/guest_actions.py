@@ -37,8 +37,7 @@ class Start(Action):
         guest = self.take_guest(state)
         self.mostly(guest.kept and not guest.runs)
         if self.lane.world.outage():  # Only its standby can start it without its host.
-            self.on = next((host.name for host, copy in self.lane.copies
-                            if copy["kind"] == "standby" and copy["id"] in state.disks_of(self.guest)), None)
+            self.on = self.lane.standby_of(self.guest)
         return f"guest start {self.guest}"
 
     def apply(self, state):
@@ -173,7 +172,7 @@ class Restore(Action):
     def set_aside(self, state):
         """Disks that the guest has given up since the backup may become stale copies."""
         for key in self.saved_disks.keys() & state.disks_of(None).keys():
-            state.change_disk(key, optional=True, name=ANY)
+            state.change_disk(key, optional=True)
 
 
 class Replace(Restore):
@@ -195,7 +194,7 @@ class Replace(Restore):
 
         former = state.disks_of(self.guest)
         for key in former:
-            state.change_disk(key, user=None, owned=ANY, optional=True, name=ANY)
+            state.change_disk(key, user=None, owned=ANY, optional=True)
         self.set_aside(state)
         self.create(state, original.host if original else HOME, () if self.solitary else former)
 

@@ -59,6 +59,8 @@ class Lane:
         # Each environment has its own favourites, so that rare sequences are common somewhere.
         self.weights = [action.weight * self.dice.choice([0.3, 1, 1, 3]) for action in self.actions]
         self.do(env_actions.Create)
+        if self.state.guests and env_actions.Protect in self.actions and self.dice.random() < 0.4:
+            self.do(env_actions.ProtectFromTheStart)
         for _ in range(ROUNDS):
             if self.state.guests and self.state.settings and not self.world.ending.is_set():
                 self.play_round()
@@ -75,6 +77,10 @@ class Lane:
 
     def mishaps(self):
         return self.world.mishaps_since(self.seen_at)
+
+    def standby_of(self, guest):
+        return next((host.name for host, copy in self.copies
+                     if copy["kind"] == "standby" and copy["id"] in self.state.disks_of(guest)), None)
 
     # ---- giving commands
 
@@ -118,7 +124,7 @@ class Lane:
         self.check(works_on=has_company)
 
         guest = self.state.guests.get(self.focus)
-        if has_changed_it and self.state.protected and guest and not guest.runs:
+        if has_changed_it and guest and not guest.runs and self.standby_of(self.focus):
             self.invite_outage(guest.host)
 
     def invite_outage(self, host):

@@ -70,7 +70,7 @@ class Disk:
     detached: bool = False  # ever
     optional: bool = False
 
-    VISIBLE = "name", "host", "user", "mib", "data", "pooled", "snapshot_count"
+    VISIBLE = "host", "user", "mib", "data", "pooled", "snapshot_count"
 
 
 class Impossible(Exception):
@@ -138,7 +138,7 @@ class State:
     def move(self, name, host):
         self.change_guest(name, host=host, kept=self.guest(name).kept or ANY)
         for key in self.disks_of(name):
-            self.change_disk(key, host=host, pooled=ANY, name=ANY)
+            self.change_disk(key, host=host, pooled=ANY)
 
     def stop(self, name):
         self.change_guest(name, runs=False)
@@ -203,7 +203,7 @@ def identify_new_disks(state, seen):
     """Gives each new disk the id of the unknown one that is most like it. A restore may reuse an id."""
     state = state.copy()
     free = {key for key in seen.disks if key not in state.disks or state.disks[key].optional}
-    pairs = [(other.user != disk.user, len(differences(disk, other)), key, its_id)
+    pairs = [(other.user != disk.user, len(differences(disk, other)), other.name != disk.name, key, its_id)
              for key, disk in state.disks.items() if key.startswith("new ")
              for its_id, other in seen.disks.items() if its_id in free]
 
@@ -221,6 +221,7 @@ def learn(candidates, seen):
     learned = replace(first, optional=False, **visible)
 
     if isinstance(first, Disk):
+        learned = replace(learned, name=seen.name)  # Violin changes one that is taken on a host.
         if any(other.owned != first.owned for other in candidates):
             learned = replace(learned, owned=ANY)
         agreed = [snapshot if all(snapshot in other.snapshots for other in candidates) else snapshot._replace(data=ANY)

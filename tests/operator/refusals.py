@@ -60,10 +60,11 @@ def complaint(case):
 
 
 def is_open(case):
-    """Has the command said that its outcome is unknown?"""
+    """May it have taken effect or not, whatever its status?"""
     if case.is_a("xl "):
         return outage(case) or policy(case)
-    return bool(re.search(UNSURE, case.command.said)) or a_start_passes_an_absent_host_over(case)
+    passes_a_host_over = a_start_passes_an_absent_host_over(case) or case.is_a("env move") and outage(case)
+    return passes_a_host_over or bool(re.search(UNSURE, case.command.said))
 
 
 def explains(*patterns):
@@ -112,7 +113,7 @@ def it_was_cancelled(case):
 
 
 @explains("too late", "no guest .* is migrating", "point of no return", "has ended already",
-          "only a job that makes guests")
+          "only a job that makes guests", "isn't being moved")
 def there_is_nothing_to_cancel(case):
     return case.is_a("handover cancel", "operation cancel")
 
@@ -172,7 +173,7 @@ def the_disk_is_free(case):
     return case.disk(lambda disk: disk.user is None) or there_is_no_such_disk(case)
 
 
-@explains("no disk `", "was removed meanwhile", "only the true copy")
+@explains("no disk `", "no such disk", "was removed meanwhile", "only the true copy")
 def there_is_no_such_disk(case):
     return case.action.disk and case.state(lambda state: case.action.disk not in state.disks)
 
@@ -329,7 +330,8 @@ def other_environments_are_moving(case):
 @explains("does(n't| not) answer", "is absent", "no living member", "has restarted Violin", "may have been carried out",
           "no host of this domain confirms", "only the true copy", "there is no operation", "belongs to host",
           "is known: use its UUID", "can't reach its hypervisor", "peer was restarted", "the other side closed",
-          "Violin was restarted there", "Violin is being stopped", "the domain .* is silent")
+          "Violin was restarted there", "Violin is being stopped", "the domain .* is silent",
+          "the mirror .*has ended", "has a job already")
 def a_host_is_away(case):
     return outage(case)
 
