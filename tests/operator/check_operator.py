@@ -85,6 +85,8 @@ def operate(world, processes):
     world.lanes = [Lane(world, surveyor, letter, PLAYED) for letter in string.ascii_lowercase[:LANES]]
     is_long = COMMANDS / LABS >= 2 * checks.WARM_AFTER and SECONDS >= 600
     shifts = 2 if is_long else 1
+    if is_long:  # A leak shows only in a process that lives long, so these hosts are never restarted.
+        world.spared = [hosts[world.seed % len(hosts)] for hosts in (world.home, world.away)]
 
     processes.sample()
     for shift in range(1, shifts + 1):

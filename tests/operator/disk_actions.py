@@ -126,7 +126,7 @@ class Revive(Action):
         require(len(state.disks_of(None)) < SPARE_MOST)
         host, self.copy = self.pick([(host, copy) for host, copy in self.lane.copies if copy["kind"] == "old"
                                      and copy["id"] not in state.disks and host.name in HOME
-                                     and not copy.get("snapshots")])
+                                     and not copy.get("snapshots") and not copy.get("partial")])
         self.on, self.disk = host.name, self.copy["id"]
         return f"disk revive {self.disk} --yes"
 

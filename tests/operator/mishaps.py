@@ -183,13 +183,11 @@ def cause(world, kinds):
     """Plays these kinds in shuffled turns, so that a short run has all of them."""
     dice = random.Random(f"{world.seed} {len(world.mishaps)} {[kind.kind for kind in kinds]}")
 
-    # A leak shows only in a process that lives long, so one host of each domain is never restarted.
-    spared = [hosts[world.seed % len(hosts)] for hosts in (world.home, world.away)]
     while kinds:
         for kind in dice.sample(kinds, len(kinds)):
             if world.ending.wait(dice.uniform(10, 25) if len(world.mishaps) < 5 else dice.uniform(25, 60)):
                 return
             hosts = [host for host in world.home * 3 + world.away
-                     if kind not in (Restart, PowerCut) or host not in spared]
+                     if kind not in (Restart, PowerCut) or host not in world.spared]
             invited = [host for host in hosts if kind.is_outage and is_invited(world, host)]
             kind(world, dice, dice.choice(invited or hosts)).happen()

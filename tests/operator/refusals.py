@@ -107,9 +107,19 @@ def the_table_of_jobs_says_so(case):
     return case.action.job and any(TABLE[case.action.job][job] in refusing for job in named & jobs_beside(case))
 
 
+@explains("is restoring .* already", "is being backed up or made already")
+def it_is_restored_twice(case):
+    return case.is_a("guest restore") and case.beside("guest restore")
+
+
 @explains("cancelled")
 def it_was_cancelled(case):
     return case.beside("handover cancel", "operation cancel")
+
+
+@explains(r"violin: \S+ is (paused|off|shutdown)$")
+def its_start_is_undone(case):
+    return case.is_a("guest start") and case.beside("operation cancel", "guest stop", "env stop", *REMOVALS)
 
 
 @explains("too late", "no guest .* is migrating", "point of no return", "has ended already",
@@ -135,7 +145,7 @@ def a_forced_stop_ends_a_migration(case):
 
 # ---- guests
 
-@explains("isn't off")
+@explains("isn't off", "keeps its adopted file open")
 def the_guest_runs(case):
     return case.guest(lambda guest: guest.runs)
 
@@ -161,14 +171,14 @@ def it_is_there_already(case):
     return case.guest(lambda guest: allows(guest.host, case.action.to))
 
 
-@explains(r"rule \d+ \(")
+@explains(r"rule \d+ \(", "no other host may take it")
 def a_rule_forbids_it(case):
     return case.state(lambda state: state.rules)
 
 
 # ---- disks and snapshots
 
-@explains("no guest on this host has that disk")
+@explains("no guest on this host has that disk", "the guest doesn't have this disk")
 def the_disk_is_free(case):
     return case.disk(lambda disk: disk.user is None) or there_is_no_such_disk(case)
 
@@ -197,7 +207,7 @@ def the_disk_is_outside_the_pool(case):
     return case.disk(lambda disk: disk.pooled is not True)
 
 
-@explains("would lose the .* snapshot", "snapshots would be lost", "its snapshots need a `disk-pool`")
+@explains("would lose the .* snapshot", "snapshots would be lost", "its snapshots need")
 def it_has_snapshots(case):
     return case.disk(lambda disk: disk.snapshots)
 
@@ -223,6 +233,19 @@ def the_disk_is_in_the_pool(case):
     return case.disk(lambda disk: disk.pooled)
 
 
+@explains("has no writable disk")
+def it_has_no_disk(case):
+    return case.state(lambda state: not state.disks_of(*case.names(state)))
+
+
+@explains("no disk `", "no such disk", "is the true copy", "has it: use", "standby copy of a protected guest",
+          "this copy is removed by itself", "it is being copied", "no host of this domain confirms")
+def the_stale_copy_has_changed(case):
+    """A migration or a new standby builds on it, and it goes some time after a disk that was made with its guest."""
+    is_reused = jobs_beside(case) & {"migrate", "disk.remove", "guest.restore"} or it_is_protected(case)
+    return case.is_a("disk remove (stale)") and (is_reused or there_is_no_such_disk(case))
+
+
 @explains("has no pool")
 def there_is_no_pool(case):
     return not case.action.lane.world.has_pools
@@ -246,7 +269,7 @@ def another_command_has_the_environment(case):
     return case.beside("env start", "env stop", "env resize", "env apply", "env remove")
 
 
-@explains("has migrated meanwhile, or was removed", "it is being removed")
+@explains("has migrated meanwhile, or was removed", "it is being removed", "has left its host")
 def a_guest_is_removed(case):
     return case.beside(*REMOVALS)
 
@@ -284,7 +307,7 @@ def some_guest_is_abroad(case):
     return case.state(lambda state: any(guest.abroad for guest in state.guests.values())) or case.beside("env move")
 
 
-@explains("no guest .* on this host", "no disk `", "only the true copy")
+@explains("no guest .* on this host", "no disk `", "only the true copy", "no host of this domain confirms")
 def it_is_abroad(case):
     return not case.action.works_abroad and (case.guest(lambda guest: guest.abroad) or
                                              case.disk(lambda disk: disk.host in AWAY))
@@ -331,7 +354,7 @@ def other_environments_are_moving(case):
           "no host of this domain confirms", "only the true copy", "there is no operation", "belongs to host",
           "is known: use its UUID", "can't reach its hypervisor", "peer was restarted", "the other side closed",
           "Violin was restarted there", "Violin is being stopped", "the domain .* is silent",
-          "the mirror .*has ended", "has a job already")
+          "the mirror .*has ended", "has a job already", "no other host may take it")
 def a_host_is_away(case):
     return outage(case)
 
@@ -352,7 +375,7 @@ def a_start_passes_an_absent_host_over(case):
     return case.is_a("env start") and it_is_protected(case) and outage(case)
 
 
-@explains("is being drained")
+@explains("is being drained", "no other host may take it")
 def a_host_is_drained(case):
     return case.during("drain")
 

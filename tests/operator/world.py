@@ -36,7 +36,7 @@ class World:
         self.lab = Lab(hosts=len(HOME + AWAY), cpus=4, memory=8192, settings=SETTINGS)
         self.hosts = {host.name: host for host in self.lab.hosts}
         self.home, self.away = ([self.hosts[name] for name in names] for names in (HOME, AWAY))
-        self.lanes, self.mishaps, self.failures = [], [], []
+        self.lanes, self.mishaps, self.failures, self.spared = [], [], [], []
         self.given, self.succeeded, self.happened = (collections.Counter() for _ in range(3))
         self.ending, self.lock = threading.Event(), threading.Lock()
 
