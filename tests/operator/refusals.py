@@ -295,7 +295,7 @@ def a_rule_names_a_guest_that_is_not_at_home(case):
                                         for name in case.action.named))
 
 
-@explains("is protected")
+@explains("is protected", "has a standby copy: use `violin env unprotect`")
 def it_is_protected(case):
     return case.state(lambda state: state.protected)
 
@@ -335,6 +335,12 @@ def it_is_not_allowed_there(case):
     return case.state(lambda state: not state.settings.get("allowed"))
 
 
+@explains("not all guests of .* have (moved|come home)")
+def a_guest_has_dropped_out_of_the_move(case):
+    return policy(case) or case.beside("guest stop", "env stop", "guest snapshot", "env snapshot", "env protect",
+                                       "migrate", *REMOVALS)
+
+
 @explains("it is moving already")
 def it_is_moving(case):
     return case.beside("env move") or case.during("overload")
@@ -352,10 +358,17 @@ def other_environments_are_moving(case):
 
 @explains("does(n't| not) answer", "is absent", "no living member", "has restarted Violin", "may have been carried out",
           "no host of this domain confirms", "only the true copy", "there is no operation", "belongs to host",
-          "is known: use its UUID", "can't reach its hypervisor", "peer was restarted", "the other side closed",
+          "is known: use its UUID", "can't reach its hypervisor",
           "Violin was restarted there", "Violin is being stopped", "the domain .* is silent",
-          "the mirror .*has ended", "has a job already", "no other host may take it")
+          "has a job already", "no other host may take it")
 def a_host_is_away(case):
+    return outage(case)
+
+
+@explains("the guest was not moved", "stays on host", "not all guests of .* have (moved|come home)",
+          "the backup of .* has failed")
+def an_outage_breaks_a_copy_off(case):
+    """Its streams, witnesses and representatives each have their own words for that."""
     return outage(case)
 
 
