@@ -15,7 +15,7 @@ SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests
 NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup copies detach disk_mishaps disks drain env_changes envcreate \
     envmove failover_capacity fair federation flood full_host guarantees guest_set images isolation keys large leftovers manual many nat off \
     offers operations own_file owners protect_changes protect_off quota record rules same_env sequences shared shutdown_order sleep stalls threads transient \
-    grants retire verdict vlans whole years)
+    grants retire snapshots_failover verdict vlans whole years)
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)

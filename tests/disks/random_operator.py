@@ -270,7 +270,10 @@ class World:
     def take_over(self):
         self.stop()
         ask(f"step {self.other} promote", f"step {self.owner} release", f"step {self.owner} retire")
-        self.owner, self.protected, self.snapshots = self.other, False, {}
+        self.owner, self.protected = self.other, False
+        kept = ask(f"snaps {self.owner}").split()  # Its pool may have lacked the space for some.
+        self.snapshots = {name: data for name, data in self.snapshots.items() if name in kept}
+        self.check_snapshots()
         self.start()
 
     @action(2, lambda w: len(w.data) < 6 * MIB)

@@ -130,6 +130,32 @@ def a_protected_disk_that_has_grown():
 
 
 @test
+def a_standby_keeps_snapshots():
+    """from before its hold, from under it while the guest writes, and from while it was away"""
+    def all_on(host):
+        return sorted(map(content, volumes(host, "snap-*")))
+
+    device = in_pool(0, 1, overcommit=300)
+    early = content(device)
+    ask("snap 0 all,early", "protect 0")
+    with counting([device]):
+        ask("snap 0 all,held", "snap 0 all,gone", "snap 0 remove,gone")
+        ask(*[f"snap 0 {step},undone" for step in ("prepare", "freeze", "take", "undo")])
+    wait_for("the others are gone", lambda: "busy" in ask("list 1") and len(volumes(1, "snap-*")) == 2)
+    assert all_on(0) == all_on(1)
+
+    lose_standby()
+    put(device, "october", 1000, 8)
+    ask("snap 0 all,away")
+    put(device, "ordered", 2000, 8)
+    ask("protect 0")
+    lose_standby()
+    assert ask("protect 0") == "no hashes" and all_on(0) == all_on(1)
+    standby_equals(device)
+    assert ask("snaps 1") == "early held away" and content(ask("snap 1 rollback,early", "start 1")) == early
+
+
+@test
 def a_restored_disk_keeps_its_snapshots():
     """and migrates with them, although it shares no chunk with them"""
     was = content(in_pool(0, 1, overcommit=200))

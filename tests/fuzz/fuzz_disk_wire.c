@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "xen/disks/copy/keep.h"
 #include "xen/disks/snap.h"
 #include "xen/disks/pool/delta.h"
 #include "xen/disks/store/record.h"
@@ -56,6 +57,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         home_aside(&wish.home, &(struct vi_id){0}, text);
     struct disk_snap snap;
     if (snap_decode(&snap, (const char *)data, size) && (!snap.sectors || strchr(snap.name, '/')))
+        abort();
+    struct keep_question asked;
+    if (keep_decode(&asked, data, size) && !keep_encode(&asked, (uint8_t[KEEP_SIZE]){0}))
         abort();
     struct disk_record r, again;
     if (!disk_record_decode(&r, (const char *)data, size)) {

@@ -106,9 +106,6 @@ def a_protected_guest_and_its_former_standby():
         form(lab, "lab", *lab.hosts)
         do(h1, f"env create shop --guests 1 {SMALL} --disk 1M", "env protect shop --disks --wait",
            "guest snapshot shop-1 one")
-        (owner,) = lab.where("shop-1")
-        wait_for("the policy knows of the snapshot",
-                 lambda: "can't move" in owner.violin("migrate", "shop-1", check=False).stderr)
         do(h1, "migrate shop-1 --drop-snapshots", "guest stop shop-1")
 
         (standby,) = [h for h in lab.hosts if h.name in protected(h1)["standbys"]]

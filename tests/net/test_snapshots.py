@@ -217,19 +217,26 @@ def snapshots_migrate():
     violin(f"guest start {guest}")
 
 
-@test
-@needs(an_environment_is_rolled_back)
-def a_drain_takes_snapshots_along():
+def drain(guest):
+    """Empties its host, which then takes guests again."""
     def know_of_it():
         return [any(m.get("ordered") for m in h.json("members")) for h in lab.hosts]
 
-    guest = guest_on(h3)
-    violin("drain host3 --wait")
+    former = homes[guest]
+    violin(f"drain {former.name} --wait")
     settles(guest, *lab.where(guest))
-    assert homes[guest] is not h3 and names("guest", guest) == ["first"]
+    assert homes[guest] is not former
     wait_for("all know of the drain", lambda: all(know_of_it()))
-    violin("undrain host3")
+    violin(f"undrain {former.name}")
     wait_for("it takes guests", lambda: not any(know_of_it()))
+
+
+@test
+@needs(an_environment_is_rolled_back)
+def a_drain_takes_snapshots_along():
+    guest = guest_on(h3)
+    drain(guest)
+    assert names("guest", guest) == ["first"]
     migrate(guest, h3)
 
 
@@ -245,23 +252,47 @@ def standby_of(guest):
 @test
 @needs(an_environment_is_rolled_back)
 def a_protected_guest():
-    """its standby gets the rollback, and it leaves its snapshots only by an order"""
+    """its standby gets old and new snapshots and the rollback, and a drain keeps them"""
     guest = guest_on(h2)
-    assert "a failover loses" in violin("env protect shop --disks")
-    standby_of(guest)
+    violin("env protect shop --disks")
+    standby = standby_of(guest)
     before = write(guest)
-    assert "a failover loses" in violin(f"guest snapshot {guest} safe")
+    assert "a failover loses" not in violin(f"guest snapshot {guest} safe") + violin(f"guest snapshot {guest} gone")
+    violin(f"guest snapshot {guest} --remove gone")
+    wait_for("the standby has both", lambda: disk(standby, guest + "-xvda")["snapshots"] == 2)
     write(guest)
+
+    drain(guest)
+    assert names("guest", guest) == ["first", "safe"]
+    standby_of(guest)
     violin(f"guest stop {guest}")
     violin(f"guest rollback {guest} safe --yes")
     violin(f"guest start {guest}")
     standby = standby_of(guest)
     assert content(guest) == before == content(guest, standby)
 
+    third, = set(lab.hosts) - {homes[guest], standby}
+    migrate(guest, third)
+    assert names("guest", guest) == ["first", "safe"]
+
+
+@test
+@needs(a_protected_guest)
+def a_standby_without_space():
+    """it still protects the guest, which leaves its snapshots only by an order"""
+    guest = next(g for g in GUESTS if "safe" in names("guest", g))
+    standby = standby_of(guest)
+    standby.set_pool(1)
+    assert "a failover loses" in violin(f"guest snapshot {guest} unsafe")
+    wait_for("it is shown", lambda: f"{standby.name} lacks" in str(h1.json("env", "protection", "shop")))
+    standby.set_pool(1024)
+
     refused(f"migrate {guest} {standby.name}", "--drop-snapshots")
+    settles(guest, homes[guest])
     migrate(guest, standby, "--drop-snapshots")
     assert call(standby.socket, "guest.snapshots", {"guest": guest})["snapshots"] == []
     wait_for("it is partial", lambda: "no longer have it" in violin("env snapshots shop"))
+    wait_for("the next standby has none", lambda: "snapshots" not in disk(standby_of(guest), guest + "-xvda"))
 
 
 @test
@@ -295,8 +326,6 @@ def a_host_gets_a_pool():
     migrate("solo-1", home, "--drop-snapshots")  # a return to a stale file needs no space
     assert not glob.glob(f"{home.dir}/**/*.through", recursive=True)
     wait_for("it is told", lambda: "`violin disk move solo-1-xvda`" in violin("history --kind disk", home))
-    for h in lab.hosts:
-        h.set_pool(1024)
 
 
 @test

@@ -71,7 +71,7 @@ class Outage(Mishap):
             may_be_there = guest.host == self.host.name or isinstance(guest.host, tuple)
             if state.protected and may_be_there and not guest.abroad:
                 state.move(name, HOME)
-                state.drop_snapshots(name)
+                (state.doubt_last_snapshot if self.world.has_pools else state.drop_snapshots)(name)
 
 
 class Restart(Outage):

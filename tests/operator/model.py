@@ -129,7 +129,15 @@ class State:
         self.rivals.pop(key, None)
 
     def set_snapshots(self, key, snapshots):
-        self.change_disk(key, snapshots=tuple(snapshots), snapshot_count=len(snapshots))
+        disk = self.disks[key]
+        all_are_known = disk.snapshot_count == len(disk.snapshots)
+        self.change_disk(key, snapshots=tuple(snapshots), snapshot_count=len(snapshots) if all_are_known else ANY)
+
+    def doubt_last_snapshot(self, name):
+        """A host that was cut off may have taken or removed one without its standby."""
+        for key, disk in self.disks_of(name).items():
+            if isinstance(count := disk.snapshot_count, int):
+                self.change_disk(key, snapshot_count=(count - 1, count, count + 1))
 
     def drop_snapshots(self, name):
         for key in self.disks_of(name):
@@ -226,7 +234,7 @@ def learn(candidates, seen):
             learned = replace(learned, owned=ANY)
         agreed = [snapshot if all(snapshot in other.snapshots for other in candidates) else snapshot._replace(data=ANY)
                   for snapshot in first.snapshots]
-        learned = replace(learned, snapshots=tuple(agreed))
+        learned = replace(learned, snapshots=tuple(agreed[:seen.snapshot_count]))
     return learned
 
 

@@ -207,7 +207,7 @@ def the_disk_is_outside_the_pool(case):
     return case.disk(lambda disk: disk.pooled is not True)
 
 
-@explains("would lose the .* snapshot", "snapshots would be lost", "its snapshots need")
+@explains("would lose the .* snapshot", "snapshots would be lost", "lacks snapshots", "its snapshots need")
 def it_has_snapshots(case):
     return case.disk(lambda disk: disk.snapshots)
 

@@ -76,6 +76,8 @@ enum disk_command {
 #define DISK_FLAG_HISTORY    0x0800
 #define DISK_KNOWS_HISTORY   0x4
 #define DISK_WANTS_SNAPSHOTS 0x8 /* the operator's */
+/* A standby takes those that it has space for, and answers the questions of copy/keep.h. */
+#define DISK_KEEPS_SNAPSHOTS 0x100
 
 struct disk_request {
     enum disk_command command;
@@ -205,6 +207,7 @@ unsigned disk_sector_size(const char *path);
 
 struct note;
 struct history_store;
+struct keep_question;
 
 /* The server makes it if the source wants one, while another thread tells the hashes. It begins as
  * zeros. */
@@ -239,6 +242,8 @@ struct disk_target {
     /* NULL: the copy can have no snapshots. Otherwise it needs `key` and `sectors`. */
     const struct history_store *history;
     bool wants_snapshots;
+    /* Answers for a standby copy that can have snapshots. May be NULL. */
+    bool (*keep)(void *arg, const struct keep_question *q);
 };
 
 /* Answers the requests that come over fd. Returns 0 when the source ends the copy, or VI_EIO when
@@ -289,6 +294,7 @@ struct disk_source {
     /* What an earlier copy of the disk has found, or zeros. It becomes what this one finds. */
     struct disk_damage *damage;
     const struct history_store *history; /* NULL: it isn't copied by snapshots */
+    bool has_snapshots;                  /* of the operator's */
     /* Sectors that are equal on both hosts, and how many weren't at the beginning. While the disk
      * is compared, both count only what has been compared. May be NULL. */
     void (*told)(void *arg, uint64_t in_sync, uint64_t to_copy);
@@ -326,6 +332,9 @@ int disk_copy_step(struct disk_copy *c, enum disk_copy_state *state, char *why, 
 int disk_copy_hold(struct disk_copy *c, char *why, size_t cap);
 /* Lets these writes go on with the successor. The former standby's copy must have ended. */
 int disk_copy_switch(struct disk_copy *c, char *why, size_t cap);
+/* Asks a standby about the operator's snapshots, before or under the hold. False: it says no, can
+ * have none, or is lost, which the next step finds out. */
+bool disk_copy_ask(struct disk_copy *c, const struct keep_question *q);
 /* Call it when the guest has stopped writing. Tells the other host that its copy is complete, if it
  * has every write. */
 int disk_copy_finish(struct disk_copy *c, char *why, size_t cap);

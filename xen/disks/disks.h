@@ -80,6 +80,7 @@ struct disk_info {
     char volume[DISK_PATH];  /* in a pool; "": it is elsewhere */
     uint64_t used;           /* sectors that this volume has mapped */
     unsigned snapshots;      /* the operator's */
+    unsigned snapshots_kept; /* those of them that its standby copy has, too */
     enum disk_hold hold;
     /* when it became what it is now, in seconds since 1970; 0: not known */
     int64_t since;

@@ -15,7 +15,7 @@ struct disk_snap {
     char name[SNAP_NAME]; /* the operator's; "": it is Violin's own */
     uint64_t sectors;
     uint64_t taken; /* microseconds since 1970; it rises among a disk's snapshots */
-    /* The `by` of the copy that it has arrived for. When an arriving or standby copy becomes the
+    /* The `by` of the copy that it has arrived for. When an arriving copy becomes the
      * true one, snapshots with another become Violin's own: the guest no longer has them. */
     struct vi_id by;
     struct vi_id guest;

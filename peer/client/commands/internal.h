@@ -156,7 +156,7 @@ unsigned cli_name_last_images(struct cli_client *c, const char *host, FILE *out)
 /* guest/snapshot.c */
 extern const struct cli_command cli_guest_snapshot_commands[], cli_env_snapshot_commands[];
 bool cli_env_has_snapshots(struct cli_client *c, const char *env);
-/* Says that a failover loses the snapshots in this environment, if it has any. */
+/* Warns if a failover would lose snapshots in this environment. */
 void cli_warn_of_snapshots(struct cli_client *c, const char *env);
 
 #endif

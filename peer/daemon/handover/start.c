@@ -20,7 +20,8 @@
 #define TAKES_OFF       1
 #define TAKES_DEMANDS   2 /* and disks above OLDER_SECTORS_MAX */
 #define TAKES_SNAPSHOTS 4
-#define HAS_POOL        8 /* it takes a wish without a demand for that of an older release */
+#define HAS_POOL        8  /* it takes a wish without a demand for that of an older release */
+#define KEEPS_SNAPSHOTS 16 /* in a standby copy, too */
 
 static const char too_many_questions[] =
     "too many questions to other hosts are under way; try again soon";
@@ -35,7 +36,7 @@ struct beginning {
     enum handover_off off;
     bool to_older;   /* the destination has a release that doesn't swap with a standby */
     bool small_only; /* the destination takes no offer in parts */
-    bool takes_demands, takes_snapshots, has_pool, silent;
+    bool takes_demands, takes_snapshots, keeps_snapshots, has_pool, silent;
     bool given_up;   /* it is off the list, and only awaits the answers to its questions */
     uint64_t own_kb; /* 0: as in the list of guests */
     struct hv_description description;
@@ -236,7 +237,8 @@ static int set_demand(const struct beginning *b, struct handover_disk *k, char *
                    host, k->name, disk_properties_text(demand.needs, text));
 }
 
-/* A standby copy has none, and a protected guest may go on with that copy. */
+/* A protected guest may go on with its standby copy. The destination checks that this has them all.
+ */
 static int demand_snapshots(const struct beginning *b, struct handover_disk *k, char *why,
                             size_t cap)
 {
@@ -246,8 +248,6 @@ static int demand_snapshots(const struct beginning *b, struct handover_disk *k, 
 
     if (!here->snapshots || b->wish.drops_snapshots)
         return 0;
-    if (host_guest_protected(b->d, &b->guest) || here->hold != DISK_FREE)
-        return vi_fail(VI_EUNSUPPORTED, why, cap, "it is protected, so " HOST_HAS_SNAPSHOTS);
     if (!net_is_member(b->d, &b->peer))
         return vi_fail(VI_EUNSUPPORTED, why, cap, "in another domain " HOST_HAS_SNAPSHOTS);
     if (here->snapshots > SNAPS_A_DISK) /* a revived copy may have those of two times */
@@ -255,9 +255,16 @@ static int demand_snapshots(const struct beginning *b, struct handover_disk *k, 
                        k->name, SNAPS_A_DISK);
     if (b->silent)
         return vi_fail(VI_ETIMEDOUT, why, cap, "%s does not answer", host);
-    if (!b->takes_snapshots) {
+
+    bool is_protected = host_guest_protected(b->d, &b->guest) || here->hold != DISK_FREE;
+    if (is_protected ? !b->keeps_snapshots : !b->takes_snapshots) {
         places_refused(b->d, &b->guest, &b->peer, "that host's Violin is too old for snapshots");
         return vi_fail(VI_EUNSUPPORTED, why, cap, "%s has an older Violin, so " HOST_HAS_SNAPSHOTS,
+                       host);
+    }
+    if (is_protected && !b->has_pool) {
+        places_refused(b->d, &b->guest, &b->peer, "that host has no pool for its snapshots");
+        return vi_fail(VI_EUNSUPPORTED, why, cap, "%s has no `disk-pool`, so " HOST_HAS_SNAPSHOTS,
                        host);
     }
 
@@ -413,6 +420,7 @@ static void on_takes_parts(void *arg, int err, const uint8_t *body, size_t len)
     b->to_older = b->small_only || (!err && !len);
     b->takes_demands = !err && len && body[0] & TAKES_DEMANDS;
     b->takes_snapshots = !err && len && body[0] & TAKES_SNAPSHOTS;
+    b->keeps_snapshots = !err && len && body[0] & KEEPS_SNAPSHOTS;
     b->has_pool = !err && len && body[0] & HAS_POOL;
     b->silent = err && !b->small_only;
     err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
@@ -594,7 +602,8 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
 
 int handover_offers_answer(const struct daemon *d, uint8_t *out)
 {
-    out[0] = TAKES_OFF | TAKES_DEMANDS | TAKES_SNAPSHOTS | (d->cfg.disk_pool[0] ? HAS_POOL : 0);
+    out[0] = TAKES_OFF | TAKES_DEMANDS | TAKES_SNAPSHOTS | KEEPS_SNAPSHOTS |
+             (d->cfg.disk_pool[0] ? HAS_POOL : 0);
     return 1;
 }
 

@@ -271,7 +271,7 @@ bool host_has_snapshots(const struct daemon *d, const struct hv_disk *disks, uns
     return false;
 }
 
-bool host_snapshots_pin(const struct daemon *d, const struct hv_guest *g)
+bool host_standby_lacks_snapshots(const struct disk_info *k)
 {
-    return host_has_snapshots(d, g->disks, g->n_disks) && host_guest_protected(d, &g->uuid);
+    return k && k->hold == DISK_HELD && k->snapshots_kept < k->snapshots;
 }

@@ -195,8 +195,8 @@ uint64_t host_disk_used_kb(const struct daemon *d, const struct hv_guest *g);
 bool host_disk_is_beside_pool(const struct daemon *d, const struct disk_info *k);
 /* Has the operator taken a snapshot of one of these disks? */
 bool host_has_snapshots(const struct daemon *d, const struct hv_disk *disks, unsigned n);
-/* Would any migration within the domain lose them? */
-bool host_snapshots_pin(const struct daemon *d, const struct hv_guest *g);
+/* Would a failover lose some of this disk's? k may be NULL. */
+bool host_standby_lacks_snapshots(const struct disk_info *k);
 #define HOST_HAS_SNAPSHOTS                                                                         \
     "its snapshots would be lost: remove them, or use `violin migrate --drop-snapshots`"
 /* Asks the agent for a new list, and calls then when it has come, but never before this function

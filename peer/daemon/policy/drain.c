@@ -98,8 +98,6 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
         return;
     } else if (!g->movable)
         why = g->why_not;
-    else if (host_snapshots_pin(d, g))
-        why = HOST_HAS_SNAPSHOTS;
     else if (host_pinned(d, g->name))
         why = "pinned by the configuration of this host";
     else if (g->awaits_scan)

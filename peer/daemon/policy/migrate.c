@@ -95,14 +95,13 @@ static bool wait_to_ask(struct daemon *d, const struct policy_choosing *c)
     return false;
 }
 
-/* The policy doesn't know the command's options, and its view of the guest is some seconds old. */
+/* The policy's view of the guest is some seconds old. */
 static bool is_movable_now(struct daemon *d, const struct policy_choosing *c)
 {
     const struct hv_guest *g = host_guest(d, &c->guest);
     struct guest_status s = guest_status(d->keeper, &c->guest);
 
-    return g && g->movable && !host_pinned(d, g->name) && !guest_is_ending(&s) &&
-           (c->wish.drops_snapshots || !host_snapshots_pin(d, g));
+    return g && g->movable && !host_pinned(d, g->name) && !guest_is_ending(&s);
 }
 
 static void on_hosts(struct places_hosts *v)

@@ -54,8 +54,8 @@ static bool is_refused(const struct daemon *d, const struct vi_id *guest)
 
 static bool is_hopeless(struct daemon *d, vi_time now, const struct hv_guest *g)
 {
-    return hv_guest_stays(g) || host_snapshots_pin(d, g) || host_pinned(d, g->name) ||
-           gossip_alive(d->gossip) < 2 || !envs_of_guest(d, g) ||
+    return hv_guest_stays(g) || host_pinned(d, g->name) || gossip_alive(d->gossip) < 2 ||
+           !envs_of_guest(d, g) ||
            (now - d->power->migrated > HOPE && !any_migrates(d) && is_refused(d, &g->uuid));
 }
 
@@ -67,7 +67,6 @@ static const char *why_not_migrated(struct daemon *d, const struct hv_guest *g)
            : why                       ? why
            : d->power->cut             ? "the time for migrations is over"
            : hv_guest_stays(g)         ? g->why_not
-           : host_snapshots_pin(d, g)  ? HOST_HAS_SNAPSHOTS
            : host_pinned(d, g->name)   ? "it is pinned"
                                        : "it can't migrate";
 }

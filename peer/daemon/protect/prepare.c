@@ -231,4 +231,9 @@ void protected_say_loss(const struct protected_guest *pg, const struct survive_c
     if (names[0])
         snprintf(out, PROTECT_WHY, "a failover to %.63s %s less redundancy to its disk(s) %s",
                  net_member_name(pg->d, &copy->host), certain ? "gives" : "may give", names);
+
+    for (unsigned i = 0; !out[0] && i < pg->recipe.n_disks; i++)
+        if (host_standby_lacks_snapshots(host_disk(pg->d, &pg->recipe.disk[i].id)))
+            snprintf(out, PROTECT_WHY, "a failover loses snapshots, which its copy on %.63s lacks",
+                     net_member_name(pg->d, &copy->host));
 }

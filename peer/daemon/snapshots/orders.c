@@ -66,6 +66,7 @@ static void answer(struct order *o, unsigned of_guests)
         vi_close(w);
         if (of_guests)
             put_uint(w, "guest_snapshots", of_guests);
+        put_flag(w, "on_standby", o->tally.protected && o->tally.covered == o->tally.protected);
     } else {
         write_row(w, o, &o->snapshot);
     }

@@ -263,6 +263,14 @@ static void list_snapshots(struct part *p, disks_snaps_done *then)
 
 /* ---- snapshot.tally ---- */
 
+static bool standby_lacks_any(const struct daemon *d, const struct hv_description *g)
+{
+    for (unsigned i = 0; i < g->n_disks; i++)
+        if (host_standby_lacks_snapshots(host_disk(d, &g->disks[i].id)))
+            return true;
+    return false;
+}
+
 static void answer_tally(void *arg, int err, const char *detail, const struct disk_snap *snaps,
                          unsigned n)
 {
@@ -278,7 +286,10 @@ static void answer_tally(void *arg, int err, const char *detail, const struct di
         describe(p->d, &p->guests[t->guests], &g);
         t->disks += g.n_disks;
         t->with_disks += g.n_disks > 0;
-        t->protected += g.n_disks && host_guest_protected(p->d, &g.uuid);
+        if (g.n_disks && host_guest_protected(p->d, &g.uuid)) {
+            t->protected ++;
+            t->covered += !standby_lacks_any(p->d, &g);
+        }
         for (const struct disk_snap *s = snaps; s < snaps + n; s++)
             if (belongs_to(s, &g))
                 tally_add(t, &g.uuid, s, has_disk(&g, &s->disk));

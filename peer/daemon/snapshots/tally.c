@@ -21,6 +21,7 @@ const struct codec tally_codec = CODEC(tally, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(tally, disks),
     F_ANY(tally, protected),
     F_LIST(tally, row, n, F_STRUCT(tally, row[0], row_codec)),
+    F_OPTIONAL(F_ANY(tally, covered)),
     F_LATER));
 /* clang-format on */
 
@@ -64,6 +65,7 @@ void tally_merge(struct tally *t, const struct tally *more)
     t->with_disks += more->with_disks;
     t->disks += more->disks;
     t->protected += more->protected;
+    t->covered += more->covered;
 
     for (const struct tally_row *m = more->row; m < more->row + more->n; m++) {
         struct tally_row *row = row_for(t, &m->id, m->name, m->taken, m->of_guests);

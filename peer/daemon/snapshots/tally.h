@@ -18,7 +18,9 @@ struct tally_row {
 
 struct tally {
     uint32_t guests, with_disks, disks, protected;
-    unsigned n; /* oldest first; further ones are left out */
+    uint32_t
+        covered; /* protected guests whose standbys lack no snapshot; 0 from earlier releases */
+    unsigned n;  /* oldest first; further ones are left out */
     struct tally_row row[TALLY_ROWS];
 };
 

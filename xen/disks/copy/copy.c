@@ -28,6 +28,7 @@
 #include "xen/disks/copy/history.h"
 #include "xen/disks/kernel/guard.h"
 #include "xen/disks/copy/hold.h"
+#include "xen/disks/copy/keep.h"
 #include "xen/disks/copy/passes.h"
 #include "xen/disks/copy/qemu_job.h"
 #include "xen/disks/copy/user.h"
@@ -47,6 +48,8 @@ struct disk_copy {
     struct history *history;
     struct written since;
     uint32_t resumes;       /* the standby's answer to DISK_FLAG_RESUME */
+    uint32_t known;         /* and to DISK_FLAG_HELLO, once the sender is gone */
+    uint32_t answer;        /* to the latest question about snapshots */
     atomic_bool own_failed; /* this host's storage */
     bool flushed,
         frozen; /* a successor: once it was in sync; with all that the guest has written */
@@ -274,12 +277,66 @@ static int resume(struct disk_copy *c, char *why, size_t cap)
     return copier_resume(c->copier, c->sender, c->relay, why, cap);
 }
 
+/* A simulated guest's hold keeps its sender, and the copier brings its writes. */
+static bool ask_by_sender(struct disk_copy *c, const struct keep_question *q)
+{
+    const struct disk_request request = {
+        .command = DISK_HISTORY, .flags = HISTORY_KEEP, .length = KEEP_SIZE};
+    enum disk_copy_state state = DISK_COPY_BUSY;
+    uint8_t bytes[KEEP_SIZE];
+    char why[WHY];
+
+    while (q->verb == KEEP_DRAFT && state != DISK_COPY_WHOLE)
+        if (copier_step(c->copier, &state, why, sizeof why)) {
+            sender_fail(c->sender, why);
+            return false;
+        }
+
+    uint64_t ticket =
+        keep_encode(q, bytes) ? sender_queue(c->sender, request, bytes, &c->answer) : 0;
+    return ticket && (q->verb == KEEP_DRAFT || (!sender_await(c->sender, ticket) && c->answer));
+}
+
+bool disk_copy_ask(struct disk_copy *c, const struct keep_question *q)
+{
+    if (c->hold)
+        return c->known & DISK_KEEPS_SNAPSHOTS && hold_ask(c->hold, q);
+    return sender_knows(c->sender, DISK_KEEPS_SNAPSHOTS) && ask_by_sender(c, q);
+}
+
+/* Has the standby drop the snapshots that were removed since, whose names and space may be needed.
+ * Returns whether it lacks one, and has space for it. */
+static bool standby_wants_snapshots(struct disk_copy *c)
+{
+    const struct disk_request fits = {.command = DISK_HISTORY, .flags = HISTORY_FITS, .token = 1};
+    struct disk_snap all[HISTORY_MOST];
+    bool lacks = false;
+
+    if (!c->from.has_snapshots || !sender_knows(c->sender, DISK_KEEPS_SNAPSHOTS))
+        return false;
+
+    unsigned n = c->from.history->list(c->from.arg, all);
+    for (unsigned i = 0; i < n; i++)
+        if (all[i].name[0])
+            lacks |= !disk_copy_ask(c, &(struct keep_question){KEEP_ONE, .snap = all[i]});
+    (void)disk_copy_ask(c, &(struct keep_question){.verb = KEEP_NO_MORE});
+
+    uint64_t ticket = lacks ? sender_queue(c->sender, fits, "", &c->answer) : 0;
+    return ticket && !sender_await(c->sender, ticket) && c->answer;
+}
+
+/* A standby that can resume does so, unless it wants snapshots. */
 static int send_history(struct disk_copy *c, int hashes, char *why, size_t cap)
 {
+    if (c->resumes && !c->from.has_snapshots)
+        return 0;
     if (sender_offer_history(c->sender))
         return sender_error(c->sender, why, cap);
     if (!sender_knows(c->sender, DISK_KNOWS_HISTORY))
         return 0;
+    if (!standby_wants_snapshots(c) && c->resumes)
+        return 0;
+
     if (!(c->history = history_new(&c->from, c->sender, hashes)))
         return vi_fail(VI_ENOMEM, why, cap, "out of memory");
     return history_send(c->history, why, cap);
@@ -302,7 +359,7 @@ int disk_copy_begin(struct disk_copy *c, int hashes, char *why, size_t cap)
     /* The counts lack the writes that wait for the present standby. */
     if (!err && c->from.standby && !c->from.succeeds && hashes >= 0)
         err = ask_to_resume(c, why, cap);
-    if (!err && c->from.history && !c->resumes && hashes != DISK_NOTHING_DIFFERS)
+    if (!err && c->from.history && hashes != DISK_NOTHING_DIFFERS)
         err = send_history(c, hashes, why, cap);
     if (!err && c->from.user)
         err = passes_begin(&c->passes, &c->from, c->copier, why, cap);
@@ -406,10 +463,10 @@ int disk_copy_hold(struct disk_copy *c, char *why, size_t cap)
 
     if (sender_retire(c->sender))
         return sender_error(c->sender, why, cap);
-    bool has_switch = sender_knows_switch(c->sender);
+    c->known = sender_known(c->sender);
     stop_sending(c);
     written_count(c->routes.name, c->routes.sectors);
-    err = hold_begin(&c->hold, &c->routes, c->from.file, c->from.fd, has_switch, why, cap);
+    err = hold_begin(&c->hold, &c->routes, c->from.file, c->from.fd, c->known, why, cap);
     if (err)
         return err;
     c->routed = false;
@@ -428,12 +485,12 @@ int disk_copy_switch(struct disk_copy *c, char *why, size_t cap)
     int err = routes_untap(&c->routes, why, cap);
     if (err)
         return err;
-    bool has_switch = sender_knows_switch(c->sender);
+    c->known = sender_known(c->sender);
     c->routed = false;
     stop_sending(c);
 
     if (written_rename_hold(c->routes.name, c->from.token))
-        return hold_succeed(&c->hold, &c->routes, c->from.file, c->from.fd, has_switch, why, cap);
+        return hold_succeed(&c->hold, &c->routes, c->from.file, c->from.fd, c->known, why, cap);
     snprintf(why, cap, "the device mapper keeps no statistics for it");
     return VI_EIO;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/log.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/pool.h"
 
@@ -245,8 +246,20 @@ static int cannot_migrate(struct history *h, const struct disk_snap *snap, const
 {
     if (sender_error(h->sender, why, cap))
         return VI_EIO;
-    return vi_fail(VI_EREFUSED, why, cap, "snapshot %s %s: remove it, or use `--drop-snapshots`",
-                   snap->name, problem);
+    return vi_fail(VI_EREFUSED, why, cap, "snapshot %s %s: remove it%s", snap->name, problem,
+                   h->from.standby ? "" : ", or use `--drop-snapshots`");
+}
+
+/* A guest is protected even if its standby can't have a snapshot. */
+static int leave_out(struct history *h, const struct disk_snap *snap, const char *problem,
+                     char *why, size_t cap)
+{
+    if (!h->from.standby)
+        return cannot_migrate(h, snap, problem, why, cap);
+
+    vi_log(VI_LOG_WARN, "disk", "the standby doesn't get the snapshot %s: it %s", snap->name,
+           problem);
+    return sender_error(h->sender, why, cap);
 }
 
 /* left: how many are still to be sent, with this one. */
@@ -256,9 +269,9 @@ static int send_named(struct history *h, const struct disk_snap *snap, unsigned 
     struct history_pin to = {.snap = *snap};
 
     if (snap->sectors > h->from.sectors || !ask(h, HISTORY_FITS, NULL, left))
-        return cannot_migrate(h, snap, "has no space there", why, cap);
+        return leave_out(h, snap, "has no space there", why, cap);
     if (h->from.history->pin(h->from.arg, &to, why, cap))
-        return cannot_migrate(h, snap, "is missing or changed", why, cap);
+        return leave_out(h, snap, "is missing or changed", why, cap);
 
     h->will_lack = h->lacks - h->lacks / (left + 1);
     if (copy_stage(h, &to, why, cap))
@@ -268,7 +281,7 @@ static int send_named(struct history *h, const struct disk_snap *snap, unsigned 
     bool doubtful = !h->from.history->confirm(h->from.arg, snap);
     return ask(h, HISTORY_TAKE, snap, doubtful)
                ? 0
-               : cannot_migrate(h, snap, "can't be made there", why, cap);
+               : leave_out(h, snap, "can't be made there", why, cap);
 }
 
 static void drop_superseded(struct history *h)
@@ -305,7 +318,8 @@ static int send_next_common(struct history *h, char *why, size_t cap)
 
 static bool is_lacking(const struct history *h, unsigned i)
 {
-    return h->all[i].name[0] && !h->is_there[i] && sender_knows(h->sender, DISK_WANTS_SNAPSHOTS);
+    return h->all[i].name[0] && !h->is_there[i] &&
+           sender_knows(h->sender, DISK_WANTS_SNAPSHOTS | DISK_KEEPS_SNAPSHOTS);
 }
 
 /* A salvage sends zeros for what it can't read, so no snapshot would be equal at both hosts. */

@@ -24,7 +24,8 @@ enum history_question {
     /* The copy has this snapshot's bytes now. With the token 1 they are doubtful: the source's
        storage may have changed them. */
     HISTORY_TAKE,
-    HISTORY_DROP
+    HISTORY_DROP,
+    HISTORY_KEEP /* it brings a question of keep.h instead of a record */
 };
 
 /* A snapshot that doesn't give way until fd is closed. */

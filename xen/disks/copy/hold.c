@@ -10,6 +10,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "xen/disks/copy/flushes.h"
+#include "xen/disks/copy/keep.h"
 #include "xen/disks/kernel/guard.h"
 
 #define WHY 160
@@ -106,7 +107,7 @@ static int switch_routes(struct hold *h, int fd, char *why, size_t cap)
 }
 
 static int begin(struct hold **out, const struct routes *r, const char *file, int fd,
-                 bool has_switch, bool succeeds, char *why, size_t cap)
+                 uint32_t known, bool succeeds, char *why, size_t cap)
 {
     struct hold *h = calloc(1, sizeof *h);
     int err;
@@ -115,12 +116,13 @@ static int begin(struct hold **out, const struct routes *r, const char *file, in
         return VI_ENOMEM;
     h->routes = *r;
     h->file = file ? open(file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
-    h->has_switch = has_switch;
+    h->has_switch = known & DISK_KNOWS_SWITCH;
+    bool has_extra_block = known & (DISK_KNOWS_SWITCH | DISK_KEEPS_SNAPSHOTS);
 
     err = file && h->file < 0
               ? VI_ENOMEM
               : nbd_open(&h->nbd, fd, r->sectors,
-                         has_switch ? NBD_FOR_HOLD_WITH_SWITCH : NBD_FOR_HOLD, why, cap);
+                         has_extra_block ? NBD_FOR_HOLD_WITH_SWITCH : NBD_FOR_HOLD, why, cap);
     if (!err)
         err =
             succeeds ? switch_routes(h, fd, why, cap) : routes_hold(r, nbd_path(h->nbd), why, cap);
@@ -136,16 +138,16 @@ static int begin(struct hold **out, const struct routes *r, const char *file, in
     return 0;
 }
 
-int hold_begin(struct hold **out, const struct routes *r, const char *file, int fd, bool has_switch,
+int hold_begin(struct hold **out, const struct routes *r, const char *file, int fd, uint32_t known,
                char *why, size_t cap)
 {
-    return begin(out, r, file, fd, has_switch, false, why, cap);
+    return begin(out, r, file, fd, known, false, why, cap);
 }
 
 int hold_succeed(struct hold **out, const struct routes *r, const char *file, int fd,
-                 bool has_switch, char *why, size_t cap)
+                 uint32_t known, char *why, size_t cap)
 {
-    return begin(out, r, file, fd, has_switch, true, why, cap);
+    return begin(out, r, file, fd, known, true, why, cap);
 }
 
 static int ping_if_due(struct hold *h)
@@ -183,6 +185,16 @@ bool hold_met_failure(const struct hold *h)
 int hold_flush(struct hold *h, char *why, size_t cap)
 {
     return nbd_flush(h->nbd, why, cap);
+}
+
+bool hold_ask(struct hold *h, const struct keep_question *q)
+{
+    uint8_t sector[DISK_SECTOR] = {0};
+
+    if (!keep_encode(q, sector) || !nbd_pass_behind(h->nbd, true, KEEP_AT, sector))
+        return false;
+    return q->verb == KEEP_DRAFT ||
+           (nbd_pass_behind(h->nbd, false, KEEP_AT, sector) && sector[0] == 1);
 }
 
 void hold_end(struct hold *h)

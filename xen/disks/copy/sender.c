@@ -461,22 +461,22 @@ int sender_offer_history(struct sender *s)
     return sender_question(s, DISK_FLAG_HELLO | DISK_FLAG_KEYED | DISK_FLAG_HISTORY, 0, &s->known);
 }
 
-bool sender_knows(struct sender *s, uint32_t what)
+uint32_t sender_known(struct sender *s)
 {
     pthread_mutex_lock(&s->lock);
-    bool it = s->known & what;
+    uint32_t known = s->known;
     pthread_mutex_unlock(&s->lock);
-    return it;
+    return known;
+}
+
+bool sender_knows(struct sender *s, uint32_t what)
+{
+    return sender_known(s) & what;
 }
 
 bool sender_knows_blocks(struct sender *s)
 {
     return sender_knows(s, DISK_KNOWS_BLOCKS);
-}
-
-bool sender_knows_switch(struct sender *s)
-{
-    return sender_knows(s, DISK_KNOWS_SWITCH);
 }
 
 int sender_retire(struct sender *s)

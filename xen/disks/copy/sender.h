@@ -26,9 +26,9 @@ void sender_free(struct sender *s);
 int sender_greet(struct sender *s, bool keyed);
 /* The same with DISK_FLAG_HISTORY. */
 int sender_offer_history(struct sender *s);
+uint32_t sender_known(struct sender *s);
 bool sender_knows(struct sender *s, uint32_t what);
 bool sender_knows_blocks(struct sender *s);
-bool sender_knows_switch(struct sender *s);
 
 /* Asks a question by a flush with these flags, and waits for the answer. *answer must last as long
  * as the sender. */

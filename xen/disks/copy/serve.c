@@ -15,6 +15,7 @@
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/copy/history.h"
+#include "xen/disks/copy/keep.h"
 #include "xen/disks/copy/note.h"
 #include "xen/disks/copy/undo.h"
 #include "xen/disks/kernel/pool.h"
@@ -45,6 +46,7 @@ struct server {
     struct undo undo;
     bool by_history; /* both hosts have agreed on that */
     struct history_server history;
+    bool kept; /* the answer to the latest question of keep.h */
     struct pool pool;
     uint64_t credit; /* sectors that may be taken until the pool is measured again */
     /* Small requests that come together take one read, and their replies one write. */
@@ -309,7 +311,47 @@ static bool answer_hello(struct server *s, const struct disk_request *q)
     return answer(s, q,
                   DISK_KNOWS_BLOCKS | (has_switch(s) ? DISK_KNOWS_SWITCH : 0) |
                       (s->by_history ? DISK_KNOWS_HISTORY : 0) |
-                      (s->to->wants_snapshots ? DISK_WANTS_SNAPSHOTS : 0));
+                      (s->to->wants_snapshots ? DISK_WANTS_SNAPSHOTS : 0) |
+                      (s->to->keep ? DISK_KEEPS_SNAPSHOTS : 0));
+}
+
+static int answer_keep(struct server *s, const struct disk_request *q, char *why, size_t cap)
+{
+    struct keep_question asked;
+
+    if (!s->to->keep || !keep_decode(&asked, s->data, q->length) ||
+        (asked.verb == KEEP_DRAFT && !s->whole))
+        return vi_fail(VI_EPROTO, why, cap, "the disk's stream has an invalid request");
+    if (!send_replies(s) || (asked.verb == KEEP_DRAFT && !sync_writes(s)))
+        return VI_EIO;
+
+    step(s);
+    s->kept = s->to->keep(s->to->arg, &asked);
+    step(s);
+    return 1;
+}
+
+static bool is_about_keeping(const struct server *s, const struct disk_request *q)
+{
+    if (q->command == DISK_HISTORY)
+        return q->flags == HISTORY_KEEP;
+    return (q->command == DISK_READ || q->command == DISK_WRITE) && q->offset == s->size + KEEP_AT;
+}
+
+/* A write gets its reply first, so that a frozen guest doesn't wait for this host's LVM. */
+static int serve_keep(struct server *s, const struct disk_request *q, char *why, size_t cap)
+{
+    if (q->command == DISK_WRITE)
+        return reply(s, q, true) ? answer_keep(s, q, why, cap) : VI_EIO;
+
+    if (q->command == DISK_READ) {
+        memset(s->data, 0, q->length);
+        s->data[0] = s->kept;
+        return reply(s, q, true) ? 1 : VI_EIO;
+    }
+
+    int result = answer_keep(s, q, why, cap);
+    return result < 0 || answer(s, q, s->kept) ? result : VI_EIO;
 }
 
 static int serve_history(struct server *s, const struct disk_request *q, char *why, size_t cap)
@@ -320,6 +362,9 @@ static int serve_history(struct server *s, const struct disk_request *q, char *w
         return VI_EIO;
     if ((q->flags == HISTORY_CHANGES || q->flags == HISTORY_TAKE) && !sync_writes(s))
         return VI_EIO;
+    /* A copy that was to resume gets snapshots instead, which may differ from it anywhere. */
+    if (q->flags == HISTORY_CHANGES && s->watch && s->watch->token && !note_remove(s->to->note))
+        return vi_fail(VI_EIO, why, cap, "the note of the standby copy can't be removed");
 
     step(s);
     int err =
@@ -356,7 +401,7 @@ static int serve_one(struct server *s, char *why, size_t cap)
 
     if (!receive(s, head, sizeof head))
         return VI_EIO;
-    if (disk_request_decode(&q, head, s->size + (has_switch(s) ? DISK_BLOCK : 0))) {
+    if (disk_request_decode(&q, head, s->size + (has_switch(s) || s->to->keep ? DISK_BLOCK : 0))) {
         snprintf(why, cap, "the disk's stream has an invalid request");
         return VI_EPROTO;
     }
@@ -365,6 +410,8 @@ static int serve_one(struct server *s, char *why, size_t cap)
         return err;
     if (disk_request_brings(&q) ? !receive(s, s->data, disk_request_brings(&q)) : !send_replies(s))
         return VI_EIO;
+    if (is_about_keeping(s, &q))
+        return serve_keep(s, &q, why, cap);
     if (q.command == DISK_HISTORY)
         return serve_history(s, &q, why, cap);
     if (s->to->wants_snapshots && !s->by_history && q.command != DISK_FLUSH &&

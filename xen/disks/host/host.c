@@ -432,6 +432,7 @@ static void handle_closed(uv_handle_t *handle)
     pthread_mutex_destroy(&h->images_lock);
     pthread_mutex_destroy(&h->store_lock);
     pthread_cond_destroy(&h->work);
+    pthread_cond_destroy(&h->kept);
     free(h);
 }
 
@@ -645,6 +646,7 @@ struct disks *disk_host_open(uv_loop_t *loop, const struct disk_host_config *cfg
     pthread_mutex_init(&h->images_lock, NULL);
     pthread_mutex_init(&h->store_lock, NULL);
     pthread_cond_init(&h->work, NULL);
+    pthread_cond_init(&h->kept, NULL);
     if (take_config(h, cfg, why, cap) || !(h->store = disk_store_open(h->folder, why, cap)))
         goto fail;
     open_devices(h);

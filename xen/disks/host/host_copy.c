@@ -207,6 +207,7 @@ static void end_way(struct disk_way *w, int err, const char *why)
     w->result = err;
     snprintf(w->result_why, sizeof w->result_why, "%s", why);
     h->n_running--;
+    keep_end(w);
     if (w->copy)
         remember_damage(w);
     disk_copy_free(w->copy);
@@ -412,6 +413,7 @@ static int new_copy(struct disk_way *w)
                                .salvage = w->job->lost != NULL,
                                .damage = &w->damage,
                                .history = w->history,
+                               .has_snapshots = w->has_snapshots,
                                .told = disk_way_told,
                                .arg = w};
     w->host->devices->source(w, &from);
@@ -481,7 +483,8 @@ static void begin_way(struct disk_job *j)
         wait_for(old, j, begin_way);
         return;
     }
-    if (disk_in_set(h, &j->id, false) || disk_host_is_stopped(&h->disks, &j->id)) {
+    if (disk_in_set(h, &j->id, false) || disk_host_is_stopped(&h->disks, &j->id) ||
+        disk_awaits_commit(h, &j->id)) {
         if (w->standby)
             disk_backup_give_way(h, &j->id);
         j->way = NULL;

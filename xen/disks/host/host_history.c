@@ -132,7 +132,14 @@ void disk_way_find_history(struct disk_way *w)
 
     w->history = r && !w->moves && !w->user.of && disk_history_works(s, r) ? &store : NULL;
     w->wants_snapshots = r && disk_history_is_wanted(s, r);
+    w->has_snapshots = disk_snaps_named(s, &w->id) > 0;
     w->failures = disk_history_failures(s);
+
+    if (w->standby && w->serves)
+        w->keeps = (struct keep_standby){.can = r && disk_history_is_kept(s, r),
+                                         .has_former = w->has_snapshots};
+    else if (w->standby)
+        keep_begin(w);
 }
 
 void disk_way_note_failure(const struct disk_way *w)

@@ -8,6 +8,7 @@
 #include <pthread.h>
 
 #include "xen/disks/host/host.h"
+#include "xen/disks/host/host_keep.h"
 #include "xen/disks/store/store_pool.h"
 #include "xen/images.h"
 
@@ -81,7 +82,8 @@ struct disk_way {
     uint64_t token;                      /* of the hold that such a mirror leads to */
     char pooled[DISK_PATH];              /* as in struct disk_target */
     const struct history_store *history; /* may be NULL */
-    bool wants_snapshots;
+    bool wants_snapshots, has_snapshots;
+    struct keep_standby keeps;
     unsigned failures; /* disk_history_failures() when it began */
     bool in_file, thin;
     bool equal; /* a standby copy that has all of the true one already */
@@ -104,6 +106,7 @@ struct disk_way {
     int err;
     char why[DISK_WHY];
     uint64_t in_sync, to_copy; /* sectors */
+    struct keep_source keep;
 };
 
 /* What the latest copy of a disk has found wrong with it. */
@@ -165,6 +168,8 @@ struct disk_host {
     pthread_t thread;
     pthread_mutex_t lock; /* protects what follows */
     pthread_cond_t work;
+    struct disk_way *keepers; /* the mirrors to standbys, for host_keep.c */
+    pthread_cond_t kept;      /* one of them has news */
     struct disk_job *queue, **queue_last, *finished, **finished_last;
     unsigned apart;  /* running threads of disk_job_apart() */
     bool end, ended; /* the store's thread must end; it has ended */
@@ -248,7 +253,7 @@ void disk_way_told(void *way, uint64_t in_sync, uint64_t to_copy);
 
 /* ---- host_history.c */
 
-/* Sets `history`, `wants_snapshots` and `failures`. Call it with store_lock. */
+/* Sets what the copy knows of snapshots. Call it with store_lock. */
 void disk_way_find_history(struct disk_way *w);
 /* In a mirror's thread: tells the store if its copy has met a failure of this host's storage. */
 void disk_way_note_failure(const struct disk_way *w);
@@ -322,6 +327,8 @@ void disk_backup_give_way(struct disk_host *h, const struct vi_id *id);
 /* ---- host_snaps.c */
 int disk_snapshot(struct disks *s, const struct snap_order *order, hv_done *done, void *arg);
 int disk_snapshots(struct disks *s, disks_snaps_done *done, void *arg);
+/* Has it a snapshot that is taken, but that a copy which begins now wouldn't find? */
+bool disk_awaits_commit(const struct disk_host *h, const struct vi_id *id);
 bool disk_rolls_back(struct disk_host *h, const struct vi_id *id);
 /* Ends the sessions that have waited too long, or all idle ones when the host closes. */
 void disk_snaps_expire(struct disk_host *h);

@@ -93,6 +93,7 @@ static void list_work(struct disk_job *j)
                                                   : disk_store_capacity(h->store, &d->record);
         d->since = disk_store_since(h->store, &d->record.id);
         d->snapshots = disk_snaps_named(h->store, &d->record.id);
+        d->snapshots_kept = keep_count(h, &d->record.id);
         describe_adopted(d);
         describe_volume(h->store, d);
         for (unsigned k = 0; k < h->n_seen; k++)

@@ -45,6 +45,22 @@ bool disk_host_is_stopped(struct disks *s, const struct vi_id *id)
     return stopper_of((struct disk_host *)s, id) != NULL;
 }
 
+/* If its leader has died, a guest must not wait for its standby until the session expires. */
+static bool is_committed_soon(const struct snap_session *s)
+{
+    vi_time taken_at = s->until - SNAP_SESSION_S * VI_SEC;
+    return s->step == SNAP_TAKE && vi_clock_boottime() - taken_at < FREEZE_MS * VI_MSEC;
+}
+
+bool disk_awaits_commit(const struct disk_host *h, const struct vi_id *id)
+{
+    for (const struct snap_session *s = h->snaps; s; s = s->next)
+        for (unsigned i = 0; is_committed_soon(s) && i < s->order.n; i++)
+            if (vi_id_equal(&s->order.part[i].disk, id))
+                return true;
+    return false;
+}
+
 bool disk_rolls_back(struct disk_host *h, const struct vi_id *id)
 {
     const struct snap_session *s = stopper_of(h, id);
@@ -119,6 +135,8 @@ static void take_work(struct disk_job *j)
 
     for (struct snap_draft *d = s->drafts; d < s->drafts + s->order.n && !s->err; d++) {
         s->err = disk_snap_take(store, d, s->why, DISK_WHY);
+        if (!s->err)
+            keep_draft(j->host, &d->snap);
         if (!s->err && ((s->freeze.watchdog && !freeze_thaw_next(&s->freeze)) ||
                         disk_store_find(store, &d->snap.disk)->sectors != d->snap.sectors))
             s->err = vi_fail(VI_ETIMEDOUT, s->why, DISK_WHY, WENT_ON);
@@ -133,6 +151,19 @@ static void take_work(struct disk_job *j)
         disk_snaps_abandon(store, s->drafts, s->order.n);
 }
 
+static void tell_standbys(struct disk_job *j)
+{
+    const struct snap_order *o = &j->snaps->order;
+
+    for (unsigned i = 0; i < o->n; i++)
+        keep_changed(j->host, &o->part[i].disk, &o->id);
+}
+
+static void await_standbys(struct disk_job *j)
+{
+    keep_await(j->host, &j->snaps->order);
+}
+
 static void commit_work(struct disk_job *j)
 {
     struct snap_session *s = j->snaps;
@@ -143,6 +174,7 @@ static void commit_work(struct disk_job *j)
         j->err = disk_snaps_commit(j->host->store, s->drafts, s->order.n, j->why, DISK_WHY);
     s->committed = !j->err;
     disk_snaps_abandon(j->host->store, s->drafts, s->order.n);
+    tell_standbys(j);
 }
 
 static void remove_work(struct disk_job *j)
@@ -151,6 +183,7 @@ static void remove_work(struct disk_job *j)
 
     for (unsigned i = 0; i < o->n && !j->err; i++)
         j->err = disk_snap_remove(j->host->store, &o->part[i].disk, &o->id, j->why, DISK_WHY);
+    tell_standbys(j);
 }
 
 static void undo_work(struct disk_job *j)
@@ -158,6 +191,8 @@ static void undo_work(struct disk_job *j)
     disk_snaps_abandon(j->host->store, j->snaps->drafts, j->snaps->order.n);
     if (j->snaps->committed)
         remove_work(j);
+    else
+        tell_standbys(j);
 }
 
 static void roll_back_work(struct disk_job *j)
@@ -198,6 +233,12 @@ static void end(struct disk_host *h, struct snap_session *s)
 static void stepped(struct disk_job *j)
 {
     struct snap_session *s = j->snaps;
+
+    /* A failover right after the command must find its result. */
+    if (!j->err && (j->work == commit_work || j->work == remove_work)) {
+        disk_job_apart(j, await_standbys, stepped);
+        return;
+    }
 
     if (j->work == take_work)
         thaw(s);

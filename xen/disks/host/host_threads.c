@@ -89,9 +89,13 @@ static int step(struct disk_way *w, enum disk_copy_state *state, char *why, size
     disk_way_note_failure(w); /* a hold goes on after it, and the host may be reset soon */
     if (w->standby)           /* the peer has counted them on their way */
         (void)recv(w->hashes, signs, sizeof signs, MSG_DONTWAIT);
-    if (!err && *state == DISK_COPY_WHOLE)
-        tell_synced(w);
-    return err;
+    if (err || *state != DISK_COPY_WHOLE)
+        return err;
+
+    if (w->standby)
+        keep_tend(w);
+    tell_synced(w);
+    return 0;
 }
 
 static int hold(struct disk_way *w, char *why, size_t cap)
@@ -125,6 +129,8 @@ void *disk_way_run_mirror(void *way)
             err =
                 w->standby ? hold(w, why, sizeof why) : disk_copy_finish(w->copy, why, sizeof why);
             over = !w->standby;
+            if (!err && w->standby && !w->beside)
+                keep_holds(w);
             if (!err) /* a suspended guest doesn't wait until the mirror is taken down */
                 tell(w, &w->finish_answered);
         } else {
@@ -167,10 +173,12 @@ static int on_sized(void *way, unsigned sector_size, char *why, size_t cap)
 
 static void on_partial(void *way, bool is)
 {
-    const struct disk_way *w = way;
+    struct disk_way *w = way;
     disk_store_set_partial(w->host->store, &w->id, is);
-    if (w->standby && !is)
+    if (w->standby && !is) {
         disk_store_caught_up(w->host->store, &w->id);
+        keep_caught_up(w);
+    }
 }
 
 static void on_failed(void *way)
@@ -191,6 +199,7 @@ static void leave_standby(struct disk_way *w)
     pthread_mutex_lock(&w->host->store_lock);
     bool spoiled = foreign_writes(disk_store_foreign(w->host->store), &w->id) == FOREIGN_SEEN ||
                    disk_store_has_foreign_loop(w->host->store, &w->id);
+    keep_drop_draft(w);
     pthread_mutex_unlock(&w->host->store_lock);
 
     w->disk_failed |= spoiled;
@@ -221,6 +230,7 @@ void *disk_way_run_serve(void *way)
                              .note = &w->note,
                              .key = &key,
                              .history = w->history,
+                             .keep = w->keeps.can ? keep_answer : NULL,
                              .wants_snapshots = w->wants_snapshots};
     char why[DISK_WHY] = "";
     pthread_t hashes;

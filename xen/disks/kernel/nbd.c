@@ -215,6 +215,18 @@ int nbd_sync_writes(struct nbd *n, bool each)
     return sector[0] ? VI_EUNSUPPORTED : 0;
 }
 
+bool nbd_pass_behind(struct nbd *n, bool writes, uint64_t behind, uint8_t data[DISK_SECTOR])
+{
+    _Alignas(512) uint8_t sector[DISK_SECTOR];
+    uint64_t at = n->sectors * DISK_SECTOR + behind;
+
+    memcpy(sector, data, sizeof sector);
+    bool well = writes ? file_write_all_at(n->fd, sector, sizeof sector, at)
+                       : file_read_all_at(n->fd, sector, sizeof sector, at);
+    memcpy(data, sector, sizeof sector);
+    return well;
+}
+
 bool nbd_send_flushes(struct nbd *n, bool send)
 {
     if (n->skips_flushes == send && set_write_cache(n->path, send))

@@ -141,7 +141,7 @@ int store_put_record(struct disk_store *s, const struct disk_record *r, char *wh
         is.worth = DISK_MAY_BE_LAST;
     if (is.kind == DISK_TRUE || is.kind == DISK_OLD)
         store_remove_file(s, r, FORMER);
-    if (is.kind != DISK_ARRIVING)
+    if (is.kind != DISK_ARRIVING && is.swap != DISK_AWAITS_GUEST)
         store_remove_file(s, r, WITH_SNAPSHOTS);
     if (is.kind == DISK_TRUE)
         store_remove_file(s, r, FALLBACK);

@@ -187,8 +187,8 @@ static void keep_former(const struct disk_store *s, const struct disk_record *th
         vi_log(VI_LOG_WARN, "disk", "the old copy of %s is lost if this migration fails", r->name);
 }
 
-static int expect_snapshots(const struct disk_store *s, const struct disk_record *r,
-                            const struct disk_placing *placing, char *why, size_t cap)
+int store_expect_snapshots(const struct disk_store *s, const struct disk_record *r,
+                           const struct disk_placing *placing, char *why, size_t cap)
 {
     bool come = r->kind == DISK_ARRIVING && store_wishes_snapshots(placing);
 
@@ -237,7 +237,7 @@ static int make(struct disk_store *s, struct disk_record as, const char *name, b
     if (!err && there && (there->kind != r.kind || there->generation != r.generation))
         keep_former(s, there, &r, base);
     if (!err)
-        err = expect_snapshots(s, &r, placing, why, cap);
+        err = store_expect_snapshots(s, &r, placing, why, cap);
     if (!err)
         err = store_put_record(s, &r, why, cap);
     if (!err && r.kind == DISK_ARRIVING)

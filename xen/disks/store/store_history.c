@@ -40,11 +40,21 @@ bool disk_history_is_wanted(const struct disk_store *s, const struct disk_record
     return r->kind == DISK_ARRIVING && store_has_mark(s, &r->id, WITH_SNAPSHOTS);
 }
 
+bool disk_history_is_kept(const struct disk_store *s, const struct disk_record *r)
+{
+    return r->kind == DISK_STANDBY && disk_store_is_pooled(s, r);
+}
+
+static bool takes_snapshots(const struct disk_store *s, const struct disk_record *r)
+{
+    return disk_history_is_wanted(s, r) || disk_history_is_kept(s, r);
+}
+
 bool disk_history_works(const struct disk_store *s, const struct disk_record *r)
 {
     if (disk_store_in_pool(s, r) && delta_is_installed())
         return true;
-    return r->kind == DISK_TRUE ? disk_snaps_named(s, &r->id) > 0 : disk_history_is_wanted(s, r);
+    return r->kind == DISK_TRUE ? disk_snaps_named(s, &r->id) > 0 : takes_snapshots(s, r);
 }
 
 unsigned disk_history_list(const struct disk_store *s, const struct vi_id *disk,
@@ -198,15 +208,20 @@ static int check_untouched(const struct disk_store *s, const struct vi_id *disk,
     return 0;
 }
 
-static int take(struct disk_store *s, struct snap_draft *d, bool received, char *why, size_t cap)
+static int draft(struct disk_store *s, struct snap_draft *d, bool received, char *why, size_t cap)
 {
-    (void)disk_snap_remove(s, &d->snap.disk, &d->snap.id, why, cap); /* one without a proof */
     int err = disk_snaps_prepare(s, d, 1, why, cap);
 
     if (!err)
         err = disk_snap_take(s, d, why, cap);
-    if (!err && received)
-        err = check_untouched(s, &d->snap.disk, why, cap);
+    return err || !received ? err : check_untouched(s, &d->snap.disk, why, cap);
+}
+
+static int take(struct disk_store *s, struct snap_draft *d, bool received, char *why, size_t cap)
+{
+    (void)disk_snap_remove(s, &d->snap.disk, &d->snap.id, why, cap); /* one without a proof */
+    int err = draft(s, d, received, why, cap);
+
     if (!err)
         err = disk_snaps_commit(s, d, 1, why, cap);
     disk_snaps_abandon(s, d, 1);
@@ -221,7 +236,7 @@ int disk_history_take(struct disk_store *s, struct disk_snap *snap, bool doubtfu
     struct snap_draft d = {.snap = *snap, .doubtful = doubtful};
     bool is_operators = snap->name[0] || (here && here->name[0]);
 
-    if (!r || is_fallback(snap) || (is_operators && !disk_history_is_wanted(s, r)))
+    if (!r || is_fallback(snap) || (is_operators && !takes_snapshots(s, r)))
         return vi_fail(VI_EREFUSED, why, cap, "it isn't expected");
     if (!snap->name[0] && !(delta_is_installed() && make_space(s, &d)))
         return vi_fail(VI_EFULL, why, cap, "that needs space in `disk-pool`, and thin_delta");
@@ -231,6 +246,25 @@ int disk_history_take(struct disk_store *s, struct disk_snap *snap, bool doubtfu
     seek_space_for(s, NULL);
     *snap = d.snap;
     return err;
+}
+
+/* ---- a standby's */
+
+int disk_history_draft(struct disk_store *s, struct snap_draft *d, char *why, size_t cap)
+{
+    if (is_fallback(&d->snap))
+        return vi_fail(VI_EREFUSED, why, cap, "it isn't expected");
+    return draft(s, d, true, why, cap);
+}
+
+bool disk_history_keep(struct disk_store *s, const struct disk_snap *snap)
+{
+    const struct disk_snap *here = disk_snap_find(s, &snap->disk, &snap->id);
+    char path[DISK_PATH * 2], why[WHY];
+
+    if (!here || is_fallback(here) || disk_snap_path(s, here, path, why, sizeof why))
+        return false;
+    return !strcmp(here->name, snap->name) || !disk_snap_relabel(s, snap, why, sizeof why);
 }
 
 /* ---- the fallback */
@@ -302,6 +336,7 @@ void store_tend_history(struct disk_store *s)
 
     delta_recover(s->folder);
     seals_store_failures(&s->seals);
+    snaps_drop_unwanted(s);
     for (unsigned i = 0; (snap = disk_snap_at(s, i)); i++)
         if (is_fallback(snap))
             store_settle_fallback(s, snap->disk);

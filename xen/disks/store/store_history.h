@@ -9,6 +9,8 @@
 bool disk_history_works(const struct disk_store *s, const struct disk_record *r);
 /* Do the operator's snapshots come with this arriving copy? */
 bool disk_history_is_wanted(const struct disk_store *s, const struct disk_record *r);
+/* Is it a standby copy that can have them? */
+bool disk_history_is_kept(const struct disk_store *s, const struct disk_record *r);
 /* Are these copies in the pool, with space for a snapshot of each without anything giving way? */
 bool disk_history_has_space(const struct disk_store *s, const struct snap_draft *of, unsigned n);
 
@@ -25,5 +27,10 @@ bool disk_history_fits(const struct disk_store *s, const struct vi_id *disk, uin
 int disk_history_take(struct disk_store *s, struct disk_snap *snap, bool doubtful, char *why,
                       size_t cap);
 void disk_history_drop(struct disk_store *s, const struct vi_id *disk, const struct vi_id *id);
+
+/* For a standby copy: KEEP_DRAFT and KEEP_ONE of copy/keep.h. The caller commits or abandons the
+ * draft, and abandons it after an error, too. */
+int disk_history_draft(struct disk_store *s, struct snap_draft *d, char *why, size_t cap);
+bool disk_history_keep(struct disk_store *s, const struct disk_snap *snap);
 
 #endif

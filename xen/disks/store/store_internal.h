@@ -15,6 +15,7 @@
 struct store_snap {
     struct disk_snap is; /* first */
     struct vi_id key;    /* names its files */
+    bool unwanted;       /* see disk_snaps_keep_only(); it isn't stored */
 };
 
 struct disk_store {
@@ -103,6 +104,7 @@ bool snaps_is_damaged(const struct disk_store *s, const struct disk_snap *snap);
 void snaps_follow(struct disk_store *s, const struct vi_id *from, const struct vi_id *to);
 /* Call it before the copy becomes the true one: see disk_snap.by. */
 void snaps_disown(struct disk_store *s, const struct disk_record *copy);
+void snaps_drop_unwanted(struct disk_store *s);
 /* For those that give way. */
 uint64_t snaps_yielding(const struct disk_store *s);
 bool snaps_drop_oldest(struct disk_store *s);
@@ -190,6 +192,12 @@ void store_tend_history(struct disk_store *s);
 /* May it be all that is left of a disk? Then it gives way to guests' writes, but to no reservation.
  */
 bool store_needs_fallback(const struct disk_store *s, const struct disk_snap *snap);
+
+/* ---- store_copies.c */
+
+/* Notes whether the operator's snapshots come with an arriving copy. */
+int store_expect_snapshots(const struct disk_store *s, const struct disk_record *r,
+                           const struct disk_placing *placing, char *why, size_t cap);
 
 /* ---- store_hold.c */
 

@@ -104,7 +104,7 @@ int disk_snap_relabel(struct disk_store *s, const struct disk_snap *as, char *wh
     if (!snap || snap->sectors != as->sectors)
         return vi_fail(VI_ENOTFOUND, why, cap, NO_SNAPSHOT);
 
-    const struct store_snap e = {*as, entry_of(snap)->key};
+    const struct store_snap e = {*as, .key = entry_of(snap)->key};
     if (!save(s, &e))
         return vi_fail(VI_EIO, why, cap, FOLDER_FAILS);
     take_out(s, entry_of(snap));
@@ -207,21 +207,53 @@ void snaps_follow(struct disk_store *s, const struct vi_id *from, const struct v
     }
 }
 
+/* A standby copy is told which ones its disk has (copy/keep.h). */
 static bool is_unconfirmed(const struct disk_snap *snap, const struct disk_record *copy)
 {
-    return (copy->kind == DISK_ARRIVING || copy->kind == DISK_STANDBY) &&
-           !vi_id_equal(&snap->by, &copy->by);
+    return copy->kind == DISK_ARRIVING && !vi_id_equal(&snap->by, &copy->by);
+}
+
+static void disown(const struct disk_store *s, struct store_snap *e)
+{
+    e->is.name[0] = '\0';
+    if (!save(s, e))
+        vi_log(VI_LOG_WARN, "disk", "a former snapshot stays: " FOLDER_FAILS);
 }
 
 void snaps_disown(struct disk_store *s, const struct disk_record *copy)
 {
-    for (struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++) {
-        if (!e->is.name[0] || !vi_id_equal(&e->is.disk, &copy->id) || !is_unconfirmed(&e->is, copy))
-            continue;
-        e->is.name[0] = '\0';
-        if (!save(s, e))
-            vi_log(VI_LOG_WARN, "disk", "a former snapshot of %s stays: " FOLDER_FAILS, copy->name);
-    }
+    bool are_dropped =
+        copy->swap == DISK_AWAITS_GUEST && !store_has_mark(s, &copy->id, WITH_SNAPSHOTS);
+
+    for (struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++)
+        if (e->is.name[0] && vi_id_equal(&e->is.disk, &copy->id) &&
+            (are_dropped || is_unconfirmed(&e->is, copy)))
+            disown(s, e);
+}
+
+static bool is_among(const struct vi_id *id, const struct vi_id *ids, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (vi_id_equal(id, &ids[i]))
+            return true;
+    return false;
+}
+
+void disk_snaps_keep_only(struct disk_store *s, const struct vi_id *disk, const struct vi_id *ids,
+                          unsigned n)
+{
+    for (struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++)
+        if (e->is.name[0] && vi_id_equal(&e->is.disk, disk) && !is_among(&e->is.id, ids, n)) {
+            disown(s, e);
+            e->unwanted = true;
+        }
+}
+
+void snaps_drop_unwanted(struct disk_store *s)
+{
+    for (unsigned i = s->n_snaps; i-- > 0;)
+        if (s->snaps[i].unwanted)
+            (void)drop(s, &s->snaps[i]);
 }
 
 /* ---- giving way */
@@ -348,7 +380,7 @@ int disk_snap_take(struct disk_store *s, struct snap_draft *d, char *why, size_t
 static bool write_files(const struct disk_store *s, const struct snap_draft *drafts, unsigned n)
 {
     for (const struct snap_draft *d = drafts; d < drafts + n; d++)
-        if (!save(s, &(struct store_snap){d->snap, d->bytes.id}))
+        if (!save(s, &(struct store_snap){d->snap, .key = d->bytes.id}))
             return false;
 
     for (const struct snap_draft *d = drafts; d < drafts + n; d++)
@@ -376,7 +408,7 @@ int disk_snaps_commit(struct disk_store *s, const struct snap_draft *drafts, uns
     bool written = write_files(s, drafts, n);
     for (const struct snap_draft *d = drafts; d < drafts + n; d++)
         if (written)
-            insert(s, &(struct store_snap){d->snap, d->bytes.id});
+            insert(s, &(struct store_snap){d->snap, .key = d->bytes.id});
         else
             (void)remove_files(s, &d->bytes.id);
     return written ? 0 : vi_fail(VI_EIO, why, cap, FOLDER_FAILS);

@@ -23,6 +23,10 @@ int disk_snap_remove(struct disk_store *s, const struct vi_id *disk, const struc
                      char *why, size_t cap);
 /* Replaces the record of the one with this `disk` and `id`. */
 int disk_snap_relabel(struct disk_store *s, const struct disk_snap *as, char *why, size_t cap);
+/* The disk's other snapshots are no longer the operator's. A guest may be waiting, so their volumes
+ * go only at the next disk_store_refresh(). */
+void disk_snaps_keep_only(struct disk_store *s, const struct vi_id *disk, const struct vi_id *ids,
+                          unsigned n);
 
 /* A snapshot that is being made. A crash leaves nothing of it. */
 struct snap_draft {

@@ -3,6 +3,7 @@
 #include "peer/base/err.h"
 #include "xen/disks/kernel/routes.h"
 #include "xen/disks/store/store_internal.h"
+#include "xen/disks/store/store_snaps.h"
 
 bool disk_has_device(const struct disk_record *r)
 {
@@ -47,6 +48,11 @@ int store_await_guest(struct disk_store *s, const struct disk_record *there, uin
                           "its copy there is given up, or has another size");
     if (store_home_is_taken(&r))
         return store_said(why, cap, VI_EEXIST, &r, NAME_IS_TAKEN);
+    if (store_wishes_snapshots(placing) &&
+        disk_snaps_named(s, &r.id) < placing->wish.demand.snapshots)
+        return store_said(
+            why, cap, VI_EREFUSED, &r,
+            "its standby copy there lacks snapshots: remove them, or use `--drop-snapshots`");
 
     struct disk_record as_arriving = r;
     as_arriving.kind = DISK_ARRIVING;
@@ -60,6 +66,8 @@ int store_await_guest(struct disk_store *s, const struct disk_record *there, uin
         r.home = placing->wish.home;
         err = store_put_record(s, &r, why, cap);
     }
+    if (!err)
+        err = store_expect_snapshots(s, &as_arriving, placing, why, cap);
     if (!err)
         set_swap(s, there, DISK_AWAITS_GUEST);
     return err;

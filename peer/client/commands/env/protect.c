@@ -11,8 +11,6 @@ int cli_order_protection(struct cli_client *c, const char *env, bool disks, cons
     bool five = witnesses && !strcmp(witnesses, "5");
     const struct cli_param *p = CLI_PARAMS(P_TEXT("name", env), P_NUMBER("disks", disks),
                                            P_NUMBER_IF(witnesses, "witnesses", five ? 5 : 3));
-    if (disks)
-        cli_warn_of_snapshots(c, env);
     return cli_begin(c, "env.protect", p, r);
 }
 

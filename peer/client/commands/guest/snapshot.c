@@ -27,24 +27,28 @@ static const char *date_of(const msgpack_object *snapshot, char out[NAMES])
                                                                                          : "?";
 }
 
-static void warn_of_failover(const char *subject)
+static bool has_snapshots(const msgpack_object *list)
 {
-    fprintf(stderr,
-            "warning: standby copies have no snapshots, so a failover loses those of %s. "
-            "A protected guest that has any migrates only with `--drop-snapshots`\n",
-            subject);
+    return cli_length(cli_get(list, "snapshots")) || cli_get(list, "guest_snapshots");
+}
+
+static void warn_of_failover(const msgpack_object *list, const char *subject)
+{
+    if (has_snapshots(list) && cli_is_true(list, "protected") && !cli_is_true(list, "on_standby"))
+        fprintf(stderr,
+                "warning: a failover loses snapshots of %s, because a standby copy lacks them. It "
+                "gets them if it is in a `disk-pool` with space when its mirror begins\n",
+                subject);
 }
 
 bool cli_env_has_snapshots(struct cli_client *c, const char *env)
 {
-    const msgpack_object *r = cli_peek(c, "env.snapshots", CLI_PARAM("env", env));
-    return cli_length(cli_get(r, "snapshots")) || cli_get(r, "guest_snapshots");
+    return has_snapshots(cli_peek(c, "env.snapshots", CLI_PARAM("env", env)));
 }
 
 void cli_warn_of_snapshots(struct cli_client *c, const char *env)
 {
-    if (cli_env_has_snapshots(c, env))
-        warn_of_failover(env);
+    warn_of_failover(cli_peek(c, "env.snapshots", CLI_PARAM("env", env)), env);
 }
 
 static int order(struct cli_client *c, const struct args *a, const char *verb, const char *name,
@@ -63,6 +67,7 @@ static int order(struct cli_client *c, const struct args *a, const char *verb, c
 
 static int do_snapshot(struct cli_client *c, struct args *a)
 {
+    char method[NAMES];
     msgpack_object r;
 
     if (a->remove && a->arg[1])
@@ -84,7 +89,9 @@ static int do_snapshot(struct cli_client *c, struct args *a)
         printf("%s has the snapshot %s, of %s disk(s)\n", a->arg[0], cli_text(&r, "name"),
                cli_shown(&r, "disks", CLI_COUNT));
     if (!a->remove && cli_is_true(&r, "protected"))
-        warn_of_failover(a->arg[0]);
+        warn_of_failover(
+            cli_peek(c, method_of(a, "snapshots", method), CLI_PARAM(family_of(a), a->arg[0])),
+            a->arg[0]);
     return CLI_OK;
 }
 
@@ -108,8 +115,7 @@ static int do_list(struct cli_client *c, struct args *a)
                cli_shown(&r, "guest_snapshots", CLI_COUNT));
     if (cli_get(&r, "missing"))
         cli_warn(cli_text(&r, "missing"));
-    if (cli_is_true(&r, "protected") && cli_length(cli_get(&r, "snapshots")))
-        warn_of_failover(a->arg[0]);
+    warn_of_failover(&r, a->arg[0]);
     return CLI_OK;
 }
 

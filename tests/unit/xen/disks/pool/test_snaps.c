@@ -18,6 +18,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/rng.h"
+#include "xen/disks/copy/keep.h"
 #include "xen/disks/store/store_pool.h"
 #include "xen/disks/store/store_snaps.h"
 
@@ -329,6 +330,29 @@ static void a_damaged_record_is_refused_or_valid(void **state)
     }
 }
 
+static void a_damaged_question_is_refused_or_valid(void **state)
+{
+    struct keep_question is = {.snap = {.disk = first, .id = second, .name = "x", .sectors = 8}},
+                         read;
+    uint8_t bytes[KEEP_SIZE];
+    struct vi_rng rng;
+
+    (void)state;
+    vi_rng_seed(&rng, 1);
+    for (unsigned i = 0; i < 5000; i++) {
+        is.verb = KEEP_DRAFT + vi_rng_below(&rng, 3);
+        is.draft_counts = vi_rng_below(&rng, 2);
+        assert_true(keep_encode(&is, bytes) && keep_decode(&read, bytes, sizeof bytes));
+        assert_true(read.verb == is.verb && read.draft_counts == is.draft_counts);
+        assert_false(keep_decode(&read, bytes, vi_rng_below(&rng, sizeof bytes)));
+
+        bytes[vi_rng_below(&rng, sizeof bytes)] = (uint8_t)vi_rng_below(&rng, 256);
+        if (keep_decode(&read, bytes, sizeof bytes))
+            assert_true(keep_encode(&read, bytes) &&
+                        (read.verb == KEEP_NO_MORE || read.snap.name[0]));
+    }
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, tear_down)
@@ -342,6 +366,7 @@ int main(void)
         TEST(an_overcommitted_pool_fills_up),
         TEST(only_disks_in_the_pool_have_snapshots),
         TEST(those_of_an_earlier_release_still_work),
+        cmocka_unit_test(a_damaged_question_is_refused_or_valid),
         cmocka_unit_test(a_damaged_record_is_refused_or_valid),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
