@@ -317,6 +317,41 @@ def discards_never_pass_a_mirror():
     standby_equals(device)
 
 
+def ignores_discards(device):
+    """Xen's back end gets the same answer as blkdiscard, and would tell its guest of a refusal."""
+    return discard(device) and kib_of("january", device) == KIB
+
+
+@test
+def a_copy_ignores_discards():
+    put(device := in_pool(0), "january")
+    print("protect 0 gated", file=action_cases.probe.stdin)
+    wait_for("the copy has begun", lambda: os.path.exists("/run/gate"))
+    assert ignores_discards(device)
+    put(device, "ordered", 4096, 64)
+    os.remove("/run/gate")
+    assert action_cases.probe.stdout.readline().startswith("ok") and not sh("dmsetup ls | grep +gate", check=False)
+
+    lose_standby()
+    standby_equals(device)
+    assert discard(device) and mapped_kib(copy_on(0)) == KIB - 1024
+
+
+@test
+def a_backup_ignores_discards():
+    """if it has no space for a thin snapshot"""
+    put(device := in_pool(0), "january")
+    sh("lvcreate -T a/the-pool -V 32M -n other; mkfifo /run/backup")
+    print("backup 0 /run/backup", file=action_cases.probe.stdin)
+    with open("/run/backup", "rb") as backup:
+        begun = backup.read(64 << 10)
+        assert ignores_discards(device)
+        put(device, "ordered")
+        assert b"ordered" not in begun + backup.read()
+    assert action_cases.probe.stdout.readline().startswith("ok")
+    assert discard(device) and mapped_kib(copy_on(0)) == KIB - 1024
+
+
 # ---- moves
 
 @test

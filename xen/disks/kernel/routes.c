@@ -10,6 +10,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "xen/disks/kernel/gate.h"
 #include "xen/disks/kernel/snapshot.h"
 
 /* Sectors. A mirror splits requests at its regions, and refuses one that is larger than the disk.
@@ -21,9 +22,9 @@
 #define EVENTS_OF_A_FAILURE 2
 
 static const char *const route_names[ROUTES] = {
-    [ROUTE_COPY] = "copy",       [ROUTE_TAP] = "tap",         [ROUTE_NOWHERE] = "nowhere",
-    [ROUTE_OWN_FLUSHES] = "own", [ROUTE_FLUSHES] = "flushes", [ROUTE_WRITES] = "writes",
-    [ROUTE_READS] = "reads"};
+    [ROUTE_COPY] = "copy",       [ROUTE_GATE] = "gate",       [ROUTE_TAP] = "tap",
+    [ROUTE_NOWHERE] = "nowhere", [ROUTE_OWN_FLUSHES] = "own", [ROUTE_FLUSHES] = "flushes",
+    [ROUTE_WRITES] = "writes",   [ROUTE_READS] = "reads"};
 
 /* No disk's name has a plus. */
 struct route_name route_name(const char *name, enum route route)
@@ -37,6 +38,9 @@ struct route_name route_name(const char *name, enum route route)
 
 int route_remove(const char *name, enum route route, char *why, size_t cap)
 {
+    if (route == ROUTE_COPY)
+        (void)dm_remove(route_name(name, ROUTE_GATE).name, why, cap);
+
     int err = dm_remove(route_name(name, route).name, why, cap);
     return err == VI_ENOTFOUND ? 0 : err;
 }
@@ -111,6 +115,18 @@ static int divide(const struct routes *r, dev_t reads, dev_t writes, dev_t flush
     return err;
 }
 
+/* *writes is the device that takes the guest's writes. */
+static int make_copy(const struct routes *r, dev_t own, dev_t there, dev_t *writes, char *why,
+                     size_t cap)
+{
+    if (!gate_is_needed(own))
+        return make_route(r, ROUTE_COPY, own, there, writes, why, cap);
+
+    int err = gate_make(route_name(r->name, ROUTE_GATE).name, route_name(r->name, ROUTE_COPY).name,
+                        own, r->sectors, writes, why, cap);
+    return err ? err : load_mirror(r, ROUTE_COPY, own, there, why, cap);
+}
+
 int routes_copy(const struct routes *r, const char *other, char *why, size_t cap)
 {
     dev_t own, there, writes;
@@ -118,7 +134,7 @@ int routes_copy(const struct routes *r, const char *other, char *why, size_t cap
     if (!err)
         err = remove_routes(r->name, why, cap);
     if (!err)
-        err = make_route(r, ROUTE_COPY, own, there, &writes, why, cap);
+        err = make_copy(r, own, there, &writes, why, cap);
     return err ? err : divide(r, own, writes, own, why, cap);
 }
 

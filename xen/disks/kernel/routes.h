@@ -10,6 +10,7 @@
  * comes before those that lie on it. */
 enum route {
     ROUTE_COPY,
+    ROUTE_GATE,        /* on ROUTE_COPY, if the disk has discards: see gate.h */
     ROUTE_TAP,         /* the first leg of ROUTE_WRITES: this host's disk, or a successor's copy */
     ROUTE_NOWHERE,     /* takes flushes, and does nothing */
     ROUTE_OWN_FLUSHES, /* the first leg of ROUTE_FLUSHES: mirrors this host's disk to nowhere */

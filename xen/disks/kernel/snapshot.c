@@ -15,15 +15,17 @@
 #include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "xen/disks/kernel/gate.h"
 
 #define WHY         160
 #define NUMBER      24 /* bytes for "MAJOR:MINOR" */
 #define TABLES_WAIT 1  /* seconds for which a suspended guest waits for `tables` */
 #define TAKE_TRIES  5
 
-/* Each lies on the one before. No disk's name has a plus. */
-enum layer { REAL, ORIGIN, FROZEN };
-static const char *const layers[] = {[REAL] = "real", [ORIGIN] = "origin", [FROZEN] = "frozen"};
+/* Each comes before those that lie on it. No disk's name has a plus. */
+enum layer { REAL, ORIGIN, GATE, FROZEN };
+static const char *const layers[] = {
+    [REAL] = "real", [ORIGIN] = "origin", [GATE] = "entry", [FROZEN] = "frozen"};
 
 struct layer_name {
     char text[DISK_NAME + 16];
@@ -117,15 +119,29 @@ static int make_frozen(struct snapshot *s, const char *real, char *why, size_t c
     return s->fd < 0 || s->room_fd < 0 ? VI_EIO : 0;
 }
 
+/* *writes is the device that takes the guest's writes. Under a hold it has no discards anyway. */
+static int make_origin(const struct snapshot *s, dev_t own, const char *real, dev_t *writes,
+                       char *why, size_t cap)
+{
+    const struct layer_name origin = name_of(s->device, ORIGIN);
+
+    if (s->holds || !gate_is_needed(own))
+        return make_layer(s, ORIGIN, "snapshot-origin", real, writes, why, cap);
+
+    int err =
+        gate_make(name_of(s->device, GATE).text, origin.text, own, s->sectors, writes, why, cap);
+    return err ? err : dm_table(origin.text, "snapshot-origin", s->sectors, real, true, why, cap);
+}
+
 /* Nothing is read through a hold's mirror: a bad sector would count as a failure of the disk. */
 int snapshot_prepare(struct snapshot *s, char *why, size_t cap)
 {
     char own[NUMBER], real[NUMBER], origin[NUMBER], params[DM_TEXT];
     struct ways to;
-    dev_t number = 0;
-    int err = dm_number(s->below, &number, why, cap);
+    dev_t disk = 0, number = 0;
+    int err = dm_number(s->below, &disk, why, cap);
 
-    format_number(number, own);
+    format_number(disk, own);
     if (!err)
         err = read_ways(s, own, &to, why, cap);
     if (!err)
@@ -137,7 +153,7 @@ int snapshot_prepare(struct snapshot *s, char *why, size_t cap)
     err = make_layer(s, REAL, "delay", params, &number, why, cap);
     format_number(number, real);
     if (!err)
-        err = make_layer(s, ORIGIN, "snapshot-origin", real, &number, why, cap);
+        err = make_origin(s, disk, real, &number, why, cap);
     if (err && (access("/sys/module/dm_snapshot", F_OK) || access("/sys/module/dm_delay", F_OK)))
         snprintf(why, cap, "a kernel module is missing: use `modprobe -a dm-snapshot dm-delay`");
     if (err)
