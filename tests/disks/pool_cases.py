@@ -283,6 +283,29 @@ def lvm_reads_every_device():
     ask("move 1", "disk 0 remove", "protect 1", "snap 1 all,x")
 
 
+@test
+def a_thick_volume_grows_by_zeros():
+    """to whole extents, while its guest has it open"""
+    device = on_volume("adopt")
+    sh("lvcreate -n secret -L 8M a")
+    put("/dev/a/secret", "secrets")
+    sh("lvremove -f a/secret")
+    with open(device):
+        ask(f"grow 0 {13 * MIB}")
+        assert "lvextend" in refused(f"grow 0 {1024 * MIB}")
+    assert content(device) == b"january\n" * MIB + bytes(8 * MIB)
+
+
+@test
+def a_thin_volume_grows_within_the_reservations():
+    agents("/dev/a")
+    pool(0)
+    sh("lvcreate -T a/the-pool -V 8M -n web")
+    device = ask(f"adopt 0 {VOLUME}", f"grow 0 {16 * MIB}", "start 0")
+    assert len(content(device)) == 16 * MIB and mapped_kib(VOLUME) == 0 and room(0) == 24
+    assert "no room" in refused(f"grow 0 {44 * MIB}")
+
+
 # ---- clones and discards
 
 @test

@@ -504,7 +504,8 @@ const struct cli_command cli_disk_commands[] = {
          "A disk that was made with its guest is named after it, like web-1-xvda. `violin -H HOST "
          "disk list` shows those of another host.\n"
          "SIZE is the whole new size. A disk never shrinks, and doesn't grow while it migrates. "
-         "Enlarge a volume of your own with its tool, such as `lvextend`: Violin notices that.\n"
+         "Violin extends an LVM volume of yours, and clears its new part. Enlarge a zvol or a "
+         "qcow2 file with its own tool: Violin notices that.\n"
          "A protected guest's standby copy must catch up, and the guest isn't protected until "
          "that is whole.",
      .ask = do_grow},

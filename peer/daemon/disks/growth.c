@@ -44,6 +44,15 @@ static int check_state(const struct disk_info *k, char why[WHY])
     return VI_ESTATE;
 }
 
+static bool agent_can_enlarge(const struct disk_info *k)
+{
+    struct home_wish adopted;
+    enum home_kind kind =
+        home_wish_decode(&adopted, k->adopted) ? adopted.home.kind : k->record.home.kind;
+
+    return k->in_file || k->volume[0] || kind == HOME_FILE || kind == HOME_LVM || kind == HOME_THIN;
+}
+
 static int check_size(struct daemon *d, const struct disk_info *k, uint64_t sectors, char why[WHY])
 {
     const struct disk_record *r = &k->record;
@@ -55,10 +64,8 @@ static int check_size(struct daemon *d, const struct disk_info *k, uint64_t sect
         return vi_fail(VI_EINVAL, why, WHY,
                        "%s has %llu MiB, and a disk never shrinks: give its new, larger size",
                        r->name, (unsigned long long)r->sectors / SECTORS_MIB);
-    if (sectors > r->sectors &&
-        (k->direct || (!k->in_file && !k->volume[0] && sectors > k->capacity)))
-        return vi_fail(VI_EUNSUPPORTED, why, WHY, "Violin can't enlarge %s%s: %s, and %s", r->name,
-                       k->direct ? ", which its guest uses directly" : "",
+    if (sectors > r->sectors && !agent_can_enlarge(k) && (k->direct || sectors > k->capacity))
+        return vi_fail(VI_EUNSUPPORTED, why, WHY, "Violin can't enlarge %s: %s, and %s", r->name,
                        disk_growth_advice(r, sectors, advice),
                        k->direct || disk_is_qcow2(r) ? "Violin notices the new size"
                                                      : "then repeat this command");
@@ -170,6 +177,17 @@ static void on_grown(void *arg, int err, const char *detail)
     snprintf(g->why, sizeof g->why, "%s", detail[0] ? detail : vi_strerror(err));
 }
 
+/* After a success the turn goes on as for any other disk. */
+static void on_rebound(void *arg, int err, const char *detail)
+{
+    struct disk_growth *g = ((struct daemon *)arg)->disk_orders->growth;
+
+    if (err)
+        on_grown(arg, err, detail);
+    else
+        g->asking = false;
+}
+
 /* From then on, other jobs must make way for it. */
 static bool is_a_job(const struct disk_growth *g)
 {
@@ -203,8 +221,10 @@ static void try_to_grow(struct daemon *d, struct disk_growth *g, vi_time now,
              waits ? "its standby copy can't be given up, because its witnesses don't answer: see "
                      "`violin status`"
                    : "it is still being copied: try again in a moment");
-    else if (g->sectors == g->former && k->hold != DISK_FREE)
+    else if (g->sectors == g->former && (k->hold != DISK_FREE || k->direct))
         succeed(d, k);
+    else if (!waits && k->direct)
+        g->asking = !host_disk_rebind(d, &g->id, on_rebound, d);
     else if (!waits)
         g->asking = !all->ops->grow(all, &g->id, g->sectors, on_grown, d);
 }
@@ -235,7 +255,8 @@ static void notice(struct daemon *d)
     char why[WHY];
 
     for (const struct disk_info *k = all->disk; k < all->disk + all->n; k++)
-        if (was_enlarged(k) && !check(d, k, k->capacity, why) && !admit(d, &k->record.id, why))
+        if (!k->direct && was_enlarged(k) && !check(d, k, k->capacity, why) &&
+            !admit(d, &k->record.id, why))
             (void)enqueue(d, k, k->capacity, NULL);
 }
 

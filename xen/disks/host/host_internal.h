@@ -39,6 +39,8 @@ struct disk_job {
     uint64_t image_sectors;
     bool fills; /* `record` is to get the image */
     char wish[HOME_WISH];
+    struct disk_range added; /* grow: see disk_store_extend_volume() */
+    bool must_clear;
     enum disk_step step;
     enum disk_worth worth;
     uint8_t hash[HV_HASH_SIZE];
@@ -333,6 +335,9 @@ bool disk_rolls_back(struct disk_host *h, const struct vi_id *id);
 /* Ends the sessions that have waited too long, or all idle ones when the host closes. */
 void disk_snaps_expire(struct disk_host *h);
 
+/* ---- host_grow.c */
+int disk_grow(struct disks *s, const struct vi_id *id, uint64_t sectors, hv_done *done, void *arg);
+
 /* ---- host_lend.c */
 int disk_lend(struct disks *s, int fd, hv_done *done, void *arg);
 
@@ -345,8 +350,6 @@ int disk_make_create(struct disks *s, const struct vi_id *id, const char *name, 
                      void *arg);
 int disk_make_adopt(struct disks *s, const struct vi_id *id, const char *name, const char *path,
                     hv_done *done, void *arg);
-int disk_make_grow(struct disks *s, const struct vi_id *id, uint64_t sectors, hv_done *done,
-                   void *arg);
 int disk_make_revive(struct disks *s, const struct vi_id *id, hv_done *done, void *arg);
 int disk_make_set_worth(struct disks *s, const struct vi_id *id, enum disk_worth worth,
                         hv_done *done, void *arg);

@@ -428,37 +428,6 @@ void disk_makings_look(struct disk_host *h)
     }
 }
 
-/* ---- grow */
-
-static void grow_work(struct disk_job *j)
-{
-    struct disk_record found;
-
-    if (disk_found_get(j->host, &j->id, &found)) {
-        j->err = VI_EUNSUPPORTED;
-        snprintf(j->why, sizeof j->why, "its guest uses %s directly", found.below);
-    } else {
-        j->err = disk_store_grow(j->host->store, &j->id, j->sectors, j->why, sizeof j->why);
-    }
-}
-
-/* A copy that is asked for later looks the disk up in the store's thread, so after this. */
-int disk_make_grow(struct disks *s, const struct vi_id *id, uint64_t sectors, hv_done *done,
-                   void *arg)
-{
-    int err;
-    struct disk_job *j = new_job(s, id, "", done, arg, &err);
-
-    if (!j)
-        return err;
-    j->sectors = sectors;
-    if (disk_way_running(j->host, id))
-        disk_job_later(j, VI_EAGAIN, "it is being copied");
-    else
-        disk_job_submit(j, grow_work, NULL);
-    return 0;
-}
-
 /* ---- old copies */
 
 static void revive_work(struct disk_job *j)

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/stack.h"
@@ -156,5 +156,45 @@ int lvm_create(const struct lvm_plan *p, const char *group, const char *name, co
     for (unsigned i = 0; p->of_drives && i < p->n_drives; i++)
         if (may_use(p, &p->drives[i]))
             words[n++] = p->drives[i].path;
+    return tool_run_on(group, words, why, cap);
+}
+
+/* LVM's own RAID brings its redundancy itself, and a thin volume takes no drive's space. */
+static unsigned needed_of_drives(const struct disk_home *volume)
+{
+    char name[DM_TEXT], target[DM_TARGET] = "", table[DM_TEXT];
+    dev_t device;
+
+    if (volume->kind == HOME_THIN)
+        return 0;
+    if (!dm_number(volume->path, &device, NULL, 0) &&
+        disk_attribute(device, "dm/name", name, sizeof name))
+        (void)dm_first_target(name, target, table);
+
+    bool is_raid = !strcmp(target, "raid") || !strcmp(target, "mirror");
+    return stack_of_path(volume->path) & ~(DISK_THIN | (is_raid ? DISK_RAID : 0));
+}
+
+int lvm_extend(const struct disk_home *volume, const char *group, uint64_t sectors, char *why,
+               size_t cap)
+{
+    enum { FIXED = 7 };
+    struct lvm_plan p = {.of_drives = needed_of_drives(volume)};
+    char size[32], text[DISK_PROPERTIES_TEXT];
+    const char *words[FIXED + LVM_DRIVES_MAX + 1] = {"lvextend", "--config", TOOL_LVM_CONFIG, "-q",
+                                                     "-L",       size,       volume->path};
+    unsigned n = FIXED;
+
+    if (p.of_drives && !read_drives(&p, group))
+        return vi_fail(VI_EIO, why, cap, "LVM doesn't list its drives: see what `vgs %s` says",
+                       group);
+    for (unsigned i = 0; i < p.n_drives; i++)
+        if (may_use(&p, &p.drives[i]))
+            words[n++] = p.drives[i].path;
+    if (p.of_drives && n == FIXED)
+        return vi_fail(VI_EFULL, why, cap, "%s has no free space that is %s, as %s is", group,
+                       disk_properties_text(p.of_drives, text), volume->path);
+
+    snprintf(size, sizeof size, "%" PRIu64 "s", sectors);
     return tool_run_on(group, words, why, cap);
 }

@@ -165,6 +165,12 @@ bool disk_store_is_thin(const struct disk_store *s, const struct disk_record *r)
  * large enough already. VI_EAGAIN: it holds. VI_EINVAL: it would shrink. */
 int disk_store_grow(struct disk_store *s, const struct vi_id *id, uint64_t sectors, char *why,
                     size_t cap);
+/* Call it before that: enlarges the disk's LVM volume, if it has one of the operator's that is too
+ * small. *added gets the new sectors. If `must_clear`, they have other volumes' old bytes, and no
+ * guest gets them until disk_store_cleared(). */
+int disk_store_extend_volume(struct disk_store *s, const struct vi_id *id, uint64_t sectors,
+                             struct disk_range *added, bool *must_clear, char *why, size_t cap);
+void disk_store_cleared(struct disk_store *s);
 /* The sectors that its volume or file has room for, and at least those of the record. */
 uint64_t disk_store_capacity(const struct disk_store *s, const struct disk_record *r);
 

@@ -10,8 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "xen/disks/store/store_internal.h"
+#include "xen/disks/store/volumes.h"
 
 #define WHY 200
 
@@ -33,7 +34,7 @@ uint64_t disk_store_capacity(const struct disk_store *s, const struct disk_recor
     else if (disk_is_qcow2(r) || !r->below[0] || disk_sectors(bytes, &sectors))
         return r->sectors;
 
-    if (sectors <= r->sectors)
+    if (sectors <= r->sectors || vi_id_equal(&s->clears, &r->id))
         return r->sectors;
     sectors = sectors < DISK_SECTORS_MAX ? sectors : DISK_SECTORS_MAX;
     return sectors - sectors % (disk_store_sector_size(s, r) / DISK_SECTOR);
@@ -98,7 +99,6 @@ int store_enlarge(struct disk_store *s, const struct disk_record *r, char *why, 
 static int check_growth(struct disk_store *s, const struct disk_record *r, uint64_t sectors,
                         char *why, size_t cap)
 {
-    char advice[DISK_ADVICE];
     enum disk_hold hold;
 
     if (r->kind != DISK_TRUE)
@@ -107,14 +107,24 @@ static int check_growth(struct disk_store *s, const struct disk_record *r, uint6
         return store_said(why, cap, VI_EINVAL, r, "it is larger already, and never shrinks");
     if (sectors > DISK_SECTORS_MAX || !disk_sector_size_ok(disk_store_sector_size(s, r), sectors))
         return store_said(why, cap, VI_EINVAL, r, "that size isn't valid");
-    if (!disk_store_in_file(s, r) && !disk_store_in_pool(s, r) &&
-        disk_store_capacity(s, r) < sectors)
-        return store_said(why, cap, VI_EUNSUPPORTED, r, disk_growth_advice(r, sectors, advice));
+    if (vi_id_equal(&s->clears, &r->id))
+        return store_said(why, cap, VI_EAGAIN, r, "it is growing already");
 
     int err = disk_store_holds(s, &r->id, &hold, why, cap);
     if (!err && hold != DISK_FREE)
         return store_said(why, cap, VI_EAGAIN, r, "its writes still go to a standby");
     return err;
+}
+
+static int check_capacity(const struct disk_store *s, const struct disk_record *r, uint64_t sectors,
+                          char *why, size_t cap)
+{
+    char advice[DISK_ADVICE];
+
+    if (!disk_store_in_file(s, r) && !disk_store_in_pool(s, r) &&
+        disk_store_capacity(s, r) < sectors)
+        return store_said(why, cap, VI_EUNSUPPORTED, r, disk_growth_advice(r, sectors, advice));
+    return 0;
 }
 
 /* Also finds out that the device lies on other bytes than the record names. */
@@ -139,6 +149,8 @@ int disk_store_grow(struct disk_store *s, const struct vi_id *id, uint64_t secto
     }
     int err = check_growth(s, there, sectors, why, cap);
     if (!err)
+        err = check_capacity(s, there, sectors, why, cap);
+    if (!err)
         err = disk_store_check_true(s, there, why, cap);
 
     struct disk_record r = *there;
@@ -152,6 +164,66 @@ int disk_store_grow(struct disk_store *s, const struct vi_id *id, uint64_t secto
     if (!err)
         err = store_put_record(s, &r, why, cap);
     return err ? err : fit_device(s, &r, why, cap);
+}
+
+/* ---- an LVM volume of the operator's */
+
+/* It may lie in `disk-pool`, too, and must not take what is reserved there. */
+static int admit_to_pool(struct disk_store *s, const struct disk_record *r, uint64_t more,
+                         char *why, size_t cap)
+{
+    struct pool pool;
+
+    if (!pool_of_path(&pool, r->below) || !pool.zeroes)
+        return vi_fail(VI_EREFUSED, why, cap,
+                       "the thin pool of %s would show its guest old data: use `lvchange -Zy`",
+                       r->below);
+
+    (void)disk_store_pool(s);
+    return thin_sectors(&s->pool->thin, r->below) ? pool_reserve(s, r, more, why, cap) : 0;
+}
+
+int disk_store_extend_volume(struct disk_store *s, const struct vi_id *id, uint64_t sectors,
+                             struct disk_range *added, bool *must_clear, char *why, size_t cap)
+{
+    const struct disk_record *there = disk_store_find(s, id);
+    struct disk_home volume;
+    uint64_t had, has;
+
+    *added = (struct disk_range){0};
+    *must_clear = false;
+    bool is_lvm = there && there->below[0] && !disk_is_qcow2(there) &&
+                  home_of_path(&volume, there->below, false) &&
+                  (volume.kind == HOME_LVM || volume.kind == HOME_THIN);
+    if (!is_lvm || disk_sectors(there->below, &had) || had >= sectors)
+        return 0;
+    if (!vi_id_is_zero(&s->clears))
+        return store_said(why, cap, VI_EAGAIN, there, "a volume is growing already");
+
+    const struct disk_record r = *there; /* a reservation moves the records */
+    int err = check_growth(s, there, sectors, why, cap);
+    if (!err)
+        err = disk_store_check_true(s, there, why, cap);
+    if (!err && volume.kind == HOME_THIN)
+        err = admit_to_pool(s, &r, sectors - had, why, cap);
+    if (!err)
+        err = volume_extend(&volume, sectors, why, cap);
+    if (err)
+        return err;
+
+    s->pool->thin.list_again = 0;
+    if (disk_sectors(r.below, &has) || has < sectors)
+        return store_said(why, cap, VI_EIO, &r, "its volume hasn't got its new size");
+    *added = (struct disk_range){had, has - had};
+    *must_clear = volume.kind == HOME_LVM;
+    if (*must_clear)
+        s->clears = r.id;
+    return 0;
+}
+
+void disk_store_cleared(struct disk_store *s)
+{
+    s->clears = (struct vi_id){0};
 }
 
 /* ---- a copy that its disk has outgrown */

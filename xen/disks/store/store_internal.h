@@ -27,10 +27,11 @@ struct disk_store {
     struct foreign *foreign;
     struct store_pool *pool;
     struct seals seals;
-    bool opens;         /* the devices of an earlier agent aren't settled yet */
-    vi_time tidy_again; /* after a renaming that has failed */
-    bool untidy;        /* a copy has changed its kind since */
-    bool rolls_back;    /* a rollback isn't settled */
+    bool opens;          /* the devices of an earlier agent aren't settled yet */
+    vi_time tidy_again;  /* after a renaming that has failed */
+    bool untidy;         /* a copy has changed its kind since */
+    bool rolls_back;     /* a rollback isn't settled */
+    struct vi_id clears; /* see disk_store_extend_volume() */
     unsigned n, n_snaps;
     struct disk_record disks[DISKS_MAX];
     struct store_snap snaps[SNAPS_MAX];

@@ -109,11 +109,11 @@ static int check_replacement(struct disk_store *s, const struct disk_record *r, 
 }
 
 /* The daemon follows a small growth, since a volume may only be rounded up. */
-static bool has_other_size(const struct disk_record *r, bool replaced)
+static bool has_other_size(const struct disk_store *s, const struct disk_record *r, bool replaced)
 {
     uint64_t sectors, used;
 
-    if (home_measure(r->home.kind, r->below, &sectors, &used))
+    if (vi_id_equal(&s->clears, &r->id) || home_measure(r->home.kind, r->below, &sectors, &used))
         return false;
     if (replaced || disk_is_qcow2(r) || sectors < r->sectors)
         return sectors != r->sectors;
@@ -143,8 +143,8 @@ int disk_store_start(struct disk_store *s, const struct disk_record *r, bool cop
         (void)store_release(s, r, why, cap);
     if (replaced && (err = check_replacement(s, r, why, cap)) != 0)
         return err;
-    return has_other_size(r, replaced) ? disk_store_note(s, r, why, cap)
-                                       : store_accept(s, r, why, cap);
+    return has_other_size(s, r, replaced) ? disk_store_note(s, r, why, cap)
+                                          : store_accept(s, r, why, cap);
 }
 
 int disk_store_check_size(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
@@ -154,7 +154,7 @@ int disk_store_check_size(struct disk_store *s, const struct disk_record *r, cha
 
     if (!r->below[0] || disk_store_used(s, &r->id))
         return 0;
-    if (has_other_size(r, false))
+    if (has_other_size(s, r, false))
         err = disk_store_note(s, r, why, cap);
     else if (disk_store_capacity(s, r) > r->sectors + rounding)
         err = disk_store_grow(s, &r->id, disk_store_capacity(s, r), why, cap);

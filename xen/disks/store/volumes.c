@@ -148,6 +148,14 @@ int volume_make(enum home_kind kind, const char *path, const struct home_need *n
     return vi_fail(VI_EIO, why, cap, "%s can't be written to", path);
 }
 
+int volume_extend(const struct disk_home *h, uint64_t sectors, char *why, size_t cap)
+{
+    char group[DISK_PATH];
+
+    group_of(h->kind, h->path, group);
+    return lvm_extend(h, group, sectors, why, cap);
+}
+
 int volume_rename(enum home_kind kind, const char *from, const char *to, char *why, size_t cap)
 {
     const char *old = name_of(kind, from), *new = name_of(kind, to);

@@ -9,6 +9,8 @@
 int volume_fits(struct disk_home *h, const struct home_need *need);
 int volume_make(enum home_kind kind, const char *path, const struct home_need *need, char *why,
                 size_t cap);
+/* Only for LVM. A thick volume's new sectors have the bytes of removed volumes. */
+int volume_extend(const struct disk_home *h, uint64_t sectors, char *why, size_t cap);
 /* What only ZFS knows of a zvol. */
 unsigned volume_zfs_properties(const char *path);
 int volume_rename(enum home_kind kind, const char *from, const char *to, char *why, size_t cap);
