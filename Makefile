@@ -98,6 +98,7 @@ help:
 	@echo 'make check-neighbours  hosts beside Docker, NetworkManager and firewalld, each as its Debian package starts it (some minutes)'
 	@echo 'make check-jobs  pairs of jobs for one guest, against the table in the manual (25 minutes)'
 	@echo 'make check-operator  a random operator on real peers in two domains, against a model; SECONDS=120 or COMMANDS=, SEED=1, LABS=1'
+	@echo 'make check-restarts  each kind of operation, while one of its hosts restarts'
 	@echo 'make check-crowd  a real peer with 10,000 members in its tables, and what they cost it (two minutes)'
 	@echo 'make check-asan the unit tests and the simulator under ASan and UBSan; make check-tsan: the threads under TSan'
 	@echo 'make check-asan-net  real peers under ASan and UBSan, in a part of the net tests (5 minutes)'

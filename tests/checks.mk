@@ -14,7 +14,7 @@ SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests
 # These have many hosts, load the machine, or take minutes. It leaves them to check-net-slow.
 NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup copies detach disk_mishaps disks drain env_changes envcreate \
     envmove failover_capacity fair federation flood full_host guarantees guest_set images isolation keys large leftovers manual many nat off \
-    offers operations own_file owners protect_changes protect_off quota record rules same_env sequences shared shutdown_order sleep stalls threads transient \
+    offers operations own_file owners protect_changes protect_off quota record restarts rules same_env sequences shared shutdown_order sleep stalls threads transient \
     grants retire snapshots_failover verdict vlans whole years)
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
@@ -195,12 +195,16 @@ check-jobs: need $(BUILD)/violin
 check-operator: need $(if $(VIOLIN),,$(BUILD)/violin)
 	$(Q)VIOLIN=$(or $(VIOLIN),$(BUILD)/violin) PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 86400 operator \
 	    "env SECONDS=$(SECONDS) $(PYTHON) tests/operator/check_operator.py"
+# Each kind of operation, while Violin restarts on each host that it involves.
+.PHONY: check-restarts
+check-restarts: need $(BUILD)/violin
+	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 restarts "$(PYTHON) tests/net/check_restarts.py"
 LONG := $(addprefix long-,operator sim survive twice weeks net late faults fuzz xen-memory xen-guests xen-pause xen-adapt xen)
 .PHONY: $(LONG)
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-second-network check-openvswitch check-neighbours \
-	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-xenstore check-agent check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs model mutants soak bench-sleep \
+	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-xenstore check-agent check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs check-restarts model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-operator:
 	$(Q)$(MAKE) check-operator COMMANDS=20000 LABS=2 SEED=$$(date +%s)

@@ -95,6 +95,7 @@ enum store_kind {
     STORE_SLEEPER = 64,     /* the note of a host that sleeps: peer/daemon/sleep/record.h */
     STORE_DOMAIN_MODE = 72, /* peer/daemon/remote/mode_record.h */
     STORE_LOAD = 77,        /* of the past day: peer/daemon/answers/details/load_day.h */
+    STORE_OPERATION = 91,   /* peer/common/operation/record.c */
     STORE_USAGE = 78,       /* of an environment on one day: peer/daemon/usage/wire.h */
     STORE_METER = 79,       /* up to where that is counted: peer/daemon/usage/meter.h */
     STORE_WHEREABOUTS = 80, /* where an environment was last sent: policy/envmove/whereabouts.c */

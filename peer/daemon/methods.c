@@ -33,8 +33,9 @@ const struct rpc_entry methods[] = {
     {"locate", remote_do_locate, RPC_READ, "guest disk"},
     {RPC_USE, remote_do_use, RPC_READ | RPC_LOCAL | RPC_UNROUTED, "host"},
     {"retry", operations_do_retry, RPC_READ | RPC_LOCAL | RPC_UNROUTED, "timeout_s"},
+    {"operation.id", operations_do_id, RPC_READ | RPC_LOCAL | RPC_UNROUTED, ""},
     {"operation.start", operations_do_start, RPC_READ | RPC_LOCAL | RPC_UNROUTED,
-     "method params disks"}, /* and the method's own right */
+     "method params disks id"}, /* and the method's own right */
     {"operation.attach", operations_do_attach, RPC_ROOT | RPC_UNRECORDED, "method subject"},
     {"operation.report", operations_do_report, RPC_ROOT | RPC_UNRECORDED,
      "id host done_pct final over code message"},

@@ -247,6 +247,7 @@ static void load_all(struct daemon *d)
     places_rules_load(d);
     sleep_load(d);
     remote_mode_load(d);
+    operations_load(d);
 }
 
 static void on_walk_close(uv_handle_t *h, void *arg)

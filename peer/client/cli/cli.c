@@ -12,11 +12,16 @@
 #include "peer/base/text.h"
 #include "peer/client/cli/command.h"
 
-#define OPTIONS_MAX 64  /* of all commands of a family together */
-#define LONG_OPTION 256 /* what getopt returns for the first long option; letters are below */
+#define OPTIONS_MAX  64 /* of all commands of a family together */
+#define TIMEOUT_DAYS 30
+#define LONG_OPTION  256 /* what getopt returns for the first long option; letters are below */
 
 static const struct cli_option json_option =
     CLI_FLAG("json", 'j', json, "Print the answer as JSON, for programs.");
+
+static const struct cli_option timeout_option = CLI_VALUE(
+    "timeout", 0, "TIME", timeout,
+    "Stop waiting after this time, like 90s or 10m, and end with 1. The operation goes on.");
 
 /* ---- the table ---- */
 
@@ -56,7 +61,9 @@ const struct cli_option *cli_option_at(const struct cli_command *c, unsigned i)
         n++;
     if (c->options && c->options[n].name)
         return &c->options[n];
-    return (c->ask || c->call.method) && i == n ? &json_option : NULL;
+    if (c->waits && i == n)
+        return &timeout_option;
+    return (c->ask || c->call.method) && i == n + c->waits ? &json_option : NULL;
 }
 
 const char *cli_option_text(const struct args *a, const struct cli_option *o)
@@ -375,7 +382,13 @@ static int run_command(const struct cli_context *x, struct args *a)
     if (a->command->here)
         return a->command->here(x, a);
 
+    uint64_t timeout_s = 0;
+    if (!cli_duration("--timeout", a->timeout, TIMEOUT_DAYS, &timeout_s))
+        return CLI_USAGE;
+
     cli_client_init(&client, x->socket);
+    client.reconnects = a->command->waits;
+    client.deadline = timeout_s ? cli_seconds_now() + (double)timeout_s : 0;
     snprintf(client.other, sizeof client.other, "%s", x->host ? x->host : "");
     client.finds = a->n ? a->command->finds : NULL;
     client.name = a->arg[0];

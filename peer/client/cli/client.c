@@ -14,8 +14,8 @@
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
 #include "peer/base/file.h"
-#include "peer/client/cli/cli.h"
-#include "peer/client/cli/print.h"
+#include "peer/base/text.h"
+#include "peer/client/cli/command.h"
 #include "peer/client/setup/setup.h"
 
 #define WAIT_EVERY_MS 100
@@ -136,24 +136,44 @@ void cli_disconnect(struct cli_client *c)
     c->fd = -1;
 }
 
-static int lost(const struct cli_client *c, const char *what)
+static int lost(struct cli_client *c, const char *what)
 {
-    if (!c->silent)
-        cli_error(CLI_NO_PEER, "the peer %s", what);
+    snprintf(c->error, sizeof c->error, "the peer %s", what);
+    if (!c->silent && !(c->is_cut_off && c->reconnects))
+        cli_error(CLI_NO_PEER, "%s", c->error);
     return CLI_NO_PEER;
 }
 
-/* False: stop_fd is readable. */
-static bool wait_readable(const struct cli_client *c)
+bool cli_is_overdue(const struct cli_client *c)
+{
+    return c->deadline > 0 && cli_seconds_now() >= c->deadline;
+}
+
+int cli_time_out(struct cli_client *c)
+{
+    c->code = VI_ETIMEDOUT;
+    snprintf(c->error, sizeof c->error, "the time of `--timeout` is over");
+    if (c->operation[0])
+        vi_text_add(c->error, sizeof c->error,
+                    ", and the operation goes on: `violin operation wait %s` follows it",
+                    c->operation);
+    return c->quiet || c->silent ? CLI_FAILED : cli_print_error(c);
+}
+
+/* Returns 0, CLI_STOPPED, or as cli_time_out(). */
+static int wait_readable(struct cli_client *c)
 {
     struct pollfd p[2] = {{.fd = c->fd, .events = POLLIN}, {.fd = c->stop_fd, .events = POLLIN}};
     int n;
-    if (c->stop_fd < 0)
-        return true;
-    do
-        n = poll(p, 2, -1);
-    while (n < 0 && errno == EINTR);
-    return n > 0 && !p[1].revents;
+    if (c->stop_fd < 0 && c->deadline <= 0)
+        return 0;
+
+    do {
+        if (cli_is_overdue(c))
+            return cli_time_out(c);
+        n = poll(p, 2, c->deadline > 0 ? WAIT_EVERY_MS : -1);
+    } while (n == 0 || (n < 0 && errno == EINTR));
+    return n > 0 && !p[1].revents ? 0 : CLI_STOPPED;
 }
 
 /* Reads until one whole message is there, and unpacks it into c->answer. */
@@ -180,14 +200,15 @@ static int next_message(struct cli_client *c)
             c->in = p;
             c->in_cap = cap;
         }
-        if (!wait_readable(c))
-            return CLI_STOPPED;
+        if ((err = wait_readable(c)))
+            return err;
         size_t room = c->in_cap - c->in_len;
         n = read(c->fd, c->in + c->in_len,
                  c->read_most && c->read_most < room ? c->read_most : room);
         if (n < 0 && errno == EINTR)
             continue;
         c->was_late = n < 0 && errno == EAGAIN;
+        c->is_cut_off = n <= 0 && !c->was_late;
         if (n <= 0)
             return lost(c, c->was_late ? "doesn't answer" : "closed the connection");
         c->in_len += (size_t)n;
@@ -244,8 +265,8 @@ void cli_write_params(struct vi_writer *w, const struct cli_param *p)
     vi_close(w);
 }
 
-int cli_call_plain(struct cli_client *c, const char *method, const struct cli_param *params,
-                   msgpack_object *result)
+int cli_exchange(struct cli_client *c, const char *method, const struct cli_param *params,
+                 msgpack_object *result)
 {
     uint8_t head[128], bytes[PARAMS_MAX];
     struct vi_writer w, body;
@@ -254,10 +275,14 @@ int cli_call_plain(struct cli_client *c, const char *method, const struct cli_pa
     cli_write_params(&body, params);
     if (body.err)
         return cli_usage("the arguments are too long");
+
+    c->is_cut_off = false;
+    if (cli_is_overdue(c))
+        return cli_time_out(c);
     if (c->fd < 0) {
         int err = open_connection(c);
         if (!err && c->login)
-            err = cli_call_plain(c, "owner.login", c->login, result);
+            err = cli_exchange(c, "owner.login", c->login, result);
         if (err)
             return err;
     }

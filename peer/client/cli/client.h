@@ -46,6 +46,9 @@ struct cli_client {
     bool impatient;        /* "try again" is passed on at once */
     char operation[40];    /* the id of the latest one: see operation.h */
     bool with_disks;       /* for the next one, as `disks` of `operation.start` */
+    bool reconnects;       /* a call that can be repeated outlasts a restart of the peer */
+    bool is_cut_off;       /* the connection has ended during the latest call */
+    double deadline;       /* of `--timeout`, by cli_seconds_now(); 0: there is none */
     struct cli_own *own;
     const struct cli_param *login; /* for an owner: each connection begins with `owner.login` */
 };
@@ -90,6 +93,12 @@ int cli_call(struct cli_client *c, const char *method, const struct cli_param *p
 /* The same, but once, and at this connection's host in any case. */
 int cli_call_plain(struct cli_client *c, const char *method, const struct cli_param *params,
                    msgpack_object *result);
+/* For reconnect.c: as cli_call_plain(), but on this connection only. */
+int cli_exchange(struct cli_client *c, const char *method, const struct cli_param *params,
+                 msgpack_object *result);
+bool cli_is_overdue(const struct cli_client *c);
+/* Fails as a call does whose answer is an error, because `deadline` has passed. */
+int cli_time_out(struct cli_client *c);
 /* Says on standard error which hosts lack in an answer of `guests.all` or `locate`. */
 void cli_print_lacking(const msgpack_object *roster, const char *consequence);
 /* Prints the latest error. Returns CLI_FAILED. */

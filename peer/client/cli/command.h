@@ -27,6 +27,7 @@ struct args {
         *passphrase_file, *priority, *ramdisk, *remove, *room, *shares, *sharing, *since, *state,
         *subject, *times, *to, *ttl, *type, *uses, *vcpus, *weight, *why, *without, *witnesses;
     const char *by;
+    const char *timeout;
     bool csv;
     const char *cdrom, *cloud, *firmware, *gateway, *min_memory, *user_data;
     struct {
@@ -94,6 +95,7 @@ struct cli_command {
      * host that has. NULL: it stays here. */
     const char *finds;
     bool deletes;   /* data, so it takes `--yes`, and is never suggested for an unknown word */
+    bool waits;     /* for an operation: it takes --timeout, and outlasts a restart of the peer */
     bool only_here; /* it reads this host's files, so `--host` is refused */
     bool hidden;    /* from lists and manual pages: for programs that build or pack violin */
 };
@@ -115,7 +117,7 @@ const struct cli_command *cli_next(const struct cli_command *before);
 bool cli_in_family(const struct cli_command *c, const char *word);
 /* The head of a family carries out nothing: it stands for the commands that follow it. */
 bool cli_is_head(const struct cli_command *c);
-/* The i-th option of a command, --json included; NULL behind the last. */
+/* The i-th option of a command, --timeout and --json included; NULL behind the last. */
 const struct cli_option *cli_option_at(const struct cli_command *c, unsigned i);
 /* Its value; NULL if it wasn't given, has none, or is one of `disk`. */
 const char *cli_option_text(const struct args *a, const struct cli_option *o);

@@ -68,6 +68,11 @@ static int step(struct cli_client *c, struct operation *o, msgpack_object *r)
     int err = cli_try(at, o->next.method, CLI_PARAMS(P_ENCODED(params, len)), r);
     c->quiet = quiet;
 
+    if (cli_is_overdue(c)) {
+        cli_disconnect(&other);
+        return cli_fail_with(VI_ETIMEDOUT, "the time of `--timeout` is over");
+    }
+
     if (!err)
         pass_result(o, *r);
     else if (err == CLI_FAILED)

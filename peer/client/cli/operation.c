@@ -8,6 +8,7 @@
 #include "peer/base/err.h"
 #include "peer/base/file.h"
 #include "peer/client/cli/command.h"
+#include "peer/common/operation/operation.h"
 
 /* For the signal's handler. */
 static char how_to_wait[100], how_to_cancel[100];
@@ -37,35 +38,60 @@ static bool explain_interrupts(const char *id)
     return true;
 }
 
-static int call_quietly(struct cli_client *c, const struct cli_param *params, msgpack_object *r)
+static int call_quietly(struct cli_client *c, const char *method, const struct cli_param *params,
+                        msgpack_object *r)
 {
     bool quiet = c->quiet;
 
     c->quiet = true;
     c->code = 0;
-    int err = cli_call_plain(c, "operation.wait", params, r);
+    int err = cli_call_plain(c, method, params, r);
     c->quiet = quiet;
+    return err;
+}
+
+/* A peer without `operation.id` knows these only as plain calls. */
+static bool is_newer_kind(const char *method)
+{
+    return !strcmp(method, "disk.attach") || !strcmp(method, "disk.detach");
+}
+
+/* With an id that is known beforehand, the call can be repeated after a restart of the peer. */
+static int start_in_peer(struct cli_client *c, const char *method, const struct cli_param *params,
+                         msgpack_object *result)
+{
+    int err = call_quietly(c, "operation.id", NULL, result);
+    if (err && c->code != VI_ENOTFOUND)
+        return c->quiet ? err : cli_ended(c, err);
+
+    bool has_id = !err && cli_get_text(result, "operation", c->operation, sizeof c->operation);
+    c->code = 0;
+    if (!has_id && is_newer_kind(method))
+        return cli_call(c, method, params, result);
+
+    err =
+        cli_call(c, "operation.start",
+                 CLI_PARAMS(P_TEXT("method", method), P_MAP("params", params),
+                            P_FLAG("disks", c->with_disks), P_TEXT_IF(has_id, "id", c->operation)),
+                 result);
+    c->operation[0] = '\0';
+    if (!err)
+        cli_get_text(result, "operation", c->operation, sizeof c->operation);
     return err;
 }
 
 int cli_begin(struct cli_client *c, const char *method, const struct cli_param *params,
               msgpack_object *result)
 {
+    c->operation[0] = '\0';
+
     /* A peer that knows the method misses its parameter. */
-    int err = call_quietly(c, NULL, result);
+    int err = call_quietly(c, "operation.wait", NULL, result);
     if (c->code == VI_ENOTFOUND)
         return cli_own_start(c, method, params, result);
     if (c->code != VI_EINVAL)
         return c->quiet ? err : cli_ended(c, err);
-
-    c->code = 0;
-    err = cli_call(c, "operation.start",
-                   CLI_PARAMS(P_TEXT("method", method), P_MAP("params", params),
-                              P_FLAG("disks", c->with_disks)),
-                   result);
-    if (!err)
-        cli_get_text(result, "operation", c->operation, sizeof c->operation);
-    return err;
+    return start_in_peer(c, method, params, result);
 }
 
 int cli_begin_make(struct cli_client *c, const char *method, const struct cli_param *params,
@@ -90,6 +116,18 @@ static void say_note(const msgpack_object *operation, char said[CLI_TEXT_MAX])
     }
 }
 
+/* The operation may be that of another host, which restarts. */
+static int await_news(struct cli_client *c, uint64_t seen, msgpack_object *r)
+{
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("id", c->operation), P_NUMBER("after", seen));
+    int err = call_quietly(c, "operation.wait", p, r);
+    double until = cli_seconds_now() + (double)OPERATION_OUTAGE_MAX / VI_SEC;
+
+    while (c->code == VI_ETIMEDOUT && cli_seconds_now() < until && !cli_is_overdue(c))
+        err = call_quietly(c, "operation.wait", p, r);
+    return err;
+}
+
 int cli_await(struct cli_client *c, cli_progress *show, void *arg, msgpack_object *last)
 {
     bool explains = !c->own && !c->silent && explain_interrupts(c->operation);
@@ -100,9 +138,7 @@ int cli_await(struct cli_client *c, cli_progress *show, void *arg, msgpack_objec
     *last = r;
     do {
         uint64_t seen = (uint64_t)cli_get_number(&r, "version", 0);
-        err = c->own ? cli_own_wait(c, &r)
-                     : call_quietly(
-                           c, CLI_PARAMS(P_TEXT("id", c->operation), P_NUMBER("after", seen)), &r);
+        err = c->own ? cli_own_wait(c, &r) : await_news(c, seen, &r);
         if (err)
             break;
         cancellable = cli_is_true(&r, "cancellable");

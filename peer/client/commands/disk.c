@@ -272,6 +272,16 @@ static void say_but(const msgpack_object *r)
                cli_text(r, "guest"));
 }
 
+static int plug(struct cli_client *c, const struct args *a, const char *method,
+                const struct cli_param *p, msgpack_object *r)
+{
+    int err = cli_begin(c, method, p, r);
+
+    if (!err && a->json)
+        cli_json(r, true);
+    return err;
+}
+
 static int do_attach(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
@@ -281,10 +291,13 @@ static int do_attach(struct cli_client *c, struct args *a)
     c->finds = "guest";
     c->name = a->arg[1];
     c->disk = a->arg[0];
-    err = cli_order(c, a, "disk.attach", p, &r);
+    err = plug(c, a, "disk.attach", p, &r);
     if (err || a->json)
         return err;
-    printf("%s has %s as %s\n", cli_text(&r, "guest"), cli_text(&r, "disk"), cli_text(&r, "vdev"));
+
+    const char *vdev = or_empty(cli_text(&r, "vdev")); /* a restart may have lost it */
+    printf("%s has %s%s%s\n", cli_text(&r, "guest"), cli_text(&r, "disk"), vdev[0] ? " as " : "",
+           vdev);
     say_but(&r);
     return CLI_OK;
 }
@@ -305,12 +318,19 @@ static int remove_it(struct cli_client *c, const struct args *a)
     return err;
 }
 
-static void print_detached(const msgpack_object *r)
+static int do_detach(struct cli_client *c, struct args *a)
 {
+    msgpack_object r;
+    int err = plug(c, a, "disk.detach", CLI_PARAM("disk", a->arg[0]), &r);
+    if (err || a->json)
+        return err;
+
+    const char *guest = or_empty(cli_text(&r, "guest"));
     printf("%s is taken from %s; it stays here, even if the guest is removed (violin disk remove "
            "%s)\n",
-           cli_text(r, "disk"), cli_text(r, "guest"), cli_text(r, "disk"));
-    say_but(r);
+           cli_text(&r, "disk"), guest[0] ? guest : "its guest", cli_text(&r, "disk"));
+    say_but(&r);
+    return CLI_OK;
 }
 
 /* Lists the hosts that have an old copy: "host1, host2, ..." */
@@ -484,6 +504,7 @@ const struct cli_command cli_disk_commands[] = {
      .what = "List the disks on this host, and the space that is left.",
      .call = {"disk.list", NULL, print_disks}},
     {.name = "disk create",
+     .waits = true,
      .args = "NAME [SIZE]",
      .what = "Create a disk on this host, empty or as a copy of an image.",
      .text = "All of its space is reserved at once, in `disk-pool` or `disk-folder`. The command "
@@ -497,6 +518,7 @@ const struct cli_command cli_disk_commands[] = {
      .what = "Show a disk, and the copies that other hosts of the domain have.",
      .call = {"disk.show", "disk", print_disk}},
     {.name = "disk grow",
+     .waits = true,
      .finds = "disk",
      .args = "DISK SIZE",
      .what = "Enlarge a disk, also while its guest runs.",
@@ -510,6 +532,7 @@ const struct cli_command cli_disk_commands[] = {
          "that is whole.",
      .ask = do_grow},
     {.name = "disk move",
+     .waits = true,
      .finds = "disk",
      .args = "DISK",
      .what = "Move a disk into its host's pool, also while its guest runs.",
@@ -519,6 +542,7 @@ const struct cli_command cli_disk_commands[] = {
      .options = move_options,
      .ask = do_move},
     {.name = "disk attach",
+     .waits = true,
      .args = "DISK GUEST [DEVICE]",
      .what = "Give a disk to a guest that runs.",
      .text =
@@ -526,12 +550,13 @@ const struct cli_command cli_disk_commands[] = {
          "that violin made has the disk at its next start, too.",
      .ask = do_attach},
     {.name = "disk detach",
+     .waits = true,
      .finds = "disk",
      .args = "DISK",
      .what = "Take a disk away from the guest that has it.",
      .text = "A guest that violin made does not have the disk at its next start, either. From then "
              "on, the disk stays when the guest is removed, even if it is attached again.",
-     .call = {"disk.detach", "disk", print_detached}},
+     .ask = do_detach},
     {.name = "disk adopt",
      .args = "NAME PATH",
      .what = "Let a disk that exists already migrate with its guest.",

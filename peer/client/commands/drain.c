@@ -280,6 +280,7 @@ static const struct cli_option mode_options[] = {
 
 const struct cli_command cli_drain_commands[] = {
     {.name = "drain",
+     .waits = true,
      .args = "[HOST]",
      .what = "Empty a host before maintenance.",
      .text = "The host is this one, or another of the domain. Its guests migrate to other hosts of "
@@ -304,6 +305,7 @@ const struct cli_command cli_drain_commands[] = {
      .what = "Let a drained host take guests again.",
      .call = {"undrain", "host", show}},
     {.name = "clear",
+     .waits = true,
      .args = "",
      .what = "Clear this host of Violin's guests, because it shuts down.",
      .text = "`violin.service` does this by itself when the host shuts down. Use the command only "

@@ -65,6 +65,7 @@ const struct cli_command cli_handover_commands[] = {
      .what = "Show handovers that are under way or undecided.",
      .ask = do_list},
     {.name = "handover cancel",
+     .waits = true,
      .finds = "guest",
      .args = "GUEST",
      .what = "Cancel a guest's migration.",

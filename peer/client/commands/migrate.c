@@ -124,6 +124,7 @@ const struct cli_option cli_migrate_options[] = {
 
 const struct cli_command cli_migrate_commands[] = {
     {.name = "migrate",
+     .waits = true,
      .finds = "guest",
      .args = "GUEST [HOST]",
      .what = "Migrate a guest live to another host.",

@@ -25,6 +25,7 @@ static int do_wake(struct cli_client *c, struct args *a)
 
 const struct cli_command cli_wake_commands[] = {
     {.name = "wake",
+     .waits = true,
      .args = "HOST",
      .what = "Wake a host that sleeps.",
      .text = "Any host of the domain takes this command. Those that can reach HOST send it a "

@@ -2,6 +2,7 @@
 #include "peer/common/operation/internal.h"
 
 #include <math.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/phrases.h"
@@ -18,7 +19,7 @@
 
 static void on_job(struct operation *o, const struct operation_answer *a)
 {
-    if (!op_shows(o, a))
+    if (op_is_forgotten(o, a) || !op_shows(o, a))
         return;
 
     o->cancel.method = NULL;
@@ -40,6 +41,86 @@ void op_job(struct operation *o, const struct operation_answer *a)
         op_ask(o, on_job, "env.job", "id", o->work);
     else
         op_done(o); /* it has no guests to wait for */
+}
+
+/* ---- jobs after a restart ----
+ * A host resumes only a job that makes guests, which it completes or undoes. */
+
+static bool has_guest(const struct operation *o, struct vi_reader roster, unsigned number)
+{
+    char name[OPERATION_TEXT];
+
+    if (number)
+        snprintf(name, sizeof name, "%s-%u", o->subject, number);
+    else
+        snprintf(name, sizeof name, "%s-head", o->subject);
+
+    for (struct vi_items g = vi_field_items(roster, "guests"); vi_items_next(&g);)
+        if (vi_field_is(g.item, "name", name))
+            return !vi_field_is(g.item, "state", "paused"); /* as it is until its job commits */
+    return false;
+}
+
+static void on_made_guests(struct operation *o, const struct operation_answer *a)
+{
+    struct vi_reader order = op_read(&o->params);
+    unsigned first = (unsigned)fmin(fmax(vi_field_number(order, "first"), 1), UINT8_MAX);
+    bool has_head = vi_field_number(order, "head") || vi_field_flag(order, "head");
+    bool all = !a->err && (!has_head || has_guest(o, a->is, 0));
+    if (a->err != VI_ENOTFOUND && !op_sees(o, a))
+        return;
+
+    for (unsigned i = 0; all && i < vi_field_number(order, "guests"); i++)
+        all = has_guest(o, a->is, first + i);
+
+    if (!all && vi_field_items(a->is, "missing").left)
+        op_look_again(o, a);
+    else if (!all)
+        op_fail(o, VI_ESTATE, "the guests of %s were not made: see `violin history %s`", o->subject,
+                o->subject);
+    else if (op_shows(o, a))
+        op_done(o);
+}
+
+static void on_jobs(struct operation *o, const struct operation_answer *a)
+{
+    if (!op_sees(o, a))
+        return;
+
+    for (struct vi_items j = op_items(a->is); vi_items_next(&j);) {
+        if (!vi_field_is(j.item, "environment", o->subject) || !vi_field_is(j.item, "kind", "make"))
+            continue;
+
+        vi_field_text(j.item, "id", o->work, sizeof o->work);
+        op_ask(o, on_job, "env.job", "id", o->work);
+        (void)op_reconstruct_texts(o, o->kind->method, OP_TEXTS("job", o->work));
+        return;
+    }
+
+    if (o->accepted.bytes)
+        op_ask(o, on_made_guests, "guests.all", "env", o->subject);
+    else
+        op_repeat(o, a);
+}
+
+void op_recover_making(struct operation *o, const struct operation_answer *a)
+{
+    (void)a;
+    op_ask(o, on_jobs, "env.jobs", "", "");
+}
+
+static void on_env_to_remove(struct operation *o, const struct operation_answer *a)
+{
+    if (a->err != VI_ENOTFOUND)
+        op_repeat(o, a);
+    else if (op_reconstruct_texts(o, o->kind->method, OP_TEXTS("environment", o->subject)))
+        op_done(o);
+}
+
+void op_recover_env_removal(struct operation *o, const struct operation_answer *a)
+{
+    (void)a;
+    op_ask(o, on_env_to_remove, "env.show", "name", o->subject);
 }
 
 /* ---- before a start: standbys take the guests that are off on absent hosts ----

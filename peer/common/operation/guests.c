@@ -189,9 +189,40 @@ void op_reboot(struct operation *o, const struct operation_answer *a)
     watch(o, on_rebooting, o->subject, GONE_MAX);
 }
 
+/* Errors are left to the order. */
+static void on_domain(struct operation *o, const struct operation_answer *a)
+{
+    if (a->err || op_keep(o, &o->kept, a->is))
+        op_order(o, 0);
+}
+
+/* If the order's answer is lost, only the former domain's id tells whether it has rebooted. */
+void op_note_domain(struct operation *o)
+{
+    op_ask(o, on_domain, "guest.show", "guest", o->subject);
+}
+
+void op_recover_reboot(struct operation *o, const struct operation_answer *a)
+{
+    struct vi_reader before = op_read(&o->kept);
+
+    if (!is_there(before) || vi_field_number(before, "domid") == vi_field_number(a->is, "domid"))
+        op_repeat(o, a);
+    else if (op_reconstruct(o, "guest.show", before))
+        op_reboot(o, a);
+}
+
 /* ---- remove ---- */
 
 static operation_step on_disk_removed;
+
+static void leave_disks(struct operation *o)
+{
+    op_fail(o, VI_EIO,
+            "%s is removed, but Violin was restarted before its other disks were: see "
+            "`violin disk list` on its host",
+            o->subject);
+}
 
 /* The guest's host removes those that were made with it. `count` others are gone already. */
 static void remove_next_disk(struct operation *o)
@@ -201,6 +232,11 @@ static void remove_next_disk(struct operation *o)
     for (unsigned n = 0; o->with_disks && vi_items_next(&disks);) {
         if (vi_field_flag(disks.item, "made_with") || n++ < o->count)
             continue;
+        if (o->is_stale) {
+            leave_disks(o);
+            return;
+        }
+
         op_ask(o, on_disk_removed, "disk.remove", "disk", op_text(disks.item, "id"));
         op_add_flag(o, "force");
         op_add_flag(o, "unused");
@@ -213,7 +249,10 @@ static void remove_next_disk(struct operation *o)
  * with the code of a final refusal. */
 static void on_disk_removed(struct operation *o, const struct operation_answer *a)
 {
-    if (!(a->err == VI_ESTATE && o->host[0] ? op_shows_within(o, a, MIRROR_MAX) : op_shows(o, a)))
+    bool is_gone = a->err == VI_ENOTFOUND; /* a restart may have lost the first answer */
+    bool may_be_mirrored = a->err == VI_ESTATE && o->host[0];
+
+    if (!is_gone && !(may_be_mirrored ? op_shows_within(o, a, MIRROR_MAX) : op_shows(o, a)))
         return;
     o->count++;
     remove_next_disk(o);
@@ -242,4 +281,34 @@ void op_remove(struct operation *o, const struct operation_answer *a)
         watch(o, on_removing, op_text(a->is, "uuid"), REMOVE_MAX);
     else
         op_done(o); /* the order was only to check */
+}
+
+/* ---- a stop or a removal after a restart ---- */
+
+static void on_sought(struct operation *o, const struct operation_answer *a)
+{
+    struct vi_items g = vi_field_items(a->is, "found");
+    if (!op_sees(o, a))
+        return;
+
+    if (vi_items_next(&g))
+        op_fail(o, VI_ENOTFOUND, "%s is on %s: repeat the command", o->subject,
+                op_text(g.item, "host"));
+    else if (vi_field_items(a->is, "missing").left)
+        op_look_again(o, a);
+    else if (o->with_disks)
+        leave_disks(o);
+    else if (op_reconstruct_texts(o, o->kind->method, OP_TEXTS("name", o->subject)))
+        op_done(o);
+}
+
+/* A guest that its host doesn't know has ended for good, unless another host has it. */
+void op_recover_ending(struct operation *o, const struct operation_answer *a)
+{
+    if (a->err != VI_ENOTFOUND) {
+        op_repeat(o, a);
+        return;
+    }
+    op_ask(o, on_sought, "locate", "guest", o->subject);
+    o->next.host[0] = '\0';
 }

@@ -7,7 +7,8 @@
 #include "peer/base/fields.h"
 #include "peer/common/operation/operation.h"
 
-#define OP_SOON (250 * VI_MSEC)
+#define OP_SKEW_S 3 /* a disk or snapshot has its time from the clock of its own host */
+#define OP_SOON   (250 * VI_MSEC)
 
 struct operation_answer {
     vi_time now;
@@ -41,22 +42,47 @@ struct vi_reader op_read(const struct operation_value *v);
 /* A field's text, or "". It lasts until the end of the block. */
 #define op_text(map, key) vi_field_text(map, key, (char[OPERATION_TEXT]){""}, OPERATION_TEXT)
 
+/* recovery.c */
+/* Deals with an answer that a restart has caused. False: the answer is for the present step. */
+bool op_bears(struct operation *o, const struct operation_answer *a);
+/* True: the host doesn't know the work that it was asked about, and the step has ended. */
+bool op_is_forgotten(struct operation *o, const struct operation_answer *a);
+/* As op_shows(), for an answer that is no progress. */
+bool op_sees(struct operation *o, const struct operation_answer *a);
+/* These end a step of a recovery: it begins anew soon, gives the order again, or gives up. */
+operation_step op_look_again, op_repeat, op_abandon;
+/* Makes up for a lost answer, which is also the order's if that has none. False: as op_keep(). */
+bool op_reconstruct(struct operation *o, const char *method, struct vi_reader answer);
+/* The same for a map of texts, which are given as keys and values in turn. */
+bool op_reconstruct_texts(struct operation *o, const char *method, const char *const *words);
+#define OP_TEXTS(...)    ((const char *const[]){__VA_ARGS__, NULL})
+#define op_param(o, key) op_text(op_read(&(o)->params), key)
+/* Of an answer that is an array. */
+struct vi_items op_items(struct vi_reader array);
+
 /* migrations.c */
+operation_step op_recover_migration, op_recover_env_move;
 operation_step op_migration, op_migration_cancelled, op_env_move;
 bool op_handover_has_ended(struct vi_reader handover);
 /* recall.c */
-operation_step op_recall;
+operation_step op_recall, op_recover_recall;
 /* guests.c */
 operation_step op_start, op_stop, op_reboot, op_remove, op_settle;
+operation_step op_recover_ending, op_recover_reboot;
+void op_note_domain(struct operation *o);
 /* The guest has migrated in order to start. */
 void op_start_after(struct operation *o, struct vi_reader handover);
 /* environments.c */
 operation_step op_job, op_protect, op_rehearse;
+operation_step op_recover_making, op_recover_env_removal;
 void op_take_over(struct operation *o);
 void op_await_lan(struct operation *o);
 /* hosts.c */
 operation_step op_drain, op_clear, op_wake, op_reach;
 /* storage.c */
 operation_step op_image_fetch, op_image_add, op_disk_create, op_disk_move;
+operation_step op_recover_disk_create, op_recover_attach, op_recover_detach;
+/* snapshots.c */
+operation_step op_recover_snapshot, op_recover_snapshot_removal;
 
 #endif

@@ -7,15 +7,16 @@
 #include "peer/base/move_words.h"
 
 /* A short migration's end is seen soon, and a long one costs few questions. */
-#define LOOK_MIN    (10 * VI_MSEC)
-#define LOOK_MAX    (50 * VI_MSEC)
-#define LOOK_PART   100 /* of the time so far */
-#define IMAGES_MAX  (10 * VI_MIN)
-#define OFFER_MAX   (20 * VI_SEC) /* between two offers, while images are fetched */
-#define SETTLE_MAX  (3 * VI_SEC)
-#define READY_MAX   (20 * VI_SEC) /* until a destination has its hypervisor and bridges */
-#define NEWS_MAX    (15 * VI_SEC) /* until another domain knows that an environment may come */
-#define NO_LEAD_MAX VI_MIN        /* until another representative has taken a move over */
+#define LOOK_MIN     (10 * VI_MSEC)
+#define LOOK_MAX     (50 * VI_MSEC)
+#define LOOK_PART    100 /* of the time so far */
+#define IMAGES_MAX   (10 * VI_MIN)
+#define OFFER_MAX    (20 * VI_SEC) /* between two offers, while images are fetched */
+#define SETTLE_MAX   (3 * VI_SEC)
+#define READY_MAX    (20 * VI_SEC) /* until a destination has its hypervisor and bridges */
+#define NEWS_MAX     (15 * VI_SEC) /* until another domain knows that an environment may come */
+#define TAKEOVER_MAX (15 * VI_SEC) /* until a representative that answers knows of a move */
+#define NO_LEAD_MAX  VI_MIN        /* until another representative has taken a move over */
 
 bool op_handover_has_ended(struct vi_reader h)
 {
@@ -78,14 +79,15 @@ static void count_copied(struct operation *o, struct vi_reader h)
 static void on_source(struct operation *o, const struct operation_answer *a)
 {
     vi_time age = a->now - o->began;
-    if (!op_shows(o, a))
+    bool may_offer_again = o->params.bytes && !o->is_stale;
+    if (op_is_forgotten(o, a) || !op_shows(o, a))
         return;
 
     o->cancelled |= vi_field_flag(a->is, "cancelled");
     count_copied(o, a->is);
     if (!op_handover_has_ended(a->is)) {
         op_again(o, vi_rest(age / LOOK_PART, 1, LOOK_MIN, LOOK_MAX));
-    } else if (vi_field_flag(a->is, "again") && o->params.bytes && !o->cancelled &&
+    } else if (vi_field_flag(a->is, "again") && may_offer_again && !o->cancelled &&
                age < IMAGES_MAX) {
         snprintf(o->note, sizeof o->note, "waiting for %.80s to fetch the guest's images",
                  op_text(a->is, "to"));
@@ -94,7 +96,7 @@ static void on_source(struct operation *o, const struct operation_answer *a)
         o->cancel.method = NULL;
         o->until = a->now + SETTLE_MAX;
         ask_destination(o, on_destination, a->is);
-    } else if (vi_field_is(a->is, "state", "refused") && o->params.bytes && age < READY_MAX) {
+    } else if (vi_field_is(a->is, "state", "refused") && may_offer_again && age < READY_MAX) {
         ask_destination(o, on_refuser, a->is);
     } else {
         conclude(o);
@@ -126,13 +128,96 @@ void operation_follow_migration(struct operation *o, vi_time now, const char *gu
     *o = (struct operation){
         .kind = operation_kind_of("migrate"), .began = now, .answered = now, .part = -1};
     snprintf(o->subject, sizeof o->subject, "%s", guest);
+    o->milestones++;
     follow(o, handover);
+}
+
+/* ---- after a restart ----
+ * A host resumes the migrations that weren't over, and forgets the others. */
+
+static bool is_source(const struct operation *o, struct vi_reader place)
+{
+    if (!o->host[0])
+        return vi_field_flag(place, "here");
+    return vi_field_is(place, "host_id", o->host) || vi_field_is(place, "host", o->host);
+}
+
+static void conclude_from_place(struct operation *o, struct vi_reader place)
+{
+    const char *wanted = op_param(o, "host");
+    bool has_arrived = !is_source(o, place) && (!wanted[0] || vi_field_is(place, "host", wanted) ||
+                                                vi_field_is(place, "host_id", wanted));
+    char why[OPERATION_NAME];
+
+    snprintf(why, sizeof why, "Violin was restarted, and the guest is on %.80s",
+             op_text(place, "host"));
+    if (op_reconstruct_texts(o, "handover.show",
+                             OP_TEXTS("id", o->work, "guest", op_text(place, "name"), "uuid",
+                                      op_text(place, "uuid"), "state",
+                                      has_arrived ? "done" : "aborted", has_arrived ? "to" : "from",
+                                      op_text(place, "host"), "why", why)))
+        conclude(o);
+}
+
+static void on_guest_located(struct operation *o, const struct operation_answer *a)
+{
+    struct vi_items place = vi_field_items(a->is, "found");
+
+    if (place.left != 1 || !vi_items_next(&place) || vi_field_is(place.item, "state", "arriving"))
+        op_look_again(o, a);
+    else if (o->kind->accepted == op_start && is_source(o, place.item))
+        op_repeat(o, a);
+    else
+        conclude_from_place(o, place.item);
+}
+
+static bool is_its_handover(const struct operation *o, struct vi_reader h)
+{
+    bool has_guest = vi_field_is(h, "guest", o->subject) || vi_field_is(h, "uuid", o->subject);
+    bool is_recent = vi_field_number(h, "since_s") * VI_SEC <= (double)(o->answered - o->began);
+    const char *wanted = op_param(o, "host");
+
+    if (o->work[0])
+        return vi_field_is(h, "id", o->work);
+    return has_guest && is_recent && !o->is_stale && vi_field_is(h, "role", "source") &&
+           (!wanted[0] || vi_field_is(h, "to", wanted));
+}
+
+static void on_handovers(struct operation *o, const struct operation_answer *a)
+{
+    if (!op_sees(o, a))
+        return;
+
+    for (struct vi_items h = op_items(a->is); vi_items_next(&h);) {
+        if (!is_its_handover(o, h.item))
+            continue;
+        if (op_reconstruct_texts(o, o->kind->method, OP_TEXTS("handover", op_text(h.item, "id"))))
+            follow(o, op_text(h.item, "id"));
+        return;
+    }
+
+    if (!o->work[0]) {
+        op_repeat(o, a);
+        return;
+    }
+    op_ask(o, on_guest_located, "locate", "guest", o->subject);
+    o->next.host[0] = '\0';
+}
+
+void op_recover_migration(struct operation *o, const struct operation_answer *a)
+{
+    (void)a;
+    op_ask(o, on_handovers, "handover.list", "", "");
 }
 
 /* ---- an environment ---- */
 
 static void on_move(struct operation *o, const struct operation_answer *a)
 {
+    bool is_orphaned = o->lost_since && a->now - o->lost_since >= TAKEOVER_MAX;
+    if (is_orphaned && op_is_forgotten(o, a))
+        return;
+
     strcpy(o->note, a->err ? "nobody answers for the move now; asking again for a minute" : "");
     if (!op_shows_within(o, a, NO_LEAD_MAX))
         return;
@@ -160,4 +245,63 @@ void op_env_move(struct operation *o, const struct operation_answer *a)
     vi_field_text(a->is, "id", o->work, sizeof o->work);
     op_cancels_by(o, "env.move.cancel", "id", o->work);
     op_ask(o, on_move, "env.move.show", "id", o->work);
+}
+
+static void conclude_move(struct operation *o, unsigned moved)
+{
+    uint8_t bytes[OPERATION_NAME];
+    struct vi_writer w;
+
+    vi_writer_init(&w, bytes, sizeof bytes);
+    vi_write_map(&w, 4);
+    vi_write_str(&w, "phase");
+    vi_write_str(&w, "moved");
+    vi_write_str(&w, "over");
+    vi_write_bool(&w, true);
+    vi_write_str(&w, "moved");
+    vi_write_uint(&w, moved);
+    vi_write_str(&w, "of");
+    vi_write_uint(&w, moved);
+    if (op_reconstruct(o, "env.move.show", op_read(&(struct operation_value){bytes, w.len})))
+        op_done(o);
+}
+
+static void on_guests_of_move(struct operation *o, const struct operation_answer *a)
+{
+    unsigned moved = 0, staying = 0, unsure = vi_field_items(a->is, "missing").left;
+    if (!op_sees(o, a))
+        return;
+
+    for (struct vi_items g = vi_field_items(a->is, "guests"); vi_items_next(&g);) {
+        if (vi_field_is(g.item, "state", "migrating") || vi_field_is(g.item, "state", "arriving"))
+            unsure++;
+        else if (vi_field_is(g.item, "domain", op_param(o, "domain")))
+            moved++;
+        else if (!vi_field_is(g.item, "state", "off"))
+            staying++;
+    }
+
+    if (unsure)
+        op_look_again(o, a);
+    else if (moved && !staying)
+        conclude_move(o, moved);
+    else
+        op_repeat(o, a);
+}
+
+/* Another representative may have taken the move over meanwhile. */
+static void on_move_sought(struct operation *o, const struct operation_answer *a)
+{
+    if (a->err)
+        op_ask(o, on_guests_of_move, "guests.all", "env", o->subject);
+    else
+        op_env_move(o, a);
+}
+
+void op_recover_env_move(struct operation *o, const struct operation_answer *a)
+{
+    if (vi_has_field(op_read(&o->accepted), "abroad"))
+        op_recover_recall(o, a);
+    else
+        op_ask(o, on_move_sought, "env.move.show", "id", o->work);
 }

@@ -17,44 +17,64 @@ static void done_at_once(struct operation *o, const struct operation_answer *a)
 }
 
 static const struct operation_kind kinds[] = {
-    {"migrate", "guest", .accepted = op_migration},
-    {"handover.cancel", "guest", .accepted = op_migration_cancelled},
-    {"env.move", "name", .accepted = op_env_move},
+    {"migrate", "guest", .accepted = op_migration, .recover = op_recover_migration},
+    {"handover.cancel", "guest", .accepted = op_migration_cancelled,
+     .recover = op_recover_migration},
+    {"env.move", "name", .accepted = op_env_move, .recover = op_recover_env_move},
     {"locate", "guest", .accepted = op_settle, .unlisted = true},
-    {"guest.start", "guest", .accepted = op_start},
-    {"guest.stop", "guest", .accepted = op_stop},
-    {"guest.reboot", "guest", .accepted = op_reboot},
-    {"guest.remove", "guest", .accepted = op_remove},
-    {"env.make", "name", .accepted = op_job},
-    {"env.start", "name", .accepted = op_job, .prepare = op_take_over},
-    {"env.stop", "name", .accepted = op_job},
-    {"env.shrink", "name", .accepted = op_job},
-    {"env.resize", "env", .accepted = op_job},
-    {"env.remove", "name", .accepted = op_job, .prepare = op_await_lan},
-    {"env.look", "name", .accepted = op_job, .unlisted = true},
-    {"env.protect", "name", .accepted = op_protect},
+    {"guest.start", "guest", .accepted = op_start, .recover = op_recover_migration},
+    {"guest.stop", "guest", .accepted = op_stop, .recover = op_recover_ending},
+    {"guest.reboot", "guest", .accepted = op_reboot, .recover = op_recover_reboot,
+     .prepare = op_note_domain},
+    {"guest.remove", "guest", .accepted = op_remove, .recover = op_recover_ending},
+    {"env.make", "name", .accepted = op_job, .recover = op_recover_making},
+    {"env.start", "name", .accepted = op_job, .recover = op_repeat, .fleeting = true,
+     .prepare = op_take_over},
+    {"env.stop", "name", .accepted = op_job, .recover = op_repeat, .fleeting = true},
+    {"env.shrink", "name", .accepted = op_job, .recover = op_repeat, .fleeting = true},
+    {"env.resize", "env", .accepted = op_job, .recover = op_repeat, .fleeting = true},
+    {"env.remove", "name", .accepted = op_job, .recover = op_recover_env_removal, .fleeting = true,
+     .prepare = op_await_lan},
+    {"env.look", "name", .accepted = op_job, .recover = op_repeat, .fleeting = true,
+     .unlisted = true},
+    {"env.protect", "name", .accepted = op_protect, .recover = op_repeat},
     {"env.rehearse", "name", .accepted = op_rehearse},
-    {"guest.snapshot", "guest", .accepted = done_at_once},
-    {"guest.snapshot.remove", "guest", .accepted = done_at_once},
-    {"guest.rollback", "guest", .accepted = done_at_once},
-    {"env.snapshot", "env", .accepted = done_at_once},
-    {"env.snapshot.remove", "env", .accepted = done_at_once},
-    {"env.rollback", "env", .accepted = done_at_once},
-    {"drain", "host", .accepted = op_drain},
-    {"clear", "host", .accepted = op_clear},
-    {"wake", "host", .accepted = op_wake},
+    {"guest.snapshot", "guest", .accepted = done_at_once, .recover = op_recover_snapshot},
+    {"guest.snapshot.remove", "guest", .accepted = done_at_once,
+     .recover = op_recover_snapshot_removal},
+    {"guest.rollback", "guest", .accepted = done_at_once, .recover = op_repeat},
+    {"env.snapshot", "env", .accepted = done_at_once, .recover = op_recover_snapshot},
+    {"env.snapshot.remove", "env", .accepted = done_at_once,
+     .recover = op_recover_snapshot_removal},
+    {"env.rollback", "env", .accepted = done_at_once, .recover = op_repeat},
+    {"drain", "host", .accepted = op_drain, .recover = op_repeat},
+    {"clear", "host", .accepted = op_clear, .fleeting = true},
+    {"wake", "host", .accepted = op_wake, .recover = op_repeat, .fleeting = true},
     {"reachability", "peer", .accepted = op_reach, .unlisted = true},
-    {"image.fetch", "image", .accepted = op_image_fetch},
-    {"image.add", "name", .accepted = op_image_add, .alone = true},
-    {"disk.create", "name", .accepted = op_disk_create},
-    {"disk.move", "disk", .accepted = op_disk_move},
-    {"disk.grow", "disk", .accepted = done_at_once}};
+    {"image.fetch", "image", .accepted = op_image_fetch, .recover = op_repeat},
+    {"image.add", "name", .accepted = op_image_add, .fleeting = true, .alone = true},
+    {"disk.create", "name", .accepted = op_disk_create, .recover = op_recover_disk_create},
+    {"disk.move", "disk", .accepted = op_disk_move, .recover = op_repeat},
+    {"disk.attach", "disk", .accepted = done_at_once, .recover = op_recover_attach},
+    {"disk.detach", "disk", .accepted = done_at_once, .recover = op_recover_detach},
+    {"disk.grow", "disk", .accepted = done_at_once, .recover = op_repeat}};
 
 const struct operation_kind *operation_kind_of(const char *method)
 {
     for (unsigned i = 0; i < ARRAY_SIZE(kinds); i++)
         if (!strcmp(kinds[i].method, method))
             return &kinds[i];
+    return NULL;
+}
+
+const struct operation_kind *operation_attached_kind(const char *method)
+{
+    static const struct operation_kind attached[] = {{.method = "guest.backup"},
+                                                     {.method = "guest.restore"}};
+
+    for (unsigned i = 0; i < ARRAY_SIZE(attached); i++)
+        if (!strcmp(attached[i].method, method))
+            return &attached[i];
     return NULL;
 }
 
@@ -143,6 +163,8 @@ static void fail_with(struct operation *o, const struct operation_answer *a)
 
 static void on_ordered(struct operation *o, const struct operation_answer *a)
 {
+    o->in_doubt = false;
+    o->milestones++;
     if (a->err)
         fail_with(o, a);
     else if (op_keep(o, &o->accepted, a->is) && op_shows(o, a))
@@ -153,6 +175,8 @@ void op_order(struct operation *o, vi_time rest)
 {
     op_ask(o, on_ordered, o->kind->method, "", "");
     o->next.is_order = true;
+    o->in_doubt = true;
+    o->milestones++;
     o->cancel.method = NULL;
     o->rest = rest;
 }
@@ -169,6 +193,7 @@ const uint8_t *operation_params(const struct operation *o, const struct operatio
 void op_done(struct operation *o)
 {
     o->over = true;
+    o->milestones++;
     o->cancel.method = NULL;
 }
 
@@ -186,7 +211,7 @@ bool op_shows_within(struct operation *o, const struct operation_answer *a, vi_t
 {
     if (!a->err) {
         o->lost_since = 0;
-        o->shown = o->next.method;
+        snprintf(o->shown, sizeof o->shown, "%s", o->next.method);
         return op_keep(o, &o->progress, a->is);
     }
 
@@ -236,14 +261,16 @@ void operation_answered(struct operation *o, vi_time now, int err, const void *b
     vi_reader_init(&a.is, bytes, err ? 0 : len);
     o->answered = now;
     o->version++;
-    o->then(o, &a);
+    if (!op_bears(o, &a))
+        o->then(o, &a);
     if (o->over)
         drop(&o->params); /* they may have secrets */
 }
 
+/* After an interruption, the first order may have had its effect. */
 static bool waits_to_order(const struct operation *o)
 {
-    return !o->over && o->then == on_ordered;
+    return !o->over && o->then == on_ordered && !o->interruptions;
 }
 
 bool operation_withdraw(struct operation *o, vi_time now)

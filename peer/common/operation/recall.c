@@ -20,6 +20,10 @@ static void on_next_step(struct operation *o, const struct operation_answer *a)
 
 static void ask_for_next_step(struct operation *o, vi_time rest)
 {
+    if (o->is_stale) {
+        op_abandon(o, NULL);
+        return;
+    }
     op_order(o, rest);
     o->then = on_next_step;
 }
@@ -27,7 +31,8 @@ static void ask_for_next_step(struct operation *o, vi_time rest)
 static void on_step(struct operation *o, const struct operation_answer *a)
 {
     bool moved = vi_field_is(a->is, "state", "done") || vi_field_number(a->is, "moved") > 0;
-    if (!op_shows_within(o, a, SILENCE_MAX))
+    bool asks_source = !strcmp(o->next.method, "handover.show");
+    if ((asks_source && op_is_forgotten(o, a)) || !op_shows_within(o, a, SILENCE_MAX))
         return;
 
     if (!vi_field_flag(a->is, "over") && !op_handover_has_ended(a->is))
@@ -57,4 +62,10 @@ void op_recall(struct operation *o, const struct operation_answer *a)
     op_ask(o, on_step, off ? "handover.show" : "env.move.show", "id", o->work);
     vi_field_text(a->is, "host_id", o->next.host, sizeof o->next.host);
     strcpy(o->cancel.host, o->next.host);
+}
+
+void op_recover_recall(struct operation *o, const struct operation_answer *a)
+{
+    op_repeat(o, a);
+    o->then = on_next_step;
 }

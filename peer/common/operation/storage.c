@@ -1,4 +1,4 @@
-/* Operations that fetch or add an image, and make a disk. */
+/* Operations that fetch or add an image, and make, move, attach or detach a disk. */
 #include "peer/common/operation/internal.h"
 
 #include <stdio.h>
@@ -8,7 +8,7 @@
 
 static void on_fetching(struct operation *o, const struct operation_answer *a)
 {
-    if (!op_shows(o, a))
+    if (op_is_forgotten(o, a) || !op_shows(o, a))
         return;
 
     op_counts(o, vi_field_number(a->is, "here_pct"), 100);
@@ -40,7 +40,7 @@ static void not_made(struct operation *o, const char *why)
 static void on_copying(struct operation *o, const struct operation_answer *a)
 {
     const char *why = op_text(a->is, "why");
-    if (!op_shows(o, a))
+    if (op_is_forgotten(o, a) || !op_shows(o, a))
         return;
 
     op_counts(o, vi_field_number(a->is, "done_bytes"), vi_field_number(a->is, "of_bytes"));
@@ -69,4 +69,88 @@ void op_disk_move(struct operation *o, const struct operation_answer *a)
 {
     op_cancels_by(o, "disk.cancel", "id", op_text(a->is, "id"));
     op_ask(o, on_copying, "disk.making", "id", op_text(a->is, "id"));
+}
+
+/* ---- after a restart ---- */
+
+static bool find_primary(struct vi_reader list, const char *name_or_id, struct vi_reader *disk)
+{
+    for (struct vi_items k = vi_field_items(list, "disks"); vi_items_next(&k);) {
+        bool is_meant =
+            vi_field_is(k.item, "name", name_or_id) || vi_field_is(k.item, "id", name_or_id);
+
+        if (is_meant && vi_field_is(k.item, "kind", "true")) {
+            *disk = k.item;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Without the order's answer, only its age tells the new disk from an older one of that name. */
+static bool find_created(const struct operation *o, struct vi_reader list, struct vi_reader *disk)
+{
+    if (o->accepted.bytes)
+        return find_primary(list, op_text(op_read(&o->accepted), "id"), disk);
+    return find_primary(list, o->subject, disk) && o->since > 0 &&
+           vi_field_number(*disk, "since") >= o->since - OP_SKEW_S;
+}
+
+static void on_listed_for_creation(struct operation *o, const struct operation_answer *a)
+{
+    struct vi_reader disk;
+    if (!op_sees(o, a))
+        return;
+
+    if (!find_created(o, a->is, &disk))
+        op_repeat(o, a);
+    else if (op_reconstruct(o, "disk.list", disk))
+        op_done(o);
+}
+
+void op_recover_disk_create(struct operation *o, const struct operation_answer *a)
+{
+    (void)a;
+    op_ask(o, on_listed_for_creation, "disk.list", "", "");
+}
+
+/* The name of a guest that is off is followed by its state. */
+static bool has_user(struct vi_reader disk, const char *guest)
+{
+    const char *user = op_text(disk, "guest");
+    size_t n = strlen(guest);
+
+    return !strncmp(user, guest, n) && (!user[n] || !strncmp(user + n, " (", 2));
+}
+
+/* `work` is the guest that should have the disk, or "". */
+static void on_listed_for_plugging(struct operation *o, const struct operation_answer *a)
+{
+    const char *caveat = "Violin was restarted meanwhile: if the guest is protected, `violin env "
+                         "protection` shows whether its standby has the change";
+    struct vi_reader disk;
+    if (!op_sees(o, a))
+        return;
+
+    if (!find_primary(a->is, o->subject, &disk) || !has_user(disk, o->work))
+        op_repeat(o, a);
+    else if (op_reconstruct_texts(o, o->kind->method,
+                                  OP_TEXTS("disk", op_text(disk, "name"), "guest", o->work, "vdev",
+                                           op_param(o, "vdev"), "why", caveat)))
+        op_done(o);
+}
+
+void op_recover_attach(struct operation *o, const struct operation_answer *a)
+{
+    if (!op_sees(o, a))
+        return;
+
+    vi_field_text(a->is, "name", o->work, sizeof o->work);
+    op_ask(o, on_listed_for_plugging, "disk.list", "", "");
+}
+
+void op_recover_detach(struct operation *o, const struct operation_answer *a)
+{
+    (void)a;
+    op_ask(o, on_listed_for_plugging, "disk.list", "", "");
 }

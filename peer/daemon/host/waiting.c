@@ -73,8 +73,9 @@ void host_waiting_turn(struct daemon *d)
 {
     const struct waiting_call *w;
 
+    /* They fail once the socket is closed, so that their commands ask the next peer instead. */
     if (d->stopping)
-        host_waiting_close(d->host);
+        return;
     while ((w = STAILQ_FIRST(&d->host->waiting)) && !must_wait(d, w->change))
         rpc_go_on(take_first(d->host), d);
 }

@@ -13,9 +13,6 @@
 
 #define CODE_MOST 1000
 
-static const struct operation_kind backup = {.method = "guest.backup"},
-                                   restore = {.method = "guest.restore"};
-
 void operations_do_attach(struct daemon *d, struct rpc_call *call)
 {
     char method[DAEMON_NAME], subject[OPERATION_NAME];
@@ -24,8 +21,8 @@ void operations_do_attach(struct daemon *d, struct rpc_call *call)
         !rpc_param_text(call, "subject", true, subject, sizeof subject))
         return;
 
-    const struct operation_kind *kind = strcmp(method, backup.method) ? &restore : &backup;
-    if (strcmp(method, kind->method)) {
+    const struct operation_kind *kind = operation_attached_kind(method);
+    if (!kind) {
         rpc_error(call, VI_EINVAL, "`%s` is neither `guest.backup` nor `guest.restore`", method);
         return;
     }
@@ -48,6 +45,7 @@ static void end(struct running *r, int err, const char *why)
              r->op.cancelled ? "an operator has cancelled it" : why);
     r->op.err = err;
     r->op.over = true;
+    r->op.milestones++;
     r->op.cancel.method = NULL;
     r->op.answered = daemon_now();
 }
@@ -64,7 +62,8 @@ void operations_do_report(struct daemon *d, struct rpc_call *call)
         return;
 
     struct running *r = operations_find(d, id);
-    if (!r || !r->attached || r->op.over) {
+    bool outlived_restart = r && r->resumed && over; /* only the command knows how that has ended */
+    if (!r || !r->attached || (r->op.over && !outlived_restart)) {
         rpc_error(call, VI_ENOTFOUND, "no command carries out an operation `%s`", id);
         return;
     }
@@ -81,6 +80,7 @@ void operations_do_report(struct daemon *d, struct rpc_call *call)
         r->op.cancel.method = NULL;
     if (over)
         end(r, -(int)code, why);
+    operations_store(r);
     rpc_answer_nothing(call);
 }
 

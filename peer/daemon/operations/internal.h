@@ -29,6 +29,13 @@ struct running {
     struct rpc_call *starter, *canceller; /* these wait for an answer, too */
     bool attached;                        /* a command does its work, */
     int command;                          /* at this socket; -1: that was lost */
+    bool resumed;                         /* it is from before this peer's start */
+    bool told;                            /* a starter has got its error */
+    struct {
+        struct vi_id key;
+        unsigned milestones;
+        vi_time at; /* 0: never */
+    } stored;
     LIST_HEAD(, waiter) waiters;
 };
 
@@ -36,18 +43,27 @@ struct operations {
     const struct rpc_entry *methods;
     TAILQ_HEAD(, running) active, ended; /* the oldest first */
     unsigned n_active, n_ended;
+    bool settled; /* this peer knows enough for those that it has resumed */
 };
 
 /* operations.c */
+void operations_new_id(struct daemon *d, char id[OPERATION_ID]);
 /* The caller begins its `op`. NULL: so many are active already, or there is no memory. */
 struct running *operations_add(struct daemon *d, unsigned most);
+double operations_since(const struct running *r); /* its beginning, in seconds since 1970 */
 void operations_call(struct running *r, const struct operation_call *c, rpc_done *done);
+
+/* stored.c */
+/* Stores it if a restart must know something new of it. */
+void operations_store(struct running *r);
+void operations_unstore(struct running *r);
 
 /* commands.c */
 void operations_cancel_command(struct running *r);
 void operations_watch_command(struct running *r);
 
 /* rpc.c */
+bool operations_is_id_of(const struct vi_id *host, const char *id);
 struct running *operations_find(struct daemon *d, const char *id);
 /* Answers the calls that have waited for what has happened by now. */
 void operations_tell(struct running *r, vi_time now);

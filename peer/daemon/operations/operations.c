@@ -8,9 +8,11 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/audit.h"
+#include "peer/base/phrases.h"
 
 #define KEPT_FOR        (60 * VI_MIN)
-#define UNATTENDED_REST (2 * VI_SEC) /* between two looks at work that nobody waits for */
+#define SETTLE_MAX      (10 * VI_SEC) /* until a peer that has started has heard the others */
+#define UNATTENDED_REST (2 * VI_SEC)  /* between two looks at work that nobody waits for */
 
 int operations_open(struct daemon *d, const struct rpc_entry *methods)
 {
@@ -23,12 +25,18 @@ int operations_open(struct daemon *d, const struct rpc_entry *methods)
     return 0;
 }
 
-static void forget(struct operations *all, struct running *r)
+static void release(struct operations *all, struct running *r)
 {
     TAILQ_REMOVE(&all->ended, r, link);
     all->n_ended--;
     operation_free(&r->op);
     free(r);
+}
+
+static void forget(struct operations *all, struct running *r)
+{
+    operations_unstore(r);
+    release(all, r);
 }
 
 static void retire(struct operations *all, struct running *r)
@@ -43,19 +51,26 @@ static void retire(struct operations *all, struct running *r)
         forget(all, r);
 }
 
+void operations_new_id(struct daemon *d, char id[OPERATION_ID])
+{
+    char host[VI_ID_TEXT];
+    uint32_t own;
+
+    vi_rng_bytes(&d->rng, &own, sizeof own);
+    snprintf(id, OPERATION_ID, "%.*s%08x", HOST_DIGITS, vi_id_format(&d->me.id, host), own);
+}
+
 struct running *operations_add(struct daemon *d, unsigned most)
 {
     struct operations *all = d->operations;
     struct running *r = all->n_active < most ? calloc(1, sizeof *r) : NULL;
-    char host[VI_ID_TEXT];
-    uint32_t own;
     if (!r)
         return NULL;
 
     if (all->n_active + all->n_ended == OPERATIONS_MAX)
         forget(all, TAILQ_FIRST(&all->ended));
-    vi_rng_bytes(&d->rng, &own, sizeof own);
-    snprintf(r->id, sizeof r->id, "%.*s%08x", HOST_DIGITS, vi_id_format(&d->me.id, host), own);
+    operations_new_id(d, r->id);
+    vi_rng_id(&d->rng, &r->stored.key);
     r->d = d;
     TAILQ_INSERT_TAIL(&all->active, r, link);
     all->n_active++;
@@ -86,7 +101,7 @@ void operations_call(struct running *r, const struct operation_call *c, rpc_done
     /* Not VI_ENOTFOUND, which would pass for that host's answer. */
     if (c->host[0] && vi_id_parse(&host, c->host) && net_member_by_name(d, NULL, c->host, &host)) {
         if ((call = rpc_call_new(done, r)))
-            rpc_error(call, VI_ETIMEDOUT, "%s doesn't answer", c->host);
+            rpc_error(call, VI_ETIMEDOUT, "%s " PHRASE_SILENT, c->host);
     } else if (vi_id_equal(&host, &d->me.id)) {
         rpc_run_for(by, e, d, params, len, done, r);
     } else if ((call = rpc_call_new(done, r))) {
@@ -105,11 +120,21 @@ static void audit_failure(const struct running *r)
         audit_outcome(r->d, &r->caller, o->kind->method, o->subject, o->err, o->why);
 }
 
+double operations_since(const struct running *r)
+{
+    return (double)(vi_clock_wall() - daemon_now() + r->op.began) / VI_SEC;
+}
+
 static void on_answer(void *arg, int err, const void *bytes, size_t len)
 {
     struct running *r = arg;
 
+    /* The stop itself may have caused the error, so the next start finds out what is true. */
+    if (err && r->d->stopping)
+        return;
+
     r->calling = false;
+    r->op.since = operations_since(r);
     operation_answered(&r->op, daemon_now(), err, bytes, len);
     audit_failure(r);
     operations_tell(r, daemon_now());
@@ -132,9 +157,29 @@ static vi_time due(const struct running *r)
 
     if (r->op.over || r->attached || r->calling || r->canceller || is_queued(r))
         return VI_NEVER;
+    if (r->resumed && !r->d->operations->settled)
+        return VI_NEVER;
     if (rest && rest < UNATTENDED_REST && !attended)
         rest = UNATTENDED_REST;
     return r->op.answered + rest;
+}
+
+static void note_absence(void *any, const struct absent_host *h, const struct env *e)
+{
+    (void)h;
+    (void)e;
+    *(bool *)any = true;
+}
+
+/* Until then, it would deny work that it is about to resume, and take living hosts for absent. */
+static bool has_settled(struct daemon *d, vi_time now)
+{
+    bool any_absent = false;
+
+    if (!host_recovered(d))
+        return now - d->started > OPERATION_OUTAGE_MAX;
+    return now - d->started > SETTLE_MAX ||
+           (!envs_absent(d, note_absence, &any_absent) && !any_absent);
 }
 
 void operations_turn(struct daemon *d, vi_time now)
@@ -145,7 +190,10 @@ void operations_turn(struct daemon *d, vi_time now)
     for (r = TAILQ_FIRST(&all->active); r; r = next) {
         if (r->attached)
             operations_watch_command(r);
+        if (r->resumed && !all->settled)
+            all->settled = has_settled(d, now);
         if (due(r) <= now) {
+            operations_store(r);
             r->calling = true;
             operations_call(r, &r->op.next, on_answer);
         }
@@ -155,7 +203,8 @@ void operations_turn(struct daemon *d, vi_time now)
             retire(all, r);
     }
 
-    while ((r = TAILQ_FIRST(&all->ended)) && now - r->op.answered > KEPT_FOR)
+    /* One in each turn, because it costs a write. */
+    if ((r = TAILQ_FIRST(&all->ended)) && now - r->op.answered > KEPT_FOR)
         forget(all, r);
 }
 
@@ -186,6 +235,6 @@ void operations_free(struct daemon *d)
         retire(all, r);
     }
     while (all && (r = TAILQ_FIRST(&all->ended)))
-        forget(all, r);
+        release(all, r);
     free(all);
 }

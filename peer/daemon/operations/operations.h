@@ -14,7 +14,11 @@ const char *operations_id_of(const struct daemon *d, const char *method, const c
 /* Call this when no method can answer any more. */
 void operations_free(struct daemon *d);
 
+/* stored.c */
+void operations_load(struct daemon *d);
+
 /* rpc.c */
+void operations_do_id(struct daemon *d, struct rpc_call *call);
 void operations_do_retry(struct daemon *d, struct rpc_call *call);
 void operations_do_start(struct daemon *d, struct rpc_call *call);
 /* The same for an environment's owner. `done` gets the answer of `operation.start`. */

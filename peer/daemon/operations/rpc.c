@@ -21,7 +21,7 @@ static void write_one(const struct running *r, struct vi_writer *w, bool with_pr
     vi_open_map(w);
     put_text(w, "id", r->id);
     put_text(w, "host", named ? r->op.host : net_member_name(r->d, &host));
-    put_number(w, "since", (double)(vi_clock_wall() - daemon_now() + r->op.began) / VI_SEC);
+    put_number(w, "since", operations_since(r));
     operation_write(&r->op, w, with_progress);
     vi_close(w);
 }
@@ -42,8 +42,18 @@ static void answer_starter(struct running *r)
 
 void operations_tell(struct running *r, vi_time now)
 {
-    if (r->starter && (r->op.accepted.bytes || r->op.over)) {
-        r->refused = !r->op.accepted.bytes && !r->op.cancelled;
+    bool has_answer = r->starter && (r->op.accepted.bytes || r->op.over);
+
+    if (has_answer) {
+        r->told = !r->op.accepted.bytes;
+        r->refused = r->told && !r->op.cancelled && !r->op.interruptions;
+    }
+    if (r->refused)
+        operations_unstore(r);
+    else
+        operations_store(r);
+
+    if (has_answer) {
         if (r->op.accepted.bytes)
             answer_starter(r);
         else
@@ -76,6 +86,54 @@ void operations_do_retry(struct daemon *d, struct rpc_call *call)
 
 /* ---- start ---- */
 
+static bool has_issued(const struct vi_id *host, const char *id)
+{
+    char text[VI_ID_TEXT];
+    return !strncmp(vi_id_format(host, text), id, HOST_DIGITS);
+}
+
+bool operations_is_id_of(const struct vi_id *host, const char *id)
+{
+    size_t digits = strspn(id, "0123456789abcdef");
+
+    return digits == OPERATION_ID - 1 && !id[digits] && has_issued(host, id);
+}
+
+void operations_do_id(struct daemon *d, struct rpc_call *call)
+{
+    char id[OPERATION_ID];
+
+    operations_new_id(d, id);
+    put_text(rpc_begin_map(call), "operation", id);
+    rpc_end(call);
+}
+
+/* A client that has lost its connection sends the same call again. False: the id is free. */
+static bool rejoin(struct daemon *d, struct rpc_call *call, const struct operation_kind *kind,
+                   const char *id)
+{
+    struct running *r = operations_find(d, id);
+    if (!r)
+        return false;
+
+    if (r->op.kind != kind) {
+        rpc_error(call, VI_EINVAL, "`%s` is the id of another operation", id);
+        return true;
+    }
+    if (r->told) { /* the client knows that it has failed, and tries again */
+        r->refused = true;
+        operations_unstore(r);
+        return false;
+    }
+
+    if (r->starter)
+        rpc_error(r->starter, VI_ECANCELED, "another connection waits for this answer now");
+    (void)rpc_hand_caller_on(call);
+    r->starter = call;
+    operations_tell(r, daemon_now());
+    return true;
+}
+
 /* Sets the reader to just that map. False: the call has its error. */
 static bool read_params(struct rpc_call *call, struct vi_reader *map)
 {
@@ -92,12 +150,13 @@ static bool read_params(struct rpc_call *call, struct vi_reader *map)
 
 void operations_do_start(struct daemon *d, struct rpc_call *call)
 {
-    char method[DAEMON_NAME], host[VI_ID_TEXT] = "";
+    char method[DAEMON_NAME], id[DAEMON_NAME], host[VI_ID_TEXT] = "";
     const struct operation_kind *kind;
     struct vi_reader params;
     struct running *r;
     uint64_t disks = 0;
     if (!rpc_param_text(call, "method", true, method, sizeof method) ||
+        !rpc_param_text(call, "id", false, id, sizeof id) ||
         !rpc_param_uint(call, "disks", 1, &disks) || !read_params(call, &params))
         return;
 
@@ -110,11 +169,20 @@ void operations_do_start(struct daemon *d, struct rpc_call *call)
         rpc_error(call, VI_EAUTH, "only root may do that");
         return;
     }
+    if (id[0] && !operations_is_id_of(&d->me.id, id)) {
+        rpc_error(call, VI_EINVAL, "`%s` is not an id that `operation.id` of this host has given",
+                  id);
+        return;
+    }
+    if (id[0] && rejoin(d, call, kind, id))
+        return;
     if (!(r = operations_add(d, rpc_may_change(call) ? OPERATIONS_MAX : READERS_MAX))) {
         rpc_error(call, VI_EAGAIN, "this host has too many operations under way: try again later");
         return;
     }
 
+    if (id[0])
+        memcpy(r->id, id, sizeof r->id);
     if (rpc_used_host(call))
         vi_id_format(rpc_used_host(call), host);
     operation_begin(&r->op, daemon_now(), kind, host, params.p, (size_t)(params.end - params.p));
@@ -150,15 +218,20 @@ void operations_start_owned(struct daemon *d, const struct owned_operation *o, r
 /* ---- list ---- */
 
 /* By its own id, or by that of its work. */
+static bool is_meant(const struct running *r, const char *id)
+{
+    return !r->refused && (!strcmp(r->id, id) || !strcmp(r->op.work, id));
+}
+
 struct running *operations_find(struct daemon *d, const char *id)
 {
     struct running *r;
 
     TAILQ_FOREACH (r, &d->operations->active, link)
-        if (!strcmp(r->id, id) || !strcmp(r->op.work, id))
+        if (is_meant(r, id))
             return r;
     TAILQ_FOREACH (r, &d->operations->ended, link)
-        if (!strcmp(r->id, id) || !strcmp(r->op.work, id))
+        if (is_meant(r, id))
             return r;
     return NULL;
 }
@@ -189,21 +262,15 @@ void operations_do_list(struct daemon *d, struct rpc_call *call)
 
     follow_migrations(d);
     TAILQ_FOREACH (r, &d->operations->ended, link)
-        if (!r->op.kind->unlisted)
+        if (!r->op.kind->unlisted && !r->refused)
             write_one(r, w, false);
     TAILQ_FOREACH (r, &d->operations->active, link)
-        if (!r->op.kind->unlisted)
+        if (!r->op.kind->unlisted && !r->refused)
             write_one(r, w, false);
     rpc_end(call);
 }
 
 /* ---- wait and cancel ---- */
-
-static bool has_issued(const struct vi_id *host, const char *id)
-{
-    char text[VI_ID_TEXT];
-    return !strncmp(vi_id_format(host, text), id, HOST_DIGITS);
-}
 
 /* NULL: the call has its error, or has gone to the member that has the operation. */
 static struct running *find_meant(struct daemon *d, struct rpc_call *call, const char *method)
@@ -257,6 +324,7 @@ static void on_cancelled(void *arg, int err, const void *bytes, size_t len)
     else
         rpc_answer_nothing(r->canceller);
     r->op.cancelled |= !err;
+    r->op.milestones++;
     r->canceller = NULL;
 }
 

@@ -135,8 +135,13 @@ int provision_census(struct provision *m, vi_time now, struct provision_job *j)
     if (c->again > now)
         return now - c->doubted > DOUBT_MOST ? VI_ETIMEDOUT : VI_EAGAIN;
     if (!c->n && h->unsure && h->unsure(h->arg, &j->env, j->why, sizeof j->why)) {
+        bool has_left_meanwhile = c->doubted || c->round || j->counted; /* it may be restarting */
+
         c->again = now + VI_SEC;
-        return VI_ESTATE;
+        if (!has_left_meanwhile)
+            return VI_ESTATE;
+        c->doubted = c->doubted ? c->doubted : now;
+        return VI_EAGAIN;
     }
 
     for (; c->round < ROUNDS; c->round++) {

@@ -6,14 +6,17 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/fields.h"
+#include "peer/base/phrases.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/remote/wire.h"
 #include "peer/daemon/federation/abroad.h"
 
-#define CALLS_MOST   32
-#define WAIT_FIRST   (10 * VI_MSEC) /* until a host that works is asked again */
-#define WAIT_MOST    (500 * VI_MSEC)
-#define SILENCE_MOST (10 * VI_SEC) /* well below OUTCOME_KEPT */
+#define CALLS_MOST    32
+#define RESTARTS_MOST 3              /* of the other host, during a call that changes nothing */
+#define WAIT_FIRST    (10 * VI_MSEC) /* until a host that works is asked again */
+#define WAIT_MOST     (500 * VI_MSEC)
+#define SILENCE_MOST  (10 * VI_SEC) /* well below OUTCOME_KEPT */
 
 struct remote_call {
     LIST_ENTRY(remote_call) link;
@@ -21,6 +24,8 @@ struct remote_call {
     struct rpc_call *call;
     struct vi_id host;
     bool changes;
+    bool has_begun; /* there, so further questions need not carry the call */
+    unsigned restarts;
     struct remote_question q;
     vi_time due; /* VI_NEVER: a question is under way */
     vi_time wait, heard;
@@ -40,7 +45,7 @@ static void give_up(struct remote_call *r, int err, const char *what)
 {
     bool may_be_done = r->changes && !vi_id_is_zero(&r->q.run);
     rpc_error(r->call, err, "%s %s%s", net_member_name(r->d, &r->host), what,
-              may_be_done ? "; the command may have been carried out there" : "");
+              may_be_done ? "; " PHRASE_IN_DOUBT : "");
     end(r);
 }
 
@@ -91,6 +96,16 @@ static void name_caller(struct remote_call *r)
         r->q.user[0] = r->q.address[0] = '\0';
 }
 
+static void begin_anew(struct remote_call *r)
+{
+    free(r->result);
+    r->result = NULL;
+    r->has_begun = false;
+    r->q.offset = 0;
+    r->q.run = (struct vi_id){0};
+    r->q.user[0] = r->q.address[0] = '\0';
+}
+
 static void take_answer(struct remote_call *r, const struct remote_answer *a)
 {
     if (a->state == REMOTE_OTHER_RUN && vi_id_is_zero(&r->q.run) && !vi_id_is_zero(&a->run)) {
@@ -100,9 +115,10 @@ static void take_answer(struct remote_call *r, const struct remote_answer *a)
         return;
     }
 
-    r->q.method[0] = '\0';
-    r->q.n_params = 0;
-    if (a->state == REMOTE_OTHER_RUN) {
+    r->has_begun = true;
+    if (a->state == REMOTE_OTHER_RUN && !r->changes && r->restarts++ < RESTARTS_MOST) {
+        begin_anew(r);
+    } else if (a->state == REMOTE_OTHER_RUN) {
         give_up(r, VI_EIO, "has restarted Violin meanwhile");
     } else if (a->state == REMOTE_FORGOTTEN) {
         give_up(r, VI_EIO, "has forgotten the answer");
@@ -122,8 +138,15 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
     if (err == VI_ETIMEDOUT && r->due - r->heard < SILENCE_MOST)
         return;
 
+    /* A member that has just started refuses those that it doesn't know yet. */
+    if (err == VI_EREFUSED && net_is_listed(r->d, &r->host) &&
+        r->due - r->heard < SILENCE_MOST - WAIT_MOST) {
+        r->due += WAIT_MOST;
+        return;
+    }
+
     if (err == VI_ETIMEDOUT) {
-        give_up(r, err, "doesn't answer");
+        give_up(r, err, PHRASE_SILENT);
     } else if (err == VI_EUNSUPPORTED ||
                (err == VI_EREFUSED && abroad_has_host(r->d, NULL, &r->host))) {
         give_up(r, VI_EVERSION, "runs an older release: use the command there");
@@ -140,7 +163,14 @@ static void on_answer(void *arg, int err, const uint8_t *body, size_t len)
 static void ask(struct remote_call *r, vi_time now)
 {
     uint8_t b[CALL_BODY_MAX];
-    size_t len = (size_t)encode_as(remote_question, &r->q, b, sizeof b);
+    struct remote_question q = r->q;
+
+    if (r->has_begun) {
+        q.method[0] = '\0';
+        q.n_params = 0;
+    }
+
+    size_t len = (size_t)encode_as(remote_question, &q, b, sizeof b);
     bool asked = !calls_ask(r->d->calls, now, &r->host, CALL_REMOTE, b, len, on_answer, r);
     r->due = asked ? VI_NEVER : now + WAIT_FIRST;
 }
@@ -157,7 +187,7 @@ void remote_calls_turn(struct daemon *d, vi_time now)
         if (rpc_is_awaited(r->call) && now - r->heard < SILENCE_MOST + WAIT_MOST)
             ask(r, now);
         else
-            give_up(r, VI_ETIMEDOUT, "doesn't answer");
+            give_up(r, VI_ETIMEDOUT, PHRASE_SILENT);
     }
 }
 
@@ -175,6 +205,14 @@ void remote_end_calls(struct daemon *d)
 {
     while (d->remote && !LIST_EMPTY(&d->remote->calls))
         give_up(LIST_FIRST(&d->remote->calls), VI_ECANCELED, "isn't asked any more");
+}
+
+static bool only_checks(const struct rpc_entry *e, const uint8_t *params, size_t len)
+{
+    struct vi_reader map;
+
+    vi_reader_init(&map, params, len);
+    return strstr(e->takes, "check") && vi_field_number(map, "check") == 1;
 }
 
 void remote_forward(struct daemon *d, struct rpc_call *call, const struct vi_id *host,
@@ -195,7 +233,7 @@ void remote_forward(struct daemon *d, struct rpc_call *call, const struct vi_id 
     *r = (struct remote_call){.d = d,
                               .call = call,
                               .host = *host,
-                              .changes = e->access & RPC_CHANGES,
+                              .changes = e->access & RPC_CHANGES && !only_checks(e, params, len),
                               .heard = daemon_now()};
     vi_rng_id(&d->rng, &r->q.id);
     snprintf(r->q.method, sizeof r->q.method, "%s", e->name);

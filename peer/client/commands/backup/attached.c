@@ -2,6 +2,7 @@
  * work goes on without that if the peer is of an earlier release, or restarts. */
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -13,6 +14,7 @@
 #include "peer/client/commands/backup/internal.h"
 
 #define PATIENCE_S  10
+#define CLOSING_MS  200
 #define MESSAGE_MAX 790
 #define CANCELLED   "an operator has cancelled it"
 
@@ -116,9 +118,26 @@ void attached_commit(void)
     report(true, false, 0, NULL);
 }
 
+/* The peer closes this connection last, so the failure may show a moment earlier. */
+static bool peer_has_stopped(int status)
+{
+    struct pollfd p = {.fd = the.line.fd};
+    int n;
+
+    do
+        n = poll(&p, 1, status == CLI_NO_PEER ? PATIENCE_S * 1000 : CLOSING_MS);
+    while (n < 0 && errno == EINTR);
+    return n > 0;
+}
+
 int attached_end(int status)
 {
     char message[MESSAGE_MAX];
+
+    if (status && the.line.operation[0] && peer_has_stopped(status))
+        status = cli_fail_with(
+            VI_EIO, "Violin was stopped or restarted on this host meanwhile: repeat the command");
+
     int code = cli_latest_error(message, sizeof message);
 
     report(true, true, !status ? 0 : code ? code : VI_EIO, status ? message : NULL);

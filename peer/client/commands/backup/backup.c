@@ -310,8 +310,8 @@ static int receive_disks(struct saving *s)
             return out_of_order(s);
         if (!has_head || !file_read_all(s->line.fd, s->data, backup_record_bytes(&r))) {
             cli_bar_end(&s->bar);
-            return cli_fail("the backup of %s has broken off: `violin -H %s history %s` may "
-                            "say why",
+            return cli_fail("the backup of %s has broken off, because Violin was restarted or the "
+                            "link has failed: see `violin -H %s history %s`",
                             s->m.guest.name, s->host, s->m.guest.name);
         }
         if (r.kind == BACKUP_FAILED) {

@@ -489,6 +489,7 @@ static const struct cli_option options[] = {
 const struct cli_command cli_env_apply_commands[] = {
     {.name = "env apply",
      .deletes = true,
+     .waits = true,
      .args = "FILE",
      .what = "Make an environment as a file describes it.",
      .text =

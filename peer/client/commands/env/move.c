@@ -173,6 +173,7 @@ const struct cli_command cli_env_move_commands[] = {
      .options = deny_options,
      .ask = do_deny},
     {.name = "env move",
+     .waits = true,
      .args = "ENV DOMAIN",
      .what = "Move all guests of an environment to another domain, or recall them.",
      .text = "The environment must be allowed there. All of its guests in this domain migrate, "

@@ -123,6 +123,7 @@ static const struct cli_option unprotect_options[] = {
 
 const struct cli_command cli_env_protect_commands[] = {
     {.name = "env protect",
+     .waits = true,
      .args = "ENV",
      .what = "Turn on high availability: restart guests elsewhere when their host dies.",
      .text = "A majority of three or five hosts, the witnesses, decides who may run each guest. A "

@@ -174,6 +174,7 @@ static const struct cli_option options[] = {
 
 const struct cli_command cli_env_rehearse_commands[] = {
     {.name = "env rehearse",
+     .waits = true,
      .args = "ENV [HOST]",
      .what = "Test a failover of one protected environment.",
      .text =

@@ -47,6 +47,7 @@ static const struct cli_option options[] = {
 const struct cli_command cli_env_resize_commands[] = {
     {.name = "env resize",
      .deletes = true,
+     .waits = true,
      .args = "ENV N",
      .what = "Grow or shrink an environment to N guests.",
      .text =

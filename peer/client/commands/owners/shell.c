@@ -83,6 +83,8 @@ static int operate(struct shell *s, const char *method, const struct cli_param *
 {
     struct cli_client *c = s->c;
     char said[CLI_TEXT_MAX] = "";
+
+    c->reconnects = true;
     int err = cli_call(c, method, params, &s->answer);
     if (!err)
         cli_get_text(&s->answer, "operation", c->operation, sizeof c->operation);

@@ -11,6 +11,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
+#include "peer/base/phrases.h"
 #include "peer/common/operation/operation.h"
 
 static struct operation o;
@@ -55,7 +56,7 @@ static size_t encode(const char *text, uint8_t out[1000])
 static void begin(const char *method)
 {
     uint8_t b[1000];
-    size_t len = encode("{'guest': 'g', 'name': 'e'}", b);
+    size_t len = encode("{'guest': 'g', 'name': 'e', 'disk': 'k', 'guests': 2}", b);
 
     operation_free(&o);
     operation_begin(&o, VI_SEC, operation_kind_of(method), "", b, len);
@@ -238,6 +239,175 @@ static void test_drain_outlasts_a_restart(void **unused)
     has_ended(VI_ETIMEDOUT, 150, 155);
 }
 
+/* ---- restarts ---- */
+
+static uint8_t record[2000];
+
+static size_t store(void)
+{
+    struct vi_writer w;
+
+    vi_writer_init(&w, record, sizeof record);
+    operation_encode(&o, &w);
+    assert_int_equal(w.err, 0);
+    operation_free(&o);
+    return w.len;
+}
+
+static void restart(bool soon)
+{
+    vi_time began = o.began, now = o.answered + VI_SEC;
+
+    assert_int_equal(operation_decode(&o, record, store()), 0);
+    o.began = began;
+    operation_resume(&o, now, soon);
+}
+
+static void lose_answer(int err, const char *why)
+{
+    operation_answered(&o, o.answered + o.rest, err, why, strlen(why));
+}
+
+static void test_order_is_repeated_only_soon(void **unused)
+{
+    (void)unused;
+    begin("guest.rollback");
+    restart(true);
+    refuse("guest.show", VI_EAGAIN);
+    answer("guest.show", "{'job': {'kind': 'guest.rollback'}}");
+    answer("guest.show", "{}");
+    assert_false(operation_withdraw(&o, o.answered));
+    answer("guest.rollback", "{}");
+    has_ended(0, 3, 3);
+
+    begin("guest.rollback");
+    restart(false);
+    restart(true);
+    answer("guest.show", "{}");
+    has_ended(VI_EIO, 2, 2);
+
+    for (begin("guest.rollback"); !o.over; answer("guest.show", "{}"))
+        restart(true);
+    has_ended(VI_EIO, 4, 4);
+
+    begin("clear");
+    answer("clear", "{}");
+    restart(true);
+    has_ended(VI_EIO, 1, 1);
+}
+
+static void test_nothing_is_done_twice(void **unused)
+{
+    (void)unused;
+    begin("guest.reboot");
+    answer("guest.show", "{'state': 'running', 'domid': 1}");
+    for (restart(true); !o.over;)
+        answer("guest.show", "{'state': 'running', 'domid': 2}");
+    has_ended(0, 1, 2);
+
+    begin("guest.snapshot");
+    lose_answer(VI_EIO, PHRASE_IN_DOUBT);
+    answer("guest.show", "{}");
+    answer("guest.snapshots", "{'snapshots': [{'name': 'old', 'age_s': 2}]}");
+    assert_true(o.next.is_order);
+    restart(true);
+    answer("guest.show", "{}");
+    answer("guest.snapshots", "{'snapshots': [{'name': 'new', 'age_s': 0.5}]}");
+    has_ended(0, 1, 1);
+
+    begin("disk.attach");
+    restart(false);
+    answer("guest.show", "{'name': 'g'}");
+    answer("disk.list", "{'disks': [{'name': 'k', 'kind': 'true', 'guest': 'g'}]}");
+    has_ended(0, 1, 1);
+}
+
+static void forget_migration(const char *places)
+{
+    begin("migrate");
+    answer("migrate", "{'handover': 'h'}");
+    restart(true);
+    refuse("handover.show", VI_ENOTFOUND);
+    answer("guest.show", "{}");
+    answer("handover.list", "[{'id': 'other', 'guest': 'g', 'role': 'source'}]");
+    answer("locate", places);
+}
+
+static void forget_making(const char *guests)
+{
+    begin("env.make");
+    answer("env.make", "{'job': 'j'}");
+    restart(true);
+    refuse("env.job", VI_ENOTFOUND);
+    refuse("guest.show", VI_ENOTFOUND);
+    answer("env.jobs", "[]");
+    answer("guests.all", guests);
+}
+
+static void test_forgotten_work_is_judged_by_its_effect(void **unused)
+{
+    (void)unused;
+    forget_migration("{'found': [{'host': 'host2'}]}");
+    has_ended(0, 1, 1);
+    forget_migration("{'found': [{'host': 'host1', 'here': true}]}");
+    has_ended(VI_ESTATE, 1, 1);
+
+    forget_making("{'guests': [{'name': 'e-2'}, {'name': 'e-1'}]}");
+    has_ended(0, 1, 1);
+    forget_making("{'guests': [{'name': 'e-1'}]}");
+    has_ended(VI_ESTATE, 1, 1);
+}
+
+static void test_silent_host_is_awaited(void **unused)
+{
+    (void)unused;
+    begin("guest.stop");
+    strcpy(o.host, "host2");
+    for (answer("guest.stop", "{}"); !o.over;)
+        lose_answer(VI_ETIMEDOUT, PHRASE_SILENT);
+    has_ended(VI_ETIMEDOUT, 60, 61);
+}
+
+static void test_secrets_are_not_stored(void **unused)
+{
+    uint8_t b[1000];
+    size_t len = encode("{'user_data': 'password', 'name': 'e'}", b);
+    (void)unused;
+
+    operation_free(&o);
+    operation_begin(&o, VI_SEC, operation_kind_of("env.make"), "", b, len);
+    restart(true);
+    assert_null(memmem(record, sizeof record, "password", strlen("password")));
+    refuse("guest.show", VI_ENOTFOUND);
+    answer("env.jobs", "[]");
+    has_ended(VI_EAGAIN, 1, 1);
+}
+
+/* A damaged record is refused, or its operation comes to an end. */
+static void test_damaged_records(void **unused)
+{
+    unsigned seed = 20270101, taken = 0;
+    (void)unused;
+
+    for (unsigned i = 0; i < 3000; i++) {
+        begin("migrate");
+        answer("migrate", "{'handover': 'h'}");
+        size_t at = (size_t)rand_r(&seed), len = store();
+
+        record[at % len] = (uint8_t)rand_r(&seed);
+        if (operation_decode(&o, record, len) || o.over)
+            continue;
+
+        operation_resume(&o, VI_SEC, true);
+        for (unsigned calls = 0; !o.over; calls++) {
+            assert_true(calls < 10);
+            lose_answer(VI_ENOTFOUND, "no");
+        }
+        taken++;
+    }
+    assert_in_range(taken, 300, 2700);
+}
+
 /* Whatever becomes of a map, its fields are read within it, and texts end within their buffer. */
 static void test_damaged_fields(void **unused)
 {
@@ -266,14 +436,21 @@ static void test_damaged_fields(void **unused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_images_are_awaited),
-                                       cmocka_unit_test(test_unready_host_is_awaited),
-                                       cmocka_unit_test(test_start_follows_its_guest),
-                                       cmocka_unit_test(test_start_follows_a_drained_guest),
-                                       cmocka_unit_test(test_guest_that_left_is_not_stopped),
-                                       cmocka_unit_test(test_disks_go_only_after_their_guest),
-                                       cmocka_unit_test(test_removal_waits_for_a_lan),
-                                       cmocka_unit_test(test_drain_outlasts_a_restart),
-                                       cmocka_unit_test(test_damaged_fields)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_images_are_awaited),
+        cmocka_unit_test(test_unready_host_is_awaited),
+        cmocka_unit_test(test_start_follows_its_guest),
+        cmocka_unit_test(test_start_follows_a_drained_guest),
+        cmocka_unit_test(test_guest_that_left_is_not_stopped),
+        cmocka_unit_test(test_disks_go_only_after_their_guest),
+        cmocka_unit_test(test_removal_waits_for_a_lan),
+        cmocka_unit_test(test_drain_outlasts_a_restart),
+        cmocka_unit_test(test_order_is_repeated_only_soon),
+        cmocka_unit_test(test_nothing_is_done_twice),
+        cmocka_unit_test(test_forgotten_work_is_judged_by_its_effect),
+        cmocka_unit_test(test_silent_host_is_awaited),
+        cmocka_unit_test(test_secrets_are_not_stored),
+        cmocka_unit_test(test_damaged_records),
+        cmocka_unit_test(test_damaged_fields)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
