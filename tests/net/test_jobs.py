@@ -61,6 +61,22 @@ def a_guest_that_migrates():
     assert not lab.where(g.name) and call(g.other.socket, "guest.snapshots", {"guest": g.name})["snapshots"]
 
 
+@test
+@needs()
+def a_forced_stop_takes_over():
+    """from an environment's stop that hangs, which other commands name"""
+    g = Guest(lab, runs=True)
+    g.host.sim(f"load {g.name} deaf=yes")
+    plain = g.begin("env stop {env} --json")
+    wait_for("it hangs", lambda: any(job["phase"] == "working" for job in g.call("env.jobs")))
+    assert f"{g.env} is being stopped:" in error_of(g.begin("env start {env} --json"))["message"]
+
+    forced = g.begin("env stop {env} --force")
+    assert "has taken over" in error_of(plain)["message"]
+    g.order("guest stop {name} --force")  # instead of the minute that it has
+    succeeds(forced)
+
+
 if __name__ == "__main__":
     with lab:
         main()

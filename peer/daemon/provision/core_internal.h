@@ -228,6 +228,7 @@ struct provision_job {
     unsigned least;
     unsigned wave; /* 0 or 1: whether the head or the others come first depends on the kind */
     vi_time began, since, wave_since;
+    vi_time asked_since; /* STOP: an earlier job has asked its first wave then; 0: none has */
     int err;
     char why[PROVISION_WHY];
     unsigned n, n_hosts;

@@ -19,6 +19,18 @@
 
 /* ---- jobs ---- */
 
+/* It follows the environment's name. */
+static const char *phrase_of(const struct provision_job *j)
+{
+    switch (j->kind) {
+    case PROVISION_START: return "is being started";
+    case PROVISION_STOP: return j->force ? "is being stopped by force" : "is being stopped";
+    case PROVISION_REMOVE: return j->least ? "is being resized" : "is being removed";
+    case PROVISION_LOOK: return "is being compared with its file";
+    default: return j->least ? "is being resized" : "is getting new guests";
+    }
+}
+
 struct provision_job *provision_job_place(struct provision *m, const struct vi_id *env, bool any,
                                           char *why, size_t cap, int *err)
 {
@@ -30,8 +42,8 @@ struct provision_job *provision_job_place(struct provision *m, const struct vi_i
     for (unsigned i = 0; i < PROVISION_JOBS; i++) {
         struct provision_job *j = &m->job[i];
         if (j->used && j->phase != JOB_OVER && vi_id_equal(&j->env, env) && !any) {
-            *err = vi_fail(VI_EEXIST, why, cap, "%s has a job already; `violin env jobs` shows it",
-                           j->name);
+            *err = vi_fail(VI_EEXIST, why, cap, "%s %s: see `violin operation list`", j->name,
+                           phrase_of(j));
             return NULL;
         }
         if (!j->used ||

@@ -43,6 +43,25 @@ static bool gives_way(struct provision *m, vi_time now, struct provision_job *j)
     return true;
 }
 
+/* A forced stop ends a start and a plain stop of the same environment. Returns since when its
+ * guests have been asked to power off, or 0. */
+static vi_time make_way_for_force(struct provision *m, const struct vi_id *env)
+{
+    vi_time asked_since = 0;
+
+    for (struct provision_job *j = m->job; j < m->job + PROVISION_JOBS; j++) {
+        bool is_in_the_way = j->used && j->phase != JOB_OVER && vi_id_equal(&j->env, env);
+        bool is_plain_stop = j->kind == PROVISION_STOP && !j->force;
+        if (!is_in_the_way || !(is_plain_stop || j->kind == PROVISION_START))
+            continue;
+
+        if (is_plain_stop && j->phase == JOB_SETTING)
+            asked_since = j->wave_since;
+        provision_job_over(m, j, VI_ECANCELED, "a stop with `--force` has taken over");
+    }
+    return asked_since;
+}
+
 static void choose_hosts(struct provision *m, struct provision_job *j)
 {
     struct vi_id hosts[PROVISION_HOSTS];
@@ -80,6 +99,8 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
     for (unsigned i = 0; kind == PROVISION_REMOVE && i < PROVISION_JOBS; i++)
         if (m->job[i].used && m->job[i].phase != JOB_OVER && vi_id_equal(&m->job[i].env, env))
             way &= gives_way(m, now, &m->job[i]);
+
+    vi_time asked_since = kind == PROVISION_STOP && force ? make_way_for_force(m, env) : 0;
     if (!(j = provision_job_place(m, env, way, why, cap, &err)))
         return err;
     m->due = now;
@@ -93,6 +114,7 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
         j->spec = *spec;
     j->fresh = kind == PROVISION_LOOK && spec;
     j->least = least;
+    j->asked_since = asked_since;
     provision_order_look(m, now, j);
     return 0;
 }
@@ -318,7 +340,7 @@ static void all_listed(struct provision *m, vi_time now, struct provision_job *j
             j->why[0] = 0;
         j->phase = JOB_SETTING;
         j->wave = 0;
-        j->wave_since = now;
+        j->wave_since = j->asked_since ? j->asked_since : now;
     }
 }
 
