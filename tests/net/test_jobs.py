@@ -3,6 +3,7 @@
 from harness import main, needs, test
 from jobs import Guest, backup, error_of, frozen, held_by, migration, play_conflicts, restore, site, succeeds
 from lab import call, wait_for
+from mortal import guests_of, kill
 
 lab = site()
 
@@ -75,6 +76,29 @@ def a_forced_stop_takes_over():
     assert "has taken over" in error_of(plain)["message"]
     g.order("guest stop {name} --force")  # instead of the minute that it has
     succeeds(forced)
+
+
+@test
+@needs()
+def a_forced_stop_in_an_undecided_migration():
+    """it ends the suspended domain, and the guest starts only after the decision"""
+    g = Guest(lab, runs=True)
+    g.other.stop()
+    g.other.start({"VIOLIN_FAULT": "handover.owned.journalled:stop"})
+    lab.wait_members(3)
+    command = g.begin("migrate {name} {other.name}")
+    wait_for("the source waits", lambda: g.name in str(g.call("status")["warnings"]), 120)
+    kill(g.other)
+
+    assert g.host.json("guest", "stop", g.name, "--force")["undecided"]
+    assert g.name not in guests_of(g.host)
+    error_of(g.begin("guest start {name} --json"))
+
+    (handover,) = (h["id"] for h in g.call("handover.list") if h["guest"] == g.name)
+    wait_for("it can be decided", lambda: g.host.violin("handover", "resolve", handover, "keep-here"), 120)
+    assert command.wait(120) == 1
+    wait_for("it is off", lambda: g.call("guest.show", guest=g.name)["state"] == "off")
+    g.order("guest start {name} --here")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,8 @@
 /* Operations that start, stop, reboot and remove a guest. */
 #include "peer/common/operation/internal.h"
 
+#include <stdio.h>
+
 #define START_MAX    (3 * VI_MIN)
 #define LOCATE_EVERY (500 * VI_MSEC)
 #define GONE_MAX     VI_MIN /* a boot loader runs before the new domain is there */
@@ -156,8 +158,16 @@ static void on_stopping(struct operation *o, const struct operation_answer *a)
 
 void op_stop(struct operation *o, const struct operation_answer *a)
 {
-    (void)a;
-    watch(o, on_stopping, o->subject, OPERATION_STOP_MAX);
+    if (!vi_field_flag(a->is, "undecided")) {
+        watch(o, on_stopping, o->subject, OPERATION_STOP_MAX);
+        return;
+    }
+
+    snprintf(o->note, sizeof o->note,
+             "warning: the migration of %s is undecided, so its other host may still run it: see "
+             "`violin handover list`",
+             o->subject);
+    op_done(o);
 }
 
 /* ---- reboot ---- */

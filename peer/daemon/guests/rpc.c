@@ -178,6 +178,7 @@ struct stopping {
     struct rpc_call *call;
     bool kept;
     uint32_t domid;
+    bool undecided;
 };
 
 static void on_stopped(void *arg, int err, const char *detail)
@@ -188,7 +189,9 @@ static void on_stopped(void *arg, int err, const char *detail)
         host_ending_forget(s->d, s->domid);
         rpc_error(s->call, err, "it can't be stopped: %s", detail[0] ? detail : vi_strerror(err));
     } else {
-        put_bool(rpc_begin_map(s->call), "forgotten", !s->kept);
+        struct vi_writer *w = rpc_begin_map(s->call);
+        put_bool(w, "forgotten", !s->kept && !s->undecided);
+        put_flag(w, "undecided", s->undecided);
         rpc_end(s->call);
     }
 }
@@ -200,7 +203,8 @@ static void stop_listed(struct daemon *d, struct rpc_call *call, const struct me
     if (!s)
         return;
 
-    *s = (struct stopping){d, call, m->kept != NULL, m->listed->domid};
+    *s = (struct stopping){d, call, m->kept != NULL, m->listed->domid,
+                           handover_is_undecided(d, &m->listed->uuid)};
     host_ending_note(d, m->listed, false);
     /* So it stays off if this host fails now. A full disk must not keep it from being stopped. */
     if (m->kept && (force || m->status.view.running)) {
@@ -256,7 +260,10 @@ void guests_do_stop(struct daemon *d, struct rpc_call *call)
     if (!rpc_param_uint(call, "force", 1, &force) || !guests_find(d, call, &m))
         return;
 
-    if (is_made(&m))
+    /* The keeper would wait for the decision. Ending this host's domain decides nothing. */
+    if (force && m.listed && handover_is_undecided(d, &m.listed->uuid))
+        stop_listed(d, call, &m, true);
+    else if (is_made(&m))
         want_of_made(d, call, &m, force ? WANT_KILL : WANT_STOP);
     else if (!m.listed)
         end_start(d, call, &m);

@@ -57,6 +57,8 @@ job_reporter handover_report_jobs;
 bool handover_begins(const struct daemon *d, const struct vi_id *guest);
 /* Does its migration wait for a host that doesn't answer, or for a person's decision? */
 bool handover_hangs(const struct daemon *d, const struct vi_id *guest);
+/* Only the other host or an operator can say whose guest it is. */
+bool handover_is_undecided(struct daemon *d, const struct vi_id *guest);
 /* What its own downtime has taken beside the last round and its scan; 0: not known. */
 vi_time handover_rest_of(const struct daemon *d, const struct vi_id *guest);
 /* start.c */

@@ -15,8 +15,8 @@ static void report_guest(const struct daemon *d, const struct vi_id *guest, stru
     if (!begins && !handover_has_guest(d->handovers, guest))
         return;
 
-    /* Only the source can end it, and only while it is certain whose guest it is. */
-    bool can_end = begins || (handover_sends(d->handovers, guest) && !handover_hangs(d, guest));
+    /* Only the source can end it. Once it has given the guest away, the command follows that. */
+    bool can_end = begins || handover_sends(d->handovers, guest);
     host_job_report(s, &(struct host_job){.is = {JOB_MIGRATE, .guest = *guest},
                                           .end = can_end ? end_for_forced_stop : NULL});
 }

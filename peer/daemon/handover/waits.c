@@ -47,6 +47,21 @@ bool handover_hangs(const struct daemon *d, const struct vi_id *guest)
     return false;
 }
 
+bool handover_is_undecided(struct daemon *d, const struct vi_id *guest)
+{
+    struct handover_view v;
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
+        if (v.over || !vi_id_equal(&v.guest->uuid, guest))
+            continue;
+
+        bool is_unconfirmed = v.state == HANDOVER_SOURCE_GO && waits(&v, daemon_now());
+        if (v.undecided || is_unconfirmed || is_stranded(d, &v))
+            return true;
+    }
+    return false;
+}
+
 /* Warns of handovers that only a person can decide, and of suspended guests that wait for a host
  * which doesn't answer. */
 void handover_warn(struct daemon *d, vi_time now)

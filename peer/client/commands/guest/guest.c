@@ -85,12 +85,13 @@ static int do_stop(struct cli_client *c, struct args *a)
     const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("force", a->force));
     if ((err = cli_begin(c, "guest.stop", p, &r)))
         return err;
-    bool forgotten = cli_is_true(&r, "forgotten");
+    bool forgotten = cli_is_true(&r, "forgotten"), undecided = cli_is_true(&r, "undecided");
     if ((err = cli_await(c, NULL, NULL, &r)))
         return cli_ended(c, err);
 
     if (a->json)
-        printf("{\"state\":\"off\",\"forgotten\":%s}\n", forgotten ? "true" : "false");
+        printf("{\"state\":\"off\",\"forgotten\":%s%s}\n", forgotten ? "true" : "false",
+               undecided ? ",\"undecided\":true" : "");
     else
         printf("%s is off%s\n", a->arg[0],
                forgotten ? ". Violin doesn't keep it: `xl create` on its host starts it again"
