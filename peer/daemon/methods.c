@@ -39,6 +39,8 @@ const struct rpc_entry methods[] = {
     {"operation.attach", operations_do_attach, RPC_ROOT | RPC_UNRECORDED, "method subject"},
     {"operation.report", operations_do_report, RPC_ROOT | RPC_UNRECORDED,
      "id host done_pct final over code message"},
+    {"operation.announce", operations_do_announce, RPC_READ | RPC_UNROUTED,
+     "id method subject over"},
     {"operation.list", operations_do_list, RPC_READ, ""},
     {"operation.wait", operations_do_wait, RPC_READ | RPC_UNROUTED, "id after timeout_s"},
     {"operation.cancel", operations_do_cancel, RPC_OPERATE | RPC_UNROUTED, "id"},

@@ -89,7 +89,8 @@ static enum job_kind ordered_as(enum job_kind kind)
 
 static const char *operation_of(const struct daemon *d, const struct guest_job *job)
 {
-    bool names_disk = job->kind == JOB_DISK_GROW || job->kind == JOB_DISK_MOVE;
+    bool names_disk = job->kind == JOB_DISK_GROW || job->kind == JOB_DISK_MOVE ||
+                      JOB_BIT(job->kind) & JOBS_PLUGGING;
 
     return d->host->hooks->operation(d, job_name(ordered_as(job->kind)),
                                      names_disk ? disk_name_of(d, job) : subject_of(d, job));
@@ -156,7 +157,7 @@ int host_job_admit(struct daemon *d, struct job_request r, char *why, size_t cap
     if (s.verdict == JOB_RUNS_BESIDE)
         return 0;
 
-    /* If the first was ordered on another host, the asker's own operation would be taken for it. */
+    /* If the first has no operation, the asker's own operation would be taken for it. */
     const struct guest_job *first = &s.job.is;
     bool is_repeated = ordered_as(first->kind) == ordered_as(r.job.kind);
 

@@ -8,7 +8,8 @@
 #include "peer/daemon/operations/operations.h"
 
 #define OPERATIONS_MAX 1024 /* those that have ended make way */
-#define HOST_DIGITS    8    /* with which an operation's id begins */
+#define ANNOUNCED_MAX  64
+#define HOST_DIGITS    8 /* with which an operation's id begins */
 
 struct waiter {
     LIST_ENTRY(waiter) link;
@@ -36,7 +37,14 @@ struct running {
         unsigned milestones;
         vi_time at; /* 0: never */
     } stored;
+    vi_time announced; /* to the member where it acts; 0: it is not */
     LIST_HEAD(, waiter) waiters;
+};
+
+/* Another member's operation that acts here. */
+struct announced {
+    char id[OPERATION_ID], method[OPERATION_METHOD], subject[OPERATION_NAME];
+    vi_time since, until;
 };
 
 struct operations {
@@ -44,6 +52,8 @@ struct operations {
     TAILQ_HEAD(, running) active, ended; /* the oldest first */
     unsigned n_active, n_ended;
     bool settled; /* this peer knows enough for those that it has resumed */
+    unsigned n_announcing;
+    struct announced announced[ANNOUNCED_MAX];
 };
 
 /* operations.c */
@@ -52,6 +62,9 @@ void operations_new_id(struct daemon *d, char id[OPERATION_ID]);
 struct running *operations_add(struct daemon *d, unsigned most);
 double operations_since(const struct running *r); /* its beginning, in seconds since 1970 */
 void operations_call(struct running *r, const struct operation_call *c, rpc_done *done);
+
+/* announced.c */
+void operations_announce(struct running *r, vi_time now);
 
 /* stored.c */
 /* Stores it if a restart must know something new of it. */

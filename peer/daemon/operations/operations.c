@@ -77,17 +77,6 @@ struct running *operations_add(struct daemon *d, unsigned most)
     return r;
 }
 
-/* The oldest one is meant, since a later one has found it in its way. */
-const char *operations_id_of(const struct daemon *d, const char *method, const char *subject)
-{
-    const struct running *r;
-
-    TAILQ_FOREACH (r, &d->operations->active, link)
-        if (!r->op.over && !strcmp(r->op.kind->method, method) && !strcmp(r->op.subject, subject))
-            return r->id;
-    return "";
-}
-
 void operations_call(struct running *r, const struct operation_call *c, rpc_done *done)
 {
     struct daemon *d = r->d;
@@ -198,6 +187,7 @@ void operations_turn(struct daemon *d, vi_time now)
             operations_call(r, &r->op.next, on_answer);
         }
         operations_tell(r, now);
+        operations_announce(r, now);
         next = TAILQ_NEXT(r, link);
         if (r->op.over && !r->canceller)
             retire(all, r);

@@ -9,10 +9,13 @@
 int operations_open(struct daemon *d, const struct rpc_entry *methods);
 void operations_turn(struct daemon *d, vi_time now);
 vi_time operations_deadline(const struct daemon *d);
-/* For host_hooks.operation. */
-const char *operations_id_of(const struct daemon *d, const char *method, const char *subject);
 /* Call this when no method can answer any more. */
 void operations_free(struct daemon *d);
+
+/* announced.c */
+void operations_do_announce(struct daemon *d, struct rpc_call *call);
+/* For host_hooks.operation. */
+const char *operations_id_of(const struct daemon *d, const char *method, const char *subject);
 
 /* stored.c */
 void operations_load(struct daemon *d);
