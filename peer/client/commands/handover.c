@@ -56,10 +56,11 @@ static const struct cli_option resolve_options[] = {CLI_YES, {0}};
 const struct cli_command cli_handover_commands[] = {
     {.name = "handover",
      .args = "COMMAND",
-     .what = "List and cancel migrations, and decide undecided ones.",
+     .what = "Inspect migrations, and decide undecided ones.",
      .text = "A handover is the migration of one guest: it passes the guest from one host to the "
              "other so that two copies of it never run. If a link or a host fails at the wrong "
-             "moment, a copy may stay suspended until a person decides."},
+             "moment, a copy may stay suspended until a person decides.\n"
+             "To list or cancel migrations like any other work, use `violin operation`."},
     {.name = "handover list",
      .args = "",
      .what = "Show handovers that are under way or undecided.",
@@ -68,7 +69,7 @@ const struct cli_command cli_handover_commands[] = {
      .waits = true,
      .finds = "guest",
      .args = "GUEST",
-     .what = "Cancel a guest's migration.",
+     .what = "Cancel a guest's migration, as `operation cancel` does.",
      .text = "The guest runs on where it is. If the policy or a drain has begun the migration, it "
              "tries again later: see `violin pause` and `violin undrain`.",
      .fails = "the guest isn't migrating, or the other host has it already",

@@ -320,7 +320,10 @@ const struct cli_command cli_image_commands[] = {
          "ten minutes. After a restart of the peer, the fetch goes on with the pieces that are "
          "missing.",
      .ask = do_fetch},
-    {.name = "image cancel", .args = "IMAGE", .what = "Stop fetching an image.", .ask = do_cancel},
+    {.name = "image cancel",
+     .args = "IMAGE",
+     .what = "Stop fetching an image, as `operation cancel` does.",
+     .ask = do_cancel},
     {.name = "image remove",
      .deletes = true,
      .args = "IMAGE",

@@ -131,7 +131,7 @@ const struct cli_command cli_migrate_commands[] = {
      .text = "Without HOST, violin takes the least loaded host that fits. The command shows "
              "progress until the migration is over. If the guest can't migrate live, it first says "
              "how long the downtime will be; `violin guests` says that, too.\n"
-             "The migration goes on after Ctrl-C. `violin handover cancel GUEST` cancels it.\n"
+             "The migration goes on after Ctrl-C. `violin operation cancel ID` cancels it.\n"
              "A guest that is off migrates with its disks, and stays off. Without HOST it goes to "
              "the host with the most free memory.\n"
              "The progress line has what was copied, the part that compression and deduplication "

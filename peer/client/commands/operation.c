@@ -36,7 +36,7 @@ static void show(void *arg, const msgpack_object *progress, const msgpack_object
         printf("%s %s: %s\n", cli_text(operation, "kind"), cli_text(operation, "subject"),
                cli_text(operation, "state"));
     } else if (!s->json && pct >= s->pct + 5) {
-        fprintf(stderr, "%.0f %%\n", pct);
+        fprintf(stderr, "%.0f %% of it is done\n", pct);
         s->pct = pct;
     }
 }
@@ -72,8 +72,9 @@ static const struct cli_option list_options[] = {
 const struct cli_command cli_operation_commands[] = {
     {.name = "operation",
      .args = "COMMAND",
-     .what = "List, await and cancel long-running commands.",
-     .text = "A migration, a start, a drain and the like go on if their command is interrupted. "
+     .what = "List, await and cancel any work that is under way.",
+     .text = "A migration, a start, a drain and the like go on if their command is interrupted, or "
+             "Violin restarts. "
              "Each has an ID, which works on every host of the domain."},
     {.name = "operation list",
      .args = "",

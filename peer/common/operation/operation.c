@@ -312,7 +312,7 @@ static void write_text(struct vi_writer *w, const char *key, const char *text)
 void operation_write(const struct operation *o, struct vi_writer *w, bool with_progress)
 {
     write_text(w, "kind", o->kind->method);
-    write_text(w, "subject", o->subject);
+    write_text(w, "subject", o->name[0] ? o->name : o->subject);
     write_text(w, "state", state_of(o));
     write_text(w, "note", o->note);
     vi_write_str(w, "version");

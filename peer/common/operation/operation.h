@@ -49,6 +49,7 @@ struct operation_value {
 struct operation {
     const struct operation_kind *kind;
     char subject[OPERATION_NAME];
+    char name[OPERATION_NAME]; /* that is shown instead of `subject`; "": none */
     char host[OPERATION_NAME]; /* where it acts, as in a call */
     char work[OPERATION_NAME]; /* the id of its handover, job or the like there */
     struct operation_value params, accepted, progress, kept;

@@ -24,6 +24,7 @@ static const struct codec record_codec = CODEC(record, CODEC_UNBOUNDED, F_TUPLE(
     F_VERSION(1),
     F_TEXT(record, method),
     F_TEXT(record, is.subject),
+    F_TEXT(record, is.name),
     F_TEXT(record, is.host),
     F_TEXT(record, is.work),
     F_VALUE(params),

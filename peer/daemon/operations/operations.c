@@ -7,8 +7,9 @@
 #include <unistd.h>
 
 #include "peer/base/err.h"
-#include "peer/daemon/core/audit.h"
+#include "peer/base/fields.h"
 #include "peer/base/phrases.h"
+#include "peer/daemon/core/audit.h"
 
 #define KEPT_FOR        (60 * VI_MIN)
 #define SETTLE_MAX      (10 * VI_SEC) /* until a peer that has started has heard the others */
@@ -114,6 +115,17 @@ double operations_since(const struct running *r)
     return (double)(vi_clock_wall() - daemon_now() + r->op.began) / VI_SEC;
 }
 
+/* An owner's order has the guest's UUID, which tells an operator nothing. */
+static void learn_name(struct running *r, const void *answer, size_t len)
+{
+    struct vi_reader guest;
+
+    vi_reader_init(&guest, answer, len);
+    if (!vi_id_is_zero(&r->env) && !r->op.name[0] && vi_field_is(guest, "uuid", r->op.subject))
+        vi_field_text(guest, vi_has_field(guest, "name") ? "name" : "guest", r->op.name,
+                      sizeof r->op.name);
+}
+
 static void on_answer(void *arg, int err, const void *bytes, size_t len)
 {
     struct running *r = arg;
@@ -124,6 +136,8 @@ static void on_answer(void *arg, int err, const void *bytes, size_t len)
 
     r->calling = false;
     r->op.since = operations_since(r);
+    if (!err)
+        learn_name(r, bytes, len);
     operation_answered(&r->op, daemon_now(), err, bytes, len);
     audit_failure(r);
     operations_tell(r, daemon_now());

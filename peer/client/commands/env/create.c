@@ -427,5 +427,6 @@ const struct cli_command cli_env_create_commands[] = {
     {.name = "env jobs",
      .args = "",
      .what = "Show what was asked of this host for its environments lately.",
+     .text = "These are details. `violin operation list` shows all kinds of work.",
      .ask = do_jobs},
     {.name = NULL}};

@@ -3,23 +3,70 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
 #include "peer/base/text.h"
 #include "peer/client/commands/internal.h"
 
 #define PROGRESS_WIDTH 79 /* of a terminal's line, without its last column */
 #define LINE           400
 
+/* The control socket's words for what a guest waits for, as they follow its name. */
+static const char *state_words(const char *state)
+{
+    static const char *const words[][2] = {{"to be placed", "waiting for a host"},
+                                           {"to be asked", "waiting"},
+                                           {"asked", "waiting"},
+                                           {"promised", "about to be made"},
+                                           {"moving", "migrating"}};
+
+    for (unsigned i = 0; i < ARRAY_SIZE(words); i++)
+        if (!strcmp(state, words[i][0]))
+            return words[i][1];
+    return state;
+}
+
+void cli_job_sentence(const msgpack_object *job, const char *kind, char *out, size_t cap)
+{
+    /* By the job's phase, or by its kind while that is `working`. */
+    static const struct {
+        const char *key, *uncounted, *counted;
+    } words[] = {{"looking", "asking the hosts for its guests", NULL},
+                 {"placing", "looking for hosts with capacity", "have a host"},
+                 {"making", "making the guests", "are made"},
+                 {"starting", "starting the guests", "run"},
+                 {"start", "starting the guests", "run"},
+                 {"stop", "stopping the guests", "are off"},
+                 {"remove", "removing the guests", "are removed"},
+                 {"resize", "removing the guests", "are removed"},
+                 {"dropping", "undoing what was begun", NULL},
+                 {"closing", "removing the environment", NULL}};
+    const char *phase = cli_text(job, "phase"), *key = strcmp(phase, "working") ? phase : kind;
+    double total = cli_get_number(job, "total", 0);
+    unsigned i = 0;
+
+    while (i < ARRAY_SIZE(words) && strcmp(key, words[i].key) != 0)
+        i++;
+
+    if (i == ARRAY_SIZE(words))
+        snprintf(out, cap, "waiting for the hosts");
+    else if (total > 0 && words[i].counted)
+        snprintf(out, cap, "%.0f of %.0f guests %s", cli_get_number(job, "done", 0), total,
+                 words[i].counted);
+    else
+        snprintf(out, cap, "%s", words[i].uncounted);
+}
+
 /* Adds what a guest waits for, if that fits: with its host, or else without. */
 static bool add_guest(char line[LINE], const msgpack_object *g)
 {
     size_t most = PROGRESS_WIDTH - strlen(", and 64 more");
     char host[64] = "", far[8] = "", one[200];
-    const char *state = cli_text(g, "state");
+    const char *state = state_words(cli_text(g, "state"));
     if (!strcmp(state, "copying disks")) /* `why` says how far it is */
         (void)cli_get_text(g, "why", far, sizeof far);
 
-    snprintf(one, sizeof one, "%s%s %s%s%s", strchr(line, ';') ? ", " : "; ", cli_text(g, "name"),
-             state, far[0] ? " " : "", far);
+    snprintf(one, sizeof one, "%s%s is %s%s%s", strchr(line, ';') ? ", " : "; ",
+             cli_text(g, "name"), state, far[0] ? " " : "", far);
     if (strlen(line) + strlen(one) > most)
         return false;
 
@@ -41,11 +88,7 @@ static void describe(const msgpack_object *job, char line[LINE])
         return;
     }
 
-    snprintf(line, LINE, "%s", phase);
-    if (cli_get_number(job, "total", 0) > 0)
-        vi_text_add(line, LINE, ": %.0f of %.0f guests", cli_get_number(job, "done", 0),
-                    cli_get_number(job, "total", 0));
-
+    cli_job_sentence(job, cli_text(job, "kind"), line, LINE);
     for (const msgpack_object *g = NULL; cli_each(cli_get(job, "guests"), &g);)
         if (cli_get(g, "done") && !cli_is_true(g, "done") && (left_out || !add_guest(line, g)))
             left_out++;
@@ -60,8 +103,8 @@ static void describe(const msgpack_object *job, char line[LINE])
 static void show_progress(void *last, const msgpack_object *job, const msgpack_object *operation)
 {
     char line[LINE], *blank;
-    if (!cli_text_is(operation, "step", "env.job") || cli_is_true(job, "failed"))
-        return; /* its reason follows, whole */
+    if (!cli_text_is(operation, "step", "env.job") || cli_is_true(job, "over"))
+        return; /* its result or its reason follows */
 
     describe(job, line);
     if (!strcmp(line, last))
@@ -111,7 +154,7 @@ int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
     cli_print_doubts(&r);
     err = cli_await(c, a->json ? NULL : show_progress, last, job);
     if (isatty(2) && last[0])
-        fprintf(stderr, "\n");
+        fprintf(stderr, "\r\033[K");
     if (cli_ended(c, err) && lacks_a_host(job))
         mention_sleepers(c->path);
     return err;

@@ -189,10 +189,13 @@ const struct cli_command cli_env_move_commands[] = {
     {.name = "env moves",
      .args = "",
      .what = "Show the moves of environments in which this host takes part.",
+     .text = "These are details, also of moves that the policy has begun. `violin operation list` "
+             "shows all kinds of work.",
      .call = {"env.moves", NULL, print_moves}},
     {.name = "env cancel",
      .args = "ID",
      .what = "Cancel a move as long as no guest has been told to leave.",
-     .text = "ID is as `violin env moves` shows it.",
+     .text = "Use this for a move that the policy has begun, and `violin operation cancel` for "
+             "your own. ID is as `violin env moves` shows it.",
      .ask = do_cancel},
     {.name = NULL}};

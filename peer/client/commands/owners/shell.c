@@ -66,14 +66,13 @@ static int show(struct shell *s)
 
 /* ---- operations ---- */
 
-static void show_progress(const struct shell *s, char said[CLI_TEXT_MAX])
+static void show_progress(const struct shell *s, const char *method, char said[CLI_TEXT_MAX])
 {
     char line[CLI_TEXT_MAX];
     if (s->line.json || cli_is_over(&s->answer) || !cli_get_number(&s->answer, "total", 0))
         return;
 
-    snprintf(line, sizeof line, "%.40s: %.0f of %.0f guests", cli_text(&s->answer, "phase"),
-             cli_get_number(&s->answer, "done", 0), cli_get_number(&s->answer, "total", 0));
+    cli_job_sentence(&s->answer, strchr(method, '.') + 1, line, sizeof line);
     if (strcmp(line, said))
         fprintf(stderr, "%s\n", strcpy(said, line));
 }
@@ -94,7 +93,7 @@ static int operate(struct shell *s, const char *method, const struct cli_param *
                        CLI_PARAMS(P_TEXT("id", c->operation), P_NUMBER("after", seen)), &s->answer);
         if (err || cli_is_over(&s->answer))
             break;
-        show_progress(s, said);
+        show_progress(s, method, said);
     }
     if (err) {
         s->answer.type = MSGPACK_OBJECT_NIL;

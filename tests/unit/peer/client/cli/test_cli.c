@@ -631,8 +631,8 @@ static void test_making(void **unused)
 {
     (void)unused;
     assert_int_equal(run("env create e --guests 40 --kernel k", making), CLI_OK);
-    says(err, "placing: 0 of 40 guests; guest-of-many-0 asked, and 39 more\n");
-    says(err, "done: 40 of 40 guests\n");
+    says(err, "0 of 40 guests have a host; guest-of-many-0 is waiting, and 39 more\n");
+    assert_null(strstr(err, "done"));
     for (const char *at = err; *at; at += strcspn(at, "\n") + 1)
         assert_true(strcspn(at, "\n") <= 79);
     says(out, "guest-of-many-39  a-host-with-a-name  running  -\n"); /* no column is left empty */

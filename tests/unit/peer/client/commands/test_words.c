@@ -85,7 +85,8 @@ static void test_progress_is_whole(void **unused)
 {
     (void)unused;
     assert_int_equal(run("env create e --guests 2 --kernel k", failing_job), CLI_FAILED);
-    assert_string_equal(err, "placing; " LONG_REASON "\nviolin: " LONG_REASON "\n");
+    assert_string_equal(err, "looking for hosts with capacity; " LONG_REASON
+                             "\nviolin: " LONG_REASON "\n");
 }
 
 static void moving(const char *method, uint64_t id, struct vi_writer *w)
