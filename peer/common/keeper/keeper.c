@@ -488,6 +488,12 @@ void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
     if (g->is.want == WANT_REMOVE || (same && !must_start))
         return;
 
+    /* The next process would take a guest that has run in this boot for one that has ended. */
+    if (must_start && !v.here && vi_id_equal(&g->is.boot, &k->boot)) {
+        g->is.boot = (struct vi_id){0};
+        g->is.begun = true;
+    }
+
     g->is.want = want;
     keeper_new_start(g);
     g->starting = want == WANT_RUN && (must_start || g->starting);
