@@ -138,11 +138,16 @@ bool guests_fail_over(struct daemon *d, const struct handover_guest *g)
 
 void guests_stayed(struct daemon *d, const struct handover_guest *offered)
 {
-    const struct kept_guest *g = keeper_find(d->keeper, &offered->uuid);
+    struct kept_guest *g = keeper_find(d->keeper, &offered->uuid);
     /* Was it the other host's for a moment? Perhaps this host was rebooted since. */
     if (g && g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_NOTHING &&
-        (!offered->off || host_owns(d, &offered->uuid)))
+        (!offered->off || host_owns(d, &offered->uuid))) {
+        bool was_stopped = g->watch.stopped; /* by force, while the migration was undecided */
+
         keep(d, offered, false);
+        if (was_stopped && g->is.want == WANT_RUN)
+            (void)keeper_off(d->keeper, g);
+    }
 }
 
 int guests_store_off(struct daemon *d, const struct handover_guest *offered, bool came)

@@ -212,6 +212,10 @@ static void stop_listed(struct daemon *d, struct rpc_call *call, const struct me
         (void)keeper_off(d->keeper, m->kept);
     }
 
+    struct kept_guest *given = s->undecided ? keeper_find(d->keeper, &m->listed->uuid) : NULL;
+    if (given)
+        given->watch.stopped = true; /* for guests_stayed() */
+
     int err = (force ? h->ops->destroy : h->ops->shutdown)(h, m->listed->domid, &m->listed->uuid,
                                                            on_stopped, s);
     if (err)
