@@ -146,8 +146,8 @@ def migration(g, outcome=succeeds):
 
 
 @contextlib.contextmanager
-def backup(g, host=None):
-    command = g.begin("guest backup {name} -", host)
+def backup(g):
+    command = g.begin("guest backup {name} -")
     command.stdout.read(MIB // 2)
     g.await_job("guest.backup")
     yield

@@ -21,11 +21,11 @@ def a_guest_that_is_off():
         for words in "env start {env} --json", "env remove {env} --json":
             assert "is being restored" in error_of(g.begin(words, g.other))["message"]
 
-    with backup(g, g.third):
-        (operation,) = (o["id"] for o in g.third.json("operation", "list") if o["state"] == "running")
-        wait_for("another host's operation is named", lambda: operation in str(g.call("guest.show", guest=g.name)))
-        assert operation in error_of(g.begin("migrate {name} --json"))["message"]
-    g.await_job(None)
+    with frozen("agent", g.host):
+        growth = g.begin("-H {host.name} disk grow {name}-xvda 8M", g.third)
+        named = wait_for("it has an id", lambda: g.call("guest.show", guest=g.name).get("job", {}).get("operation"))
+        assert named in [o["id"] for o in g.third.json("operation", "list")]
+    succeeds(growth)
 
     with backup(g):
         (operation,) = (o["id"] for o in g.call("operation.list") if o["state"] == "running")

@@ -264,7 +264,8 @@ def guests_were_changed(case):
     return any(action.kind.startswith(changing) for action in case.action.lane.history)
 
 
-@explains("has a job already", "environment is being removed")
+@explains("is being (started|stopped|stopped by force|resized|removed|compared with its file): see",
+          "is getting new guests", "a stop with `--force` has taken over", "environment is being removed")
 def another_command_has_the_environment(case):
     return case.beside("env start", "env stop", "env resize", "env apply", "env remove")
 
@@ -360,7 +361,8 @@ def other_environments_are_moving(case):
           "no host of this domain confirms", "only the true copy", "there is no operation", "belongs to host",
           "is known: use its UUID", "can't reach its hypervisor",
           "Violin was restarted there", "Violin is being stopped", "the domain .* is silent",
-          "has a job already", "no other host may take it")
+          "is being (started|stopped|stopped by force|resized|removed): see", "is getting new guests",
+          "no other host may take it", "by a restart or an outage")
 def a_host_is_away(case):
     return outage(case)
 
@@ -372,7 +374,7 @@ def an_outage_breaks_a_copy_off(case):
     return outage(case)
 
 
-@explains("there is no handover", "there is no such move")
+@explains("there is no handover", "there is no such move", "was (stopped or )?restarted", "a restart has left")
 def a_host_has_lost_its_memory(case):
     return case.during("power cut", "restart")
 
