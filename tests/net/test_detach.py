@@ -120,7 +120,8 @@ def lose_the_answer(words):
     h1.stop()
     Path(h1.dir, "state", "fault-done").unlink(missing_ok=True)
     h1.start({"VIOLIN_FAULT": "disk.domain.changed:kill"})
-    assert h1.order(*words.split(), check=False).returncode, "this needs the program of `make faults`"
+    h1.order(*words.split())
+    assert Path(h1.dir, "state", "fault-done").exists(), "this needs the program of `make faults`"
     h1.stop()
     h1.start()
     lab.wait_members(3)
