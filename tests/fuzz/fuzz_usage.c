@@ -10,7 +10,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct hv_guest g = {.domid = 1};
     const struct meter_sample s = {{{1}}, VI_HOUR, USAGE_DAY, 1, &g};
-    uint8_t out[CALL_BODY_MAX + USAGE_MISSING_MAX];
+    uint8_t out[2 * CALL_BODY_MAX]; /* a page may have more long rows than a host would send */
     struct usage_question q;
     struct usage_meter m;
     struct usage_page p;

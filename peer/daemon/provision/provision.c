@@ -519,10 +519,13 @@ static void close_env(struct daemon *d, const struct provision_effect *fx, vi_ti
 }
 
 /* Guests that match an old file don't bring a former owner's keys back into the template. */
-static bool has_owners_seed(const struct env *e)
+static bool replaces_owners_seed(const struct env *e, const struct provision_spec *next)
 {
     struct provision_spec s;
-    return envs_owner(e)[0] && provision_template(e, &s) && s.cloud;
+    if (!envs_owner(e)[0] || !provision_template(e, &s) || !s.cloud || !next->cloud)
+        return false;
+
+    return memcmp(s.disk[s.n_disks - 1], next->disk[next->n_disks - 1], HV_HASH_SIZE) != 0;
 }
 
 static void over(struct daemon *d, const struct provision_effect *fx)
@@ -541,7 +544,8 @@ static void over(struct daemon *d, const struct provision_effect *fx)
     const char *name = e ? e->def.name : "an environment";
     struct provision_job_view v;
     bool known = provision_find_job(d->provision->core, &fx->id, &v);
-    if (e && known && v.template && !(fx->job == PROVISION_LOOK && has_owners_seed(e)))
+    if (e && known && v.template &&
+        !(fx->job == PROVISION_LOOK && replaces_owners_seed(e, v.template)))
         provision_keep_template(d, e, v.template);
     if (fx->job != PROVISION_LOOK && fx->err) { /* its audit record only says that it has begun */
         struct event *ev =
