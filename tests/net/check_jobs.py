@@ -2,11 +2,12 @@
 """Plays the pairs of the conflict table with real peers, for a guest that runs or is off, protected or not.
 
 FIRST="KIND…" and SECOND="KIND…" play only those."""
+import contextlib
 import os
 
 from harness import main, test
 from jobs import (COMMANDS, HELD_BY_AGENT, HOLDERS, NEEDS_SNAPSHOT, Guest, backup, error_of, migration, play_conflicts,
-                  possible, restore, sign_of, site, succeeds)
+                  possible, restore, sign_of, site, succeeds, without_pools)
 from lab import wait_for
 
 
@@ -16,7 +17,7 @@ def chosen(variable, kinds):
 
 def can_be_held(first, runs, protected):
     """Otherwise nothing that a test can stop stands between its beginning and its end."""
-    return {"guest.rollback": protected, "disk.detach": runs}.get(first, True)
+    return {"guest.rollback": protected, "disk.detach": runs, "disk.move": not protected}.get(first, True)
 
 
 def can_succeed(first, second):
@@ -24,10 +25,11 @@ def can_succeed(first, second):
     pair = {first, second}
     needs_pool_or_free_disk = second in ("disk.move", "disk.remove")
     restores_over_snapshot = pair & NEEDS_SNAPSHOT and pair & {"guest.restore", "guest.restore.plan"}
-    snapshot_is_dropped = first == "migrate" and second in NEEDS_SNAPSHOT
+    snapshot_is_dropped = first in ("migrate", "guest.snapshot.remove") and second in NEEDS_SNAPSHOT
+    has_no_pool_yet = first == "disk.move" and second in (*NEEDS_SNAPSHOT, "guest.snapshot")
     disk_is_gone = first == "disk.detach" and second in ("disk.detach", "guest.snapshot")
     return not (needs_pool_or_free_disk or restores_over_snapshot or snapshot_is_dropped or disk_is_gone
-                or pair == {"disk.attach"})
+                or has_no_pool_yet or pair == {"disk.attach"})
 
 
 def play_both(g, first, second, sign):
@@ -40,6 +42,11 @@ def play_both(g, first, second, sign):
     succeeds(command)
 
 
+def guest_for(lab, first, *state):
+    with without_pools(lab) if first == "disk.move" else contextlib.nullcontext():
+        return Guest(lab, *state)
+
+
 def play_all(runs, protected):
     failed = []
     for first in chosen("FIRST", possible(HOLDERS, runs)):
@@ -47,7 +54,7 @@ def play_all(runs, protected):
             continue
 
         with site() as lab:
-            play_conflicts(Guest(lab, runs, protected, first in NEEDS_SNAPSHOT), first)
+            play_conflicts(guest_for(lab, first, runs, protected, first in NEEDS_SNAPSHOT), first)
             for second in chosen("SECOND", possible(COMMANDS, runs)):
                 sign = sign_of(first, second, protected)
                 if sign == "R" or not can_succeed(first, second):
@@ -55,7 +62,8 @@ def play_all(runs, protected):
 
                 print(f"      {first} {sign} {second}", flush=True)
                 try:
-                    play_both(Guest(lab, runs, protected, {first, second} & NEEDS_SNAPSHOT), first, second, sign)
+                    g = guest_for(lab, first, runs, protected, {first, second} & NEEDS_SNAPSHOT)
+                    play_both(g, first, second, sign)
                 except AssertionError as error:
                     print(f"      has failed: {error}", flush=True)
                     failed.append((first, second))

@@ -6,6 +6,8 @@ import os
 import re
 import signal
 import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from lab import ROOT, Lab, call, wait_for
@@ -37,8 +39,7 @@ COMMANDS = {
     "disk.remove": "disk remove {name}-xvda --force",
 }
 NEVER_SECOND = {"env.move": "it needs a second domain", "guest.restore.plan": "every restore begins with it"}
-NEVER_FIRST = {"env.move": "it needs a second domain", "disk.move": "the lab's disks are in the pool already",
-               "guest.snapshot.remove": "nothing holds it up between its two requests to the agent"}
+NEVER_FIRST = {"env.move": "it needs a second domain"}
 NEEDS_RUNNING = {"disk.attach", "guest.reboot", "guest.stop.force"}
 NEEDS_OFF = {"guest.restore", "guest.restore.plan", "guest.rollback", "guest.remove"}
 NEEDS_SNAPSHOT = {"guest.rollback", "guest.snapshot.remove"}
@@ -63,6 +64,16 @@ def site():
             h.violin("image", "add", f"{lab.dir}/{image}")
         wait_for("the loads are known", lambda: all("memory_free_mib" in m for m in h.json("members")))
     return lab
+
+
+@contextlib.contextmanager
+def without_pools(lab):
+    """Disks that are made meanwhile can be moved into a pool."""
+    for h in lab.hosts:
+        h.set_pool(0)
+    yield
+    for h in lab.hosts:
+        h.set_pool(1024)
 
 
 def succeeds(command):
@@ -179,8 +190,29 @@ def snapshot(g):
     g.call("snapshot.step", step="undo", snapshot_id=its_id)
 
 
+@contextlib.contextmanager
+def snapshot_removal(g):
+    """The job begins between two requests to the agent, so the daemon stands still while the first is answered."""
+    (old,) = g.call("guest.snapshots", guest=g.name)["snapshots"]
+    with ThreadPoolExecutor() as thread, contextlib.ExitStack() as agent:
+        agent.enter_context(frozen("agent", g.host))
+        removal = thread.submit(g.call, "snapshot.part", step="remove", snapshot_id=old["id"], snapshot="old",
+                                guest=g.name, here=1)
+        for _ in range(60):
+            with frozen("peer-child", g.host):
+                agent.close()
+                time.sleep(0.2)
+                agent.enter_context(frozen("agent", g.host))
+            time.sleep(0.2)
+            if g.job():
+                break
+        yield
+    removal.result()
+
+
 HELD_BY_AGENT = {"disk.grow": "is busy with `disk grow`", "disk.attach": "is getting a disk",
-                 "disk.detach": "is giving up a disk"}
+                 "disk.detach": "is giving up a disk", "disk.move": "is busy with `disk move`",
+                 "guest.snapshot.remove": "is having a snapshot removed"}
 HOLDERS = {
     "migrate": (migration, "is migrating"),
     "guest.backup": (backup, "is being backed up"),
@@ -191,6 +223,7 @@ HOLDERS = {
                        "is being rolled back"),
     **{kind: (lambda g, kind=kind: held_by(g, kind, frozen("agent", g.host)), phrase)
        for kind, phrase in HELD_BY_AGENT.items()},
+    "guest.snapshot.remove": (snapshot_removal, HELD_BY_AGENT["guest.snapshot.remove"]),
 }
 assert set(TABLE) == {*COMMANDS, *NEVER_SECOND} and set(LASTING) == {*HOLDERS, *NEVER_FIRST}, "a kind isn't played"
 
@@ -221,6 +254,8 @@ def is_told_to_wait(g, second, phrase):
     try:
         if second in STEPS:
             g.snapshot_part(STEPS[second])
+        elif second == "disk.grow":
+            g.call(second, disk=f"{g.name}-xvda", size=8 * MIB)
         else:
             g.call(second, **({"disk": f"{g.name}-xvda"} if second.startswith("disk.") else {"guest": g.name}))
     except RuntimeError as error:
@@ -231,6 +266,7 @@ def is_told_to_wait(g, second, phrase):
 
 def answers_at_once(first, second):
     waits_in_the_peer = second in ("guest.restore", "disk.attach", "disk.detach")
+    waits_in_the_peer |= (first, second) == ("disk.move", "guest.backup")  # it asks the agent for the disks first
     return not waits_in_the_peer and not (first in HELD_BY_AGENT and second in STEPS)
 
 
