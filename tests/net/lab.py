@@ -261,6 +261,8 @@ class Host:
         with open(glob.glob(f"{self.dir}/**/{disk['id']}.img", recursive=True)[0], "r+b") as f:
             for _ in range(mib):
                 f.write(os.urandom(1 << 20))
+        wait_for("a pool's disk is listed as full", lambda: all(
+            d.get("used", d["size"]) == d["size"] for d in self.json("disk", "list")["disks"] if d["name"] == name))
 
     def learns(self, member, capability, has=True):
         """Waits until this host knows that the member has that capability, or lacks it."""
