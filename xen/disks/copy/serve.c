@@ -18,6 +18,7 @@
 #include "xen/disks/copy/keep.h"
 #include "xen/disks/copy/note.h"
 #include "xen/disks/copy/undo.h"
+#include "xen/disks/kernel/chunks.h"
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/zeros.h"
 
@@ -206,8 +207,12 @@ static bool write_thinly(struct server *s, const struct disk_request *q)
 
     for (size_t at = 0, n; well && at < q->length; at += n) {
         n = zeros_stretch(s->data + at, q->length - at, q->offset + at, &zeros);
-        well = zeros ? zeros_write(s->disk, true, q->offset + at, n, s->scratch)
-                     : file_write_all_at(s->disk, s->data + at, n, q->offset + at);
+        if (zeros)
+            well = zeros_write(s->disk, true, q->offset + at, n, s->scratch);
+        else if (s->whole) /* a guest waits for it, and the cache answers sooner */
+            well = file_write_all_at(s->disk, s->data + at, n, q->offset + at);
+        else
+            well = chunks_write(s->disk, s->data + at, n, q->offset + at);
     }
     return well;
 }
@@ -460,7 +465,7 @@ int nbd_serve(int fd, const struct disk_target *to, struct nbd_watch *watch, cha
                        .to = to,
                        .watch = watch,
                        .undo = undo_open(to->undo_in),
-                       .data = malloc(DISK_IO_MAX),
+                       .data = aligned_alloc(DISK_SECTOR_MAX, DISK_IO_MAX),
                        .scratch = malloc(DISK_IO_MAX)};
     uint64_t sectors = 0;
     int err = s.disk < 0 || disk_target_sectors(to, &sectors) ? VI_ENOTFOUND

@@ -25,6 +25,7 @@
 #include "xen/disks/image/convert.h"
 #include "xen/disks/host/devices.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/kernel/chunks.h"
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/zeros.h"
 
@@ -70,12 +71,6 @@ static int open_image(struct disk_job *j, uint64_t *size)
     return fd < 0 ? said(j, VI_ENOTFOUND, "this host has no such image") : fd;
 }
 
-/* Skips zeros, since the file is full of them. */
-static bool put(int to, const uint8_t *data, size_t len, uint64_t at)
-{
-    return vi_all_zeros(data, len) || file_write_all_at(to, data, len, at);
-}
-
 /* Reports the progress. False: the host's disks are being closed, or the pool is nearly full. */
 static bool go_on(struct disk_job *j, uint64_t written, uint64_t of)
 {
@@ -93,7 +88,7 @@ static bool go_on(struct disk_job *j, uint64_t written, uint64_t of)
 static int copy_bytes(struct disk_job *j, int from, int to, uint64_t size)
 {
     crypto_generichash_state state;
-    uint8_t hash[HV_HASH_SIZE], *data = malloc(CHUNK);
+    uint8_t hash[HV_HASH_SIZE], *data = aligned_alloc(DISK_SECTOR_MAX, CHUNK);
     uint64_t at = 0;
     int err = data ? 0 : VI_ENOMEM;
     crypto_generichash_init(&state, NULL, 0, sizeof hash);
@@ -103,8 +98,9 @@ static int copy_bytes(struct disk_job *j, int from, int to, uint64_t size)
             err = said(j, VI_EIO, "the image can't be read");
         } else {
             crypto_generichash_update(&state, data, n);
-            err = put(to, data, n, at) ? 0
-                                       : said(j, VI_EIO, "the image can't be written to the disk");
+            err = chunks_fill(to, data, n, at)
+                      ? 0
+                      : said(j, VI_EIO, "the image can't be written to the disk");
             at += n;
         }
         if (!err && !go_on(j, at, size))

@@ -7,6 +7,7 @@
 
 #include "peer/base/file.h"
 #include "xen/disks/host/host_set.h"
+#include "xen/disks/kernel/chunks.h"
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/zeros.h"
 #include "xen/disks/store/store_restore.h"
@@ -79,6 +80,9 @@ static bool write_data(struct disk_set_work *w, struct target *t, const struct b
             w, VI_EFULL,
             "the storage for disk %s is nearly full, or fails: name another with `--storage`",
             w->set.disk[r->disk].name);
+    if (t->thin && t->clean == UINT64_MAX)
+        return chunks_fill(t->fd, w->data, r->length, r->offset);
+
     if (!clean_up_to(w, t, r->offset))
         return false;
     if (t->clean < r->offset + r->length)
