@@ -28,7 +28,7 @@ backup {{ backup=0 archive=0 }}
 devices {{ obtain_device_list_from_udev=0 multipath_component_detection=0 filter=["a|^/dev/loop[67]|", "a|/pv.$|",
            "r|.*|"] }}
 END
-for program in lvs lvcreate lvrename lvremove lvchange lvconvert lvextend vgs vgchange vgcreate vgextend dmsetup \
+for program in lvm lvs lvcreate lvrename lvremove lvchange lvconvert lvextend vgs vgchange vgcreate vgextend dmsetup \
         thin_dump thin_repair thin_restore thin_delta; do
     cat >/usr/local/sbin/$program <<END
 #!/bin/sh

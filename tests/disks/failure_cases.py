@@ -193,7 +193,7 @@ def lvcreate_is_left_to_finish():
     stall = f"{dmsetup} suspend {volume} && cat /run/storage && {dmsetup} resume {volume}"
     sh(f"mkfifo /run/storage; sed -i '2i mkdir /run/once && {stall}' /usr/local/sbin/lvcreate")
     assert "has stalled on a" in refused("snap 0 all,x")
-    assert "has stalled on a" in refused("create 0 db,4") and "LVM doesn't list" in ask("space 0")
+    assert "has stalled on a" in refused("create 0 db,4") and ask("space 0").startswith("0 stalled lvcreate")
     ask("create 1 mail,4", "choose 0 web")
 
     sh("echo is back >/run/storage")

@@ -1,5 +1,5 @@
 /* A request of another host's nbd, the kernel's word on a mirror, a table or its statistics, a
- * disk's record, a wish, a line of thin_delta. */
+ * disk's record, a wish, a line of thin_delta or LVM. */
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
@@ -8,6 +8,7 @@
 #include "xen/disks/copy/keep.h"
 #include "xen/disks/snap.h"
 #include "xen/disks/pool/delta.h"
+#include "xen/disks/pool/lvm_parse.h"
 #include "xen/disks/store/record.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -41,6 +42,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     (void)delta_parse(&(struct delta_parser){0}, text, &range);
     if (delta_parse(&(struct delta_parser){128, .in_list = true}, text, &range) >= DELTA_SAME &&
         (!range.sectors || range.first + range.sectors > DISK_SECTORS_MAX))
+        abort();
+    struct lvm_listing listing = {0};
+    lvm_parse_volume(&listing, text, "p");
+    if (listing.group.area_used > listing.group.area_size ||
+        lvm_parse_settings(text).threshold >= 100)
         abort();
     char pool[POOL_NAME];
     if (pool_name_parse(pool, text) && (pool[0] == '-' || strchr(pool, '/') != strrchr(pool, '/')))

@@ -13,7 +13,7 @@ SYSTEM = ["overlay/session/netaddr", "overlay/datapath/", "overlay/bulk/", "over
           "xen/xenstore_list"]
 PURE = ["overlay/datapath/gso", "overlay/datapath/vnet", "overlay/datapath/pmtu", "overlay/datapath/flows", "overlay/datapath/backlog",
         "overlay/datapath/reassembly", "overlay/datapath/health", "overlay/bulk/stream", "overlay/bulk/outbox", "xen/disks/host/blocks",
-        "xen/simulated/model", "xen/disks/store/record", "xen/disks/pool/delta_parse",
+        "xen/simulated/model", "xen/disks/store/record", "xen/disks/pool/delta_parse", "xen/disks/pool/lvm_parse",
         "xen/shared/mark", "xen/disks/copy/wire", "xen/disks/copy/damage", "xen/libxl/guest_memory", "xen/libxl/kept_disks",
         "peer/common/operation/", "peer/client/commands/guest/verdict."]
 

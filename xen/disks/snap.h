@@ -26,6 +26,9 @@ struct disk_snap {
 #define SNAP_PARTS     256 /* disks of one order */
 #define SNAP_SESSION_S 120 /* for which a host waits for the next step, unless it is frozen */
 
+/* A guest's requests wait no longer for a snapshot. Linux gives a SCSI, ATA or NVMe disk 30 s. */
+#define SNAP_WAIT_MOST_S 25
+
 /* The first four take a snapshot, in this order. */
 enum snap_step {
     SNAP_PREPARE, /* checks the disks, and makes space */

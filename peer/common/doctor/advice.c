@@ -77,8 +77,11 @@ static const struct advice all[] = {
      "has there.",
      NULL},
     {"pool", false,
-     "New disks may be refused. In a pool that is full or has failed, guests' writes fail.",
-     "Run the command that the warning names. `violin disk list` shows what the pool has.", NULL},
+     "New disks and snapshots may be refused. In a pool that is full or has failed, guests' writes "
+     "fail.",
+     "Do what the warning says, and never kill a command of LVM. `violin disk list` shows what the "
+     "pool has.",
+     NULL},
     {"watchdog", false, "If this host hangs for longer than that, a guest may run twice.",
      "Set `watchdog = \"yes\"`, leave one of dom0's two Xen watchdog timers to Violin, and use "
      "`systemctl restart violin`.",

@@ -266,7 +266,8 @@ static void check_pool(const struct doctor_facts *f, struct findings *out)
     if (f->has_lvm && !f->has_pool)
         out->note[out->n_notes++] =
             "Clones and snapshots need a pool: use `lvcreate -T -Zy -c 64k -l 90%FREE "
-            "GROUP/violin` with a group that `vgs` lists, and set `disk-pool` to GROUP/violin";
+            "GROUP/violin` with a group that `vgs` lists, and set `disk-pool` to GROUP/violin. "
+            "Above 15 TiB, leave out `-c 64k`";
     else if (f->has_pool && !f->has_thin_delta)
         out->note[out->n_notes++] =
             "Without thin_delta, each copy reads its whole disk: install thin-provisioning-tools";

@@ -234,7 +234,18 @@ const struct codec link_disks_listed = CODEC(link_disks_listed, CODEC_UNBOUNDED,
     F_ANY(link_disks_listed, space.pool.metadata_used),
     F_ANY(link_disks_listed, space.pool.reserved),
     F_ANY(link_disks_listed, space.pool.capacity),
-    F_ANY(link_disks_listed, space.pool.limit)));
+    F_ANY(link_disks_listed, space.pool.limit),
+    F_OPTIONAL(
+        F_ANY(link_disks_listed, space.pool.group.area_size),
+        F_ANY(link_disks_listed, space.pool.group.area_used),
+        F_ANY(link_disks_listed, space.pool.group.missing_drives),
+        F_ANY(link_disks_listed, space.pool.group.inactive),
+        F_UINT(link_disks_listed, space.pool.group.threshold, 100),
+        F_BOOL(link_disks_listed, space.pool.pinned),
+        F_ANY(link_disks_listed, space.pool.snapshot_ms),
+        F_TEXT(link_disks_listed, space.pool.renamed),
+        F_TEXT(link_disks_listed, space.pool.complaint),
+        F_TEXT(link_disks_listed, space.pool.stalled))));
 
 const struct codec link_progress = CODEC(link_progress, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(link_progress, id),

@@ -264,11 +264,13 @@ void disks_write_pool(const struct daemon *d, struct vi_writer *w)
         return;
     put_map(w, "pool");
     put_text(w, "name", b->name);
-    put_text(w, "state", pool_health_name(b->health));
+    put_text(w, "state", pool_state_name(b));
     put_uint(w, "size", b->size * DISK_SECTOR);
     put_uint(w, "used", b->used * DISK_SECTOR);
     put_uint(w, "metadata_size", b->metadata_size * DISK_SECTOR);
     put_uint(w, "metadata_used", b->metadata_used * DISK_SECTOR);
+    put_uint(w, "group_metadata_size", b->group.area_size * DISK_SECTOR);
+    put_uint(w, "group_metadata_used", b->group.area_used * DISK_SECTOR);
     put_uint(w, "reserved", b->reserved * DISK_SECTOR);
     put_uint(w, "limit", b->limit * DISK_SECTOR);
     vi_close(w);

@@ -168,7 +168,8 @@ static bool mark_theirs(struct history *h)
     }
 }
 
-/* What has changed at both hosts was probably mirrored, so all of it is worth comparing. */
+/* What has changed at both hosts was probably mirrored, so all of it is worth comparing. So is a
+ * disk whose changes aren't known: what is written again is no longer shared with the base. */
 static int begin_stage(struct history *h, const struct history_pin *to, struct copier *copier,
                        struct relay *relay, char *why, size_t cap)
 {
@@ -177,10 +178,12 @@ static int begin_stage(struct history *h, const struct history_pin *to, struct c
     if (sender_error(h->sender, why, cap))
         return VI_EIO;
 
-    h->from.history->changes(h->from.arg, &h->base, to, mark, h);
+    bool known = h->from.history->changes(h->from.arg, &h->base, to, mark, h);
     count_step(h);
-    return both ? copier_resume(copier, h->sender, relay, why, cap)
-                : copier_begin(copier, h->sender, relay, DISK_MARKED_DIFFERS, why, cap);
+
+    bool mostly_equal = both || (!known && h->base.fd >= 0);
+    return mostly_equal ? copier_resume(copier, h->sender, relay, why, cap)
+                        : copier_begin(copier, h->sender, relay, DISK_MARKED_DIFFERS, why, cap);
 }
 
 /* Violin's own snapshot must not keep the pool's last space from the guests. */

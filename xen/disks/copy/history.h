@@ -50,8 +50,8 @@ struct history_store {
     /* Leaves an operator's alone. */
     void (*drop)(void *arg, const struct vi_id *id);
     /* Visits all in which `now` may differ from `base`, and maybe sectors behind the disk's end.
-     * now: NULL for the copy itself. */
-    void (*changes)(void *arg, const struct history_pin *base, const struct history_pin *now,
+     * now: NULL for the copy itself. False: that isn't known, so all was visited. */
+    bool (*changes)(void *arg, const struct history_pin *base, const struct history_pin *now,
                     delta_visitor *visit, void *visited);
 };
 

@@ -31,7 +31,7 @@ static int find_changes(struct marks *changed, const struct disk_target *to,
     if (since->sectors && to->history->pin(to->arg, &base, why, sizeof why))
         mark(changed, (struct disk_range){0, to->sectors});
     else
-        to->history->changes(to->arg, &base, NULL, mark, changed);
+        (void)to->history->changes(to->arg, &base, NULL, mark, changed);
     if (base.fd >= 0)
         close(base.fd);
     return 0;

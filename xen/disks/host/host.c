@@ -57,12 +57,32 @@ static void put_finished(struct disk_job *j)
     h->finished_last = &j->next;
 }
 
+void disk_job_finish(struct disk_job *j)
+{
+    struct disk_host *h = j->host;
+
+    pthread_mutex_lock(&h->lock);
+    put_finished(j);
+    pthread_mutex_unlock(&h->lock);
+    uv_async_send(&h->wake);
+}
+
+struct disk_job *disk_job_dequeue(struct disk_host *h, struct disk_job **place)
+{
+    struct disk_job *j = *place;
+
+    if (j && !(*place = j->next))
+        h->queue_last = place;
+    return j;
+}
+
 void disk_job_submit(struct disk_job *j, void (*work)(struct disk_job *),
                      void (*after)(struct disk_job *))
 {
     struct disk_host *h = j->host;
     j->work = work;
     j->after = after;
+    j->submitted = vi_clock_boottime();
     pthread_mutex_lock(&h->lock);
     if (h->ended) {
         j->err = VI_ECANCELED;
@@ -126,14 +146,10 @@ void disk_job_done(struct disk_job *j)
 
 void disk_job_later(struct disk_job *j, int err, const char *why)
 {
-    struct disk_host *h = j->host;
     j->err = err;
     j->after = NULL;
     snprintf(j->why, sizeof j->why, "%s", why);
-    pthread_mutex_lock(&h->lock);
-    put_finished(j);
-    pthread_mutex_unlock(&h->lock);
-    uv_async_send(&h->wake);
+    disk_job_finish(j);
 }
 
 /* ---- the store's thread */
@@ -160,72 +176,112 @@ static bool wants_device(const struct disk_host *h, const struct disk_record *r)
 }
 
 /* A known device isn't looked up again, until disk_host_lost_device(). */
+static void look_at(struct disk_host *h, const struct disk_record *r, const struct disk_seen *was,
+                    struct disk_seen *is)
+{
+    char below[DISK_PATH], why[DISK_WHY] = "";
+
+    *is = (struct disk_seen){.record = *r};
+    if (!r->below[0])
+        is->volume = disk_store_outside(h->store, r);
+    if (disk_has_device(r) && h->devices->are_blocks)
+        memcpy(is->device, was->device, DISK_PATH);
+    if (!is->device[0] && wants_device(h, r) &&
+        disk_store_device(h->store, &r->id, is->device, below, why, sizeof why)) {
+        vi_log(VI_LOG_WARN, "disk", "%s has no device: %s", r->name, why);
+        is->device[0] = '\0';
+    }
+}
+
+/* Call it with the lock. */
+static void keep_use(const struct disk_seen *was, struct disk_seen *is)
+{
+    if (is->device[0])
+        is->use = was->use;
+    is->use.copied = was->use.copied;
+    is->use.news = was->use.news;
+}
+
+/* Other disks may be half changed, and must get no device. */
+static void look_at_passer(struct disk_host *h)
+{
+    const struct disk_record *r = disk_store_find(h->store, &h->turns.passer);
+    struct disk_seen is;
+
+    for (struct disk_seen *was = h->seen; r && was < h->seen + h->n_seen; was++) {
+        if (!vi_id_equal(&was->record.id, &r->id))
+            continue;
+        look_at(h, r, was, &is);
+
+        pthread_mutex_lock(&h->lock);
+        keep_use(was, &is);
+        *was = is;
+        pthread_mutex_unlock(&h->lock);
+    }
+}
+
 void disk_host_look(struct disk_host *h)
 {
     unsigned n = disk_store_count(h->store);
 
+    if (h->turns.passing) {
+        look_at_passer(h);
+        return;
+    }
     for (unsigned i = 0; i < n; i++) {
         const struct disk_record *r = disk_store_at(h->store, i);
-        char *device = h->next[i].device, below[DISK_PATH], why[DISK_WHY] = "";
-
-        h->next[i] = (struct disk_seen){.record = *r};
-        if (!r->below[0])
-            h->next[i].volume = disk_store_outside(h->store, r);
-        if (disk_has_device(r) && h->devices->are_blocks)
-            memcpy(device, seen_before(h, i, &r->id)->device, DISK_PATH);
-        if (!device[0] && wants_device(h, r) &&
-            disk_store_device(h->store, &r->id, device, below, why, sizeof why)) {
-            vi_log(VI_LOG_WARN, "disk", "%s has no device: %s", r->name, why);
-            device[0] = '\0';
-        }
+        look_at(h, r, seen_before(h, i, &r->id), &h->next[i]);
     }
 
     pthread_mutex_lock(&h->lock);
-    for (unsigned i = 0; i < n; i++) {
-        const struct disk_seen *was = seen_before(h, i, &h->next[i].record.id);
-        if (h->next[i].device[0])
-            h->next[i].use = was->use;
-        h->next[i].use.copied = was->use.copied;
-        h->next[i].use.news = was->use.news;
-    }
+    for (unsigned i = 0; i < n; i++)
+        keep_use(seen_before(h, i, &h->next[i].record.id), &h->next[i]);
     memcpy(h->seen, h->next, n * sizeof h->seen[0]);
     h->n_seen = n;
     pthread_mutex_unlock(&h->lock);
 }
 
+/* False: the thread must end, and has canceled all jobs. */
+static bool await_job(struct disk_host *h)
+{
+    pthread_mutex_lock(&h->lock);
+    while (!h->queue && !h->end)
+        pthread_cond_wait(&h->work, &h->lock);
+
+    for (struct disk_job *j; h->end && (j = disk_job_dequeue(h, &h->queue));) {
+        j->err = VI_ECANCELED;
+        put_finished(j);
+    }
+    bool ends = h->ended = h->end;
+    pthread_mutex_unlock(&h->lock);
+    return !ends;
+}
+
+/* A job stays in the queue until this thread has the store, so that it can pass another holder. */
+static void run_next_job(struct disk_host *h)
+{
+    disk_turn_begin(h, NULL);
+    pthread_mutex_lock(&h->lock);
+    struct disk_job *j = disk_job_dequeue(h, &h->queue);
+    const struct pool_setting pool = h->pool;
+    pthread_mutex_unlock(&h->lock);
+
+    if (j) {
+        h->turns.job = j;
+        disk_store_set_pool(h->store, &pool);
+        j->work(j);
+        disk_host_look(h);
+        disk_job_finish(j); /* before a later job can pass the next holder */
+    }
+    disk_turn_end(h);
+}
+
 static void *run_store(void *arg)
 {
     struct disk_host *h = arg;
-    struct disk_job *j;
-    bool end;
-    for (;;) {
-        pthread_mutex_lock(&h->lock);
-        while (!h->queue && !h->end)
-            pthread_cond_wait(&h->work, &h->lock);
-        j = h->queue;
-        end = h->end;
-        const struct pool_setting pool = h->pool;
-        if (j && !(h->queue = j->next))
-            h->queue_last = &h->queue;
-        if (!j)
-            h->ended = true;
-        pthread_mutex_unlock(&h->lock);
-        if (!j)
-            break;
-        if (end) {
-            j->err = VI_ECANCELED;
-        } else {
-            pthread_mutex_lock(&h->store_lock);
-            disk_store_set_pool(h->store, &pool);
-            j->work(j);
-            disk_host_look(h);
-            pthread_mutex_unlock(&h->store_lock);
-        }
-        pthread_mutex_lock(&h->lock);
-        put_finished(j);
-        pthread_mutex_unlock(&h->lock);
-        uv_async_send(&h->wake);
-    }
+
+    while (await_job(h))
+        run_next_job(h);
     uv_async_send(&h->wake);
     return NULL;
 }
@@ -244,10 +300,10 @@ int disk_host_set_sector_size(struct disk_host *h, const struct vi_id *by, const
                               unsigned size, char *why, size_t cap)
 {
     int err;
-    pthread_mutex_lock(&h->store_lock);
+    (void)disk_turn_join(h, id, 0);
     err = disk_store_set_sector_size(h->store, by, id, size, why, cap);
     disk_host_lost_device(h, id);
-    pthread_mutex_unlock(&h->store_lock);
+    disk_turn_end(h);
     return err;
 }
 
@@ -359,6 +415,7 @@ static void own_work(struct disk_job *j)
 
 static void own_go(struct disk_job *j)
 {
+    j->passes = PASSES_AT_ONCE;
     disk_job_submit(j, own_work, settled);
 }
 
@@ -370,6 +427,7 @@ static void retire_work(struct disk_job *j)
 
 static void retire_go(struct disk_job *j)
 {
+    j->passes = PASSES_UNLESS_AT_HOME;
     disk_job_submit(j, retire_work, settled);
 }
 
@@ -431,6 +489,7 @@ static void handle_closed(uv_handle_t *handle)
     pthread_mutex_destroy(&h->lock);
     pthread_mutex_destroy(&h->images_lock);
     pthread_mutex_destroy(&h->store_lock);
+    pthread_mutex_destroy(&h->turns.lock);
     pthread_cond_destroy(&h->work);
     pthread_cond_destroy(&h->kept);
     free(h);
@@ -645,6 +704,7 @@ struct disks *disk_host_open(uv_loop_t *loop, const struct disk_host_config *cfg
     pthread_mutex_init(&h->lock, NULL);
     pthread_mutex_init(&h->images_lock, NULL);
     pthread_mutex_init(&h->store_lock, NULL);
+    pthread_mutex_init(&h->turns.lock, NULL);
     pthread_cond_init(&h->work, NULL);
     pthread_cond_init(&h->kept, NULL);
     if (take_config(h, cfg, why, cap) || !(h->store = disk_store_open(h->folder, why, cap)))

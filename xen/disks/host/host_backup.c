@@ -5,7 +5,7 @@
  * the last record is sent.
  *
  * A room is a disk that is never committed, so the next agent removes one that this one leaves.
- * Disks in the pool need none, if that has space for thin snapshots. */
+ * Disks in the pool need none, if that has space for thin snapshots and LVM makes them. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -14,8 +14,10 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "peer/base/log.h"
 #include "xen/disks/host/devices.h"
 #include "xen/disks/kernel/pool.h"
+#include "xen/disks/kernel/stalled.h"
 #include "xen/disks/kernel/zeros.h"
 #include "xen/disks/pool/delta.h"
 #include "xen/disks/store/store_history.h"
@@ -124,6 +126,7 @@ static bool look_up(struct disk_set_work *w, unsigned i)
     if (err)
         return fail_disk(w, i, err, why);
 
+    k->at = disk_store_outside(h->store, r);
     k->sector_size = disk_store_sector_size(h->store, r);
     k->snapshot.sectors = r->sectors;
     k->snapshot.holds = k->mirrored;
@@ -134,23 +137,62 @@ static bool look_up(struct disk_set_work *w, unsigned i)
     return !err || fail_disk(w, i, err, why);
 }
 
-static void prepare(struct disk_job *j)
+static void open_snapshots(struct disk_set_work *w)
 {
-    struct disk_set_work *w = j->set;
-    uint64_t available = disk_store_room(j->host->store);
+    struct disk_host *h = w->job->host;
+    uint64_t available = disk_store_room(h->store);
     char why[DISK_WHY] = "";
 
-    w->thin = backup_thin_fits(w);
-    for (unsigned i = 0; i < w->set.n && !j->err && look_up(w, i); i++) {
-        if (w->thin)
-            continue;
-        if (!make_room(w, i, available))
-            return;
+    for (unsigned i = 0; i < w->set.n && !w->job->err && make_room(w, i, available); i++) {
         w->saving[i].begun = true;
-        int err = j->host->devices->open_snapshot(&w->saving[i].snapshot, why, sizeof why);
+        int err = h->devices->open_snapshot(&w->saving[i].snapshot, why, sizeof why);
         if (err)
             fail_disk(w, i, err, why);
     }
+}
+
+static void prepare(struct disk_job *j)
+{
+    struct disk_set_work *w = j->set;
+
+    w->thin = backup_thin_fits(w);
+    for (unsigned i = 0; i < w->set.n && !j->err; i++)
+        (void)look_up(w, i);
+    if (!w->thin)
+        open_snapshots(w);
+}
+
+/* ---- taking the snapshots */
+
+/* The device mapper's snapshots need nothing of LVM. The disks may have changed since prepare(). */
+static bool do_without_lvm(struct disk_set_work *w)
+{
+    struct disk_host *h = w->job->host;
+
+    disk_turn_begin(h, w->job);
+    backup_thin_end(w);
+    w->thin = false;
+    for (unsigned i = 0; i < w->set.n && !w->job->err; i++)
+        (void)look_up(w, i);
+    open_snapshots(w);
+    disk_host_look(h);
+    disk_turn_end(h);
+    return !w->job->err;
+}
+
+static bool take_snapshots(struct disk_set_work *w)
+{
+    char why[DISK_WHY];
+    int err = w->thin ? backup_thin_take(w, why, sizeof why) : 0;
+
+    if (err && stalled_in(w->saving[0].at.path, NULL, 0)) /* it may have suspended this volume */
+        return disk_set_fail(w, err, "%s", why);
+    if (err) {
+        vi_log(VI_LOG_WARN, "disk", "a backup does without thin snapshots: %s", why);
+        if (!do_without_lvm(w))
+            return false;
+    }
+    return w->thin || w->job->host->devices->take_apart(w);
 }
 
 /* ---- reading */
@@ -217,7 +259,7 @@ static void end_snapshots(struct disk_set_work *w)
             close(k->memory);
     }
 
-    pthread_mutex_lock(&h->store_lock);
+    disk_turn_begin(h, w->job);
     if (w->thin)
         backup_thin_end(w);
     for (; w->n_made; w->n_made--)
@@ -227,7 +269,7 @@ static void end_snapshots(struct disk_set_work *w)
         if (w->saving[i].own_device && !disk_store_release(h->store, id, why, sizeof why))
             disk_host_lost_device(h, id);
     }
-    pthread_mutex_unlock(&h->store_lock);
+    disk_turn_end(h);
     w->let_go = true;
 }
 
@@ -257,7 +299,7 @@ struct map {
     unsigned disk;
     uint64_t size, grain; /* bytes */
     uint8_t *bits;
-    uint8_t *mapped; /* which of them a thin snapshot has at all; NULL: not known */
+    uint8_t *mapped; /* which of them a thin volume has at all; NULL: not known */
 };
 
 static bool has_data(const struct map *m, uint64_t at)
@@ -279,16 +321,21 @@ static void note_mapped(void *map, struct disk_range r)
         m->mapped[grain / 8] |= (uint8_t)(1U << grain % 8);
 }
 
+/* A thin disk itself maps at least what it did at the instant: see skip_hole(). */
 static void find_mapped(const struct disk_set_work *w, struct map *m)
 {
-    const struct delta d = {.volume = w->saving[m->disk].snapshot.room,
+    const struct disk_saving *k = &w->saving[m->disk];
+    const struct delta d = {.volume = w->thin ? k->snapshot.room : k->at.path,
                             .folder = w->job->host->folder,
                             .socket = w->fd,
                             .visit = note_mapped,
                             .arg = m};
     char why[DISK_WHY];
+    uint64_t sectors;
 
-    m->mapped = w->thin && delta_is_installed() ? calloc(BACKUP_GRAINS_MAX / 8, 1) : NULL;
+    bool can_tell =
+        !stalled_in(d.volume, NULL, 0) && pool_mapped(d.volume, &sectors) && delta_is_installed();
+    m->mapped = can_tell ? calloc(BACKUP_GRAINS_MAX / 8, 1) : NULL;
     if (m->mapped && delta_find(&d, why, sizeof why))
         note_mapped(m, (struct disk_range){0, m->size / DISK_SECTOR});
 }
@@ -377,7 +424,7 @@ static void check_users(struct disk_set_work *w)
 static void run(struct disk_job *j)
 {
     struct disk_set_work *w = j->set;
-    bool well = !j->err && (w->thin ? backup_thin_take(w) : j->host->devices->take_apart(w));
+    bool well = !j->err && take_snapshots(w);
 
     for (unsigned i = 0; i < w->set.n && well; i++)
         well = send_disk(w, i);

@@ -37,30 +37,30 @@ static int take_one(struct disk_set_work *w, unsigned i, char *why, size_t cap)
 }
 
 /* LVM itself takes a single volume at one instant. */
-bool backup_thin_take(struct disk_set_work *w)
+int backup_thin_take(struct disk_set_work *w, char *why, size_t cap)
 {
     struct disk_host *h = w->job->host;
-    char devices[BACKUP_DISKS_MAX][DISK_NAME], why[DISK_WHY];
+    char devices[BACKUP_DISKS_MAX][DISK_NAME];
     struct freeze f = {.devices = devices, .n = w->set.n};
     bool several = w->set.n > 1;
 
     for (unsigned i = 0; i < w->set.n; i++)
         memcpy(devices[i], w->saving[i].snapshot.device, DISK_NAME);
-    pthread_mutex_lock(&h->store_lock);
-    int err = disk_snaps_prepare(h->store, w->drafts, w->set.n, why, sizeof why);
-    pthread_mutex_unlock(&h->store_lock);
+    disk_turn_begin(h, w->job);
+    int err = disk_snaps_prepare(h->store, w->drafts, w->set.n, why, cap);
+    disk_turn_end(h);
     if (!err && several)
-        err = freeze_begin(&f, why, sizeof why);
+        err = freeze_begin(&f, why, cap);
 
-    pthread_mutex_lock(&h->store_lock);
+    disk_turn_begin(h, w->job);
     if (!err && !disk_history_has_space(h->store, w->drafts, w->set.n))
-        err = vi_fail(VI_EAGAIN, why, sizeof why, "its snapshots' space was just taken: try again");
+        err = vi_fail(VI_EAGAIN, why, cap, "its snapshots' space was just taken: try again");
     for (unsigned i = 0; i < w->set.n && !err; i++)
-        if (!(err = take_one(w, i, why, sizeof why)) && several && !freeze_thaw_next(&f))
-            err = vi_fail(VI_EAGAIN, why, sizeof why, "its disks went on too early: try again");
+        if (!(err = take_one(w, i, why, cap)) && several && !freeze_thaw_next(&f))
+            err = vi_fail(VI_EAGAIN, why, cap, "its disks went on too early: try again");
     freeze_end(&f);
-    pthread_mutex_unlock(&h->store_lock);
-    return !err || disk_set_fail(w, err, "%s", why);
+    disk_turn_end(h);
+    return err;
 }
 
 void backup_thin_end(struct disk_set_work *w)

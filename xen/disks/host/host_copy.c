@@ -738,6 +738,7 @@ int disk_way_complete(struct disks *s, const struct vi_id *handover, const struc
     struct disk_way *w;
     if (!j)
         return err;
+    j->passes = PASSES_AT_ONCE;
     w = of_handover(j->host, handover, id, true);
     if (!w) {
         disk_job_submit(j, is_owned, NULL);

@@ -246,7 +246,7 @@ static void follow_size(struct disk_host *h, const struct disk_record *is,
 {
     char why[DISK_WHY];
 
-    if (is->sectors == found->sectors)
+    if (is->sectors == found->sectors || h->turns.passing)
         return;
     (void)disk_store_note(h->store, found, why, sizeof why);
     disk_host_lost_device(h, &is->id);

@@ -1,20 +1,23 @@
 /* Gives the thread of a mirror or a serve the snapshots of its copy. See struct history_store. */
 #include <fcntl.h>
+#include <sys/param.h>
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/host/host_internal.h"
 #include "xen/disks/store/store_history.h"
 
+#define SHORT_TAIL ((16 << 20) / DISK_SECTOR) /* is read sooner than thin_delta has answered */
+
 static struct disk_store *lock(const struct disk_way *w)
 {
-    pthread_mutex_lock(&w->host->store_lock);
+    disk_turn_begin_for(w->host, &w->id);
     return w->host->store;
 }
 
 static void unlock(const struct disk_way *w)
 {
-    pthread_mutex_unlock(&w->host->store_lock);
+    disk_turn_end(w->host);
 }
 
 /* The other host has no say about other disks. */
@@ -89,20 +92,43 @@ static void drop(void *way, const struct vi_id *id)
     unlock(w);
 }
 
-/* A volume may be larger than its snapshot, and nothing is known of the rest. */
+struct tail {
+    const struct delta *of;
+    uint64_t first;
+};
+
+static void visit_in_tail(void *tail, struct disk_range r)
+{
+    const struct tail *t = tail;
+    uint64_t first = MAX(r.first, t->first), end = r.first + r.sectors;
+
+    if (first < end)
+        t->of->visit(t->of->arg, (struct disk_range){first, end - first});
+}
+
+/* A volume may be larger than its snapshot, which goes on with zeros. The volume is known to do so
+ * only where nothing is mapped. */
 static void visit_tail(const struct delta *d, const struct history_pin *of)
 {
+    char why[DISK_WHY];
     uint64_t end;
 
     if (!of || of->fd < 0)
         return;
     if (disk_sectors(of->path, &end))
         end = DISK_SECTORS_MAX;
-    if (end > of->snap.sectors)
-        d->visit(d->arg, (struct disk_range){of->snap.sectors, end - of->snap.sectors});
+
+    struct tail tail = {d, of->snap.sectors};
+    const struct delta mapped = {.volume = of->path,
+                                 .folder = d->folder,
+                                 .socket = d->socket,
+                                 .visit = visit_in_tail,
+                                 .arg = &tail};
+    if (end <= tail.first + SHORT_TAIL || delta_find(&mapped, why, sizeof why))
+        visit_in_tail(&tail, (struct disk_range){0, end});
 }
 
-static void changes(void *way, const struct history_pin *base, const struct history_pin *now,
+static bool changes(void *way, const struct history_pin *base, const struct history_pin *now,
                     delta_visitor *visit, void *visited)
 {
     const struct disk_way *w = way;
@@ -117,10 +143,11 @@ static void changes(void *way, const struct history_pin *base, const struct hist
     if (!w->thin || delta_find(&d, why, sizeof why)) {
         vi_log(VI_LOG_INFO, "disk", "all of %s is read: %s", w->name, why);
         visit(visited, (struct disk_range){0, w->sectors});
-        return;
+        return false;
     }
     visit_tail(&d, base);
     visit_tail(&d, now);
+    return true;
 }
 
 static const struct history_store store = {list, pin, confirm, fits, take, drop, changes};

@@ -1,7 +1,7 @@
 /* Shared by the files of disk_host. There are three kinds of threads. The loop's thread runs all
  * functions that are called from outside, and all callbacks. The store's thread carries out the
- * operations on the store, one after another. Each copy, and each image that is being written to a
- * disk, has a thread of its own that may take as long as it needs. */
+ * operations on the store, one after another (but see host_turns.h). Each copy, and each image that
+ * is being written to a disk, has a thread of its own that may take as long as it needs. */
 #ifndef XEN_DISK_HOST_INTERNAL_H
 #define XEN_DISK_HOST_INTERNAL_H
 
@@ -9,6 +9,7 @@
 
 #include "xen/disks/host/host.h"
 #include "xen/disks/host/host_keep.h"
+#include "xen/disks/host/host_turns.h"
 #include "xen/disks/store/store_pool.h"
 #include "xen/images.h"
 
@@ -24,6 +25,8 @@ struct disk_job {
     void (*after)(struct disk_job *j); /* then runs in the loop's thread; NULL: disk_job_done() */
     /* for a job that waits until a copy has ended: what it does then */
     void (*go)(struct disk_job *j);
+    enum disk_passing passes; /* set it before disk_job_submit() */
+    vi_time submitted;
     hv_done *done;
     disks_list_done *list_done;
     disks_progress *progress;
@@ -161,6 +164,9 @@ struct disk_host {
     pthread_mutex_t images_lock;
     struct disk_store *store;   /* used by the store's thread, and by disk_host_set_sector_size() */
     pthread_mutex_t store_lock; /* whoever uses the store, or writes `seen`, holds it */
+    struct disk_turns turns;
+    struct disk_space space; /* of the latest list; it belongs to the store */
+    unsigned n_upkeeps;      /* jobs that go before lists */
     struct disk_way *ways;
     struct disk_ailing *ailing;
     struct disk_set_work *sets;
@@ -194,6 +200,10 @@ void disk_job_submit(struct disk_job *j, void (*work)(struct disk_job *),
                      void (*after)(struct disk_job *)); /* runs work in the store's thread */
 void disk_job_apart(struct disk_job *j, void (*work)(struct disk_job *),
                     void (*after)(struct disk_job *)); /* runs work in a thread of its own */
+/* Takes the job at this place out of the queue, if there is one. Call it with the lock. */
+struct disk_job *disk_job_dequeue(struct disk_host *h, struct disk_job **place);
+/* Hands a job whose work is done to the loop. */
+void disk_job_finish(struct disk_job *j);
 /* Answers the job and frees it. Call it from the loop, but not inside a call from outside. */
 void disk_job_done(struct disk_job *j);
 void disk_job_later(struct disk_job *j, int err,
@@ -331,6 +341,7 @@ int disk_snapshot(struct disks *s, const struct snap_order *order, hv_done *done
 int disk_snapshots(struct disks *s, disks_snaps_done *done, void *arg);
 /* Has it a snapshot that is taken, but that a copy which begins now wouldn't find? */
 bool disk_awaits_commit(const struct disk_host *h, const struct vi_id *id);
+bool disk_snaps_concern(const struct snap_session *s, const struct vi_id *disk);
 bool disk_rolls_back(struct disk_host *h, const struct vi_id *id);
 /* Ends the sessions that have waited too long, or all idle ones when the host closes. */
 void disk_snaps_expire(struct disk_host *h);

@@ -70,13 +70,13 @@ bool keep_answer(void *way, const struct keep_question *q)
     snap.disk = w->id;
     snap.by = w->handover;
 
-    pthread_mutex_lock(&w->host->store_lock);
+    disk_turn_begin_for(w->host, &w->id);
     switch (q->verb) {
     case KEEP_DRAFT: yes = take_draft(w, &snap); break;
     case KEEP_ONE: yes = keep_one(w, &snap, q->draft_counts); break;
     case KEEP_NO_MORE: yes = keep_no_more(w, q->draft_counts); break;
     }
-    pthread_mutex_unlock(&w->host->store_lock);
+    disk_turn_end(w->host);
     return yes;
 }
 

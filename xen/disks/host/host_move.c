@@ -50,12 +50,12 @@ int disk_way_copy_and_switch(struct disk_way *w, struct pool_move *m, char *why,
     if (disk_thread(&thread, serve, &s))
         return vi_fail(VI_ENOMEM, why, cap, "the agent has no thread left");
 
-    pthread_mutex_unlock(&h->store_lock);
+    disk_turn_end(h);
     int err = disk_copy_begin(w->copy, -1, why, cap);
     while (!err && state != DISK_COPY_WHOLE)
         err = disk_copy_step(w->copy, &state, why, cap);
     disk_drop_cache(s.volume.path); /* writes most of it out before the guest has to wait */
-    pthread_mutex_lock(&h->store_lock);
+    disk_turn_begin_for(h, &w->id);
 
     if (err || (err = disk_copy_finish(w->copy, why, cap)))
         shutdown(w->fd, SHUT_RDWR);
@@ -81,7 +81,7 @@ void *disk_way_run_move(void *way)
     struct pool_move m;
 
     disk_host_entries(h, &entries);
-    pthread_mutex_lock(&h->store_lock);
+    disk_turn_begin_for(h, &w->id);
     int err = disk_store_begin_move(
         h->store, &m, &w->id, w->forced ? DISK_PROPERTIES : entries.declared, named, sizeof named);
     if (!err) {
@@ -90,7 +90,7 @@ void *disk_way_run_move(void *way)
         disk_store_end_move(h->store, &m);
         disk_host_look(h);
     }
-    pthread_mutex_unlock(&h->store_lock);
+    disk_turn_end(h);
 
     disk_way_tell_end(w, err, err ? named : "");
     return NULL;

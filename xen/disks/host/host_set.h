@@ -12,11 +12,12 @@ struct disk_saving {
     struct snapshot snapshot; /* of plain files: protected by the work's `plain` */
     char name[DISK_NAME];
     unsigned sector_size;
-    int file;        /* its raw file, whose holes need not be read; -1: it has none */
-    int memory;      /* the snapshot's room, if the folder is too full for it; else -1 */
-    bool mirrored;   /* to a standby */
-    bool begun;      /* the snapshot must be ended */
-    bool own_device; /* the guest's device was made only for the backup */
+    struct disk_place at; /* its volume or file, unless that is in the folder */
+    int file;             /* its raw file, whose holes need not be read; -1: it has none */
+    int memory;           /* the snapshot's room, if the folder is too full for it; else -1 */
+    bool mirrored;        /* to a standby */
+    bool begun;           /* the snapshot must be ended */
+    bool own_device;      /* the guest's device was made only for the backup */
 };
 
 struct disk_set_work {
@@ -60,7 +61,7 @@ bool disk_set_agent_stays(struct disk_set_work *w);
 /* host_backup_thin.c. Only take is called without store_lock. */
 
 bool backup_thin_fits(struct disk_set_work *w);
-bool backup_thin_take(struct disk_set_work *w);
+int backup_thin_take(struct disk_set_work *w, char *why, size_t cap);
 void backup_thin_end(struct disk_set_work *w);
 
 #endif

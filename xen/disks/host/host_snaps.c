@@ -31,12 +31,19 @@ struct snap_session {
     struct snap_draft drafts[];
 };
 
+bool disk_snaps_concern(const struct snap_session *s, const struct vi_id *disk)
+{
+    for (unsigned i = 0; i < s->order.n; i++)
+        if (vi_id_equal(&s->order.part[i].disk, disk))
+            return true;
+    return false;
+}
+
 static const struct snap_session *stopper_of(const struct disk_host *h, const struct vi_id *disk)
 {
     for (const struct snap_session *s = h->snaps; s; s = s->next)
-        for (unsigned i = 0; s->stopped && i < s->order.n; i++)
-            if (vi_id_equal(&s->order.part[i].disk, disk))
-                return s;
+        if (s->stopped && disk_snaps_concern(s, disk))
+            return s;
     return NULL;
 }
 
@@ -127,6 +134,16 @@ static void freeze_work(struct disk_job *j)
         j->err = freeze_begin(&s->freeze, j->why, DISK_WHY);
 }
 
+static int say_went_on(struct snap_session *s, unsigned taken)
+{
+    if (!s->freeze.watchdog || vi_clock_boottime() < s->freeze.until)
+        return vi_fail(VI_ETIMEDOUT, s->why, DISK_WHY, WENT_ON);
+    return vi_fail(VI_ETIMEDOUT, s->why, DISK_WHY,
+                   "the guests had to go on after %d s, when LVM had taken %u of %u snapshots: "
+                   "stop them first, spread them over more hosts, or use `violin guest snapshot`",
+                   SNAP_WAIT_MOST_S, taken, s->order.n);
+}
+
 /* All disks were frozen at one instant, so each may go on as soon as it has its snapshot. */
 static void take_work(struct disk_job *j)
 {
@@ -139,7 +156,7 @@ static void take_work(struct disk_job *j)
             keep_draft(j->host, &d->snap);
         if (!s->err && ((s->freeze.watchdog && !freeze_thaw_next(&s->freeze)) ||
                         disk_store_find(store, &d->snap.disk)->sectors != d->snap.sectors))
-            s->err = vi_fail(VI_ETIMEDOUT, s->why, DISK_WHY, WENT_ON);
+            s->err = say_went_on(s, (unsigned)(d - s->drafts));
     }
     freeze_end(&s->freeze);
 
@@ -440,6 +457,7 @@ int disk_snapshots(struct disks *s, disks_snaps_done *done, void *arg)
     }
     l->done = done;
     l->arg = arg;
+    j->passes = PASSES_AS_LIST;
     disk_job_submit(j, list_work, NULL);
     return 0;
 }

@@ -75,9 +75,9 @@ static void confirm_work(struct disk_job *j)
         loop_note_loss(j->path);
         return;
     }
-    pthread_mutex_lock(&j->host->store_lock);
+    (void)disk_turn_join(j->host, &j->id, 0);
     written_confirm(j->name, j->token);
-    pthread_mutex_unlock(&j->host->store_lock);
+    disk_turn_end(j->host);
 }
 
 static void release_done(struct disk_job *j)
@@ -128,6 +128,17 @@ static void cut_and_step(struct disk_job *j)
         disk_job_submit(j, step_work, NULL);
 }
 
+static enum disk_passing passing_of(enum disk_step step)
+{
+    switch (step) {
+    case DISK_STEP_RELEASE:
+    case DISK_STEP_PROMOTE: return PASSES_AT_ONCE;
+    case DISK_STEP_STAY:
+    case DISK_STEP_STAY_EQUAL: return PASSES_UNLESS_AT_HOME;
+    default: return PASSES_NEVER;
+    }
+}
+
 int disk_standby_step(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
                       enum disk_step step, hv_done *done, void *arg)
 {
@@ -136,6 +147,7 @@ int disk_standby_step(struct disks *s, const struct vi_id *copy, const struct vi
     if (!j)
         return err;
     j->step = step;
+    j->passes = passing_of(step);
     j->fd = -1;
     if (step == DISK_STEP_HOLD)
         disk_way_conclude(j, true);

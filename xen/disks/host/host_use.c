@@ -1,13 +1,11 @@
 /* Gives a disk to a guest that starts, and back to its operator when that guest has ended. See
  * host.h. */
-#include <time.h>
-
 #include "peer/base/fail.h"
 #include "xen/disks/host/devices.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/written.h"
 
-#define CLAIM_S 2
+#define CLAIM_WAIT (2 * VI_SEC)
 /* From a claim until Xen opens the device. A boot loader and a large guest's memory come first. */
 #define RESERVED   (5 * VI_MIN)
 #define IDLE_LEAST VI_SEC /* unless its guest is known to have ended */
@@ -271,23 +269,20 @@ int disk_host_claim(struct disks *s, const struct vi_id *id, char *why, size_t c
 {
     struct disk_host *h = (struct disk_host *)s;
     struct disk_record found;
-    struct timespec until;
     bool met = disk_found_get(h, id, &found);
 
     if (disk_rolls_back(h, id))
         return vi_fail(VI_EAGAIN, why, cap, "its disk is being rolled back; try again");
     if (!met && !needs_store(h, id))
         return 0;
-    clock_gettime(CLOCK_REALTIME, &until);
-    until.tv_sec += CLAIM_S;
-    if (pthread_mutex_timedlock(&h->store_lock, &until))
+    if (!disk_turn_join(h, id, vi_clock_boottime() + CLAIM_WAIT))
         return vi_fail(VI_EAGAIN, why, cap, "this host is busy with other disks; try again");
 
     int err = met ? disk_store_note(h->store, &found, why, cap) : 0;
     const struct disk_record *r = disk_store_find(h->store, id);
     if (!err && r && r->kind == DISK_TRUE)
         err = make_device(h, r, why, cap);
-    pthread_mutex_unlock(&h->store_lock);
+    disk_turn_end(h);
 
     disk_ways_check_foreign(h);
     return err;

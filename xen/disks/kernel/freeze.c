@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/param.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -14,10 +15,22 @@
 #include "peer/base/fail.h"
 #include "xen/disks/internal.h"
 
+static const char *name_of(const struct freeze *f, unsigned i)
+{
+    return f->volumes ? f->volumes[i] : f->devices[i];
+}
+
 static void resume_from(const struct freeze *f, unsigned first)
 {
     for (unsigned i = first; i < f->n; i++)
-        (void)dm_resume(f->devices[i], NULL, 0);
+        (void)dm_resume(name_of(f, i), NULL, 0);
+}
+
+static bool hears_in_time(struct pollfd *caller, vi_time until)
+{
+    vi_time now = vi_clock_boottime();
+
+    return now < until && poll(caller, 1, (int)MIN((until - now) / VI_MSEC, FREEZE_MS)) > 0;
 }
 
 /* It is the copy of one thread of many, and so must neither allocate nor log. */
@@ -32,7 +45,7 @@ static _Noreturn void watch(const struct freeze *f, int socket)
     (void)setsid();
     (void)prctl(PR_SET_NAME, "violin-thaw");
 
-    while (poll(&caller, 1, FREEZE_MS) > 0 && read(caller.fd, &byte, 1) == 1)
+    while (hears_in_time(&caller, f->until) && read(caller.fd, &byte, 1) == 1)
         thawed++;
     shutdown(caller.fd, SHUT_RDWR);
     resume_from(f, thawed);
@@ -69,18 +82,29 @@ static bool has_expired(const struct freeze *f)
     return poll(&(struct pollfd){.fd = f->socket, .events = POLLIN}, 1, 0) != 0;
 }
 
+static bool any_is_in_use(const struct freeze *f)
+{
+    struct dm_info info;
+
+    for (unsigned i = 0; i < f->n; i++)
+        if (dm_info(name_of(f, i), &info, NULL, 0) || info.users)
+            return true;
+    return false;
+}
+
 int freeze_begin(struct freeze *f, char *why, size_t cap)
 {
     int err = 0;
 
     f->thawed = 0;
+    f->until = any_is_in_use(f) ? vi_clock_boottime() + SNAP_WAIT_MOST_S * VI_SEC : INT64_MAX;
     if (!start_watchdog(f))
         return vi_fail(VI_ENOMEM, why, cap, "the agent can't start another process");
 
     for (unsigned i = 0; i < f->n && !err; i++) {
-        err = dm_suspend(f->devices[i], true, why, cap);
+        err = dm_suspend(name_of(f, i), !f->volumes, why, cap);
         if (!err && has_expired(f))
-            err = vi_fail(VI_ETIMEDOUT, why, cap, "%s doesn't finish its requests", f->devices[i]);
+            err = vi_fail(VI_ETIMEDOUT, why, cap, "%s doesn't finish its requests", name_of(f, i));
     }
     if (err)
         freeze_end(f);
@@ -89,7 +113,7 @@ int freeze_begin(struct freeze *f, char *why, size_t cap)
 
 bool freeze_thaw_next(struct freeze *f)
 {
-    const char *device = f->devices[f->thawed++];
+    const char *device = name_of(f, f->thawed++);
     struct dm_info info;
     bool was_suspended = !dm_info(device, &info, NULL, 0) && info.suspended;
 

@@ -44,17 +44,19 @@ bool pool_of_device(struct pool *p, dev_t device)
 {
     char status[DM_TEXT], table[DM_TEXT];
     uint64_t metadata_used, metadata, used, chunks;
+    char held_root;
 
     if (!describe(device, "thin-pool", status, table))
         return false;
     *p = (struct pool){.id = device, .chunk = 1, .zeroes = !strstr(table, "skip_block_zeroing")};
 
     if (sscanf(table, "%*s %*s %" SCNu64, &p->chunk) != 1 ||
-        sscanf(status, "%" SCNu64 " %" SCNu64 "/%" SCNu64 " %" SCNu64 "/%" SCNu64, &p->transaction,
-               &metadata_used, &metadata, &used, &chunks) != 5)
+        sscanf(status, "%" SCNu64 " %" SCNu64 "/%" SCNu64 " %" SCNu64 "/%" SCNu64 " %c",
+               &p->transaction, &metadata_used, &metadata, &used, &chunks, &held_root) != 6)
         return true;
 
     p->works = !strstr(status, " ro ") && !strstr(status, "needs_check");
+    p->has_metadata_snapshot = held_root != '-';
     p->size = chunks * p->chunk;
     p->used = used * p->chunk;
     p->metadata_size = metadata * METADATA_BLOCK;
@@ -62,6 +64,37 @@ bool pool_of_device(struct pool *p, dev_t device)
     if (p->works && pool_usable(metadata, metadata - metadata_used))
         p->free = pool_usable(p->size, p->size - p->used);
     return true;
+}
+
+/* Only LVM's, since the table of dm-crypt may have its key. */
+static bool read_lvm_table(dev_t device, char target[DM_TARGET], char table[DM_TEXT])
+{
+    char uuid[DM_TEXT], name[DM_TEXT];
+
+    return disk_attribute(device, "dm/uuid", uuid, sizeof uuid) &&
+           !strncmp(uuid, "LVM-", strlen("LVM-")) &&
+           disk_attribute(device, "dm/name", name, sizeof name) &&
+           !dm_target(name, true, target, table, NULL, 0);
+}
+
+bool pool_id_of(dev_t volume, dev_t *id)
+{
+    char target[DM_TARGET], table[DM_TEXT];
+    unsigned major_is, minor_is;
+
+    if (!read_lvm_table(volume, target, table) || strcmp(target, "thin") != 0 ||
+        sscanf(table, "%u:%u", &major_is, &minor_is) != 2)
+        return false;
+    *id = makedev(major_is, minor_is);
+    return true;
+}
+
+bool pool_is_thin(dev_t device)
+{
+    char target[DM_TARGET], table[DM_TEXT];
+
+    return read_lvm_table(device, target, table) &&
+           (!strcmp(target, "thin") || !strcmp(target, "thin-pool"));
 }
 
 bool pool_of_path(struct pool *p, const char *path)

@@ -14,6 +14,7 @@ struct pool {
     bool zeroes;    /* new chunks */
     /* Only of a thin pool. */
     bool works; /* it has neither failed nor become read-only */
+    bool has_metadata_snapshot;
     uint64_t size, used, metadata_size, metadata_used; /* sectors */
     uint64_t transaction; /* LVM raises it when a volume comes or goes */
 };
@@ -22,6 +23,10 @@ struct pool {
 bool pool_of_device(struct pool *p, dev_t device);
 /* False: the path has neither a thin volume nor a file or directory. */
 bool pool_of_path(struct pool *p, const char *path);
+/* The `id` of a thin volume's pool, and whether a device is either. Only these two don't wait for a
+ * pool whose storage stalls. They know only LVM's devices. */
+bool pool_id_of(dev_t volume, dev_t *id);
+bool pool_is_thin(dev_t device);
 /* The sectors that a thin volume maps. False: it is none, or its pool has failed. */
 bool pool_mapped(const char *volume, uint64_t *sectors);
 /* The sector of their drive at which the metadata of a thin volume's pool begin. It is 0 if they

@@ -29,7 +29,7 @@ static unsigned of_driver(dev_t device)
         return disk_properties_of_raid(name, number_at(device, "md/raid_disks"),
                                        number_at(device, "md/degraded"));
     if (!disk_attribute(device, "dm/name", name, sizeof name) || strstr(name, "-pvmove") ||
-        dm_target(name, false, target, status, NULL, 0))
+        pool_is_thin(device) || dm_target(name, false, target, status, NULL, 0))
         return 0;
     return disk_properties_of_target(target, status);
 }
@@ -96,7 +96,9 @@ unsigned stack_of_path(const char *path)
         return 0;
     if (!S_ISBLK(st.st_mode))
         return stack_of_device(st.st_dev);
-    return stack_of_device(st.st_rdev) | (pool_of_path(&pool, path) ? DISK_THIN
-                                          : dm_caches(path)         ? 0
-                                                                    : DISK_WRITE_THROUGH);
+
+    bool is_thin = pool_is_thin(st.st_rdev) || pool_of_path(&pool, path);
+    return stack_of_device(st.st_rdev) | (is_thin           ? DISK_THIN
+                                          : dm_caches(path) ? 0
+                                                            : DISK_WRITE_THROUGH);
 }

@@ -13,11 +13,20 @@
 #define XEN_DISK_STALLED_H
 
 #include <stdbool.h>
-#include <sys/types.h>
 
-/* Takes over this child, which the caller hasn't reaped. */
-void stalled_add(const char *group, const char *program, pid_t pid);
-/* Has the group such a command? why then says so. It never blocks. */
+#include "xen/disks/kernel/waiting.h"
+
+/* Call these around each command that changes volumes. If the agent ends in between, the next one
+ * takes the command for a stalled one. */
+void stalled_note_start(const struct awaited *command);
+void stalled_note_end(const struct awaited *command);
+/* Instead of the second: takes over this child, which the caller hasn't reaped. */
+void stalled_add(const struct awaited *command);
+
+/* The sentence for the operator. */
+void stalled_describe(const struct awaited *command, char *out, size_t cap);
+/* Has the group such a command? why then says so. NULL stands for any group. Only the first call
+ * may block: it gives an earlier agent's commands some seconds. */
 bool stalled_in(const char *group, char *why, size_t cap);
 /* The same, but now and then it gives the command some seconds: its storage may just have come
  * back. */

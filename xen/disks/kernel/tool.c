@@ -12,19 +12,20 @@
 #include <string.h>
 #include <sys/mman.h>
 #include <sys/pidfd.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "peer/base/array.h"
+#include "peer/base/assert.h"
 #include "peer/base/clock.h"
 #include "peer/base/err.h"
 #include "peer/base/thread.h"
 #include "xen/disks/kernel/stalled.h"
 
-#define PATIENCE         (60 * VI_SEC)
-#define DYING_MS         5000
-#define LOOK_MS          5
-#define DEADLINE_LOOK_MS 1000
+#define PATIENCE (60 * VI_SEC)
+#define DYING_MS 5000
+#define LOOK_MS  5
 
 static const char *const folders[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
                                       "/usr/bin",        "/sbin",          "/bin"};
@@ -69,6 +70,8 @@ static int start(pid_t *pid, const char *path, const char *const words[], int ou
 
 static bool manages_volumes(const char *const words[])
 {
+    if (!strcmp(words[0], "lvm") && !strcmp(words[1], "config"))
+        return false;
     return !strncmp(words[0], "lv", 2) || !strncmp(words[0], "vg", 2) || !strcmp(words[0], "zfs");
 }
 
@@ -99,17 +102,24 @@ static void end_program(pid_t pid, struct pollfd *ended)
 }
 
 /* Frequent looks would take a busy CPU from the program, so they only stand in for a pidfd. */
-static int await(pid_t pid, int socket, vi_time until, bool may_kill)
+static int await(const struct awaited *command, const char *const words[],
+                 struct tool_limits limits)
 {
-    struct pollfd p[] = {{.fd = socket}, {.fd = pidfd_open(pid, 0), .events = POLLIN}};
+    const pid_t pid = command->pid;
+    struct pollfd p[] = {{.fd = limits.socket}, {.fd = pidfd_open(pid, 0), .events = POLLIN}};
     int status = 0;
     pid_t ended;
 
     while ((ended = waitpid(pid, &status, WNOHANG)) == 0 && !p[0].revents &&
-           vi_clock_boottime() <= until)
-        (void)poll(p, ARRAY_SIZE(p), p[1].fd < 0 ? LOOK_MS : DEADLINE_LOOK_MS);
-    if (!ended && may_kill)
+           vi_clock_boottime() <= limits.until) {
+        if (manages_volumes(words))
+            waiting_tick(command);
+        (void)poll(p, ARRAY_SIZE(p), p[1].fd < 0 ? LOOK_MS : WAITING_TICK_MS);
+    }
+    if (!ended && !changes_volumes(words))
         end_program(pid, &p[1]);
+    waiting_end();
+
     if (p[1].fd >= 0)
         close(p[1].fd);
     if (ended)
@@ -136,10 +146,42 @@ void tool_complaint(const char *name, int errors, char *why, size_t cap)
     snprintf(why, cap, "%s has failed: %s", name, line + strspn(line, " "));
 }
 
-static int run(const char *group, const char *const words[], int printed, int socket, vi_time until,
+/* The program runs already, but the limit also counts what it has by now. */
+static void limit_memory(pid_t pid, size_t bytes)
+{
+    (void)prlimit(pid, RLIMIT_CORE, &(struct rlimit){0, 0}, NULL);
+    (void)prlimit(pid, RLIMIT_DATA, &(struct rlimit){bytes, bytes}, NULL);
+}
+
+/* why gets a sentence only with VI_ETIMEDOUT. */
+static int supervise(pid_t pid, const char *group, const char *const words[],
+                     struct tool_limits limits, char *why, size_t cap)
+{
+    struct awaited command = {.pid = pid, .since = vi_clock_boottime()};
+    bool changes = changes_volumes(words);
+
+    snprintf(command.program, sizeof command.program, "%s", words[0]);
+    snprintf(command.subject, sizeof command.subject, "%s", group);
+    if (limits.memory)
+        limit_memory(pid, limits.memory);
+    if (changes)
+        stalled_note_start(&command);
+
+    int err = await(&command, words, limits);
+    if (changes && err == VI_ETIMEDOUT) {
+        stalled_add(&command);
+        stalled_describe(&command, why, cap);
+    } else if (changes) {
+        stalled_note_end(&command);
+    } else if (err == VI_ETIMEDOUT) {
+        snprintf(why, cap, "%s didn't end in time", words[0]);
+    }
+    return err;
+}
+
+static int run(const char *group, const char *const words[], int printed, struct tool_limits limits,
                char *why, size_t cap)
 {
-    bool may_kill = !changes_volumes(words);
     char path[TOOL_PATH];
     pid_t pid = 0;
     int err = VI_EIO;
@@ -150,44 +192,37 @@ static int run(const char *group, const char *const words[], int printed, int so
     }
 
     /* A healthy ZFS may take minutes to destroy a volume, and answers meanwhile. */
-    bool is_zfs_report = may_kill && !strcmp(words[0], "zfs");
+    bool is_zfs_report = !changes_volumes(words) && !strcmp(words[0], "zfs");
     if (manages_volumes(words) && !is_zfs_report && stalled_in(group, why, cap))
         return VI_EIO;
 
     int errors = memfd_create("errors", MFD_CLOEXEC);
     if (printed < 0 || errors < 0 || start(&pid, path, words, printed, errors))
         snprintf(why, cap, "%s can't be started", words[0]);
-    else if ((err = await(pid, socket, until, may_kill)) == VI_ETIMEDOUT)
-        snprintf(why, cap, "%s didn't end in time", words[0]);
-    else if (err)
+    else if ((err = supervise(pid, group, words, limits, why, cap)) != 0 && err != VI_ETIMEDOUT)
         tool_complaint(words[0], errors, why, cap);
-
-    bool still_runs = !may_kill && (err == VI_ETIMEDOUT || err == VI_ECANCELED);
-    if (still_runs) {
-        stalled_add(group, words[0], pid);
-        (void)stalled_in(group, why, cap);
-    }
 
     if (errors >= 0)
         close(errors);
     return err ? VI_EIO : 0;
 }
 
-int tool_run_into(const char *const words[], int printed, int socket, vi_time until, char *why,
+int tool_run_into(const char *const words[], int printed, struct tool_limits limits, char *why,
                   size_t cap)
 {
-    const char *const *last = words;
-
-    while (last[1])
-        last++;
-    return run(*last, words, printed, socket, until, why, cap);
+    VI_ASSERT(!changes_volumes(words));
+    return run("", words, printed, limits, why, cap);
 }
 
-int tool_run_on(const char *group, const char *const words[], char *why, size_t cap)
+int tool_run_on(const char *group, const char *const words[], char *out, size_t size, char *why,
+                size_t cap)
 {
+    const struct tool_limits limits = {.until = vi_clock_boottime() + PATIENCE, .socket = -1};
     int printed = memfd_create("out", MFD_CLOEXEC);
-    int err = run(group, words, printed, -1, vi_clock_boottime() + PATIENCE, why, cap);
+    int err = run(group, words, printed, limits, why, cap);
 
+    if (!err && out)
+        read_text(printed, out, size);
     if (printed >= 0)
         close(printed);
     return err;
@@ -195,12 +230,9 @@ int tool_run_on(const char *group, const char *const words[], char *why, size_t 
 
 int tool_run(const char *const words[], char *out, size_t size, char *why, size_t cap)
 {
-    int printed = memfd_create("out", MFD_CLOEXEC);
-    int err = tool_run_into(words, printed, -1, vi_clock_boottime() + PATIENCE, why, cap);
+    const char *const *last = words;
 
-    if (!err && out)
-        read_text(printed, out, size);
-    if (printed >= 0)
-        close(printed);
-    return err;
+    while (last[1])
+        last++;
+    return tool_run_on(*last, words, out, size, why, cap);
 }

@@ -14,11 +14,18 @@
  * A program that is late is killed, unless it changes volumes. Then it may still do its work, and
  * commands for its group fail until it has ended (stalled.h). The last word names that group. */
 int tool_run(const char *const words[], char *out, size_t size, char *why, size_t cap);
-/* The same for a command of LVM or ZFS that doesn't end with its group or volume. */
-int tool_run_on(const char *group, const char *const words[], char *why, size_t cap);
-/* The same with a file for what it prints. It is given up at the boot time `until`, or when
- * `socket`, unless -1, is shut down. */
-int tool_run_into(const char *const words[], int printed, int socket, vi_time until, char *why,
+/* The same for a command of LVM or ZFS that needn't end with its group or volume. */
+int tool_run_on(const char *group, const char *const words[], char *out, size_t size, char *why,
+                size_t cap);
+
+struct tool_limits {
+    vi_time until; /* the boot time at which it is given up */
+    int socket;    /* it is also given up when this is shut down; -1: there is none */
+    size_t memory; /* bytes that it may allocate; 0: any number */
+};
+
+/* For a program that changes nothing, with a file for what it prints. */
+int tool_run_into(const char *const words[], int printed, struct tool_limits limits, char *why,
                   size_t cap);
 
 /* For those who start a program otherwise: where it is, and what its errors say of a failure. */
@@ -27,8 +34,5 @@ bool tool_find(const char *name, char path[TOOL_PATH]);
 void tool_complaint(const char *name, int errors, char *why, size_t cap);
 
 #define TOOL_WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
-/* LVM reads every device, and a guest's may be suspended until this very thread goes on. */
-#define TOOL_LVM_CONFIG        "devices{ignore_suspended_devices=1}"
-#define TOOL_LVM(program, ...) TOOL_WORDS(program, "--config", TOOL_LVM_CONFIG, __VA_ARGS__)
 
 #endif

@@ -14,6 +14,7 @@
 #define WARN_PERCENT     80
 #define TIGHT_PERCENT    90
 #define SECTORS_MIB      2048
+#define AREA_LEAST       6 /* sectors of its metadata area that a group needs for one more volume */
 
 /* LVM gets it as an argument, so it must not look like an option. */
 static bool is_name(const char *text, char end)
@@ -33,6 +34,21 @@ bool pool_name_parse(char out[POOL_NAME], const char *text)
     return valid;
 }
 
+void pool_device_name(const char *name, char out[2 * POOL_NAME])
+{
+    for (const char *c = name; *c; c++) {
+        *out++ = *c == '/' ? '-' : *c;
+        if (*c == '-')
+            *out++ = '-';
+    }
+    *out = '\0';
+}
+
+static int group_length(const struct pool_budget *b)
+{
+    return (int)strcspn(b->name, "/");
+}
+
 void pool_set_limit(struct pool_budget *b, uint64_t usable, uint64_t chunk, unsigned overcommit)
 {
     b->capacity = MIN(usable, b->metadata_size * DISK_SECTOR / METADATA_A_CHUNK * chunk);
@@ -42,6 +58,10 @@ void pool_set_limit(struct pool_budget *b, uint64_t usable, uint64_t chunk, unsi
 uint64_t pool_room(const struct pool_budget *b, uint64_t yielding)
 {
     uint64_t stays = b->reserved - MIN(yielding, b->reserved);
+
+    /* A metadata snapshot keeps the chunks of removed volumes. These are at least so many. */
+    if (b->pinned && b->used > b->reserved)
+        stays += b->used - b->reserved;
     return b->health == POOL_OK && b->limit > stays ? b->limit - stays : 0;
 }
 
@@ -62,11 +82,94 @@ bool pool_is_tight(const struct pool_budget *b)
                                       percent(b->metadata_used, b->metadata_size) >= TIGHT_PERCENT);
 }
 
-const char *pool_health_name(enum pool_health health)
+const char *pool_state_name(const struct pool_budget *b)
 {
     static const char *const names[] = {"ok",         "full",          "missing", "unlisted",
                                         "no-zeroing", "large-sectors", "failed",  "simulated"};
-    return names[health];
+
+    if (b->health == POOL_UNLISTED && b->stalled[0])
+        return "stalled";
+    return b->health == POOL_OK && pool_refusal(b, NULL, 0) ? "refusing" : names[b->health];
+}
+
+/* ---- warnings */
+
+static bool warn_of_area(const struct pool_budget *b, char *out, size_t cap)
+{
+    return vi_fail(true, out, cap,
+                   "the metadata area of the group %.*s is %u %% full, and limits its volumes: "
+                   "remove snapshots or disks, or see `man violin-disks` for a larger area",
+                   group_length(b), b->name, percent(b->group.area_used, b->group.area_size));
+}
+
+/* The MiB that bring it down to nine tenths of LVM's threshold. 0: it isn't above that threshold.
+ */
+static unsigned long long above_threshold(const struct pool_budget *b, uint64_t used, uint64_t size)
+{
+    uint64_t threshold = b->group.threshold;
+
+    if (!threshold || used * 100 <= size * threshold)
+        return 0;
+    return (used * 1000 / (threshold * 9) - size) / SECTORS_MIB + 1;
+}
+
+bool pool_refusal(const struct pool_budget *b, char *out, size_t cap)
+{
+    const struct pool_group *g = &b->group;
+    unsigned long long data = above_threshold(b, b->used, b->size),
+                       metadata = above_threshold(b, b->metadata_used, b->metadata_size);
+
+    if (g->missing_drives)
+        return vi_fail(true, out, cap,
+                       "LVM makes no volume while a drive of the group is missing: bring it back, "
+                       "or remove or repair its volumes and use `vgreduce --removemissing %.*s`",
+                       group_length(b), b->name);
+    if (data || metadata)
+        return vi_fail(true, out, cap,
+                       "LVM makes no volume while `disk-pool` is above its autoextend threshold of "
+                       "%u %%: use `lvextend %s +%lluM %s`",
+                       g->threshold, data ? "-L" : "--poolmetadatasize", data ? data : metadata,
+                       b->name);
+    return g->area_size && g->area_used + AREA_LEAST > g->area_size && warn_of_area(b, out, cap);
+}
+
+static bool warn_of_pin(const struct pool_budget *b, char *out, size_t cap)
+{
+    char device[2 * POOL_NAME];
+
+    pool_device_name(b->name, device);
+    return b->pinned &&
+           vi_fail(true, out, cap,
+                   "a metadata snapshot keeps `disk-pool` from freeing space: unless a program "
+                   "is using it, use `dmsetup message %s-tpool 0 release_metadata_snap`",
+                   device);
+}
+
+static bool warn_of_group(const struct pool_budget *b, char *out, size_t cap)
+{
+    if (b->group.inactive)
+        return vi_fail(true, out, cap,
+                       "%u volume(s) in `disk-pool` aren't active: use `vgchange -ay %.*s`",
+                       b->group.inactive, group_length(b), b->name);
+    if (percent(b->group.area_used, b->group.area_size) >= WARN_PERCENT)
+        return warn_of_area(b, out, cap);
+    return b->complaint[0] &&
+           vi_fail(true, out, cap, "LVM has refused to change `disk-pool`: %s", b->complaint);
+}
+
+/* With chunks of 64 KiB, the largest metadata map 15.88 TiB. */
+static bool warn_of_missing(const struct pool_budget *b, char *out, size_t cap)
+{
+    if (b->renamed[0])
+        return vi_fail(true, out, cap,
+                       "the group of `disk-pool` was renamed: set it to %s, and use `violin config "
+                       "reload`",
+                       b->renamed);
+    return vi_fail(
+        true, out, cap,
+        "`disk-pool` is no active thin pool: activate it with `vgchange -ay %.*s`, or "
+        "make it with `lvcreate -T -Zy -c 64k -l 90%%FREE %s` (without `-c 64k` above 15 TiB)",
+        group_length(b), b->name, b->name);
 }
 
 static bool warn_of_space(const struct pool_budget *b, char *out, size_t cap)
@@ -97,16 +200,14 @@ static bool warn_of_space(const struct pool_budget *b, char *out, size_t cap)
 
 bool pool_warning(const struct pool_budget *b, char *out, size_t cap)
 {
+    if (b->stalled[0] && b->health != POOL_FAILED && b->health != POOL_FULL)
+        return vi_fail(true, out, cap, "%s", b->stalled);
+
     switch (b->health) {
-    case POOL_MISSING:
-        return vi_fail(true, out, cap,
-                       "`disk-pool` is no active thin pool: make it with `lvcreate -T -Zy -c 64k "
-                       "-l 90%%FREE %s`, "
-                       "or activate it with `lvchange -ay`",
-                       b->name);
+    case POOL_MISSING: return warn_of_missing(b, out, cap);
     case POOL_UNLISTED:
-        return vi_fail(true, out, cap, "LVM doesn't list `disk-pool`: see what `lvs %s` says",
-                       b->name);
+        return vi_fail(true, out, cap, "LVM doesn't list `disk-pool`: see what `lvs %s` says%s%s",
+                       b->name, b->complaint[0] ? "; " : "", b->complaint);
     case POOL_NO_ZEROING:
         return vi_fail(true, out, cap,
                        "`disk-pool` would show guests each other's old data: use `lvchange -Zy %s`",
@@ -124,6 +225,9 @@ bool pool_warning(const struct pool_budget *b, char *out, size_t cap)
     case POOL_SIMULATED:
         return vi_fail(true, out, cap, "simulated guests can't use the pool %s: remove `disk-pool`",
                        b->name);
-    default: return warn_of_space(b, out, cap);
+    default: /* what keeps the advice for space from working comes before that */
+        return warn_of_pin(b, out, cap) || (b->group.missing_drives && pool_refusal(b, out, cap)) ||
+               warn_of_space(b, out, cap) || pool_refusal(b, out, cap) ||
+               warn_of_group(b, out, cap);
     }
 }

@@ -28,6 +28,16 @@ enum pool_health {
     POOL_SIMULATED /* only the agent of an earlier release says so */
 };
 
+#define POOL_SENTENCE 160
+
+/* What LVM says of the pool's volume group. */
+struct pool_group {
+    uint64_t area_size, area_used; /* sectors for the group's own metadata */
+    uint32_t missing_drives;
+    uint32_t inactive;  /* of Violin's volumes */
+    uint32_t threshold; /* percent of the pool above which LVM makes no volume; 0: none */
+};
+
 /* All sizes are in sectors. */
 struct pool_budget {
     char name[POOL_NAME];
@@ -36,10 +46,19 @@ struct pool_budget {
     uint64_t reserved; /* the sizes of all its volumes, also the operator's */
     uint64_t capacity; /* volumes of this size can't fill it */
     uint64_t limit;    /* for `reserved` */
+
+    struct pool_group group;
+    bool pinned;                   /* another program has its metadata snapshot */
+    uint32_t snapshot_ms;          /* that one is expected to take */
+    char renamed[POOL_NAME];       /* the name that a missing pool seems to have now */
+    char complaint[POOL_SENTENCE]; /* LVM's, if its latest command has failed */
+    char stalled[POOL_SENTENCE];   /* about a command on any storage, also without a pool */
 };
 
 /* Takes GROUP/POOL or /dev/GROUP/POOL. False: it is neither, and out is "". */
 bool pool_name_parse(char out[POOL_NAME], const char *text);
+/* The device mapper's name of a pool, without the suffix that it gets with its first volume. */
+void pool_device_name(const char *name, char out[2 * POOL_NAME]);
 /* Sets capacity and limit. usable: the size without the reserve. */
 void pool_set_limit(struct pool_budget *b, uint64_t usable, uint64_t chunk, unsigned overcommit);
 /* What new volumes may have, once volumes of `yielding` sectors are removed. */
@@ -47,7 +66,9 @@ uint64_t pool_room(const struct pool_budget *b, uint64_t yielding);
 /* Must Violin remove what it can do without? */
 bool pool_is_tight(const struct pool_budget *b);
 /* One word, for programs. */
-const char *pool_health_name(enum pool_health health);
+const char *pool_state_name(const struct pool_budget *b);
+/* Is there a known reason for which LVM makes no volume? out then has it, and what fixes it. */
+bool pool_refusal(const struct pool_budget *b, char *out, size_t cap);
 /* Says what is wrong, and the command that fixes it. False: all is well. */
 bool pool_warning(const struct pool_budget *b, char *out, size_t cap);
 

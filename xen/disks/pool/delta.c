@@ -18,11 +18,12 @@
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/tool.h"
 
-#define PROGRAM  "thin_delta"
-#define HELD     "metadata-snapshot"
-#define NUMBER   24
-#define LOOK_MS  10
-#define PATIENCE (40 * VI_SEC) /* the other host and the handover wait for a minute */
+#define PROGRAM     "thin_delta"
+#define HELD        "metadata-snapshot"
+#define NUMBER      24
+#define LOOK_MS     10
+#define MEMORY_PART 4             /* of this host's memory */
+#define PATIENCE    (40 * VI_SEC) /* the other host and the handover wait for a minute */
 
 static pthread_mutex_t one_at_a_time = PTHREAD_MUTEX_INITIALIZER;
 static int64_t sound_since = -1; /* the ctime of the program whose version was checked */
@@ -109,7 +110,25 @@ void delta_recover(const char *folder)
     pthread_mutex_unlock(&one_at_a_time);
 }
 
+bool delta_is_held_by_others(dev_t pool)
+{
+    struct pool now;
+
+    if (pthread_mutex_trylock(&one_at_a_time))
+        return false;
+    bool is = pool_of_device(&now, pool) && now.has_metadata_snapshot;
+    pthread_mutex_unlock(&one_at_a_time);
+    return is;
+}
+
 /* ---- the list */
+
+/* It keeps both volumes' mappings in memory: about 800 MiB for a wholly fragmented TiB. It is
+ * better that it fails than that the kernel ends a guest's QEMU for it. */
+static size_t memory_allowed(void)
+{
+    return (size_t)sysconf(_SC_PHYS_PAGES) / MEMORY_PART * (size_t)sysconf(_SC_PAGESIZE);
+}
 
 static bool is_sound(void)
 {
@@ -145,7 +164,7 @@ static int write_list(const struct delta *d, int list, vi_time until, char *why,
     long long root = held_root(now.pool);
     int err = tool_run_into(
         TOOL_WORDS(PROGRAM, "-m", "--snap1", base.id, "--snap2", now.id, now.metadata), list,
-        d->socket, until, why, cap);
+        (struct tool_limits){until, d->socket, memory_allowed()}, why, cap);
     if (!err && (root <= 0 || held_root(now.pool) != root))
         err = vi_fail(VI_EAGAIN, why, cap, "another program has released the metadata snapshot");
     release(d->folder);

@@ -4,6 +4,8 @@
 #ifndef XEN_DISK_DELTA_H
 #define XEN_DISK_DELTA_H
 
+#include <sys/types.h>
+
 #include "xen/disks/disk.h"
 
 typedef void delta_visitor(void *arg, struct disk_range changed);
@@ -20,6 +22,8 @@ struct delta {
 bool delta_is_installed(void);
 /* Visits at least what differed when it was called. After an error, anything may differ. */
 int delta_find(const struct delta *d, char *why, size_t cap);
+/* Has the pool a snapshot of its metadata that no delta_find() is using? */
+bool delta_is_held_by_others(dev_t pool);
 /* Releases the snapshot of a pool's metadata that a crash has left. */
 void delta_recover(const char *folder);
 

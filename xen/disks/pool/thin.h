@@ -5,15 +5,20 @@
 
 #include "peer/base/clock.h"
 #include "xen/disks/kernel/pool.h"
-#include "xen/disks/pool/budget.h"
+#include "xen/disks/pool/lvm_parse.h"
 
 struct thin_pool {
     struct pool_setting setting;
     struct pool kernel; /* at the last look */
     /* What LVM has listed, and what was made here since. */
-    uint64_t reserved, extent; /* sectors; no extent: it has failed */
+    struct lvm_listing listed;
     uint64_t transaction;
     vi_time list_again; /* 0: at the next look */
+
+    vi_time listing_took, creation_took; /* the latest; 0: there was none */
+    char complaint[POOL_SENTENCE];       /* as in struct pool_budget */
+    vi_time complaint_until;
+    vi_time archive_again;
 };
 
 /* Asks LVM only if volumes have gone, if others have made some, or at `list_again`. */
@@ -31,6 +36,10 @@ bool thin_has_our_form(const char *path);
 /* The volume reads as zeros, or as `origin` followed by zeros. origin may be NULL. */
 int thin_create(struct thin_pool *p, const char *volume, const char *origin, uint64_t sectors,
                 char *why, size_t cap);
+/* The same for a clone that is to replace a volume, and so frees space. It is also made in a pool
+ * that is full, or above LVM's threshold. */
+int thin_create_replacement(struct thin_pool *p, const char *volume, const char *origin,
+                            uint64_t sectors, char *why, size_t cap);
 /* It is read-only. */
 int thin_snapshot(struct thin_pool *p, const char *volume, const char *origin, char *why,
                   size_t cap);

@@ -72,14 +72,14 @@ unsigned home_properties(const char *path)
 static bool home_of_device(struct disk_home *h, const char *path, dev_t device)
 {
     char uuid[DISK_PATH], name[DISK_PATH], mapped[DISK_PATH * 2];
-    uint64_t used;
+    dev_t pool;
 
     if (disk_attribute(device, "dm/uuid", uuid, sizeof uuid) &&
         !strncmp(uuid, "LVM-", strlen("LVM-")) &&
         disk_attribute(device, "dm/name", name, sizeof name)) {
         snprintf(mapped, sizeof mapped, "/dev/mapper/%s", name);
         if (home_of_spelling(h, mapped, false) && h->kind == HOME_LVM) {
-            h->kind = thin_used(device, &used) ? HOME_THIN : HOME_LVM;
+            h->kind = pool_id_of(device, &pool) ? HOME_THIN : HOME_LVM;
             return true;
         }
     }

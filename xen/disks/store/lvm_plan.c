@@ -9,7 +9,7 @@
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/stack.h"
-#include "xen/disks/kernel/tool.h"
+#include "xen/disks/pool/lvm.h"
 
 #define WHY        160
 #define REPORT     8192
@@ -21,8 +21,8 @@ static bool read_drives(struct lvm_plan *p, const char *group)
 {
     char text[REPORT], why[WHY];
 
-    if (tool_run(TOOL_LVM("vgs", IN_SECTORS, "-o", "pv_name,pv_free,vg_extent_size", group), text,
-                 sizeof text, why, sizeof why))
+    if (lvm_run(LVM_COMMAND("vgs", IN_SECTORS, "-o", "pv_name,pv_free,vg_extent_size", group), text,
+                sizeof text, why, sizeof why))
         return false;
 
     for (char *rest = text, *line; p->n_drives < LVM_DRIVES_MAX && (line = strsep(&rest, "\n"));) {
@@ -104,9 +104,9 @@ static int plan_thin(struct lvm_plan *p, const char *group, const struct home_ne
     uint64_t most = UINT64_MAX, size;
     unsigned properties;
 
-    if (tool_run(TOOL_LVM("lvs", IN_SECTORS, "-o", "lv_name,lv_dm_path,lv_size", "-S",
-                          "segtype=thin-pool && zero=1", group),
-                 text, sizeof text, why, sizeof why))
+    if (lvm_run(LVM_COMMAND("lvs", IN_SECTORS, "-o", "lv_name,lv_dm_path,lv_size", "-S",
+                            "segtype=thin-pool && zero=1", group),
+                text, sizeof text, why, sizeof why))
         return best;
 
     for (char *rest = text, *line; (line = strsep(&rest, "\n"));) {
@@ -139,15 +139,15 @@ int lvm_plan(struct lvm_plan *p, const char *group, const struct home_need *need
 int lvm_create(const struct lvm_plan *p, const char *group, const char *name, const char *size,
                char *why, size_t cap)
 {
-    enum { FIXED = 9, MORE = 3 };
-    const char *words[FIXED + MORE + LVM_DRIVES_MAX] = {
-        "lvcreate", "--config", TOOL_LVM_CONFIG, "-qy", "-n", name, "-L", size, group};
+    enum { FIXED = 7, MORE = 3 };
+    const char *words[FIXED + MORE + LVM_DRIVES_MAX] = {"lvcreate", "-qy", "-n", name,
+                                                        "-L",       size,  group};
     unsigned n = FIXED;
 
     if (p->pool[0])
-        return tool_run(
-            TOOL_LVM("lvcreate", "-qy", "-n", name, "-V", size, "--thinpool", p->pool, group), NULL,
-            0, why, cap);
+        return lvm_run(
+            LVM_COMMAND("lvcreate", "-qy", "-n", name, "-V", size, "--thinpool", p->pool, group),
+            NULL, 0, why, cap);
 
     if (p->legs > 1) {
         words[n++] = "--type=raid1";
@@ -156,7 +156,7 @@ int lvm_create(const struct lvm_plan *p, const char *group, const char *name, co
     for (unsigned i = 0; p->of_drives && i < p->n_drives; i++)
         if (may_use(p, &p->drives[i]))
             words[n++] = p->drives[i].path;
-    return tool_run_on(group, words, why, cap);
+    return lvm_run((struct lvm_command){.words = words, .group = group}, NULL, 0, why, cap);
 }
 
 /* LVM's own RAID brings its redundancy itself, and a thin volume takes no drive's space. */
@@ -178,11 +178,10 @@ static unsigned needed_of_drives(const struct disk_home *volume)
 int lvm_extend(const struct disk_home *volume, const char *group, uint64_t sectors, char *why,
                size_t cap)
 {
-    enum { FIXED = 7 };
+    enum { FIXED = 5 };
     struct lvm_plan p = {.of_drives = needed_of_drives(volume)};
     char size[32], text[DISK_PROPERTIES_TEXT];
-    const char *words[FIXED + LVM_DRIVES_MAX + 1] = {"lvextend", "--config", TOOL_LVM_CONFIG, "-q",
-                                                     "-L",       size,       volume->path};
+    const char *words[FIXED + LVM_DRIVES_MAX + 1] = {"lvextend", "-q", "-L", size, volume->path};
     unsigned n = FIXED;
 
     if (p.of_drives && !read_drives(&p, group))
@@ -196,5 +195,5 @@ int lvm_extend(const struct disk_home *volume, const char *group, uint64_t secto
                        disk_properties_text(p.of_drives, text), volume->path);
 
     snprintf(size, sizeof size, "%" PRIu64 "s", sectors);
-    return tool_run_on(group, words, why, cap);
+    return lvm_run((struct lvm_command){.words = words, .group = group}, NULL, 0, why, cap);
 }

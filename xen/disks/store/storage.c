@@ -113,8 +113,14 @@ int disk_store_begin_beside(struct disk_store *s, const struct vi_id *of, struct
     struct vi_id id;
 
     randombytes_buf(id.b, sizeof id.b);
-    return store_begin_in(s, storage_for(s, secrecy), r, &id, vi_id_format(&id, name), sectors, why,
-                          cap);
+    const struct storage *in = storage_for(s, secrecy);
+    int err = store_begin_in(s, in, r, &id, vi_id_format(&id, name), sectors, why, cap);
+    if (!err || err == VI_EFULL || in == &storage_folder)
+        return err;
+
+    /* LVM makes no volume. The folder may be on this host's root, so half of that stays free. */
+    bool folder_suits = sectors <= room(s, 0) / 2 && !(secrecy & ~properties(s));
+    return folder_suits ? store_begin_in(s, &storage_folder, r, &id, name, sectors, why, cap) : err;
 }
 
 static uint64_t room_at_most(const struct disk_store *s, const struct storage *in)

@@ -96,6 +96,8 @@ bool pool_each_link(const struct disk_store *s, const char *ending, pool_visitor
  */
 void pool_unlink(const struct disk_store *s, const char *name);
 void pool_empty_trash(const struct disk_store *s);
+/* Corrects the links whose volumes are active under another group's name. */
+void pool_follow_renaming(const struct disk_store *s);
 
 /* ---- simulated/pool.c */
 

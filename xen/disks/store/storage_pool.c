@@ -5,8 +5,10 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "peer/base/fail.h"
@@ -18,8 +20,9 @@
 #include "xen/disks/kernel/tool.h"
 #include "xen/disks/store/store_internal.h"
 
-#define WHY   256
-#define TRASH ".trash"
+#define WHY      256
+#define TRASH    ".trash"
+#define NEW_LINK "renamed"
 
 void disk_store_set_pool(struct disk_store *s, const struct pool_setting *setting)
 {
@@ -81,7 +84,8 @@ bool pool_each_link(const struct disk_store *s, const char *ending, pool_visitor
 
     for (int i = 0; i < n; i++) {
         errno = 0;
-        if (vi_text_ending(all[i]->d_name, ending) && pool_read_link(s, all[i]->d_name, volume))
+        if (all[i]->d_type != DT_REG && vi_text_ending(all[i]->d_name, ending) &&
+            pool_read_link(s, all[i]->d_name, volume))
             visit(s, all[i]->d_name, volume, arg);
         else if (errno && errno != EINVAL)
             whole = false;
@@ -90,6 +94,53 @@ bool pool_each_link(const struct disk_store *s, const char *ending, pool_visitor
     if (n >= 0)
         free(all);
     return whole;
+}
+
+/* ---- after `vgrename`. A volume keeps its own name, which is random, and its UUID. The copy of a
+ * group that `vgimportclone` makes has other UUIDs, and isn't followed. */
+
+/* The time of a template's link is its last use. */
+static bool replace_link(const struct disk_store *s, const char *link, const char *volume)
+{
+    struct stat was;
+
+    if (fstatat(s->fd, link, &was, AT_SYMLINK_NOFOLLOW))
+        return false;
+    unlinkat(s->fd, NEW_LINK, 0);
+    if (symlinkat(volume, s->fd, NEW_LINK))
+        return false;
+
+    (void)utimensat(s->fd, NEW_LINK, (struct timespec[]){was.st_atim, was.st_mtim},
+                    AT_SYMLINK_NOFOLLOW);
+    return !fsync(s->fd) && !renameat(s->fd, NEW_LINK, s->fd, link) && !fsync(s->fd);
+}
+
+static void follow(const struct disk_store *s, const char *link, const char *volume, void *arg)
+{
+    char pattern[2 * DISK_PATH];
+    glob_t found = {0};
+
+    (void)arg;
+    if (!access(volume, F_OK))
+        return;
+
+    snprintf(pattern, sizeof pattern, "/dev/*/%s", home_leaf(volume));
+    (void)glob(pattern, 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        const char *now = found.gl_pathv[i];
+
+        if (strlen(now) < DISK_PATH && !access(now, F_OK) &&
+            store_identify_volume(s, now) == COPY_SAME && replace_link(s, link, now)) {
+            vi_log(VI_LOG_INFO, "disk", "%s is now called %s", volume, now);
+            break;
+        }
+    }
+    globfree(&found);
+}
+
+void pool_follow_renaming(const struct disk_store *s)
+{
+    (void)pool_each_link(s, "", follow, NULL);
 }
 
 /* ---- removing */
@@ -203,8 +254,10 @@ int pool_reserve(struct disk_store *s, const struct disk_record *r, uint64_t sec
                                    cap);
 }
 
+enum purpose { FOR_DISK, FOR_SNAPSHOT, FOR_ROLLBACK };
+
 static int make(struct disk_store *s, const struct disk_record *r, const char *origin,
-                bool read_only, char *why, size_t cap)
+                enum purpose purpose, char *why, size_t cap)
 {
     const struct file link = file_of(&r->id, BYTES);
     char volume[DISK_PATH], text[WHY];
@@ -213,9 +266,15 @@ static int make(struct disk_store *s, const struct disk_record *r, const char *o
     if (symlinkat(volume, s->fd, link.name) || fsync(s->fd))
         return store_said(why, cap, VI_EIO, r, "disk-folder can't be written to");
 
-    int err = read_only
-                  ? thin_snapshot(&s->pool->thin, volume, origin, text, sizeof text)
-                  : thin_create(&s->pool->thin, volume, origin, r->sectors, text, sizeof text);
+    struct thin_pool *p = &s->pool->thin;
+    int err;
+    if (purpose == FOR_SNAPSHOT)
+        err = thin_snapshot(p, volume, origin, text, sizeof text);
+    else if (purpose == FOR_ROLLBACK)
+        err = thin_create_replacement(p, volume, origin, r->sectors, text, sizeof text);
+    else
+        err = thin_create(p, volume, origin, r->sectors, text, sizeof text);
+
     if (!err && !store_record_identity(s, r))
         err = vi_fail(VI_EIO, text, sizeof text, "disk-folder can't be written to");
     if (err)
@@ -226,13 +285,19 @@ static int make(struct disk_store *s, const struct disk_record *r, const char *o
 int pool_make(struct disk_store *s, const struct disk_record *r, const char *origin, char *why,
               size_t cap)
 {
-    return make(s, r, origin, false, why, cap);
+    return make(s, r, origin, FOR_DISK, why, cap);
+}
+
+static int clone_snapshot(struct disk_store *s, const struct disk_record *r, const char *origin,
+                          char *why, size_t cap)
+{
+    return make(s, r, origin, FOR_ROLLBACK, why, cap);
 }
 
 static int snapshot(struct disk_store *s, const struct disk_record *r, const char *origin,
                     char *why, size_t cap)
 {
-    return make(s, r, origin, true, why, cap);
+    return make(s, r, origin, FOR_SNAPSHOT, why, cap);
 }
 
 static int allocate(struct disk_store *s, const struct disk_record *r, char *why, size_t cap)
@@ -264,7 +329,11 @@ static int enlarge(struct disk_store *s, const struct disk_record *r, char *why,
 
 static struct pool_budget look(const struct disk_store *s)
 {
-    return thin_look(&s->pool->thin);
+    struct pool_budget b = thin_look(&s->pool->thin);
+
+    if (b.reserved)
+        b.reserved -= MIN(b.reserved, snaps_excess(s));
+    return b;
 }
 
 static int snapshot_path(const struct disk_store *s, const char *frozen, char path[DISK_PATH * 2],
@@ -296,7 +365,7 @@ const struct storage storage_pool = {
     .enlarge = enlarge,
     .look = look,
     .has = disk_store_in_pool,
-    .clone = pool_make,
+    .clone = clone_snapshot,
     .snapshot = snapshot,
     .snapshot_path = snapshot_path,
     .snapshot_share = snapshot_share,

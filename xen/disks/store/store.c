@@ -235,6 +235,7 @@ static void read_folder(struct disk_store *s, DIR *d)
         else if (!vi_id_parse(&key, text))
             snaps_read_file(s, &key, ending);
     }
+    pool_follow_renaming(s);
     snaps_recover(s);
     (void)store_settle_rollback(s);
 }
@@ -336,6 +337,7 @@ static void follow_folder(struct disk_store *s)
 void disk_store_refresh(struct disk_store *s)
 {
     follow_folder(s);
+    pool_follow_renaming(s);
     if (s->rolls_back)
         (void)store_settle_rollback(s);
     store_tend_history(s);

@@ -332,7 +332,8 @@ int disk_store_retire(struct disk_store *s, const struct vi_id *handover, const 
     }
     if (!err)
         err = store_let_go(s, &r, why, cap);
-    disk_store_tidy(s);
+    if (disk_is_at_home(&r))
+        disk_store_tidy(s);
     return err;
 }
 

@@ -106,6 +106,8 @@ void snaps_follow(struct disk_store *s, const struct vi_id *from, const struct v
 /* Call it before the copy becomes the true one: see disk_snap.by. */
 void snaps_disown(struct disk_store *s, const struct disk_record *copy);
 void snaps_drop_unwanted(struct disk_store *s);
+/* The sectors of their volumes that need no reservation. */
+uint64_t snaps_excess(const struct disk_store *s);
 /* For those that give way. */
 uint64_t snaps_yielding(const struct disk_store *s);
 bool snaps_drop_oldest(struct disk_store *s);

@@ -15,6 +15,7 @@
 #include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/kernel/stalled.h"
 #include "xen/disks/store/store_internal.h"
 
 #define RECORD ".snapshot"
@@ -256,6 +257,37 @@ void snaps_drop_unwanted(struct disk_store *s)
             (void)drop(s, &s->snaps[i]);
 }
 
+/* ---- space */
+
+/* A snapshot from before a growth arrives in a volume of the disk's new size. That is read-only,
+ * and so never maps more than it does. */
+static uint64_t excess_of(const struct disk_store *s, const struct store_snap *e)
+{
+    const struct disk_record *copy = disk_store_find(s, &e->is.disk);
+    const struct thin_pool *p = &s->pool->thin;
+    char volume[DISK_PATH];
+    uint64_t mapped;
+
+    if (!copy || copy->sectors <= e->is.sectors ||
+        !pool_read_link(s, file_of(&e->key, FROZEN).name, volume))
+        return 0;
+
+    uint64_t size = thin_sectors(p, volume);
+    if (size <= thin_round_up(p, e->is.sectors) || !thin_is_read_only(volume) ||
+        stalled_in(volume, NULL, 0) || !pool_mapped(volume, &mapped))
+        return 0;
+    return size - MIN(size, thin_round_up(p, MAX(mapped, e->is.sectors)));
+}
+
+uint64_t snaps_excess(const struct disk_store *s)
+{
+    uint64_t sum = 0;
+
+    for (unsigned i = 0; i < s->n_snaps; i++)
+        sum += excess_of(s, &s->snaps[i]);
+    return sum;
+}
+
 /* ---- giving way */
 
 static uint64_t yields(const struct disk_store *s, const struct store_snap *e)
@@ -266,7 +298,9 @@ static uint64_t yields(const struct disk_store *s, const struct store_snap *e)
         return 0;
     if (e->is.name[0] && !(copy && (disk_gives_way(copy) || is_unconfirmed(&e->is, copy))))
         return 0;
-    return s->pooled->snapshot_share(s, file_of(&e->key, FROZEN).name);
+
+    uint64_t size = s->pooled->snapshot_share(s, file_of(&e->key, FROZEN).name);
+    return size - MIN(size, excess_of(s, e));
 }
 
 uint64_t snaps_yielding(const struct disk_store *s)

@@ -150,7 +150,8 @@ int disk_store_stay(struct disk_store *s, const struct vi_id *copy, const struct
 
     if (!err)
         err = seal(s, r, why, cap);
-    disk_store_tidy(s); /* now, so that its bytes aren't renamed while the mirror opens them */
+    if (disk_is_at_home(r))
+        disk_store_tidy(s); /* now, so that its bytes aren't renamed while the mirror opens them */
     return err;
 }
 

@@ -12,8 +12,8 @@
 #include "peer/base/fail.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/stalled.h"
-#include "xen/disks/kernel/tool.h"
 #include "xen/disks/kernel/zeros.h"
+#include "xen/disks/pool/lvm.h"
 #include "xen/disks/store/lvm_plan.h"
 
 #define WHY          160
@@ -32,6 +32,14 @@ static void group_of(enum home_kind kind, const char *path, char out[DISK_PATH])
 {
     const char *name = name_of(kind, path);
     snprintf(out, DISK_PATH, "%.*s", (int)(home_leaf(path) - name) - 1, name);
+}
+
+/* Runs the one of two commands that is for this kind. */
+static int run_either(enum home_kind kind, const char *const zfs[], struct lvm_command lvm,
+                      char *out, size_t size, char *why, size_t cap)
+{
+    return kind == HOME_ZVOL ? tool_run(zfs, out, size, why, cap)
+                             : lvm_run(lvm, out, size, why, cap);
 }
 
 static unsigned of_dataset(const char *name)
@@ -159,9 +167,8 @@ int volume_extend(const struct disk_home *h, uint64_t sectors, char *why, size_t
 int volume_rename(enum home_kind kind, const char *from, const char *to, char *why, size_t cap)
 {
     const char *old = name_of(kind, from), *new = name_of(kind, to);
-    int err = tool_run(kind == HOME_ZVOL ? TOOL_WORDS("zfs", "rename", old, new)
-                                         : TOOL_LVM("lvrename", "-q", old, new),
-                       NULL, 0, why, cap);
+    int err = run_either(kind, TOOL_WORDS("zfs", "rename", old, new),
+                         LVM_COMMAND("lvrename", "-q", old, new), NULL, 0, why, cap);
     return err ? err : appears(to, why, cap);
 }
 
@@ -176,13 +183,13 @@ int volume_remove(enum home_kind kind, const char *path, char *why, size_t cap)
 
     group_of(kind, path, group);
     snprintf(snapshots, sizeof snapshots, "origin=\"%s\"", home_leaf(path));
-    int err = tool_run(TOOL_LVM("lvs", "--noheadings", "-o", "lv_name", "-S", snapshots, group),
-                       text, sizeof text, why, cap);
+    int err = lvm_run(LVM_COMMAND("lvs", "--noheadings", "-o", "lv_name", "-S", snapshots, group),
+                      text, sizeof text, why, cap);
     if (!err && text[0]) {
         snprintf(why, cap, "%s has snapshots; remove those first", path);
         err = VI_ESTATE;
     }
-    return err ? err : tool_run(TOOL_LVM("lvremove", "-qf", name), NULL, 0, why, cap);
+    return err ? err : lvm_run(LVM_COMMAND("lvremove", "-qf", name), NULL, 0, why, cap);
 }
 
 bool volume_is_stalled(const char *path, char *why, size_t cap)
@@ -199,8 +206,8 @@ bool volume_exists(enum home_kind kind, const char *path)
 
     /* A stalled command may be making or renaming it, and its group can't be asked. */
     return access(path, F_OK) == 0 || stalled_in(name, NULL, 0) ||
-           !tool_run(kind == HOME_ZVOL ? TOOL_WORDS("zfs", "list", name) : TOOL_LVM("lvs", name),
-                     NULL, 0, why, sizeof why);
+           !run_either(kind, TOOL_WORDS("zfs", "list", name), LVM_COMMAND("lvs", name), NULL, 0,
+                       why, sizeof why);
 }
 
 bool volume_uuid(enum home_kind kind, const char *path, char out[DISK_PATH])
@@ -209,9 +216,9 @@ bool volume_uuid(enum home_kind kind, const char *path, char out[DISK_PATH])
     char text[DISK_PATH - sizeof "LVM-"], why[WHY];
     bool zfs = kind == HOME_ZVOL;
 
-    if (tool_run(zfs ? TOOL_WORDS("zfs", "get", "-Hpo", "value", "guid", name)
-                     : TOOL_LVM("lvs", "--noheadings", "-o", "vg_uuid,lv_uuid", name),
-                 text, sizeof text, why, sizeof why))
+    if (run_either(kind, TOOL_WORDS("zfs", "get", "-Hpo", "value", "guid", name),
+                   LVM_COMMAND("lvs", "--noheadings", "-o", "vg_uuid,lv_uuid", name), text,
+                   sizeof text, why, sizeof why))
         return false;
 
     out = stpcpy(out, zfs ? "ZFS-" : "LVM-");
@@ -224,14 +231,14 @@ bool volume_uuid(enum home_kind kind, const char *path, char out[DISK_PATH])
 
 int64_t volume_made_at(enum home_kind kind, const char *path)
 {
-    static const char config[] = TOOL_LVM_CONFIG " report{time_format=\"%s\"}";
     const char *name = name_of(kind, path);
+    const struct lvm_command lvs = {.words =
+                                        TOOL_WORDS("lvs", "--noheadings", "-o", "lv_time", name),
+                                    .settings = "report{time_format=\"%s\"}"};
     char text[64], why[WHY];
 
-    if (tool_run(kind == HOME_ZVOL
-                     ? TOOL_WORDS("zfs", "get", "-Hpo", "value", "creation", name)
-                     : TOOL_WORDS("lvs", "--noheadings", "-o", "lv_time", "--config", config, name),
-                 text, sizeof text, why, sizeof why))
+    if (run_either(kind, TOOL_WORDS("zfs", "get", "-Hpo", "value", "creation", name), lvs, text,
+                   sizeof text, why, sizeof why))
         return 0;
     return strtoll(text, NULL, 10);
 }

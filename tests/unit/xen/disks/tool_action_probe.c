@@ -15,7 +15,7 @@
 
 static struct vi_id id, by;
 static char direct[DISK_PATH], **entries;
-static struct result r, ignored;
+static struct result r, ignored, later;
 static struct line *data;
 static double delay;
 static bool by_qemu, xen_refuses, forced;
@@ -357,8 +357,7 @@ static void on_space(void *arg, int err, const char *detail, const struct disk_i
     (void)all, (void)n;
     on_done(arg, err, detail);
     pool_warning(&space->pool, warning, sizeof warning);
-    (void)SAY("%u %s %s", (unsigned)(space->room / 2048), pool_health_name(space->pool.health),
-              warning);
+    (void)SAY("%u %s %s", (unsigned)(space->room / 2048), pool_state_name(&space->pool), warning);
 }
 
 /* Answers the room in MiB, the pool's health, and the warning. */
@@ -418,6 +417,24 @@ static int create(int h, const char *word)
             r = made[i];
     }
     return r.err || choose(h, first) || say_device(h);
+}
+
+/* NAME,MIB: begins a `create`, and doesn't wait for it. Without a word, it gives that one's answer.
+ */
+static int create_meanwhile(int h, const char *word)
+{
+    char name[20];
+    unsigned mib;
+    struct vi_id fresh;
+
+    if (sscanf(word, "%19[^,],%u", name, &mib) != 2) {
+        int err = answer(0, &later);
+        r = later;
+        return err;
+    }
+    randombytes_buf(&fresh, sizeof fresh);
+    return hosts[h]->ops->convert(hosts[h], &fresh, name, mib * 2048ULL, NULL, NULL, on_done,
+                                  memset(&later, 0, sizeof later));
 }
 
 static int snap(int h, const char *word)
@@ -570,7 +587,7 @@ static int obey(const char *line)
                  {"space", show_space},   {"choose", choose},
                  {"create", create},      {"move", move},
                  {"other", remove_other}, {"discards", offers_discards},
-                 {"rebind", rebind}};
+                 {"rebind", rebind},      {"meanwhile", create_meanwhile}};
     char verb[20] = "", word[DISK_PATH] = "";
     int h = 0;
 

@@ -43,6 +43,43 @@ static void only_a_pool_that_can_fill_up_warns(void **unused)
     assert_false(pool_is_tight(&b));
 }
 
+static void expect(const struct pool_budget *b, const char *state, const char *advice)
+{
+    char text[256];
+
+    assert_string_equal(pool_state_name(b), state);
+    assert_true(pool_warning(b, text, sizeof text));
+    assert_non_null(strstr(text, advice));
+}
+
+static void the_most_pressing_state_is_named(void **unused)
+{
+    struct pool_budget b = {"my-vg/p", .size = 100 * GIB, .used = 63 * GIB, .metadata_size = GIB,
+                            .group = {.area_size = 1000, .area_used = 799}};
+
+    (void)unused;
+    pool_set_limit(&b, 95 * GIB, 128, 0);
+    assert_false(pool_warning(&b, NULL, 0));
+
+    b.group.area_used++;
+    expect(&b, "ok", "my-vg is 80 % full");
+    b.group.inactive = 1;
+    expect(&b, "ok", "`vgchange -ay my-vg`");
+    b.group.area_used = 999;
+    expect(&b, "refusing", "99 % full");
+    b.group.threshold = 50;
+    expect(&b, "refusing", "`lvextend -L +40961M my-vg/p`");
+    b.group.missing_drives = 1;
+    expect(&b, "refusing", "`vgreduce --removemissing my-vg`");
+
+    b.pinned = true;
+    expect(&b, "refusing", "my--vg-p-tpool 0 release");
+    assert_int_equal(pool_room(&b, 0), 32 * GIB);
+
+    b = (struct pool_budget){.health = POOL_UNLISTED, .stalled = "lvcreate has stalled"};
+    expect(&b, "stalled", b.stalled);
+}
+
 static void no_name_is_an_option_or_another_path(void **unused)
 {
     char name[POOL_NAME], text[7] = "";
@@ -71,6 +108,7 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(metadata_bound_what_is_promised),
         cmocka_unit_test(only_a_pool_that_can_fill_up_warns),
+        cmocka_unit_test(the_most_pressing_state_is_named),
         cmocka_unit_test(no_name_is_an_option_or_another_path),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

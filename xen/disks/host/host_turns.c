@@ -1,0 +1,168 @@
+/* See host_turns.h. */
+#include "xen/disks/host/host_turns.h"
+
+#include <string.h>
+#include <time.h>
+
+#include "peer/base/assert.h"
+#include "peer/base/text.h"
+#include "xen/disks/host/host_set.h"
+
+#define JOIN_LOOK (20 * VI_MSEC)
+
+/* ---- who may pass */
+
+static bool job_concerns(const struct disk_job *j, const struct vi_id *disk)
+{
+    for (unsigned i = 0; j->set && i < j->set->set.n; i++)
+        if (vi_id_equal(&j->set->set.disk[i].id, disk))
+            return true;
+    return vi_id_equal(&j->id, disk) || (j->snaps && disk_snaps_concern(j->snaps, disk));
+}
+
+bool disk_turn_concerns(const struct disk_host *h, const struct vi_id *disk)
+{
+    const struct disk_turns *t = &h->turns;
+
+    return vi_id_equal(&t->disk, disk) || (t->job && job_concerns(t->job, disk));
+}
+
+static bool is_named(const char *path, const char *subject)
+{
+    return !strcmp(path, subject) || vi_text_ending(path, subject);
+}
+
+/* Any holder may be removing a stale copy, setting a copy aside, or giving a true one its name. */
+static bool is_left_alone(const struct disk_host *h, const struct vi_id *disk)
+{
+    const struct disk_record *r = disk_store_find(h->store, disk);
+    const char *subject = h->turns.awaited->subject;
+
+    if (!r || r->kind == DISK_OLD || (r->kind != DISK_TRUE && disk_is_misnamed(r)))
+        return false;
+
+    bool is_subject =
+        is_named(disk_store_outside(h->store, r).path, subject) || is_named(r->home.path, subject);
+    return !is_subject && !disk_turn_concerns(h, disk);
+}
+
+/* Call it with the host's lock. One disk's jobs keep their order. */
+static bool may_pass(const struct disk_host *h, const struct disk_job *j)
+{
+    vi_time now = vi_clock_boottime();
+
+    if (j->passes == PASSES_AS_LIST)
+        return now - j->submitted >= TURN_LONG || now - h->turns.awaited->since >= TURN_LONG;
+    if (j->passes == PASSES_NEVER || !is_left_alone(h, &j->id))
+        return false;
+
+    for (const struct disk_job *earlier = h->queue; earlier != j; earlier = earlier->next)
+        if (job_concerns(earlier, &j->id))
+            return false;
+    return j->passes == PASSES_AT_ONCE || !disk_is_at_home(disk_store_find(h->store, &j->id));
+}
+
+/* ---- the holder */
+
+static struct disk_job *take_passer(struct disk_host *h)
+{
+    struct disk_job **place = &h->queue;
+
+    pthread_mutex_lock(&h->lock);
+    while (*place && (h->end || !may_pass(h, *place)))
+        place = &(*place)->next;
+    struct disk_job *j = disk_job_dequeue(h, place);
+    pthread_mutex_unlock(&h->lock);
+    return j;
+}
+
+static void let_pass(struct disk_host *h, struct disk_job *j)
+{
+    unsigned records = disk_store_count(h->store);
+
+    h->turns.passing = true;
+    h->turns.passer = j->id;
+    j->work(j);
+    VI_ASSERT(disk_store_count(h->store) == records);
+    disk_host_look(h);
+    h->turns.passing = false;
+
+    disk_job_finish(j);
+}
+
+static void on_waiting(void *host, const struct awaited *command)
+{
+    struct disk_host *h = host;
+
+    pthread_mutex_lock(&h->turns.lock);
+    h->turns.awaited = command;
+    for (struct disk_job *j; command && (j = take_passer(h));)
+        let_pass(h, j);
+    pthread_mutex_unlock(&h->turns.lock);
+}
+
+void disk_turn_begin(struct disk_host *h, const struct disk_job *job)
+{
+    pthread_mutex_lock(&h->store_lock);
+    h->turns.job = job;
+    h->turns.disk = (struct vi_id){0};
+    waiting_set_hook(on_waiting, h);
+}
+
+void disk_turn_begin_for(struct disk_host *h, const struct vi_id *disk)
+{
+    disk_turn_begin(h, NULL);
+    h->turns.disk = *disk;
+}
+
+void disk_turn_keep(struct disk_host *h)
+{
+    if (!h->turns.passing)
+        waiting_set_hook(NULL, NULL);
+}
+
+void disk_turn_end(struct disk_host *h)
+{
+    if (h->turns.passing) {
+        h->turns.passing = false;
+        pthread_mutex_unlock(&h->turns.lock);
+        return;
+    }
+    waiting_set_hook(NULL, NULL);
+    pthread_mutex_unlock(&h->store_lock);
+}
+
+/* ---- other threads */
+
+static bool try_to_pass(struct disk_host *h, const struct vi_id *disk)
+{
+    if (pthread_mutex_trylock(&h->turns.lock))
+        return false;
+    if (!h->turns.awaited || !is_left_alone(h, disk)) {
+        pthread_mutex_unlock(&h->turns.lock);
+        return false;
+    }
+
+    h->turns.passing = true;
+    h->turns.passer = *disk;
+    return true;
+}
+
+static bool try_to_hold(struct disk_host *h)
+{
+    struct timespec until;
+
+    clock_gettime(CLOCK_REALTIME, &until);
+    until.tv_nsec += JOIN_LOOK * 1000;
+    until.tv_sec += until.tv_nsec / 1000000000;
+    until.tv_nsec %= 1000000000;
+    return !pthread_mutex_timedlock(&h->store_lock, &until);
+}
+
+bool disk_turn_join(struct disk_host *h, const struct vi_id *disk, vi_time until)
+{
+    while (!try_to_hold(h) && !try_to_pass(h, disk))
+        if (until && vi_clock_boottime() >= until)
+            return false;
+    return true;
+}
