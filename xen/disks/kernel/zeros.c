@@ -3,13 +3,17 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <linux/magic.h>
 #include <string.h>
+#include <sys/ioctl.h>
+#include <sys/param.h>
 #include <sys/vfs.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/kernel/pool.h"
 
 /* Fewer zeros are written: the kernel's way waits for the disk, and splits a file's extents. */
 #define KERNEL_ZEROS_LEAST (256 << 10)
@@ -82,10 +86,41 @@ bool zeros_is_sparse(const char *file)
     return !stat(file, &st) && S_ISREG(st.st_mode) && st.st_blocks * DISK_SECTOR < st.st_size;
 }
 
+/* In another pool, a chunk that is taken anew would show a removed volume's bytes. */
+static bool is_in_zeroing_pool(int disk)
+{
+    struct pool pool;
+    struct stat st;
+    dev_t id;
+
+    return !fstat(disk, &st) && S_ISBLK(st.st_mode) && pool_id_of(st.st_rdev, &id) &&
+           pool_of_device(&pool, id) && pool.zeroes;
+}
+
+/* Has a thin volume give its whole chunks back. False: it wasn't asked. Even a discard that fails
+ * drops what is cached of the range. */
+static bool try_discard(int disk, uint64_t at, size_t len)
+{
+    uint64_t first = roundup(at, DISK_REGION_BYTES);
+    uint64_t end = at + len - (at + len) % DISK_REGION_BYTES;
+
+    if (first >= end || !is_in_zeroing_pool(disk))
+        return false;
+    (void)ioctl(disk, BLKDISCARD, (uint64_t[]){first, end - first});
+    return true;
+}
+
 /* Piece by piece, since a thin volume takes room in pieces. */
 static bool write_what_differs(int disk, uint64_t at, size_t len, uint8_t *scratch)
 {
     bool was_read = file_read_all_at(disk, scratch, len, at);
+
+    /* A discard needn't leave zeros, so the range is read again. O_DSYNC doesn't cover it. */
+    if (was_read && !vi_all_zeros(scratch, len) && try_discard(disk, at, len)) {
+        if (fcntl(disk, F_GETFL) & O_DSYNC && fdatasync(disk))
+            return false;
+        was_read = file_read_all_at(disk, scratch, len, at);
+    }
 
     for (size_t done = 0, n; done < len; done += n) {
         n = DISK_REGION_BYTES - (at + done) % DISK_REGION_BYTES;
@@ -112,7 +147,7 @@ static bool write_zeros(int disk, bool thin, uint64_t at, uint64_t len, uint8_t 
     return well;
 }
 
-/* A discard needn't leave zeros, and asking a thin volume for zeros would fill it. */
+/* Asking a thin volume for zeros would fill it. */
 bool zeros_write(int disk, bool thin, uint64_t at, uint64_t len, uint8_t *scratch)
 {
     int mode = FALLOC_FL_KEEP_SIZE | (thin ? FALLOC_FL_PUNCH_HOLE : FALLOC_FL_ZERO_RANGE);
