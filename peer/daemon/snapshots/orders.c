@@ -67,6 +67,8 @@ static void answer(struct order *o, unsigned of_guests)
         if (of_guests)
             put_uint(w, "guest_snapshots", of_guests);
         put_flag(w, "on_standby", o->tally.protected && o->tally.covered == o->tally.protected);
+        if (o->tally.wait_ms)
+            put_number(w, "wait_s", o->tally.wait_ms / 1000.0);
     } else {
         write_row(w, o, &o->snapshot);
     }

@@ -294,6 +294,7 @@ static void answer_tally(void *arg, int err, const char *detail, const struct di
             if (belongs_to(s, &g))
                 tally_add(t, &g.uuid, s, has_disk(&g, &s->disk));
     }
+    t->wait_ms = t->disks * host_disks(p->d)->pool.snapshot_ms;
     codec_write(rpc_begin(p->call), &tally_codec, t);
     rpc_end(p->call);
 }

@@ -21,7 +21,7 @@ const struct codec tally_codec = CODEC(tally, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(tally, disks),
     F_ANY(tally, protected),
     F_LIST(tally, row, n, F_STRUCT(tally, row[0], row_codec)),
-    F_OPTIONAL(F_ANY(tally, covered)),
+    F_OPTIONAL(F_ANY(tally, covered), F_ANY(tally, wait_ms)),
     F_LATER));
 /* clang-format on */
 
@@ -61,6 +61,8 @@ void tally_add(struct tally *t, const struct vi_id *guest, const struct disk_sna
 
 void tally_merge(struct tally *t, const struct tally *more)
 {
+    if (more->wait_ms > t->wait_ms) /* the hosts work side by side */
+        t->wait_ms = more->wait_ms;
     t->guests += more->guests;
     t->with_disks += more->with_disks;
     t->disks += more->disks;

@@ -20,7 +20,8 @@ struct tally {
     uint32_t guests, with_disks, disks, protected;
     uint32_t
         covered; /* protected guests whose standbys lack no snapshot; 0 from earlier releases */
-    unsigned n;  /* oldest first; further ones are left out */
+    uint32_t wait_ms; /* that a new snapshot is expected to keep the last disk waiting */
+    unsigned n;       /* oldest first; further ones are left out */
     struct tally_row row[TALLY_ROWS];
 };
 

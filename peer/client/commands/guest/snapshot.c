@@ -4,8 +4,10 @@
 #include <unistd.h>
 
 #include "peer/client/commands/internal.h"
+#include "xen/disks/snap.h"
 
-#define NAMES 32 /* bytes for a method, or a date */
+#define NAMES       32 /* bytes for a method, or a date */
+#define LONG_WAIT_S 5
 
 static const char *family_of(const struct args *a)
 {
@@ -65,6 +67,21 @@ static int order(struct cli_client *c, const struct args *a, const char *verb, c
     return err;
 }
 
+static void warn_of_long_wait(struct cli_client *c, const struct args *a)
+{
+    char method[NAMES];
+    const msgpack_object *r =
+        cli_peek(c, method_of(a, "snapshots", method), CLI_PARAM(family_of(a), a->arg[0]));
+    double wait = cli_get_number(r, "wait_s", 0);
+
+    if (wait >= LONG_WAIT_S)
+        fprintf(stderr,
+                "warning: LVM snapshots one disk after another, so running guests may wait about "
+                "%.0f s for "
+                "their disks. The snapshot is given up after %d s\n",
+                wait, SNAP_WAIT_MOST_S);
+}
+
 static int do_snapshot(struct cli_client *c, struct args *a)
 {
     char method[NAMES];
@@ -77,6 +94,8 @@ static int do_snapshot(struct cli_client *c, struct args *a)
         if (cli_confirm_or_go_on())
             return CLI_FAILED;
     }
+    if (!a->remove && !a->json)
+        warn_of_long_wait(c, a);
 
     int err = a->remove ? order(c, a, "snapshot.remove", a->remove, &r)
                         : order(c, a, "snapshot", a->arg[1], &r);
@@ -194,8 +213,9 @@ const struct cli_command cli_env_snapshot_commands[] = {
      .waits = true,
      .args = "ENV [NAME]",
      .what = "Take a snapshot of all guests at once, or remove one.",
-     .text = "As `violin guest snapshot`, at one instant on all hosts. The guests' disk requests "
-             "wait meanwhile. If a host fails, they go on within 8 seconds.",
+     .text =
+         "As `violin guest snapshot`, at one instant on all hosts. The guests' disk requests "
+         "wait meanwhile, for 25 seconds at most. If a host fails, they go on within 8 seconds.",
      .options = snapshot_options,
      .ask = do_snapshot},
     {.name = "env snapshots",

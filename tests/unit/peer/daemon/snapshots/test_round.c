@@ -171,11 +171,22 @@ static void damaged_tallies_stay_within_bounds(void **state)
         assert_true(snap_name_ok(sum.row[i].name));
 }
 
+static void the_slowest_host_decides_the_wait(void **state)
+{
+    struct tally sum = {0};
+
+    (void)state;
+    tally_merge(&sum, &(struct tally){.wait_ms = 9000});
+    tally_merge(&sum, &(struct tally){.wait_ms = 4000});
+    assert_int_equal(sum.wait_ms, 9000);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_disk_has_the_effect_of_a_write_that_another_lacks),
         cmocka_unit_test(no_host_rolls_back_unless_all_can),
+        cmocka_unit_test(the_slowest_host_decides_the_wait),
         cmocka_unit_test(damaged_tallies_stay_within_bounds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
