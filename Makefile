@@ -71,6 +71,8 @@ help:
 	@echo 'make check-disk-history  copies between pools by common snapshots'
 	@echo 'make check-disk-operator  the same by a random operator, with power cuts; SECONDS=120, SEED=1; FAULTS=1 must find old faults'
 	@echo 'make check-disk-failures  pools whose storage stalls, fails or is repaired'
+	@echo 'make check-disk-lvm       LVM that stalls, waits or refuses'
+	@echo 'make check-disk-costs     what copies read, write and allocate in a pool'
 	@echo 'make check-agent  what the agent changes in a guest, and undoes, on a real kernel'
 	@echo 'make check-xenstore  a real xenstore with 1,024 guests, and second guests on a disk'
 	@echo 'make check-disk-homes  LVM volumes, raw files and qcow2 move as they are while a guest writes to slow storage (5 minutes)'

@@ -120,6 +120,14 @@ check-disk-history: need-disk-faults $(BUILD)/tests/action_probe
 check-disk-failures: need-disk-faults $(BUILD)/tests/action_probe
 	$(Q)SUITE=failure PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-failures "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
 
+.PHONY: check-disk-lvm
+check-disk-lvm: need-disk-faults $(BUILD)/tests/action_probe
+	$(Q)SUITE=lvm PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-lvm "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
+
+.PHONY: check-disk-costs
+check-disk-costs: need-disk-faults $(BUILD)/tests/action_probe
+	$(Q)SUITE=cost PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-costs "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
+
 # The same at random, with power cuts. FAULTS=1 puts old faults back instead, which it must find.
 .PHONY: check-disk-operator
 check-disk-operator: need-disk-faults $(BUILD)/tests/action_probe
@@ -204,7 +212,7 @@ LONG := $(addprefix long-,operator sim survive twice weeks net late faults fuzz 
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-second-network check-openvswitch check-neighbours \
-	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-xenstore check-agent check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs check-restarts model mutants soak bench-sleep \
+	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-disk-lvm check-disk-costs check-xenstore check-agent check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs check-restarts model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-operator:
 	$(Q)$(MAKE) check-operator COMMANDS=20000 LABS=2 SEED=$$(date +%s)
