@@ -634,7 +634,7 @@ static void set_adopt(struct disk_host *h, const char *const *folders, unsigned 
 void disk_host_allow(struct disks *s, const struct allowed *allowed)
 {
     struct disk_host *h = (struct disk_host *)s;
-    const char *folders[ALLOWED_MAX];
+    const char *folders[ALLOWED_MAX] = {0};
 
     set_adopt(h, folders, allowed_pointers(&allowed->disk_adopt, folders));
     images_set_folders(h->images, folders, allowed_pointers(&allowed->image_dirs, folders));

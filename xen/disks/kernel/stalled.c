@@ -191,7 +191,7 @@ bool stalled_in(const char *group, char *why, size_t cap)
     const struct command *c = lock_and_find(group);
     bool found = c != NULL;
 
-    if (found && cap)
+    if (found && why)
         stalled_describe(&c->is, why, cap);
     pthread_mutex_unlock(&lock);
     return found;

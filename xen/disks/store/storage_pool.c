@@ -63,7 +63,7 @@ bool pool_read_link(const struct disk_store *s, const char *link, char volume[DI
 
 struct disk_place disk_store_outside(const struct disk_store *s, const struct disk_record *r)
 {
-    struct disk_place at;
+    struct disk_place at = {""};
 
     if (r->below[0] || !pool_read_link(s, file_of(&r->id, BYTES).name, at.path))
         memcpy(at.path, r->below, sizeof at.path);
