@@ -110,6 +110,32 @@ static unsigned hosts(void *arg, const struct vi_id *env, struct vi_id *out, uns
     return 1;
 }
 
+static void load_guest(struct provision *m, struct keeper *k, const struct vi_id *key,
+                       const uint8_t *row, size_t len)
+{
+    (void)provision_load(m, VI_SEC, PROVISION_RECORD_GUEST, key, row, len);
+    (void)keeper_load(k, ROW_GUEST, key, row, len);
+}
+
+/* As guest_rows_convert() does. A row that can't be converted would keep its host from starting. */
+static void load_former(struct provision *m, struct keeper *k, enum guest_row format,
+                        const uint8_t *data, size_t size)
+{
+    uint8_t row[GUEST_ROW_MAX];
+    struct guest_record g;
+    struct vi_id key = {{0}};
+
+    if (size > 5 + sizeof key.b)
+        memcpy(key.b, data + 5, sizeof key.b); /* where ROW_MADE has its UUID */
+    if (guest_row_decode(format, &key, &g, data, size))
+        return;
+
+    int len = guest_row_encode(ROW_GUEST, &g, row, sizeof row);
+    if (len < 0)
+        abort();
+    load_guest(m, k, &key, row, (size_t)len);
+}
+
 /* Pieces with their length before them, each to what its first byte says. */
 static void feed(struct provision *m, struct keeper *k, const uint8_t *data, size_t size)
 {
@@ -123,9 +149,10 @@ static void feed(struct provision *m, struct keeper *k, const uint8_t *data, siz
     memset(&key, 0, sizeof key);
     if (size > 22)
         memcpy(key.b, data + 7, 16); /* where a guest's record has its own */
-    (void)provision_load(m, now, PROVISION_RECORD_GUEST, &key, data, size);
     (void)provision_load(m, now, PROVISION_RECORD_JOB, &key, data, size);
-    (void)keeper_load(k, ROW_GUEST, &key, data, size);
+    load_guest(m, k, &key, data, size);
+    load_former(m, k, ROW_MIGRATED, data, size);
+    load_former(m, k, ROW_MADE, data, size);
     keeper_booted(k, &boot);
     provision_loaded(m, now);
     (void)provision_order(m, now, &job, &env, "e", PROVISION_LOOK, false, 0, NULL, why, sizeof why);
