@@ -85,6 +85,36 @@ def they_are_whole():
     wait_for("its disk is deleted", lambda: [d["name"] for d in h1.json("disk", "list")["disks"]] == ["up-1-xvda"])
 
 
+@test
+def the_release_is_not_told_of_remembered_guests():
+    """it would take them for real ones; and its own guests are still found"""
+    def listed_by(h):
+        return {g["name"]: g["state"] for g in h.json("guests", "--all")["guests"]}
+
+    if "--all" not in h2.violin("guests", "--help").stdout:
+        return  # this release asks no other host
+
+    h1.order("disk", "create", "mail", "1M")
+    lab.guest(h1, "mx", bridge=h1.json("env", "show", "up")["bridge"], memory=64, used=32, disk="mail")
+    wait_for("the release sees it", lambda: "mx" in listed_by(h2))
+    h1.violin("guest", "file", "mx", check=False)  # that stores its record at once
+    h1.sim("destroy mx")
+    wait_for("it is remembered", lambda: listed_by(h1).get("mx") == "off")
+    assert "gone" in listed_by(h1) and "up-1" in listed_by(h2) and "mx" not in listed_by(h2)
+
+
+@test
+def the_release_refuses_the_converted_store():
+    """and leaves it whole, so that the upgrade can be installed again"""
+    h1.stop()
+    before = stored()
+    r = subprocess.run(["ip", "netns", "exec", h1.ns, h2.program, "-c", h1.conf, "peer"],
+                       capture_output=True, text=True, timeout=60, check=False)
+    assert r.returncode and "written by a later violin" in r.stderr and stored() == before, r
+    h1.start()
+    wait_for("it still keeps its guest", lambda: h1.violin("guest", "stop", "up-1"))
+
+
 if __name__ == "__main__":
     with lab:
         main()

@@ -37,6 +37,12 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
     struct roster *r = state;
     struct roster_host *h = &r->host[host];
     struct roster_page p;
+
+    if (err == VI_EPROTO && r->question.remembered && !h->remembers_none) {
+        h->remembers_none = true;
+        return true;
+    }
+
     if (err == (h->domain[0] ? VI_EREFUSED : VI_EUNSUPPORTED))
         h->reply = ROSTER_OLDER;
     if (err || roster_page_decode(&p, &h->after, bytes, len))
@@ -60,6 +66,7 @@ static int page_question(struct roster *r, unsigned host, uint8_t out[CALL_BODY_
 {
     struct roster_question q = r->question;
     q.after = r->host[host].after;
+    q.remembered &= !r->host[host].remembers_none;
     if (!r->host[host].domain[0])
         q.env = (struct vi_id){0};
     return encode_as(roster_question, &q, out, CALL_BODY_MAX);
@@ -95,7 +102,7 @@ static int by_name(const void *a, const void *b)
 /* A guest that is only remembered must not make another one's name ambiguous. */
 static void drop_remembered(struct roster *r)
 {
-    bool is_wanted = r->question.remembered;
+    bool is_wanted = true;
     unsigned n = 0;
 
     for (unsigned i = 0; r->question.name[0] && i < r->n_rows; i++)

@@ -23,6 +23,7 @@ struct roster_host {
     enum roster_reply reply;        /* one that is ABSENT isn't asked */
     char domain[CERT_NAME_MAX + 1]; /* "": this one */
     bool whole_domain;              /* it stands for that domain, and has no rows */
+    bool remembers_none;            /* its release refuses a question with `remembered` */
     bool takes_part;                /* this and the next are from its page */
     unsigned hosting, n_rows;
 };

@@ -56,8 +56,8 @@ static void add_kept(struct daemon *d, const struct vi_id *home, const struct ro
     const struct kept_guest *g;
     for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
         struct roster_entry e = {.id = g->is.uuid, .env = g->is.env};
-        bool is_here = guest_is_kept(&g->is) || g->is.origin == ORIGIN_XL;
-        if (!is_here || !is_meant(q, g->is.name, &g->is.uuid))
+        bool is_told = guest_is_kept(&g->is) || (q->remembered && g->is.origin == ORIGIN_XL);
+        if (!is_told || !is_meant(q, g->is.name, &g->is.uuid))
             continue;
         if (home && !is_asked_for(d, home, q, visitor_env(d, &g->is.uuid)))
             continue;

@@ -13,7 +13,8 @@ const struct codec roster_question_codec = CODEC(roster_question, CODEC_UNBOUNDE
     F_BOOL(roster_question, disks),
     F_TEXT(roster_question, name),
     F_BYTES(roster_question, after),
-    F_OPTIONAL(F_BYTES(roster_question, env))));
+    F_OPTIONAL(F_BYTES(roster_question, env),
+               F_OPTIONAL(F_BOOL(roster_question, remembered)))));
 
 static const struct codec entry_codec = CODEC(roster_entry, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(roster_entry, id),

@@ -18,7 +18,7 @@ struct roster_question {
     char name[2 * ROSTER_NAME]; /* only those with this name or id; "": all */
     struct vi_id after;
     struct vi_id env; /* only guests of this one; zero: all, and from other domains all of ours */
-    bool remembered;  /* not sent: the asker also wants guests that are off and left to `xl` */
+    bool remembered;  /* the asker also wants guests that are off and left to `xl` */
 };
 
 struct roster_entry {
