@@ -25,6 +25,7 @@
 #include "peer/daemon/core/audit.h"
 #include "peer/daemon/core/rpc_params.h"
 #include "peer/daemon/core/unix.h"
+#include "peer/daemon/core/rpc_check.h"
 
 #define CALLS_PER_CLIENT 64
 #define REQUEST_VALUES   4096
@@ -352,20 +353,31 @@ const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name
     return NULL;
 }
 
-static rpc_gate *the_gate;
+static rpc_gate *the_gate, *the_check;
 
 void rpc_calls_pass(rpc_gate *gate)
 {
     the_gate = gate;
 }
 
-void rpc_go_on(struct rpc_call *call, struct daemon *d)
+void rpc_calls_are_checked_by(rpc_gate *check)
+{
+    the_check = check;
+}
+
+void rpc_checked(struct rpc_call *call, struct daemon *d)
 {
     uint8_t *params = call->own_params; /* the method may read them after its answer */
 
     call->own_params = NULL;
     call->entry->method(d, call);
     free(params);
+}
+
+void rpc_go_on(struct rpc_call *call, struct daemon *d)
+{
+    if (!the_check || !the_check(d, call, call->entry))
+        rpc_checked(call, d);
 }
 
 static void begin(struct rpc_call *call, const struct rpc_entry *e, struct daemon *d)

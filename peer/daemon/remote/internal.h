@@ -60,4 +60,7 @@ int remote_host_by_name(struct daemon *d, struct rpc_call *call, const char *nam
                         struct vi_id *id);
 void remote_calls_turn(struct daemon *d, vi_time now);
 
+/* namesake.c */
+rpc_gate remote_check_namesake;
+
 #endif

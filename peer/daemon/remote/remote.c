@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "peer/base/fail.h"
+#include "peer/daemon/core/rpc_check.h"
 
 #define SWEEP_EVERY (5 * VI_SEC)
 
@@ -24,6 +25,8 @@ void remote_say_no_right(const char *host, char *out, size_t cap)
 
 int remote_open(struct daemon *d, char *why, size_t cap)
 {
+    rpc_calls_are_checked_by(remote_check_namesake);
+
     d->remote = calloc(1, sizeof *d->remote);
     if (!d->remote)
         return vi_fail(VI_ENOMEM, why, cap, "out of memory");

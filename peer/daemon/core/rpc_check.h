@@ -1,0 +1,12 @@
+/* A last check of a call that has passed the gate of rpc.h, for what only other hosts can tell. */
+#ifndef PEER_CORE_RPC_CHECK_H
+#define PEER_CORE_RPC_CHECK_H
+
+#include "peer/daemon/core/rpc.h"
+
+/* There is one for the whole process. If it returns true it holds the call, and must later answer
+ * it or pass it to rpc_checked(). */
+void rpc_calls_are_checked_by(rpc_gate *check);
+void rpc_checked(struct rpc_call *call, struct daemon *d);
+
+#endif
