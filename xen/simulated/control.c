@@ -380,17 +380,21 @@ static void ignore_outcome(void *arg, int err, const char *detail)
 static int plug_disk(struct sim *s, const struct sim_guest *g, bool attaches, const char *words)
 {
     struct hypervisor *h = (struct hypervisor *)s;
-    char name[64], vdev[16] = "";
+    char name[128], vdev[16] = "", why[200];
     unsigned had = g->cfg.n_disks;
     struct vi_id id;
 
-    if (sscanf(words, "%63s %15s", name, vdev) < 1 || attaches != hv_vdev_ok(vdev))
+    if (sscanf(words, "%127s %15s", name, vdev) < 1 || attaches != hv_vdev_ok(vdev))
         return VI_EINVAL;
-    if (!s->disks || !disk_host_named(s->disks, name, &id))
+    if (!s->disks || !find_disk(s, name, &id, why, sizeof why))
         return VI_ENOTFOUND;
 
     int err = attaches ? h->ops->attach(h, g->domid, &g->cfg.uuid, &id, vdev, ignore_outcome, NULL)
                        : h->ops->detach(h, g->domid, &g->cfg.uuid, &id, ignore_outcome, NULL);
+
+    /* As under Xen, the disk is listed as one that its guest uses directly. */
+    if (!err && attaches && name[0] == '/')
+        (void)disk_host_meet(s->disks, name, false, vdev, &id, &(struct obstacles){0});
     return !err && g->cfg.n_disks == had ? VI_ESTATE : err;
 }
 
@@ -403,6 +407,18 @@ static int add_card(struct sim *s, struct sim_guest *g)
     g->cfg.vifs[g->cfg.n_vifs] = g->cfg.vifs[0];
     g->cfg.vifs[g->cfg.n_vifs].mac[1] ^= (uint8_t)g->cfg.n_vifs;
     g->cfg.n_vifs++;
+    sim_save(s, g);
+    return 0;
+}
+
+static int replug_card(struct sim *s, struct sim_guest *g, const char *bridge)
+{
+    if (g->cfg.n_vifs < 2 || g->cfg.netns[0])
+        return VI_EUNSUPPORTED;
+    if (!bridge[0] || strlen(bridge) >= sizeof g->cfg.vifs[0].bridge)
+        return VI_EINVAL;
+
+    strcpy(g->cfg.vifs[g->cfg.n_vifs - 1].bridge, bridge);
     sim_save(s, g);
     return 0;
 }
@@ -448,6 +464,8 @@ static void on_guest(struct sim *s, struct connection *c, const char *what, stru
         err = plug_disk(s, g, !strcmp(what, "block-attach"), rest);
     } else if (!strcmp(what, "network-attach")) {
         err = add_card(s, g);
+    } else if (!strcmp(what, "network-replug")) {
+        err = replug_card(s, g, rest);
     } else if (!strcmp(what, "rename")) {
         err = sim_name_ok(rest) ? sim_model_rename(s->model, g, rest) : VI_EINVAL;
         if (!err) {
@@ -476,9 +494,9 @@ static void do_late(struct connection *c, vi_time *late, const char *ms)
 static void on_line(struct connection *c, char *line)
 {
     static const char *const with_guest[] = {
-        "load",   "destroy",      "shutdown",     "reboot",        "crash",  "rename",
-        "verify", "mem-set",      "unpause",      "fail-disks",    "weight", "outside",
-        "offer",  "block-attach", "block-detach", "network-attach"};
+        "load",   "destroy",      "shutdown",     "reboot",         "crash",         "rename",
+        "verify", "mem-set",      "unpause",      "fail-disks",     "weight",        "outside",
+        "offer",  "block-attach", "block-detach", "network-attach", "network-replug"};
     struct sim *s = c->control->sim;
     char *rest = line + strcspn(line, " ");
     if (*rest)

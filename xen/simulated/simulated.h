@@ -47,8 +47,9 @@
  *   mem-set NAME MIB       sets the guest's memory target, as `xl mem-set` does
  *   weight NAME N          sets its weight, as `xl sched-credit2` does
  *   unpause NAME           lets a paused guest run, as `xl unpause` does
- *   block-attach NAME DISK VDEV, block-detach NAME DISK   as `xl` does
+ *   block-attach NAME DISK VDEV, block-detach NAME DISK   as `xl` does; the first also takes a path
  *   network-attach NAME    gives a guest without a namespace one more card
+ *   network-replug NAME BRIDGE   detaches that card, and attaches it to another bridge at once
  *   destroy NAME, shutdown NAME, reboot NAME, crash NAME, rename OLD NEW, reboot-host
  *   stall SECONDS: holds the event loop up, as libxl does while it builds a large guest
  *   no-scan                PV guests' memory can't be scanned any more

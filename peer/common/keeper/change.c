@@ -179,6 +179,18 @@ bool guest_domain_shows(const struct hv_guest *domain, const struct guest_plug *
     return has_disk == (plug->kind == PLUG_ATTACH);
 }
 
+/* The list has neither identity nor proof. */
+static bool is_same_volume(const struct hv_disk *described, const struct hv_disk *listed)
+{
+    struct storage_id a, b;
+    bool has_a = storage_id_of(described, &a), has_b = storage_id_of(listed, &b);
+
+    if (!has_a || !has_b)
+        return has_a == has_b;
+    return !strcmp(a.target, b.target) && a.qcow2 == b.qcow2 &&
+           described->readonly == listed->readonly;
+}
+
 static bool describes_disk(const struct hv_description *d, const struct hv_disk *listed)
 {
     const struct hv_disk *k = guest_disk_by_vdev(d->disks, d->n_disks, listed->vdev);
@@ -186,7 +198,7 @@ static bool describes_disk(const struct hv_description *d, const struct hv_disk 
     switch (listed->kind) {
     case HV_DISK_IMAGE: return has_image(d->disks, d->n_disks, listed->hash);
     case HV_DISK_MOVABLE: return k && vi_id_equal(&k->id, &listed->id);
-    case HV_DISK_SHARED: return k && k->kind == HV_DISK_SHARED;
+    case HV_DISK_SHARED: return k && k->kind == HV_DISK_SHARED && is_same_volume(k, listed);
     default: return true; /* no description has it, and a disk that fails is listed so, too */
     }
 }

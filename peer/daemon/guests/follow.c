@@ -10,8 +10,39 @@
 #include <string.h>
 
 #include "peer/base/log.h"
+#include "peer/common/keeper/failed.h"
 
 #define DESCRIBED_A_LIST 16 /* the agent refuses large bursts */
+
+static bool is_direct(const struct daemon *d, const struct hv_disk *k)
+{
+    const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(d, &k->id) : NULL;
+
+    return copy && copy->direct;
+}
+
+/* A volume that `xl` gives a made guest directly stays only until the guest stops. */
+static bool is_temporary(const struct daemon *d, const struct kept_guest *g,
+                         const struct hv_disk *k)
+{
+    struct hv_description desc;
+
+    return g->is.origin == ORIGIN_MADE && is_direct(d, k) && guest_described(&g->is, &desc) &&
+           !guest_disk_by_id(desc.disks, desc.n_disks, &k->id);
+}
+
+/* What the record is to follow. */
+static struct hv_guest lasting_part(const struct daemon *d, const struct kept_guest *g,
+                                    const struct hv_guest *domain)
+{
+    struct hv_guest part = *domain;
+
+    part.n_disks = 0;
+    for (const struct hv_disk *k = domain->disks; k < domain->disks + domain->n_disks; k++)
+        if (!is_temporary(d, g, k))
+            memcpy(&part.disks[part.n_disks++], k, sizeof *k); /* the padding is hashed, too */
+    return part;
+}
 
 /* A hash of the domain, and of what an operator may change about it. Never 0. */
 static uint64_t print_of(const struct daemon *d, const struct hv_guest *g)
@@ -27,7 +58,9 @@ static uint64_t print_of(const struct daemon *d, const struct hv_guest *g)
 bool guests_has_followed(const struct daemon *d, const struct kept_guest *g,
                          const struct hv_guest *domain)
 {
-    return g->watch.followed == print_of(d, domain);
+    const struct hv_guest lasting = lasting_part(d, g, domain);
+
+    return g->watch.followed == print_of(d, &lasting);
 }
 
 /* ---- what the hypervisor describes ---- */
@@ -38,6 +71,18 @@ struct describing {
     uint64_t print;
     unsigned revision;
 };
+
+/* Its present memory may be too little to boot with. */
+static uint64_t boot_kb_of(const struct kept_guest *g, const struct hv_description *desc)
+{
+    struct hv_description was;
+
+    if (desc->boot_kb)
+        return desc->boot_kb;
+    if (g->is.origin != ORIGIN_MADE || !guest_described(&g->is, &was))
+        return desc->target_kb;
+    return was.target_kb < desc->max_kb ? was.target_kb : desc->max_kb;
+}
 
 /* After an error, what was known before still counts. */
 static int take(struct daemon *d, struct kept_guest *g, const struct hv_description *desc,
@@ -51,8 +96,11 @@ static int take(struct daemon *d, struct kept_guest *g, const struct hv_descript
         return VI_EAGAIN;
 
     g->watch.ends_at_crash = desc->on_crash == HV_ACT_DESTROY;
-    if (desc->boot_kb) /* its present memory may be too little to boot with */
-        full.target_kb = desc->boot_kb;
+    full.target_kb = boot_kb_of(g, desc);
+    for (unsigned i = full.n_disks; i-- > 0;)
+        if (is_temporary(d, g, &full.disks[i]))
+            hv_description_drop_disk(&full, i);
+
     int err = handover_complete(d, &full, why);
     if (err)
         return err;
@@ -156,16 +204,13 @@ static bool follow_disks(struct daemon *d, struct kept_guest *g, const struct hv
         if (k->kind != HV_DISK_MOVABLE || (had && vi_id_equal(&had->id, &k->id)))
             continue;
 
-        /* A volume that `xl` gives a made guest directly stays only until the guest stops. */
         const struct disk_info *copy = host_disk(d, &k->id);
         done &= copy && !copy->direct && plug(d, g, PLUG_ATTACH, k);
     }
 
-    /* A disk that fails is listed without its id. A domain that is destroyed while the list is made
-     * may lack any disk. */
+    /* A domain that is destroyed while the list is made may lack any disk. */
     for (const struct hv_disk *k = was->disks; k < was->disks + was->n_disks; k++)
-        if (k->kind == HV_DISK_MOVABLE &&
-            !guest_disk_by_vdev(domain->disks, domain->n_disks, k->vdev) &&
+        if (k->kind == HV_DISK_MOVABLE && !guest_disk_may_have_failed(domain, k) &&
             !guest_disk_by_id(domain->disks, domain->n_disks, &k->id))
             done &= is_steady && plug(d, g, PLUG_DETACH, k);
     return done;
@@ -190,9 +235,26 @@ static bool follow_list(struct daemon *d, struct kept_guest *g, const struct hv_
 
 /* ---- each new list ---- */
 
-/* Returns whether the hypervisor must describe it, too. */
-static bool follow_kept(struct daemon *d, struct kept_guest *g, const struct hv_guest *domain)
+/* The first interface can't change its environment: see take(). */
+static bool has_networks_of(struct daemon *d, const struct hv_description *desc,
+                            const struct hv_guest *domain)
 {
+    for (unsigned i = 1; i < domain->n_vifs; i++) {
+        const struct vi_id *recorded = &desc->vifs[i].environment;
+        const char *bridge = domain->vifs[i].bridge;
+        const struct env *e = envs_by_bridge(d, bridge);
+        bool leads_outside = vi_id_is_zero(recorded) && !strcmp(bridge, d->cfg.outside_bridge);
+
+        if (!leads_outside && !(e && vi_id_equal(&e->def.id, recorded)))
+            return false;
+    }
+    return true;
+}
+
+/* Returns whether the hypervisor must describe it, too. */
+static bool follow_kept(struct daemon *d, struct kept_guest *g, const struct hv_guest *listed)
+{
+    const struct hv_guest lasting = lasting_part(d, g, listed), *domain = &lasting;
     uint64_t print = print_of(d, domain);
     bool is_steady = g->watch.listed == print;
     struct hv_description desc;
@@ -208,7 +270,8 @@ static bool follow_kept(struct daemon *d, struct kept_guest *g, const struct hv_
         return true;
     if (!done)
         return false;
-    if (!guest_described(&g->is, &desc) || !guest_has_devices_of(&desc, domain))
+    if (!guest_described(&g->is, &desc) || !guest_has_devices_of(&desc, domain) ||
+        !has_networks_of(d, &desc, domain))
         return is_steady;
 
     has_followed(g, print);

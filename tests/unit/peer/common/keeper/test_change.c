@@ -8,6 +8,7 @@
 #include "peer/base/rng.h"
 #include "peer/common/keeper/change.h"
 #include "peer/common/keeper/convert.h"
+#include "peer/common/keeper/failed.h"
 #include "tests/unit/unit.h"
 
 /* A guest that Violin has made, with one disk of its own. */
@@ -79,6 +80,37 @@ static void test_renames(void **unused)
     assert_string_equal(g.name, "b");
     assert_true(guest_described(&g, &d) && guest_first_name(d.options, first));
     assert_string_equal(first, "web-1");
+}
+
+static void test_only_a_local_disk_may_be_a_failed_one(void **unused)
+{
+    struct hv_guest domain = {.n_disks = 1, .disks = {{HV_DISK_LOCAL, .vdev = "xvda"}}};
+    const struct guest_record g = sample(1);
+    struct hv_description was, outline;
+
+    (void)unused;
+    assert_true(guest_described(&g, &was));
+    guest_outline(&domain, &outline);
+    guest_keep_failed_disks(&domain, &was, &outline);
+    assert_non_null(guest_disk_by_id(outline.disks, outline.n_disks, &was.disks[0].id));
+
+    domain.disks[0].kind = HV_DISK_MOVABLE;
+    assert_false(guest_disk_may_have_failed(&domain, &was.disks[0]));
+    domain.disks[0].kind = HV_DISK_SHARED;
+    assert_false(guest_disk_may_have_failed(&domain, &was.disks[0]));
+}
+
+static void test_a_swapped_shared_volume_is_noticed(void **unused)
+{
+    struct hv_guest domain = {.n_disks = 1, .disks = {{HV_DISK_SHARED, .vdev = "xvdb"}}};
+    struct hv_description d = {.n_disks = 1, .disks = {domain.disks[0]}};
+
+    (void)unused;
+    strcpy(d.disks[0].storage_id, "raw,9f3c51d2a07be418,41d07c9e55aa0b23,/dev/san/web");
+    strcpy(domain.disks[0].storage_id, "raw,,,/dev/san/web");
+    assert_true(guest_has_devices_of(&d, &domain));
+    strcpy(domain.disks[0].storage_id, "raw,,,/dev/san/mail");
+    assert_false(guest_has_devices_of(&d, &domain));
 }
 
 static void test_damaged_rows(void **unused)
@@ -161,8 +193,11 @@ static void test_conversion_fails_at_each_write(void **unused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_only_a_refusal_keeps_a_disk_owned), cmocka_unit_test(test_renames),
-        cmocka_unit_test(test_damaged_rows), cmocka_unit_test(test_conversion_fails_at_each_write)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_only_a_refusal_keeps_a_disk_owned),
+                                       cmocka_unit_test(test_renames),
+                                       cmocka_unit_test(test_only_a_local_disk_may_be_a_failed_one),
+                                       cmocka_unit_test(test_a_swapped_shared_volume_is_noticed),
+                                       cmocka_unit_test(test_damaged_rows),
+                                       cmocka_unit_test(test_conversion_fails_at_each_write)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
