@@ -22,7 +22,7 @@ from world import UNREACHABLE
 ROUNDS = 60
 CHANGES = "guest.set", "guest.rollback", "guest.restore", "disk.detach", "disk.grow"  # of a guest that is off
 INVITERS_MOST, INVITES_FOR = 3, 75  # lanes, seconds
-NEED_A_DESCRIPTION = "migrate", "guest.backup", "guest.set"
+NEED_A_DESCRIPTION = "migrate", "guest.backup", "guest.set", "disk.detach"
 GAPS = 0, 0, 0.01, 0.03, 0.1, 0.3  # seconds between two commands that are given at once
 REST_WITHIN, AGREE_WITHIN = 150, 25  # seconds, from the last command or outage
 

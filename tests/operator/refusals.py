@@ -183,6 +183,11 @@ def the_disk_is_free(case):
     return case.disk(lambda disk: disk.user is None) or there_is_no_such_disk(case)
 
 
+@explains("take the disk out of its file")
+def its_guest_is_left_to_xl(case):
+    return case.guest(lambda guest: not guest.runs and not guest.kept)
+
+
 @explains("no disk `", "no such disk", "was removed meanwhile", "only the true copy")
 def there_is_no_such_disk(case):
     return case.action.disk and case.state(lambda state: case.action.disk not in state.disks)

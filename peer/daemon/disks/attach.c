@@ -307,8 +307,14 @@ static bool must_wait(const struct disk_change *c, const struct hv_guest *listed
 static void detach(struct disk_change *c)
 {
     const struct hv_guest *listed = host_disk_guest(c->d, &c->disk);
+    struct found_guest user;
 
-    if (!find_user(c))
+    if (host_find_by_disk(c->d, &c->disk, &user) && found_is_left_to_xl(&user))
+        rpc_error(c->call, VI_ENOTFOUND,
+                  "no guest on this host has that disk: %s is off, and `xl` starts it, so take the "
+                  "disk out of its file",
+                  user.name);
+    else if (!find_user(c))
         rpc_error(c->call, VI_ENOTFOUND, "no guest on this host has that disk");
     else if (!is_admitted(c))
         return;

@@ -376,8 +376,9 @@ static void on_removed(void *arg, int err, const char *detail)
 static const char *recorded_user(struct daemon *d, const struct disk_info *k)
 {
     struct found_guest user;
+    bool is_claimed = host_find_by_disk(d, &k->record.id, &user) && !found_is_left_to_xl(&user);
 
-    return host_find_by_disk(d, &k->record.id, &user) ? user.name : NULL;
+    return is_claimed ? user.name : NULL;
 }
 
 static bool is_in_no_record(struct daemon *d, struct rpc_call *call, const struct disk_info *k)

@@ -3,6 +3,8 @@
  * new UUID, and any other guest may take its name or its disks. */
 #include "peer/daemon/guests/internal.h"
 
+#include "peer/common/keeper/failed.h"
+
 static bool is_violins(const struct daemon *d, const struct hv_disk *k)
 {
     const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(d, &k->id) : NULL;
@@ -18,17 +20,30 @@ static bool has_violins_disk(const struct daemon *d, const struct hv_disk *disks
     return false;
 }
 
+/* g: NULL if it has no record yet. */
+static void outline_of(const struct kept_guest *g, const struct hv_guest *domain,
+                       struct hv_description *out)
+{
+    struct hv_description was;
+
+    guest_outline(domain, out);
+    if (g && guest_described(&g->is, &was))
+        guest_keep_failed_disks(domain, &was, out);
+}
+
 void guests_remember(struct daemon *d, const struct hv_guest *domain)
 {
     const struct kept_guest *g = keeper_find(d->keeper, &domain->uuid);
     bool is_new = !g || g->is.origin == ORIGIN_UNKNOWN;
     struct hv_description outline;
 
-    if (!(is_new || g->is.origin == ORIGIN_XL) ||
-        !has_violins_disk(d, domain->disks, domain->n_disks))
+    if (!is_new && g->is.origin != ORIGIN_XL)
         return;
 
-    guest_outline(domain, &outline);
+    outline_of(g, domain, &outline);
+    if (!has_violins_disk(d, outline.disks, outline.n_disks))
+        return;
+
     for (unsigned i = 0; i == 0 || i < domain->n_vifs; i++) {
         const struct env *e =
             i ? envs_by_bridge(d, domain->vifs[i].bridge) : envs_of_guest(d, domain);
@@ -37,6 +52,13 @@ void guests_remember(struct daemon *d, const struct hv_guest *domain)
 
     if (!keeper_remember(d->keeper, vi_clock_wall(), &outline) && is_new)
         guests_file_read(d, &domain->uuid);
+}
+
+static bool is_claimed(const struct daemon *d, const struct hv_disk *k)
+{
+    struct found_guest user;
+
+    return host_find_by_disk(d, &k->id, &user) && !found_is_left_to_xl(&user);
 }
 
 /* A rollback of this guest must not hit a disk that another one has got since. */
@@ -48,20 +70,24 @@ static void drop_lost_disks(struct daemon *d, const struct found_guest *g)
     for (const struct hv_disk *k = disks; k < disks + n; k++) {
         const struct guest_change c = {GUEST_PLUG, .plug = {PLUG_DETACH, .disk = k->id}};
 
-        if (k->kind == HV_DISK_MOVABLE && (!is_violins(d, k) || host_disk_guest(d, &k->id)))
+        if (k->kind == HV_DISK_MOVABLE && (!is_violins(d, k) || is_claimed(d, k)))
             (void)keeper_change(d->keeper, g->record, &c);
     }
 }
 
 static bool is_obsolete(struct daemon *d, const struct found_guest *g)
 {
-    struct hv_disk disks[HV_DISKS_MAX];
+    struct hv_description has;
     struct found_guest namesake;
     bool is_replaced =
         !g->listed && host_find_by_name(d, g->name, &namesake) && !found_is_left_to_xl(&namesake);
 
-    return is_replaced || !host_owns(d, &g->uuid) ||
-           !has_violins_disk(d, disks, found_disks(g, disks));
+    if (g->listed)
+        outline_of(g->record, g->listed, &has);
+    else
+        has.n_disks = found_disks(g, has.disks);
+
+    return is_replaced || !host_owns(d, &g->uuid) || !has_violins_disk(d, has.disks, has.n_disks);
 }
 
 void guests_review_remembered(struct daemon *d)
