@@ -111,12 +111,19 @@ def a_protected_guest_and_its_former_standby():
         (standby,) = [h for h in lab.hosts if h.name in protected(h1)["standbys"]]
         do(standby, f"guest backup shop-1 {lab.dir}/shop.tar", f"guest restore {lab.dir}/shop.tar --replace")
 
-        said = standby.violin("-H", standby.name, "guest", "start", "shop-1", check=False).stderr
-        assert "belongs to" in said or "no guest" in said, said
+        def refusal_of_start():
+            said = standby.violin("-H", standby.name, "guest", "start", "shop-1", check=False).stderr
+            assert "belongs to" in said or "no guest" in said, said
+            return said
+
+        refusal_of_start()
         protected(h1)  # anew, though it is off
         assert "wants shop-1 started" not in standby.violin("history").stdout
 
-        do(standby, "guest start shop-1")
+        do(h1, "env unprotect shop")
+        wait_for("the former standby forgets it", lambda: "no guest" in refusal_of_start(), 120)
+
+        do(standby, "guest start shop-1", "env protect shop --disks")
         protected(h1)
         do(h1, "guest stop shop-1")
         (standby,) = [h for h in lab.hosts if h.name in protected(h1)["standbys"]]

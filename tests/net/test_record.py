@@ -1,8 +1,11 @@
 #!/usr/bin/env python3
 """A guest's record follows what `xl` does, reaches the standby, and outlives a guest of `xl`."""
+import contextlib
 import glob
 import os
+import re
 import signal
+import sqlite3
 from pathlib import Path
 
 from harness import main, needs, part, test
@@ -10,6 +13,11 @@ from lab import Lab, call, wait_for
 from mortal import guests_of, kill, running_on, signal_all
 
 lab = Lab(hosts=3, cpus=16, memory=4096, settings={"protect-tenure": 8, "settle-time": 0})
+files = Path(lab.dir, "files")
+files.mkdir(mode=0o755)
+for host in lab.hosts:
+    with open(host.conf, "a") as conf:
+        conf.write(f'disk-adopt = {{"{files}"}}\n')
 lab.form(invitation=["--operate"])
 h1, h2, h3 = lab.hosts
 Path(lab.dir, "vmlinuz").write_text("a kernel")
@@ -44,6 +52,11 @@ def devices(h, guest, kind):
     return sorted(w for w in words if w.startswith(kind + "="))
 
 
+def stored_rows(h):
+    with contextlib.closing(sqlite3.connect(f"file:{h.dir}/state/violin.db?mode=ro", uri=True, timeout=30)) as db:
+        return [value for value, in db.execute("SELECT value FROM records")]
+
+
 def found(guest):
     return [(g["host"], g["state"]) for g in call(h3.socket, "locate", {"guest": guest})["found"]]
 
@@ -67,11 +80,41 @@ def xl_changes_a_made_guest():
     wait_for("its record has the card",
              lambda: call(h.socket, "guest.backup", {"guest": "wiki"})["manifest"].count('"shares"') == 2)
 
+    order(h, "env create annex")
+    annex = wait_for("it has a bridge", lambda: h.json("env", "show", "annex")["bridge"])
+    h.sim(f"network-replug wiki {annex}")
+    wait_for("its record has the other network",
+             lambda: "annex" in call(h.socket, "guest.backup", {"guest": "wiki"})["manifest"])
+
     order(h1, "guest stop wiki")
     order(h1, "guest start wiki")
     assert (devices(h, "wiki", "disk"), devices(h, "wiki", "mac")) == had
+    assert f"bridge={annex}" in devices(h, "wiki", "bridge")
     order(h1, "env remove office --force")
     wait_for("only its own disk is deleted", lambda: set(disks(h)) == {"data", "office-1-xvdb"})
+
+
+@test
+@needs()
+def xl_replaces_a_disk_with_a_file():
+    """between two lists; the cards are still followed, the file goes at a stop, and the disk stays"""
+    h = create("depot")
+    file = Path(files, "new.img")
+    file.write_bytes(bytes(1 << 20))
+    peer = h.pid_of("peer-child")
+    os.kill(peer, signal.SIGSTOP)
+    for words in "block-detach depot-1 depot-1-xvdb", f"block-attach depot-1 {file} xvdb", "network-attach depot-1":
+        h.sim(words)
+    os.kill(peer, signal.SIGCONT)
+    macs = [bytes.fromhex(word.removeprefix("mac=").replace(":", "")) for word in devices(h, "depot-1", "mac")]
+    wait_for("its record has the card", lambda: any(all(mac in row for mac in macs) for row in stored_rows(h)))
+
+    order(h, "guest stop depot-1")
+    order(h, "guest start depot-1")
+    assert len(devices(h, "depot-1", "disk")) == 1 and len(devices(h, "depot-1", "mac")) == 2
+    order(h, "env remove depot --force")
+    wait_for("its own disk is deleted", lambda: "depot-1-xvda" not in disks(h))
+    assert "depot-1-xvdb" in disks(h)
 
 
 def xl_create(h, **more):
@@ -118,12 +161,37 @@ def a_guest_of_xl_is_remembered():
 @needs(a_guest_of_xl_is_remembered)
 def it_gives_way():
     """to a namesake elsewhere, to its own next start, and when its disk goes"""
+    uuid = call(h1.socket, "guest.show", {"guest": "mx"})["uuid"]
     xl_create(h2)
+    assert "mx isn't off" in refusal(h1, "guest remove mx --disks --yes")
+    for words in "snapshot mx late", "rollback mx early --yes", "forget mx", "file mx":
+        assert "mx is on host2\n" in refusal(h1, f"guest {words}")
+    assert uuid in refusal(h2, "-H host1 guest snapshots mx")
+    assert "early" in order(h1, f"guest snapshots {uuid}")
+
     xl_destroy(h2)
     xl_create(h1, disk="mail")
     xl_destroy(h1)
-    order(h1, "disk remove mail --force")
+    assert "out of its file" in refusal(h1, "disk detach mail")
+    assert "can't start" not in order(h1, "disk remove mail --force")
     wait_for("it is forgotten", lambda: not found("mx"))
+
+
+@test
+@needs(it_gives_way)
+def it_claims_no_disk():
+    """of a kept guest, which it has borrowed"""
+    order(h1, "disk create root 1M")
+    xl_create(h1, disk="root")
+    order(h1, "guest set mx --on-crash restart")
+    order(h1, "guest stop mx")
+    lab.guest(h1, "rescue", bridge=h1.json("env", "show", "own")["bridge"], memory=64, used=32, disk="root")
+    wait_for("it is listed", lambda: found("rescue"))
+    refusal(h1, "guest file rescue")  # that stores its record at once
+    h1.sim("destroy rescue")
+    wait_for("it is forgotten", lambda: not found("rescue"))
+    order(h1, "guest remove mx --disks --yes")
+    assert "root" not in disks(h1)
 
 
 part("protected")
@@ -172,6 +240,38 @@ def or_the_command_says_so():
     for h in others:
         signal_all(h, signal.SIGCONT)
     assert "its standby hasn't confirmed" in said, said
+
+
+part("disks")
+
+
+@test
+def unchanged_disks_are_not_copied_again():
+    """after attach, grow and detach, each of which says that the standby is behind"""
+    owner = create("farm")
+    order(owner, "guest stop farm-1")
+    (file,) = Path(owner.dir).rglob(disks(owner)["farm-1-xvda"]["id"] + ".img")
+    with file.open("r+b") as f:
+        f.write(os.urandom(1 << 20))
+    order(owner, "guest start farm-1")
+    order(owner, "disk create extra 1M")
+    order(owner, "env protect farm --disks")
+    standby = standby_of("farm", owner)
+
+    def sent_kib():
+        log = Path(owner.dir, "log").read_text()
+        return [int(kib) for kib in re.findall(r"disk farm-1-xvda is in sync on \S+ after (\d+) KiB", log)]
+
+    assert sum(sent_kib()) >= 1024, sent_kib()
+    for words in "attach extra farm-1", "grow extra 2M", "detach extra":
+        earlier = len(sent_kib())
+        assert "isn't protected until" in order(owner, f"disk {words}")
+        sent = wait_for("the standby has caught up", lambda earlier=earlier: sent_kib()[earlier:], 180)
+        print(f"      disk {words}: {sum(sent)} KiB")
+        assert standby_of("farm", owner) is standby and sum(sent) < 64, sent
+
+    (copy,) = Path(standby.dir).rglob(file.name)
+    assert copy.read_bytes() == file.read_bytes()
 
 
 if __name__ == "__main__":
