@@ -77,10 +77,17 @@ static bool is_down_for_migration(struct vi_reader guest)
     return in_transit && !vi_field_is(guest, "state", "running");
 }
 
+/* A protected guest's former host stands by for it, and so still answers. */
+static bool has_left(const struct operation_answer *a)
+{
+    return a->err == VI_ENOTFOUND ||
+           (vi_field_is(a->is, "state", "elsewhere") && !vi_has_field(a->is, "why_off"));
+}
+
 static void on_starting(struct operation *o, const struct operation_answer *a)
 {
     const char *uuid = op_text(op_read(&o->progress), "uuid");
-    if (a->err == VI_ENOTFOUND && uuid[0]) {
+    if (has_left(a) && uuid[0]) {
         op_ask(o, on_started_elsewhere, "locate", "guest", uuid);
         o->next.host[0] = '\0';
         return;
@@ -172,11 +179,38 @@ void op_stop(struct operation *o, const struct operation_answer *a)
 
 /* ---- reboot ---- */
 
+static operation_step on_rebooting;
+
+/* A guest doesn't migrate while it reboots. So one that runs on another host has come back. */
+static void on_rebooted_elsewhere(struct operation *o, const struct operation_answer *a)
+{
+    for (struct vi_items g = vi_field_items(a->is, "found"); vi_items_next(&g);) {
+        bool is_its_host = o->host[0] ? vi_field_is(g.item, "host_id", o->host) ||
+                                            vi_field_is(g.item, "host", o->host)
+                                      : vi_field_flag(g.item, "here");
+
+        if (!is_its_host && vi_field_is(g.item, "state", "running")) {
+            op_done(o);
+            return;
+        }
+    }
+    op_ask(o, on_rebooting, "guest.show", "guest", o->subject);
+    op_again(o, LOCATE_EVERY);
+}
+
 static void on_rebooting(struct operation *o, const struct operation_answer *a)
 {
     double old = vi_field_number(op_read(&o->accepted), "domid");
     if (a->err != VI_ENOTFOUND && !op_shows(o, a))
         return;
+
+    /* By its UUID, since another host may have a guest of the same name. */
+    const char *uuid = op_text(op_read(&o->kept), "uuid");
+    if (has_left(a) && uuid[0] && a->now < o->until) {
+        op_ask(o, on_rebooted_elsewhere, "locate", "guest", uuid);
+        o->next.host[0] = '\0';
+        return;
+    }
 
     if (is_there(a->is))
         o->until = a->now + GONE_MAX;

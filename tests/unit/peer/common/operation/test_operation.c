@@ -296,6 +296,26 @@ static void test_order_is_repeated_only_soon(void **unused)
     has_ended(VI_EIO, 1, 1);
 }
 
+static void test_reboot_and_start_follow_a_migration(void **unused)
+{
+    (void)unused;
+    begin("guest.reboot");
+    answer("guest.show", "{'state': 'running', 'domid': 1, 'uuid': 'u'}");
+    answer("guest.reboot", "{'domid': 1}");
+    refuse("guest.show", VI_ENOTFOUND);
+    answer("locate", "{'found': [{'state': 'running', 'here': true}]}");
+    refuse("guest.show", VI_ENOTFOUND);
+    answer("locate", "{'found': [{'state': 'running', 'host_id': 'b'}]}");
+    has_ended(0, 0, 2);
+
+    begin("guest.start");
+    answer("guest.start", "{'starting': true, 'uuid': 'u'}");
+    answer("guest.show", "{'state': 'elsewhere', 'uuid': 'u'}");
+    answer("locate", "{'found': [{'host_id': 'b', 'uuid': 'u'}]}");
+    answer("guest.show", "{'state': 'running'}");
+    has_ended(0, 0, 2);
+}
+
 static void test_nothing_is_done_twice(void **unused)
 {
     (void)unused;
@@ -440,6 +460,7 @@ int main(void)
         cmocka_unit_test(test_images_are_awaited),
         cmocka_unit_test(test_unready_host_is_awaited),
         cmocka_unit_test(test_start_follows_its_guest),
+        cmocka_unit_test(test_reboot_and_start_follow_a_migration),
         cmocka_unit_test(test_start_follows_a_drained_guest),
         cmocka_unit_test(test_guest_that_left_is_not_stopped),
         cmocka_unit_test(test_disks_go_only_after_their_guest),
