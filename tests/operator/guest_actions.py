@@ -97,7 +97,7 @@ class Eject(Action):
 
 
 class Remove(Action):
-    kind, job, works_abroad = "guest remove", "guest.remove", True
+    kind, job, weight, works_abroad = "guest remove", "guest.remove", 3, True
 
     def choose(self, state):
         self.mostly(not self.take_guest(state).runs)
@@ -139,7 +139,7 @@ class Backup(Action):
 
 class Restore(Action):
     """Brings back a guest that was removed."""
-    kind, job, weight = "guest restore", "guest.restore", 4
+    kind, job, weight = "guest restore", "guest.restore", 20
 
     def choose(self, state):
         path = self.take_archive(state, lambda name: name not in state.guests)

@@ -7,6 +7,10 @@ from model import AWAY, allows
 
 REASONS = []
 REMOVALS = "guest remove", "guest forget", "env resize", "env apply", "env remove"
+# These outlive a restart of any host.
+OPERATIONS = ("migrate", "guest start", "guest stop", "guest reboot", "guest remove", "guest snapshot",
+              "guest rollback", "disk create", "disk attach", "disk detach", "disk grow", "disk move", "env create",
+              "env start", "env stop", "env resize", "env remove", "env move", "env snapshot", "env rollback")
 UNSURE = ("may have been carried out|goes on trying|stays ordered|may still do so|peer closed the connection"
           "|how it ended isn't known|isn't known how this has ended|see how far it has got")
 
@@ -55,6 +59,8 @@ def complaint(case):
         return None
     if command.hung:
         return "never ends"
+    if case.is_a(*OPERATIONS) and re.search(UNSURE, command.error) and not case.during("power cut", "cut link"):
+        return "doesn't know its outcome"
     if not any(pattern.search(command.error) and is_true(case) for pattern, is_true in REASONS):
         return "unexplained"
 
@@ -108,8 +114,9 @@ def the_table_of_jobs_says_so(case):
 
 
 @explains("is restoring .* already", "is being backed up or made already")
-def it_is_restored_twice(case):
-    return case.is_a("guest restore") and case.beside("guest restore")
+def the_agent_has_its_disks_for_another_job(case):
+    return case.is_a("guest restore") and case.beside("guest restore", "guest backup", "guest rollback",
+                                                      "env rollback")
 
 
 @explains("cancelled")
@@ -272,7 +279,8 @@ def guests_were_changed(case):
 @explains("is being (started|stopped|stopped by force|resized|removed|compared with its file): see",
           "is getting new guests", "a stop with `--force` has taken over", "environment is being removed")
 def another_command_has_the_environment(case):
-    return case.beside("env start", "env stop", "env resize", "env apply", "env remove")
+    """A job that an outage has held up may outlast its command."""
+    return outage(case) or case.beside("env start", "env stop", "env resize", "env apply", "env remove")
 
 
 @explains("has migrated meanwhile, or was removed", "it is being removed", "has left its host")
@@ -352,7 +360,7 @@ def it_is_moving(case):
     return case.beside("env move") or case.during("overload")
 
 
-@explains("another environment of your domain is moving here already")
+@explains("another environment of your domain is moving here already", "another environment's move goes first")
 def other_environments_are_moving(case):
     """A failed move keeps its reservation for two minutes."""
     moves = [action for lane in case.action.lane.world.lanes for action in lane.history
@@ -365,7 +373,7 @@ def other_environments_are_moving(case):
 @explains("does(n't| not) answer", "is absent", "no living member", "has restarted Violin", "may have been carried out",
           "no host of this domain confirms", "only the true copy", "there is no operation", "belongs to host",
           "is known: use its UUID", "can't reach its hypervisor",
-          "Violin was restarted there", "Violin is being stopped", "the domain .* is silent",
+          "Violin was restarted there", "Violin is being stopped",
           "is being (started|stopped|stopped by force|resized|removed): see", "is getting new guests",
           "no other host may take it", "by a restart or an outage")
 def a_host_is_away(case):
@@ -377,6 +385,12 @@ def a_host_is_away(case):
 def an_outage_breaks_a_copy_off(case):
     """Its streams, witnesses and representatives each have their own words for that."""
     return outage(case)
+
+
+@explains("the domain .* is silent")
+def the_domains_have_lost_touch(case):
+    """Members hear of the other domain every 30 s, and only once both have a representative again."""
+    return any(mishap.is_outage for mishap in case.action.lane.world.mishaps_since(case.command.began - 60))
 
 
 @explains("there is no handover", "there is no such move", "was (stopped or )?restarted", "a restart has left")
