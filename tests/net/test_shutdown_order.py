@@ -37,6 +37,7 @@ def populate():
     for path in Path(h1.dir, "sim", "disks").glob("*.img"):
         with open(path, "r+b") as f:
             f.writelines(os.urandom(1 << 20) for _ in range(256))
+    wait_for("they are listed as full", lambda: all(d["used"] == d["size"] for d in h1.json("disk", "list")["disks"]))
     h1.order("guest", "stop", "disk-2")
     wait_for("the others run on host1", lambda: running(h1) == LARGE + SMALL)
     h2.violin("undrain", h2.name)
