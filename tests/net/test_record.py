@@ -122,6 +122,10 @@ def xl_create(h, **more):
     wait_for("it alone has its name", lambda: found("mx") == [(h.name, "running")])
 
 
+def disk_hours(env):
+    return sum(row["disk_gib_hours"] for row in call(h1.socket, "usage", {"env": env})["usage"])
+
+
 def xl_destroy(h):
     h.sim("destroy mx")
     wait_for("host1 remembers it", lambda: found("mx") == [("host1", "off")])
@@ -139,6 +143,7 @@ def a_guest_of_xl_is_remembered():
     xl_create(h1, disk="mail")
     assert "target=" + disks(h1)["mail"]["device"] in order(h1, "guest file mx --here")
     order(h2, "env snapshot own early")
+    order(h1, "env rule own pin mx host1")
 
     (file,) = Path(h1.dir).rglob(disks(h1)["mail"]["id"] + ".img")
     before = file.read_bytes()
@@ -148,6 +153,11 @@ def a_guest_of_xl_is_remembered():
     h1.stop()
     h1.start()
     lab.wait_members(3)
+
+    assert h1.json("env", "rule", "own")["rules"][0]["guests"] == ["mx"]
+    for _ in range(2):  # the first rise may be for the time of the restart
+        so_far = disk_hours("own")
+        wait_for("its disk still counts", lambda so_far=so_far: disk_hours("own") > so_far, 60)
 
     order(h2, "env rollback own early --yes")
     assert file.read_bytes() == before
@@ -191,7 +201,7 @@ def it_claims_no_disk():
     h1.sim("destroy rescue")
     wait_for("it is forgotten", lambda: not found("rescue"))
     order(h1, "guest remove mx --disks --yes")
-    assert "root" not in disks(h1)
+    wait_for("its disk is no longer listed", lambda: "root" not in disks(h1))
 
 
 part("protected")

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "peer/base/array.h"
+#include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/federation/visitors.h"
 
 #define SHUTDOWN_MOST (5 * VI_MIN) /* then a guest is destroyed */
@@ -73,17 +74,15 @@ static void stop(struct daemon *d, const struct env *e, const struct vi_id *gues
 /* Another domain's grant doesn't stop a guest that this domain has put on its bridge. */
 static void stop_here(struct daemon *d, const struct env *e, bool running_too)
 {
-    const struct kept_guest *k;
+    struct found_guest g;
 
-    for (unsigned pos = 0; (k = keeper_next(d->keeper, &pos));)
-        if (k->is.want == WANT_RUN && vi_id_equal(&k->is.env, &e->def.id) &&
-            (k->starting || !host_guest(d, &k->is.uuid)) &&
-            envs_if_granted(visitor_or_own_env(d, &k->is.uuid), k->is.name) == e)
-            stop(d, e, &k->is.uuid);
-    for (const struct hv_guest *g = host_first(d); g && running_too; g = host_next(d, g))
-        if (envs_of_guest(d, g) == e &&
-            envs_if_granted(visitor_or_own_env(d, &g->uuid), g->name) == e)
-            stop(d, e, &g->uuid);
+    for (unsigned pos = 0; envs_find_guest(d, e, &pos, &g);) {
+        bool may_start = g.kept && g.kept->is.want == WANT_RUN && (g.kept->starting || !g.listed);
+        bool is_due = may_start || (running_too && g.listed);
+
+        if (is_due && envs_if_granted(visitor_or_own_env(d, &g.uuid), g.name) == e)
+            stop(d, e, &g.uuid);
+    }
 }
 
 /* Hosts of release 0.3 know no grants, so the signer looks for guests that still run there. Such

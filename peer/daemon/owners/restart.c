@@ -18,14 +18,15 @@ static const struct codec expired_guest_codec = CODEC(expired_guest, CODEC_UNBOU
 
 void grant_note_stop(struct daemon *d, const struct env *e, const struct vi_id *guest)
 {
-    const struct kept_guest *k = keeper_find(d->keeper, guest);
+    struct found_guest g;
+    const struct kept_guest *k = host_find_by_id(d, guest, &g) ? g.kept : NULL;
     const struct expired_guest stop = {.until = e->grant.until};
     uint8_t b[16];
     if (!k || k->is.want != WANT_RUN)
         return;
 
-    bool has_powered_off = !k->starting && !host_guest(d, guest) &&
-                           vi_id_equal(&k->is.boot, &host_machine(d)->boot_id);
+    bool has_powered_off =
+        !k->starting && !g.listed && vi_id_equal(&k->is.boot, &host_machine(d)->boot_id);
     if (has_powered_off)
         return;
 
@@ -48,13 +49,14 @@ static void start(struct daemon *d, const struct vi_id *guest)
 
 static void settle(struct daemon *d, const struct expired_guest *stop)
 {
-    const struct kept_guest *k = keeper_find(d->keeper, &stop->uuid);
+    struct found_guest g;
+    const struct kept_guest *k = host_find_by_id(d, &stop->uuid, &g) ? g.kept : NULL;
     const struct env *e = k ? envs_by_id(d, &k->is.env) : NULL;
     bool was_mistaken = e && !grant_has_ended(&e->grant, vi_clock_wall()) &&
                         grant_never_ended(&e->grant, stop->until);
 
     if (was_mistaken && (k->is.want == WANT_STOP || k->is.want == WANT_KILL)) {
-        if (!host_guest(d, &stop->uuid)) /* a shutdown can't be taken back */
+        if (!g.listed) /* a shutdown can't be taken back */
             start(d, &stop->uuid);
         return;
     }

@@ -12,10 +12,12 @@
 const char *places_guest_name(const struct daemon *d, const uint8_t tag[POLICY_RULE_TAG])
 {
     uint8_t t[POLICY_RULE_TAG];
-    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
-        policy_rule_tag(&g->uuid, t);
+    struct found_guest g;
+
+    for (unsigned pos = 0; host_find_next(d, &pos, &g);) {
+        policy_rule_tag(&g.uuid, t);
         if (!memcmp(t, tag, sizeof t))
-            return g->name;
+            return g.name;
     }
     for (unsigned i = 0; i < PLACES_GUEST_NAMES; i++)
         if (d->places->guest_name[i].name[0] &&

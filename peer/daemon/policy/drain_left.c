@@ -16,27 +16,30 @@ void policy_drain_add(struct drainword *w, const char *name, const char *why)
     w->n++;
 }
 
+static void add_guest(struct daemon *d, struct drainword *w, const struct found_guest *g)
+{
+    char why[DRAINWORD_WHY], reason[HOSTVIEW_WHY];
+
+    if (g->listed && envs_is_unmanaged(d, g->listed)) {
+        snprintf(why, sizeof why, "a guest that Violin doesn't manage: %s",
+                 envs_why_unmanaged(g->listed, reason, sizeof reason));
+        policy_drain_add(w, g->name, why);
+    } else if (g->kept && guests_is_unlisted(d, g->kept)) {
+        const char *stays = policy_off_stays(d, g->kept);
+
+        snprintf(why, sizeof why, "a guest that is off%s%s", stays ? ": " : "", stays ? stays : "");
+        policy_drain_add(w, g->name, why);
+    }
+}
+
 void policy_drain_left(struct daemon *d, struct drainword *w)
 {
     const struct host_disks *disks = host_disks(d);
-    const struct kept_guest *kept;
-    char why[DRAINWORD_WHY];
-    unsigned pos = 0;
-    memset(w, 0, sizeof *w);
-    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
-        char reason[HOSTVIEW_WHY];
-        snprintf(why, sizeof why, "a guest that Violin doesn't manage: %s",
-                 envs_why_unmanaged(g, reason, sizeof reason));
-        if (envs_is_unmanaged(d, g))
-            policy_drain_add(w, g->name, why);
-    }
+    struct found_guest g;
 
-    while ((kept = keeper_next(d->keeper, &pos))) {
-        const char *stays = guests_is_unlisted(d, kept) ? policy_off_stays(d, kept) : NULL;
-        snprintf(why, sizeof why, "a guest that is off%s%s", stays ? ": " : "", stays ? stays : "");
-        if (guests_is_unlisted(d, kept))
-            policy_drain_add(w, kept->is.name, why);
-    }
+    memset(w, 0, sizeof *w);
+    for (unsigned pos = 0; host_find_next(d, &pos, &g);)
+        add_guest(d, w, &g);
 
     for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
         if (e->lan.near && e->lan.others_lack && !e->lan.others_have)

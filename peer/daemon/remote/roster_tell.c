@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/remote/roster_wire.h"
@@ -28,41 +29,38 @@ static bool is_asked_for(struct daemon *d, const struct vi_id *home,
 }
 
 /* home: the host of another domain that asks, or NULL. A guest that migrates may have no record. */
-static void add_listed(struct daemon *d, const struct vi_id *home, const struct roster_question *q,
-                       struct roster_page *p)
+static bool is_told(struct daemon *d, const struct vi_id *home, const struct roster_question *q,
+                    const struct found_guest *g)
 {
-    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
-        const struct env *env = envs_of_guest(d, g);
-        struct roster_entry e = {
-            .id = g->uuid, .vcpus = g->vcpus, .memory_mib = (uint32_t)(g->current_kb >> 10)};
-        if (!is_meant(q, g->name, &g->uuid))
-            continue;
-        if (home &&
-            !is_asked_for(d, home, q,
-                          handover_has_guest(d->handovers, &g->uuid) ? env
-                                                                     : visitor_env(d, &g->uuid)))
-            continue;
+    if (!is_meant(q, g->name, &g->uuid) || (found_is_left_to_xl(g) && !q->remembered))
+        return false;
+    if (!home || is_asked_for(d, home, q, visitor_env(d, &g->uuid)))
+        return true;
 
-        if (env)
-            e.env = env->def.id;
-        snprintf(e.name, sizeof e.name, "%s", g->name);
-        roster_page_add(p, &q->after, &e);
-    }
+    bool migrates = g->listed && handover_has_guest(d->handovers, &g->uuid);
+    return migrates && is_asked_for(d, home, q, envs_of_guest(d, g->listed));
 }
 
-static void add_kept(struct daemon *d, const struct vi_id *home, const struct roster_question *q,
-                     struct roster_page *p)
+static void add_guests(struct daemon *d, const struct vi_id *home, const struct roster_question *q,
+                       struct roster_page *p)
 {
-    const struct kept_guest *g;
-    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
-        struct roster_entry e = {.id = g->is.uuid, .env = g->is.env};
-        bool is_told = guest_is_kept(&g->is) || (q->remembered && g->is.origin == ORIGIN_XL);
-        if (!is_told || !is_meant(q, g->is.name, &g->is.uuid))
-            continue;
-        if (home && !is_asked_for(d, home, q, visitor_env(d, &g->is.uuid)))
+    struct found_guest g;
+
+    for (unsigned pos = 0; host_find_next(d, &pos, &g);) {
+        struct roster_entry e = {.id = g.uuid};
+        if (!is_told(d, home, q, &g))
             continue;
 
-        snprintf(e.name, sizeof e.name, "%s", g->is.name);
+        if (g.listed) {
+            const struct env *env = envs_of_found(d, &g);
+
+            e.env = env ? env->def.id : (struct vi_id){0};
+            e.vcpus = g.listed->vcpus;
+            e.memory_mib = (uint32_t)(g.listed->current_kb >> 10);
+        } else {
+            e.env = g.record->is.env;
+        }
+        snprintf(e.name, sizeof e.name, "%s", g.name);
         roster_page_add(p, &q->after, &e);
     }
 }
@@ -159,7 +157,8 @@ static void add_address(struct roster_entry *e, const uint8_t *ip)
 static void add_addresses(struct daemon *d, struct roster_entry *e)
 {
     const struct kept_guest *made = keeper_kept(d->keeper, &e->id, ORIGIN_MADE);
-    const struct hv_guest *g = host_guest(d, &e->id);
+    struct found_guest found;
+    const struct hv_guest *g = host_find_by_id(d, &e->id, &found) ? found.listed : NULL;
     const uint8_t *outside =
         g && g->n_vifs > 1 ? ethernet_outside_address(d, g->vifs[1].mac) : NULL;
     uint8_t given[IP_BYTES] = {[10] = 0xff, 0xff};
@@ -235,14 +234,12 @@ int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8
 
     bool is_foreign = !vi_id_equal(from, &d->me.id) && !net_is_member(d, from);
     if (is_foreign) {
-        add_listed(d, from, &q, &p);
-        add_kept(d, from, &q, &p);
+        add_guests(d, from, &q, &p);
         count_hosting(&(struct hosting){.d = d, .home = from, .q = &q}, &p);
     } else if (q.disks) {
         add_disks(d, &q, &p);
     } else if (!p.unknown) {
-        add_listed(d, NULL, &q, &p);
-        add_kept(d, NULL, &q, &p);
+        add_guests(d, NULL, &q, &p);
         add_restored(d, &q, &p);
         add_in_transit(d, &q, &p);
     }

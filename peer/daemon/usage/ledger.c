@@ -8,6 +8,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/text.h"
+#include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/federation/visitors.h"
 
 #define STORE_EVERY  VI_MIN         /* a power cut loses so much */
@@ -171,19 +172,16 @@ static uint64_t count_running(struct daemon *d, const struct meter_sample *s)
 
 static uint64_t count_stopped(struct daemon *d, const struct meter_sample *s)
 {
-    const struct kept_guest *g;
-    struct hv_description is;
+    struct hv_disk disks[HV_DISKS_MAX];
+    struct found_guest g;
     uint64_t all = 0;
 
-    for (unsigned pos = 0; host_disks(d)->n && (g = keeper_next(d->keeper, &pos));) {
-        if (g->is.want == WANT_NOTHING || host_guest(d, &g->is.uuid) ||
-            !guest_described(&g->is, &is))
-            continue;
+    for (unsigned pos = 0; host_disks(d)->n && host_find_next(d, &pos, &g);) {
+        const struct env *e = g.listed ? NULL : envs_of_found(d, &g);
+        uint64_t kb = e ? primary_kb(d, disks, found_disks(&g, disks)) : 0;
 
-        const struct env *e = envs_by_id(d, &g->is.env);
-        uint64_t kb = e ? primary_kb(d, is.disks, is.n_disks) : 0;
         if (kb)
-            book(d, s, account_of(d, e, &g->is.uuid, g->is.name), (struct usage_amount){0}, kb);
+            book(d, s, account_of(d, e, &g.uuid, g.name), (struct usage_amount){0}, kb);
         all += kb;
     }
     return all;
