@@ -178,7 +178,7 @@ check-upgrade-last: need $(BUILD)/violin $(call released,0773e67)
 STORES := $(FIRST) $(PROTECTING) 0773e67 441c426
 check-upgrade-stores: need $(BUILD)/faults/violin $(foreach commit,$(STORES),$(call released,$(commit)))
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3 upgrade-stores \
-	    $(foreach commit,$(STORES),$(call upgrades,$(commit),store_upgrade))
+	    $(foreach commit,$(STORES),$(call upgrades,$(commit),store_upgrade)) $(call upgrades,441c426,grants_upgrade)
 check-upgrade-first: need $(BUILD)/violin $(call released,$(FIRST))
 	$(Q)$(UPGRADE) upgrade $(call upgrades,$(FIRST),interface domain_upgrade upgrade auto_upgrade)
 check-upgrade-protected: need $(BUILD)/violin $(call released,$(PROTECTING))

@@ -78,7 +78,8 @@ static bool is_explained(const struct daemon *d, const struct env *e, enum env_p
     struct gossip_record r = record_of(d, e, part);
     struct env_change c;
 
-    if (vi_id_equal(&r.origin, &d->me.id))
+    bool was_dropped = part == ENV_PART_GUESTS && envs_grant_lacks_guests(&e->grant);
+    if (was_dropped || vi_id_equal(&r.origin, &d->me.id))
         return true;
     for (size_t pos = 0; next_change(d, e, &pos, &c);)
         if (env_part_record(c.is.part) == r.kind && c.record_version >= r.version &&
@@ -87,7 +88,7 @@ static bool is_explained(const struct daemon *d, const struct env *e, enum env_p
     return false;
 }
 
-static void compare_soon(struct daemon *d, struct env *e)
+void envs_compare_soon(struct daemon *d, struct env *e)
 {
     vi_time now = daemon_now();
 
@@ -188,7 +189,7 @@ uint64_t envs_begin_version(struct daemon *d, struct env *e, uint64_t least)
     /* Afterwards nobody could tell that an earlier release has chosen these values. */
     yield_to_earlier_releases(d, e);
     yield_to_absent_signers(d, e);
-    compare_soon(d, e);
+    envs_compare_soon(d, e);
     return env_version_marked(least);
 }
 
@@ -235,6 +236,18 @@ static void restore_all(struct daemon *d, struct env *e, bool steps_in, bool las
     }
 }
 
+/* For hosts that have never seen the list of guests. */
+static void mend_grant(struct daemon *d, struct env *e, bool steps_in)
+{
+    if (!may_change(d, e, ENV_PART_GUESTS) || !envs_grant_needs_mending(d, e))
+        return;
+
+    if (steps_in)
+        envs_grant_sign_again(d, e);
+    else if (!e->compare_at)
+        e->compare_at = e->step_in_at;
+}
+
 void envs_changes_turn(struct daemon *d, struct env *e, vi_time now)
 {
     bool steps_in = now >= e->step_in_at;
@@ -246,6 +259,7 @@ void envs_changes_turn(struct daemon *d, struct env *e, vi_time now)
     e->compare_at = 0;
     restore_all(d, e, steps_in, false);
     restore_all(d, e, steps_in, true);
+    mend_grant(d, e, steps_in);
 }
 
 /* ---- keeping ---- */
@@ -273,7 +287,7 @@ void envs_changes_record(struct daemon *d, const struct gossip_record *r)
 
     if (r->kind == ENV_RECORD_CHANGE)
         daemon_store_put(d, STORE_RECORD, &r->key, r->bytes, r->len);
-    compare_soon(d, e);
+    envs_compare_soon(d, e);
 }
 
 static bool read_row(const struct store_rows *r, struct env_change *c, struct cert *signer)
@@ -322,7 +336,7 @@ void envs_changes_load(struct daemon *d)
         if (!keyring_revoked(d->keyring, &signer))
             (void)net_gossip_record(d, ENV_RECORD_CHANGE, &r.key, &signer, c.head.version, r.value,
                                     r.len);
-        compare_soon(d, e);
+        envs_compare_soon(d, e);
     }
 }
 

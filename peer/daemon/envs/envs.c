@@ -158,7 +158,7 @@ static void forget_env(struct daemon *d, struct env *e)
     daemon_tell(d, EVENT_OF_ENV, e->def.name, "environment %s is removed", e->def.name);
     d->envs->hooks->closing(d, e);
     envs_changes_forget(d, e);
-    envs_annex_forget(d, ENV_RECORD_GRANT, e);
+    envs_grant_forget(d, e);
     for (unsigned kind = ENV_RECORD_TEMPLATE; env_is_template(kind); kind++)
         envs_annex_forget(d, kind, e);
     envs_annex_forget(d, ENV_RECORD_PROTECTION, e);

@@ -51,29 +51,112 @@ bool envs_may_have_granted(const struct daemon *d, const struct cert *signer)
     return !net_ours(d, signer) || (has && caps_operate(has->d.caps));
 }
 
+/* ---- records of earlier releases ----
+ *
+ * Such a host drops the list of guests whenever it signs a grant, which would give the owner all
+ * guests. So the last record with a list stays in the store, and that list still counts. */
+
+bool envs_grant_lacks_guests(const struct env_grant *g)
+{
+    return g->owner[0] && !g->lapsed && !g->guests.only_named;
+}
+
+static struct vi_id key_of_former(const struct env *e)
+{
+    struct vi_id key;
+
+    vi_id_hash(&key, "violin former grant", e->def.id.b, VI_ID_SIZE, NULL, 0);
+    return key;
+}
+
+static bool read_former(struct daemon *d, const struct env *e, struct env_grant_record *out)
+{
+    struct vi_id key = key_of_former(e);
+    uint8_t b[ENV_RECORD_MAX];
+    size_t len;
+
+    return !store_get(d->store, STORE_RECORD, &key, b, sizeof b, &len) &&
+           !decode_signed(env_grant_record, out, b, len);
+}
+
+static void forget_former(struct daemon *d, const struct env *e)
+{
+    struct vi_id key = key_of_former(e);
+    struct env_grant_record former;
+
+    if (read_former(d, e, &former))
+        daemon_store_delete(d, STORE_RECORD, &key);
+}
+
+static bool names_guests(const struct stored_annex *s)
+{
+    struct env_grant_record g;
+
+    return !decode_signed(env_grant_record, &g, s->bytes, s->len) && g.is.guests.only_named;
+}
+
+static bool inherits_guests(const struct env_grant *g, const struct env_grant *former)
+{
+    return envs_grant_lacks_guests(g) && !strcmp(g->owner, former->owner);
+}
+
+bool envs_grant_needs_mending(struct daemon *d, const struct env *e)
+{
+    struct stored_annex s;
+
+    return e->grant.guests.only_named && envs_annex_read(d, ENV_RECORD_GRANT, e, &s) &&
+           !names_guests(&s);
+}
+
+/* ---- keeping ---- */
+
 void envs_grant_came(struct daemon *d, const struct gossip_record *r)
 {
     struct env_grant_record g;
     struct stored_annex s;
     struct env *e =
         decode_signed(env_grant_record, &g, r->bytes, r->len) ? NULL : envs_by_id(d, &g.head.env);
+    bool had_one = e && envs_annex_read(d, ENV_RECORD_GRANT, e, &s);
 
     /* The gossip takes an older one again once it has forgotten a revoked host's. */
-    if (!e || (envs_annex_read(d, ENV_RECORD_GRANT, e, &s) && s.head.version > r->version))
+    if (!e || (had_one && s.head.version > r->version))
         return;
 
+    bool inherits = inherits_guests(&g.is, &e->grant);
+    struct vi_id former = key_of_former(e);
+    if (inherits && had_one && names_guests(&s))
+        daemon_store_put(d, STORE_RECORD, &former, s.bytes, s.len);
     daemon_store_put(d, STORE_RECORD, &r->key, r->bytes, r->len);
+
+    if (inherits)
+        g.is.guests = e->grant.guests;
+    else
+        forget_former(d, e);
     e->grant = g.is;
 }
 
 void envs_grant_load(struct daemon *d, struct env *e)
 {
-    struct env_grant_record g;
+    struct env_grant_record g, former;
     struct stored_annex s;
-    if (envs_annex_load(d, ENV_RECORD_GRANT, e, &s) &&
-        !decode_signed(env_grant_record, &g, s.bytes, s.len))
-        e->grant = g.is;
+    if (!envs_annex_load(d, ENV_RECORD_GRANT, e, &s) ||
+        decode_signed(env_grant_record, &g, s.bytes, s.len))
+        return;
+
+    e->grant = g.is;
+    if (read_former(d, e, &former) && inherits_guests(&g.is, &former.is)) {
+        e->grant.guests = former.is.guests;
+        envs_compare_soon(d, e);
+    }
 }
+
+void envs_grant_forget(struct daemon *d, const struct env *e)
+{
+    forget_former(d, e);
+    envs_annex_forget(d, ENV_RECORD_GRANT, e);
+}
+
+/* ---- signing ---- */
 
 /* again: only the signature is new, so any change that is still on its way must win. */
 static int publish(struct daemon *d, struct env *e, const struct env_grant *g, bool again)
@@ -142,15 +225,20 @@ int envs_set_grant(struct daemon *d, struct env *e, const struct env_grant *g, c
     return 0;
 }
 
-void envs_grant_resign(struct daemon *d, struct env *e, bool all)
+void envs_grant_sign_again(struct daemon *d, struct env *e)
 {
-    struct stored_annex s;
-    if (!envs_may_have_granted(d, &d->me.cert) || !envs_annex_read(d, ENV_RECORD_GRANT, e, &s) ||
-        (!envs_signature_outdated(d, &s.cert, all) && envs_may_have_granted(d, &s.cert)))
-        return;
-
     int err = publish(d, e, &e->grant, true);
     if (err)
         daemon_warn(d, WARN_GUEST, "the grant of %s can't be signed again: %s", e->def.name,
                     vi_strerror(err));
+}
+
+void envs_grant_resign(struct daemon *d, struct env *e, bool all)
+{
+    struct stored_annex s;
+    if (!envs_may_have_granted(d, &d->me.cert) || !envs_annex_read(d, ENV_RECORD_GRANT, e, &s))
+        return;
+
+    if (envs_signature_outdated(d, &s.cert, all) || !envs_may_have_granted(d, &s.cert))
+        envs_grant_sign_again(d, e);
 }

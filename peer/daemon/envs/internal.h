@@ -68,6 +68,7 @@ int envs_annex_publish(struct daemon *d, unsigned kind, const struct env *e, uin
 void envs_changes_record(struct daemon *d, const struct gossip_record *r);
 void envs_changes_turn(struct daemon *d, struct env *e, vi_time now);
 void envs_changes_expire(struct daemon *d, vi_time now);
+void envs_compare_soon(struct daemon *d, struct env *e);
 void envs_changes_load(struct daemon *d);
 void envs_changes_forget(struct daemon *d, const struct env *e);
 void envs_changes_resign(struct daemon *d, bool all);
@@ -95,6 +96,12 @@ void envs_protection_resign(struct daemon *d, struct env *e, bool all);
 bool envs_may_have_granted(const struct daemon *d, const struct cert *signer);
 void envs_grant_came(struct daemon *d, const struct gossip_record *r);
 void envs_grant_load(struct daemon *d, struct env *e);
+void envs_grant_forget(struct daemon *d, const struct env *e);
+/* Does it cover all guests only because an earlier release has signed it? */
+bool envs_grant_lacks_guests(const struct env_grant *g);
+/* Does this host know a list of guests that the record has lost? */
+bool envs_grant_needs_mending(struct daemon *d, const struct env *e);
+void envs_grant_sign_again(struct daemon *d, struct env *e);
 void envs_grant_resign(struct daemon *d, struct env *e, bool all);
 
 /* template.c */
