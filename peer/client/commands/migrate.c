@@ -80,6 +80,22 @@ void cli_show_handover(void *arg, const msgpack_object *h, const msgpack_object 
         say_moved(h, cli_text(operation, "subject"));
 }
 
+static int confirm_dropping(struct cli_client *c, const struct args *a)
+{
+    if (!a->drop_snapshots || !cli_may_ask(a))
+        return CLI_OK;
+
+    const msgpack_object *all =
+        cli_get(cli_peek(c, "guest.snapshots", CLI_PARAM("guest", a->arg[0])), "snapshots");
+    if (!cli_length(all))
+        return CLI_OK;
+
+    fprintf(stderr, "This deletes these snapshots of %s:\n", a->arg[0]);
+    for (const msgpack_object *snapshot = NULL; cli_each(all, &snapshot);)
+        fprintf(stderr, "  %s\n", cli_text(snapshot, "name"));
+    return cli_confirm_or_go_on();
+}
+
 int cli_migrate(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
@@ -88,6 +104,8 @@ int cli_migrate(struct cli_client *c, struct args *a)
     int err;
     if (a->max_pause && envfile_set(&f, "max-pause", a->max_pause, why, sizeof why))
         return cli_usage("%s", why);
+    if (confirm_dropping(c, a))
+        return CLI_FAILED;
 
     const struct cli_param *p = CLI_PARAMS(
         P_TEXT("guest", a->arg[0]), P_FLAG("force", a->force), P_FLAG("salvage", a->salvage),
@@ -117,6 +135,7 @@ const struct cli_option cli_migrate_options[] = {
              "and are named."),
     CLI_FLAG("drop-snapshots", 0, drop_snapshots,
              "Migrate it without its snapshots, which it loses."),
+    CLI_YES,
     CLI_VALUE("max-pause", 0, "TIME", max_pause,
               "The longest downtime, like 0.5 or 300ms, instead of `max-pause` of its environment "
               "or host. 0 accepts any pause."),

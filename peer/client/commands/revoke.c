@@ -50,13 +50,12 @@ static bool living_has_some(struct cli_client *c, const char *who, const char *i
 
     tells = cli_get(r, "left_here") != NULL;
     if (tells && cli_get_number(r, "guests_here", 0) + cli_get_number(r, "left_here", 0) < 1)
-        return cli_name_last_images(c, id, stderr) > 0;
+        return false;
     fprintf(stderr, "violin: these are on %s, and leave the domain with it:\n", who);
     name_all(r, "guests", "guests_here", "a guest of an environment");
     name_all(r, "left", "left_here", NULL);
     if (!tells)
         fprintf(stderr, "  any guests that are off, and their disks: it doesn't tell of these\n");
-    (void)cli_name_last_images(c, id, stderr);
     return true;
 }
 
@@ -90,8 +89,13 @@ int cli_before_revoke(struct cli_client *c, const struct args *a)
     char id[64];
     const char *who = a->arg[0];
     bool lives = find_living(c, who, id, sizeof id);
-    bool some = !will_be_refused(c, lives ? id : NULL) &&
-                (lives ? living_has_some(c, who, id) : absent_has_some(c, who));
+    if (will_be_refused(c, lives ? id : NULL))
+        return CLI_OK;
+
+    bool some = lives ? living_has_some(c, who, id) : absent_has_some(c, who);
+    bool has_last_images = lives && cli_name_last_images(c, id, stderr) > 0;
+    if (!some && has_last_images && cli_may_ask(a)) /* scripts don't expect this question */
+        return cli_confirm_or_go_on();
     if (!some || a->yes || a->json || !isatty(0) || !isatty(2))
         return CLI_OK;
 
