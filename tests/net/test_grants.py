@@ -1,20 +1,20 @@
 #!/usr/bin/env python3
 """What a grant covers and allows, a change of owner, mistaken end dates, and the questions before deleting."""
 import os
-import pty
 import re
-import subprocess
 import time
 
 from harness import main, needs, part, test
 from lab import Lab, call, run, wait_for
 from seeds import disk_file, read_seed
 from sshd import make_key, read
+from terminal import at_terminal
 
 lab = Lab(hosts=2, settings={"settle-time": 0, "mode": "observe"})
 h1, h2 = lab.hosts
 ada, bob, cy = (make_key(lab, name) + ".pub" for name in ("ada", "bob", "cy"))
 SMALL = "--kernel vmlinuz --memory 64 --disk 4M"
+CTRL_D = b"\x04"
 
 
 def do(line, h=h1):
@@ -34,17 +34,6 @@ def owner(key, line, status=0):
             check=False, timeout=200)
     assert r.returncode == status, r
     return r.stdout + r.stderr
-
-
-def at_terminal(line, typed, status):
-    ours, theirs = pty.openpty()
-    os.write(ours, typed)
-    r = subprocess.run([h1.program, "-c", h1.conf, *line.split()], stdin=theirs, capture_output=True, text=True,
-                       timeout=200)
-    os.close(ours)
-    os.close(theirs)
-    assert r.returncode == status, r
-    return r.stderr
 
 
 def guests():
@@ -74,6 +63,8 @@ def the_operators_guest_stays_the_operators():
     said = do(f"env grant physics --owner ada --ssh-key {ada} --max-memory 128").stdout
     assert "covers: physics-1\n" in said and "names them: files\n" in said, said
     assert "files" not in owner(ada, "show") and "no guest" in owner(ada, "reboot files", 1)
+    wait_for("the operator has hours", lambda: any("owner" not in r for r in h1.json("usage", "physics")["usage"]))
+    assert all('"ada"' in row for row in owner(ada, "usage --csv").splitlines() if '"physics"' in row)
 
     assert "no guest `flies`" in do("env grant physics --max-memory 0 --include files --include flies").stderr
     assert "files" in owner(ada, "show")
@@ -95,10 +86,14 @@ def a_new_owner():
     """new nodes have nothing of the former one, also if another host has the seed"""
     def opens_for():
         seed = str(read_seed(disk_file(lab, "cloud-1-xvdb")))
-        return [key for key in (ada, bob, cy) if read(key).split()[1] in seed] + re.findall("of-ada|of-bob", seed)
+        return [key for key in (ada, bob, cy) if read(key).split()[1] in seed] + re.findall("of-ada|of-bob|of-cy", seed)
 
     def script(name):
         return write(name, f"#!/bin/sh\necho {name}\n".encode())
+
+    def apply(key, name):
+        text = f'name = cloud\nguests = 1\ncloud = debian\nssh-key = "{key}"\nuser-data = "{script(name)}"\n'
+        return do("env apply " + write("cloud.env", text.encode()))
 
     do("drain host1")
     do("image fetch debian", h2)
@@ -116,11 +111,20 @@ def a_new_owner():
     owner(bob, "rebuild 1 --yes")
     assert opens_for() == [bob]
 
-    do(f"env grant cloud --ssh-key {cy} --user-data {script('of-bob')}")
-    owner(cy, "rebuild 1 --yes")
-    assert opens_for() == [cy, "of-bob"]
+    do("env resize cloud 0 --yes")
+    assert "doesn't match the grant of bob" in apply(ada, "of-ada").stderr and opens_for() == [bob]
+    owner(bob, "rebuild 1 --yes")
+    assert opens_for() == [bob]
 
-    do("env ungrant cloud")
+    do("env resize cloud 0 --yes")
+    apply(bob, "of-bob")
+    assert opens_for() == [bob, "of-bob"]
+
+    do(f"env grant cloud --ssh-key {cy} --user-data {script('of-cy')}")
+    owner(cy, "rebuild 1 --yes")
+    assert opens_for() == [cy, "of-cy"]
+
+    assert "user data of bob" in do("env ungrant cloud").stderr
     assert "new nodes get the keys" in do(f"env grant cloud --owner ada --ssh-key {ada}").stdout
     do("env ungrant cloud")
 
@@ -131,7 +135,10 @@ def an_owners_snapshots():
     """are limited, and apart from the operator's and the next owner's"""
     do(f"env create snap --guests 1 {SMALL}")
     do("guest snapshot snap-1 nightly")
-    do(f"env grant snap --owner ada --ssh-key {ada} --max-snapshots 1")
+    do(f"env grant snap --owner ada --ssh-key {ada} --max-snapshots 1 --rebuild yes")
+    assert "aren't yours" in owner(ada, "rebuild 1 --yes", 1) and lab.where("snap-1")
+    for h in lab.hosts:
+        assert "nightly" in at_terminal(h, "migrate snap-1 --drop-snapshots", b"n\n", 1)
     owner(ada, "snapshot 1 before")
     assert "at most 1" in owner(ada, "snapshot 1 more", 1)
     assert "before" in (listed := owner(ada, "snapshots 1")) and "nightly" not in listed
@@ -156,12 +163,16 @@ def questions():
     for line, named in (("env remove old", "old-2 on host"), ("guest remove old-2", "old-2-xvda"),
                         (f"env apply {fewer}", "old-2"), ("disk remove spare", "all data"),
                         ("image remove debian", "debian")):
-        said = at_terminal(line, b"n\n", 1)
+        said = at_terminal(h1, line, b"n\n", 1)
         assert named in said and "nothing was done" in said, said
 
-    at_terminal("guest remove old-2", b"y\n", 0)
-    assert "Go on?" not in at_terminal("disk remove spare --yes", b"", 0)
-    assert "Go on?" in at_terminal("env remove old", b"", 0)
+    script = [b"echo next\n", b"exit\n"]
+    assert "add `--yes`" in at_terminal(h1, "guest remove old-2", b"".join(script), 1, leaves=script)
+    at_terminal(h1, "guest remove old-2", CTRL_D, 1, leaves=[b""])
+    at_terminal(h1, "env remove old", b"", 1, answer=CTRL_D)
+    at_terminal(h1, "guest remove old-2", b"", 0, answer=b"y\n")
+    assert "Go on?" not in at_terminal(h1, "disk remove spare --yes", b"", 0)
+    assert "Go on?" in at_terminal(h1, "env remove old", b"", 0)
     wait_for("its guest is gone", lambda: "old-1" not in guests())
 
 

@@ -351,10 +351,23 @@ void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
 void owners_do_env_ungrant(struct daemon *d, struct rpc_call *call)
 {
     struct env *e = envs_named(d, call);
+    struct objections found = {.n = 0};
+    struct provision_spec spec;
     char why[300] = "";
-    if (!e || rpc_failed(call, envs_set_grant(d, e, &(struct env_grant){0}, why, sizeof why), why))
+    if (!e)
         return;
 
-    put_text(rpc_begin_map(call), "name", e->def.name);
+    if (envs_owner(e)[0] && provision_template(e, &spec) && spec.cloud)
+        objections_warn(&found,
+                        "new nodes of `env resize` still get any keys and user data of %s, until "
+                        "there is another owner",
+                        envs_owner(e));
+    if (rpc_failed(call, envs_set_grant(d, e, &(struct env_grant){0}, why, sizeof why), why))
+        return;
+
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "name", e->def.name);
+    if (found.n)
+        put_texts(w, "warnings", found.warning, found.n);
     rpc_end(call);
 }

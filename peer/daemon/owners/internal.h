@@ -30,7 +30,7 @@ struct owner_request {
     struct owner_session is;
     const struct rpc_entry *entry;
     struct vi_id *place; /* in `asking`, or NULL */
-    uint64_t force, position;
+    uint64_t force, check, position;
     struct vi_id guest, host;
     void (*found)(struct owner_request *q); /* when those two are known */
     char surplus_id[VI_ID_TEXT];
@@ -81,7 +81,7 @@ const struct env *owner_env(struct daemon *d, const struct owner_session *s, boo
 
 /* requests.c */
 rpc_method owner_do_show, owner_do_locate, owner_do_usage, owner_do_env, owner_do_resize,
-    owner_do_guest, owner_do_remove, owner_do_wait;
+    owner_do_guest, owner_do_wait;
 /* Begins the operator's method of the same name for the guest that was found. */
 void owner_begin_for_guest(struct owner_request *q);
 /* Calls a method on that guest's host. `done` gets q. */
@@ -103,6 +103,12 @@ const char *grant_fingerprint(const uint8_t key[GRANT_KEY_SIZE], char out[FINGER
 
 /* snapshots.c */
 rpc_method owner_do_snapshots, owner_do_snapshot;
+/* Asks for everybody's snapshots of the guest that was found. `done` gets q. */
+void owner_list_snapshots(struct owner_request *q, rpc_done *done);
+bool owner_has_all_snapshots(const char *owner, const void *list, size_t len);
+
+/* rebuild.c */
+rpc_method owner_do_remove;
 
 /* restart.c */
 /* Call it before the end date stops the guest. */

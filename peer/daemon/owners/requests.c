@@ -262,32 +262,6 @@ void owner_do_guest(struct daemon *d, struct rpc_call *call)
         owner_find_guest(q, owner_begin_for_guest);
 }
 
-/* Only what `env.resize` can make again may go. */
-static void remove_node(struct owner_request *q)
-{
-    const struct env *e = envs_by_id(q->d, &q->is.env);
-    struct provision_spec spec;
-
-    if (grant_node_number(e->def.name, q->name) < 1)
-        rpc_error(q->call, VI_EAUTH, "%s is not a node, so it can't be rebuilt", q->name);
-    else if (!provision_template(e, &spec))
-        rpc_error(q->call, VI_ESTATE, "no new nodes can be made: ask the operator");
-    else
-        owner_begin_for_guest(q);
-}
-
-void owner_do_remove(struct daemon *d, struct rpc_call *call)
-{
-    struct owner_request *q = owner_request_new(d, call);
-    if (!q)
-        return;
-
-    if (envs_by_id(d, &q->is.env)->grant.may_rebuild)
-        owner_find_guest(q, remove_node);
-    else
-        rpc_error(call, VI_EAUTH, "your grant doesn't allow rebuilding: ask the operator");
-}
-
 void owner_do_env(struct daemon *d, struct rpc_call *call)
 {
     struct owner_request *q = owner_request_new(d, call);
@@ -381,13 +355,19 @@ void owner_do_wait(struct daemon *d, struct rpc_call *call)
 
 /* ---- usage ---- */
 
-/* Leaves out what the environment's earlier owners have used. */
+/* Not what earlier owners have used, nor the guests that the operator has kept. */
+static bool is_owners_row(struct vi_reader row, const struct env_grant *g)
+{
+    return vi_has_field(row, "owner") ? vi_field_is(row, "owner", g->owner) : !g->guests.only_named;
+}
+
+/* only_of: NULL for all rows. */
 static void copy_rows(struct vi_writer *w, struct vi_reader report, const char *key,
-                      const char *owner)
+                      const struct env_grant *only_of)
 {
     put_array(w, key);
     for (struct vi_items row = vi_field_items(report, key); vi_items_next(&row);)
-        if (!vi_has_field(row.item, "owner") || vi_field_is(row.item, "owner", owner))
+        if (!only_of || is_owners_row(row.item, only_of))
             vi_write_encoded(w, row.item.p, (size_t)(row.rest.p - row.item.p));
     vi_close(w);
 }
@@ -402,8 +382,8 @@ static void on_usage(void *arg, int err, const void *bytes, size_t len)
 
     vi_reader_init(&report, bytes, len);
     struct vi_writer *w = rpc_begin_map(q->call);
-    copy_rows(w, report, "usage", e->grant.owner);
-    copy_rows(w, report, "missing", "");
+    copy_rows(w, report, "usage", &e->grant);
+    copy_rows(w, report, "missing", NULL);
     rpc_end(q->call);
 }
 

@@ -127,7 +127,7 @@ int grant_reseed(struct granting *g, struct env *e, char *why, size_t cap)
     g->reseeded = err || (new_hands ? hand_over(g, &seed) : replace_withdrawn_keys(g, &seed));
     if (g->user_data[0])
         memcpy(seed.user_data, g->user_data, sizeof seed.user_data);
-    else if (!g->reseeded)
+    else if (!g->reseeded && !new_hands)
         return 0;
     return provision_template_set_seed(g->d, e, &spec, &seed, why, cap);
 }

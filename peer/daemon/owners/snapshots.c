@@ -8,12 +8,20 @@
 #define MARK_LEN  (sizeof "owner-123456." - 1)
 #define NAME_MOST ((int)(SNAP_NAME - 1 - MARK_LEN))
 
+static void mark_name(const char *owner, const char *name, char out[SNAP_NAME])
+{
+    char digits[VI_ID_TEXT];
+    struct vi_id hash;
+
+    vi_id_hash(&hash, "violin owner's snapshots", owner, strlen(owner), NULL, 0);
+    snprintf(out, SNAP_NAME, "owner-%.6s.%.*s", vi_id_format(&hash, digits), NAME_MOST, name);
+}
+
 /* Sets q->snapshot. NULL: the call has its error. */
 static struct owner_request *read_request(struct daemon *d, struct rpc_call *call, bool named)
 {
     struct owner_request *q = owner_request_new(d, call);
-    char name[DAEMON_NAME] = "", digits[VI_ID_TEXT];
-    struct vi_id hash;
+    char name[DAEMON_NAME] = "";
     if (!q)
         return NULL;
 
@@ -30,9 +38,7 @@ static struct owner_request *read_request(struct daemon *d, struct rpc_call *cal
         return NULL;
     }
 
-    vi_id_hash(&hash, "violin owner's snapshots", g->owner, strlen(g->owner), NULL, 0);
-    snprintf(q->snapshot, sizeof q->snapshot, "owner-%.6s.%.*s", vi_id_format(&hash, digits),
-             NAME_MOST, name);
+    mark_name(g->owner, name, q->snapshot);
     return q;
 }
 
@@ -52,7 +58,18 @@ static bool next_own(const struct owner_request *q, struct vi_items *all, char n
     return false;
 }
 
-static void ask_for_list(struct owner_request *q, rpc_done *done)
+bool owner_has_all_snapshots(const char *owner, const void *list, size_t len)
+{
+    char mark[SNAP_NAME], name[SNAP_NAME];
+
+    mark_name(owner, "", mark);
+    for (struct vi_items all = all_in(list, len); vi_items_next(&all);)
+        if (strncmp(vi_field_text(all.item, "name", name, sizeof name), mark, MARK_LEN))
+            return false;
+    return true;
+}
+
+void owner_list_snapshots(struct owner_request *q, rpc_done *done)
 {
     uint8_t params[OWNER_PARAMS];
     struct vi_writer w;
@@ -95,7 +112,7 @@ static void on_listed(void *arg, int err, const void *bytes, size_t len)
 static void list(struct owner_request *q)
 {
     if (is_at_home(q))
-        ask_for_list(q, on_listed);
+        owner_list_snapshots(q, on_listed);
 }
 
 void owner_do_snapshots(struct daemon *d, struct rpc_call *call)
@@ -162,7 +179,7 @@ static void change(struct owner_request *q)
 
     *busy = true;
     q->snapshotting = busy;
-    ask_for_list(q, on_counted);
+    owner_list_snapshots(q, on_counted);
 }
 
 void owner_do_snapshot(struct daemon *d, struct rpc_call *call)

@@ -126,7 +126,7 @@ const struct rpc_entry owner_methods[] = {
     {"guest.start", owner_do_guest, CHANGES, "guest"},
     {"guest.stop", owner_do_guest, CHANGES, "guest force"},
     {"guest.reboot", owner_do_guest, CHANGES, "guest"},
-    {"guest.remove", owner_do_remove, CHANGES, "guest"},
+    {"guest.remove", owner_do_remove, CHANGES, "guest check"},
     {"guest.snapshots", owner_do_snapshots, RPC_READ, "guest"},
     {"guest.snapshot", owner_do_snapshot, CHANGES, "guest snapshot"},
     {"guest.snapshot.remove", owner_do_snapshot, CHANGES, "guest snapshot"},

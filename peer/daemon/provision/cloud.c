@@ -14,6 +14,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/provision/input/input.h"
 #include "xen/disks/image/cloud_image.h"
 
 /* It runs inside a PVH guest, and boots that by the guest's own grub.cfg. */
@@ -248,6 +249,45 @@ int provision_template_set_seed(struct daemon *d, struct env *e, struct provisio
     if (err)
         return err;
 
+    s->owners_seed = true;
     len = provision_spec_encode(s, bytes, ENV_TEMPLATE_MAX);
     return len < 0 ? len : envs_set_template(d, e, bytes, (size_t)len);
+}
+
+/* An order's file may be older than the grant, and have a former owner's keys and user data. */
+static bool competes_with_grant(const struct env *e, const struct provision_spec *order,
+                                struct provision_spec *stored)
+{
+    return order->cloud && envs_owner(e)[0] && provision_template(e, stored) &&
+           stored->owners_seed && stored->cloud && stored->n_disks;
+}
+
+void provision_judge_seed(const struct env *e, struct provision_spec *s, const char *keys)
+{
+    struct provision_spec stored;
+    uint8_t key[GRANT_KEY_SIZE];
+    unsigned n = 0, granted = 0;
+    size_t len;
+    if (!competes_with_grant(e, s, &stored))
+        return;
+
+    for (const char *line; (line = ssh_key_next(&keys, &len)); n++)
+        granted += ssh_key_hash(line, key) && grant_has_key(&e->grant, key);
+    s->owners_seed = n > 0 && granted == n;
+}
+
+bool provision_use_owners_seed(const struct env *e, struct provision_spec *s)
+{
+    struct provision_spec stored;
+    if (s->owners_seed || !competes_with_grant(e, s, &stored))
+        return false;
+
+    uint8_t *seed = s->disk[s->n_disks - 1];
+    const uint8_t *owners = stored.disk[stored.n_disks - 1];
+    bool differs = memcmp(seed, owners, HV_HASH_SIZE) != 0;
+
+    memcpy(seed, owners, HV_HASH_SIZE);
+    memcpy(s->gateway, stored.gateway, sizeof s->gateway);
+    s->owners_seed = true;
+    return differs;
 }

@@ -98,6 +98,7 @@ struct provision_spec {
     bool spread;      /* a rule keeps the guests on different hosts */
     bool on_lan;      /* the environment is an existing bridge */
     bool cluster;     /* see SEED_CLUSTER; the job finds that out */
+    bool owners_seed; /* a grant has chosen the seed, or has all of its keys */
     char gateway[16]; /* no guest may get this address */
 };
 

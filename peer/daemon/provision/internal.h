@@ -106,6 +106,10 @@ bool provision_cloud_read(struct rpc_call *call, const struct provision_spec *s,
  * and the template's hash. keep: these two become images. */
 int provision_cloud_complete(struct daemon *d, struct provision_spec *s, const char *image,
                              const struct seed_template *t, bool keep, char *why, size_t cap);
+/* Sets `owners_seed` if an order with these keys may replace the seed that a grant has chosen. */
+void provision_judge_seed(const struct env *e, struct provision_spec *s, const char *keys);
+/* Gives any other order the grant's seed. Returns whether it had another one. */
+bool provision_use_owners_seed(const struct env *e, struct provision_spec *s);
 /* Returns NULL, or why this host can't make the guest's disk from its cloud image, which is here.
  */
 const char *provision_cloud_lacks(struct daemon *d, const struct hv_description *desc,
@@ -115,9 +119,5 @@ const char *provision_cloud_lacks(struct daemon *d, const struct hv_description 
 int provision_seed_put(struct daemon *d, const struct hv_description *desc,
                        uint8_t hash[HV_HASH_SIZE]);
 void provision_seed_drop(struct daemon *d, const struct hv_description *desc);
-
-/* provision.c: may e have guests on a host that no job can ask? Then why says which, and what to
- * do. */
-bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t cap);
 
 #endif

@@ -518,16 +518,6 @@ static void close_env(struct daemon *d, const struct provision_effect *fx, vi_ti
     c->until = daemon_now() + most;
 }
 
-/* Guests that match an old file don't bring a former owner's keys back into the template. */
-static bool replaces_owners_seed(const struct env *e, const struct provision_spec *next)
-{
-    struct provision_spec s;
-    if (!envs_owner(e)[0] || !provision_template(e, &s) || !s.cloud || !next->cloud)
-        return false;
-
-    return memcmp(s.disk[s.n_disks - 1], next->disk[next->n_disks - 1], HV_HASH_SIZE) != 0;
-}
-
 static void over(struct daemon *d, const struct provision_effect *fx)
 {
     static const char *const done[] = {[PROVISION_MAKE] = "its guests are made and run",
@@ -544,8 +534,7 @@ static void over(struct daemon *d, const struct provision_effect *fx)
     const char *name = e ? e->def.name : "an environment";
     struct provision_job_view v;
     bool known = provision_find_job(d->provision->core, &fx->id, &v);
-    if (e && known && v.template &&
-        !(fx->job == PROVISION_LOOK && replaces_owners_seed(e, v.template)))
+    if (e && known && v.template)
         provision_keep_template(d, e, v.template);
     if (fx->job != PROVISION_LOOK && fx->err) { /* its audit record only says that it has begun */
         struct event *ev =

@@ -84,6 +84,9 @@ int provision_template_set_seed(struct daemon *d, struct env *e, struct provisio
                                 const struct seed_template *t, char *why, size_t cap);
 struct grant_size provision_size_of(const struct provision_spec *s);
 
+/* May e have guests on a host that no job can ask? Then why says which, and what to do. */
+bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t cap);
+
 /* input/sizes.c. What is 0 isn't checked. certain: more memory than any host has is refused. */
 struct provision_size {
     uint64_t kb, max_kb;

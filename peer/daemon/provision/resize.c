@@ -23,8 +23,11 @@ struct grant_size provision_size_of(const struct provision_spec *s)
 
 void provision_keep_template(struct daemon *d, struct env *e, const struct provision_spec *s)
 {
+    struct provision_spec next = *s;
     uint8_t bytes[ENV_TEMPLATE_MAX];
-    int len = provision_spec_encode(s, bytes, sizeof bytes);
+
+    (void)provision_use_owners_seed(e, &next);
+    int len = provision_spec_encode(&next, bytes, sizeof bytes);
     int err = len < 0 ? len : envs_set_template(d, e, bytes, (size_t)len);
 
     if (err)

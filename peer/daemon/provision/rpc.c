@@ -339,6 +339,17 @@ static const struct env *environment(struct making *m, bool *fresh, int *err, ch
     return *err ? NULL : e;
 }
 
+/* Existing guests are compared with the order as it was given. */
+static void choose_seed(struct making *m, const struct env *e)
+{
+    provision_judge_seed(e, &m->spec, m->seed.keys);
+    if (!m->look && provision_use_owners_seed(e, &m->spec))
+        objections_warn(&m->found,
+                        "new guests get the keys, user data, gateway and name servers of the "
+                        "template, since `ssh-key` doesn't match the grant of %s",
+                        envs_owner(e));
+}
+
 static void begin(struct making *m)
 {
     struct provision *core = m->d->provision->core;
@@ -349,6 +360,9 @@ static void begin(struct making *m)
 
     m->spec.on_lan = e && e->def.bridge[0];
     snprintf(m->spec.gateway, sizeof m->spec.gateway, "%.15s", m->seed.gateway);
+    if (!err)
+        choose_seed(m, e);
+
     if (!err && m->look)
         err = provision_order(core, daemon_now(), &m->job, &e->def.id, e->def.name, PROVISION_LOOK,
                               m->add, 0, &m->spec, why, sizeof why);

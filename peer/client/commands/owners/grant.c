@@ -116,6 +116,7 @@ static int do_grant(struct cli_client *c, struct args *a)
 
 static void print_withdrawn(const msgpack_object *r)
 {
+    cli_print_doubts(r);
     printf("%s has no owner now. Its guests stay as they are, and so do the keys in them.\n",
            cli_text(r, "name"));
 }

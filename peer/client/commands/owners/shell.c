@@ -249,6 +249,14 @@ static int rebuild(struct shell *s)
         unsigned number = node_number(s, cli_text(g, "name"));
         size = number > size ? number : size;
     }
+    if (size > cli_get_number(&s->answer, "grant.max_guests", 0))
+        return cli_fail_with(VI_EAUTH,
+                             "you have more nodes than your grant allows: use `resize` first");
+
+    err = cli_call(s->c, "guest.remove",
+                   CLI_PARAMS(P_TEXT("guest", s->guest), P_NUMBER("check", 1)), &s->answer);
+    if (err)
+        return cli_ended(s->c, err);
     if (confirm(s, "the disks and snapshots"))
         return CLI_FAILED;
 
