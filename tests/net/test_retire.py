@@ -6,6 +6,7 @@ import time
 from harness import main, test
 from lab import Lab, run, wait_for
 from mortal import running_on
+from terminal import at_terminal
 
 lab = Lab(hosts=4, settings={"settle-time": 0, "mode": "observe"})
 h1, h2, h3, far = lab.hosts
@@ -74,15 +75,19 @@ def hosts_retire():
     h3.stop()
     assert "host3" in fails("usage --strict") and "no environment `bd`" in do("usage bd").stderr
     assert "copied from it before" in do("revoke host3 --yes").stderr
-    assert bill() == before
+    assert bill() == before, (bill(), before)
 
     for guest in h2.json("env", "show", "db")["kept"]:
         do(f"guest migrate {guest['name']} host1")
-    do("revoke host2 --yes")
+    add_image(h2, "last")
+    do("env create idle --guests 1 --kernel last --memory 64", h2)
+    do("env resize idle 0 --yes", h2)
+    wait_for("host1 lacks it", lambda: "in use" not in h1.violin("image", "remove", "last", check=False).stderr)
+    assert "Go on?" in at_terminal(h1, "revoke host2", b"echo next\n", 0, leaves=[b"echo next\n"])
     h2.stop()
     h1.stop()
     h1.start()
-    assert bill() == before
+    assert bill() == before, (bill(), before)
     assert h1.json("usage", "--month", time.strftime("%B %Y", time.gmtime()))["usage"]
     assert not h1.json("usage", "--month", "2020-12")["usage"]
 
@@ -105,8 +110,9 @@ def a_federation_ends():
     do("env stop db")
 
     before = bill()
+    before[None, "venus"] = sum(before.pop(key) for key in list(before) if key[1] == "venus")
     do("unfederate venus")
-    assert bill() == before
+    assert bill() == before, (bill(), before)
     do("env resize db 0 --yes")
     do("env resize db 1")
     assert "wasn't allowed" in do("env deny db vneus").stderr

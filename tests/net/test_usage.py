@@ -132,5 +132,14 @@ def a_refusal_is_recorded_once_although_its_question_comes_again():
     assert [r["result"] for r in audit(h1, "pause")] == ["denied"], audit(h1, "pause")
 
 
+@test
+def a_host_that_was_never_copied_stays_missing():
+    h2.stop()
+    h1.order("revoke", "host2", "--yes")
+    r = h1.violin("usage", "--strict", check=False)
+    assert r.returncode == 1 and "host2 has retired before it was copied" in r.stderr, r
+    h1.violin("usage", "--strict", "--since", time.strftime("%F", time.gmtime(time.time() + 2 * 86400)))
+
+
 with lab:
     main()

@@ -16,8 +16,7 @@
 
 /* ---- the store ---- */
 
-/* Is it a copy whose host or domain isn't asked for reports any more? */
-static bool is_retired(struct daemon *d, const struct usage_row *row)
+bool usage_is_retired(struct daemon *d, const struct usage_row *row)
 {
     struct gossip_member m;
     uint8_t none;
@@ -60,6 +59,13 @@ int usage_keep_copies(struct daemon *d, const struct usage_row *rows, unsigned n
     for (unsigned i = 0; i < n && !err; i++)
         err = keep_copy(d, &rows[i], day);
     return store_end(d->store, err);
+}
+
+void usage_keep_receipt(struct daemon *d, const struct usage_row *source, struct usage_receipt r)
+{
+    struct usage_row row = usage_receipt_row(*source, r);
+
+    (void)daemon_store_check(d, usage_keep_copies(d, &row, 1, USAGE_RECEIPT_DAY));
 }
 
 /* ---- the ring ---- */
@@ -139,6 +145,6 @@ int usage_answer_member(struct daemon *d, const struct vi_id *from, const struct
     if (q->subject == USAGE_COPY_ME)
         return d->usage->pulls < PULLS_MOST && usage_pull(d, &o) ? 0 : VI_EFULL;
     if (q->subject == USAGE_RETIRED)
-        return usage_stored_page(d, STORE_USAGE_COPY, is_retired, q, out);
+        return usage_stored_page(d, STORE_USAGE_COPY, usage_is_retired, q, out);
     return usage_own_page(d, q, out);
 }

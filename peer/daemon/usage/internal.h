@@ -44,6 +44,9 @@ bool usage_sync_disturbs(const struct daemon *d);
 /* copies.c */
 /* Stores copies of one day's rows. */
 int usage_keep_copies(struct daemon *d, const struct usage_row *rows, unsigned n, uint32_t day);
+void usage_keep_receipt(struct daemon *d, const struct usage_row *source, struct usage_receipt r);
+/* Is it a copy whose host or domain isn't asked for reports any more? */
+usage_filter usage_is_retired;
 /* A member's question, or this host's own. Returns the answer's length or an error. */
 int usage_answer_member(struct daemon *d, const struct vi_id *from, const struct usage_question *q,
                         uint8_t *out);
@@ -58,6 +61,8 @@ struct pull_order {
 };
 /* False: there is no memory, and `done` isn't called. */
 bool usage_pull(struct daemon *d, const struct pull_order *o);
+/* For a receipt. */
+struct usage_row usage_source_of(struct daemon *d, const struct pull_order *o);
 /* Sets `host` and `domain`. False: that domain can't be asked. */
 bool usage_address_domain(const struct federation_domain *f, struct pull_order *o);
 

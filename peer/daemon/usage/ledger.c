@@ -249,10 +249,11 @@ int usage_stored_page(struct daemon *d, enum store_kind kind, usage_filter *coun
     struct store_rows r = store_rows_after(d->store, kind, &q->after, ROWS_AT_ONCE);
     for (; store_next(&r); read++) {
         uint32_t day = usage_day_of(&r.key);
-        bool is_in_time = day >= q->first && day <= q->last;
+        bool is_in_time = day == USAGE_RECEIPT_DAY || (day >= q->first && day <= q->last);
 
         if (!full && is_in_time && !decode_as(usage_row, &row, r.value, r.len) &&
-            usage_is_asked(q, &row, day) && (!counts || counts(d, &row)))
+            (usage_is_receipt(&row) || usage_is_asked(q, &row, day)) &&
+            (!counts || counts(d, &row)))
             full = !add_to_page(&p, q, &row);
         if (!full)
             p.next = r.key;

@@ -16,7 +16,8 @@ struct parting {
     struct daemon *d;
     struct rpc_call *call;
     char who[128], reason[256];
-    bool copied;
+    bool copied, was_in_reports;
+    struct usage_row source;
 };
 
 static struct parting *begin(struct daemon *d, struct rpc_call *call, const char *key)
@@ -27,6 +28,21 @@ static struct parting *begin(struct daemon *d, struct rpc_call *call, const char
 
     *p = (struct parting){.d = d, .call = call};
     return rpc_param_text(call, key, true, p->who, sizeof p->who) ? p : NULL;
+}
+
+static void note_source(struct parting *p, const struct pull_order *o)
+{
+    p->source = usage_source_of(p->d, o);
+    p->was_in_reports = !usage_is_retired(p->d, &p->source);
+}
+
+/* Only a report can tell whether another host has a whole copy. */
+static void note_retirement(const struct parting *p)
+{
+    struct usage_receipt r = {.retired = (uint32_t)(vi_clock_wall() / USAGE_DAY)};
+
+    if (p->was_in_reports && !p->copied)
+        usage_keep_receipt(p->d, &p->source, r);
 }
 
 /* peer: NULL for a domain. */
@@ -60,10 +76,12 @@ static void revoke_host(void *arg, bool copied)
     char why[400] = "";
 
     p->copied = copied;
-    if (!is_too_late(p) &&
-        !rpc_failed(p->call, authority_revoke(p->d, p->who, p->reason, &peer, why, sizeof why),
-                    why))
-        answer(p, &peer);
+    if (is_too_late(p) ||
+        rpc_failed(p->call, authority_revoke(p->d, p->who, p->reason, &peer, why, sizeof why), why))
+        return;
+
+    note_retirement(p);
+    answer(p, &peer);
 }
 
 void usage_do_revoke(struct daemon *d, struct rpc_call *call)
@@ -73,9 +91,10 @@ void usage_do_revoke(struct daemon *d, struct rpc_call *call)
     if (!p || !rpc_param_text(call, "why", false, p->reason, sizeof p->reason))
         return;
 
-    bool can_be_asked = authority_find_host(d, p->who, &o.host) &&
-                        !vi_id_equal(&o.host, &d->me.id) && net_is_alive(d, &o.host);
-    if (!can_be_asked || !usage_pull(d, &o))
+    bool is_other = authority_find_host(d, p->who, &o.host) && !vi_id_equal(&o.host, &d->me.id);
+    if (is_other)
+        note_source(p, &o);
+    if (!is_other || !net_is_alive(d, &o.host) || !usage_pull(d, &o))
         revoke_host(p, false);
 }
 
@@ -117,6 +136,7 @@ static void unfederate(struct parting *p, const struct roster *r)
         if (abroad_is_ours(p->d, e) && has_no_guest_there(r, e, p->who) &&
             !misses_hosts_elsewhere(p->d, e, p->who))
             (void)abroad_lose(p->d, e, p->who, why, sizeof why); /* else a resize says what to do */
+    note_retirement(p);
     answer(p, NULL);
 }
 
@@ -138,7 +158,12 @@ void usage_do_unfederate(struct daemon *d, struct rpc_call *call)
 {
     struct parting *p = begin(d, call, "domain");
     struct pull_order o = {.until = daemon_now() + DOMAIN_WAIT, .done = on_domain_copied, .arg = p};
+    if (!p)
+        return;
 
-    if (p && !(usage_address_domain(federation_find(d, p->who), &o) && usage_pull(d, &o)))
+    bool is_known = usage_address_domain(federation_find(d, p->who), &o);
+    if (is_known)
+        note_source(p, &o);
+    if (!is_known || !usage_pull(d, &o))
         unfederate(p, NULL);
 }

@@ -5,6 +5,7 @@
  * kept, and the next pull asks for the same days. */
 #include "peer/daemon/usage/internal.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/err.h"
@@ -49,15 +50,32 @@ static struct vi_id key_of(const struct pull_order *o)
     return key;
 }
 
+struct usage_row usage_source_of(struct daemon *d, const struct pull_order *o)
+{
+    struct usage_row source = {.name = ""};
+    char name[CERT_NAME_MAX + 1];
+
+    if (!o->domain[0])
+        source.host = o->host;
+    envs_absent_name(d, &o->host, name);
+    memcpy(source.domain, o->domain, sizeof source.domain);
+    snprintf(source.home, sizeof source.home, "%.*s", (int)sizeof source.home - 1,
+             o->domain[0] ? o->domain : name);
+    return source;
+}
+
 static void begin_question(struct pull *p)
 {
     bool totals = p->stage == PULL_TOTAL;
+    /* A domain's next representative may be of another release. If one told a day by guest and the
+     * other as a sum, it would count twice. */
+    bool by_guest = !totals && !p->older && !p->order.domain[0];
 
     p->question =
         (struct usage_question){.first = totals ? 0 : p->walk.first,
                                 .last = totals ? UINT32_MAX : p->walk.last,
                                 .ticket = vi_rng_u64(&p->d->rng),
-                                .by_guest = !totals && !p->older,
+                                .by_guest = by_guest,
                                 .subject = p->stage == PULL_OWN ? USAGE_OWN : USAGE_RETIRED};
     p->asked = daemon_now();
     p->had_rows = false;
@@ -87,6 +105,11 @@ static void take_row(struct pull *p, struct usage_row row)
 {
     if (p->order.domain[0] && strcmp(row.home, p->d->me.cert.domain))
         return;
+    if (p->stage == PULL_RETIRED && usage_is_receipt(&row)) { /* it is in every answer */
+        p->lacks_hosts |= usage_keep_copies(p->d, &row, 1, USAGE_RECEIPT_DAY) != 0;
+        p->copied++;
+        return;
+    }
     p->had_rows = true;
 
     if (p->stage == PULL_OWN) {
@@ -157,8 +180,11 @@ static void finish(void *state)
     struct pull *p = state;
     struct vi_id key = key_of(&p->order);
     bool whole = store_batch(p) && p->stage == PULL_DONE && !p->lacks_hosts;
+    struct usage_row source = usage_source_of(p->d, &p->order);
     uint8_t b[32];
 
+    if (whole)
+        usage_keep_receipt(p->d, &source, (struct usage_receipt){.copied = p->is.day});
     if (whole && (p->is.day != p->was.day || p->is.retired != p->was.retired))
         daemon_store_put(p->d, STORE_USAGE_MARK, &key, b,
                          codec_encode_fitting(&pull_mark_codec, &p->is, b, sizeof b));

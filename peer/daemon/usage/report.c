@@ -136,7 +136,7 @@ static void add_copies(struct report *r)
     for (unsigned i = 0; i < r->n_copies; i++) {
         const struct usage_row *copy = &r->copy[i];
 
-        if (!was_asked_itself(r, copy))
+        if (!usage_is_receipt(copy) && !was_asked_itself(r, copy))
             add_row(r, copy, copy->domain[0] ? copy->domain : r->d->me.cert.domain);
     }
 }
@@ -194,6 +194,10 @@ static void answer_client(void *state)
         for (char *rest = s->missing, *host; (host = strtok_r(rest, " ", &rest));)
             write_missing(w, host, roster_reply_text(ROSTER_SILENT));
     }
+    for (unsigned i = 0; i < r->n_copies; i++)
+        if (usage_receipt_shows_loss(&r->copy[i], r->question.first) &&
+            !was_asked_itself(r, &r->copy[i]))
+            write_missing(w, r->copy[i].home, "has retired before it was copied");
     vi_close(w);
     rpc_end(r->call);
 }

@@ -55,6 +55,24 @@ bool usage_same_account(const struct usage_row *a, const struct usage_row *b)
            !strcmp(a->domain, b->domain);
 }
 
+struct usage_row usage_receipt_row(struct usage_row source, struct usage_receipt r)
+{
+    source.used = (struct usage_amount){.cpu_s = r.copied, .memory_mib_s = r.retired};
+    return source;
+}
+
+bool usage_is_receipt(const struct usage_row *r)
+{
+    return vi_id_is_zero(&r->env) && (r->domain[0] || !vi_id_is_zero(&r->host));
+}
+
+bool usage_receipt_shows_loss(const struct usage_row *r, uint32_t since)
+{
+    double copied = r->used.cpu_s, retired = r->used.memory_mib_s;
+
+    return usage_is_receipt(r) && copied < 1 && retired >= since;
+}
+
 unsigned usage_rows_in_page(const struct usage_question *q)
 {
     unsigned row = USAGE_ROW_MAX + (q->by_guest ? USAGE_GUEST_MAX : 0U) +

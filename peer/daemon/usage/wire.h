@@ -24,10 +24,22 @@ struct usage_row {
 };
 bool usage_same_account(const struct usage_row *a, const struct usage_row *b);
 
+/* Tells whether the copies of a host or domain can be trusted. It travels with them, as a row of no
+ * environment and no day. Its days take the place of amounts, so the later ones win. */
+struct usage_receipt {
+    uint32_t copied, retired; /* days; 0: never */
+};
+/* source: has `host` or `domain`, and its name as `home`. */
+struct usage_row usage_receipt_row(struct usage_row source, struct usage_receipt r);
+bool usage_is_receipt(const struct usage_row *r);
+/* Has its source retired on that day or later, without ever being copied whole? */
+bool usage_receipt_shows_loss(const struct usage_row *r, uint32_t since);
+
 /* The store has a row for each day, counted from 1970 in UTC. Those of an account are adjacent, and
  * so are accounts that differ only in the guest. */
 struct vi_id usage_key(const struct usage_row *r, uint32_t day);
 uint32_t usage_day_of(const struct vi_id *key);
+#define USAGE_RECEIPT_DAY 0
 /* Reads a date such as 2026-12-01. */
 bool usage_parse_day(const char *text, uint32_t *day);
 
