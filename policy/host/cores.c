@@ -12,11 +12,19 @@
  * that are equally full. */
 #define LEAST_PART 0.25
 
+/* The capacity leaves out dom0's CPUs, which may be whole cores. */
+static double guests_cores(const struct policy_load *l)
+{
+    double cpus = l->capacity_pct / 100, threads_of_core = fmax(1, ceil(cpus / l->cores));
+
+    return ceil(cpus / threads_of_core);
+}
+
 /* The demand up to which no core is shared. A host that doesn't tell is taken to be like ours. */
 static double unshared_pct(const struct policy *p, const struct policy_load *l)
 {
     if (l->cores)
-        return fmin(l->capacity_pct, 100.0 * l->cores);
+        return fmin(l->capacity_pct, 100 * guests_cores(l));
     if (p->load.cores && p->load.cores < p->cpus)
         return l->capacity_pct * p->load.cores / p->cpus;
     return l->capacity_pct;

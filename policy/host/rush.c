@@ -183,6 +183,14 @@ static bool priority_presses(const struct rush *r)
     return DOUBT * seconds > r->left_s;
 }
 
+/* Also one that can only leave soon, such as a PV guest that waits for the end of another scan. */
+static bool is_waiting(struct policy *p, struct guest_state *g)
+{
+    bool can_leave = (g->in.movable || g->in.movable_soon) && !policy_ruled_here(p, g);
+
+    return g->in.running && !g->in.frozen && can_leave && g->rush.chance != RUSH_LAST;
+}
+
 void rush_plan(struct policy *p, vi_time now, struct rush *r)
 {
     VI_ASSERT(now < p->rush.until);
@@ -194,8 +202,7 @@ void rush_plan(struct policy *p, vi_time now, struct rush *r)
         g->rush.booked = false;
         if (rush_measure(p, now, g))
             r->sending[r->n_sending++] = g;
-        else if (g->in.running && !g->in.frozen && g->in.movable && !policy_ruled_here(p, g) &&
-                 g->rush.chance != RUSH_LAST)
+        else if (is_waiting(p, g))
             r->waiting[r->n_waiting++] = g;
     }
 

@@ -1,7 +1,7 @@
 /* Measures the migrations of a rush (rush.h), and calls off those that stand in others' way.
  *
  * Nobody knows whether migrations share a bottleneck. So one that is alone may get the speed of
- * all lanes together, and it gets the benefit of that doubt. */
+ * all lanes in use, and it gets the benefit of that doubt. */
 #include "policy/host/rush.h"
 
 #include <math.h>
@@ -41,6 +41,13 @@ bool rush_measure(const struct policy *p, vi_time now, struct guest_state *g)
 
 /* ---- times, at the speed of the migration x ---- */
 
+/* A lane that no destination lets a guest into lends no speed. A second one may only be between two
+ * guests. */
+static double lanes_in_use(const struct rush *r)
+{
+    return fmin(r->lanes, fmax(2, r->n_sending));
+}
+
 static bool is_measured(const struct guest_rush *x)
 {
     return x->progress.kb_s > 0;
@@ -77,7 +84,7 @@ static double other_migrations_s(const struct rush *r, const struct guest_rush *
 static bool could_do_better(const struct rush *r, const struct guest_rush *s,
                             const struct guest_rush *x)
 {
-    bool may_fit = fmin(s->takes_s, copy_s(x, s->copy_kb) / r->lanes) <= r->left_s;
+    bool may_fit = fmin(s->takes_s, copy_s(x, s->copy_kb) / lanes_in_use(r)) <= r->left_s;
     return may_fit && (s->copy_kb < x->unsent_kb || is_stalled(x));
 }
 
@@ -85,7 +92,7 @@ static bool could_do_better(const struct rush *r, const struct guest_rush *s,
 
 static bool is_late_even_alone(const struct rush *r, const struct guest_rush *x)
 {
-    return rest_s(x) / r->lanes > r->left_s;
+    return rest_s(x) / lanes_in_use(r) > r->left_s;
 }
 
 static bool is_late(const struct rush *r, const struct guest_rush *x)
@@ -95,8 +102,8 @@ static bool is_late(const struct rush *r, const struct guest_rush *x)
     for (unsigned i = 0; i < r->n_waiting; i++)
         if (r->waiting[i]->rush.booked && could_do_better(r, &r->waiting[i]->rush, x))
             shared_s += copy_s(x, r->waiting[i]->rush.copy_kb);
-    shared_s = fmin(shared_s, (r->lanes - 1) * rest_s(x));
-    return (rest_s(x) + shared_s) / r->lanes > r->left_s;
+    shared_s = fmin(shared_s, (lanes_in_use(r) - 1) * rest_s(x));
+    return (rest_s(x) + shared_s) / lanes_in_use(r) > r->left_s;
 }
 
 static bool holds_up_waiting(const struct rush *r, const struct guest_rush *x)
@@ -125,14 +132,15 @@ static bool holds_up_sending(const struct rush *r, const struct guest_rush *x)
 /* Does x take the time of a guest of a higher priority, or of several of its own? */
 static bool costs_more_guests(const struct rush *r, const struct guest_rush *x)
 {
-    double without_s = r->lanes * r->left_s - other_migrations_s(r, x);
+    double without_s = lanes_in_use(r) * r->left_s - other_migrations_s(r, x);
     double with_s = without_s - rest_s(x), queue_s = 0;
     unsigned lost = 0;
 
     for (unsigned i = 0; i < r->n_waiting; i++) {
         const struct guest_rush *s = &r->waiting[i]->rush;
         double seconds = RUSH_SETUP_S + copy_s(x, s->copy_kb);
-        if (!s->booked || s->priority < x->priority || seconds > r->left_s)
+        bool can_leave = s->booked && r->waiting[i]->in.movable;
+        if (!can_leave || s->priority < x->priority || seconds > r->left_s)
             continue;
 
         queue_s += seconds;
@@ -189,7 +197,7 @@ static void call_off(struct policy *p, const struct rush *r, struct guest_state 
                  rest_s(x), r->left_s);
         /* Its disk or its destination may have been slow, so smaller guests keep their chance. */
         p->rush.most_kb =
-            (uint64_t)fmax(r->lanes * x->progress.kb_s * r->left_s, (double)x->unsent_kb);
+            (uint64_t)fmax(lanes_in_use(r) * x->progress.kb_s * r->left_s, (double)x->unsent_kb);
     }
 
     for (unsigned i = 0; i < r->n_sending; i++) /* their speeds change now */

@@ -70,9 +70,21 @@ static void test_summaries_tell_cores_and_count_threads(void **unused)
     assert_true(near(cores_throughput_pct(h.p, &told), 400 + 375.0 / 4));
 }
 
+static void test_cores_of_dom0_are_not_idle(void **unused)
+{
+    const struct policy_load threads = {.cores = 16, .capacity_pct = 3200 - 800};
+    const struct policy_load plain = {.cores = 16, .capacity_pct = 1600 - 425};
+    (void)unused;
+
+    ph_open(&h);
+    assert_true(near(cores_throughput_pct(h.p, &threads), 1200 + 1200.0 / 4));
+    assert_true(near(cores_throughput_pct(h.p, &plain), plain.capacity_pct));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_cores_of_dom0_are_not_idle, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_guest_goes_to_idle_cores, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_sharing_is_no_shortage, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_threads_may_count_in_full, set_up, tear_down),

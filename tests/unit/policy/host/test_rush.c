@@ -8,6 +8,8 @@
 
 static struct world {
     bool shared; /* its 1 GiB/s is for all migrations together; otherwise for each */
+    bool counts_arrivals;
+    bool scans_one; /* the last guest waits while another is sent */
     unsigned called_off;
     struct copy {
         bool goes_on, stalls, ended;
@@ -42,6 +44,7 @@ static void begin(unsigned g, unsigned to)
     h.guest[g].frozen = true;
     assert_true(h.peer[to].load.free_kb >= h.guest[g].current_kb);
     h.peer[to].load.free_kb -= h.guest[g].current_kb;
+    h.peer[to].load.arrivals += w.counts_arrivals;
 }
 
 static void perform(struct policy_host *host, const struct policy_effect *fx)
@@ -87,6 +90,10 @@ static void copy_for_a_second(void)
     for (unsigned g = 0; g < h.s.n_guests; g++)
         streams += w.copy[g].goes_on;
     assert_true(streams <= (h.cfg.departures_max ? h.cfg.departures_max : 2));
+    if (w.scans_one) {
+        h.guest[h.s.n_guests - 1].movable = !streams;
+        h.guest[h.s.n_guests - 1].movable_soon = streams;
+    }
 
     uint64_t kb = w.shared && streams ? GIB / streams : GIB;
     for (unsigned g = 0; g < h.s.n_guests; g++) {
@@ -99,6 +106,7 @@ static void copy_for_a_second(void)
         c->goes_on = h.guest[g].frozen = false;
         h.guest[g].running = c->ended;
         h.peer[c->to].load.free_kb += c->ended ? h.guest[g].current_kb : 0;
+        h.peer[c->to].load.arrivals -= w.counts_arrivals;
         ph_moved(&h, g, c->to, c->ended ? VI_ECANCELED : 0);
     }
 }
@@ -154,6 +162,36 @@ static void test_any_number_of_lanes_saves_the_small_guests(void **unused)
             if (saved != 20)
                 fail_msg("%u lanes save %u guests in world %u", lanes, saved, i);
         }
+}
+
+static void test_lanes_without_a_destination_lend_no_speed(void **unused)
+{
+    (void)unused;
+    set_up_world(4);
+    w.counts_arrivals = true;
+    h.cfg.departures_max = 8;
+    h.cfg.arrivals_max = 2;
+    h.peer[1].load.free_kb = PH_MIB;
+    for (unsigned k = 0; k < 2; k++)
+        ph_peer(&h, 1, 0);
+
+    guests(20, 4, 0, 0);
+    guests(2, SECONDS + 30, 0, HIGH);
+    begin(20, 0);
+    begin(21, 0);
+    assert_int_equal(shut_down(), 20);
+}
+
+static void test_a_hopeless_scan_gives_way_to_the_next(void **unused)
+{
+    (void)unused;
+    set_up_world(4);
+    w.scans_one = true;
+    guests(1, 512, 0, 0);
+    guests(1, 32, 0, 0);
+    begin(0, 0);
+    copy_for_a_second();
+    assert_int_equal(shut_down(), 1);
 }
 
 static void test_a_thousand_guests(void **unused)
@@ -292,6 +330,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_large_memory_and_disks_hold_nobody_up),
         cmocka_unit_test(test_any_number_of_lanes_saves_the_small_guests),
+        cmocka_unit_test(test_lanes_without_a_destination_lend_no_speed),
+        cmocka_unit_test(test_a_hopeless_scan_gives_way_to_the_next),
         cmocka_unit_test(test_a_thousand_guests),
         cmocka_unit_test(test_priority_comes_before_numbers),
         cmocka_unit_test(test_all_leave_if_a_plain_drain_has_the_time),
