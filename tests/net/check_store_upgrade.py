@@ -108,9 +108,14 @@ def the_release_refuses_the_converted_store():
     """and leaves it whole, so that the upgrade can be installed again"""
     h1.stop()
     before = stored()
-    r = subprocess.run(["ip", "netns", "exec", h1.ns, h2.program, "-c", h1.conf, "peer"],
-                       capture_output=True, text=True, timeout=60, check=False)
-    assert r.returncode and "written by a later violin" in r.stderr and stored() == before, r
+    said = Path(lab.dir, "refusal")
+    with said.open("w") as log:
+        h1.proc = subprocess.Popen(["ip", "netns", "exec", h1.ns, h2.program, "-c", h1.conf, "peer"],
+                                   stderr=log, start_new_session=True)
+    wait_for("it refuses", lambda: "written by a later violin" in said.read_text(), 60)
+    kill(h1)  # the first release doesn't end by itself
+    assert stored() == before
+
     h1.start()
     wait_for("it still keeps its guest", lambda: h1.violin("guest", "stop", "up-1"))
 
