@@ -126,7 +126,8 @@ def report(results, seconds):
     print(", ".join(f"{what}: {n}" for what, n in sorted(happened.items())))
     print(f"{given.total() / seconds:.1f} commands a second, and {given.total() / cpu.total():.1f} a CPU second")
     print("CPU seconds: " + ", ".join(f"{who} {used:.0f}" for who, used in cpu.most_common()))
-    print("memory at rest, by the number of commands:", *(line for result in results for line in result.memory), sep="\n  ")
+    for result in results:
+        print(*result.memory, sep="\n")
 
     lacks = [f"no `{kind}` has succeeded" for kind in kinds if not succeeded[kind] and given.total() >= EVERY_KIND_FROM]
     if 2 * succeeded.total() < given.total():

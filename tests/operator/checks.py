@@ -5,6 +5,7 @@ import os
 from pathlib import Path
 
 from lab import call, wait_for
+from model import HOME
 from observe import domains_on, env_of
 
 Process = collections.namedtuple("Process", "host role supervisor pid")
@@ -77,10 +78,12 @@ class Processes:
                 self.world.fail(process.host, f"its {process.role} doesn't level off: {why}")
 
     def report(self):
-        """Lines about the processes that have lived through the whole run."""
-        return [f"seed {self.world.seed}, {process.role} of {process.host}: "
-                + ", ".join(f"{sample.mib:.1f} MiB after {sample.commands}" for sample in self.samples[process])
-                for process in self.living() if self.born[process] == 0]
+        """Lines about the processes that have lived longest."""
+        first = min(self.born[process] for process in self.living() if process.host in HOME)
+        return [f"seed {self.world.seed}, {process.role} of {process.host} at rest: "
+                + ", ".join(f"{sample.mib:.1f} MiB after {sample.commands} commands"
+                            for sample in self.samples[process])
+                for process in self.living() if self.born[process] <= first]
 
 
 def leftovers(world, removed):

@@ -33,7 +33,8 @@ class Command:
             self.output.seek(0)
             lines = self.output.read().strip().splitlines()
         self.said = " | ".join(line for line in lines if line.startswith("violin: ") or line in lines[-2:])[-900:]
-        self.error = " | ".join([line for line in lines if line.startswith("violin: ")] or lines[-3:])
+        errors = [line for line in lines if line.startswith("violin: ") and "waiting for it to start" not in line]
+        self.error = " | ".join(errors or lines[-3:])
         return self
 
     def __str__(self):

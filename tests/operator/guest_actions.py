@@ -110,7 +110,7 @@ class Remove(Action):
 
 
 class Forget(Action):
-    kind, job = "guest forget", "guest.remove"
+    kind, job, weight = "guest forget", "guest.remove", 4
 
     def choose(self, state):
         guest = self.take_guest(state)
@@ -144,7 +144,8 @@ class Restore(Action):
     def choose(self, state):
         path = self.take_archive(state, lambda name: name not in state.guests)
         self.to = self.pick(HOME)
-        require(not any(state.disks[key].snapshots for key in self.saved_disks.keys() & state.disks.keys()))
+        require(not self.saved_disks.keys() & state.disks.keys())
+        self.alone()
         return f"guest restore {path} {self.to}"
 
     def take_archive(self, state, fits):

@@ -9,7 +9,7 @@ import time
 
 from command import Command
 from lab import call, wait_for
-from model import ANY, AWAY, HOME
+from model import AWAY, HOME
 from mortal import kill
 from observe import domains_on
 from world import TENURE, UNREACHABLE

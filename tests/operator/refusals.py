@@ -12,7 +12,7 @@ OPERATIONS = ("migrate", "guest start", "guest stop", "guest reboot", "guest rem
               "guest rollback", "disk create", "disk attach", "disk detach", "disk grow", "disk move", "env create",
               "env start", "env stop", "env resize", "env remove", "env move", "env snapshot", "env rollback")
 UNSURE = ("may have been carried out|goes on trying|stays ordered|may still do so|peer closed the connection"
-          "|how it ended isn't known|isn't known how this has ended|see how far it has got")
+          "|how it ended isn't known|isn't known how this has ended|see how far it has got| partial: remove it")
 
 
 class Case:
@@ -59,7 +59,9 @@ def complaint(case):
         return None
     if command.hung:
         return "never ends"
-    if case.is_a(*OPERATIONS) and re.search(UNSURE, command.error) and not case.during("power cut", "cut link"):
+
+    is_unsure = re.search(UNSURE, command.error) and " partial" not in command.error
+    if case.is_a(*OPERATIONS) and is_unsure and not case.during("power cut", "cut link"):
         return "doesn't know its outcome"
     if not any(pattern.search(command.error) and is_true(case) for pattern, is_true in REASONS):
         return "unexplained"
@@ -117,6 +119,12 @@ def the_table_of_jobs_says_so(case):
 def the_agent_has_its_disks_for_another_job(case):
     return case.is_a("guest restore") and case.beside("guest restore", "guest backup", "guest rollback",
                                                       "env rollback")
+
+
+@explains("still has the guest's disks", "has standby copies of its disks")
+def its_disks_have_outlived_it(case):
+    return case.is_a("guest restore") and (it_is_protected(case) or case.beside("guest restore")
+                                           or case.state(lambda s: s.disks.keys() & case.action.saved_disks.keys()))
 
 
 @explains("cancelled")
@@ -283,8 +291,9 @@ def another_command_has_the_environment(case):
     return outage(case) or case.beside("env start", "env stop", "env resize", "env apply", "env remove")
 
 
-@explains("has migrated meanwhile, or was removed", "it is being removed", "has left its host")
+@explains("has migrated meanwhile, or was removed", "it is being removed", "has left its host", "isn't off")
 def a_guest_is_removed(case):
+    """Its state is `removing` meanwhile, and not `off`."""
     return case.beside(*REMOVALS)
 
 
@@ -375,7 +384,7 @@ def other_environments_are_moving(case):
           "is known: use its UUID", "can't reach its hypervisor",
           "Violin was restarted there", "Violin is being stopped",
           "is being (started|stopped|stopped by force|resized|removed): see", "is getting new guests",
-          "no other host may take it", "by a restart or an outage")
+          "no other host may take it", "by a restart or an outage", "has left the snapshot .* partial")
 def a_host_is_away(case):
     return outage(case)
 
@@ -393,7 +402,7 @@ def the_domains_have_lost_touch(case):
     return any(mishap.is_outage for mishap in case.action.lane.world.mishaps_since(case.command.began - 60))
 
 
-@explains("there is no handover", "there is no such move", "was (stopped or )?restarted", "a restart has left")
+@explains("there is no handover", "there is no such move", "was (stopped or )?restarted")
 def a_host_has_lost_its_memory(case):
     return case.during("power cut", "restart")
 
