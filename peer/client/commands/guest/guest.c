@@ -244,6 +244,7 @@ const struct cli_command cli_guest_commands[] = {
      .fails = "it hasn't rebooted after three minutes, or doesn't come back",
      .ask = do_reboot},
     {.name = "guest migrate",
+     .waits = true,
      .finds = "guest",
      .args = "GUEST [HOST]",
      .what = "Migrate a guest to another host.",
