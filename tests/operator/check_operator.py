@@ -110,7 +110,7 @@ def play(seed):
     cpu = collections.Counter(operator=sum(os.times()[:2]) - sum(before[:2]), commands=Command.cpu)
     for (_, role, _, _), seconds in processes.cpu.items():
         cpu[role + "s"] += seconds
-    return Result(world.given, world.succeeded, world.happened, cpu, processes.report(), len(world.failures))
+    return Result(world.given, world.succeeded, world.happened, cpu, processes.report(), world.failures)
 
 
 def report(results, seconds):
@@ -142,7 +142,8 @@ def main():
     with concurrent.futures.ProcessPoolExecutor(LABS, multiprocessing.get_context("fork")) as pool:
         results = list(pool.map(play, range(SEED, SEED + LABS)))
 
-    verdicts = [not result.failures for result in results] + [report(results, time.monotonic() - began)]
+    verdicts = [checks.passes(result.failures, number("TOLERATE", 0)) for result in results]
+    verdicts.append(report(results, time.monotonic() - began))
     print(f"check_operator: {verdicts.count(True)} passed, {verdicts.count(False)} failed")
     return not all(verdicts)
 

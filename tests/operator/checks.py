@@ -2,6 +2,7 @@
 import collections
 import contextlib
 import os
+import re
 from pathlib import Path
 
 from lab import call, wait_for
@@ -12,6 +13,13 @@ Process = collections.namedtuple("Process", "host role supervisor pid")
 Sample = collections.namedtuple("Sample", "commands mib descriptors")
 WARM_AFTER = 2500  # commands of its lab, within which a process's caches and bounded tables fill
 MIB_MOST = 48
+LOSSES = re.compile(r"^(guest|disk) .*(is gone|is deleted|has data)|setting `|has lost writes|two primary copies")
+
+
+def passes(failures, tolerated):
+    """So many environments may have failed, if nothing was lost. Failures of hosts always count."""
+    is_grave = any(not re.fullmatch(r"[a-z]\d+", who) or LOSSES.search(text) for who, text in failures)
+    return not is_grave and len({who for who, _ in failures}) <= tolerated
 
 
 def running_twice(world):

@@ -11,12 +11,14 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "net"))
 import lane  # noqa: E402, F401; it registers all actions
 import refusals  # noqa: E402
 from action import ACTIONS  # noqa: E402
-from checks import Sample, growth  # noqa: E402
+from checks import Sample, growth, passes  # noqa: E402
 from excused import EXCUSED  # noqa: E402
 from harness import main, test  # noqa: E402
 from lab import ROOT, run  # noqa: E402
 from mishaps import POLICIES  # noqa: E402
 from model import Bytes, Disk, Guest, State, outcomes, reconcile  # noqa: E402
+
+PROGRAM = os.environ.get("VIOLIN") or f"{ROOT}/build/violin"
 
 
 def shop(**disk):
@@ -25,7 +27,7 @@ def shop(**disk):
 
 @test
 def each_command_is_played_or_excused():
-    completion = run(os.environ.get("VIOLIN") or f"{ROOT}/build/violin", "manual", "bash-completion").stdout
+    completion = run(PROGRAM, "manual", "bash-completion").stdout
     commands = set(re.findall(r"^    '([a-z -]+)'\) args=", completion, re.M))
     families = {command.split()[0] for command in commands if " " in command}
     played = {re.split(r" --| \(", action.kind)[0] for action in ACTIONS if not action.kind.startswith("xl ")}
@@ -75,6 +77,21 @@ def a_refusal_needs_a_true_reason():
     assert not complaint("web is migrating", "migrate") and complaint("web is migrating")
     assert complaint("web is being backed up", "guest.backup"), "the table lets both run"
     assert complaint("host2 doesn't answer") and complaint("something new")
+
+
+@test
+def no_loss_is_tolerated():
+    odd = ("a1", "unexplained: something new")
+    assert passes([], 0) and not passes([odd], 0) and passes([odd], 1)
+    assert not passes([odd, ("b1", "never ends")], 1)
+    assert not passes([("a1", "disk data (id) is gone")], 1) and not passes([("hosts", "web runs twice")], 1)
+
+
+@test
+def each_operation_can_reconnect():
+    """The commands that do are those with `--timeout`."""
+    for command in "guest migrate", *refusals.OPERATIONS:
+        assert "--timeout" in run(PROGRAM, *command.split(), "--help").stdout, command
 
 
 @test

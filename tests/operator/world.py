@@ -86,7 +86,7 @@ class World:
     def fail(self, who, text):
         self.log(who, f"FAIL {text}")
         with self.lock:
-            self.failures.append(text)
+            self.failures.append((who, text))
             print(f"FAIL  seed {self.seed}, {time.strftime('%T')}, {who}: {text}", flush=True)
 
     def count(self, kind, succeeded):
