@@ -103,6 +103,7 @@ def play(seed):
             world.form()
             before, processes = os.times(), checks.Processes(world)
             operate(world, processes)
+            memory = processes.report()
             if world.failures:
                 print(f"the commands are in {world.journal.name}")
                 world.lab.keep_logs()
@@ -110,7 +111,7 @@ def play(seed):
     cpu = collections.Counter(operator=sum(os.times()[:2]) - sum(before[:2]), commands=Command.cpu)
     for (_, role, _, _), seconds in processes.cpu.items():
         cpu[role + "s"] += seconds
-    return Result(world.given, world.succeeded, world.happened, cpu, processes.report(), world.failures)
+    return Result(world.given, world.succeeded, world.happened, cpu, memory, world.failures)
 
 
 def report(results, seconds):

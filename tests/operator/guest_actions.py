@@ -286,7 +286,7 @@ class XlShutdown(Xl):
     def choose(self, state):
         self.alone()
         guest = self.take_guest(state)
-        require(guest.runs)
+        require(guest.runs and guest.origin != "made")  # Its host's next boot would start one that Violin made.
         self.on = guest.host
         return f"shutdown {self.guest}"
 
