@@ -134,9 +134,13 @@ int attached_end(int status)
 {
     char message[MESSAGE_MAX];
 
-    if (status && the.line.operation[0] && peer_has_stopped(status))
-        status = cli_fail_with(
-            VI_EIO, "Violin was stopped or restarted on this host meanwhile: repeat the command");
+    if (status && the.line.operation[0] && peer_has_stopped(status)) {
+        int first = cli_latest_error(message, sizeof message);
+
+        (void)cli_fail_with(
+            first ? first : VI_EIO,
+            "Violin was stopped or restarted on this host meanwhile: repeat the command");
+    }
 
     int code = cli_latest_error(message, sizeof message);
 
