@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
 """Plays the table of restarts.py for a restart and for a crash of each host. ROWS="NAME…" plays only those rows."""
 import os
+import re
+import signal
 from pathlib import Path
 
 from harness import main, test
+from lab import wait_for
 from restarts import COPYING, HELD, MIB, play, site
 
 # A drain would take the other rows' guests away, and a protected guest makes the service stop slowly.
@@ -42,11 +45,24 @@ def backups_and_restores_say_why():
 
             for command, rest in (backup, b""), (restore, archive[8 * MIB:]):
                 said = command.communicate(rest, timeout=240)[1].decode()
-                assert command.returncode == 1 and "restart" in said, said
+                assert command.returncode in (1, 3 if victim is s.h1 else 1) and "restart" in said, said
             ended = [o["state"] for i, o in s.operations().items() if i not in earlier and o["kind"] != "image.fetch"]
             assert ended == ["failed"] * 2, ended
             s.lab.wait_members(3)
             s.h1.order("guest", "restore", path, "--replace")
+
+
+@test
+def a_failure_after_the_timeout_is_kept():
+    with site(["grow"]) as s:
+        os.kill(daemon := s.h2.pid_of("peer-child"), signal.SIGSTOP)
+        try:
+            said = s.h1.violin(*"-H host2 disk detach nothing --timeout 2".split(), check=False).stderr
+        finally:
+            os.kill(daemon, signal.SIGCONT)
+
+        assert (advice := re.search("operation wait ([0-9a-f]+)", said)), said
+        wait_for("its failure is listed", lambda: s.operations().get(advice[1], {}).get("state") == "failed", 30)
 
 
 main()

@@ -48,6 +48,7 @@ HELD = {  # these wait for the agent of host2
     "detach": Row("disk detach @-1-xvda", lambda s: "guest" not in s.disk("detach-1-xvda")),
 }
 ROWS = COPYING | HELD
+DISCARDING = "smaller", "prune", "rollback", "detach"  # these give up where a second order could hit something else
 
 
 class Site:
@@ -153,7 +154,12 @@ def play(s, number, crashes=False):
     for name in failed:
         print(f"      {name}: {said[name].splitlines()[-1]}", flush=True)
 
+    given_up = [name for name in failed if name in DISCARDING and "isn't continued" in said[name]]
     for name, command in commands.items():
+        if name in given_up:
+            assert command.returncode == 1, (name, said[name])
+            continue
+
         assert command.returncode in (0, int(number in ROWS[name].ended_by)), (name, said[name])
         assert not any(words in said[name] for words in UNCERTAIN), (name, said[name])
         wait_for(f"`{name}` has told the truth", lambda: bool(ROWS[name].has_effect(s)) == (name not in failed))
@@ -164,5 +170,10 @@ def play(s, number, crashes=False):
     assert [state for state, *_ in new] == ["done"] * (len(commands) - len(failed)) + ["failed"] * len(failed), new
 
     for name in failed:
-        s.h1.order(*ROWS[name].command.replace("@", name).split())
+        words = ROWS[name].command.replace("@", name).split()
+        if name in given_up:  # the first order may still take effect
+            wait_for(f"`{name}` is completed",
+                     lambda: ROWS[name].has_effect(s) or not s.h1.violin(*words, check=False).returncode, 180)
+        else:
+            s.h1.order(*words)
         wait_for(f"`{name}` could be repeated", lambda: ROWS[name].has_effect(s))

@@ -11,6 +11,8 @@ REMOVALS = "guest remove", "guest forget", "env resize", "env apply", "env remov
 OPERATIONS = ("migrate", "guest start", "guest stop", "guest reboot", "guest remove", "guest snapshot",
               "guest rollback", "disk create", "disk attach", "disk detach", "disk grow", "disk move", "env create",
               "env start", "env stop", "env resize", "env remove", "env move", "env snapshot", "env rollback")
+# After a restart, these give up where a second order could hit something else. So does a forced stop.
+DISCARDING = "guest rollback", "env rollback", "disk detach", "env resize", "env remove"
 UNSURE = ("may have been carried out|goes on trying|stays ordered|may still do so|peer closed the connection"
           "|how it ended isn't known|isn't known how this has ended|see how far it has got| partial: remove it")
 
@@ -61,7 +63,7 @@ def complaint(case):
         return "never ends"
 
     is_unsure = re.search(UNSURE, command.error) and " partial" not in command.error
-    if case.is_a(*OPERATIONS) and is_unsure and not case.during("power cut", "cut link"):
+    if case.is_a(*OPERATIONS) and is_unsure and not rightly_gives_up(case) and not case.during("power cut", "cut link"):
         return "doesn't know its outcome"
     if not any(pattern.search(command.error) and is_true(case) for pattern, is_true in REASONS):
         return "unexplained"
@@ -73,6 +75,12 @@ def is_open(case):
         return outage(case) or policy(case)
     passes_a_host_over = a_start_passes_an_absent_host_over(case) or case.is_a("env move") and outage(case)
     return passes_a_host_over or bool(re.search(UNSURE, case.command.said))
+
+
+def rightly_gives_up(case):
+    if "isn't continued" not in case.command.error or not case.during("restart"):
+        return False
+    return case.is_a(*DISCARDING) or any(option in case.command.words for option in ("--force", "--remove"))
 
 
 def explains(*patterns):

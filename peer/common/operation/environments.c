@@ -29,6 +29,9 @@ static void on_job(struct operation *o, const struct operation_answer *a)
 
     if (!vi_field_flag(a->is, "over"))
         op_again(o, OP_SOON);
+    else if (vi_field_flag(a->is, "failed") && o->interruptions &&
+             vi_has_field(a->is, "surplus_id"))
+        op_abandon(o, a); /* the first order may have deleted some of the guests */
     else if (vi_field_flag(a->is, "failed"))
         op_fail(o, VI_ESTATE, "%s", op_text(a->is, "why"));
     else
@@ -109,12 +112,76 @@ void op_recover_making(struct operation *o, const struct operation_answer *a)
     op_ask(o, on_jobs, "env.jobs", "", "");
 }
 
-static void on_env_to_remove(struct operation *o, const struct operation_answer *a)
+static void on_stopped_guests(struct operation *o, const struct operation_answer *a)
 {
-    if (a->err != VI_ENOTFOUND)
-        op_repeat(o, a);
+    bool all_off = !a->err && !vi_field_items(a->is, "missing").left;
+
+    for (struct vi_items g = vi_field_items(a->is, "guests"); vi_items_next(&g);)
+        all_off &= vi_field_is(g.item, "state", "off");
+
+    if (!all_off)
+        op_abandon(o, a);
     else if (op_reconstruct_texts(o, o->kind->method, OP_TEXTS("environment", o->subject)))
         op_done(o);
+}
+
+void op_recover_env_stop(struct operation *o, const struct operation_answer *a)
+{
+    if (op_is_forced(o))
+        op_ask(o, on_stopped_guests, "guests.all", "env", o->subject);
+    else
+        op_repeat(o, a);
+}
+
+/* False: as op_keep(). */
+static bool drop_force(struct operation *o)
+{
+    double guests = vi_field_number(op_read(&o->params), "guests");
+    uint8_t bytes[2 * OPERATION_NAME];
+    struct vi_reader order;
+    struct vi_writer w;
+
+    vi_writer_init(&w, bytes, sizeof bytes);
+    vi_write_map(&w, 2);
+    vi_write_str(&w, "env");
+    vi_write_str(&w, o->subject);
+    vi_write_str(&w, "guests");
+    vi_write_uint(&w, (uint64_t)fmin(fmax(guests, 0), UINT32_MAX));
+
+    vi_reader_init(&order, bytes, w.len);
+    return op_keep(o, &o->params, order);
+}
+
+/* Only `surplus_id` binds `force` to certain guests. Without `force`, a resize deletes nothing. */
+void op_recover_resize(struct operation *o, const struct operation_answer *a)
+{
+    bool deletes_any = op_is_forced(o) && !*op_param(o, "surplus_id");
+
+    if (!deletes_any || drop_force(o))
+        op_repeat(o, a);
+}
+
+/* `kept` is the environment before the first order. False: the step has ended. */
+static bool finds_same_env(struct operation *o, const struct operation_answer *a)
+{
+    const char *id = op_text(op_read(&o->kept), "id");
+    bool is_gone = a->err == VI_ENOTFOUND;
+
+    if (!is_gone && !id[0])
+        op_abandon(o, a);
+    else if (!is_gone && a->err)
+        op_look_again(o, a);
+    else if (!is_gone && vi_field_is(a->is, "id", id))
+        return true;
+    else if (op_reconstruct_texts(o, o->kind->method, OP_TEXTS("environment", o->subject)))
+        op_done(o);
+    return false;
+}
+
+static void on_env_to_remove(struct operation *o, const struct operation_answer *a)
+{
+    if (finds_same_env(o, a))
+        op_repeat(o, a);
 }
 
 void op_recover_env_removal(struct operation *o, const struct operation_answer *a)
@@ -182,6 +249,11 @@ void op_take_over(struct operation *o)
 
 static void on_lan(struct operation *o, const struct operation_answer *a)
 {
+    if (o->interruptions && !finds_same_env(o, a))
+        return;
+    if (!a->err && !op_keep(o, &o->kept, a->is))
+        return;
+
     if (vi_field_flag(vi_field_map(a->is, "lan"), "needed") && a->now - o->began < LAN_MAX)
         op_again(o, 2 * OP_SOON);
     else

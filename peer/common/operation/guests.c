@@ -347,12 +347,34 @@ static void on_sought(struct operation *o, const struct operation_answer *a)
 }
 
 /* A guest that its host doesn't know has ended for good, unless another host has it. */
-void op_recover_ending(struct operation *o, const struct operation_answer *a)
+static void seek(struct operation *o)
 {
-    if (a->err != VI_ENOTFOUND) {
-        op_repeat(o, a);
-        return;
-    }
     op_ask(o, on_sought, "locate", "guest", o->subject);
     o->next.host[0] = '\0';
+}
+
+/* A guest that runs may have been started again, so it isn't destroyed. */
+void op_recover_stop(struct operation *o, const struct operation_answer *a)
+{
+    bool is_off = vi_field_is(a->is, "state", "off") && !vi_field_flag(a->is, "starting") &&
+                  !is_down_for_migration(a->is);
+
+    if (a->err == VI_ENOTFOUND)
+        seek(o);
+    else if (!op_is_forced(o))
+        op_repeat(o, a);
+    else if (!is_off)
+        op_abandon(o, a);
+    else if (op_reconstruct(o, "guest.show", a->is))
+        op_done(o);
+}
+
+void op_recover_removal(struct operation *o, const struct operation_answer *a)
+{
+    if (a->err == VI_ENOTFOUND)
+        seek(o);
+    else if (vi_field_is(a->is, "uuid", o->subject))
+        op_repeat(o, a);
+    else
+        op_abandon(o, a);
 }

@@ -51,6 +51,9 @@ bool op_is_forgotten(struct operation *o, const struct operation_answer *a);
 bool op_sees(struct operation *o, const struct operation_answer *a);
 /* These end a step of a recovery: it begins anew soon, gives the order again, or gives up. */
 operation_step op_look_again, op_repeat, op_abandon;
+/* Whether it waits for its host, and may then repeat an order that deletes. */
+bool op_may_delete_again(const struct operation *o);
+bool op_is_forced(const struct operation *o);
 /* Makes up for a lost answer, which is also the order's if that has none. False: as op_keep(). */
 bool op_reconstruct(struct operation *o, const char *method, struct vi_reader answer);
 /* The same for a map of texts, which are given as keys and values in turn. */
@@ -68,13 +71,13 @@ bool op_handover_has_ended(struct vi_reader handover);
 operation_step op_recall, op_recover_recall;
 /* guests.c */
 operation_step op_start, op_stop, op_reboot, op_remove, op_settle;
-operation_step op_recover_ending, op_recover_reboot;
+operation_step op_recover_stop, op_recover_removal, op_recover_reboot;
 void op_note_domain(struct operation *o);
 /* The guest has migrated in order to start. */
 void op_start_after(struct operation *o, struct vi_reader handover);
 /* environments.c */
 operation_step op_job, op_protect, op_rehearse;
-operation_step op_recover_making, op_recover_env_removal;
+operation_step op_recover_making, op_recover_env_removal, op_recover_env_stop, op_recover_resize;
 void op_take_over(struct operation *o);
 void op_await_lan(struct operation *o);
 /* hosts.c */

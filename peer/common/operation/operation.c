@@ -23,16 +23,16 @@ static const struct operation_kind kinds[] = {
     {"env.move", "name", .accepted = op_env_move, .recover = op_recover_env_move},
     {"locate", "guest", .accepted = op_settle, .unlisted = true},
     {"guest.start", "guest", .accepted = op_start, .recover = op_recover_migration},
-    {"guest.stop", "guest", .accepted = op_stop, .recover = op_recover_ending},
+    {"guest.stop", "guest", .accepted = op_stop, .recover = op_recover_stop},
     {"guest.reboot", "guest", .accepted = op_reboot, .recover = op_recover_reboot,
      .prepare = op_note_domain},
-    {"guest.remove", "guest", .accepted = op_remove, .recover = op_recover_ending},
+    {"guest.remove", "guest", .accepted = op_remove, .recover = op_recover_removal},
     {"env.make", "name", .accepted = op_job, .recover = op_recover_making},
     {"env.start", "name", .accepted = op_job, .recover = op_repeat, .fleeting = true,
      .prepare = op_take_over},
-    {"env.stop", "name", .accepted = op_job, .recover = op_repeat, .fleeting = true},
-    {"env.shrink", "name", .accepted = op_job, .recover = op_repeat, .fleeting = true},
-    {"env.resize", "env", .accepted = op_job, .recover = op_repeat, .fleeting = true},
+    {"env.stop", "name", .accepted = op_job, .recover = op_recover_env_stop, .fleeting = true},
+    {"env.shrink", "name", .accepted = op_job, .recover = op_abandon, .fleeting = true},
+    {"env.resize", "env", .accepted = op_job, .recover = op_recover_resize, .fleeting = true},
     {"env.remove", "name", .accepted = op_job, .recover = op_recover_env_removal, .fleeting = true,
      .prepare = op_await_lan},
     {"env.look", "name", .accepted = op_job, .recover = op_repeat, .fleeting = true,
@@ -42,11 +42,11 @@ static const struct operation_kind kinds[] = {
     {"guest.snapshot", "guest", .accepted = done_at_once, .recover = op_recover_snapshot},
     {"guest.snapshot.remove", "guest", .accepted = done_at_once,
      .recover = op_recover_snapshot_removal},
-    {"guest.rollback", "guest", .accepted = done_at_once, .recover = op_repeat},
+    {"guest.rollback", "guest", .accepted = done_at_once, .recover = op_abandon},
     {"env.snapshot", "env", .accepted = done_at_once, .recover = op_recover_snapshot},
     {"env.snapshot.remove", "env", .accepted = done_at_once,
      .recover = op_recover_snapshot_removal},
-    {"env.rollback", "env", .accepted = done_at_once, .recover = op_repeat},
+    {"env.rollback", "env", .accepted = done_at_once, .recover = op_abandon},
     {"drain", "host", .accepted = op_drain, .recover = op_repeat},
     {"clear", "host", .accepted = op_clear, .fleeting = true},
     {"wake", "host", .accepted = op_wake, .recover = op_repeat, .fleeting = true},
@@ -275,6 +275,11 @@ static bool waits_to_order(const struct operation *o)
 
 bool operation_withdraw(struct operation *o, vi_time now)
 {
+    if (op_may_delete_again(o)) {
+        o->cancelled = true; /* it still looks at what the first order has done */
+        o->milestones++;
+        return true;
+    }
     if (!waits_to_order(o))
         return false;
 
@@ -318,7 +323,7 @@ void operation_write(const struct operation *o, struct vi_writer *w, bool with_p
     vi_write_str(w, "version");
     vi_write_uint(w, o->version);
     vi_write_str(w, "cancellable");
-    vi_write_bool(w, o->cancel.method || waits_to_order(o));
+    vi_write_bool(w, o->cancel.method || waits_to_order(o) || op_may_delete_again(o));
 
     if (o->part >= 0 && !o->over) {
         vi_write_str(w, "done_pct");

@@ -6,8 +6,10 @@
  * `guest.show`, which means something only if the order names a guest. It finds the work done,
  * follows it, or repeats the order.
  *
- * An order is repeated only while its command still waits. Later the operator may have done other
- * things, which a stop or a rollback would destroy. */
+ * An order is repeated only after a short outage, whether or not its command still waits. Even then
+ * the operator may have done other things meanwhile. So an order that deletes or discards is
+ * repeated only if the very object that it was given for is still there. A name doesn't prove that.
+ */
 #include "peer/common/operation/internal.h"
 
 #include <stdio.h>
@@ -86,6 +88,13 @@ struct vi_items op_items(struct vi_reader array)
     return items;
 }
 
+bool op_is_forced(const struct operation *o)
+{
+    struct vi_reader order = op_read(&o->params);
+
+    return vi_field_number(order, "force") > 0 || vi_field_flag(order, "force");
+}
+
 bool op_sees(struct operation *o, const struct operation_answer *a)
 {
     return !a->err || op_shows(o, a);
@@ -101,6 +110,15 @@ static void on_host(struct operation *o, const struct operation_answer *a)
         op_look_again(o, a);
     else
         o->kind->recover(o, a);
+}
+
+bool op_may_delete_again(const struct operation *o)
+{
+    operation_step *step = o->kind->recover;
+    bool deletes = step == op_recover_removal || step == op_recover_env_removal ||
+                   step == op_recover_snapshot_removal || step == op_recover_resize;
+
+    return deletes && !o->over && o->then == on_host;
 }
 
 static void ask_host(struct operation *o)

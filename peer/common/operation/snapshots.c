@@ -21,11 +21,15 @@ static bool lists_all(struct operation *o, const struct operation_answer *a)
     return false;
 }
 
+static double seconds_before_order(const struct operation *o, struct vi_reader snapshot)
+{
+    return vi_field_number(snapshot, "age_s") - (double)(o->answered - o->began) / VI_SEC;
+}
+
 static bool is_ordered_one(const struct operation *o, struct vi_reader snapshot)
 {
     const char *name = op_param(o, "snapshot");
-    double earlier_s =
-        vi_field_number(snapshot, "age_s") - (double)(o->answered - o->began) / VI_SEC;
+    double earlier_s = seconds_before_order(o, snapshot);
 
     if (!name[0])
         return earlier_s <= 0 && !o->is_stale;
@@ -62,14 +66,20 @@ void op_recover_snapshot(struct operation *o, const struct operation_answer *a)
 static void on_listed_for_removal(struct operation *o, const struct operation_answer *a)
 {
     const char *name = op_param(o, "snapshot");
-    bool is_left = false;
+    bool is_left = false, may_be_newer = false;
     if (!lists_all(o, a))
         return;
 
-    for (struct vi_items s = vi_field_items(a->is, "snapshots"); vi_items_next(&s);)
-        is_left |= vi_field_is(s.item, "name", name) || vi_field_is(s.item, "id", name);
+    for (struct vi_items s = vi_field_items(a->is, "snapshots"); vi_items_next(&s);) {
+        bool has_name = vi_field_is(s.item, "name", name);
 
-    if (is_left)
+        is_left |= has_name || vi_field_is(s.item, "id", name);
+        may_be_newer |= has_name && seconds_before_order(o, s.item) <= OP_SKEW_S;
+    }
+
+    if (may_be_newer)
+        op_abandon(o, a);
+    else if (is_left)
         op_repeat(o, a);
     else if (op_reconstruct_texts(o, o->kind->method, OP_TEXTS("name", name)))
         op_done(o);

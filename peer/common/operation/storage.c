@@ -132,7 +132,10 @@ static void on_listed_for_plugging(struct operation *o, const struct operation_a
     if (!op_sees(o, a))
         return;
 
-    if (!find_primary(a->is, o->subject, &disk) || !has_user(disk, o->work))
+    bool has_effect = find_primary(a->is, o->subject, &disk) && has_user(disk, o->work);
+    if (!has_effect && o->kind->recover == op_recover_detach)
+        op_abandon(o, a); /* it may have been attached again */
+    else if (!has_effect)
         op_repeat(o, a);
     else if (op_reconstruct_texts(o, o->kind->method,
                                   OP_TEXTS("disk", op_text(disk, "name"), "guest", o->work, "vdev",

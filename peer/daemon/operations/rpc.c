@@ -44,7 +44,8 @@ void operations_tell(struct running *r, vi_time now)
 {
     bool has_answer = r->starter && (r->op.accepted.bytes || r->op.over);
 
-    if (has_answer) {
+    /* A client that has gone may ask for the failure later. */
+    if (has_answer && rpc_is_awaited(r->starter)) {
         r->told = !r->op.accepted.bytes;
         r->refused = r->told && !r->op.cancelled && !r->op.interruptions;
     }
@@ -334,12 +335,14 @@ void operations_do_cancel(struct daemon *d, struct rpc_call *call)
     if (!r)
         return;
 
+    bool recovers = r->op.interruptions && !r->op.accepted.bytes && !r->op.cancel.method;
     if (r->op.cancelled ||
         (!r->calling && !r->canceller && operation_withdraw(&r->op, daemon_now()))) {
         rpc_answer_nothing(call);
     } else if (r->op.over) {
         rpc_error(call, VI_EEXPIRED, "the operation has ended already");
-    } else if (r->canceller || (r->calling && (r->op.next.is_order || r->op.version == 1))) {
+    } else if (r->canceller ||
+               (r->calling && (r->op.next.is_order || r->op.version == 1 || recovers))) {
         rpc_error(call, VI_EAGAIN, "the operation waits for an answer: try again in a moment");
     } else if (!r->op.cancel.method) {
         rpc_error(call, VI_EEXPIRED, "the operation is past the point of no return");

@@ -67,9 +67,15 @@ void operations_store(struct running *r)
                        .len = w.len};
     memcpy(s.id, r->id, sizeof s.id);
     int len = w.err ? w.err : encode_as(stored, &s, whole, sizeof whole);
-    if (len < 0 || store_put(r->d->store, STORE_OPERATION, &r->stored.key, whole, (size_t)len))
-        vi_log(VI_LOG_WARN, "operation", "%s would not outlive a restart: %s", r->id,
-               len < 0 ? "its record is too long" : store_error(r->d->store));
+    if (len >= 0 && !store_put(r->d->store, STORE_OPERATION, &r->stored.key, whole, (size_t)len))
+        return;
+
+    vi_log(VI_LOG_WARN, "operation", "%s would not outlive a restart: %s", r->id,
+           len < 0 ? "its record is too long" : store_error(r->d->store));
+
+    /* Its earlier record would make the next start resume it. */
+    if (r->op.over)
+        (void)store_delete(r->d->store, STORE_OPERATION, &r->stored.key);
 }
 
 void operations_unstore(struct running *r)

@@ -271,22 +271,22 @@ static void lose_answer(int err, const char *why)
 static void test_order_is_repeated_only_soon(void **unused)
 {
     (void)unused;
-    begin("guest.rollback");
+    begin("disk.grow");
     restart(true);
     refuse("guest.show", VI_EAGAIN);
-    answer("guest.show", "{'job': {'kind': 'guest.rollback'}}");
+    answer("guest.show", "{'job': {'kind': 'disk.grow'}}");
     answer("guest.show", "{}");
     assert_false(operation_withdraw(&o, o.answered));
-    answer("guest.rollback", "{}");
+    answer("disk.grow", "{}");
     has_ended(0, 3, 3);
 
-    begin("guest.rollback");
+    begin("disk.grow");
     restart(false);
     restart(true);
     answer("guest.show", "{}");
     has_ended(VI_EIO, 2, 2);
 
-    for (begin("guest.rollback"); !o.over; answer("guest.show", "{}"))
+    for (begin("disk.grow"); !o.over; answer("guest.show", "{}"))
         restart(true);
     has_ended(VI_EIO, 4, 4);
 
@@ -340,6 +340,75 @@ static void test_nothing_is_done_twice(void **unused)
     answer("guest.show", "{'name': 'g'}");
     answer("disk.list", "{'disks': [{'name': 'k', 'kind': 'true', 'guest': 'g'}]}");
     has_ended(0, 1, 1);
+}
+
+static void interrupt(const char *method, const char *params, const char *guest)
+{
+    uint8_t b[1000];
+    size_t len = encode(params, b);
+
+    operation_free(&o);
+    operation_begin(&o, VI_SEC, operation_kind_of(method), "", b, len);
+    restart(true);
+    answer("guest.show", guest);
+}
+
+static void test_later_work_is_not_discarded(void **unused)
+{
+    const char *blind[] = {"guest.rollback", "env.rollback", "env.shrink",
+                           "guest.remove",   "guest.stop",   NULL};
+    (void)unused;
+
+    for (const char **method = blind; *method; method++) {
+        interrupt(*method, "{'guest': 'g', 'force': 1}", "{'state': 'running', 'uuid': 'u'}");
+        has_ended(VI_EIO, 1, 1);
+    }
+    interrupt("guest.stop", "{'guest': 'g', 'force': 1}", "{'state': 'off'}");
+    has_ended(0, 1, 1);
+
+    interrupt("env.stop", "{'name': 'e', 'force': 1}", "{}");
+    answer("guests.all", "{'guests': [{'state': 'running'}, {'state': 'off'}]}");
+    has_ended(VI_EIO, 1, 1);
+
+    interrupt("disk.detach", "{'disk': 'k'}", "{}");
+    answer("disk.list", "{'disks': [{'name': 'k', 'kind': 'true', 'guest': 'g'}]}");
+    has_ended(VI_EIO, 1, 1);
+
+    interrupt("env.resize", "{'env': 'e', 'guests': 1, 'force': 1}", "{}");
+    assert_null(memmem(o.params.bytes, o.params.len, "force", strlen("force")));
+    answer("env.resize", "{'job': 'j'}");
+    answer("env.job", "{'over': true, 'failed': true, 'surplus_id': 's'}");
+    has_ended(VI_EIO, 1, 1);
+}
+
+static void interrupt_removal(bool cancels, const char *env)
+{
+    begin("env.remove");
+    answer("env.show", "{'id': 'old'}");
+    restart(true);
+    if (cancels)
+        assert_true(operation_withdraw(&o, o.answered));
+    refuse("guest.show", VI_ENOTFOUND);
+    answer("env.show", env);
+}
+
+static void test_only_the_same_object_is_removed(void **unused)
+{
+    (void)unused;
+    interrupt_removal(false, "{'id': 'new'}");
+    has_ended(0, 1, 1);
+    interrupt_removal(true, "{'id': 'old'}");
+    has_ended(VI_ECANCELED, 1, 1);
+    interrupt_removal(false, "{'id': 'old'}");
+    answer("env.show", "{'id': 'old'}");
+    assert_true(o.next.is_order);
+
+    interrupt("guest.snapshot.remove", "{'snapshot': 's'}", "{}");
+    answer("guest.snapshots", "{'snapshots': [{'name': 's', 'age_s': 0.5}]}");
+    has_ended(VI_EIO, 1, 1);
+    interrupt("guest.snapshot.remove", "{'snapshot': 's'}", "{}");
+    answer("guest.snapshots", "{'snapshots': [{'name': 's', 'age_s': 60}]}");
+    assert_true(o.next.is_order);
 }
 
 static void forget_migration(const char *places)
@@ -468,6 +537,8 @@ int main(void)
         cmocka_unit_test(test_drain_outlasts_a_restart),
         cmocka_unit_test(test_order_is_repeated_only_soon),
         cmocka_unit_test(test_nothing_is_done_twice),
+        cmocka_unit_test(test_later_work_is_not_discarded),
+        cmocka_unit_test(test_only_the_same_object_is_removed),
         cmocka_unit_test(test_forgotten_work_is_judged_by_its_effect),
         cmocka_unit_test(test_silent_host_is_awaited),
         cmocka_unit_test(test_secrets_are_not_stored),
