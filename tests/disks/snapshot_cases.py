@@ -131,7 +131,7 @@ def a_protected_disk_that_has_grown():
 
 @test
 def a_standby_keeps_snapshots():
-    """from before its hold, from under it while the guest writes, and from while it was away"""
+    """from before its hold, from under it while the guest writes, and from while it was away; busy, it drops none"""
     def all_on(host):
         return sorted(map(content, volumes(host, "snap-*")))
 
@@ -142,6 +142,19 @@ def a_standby_keeps_snapshots():
         ask("snap 0 all,held", "snap 0 all,gone", "snap 0 remove,gone")
         ask(*[f"snap 0 {step},undone" for step in ("prepare", "freeze", "take", "undo")])
     wait_for("the others are gone", lambda: "busy" in ask("list 1") and len(volumes(1, "snap-*")) == 2)
+    assert all_on(0) == all_on(1)
+
+    ask("snap 0 all,late")
+    stall = "mkdir /run/stalls 2>/dev/null && cat /run/goes-on"
+    sh(f"mkfifo /run/goes-on; sed -i '2i {stall}' /usr/local/sbin/lvcreate")
+    ask("meanwhile 1 db,4")
+    wait_for("it stalls", lambda: os.path.exists("/run/stalls"))
+    ask("snap 0 remove,late")
+    put(device, "payroll", 500, 8)
+    sh("echo >/run/goes-on; sed -i 2d /usr/local/sbin/lvcreate; rm -r /run/goes-on /run/stalls")
+    ask("meanwhile 1")  # it would have timed out if the write had waited for it
+    ask("choose 1 db", "disk 1 remove", "choose 0 web")
+    wait_for("the volume is gone", lambda: "busy" in ask("list 1") and len(volumes(1, "snap-*")) == 2)
     assert all_on(0) == all_on(1)
 
     lose_standby()

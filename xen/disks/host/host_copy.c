@@ -208,6 +208,7 @@ static void end_way(struct disk_way *w, int err, const char *why)
     snprintf(w->result_why, sizeof w->result_why, "%s", why);
     h->n_running--;
     keep_end(w);
+    keep_drop_draft_later(w);
     if (w->copy)
         remember_damage(w);
     disk_copy_free(w->copy);

@@ -7,15 +7,19 @@
 #include "xen/disks/copy/keep.h"
 #include "xen/disks/host/host_internal.h"
 
-#define DRAFT_WAIT_S 3 /* well below FREEZE_MS */
-#define TOLD_WAIT_S  10
+#define DRAFT_WAIT_MS   3000 /* well below FREEZE_MS */
+#define HURRIED_WAIT_MS 250
+#define TOLD_WAIT_MS    10000
+#define TELL_AGAIN      (2 * VI_SEC)
 
-static struct timespec in_seconds(unsigned seconds)
+static struct timespec in_ms(long ms)
 {
     struct timespec at;
 
     clock_gettime(CLOCK_MONOTONIC, &at);
-    at.tv_sec += seconds;
+    at.tv_nsec += ms % 1000 * 1000000;
+    at.tv_sec += ms / 1000 + at.tv_nsec / 1000000000;
+    at.tv_nsec %= 1000000000;
     return at;
 }
 
@@ -79,9 +83,9 @@ void keep_end(struct disk_way *w)
     pthread_mutex_unlock(&h->lock);
 }
 
-void keep_draft(struct disk_host *h, const struct disk_snap *snap)
+void keep_draft(struct disk_host *h, const struct disk_snap *snap, bool *hurries)
 {
-    const struct timespec until = in_seconds(DRAFT_WAIT_S);
+    const struct timespec until = in_ms(*hurries ? HURRIED_WAIT_MS : DRAFT_WAIT_MS);
 
     pthread_mutex_lock(&h->lock);
     struct disk_way *w = holder_of(h, &snap->disk);
@@ -94,6 +98,7 @@ void keep_draft(struct disk_host *h, const struct disk_snap *snap)
 
     for (bool in_time = true; in_time && w && w->keep.draft_is == DRAFT_DUE;) {
         in_time = await_news(h, &until);
+        *hurries |= !in_time;
         w = holder_of(h, &snap->disk);
     }
 
@@ -139,7 +144,7 @@ static bool all_have_heard(const struct disk_host *h, const struct snap_order *o
 
 void keep_await(struct disk_host *h, const struct snap_order *o)
 {
-    const struct timespec until = in_seconds(TOLD_WAIT_S);
+    const struct timespec until = in_ms(TOLD_WAIT_MS);
 
     pthread_mutex_lock(&h->lock);
     while (!all_have_heard(h, o) && await_news(h, &until))
@@ -156,18 +161,17 @@ void keep_holds(struct disk_way *w)
     pthread_mutex_unlock(&w->host->lock);
 }
 
-/* Returns how many the standby has. */
-static unsigned name_all(struct disk_copy *copy, const struct keep_source *k)
+/* Sets k->kept and k->again_at. */
+static void name_all(struct disk_copy *copy, struct keep_source *k)
 {
-    unsigned kept = 0;
+    const struct keep_question no_more = {KEEP_NO_MORE, .draft_counts = k->draft_is_open};
 
+    k->kept = 0;
     for (const struct disk_snap *snap = k->snaps; snap < k->snaps + k->n; snap++) {
         bool is_drafted = k->draft_is == DRAFT_COUNTS && vi_id_equal(&snap->id, &k->draft.id);
-        kept += disk_copy_ask(copy, &(struct keep_question){KEEP_ONE, is_drafted, *snap});
+        k->kept += disk_copy_ask(copy, &(struct keep_question){KEEP_ONE, is_drafted, *snap});
     }
-    (void)disk_copy_ask(copy,
-                        &(struct keep_question){KEEP_NO_MORE, .draft_counts = k->draft_is_open});
-    return kept;
+    k->again_at = disk_copy_ask(copy, &no_more) ? 0 : vi_clock_boottime() + TELL_AGAIN;
 }
 
 void keep_tend(struct disk_way *w)
@@ -175,19 +179,24 @@ void keep_tend(struct disk_way *w)
     struct disk_host *h = w->host;
 
     pthread_mutex_lock(&h->lock);
-    const struct keep_source k = w->keep;
+    struct keep_source k = w->keep;
     pthread_mutex_unlock(&h->lock);
 
-    bool has_changed = k.told != k.changes, drafts = k.draft_is == DRAFT_DUE;
-    if (!has_changed && !drafts)
+    bool drafts = k.draft_is == DRAFT_DUE;
+    bool repeats = k.again_at && !drafts && vi_clock_boottime() >= k.again_at;
+    bool names = k.told != k.changes || repeats;
+    if (!names && !drafts)
         return;
-    unsigned kept = has_changed ? name_all(w->copy, &k) : k.kept;
+
+    if (names)
+        name_all(w->copy, &k);
     bool sent =
         drafts && disk_copy_ask(w->copy, &(struct keep_question){KEEP_DRAFT, .snap = k.draft});
 
     pthread_mutex_lock(&h->lock);
     w->keep.told = k.changes;
-    w->keep.kept = kept;
+    w->keep.kept = k.kept;
+    w->keep.again_at = k.again_at;
     if (drafts && w->keep.draft_is == DRAFT_DUE && vi_id_equal(&w->keep.draft.id, &k.draft.id))
         w->keep.draft_is = sent ? DRAFT_SENT : DRAFT_NONE;
     pthread_cond_broadcast(&h->kept);

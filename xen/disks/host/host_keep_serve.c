@@ -4,7 +4,10 @@
 #include "xen/disks/host/host_internal.h"
 #include "xen/disks/store/store_history.h"
 
-void keep_drop_draft(struct disk_way *w)
+/* Long enough for the drafts of some other disks, which come at the same time. */
+#define TURN_WAIT (5 * VI_SEC)
+
+static void keep_drop_draft(struct disk_way *w)
 {
     if (w->keeps.draft.snap.name[0])
         disk_snaps_abandon(w->host->store, &w->keeps.draft, 1);
@@ -54,10 +57,43 @@ static bool keep_no_more(struct disk_way *w, bool draft_counts)
 {
     disk_snaps_keep_only(w->host->store, &w->id, w->keeps.named, w->keeps.n);
     w->keeps.n = 0;
-    w->keeps.has_former = false;
     if (!draft_counts)
         keep_drop_draft(w);
     return true;
+}
+
+static bool must_stop(struct disk_way *w)
+{
+    pthread_mutex_lock(&w->host->lock);
+    bool stop = w->stop;
+    pthread_mutex_unlock(&w->host->lock);
+    return stop;
+}
+
+/* The guest's writes and a failover wait for this thread. So it waits only once for a busy store.
+ */
+static bool take_turn(struct disk_way *w)
+{
+    const vi_time until = vi_clock_boottime() + (w->keeps.is_busy ? 0 : TURN_WAIT);
+
+    while (!disk_turn_try_for(w->host, &w->id))
+        if (must_stop(w) || (w->keeps.caught_up && vi_clock_boottime() >= until))
+            return false;
+    return true;
+}
+
+/* The source names all snapshots again when its KEEP_NO_MORE gets a no. */
+static void skip(struct disk_way *w, const struct keep_question *q)
+{
+    struct keep_standby *k = &w->keeps;
+
+    if (q->verb == KEEP_DRAFT) {
+        k->draft.snap.id = (struct vi_id){0}; /* an earlier draft must not count as this one */
+        log_failure(w, &q->snap, "this host is busy with other disks");
+        return;
+    }
+    k->missed_one = q->verb == KEEP_ONE;
+    k->n = 0;
 }
 
 bool keep_answer(void *way, const struct keep_question *q)
@@ -70,7 +106,13 @@ bool keep_answer(void *way, const struct keep_question *q)
     snap.disk = w->id;
     snap.by = w->handover;
 
-    disk_turn_begin_for(w->host, &w->id);
+    w->keeps.has_former = false;
+    w->keeps.is_busy = w->keeps.missed_one || !take_turn(w);
+    if (w->keeps.is_busy) {
+        skip(w, q);
+        return false;
+    }
+
     switch (q->verb) {
     case KEEP_DRAFT: yes = take_draft(w, &snap); break;
     case KEEP_ONE: yes = keep_one(w, &snap, q->draft_counts); break;
@@ -80,9 +122,45 @@ bool keep_answer(void *way, const struct keep_question *q)
     return yes;
 }
 
+void keep_drop_former(struct disk_way *w)
+{
+    if (w->keeps.caught_up && w->keeps.has_former)
+        disk_snaps_keep_only(w->host->store, &w->id, NULL, 0);
+    w->keeps.has_former = false;
+}
+
 /* A source that has named none by now has none, or is of an earlier release. */
 void keep_caught_up(struct disk_way *w)
 {
-    if (w->keeps.has_former)
-        (void)keep_answer(w, &(struct keep_question){.verb = KEEP_NO_MORE});
+    w->keeps.caught_up = true;
+    if (w->keeps.has_former && take_turn(w)) {
+        keep_drop_former(w);
+        disk_turn_end(w->host);
+    }
+}
+
+static void abandon_work(struct disk_job *j)
+{
+    disk_store_abandon(j->host->store, &j->record);
+}
+
+static void on_abandoned(void *arg, int err, const char *detail)
+{
+    (void)arg, (void)err, (void)detail;
+}
+
+/* The job names no disk, so that a failover passes it. Without a job, the draft goes when the store
+ * opens again. */
+void keep_drop_draft_later(struct disk_way *w)
+{
+    if (!w->keeps.draft.snap.name[0])
+        return;
+
+    int err;
+    struct disk_job *j = disk_job_new(w->host, on_abandoned, NULL, &err);
+    if (j) {
+        j->record = w->keeps.draft.bytes;
+        disk_job_submit(j, abandon_work, NULL);
+    }
+    w->keeps.draft = (struct snap_draft){0};
 }

@@ -149,11 +149,12 @@ static void take_work(struct disk_job *j)
 {
     struct disk_store *store = j->host->store;
     struct snap_session *s = j->snaps;
+    bool hurries = false;
 
     for (struct snap_draft *d = s->drafts; d < s->drafts + s->order.n && !s->err; d++) {
         s->err = disk_snap_take(store, d, s->why, DISK_WHY);
         if (!s->err)
-            keep_draft(j->host, &d->snap);
+            keep_draft(j->host, &d->snap, &hurries);
         if (!s->err && ((s->freeze.watchdog && !freeze_thaw_next(&s->freeze)) ||
                         disk_store_find(store, &d->snap.disk)->sectors != d->snap.sectors))
             s->err = say_went_on(s, (unsigned)(d - s->drafts));

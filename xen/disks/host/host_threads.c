@@ -199,13 +199,8 @@ static void leave_standby(struct disk_way *w)
     (void)disk_turn_join(w->host, &w->id, 0);
     bool spoiled = foreign_writes(disk_store_foreign(w->host->store), &w->id) == FOREIGN_SEEN ||
                    disk_store_has_foreign_loop(w->host->store, &w->id);
+    keep_drop_former(w);
     disk_turn_end(w->host);
-
-    if (w->keeps.draft.snap.name[0]) { /* its removal can't pass */
-        disk_turn_begin_for(w->host, &w->id);
-        keep_drop_draft(w);
-        disk_turn_end(w->host);
-    }
 
     w->disk_failed |= spoiled;
     if (spoiled)

@@ -3,6 +3,7 @@
 
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "peer/base/assert.h"
 #include "peer/base/text.h"
@@ -101,12 +102,17 @@ static void on_waiting(void *host, const struct awaited *command)
     pthread_mutex_unlock(&h->turns.lock);
 }
 
-void disk_turn_begin(struct disk_host *h, const struct disk_job *job)
+static void become_holder(struct disk_host *h, const struct disk_job *job)
 {
-    pthread_mutex_lock(&h->store_lock);
     h->turns.job = job;
     h->turns.disk = (struct vi_id){0};
     waiting_set_hook(on_waiting, h);
+}
+
+void disk_turn_begin(struct disk_host *h, const struct disk_job *job)
+{
+    pthread_mutex_lock(&h->store_lock);
+    become_holder(h, job);
 }
 
 void disk_turn_begin_for(struct disk_host *h, const struct vi_id *disk)
@@ -134,11 +140,25 @@ void disk_turn_end(struct disk_host *h)
 
 /* ---- other threads */
 
-static bool try_to_pass(struct disk_host *h, const struct vi_id *disk)
+/* Only a command can identify a zvol or an inactive volume, and it may wait for the holder's. */
+static bool needs_awaited_tool(const struct disk_host *h, const struct vi_id *disk)
+{
+    const struct disk_place at = disk_store_outside(h->store, disk_store_find(h->store, disk));
+    struct disk_home home;
+
+    if (!home_of_spelling(&home, at.path, false))
+        return false;
+    if (!strcmp(h->turns.awaited->program, "zfs"))
+        return home.kind == HOME_ZVOL;
+    return home.kind == HOME_LVM && access(at.path, F_OK) != 0;
+}
+
+static bool try_to_pass(struct disk_host *h, const struct vi_id *disk, bool has_limit)
 {
     if (pthread_mutex_trylock(&h->turns.lock))
         return false;
-    if (!h->turns.awaited || !is_left_alone(h, disk)) {
+    if (!h->turns.awaited || !is_left_alone(h, disk) ||
+        (has_limit && needs_awaited_tool(h, disk))) {
         pthread_mutex_unlock(&h->turns.lock);
         return false;
     }
@@ -159,9 +179,19 @@ static bool try_to_hold(struct disk_host *h)
     return !pthread_mutex_timedlock(&h->store_lock, &until);
 }
 
+bool disk_turn_try_for(struct disk_host *h, const struct vi_id *disk)
+{
+    if (!try_to_hold(h))
+        return false;
+
+    become_holder(h, NULL);
+    h->turns.disk = *disk;
+    return true;
+}
+
 bool disk_turn_join(struct disk_host *h, const struct vi_id *disk, vi_time until)
 {
-    while (!try_to_hold(h) && !try_to_pass(h, disk))
+    while (!try_to_hold(h) && !try_to_pass(h, disk, until != 0))
         if (until && vi_clock_boottime() >= until)
             return false;
     return true;

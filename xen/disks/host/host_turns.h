@@ -44,10 +44,12 @@ struct disk_turns {
  * copies and snapshots that give way, and rename copies. */
 void disk_turn_begin(struct disk_host *h, const struct disk_job *job);
 void disk_turn_begin_for(struct disk_host *h, const struct vi_id *disk);
+/* The same, but it gives up after a moment. */
+bool disk_turn_try_for(struct disk_host *h, const struct vi_id *disk);
 /* For work that may pass. It gets store_lock, or passes its holder. until: a boot time, or 0 for no
  * limit. False: it has got neither. */
 bool disk_turn_join(struct disk_host *h, const struct vi_id *disk, vi_time until);
-/* After any of the three. */
+/* After any of these. */
 void disk_turn_end(struct disk_host *h);
 
 /* Nothing passes during the rest of this turn. */

@@ -75,19 +75,28 @@ static bool save(const struct disk_store *s, const struct store_snap *e)
            !file_replace_at(s->fd, file_of(&e->key, RECORD).name, text, (size_t)n, FILE_DURABLE);
 }
 
+static bool remove_record(const struct disk_store *s, const struct vi_id *key)
+{
+    return (!unlinkat(s->fd, file_of(key, RECORD).name, 0) || errno == ENOENT) && !fsync(s->fd);
+}
+
 static bool remove_files(const struct disk_store *s, const struct vi_id *key)
 {
-    if ((unlinkat(s->fd, file_of(key, RECORD).name, 0) && errno != ENOENT) || fsync(s->fd))
+    if (!remove_record(s, key))
         return false;
     pool_unlink(s, file_of(key, FROZEN).name);
     return true;
 }
 
+/* The entry goes before the wait for LVM, or work that passes could save its record again. */
 static bool drop(struct disk_store *s, const struct store_snap *e)
 {
-    if (!remove_files(s, &e->key))
+    const struct vi_id key = e->key;
+
+    if (!remove_record(s, &key))
         return false;
     take_out(s, e);
+    pool_unlink(s, file_of(&key, FROZEN).name);
     return true;
 }
 
