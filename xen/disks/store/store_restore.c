@@ -76,6 +76,25 @@ static uint64_t largest_snapshot(const struct disk_store *s, const struct vi_id 
     return sectors;
 }
 
+/* The snapshots tell it if the disk's own volume is lost. */
+static bool is_in_present_pool(const struct disk_store *s, const struct vi_id *disk)
+{
+    if (storage_for(s, 0) != s->pooled)
+        return false;
+
+    (void)disk_store_pool(s);
+    if (s->pooled->share(s, disk_store_find(s, disk)))
+        return true;
+
+    const struct disk_snap *snap;
+    char path[DISK_PATH * 2], why[WHY];
+    for (unsigned i = 0; (snap = disk_snap_at(s, i)); i++)
+        if (vi_id_equal(&snap->disk, disk) && !disk_snap_path(s, snap, path, why, sizeof why) &&
+            thin_sectors(&s->pool->thin, path))
+            return true;
+    return false;
+}
+
 static int make_draft(struct disk_store *s, const struct disk_set *set, unsigned i,
                       const struct home_entries *entries, struct disk_record *draft, char *why,
                       size_t cap)
@@ -96,6 +115,11 @@ static int make_draft(struct disk_store *s, const struct disk_set *set, unsigned
     if (snapshot && set->storage[0])
         return vi_fail(VI_ESTATE, why, cap, "disk %s has snapshots, so it stays in `disk-pool`",
                        k->name);
+    if (snapshot && !is_in_present_pool(s, &k->id))
+        return vi_fail(
+            VI_ESTATE, why, cap,
+            "disk %s has snapshots outside `disk-pool`: set that to their pool, or remove them",
+            k->name);
     if (snapshot)
         return store_begin_in(s, storage_for(s, 0), draft, &blank.id, blank.name,
                               MAX(k->sectors, snapshot), why, cap);
@@ -140,9 +164,11 @@ int disk_store_draft(struct disk_store *s, const struct disk_set *set, unsigned 
 
     disk_store_drop_draft(s, draft);
     return vi_fail(VI_EREFUSED, why, cap,
-                   "disk %s was %s, and wouldn't be here: choose its place with "
+                   "disk %s was %s, and wouldn't be here: %schoose its place with "
                    "`--storage`, such as %s",
-                   set->disk[i].name, disk_properties_text(lost, text), s->folder);
+                   set->disk[i].name, disk_properties_text(lost, text),
+                   largest_snapshot(s, &set->disk[i].id) ? "remove its snapshots, and " : "",
+                   s->folder);
 }
 
 void disk_store_drop_draft(struct disk_store *s, const struct disk_record *draft)
