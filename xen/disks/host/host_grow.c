@@ -74,10 +74,10 @@ static void clear_work(struct disk_job *j)
     }
 
     if (!well || fsync(fd))
-        j->err = vi_fail(
-            VI_EIO, j->why, sizeof j->why,
-            "%s was extended, but not cleared: its new part may have other volumes' old data",
-            j->path);
+        j->err = vi_fail(VI_EIO, j->why, sizeof j->why,
+                         "%s was extended, but not cleared: its guest still gets the new part, "
+                         "which may have other volumes' old data",
+                         j->path);
     if (fd >= 0)
         disk_host_close_file(&j->host->disks, &j->id, fd);
 }
