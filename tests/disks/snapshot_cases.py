@@ -169,6 +169,30 @@ def a_standby_keeps_snapshots():
 
 
 @test
+def a_standby_and_unsound_snapshots():
+    """its doubtful one is replaced, and one that can't be sent doesn't keep it from resuming"""
+    device = in_pool(0, 1, overcommit=300)
+    ask("snap 0 all,early", "protect 0")
+    doubtful, = volumes(1, "snap-*")
+    lose_standby()
+    os.remove("/media/1/storage-epoch")
+    ask("protect 0")
+    sound, = volumes(1, "snap-*")
+    assert sound != doubtful and content(sound) == content(device)
+
+    lose_standby()
+    early = volumes(0, "snap-*")
+    ask("snap 0 all,lost")
+    lost, = set(volumes(0, "snap-*")) - set(early)
+    sh(f"lvremove -f {lost}")
+    common = set(volumes(0, "base-*"))
+    ask("protect 0")
+    assert volumes(1, "snap-*") == [sound], (sound, volumes(1))
+    assert common and set(volumes(0, "base-*")) == common, "a copy by snapshots has taken a new common one"
+    standby_equals(device)
+
+
+@test
 def a_restored_disk_keeps_its_snapshots():
     """and migrates with them, although it shares no chunk with them"""
     was = content(in_pool(0, 1, overcommit=200))

@@ -29,9 +29,17 @@ def a_failover_keeps_snapshots():
     standby, owner = sorted(lab.hosts[:2], key=lambda h: "db-1" in running_on(h))
     owner.sim("load db-1 writes=200")
 
+    # One that can't be read must not prevent the protection.
+    owner.order("guest", "snapshot", "db-1", "unreadable")
+    unreadable, = Path(owner.dir, "sim/disks").glob("*.frozen")
+    unreadable.chmod(0o600)
+    unreadable.write_bytes(b"x" * 4096)
+
     owner.order("guest", "snapshot", "db-1", "early")
     owner.order("guest", "snapshot", "db-1", "removed")
     first.order("env", "protect", "db", "--disks", "--wait")
+    assert len(snapshots_on(standby)) == 2
+    owner.order("guest", "snapshot", "db-1", "--remove", "unreadable")
     standby.stop()
     wait_for("it goes on alone", lambda: owner.json("disk", "list")["disks"][0]["state"] == "true copy")
     owner.order("guest", "snapshot", "db-1", "missed")

@@ -304,8 +304,35 @@ bool disk_copy_ask(struct disk_copy *c, const struct keep_question *q)
     return sender_knows(c->sender, DISK_KEEPS_SNAPSHOTS) && ask_by_sender(c, q);
 }
 
+static bool can_be_sent(const struct disk_copy *c, const struct disk_snap *snap)
+{
+    struct history_pin pin = {.snap = *snap};
+    char why[WHY];
+
+    if (snap->sectors > c->from.sectors || c->from.history->pin(c->from.arg, &pin, why, sizeof why))
+        return false;
+    close(pin.fd);
+    return true;
+}
+
+/* Is it known to have kept its bytes at this host, but not at the standby? */
+static bool is_proven_only_here(struct disk_copy *c, const struct disk_snap *snap)
+{
+    char record[SNAP_TEXT];
+    int length = snap_encode(snap, record);
+
+    if (length < 0 || !c->from.history->confirm(c->from.arg, snap))
+        return false;
+
+    const struct disk_request has = {
+        .command = DISK_HISTORY, .flags = HISTORY_HAS, .length = (uint32_t)length};
+    uint64_t ticket = sender_queue(c->sender, has, record, &c->answer);
+    return ticket && !sender_await(c->sender, ticket) && !c->answer;
+}
+
 /* Has the standby drop the snapshots that were removed since, whose names and space may be needed.
- * Returns whether it lacks one, and has space for it. */
+ * It also drops doubtful ones that are sound here. Returns whether it lacks one that can be sent,
+ * and has space for it. */
 static bool standby_wants_snapshots(struct disk_copy *c)
 {
     const struct disk_request fits = {.command = DISK_HISTORY, .flags = HISTORY_FITS, .token = 1};
@@ -316,9 +343,15 @@ static bool standby_wants_snapshots(struct disk_copy *c)
         return false;
 
     unsigned n = c->from.history->list(c->from.arg, all);
-    for (unsigned i = 0; i < n; i++)
-        if (all[i].name[0])
-            lacks |= !disk_copy_ask(c, &(struct keep_question){KEEP_ONE, .snap = all[i]});
+    for (unsigned i = 0; i < n; i++) {
+        if (!all[i].name[0])
+            continue;
+
+        bool sendable = can_be_sent(c, &all[i]);
+        bool is_replaced = sendable && is_proven_only_here(c, &all[i]);
+        if (is_replaced || !disk_copy_ask(c, &(struct keep_question){KEEP_ONE, .snap = all[i]}))
+            lacks |= sendable;
+    }
     (void)disk_copy_ask(c, &(struct keep_question){.verb = KEEP_NO_MORE});
 
     uint64_t ticket = lacks ? sender_queue(c->sender, fits, "", &c->answer) : 0;

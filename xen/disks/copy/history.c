@@ -274,11 +274,15 @@ static int send_named(struct history *h, const struct disk_snap *snap, unsigned 
     if (snap->sectors > h->from.sectors || !ask(h, HISTORY_FITS, NULL, left))
         return leave_out(h, snap, "has no space there", why, cap);
     if (h->from.history->pin(h->from.arg, &to, why, cap))
-        return leave_out(h, snap, "is missing or changed", why, cap);
+        return leave_out(h, snap, "is missing or damaged", why, cap);
 
     h->will_lack = h->lacks - h->lacks / (left + 1);
-    if (copy_stage(h, &to, why, cap))
+    if (copy_stage(h, &to, why, cap)) {
+        /* Half of it is no base for a further stage, so even a standby's copy must begin again. */
+        if (history_met_failure(h))
+            h->from.history->note_unreadable(h->from.arg, snap);
         return cannot_migrate(h, snap, "can't be read", why, cap);
+    }
 
     /* A third host may still have it as it was taken, so the two must not pass for equal. */
     bool doubtful = !h->from.history->confirm(h->from.arg, snap);

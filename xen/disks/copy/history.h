@@ -53,6 +53,9 @@ struct history_store {
      * now: NULL for the copy itself. False: that isn't known, so all was visited. */
     bool (*changes)(void *arg, const struct history_pin *base, const struct history_pin *now,
                     delta_visitor *visit, void *visited);
+    /* A read of it has failed. From now on it can't be pinned for a standby, so that the next
+     * mirror does without it. */
+    void (*note_unreadable)(void *arg, const struct disk_snap *snap);
 };
 
 /* ---- the source: history.c */

@@ -42,9 +42,10 @@ static int pin(void *way, struct history_pin *p, char *why, size_t cap)
     const struct disk_way *w = way;
     const struct disk_store *s = lock(w);
     const struct disk_snap *snap = disk_snap_find(s, &w->id, &p->snap.id);
+    bool is_left_out = snap && w->standby && disk_history_is_unreadable(s, snap);
 
     p->fd = -1;
-    if (snap && !disk_snap_path(s, snap, p->path, why, cap))
+    if (snap && !is_left_out && !disk_snap_path(s, snap, p->path, why, cap))
         p->fd = open(p->path, O_RDONLY | O_CLOEXEC);
     unlock(w);
     return p->fd < 0 ? vi_fail(VI_ENOTFOUND, why, cap, "its snapshot can't be opened") : 0;
@@ -90,6 +91,12 @@ static void drop(void *way, const struct vi_id *id)
 
     disk_history_drop(lock(w), &w->id, id);
     unlock(w);
+}
+
+static void note_unreadable(void *way, const struct disk_snap *snap)
+{
+    disk_history_note_unreadable(lock(way), snap);
+    unlock(way);
 }
 
 struct tail {
@@ -150,7 +157,9 @@ static bool changes(void *way, const struct history_pin *base, const struct hist
     return true;
 }
 
-static const struct history_store store = {list, pin, confirm, fits, take, drop, changes};
+static const struct history_store store = {
+    list, pin, confirm, fits, take, drop, changes, note_unreadable,
+};
 
 void disk_way_find_history(struct disk_way *w)
 {

@@ -80,6 +80,25 @@ unsigned disk_history_failures(const struct disk_store *s)
     return atomic_load(&s->seals.failures);
 }
 
+static bool is_entry_of(const struct store_snap *e, const struct disk_snap *snap)
+{
+    return vi_id_equal(&e->is.disk, &snap->disk) && vi_id_equal(&e->is.id, &snap->id);
+}
+
+void disk_history_note_unreadable(struct disk_store *s, const struct disk_snap *snap)
+{
+    for (struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++)
+        e->unreadable |= is_entry_of(e, snap);
+}
+
+bool disk_history_is_unreadable(const struct disk_store *s, const struct disk_snap *snap)
+{
+    for (const struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++)
+        if (is_entry_of(e, snap))
+            return e->unreadable;
+    return false;
+}
+
 static bool has_kept_its_bytes(const struct disk_store *s, const struct disk_snap *snap)
 {
     char path[DISK_PATH * 2], why[WHY];
@@ -257,13 +276,30 @@ int disk_history_draft(struct disk_store *s, struct snap_draft *d, char *why, si
     return draft(s, d, true, why, cap);
 }
 
+/* Without its name it no longer counts as the guest's, and gives way. */
+static void take_name_away(struct disk_store *s, struct disk_snap snap)
+{
+    char why[WHY];
+
+    snap.name[0] = '\0';
+    if (disk_snap_relabel(s, &snap, why, sizeof why))
+        vi_log(VI_LOG_WARN, "disk", "a missing or damaged snapshot stays listed: %s", why);
+}
+
 bool disk_history_keep(struct disk_store *s, const struct disk_snap *snap)
 {
     const struct disk_snap *here = disk_snap_find(s, &snap->disk, &snap->id);
     char path[DISK_PATH * 2], why[WHY];
 
-    if (!here || is_fallback(here) || disk_snap_path(s, here, path, why, sizeof why))
+    if (!here || is_fallback(here))
         return false;
+    if (!here->name[0] && !has_kept_its_bytes(s, here))
+        return false;
+
+    if (disk_snap_path(s, here, path, why, sizeof why)) {
+        take_name_away(s, *here);
+        return false;
+    }
     return !strcmp(here->name, snap->name) || !disk_snap_relabel(s, snap, why, sizeof why);
 }
 

@@ -19,6 +19,10 @@ bool disk_history_has_space(const struct disk_store *s, const struct snap_draft 
 void disk_history_note_failure(struct disk_store *s);
 unsigned disk_history_failures(const struct disk_store *s);
 
+/* A read of this snapshot has failed. That is remembered until the store closes. */
+void disk_history_note_unreadable(struct disk_store *s, const struct disk_snap *snap);
+bool disk_history_is_unreadable(const struct disk_store *s, const struct disk_snap *snap);
+
 /* See struct history_store. snap->disk names the copy. */
 unsigned disk_history_list(const struct disk_store *s, const struct vi_id *disk,
                            struct disk_snap all[HISTORY_MOST]);

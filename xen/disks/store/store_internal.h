@@ -16,6 +16,7 @@ struct store_snap {
     struct disk_snap is; /* first */
     struct vi_id key;    /* names its files */
     bool unwanted;       /* see disk_snaps_keep_only(); it isn't stored */
+    bool unreadable;     /* see disk_history_note_unreadable(); it isn't stored */
 };
 
 struct disk_store {

@@ -19,7 +19,9 @@
 #include "peer/base/err.h"
 #include "peer/base/rng.h"
 #include "xen/disks/copy/keep.h"
+#include "xen/disks/store/store_history.h"
 #include "xen/disks/store/store_pool.h"
+#include "xen/disks/store/store_restore.h"
 #include "xen/disks/store/store_snaps.h"
 
 #define WHY     why, sizeof why
@@ -188,6 +190,37 @@ static void a_grown_disk_keeps_its_size(void **state)
     at(0, SECTORS, 'n');
     assert_int_equal(roll_back(), 0);
     assert_int_equal(at(0, SECTORS, 0), 0);
+}
+
+static void a_missing_snapshot_does_not_count_as_kept(void **state)
+{
+    char path[DISK_PATH * 2];
+
+    (void)state;
+    assert_int_equal(take_first(), 0);
+    const struct disk_snap snap = *disk_snap_find(store, &disks[0], &first);
+    assert_true(disk_history_keep(store, &snap));
+
+    assert_int_equal(disk_snap_path(store, disk_snap_find(store, &disks[0], &first), path, WHY), 0);
+    assert_int_equal(unlink(path), 0);
+    assert_false(disk_history_keep(store, &snap));
+    assert_int_equal(disk_snaps_named(store, &disks[0]), 0);
+}
+
+static void a_restore_needs_the_pool_of_the_snapshots(void **state)
+{
+    const struct disk_set set = {
+        .n = 1, .replaces = true, .disk = {{.id = disks[0], .name = "a", .sectors = SECTORS}}};
+    const struct home_entries entries = {0};
+    struct disk_record draft;
+
+    (void)state;
+    assert_int_equal(take_first(), 0);
+    assert_int_equal(disk_store_draft(store, &set, 0, &entries, &draft, WHY), 0);
+    disk_store_drop_draft(store, &draft);
+
+    set_pool("", 0, 0);
+    assert_int_equal(disk_store_draft(store, &set, 0, &entries, &draft, WHY), VI_ESTATE);
 }
 
 static void names_are_unique_and_limited(void **state)
@@ -363,6 +396,8 @@ int main(void)
         TEST(names_are_unique_and_limited),
         TEST(a_guest_returns_only_with_those_that_it_has),
         TEST(what_is_reserved_is_refused),
+        TEST(a_missing_snapshot_does_not_count_as_kept),
+        TEST(a_restore_needs_the_pool_of_the_snapshots),
         TEST(an_overcommitted_pool_fills_up),
         TEST(only_disks_in_the_pool_have_snapshots),
         TEST(those_of_an_earlier_release_still_work),
