@@ -64,10 +64,12 @@ check-web: need-web
 	$(Q)PATH="$$PATH:$(abspath $(BUILD))/web/tools/usr/bin" VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 \
 	    $(RUN) --show --timeout 900 web "$(PYTHON) tests/web/check_page.py" "$(PYTHON) tests/web/check_move.py"
 
-# Guests on different hosts share an address by VRRP, with Debian's keepalived, beside the same on one plain bridge.
+# Traffic takes the network of `advertise`, falls back, and returns.
 .PHONY: check-second-network
 check-second-network: faults
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 900 second-network "$(PYTHON) tests/net/check_second_network.py"
+
+# Guests on different hosts share an address by VRRP, with Debian's keepalived, beside the same on one plain bridge.
 .PHONY: check-address
 check-address: need-address
 	$(Q)$(MAKE) faults

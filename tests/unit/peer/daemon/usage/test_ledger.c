@@ -4,10 +4,8 @@
 #include <math.h>
 
 /* The library has these in files that are linked for other reasons. */
-#define vi_clock_wall   test_wall
-#define keeper_next     test_keeper_next
-#define guest_described test_guest_described
-#define handover_next   test_handover_next
+#define vi_clock_wall test_wall
+#define handover_next test_handover_next
 #include "peer/daemon/usage/ledger.c" /* NOLINT(bugprone-suspicious-include) */
 
 #include "tests/unit/folder.h"
@@ -104,19 +102,30 @@ const struct env *visitor_env(struct daemon *d, const struct vi_id *guest)
     return envs_by_id(d, guest);
 }
 
-struct kept_guest *keeper_next(const struct keeper *k, unsigned *pos)
+const struct env *envs_of_found(struct daemon *d, const struct found_guest *g)
 {
-    while (*pos < GUESTS)
-        if (k == sites[guests[(*pos)++].at].d.keeper)
-            return &guests[*pos - 1].kept;
-    return NULL;
+    return envs_by_id(d, &g->uuid);
 }
 
-bool guest_described(const struct guest_record *g, struct hv_description *out)
+bool host_find_next(const struct daemon *d, unsigned *pos, struct found_guest *out)
 {
-    out->n_disks = 1;
-    out->disks[0] = guests[g->uuid.b[0]].disk;
-    return true;
+    while (*pos < GUESTS) {
+        const struct guest *g = &guests[(*pos)++];
+        const struct guest_record *is = &g->kept.is;
+
+        if (site_of(d) != &sites[g->at])
+            continue;
+        *out = (struct found_guest){
+            .uuid = is->uuid, .name = is->name, .listed = host_guest(d, &is->uuid)};
+        return true;
+    }
+    return false;
+}
+
+unsigned found_disks(const struct found_guest *g, struct hv_disk out[HV_DISKS_MAX])
+{
+    out[0] = guests[g->uuid.b[0]].disk;
+    return 1;
 }
 
 bool handover_next(const struct handovers *h, unsigned *pos, struct handover_view *out)
@@ -220,7 +229,6 @@ static void test_disk_hours_are_within_one_percent(void **unused)
         strcpy(s->dir, "/tmp/violin-ledger-XXXXXX");
         assert_non_null(mkdtemp(s->dir));
         assert_non_null(s->d.store = store_open(s->dir, why, sizeof why));
-        s->d.keeper = (struct keeper *)s;
         s->machine.boot_id.b[0] = 1;
         start(s);
     }
