@@ -39,6 +39,7 @@ struct cli_client {
     bool found;                  /* the command itself has chosen that one */
     bool uses_other;             /* the connection knows that */
     const char *finds, *name;    /* as in struct cli_command, until that was tried */
+    const char *follows;         /* `finds` from then on */
     const char *disk;            /* the one that the command names */
     msgpack_unpacked answer;     /* the last message */
     bool has_answer;

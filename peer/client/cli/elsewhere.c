@@ -273,15 +273,36 @@ static int call_where_it_is(struct cli_client *c, const char *kind, const char *
     return err == CLI_FAILED && c->code && !c->quiet ? cli_print_error(c) : err;
 }
 
+/* An earlier question of the command has found the guest, which may have migrated since. */
+static int order_where_it_was(struct cli_client *c, const char *method,
+                              const struct cli_param *params, msgpack_object *result)
+{
+    bool has_waited;
+    int err = call_quietly(c, method, params, result, &has_waited);
+
+    if (err == CLI_FAILED && c->code == VI_ENOTFOUND && strstr(c->error, PHRASE_NO_GUEST)) {
+        come_back(c);
+        return call_where_it_is(c, c->follows, method, params, result);
+    }
+    return err == CLI_FAILED && !c->quiet && !c->silent ? cli_print_error(c) : err;
+}
+
 int cli_call(struct cli_client *c, const char *method, const struct cli_param *params,
              msgpack_object *result)
 {
     const char *finds = c->other[0] ? NULL : c->finds;
     bool has_waited;
     int err = use_other(c);
-    if (err || !finds)
-        return err ? err : call_patiently(c, method, params, result, &has_waited);
+    if (err)
+        return err;
 
+    bool follows_guest = c->follows && !strcmp(c->follows, "guest");
+    if (!finds && follows_guest && !strcmp(method, "operation.start"))
+        return order_where_it_was(c, method, params, result);
+    if (!finds)
+        return call_patiently(c, method, params, result, &has_waited);
+
+    c->follows = finds;
     c->finds = NULL;
     return call_where_it_is(c, finds, method, params, result);
 }
