@@ -14,7 +14,7 @@ from lab import ROOT, Lab, run, wait_for
 PAGES = [os.path.join(ROOT, "README.md"), *sorted(glob.glob(os.path.join(ROOT, "deploy/doc/*.md")))]
 VALUES = {"COMMAND": "status", "MIB": "50", "ID": "0123abcd", "GUEST": "web-1", "HOST": "host2", "PEER": "host2",
           "ENV": "web", "NAME": "web", "SIZE": "1G", "~/.ssh/id_ed25519.pub": "id_ed25519.pub",
-          "user.pub": "id_ed25519.pub", "2027-06-30": "tomorrow"}
+          "user.pub": "id_ed25519.pub", "bob.pub": "id_ed25519.pub", "2027-06-30": "tomorrow"}
 # These change nothing, so a running peer can judge their arguments, too.
 SHOW = "history events members explain plan guests status todo reachability domains cert".split()
 # A sentence may name a command or an option without what it needs.
@@ -73,6 +73,8 @@ def lines_are_understood():
         f.write("name = web\nguests = 1\nkernel = vmlinuz\n")
     with open(os.path.join(lab.dir, "id_ed25519.pub"), "w") as f:
         f.write("ssh-ed25519 AAAA\n")
+    with open(os.path.join(lab.dir, "site.yaml"), "w") as f:
+        f.write("#cloud-config\npackages: [make]\n")
     found = commands()
     assert len(found) > 150, len(found)
     wrong = [f"{where}\n    {why}" for words, (whole, where) in found.items() if (why := misunderstood(words, whole))]
