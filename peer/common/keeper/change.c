@@ -145,7 +145,7 @@ static void end_intent(struct guest_record *g, const struct guest_change *c)
     unsigned place = guest_disk_place(&g->uuid, &g->intent.disk);
     if (may_be_detached && place < GUEST_DISKS)
         g->disks.sectors[place] = 0;
-    g->intent = (struct guest_plug){PLUG_NONE};
+    g->intent = (struct guest_plug){.kind = PLUG_NONE};
 }
 
 int guest_apply(struct guest_record *g, const struct guest_change *c)
