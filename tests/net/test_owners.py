@@ -100,7 +100,8 @@ def the_commands():
     wait_for("its record", lambda: "that would delete" in h1.violin("history", "physics").stdout)
     assert "that would delete" in h1.violin("history", "--kind", "env").stdout
     assert "Delete physics-3" in owner("resize 2", options=["-tt"], input="y\n") and running() == [1, 2]
-    assert {o["subject"] for h in lab.hosts for o in h.json("operation", "list") if o["kind"] == "guest.stop"} >= {"physics-3"}
+    operations = [o for h in lab.hosts for o in h.json("operation", "list")]
+    assert "physics-3" in {o["subject"] for o in operations if o["kind"] == "guest.stop"}
     for line, after in ("resize 2 --yes", [1, 2]), ("stop", []), ("start physics", [1, 2]):
         owner(line)
         assert running() == after, line
