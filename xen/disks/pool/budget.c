@@ -98,7 +98,7 @@ static bool warn_of_area(const struct pool_budget *b, char *out, size_t cap)
 {
     return vi_fail(true, out, cap,
                    "the metadata area of the group %.*s is %u %% full, and limits its volumes: "
-                   "remove snapshots or disks, or see `man violin-disks` for a larger area",
+                   "remove snapshots or disks, or see `man violin-pool` for a larger area",
                    group_length(b), b->name, percent(b->group.area_used, b->group.area_size));
 }
 
