@@ -36,6 +36,11 @@ static bool name_ok(const char *s)
     return true;
 }
 
+bool hv_name_ok(const char *name)
+{
+    return strlen(name) < HV_NAME_MAX && name_ok(name);
+}
+
 static bool vifs_ok(const struct hv_description *d)
 {
     static const uint8_t zero[6];

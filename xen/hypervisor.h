@@ -255,6 +255,9 @@ bool hv_options_add(char options[HV_OPTIONS_MAX], const char *lines);
 /* The line of a guest with interfaces in several environments. It tells the hypervisor nothing. The
  * previous release refuses such a guest, because it would connect only the first interface. */
 #define HV_OPTION_ENVIRONMENTS "vif=several"
+/* The line of a migrating guest whose next start differs (peer/common/keeper/edited.h). It tells
+ * the hypervisor nothing. Earlier releases refuse such a guest, and so can't lose its edit. */
+#define HV_OPTION_EDIT "edit="
 /* The line that brings a migrating guest's own_kb to `restore`. Earlier releases send none. */
 #define HV_OPTION_OWN_KB "~own_kb="
 /* The number in the first line that begins with `name`; 0: there is none, or it is above `most`. */
@@ -429,6 +432,9 @@ struct hypervisor_ops {
                   const struct vi_id *disk, const char *vdev, hv_done *done, void *arg);
     int (*detach)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                   const struct vi_id *disk, hv_done *done, void *arg);
+    /* VI_EEXIST: another domain has that name. May be NULL. */
+    int (*rename)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, const char *name,
+                  hv_done *done, void *arg);
     /* The file from which an operator has started the guest with `xl create`. VI_ENOTFOUND: no
      * file is plainly this guest's. */
     int (*file)(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_file_done *done,
@@ -467,6 +473,7 @@ const char *hv_not_live_text(enum hv_not_live why);
 /* Is it a valid name for a guest's disk device, such as xvdb? Lower-case letters and digits,
  * beginning with a letter. */
 bool hv_vdev_ok(const char *vdev);
+bool hv_name_ok(const char *name); /* of a guest */
 bool hv_drive_is_empty(const struct hv_disk *k);
 
 /* Parses the report that a guest writes to xenstore (deploy/guest/): one line of key=value

@@ -39,6 +39,7 @@ COMMANDS = {
     "disk.remove": "disk remove {name}-xvda --force",
 }
 NEVER_SECOND = {"env.move": "it needs a second domain", "guest.restore.plan": "every restore begins with it"}
+NEVER_SECOND |= {"guest.edit": "it has no command", "guest.rename": "it has no command"}
 NEVER_FIRST = {"env.move": "it needs a second domain"}
 NEEDS_RUNNING = {"disk.attach", "guest.reboot", "guest.stop.force"}
 NEEDS_OFF = {"guest.restore", "guest.restore.plan", "guest.rollback", "guest.remove"}

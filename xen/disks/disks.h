@@ -58,6 +58,7 @@ struct disk_set {
         uint64_t sectors;
         char wish[HOME_WISH]; /* its properties and its home when it was backed up */
         struct vi_id aside;   /* the id that a restore gives to the copy which has `id` now */
+        struct vi_id origin;  /* a restore clones this disk of the pool; zero: its bytes come */
     } disk[BACKUP_DISKS_MAX];
     uint64_t room;           /* sectors for each snapshot of a backup; 0: the host chooses */
     bool replaces;           /* a restore may set true copies aside, too */

@@ -243,6 +243,7 @@ static const struct hypervisor_ops libxl_ops = {
     .view = backend_view,
     .attach = do_attach,
     .detach = do_detach,
+    .rename = backend_rename,
     .flush = do_flush,
     .peer = backend_offers_peer,
     .close = backend_close,

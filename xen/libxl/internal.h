@@ -509,6 +509,8 @@ uint32_t backend_sched_cap(struct backend *lx, uint32_t domid, uint32_t own);
 
 /* ---- file.c: a guest's own file */
 
+int backend_rename(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, const char *name,
+                   hv_done *done, void *arg);
 int backend_file(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_file_done *done,
                  void *arg);
 

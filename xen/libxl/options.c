@@ -420,6 +420,12 @@ static json_t *without_options(const struct hv_description *d)
                      "b_info", type_key(d->type), "nics", nics, "disks", disks);
 }
 
+static bool is_for_the_peer(const char *line)
+{
+    return !strcmp(line, HV_OPTION_ENVIRONMENTS) ||
+           !strncmp(line, HV_OPTION_EDIT, strlen(HV_OPTION_EDIT));
+}
+
 char *options_give(const struct hv_description *d, unsigned cpus, char *why, size_t cap)
 {
     struct coming c = {.d = d, .cpus = cpus, .root = without_options(d), .why = why, .cap = cap};
@@ -429,7 +435,7 @@ char *options_give(const struct hv_description *d, unsigned cpus, char *why, siz
     snprintf(why, cap, "out of memory");
     memcpy(lines, d->options, sizeof lines);
     while (good && (line = strsep(&rest, "\n")) && *line)
-        good = strcmp(line, HV_OPTION_ENVIRONMENTS) == 0 || give_line(&c, line);
+        good = is_for_the_peer(line) || give_line(&c, line);
     if (good && sensible(&c))
         json = json_dumps(c.root, JSON_COMPACT);
     json_decref(c.root);

@@ -509,6 +509,16 @@ static int op_detach(struct hypervisor *h, uint32_t domid, const struct vi_id *u
     return sim_job_finish(j, VI_ENOTFOUND, "the guest doesn't have this disk");
 }
 
+static int op_rename(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                     const char *name, hv_done *done, void *arg)
+{
+    struct sim_guest *g;
+    struct sim_job *j = guest_job(h, domid, uuid, done, arg, &g);
+    if (!j || !g)
+        return j ? 0 : VI_ENOMEM;
+    return changed(j, g, sim_model_rename(j->sim->model, g, name), "");
+}
+
 static void on_write(uv_timer_t *t)
 {
     struct sim *s = t->data;
@@ -602,6 +612,7 @@ static const struct hypervisor_ops ops = {
     .view = sim_op_view,
     .attach = op_attach,
     .detach = op_detach,
+    .rename = op_rename,
     .peer = sim_op_peer,
     .close = op_close,
 };

@@ -29,6 +29,8 @@ struct args {
     const char *by;
     const char *timeout;
     bool csv;
+    const char *file, *address;
+    bool print;
     const char *cdrom, *cloud, *firmware, *gateway, *min_memory, *user_data;
     struct {
         const char *key, *text; /* image, copy or disk, in the order in which they were given */

@@ -52,6 +52,8 @@ static const struct {
     [JOB_REBOOT]          = {"R R . . . . . . . . . .", "guest.reboot", NULL},
     [JOB_SET]             = {"R R P R . . . . . . . .", "guest.set", NULL},
     [JOB_EJECT]           = {"R R . R . . . . . . . .", "guest.eject", NULL},
+    [JOB_EDIT]            = {"R R P R . W . W . . W W", "guest.edit", NULL},
+    [JOB_RENAME]          = {"R R P R . . . . . . . .", "guest.rename", NULL},
     [JOB_REMOVE]          = {"R R . R . W W W W . . .", "guest.remove", NULL},
     [JOB_DISK_REMOVE]     = {"r . r r . . . W w r w w", "disk.remove", NULL},
     /* clang-format on */

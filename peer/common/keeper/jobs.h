@@ -29,6 +29,8 @@ enum job_kind {
     JOB_REBOOT,
     JOB_SET,
     JOB_EJECT,
+    JOB_EDIT,
+    JOB_RENAME,
     JOB_REMOVE,
     JOB_DISK_REMOVE,
     JOB_KINDS

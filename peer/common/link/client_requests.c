@@ -179,6 +179,16 @@ static int op_attach(struct hypervisor *h, uint32_t domid, const struct vi_id *u
     return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
 }
 
+static int op_rename(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
+                     const char *name, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_RENAME, .domid = domid, .uuid = *uuid};
+
+    _Static_assert(sizeof q.name >= HV_NAME_MAX, "a guest's name fits");
+    snprintf(q.name, sizeof q.name, "%s", name);
+    return ask_hypervisor(h, &q, DONE_CALL(done, arg), -1);
+}
+
 static int op_detach(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
                      const struct vi_id *disk, hv_done *done, void *arg)
 {
@@ -217,6 +227,7 @@ const struct hypervisor_ops agent_hypervisor_ops = {
     .view = op_view,
     .attach = op_attach,
     .detach = op_detach,
+    .rename = op_rename,
     .close = op_close,
 };
 

@@ -99,7 +99,8 @@ struct method {
     F_NAME(agent_request, set.disk[0].name, is_printable_word),                         \
     F_TEXT(agent_request, set.disk[0].wish),                                            \
     F_BYTES(agent_request, set.disk[0].aside),                                          \
-    F_RANGE(agent_request, set.disk[0].sectors, 1, DISK_SECTORS_MAX)))
+    F_RANGE(agent_request, set.disk[0].sectors, 1, DISK_SECTORS_MAX),                   \
+    F_OPTIONAL(F_BYTES(agent_request, set.disk[0].origin))))
 #define STEP        (ON_DISK | BY_HANDOVER)
 #define COPY(name)  {name, STEP | HAS_STREAM, PARAMS(DISK_OF, F_BOOL(agent_request, hashes))}
 
@@ -149,6 +150,7 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_ATTACH] = {"attach", ON_GUEST, PARAMS(GUEST, DISK,
         F_NAME(agent_request, vdev, hv_vdev_ok))},
     [AGENT_DETACH] = {"detach", ON_GUEST, PARAMS(GUEST, DISK)},
+    [AGENT_RENAME] = {"rename", ON_GUEST, PARAMS(GUEST, F_NAME(agent_request, name, hv_name_ok))},
 
     [AGENT_ENV_OPEN] = {"env.open", 0, PARAMS(ENV,
         F_RANGE(agent_request, mtu, MTU_MIN, MTU_MAX),

@@ -48,6 +48,7 @@ enum agent_method {
     AGENT_VIEW,
     AGENT_ATTACH,
     AGENT_DETACH,
+    AGENT_RENAME,
     /* The operations of disks.h. HASHES brings the second descriptor for the next MIRROR or
      * SERVE. */
     AGENT_DISK_LIST,

@@ -63,6 +63,7 @@ struct daemon {
     struct operations *operations;
     struct owners *owners;
     struct snapshots *snapshots;
+    struct edits *edits;
     struct backups *backups;            /* backup/ */
     struct whynot *whynot;              /* answers/ */
     struct news *news;                  /* answers/ */

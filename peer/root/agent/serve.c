@@ -356,6 +356,9 @@ static int run_on_guest(struct agent_job *j, const char **why)
         return h->ops->attach
                    ? h->ops->attach(h, q->domid, &q->uuid, &q->disk, q->vdev, agent_done, j)
                    : VI_EUNSUPPORTED;
+    case AGENT_RENAME:
+        return h->ops->rename ? h->ops->rename(h, q->domid, &q->uuid, q->name, agent_done, j)
+                              : VI_EUNSUPPORTED;
     case AGENT_DETACH:
         return h->ops->detach ? h->ops->detach(h, q->domid, &q->uuid, &q->disk, agent_done, j)
                               : VI_EUNSUPPORTED;
