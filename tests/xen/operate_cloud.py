@@ -116,10 +116,9 @@ def create(words):
 
 
 def shorten_scripts(host):
-    """Those of two disks and a card run at once, and on a slow machine need more than libxl's 40 s. So they neither log
-    nor look for other users of a disk."""
-    host.sh("cd /etc/xen/scripts; echo 'log() { :; }' >>logging.sh; "
-            "sed -i 's/^ *check_device_sharing \"$dev\".*//' block")
+    """Those of two disks and a card run at once, and on a slow machine need more than libxl's 40 s. So they don't
+    look for other users of a disk."""
+    host.sh("cd /etc/xen/scripts; sed -i 's/^ *check_device_sharing \"$dev\".*//' block")
 
 
 def boots(env, loader, options=""):
