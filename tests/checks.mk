@@ -16,6 +16,7 @@ NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup c
     envmove failover_capacity fair federation flood full_host guarantees guest_set images isolation keys large leftovers manual many nat off \
     offers operations own_file owners protect_changes protect_off quota record restarts rules same_env sequences shared shutdown_order sleep stalls threads transient \
     grants retire snapshots_failover verdict vlans whole years)
+NET_SLOW += tests/net/test_examples.py
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)
@@ -35,7 +36,7 @@ check-sim: need $(SIMS)
 check-pairs: need $(BUILD)/tests/handover
 	$(Q)$(RUN) pairs "env ONLY=disk $(BUILD)/tests/handover" "env ONLY=back $(BUILD)/tests/handover"
 # Long files begin first, and before them these short ones, which take long.
-NET_FIRST := $(patsubst %,tests/net/test_%.py,apart bridges_guests demo images_foreign manual protect_changes quota same_env unmanaged years)
+NET_FIRST := $(patsubst %,tests/net/test_%.py,apart bridges_guests demo examples images_foreign manual protect_changes quota same_env unmanaged years)
 net_parts  = $(shell $(PYTHON) tests/net/harness.py $(call brief,$(1)))
 NET_FILES := $(sort $(wildcard tests/net/test_*.py tests/operator/test_*.py))
 NETTESTS   = $(call net_parts,$(filter $(NET_FIRST),$(NET_FILES))) $(call net_parts,$(filter-out $(NET_FIRST),$(NET_FILES)))

@@ -3,6 +3,7 @@
 #
 # The page's title and first paragraph become NAME and DESCRIPTION. Links to other pages become their manual
 # pages: a link that begins with a capital letter is the page's title, another one is a word of the sentence.
+# Comments are for the test of the examples, and are left out.
 # lowdown puts every table cell into a text block, which man(1) then indents and spreads evenly. Short cells are
 # written plainly instead, so that the last column gets the room.
 set -e
@@ -10,6 +11,8 @@ name=violin-$(basename "$1" .md)
 awk -v name="$name" '
     NR == 1 { sub(/^# /, ""); print "# NAME\n\n" name " - " tolower(substr($0, 1, 1)) substr($0, 2) "\n\n# DESCRIPTION"; next }
     /^```/ { code = !code }
+    !code && /^<!--/ { comment = 1 }
+    comment { comment = !/-->$/; next }
     !code { sub(/^##/, "#") }
     { print }' "$1" |
     sed -z -E -e 's,\[[A-Z][^]]*\]\(([a-z-]+)\.md(#[^)]*)?\),**violin-\1**(7),g' \

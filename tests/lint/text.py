@@ -1,4 +1,4 @@
-"""Rules about documents: what can't be read at one go is divided. Lists, code and headings aren't paragraphs."""
+"""Rules about documents: what can't be read at one go is divided. Lists, code, comments and headings aren't paragraphs."""
 import re
 
 MOST_WORDS, MOST_CELL = 60, 30
@@ -6,7 +6,7 @@ MOST_WORDS, MOST_CELL = 60, 30
 
 def paragraphs(text):
     """(line, words) of each paragraph, list item and table cell that is text."""
-    text = re.sub(r"^```.*?^```", lambda m: re.sub(r"[^\n]", "", m.group(0)), text, flags=re.S | re.M)
+    text = re.sub(r"^```.*?^```|^<!--.*?-->", lambda m: re.sub(r"[^\n]", "", m.group(0)), text, flags=re.S | re.M)
     begins, words = 0, []
     for n, line in enumerate(text.splitlines() + [""], 1):
         new = not line.strip() or line.startswith(("#", "|", "    ")) or re.match(r"\s*([-*]|\d+\.) ", line)

@@ -4,20 +4,25 @@
 Each host is a network namespace that runs the real program; guests are namespaces on the hosts'
 real TAPs and bridges. Only the hypervisor below is simulated. This script sets the guests' load, and
 the peers decide everything else. KEEP=1 leaves it running."""
+import contextlib
 import json
 import os
 import pathlib
 import signal
+import socket
 import subprocess
 import sys
 import threading
 import time
 
+import logins
 from lab import ROOT, Host, Lab, wait_for
 from timeline import timeline_svg
 
 OUT = pathlib.Path(ROOT, "build", "demo")
 TRAFFIC = OUT / "traffic.json"
+LOGIN = OUT / "login"
+PAGE_PORT = 7412
 COLOUR = sys.stdout.isatty() and not os.environ.get("NO_COLOR")
 BOLD, FAINT, RED, GREEN, BLUE, CYAN = 1, 2, 31, 32, 34, 36
 SHOWN = {"balloon": GREEN, "moving": BLUE, "moved": BLUE, "failed": RED}
@@ -63,6 +68,15 @@ def listed(host: Host, name: str, field: str) -> float:
     return next((g.get(field, 0) for g in host.json("guests") if g["name"] == name), 0)
 
 
+def port_for_page() -> int:
+    with socket.socket() as s:
+        try:
+            s.bind(("127.0.0.1", PAGE_PORT))
+        except OSError:
+            s.bind(("127.0.0.1", 0))
+        return s.getsockname()[1]
+
+
 class Demo:
     def __init__(self, lab: Lab) -> None:
         self.lab = lab
@@ -99,9 +113,10 @@ class Demo:
                     continue
 
     def set_up(self) -> None:
-        chapter("Four simulated hosts run the real program in mode auto. Two have guests.")
+        chapter("Four simulated hosts run the real program in mode auto. Two have guests, and host4 is drained.")
         lab, first = self.lab, self.lab.hosts[0]
-        lab.form("demo")
+        lab.form("lab.example.org")
+        lab.hosts[3].violin("drain")  # so that the tutorial finds each guest on a known host
         bridges = {name: first.json("env", "create", name)["bridge"] for name in ("alice", "bob", "carol")}
         first.violin("env", "memory", "bob", "--min-memory", f"{BOBS_MINIMUM}M")
         for h in lab.hosts:
@@ -164,10 +179,19 @@ class Demo:
         return lent > 0 and not below and not c["broken"]
 
     def keep(self) -> None:
-        chapter("The hosts run on until Ctrl-C. Try:")
-        for host, words in ((0, "status"), (0, "top"), (0, "explain bob-1"), (1, "explain alice-2")):
-            print(f"  build/violin -c {self.lab.hosts[host].conf} {words}", flush=True)
-        signal.pause()
+        lab, port = self.lab, port_for_page()
+        logins.install(lab, LOGIN)
+        page = [lab.program, "-c", lab.hosts[0].conf, "web", "--listen", f"127.0.0.1:{port}"]
+        lab.procs.append(subprocess.Popen(page, stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
+                                          stderr=subprocess.DEVNULL, start_new_session=True))
+
+        chapter("The hosts run on until Ctrl-C.")
+        print(f"  Their status page is http://localhost:{port}/\n"
+              "  In another terminal, `build/demo/login host1` opens a shell on the first one.\n"
+              "  deploy/doc/tutorial.md continues from here.", flush=True)
+        with contextlib.suppress(SystemExit):  # the lab's answer to Ctrl-C
+            signal.pause()
+        LOGIN.unlink(missing_ok=True)
 
 
 def main() -> int:

@@ -8,6 +8,7 @@ import shlex
 import subprocess
 import sys
 
+import examples
 from harness import main, test
 from lab import ROOT, Lab, run, wait_for
 
@@ -32,6 +33,7 @@ def page(name):
 
 def lines_of(text):
     """Each command as (its words after `violin`, whether it must be complete)."""
+    text = examples.PIECE.sub(lambda m: "" if examples.read(m[0]) else m[0], text)  # test_examples.py runs these
     for n, part in enumerate(re.split(r"^ *```.*$", text, flags=re.M)):
         if n % 2:
             part = part.replace("\\\n", " ")
@@ -79,6 +81,23 @@ def lines_are_understood():
     assert len(found) > 150, len(found)
     wrong = [f"{where}\n    {why}" for words, (whole, where) in found.items() if (why := misunderstood(words, whole))]
     assert not wrong, "\n" + "".join(wrong)
+
+
+def anchors(name):
+    text = re.sub(r"^```.*?^```", "", page(name), flags=re.S | re.M)
+    return {re.sub(r"[^\w -]", "", h.lower()).replace(" ", "-") for h in re.findall(r"^#+ (.*)", text, re.M)}
+
+
+@test
+def links_lead_somewhere():
+    """to a file that exists, and to one of its headings"""
+    broken = []
+    for name in PAGES:
+        for path, anchor in re.findall(r"\]\(([\w./-]*)(?:#([^)]*))?\)", page(name)):
+            target = os.path.join(os.path.dirname(name), path) if path else name
+            if not os.path.exists(target) or (anchor and anchor not in anchors(target)):
+                broken.append(f"{os.path.basename(name)}: {path}#{anchor}")
+    assert not broken, broken
 
 
 @test
