@@ -31,6 +31,7 @@ PROGRESS = re.compile("^(?:" + "|".join([
     r"\d+ of \d+ guests .*",
     r"(looking for|asking the) hosts.*",
     r"\S+ waits: .*",
+    r"\d+ guest\(s\) still wait .*",
     r"\S+ is being drained: .*",
     r"GUEST +WHY IT IS STILL HERE(\n\S+  .*)*",
 ]) + r")\n", re.M)

@@ -120,7 +120,7 @@ def questions_are_answered():
 @test
 def on_one_machine():
     """the blocks of "Trying it on one machine" run as one script, and the guests get more memory"""
-    section = page("deploy/doc/installing.md").split("## Trying it on one machine")[1].split("\n## ")[0]
+    section = page("deploy/doc/simulation.md").split("## Trying it on one machine")[1].split("\n## ")[0]
     *blocks, end = section.split("```")[1::2]
     socat = ("import socket, sys; s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[2][5:]); "
              "s.sendall(sys.stdin.buffer.read()); print(s.recv(999).decode())")
