@@ -108,8 +108,8 @@ $(BUILD)/commit: always
 $(patsubst %,$(BUILD)/%/peer/web/files.o,obj faults/obj fuzz/obj): $(wildcard peer/web/page/*)
 
 # The guests' agent runs in any Linux, so it is static, and has no sanitizer.
-$(BUILD)/violin-report: $(AGENT) xen/report.c $(wildcard xen/memory_watch.[ch] xen/memory_hold.[ch] xen/offer.[ch]) \
-    deploy/guest/agent/agent.h xen/hypervisor.h peer/base/pressure.h
+$(BUILD)/violin-report: $(AGENT) xen/report.c $(wildcard xen/memory_watch.[ch] xen/memory_hold.[ch] xen/offer.[ch] xen/quiesce.[ch]) \
+    $(wildcard deploy/guest/agent/*.h) xen/hypervisor.h peer/base/pressure.h
 	@echo '  LINK   $@'
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(VCFLAGS) -O2 -static -s -Wl,--gc-sections -o $@ $(filter %.c,$^)

@@ -17,6 +17,7 @@ NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup c
     offers operations own_file owners protect_changes protect_off quota record restarts rules same_env sequences shared shutdown_order sleep stalls threads transient \
     grants retire snapshots_failover verdict vlans whole years)
 NET_SLOW += tests/net/test_examples.py
+NET_SLOW += tests/net/test_freeze.py
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)
@@ -142,6 +143,11 @@ check-disk-operator: need-disk-faults $(BUILD)/tests/action_probe
 check-agent: need-disk-faults $(BUILD)/violin-report
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 900 agent "$(PYTHON) tests/guest/check_agent.py $(BUILD) $(CASES)"
 
+# The same for its freezes, beside a busy database.
+.PHONY: check-freeze
+check-freeze: $(BUILD)/violin-report
+	$(Q)SUITE=freeze PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 900 freeze "$(PYTHON) tests/guest/check_agent.py $(BUILD) $(CASES)"
+
 # Debian's xenstore and `block` script, in user-mode Linux.
 .PHONY: check-xenstore
 check-xenstore: need-disk-faults $(BUILD)/tests/action_probe $(BUILD)/tests/xenstore_probe
@@ -215,7 +221,7 @@ LONG := $(addprefix long-,operator sim survive twice weeks net late faults fuzz 
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-second-network check-openvswitch check-neighbours \
-	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-disk-lvm check-disk-costs check-xenstore check-agent check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs check-restarts model mutants soak bench-sleep \
+	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-disk-lvm check-disk-costs check-xenstore check-agent check-freeze check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs check-restarts model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-operator:
 	$(Q)$(MAKE) check-operator COMMANDS=20000 LABS=2 SEED=$$(date +%s)

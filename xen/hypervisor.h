@@ -278,7 +278,10 @@ enum hv_setting {
     /* KiB: only tells the guest's agent how far its total may grow (xen/offer_keeper.h) */
     HV_SET_LIMIT,
     HV_SET_NO_DISC, /* 0: empties its CD-ROM drives; VI_EEXIST if none has a disc */
-    HV_SET_LEAVING  /* 0: it migrates, for HV_LEAVING_LASTS (xen/offer_keeper.h) */
+    /* The number of a request to the guest's agent. The result is that of quiesce_judge(). */
+    HV_SET_FREEZE,
+    HV_SET_THAW,
+    HV_SET_LEAVING /* 0: it migrates, for HV_LEAVING_LASTS (xen/offer_keeper.h) */
 };
 
 #define HV_LEAVING_LASTS (3 * VI_SEC)

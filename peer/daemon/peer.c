@@ -16,6 +16,7 @@
 #include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/daemon/host/quiesce.h"
 #include "peer/daemon/methods.h"
 #include "peer/daemon/operations/operations.h"
 #include "peer/daemon/owners/owners.h"
@@ -54,7 +55,7 @@ static vi_time earliest(struct daemon *d)
         envmove_deadline(d),          provision_next_turn(d),     guests_deadline(d),
         images_deadline(d),           net_twins_deadline(d),      protect_deadline(d),
         gathers_deadline(d->gathers), remote_deadline(d),         operations_deadline(d),
-        daemon_now() + VI_SEC};
+        quiesce_deadline(d),          daemon_now() + VI_SEC};
     vi_time min = VI_NEVER;
     for (unsigned i = 0; i < ARRAY_SIZE(t); i++)
         if (t[i] < min)
@@ -102,6 +103,7 @@ static void turn(struct daemon *d)
         remote_turn(d, now);
         backups_turn(d, now);
         snapshots_turn(d, now);
+        quiesce_turn(d, now);
         daemon_warnings_turn(d, now);
         daemon_store_turn(d, now);
     }
@@ -317,6 +319,7 @@ static void free_all(struct daemon *d)
     free(d->whynot);
     envs_free(d);
     guests_free(d);
+    quiesce_free_all(d);
     free(d->host);
     authority_free(d);
     free(d->net);

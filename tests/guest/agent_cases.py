@@ -5,32 +5,18 @@ import pty
 import signal
 import struct
 import subprocess
-import sys
 import threading
-import time
 import tty
 from pathlib import Path
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "net"))
-from harness import main, test  # noqa: E402
+from guest_kernel import HEAD, LOG, XS_READ, sh, wait_for
+from harness import main, test
 
-CGROUPS, LOG = Path("/sys/fs/cgroup"), Path("/run/agent.log")
+CGROUPS = Path("/sys/fs/cgroup")
 OVERCOMMIT, THROTTLE = Path("/proc/sys/vm/overcommit_memory"), Path("/proc/sys/kernel/sched_rt_runtime_us")
-HEAD, XS_READ = struct.Struct("<4I"), 2
 OFFER = str(2 << 20)
 # Page faults are dear in this kernel, but filling a file in memory isn't.
 GROW = "for i in $(seq {steps}); do fallocate -l 8M /run/fill/$$.$i; sleep .03; done; exec sleep 600"
-
-
-def wait_for(what, condition):
-    until = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < until, f"not so: {what}\n{LOG.read_text()}"
-        time.sleep(0.02)
-
-
-def sh(command):
-    return subprocess.check_output(command, shell=True, text=True)
 
 
 def value(path):

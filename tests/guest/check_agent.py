@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""check_agent.py BUILD [TEST…]: plays agent_cases.py in user-mode Linux, whose cgroups and sysctls are its own."""
+"""check_agent.py BUILD [TEST…]: plays agent_cases.py in user-mode Linux, whose cgroups and sysctls are its own.
+With SUITE=freeze it plays freeze_cases.py."""
 import os
 import shlex
 import sys
@@ -8,21 +9,22 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "disks"))
 import uml  # noqa: E402
 
+SUITE = os.environ.get("SUITE", "agent") + "_cases"
 SCRIPT = """exec 2>&1
 modprobe -d /run/kernel -a zram lzo-rle
 mkdir /dev/pts /dev/xen; mount -t devpts pts /dev/pts; mount -t tmpfs t /etc/sysctl.d
 mount -t cgroup2 none /sys/fs/cgroup; echo +memory >/sys/fs/cgroup/cgroup.subtree_control
-AGENT={build}/violin-report {cases}
+DM_DISABLE_UDEV=1 AGENT={build}/violin-report {cases}
 """
 
 
 def main(build, *chosen):
     build = os.path.abspath(build)
-    script = SCRIPT.format(build=build, cases=shlex.join([sys.executable, "-B", HERE + "/agent_cases.py", *chosen]))
+    script = SCRIPT.format(build=build, cases=shlex.join([sys.executable, "-B", f"{HERE}/{SUITE}.py", *chosen]))
     lines = uml.run(uml.unpack(build + "/uml", ["user-mode-linux"]), script, 600,
-                    is_last=lambda line: line.startswith("agent_cases: "))
+                    is_last=lambda line: line.startswith(f"{SUITE}: "))
     good = lines[-1].endswith(" 0 failed")
-    print("\n".join(line for line in lines if not good or line.startswith(("ok ", "agent_cases: "))))
+    print("\n".join(line for line in lines if not good or line.startswith(("ok ", f"{SUITE}: "))))
     return 0 if good else 1
 
 

@@ -9,7 +9,8 @@ from harness import main, test
 from lab import ROOT, Lab, run, wait_for
 
 # Besides these, a member may send all that has a name.
-FEDERATED = {"FEDERATION", "ENVMOVE", "CALL", "CALL_REDIRECT", "CALL_RIGHTS", "CALL_ROSTER", "CALL_USAGE"}
+FEDERATED = {"FEDERATION", "ENVMOVE", "CALL", "CALL_REDIRECT", "CALL_RIGHTS", "CALL_ROSTER", "CALL_USAGE",
+             "CALL_RECOVERY"}
 HOME = FEDERATED | {"CALL_REMOTE", "CALL_ENVMAKE", "CALL_IMAGE_FIND", "CALL_IMAGE_SEND"}
 PARTNER = HOME | {"SWITCH", "HANDOVER", "CALL_GUEST_FILE", "CALL_OFFERS"}
 BRINGER = PARTNER | {"CALL_LOAD", "CALL_CPU"}

@@ -166,8 +166,10 @@ struct disks_ops {
 
     /* Sends the disks as they are at one instant over the stream socket fd, while their guest goes
      * on writing: see backup_wire.h. Meanwhile they can't be mirrored, grown or removed, and a
-     * request to mirror one to a standby ends the backup. */
-    int (*backup)(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg);
+     * request to mirror one to a standby ends the backup. `taken` may be NULL; it is called when
+     * the instant has passed. */
+    int (*backup)(struct disks *s, const struct disk_set *set, int fd, disks_progress *taken,
+                  hv_done *done, void *arg);
     /* Makes all of the disks from such a stream, or none. Copies that have their ids stay
      * as old copies, under other ids and names. */
     int (*restore)(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg);

@@ -127,7 +127,8 @@ static void eject(struct backend_op *op)
 
 void backend_step_change(struct backend_op *op)
 {
-    bool only_tells = op->setting == HV_SET_LIMIT || op->setting == HV_SET_LEAVING;
+    bool only_tells = op->setting == HV_SET_LIMIT || op->setting == HV_SET_LEAVING ||
+                      op->setting == HV_SET_FREEZE || op->setting == HV_SET_THAW;
     enum hv_guest_state state;
     if (!backend_guest_state(op, &state, NULL) || (!only_tells && !backend_alone(op)))
         return;
@@ -146,6 +147,8 @@ void backend_step_change(struct backend_op *op)
     case HV_SET_OWN_MEMORY:
     case HV_SET_OWN_WEIGHT: change_own(op); break;
     case HV_SET_NO_DISC: eject(op); break;
+    case HV_SET_FREEZE:
+    case HV_SET_THAW: backend_quiesce(op); break;
     case HV_SET_LIMIT:
     case HV_SET_LEAVING: backend_offer_change(op); break;
     }

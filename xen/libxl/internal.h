@@ -345,6 +345,7 @@ void backend_reports_pass(struct backend *lx);
 void backend_offers_inherit(
     struct backend *lx); /* withdraws those that an earlier agent has left */
 void backend_offers_peer(struct hypervisor *h, enum hv_peer peer);
+void backend_quiesce(struct backend_op *op);      /* quiesce.c: HV_SET_FREEZE and HV_SET_THAW */
 void backend_offer_change(struct backend_op *op); /* HV_SET_LIMIT and HV_SET_LEAVING */
 void backend_offer_renew(struct backend *lx, struct backend_dom *dom, const struct hv_report *r);
 void backend_offer_sending(struct backend *lx, uint32_t domid, bool sending);

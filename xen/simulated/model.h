@@ -46,8 +46,12 @@ enum sim_reporter {
     SIM_IS_OUTSIDE /* a real guest elsewhere, whose reports and size the owner fills in */
 };
 
+/* How its agent answers a request to freeze. */
+enum sim_freezer { SIM_NEVER_FREEZES, SIM_FREEZES, SIM_FAILS_TO_FREEZE, SIM_THAWS_EARLY };
+
 struct sim_load {
     enum sim_reporter reporter;
+    enum sim_freezer freezer;
     double cpu;       /* percent of one CPU that the guest wants; only up to 100 × vcpus counts */
     uint64_t used_kb; /* memory that the guest needs */
     bool hotplug;     /* as in its report */
@@ -122,6 +126,7 @@ struct sim_guest {
     struct hv_report report;
     struct sim_kernel kernel;
     struct offer_keeper offer;
+    uint64_t freeze; /* the number of the request that it is frozen for; 0: none */
 };
 
 struct sim_model;

@@ -30,6 +30,7 @@ static const char *const states[] = {"running", "paused", "suspended", "shutdown
 static const char *const reasons[] = {"none",  "poweroff", "reboot", "suspend",
                                       "crash", "watchdog", NULL};
 static const char *const reporters[] = {"violin", "tools", "none", "agent", "outside", NULL};
+static const char *const freezers[] = {"no", "yes", "fails", "briefly", NULL};
 static const char *const types[] = {"pvh", "hvm", "pv", NULL};
 
 /* A key whose value is one member of the guest. */
@@ -66,6 +67,7 @@ static const struct key keys[] = {
     {"dirty", MIB, AT(cfg.load.dirty_kb_s)},
     {"writes", NUMBER, AT(cfg.load.writes), .optional = true, .most = SIM_WRITES_MAX},
     {"reporter", CHOICE, AT(cfg.load.reporter), .optional = true, .words = reporters},
+    {"freezes", CHOICE, AT(cfg.load.freezer), .optional = true, .words = freezers},
     {"hotplug", YESNO, AT(cfg.load.hotplug), .optional = true},
     {"deaf", YESNO, AT(cfg.load.deaf), .optional = true},
     {"rate", MIB, AT(cfg.load.rate_kb_s), .optional = true},

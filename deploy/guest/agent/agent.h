@@ -7,6 +7,10 @@
 #include "xen/memory_watch.h"
 #include "xen/offer.h"
 
+/* ---- main.c */
+
+void agent_escape_oom_killer(void);
+
 /* ---- options.c */
 
 struct options {
@@ -14,6 +18,7 @@ struct options {
     enum hold_scope hold;
     bool overcommit, hotplug, priority; /* which other changes are allowed */
     bool only_undoes;
+    bool freezes, only_thaws; /* instead of reporting: see freeze.h */
 };
 
 /* Ends the process after the help or an error. */

@@ -10,7 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "deploy/guest/agent/agent.h"
+#include "deploy/guest/agent/freeze.h"
 #include "peer/base/amount.h"
 #include "peer/base/array.h"
 
@@ -218,7 +218,7 @@ static bool enable_hotplug(bool may_change)
            changes_make(AUTO_ONLINE, "online", "the guest can grow beyond its first maximum");
 }
 
-static void escape_the_oom_killer(void)
+void agent_escape_oom_killer(void)
 {
     FILE *f = fopen("/proc/self/oom_score_adj", "r+e");
 
@@ -232,7 +232,7 @@ static void prepare(struct agent *a)
 {
     struct options *may = &a->may;
 
-    escape_the_oom_killer(); /* the guard inherits that */
+    agent_escape_oom_killer(); /* the guard inherits that */
     if (may->hold != HOLD_NOTHING || may->overcommit || may->hotplug || may->priority)
         changes_guard();
     a->hotplug = enable_hotplug(may->hotplug);
@@ -271,6 +271,11 @@ static int fail(const char *why)
 int main(int argc, char **argv)
 {
     struct agent a = {.may = options_parse(argc, argv), .overcommit = {.writes = -1}};
+
+    if (a.may.only_thaws)
+        return freeze_undo();
+    if (a.may.freezes)
+        return freeze_serve();
 
     signal(SIGPIPE, SIG_IGN);
     signal(SIGTERM, on_signal);

@@ -17,9 +17,26 @@ static const char usage[] =
     "  --no-hotplug     don't bring hotplugged memory online\n"
     "  --no-priority    don't raise the priority of the agent and of the balloon's threads\n"
     "  --report-only    change nothing in the guest\n"
-    "  --undo           undo what a killed agent has left, and exit\n";
+    "  --undo           undo what a killed agent has left, and exit\n"
+    "\n"
+    "usage: violin-report --freeze | --thaw\n"
+    "A second agent, which makes the host's snapshots, backups and restore points consistent.\n"
+    "\n"
+    "  --freeze         whenever the host asks, run the hooks in /etc/violin-freeze.d, and\n"
+    "                   freeze the file systems for less than 10 seconds\n"
+    "  --thaw           thaw what a killed agent has left frozen, and exit\n";
 
-enum { HELP = 'h', HOLD = 256, NO_OVERCOMMIT, NO_HOTPLUG, NO_PRIORITY, REPORT_ONLY, UNDO };
+enum {
+    HELP = 'h',
+    HOLD = 256,
+    NO_OVERCOMMIT,
+    NO_HOTPLUG,
+    NO_PRIORITY,
+    REPORT_ONLY,
+    UNDO,
+    FREEZE,
+    THAW
+};
 
 static const struct option known[] = {
     {"help", no_argument, NULL, HELP},
@@ -29,6 +46,8 @@ static const struct option known[] = {
     {"no-priority", no_argument, NULL, NO_PRIORITY},
     {"report-only", no_argument, NULL, REPORT_ONLY},
     {"undo", no_argument, NULL, UNDO},
+    {"freeze", no_argument, NULL, FREEZE},
+    {"thaw", no_argument, NULL, THAW},
     {NULL, 0, NULL, 0},
 };
 
@@ -77,9 +96,13 @@ struct options options_parse(int argc, char **argv)
         case NO_PRIORITY: o.priority = false; break;
         case REPORT_ONLY: only_reports = true; break;
         case UNDO: o.only_undoes = true; break;
+        case FREEZE: o.freezes = true; break;
+        case THAW: o.only_thaws = true; break;
         default: refuse(NULL);
         }
     }
+    if ((o.freezes || o.only_thaws) && argc > 2)
+        refuse("--freeze and --thaw stand alone: start another agent for the reports");
     if (only_reports)
         o = (struct options){.hold = HOLD_NOTHING, .only_undoes = o.only_undoes};
     if (o.hold == HOLD_GUEST && !o.priority)

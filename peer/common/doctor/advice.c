@@ -37,6 +37,14 @@ static const struct advice all[] = {
      "`violin env grant ENV --until DAY` extends the grant, and `violin env ungrant ENV` withdraws "
      "it.",
      NULL},
+    {"replica", false, "If the guest's site is lost, more of its data is lost than you planned.",
+     "`violin guest points GUEST` shows what there is. Check the link to the guest's host, and the "
+     "space in both pools.",
+     NULL},
+    {"recovery", true, "A guest may run at both sites, and its two copies drift apart.",
+     "In the environment's home, use `violin env recover ENV --choose recovered` or `--choose "
+     "original`. The disks of both stay.",
+     NULL},
     {"mac", true, "The guest is paused.",
      "Destroy it if it is a copy; give a clone another `mac=`, and start it again.", NULL},
     {"copy", false, "The copy starts no guest, and is in no domain.",

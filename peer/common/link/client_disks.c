@@ -112,10 +112,13 @@ static int op_snapshots(struct disks *s, disks_snaps_done *done, void *arg)
     return agent_call(client_of(s), &q, &(struct call){R_SNAPS, .cb.snaps = done, .arg = arg}, -1);
 }
 
-static int op_backup(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg)
+static int op_backup(struct disks *s, const struct disk_set *set, int fd, disks_progress *taken,
+                     hv_done *done, void *arg)
 {
     struct agent_request q = {.method = AGENT_DISK_BACKUP, .set = *set};
-    return agent_call_with_stream(client_of(s), &q, DONE_CALL(done, arg), fd);
+    return agent_call_with_stream(
+        client_of(s), &q, &(struct call){R_DONE, .cb.done = done, .arg = arg, .progress = taken},
+        fd);
 }
 
 static int op_restore(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg)

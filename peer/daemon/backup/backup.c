@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/host/quiesce.h"
 
 #define UNUSED_MOST VI_MIN
 
@@ -49,6 +50,8 @@ struct backup_job *backup_job_find(struct daemon *d, enum backup_role role,
 
 void backup_job_free(struct backup_job *j)
 {
+    if (j->quiesce)
+        quiesce_end(j->quiesce, NULL, NULL);
     if (j->fd >= 0)
         close(j->fd);
     LIST_REMOVE(j, link);

@@ -40,6 +40,8 @@ struct backup_job {
     struct vi_id to;   /* SENDS, SAVES: who gets the bytes; zero: only the manifest is wanted */
     char without[DAEMON_NAME]; /* SAVES, RESTORES: disks, with commas between */
 
+    struct quiesce *quiesce; /* SAVES: until the snapshots are taken */
+
     /* RESTORES */
     enum restore_phase phase;
     char text[MANIFEST_MAX];

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/daemon/guests/guests.h"
+#include "peer/daemon/host/quiesce.h"
 
 __attribute__((format(printf, 3, 4))) static bool refuse(struct backup_job *j, int err,
                                                          const char *fmt, ...)
@@ -121,6 +122,45 @@ static bool list_disks(struct backup_job *j)
 
 /* ---- the steps, from the last to the first ---- */
 
+/* consistency: NULL if only the manifest is wanted. */
+static void answer(struct backup_job *j, const char *consistency)
+{
+    struct vi_writer *w = rpc_begin_map(j->call);
+
+    put_text(w, "host", j->d->me.name);
+    vi_write_str(w, "manifest");
+    vi_write_strn(w, j->text, j->len);
+    put_text_if_any(w, "consistency", consistency);
+    rpc_end(j->call);
+    j->call = NULL;
+    if (!j->awaits)
+        backup_job_free(j);
+}
+
+static void on_thawed(void *arg, enum consistency is)
+{
+    struct backup_job *j = arg;
+
+    j->awaits--;
+    answer(j, consistency_name(is));
+}
+
+static void thaw(struct backup_job *j)
+{
+    if (!j->quiesce)
+        return;
+
+    j->awaits++;
+    quiesce_end(j->quiesce, on_thawed, j);
+    j->quiesce = NULL;
+}
+
+static void on_taken(void *job, uint64_t in_sync, uint64_t sectors, uint64_t to_copy)
+{
+    (void)in_sync, (void)sectors, (void)to_copy;
+    thaw(job);
+}
+
 static void on_saved(void *arg, int err, const char *detail)
 {
     struct backup_job *j = arg;
@@ -131,23 +171,30 @@ static void on_saved(void *arg, int err, const char *detail)
                                             detail[0] ? detail : vi_strerror(err))
                              : daemon_event(j->d, EVENT_OF_GUEST, name,
                                             "a backup of %s was sent to %s", name, host));
-    backup_job_free(j);
+    thaw(j);
+    if (!--j->awaits)
+        backup_job_free(j);
 }
 
-/* After false the job has ended. */
-static bool begin_sending(struct backup_job *j)
+static void begin_sending(void *arg)
 {
+    struct backup_job *j = arg;
     struct disks *disks = host_disks(j->d)->ops;
     int fd = backup_stream_to(j->d, j->call, &j->to, &j->stream);
-    if (fd < 0) {
-        backup_job_free(j);
-        return false;
-    }
-    if (disks->ops->backup(disks, &j->m.disks, fd, on_saved, j))
-        return refuse(j, VI_EIO, "the agent of %s can't be reached", j->d->me.name);
 
-    j->awaits++;
-    return true;
+    if (fd < 0)
+        backup_job_free(j);
+    else if (disks->ops->backup(disks, &j->m.disks, fd, on_taken, on_saved, j))
+        refuse(j, VI_EIO, "the agent of %s can't be reached", j->d->me.name);
+    else if (quiesce_expected(j->quiesce) != CONSISTENCY_FROZEN)
+        thaw(j); /* its answer needn't wait for the snapshots */
+}
+
+static void freeze(struct backup_job *j)
+{
+    j->awaits++; /* until on_saved() */
+    if (!(j->quiesce = quiesce_begin(j->d, &j->m.guest.uuid, begin_sending, j)))
+        refuse(j, VI_ENOMEM, "out of memory");
 }
 
 static void add_names(struct daemon *d, struct manifest *m)
@@ -217,17 +264,11 @@ static void on_disks(void *arg, int err)
         refuse(j, len, "its description can't be written down");
         return;
     }
-    if (!vi_id_is_zero(&j->to) && !begin_sending(j))
-        return;
-
-    struct vi_writer *w = rpc_begin_map(j->call);
-    put_text(w, "host", j->d->me.name);
-    vi_write_str(w, "manifest");
-    vi_write_strn(w, j->text, (size_t)len);
-    rpc_end(j->call);
-    j->call = NULL;
-    if (!j->awaits)
-        backup_job_free(j);
+    j->len = (size_t)len;
+    if (vi_id_is_zero(&j->to))
+        answer(j, NULL);
+    else
+        freeze(j);
 }
 
 static void ask_for_disks(struct backup_job *j)

@@ -217,6 +217,8 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_GUEST] = "guest",
                                                [WARN_ASIDE] = "network",
                                                [WARN_FEDERATION] = "federation",
+                                               [WARN_REPLICA] = "replica",
+                                               [WARN_RECOVERY] = "recovery",
                                                [WARN_GRANT] = "grant",
                                                [WARN_ENVMOVE] = "envmove",
                                                [WARN_ENVMAKE] = "start",

@@ -44,6 +44,7 @@ struct daemon {
     struct authority *authority;
     struct host *host;
     struct envs *envs;
+    struct apart *apart;
     struct ethernet *ethernet;
     struct places *places;
     struct images_daemon *images;
@@ -69,6 +70,7 @@ struct daemon {
     struct news *news;                  /* answers/ */
     struct load_log *load_log;          /* answers/ */
     struct protection_surveys *surveys; /* answers/ */
+    struct recovery *recovery;
     struct usage *usage;
     struct service *service;
 };
@@ -135,6 +137,8 @@ enum warning {
     WARN_POOL,       /* `disk-pool` fills up, or can't be used */
     WARN_WATCHDOG,   /* this host has protected guests, and no watchdog */
     WARN_GRANT,      /* an owner's grant ends soon, or has ended */
+    WARN_REPLICA,    /* a replica has missed a round, or was copied whole */
+    WARN_RECOVERY,   /* recovered guests are kept apart from their originals */
     WARN_CONFIG,     /* the configuration may mean something else than it was read as */
     WARN_RESTART,    /* changed settings wait for a restart */
     WARNINGS

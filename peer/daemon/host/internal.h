@@ -58,6 +58,7 @@ struct host {
     bool draining;
     uint64_t promised_kb; /* in the policy's last snapshot */
     STAILQ_HEAD(, waiting_start) starts;
+    LIST_HEAD(, quiesce) quiesces;
     unsigned n_reboots;
     struct host_reboot reboots[HV_GUESTS_MAX];
     unsigned n_endings;

@@ -41,6 +41,7 @@ __asm__(".section .rodata\n"
     TEXT(AGENT " --help >/dev/null && mv " AGENT " " REPORTER " || rm -f " AGENT "\\n")
     TEXT("if [ -d /run/systemd/system ]; then\\n")
     HERE_DOCUMENT("/etc/systemd/system/violin-report.service", "violin-report.service")
+    HERE_DOCUMENT("/etc/systemd/system/violin-freeze.service", "violin-freeze.service")
     TEXT("systemctl enable --now --no-block violin-report\\n")
     TEXT("elif command -v rc-update >/dev/null; then\\n")
     HERE_DOCUMENT("/etc/init.d/violin-report", "violin-report.openrc")

@@ -10,6 +10,7 @@
 struct snapshots {
     const struct rpc_entry *methods;
     LIST_HEAD(, part) waiting; /* rollbacks, for the end of standby copies */
+    LIST_HEAD(, frozen_guests) frozen;
     unsigned n;
     struct snapshot_pin {
         struct vi_id guest, snapshot;
@@ -21,5 +22,12 @@ struct snapshots {
 
 /* The values of the parameter `step`. */
 extern const char *const snapshots_steps[SNAP_ROLL_BACK + 1];
+
+/* frozen.c. Those with a call answer it when the guests have answered. */
+void snapshots_freeze_guests(struct daemon *d, const struct snap_order *o, struct rpc_call *call);
+void snapshots_thaw_guests(struct daemon *d, const struct vi_id *snapshot);
+void snapshots_answer_commit(struct daemon *d, const struct vi_id *snapshot, struct rpc_call *call);
+/* With VI_NEVER, a daemon that is stopping forgets all. */
+void snapshots_frozen_turn(struct daemon *d, vi_time now);
 
 #endif

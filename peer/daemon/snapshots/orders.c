@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/fields.h"
 #include "peer/daemon/snapshots/round.h"
 
 #define WHY 500
@@ -20,6 +21,7 @@ struct order {
     enum verb verb;
     bool of_env, tallied, pumps;
     uint64_t force, check;
+    uint64_t frozen; /* guests whose file systems were */
     char subject[DAEMON_NAME], name[DAEMON_NAME];
     char why[WHY];     /* of the round's error */
     char lacking[WHY]; /* why some guests can't be reached */
@@ -72,6 +74,8 @@ static void answer(struct order *o, unsigned of_guests)
     } else {
         write_row(w, o, &o->snapshot);
     }
+    if (o->frozen)
+        put_uint(w, "frozen", o->frozen);
     put_flag(w, "protected", o->tally.protected);
     put_text_if_any(w, "missing", o->lacking);
     rpc_end(o->call);
@@ -201,6 +205,14 @@ static int take_tally(struct order_host *h, const void *bytes, size_t len, char 
     return 0;
 }
 
+static unsigned count_frozen(const struct order_host *h, const void *bytes, size_t len)
+{
+    struct vi_reader r;
+
+    vi_reader_init(&r, bytes, len);
+    return (unsigned)fmin(fmax(vi_field_number(r, "frozen"), 0), h->guests);
+}
+
 static void on_answer(void *arg, int err, const void *bytes, size_t len)
 {
     struct order_host *h = arg;
@@ -211,6 +223,8 @@ static void on_answer(void *arg, int err, const void *bytes, size_t len)
         memcpy(why, bytes, len < WHY ? len : WHY - 1);
     else if (!o->tallied)
         err = take_tally(h, bytes, len, why);
+    else
+        o->frozen += count_frozen(h, bytes, len);
 
     if (err && !o->round.err) {
         const char *host = o->of_env && !o->d->stopping ? net_member_name(o->d, &h->id) : "";

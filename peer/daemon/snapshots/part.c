@@ -320,8 +320,15 @@ static void record_rollback(const struct part *p)
 
 static void answer_step(void *arg, int err)
 {
+    struct part *p = arg;
+
     (void)err;
-    rpc_answer_nothing(arg);
+    if (p->order.step == SNAP_PREPARE && !p->d->stopping)
+        snapshots_freeze_guests(p->d, &p->order, p->call);
+    else if (p->order.step == SNAP_COMMIT)
+        snapshots_answer_commit(p->d, &p->order.id, p->call);
+    else
+        rpc_answer_nothing(p->call);
 }
 
 /* The policy must see the new count of snapshots, and so must the operator's next command. */
@@ -336,14 +343,16 @@ static void on_stepped(void *arg, int err, const char *detail)
         LIST_INSERT_HEAD(&p->d->snapshots->waiting, p, link);
         return;
     }
+    if (snap_step_follows(step))
+        snapshots_thaw_guests(p->d, &p->order.id);
     (void)renew_pins(p->d->snapshots, &p->order.id,
                      goes_on ? daemon_now() + SNAP_SESSION_S * VI_SEC : 0);
     if (rpc_failed(p->call, err, detail))
         return;
     if (step == SNAP_ROLL_BACK && p->order.n)
         record_rollback(p);
-    if (goes_on || host_disks_ask(p->d, answer_step, p->call))
-        answer_step(p->call, 0);
+    if (goes_on || host_disks_ask(p->d, answer_step, p))
+        answer_step(p, 0);
 }
 
 static void tell_agent(struct part *p)
@@ -377,6 +386,7 @@ static void try_rollback(struct part *p)
 
 void snapshots_turn(struct daemon *d, vi_time now)
 {
+    snapshots_frozen_turn(d, now);
     for (struct part *p = LIST_FIRST(&d->snapshots->waiting), *next; p; p = next) {
         next = LIST_NEXT(p, link);
         if (now < p->again)
@@ -388,6 +398,8 @@ void snapshots_turn(struct daemon *d, vi_time now)
 
 void snapshots_close(struct daemon *d)
 {
+    if (d->snapshots)
+        snapshots_frozen_turn(d, VI_NEVER);
     for (struct part *p; d->snapshots && (p = LIST_FIRST(&d->snapshots->waiting));) {
         LIST_REMOVE(p, link);
         on_stepped(p, VI_ECANCELED, "the peer is stopping");

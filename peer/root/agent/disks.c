@@ -134,7 +134,7 @@ static int copy(struct agent_job *j, struct disks *d, const char **why)
     }
     j->fd = -1; /* disks.h: the operation owns it in every case */
     if (q->method == AGENT_DISK_BACKUP)
-        return d->ops->backup(d, &q->set, fd, agent_done, j);
+        return d->ops->backup(d, &q->set, fd, on_progress, agent_done, j);
     if (q->method == AGENT_DISK_RESTORE)
         return d->ops->restore(d, &q->set, fd, agent_done, j);
     if (q->method == AGENT_DISK_MIRROR)

@@ -279,6 +279,8 @@ static bool can_have(const struct agent_guest *g, enum hv_setting what, uint64_t
 {
     if (what == HV_SET_LIMIT || what == HV_SET_LEAVING || what == HV_SET_NO_DISC)
         return true;
+    if (what == HV_SET_FREEZE || what == HV_SET_THAW)
+        return value <= UINT32_MAX;
     if (what == HV_SET_OWN_WEIGHT)
         return value <= HV_WEIGHT_MAX;
     if (what == HV_SET_MAX_MEMORY)

@@ -421,10 +421,16 @@ static void check_users(struct disk_set_work *w)
     pthread_mutex_unlock(&h->store_lock);
 }
 
+static void take(struct disk_job *j)
+{
+    if (!j->err)
+        (void)take_snapshots(j->set);
+}
+
 static void run(struct disk_job *j)
 {
     struct disk_set_work *w = j->set;
-    bool well = !j->err && take_snapshots(w);
+    bool well = !j->err;
 
     for (unsigned i = 0; i < w->set.n && well; i++)
         well = send_disk(w, i);
@@ -440,14 +446,22 @@ static void run(struct disk_job *j)
 
 /* ---- in the loop's thread */
 
+static void on_taken(struct disk_job *j)
+{
+    if (j->progress)
+        j->progress(j->arg, 0, 0, 0);
+    disk_job_apart(j, run, disk_set_end);
+}
+
 static void prepared(struct disk_job *j)
 {
     if (!j->err)
         j->host->devices->take_in_loop(j->set);
-    disk_job_apart(j, run, disk_set_end);
+    disk_job_apart(j, take, on_taken);
 }
 
-int disk_backup(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg)
+int disk_backup(struct disks *s, const struct disk_set *set, int fd, disks_progress *taken,
+                hv_done *done, void *arg)
 {
     struct disk_host *h = (struct disk_host *)s;
     bool copied = false;
@@ -461,6 +475,7 @@ int disk_backup(struct disks *s, const struct disk_set *set, int fd, hv_done *do
     if (!w)
         return err;
 
+    w->job->progress = taken;
     if (copied)
         disk_set_fail(w, VI_EAGAIN, "a disk of it is being copied: try again");
     for (unsigned i = 0; i < w->set.n; i++) {

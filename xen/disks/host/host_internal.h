@@ -329,7 +329,8 @@ int disk_standby_step(struct disks *s, const struct vi_id *copy, const struct vi
 void disk_standby_failed(struct disk_job *j, const char *why);
 
 /* ---- host_set.c, host_backup.c, host_restore.c */
-int disk_backup(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg);
+int disk_backup(struct disks *s, const struct disk_set *set, int fd, disks_progress *taken,
+                hv_done *done, void *arg);
 int disk_restore(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg);
 /* Is the disk being restored, or else being backed up? */
 bool disk_in_set(struct disk_host *h, const struct vi_id *id, bool restored);

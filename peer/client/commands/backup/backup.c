@@ -11,6 +11,7 @@
 
 #include "peer/base/file.h"
 #include "peer/client/commands/backup/internal.h"
+#include "xen/quiesce.h"
 
 #define MIGRATION_S 3600 /* a guest that migrates is waited for so long */
 #define SEARCHES    5    /* for one that has just left its host */
@@ -28,6 +29,7 @@ struct saving {
     char host[80], text[MANIFEST_MAX + 1];
     struct manifest m, again;
     time_t taken_at;
+    enum consistency consistency;
 
     /* The disk that is coming. */
     unsigned disk;
@@ -118,6 +120,14 @@ static void find_again(struct saving *s)
     s->c->finds = s->a->command->finds;
 }
 
+static enum consistency consistency_of(const msgpack_object *answer)
+{
+    for (enum consistency c = CONSISTENCY_FROZEN; c <= CONSISTENCY_OFF; c++)
+        if (cli_text_is(answer, "consistency", consistency_name(c)))
+            return c;
+    return CONSISTENCY_CRASH;
+}
+
 /* It waits for a job in its way, and follows a guest that migrates. */
 static int order(struct saving *s, const struct cli_param *p, struct manifest *m)
 {
@@ -147,6 +157,7 @@ static int order(struct saving *s, const struct cli_param *p, struct manifest *m
 
     const msgpack_object *text = cli_get(&r, "manifest");
     (void)cli_get_text(&r, "host", s->host, sizeof s->host);
+    s->consistency = consistency_of(&r);
     if (!text || text->type != MSGPACK_OBJECT_STR ||
         manifest_decode(m, text->via.str.ptr, text->via.str.size))
         return cli_fail("the answer of %s can't be read: upgrade Violin here", s->host);
@@ -361,8 +372,8 @@ static int put_disks(struct saving *s, uint64_t room)
 
 static int put_end(struct saving *s)
 {
-    json_t *end = json_pack("{sI ss sO}", "taken_at", (json_int_t)s->taken_at, "host", s->host,
-                            "disks", s->disks);
+    json_t *end = json_pack("{sI ss ss sO}", "taken_at", (json_int_t)s->taken_at, "host", s->host,
+                            "consistency", consistency_name(s->consistency), "disks", s->disks);
     size_t len = end ? json_dumpb(end, (char *)s->data, BACKUP_DATA_MAX, JSON_INDENT(2)) : 0;
 
     json_decref(end);
@@ -397,17 +408,18 @@ static void report(const struct saving *s)
 {
     const msgpack_object bytes = {MSGPACK_OBJECT_POSITIVE_INTEGER, .via.u64 = s->written};
     char size[32], uuid[VI_UUID_TEXT];
-    json_t *all =
-        json_pack("{ss ss ss sI sI sO}", "name", s->m.guest.name, "uuid",
-                  vi_uuid_format(&s->m.guest.uuid, uuid), "host", s->host, "taken_at",
-                  (json_int_t)s->taken_at, "size", (json_int_t)s->written, "disks", s->disks);
+    json_t *all = json_pack("{ss ss ss sI sI sO ss}", "name", s->m.guest.name, "uuid",
+                            vi_uuid_format(&s->m.guest.uuid, uuid), "host", s->host, "taken_at",
+                            (json_int_t)s->taken_at, "size", (json_int_t)s->written, "disks",
+                            s->disks, "consistency", consistency_name(s->consistency));
 
     if (s->a->json && !json_dumpf(all, stdout, JSON_COMPACT))
         putchar('\n');
     else
-        fprintf(s->out.unfinished[0] ? stdout : stderr, "%s is backed up to %s: %u disk(s), %s\n",
+        fprintf(s->out.unfinished[0] ? stdout : stderr, "%s is backed up to %s: %u disk(s), %s%s\n",
                 s->m.guest.name, s->out.path, s->m.disks.n,
-                cli_format_value(&bytes, CLI_BYTES, size, sizeof size));
+                cli_format_value(&bytes, CLI_BYTES, size, sizeof size),
+                s->consistency == CONSISTENCY_FROZEN ? ", with frozen file systems" : "");
     json_decref(all);
 }
 
@@ -470,7 +482,8 @@ const struct cli_command cli_backup_commands[] = {
      .finds = "guest",
      .args = "GUEST FILE",
      .what = "Write a guest with all of its disks to a file.",
-     .text = "The guest runs on, and all disks are of one instant, as after a power cut. FILE is "
+     .text = "The guest runs on, and all disks are of one instant, as after a power cut unless it "
+             "runs `violin-freeze`. FILE is "
              "on this host, or `-` for standard output. It is a tar archive with the guest's "
              "description, its kernel and images, and each disk as a raw file without its zeros.\n"
              "The guest doesn't migrate meanwhile. A backup that fails doesn't harm it.",

@@ -107,6 +107,9 @@ static int do_snapshot(struct cli_client *c, struct args *a)
     else
         printf("%s has the snapshot %s, of %s disk(s)\n", a->arg[0], cli_text(&r, "name"),
                cli_shown(&r, "disks", CLI_COUNT));
+    if (cli_get(&r, "frozen"))
+        printf("%s of %s guest(s) had frozen their file systems\n",
+               cli_shown(&r, "frozen", CLI_COUNT), cli_shown(&r, "guests", CLI_COUNT));
     if (!a->remove && cli_is_true(&r, "protected"))
         warn_of_failover(
             cli_peek(c, method_of(a, "snapshots", method), CLI_PARAM(family_of(a), a->arg[0])),
@@ -186,7 +189,8 @@ const struct cli_command cli_guest_snapshot_commands[] = {
      .finds = "guest",
      .args = "GUEST [NAME]",
      .what = "Take a snapshot of a guest's disks, or remove one.",
-     .text = "It has all writable disks at one instant, as after a power cut, and no memory. They "
+     .text = "It has all writable disks at one instant, and no memory. They are as after a power "
+             "cut, unless the guest runs `violin-freeze`. They "
              "must be in `disk-pool`, where it reserves their size again. NAME defaults to the "
              "date and time.",
      .options = snapshot_options,

@@ -156,7 +156,7 @@ static void begin_backup(struct command *c, const struct disk_set *of)
     char first;
     DO(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair));
     *c = (struct command){.fd = pair[0]};
-    DO(hosts[0]->ops->backup(hosts[0], of, pair[1], on_done, &c->result));
+    DO(hosts[0]->ops->backup(hosts[0], of, pair[1], NULL, on_done, &c->result));
     while (recv(c->fd, &first, 1, MSG_PEEK | MSG_DONTWAIT) < 0)
         wait_for(NULL, 0.005);
 }

@@ -1,0 +1,43 @@
+#!/usr/bin/env python3
+"""Snapshots and backups ask simulated guests to freeze, and say what came of it. tests/guest/ has the real agent."""
+import json
+import tarfile
+
+from harness import main, test
+from lab import Lab
+
+lab = Lab(hosts=1, settings={"settle-time": 0, "mode": "observe"})
+(h1,) = lab.hosts
+lab.form()
+with open(f"{h1.dir}/vmlinuz", "w") as f:
+    f.write("a kernel")
+h1.violin("image", "add", f.name)
+h1.order(*"env create shop --guests 2 --kernel vmlinuz --memory 64 --disk 1M --disk 1M".split())
+
+
+def backup():
+    said = h1.json("guest", "backup", "shop-1", f"{h1.dir}/backup.tar", "--force")["consistency"]
+    with tarfile.open(f"{h1.dir}/backup.tar") as archive:
+        assert json.load(archive.extractfile(archive.getmembers()[-1]))["consistency"] == said
+    return said
+
+
+@test
+def only_a_freeze_that_has_held_counts():
+    for how in "no", "fails", "briefly", "yes":
+        h1.sim(f"load shop-1 freezes={how}")
+        assert backup() == ("frozen" if how == "yes" else "crash-consistent"), how
+        assert h1.json("guest", "snapshot", "shop-1", how).get("frozen", 0) == (how == "yes"), how
+    history = " ".join(h1.violin("history", "shop-1").stdout.split())
+    assert history.count("hasn't frozen") == history.count("hasn't stayed frozen") == 2, history
+    assert "1 of 2 guest(s) had frozen" in h1.violin("env", "snapshot", "shop").stdout
+
+
+@test
+def a_guest_that_is_off_needs_none():
+    h1.violin("guest", "stop", "shop-1")
+    assert backup() == "off"
+
+
+if __name__ == "__main__":
+    main()
