@@ -135,6 +135,8 @@ struct envmove_hooks {
     bool (*guest)(void *arg, const struct vi_id *uuid, bool *busy);
     /* Was its migration given up for its pause a short while ago? NULL: no guest's was. */
     bool (*too_busy)(void *arg, const struct vi_id *uuid);
+    /* The host that has stale copies of a returning guest's disks, or zero. It may be NULL. */
+    struct vi_id (*former_host)(void *arg, const struct vi_id *uuid);
     /* Is a handover bringing this guest here, with its needs reserved? */
     bool (*arriving)(void *arg, const struct vi_id *uuid);
     /* Is there room for this, beside everything that is promised and what leases reserve? */
@@ -357,6 +359,7 @@ struct envmove_item {
     struct vi_id guest, env; /* rules need these */
     uint64_t kb;
     double pct;
+    struct vi_id former; /* the host that is preferred; zero: none */
 };
 struct envmove_shift {
     struct vi_id guest;

@@ -228,6 +228,17 @@ static bool clear(struct planner *p, unsigned b, const bool *taken, const struct
     return true;
 }
 
+/* Its former host needs only the changes of its disks. Otherwise more room is better. */
+static bool is_better(const struct planner *p, const struct envmove_item *it, unsigned bin,
+                      unsigned than)
+{
+    bool is_former = vi_id_equal(&p->ids[bin].id, &it->former);
+
+    if (!vi_id_is_zero(&it->former) && (is_former || vi_id_equal(&p->ids[than].id, &it->former)))
+        return is_former;
+    return room_of(p, &p->bin[bin]) > room_of(p, &p->bin[than]);
+}
+
 static bool place_one(struct planner *p, unsigned item, bool *taken)
 {
     static struct planner before, best;
@@ -235,10 +246,10 @@ static bool place_one(struct planner *p, unsigned item, bool *taken)
     const struct envmove_item *it = &p->items[item];
     unsigned found = p->n_bins, cost = 0;
     for (unsigned i = 0; i < p->n_bins; i++)
-        /* the bin with the most room: nothing has to move there */
+        /* the best bin in which nothing has to move */
         if (p->bin[i].arrivals && fits(&p->bin[i], it->kb, it->pct) &&
             may_be(p, &it->guest, &it->env, i) &&
-            (found == p->n_bins || room_of(p, &p->bin[i]) > room_of(p, &p->bin[found])))
+            (found == p->n_bins || is_better(p, it, i, found)))
             found = i;
     if (found < p->n_bins) {
         taken[found] = true;

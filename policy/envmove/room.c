@@ -215,6 +215,9 @@ static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
     for (unsigned i = 0; i < r->plan.n; i++) {
         items[i].guest = r->plan.g[i].uuid;
         items[i].env = r->plan.env;
+        items[i].former = s->cfg.hooks.former_host
+                              ? s->cfg.hooks.former_host(s->cfg.hooks.arg, &items[i].guest)
+                              : (struct vi_id){0};
         items[i].kb = r->plan.g[i].kb;
         items[i].pct = policy_level(r->plan.g[i].pct, s->cfg.range_high);
     }
