@@ -35,7 +35,8 @@ class Site:
         logins.install(self.lab, self.login)
         self.write_files()
         for host in self.lab.hosts:
-            os.mkdir(self.paths(host)["/srv/xen"])
+            for directory in "/srv/xen", "/media/usb":
+                os.mkdir(self.paths(host)[directory])
         self.lab.hosts = self.lab.hosts[:self.joined]
         if self.joined:
             self.lab.form("lab.example.org", ["--operate"])
@@ -53,7 +54,8 @@ class Site:
     def paths(self, host: Host) -> dict[str, str]:
         """The manual's paths, and what stands for them."""
         return {"/etc/violin/violin.conf": host.conf, "/srv/xen": f"{host.dir}/srv", "/root/": f"{self.home}/",
-                "/var/lib/violin": f"{host.dir}/state", "/run/violin": f"{host.dir}/run"}
+                "/var/lib/violin": f"{host.dir}/state", "/run/violin": f"{host.dir}/run",
+                "/media/usb": f"{host.dir}/usb"}
 
     def add_lan(self, bridge: str) -> None:
         """Gives each host a bridge of this name, with a cable to one switch."""
@@ -75,6 +77,8 @@ class Site:
                 self.lab.guest(host, name, bridge=bridge, **dict(word.split("=") for word in words))
                 wait_for(f"{name} is measured", lambda: any(
                     g["name"] == name and g.get("watched_s", 0) > 1 for g in host.json("guests")))
+            case ["full-disk", name, mib]:
+                host.create_full_disk(name, int(mib))
             case ["lan", bridge]:
                 self.add_lan(bridge)
             case ["systemctl", "stop", "violin"]:

@@ -31,6 +31,7 @@ PROGRESS = re.compile("^(?:" + "|".join([
     r"\d+ of \d+ guests .*",
     r"(looking for|asking the) hosts.*",
     r"\S+ waits: .*",
+    r"(?!moved, )[\w ']+, \d+ of \d+ guests moved.*",
     r"\d+ guest\(s\) still wait .*",
     r"\S+ is being drained: .*",
     r"GUEST +WHY IT IS STILL HERE(\n\S+  .*)*",
@@ -39,9 +40,10 @@ PROGRESS = re.compile("^(?:" + "|".join([
 # What differs from run to run. A digit in a name, as in host2 or web-1, is no figure.
 VARYING = {
     "gap": r" ?… ?",
+    "key": r"SHA256:\S{43}",
     "mac": r"\b(?:[0-9a-f]{2}:){5}[0-9a-f]{2}\b",
     "id": r"\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b[0-9a-f]{6,}\b",
-    "time": r"\b\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d)?)?|\b\d\d:\d\d(?::\d\d)?",
+    "time": r"\b\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d)?(?: UTC)?)?|\b\d\d:\d\d(?::\d\d)?",
     "size": r"\b\d[\d.]* (?:[KMGT]iB|[kMG]?B|bytes)\b",
     "duration": r"\b\d[\d.]* ?(?:ms|s|min|h|d|days)\b(?: \d+ (?:s|min|h)\b)?",
     "figure": r"(?<![\w-])\d+(?:\.\d+)*",
@@ -148,7 +150,7 @@ def play(page: pathlib.Path, shell: Shell) -> None:
             if not example.holds(status, output):
                 may_update = UPDATE and example.shown is not None
                 assert may_update, complaint(page, text, example, status, output)
-                print(f"{example.host}# {example.command}{f'  # exits with {status}' if status else ''}\n{output}")
+                print(f"`{example.command}` exits with {status}, and prints:\n{output}")
                 updates.append((example.span, "".join(line.rstrip() + "\n" for line in output.splitlines())))
             elif example.shown:
                 ids |= real_ids(example, output)
