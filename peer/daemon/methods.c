@@ -53,7 +53,7 @@ const struct rpc_entry methods[] = {
     {"guest.stop", guests_do_stop, RPC_OPERATE | RPC_GUESTS, "guest force"},
     {"guest.reboot", guests_do_reboot, RPC_OPERATE | RPC_GUESTS, "guest"},
     {"guest.set", guests_do_set, RPC_OPERATE | RPC_GUESTS,
-     "guest memory_mib min_mib max_mib vcpus on_crash force"},
+     "guest memory_mib min_mib max_mib vcpus on_crash force autostart start_order start_delay_s"},
     {"guest.eject", guests_do_eject, RPC_OPERATE | RPC_GUESTS, "guest"},
     {"guest.remove", guests_do_remove, RPC_OPERATE | RPC_GUESTS, "guest check"},
     {"guest.forget", guests_do_forget, RPC_OPERATE | RPC_GUESTS, "guest"},

@@ -31,6 +31,8 @@ struct args {
     bool csv;
     const char *file, *address;
     bool print;
+    const char *autostart, *start_order, *start_delay;
+    bool bring_back;
     const char *cdrom, *cloud, *firmware, *gateway, *min_memory, *user_data;
     struct {
         const char *key, *text; /* image, copy or disk, in the order in which they were given */

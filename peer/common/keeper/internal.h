@@ -13,6 +13,7 @@ struct keeper {
     bool booted;
     bool working;    /* some guest waits for its next step */
     vi_time due;     /* of the next tick */
+    unsigned front;  /* keeper_front() at the latest tick */
     unsigned places; /* no later place of `guest` was ever used */
     VI_QUEUE(struct keeper_effect, KEEPER_EFFECTS) effects;
     struct kept_guest guest[KEEPER_GUESTS];
@@ -25,5 +26,11 @@ int keeper_write_owner(struct keeper *k, struct kept_guest *g);
 void keeper_new_start(struct kept_guest *g);
 void keeper_fault(const struct keeper *k, const char *name);
 void keeper_say(struct kept_guest *g, enum guest_reason reason, const char *why);
+
+/* order.c */
+/* False: guests that come before it aren't through yet. */
+bool keeper_take_turn(const struct keeper *k, vi_time now, struct kept_guest *g);
+/* It runs, and its delay begins. */
+void keeper_end_turn(vi_time now, struct kept_guest *g);
 
 #endif

@@ -7,6 +7,7 @@
 
 #include "peer/base/assert.h"
 #include "peer/base/err.h"
+#include "peer/common/keeper/order.h"
 
 struct keeper *keeper_new(const struct vi_id *self, const struct keeper_hooks *hooks)
 {
@@ -42,6 +43,7 @@ void keeper_new_start(struct kept_guest *g)
         return;
 
     g->starts++;
+    g->turn.queued = false;
     g->cleared = false;
     g->alone = 0;
     if (!keeper_fails_over(g))
@@ -89,12 +91,18 @@ bool keeper_owns(const struct keeper *k, const struct vi_id *guest)
     return !g || !g->is.owner.known || vi_id_equal(&g->is.owner.host, &k->self);
 }
 
+static bool starts_at_boot(const struct keeper *k, const struct kept_guest *g)
+{
+    if (g->settings.start.autostart == AUTOSTART_DEFAULT)
+        return k->hooks.restarts(k->hooks.arg);
+    return g->settings.start.autostart == AUTOSTART_YES;
+}
+
 bool keeper_means_to_run(const struct keeper *k, const struct kept_guest *g)
 {
     if (g->is.origin == ORIGIN_MADE)
         return g->is.want == WANT_RUN;
-    return g->starting &&
-           (g->ordered || g->failover || g->crashes.n || k->hooks.restarts(k->hooks.arg)) &&
+    return g->starting && (g->ordered || g->failover || g->crashes.n || starts_at_boot(k, g)) &&
            keeper_owns(k, &g->is.uuid);
 }
 
@@ -191,13 +199,21 @@ static struct kept_guest *record_of(struct keeper *k, const struct vi_id *guest)
     return g;
 }
 
+static void note_description(struct kept_guest *g)
+{
+    struct hv_description d;
+
+    g->revision++;
+    (void)guest_settings_read(&g->settings, guest_described(&g->is, &d) ? d.options : "");
+}
+
 /* Replaces all of a record but its owner. An operation that is under way stays so. */
 static void replace(struct keeper *k, struct kept_guest *g, const struct guest_record *by)
 {
     struct guest_owner owner = g->is.owner;
     g->is = *by;
     g->is.owner = owner;
-    g->revision++;
+    note_description(g);
     g->asks_domain = false;
     g->watch = (struct guest_watch){.describing = g->watch.describing};
     g->crashes = (struct guest_crashes){0};
@@ -241,8 +257,7 @@ int keeper_load(struct keeper *k, enum guest_row row, const struct vi_id *key, c
 static void start_if_missed(struct keeper *k, struct kept_guest *g)
 {
     if (g->is.want == WANT_RUN && !vi_id_equal(&g->is.boot, &k->boot))
-        g->starting =
-            g->is.origin == ORIGIN_MIGRATED || g->is.begun || k->hooks.restarts(k->hooks.arg);
+        g->starting = g->is.origin == ORIGIN_MIGRATED || g->is.begun || starts_at_boot(k, g);
 }
 
 void keeper_booted(struct keeper *k, const struct vi_id *boot)
@@ -252,8 +267,10 @@ void keeper_booted(struct keeper *k, const struct vi_id *boot)
     k->boot = *boot;
     k->booted = true;
     k->due = 0;
-    while ((g = keeper_next(k, &pos)))
+    while ((g = keeper_next(k, &pos))) {
         start_if_missed(k, g);
+        keeper_queue_start(g);
+    }
 }
 
 /* ---- changes ---- */
@@ -393,7 +410,7 @@ int keeper_change(struct keeper *k, struct kept_guest *g, const struct guest_cha
     if (!is_of_intent && is_described_alike(&g->is, &before.is) && !g->unsaved)
         return 0;
 
-    g->revision++;
+    note_description(g);
     if (is_of_intent) {
         g->asks_domain = c->kind == GUEST_INTEND;
         g->watch.followed = 0;
@@ -459,6 +476,7 @@ int keeper_order_start(struct keeper *k, struct kept_guest *g)
     g->is.boot = (struct vi_id){0}; /* so the next process goes on with it */
     keeper_new_start(g);
     g->starting = g->ordered = true;
+    g->turn.queued = false;
     keeper_say(g, REASON_NONE, "");
     g->again = k->due = 0;
     return write_or_undo(k, g, &before);
@@ -469,6 +487,7 @@ void keeper_fail_over(struct keeper *k, struct kept_guest *g)
     g->failover = FAILOVER_BUILDS;
     g->starting = g->is.want == WANT_RUN;
     g->cleared = true;
+    keeper_queue_start(g); /* its protection has awaited its turn, but others wait for it */
     g->again = k->due = 0;
 }
 
@@ -497,6 +516,7 @@ void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
     g->is.want = want;
     keeper_new_start(g);
     g->starting = want == WANT_RUN && (must_start || g->starting);
+    g->turn.queued = false;
     keeper_say(g, REASON_NONE, "");
     g->again = k->due = 0;
     if (write_or_undo(k, g, &before))

@@ -51,6 +51,8 @@ struct keeper_hooks {
     enum run_writers (*writers)(void *arg, const struct guest_record *g, char *why, size_t cap);
     /* Are guests started after a reboot if they ran before? */
     bool (*restarts)(void *arg);
+    /* That of the environment. May be NULL. */
+    unsigned (*priority)(void *arg, const struct vi_id *env);
     /* Has its home domain removed it? Then the guests that Violin made of it go, too. */
     bool (*env_gone)(void *arg, const struct vi_id *env);
     /* A guest with writable disks that were made with it has gone, and left old copies here. */
@@ -96,8 +98,16 @@ struct kept_guest {
     enum guest_reason reason;
     char why[GUEST_WHY]; /* it isn't as it should be; "": nothing is wrong */
 
-    unsigned revision; /* grows with each change of its description */
-    bool asks_domain;  /* this process awaits the outcome of is.intent */
+    unsigned revision;              /* grows with each change of its description */
+    bool asks_domain;               /* this process awaits the outcome of is.intent */
+    struct guest_settings settings; /* as its description has them */
+
+    /* order.c */
+    struct guest_turn {
+        bool queued;   /* its start is one of several, and not an order for it alone */
+        vi_time began; /* when its turn came; 0: it hasn't */
+        vi_time delays_until;
+    } turn;
 
     /* For peer/daemon/guests/, and zero when the guest comes. */
     struct guest_watch {

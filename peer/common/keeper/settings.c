@@ -1,5 +1,6 @@
-/* See settings.h. The line is `~set=MIB,MAX_MIB,VCPUS,ON_CRASH`. `~min_memory=MIB` may follow it,
- * because earlier releases would refuse a fifth number. */
+/* See settings.h. The line is `~set=MIB,MAX_MIB,VCPUS,ON_CRASH`. Earlier releases would
+ * refuse a fifth number, so `~min_memory=MIB`, `~start=AUTOSTART,ORDER,DELAY` and `~locked=1` may
+ * follow it. */
 #include "peer/common/keeper/settings.h"
 
 #include <inttypes.h>
@@ -10,8 +11,10 @@
 #include "peer/base/text.h"
 #include "peer/common/keeper/record.h"
 
-#define LINE_SIZE  96
+#define LINE_SIZE  128
 #define MIN_MEMORY "min_memory="
+#define START      "start="
+#define LOCKED     "locked="
 #define FIRST_NAME "first_name="
 #define HOSTS_OWN  "hosts_own="
 
@@ -41,6 +44,17 @@ static const char *number(const char *text, uint32_t most, char after, uint32_t 
     return at > text && *out <= most && *at == after ? at + 1 : NULL;
 }
 
+static struct guest_start read_start(const char *options)
+{
+    const char *line = line_of(options, START);
+    struct guest_start s = {0};
+
+    const char *at = line ? number(strchr(line, '=') + 1, AUTOSTART_NO, ',', &s.autostart) : NULL;
+    at = at ? number(at, GUEST_ORDER_MAX, ',', &s.order) : NULL;
+    at = at ? number(at, GUEST_DELAY_MAX, '\n', &s.delay_s) : NULL;
+    return at ? s : (struct guest_start){0};
+}
+
 bool guest_settings_read(struct guest_settings *s, const char *options)
 {
     static const uint32_t most[] = {GUEST_MIB_MAX, GUEST_MIB_MAX, GUEST_VCPUS_MAX,
@@ -50,6 +64,8 @@ bool guest_settings_read(struct guest_settings *s, const char *options)
     for (unsigned i = 0; at && i < ARRAY_SIZE(to); i++)
         at = number(at, most[i], i + 1 < ARRAY_SIZE(to) ? ',' : '\n', to[i]);
     s->min_mib = (uint32_t)hv_options_number(options, "~" MIN_MEMORY, GUEST_MIB_MAX);
+    s->start = read_start(options);
+    s->locked = line_of(options, LOCKED) != NULL;
 
     if (at && (!s->mib || s->mib >= GUEST_MIB_MIN) && (!s->max_mib || s->max_mib >= GUEST_MIB_MIN))
         return true;
@@ -64,7 +80,15 @@ bool guest_settings_write(const struct guest_settings *s, char options[HV_OPTION
              s->max_mib, s->vcpus, s->on_crash);
     if (s->min_mib)
         vi_text_add(line, sizeof line, "~" MIN_MEMORY "%" PRIu32 "\n", s->min_mib);
+    if (s->start.autostart || s->start.order || s->start.delay_s)
+        vi_text_add(line, sizeof line, "~" START "%" PRIu32 ",%" PRIu32 ",%" PRIu32 "\n",
+                    s->start.autostart, s->start.order, s->start.delay_s);
+    if (s->locked)
+        vi_text_add(line, sizeof line, "~" LOCKED "1\n");
+
     strcpy(changed, options);
+    guest_drop_option(changed, START);
+    guest_drop_option(changed, LOCKED);
     guest_drop_option(changed, MIN_MEMORY);
     guest_drop_option(changed, "set=");
     if (!hv_options_add(changed, line))

@@ -12,11 +12,26 @@
 #define GUEST_MIB_MAX   (16 << 20)
 #define GUEST_VCPUS_MAX 128
 
+#define GUEST_ORDER_MAX 999
+#define GUEST_DELAY_MAX 600 /* seconds */
+
+/* The numbers are stored, and sent to other hosts. */
+enum guest_autostart { AUTOSTART_DEFAULT, AUTOSTART_YES, AUTOSTART_NO };
+
+/* How it starts among other guests: see order.h. */
+struct guest_start {
+    uint32_t autostart;
+    uint32_t order;   /* 0: after all that have one */
+    uint32_t delay_s; /* for which later guests wait once it runs */
+};
+
 /* 0: it wasn't set. */
 struct guest_settings {
     uint32_t mib, max_mib, vcpus;
     uint32_t on_crash; /* an hv_action, plus 1 */
     uint32_t min_mib;
+    struct guest_start start;
+    bool locked; /* against deletion and rollback */
 };
 
 /* False: `options` has no such line, or a bad one. *s is all zeros then. */

@@ -144,7 +144,8 @@ const char *guest_reason_name(unsigned reason)
                                                      [REASON_PAUSED] = "paused",
                                                      [REASON_UNDECIDED] = "undecided",
                                                      [REASON_FAILED] = "failed",
-                                                     [REASON_LEFT_TO_XL] = "left-to-xl"};
+                                                     [REASON_LEFT_TO_XL] = "left-to-xl",
+                                                     [REASON_START_ORDER] = "start-order"};
     return reason < GUEST_REASONS ? names[reason] : "unknown";
 }
 

@@ -41,6 +41,7 @@ enum guest_reason {
     REASON_UNDECIDED,
     REASON_FAILED,
     REASON_LEFT_TO_XL,
+    REASON_START_ORDER,
     GUEST_REASONS
 };
 

@@ -7,6 +7,7 @@
 
 #include "peer/base/assert.h"
 #include "peer/base/err.h"
+#include "peer/common/keeper/order.h"
 
 #define AGAIN         (1 * VI_SEC)    /* between two operations */
 #define AGAIN_LATE    (10 * VI_SEC)   /* after a failure */
@@ -199,6 +200,8 @@ static void create(const struct step *s)
 static void runs(const struct step *s)
 {
     bool by_us = s->g->is.begun, ordered = s->g->ordered;
+
+    keeper_end_turn(s->now, s->g);
     if (keeper_seen_running(s->k, s->g))
         s->g->again = s->now + AGAIN_LATE;
     else if (by_us && !is_made(s->g))
@@ -212,12 +215,19 @@ static void start(const struct step *s)
 {
     const struct guest_view *v = &s->view;
     struct hv_description unused;
+    bool is_wanted = keeper_means_to_run(s->k, s->g);
+    bool has_turn = is_wanted && keeper_take_turn(s->k, s->now, s->g);
+
     if (v->running) {
         runs(s);
-    } else if (v->incoming || v->suspended || !keeper_means_to_run(s->k, s->g)) {
+    } else if (!is_wanted && !v->here && s->g->settings.start.autostart == AUTOSTART_NO) {
+        (void)keeper_off(s->k, s->g); /* else a change of that setting would start it */
+    } else if (v->incoming || v->suspended || !is_wanted) {
         s->g->again = s->now + AGAIN;
     } else if (!v->here && !guest_described(&s->g->is, &unused)) {
         (void)keeper_forget(s->k, s->g); /* xendomains may start it */
+    } else if (!v->here && !has_turn) {
+        wait_because(s, REASON_START_ORDER, "other guests come first in the start order");
     } else if (!v->here) {
         if (may_run(s))
             create(s);
@@ -370,6 +380,8 @@ void keeper_tick(struct keeper *k, vi_time now, vi_time wall)
     struct step s = {.k = k, .now = now, .wall = wall};
     vi_time due = VI_NEVER;
     unsigned pos = 0;
+
+    k->front = keeper_front(k, now);
     while (k->booted && (s.g = keeper_next(k, &pos))) {
         if (s.g->owner_unsaved && keeper_write_owner(k, s.g) && due == VI_NEVER)
             due = now + QUIET_EVERY;

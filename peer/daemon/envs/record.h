@@ -141,6 +141,7 @@ struct env_migration {
     bool packing_off, sharing_off;
     uint32_t min_mib; /* its `min-memory`; 0: each host's counts */
     uint64_t lost;    /* see abroad_lose() */
+    uint64_t lock;    /* grows with each `env lock` and `env unlock`; odd: it is locked */
 };
 
 /* What the records of an environment's protection and migration begin with. */

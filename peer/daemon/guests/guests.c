@@ -58,6 +58,12 @@ static bool restarts(void *arg)
     return !strcmp(d->cfg.start_guests, "yes");
 }
 
+static unsigned priority(void *arg, const struct vi_id *env)
+{
+    const struct env *e = envs_by_id(arg, env);
+    return e ? e->priority : ENV_PRIORITY;
+}
+
 static bool env_gone(void *arg, const struct vi_id *env)
 {
     return provision_env_gone(arg, env);
@@ -80,6 +86,7 @@ int guests_open(struct daemon *d, char *why, size_t cap)
                                        .elsewhere = guests_ask_elsewhere,
                                        .writers = writers,
                                        .restarts = restarts,
+                                       .priority = priority,
                                        .env_gone = env_gone,
                                        .left = left,
                                        .fault = daemon_fault};

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/common/keeper/order.h"
 #include "peer/daemon/guests/file_here.h"
 #include "peer/daemon/federation/visitors.h"
 
@@ -93,6 +94,9 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
         put_number(w, "max_mib", MIB(desc.max_kb));
         put_number(w, "boot_mib", MIB(desc.target_kb));
         put_text(w, "on_crash", guests_action_names[desc.on_crash]);
+        put_text(w, "autostart", guest_autostart_name(g->settings.start.autostart));
+        put_uint(w, "start_order", g->settings.start.order);
+        put_uint(w, "start_delay_s", g->settings.start.delay_s);
     }
     put_flag(w, "starting", guest_status(d->keeper, uuid).start_pending);
     if (g && g->why[0])

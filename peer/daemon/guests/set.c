@@ -7,17 +7,19 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/common/keeper/order.h"
 #include "peer/daemon/federation/visitors.h"
 
 const char *const guests_action_names[] = {
     [HV_ACT_DESTROY] = "destroy", [HV_ACT_RESTART] = "restart", [HV_ACT_PRESERVE] = "preserve"};
 
-#define UNSAID UINT32_MAX /* as min_mib of an order, where 0 removes the setting */
+#define UNSAID UINT32_MAX /* in an order, for a setting that 0 removes */
 
 struct change {
     const char *name; /* the parameter */
     uint32_t value;   /* as in struct guest_settings */
     enum hv_setting what;
+    const char *word; /* the value, if that is no number */
     bool at_once;
     char why[GUEST_WHY]; /* it waits for the next start; "": the hypervisor is asked */
 };
@@ -31,7 +33,7 @@ struct setting {
     char name[HV_NAME_MAX];
     uint32_t max_mib; /* of the running guest */
     unsigned n;
-    struct change change[5], *asked;
+    struct change change[8], *asked;
     struct objections found;
     struct guest_wait wait;
 };
@@ -55,8 +57,8 @@ static void answer(void *arg, enum guest_spread how)
     for (const struct change *c = s->change; c < s->change + s->n; c++) {
         vi_open_map(w);
         put_text(w, "setting", c->name);
-        if (c->what == HV_SET_CRASH)
-            put_text(w, "value", guests_action_names[c->value - 1]);
+        if (c->word)
+            put_text(w, "value", c->word);
         else
             put_uint(w, "value", c->value);
         put_bool(w, "at_once", c->at_once);
@@ -124,6 +126,14 @@ static struct change *add(struct setting *s, const char *name, enum hv_setting w
     return &s->change[s->n++];
 }
 
+/* For a setting that the domain doesn't have. */
+static void add_recorded(struct setting *s, const char *name, uint32_t value, const char *word)
+{
+    if (value != UNSAID)
+        s->change[s->n++] =
+            (struct change){.name = name, .value = value, .word = word, .at_once = true};
+}
+
 /* Linux takes a 64th of what is hotplugged from the memory that it had before. */
 #define PLUG_FACTOR 32
 
@@ -155,7 +165,13 @@ static void plan(struct setting *s, const struct guest_settings *to, const struc
             snprintf(c->why, sizeof c->why, "it can't have more than %u while it runs", g->vcpus);
     }
     if (to->on_crash)
-        (void)add(s, "on_crash", HV_SET_CRASH, to->on_crash);
+        add(s, "on_crash", HV_SET_CRASH, to->on_crash)->word =
+            guests_action_names[to->on_crash - 1];
+
+    if (to->start.autostart != UNSAID)
+        add_recorded(s, "autostart", 0, guest_autostart_name(to->start.autostart));
+    add_recorded(s, "start_order", to->start.order, NULL);
+    add_recorded(s, "start_delay_s", to->start.delay_s, NULL);
 }
 
 /* ---- the record ---- */
@@ -173,6 +189,32 @@ static bool read_number(struct rpc_call *call, const char *key, uint32_t least, 
     return n >= least;
 }
 
+static bool read_start(struct rpc_call *call, struct guest_start *to)
+{
+    uint64_t order = UNSAID, delay_s = UNSAID;
+    char word[16];
+    if (!rpc_param_uint(call, "start_order", GUEST_ORDER_MAX, &order) ||
+        !rpc_param_uint(call, "start_delay_s", GUEST_DELAY_MAX, &delay_s) ||
+        !rpc_param_text(call, "autostart", false, word, sizeof word))
+        return false;
+
+    *to = (struct guest_start){UNSAID, (uint32_t)order, (uint32_t)delay_s};
+    for (unsigned i = 0; i <= AUTOSTART_NO; i++)
+        if (!strcmp(word, guest_autostart_name(i)))
+            to->autostart = i;
+    return !word[0] || to->autostart != UNSAID ||
+           rpc_refuse(call, VI_EINVAL, "autostart is `yes`, `no` or `default`, and not `%s`", word);
+}
+
+static bool says_nothing(const struct guest_settings *to)
+{
+    bool says_start =
+        to->start.autostart != UNSAID || to->start.order != UNSAID || to->start.delay_s != UNSAID;
+    bool says_memory = to->mib || to->max_mib || to->min_mib != UNSAID;
+
+    return !says_start && !says_memory && !to->vcpus && !to->on_crash;
+}
+
 static bool read_settings(struct rpc_call *call, struct guest_settings *to)
 {
     uint64_t min_mib = UNSAID;
@@ -181,6 +223,7 @@ static bool read_settings(struct rpc_call *call, struct guest_settings *to)
         !read_number(call, "memory_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->mib) ||
         !read_number(call, "max_mib", GUEST_MIB_MIN, GUEST_MIB_MAX, &to->max_mib) ||
         !read_number(call, "vcpus", 1, GUEST_VCPUS_MAX, &to->vcpus) ||
+        !read_start(call, &to->start) ||
         !rpc_param_text(call, "on_crash", false, action, sizeof action))
         return false;
 
@@ -191,9 +234,10 @@ static bool read_settings(struct rpc_call *call, struct guest_settings *to)
     if (action[0] && !to->on_crash)
         rpc_error(call, VI_EINVAL, "`%s` is not an action: use `destroy`, `restart` or `preserve`",
                   action);
-    else if (!to->mib && !to->max_mib && !to->vcpus && !to->on_crash && min_mib == UNSAID)
+    else if (says_nothing(to))
         rpc_error(call, VI_EINVAL,
-                  "set what? Give `memory_mib`, `min_mib`, `max_mib`, `vcpus` or `on_crash`");
+                  "set what? Give `memory_mib`, `min_mib`, `max_mib`, `vcpus`, `on_crash`, "
+                  "`autostart`, `start_order` or `start_delay_s`");
     else
         return true;
     return false;
@@ -283,6 +327,11 @@ static bool check_grant(struct setting *s, const struct kept_guest *g,
     return !rpc_failed(s->call, err, why);
 }
 
+static uint32_t said_or(uint32_t said, uint32_t before)
+{
+    return said != UNSAID ? said : before;
+}
+
 static bool store(struct daemon *d, struct rpc_call *call, struct kept_guest *g,
                   const struct hv_description *desc, const struct guest_settings *to)
 {
@@ -290,9 +339,13 @@ static bool store(struct daemon *d, struct rpc_call *call, struct kept_guest *g,
     (void)guest_settings_read(&all, desc->options);
     all = (struct guest_settings){.mib = to->mib ? to->mib : all.mib,
                                   .max_mib = to->max_mib ? to->max_mib : all.max_mib,
-                                  .min_mib = to->min_mib != UNSAID ? to->min_mib : all.min_mib,
+                                  .min_mib = said_or(to->min_mib, all.min_mib),
                                   .vcpus = to->vcpus ? to->vcpus : all.vcpus,
-                                  .on_crash = to->on_crash ? to->on_crash : all.on_crash};
+                                  .on_crash = to->on_crash ? to->on_crash : all.on_crash,
+                                  .start = {said_or(to->start.autostart, all.start.autostart),
+                                            said_or(to->start.order, all.start.order),
+                                            said_or(to->start.delay_s, all.start.delay_s)},
+                                  .locked = all.locked};
 
     if (!guests_change(d, call, &g->is.uuid, &(struct guest_change){GUEST_SET, .settings = all}))
         return false;

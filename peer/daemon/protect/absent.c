@@ -232,7 +232,10 @@ void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
         return;
     }
 
+    struct protected_guest *pg = protected_find(d, &v.entry->guest);
     err = is_starting(d, &v) ? 0 : order(d, &v, yes);
+    if (pg && !err)
+        pg->ordered_at = daemon_now();
     if (!err)
         answer(d, call, &v, true);
     else if (err == VI_EREFUSED)

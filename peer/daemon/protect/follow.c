@@ -62,6 +62,7 @@ static bool describe(const struct protected_guest *pg, const struct found_guest 
     memset(desc->cpu_features, 0, sizeof desc->cpu_features);
     guest_drop_option(desc->options, HV_OPTION_ENVIRONMENTS);
     guest_drop_option(desc->options, &HV_OPTION_OWN_KB[1]);
+    protect_note_wait(pg->d, g->kept, desc);
 
     desc->kept = g->kept->is.origin == ORIGIN_MADE;
     r->kb = desc->target_kb + (g->listed && !g->listed->unread ? g->listed->extra_kb : extra_kb);

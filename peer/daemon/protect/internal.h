@@ -59,6 +59,12 @@ struct protected_guest {
     unsigned raid_known;          /* mask of the recipe's disks */
     uint8_t raid[HANDOVER_DISKS]; /* of that copy */
 
+    /* start_order.c */
+    struct guest_start start;
+    vi_time queued_at, not_before;
+    bool start_failed;  /* that was its latest work */
+    vi_time ordered_at; /* when an operator has last asked for the start of this one guest */
+
     /* work.c */
     bool working;
     bool writer_named; /* an event has said whose disk keeps the guest from starting */
@@ -159,6 +165,15 @@ void protected_prove(struct protected_guest *pg);
 /* work.c */
 void protect_work(struct daemon *d, const struct survive_effect *fx);
 void protect_work_turn(struct daemon *d);
+
+/* start_order.c */
+/* At the owner: adds to a recipe's description how long its standby waits for earlier guests. */
+void protect_note_wait(struct daemon *d, const struct kept_guest *g, struct hv_description *desc);
+void protect_drop_wait(struct hv_description *desc);
+/* At the standby, when the core asks for the start. */
+void protected_queue_start(struct protected_guest *pg);
+bool protected_awaits_turn(const struct protected_guest *pg);
+bool protected_stays_off(const struct protected_guest *pg);
 
 /* absent.c */
 bool protect_owner_is_absent(void *arg, const struct survive_entry *e);

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/common/keeper/order.h"
+
 /* A guest that somebody has just started may yet turn out to be a copy of another host's. */
 #define SETTLED_MS     3000
 #define UNHEARD_LEASES 2 /* without a tenure, before other hosts are asked for the guest */
@@ -317,11 +319,14 @@ static bool can_stay(const struct protected_guest *pg)
     return true;
 }
 
-/* Environments by their priority, and in each the head first. */
+/* Guests with a start order, then environments by their priority, and in each the head first. */
 static unsigned start_order(const struct env *e, const struct hv_description *desc)
 {
     bool head = desc->n_vifs > 1 && (desc->kept || vi_id_is_zero(&desc->vifs[1].environment));
     unsigned steps = SURVIVE_ORDER_LAST / 2;
+
+    if (guest_start_of(desc).order)
+        return 0; /* start_order.c tells them apart */
     return (ENV_PRIORITY_MAX - e->priority) * steps / ENV_PRIORITY_MAX * 2 + !head;
 }
 

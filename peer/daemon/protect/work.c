@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/common/keeper/order.h"
 #include "peer/daemon/shared/shared.h"
 
 #define UNREACHABLE "this host's hypervisor can't be reached"
@@ -24,6 +25,7 @@ static void on_work_done(void *arg, int err, const char *detail)
     struct survive_event ev = {.kind = SURVIVE_EV_DONE, .id = pg->guest, .err = err, .why = detail};
 
     pg->working = false;
+    pg->start_failed = err && pg->work == SURVIVE_FX_START;
     host_look_again(pg->d);
     host_disks_changed(pg->d);
     (void)protect_step(pg->d, &ev);
@@ -93,6 +95,7 @@ static struct hv_description as_started(const struct protected_guest *pg)
 {
     struct hv_description desc = pg->recipe.description;
 
+    protect_drop_wait(&desc);
     if (pg->recipe.n_disks)
         hv_options_next_generation(desc.options, &pg->copy);
     return desc;
@@ -125,6 +128,7 @@ static void runs(struct protected_guest *pg)
     event_word(ev, "to", pg->d->me.name);
     event_number(ev, "start_s", (double)(daemon_now() - pg->work_began) / VI_SEC);
     daemon_history(pg->d, ev);
+    pg->ordered_at = 0;
     on_work_done(pg, 0, "");
 }
 
@@ -146,16 +150,31 @@ static void follow_keeper(struct protected_guest *pg)
     }
 }
 
+static void leave_off(struct protected_guest *pg)
+{
+    struct daemon *d = pg->d;
+    const char *name = protected_name(d, &pg->guest);
+
+    keeper_leave_off(d->keeper, keeper_find(d->keeper, &pg->guest));
+    daemon_record(
+        d, EVENT_OF_PROTECT, name,
+        "%s stays off on %s, because its autostart is off: `violin guest start %s` starts it", name,
+        d->me.name, name);
+    on_work_done(pg, 0, "");
+}
+
 static void on_promoted(void *arg, int err, const char *detail)
 {
     struct protected_guest *pg = arg;
     if (has_failed(pg, err, detail))
         return;
 
-    if (give_to_keeper(pg))
-        pg->failover = FAILOVER_BUILDS;
-    else
+    if (!give_to_keeper(pg))
         on_work_done(pg, VI_EFULL, "this host has no room for its record");
+    else if (protected_stays_off(pg))
+        leave_off(pg);
+    else
+        pg->failover = FAILOVER_BUILDS;
 }
 
 static void start(struct protected_guest *pg)
@@ -317,6 +336,13 @@ static void begin_work(struct protected_guest *pg)
     }
 }
 
+static bool must_wait(const struct protected_guest *pg)
+{
+    if (pg->work == SURVIVE_FX_DISCARD)
+        return pg->busy; /* a copy that is still being made would be left over */
+    return pg->work == SURVIVE_FX_START && protected_awaits_turn(pg);
+}
+
 void protect_work_turn(struct daemon *d)
 {
     struct protected_guest *pg, *next = NULL;
@@ -326,9 +352,7 @@ void protect_work_turn(struct daemon *d)
         if (pg->failover)
             follow_keeper(pg);
         under_way += pg->working && !pg->ticket && daemon_now() - pg->work_began < STUCK;
-        /* A copy that is still being made would be left over by a discard. */
-        if (pg->ticket && !(pg->busy && pg->work == SURVIVE_FX_DISCARD) &&
-            (!next || pg->ticket < next->ticket))
+        if (pg->ticket && (!next || pg->ticket < next->ticket) && !must_wait(pg))
             next = pg;
     }
     if (!next || under_way >= WORKS_AT_ONCE)
@@ -355,6 +379,8 @@ void protect_work(struct daemon *d, const struct survive_effect *fx)
     pg->start_from = fx->copy;
     pg->epoch = fx->epoch;
     pg->equal = fx->equal;
+    if (fx->kind == SURVIVE_FX_START)
+        protected_queue_start(pg);
     if (fx->kind == SURVIVE_FX_UNMIRROR || fx->kind == SURVIVE_FX_SWITCH ||
         fx->kind == SURVIVE_FX_STAY)
         begin_work(pg); /* the guest waits */

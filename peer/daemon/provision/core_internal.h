@@ -57,7 +57,8 @@ struct provision_question {
     bool head;       /* LIST: it is for a census, so guests count that have no record */
     /* MAKE: the job is committed, so no lease is needed. LIST: the asker can read traits. */
     bool committed;
-    /* LIST: WANT_REMOVE if the environment is to be removed, and the asker heeds GUEST_WAIT. */
+    /* LIST: WANT_REMOVE if the environment is to be removed, and the asker heeds GUEST_WAIT.
+     * WANT_RUN if it is to start, and the asker can read `start`. */
     enum guest_want want;
     size_t len; /* of the description, which belongs to the caller */
     const uint8_t *description;
@@ -81,6 +82,7 @@ struct provision_listed {
     enum provision_state state;
     uint64_t print;
     struct provision_traits traits;
+    struct guest_start start;
 };
 
 struct provision_answer {
@@ -138,6 +140,7 @@ struct provision_item {
     bool fixed; /* a person has chosen the host, so no other one is tried */
     bool done;  /* for the job's present phase */
     unsigned differs;
+    struct guest_start start;
     bool cleared; /* for `remake`: nobody else has made it meanwhile */
     bool remake;  /* the job is committed, and the host has lost the guest */
     enum provision_state state;
@@ -226,7 +229,8 @@ struct provision_job {
     struct provision_lock lock;
     struct provision_census census;
     unsigned least;
-    unsigned wave; /* 0 or 1: whether the head or the others come first depends on the kind */
+    unsigned wave;         /* guests of one wave are told together, the lowest wave first */
+    vi_time delayed_until; /* START: the next wave waits until then */
     vi_time began, since, wave_since;
     vi_time asked_since; /* STOP: an earlier job has asked its first wave then; 0: none has */
     int err;

@@ -3,7 +3,8 @@
  *   LOOKING  Every host that may have guests of the environment says which. If one doesn't answer,
  *            nobody knows what it has: that ends a REMOVE and a LOOK, and is mentioned otherwise.
  *   SETTING  Each guest's host is told what is wanted, until it is so. The head comes before the
- *            other guests when they start, and after them when they stop.
+ *            other guests when they start, and after them when they stop. Guests with a start
+ *            order start before both.
  *
  * If a guest migrates meanwhile, the job looks again for its new host, and goes on there. */
 #include "peer/daemon/provision/core_internal.h"
@@ -13,6 +14,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/text.h"
+#include "peer/common/keeper/order.h"
 
 #define SOON        (300 * VI_MSEC) /* until the next question to the same host */
 #define UNMADE_MOST (2 * VI_MIN)    /* for a guest that Violin hasn't made to end */
@@ -147,6 +149,17 @@ static struct provision_item *item_of(struct provision_job *j, const struct vi_i
     return NULL;
 }
 
+static void plan_start(struct provision_item *t, const struct guest_start *start)
+{
+    t->start = *start;
+    if (t->state == GUEST_RUNNING) {
+        t->start.delay_s = 0;
+    } else if (start->autostart == AUTOSTART_NO) {
+        t->done = true;
+        provision_say(t->why, "its autostart is off: `violin guest start` starts it");
+    }
+}
+
 static void take(struct provision_job *j, const struct provision_job_host *h,
                  const struct provision_listed *l, vi_time now)
 {
@@ -165,6 +178,8 @@ static void take(struct provision_job *j, const struct provision_job_host *h,
     t->state = l->state;
     t->differs = j->fresh ? provision_differences(j, l) : 0;
     t->again = now;
+    if (j->kind == PROVISION_START)
+        plan_start(t, &l->start);
 }
 
 static void take_sought(struct provision_job *j, const struct provision_job_host *h,
@@ -210,6 +225,13 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
         h->after = a->listed[a->n - 1].number + 1;
 }
 
+static enum guest_want purpose_of_list(const struct provision_job *j)
+{
+    if (j->kind == PROVISION_START)
+        return WANT_RUN;
+    return prepares_env_removal(j) ? WANT_REMOVE : WANT_NOTHING;
+}
+
 static void look(struct provision *m, vi_time now, struct provision_job *j,
                  struct provision_job_host *h)
 {
@@ -218,7 +240,7 @@ static void look(struct provision *m, vi_time now, struct provision_job *j,
                                    .env = j->env,
                                    .number = h->after ? h->after : j->least,
                                    .committed = j->fresh,
-                                   .want = prepares_env_removal(j) ? WANT_REMOVE : WANT_NOTHING};
+                                   .want = purpose_of_list(j)};
     struct provision_answer a;
     if (vi_id_equal(&h->h.id, &m->cfg.self)) {
         memset(&a, 0, sizeof a);
@@ -396,7 +418,24 @@ static void looking(struct provision *m, vi_time now, struct provision_job *j)
 
 static unsigned wave_of(const struct provision_job *j, const struct provision_item *t)
 {
-    return j->kind == PROVISION_START ? !t->head : t->head;
+    return j->kind == PROVISION_START ? guest_start_rank(&t->start, 0, t->head) : t->head;
+}
+
+static void next_wave(struct provision *m, vi_time now, struct provision_job *j)
+{
+    unsigned next = START_RANK_NONE;
+
+    for (const struct provision_item *t = j->item; t < j->item + j->n; t++)
+        if (!t->done && wave_of(j, t) < next)
+            next = wave_of(j, t);
+
+    if (next == START_RANK_NONE) {
+        provision_job_over(m, j, j->err, j->why);
+    } else if (now >= j->delayed_until) {
+        j->wave = next;
+        j->wave_since = now;
+        j->killing = false;
+    }
 }
 
 void provision_order_answered(struct provision *m, vi_time now, struct provision_job *j,
@@ -405,6 +444,11 @@ void provision_order_answered(struct provision *m, vi_time now, struct provision
     (void)m;
     t->done = is_done(j, a->state);
     t->again = now + SOON;
+
+    vi_time delay_ends = now + t->start.delay_s * VI_SEC;
+    if (t->done && delay_ends > j->delayed_until)
+        j->delayed_until = delay_ends;
+
     if (a->state == GUEST_REFUSED) {
         j->err = VI_EREFUSED;
         provision_say(j->why, a->why);
@@ -494,10 +538,6 @@ void provision_order_tick(struct provision *m, vi_time now, struct provision_job
     if (left &&
         now - j->wave_since > (j->kind == PROVISION_START ? START_MOST : PROVISION_STOP_MOST))
         too_late(m, now, j, left);
-    else if (!left && j->wave == 0) {
-        j->wave = 1;
-        j->wave_since = now;
-        j->killing = false;
-    } else if (!left)
-        provision_job_over(m, j, j->err, j->why);
+    else if (!left)
+        next_wave(m, now, j);
 }

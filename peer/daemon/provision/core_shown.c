@@ -71,7 +71,7 @@ static enum provision_state state_of(const struct provision *m, const struct wri
 }
 
 static struct provision_listed listed(const struct provision *m, const struct written *g,
-                                      bool traits)
+                                      const struct provision_question *q)
 {
     struct provision_listed l = {g->is->uuid, g->is->number, g->is->head, .state = state_of(m, g)};
     struct hv_description d;
@@ -79,7 +79,9 @@ static struct provision_listed listed(const struct provision *m, const struct wr
     if (!guest_described(g->is, &d))
         return l;
     l.print = provision_spec_hash(&d, &g->is->disks);
-    if (traits)
+    if (q->want == WANT_RUN && g->kept)
+        l.start = g->kept->settings.start;
+    if (q->committed)
         l.traits = provision_traits_of(&d);
     return l;
 }
@@ -174,7 +176,7 @@ void provision_list(const struct provision *m, const struct provision_question *
         a->more = a->n == (q->committed ? PROVISION_COMPARED : PROVISION_LISTED);
         if (a->more)
             return;
-        a->listed[a->n++] = listed(m, &g, q->committed);
+        a->listed[a->n++] = listed(m, &g, q);
         /* Earlier releases overlook the state of a list, but would refuse a new field. */
         if (h->has_snapshots && h->has_snapshots(h->arg, &g.is->uuid))
             a->state = GUEST_REFUSED;

@@ -52,7 +52,11 @@ static const struct codec answer_codec = CODEC(provision_answer, PROVISION_ANSWE
             F_ANY(provision_answer, listed[0].traits.disc),
             F_ANY(provision_answer, listed[0].traits.source),
             F_UINT(provision_answer, listed[0].traits.on_crash, HV_ACT_PRESERVE),
-            F_BOOL(provision_answer, listed[0].traits.crash_ends))))));
+            F_BOOL(provision_answer, listed[0].traits.crash_ends),
+            F_OPTIONAL(
+                F_UINT(provision_answer, listed[0].start.autostart, AUTOSTART_NO),
+                F_UINT(provision_answer, listed[0].start.order, GUEST_ORDER_MAX),
+                F_UINT(provision_answer, listed[0].start.delay_s, GUEST_DELAY_MAX)))))));
 
 static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_TUPLE(
     F_CONST(KIND_JOB),

@@ -400,6 +400,8 @@ const struct cli_command cli_env_create_commands[] = {
              "`start-guests = \"no\"`. A guest whose migration is undecided is not started, and "
              "`violin status` warns of it. A guest that powered itself off stays off until `env "
              "start` or a reboot of the host.\n"
+             "Guests start in the order that `violin guest set` has given them, and those with "
+             "`--autostart no` stay off.\n"
              "A protected guest that is off on an absent host is started on its standby.",
      .fails = "guests are out of reach, or could not be started",
      .ask = do_start},

@@ -30,11 +30,30 @@ static void print_change(const char *guest, const msgpack_object *change)
            cli_get(change, "why") ? cli_text(change, "why") : "");
 }
 
+/* False: it is another change. */
+static bool print_start_change(const char *guest, const msgpack_object *change)
+{
+    double n = cli_get_number(change, "value", 0);
+
+    if (cli_text_is(change, "setting", "autostart"))
+        printf("%s: autostart %s\n", guest, cli_text(change, "value"));
+    else if (cli_text_is(change, "setting", "start_order") && n > 0)
+        printf("%s: start order %.0f\n", guest, n);
+    else if (cli_text_is(change, "setting", "start_order"))
+        printf("%s: no start order, so its environment's priority decides\n", guest);
+    else if (cli_text_is(change, "setting", "start_delay_s"))
+        printf("%s: later guests start %.0f s after it\n", guest, n);
+    else
+        return false;
+    return true;
+}
+
 static void print_changes(const char *guest, const msgpack_object *r)
 {
     bool later = false;
     for (const msgpack_object *change = NULL; cli_each(cli_get(r, "changes"), &change);) {
-        print_change(guest, change);
+        if (!print_start_change(guest, change))
+            print_change(guest, change);
         later |= !cli_is_true(change, "at_once");
     }
 
@@ -47,9 +66,21 @@ static void print_changes(const char *guest, const msgpack_object *r)
                guest);
 }
 
+static bool read_delay(const char *text, uint64_t *seconds)
+{
+    bool is_zero = text && (!strcmp(text, "0") || !strcmp(text, "0s"));
+
+    if (!is_zero && !cli_duration("`--start-delay`", text, 1, seconds))
+        return false;
+    if (*seconds > GUEST_DELAY_MAX)
+        (void)cli_usage("`--start-delay` can be %d minutes at most", GUEST_DELAY_MAX / 60);
+    return *seconds <= GUEST_DELAY_MAX;
+}
+
 int cli_guest_set(struct cli_client *c, struct args *a)
 {
-    uint64_t mib = 0, min_mib = 0, max_mib = 0, vcpus = 0;
+    uint64_t mib = 0, min_mib = 0, max_mib = 0, vcpus = 0, order = 0, delay_s = 0;
+    bool says_start = a->autostart || a->start_order || a->start_delay;
     msgpack_object r;
     int err;
 
@@ -57,17 +88,21 @@ int cli_guest_set(struct cli_client *c, struct args *a)
         !cli_amount("`--max-memory`", a->max_memory, "MiB", GUEST_MIB_MIN, GUEST_MIB_MAX,
                     &max_mib) ||
         !cli_amount("`--min-memory`", a->min_memory, "MiB", 0, GUEST_MIB_MAX, &min_mib) ||
-        !cli_number("`--vcpus`", a->vcpus, 1, GUEST_VCPUS_MAX, &vcpus))
+        !cli_number("`--vcpus`", a->vcpus, 1, GUEST_VCPUS_MAX, &vcpus) ||
+        !cli_number("`--start-order`", a->start_order, 0, GUEST_ORDER_MAX, &order) ||
+        !read_delay(a->start_delay, &delay_s))
         return CLI_USAGE;
-    if (!mib && !max_mib && !vcpus && !a->on_crash && !a->min_memory)
-        return cli_usage(
-            "set what? Use `--memory`, `--min-memory`, `--max-memory`, `--vcpus` or `--on-crash`");
+    if (!mib && !max_mib && !vcpus && !a->on_crash && !a->min_memory && !says_start)
+        return cli_usage("set what? Use `--memory`, `--min-memory`, `--max-memory`, `--vcpus`, "
+                         "`--on-crash`, `--autostart`, `--start-order` or `--start-delay`");
 
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER_IF(mib, "memory_mib", mib),
                    P_NUMBER_IF(max_mib, "max_mib", max_mib), P_NUMBER_IF(vcpus, "vcpus", vcpus),
                    P_TEXT("on_crash", a->on_crash), P_NUMBER_IF(a->min_memory, "min_mib", min_mib),
-                   P_FLAG("force", a->force));
+                   P_FLAG("force", a->force), P_TEXT("autostart", a->autostart),
+                   P_NUMBER_IF(a->start_order, "start_order", order),
+                   P_NUMBER_IF(a->start_delay, "start_delay_s", delay_s));
     if ((err = cli_call(c, "guest.set", p, &r)))
         return err;
 
@@ -93,6 +128,16 @@ const struct cli_option cli_guest_set_options[] = {
     CLI_CHOICE("on-crash", 0, "ACTION", on_crash,
                "What happens when it crashes: destroy, restart or preserve.",
                "destroy restart preserve"),
+    CLI_CHOICE("autostart", 0, "WHETHER", autostart,
+               "With `no`, only `violin guest start` starts it: not its host's boot, `env start` "
+               "or a failover. With `yes`, it starts at a boot whatever `start-guests` says, "
+               "unless you have stopped it. `default` removes the setting.",
+               "yes no default"),
+    CLI_VALUE("start-order", 0, "N", start_order,
+              "Its place at a host's boot, at `env start` and in a failover, from 1 (first) to "
+              "999. With 0 it has none, and follows the others by its environment's priority."),
+    CLI_VALUE("start-delay", 0, "TIME", start_delay,
+              "How long later guests wait after it has started, like 30s or 2m."),
     CLI_FLAG("force", 'F', force,
              "Set less memory than it seems to need, or more than any host has."),
     {0}};

@@ -255,7 +255,7 @@ const struct cli_command cli_guest_commands[] = {
     {.name = "guest set",
      .finds = "guest",
      .args = "GUEST",
-     .what = "Change a guest's memory, CPUs or action after a crash.",
+     .what = "Change a guest's memory, CPUs, autostart, start order or crash action.",
      .text = "The command says of each change whether it holds at once, or from the guest's next "
              "start. That is `violin guest start`; a reboot isn't enough. The settings go with the "
              "guest to other hosts.\n"

@@ -60,13 +60,19 @@ static void any_settings_are_read_again_and_give_a_valid_guest(void **state)
     for (unsigned i = 0; i < 5000; i++) {
         struct guest_settings read,
             s = {unset_or(&rng, GUEST_MIB_MIN, GUEST_MIB_MAX),
-                 unset_or(&rng, GUEST_MIB_MIN, GUEST_MIB_MAX), unset_or(&rng, 1, GUEST_VCPUS_MAX),
-                 unset_or(&rng, 1, 3), unset_or(&rng, 1, GUEST_MIB_MAX)};
+                 unset_or(&rng, GUEST_MIB_MIN, GUEST_MIB_MAX),
+                 unset_or(&rng, 1, GUEST_VCPUS_MAX),
+                 unset_or(&rng, 1, 3),
+                 unset_or(&rng, 1, GUEST_MIB_MAX),
+                 {unset_or(&rng, 1, AUTOSTART_NO), unset_or(&rng, 1, GUEST_ORDER_MAX),
+                  unset_or(&rng, 1, GUEST_DELAY_MAX)},
+                 vi_rng_below(&rng, 2)};
         assert_true(guest_settings_write(&s, d.options));
         guest_settings_apply(&d);
         assert_null(hv_description_fault(&d));
         assert_true(guest_settings_read(&read, d.options));
-        assert_memory_equal(&read, &s, sizeof s);
+        assert_memory_equal(&read, &s, offsetof(struct guest_settings, locked));
+        assert_int_equal(read.locked, s.locked);
 
         struct hv_description again = d;
         guest_settings_apply(&again);
