@@ -3,6 +3,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/text.h"
+#include "peer/client/commands/bring_back.h"
 #include "peer/client/commands/internal.h"
 
 #define NAMED 8 /* guests in a message */
@@ -20,6 +21,10 @@ static const struct cli_option drain_options[] = {
              "As `--wait`, but also fail if anything is left that a drain doesn't take: a guest "
              "that Violin doesn't manage, one that is off and that no host takes, or the primary "
              "copy of a disk, or the only copy of an image that `env resize` needs."),
+    {0}};
+static const struct cli_option undrain_options[] = {
+    CLI_FLAG("bring-back", 0, bring_back,
+             "Migrate the guests back that its latest drain has sent away, and wait for them."),
     {0}};
 static const struct cli_option leave_options[] = {
     CLI_VALUE("within", 't', "TIME", deadline,
@@ -212,6 +217,24 @@ static int do_drain(struct cli_client *c, struct args *a)
     return 0;
 }
 
+static int do_undrain(struct cli_client *c, struct args *a)
+{
+    char host[sizeof c->other] = "";
+    msgpack_object r;
+    int err = cli_call(c, "undrain", CLI_PARAM("host", a->arg[0]), &r);
+    if (err)
+        return err;
+
+    if (!a->json)
+        show(&r);
+    else if (!a->bring_back)
+        cli_json(&r, true);
+    fflush(stdout);
+
+    (void)cli_get_text(&r, "host", host, sizeof host);
+    return a->bring_back ? cli_bring_back(c, a, host) : CLI_OK;
+}
+
 static void show_leaving(void *arg, const msgpack_object *r, const msgpack_object *operation)
 {
     const msgpack_object *guests = cli_get(r, "guests");
@@ -301,9 +324,15 @@ const struct cli_command cli_drain_commands[] = {
               "undrain` ended the draining; or with `--empty`: something is left on the host",
      .ask = do_drain},
     {.name = "undrain",
+     .waits = true,
      .args = "[HOST]",
      .what = "Let a drained host take guests again.",
-     .call = {"undrain", "host", show}},
+     .text = "`--bring-back` finds the guests wherever they are now, also after the host's reboot. "
+             "It needs the right `operate`, like `violin migrate` for another host's guest. After "
+             "a failure or Ctrl-C, repeat the command.",
+     .options = undrain_options,
+     .fails = "the host refused; or with `--bring-back`: a guest couldn't return",
+     .ask = do_undrain},
     {.name = "clear",
      .waits = true,
      .args = "",

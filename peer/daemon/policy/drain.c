@@ -13,6 +13,7 @@
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/policy/drain_sent.h"
 
 /* The value of drain_until if the host is being drained without a deadline. */
 #define NO_DEADLINE 1
@@ -30,6 +31,7 @@ void policy_drain_open(struct daemon *d)
     d->orders->drain_since = store_number(d->store, "drain-since", 0);
     d->orders->drain_within = store_number(d->store, "drain-within", 0) != 0;
     d->orders->left_at = daemon_now();
+    policy_sent_open(d);
     policy_drain_close(d, false);
 }
 
@@ -248,6 +250,8 @@ static void tell_drained(struct daemon *d)
 void policy_drain_turn(struct daemon *d, vi_time now)
 {
     unsigned here = host_env_guests(d);
+
+    policy_sent_turn(d);
     if (!d->orders->drain_until || now < d->orders->next_drain)
         return;
     d->orders->next_drain = now + VI_SEC;
@@ -317,10 +321,12 @@ static void begin(struct daemon *d, const struct drainword_order *o, const char 
     policy_off_anew(d);
     if (!anew && !told)
         return;
-    if (anew)
+    if (anew) {
+        policy_sent_begin(d);
         daemon_record(d, EVENT_OF_DRAIN, d->me.name,
                       "this host is being drained: its guests leave, and it takes none%s%s",
                       by ? "; ordered from " : "", by ? by : "");
+    }
     if (anew || o->deadline_s) {
         d->orders->drain_since = vi_clock_wall();
         d->orders->drain_until =

@@ -67,6 +67,7 @@ struct operator_orders {
     vi_time drain_since; /* wall clock: the last order */
     bool drain_within;   /* guests may not leave for other domains */
     bool drain_told;     /* an event has said that the host is drained */
+    vi_time sent_from, sent_until; /* wall clock: see drain_sent.h */
     vi_time next_drain;
     vi_time left_at;    /* when the last guest left or was leaving, or the drain was ordered */
     unsigned were_here; /* guests, a second ago */
