@@ -5,8 +5,10 @@
 #include "peer/daemon/answers/answers.h"
 #include "peer/daemon/backup/backup.h"
 #include "peer/base/array.h"
+#include "peer/daemon/envs/locks.h"
 #include "peer/daemon/operations/operations.h"
 #include "peer/daemon/owners/owners.h"
+#include "peer/daemon/policy/drain_sent.h"
 #include "peer/daemon/power/power.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/remote/remote.h"
@@ -57,6 +59,8 @@ const struct rpc_entry methods[] = {
     {"guest.eject", guests_do_eject, RPC_OPERATE | RPC_GUESTS, "guest"},
     {"guest.remove", guests_do_remove, RPC_OPERATE | RPC_GUESTS, "guest check"},
     {"guest.forget", guests_do_forget, RPC_OPERATE | RPC_GUESTS, "guest"},
+    {"guest.lock", guests_do_lock, RPC_OPERATE | RPC_GUESTS, "guest"},
+    {"guest.unlock", guests_do_unlock, RPC_OPERATE | RPC_GUESTS, "guest"},
     {"guest.backup", backup_do_backup, RPC_OPERATE | RPC_GUESTS, "guest stream to room without"},
     {"guest.restore.part", backup_do_restore_part, RPC_OPERATE | RPC_UNRECORDED,
      "stream text file"},
@@ -110,6 +114,8 @@ const struct rpc_entry methods[] = {
     {"env.limit", answers_do_env_limit, RPC_ROOT, "name bandwidth_mib_s"},
     {"env.migration", answers_do_env_migration, RPC_ROOT, "name max_pause_ms packing sharing"},
     {"env.memory", answers_do_env_memory, RPC_ROOT, "name min_mib"},
+    {"env.lock", envs_do_lock, RPC_ROOT, "name"},
+    {"env.unlock", envs_do_unlock, RPC_ROOT, "name"},
     {"env.rule", places_do_env_rule, RPC_ROOT, "name kind guests host"},
     {"env.rule.remove", places_do_env_rule_remove, RPC_ROOT, "name number"},
     {"env.rules", places_do_env_rules, RPC_READ, "name"},
@@ -163,6 +169,7 @@ const struct rpc_entry methods[] = {
     {"wake.show", sleep_do_wake_show, RPC_READ, "host"},
     {"drain", policy_do_drain, RPC_ROOT, "host deadline_s within"},
     {"drain.show", policy_do_drain_show, RPC_READ, "host left"},
+    {"drain.sent", policy_do_drain_sent, RPC_READ | RPC_GUESTS, ""},
     {"undrain", policy_do_undrain, RPC_ROOT, "host"},
     {"clear", power_do_leave, RPC_ROOT, "within_s"},
     {"pause", host_do_pause, RPC_OPERATE, "for_s"},

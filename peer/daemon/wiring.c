@@ -12,6 +12,7 @@
 #include "peer/base/err.h"
 #include "peer/daemon/core/audit.h"
 #include "peer/daemon/envmove/quota.h"
+#include "peer/daemon/envs/locks.h"
 #include "peer/daemon/methods.h"
 #include "peer/daemon/operations/operations.h"
 #include "peer/daemon/protect/protect.h"
@@ -330,6 +331,8 @@ static const struct host_hooks host_hooks = {
     .jobs = job_sources,
     .operation = operations_id_of,
     .restored_into = backups_restored_into,
+    .check_guest_lock = envs_check_guest_lock,
+    .check_env_locks = envs_check_locks,
     .next_restored = backups_next_restored,
     .carries_backups = backups_any,
     .sleeps = sleep_sleeps,

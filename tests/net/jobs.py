@@ -36,6 +36,8 @@ COMMANDS = {
     "guest.set": "guest set {name} --memory 96",
     "guest.eject": "guest eject {name}",
     "guest.remove": "guest remove {name} --yes",
+    "guest.lock": "guest unlock {name}",
+    "guest.release": "guest release {name}",
     "disk.remove": "disk remove {name}-xvda --force",
 }
 NEVER_SECOND = {"env.move": "it needs a second domain", "guest.restore.plan": "every restore begins with it"}

@@ -38,6 +38,8 @@ TABLE = {
     "guest.screen": "home",
     "guest.file": "home",
     "guest.backup": "home",
+    "guest.lock": "home",
+    "guest.unlock": "home",
     "guest.stop": "owner home",
     "guest.snapshot": "trusted",
     "guest.snapshots": "trusted",

@@ -1,4 +1,5 @@
 /* All commands, in the order in which help and the manual page have them. */
+#include "peer/client/commands/guest/lock.h"
 #include "peer/client/commands/internal.h"
 #include "peer/web/web.h"
 
@@ -21,6 +22,7 @@ const struct cli_topic cli_topics[] = {{"Set up this host", cli_host_commands},
                                        {NULL, cli_guest_commands},
                                        {NULL, cli_guest_console_commands},
                                        {NULL, cli_guest_snapshot_commands},
+                                       {NULL, cli_guest_lock_commands},
                                        {NULL, cli_backup_commands},
                                        {NULL, cli_restore_commands},
                                        {NULL, cli_drain_commands},
@@ -30,6 +32,7 @@ const struct cli_topic cli_topics[] = {{"Set up this host", cli_host_commands},
                                        {NULL, cli_env_apply_commands},
                                        {NULL, cli_env_resize_commands},
                                        {NULL, cli_env_snapshot_commands},
+                                       {NULL, cli_env_lock_commands},
                                        {NULL, cli_env_rules_commands},
                                        {NULL, cli_env_migration_commands},
                                        {NULL, cli_env_memory_commands},

@@ -55,6 +55,8 @@ static const struct {
     [JOB_EDIT]            = {"R R P R . W . W . . W W", "guest.edit", NULL},
     [JOB_RENAME]          = {"R R P R . . . . . . . .", "guest.rename", NULL},
     [JOB_REMOVE]          = {"R R . R . W W W W . . .", "guest.remove", NULL},
+    [JOB_LOCK]            = {"R R . R . . . W . . . .", "guest.lock", NULL},
+    [JOB_RELEASE]         = {"R R R R R W W W W R W W", "guest.release", NULL},
     [JOB_DISK_REMOVE]     = {"r . r r . . . W w r w w", "disk.remove", NULL},
     /* clang-format on */
 };

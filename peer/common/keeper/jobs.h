@@ -32,6 +32,8 @@ enum job_kind {
     JOB_EDIT,
     JOB_RENAME,
     JOB_REMOVE,
+    JOB_LOCK, /* or its end */
+    JOB_RELEASE,
     JOB_DISK_REMOVE,
     JOB_KINDS
 };

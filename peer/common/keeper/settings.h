@@ -34,6 +34,9 @@ struct guest_settings {
     bool locked; /* against deletion and rollback */
 };
 
+/* A format that takes a name, "guest" or "env", and the name again. */
+#define LOCKED_REFUSAL "%s is locked against deletion and rollback: use `violin %s unlock %s` first"
+
 /* False: `options` has no such line, or a bad one. *s is all zeros then. */
 bool guest_settings_read(struct guest_settings *s, const char *options);
 /* Replaces the line. False: there is no room, and `options` is as before. */

@@ -334,10 +334,18 @@ static void vanish(const struct step *s)
         forgetting_ended(s, keeper_forget(s->k, s->g));
 }
 
+/* A host of an earlier release may have removed the environment of a locked guest. */
+static bool is_to_go(const struct step *s)
+{
+    const struct keeper_hooks *h = &s->k->hooks;
+
+    return s->g->is.want == WANT_REMOVE ||
+           (!s->g->settings.locked && h->env_gone(h->arg, &s->g->is.env));
+}
+
 static void step(const struct step *s)
 {
     struct kept_guest *g = s->g;
-    const struct keeper_hooks *h = &s->k->hooks;
     bool here = s->view.here;
     if (keeper_fails_over(g)) {
         fail_over(s);
@@ -358,7 +366,7 @@ static void step(const struct step *s)
 
     if (is_made(g) && !keeper_owns(s->k, &g->is.uuid))
         forgetting_ended(s, keeper_given(s->k, s->wall, &g->is.uuid, NULL));
-    else if (is_made(g) && !here && (g->is.want == WANT_REMOVE || h->env_gone(h->arg, &g->is.env)))
+    else if (is_made(g) && !here && is_to_go(s))
         vanish(s);
     else if (g->starting)
         start(s);

@@ -6,6 +6,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/envs/locks.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/owners/owners.h"
 
@@ -68,6 +69,7 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
         put_number(w, "max_pause_s", e->migration.max_pause_ms / 1000.0);
     if (e->migration.min_mib)
         put_uint(w, "min_mib", e->migration.min_mib);
+    put_flag(w, "locked", envs_is_locked(e));
     put_bool(w, "packing", !e->migration.packing_off);
     put_bool(w, "sharing", !e->migration.sharing_off);
     write_env_people(d, w, e);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/daemon/envs/locks.h"
 #include "peer/daemon/guests/guests.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/federation/abroad.h"
@@ -66,6 +67,7 @@ static void make_new(struct daemon *d, struct hv_description *g, const char *nam
     snprintf(g->name, sizeof g->name, "%s", name);
     rename_in_cmdline(g);
     drop_exclusive_options(g->options);
+    guest_drop_option(g->options, "locked=");
     g->kept = false;
     for (unsigned i = 0; i < g->n_vifs; i++) {
         vi_rng_id(&d->rng, &random);
@@ -288,6 +290,22 @@ static void judge_grant(struct backup_job *j)
         restore_obstacle(j, VI_EAUTH, "%s", why);
 }
 
+/* Another guest may have got a disk of the original since the backup. */
+static void judge_locks(struct backup_job *j)
+{
+    struct found_guest user;
+    char why[JOB_WHY];
+    if (j->is_new || !j->m.disks.replaces)
+        return;
+
+    int err = envs_check_guest_lock(j->d, &j->m.guest.uuid, why, sizeof why);
+    for (unsigned i = 0; !err && i < j->m.disks.n; i++)
+        if (host_find_by_disk(j->d, &j->m.disks.disk[i].id, &user))
+            err = envs_check_guest_lock(j->d, &user.uuid, why, sizeof why);
+    if (err)
+        restore_obstacle(j, err, "%s", why);
+}
+
 /* False: ask again. */
 static bool judge_jobs(struct backup_job *j)
 {
@@ -295,6 +313,7 @@ static bool judge_jobs(struct backup_job *j)
     struct job_request r = job_for_guest(plans ? JOB_RESTORE_PLAN : JOB_RESTORE, &j->m.guest.uuid);
     char why[JOB_WHY];
 
+    judge_locks(j);
     r.ignores = plans ? 0 : JOBS_RESTORING; /* from then on, the claims decide between two */
     int err = host_job_admit(j->d, r, why, sizeof why);
     if (err == VI_EAGAIN && daemon_now() - j->used_at < JOB_MOST)

@@ -1,12 +1,15 @@
 /* An environment's settings for migration: the longest pause, and whether what its guests send may
  * be packed, and be left out where the other host has it already. The same record has its
- * `min-memory`. */
+ * `min-memory` and its lock. */
 #include "peer/daemon/envs/internal.h"
 
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/daemon/envs/locks.h"
 #include "policy/policy.h"
+
+static int publish(struct daemon *d, struct env *e, const struct env_migration *m);
 
 void envs_migration_came(struct daemon *d, const struct gossip_record *r)
 {
@@ -16,6 +19,18 @@ void envs_migration_came(struct daemon *d, const struct gossip_record *r)
                         : envs_by_id(d, &m.head.env);
     if (!e)
         return;
+
+    /* Its signer hadn't heard of the lock, or has a release that knows none. The stored record
+     * stays until one comes that has the lock again. */
+    if (envs_is_locked(e) && m.is.lock < e->migration.lock) {
+        bool is_own = !strcmp(e->def.home, d->me.cert.domain);
+
+        m.is.lock = e->migration.lock;
+        e->migration = m.is;
+        if (is_own && keyring_may_change_envs(d->keyring, &d->me.cert))
+            (void)publish(d, e, &m.is);
+        return;
+    }
 
     daemon_store_put(d, STORE_RECORD, &r->key, r->bytes, r->len);
     e->migration = m.is;

@@ -25,7 +25,8 @@ const struct signed_codec env_migration_record_signed = {ENV_LABEL, 0,
         F_BOOL(env_migration_record, is.packing_off),
         F_BOOL(env_migration_record, is.sharing_off),
         F_OPTIONAL(F_UINT(env_migration_record, is.min_mib, ENV_MIN_MIB_MAX),
-            F_OPTIONAL(F_ANY(env_migration_record, is.lost))),
+            F_OPTIONAL(F_ANY(env_migration_record, is.lost),
+                F_OPTIONAL(F_ANY(env_migration_record, is.lock)))),
         F_LATER))};
 
 const struct signed_codec env_template_part_signed = {ENV_LABEL, 0,

@@ -15,6 +15,8 @@ static const struct visit_rule rules[] = {
     {"guest.stop", VISIT_GUEST, RPC_OPERATE, "guest", "guest force"},
     {"guest.reboot", VISIT_GUEST, RPC_OPERATE, "guest", "guest"},
     {"guest.remove", VISIT_GUEST, RPC_OPERATE, "guest", "guest check"},
+    {"guest.lock", VISIT_GUEST, RPC_OPERATE, "guest", "guest"},
+    {"guest.unlock", VISIT_GUEST, RPC_OPERATE, "guest", "guest"},
     {"guest.console", VISIT_GUEST, RPC_OPERATE, "guest", "guest position"},
     {"guest.screen", VISIT_GUEST, RPC_OPERATE, "guest", "guest"},
     {"guest.file", VISIT_GUEST, RPC_OPERATE, "guest", "guest here"},

@@ -138,6 +138,11 @@ void guests_do_set(struct daemon *d, struct rpc_call *call);
 void guests_do_eject(struct daemon *d, struct rpc_call *call); /* eject.c */
 void guests_do_remove(struct daemon *d, struct rpc_call *call);
 
+/* ---- lock.c ---- */
+
+void guests_do_lock(struct daemon *d, struct rpc_call *call);
+void guests_do_unlock(struct daemon *d, struct rpc_call *call);
+
 /* ---- whose.c ---- */
 
 /* Answers CALL_WHOSE: which of some guests are on this host, or kept here. */

@@ -18,8 +18,9 @@ static void forget_named(struct daemon *d, const struct hv_guest *have)
     struct kept_guest *g;
     unsigned pos = 0;
     while ((g = keeper_next(d->keeper, &pos)))
-        if (g->is.origin == ORIGIN_MIGRATED && !g->busy && !strcmp(g->is.name, have->name) &&
-            !vi_id_equal(&g->is.uuid, &have->uuid) && !host_guest(d, &g->is.uuid))
+        if (g->is.origin == ORIGIN_MIGRATED && !g->busy && !g->settings.locked &&
+            !strcmp(g->is.name, have->name) && !vi_id_equal(&g->is.uuid, &have->uuid) &&
+            !host_guest(d, &g->is.uuid))
             (void)keeper_forget(d->keeper, g);
 }
 

@@ -7,6 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/common/keeper/order.h"
+#include "peer/daemon/envs/locks.h"
 #include "peer/daemon/guests/file_here.h"
 #include "peer/daemon/federation/visitors.h"
 
@@ -98,6 +99,10 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
         put_uint(w, "start_order", g->settings.start.order);
         put_uint(w, "start_delay_s", g->settings.start.delay_s);
     }
+    if (g && g->settings.locked)
+        put_text(w, "lock", "guest");
+    else if (e && envs_is_locked(e))
+        put_text(w, "lock", "environment");
     put_flag(w, "starting", guest_status(d->keeper, uuid).start_pending);
     if (g && g->why[0])
         put_text(w, "why_off", g->why);
@@ -387,6 +392,10 @@ void guests_do_forget(struct daemon *d, struct rpc_call *call)
     if (!guests_find_any(d, call, &m) ||
         (!m.listed && !guests_takes_orders(d, call, &m, JOB_REMOVE)))
         return;
+    if (m.listed && m.kept && m.kept->settings.locked) {
+        rpc_error(call, VI_EREFUSED, LOCKED_REFUSAL, m.name, "guest", m.name);
+        return;
+    }
     if (!m.record || m.record->busy || (m.listed && !guests_is_let_go(d, m.record))) {
         rpc_error(call, VI_ESTATE, "%s isn't off: end it with `xl shutdown` first", m.name);
         return;

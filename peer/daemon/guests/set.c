@@ -243,8 +243,7 @@ static bool read_settings(struct rpc_call *call, struct guest_settings *to)
     return false;
 }
 
-/* A guest that `xl` has made becomes Violin's, as by a migration. */
-static void take_in(struct daemon *d, struct rpc_call *call, const struct meant *m)
+void guests_take_in(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
     const struct hv_guest *g = m->listed;
     if (!g || !host_owns(d, &g->uuid) || g->state != HV_RUNNING || !g->movable) {
@@ -364,7 +363,7 @@ void guests_do_set(struct daemon *d, struct rpc_call *call)
         (m.listed && !guests_may_be_asked(d, call, &m, JOB_SET, "mem-set")))
         return;
     if (!m.kept || !guest_described(&m.kept->is, &desc)) {
-        take_in(d, call, &m);
+        guests_take_in(d, call, &m);
         return;
     }
     if (!guests_may_begin(d, call, &m, JOB_SET))

@@ -20,7 +20,8 @@
 #define TAKES_OFF       1
 #define TAKES_DEMANDS   2 /* and disks above OLDER_SECTORS_MAX */
 #define TAKES_SNAPSHOTS 4
-#define HAS_POOL        8  /* it takes a wish without a demand for that of an older release */
+#define HAS_POOL        8 /* it takes a wish without a demand for that of an older release */
+#define KEEPS_LOCKS     64
 #define KEEPS_SNAPSHOTS 16 /* in a standby copy, too */
 
 static const char too_many_questions[] =
@@ -36,7 +37,7 @@ struct beginning {
     enum handover_off off;
     bool to_older;   /* the destination has a release that doesn't swap with a standby */
     bool small_only; /* the destination takes no offer in parts */
-    bool takes_demands, takes_snapshots, keeps_snapshots, has_pool, silent;
+    bool takes_demands, takes_snapshots, keeps_snapshots, has_pool, keeps_locks, silent;
     bool given_up;   /* it is off the list, and only awaits the answers to its questions */
     uint64_t own_kb; /* 0: as in the list of guests */
     struct hv_description description;
@@ -274,6 +275,22 @@ static int demand_snapshots(const struct beginning *b, struct handover_disk *k, 
     return 0;
 }
 
+static int check_lock(const struct beginning *b, char *why, size_t cap)
+{
+    const struct kept_guest *g = keeper_find(b->d->keeper, &b->guest);
+    const char *host = net_member_name(b->d, &b->peer);
+
+    if (!g || !g->settings.locked || b->keeps_locks)
+        return 0;
+    if (b->silent)
+        return vi_fail(VI_ETIMEDOUT, why, cap, "%s does not answer", host);
+
+    places_refused(b->d, &b->guest, &b->peer, "that host's older Violin would lose its lock");
+    return vi_fail(VI_EUNSUPPORTED, why, cap,
+                   "%s has an older Violin, which would lose the guest's lock: upgrade it first",
+                   host);
+}
+
 static int offer_disks(const struct beginning *b, struct handover_guest *g, char *why, size_t cap)
 {
     int err = handover_disk_offer(b->d, &b->description, g, why, cap);
@@ -281,7 +298,7 @@ static int offer_disks(const struct beginning *b, struct handover_guest *g, char
     for (unsigned i = 0; !err && i < g->n_disks; i++)
         if (!(err = set_demand(b, &g->disks[i], why, cap)))
             err = demand_snapshots(b, &g->disks[i], why, cap);
-    return err;
+    return err ? err : check_lock(b, why, cap);
 }
 
 /* Leaves out what a host can do without that takes no offer in parts. False: the rest is still too
@@ -422,6 +439,7 @@ static void on_takes_parts(void *arg, int err, const uint8_t *body, size_t len)
     b->takes_snapshots = !err && len && body[0] & TAKES_SNAPSHOTS;
     b->keeps_snapshots = !err && len && body[0] & KEEPS_SNAPSHOTS;
     b->has_pool = !err && len && body[0] & HAS_POOL;
+    b->keeps_locks = !err && len && body[0] & KEEPS_LOCKS;
     b->silent = err && !b->small_only;
     err = places_fit_ask(b->d, &b->guest, &b->peer, on_fits, b);
     if (err)
@@ -602,7 +620,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
 
 int handover_offers_answer(const struct daemon *d, uint8_t *out)
 {
-    out[0] = TAKES_OFF | TAKES_DEMANDS | TAKES_SNAPSHOTS | KEEPS_SNAPSHOTS |
+    out[0] = TAKES_OFF | TAKES_DEMANDS | TAKES_SNAPSHOTS | KEEPS_SNAPSHOTS | KEEPS_LOCKS |
              (d->cfg.disk_pool[0] ? HAS_POOL : 0);
     return 1;
 }
@@ -616,6 +634,7 @@ static void on_takes_off(void *arg, int err, const uint8_t *body, size_t len)
     if (!err && len && body[0] & TAKES_OFF) {
         b->takes_demands = body[0] & TAKES_DEMANDS;
         b->takes_snapshots = body[0] & TAKES_SNAPSHOTS;
+        b->keeps_locks = body[0] & KEEPS_LOCKS;
         begin_with_disks(b);
         return;
     }

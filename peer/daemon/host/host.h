@@ -77,6 +77,9 @@ struct host_hooks {
     const char *(*operation)(const struct daemon *d, const char *method, const char *subject);
     /* The name of a guest that is being restored into the environment, or NULL. */
     const char *(*restored_into)(const struct daemon *d, const struct vi_id *env);
+    /* These return 0, or an error with why if a lock forbids its deletion. */
+    int (*check_guest_lock)(struct daemon *d, const struct vi_id *guest, char *why, size_t cap);
+    int (*check_env_locks)(struct daemon *d, const struct vi_id *env, char *why, size_t cap);
     const struct hv_description *(*next_restored)(const struct daemon *d, unsigned *pos);
     vi_time (*rest_of)(const struct daemon *d, const struct vi_id *guest); /* of its downtime */
     bool (*carries_backups)(const struct daemon *d);

@@ -135,6 +135,17 @@ static bool may_run_elsewhere(const struct daemon *d, const struct vi_id *guest)
     return host_guest_protected(d, guest) && guest_status(d->keeper, guest).view.fenced;
 }
 
+/* A release counts, because the lock would end with it. */
+static bool lock_applies_to(const struct daemon *d, const struct guest_job *job)
+{
+    const unsigned kinds = JOB_BIT(JOB_REMOVE) | JOB_BIT(JOB_RELEASE) | JOB_BIT(JOB_ROLLBACK);
+    if (job->kind != JOB_DISK_REMOVE)
+        return JOB_BIT(job->kind) & kinds;
+
+    const struct disk_info *copy = host_disk(d, &job->disks[0]);
+    return copy && copy->record.kind == DISK_TRUE;
+}
+
 int host_job_admit(struct daemon *d, struct job_request r, char *why, size_t cap)
 {
     /* A method for a guest waits for the journal by RPC_GUESTS, but one for a disk doesn't. */
@@ -142,6 +153,9 @@ int host_job_admit(struct daemon *d, struct job_request r, char *why, size_t cap
         return vi_fail(VI_EAGAIN, why, cap,
                        "this host doesn't know yet which migrations aren't over: try again in a "
                        "moment, or see what `violin status` says");
+
+    if (lock_applies_to(d, &r.job) && d->host->hooks->check_guest_lock(d, &r.job.guest, why, cap))
+        return VI_EREFUSED;
 
     if (r.job.kind == JOB_REMOVE && may_run_elsewhere(d, &r.job.guest))
         return vi_fail(VI_EAGAIN, why, cap,
@@ -180,7 +194,7 @@ int host_job_admit_env_removal(struct daemon *d, const struct vi_id *env, char *
     const struct host_hooks *hooks = d->host->hooks;
     const char *guest = hooks->restored_into(d, env);
     if (!guest)
-        return 0;
+        return hooks->check_env_locks(d, env, why, cap);
 
     snprintf(why, cap, "%s %s on %s", guest, job_phrase(JOB_RESTORE), d->me.name);
     advise(JOB_RESTORE, hooks->operation(d, job_name(JOB_RESTORE), guest), why, cap);

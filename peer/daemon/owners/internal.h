@@ -38,6 +38,7 @@ struct owner_request {
     bool abroad, off;
     char snapshot[SNAP_NAME]; /* as the operator sees it */
     bool *snapshotting;       /* its place in that array, or NULL */
+    void (*if_unlocked)(struct owner_request *q);
 };
 
 struct owner_console {
@@ -106,6 +107,9 @@ rpc_method owner_do_snapshots, owner_do_snapshot;
 /* Asks for everybody's snapshots of the guest that was found. `done` gets q. */
 void owner_list_snapshots(struct owner_request *q, rpc_done *done);
 bool owner_has_all_snapshots(const char *owner, const void *list, size_t len);
+
+/* locks.c: answers with an error if the guest that was found is locked. */
+void owner_check_lock(struct owner_request *q, void (*then)(struct owner_request *q));
 
 /* rebuild.c */
 rpc_method owner_do_remove;

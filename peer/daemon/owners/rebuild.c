@@ -50,7 +50,7 @@ static void on_snapshots(void *arg, int err, const void *bytes, size_t len)
         remove_node(q);
 }
 
-static void on_found(struct owner_request *q)
+static void on_unlocked(struct owner_request *q)
 {
     if (!can_be_made_again(q, envs_by_id(q->d, &q->is.env)))
         return;
@@ -59,6 +59,11 @@ static void on_found(struct owner_request *q)
         remove_node(q);
     else
         owner_list_snapshots(q, on_snapshots);
+}
+
+static void on_found(struct owner_request *q)
+{
+    owner_check_lock(q, on_unlocked);
 }
 
 void owner_do_remove(struct daemon *d, struct rpc_call *call)

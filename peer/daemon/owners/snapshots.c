@@ -182,9 +182,14 @@ static void change(struct owner_request *q)
     owner_list_snapshots(q, on_counted);
 }
 
+static void roll_back(struct owner_request *q)
+{
+    owner_check_lock(q, change);
+}
+
 void owner_do_snapshot(struct daemon *d, struct rpc_call *call)
 {
     struct owner_request *q = read_request(d, call, true);
     if (q)
-        owner_find_guest(q, change);
+        owner_find_guest(q, strcmp(q->entry->name, "guest.rollback") ? change : roll_back);
 }

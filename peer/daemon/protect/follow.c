@@ -63,6 +63,8 @@ static bool describe(const struct protected_guest *pg, const struct found_guest 
     guest_drop_option(desc->options, HV_OPTION_ENVIRONMENTS);
     guest_drop_option(desc->options, &HV_OPTION_OWN_KB[1]);
     protect_note_wait(pg->d, g->kept, desc);
+    if (g->kept->settings.locked)
+        (void)hv_options_add(desc->options, RECIPE_LOCK "1\n");
 
     desc->kept = g->kept->is.origin == ORIGIN_MADE;
     r->kb = desc->target_kb + (g->listed && !g->listed->unread ? g->listed->extra_kb : extra_kb);

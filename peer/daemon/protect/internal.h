@@ -38,6 +38,9 @@ struct protected_guest {
     uint64_t amends;             /* see survive_facts */
     struct vi_id former_standby; /* it has the unchanged disks of a protection that begins anew */
 
+    /* release.c */
+    vi_time released_until; /* its protection doesn't begin again before */
+
     /* fitness.c */
     struct vi_id copy;
     bool checked, prepared; /* for that copy */

@@ -10,6 +10,10 @@
 #define RECIPE_PAGE     900 /* bytes of an answer; a shorter one is the last */
 #define RECIPE_QUESTION 32
 
+/* Among the options of a locked guest. A standby of an earlier release would lose the lock, and its
+ * hypervisor refuses this line. */
+#define RECIPE_LOCK "lock="
+
 struct recipe {
     struct hv_description description; /* with the memory that the guest boots with */
     uint64_t kb;                       /* that it takes of a host */

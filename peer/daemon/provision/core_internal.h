@@ -57,7 +57,7 @@ struct provision_question {
     bool head;       /* LIST: it is for a census, so guests count that have no record */
     /* MAKE: the job is committed, so no lease is needed. LIST: the asker can read traits. */
     bool committed;
-    /* LIST: WANT_REMOVE if the environment is to be removed, and the asker heeds GUEST_WAIT.
+    /* LIST: WANT_REMOVE if these guests are to be removed, and the asker heeds GUEST_WAIT.
      * WANT_RUN if it is to start, and the asker can read `start`. */
     enum guest_want want;
     size_t len; /* of the description, which belongs to the caller */

@@ -197,9 +197,9 @@ static void take_sought(struct provision_job *j, const struct provision_job_host
     t->again = now;
 }
 
-static bool prepares_env_removal(const struct provision_job *j)
+static bool prepares_removal(const struct provision_job *j)
 {
-    return j->kind == PROVISION_REMOVE && !j->least && !j->seeks;
+    return j->kind == PROVISION_REMOVE && !j->seeks;
 }
 
 void provision_order_listed(struct provision *m, vi_time now, struct provision_job *j,
@@ -212,7 +212,7 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
         h->listed = h->other && !h->after;
         return;
     }
-    if (a->state == GUEST_WAIT && prepares_env_removal(j)) {
+    if (a->state == GUEST_WAIT && prepares_removal(j)) {
         provision_job_over(m, j, VI_ESTATE, a->why);
         return;
     }
@@ -229,7 +229,7 @@ static enum guest_want purpose_of_list(const struct provision_job *j)
 {
     if (j->kind == PROVISION_START)
         return WANT_RUN;
-    return prepares_env_removal(j) ? WANT_REMOVE : WANT_NOTHING;
+    return prepares_removal(j) ? WANT_REMOVE : WANT_NOTHING;
 }
 
 static void look(struct provision *m, vi_time now, struct provision_job *j,

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#include "peer/base/fail.h"
+
 enum provision_state provision_making_state(const struct provision_guest *g)
 {
     switch (g->phase) {
@@ -154,6 +156,22 @@ static void list_for_census(const struct provision *m, const struct provision_qu
             a->listed[a->n++] = all[n];
 }
 
+/* No guest is removed unless all of them may be. A resize lists from a number above 0. */
+static bool refuses_removal(const struct provision *m, const struct provision_question *q,
+                            char *why, size_t cap)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    struct written g;
+
+    for (unsigned pos = 0; next_written(m, &pos, &g);) {
+        bool is_meant = vi_id_equal(&g.is->env, &q->env) && g.is->number >= q->number;
+
+        if (is_meant && g.kept && g.kept->settings.locked)
+            return vi_fail(VI_EREFUSED, why, cap, LOCKED_REFUSAL, g.is->name, "guest", g.is->name);
+    }
+    return !q->number && h->admit_removal && h->admit_removal(h->arg, &q->env, why, cap);
+}
+
 void provision_list(const struct provision *m, const struct provision_question *q,
                     struct provision_answer *a)
 {
@@ -165,8 +183,7 @@ void provision_list(const struct provision *m, const struct provision_question *
     }
 
     const struct provision_hooks *h = &m->cfg.hooks;
-    bool is_for_removal = q->want == WANT_REMOVE && h->admit_removal;
-    if (is_for_removal && h->admit_removal(h->arg, &q->env, a->why, sizeof a->why)) {
+    if (q->want == WANT_REMOVE && refuses_removal(m, q, a->why, sizeof a->why)) {
         a->state = GUEST_WAIT;
         return;
     }

@@ -8,6 +8,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/daemon/envs/locks.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/core/audit.h"
 #include "peer/daemon/federation/abroad.h"
@@ -197,7 +198,9 @@ static int admit_want(void *arg, const struct vi_id *guest, enum guest_want want
     struct guest_status s = guest_status(d->keeper, guest);
 
     /* The keeper leaves a guest alone while it migrates, and the command follows it afterwards. */
-    return guest_is_in_transit(&s) ? 0 : err;
+    if (!guest_is_in_transit(&s))
+        return err;
+    return want == WANT_REMOVE ? envs_check_guest_lock(d, guest, why, cap) : 0;
 }
 
 static int admit_removal(void *arg, const struct vi_id *env, char *why, size_t cap)

@@ -23,6 +23,7 @@ static const struct cli_field env_show_fields[] = {
     {"strict", "strict", CLI_YESNO},
     {"mtu", "MTU", CLI_COUNT},
     {"min_mib", "min-memory", CLI_MIB},
+    {"locked", "locked", CLI_TEXT},
     {"max_pause_s", "max-pause in s", CLI_TEXT},
     {"packing", "packing", CLI_YESNO},
     {"sharing", "sharing", CLI_YESNO},
