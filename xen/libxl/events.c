@@ -103,6 +103,8 @@ static void drop_gone(struct backend *lx)
         lx->doms[i] = lx->doms[--lx->n_doms];
         if (gone.state == HV_SHUTDOWN && gone.reason == HV_POWEROFF)
             backend_own_forget(lx, &gone.uuid);
+        if (gone.saved)
+            backend_memory_saved(lx, &gone);
         backend_taps_sweep(lx);
         tell(lx, HV_EV_GONE, &gone);
     }
@@ -121,6 +123,8 @@ static void act_where_due(struct backend *lx)
             backend_let_go(lx, dom);
         if (dom->offer.sending && dom->state == HV_RUNNING && !backend_busy(lx, dom->domid, NULL))
             backend_offer_sending(lx, dom->domid, false);
+        if (dom->state == HV_RUNNING || dom->state == HV_SUSPENDED)
+            dom->saved = dom->state == HV_SUSPENDED && !backend_busy(lx, dom->domid, NULL);
         if (dom->state == HV_SUSPENDED && !dom->acted && lx->disks) {
             dom->acted = true;
             if (!backend_busy(lx, dom->domid, NULL))

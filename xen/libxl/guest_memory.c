@@ -69,7 +69,7 @@ bool guest_memory_started_small(const struct guest_memory *m, uint64_t kb)
     return kb <= m->target_kb && m->target_kb - kb <= BALLOON_NEAR && kb < m->boot_kb;
 }
 
-uint64_t guest_start_wants(const struct guest_start *g)
+uint64_t guest_start_wants(const struct start_memory *g)
 {
     if (g->died_young)
         return g->max_kb;
@@ -80,7 +80,8 @@ uint64_t guest_start_wants(const struct guest_start *g)
     return g->boot_kb > g->last_kb ? g->boot_kb : g->last_kb;
 }
 
-uint64_t guest_start_with(const struct guest_start *g, uint64_t free_kb, bool patient, bool refused)
+uint64_t guest_start_with(const struct start_memory *g, uint64_t free_kb, bool patient,
+                          bool refused)
 {
     uint64_t want = guest_start_wants(g);
 

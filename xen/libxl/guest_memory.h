@@ -36,7 +36,7 @@ int guest_pair_parse(const char *text, uint64_t *a, uint64_t *b);
 bool guest_memory_started_small(const struct guest_memory *m, uint64_t kb);
 
 /* What is known of a guest that is to be started again. */
-struct guest_start {
+struct start_memory {
     uint64_t boot_kb; /* memory that it was configured with; 0: not known */
     uint64_t max_kb;
     uint64_t last_kb; /* its target when it ended */
@@ -45,7 +45,7 @@ struct guest_start {
 };
 
 /* Memory that the guest should start with, if the host has room. */
-uint64_t guest_start_wants(const struct guest_start *g);
+uint64_t guest_start_wants(const struct start_memory *g);
 /* Memory that the guest starts with if the host has free_kb.
  *
  * With `patient` the result is 0, which means to wait, if that is less than the guest should have:
@@ -53,7 +53,7 @@ uint64_t guest_start_wants(const struct guest_start *g);
  * result is never less than the guest had last, even if the host seems to have a little too little,
  * because the hypervisor can often make the guest nevertheless. `refused`: the hypervisor couldn't
  * make the guest with more. */
-uint64_t guest_start_with(const struct guest_start *g, uint64_t free_kb, bool patient,
+uint64_t guest_start_with(const struct start_memory *g, uint64_t free_kb, bool patient,
                           bool refused);
 
 /* A balloon is at rest if the guest's memory has equalled its target, without a change, for

@@ -87,6 +87,7 @@ struct backend_dom {
     enum backend_mark mark;
     bool acted; /* what this shutdown or suspension calls for has begun */
     bool seen;
+    bool saved;    /* `xl` has suspended it, and it hasn't run since */
     bool restored; /* from a stream, and not unpaused yet */
     /* its memory target was changed for a migration, and must be set back if the guest goes on
      * here */
@@ -208,7 +209,7 @@ struct backend_op {
     backend_step *unpaused; /* follows backend_unpause_then(), backend_reconnected_then() */
     bool dumps;             /* its memory is written to a file first */
     bool resets;            /* a soft reset is tried first */
-    struct guest_start start;
+    struct start_memory start;
     uint64_t own_kb; /* of the domain that has ended */
 };
 
@@ -655,6 +656,8 @@ uint64_t backend_memory_awaited(const struct backend *lx, const struct backend_o
                                 bool least);
 void backend_memory_keep(struct backend *lx, const struct vi_id *uuid, uint32_t domid,
                          uint64_t boot_kb);
+/* Its domain is gone after `xl save`, so the next one may go on where this one was. */
+void backend_memory_saved(struct backend *lx, const struct backend_dom *gone);
 void backend_memory_forget(struct backend *lx, const struct vi_id *uuid);
 /* appeared: called for a new domain. looked: called with a guest's present target, which others may
  * have set. sweep: called now and then to forget guests that are gone for good. */
@@ -678,7 +681,7 @@ bool backend_is_held(struct backend *lx, uint32_t domid);
 /* Collects what is known about a guest that has ended and will be started again with this
  * configuration. */
 void backend_start_facts(struct backend *lx, const struct backend_dom *dom,
-                         const libxl_domain_config *c, struct guest_start *out);
+                         const libxl_domain_config *c, struct start_memory *out);
 /* Call it when op->domid has been made from op->config, and before it runs. */
 void backend_memory_started(struct backend *lx, const struct backend_op *op, uint64_t boot_kb);
 

@@ -34,6 +34,7 @@
 #define SWEEP  (10 * VI_MIN)
 #define YOUNG  (15 * VI_MIN) /* Linux gives its balloon 3 minutes at boot, and then panics */
 #define MEMORY "/violin/memory"
+#define SAVED  0 /* in a note, instead of the id of a domain */
 #define GONE   " gone"
 
 uint64_t backend_free_kb(struct backend *lx)
@@ -127,6 +128,18 @@ void backend_memory_forget(struct backend *lx, const struct vi_id *uuid)
 {
     char id[VI_UUID_TEXT];
     (void)backend_xs_write(lx, NULL, MEMORY "/%s", vi_uuid_format(uuid, id));
+}
+
+void backend_memory_saved(struct backend *lx, const struct backend_dom *gone)
+{
+    char id[VI_UUID_TEXT], text[GUEST_MEMORY_TEXT];
+    struct guest_memory m;
+    if (!backend_memory_kept(lx, &gone->uuid, &m) || m.domid != gone->domid)
+        return;
+
+    m.domid = SAVED;
+    guest_memory_format(&m, text);
+    (void)backend_xs_write(lx, text, MEMORY "/%s", vi_uuid_format(&gone->uuid, id));
 }
 
 void backend_memory_keep(struct backend *lx, const struct vi_id *uuid, uint32_t domid,
@@ -483,13 +496,13 @@ static bool died_young(struct backend *lx, const struct backend_dom *dom)
 }
 
 void backend_start_facts(struct backend *lx, const struct backend_dom *dom,
-                         const libxl_domain_config *c, struct guest_start *out)
+                         const libxl_domain_config *c, struct start_memory *out)
 {
-    *out = (struct guest_start){.boot_kb = backend_memory_boot(lx, dom),
-                                .max_kb = c->b_info.max_memkb,
-                                .last_kb = c->b_info.target_memkb,
-                                .reports = has_reported(lx, dom->domid),
-                                .died_young = died_young(lx, dom)};
+    *out = (struct start_memory){.boot_kb = backend_memory_boot(lx, dom),
+                                 .max_kb = c->b_info.max_memkb,
+                                 .last_kb = c->b_info.target_memkb,
+                                 .reports = has_reported(lx, dom->domid),
+                                 .died_young = died_young(lx, dom)};
 }
 
 void backend_memory_started(struct backend *lx, const struct backend_op *op, uint64_t boot_kb)
@@ -520,6 +533,11 @@ void backend_memory_appeared(struct backend *lx, struct backend_dom *dom)
     if (dom->mark != BACKEND_UNMARKED || !backend_memory_kept(lx, &dom->uuid, &m) ||
         m.domid == dom->domid)
         return;
+    if (m.domid == SAVED && guest_memory_started_small(&m, kb)) { /* it doesn't boot */
+        backend_memory_keep(lx, &dom->uuid, dom->domid, m.boot_kb);
+        return;
+    }
+
     boot = m.boot_kb > video ? m.boot_kb - video : 0;
     if (!guest_memory_started_small(&m, kb) || boot <= kb) {
         /* What the policy has added is no new configuration. */

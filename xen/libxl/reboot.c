@@ -461,10 +461,10 @@ static void go_on(struct backend *lx, const char *path, const struct vi_id *uuid
         (void)backend_memory_kept(lx, uuid,
                                   /* without a note, the previous release may have reduced it */
                                   &m);
-        op->start = (struct guest_start){.boot_kb = m.boot_kb,
-                                         .max_kb = op->config.b_info.max_memkb,
-                                         .last_kb = m.target_kb < kb ? m.target_kb : kb,
-                                         .reports = true};
+        op->start = (struct start_memory){.boot_kb = m.boot_kb,
+                                          .max_kb = op->config.b_info.max_memkb,
+                                          .last_kb = m.target_kb < kb ? m.target_kb : kb,
+                                          .reports = true};
     } else {
         json = NULL;
     }

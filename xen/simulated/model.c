@@ -744,7 +744,7 @@ int sim_model_restart(struct sim_model *m, struct sim_guest *g, uint32_t *domid)
     if (g->state != HV_SHUTDOWN)
         return VI_ESTATE;
     struct sim_guest_config cfg = g->cfg;
-    struct guest_start memory = {
+    struct start_memory memory = {
         .boot_kb = cfg.memory_kb, .max_kb = cfg.max_kb, .last_kb = g->target_kb};
     uint64_t own_kb = g->own_kb > cfg.memory_kb ? g->own_kb : 0;
     cfg.weight = own_weight(g);

@@ -101,12 +101,12 @@ static void started_by_others(void **unused)
 /* A guest that was shrunk to 96 of 512 MiB starts with the 256 that it was configured with. */
 static void starts_as_configured(void **unused)
 {
-    struct guest_start g = {.boot_kb = 256 * MIB, .max_kb = 512 * MIB, .last_kb = 96 * MIB};
+    struct start_memory g = {.boot_kb = 256 * MIB, .max_kb = 512 * MIB, .last_kb = 96 * MIB};
     (void)unused;
     assert_int_equal(guest_start_with(&g, 1024 * MIB, true, false), 256 * MIB);
     g.last_kb = 400 * MIB; /* it had grown: it keeps that */
     assert_int_equal(guest_start_with(&g, 1024 * MIB, true, false), 400 * MIB);
-    g = (struct guest_start){
+    g = (struct start_memory){
         .boot_kb = 256 * MIB, .max_kb = 512 * MIB, .last_kb = 256 * MIB, .died_young = true};
     assert_int_equal(guest_start_with(&g, 1024 * MIB, true, false), 512 * MIB);
 }
@@ -115,7 +115,7 @@ static void starts_as_configured(void **unused)
  * took anything from it. */
 static void configured_size_not_known(void **unused)
 {
-    struct guest_start g = {.max_kb = 512 * MIB, .last_kb = 96 * MIB, .reports = true};
+    struct start_memory g = {.max_kb = 512 * MIB, .last_kb = 96 * MIB, .reports = true};
     (void)unused;
     assert_int_equal(guest_start_with(&g, 1024 * MIB, true, false), 512 * MIB);
     g.reports = false;
@@ -127,7 +127,7 @@ static void configured_size_not_known(void **unused)
  * it with more: it never waits for ever. */
 static void where_memory_is_short(void **unused)
 {
-    struct guest_start g = {.boot_kb = 256 * MIB, .max_kb = 512 * MIB, .last_kb = 96 * MIB};
+    struct start_memory g = {.boot_kb = 256 * MIB, .max_kb = 512 * MIB, .last_kb = 96 * MIB};
     (void)unused;
     for (unsigned young = 0; young < 2; young++) {
         g.died_young = young;
