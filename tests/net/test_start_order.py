@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Autostart, start order and delays, at `env start`, at a host's boot and in a failover."""
+"""Autostart, start order and delays, at `env start`, at a host's boot and in a failover; and the end of a drain."""
 from pathlib import Path
 
 from harness import main, test
@@ -64,6 +64,28 @@ def boot():
 
 
 @test
+def bring_back():
+    """only the drain's guests return, running or not, after a reboot and from wherever they have gone since"""
+    h1.order("migrate", FIRST, "host1")
+    h1.order("guest", "stop", MANUAL)
+    h1.order("drain", "host2", "--wait")
+    power_cut(h2)
+    h2.start()
+    lab.wait_members(3)
+    h1.order("migrate", LAST, "host3" if LAST in running_on(h1) else "host1")
+
+    sent = h1.json("undrain", "host2", "--bring-back")["sent"]
+    assert {g["name"]: g["outcome"] for g in sent} == dict.fromkeys([SECOND, LAST, MANUAL], "back")
+    assert running_on(h2) == {SECOND, LAST}
+
+    h1.order("migrate", LAST, "host1")
+    assert h1.json("undrain", "host2", "--bring-back")["sent"] == []
+    for name in FIRST, LAST:
+        h1.order("migrate", name, "host2")
+    h2.order("guest", "start", MANUAL)
+
+
+@test
 def failover():
     """a delay holds at all standbys, `guest start` needn't wait for it, and a guest without autostart stays off"""
     h1.order("guest", "set", FIRST, "--start-delay", "10m")
@@ -72,14 +94,14 @@ def failover():
         h1.order("guest", "set", name, "--vcpus", "1")
     power_cut(h2)
 
-    def taker(name):
-        return [h for h in (h1, h3) if f"{name} stays off" in h.violin("events").stdout]
-    (host,) = wait_for("it is taken over", lambda: taker(MANUAL), 120)
+    def taker():
+        return [h for h in (h1, h3) if f"{MANUAL} stays off" in h.violin("events").stdout]
+    (host,) = wait_for("it is taken over", taker, 120)
     wait_for("the first one runs", running)
     stays("the others wait", lambda: running() == {FIRST}, 4)
 
     host.order("guest", "start", MANUAL)
-    h1.order("guest", "start", LAST)
+    assert any(h.order("guest", "start", LAST, check=False).returncode == 0 for h in (h1, h3))
     assert running() == {FIRST, MANUAL, LAST}
 
 

@@ -11,6 +11,7 @@ import time
 import disk_actions
 import env_actions
 import guest_actions
+import lock_actions  # noqa: F401; it registers its actions
 import refusals
 from jobs import TABLE
 from lab import call

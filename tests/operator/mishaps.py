@@ -137,16 +137,26 @@ class Policy(Mishap):
 
 class Drain(Policy):
     kind, commands = "drain", ("drain", "undrain")
+    brings_back = False
 
     def play(self):
         self.order(f"drain {self.host.name} --within-domain")
         self.world.ending.wait(self.dice.uniform(3, 10))
         self.order(f"undrain {self.host.name}")
+        self.brings_back = self.host in self.world.home and self.dice.random() < 0.5
+        if self.brings_back:  # The lanes' commands may rightly keep any guest from returning.
+            command = Command(self.host, "undrain --bring-back --timeout 60").end()
+            self.world.log("hosts", command)
+            self.world.count("undrain --bring-back", command.ok)
+            assert not command.hung and command.status in (0, 1, 3), str(command)
 
     def consequences(self, state):
         for name, guest in state.guests.items():
             if guest.host == self.host.name:
                 state.move(name, tuple(host.name for host in self.domain))
+            elif self.brings_back and not guest.abroad:
+                was = guest.host if isinstance(guest.host, tuple) else (guest.host,)
+                state.move(name, tuple(sorted({*was, self.host.name})))
 
 
 class Overload(Policy):

@@ -395,7 +395,8 @@ static int run_command(const struct cli_context *x, struct args *a)
     client.disk = client.finds && !strcmp(client.finds, "disk") ? client.name : NULL;
     if (!x->socket) {
         find_socket(x, &c, &client);
-        host = (struct cli_host){.state_dir = c.state_dir, .run_dir = c.run_dir, .config = &c};
+        host = (struct cli_host){
+            .state_dir = c.state_dir, .run_dir = c.run_dir, .config = &c, .context = x};
         client.host = &host;
     }
     err = a->command->ask ? a->command->ask(&client, a) : call_once(&client, a);

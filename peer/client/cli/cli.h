@@ -22,12 +22,17 @@ int cli_fail_with(int code, const char *text);
 /* Repeats the latest error, if there was one, as a line of JSON on standard error. */
 void cli_error_as_json(void);
 
+struct standalone_host;
+struct standalone_file;
+
 /* What was said before the command. */
 struct cli_context {
     const char *config_file;
     const char *socket; /* NULL: the configured one */
     const char *host;   /* the member that shall carry it out; NULL: this one */
     int (*run_peer)(const char *config_file); /* `violin peer`; main.c knows its processes */
+    /* Reads the daemon's records while none runs: see peer/common/keeper/standalone.h. */
+    struct standalone_file *(*stored_files)(const struct standalone_host *h, unsigned *n);
 };
 
 /* Gives an option its value. If it had another one, a warning says that the last counts. */

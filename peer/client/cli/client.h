@@ -14,6 +14,7 @@
 struct cli_host {
     const char *state_dir, *run_dir;
     const struct config *config;
+    const struct cli_context *context;
 };
 
 struct cli_client {

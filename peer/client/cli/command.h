@@ -32,7 +32,7 @@ struct args {
     const char *file, *address;
     bool print;
     const char *autostart, *start_order, *start_delay;
-    bool bring_back;
+    bool bring_back, standalone;
     const char *cdrom, *cloud, *firmware, *gateway, *min_memory, *user_data;
     struct {
         const char *key, *text; /* image, copy or disk, in the order in which they were given */

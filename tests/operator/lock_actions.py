@@ -1,0 +1,67 @@
+"""Locks. Each action locks, tries to delete, and unlocks again, so the model must find everything as it was."""
+import contextlib
+
+from action import Action
+from command import Command
+from lab import call, wait_for
+from model import require
+from world import UNREACHABLE
+
+
+class Ended(Command):
+    """It is over when the lane begins to wait for it."""
+
+    def __init__(self, host, words):
+        super().__init__(host, words)
+        super().end()
+
+    def end(self):
+        return self
+
+
+class Locking(Action):
+    weight = 1
+
+    def choose(self, state):
+        self.alone()
+        require(not any(guest.abroad for guest in state.guests.values()))
+        guest, name = self.take_guest(state), self.guest
+        require(guest.kept is True)
+
+        self.attempts = [f"guest remove {name} --yes --disks", f"env remove {self.env} --force",
+                         *(f"guest rollback {name} {snapshot} --yes --force" for snapshot in state.snapshots_of(name))]
+        return f"{self.kind} {self.env if self.kind == 'env lock' else name}"
+
+    def await_all_hosts(self, locked):
+        """A guest's lock holds when its command ends."""
+
+    def begin(self, host):
+        world, command = self.lane.world, Ended(host, self.words)
+        if command.ok:
+            self.await_all_hosts(True)
+            if not self.lane.mishaps():
+                world.log(self.env, attempt := Ended(host, self.pick(self.attempts)))
+                if attempt.ok:
+                    world.fail(self.env, f"a lock hasn't held: {attempt}")
+
+        def is_unlocked():
+            undo = Ended(host, self.words.replace(" lock ", " unlock "))
+            is_lost = "no guest `" in undo.said
+            return not world.outage() and (undo.ok and "hasn't confirmed" not in undo.said or is_lost)
+        wait_for("it is unlocked", is_unlocked, 600)
+        self.await_all_hosts(False)
+        return command
+
+
+class LockGuest(Locking):
+    kind, job = "guest lock", "guest.lock"
+
+
+class LockEnv(Locking):
+    kind = "env lock"
+
+    def await_all_hosts(self, locked):
+        def knows(host):
+            with contextlib.suppress(*UNREACHABLE):
+                return call(host.socket, "env.show", {"name": self.env}).get("locked", False) == locked
+        wait_for("all hosts know of the lock", lambda: all(map(knows, self.lane.world.home)), 600)
