@@ -65,7 +65,10 @@ struct disk_place disk_store_outside(const struct disk_store *s, const struct di
 {
     struct disk_place at = {""};
 
-    if (r->below[0] || !pool_read_link(s, file_of(&r->id, BYTES).name, at.path))
+    /* Each list of disks asks this many times for each copy, and a simulated pool has no links. */
+    bool may_be_link = !r->below[0] && s->pooled != &storage_simulated;
+
+    if (!may_be_link || !pool_read_link(s, file_of(&r->id, BYTES).name, at.path))
         memcpy(at.path, r->below, sizeof at.path);
     return at;
 }
