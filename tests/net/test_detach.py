@@ -195,6 +195,7 @@ def off_and_protected():
     fill(h1, "shop-1-xvdb")
     standby = standby_of("shop")
     cut_power(h1)
+    assert "It may be on host1" in refusal(standby, "disk detach shop-1-xvda")
     start_on(standby, "shop-1")
     assert disks_in(standby, "shop-1") == 1
     assert "isn't protected until" in said and "but" not in said, said
