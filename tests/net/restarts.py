@@ -38,6 +38,8 @@ HELD = {  # these wait for the agent of host2
     "halt": Row("guest stop @-1", lambda s: "halt-1" not in running_on(s.h2)),
     "reboot": Row("guest reboot @-1",
                   lambda s: guests_of(s.h2)["reboot-1"]["domid"] != s.at_first["reboot-1"]["domid"]),
+    "set": Row("guest set @-1 --memory 96",
+               lambda s: call(s.h2.socket, "guest.show", {"guest": "set-1"})["boot_mib"] == 96),
     # Without --json it first asks the frozen agent how long guests will wait, and so begins no operation.
     "snapshot": Row("env snapshot @ --json", lambda s: s.snapshots("snapshot") == 1),
     "prune": Row("env snapshot @ --remove one", lambda s: not s.snapshots("prune"), [SNAPSHOT]),

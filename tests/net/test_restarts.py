@@ -25,7 +25,7 @@ def the_commands_host_restarts():
 
 @test
 def the_guests_host_crashes():
-    with site(["start", "grow", "detach"]) as s:
+    with site(["start", "grow", "detach", "set"]) as s:
         play(s, 2, crashes=True)
 
 

@@ -53,7 +53,8 @@ static int call_quietly(struct cli_client *c, const char *method, const struct c
 /* A peer without `operation.id` knows these only as plain calls. */
 static bool is_newer_kind(const char *method)
 {
-    return !strcmp(method, "disk.attach") || !strcmp(method, "disk.detach");
+    return !strcmp(method, "disk.attach") || !strcmp(method, "disk.detach") ||
+           !strcmp(method, "guest.set") || !strcmp(method, "guest.eject");
 }
 
 /* With an id that is known beforehand, the call can be repeated after a restart of the peer. */

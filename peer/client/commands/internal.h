@@ -48,7 +48,7 @@ int cli_migrate(struct cli_client *c, struct args *a);
 /* guest/change.c */
 extern const struct cli_option cli_guest_set_options[], cli_guest_remove_options[];
 int cli_guest_set(struct cli_client *c, struct args *a);
-void cli_print_ejected(const msgpack_object *r);
+int cli_guest_eject(struct cli_client *c, struct args *a);
 int cli_guest_remove(struct cli_client *c, struct args *a);
 
 /* guest/verdict_answer.c */

@@ -27,6 +27,8 @@ static const struct operation_kind kinds[] = {
     {"guest.reboot", "guest", .accepted = op_reboot, .recover = op_recover_reboot,
      .prepare = op_note_domain},
     {"guest.remove", "guest", .accepted = op_remove, .recover = op_recover_removal},
+    {"guest.set", "guest", .accepted = done_at_once, .recover = op_repeat},
+    {"guest.eject", "guest", .accepted = done_at_once, .recover = op_repeat},
     {"env.make", "name", .accepted = op_job, .recover = op_recover_making},
     {"env.start", "name", .accepted = op_job, .recover = op_repeat, .fleeting = true,
      .prepare = op_take_over},

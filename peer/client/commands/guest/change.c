@@ -103,7 +103,7 @@ int cli_guest_set(struct cli_client *c, struct args *a)
                    P_FLAG("force", a->force), P_TEXT("autostart", a->autostart),
                    P_NUMBER_IF(a->start_order, "start_order", order),
                    P_NUMBER_IF(a->start_delay, "start_delay_s", delay_s));
-    if ((err = cli_call(c, "guest.set", p, &r)))
+    if ((err = cli_begin(c, "guest.set", p, &r)))
         return err;
 
     cli_print_doubts(&r);
@@ -144,11 +144,20 @@ const struct cli_option cli_guest_set_options[] = {
 
 /* ---- eject ---- */
 
-void cli_print_ejected(const msgpack_object *r)
+int cli_guest_eject(struct cli_client *c, struct args *a)
 {
-    cli_print_doubts(r);
-    printf("%s: %s\n", cli_text(r, "name"),
-           cli_is_true(r, "ejected") ? "its disc is ejected" : "it has no disc");
+    msgpack_object r;
+    int err = cli_begin(c, "guest.eject", CLI_PARAM("guest", a->arg[0]), &r);
+    if (err)
+        return err;
+
+    cli_print_doubts(&r);
+    if (a->json)
+        cli_json(&r, true);
+    else
+        printf("%s: %s\n", cli_text(&r, "name"),
+               cli_is_true(&r, "ejected") ? "its disc is ejected" : "it has no disc");
+    return CLI_OK;
 }
 
 /* ---- remove ---- */
