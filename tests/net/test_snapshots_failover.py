@@ -54,6 +54,18 @@ def a_failover_keeps_snapshots():
     assert snapshots_on(standby) == snapshots_on(owner) and len(set(snapshots_on(owner))) == 3
 
 
+@test
+def they_migrate_while_it_is_off():
+    former, owner = sorted(lab.hosts[:2], key=lambda h: bool(h.proc))
+    former.start()
+    owner.order("env", "protect", "db", "--disks", "--wait")
+    owner.order("guest", "stop", "db-1")
+    before = snapshots_on(owner)
+
+    owner.order("migrate", "db-1", former.name)
+    assert len(former.json("guest", "snapshots", "db-1")["snapshots"]) == 3 and snapshots_on(former) == before
+
+
 if __name__ == "__main__":
     with lab:
         main()

@@ -258,12 +258,13 @@ static int demand_snapshots(const struct beginning *b, struct handover_disk *k, 
         return vi_fail(VI_ETIMEDOUT, why, cap, "%s does not answer", host);
 
     bool is_protected = host_guest_protected(b->d, &b->guest) || here->hold != DISK_FREE;
-    if (is_protected ? !b->keeps_snapshots : !b->takes_snapshots) {
+    bool may_ride = is_protected && !b->off; /* the disks of a guest that is off are copied */
+    if (may_ride ? !b->keeps_snapshots : !b->takes_snapshots) {
         places_refused(b->d, &b->guest, &b->peer, "that host's Violin is too old for snapshots");
         return vi_fail(VI_EUNSUPPORTED, why, cap, "%s has an older Violin, so " HOST_HAS_SNAPSHOTS,
                        host);
     }
-    if (is_protected && !b->has_pool) {
+    if (may_ride && !b->has_pool) {
         places_refused(b->d, &b->guest, &b->peer, "that host has no pool for its snapshots");
         return vi_fail(VI_EUNSUPPORTED, why, cap, "%s has no `disk-pool`, so " HOST_HAS_SNAPSHOTS,
                        host);
@@ -433,7 +434,9 @@ static void on_takes_parts(void *arg, int err, const uint8_t *body, size_t len)
 {
     struct beginning *b = arg;
 
-    b->small_only = err == VI_EUNSUPPORTED || err == VI_EREFUSED;
+    /* A member refuses those that it doesn't know yet, just after its start. */
+    b->small_only =
+        err == VI_EUNSUPPORTED || (err == VI_EREFUSED && !net_is_member(b->d, &b->peer));
     b->to_older = b->small_only || (!err && !len);
     b->takes_demands = !err && len && body[0] & TAKES_DEMANDS;
     b->takes_snapshots = !err && len && body[0] & TAKES_SNAPSHOTS;
