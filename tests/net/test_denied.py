@@ -3,7 +3,7 @@
 the move is brought to its end all the same."""
 import os, signal, subprocess
 
-from harness import main, test
+from harness import main, needs, test
 from lab import Lab, wait_for
 
 lab = Lab(hosts=2, memory=4096, conf=lambda n: {"settle-time": 0, "mode": "auto"})
@@ -56,6 +56,26 @@ def denied_on_the_way():
     wait_for("the move is over at both ends", lambda: all(
         h.status()["handovers"] == {"active": 0, "undecided": 0} for h in lab.hosts), 120)
     assert "name=a " not in earth.sim("list") + " ", earth.sim("list")
+
+
+@test
+@needs(ready)
+def denied_and_removed_between_two_restarts():
+    """the other domain hears of that, although neither representative remembers what it has passed on"""
+    def is_known_there():
+        return any(e["name"] == "brief" for e in venus.json("env", "list"))
+
+    earth.violin("env", "create", "brief")
+    earth.violin("env", "allow", "brief", "venus")
+    wait_for("venus knows it", is_known_there, 90)
+    venus.stop()
+    earth.violin("env", "deny", "brief", "venus", "--lost")
+    earth.violin("env", "remove", "brief")
+
+    earth.stop()
+    for h in lab.hosts:
+        h.start()
+    wait_for("venus forgets it", lambda: not is_known_there(), 120)
 
 
 if __name__ == "__main__":

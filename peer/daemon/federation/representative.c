@@ -473,15 +473,26 @@ static bool has_gone_out(const struct daemon *d, const struct gossip_record *r)
     return gossip_record_get(d->federation->gossip, r->kind, &r->key, &earlier);
 }
 
+/* The representatives' gossip is only in memory. If both sides have lost a definition, the host
+ * domain reminds the home that it has gone out. */
+static bool definition_goes_out(struct daemon *d, const struct gossip_record *r)
+{
+    static struct env_definition e;
+
+    if (env_definition_decode(&e, r->bytes, r->len))
+        return false;
+    if (strcmp(e.home, d->me.cert.domain) != 0)
+        return !e.removed && federation_knows(d, e.home) && !has_gone_out(d, r);
+    return e.n_allowed || has_gone_out(d, r);
+}
+
 /* Does a record of the domain's gossip concern other domains? */
 static bool goes_out(struct daemon *d, const struct gossip_record *r)
 {
-    static struct env_definition e;
     struct federation_presence p;
     struct cert c;
     if (r->kind == ENV_RECORD_DEFINITION)
-        return !env_definition_decode(&e, r->bytes, r->len) &&
-               (e.n_allowed || has_gone_out(d, r)) && !strcmp(e.home, d->me.cert.domain);
+        return definition_goes_out(d, r);
     if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION ||
         r->kind == ENV_RECORD_GRANT)
         return rules_of(d, r, true);
