@@ -4,17 +4,18 @@
 #ifndef PEER_BASE_PHRASES_H
 #define PEER_BASE_PHRASES_H
 
-#define PHRASE_NO_GUEST        "no guest `"
-#define PHRASE_USE_THERE       "use the command there"
-#define PHRASE_MIGRATING_FROM  "is migrating from"
-#define PHRASE_IMAGE_FETCHED   "is being fetched"
-#define PHRASE_ENV_UNKNOWN     "isn't known there yet"
-#define PHRASE_DISKS_COPIED    "are being copied"
-#define PHRASE_MIGRATES        "it migrates,"
-#define PHRASE_AFTER_MIGRATION "after its migration"
-#define PHRASE_UNREADABLE      "the guest's description can't be read"
-#define PHRASE_SILENT          "doesn't answer"
-#define PHRASE_IN_DOUBT        "the command may have been carried out there"
-#define PHRASE_SUGGESTED       "would do: "
+#define PHRASE_NO_GUEST         "no guest `"
+#define PHRASE_USE_THERE        "use the command there"
+#define PHRASE_MIGRATING_FROM   "is migrating from"
+#define PHRASE_IMAGE_FETCHED    "is being fetched"
+#define PHRASE_ENV_UNKNOWN      "isn't known there yet"
+#define PHRASE_DISKS_COPIED     "are being copied"
+#define PHRASE_MIGRATES         "it migrates,"
+#define PHRASE_AFTER_MIGRATION  "after its migration"
+#define PHRASE_UNREADABLE       "the guest's description can't be read"
+#define PHRASE_SILENT           "doesn't answer"
+#define PHRASE_IN_DOUBT         "the command may have been carried out there"
+#define PHRASE_STOP_UNCONFIRMED "its standby hasn't confirmed the stop"
+#define PHRASE_SUGGESTED        "would do: "
 
 #endif

@@ -38,6 +38,21 @@ bool off_rests(const struct replica *r)
     return true;
 }
 
+static bool has_spread(const struct survive *s, const struct replica *r)
+{
+    const struct survive_entry *e = &r->note.entry;
+    unsigned listed = 0, knowing = 0;
+
+    if (!r->note.off || !r->chosen || r->until <= s->now)
+        return false;
+
+    for (unsigned i = 0; i < SURVIVE_STANDBYS; i++)
+        listed += !vi_id_is_zero(&e->standby[i].host);
+    for (const struct invitation *v = r->invited; v < r->invited + INVITATIONS; v++)
+        knowing += v->off && survive_rank(e, &v->copy.host, &v->copy.id) >= 0;
+    return knowing == listed;
+}
+
 bool off_is_awaited(const struct survive *s, const struct replica *r, vi_time now)
 {
     vi_time since = r->off_since > s->left_at ? r->off_since : s->left_at;
@@ -97,6 +112,7 @@ bool off_is_ordered(const struct survive *s, const struct replica *r)
 void off_view(const struct survive *s, const struct replica *r, struct survive_view *out)
 {
     out->off = r->note.off;
+    out->off_has_spread = has_spread(s, r);
     out->whole_at = r->note.whole_at;
     if (!is_best(s, r))
         return;

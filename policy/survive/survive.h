@@ -114,6 +114,7 @@ struct survive_view {
     /* The host to which it can migrate and keep its second copy; zero: there is none. */
     struct vi_id swaps_with;
     bool recipe_has_spread; /* a quorum has the entry, and each listed standby its recipe */
+    bool off_has_spread;    /* the guest is off, and no listed standby would start it by itself */
     enum survive_lack lack;
     vi_time since;              /* when `lack` became NOTHING, or ceased to be */
     unsigned answering, ailing; /* masks of entry->voter */

@@ -164,6 +164,39 @@ def an_operators_own_guest():
         wait_for("the protection follows", lambda: protected() == ([True] if order == "start" else []), 120)
 
 
+part("stops", protect)
+
+
+@test
+def a_stop_outlasts_a_power_cut():
+    """a host that reboots doesn't start the guest that it was stopping"""
+    owner, standby, _ = roles()
+    owner.sim("load shop-1 deaf=yes")
+    call(owner.socket, "guest.stop", {"guest": "shop-1"})
+    for h in standby, owner:
+        power_cut(h)
+
+    owner.start()
+    wait_for("the stop holds", lambda: "unconfirmed" not in call(owner.socket, "guest.show", {"guest": "shop-1"}), 120)
+    standby.start()
+    assert roles()[0] is owner and not where()
+    assert not any("shop-1 is started again" in line for line in events(owner))
+    h1.violin("env", "start", "shop", timeout=180)
+
+
+@test
+def a_stop_without_the_standby_warns():
+    """since that starts the guest"""
+    owner, standby, _ = roles()
+    owner.link(False)
+    assert "a failover may start it" in owner.violin("guest", "stop", "shop-1", "--force", timeout=180).stderr
+    wait_for("it has", lambda: where() == [standby], 120)
+    owner.link(True)
+
+    roles()
+    assert "warning" not in standby.violin("guest", "stop", "shop-1", timeout=180).stderr
+
+
 part("site", protect)
 
 

@@ -17,6 +17,15 @@
 
 /* ---- jobs ---- */
 
+static void job_done(struct operation *o, struct vi_reader job)
+{
+    const char *why = op_text(job, "why");
+
+    if (strstr(why, PHRASE_STOP_UNCONFIRMED))
+        snprintf(o->note, sizeof o->note, "warning: %.200s: see `violin env protection`", why);
+    op_done(o);
+}
+
 static void on_job(struct operation *o, const struct operation_answer *a)
 {
     if (op_is_forgotten(o, a) || !op_shows(o, a))
@@ -35,7 +44,7 @@ static void on_job(struct operation *o, const struct operation_answer *a)
     else if (vi_field_flag(a->is, "failed"))
         op_fail(o, VI_ESTATE, "%s", op_text(a->is, "why"));
     else
-        op_done(o);
+        job_done(o, a->is);
 }
 
 void op_job(struct operation *o, const struct operation_answer *a)
@@ -351,19 +360,41 @@ static bool runs_elsewhere(struct vi_reader all, const char *uuid, const char *f
     return false;
 }
 
+/* A host that rehearses has no tenure. It forgets the rehearsal at a restart, and gives it up if no
+ * standby takes the guest. */
+static bool is_taken_back(struct vi_reader all, const char *uuid, const char *former_host)
+{
+    for (struct vi_items g = vi_field_items(all, "guests"); vi_items_next(&g);)
+        if (vi_field_is(g.item, "uuid", uuid) && vi_field_is(g.item, "host", former_host))
+            return vi_field_flag(g.item, "holds");
+    return false;
+}
+
 static void on_rehearsal(struct operation *o, const struct operation_answer *a)
 {
     struct vi_items g = vi_field_items(op_read(&o->accepted), "guests");
-    unsigned of = g.left, restarted = 0;
+    unsigned of = g.left, restarted = 0, back = 0;
     if (!op_shows(o, a))
         return;
 
-    while (vi_items_next(&g))
-        restarted += runs_elsewhere(a->is, op_text(g.item, "uuid"), o->work);
+    while (vi_items_next(&g)) {
+        const char *uuid = op_text(g.item, "uuid");
+        bool was_due = (double)(a->now - o->began) / VI_SEC > vi_field_number(g.item, "wait_s");
+
+        if (runs_elsewhere(a->is, uuid, o->work))
+            restarted++;
+        else
+            back += was_due && is_taken_back(a->is, uuid, o->work);
+    }
     count_guests(o, restarted, of);
 
     if (restarted == of)
         op_done(o);
+    else if (restarted + back == of)
+        op_fail(o, VI_ESTATE,
+                "%s has kept %u of %u guests, because Violin was restarted or no standby took them "
+                "in time: repeat the rehearsal",
+                o->work, back, of);
     else if (a->now >= o->until)
         op_fail(o, VI_ETIMEDOUT,
                 "%u of %u guests were not restarted: see `violin env protection %s`",

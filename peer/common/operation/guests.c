@@ -3,11 +3,14 @@
 
 #include <stdio.h>
 
+#include "peer/base/phrases.h"
+
 #define START_MAX    (3 * VI_MIN)
 #define LOCATE_EVERY (500 * VI_MSEC)
 #define GONE_MAX     VI_MIN /* a boot loader runs before the new domain is there */
 #define MIRROR_MAX   (20 * VI_SEC)
-#define REMOVE_MAX   (2 * VI_MIN) /* a protected guest's witnesses are told first */
+#define CONFIRM_MAX  (20 * VI_SEC) /* for a standby to learn of a stop */
+#define REMOVE_MAX   (2 * VI_MIN)  /* a protected guest's witnesses are told first */
 
 static void watch(struct operation *o, operation_step *then, const char *guest, vi_time bound)
 {
@@ -52,17 +55,32 @@ void op_settle(struct operation *o, const struct operation_answer *a)
 
 static operation_step on_starting;
 
+/* A standby drops an order when it hears the guest's host again, which then hasn't got any. */
+static bool was_ordered_on_standby(const struct operation *o)
+{
+    return vi_field_is(vi_field_map(op_read(&o->accepted), "status"), "reason", "failover");
+}
+
 /* A drain takes a guest away as soon as it runs. */
 static void on_started_elsewhere(struct operation *o, const struct operation_answer *a)
 {
     struct vi_items g = vi_field_items(a->is, "found");
+    const char *why = op_text(op_read(&o->progress), "why_off");
     if (!vi_items_next(&g) || a->now >= o->until) {
-        op_fail(o, VI_ENOTFOUND, "%s has left its host: see `violin guest show %s`", o->subject,
-                o->subject);
+        if (was_ordered_on_standby(o) && why[0])
+            op_fail(o, VI_ESTATE, "the standby of %s hasn't started it: %s", o->subject, why);
+        else
+            op_fail(o, VI_ENOTFOUND, "%s has left its host: see `violin guest show %s`", o->subject,
+                    o->subject);
         return;
     }
 
     vi_field_text(g.item, "host_id", o->host, sizeof o->host);
+    if (was_ordered_on_standby(o) && !o->cancelled && a->now - o->began < START_MAX) {
+        op_order(o, OP_SOON);
+        return;
+    }
+
     op_cancels_by(o, "guest.stop", "guest", op_text(g.item, "uuid"));
     op_ask(o, on_starting, "guest.show", "guest", op_text(g.item, "uuid"));
     op_again(o, OP_SOON);
@@ -80,8 +98,7 @@ static bool is_down_for_migration(struct vi_reader guest)
 /* A protected guest's former host stands by for it, and so still answers. */
 static bool has_left(const struct operation_answer *a)
 {
-    return a->err == VI_ENOTFOUND ||
-           (vi_field_is(a->is, "state", "elsewhere") && !vi_has_field(a->is, "why_off"));
+    return a->err == VI_ENOTFOUND || vi_field_is(a->is, "state", "elsewhere");
 }
 
 static void on_starting(struct operation *o, const struct operation_answer *a)
@@ -98,7 +115,10 @@ static void on_starting(struct operation *o, const struct operation_answer *a)
     if (!op_shows(o, a))
         return;
 
-    if ((starting || is_down_for_migration(a->is)) && a->now < o->until)
+    /* A fenced guest goes on when the witnesses answer, or has failed over. */
+    bool is_fenced = vi_field_is(vi_field_map(a->is, "status"), "reason", "no-quorum");
+
+    if ((starting || is_fenced || is_down_for_migration(a->is)) && a->now < o->until)
         op_again(o, OP_SOON);
     else if (vi_field_is(a->is, "state", "running"))
         op_done(o);
@@ -131,11 +151,13 @@ void op_start(struct operation *o, const struct operation_answer *a)
 
 /* ---- stop ---- */
 
-/* On a host of release 0.3, or after a restart of its peer, it may migrate before it is off. */
+/* On a host of release 0.3, or after a restart of its peer, it may migrate before it is off. If
+ * its host has failed, its standby may have started it. */
 static void on_located(struct operation *o, const struct operation_answer *a)
 {
     for (struct vi_items g = vi_field_items(a->is, "found"); vi_items_next(&g);)
-        if (is_there(g.item) || vi_field_is(g.item, "state", "arriving")) {
+        if (is_there(g.item) || vi_field_is(g.item, "state", "arriving") ||
+            vi_field_is(g.item, "state", "starting")) {
             op_fail(o, VI_ESTATE, "%s has migrated to %s meanwhile: stop it again", o->subject,
                     op_text(g.item, "host"));
             return;
@@ -143,9 +165,24 @@ static void on_located(struct operation *o, const struct operation_answer *a)
     op_done(o);
 }
 
+/* `count` is how often its host has said that the guest is off. */
+static void await_standby(struct operation *o)
+{
+    if (o->count++ < CONFIRM_MAX / OP_SOON) {
+        op_again(o, OP_SOON);
+        return;
+    }
+
+    snprintf(o->note, sizeof o->note,
+             "warning: %s is off, but " PHRASE_STOP_UNCONFIRMED
+             ", so a failover may start it: see `violin env protection`",
+             o->subject);
+    op_done(o);
+}
+
 static void on_stopping(struct operation *o, const struct operation_answer *a)
 {
-    if (a->err == VI_ENOTFOUND && o->work[0]) {
+    if (has_left(a) && o->work[0]) {
         op_ask(o, on_located, "locate", "guest", o->work);
         o->next.host[0] = '\0';
         return;
@@ -154,7 +191,9 @@ static void on_stopping(struct operation *o, const struct operation_answer *a)
         return;
 
     vi_field_text(a->is, "uuid", o->work, sizeof o->work);
-    if (!is_there(a->is))
+    if (!is_there(a->is) && vi_field_flag(a->is, "unconfirmed"))
+        await_standby(o);
+    else if (!is_there(a->is))
         op_done(o);
     else if (a->now < o->until)
         op_again(o, OP_SOON);
@@ -166,6 +205,7 @@ static void on_stopping(struct operation *o, const struct operation_answer *a)
 void op_stop(struct operation *o, const struct operation_answer *a)
 {
     if (!vi_field_flag(a->is, "undecided")) {
+        vi_field_text(a->is, "uuid", o->work, sizeof o->work);
         watch(o, on_stopping, o->subject, OPERATION_STOP_MAX);
         return;
     }
@@ -365,6 +405,8 @@ void op_recover_stop(struct operation *o, const struct operation_answer *a)
         op_repeat(o, a);
     else if (!is_off)
         op_abandon(o, a);
+    else if (vi_field_flag(a->is, "unconfirmed"))
+        op_look_again(o, a);
     else if (op_reconstruct(o, "guest.show", a->is))
         op_done(o);
 }

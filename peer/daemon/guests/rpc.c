@@ -10,6 +10,7 @@
 #include "peer/daemon/envs/locks.h"
 #include "peer/daemon/guests/file_here.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/host/stopped.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 
@@ -104,6 +105,7 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
     else if (e && envs_is_locked(e))
         put_text(w, "lock", "environment");
     put_flag(w, "starting", guest_status(d->keeper, uuid).start_pending);
+    put_flag(w, "unconfirmed", host_stop_is_unconfirmed(d, uuid));
     if (g && g->why[0])
         put_text(w, "why_off", g->why);
     vi_close(w);
@@ -188,6 +190,7 @@ struct stopping {
     bool kept;
     uint32_t domid;
     bool undecided;
+    struct vi_id guest;
 };
 
 static void on_stopped(void *arg, int err, const char *detail)
@@ -199,6 +202,7 @@ static void on_stopped(void *arg, int err, const char *detail)
         rpc_error(s->call, err, "it can't be stopped: %s", detail[0] ? detail : vi_strerror(err));
     } else {
         struct vi_writer *w = rpc_begin_map(s->call);
+        put_uuid(w, "uuid", &s->guest);
         put_bool(w, "forgotten", !s->kept && !s->undecided);
         put_flag(w, "undecided", s->undecided);
         rpc_end(s->call);
@@ -212,8 +216,12 @@ static void stop_listed(struct daemon *d, struct rpc_call *call, const struct me
     if (!s)
         return;
 
-    *s = (struct stopping){d, call, m->kept != NULL, m->listed->domid,
-                           handover_is_undecided(d, &m->listed->uuid)};
+    *s = (struct stopping){d,
+                           call,
+                           m->kept != NULL,
+                           m->listed->domid,
+                           handover_is_undecided(d, &m->listed->uuid),
+                           .guest = m->listed->uuid};
     host_ending_note(d, m->listed, false);
     /* So it stays off if this host fails now. A full disk must not keep it from being stopped. */
     if (m->kept && (force || m->status.view.running)) {

@@ -164,13 +164,23 @@ static void leave_off(struct protected_guest *pg)
     on_work_done(pg, 0, "");
 }
 
+/* Its own host takes it back after a reboot, and has an order that the register didn't show yet. */
+static bool was_stopped_here(const struct protected_guest *pg)
+{
+    const struct kept_guest *g = keeper_find(pg->d->keeper, &pg->guest);
+
+    return g && g->is.want != WANT_NOTHING && g->is.want != WANT_RUN;
+}
+
 static void on_promoted(void *arg, int err, const char *detail)
 {
     struct protected_guest *pg = arg;
     if (has_failed(pg, err, detail))
         return;
 
-    if (!give_to_keeper(pg))
+    if (was_stopped_here(pg))
+        on_work_done(pg, 0, "");
+    else if (!give_to_keeper(pg))
         on_work_done(pg, VI_EFULL, "this host has no room for its record");
     else if (protected_stays_off(pg))
         leave_off(pg);

@@ -219,6 +219,8 @@ struct provision_hooks {
     int (*admit_want)(void *arg, const struct vi_id *guest, enum guest_want want, char *why,
                       size_t cap);
     int (*admit_removal)(void *arg, const struct vi_id *env, char *why, size_t cap);
+    /* As host_stop_is_unconfirmed(). May be NULL. */
+    bool (*stop_is_unconfirmed)(void *arg, const struct vi_id *guest);
 };
 
 struct provision_config {

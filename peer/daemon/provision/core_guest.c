@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 
 #define REMEMBERED (30 * VI_SEC) /* for so long a job can ask why it was refused or failed */
 #define ASK_EVERY  (5 * VI_SEC)  /* a job that is silent */
@@ -107,6 +108,7 @@ static void operate(struct provision *m, vi_time now, struct provision_guest *g,
         fx->len = g->is.len;
         fx->disks = g->is.disks;
     }
+    g->create_asked |= op == KEEPER_OP_CREATE;
     g->copying = op == KEEPER_OP_DISKS;
     g->busy = true;
 }
@@ -314,6 +316,19 @@ static bool follow(struct provision *m, vi_time now, const struct vi_id *from,
     return kept || follow_job(m, now, from, q, a);
 }
 
+/* Earlier releases would refuse a new state, and overlook the reason of a guest that is stopped. */
+static void say_kept(const struct provision *m, const struct kept_guest *g,
+                     struct provision_answer *a)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+
+    a->state = provision_kept_state(m, g);
+
+    bool is_unconfirmed = a->state == GUEST_STOPPED && h->stop_is_unconfirmed &&
+                          h->stop_is_unconfirmed(h->arg, &g->is.uuid);
+    provision_say(a->why, is_unconfirmed ? PHRASE_STOP_UNCONFIRMED : g->why);
+}
+
 void provision_guest_asked(struct provision *m, vi_time now, const struct vi_id *from,
                            const struct provision_question *q, struct provision_answer *a)
 {
@@ -329,8 +344,7 @@ void provision_guest_asked(struct provision *m, vi_time now, const struct vi_id 
     kept = keeper_kept(m->cfg.keeper, &q->guest, ORIGIN_MADE);
     g = provision_guest_find(m, &q->guest);
     if (kept) {
-        a->state = provision_kept_state(m, kept);
-        provision_say(a->why, kept->why);
+        say_kept(m, kept, a);
     } else if (g && g->phase == PHASE_MAKING && g->copying && q->ask == PROVISION_ASK_MAKE) {
         a->state = GUEST_COPYING;
         snprintf(a->why, sizeof a->why, "%u %%", g->percent);
@@ -432,6 +446,9 @@ static void step(struct provision *m, vi_time now, struct provision_guest *g)
     view_of(m, g, &v);
     if (!v.known || v.migrating)
         return;
+    if (v.here && !g->create_asked)
+        g->until = 0; /* the request from before a restart has ended, so no domain appears later */
+
     if (g->phase == PHASE_MAKING && v.here)
         g->phase = PHASE_MADE;
     else if (g->phase == PHASE_MAKING)

@@ -125,6 +125,7 @@ struct provision_guest {
     unsigned tries;
     unsigned deferred; /* times that the agent has answered "try again" */
     bool disks_there;  /* they were made since this process began */
+    bool create_asked; /* by this process */
     bool copying;      /* its disks are being filled from images: KEEPER_OP_DISKS */
     unsigned percent;  /* of that, as far as it has come */
     bool wiped;        /* the disks are removed */
@@ -148,6 +149,7 @@ struct provision_item {
     vi_time again;    /* when to ask next */
     vi_time since;    /* since when the host doesn't answer; 0: it does */
     vi_time left_at;  /* when its host said that it has migrated away; 0: its host is known */
+    vi_time off_at;   /* since when a stop waits only for its standby; else 0 */
     uint64_t refused; /* a bit for each of the job's hosts that has refused it */
     char why[PROVISION_WHY];
 };

@@ -13,14 +13,17 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/common/keeper/order.h"
 
-#define SOON        (300 * VI_MSEC) /* until the next question to the same host */
-#define UNMADE_MOST (2 * VI_MIN)    /* for a guest that Violin hasn't made to end */
-#define LOOK_MOST   (8 * VI_SEC)    /* then a host counts as silent */
-#define SEEK_MOST   (30 * VI_SEC)   /* for a guest that has left to be listed by another host */
-#define START_MOST  (180 * VI_SEC)  /* that guests may take to start */
+#define SOON         (300 * VI_MSEC) /* until the next question to the same host */
+#define UNMADE_MOST  (2 * VI_MIN)    /* for a guest that Violin hasn't made to end */
+#define LOOK_MOST    (8 * VI_SEC)    /* then a host counts as silent */
+#define SEEK_MOST    (30 * VI_SEC)   /* for a guest that has left to be listed by another host */
+#define READY_MOST   (4 * VI_SEC)  /* for a host that has just started, and seems to take no part */
+#define CONFIRM_MOST (20 * VI_SEC) /* for a standby to learn of a stop */
+#define START_MOST   (180 * VI_SEC) /* that guests may take to start */
 
 /* A REMOVE ends a MAKE of the same environment: one that isn't committed is dropped, and one that
  * is committed stops waiting for its hosts. Returns false for jobs of other kinds. */
@@ -163,13 +166,15 @@ static void plan_start(struct provision_item *t, const struct guest_start *start
 static void take(struct provision_job *j, const struct provision_job_host *h,
                  const struct provision_listed *l, vi_time now)
 {
-    struct provision_item *t;
-    if (l->number < j->least || item_of(j, &l->uuid) || j->n == PROVISION_GUESTS + 1)
+    struct provision_item *t = item_of(j, &l->uuid);
+    bool is_news = t ? t->state == GUEST_UNKNOWN : j->n <= PROVISION_GUESTS;
+    if (l->number < j->least || !is_news)
         return;
     if (!vi_id_is_zero(&j->confirmed) && !vi_id_equal(&l->uuid, &j->surplus[l->number]))
         return; /* nobody was asked about it */
 
-    t = &j->item[j->n++];
+    if (!t)
+        t = &j->item[j->n++];
     t->uuid = l->uuid;
     t->number = l->number;
     t->head = l->number == 0; /* earlier releases forget the flag at a migration */
@@ -186,7 +191,7 @@ static void take_sought(struct provision_job *j, const struct provision_job_host
                         const struct provision_listed *l, vi_time now)
 {
     struct provision_item *t = item_of(j, &l->uuid);
-    if (!t || !t->left_at)
+    if (!t || !t->left_at || l->state == GUEST_UNKNOWN)
         return;
 
     /* Its migration doesn't count as time that it had for stopping. */
@@ -207,9 +212,11 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
 {
     h->token = 0;
     if (err) {
+        bool may_get_ready = err != VI_ETIMEDOUT && now - j->since < READY_MOST;
+
         h->refused = err == VI_EREFUSED;
         h->again = now + SOON;
-        h->listed = h->other && !h->after;
+        h->listed = h->other && !h->after && !may_get_ready;
         return;
     }
     if (a->state == GUEST_WAIT && prepares_removal(j)) {
@@ -225,11 +232,14 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
         h->after = a->listed[a->n - 1].number + 1;
 }
 
+/* Any want asks also for the guests that are between two hosts. */
 static enum guest_want purpose_of_list(const struct provision_job *j)
 {
-    if (j->kind == PROVISION_START)
-        return WANT_RUN;
-    return prepares_removal(j) ? WANT_REMOVE : WANT_NOTHING;
+    if (j->kind == PROVISION_LOOK)
+        return WANT_NOTHING;
+    if (prepares_removal(j))
+        return WANT_REMOVE;
+    return j->kind == PROVISION_START ? WANT_RUN : WANT_STOP;
 }
 
 static void look(struct provision *m, vi_time now, struct provision_job *j,
@@ -438,12 +448,32 @@ static void next_wave(struct provision *m, vi_time now, struct provision_job *j)
     }
 }
 
+/* The guest is off, but a failover may still start it. */
+static void await_standby(vi_time now, struct provision_job *j, struct provision_item *t)
+{
+    char name[HV_NAME_MAX];
+
+    if (!t->off_at)
+        t->off_at = now;
+    t->done = now - t->off_at > CONFIRM_MOST;
+    if (!t->done || j->err)
+        return;
+
+    provision_guest_name(j->name, t->number, name);
+    snprintf(j->why, sizeof j->why,
+             "%.40s is off, but " PHRASE_STOP_UNCONFIRMED ", so a failover may start it", name);
+}
+
 void provision_order_answered(struct provision *m, vi_time now, struct provision_job *j,
                               struct provision_item *t, const struct provision_answer *a)
 {
     (void)m;
     t->done = is_done(j, a->state);
     t->again = now + SOON;
+    if (t->done && j->kind == PROVISION_STOP && !strcmp(a->why, PHRASE_STOP_UNCONFIRMED))
+        await_standby(now, j, t);
+    else
+        t->off_at = 0;
 
     vi_time delay_ends = now + t->start.delay_s * VI_SEC;
     if (t->done && delay_ends > j->delayed_until)
@@ -510,6 +540,12 @@ static void too_late(struct provision *m, vi_time now, struct provision_job *j,
     provision_job_over(m, j, VI_ETIMEDOUT, why);
 }
 
+/* Such a guest has powered off in time. */
+static bool awaits_standby(vi_time now, const struct provision_item *t)
+{
+    return t->off_at && now - t->off_at < CONFIRM_MOST + LOOK_MOST;
+}
+
 void provision_order_tick(struct provision *m, vi_time now, struct provision_job *j)
 {
     const struct provision_item *left = NULL;
@@ -533,9 +569,10 @@ void provision_order_tick(struct provision *m, vi_time now, struct provision_job
             (t->left_at ? seek : set)(m, now, j, t);
             asking += t->token != 0;
         }
-        left = t->done ? left : t;
+        if (!t->done && (!left || !awaits_standby(now, t)))
+            left = t;
     }
-    if (left &&
+    if (left && !awaits_standby(now, left) &&
         now - j->wave_since > (j->kind == PROVISION_START ? START_MOST : PROVISION_STOP_MOST))
         too_late(m, now, j, left);
     else if (!left)

@@ -172,6 +172,28 @@ static bool refuses_removal(const struct provision *m, const struct provision_qu
     return !q->number && h->admit_removal && h->admit_removal(h->arg, &q->env, why, cap);
 }
 
+/* Between a source's GO and the destination's record, no host has the guest. A restart prolongs
+ * that, and a job must not take it for a guest that doesn't exist. */
+static void list_given_away(const struct provision *m, const struct vi_id *env,
+                            struct provision_answer *a)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    struct vi_id present[PROVISION_GUESTS + 1] = {0};
+    struct guest_view v;
+
+    if (h->present)
+        (void)h->present(h->arg, env, present);
+
+    for (unsigned n = 0; n <= PROVISION_GUESTS && a->n < PROVISION_LISTED; n++) {
+        if (vi_id_is_zero(&present[n]) || keeper_owns(m->cfg.keeper, &present[n]))
+            continue;
+
+        keeper_view(m->cfg.keeper, &present[n], &v);
+        if (v.migrating)
+            a->listed[a->n++] = (struct provision_listed){present[n], n, .state = GUEST_UNKNOWN};
+    }
+}
+
 void provision_list(const struct provision *m, const struct provision_question *q,
                     struct provision_answer *a)
 {
@@ -198,6 +220,8 @@ void provision_list(const struct provision *m, const struct provision_question *
         if (h->has_snapshots && h->has_snapshots(h->arg, &g.is->uuid))
             a->state = GUEST_REFUSED;
     }
+    if (q->want != WANT_NOTHING && !q->committed)
+        list_given_away(m, &q->env, a);
 }
 
 bool provision_guest_next(const struct provision *m, unsigned *pos,

@@ -9,6 +9,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/daemon/envs/locks.h"
+#include "peer/daemon/host/stopped.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/core/audit.h"
 #include "peer/daemon/federation/abroad.h"
@@ -279,6 +280,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .has_snapshots = has_snapshots,
                                        .admit_want = admit_want,
                                        .admit_removal = admit_removal,
+                                       .stop_is_unconfirmed = host_stop_is_unconfirmed,
                                        .fault = daemon_fault};
     d->provision = calloc(1, sizeof *d->provision);
     if (d->provision)

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "peer/base/err.h"
 #include "peer/client/commands/internal.h"
 
 #define SAY_AGAIN_S 10
@@ -111,6 +112,9 @@ static int follow(struct cli_client *c, struct rehearsal *x)
 {
     msgpack_object r;
     int err = cli_await(c, show_progress, x, &r);
+
+    if (err && c->code == VI_ESTATE && cli_get(&r, "guests"))
+        fprintf(stderr, "violin: %s\n", c->error);
     return cli_get(&r, "guests") ? CLI_OK : cli_ended(c, err);
 }
 

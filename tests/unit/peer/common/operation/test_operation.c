@@ -199,6 +199,62 @@ static void test_guest_that_left_is_not_stopped(void **unused)
     has_ended(VI_ESTATE, 0, 1);
 }
 
+static void test_stop_waits_for_the_standby(void **unused)
+{
+    const char *unconfirmed = "{'state': 'off', 'uuid': 'u', 'unconfirmed': true}";
+    (void)unused;
+
+    begin("guest.stop");
+    for (answer("guest.stop", "{}"); !o.over;)
+        answer("guest.show", unconfirmed);
+    has_ended(0, 20, 21);
+    assert_non_null(strstr(o.note, "a failover may start it"));
+
+    begin("guest.stop");
+    answer("guest.stop", "{'uuid': 'u'}");
+    answer("guest.show", "{'state': 'elsewhere'}");
+    answer("locate", "{'found': [{'state': 'running', 'host': 'host2'}]}");
+    has_ended(VI_ESTATE, 0, 1);
+}
+
+static void test_start_returns_to_the_host_that_is_back(void **unused)
+{
+    (void)unused;
+    for (int is_back = 0; is_back <= 1; is_back++) {
+        begin("guest.start");
+        answer("guest.start", "{'uuid': 'u', 'starting': true, 'why_off': 'rule 1', 'status': "
+                              "{'reason': 'failover'}}");
+        answer("guest.show", "{'state': 'elsewhere', 'why_off': 'it checks'}");
+        answer("locate", is_back ? "{'found': [{'state': 'off', 'host_id': 'a'}]}" : "{}");
+        if (is_back)
+            answer("guest.start", "{'state': 'running'}");
+        has_ended(is_back ? 0 : VI_ESTATE, 0, 1);
+        assert_true(is_back ? !strcmp(o.host, "a") : strstr(o.why, "rule 1") != NULL);
+    }
+}
+
+static void test_start_follows_a_failover(void **unused)
+{
+    (void)unused;
+    begin("guest.start");
+    answer("guest.start", "{'uuid': 'u', 'starting': true}");
+    answer("guest.show", "{'uuid': 'u', 'state': 'paused', 'status': {'reason': 'no-quorum'}}");
+    refuse("guest.show", VI_ENOTFOUND);
+    answer("locate", "{'found': [{'uuid': 'u', 'host_id': 'b'}]}");
+    answer("guest.show", "{'state': 'running'}");
+    has_ended(0, 0, 1);
+}
+
+static void test_forgotten_rehearsal_ends(void **unused)
+{
+    (void)unused;
+    begin("env.rehearse");
+    answer("env.rehearse", "{'host': 'a', 'guests': [{'uuid': 'u', 'wait_s': 22}]}");
+    while (!o.over)
+        answer("protection", "{'guests': [{'uuid': 'u', 'host': 'a', 'holds': true}]}");
+    has_ended(VI_ESTATE, 22, 23);
+}
+
 static void remove_guest(bool with_disks, int err)
 {
     begin("guest.remove");
@@ -532,6 +588,10 @@ int main(void)
         cmocka_unit_test(test_reboot_and_start_follow_a_migration),
         cmocka_unit_test(test_start_follows_a_drained_guest),
         cmocka_unit_test(test_guest_that_left_is_not_stopped),
+        cmocka_unit_test(test_stop_waits_for_the_standby),
+        cmocka_unit_test(test_forgotten_rehearsal_ends),
+        cmocka_unit_test(test_start_follows_a_failover),
+        cmocka_unit_test(test_start_returns_to_the_host_that_is_back),
         cmocka_unit_test(test_disks_go_only_after_their_guest),
         cmocka_unit_test(test_removal_waits_for_a_lan),
         cmocka_unit_test(test_drain_outlasts_a_restart),

@@ -313,6 +313,62 @@ static void test_moved_before_it_is_told(void **state)
     world_free();
 }
 
+static void test_between_two_hosts(void **state)
+{
+    struct hv_description made;
+    (void)state;
+    world_new();
+    begin(4, false);
+    assert_true(run_until_over(120 * VI_SEC));
+
+    w.host[2].moving = a_guest_of(&w.host[2], &made);
+    w.host[2].moving_number = made.vifs[0].mac[5];
+    disown(&w.host[2], &made.uuid);
+    assert_int_equal(keeper_given(w.host[2].keeper, w.now, &made.uuid, NULL), 0);
+    order_begins(PROVISION_STOP, false);
+    assert_false(run_until_over(10 * VI_SEC));
+
+    handed_over(&w.host[2], &w.host[3], &made);
+    assert_true(run_until_over(60 * VI_SEC));
+    assert_int_equal(w.over_err, 0);
+    assert_int_equal(domains(false), 0);
+    world_free();
+}
+
+static void test_a_restart_drops_a_paused_guest_soon(void **state)
+{
+    (void)state;
+    world_new();
+    w.host[1].busy_until = VI_NEVER; /* so the job can't commit */
+    begin(4, false);
+    run_for(10 * VI_SEC);
+    assert_true(w.host[0].domain[0].used);
+
+    w.host[0].dying = true;
+    run_for(10 * VI_SEC);
+    assert_int_equal(domains(false), 0);
+    assert_int_equal(records(PROVISION_RECORD_GUEST), 0);
+    world_free();
+}
+
+static void test_a_stop_waits_for_standbys(void **state)
+{
+    (void)state;
+    for (int for_good = 0; for_good <= 1; for_good++) {
+        world_new();
+        begin(4, false);
+        assert_true(run_until_over(120 * VI_SEC));
+
+        w.host[2].unconfirmed_until = for_good ? VI_NEVER : w.now + 10 * VI_SEC;
+        order_begins(PROVISION_STOP, false);
+        assert_false(run_until_over(9 * VI_SEC));
+        assert_true(run_until_over(20 * VI_SEC));
+        assert_int_equal(w.over_err, 0);
+        assert_int_equal(strstr(w.over_text, "a failover may start it") != NULL, for_good);
+        world_free();
+    }
+}
+
 /* A guest that has left, and that no other host lists, isn't taken for stopped. */
 static void test_moved_to_nowhere(void **state)
 {
@@ -674,6 +730,9 @@ int main(void)
         cmocka_unit_test(test_moved_before_the_job_knows),
         cmocka_unit_test(test_moved_before_it_is_told),
         cmocka_unit_test(test_moved_to_nowhere),
+        cmocka_unit_test(test_between_two_hosts),
+        cmocka_unit_test(test_a_restart_drops_a_paused_guest_soon),
+        cmocka_unit_test(test_a_stop_waits_for_standbys),
         cmocka_unit_test(test_disks),
         cmocka_unit_test(test_room_for_disks),
         cmocka_unit_test(test_no_memory),

@@ -52,7 +52,9 @@ struct host {
     vi_time load_at;    /* until then nobody knows how much room it has */
     vi_time back, cut_until, disk_until, create_until;
     bool reboot, no_image, ignores_shutdown;
-    struct vi_id moving; /* the guest of an undecided handover */
+    struct vi_id moving;       /* the guest of an undecided handover */
+    unsigned moving_number;    /* of that guest, if the host knows it without a record; else 0 */
+    vi_time unconfirmed_until; /* standbys don't know of its stops */
     bool no_restarts, shuts_down;
     char told[400]; /* by the keeper, last */
     struct record record[RECORDS];
@@ -311,6 +313,22 @@ static int admit_removal(void *arg, const struct vi_id *env, char *why, size_t c
     return VI_ESTATE;
 }
 
+static bool stop_is_unconfirmed(void *arg, const struct vi_id *guest)
+{
+    (void)guest;
+    return w.now < ((const struct host *)arg)->unconfirmed_until;
+}
+
+static bool present(void *arg, const struct vi_id *env, struct vi_id out[PROVISION_GUESTS + 1])
+{
+    const struct host *h = arg;
+
+    (void)env;
+    if (h->moving_number)
+        out[h->moving_number] = h->moving;
+    return true;
+}
+
 static unsigned hosts(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most)
 {
     (void)arg;
@@ -370,6 +388,8 @@ static void open_core(struct host *h)
                                            .newcomers = newcomers,
                                            .has_snapshots = has_snapshots,
                                            .admit_removal = admit_removal,
+                                           .stop_is_unconfirmed = stop_is_unconfirmed,
+                                           .present = present,
                                            .hosts = hosts,
                                            .arbiters = arbiters,
                                            .named = named,
