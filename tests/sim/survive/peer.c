@@ -218,6 +218,21 @@ static void read_store(struct sv_host *h)
     sv_tell_handovers(h, &(struct handover_event){.kind = HANDOVER_EV_RECORDS_END});
 }
 
+/* As peer/daemon/protect/strays.c does. A peer may die after it has asked for a standby copy, and
+ * before it has stored the replica. */
+static void discard_strays(struct sv_host *h)
+{
+    struct survive_view v;
+
+    for (unsigned g = 0; g < h->w->n_guests; g++) {
+        struct sv_place *p = &h->place[g];
+        bool was_never_filled = p->disk.mark == SV_STANDBY && p->disk.writes == SV_TORN;
+
+        if (was_never_filled && !p->forgotten && !survive_find(h->core, &h->w->guest[g].id, &v))
+            p->disk.mark = SV_OLD;
+    }
+}
+
 void sv_peer_start(struct sv_host *h)
 {
     struct survive_config cfg = {
@@ -235,6 +250,7 @@ void sv_peer_start(struct sv_host *h)
     sv_trace(h, "the peer starts");
     h->next_look = sv_clock(h) + VI_SEC / 2;
     read_store(h);
+    discard_strays(h);
     sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_BOOTED, .id = h->fencing.boot_id});
     sv_tell(h, &(struct survive_event){.kind = SURVIVE_EV_DRAINED, .drained = h->drained});
 }
