@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
 """A seeded random operator for the whole product. README.md has its variables, and says how to read a failure."""
 import collections
-import concurrent.futures
+import ctypes
 import math
 import multiprocessing
 import os
+import signal
 import string
 import sys
 import threading
@@ -23,6 +24,7 @@ from observe import Surveyor  # noqa: E402
 from world import World, files_in_memory  # noqa: E402
 
 EVERY_KIND_FROM = 5000  # commands; a shorter run may miss a rare kind by chance
+PR_SET_PDEATHSIG = 1
 Result = collections.namedtuple("Result", "given succeeded happened cpu memory failures")
 
 
@@ -51,6 +53,8 @@ def start(world, work, *arguments):
         try:
             work(*arguments)
         except Exception:
+            if world.lab.closed:
+                return
             world.fail("operator", traceback.format_exc())
             world.ending.set()
 
@@ -114,6 +118,33 @@ def play(seed):
     return Result(world.given, world.succeeded, world.happened, cpu, memory, world.failures)
 
 
+def work(seed, results):
+    """The lab clears itself away at SIGTERM, which also comes if the parent is killed."""
+    ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGTERM)
+    if os.getppid() == multiprocessing.parent_process().pid:
+        results.send(play(seed))
+
+
+def play_all(seeds):
+    forks, workers = multiprocessing.get_context("fork"), {}
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
+    try:
+        for seed in seeds:
+            results, its_end = forks.Pipe(duplex=False)
+            with its_end:
+                worker = forks.Process(target=work, args=(seed, its_end))
+                worker.start()
+            workers[worker] = results
+        return [results.recv() for results in workers.values()]
+    except BaseException:
+        for worker in workers:
+            worker.terminate()
+        raise
+    finally:
+        for worker in workers:
+            worker.join()
+
+
 def report(results, seconds):
     """Returns whether enough commands have succeeded."""
     given, succeeded, happened, cpu = (sum((getattr(result, name) for result in results), collections.Counter())
@@ -140,8 +171,7 @@ def report(results, seconds):
 
 def main():
     began = time.monotonic()
-    with concurrent.futures.ProcessPoolExecutor(LABS, multiprocessing.get_context("fork")) as pool:
-        results = list(pool.map(play, range(SEED, SEED + LABS)))
+    results = play_all(range(SEED, SEED + LABS))
 
     verdicts = [checks.passes(result.failures, number("TOLERATE", 0)) for result in results]
     verdicts.append(report(results, time.monotonic() - began))

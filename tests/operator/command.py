@@ -1,4 +1,5 @@
 """Runs the program `violin` as an operator does."""
+import math
 import os
 import select
 import subprocess
@@ -10,8 +11,10 @@ LONGEST = 330  # seconds; `env move` may wait for four minutes
 class Command:
     """It begins at once. The control socket is a file, so the program needn't be in its host's namespace."""
     cpu = 0  # seconds, of all that have ended
+    took = math.inf  # until it has ended
 
     def __init__(self, host, words):
+        assert not host.lab.closed
         self.host, self.words, self.began = host, words, time.monotonic()
         self.output = open(os.memfd_create("output"), "w+", errors="replace")
         self.process = subprocess.Popen([host.program, "-c", host.conf, *words.split()], start_new_session=True,
@@ -33,7 +36,7 @@ class Command:
             self.output.seek(0)
             lines = self.output.read().strip().splitlines()
         self.said = " | ".join(line for line in lines if line.startswith("violin: ") or line in lines[-2:])[-900:]
-        errors = [line for line in lines if line.startswith("violin: ") and "waiting for it to start" not in line]
+        errors = [line for line in lines if line.startswith("violin: ") and "; waiting for it" not in line]
         self.error = " | ".join(errors or lines[-3:])
         return self
 

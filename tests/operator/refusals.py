@@ -9,12 +9,16 @@ REASONS = []
 REMOVALS = "guest remove", "guest forget", "env resize", "env apply", "env remove"
 # These outlive a restart of any host.
 OPERATIONS = ("migrate", "guest start", "guest stop", "guest reboot", "guest remove", "guest snapshot",
+              "guest set", "guest eject",
               "guest rollback", "disk create", "disk attach", "disk detach", "disk grow", "disk move", "env create",
               "env start", "env stop", "env resize", "env remove", "env move", "env snapshot", "env rollback")
 # After a restart, these give up where a second order could hit something else. So does a forced stop.
 DISCARDING = "guest rollback", "env rollback", "disk detach", "env resize", "env remove"
 UNSURE = ("may have been carried out|goes on trying|stays ordered|may still do so|peer closed the connection"
           "|how it ended isn't known|isn't known how this has ended|see how far it has got| partial: remove it")
+
+# The command has succeeded, and warns that a failover may undo it.
+UNCONFIRMED = "ha(s|ve)n't confirmed"
 
 
 class Case:
@@ -74,7 +78,8 @@ def is_open(case):
     if case.is_a("xl "):
         return outage(case) or policy(case)
     passes_a_host_over = a_start_passes_an_absent_host_over(case) or case.is_a("env move") and outage(case)
-    return passes_a_host_over or bool(re.search(UNSURE, case.command.said))
+    may_be_undone = re.search(UNCONFIRMED, case.command.said) and outage(case)
+    return passes_a_host_over or may_be_undone or bool(re.search(UNSURE, case.command.said))
 
 
 def rightly_gives_up(case):
@@ -178,6 +183,22 @@ def the_guest_is_off(case):
     return case.guest(lambda guest: guest.runs is not True)
 
 
+@explains("isn't off any more", "was started (on .* )?meanwhile", "it is being started, or migrating")
+def a_start_has_overtaken_it(case):
+    return case.beside("guest start", "env start") or a_failover_has_overtaken_it(case)
+
+
+@explains("it has migrated to", "is on .*: repeat the command", "it belongs to another host", "the guest is gone",
+          "guests have come or gone meanwhile", "it is being started, or migrating")
+def a_migration_has_overtaken_it(case):
+    return "migrate" in jobs_beside(case) or a_failover_has_overtaken_it(case)
+
+
+@explains("the guest is gone", "guests have come or gone meanwhile")
+def a_guest_has_ended_beside_it(case):
+    return case.beside("guest stop", "env stop", *REMOVALS)
+
+
 @explains("no guest `", "belongs to host")
 def there_is_no_such_guest(case):
     is_gone = case.action.guest and case.state(lambda state: case.action.guest not in state.guests)
@@ -221,7 +242,7 @@ def the_disk_is_attached(case):
     return case.disk(lambda disk: disk.user)
 
 
-@explains("no guest .* on this host", "is an old copy on this host", "no disk `")
+@explains("no guest .* on this host", "is (an old|a standby) copy on this host", "no disk `")
 def the_disk_and_the_guest_are_apart(case):
     """`disk attach` stays on a host that has any copy of the disk."""
     return case.is_a("disk attach") and (
@@ -237,7 +258,8 @@ def the_disk_is_outside_the_pool(case):
 
 @explains("would lose the .* snapshot", "snapshots would be lost", "lacks snapshots", "its snapshots need")
 def it_has_snapshots(case):
-    return case.disk(lambda disk: disk.snapshots)
+    is_blamed_on_a_release = "older Violin" in case.command.error  # All hosts have the same.
+    return case.disk(lambda disk: disk.snapshots) and not is_blamed_on_a_release
 
 
 @explains("may have a newer copy")
@@ -305,9 +327,25 @@ def a_guest_is_removed(case):
     return case.beside(*REMOVALS)
 
 
+@explains("this host works on 8 environments already")
+def its_host_has_the_most_jobs(case):
+    """The manual names this limit, and the command says to try again."""
+    began, ended = case.command.began, case.command.began + case.command.took
+    others = [action.command for lane in case.action.lane.world.lanes for action in lane.history
+              if action.kind.startswith("env ") and action is not case.action]
+    return sum(other.host is case.command.host and other.began < ended and other.began + other.took > began
+               for other in others) >= 8
+
+
 @explains("another command has made guests")
 def guests_are_made_beside_it(case):
     return case.beside("env resize", "env apply", "guest restore")
+
+
+@explains("has a guest `.* with another UUID")
+def its_name_was_used_again(case):
+    remakes = any(action.kind in ("env resize", "env apply") for action in case.action.lane.history)
+    return case.is_a("guest restore") and remakes and case.guest(lambda guest: guest.origin == "made")
 
 
 @explains("no environment `")
@@ -326,7 +364,7 @@ def a_rule_names_a_guest_that_is_not_at_home(case):
                                         for name in case.action.named))
 
 
-@explains("is protected", "has a standby copy: use `violin env unprotect`")
+@explains("is protected", "has a standby copy: use `violin env unprotect`", "is being mirrored to a standby")
 def it_is_protected(case):
     return case.state(lambda state: state.protected)
 
@@ -359,6 +397,11 @@ def no_guest_may_move(case):
 def a_move_has_left_a_lease(case):
     return any(action.kind == "env move" and action.command.began > case.command.began - 180
                for action in case.action.lane.history)
+
+
+@explains("the original may be in another domain")
+def the_original_is_out_of_sight(case):
+    return case.is_a("guest restore") and (some_guest_is_abroad(case) or the_domains_have_lost_touch(case))
 
 
 @explains("may not be in away")
@@ -402,6 +445,26 @@ def a_host_is_away(case):
 def an_outage_breaks_a_copy_off(case):
     """Its streams, witnesses and representatives each have their own words for that."""
     return outage(case)
+
+
+@explains("has migrated to .* meanwhile: stop it again", "another host has taken .* meanwhile")
+def a_failover_has_overtaken_it(case):
+    return it_is_protected(case) and case.during("power cut", "cut link")
+
+
+@explains("standby copy can't be given up", "the standby of .* hasn't started it")
+def its_witnesses_or_its_host_are_away(case):
+    return it_is_protected(case) and outage(case)
+
+
+@explains("the peer (is stopping|is ending|has stopped)", "the guests of .* were not made")
+def a_peer_has_ended_meanwhile(case):
+    return case.during("restart", "power cut")
+
+
+@explains("has kept .* guests, because Violin was restarted")
+def an_outage_ends_a_rehearsal(case):
+    return case.is_a("env rehearse") and outage(case)
 
 
 @explains("the domain .* is silent")

@@ -84,6 +84,9 @@ class World:
             self.journal.write(f"{time.strftime('%T', time.localtime(now))}.{int(now % 1 * 1000):03} {who}: {text}\n")
 
     def fail(self, who, text):
+        if self.lab.closed:  # It was interrupted, and the lanes have lost their hosts.
+            return
+
         self.log(who, f"FAIL {text}")
         with self.lock:
             self.failures.append((who, text))
