@@ -19,6 +19,7 @@ NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup c
 NET_SLOW += tests/net/test_examples.py
 NET_SLOW += tests/net/test_freeze.py
 NET_SLOW += tests/net/test_start_order.py tests/net/test_locks.py
+NET_SLOW += tests/net/test_verify.py
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)
@@ -125,6 +126,10 @@ check-disk-history: need-disk-faults $(BUILD)/tests/action_probe
 check-disk-failures: need-disk-faults $(BUILD)/tests/action_probe
 	$(Q)SUITE=failure PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-failures "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
 
+.PHONY: check-disk-verify
+check-disk-verify: need-disk-faults $(BUILD)/tests/action_probe
+	$(Q)SUITE=verify PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-verify "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
+
 .PHONY: check-disk-lvm
 check-disk-lvm: need-disk-faults $(BUILD)/tests/action_probe
 	$(Q)SUITE=lvm PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-lvm "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
@@ -184,7 +189,7 @@ UPGRADE  = VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3
 .PHONY: check-upgrade-last check-upgrade-stores
 check-upgrade: check-upgrade-stores check-upgrade-first check-upgrade-protected check-upgrade-last
 check-upgrade-last: need $(BUILD)/violin $(call released,0773e67)
-	$(Q)$(UPGRADE) upgrade-last $(call upgrades,0773e67,protected_upgrade operations_upgrade site_upgrade changes_upgrade)
+	$(Q)$(UPGRADE) upgrade-last $(call upgrades,0773e67,protected_upgrade operations_upgrade site_upgrade changes_upgrade verify_upgrade)
 STORES := $(FIRST) $(PROTECTING) 0773e67 441c426
 check-upgrade-stores: need $(BUILD)/faults/violin $(foreach commit,$(STORES),$(call released,$(commit)))
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3 upgrade-stores \
@@ -222,7 +227,7 @@ LONG := $(addprefix long-,operator sim survive twice weeks net late faults fuzz 
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-second-network check-openvswitch check-neighbours \
-	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-disk-lvm check-disk-costs check-xenstore check-agent check-freeze check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs check-restarts model mutants soak bench-sleep \
+	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-disk-verify check-disk-lvm check-disk-costs check-xenstore check-agent check-freeze check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs check-restarts model mutants soak bench-sleep \
 	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-operator:
 	$(Q)$(MAKE) check-operator COMMANDS=20000 LABS=2 SEED=$$(date +%s)

@@ -15,6 +15,7 @@
 #include "peer/daemon/service/service.h"
 #include "peer/daemon/snapshots/snapshots.h"
 #include "peer/daemon/usage/usage.h"
+#include "peer/daemon/disks/verify/verify.h"
 
 /* what guests are made from, and how many */
 #define GUESTS                                                                                     \
@@ -164,6 +165,9 @@ const struct rpc_entry methods[] = {
     {"disk.grow", disks_do_disk_grow, RPC_OPERATE, "disk size"},
     {"disk.move", disks_do_disk_move, RPC_OPERATE, "disk force"},
     {"disk.cancel", disks_do_disk_cancel, RPC_OPERATE, "id"},
+    {"disk.verify", verify_do_begin, RPC_OPERATE, "disk repair offset length"},
+    {"disk.verify.show", verify_do_show, RPC_READ, "id"},
+    {"disk.verify.cancel", verify_do_cancel, RPC_OPERATE, "id"},
     {"disk.revive", disks_do_disk_revive, RPC_OPERATE, "disk check force"},
     {"wake", sleep_do_wake, RPC_OPERATE, "host"},
     {"wake.show", sleep_do_wake_show, RPC_READ, "host"},

@@ -30,6 +30,7 @@
 #include "peer/daemon/snapshots/snapshots.h"
 #include "peer/daemon/usage/usage.h"
 #include "peer/daemon/wiring.h"
+#include "peer/daemon/disks/verify/verify.h"
 
 #define LAG_WORTH_SAYING (200 * VI_MSEC) /* the gossip makes allowances for a longer delay */
 #define GOODBYE_MOST     (2 * VI_SEC) /* the process ends then, even if nobody heard its good-bye */
@@ -55,7 +56,7 @@ static vi_time earliest(struct daemon *d)
         envmove_deadline(d),          provision_next_turn(d),     guests_deadline(d),
         images_deadline(d),           net_twins_deadline(d),      protect_deadline(d),
         gathers_deadline(d->gathers), remote_deadline(d),         operations_deadline(d),
-        quiesce_deadline(d),          daemon_now() + VI_SEC};
+        quiesce_deadline(d),          verify_deadline(d),         daemon_now() + VI_SEC};
     vi_time min = VI_NEVER;
     for (unsigned i = 0; i < ARRAY_SIZE(t); i++)
         if (t[i] < min)
@@ -83,6 +84,7 @@ static void turn(struct daemon *d)
         disks_attach_turn(d);
         disks_spares_turn(d, now);
         standby_turn(d, now);
+        verify_turn(d, now);
         envs_turn(d, now);
         places_cpu_turn(d, now);
         host_mode_turn(d);
@@ -190,6 +192,8 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
         err = host_disks_open(d, agent_client_disks(host_agent(d)), why, cap);
     if (!err)
         err = disks_rpc_open(d, why, cap);
+    if (!err)
+        err = verify_open(d, why, cap);
     if (err)
         return err;
     host_mode_open(d);
@@ -305,6 +309,7 @@ static void free_all(struct daemon *d)
     handover_free(d);
     images_end(d);
     free(d->disk_orders);
+    verify_free(d);
     host_disks_free(d);
     envmove_free(d);
     provision_end(d);

@@ -24,6 +24,7 @@
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/snapshots/snapshots.h"
 #include "peer/daemon/usage/usage.h"
+#include "peer/daemon/disks/verify/verify.h"
 
 /* ---- core/ ---- */
 
@@ -297,6 +298,7 @@ static const struct job_source job_sources[] = {
     {JOB_BIT(JOB_DISK_GROW), disks_report_growth},
     {JOB_BIT(JOB_DISK_MOVE), disks_report_moves},
     {JOBS_PLUGGING, disks_report_changes},
+    {JOB_BIT(JOB_DISK_VERIFY), verify_report_jobs},
     {0},
 };
 

@@ -17,7 +17,7 @@ ORDERS = [
     PEER,
 ]
 FOLDERS = [f for order in ORDERS for f in order] + ["peer"]
-DISKS = ["xen/disks/" + f for f in ("kernel", "aliases", "pool", "copy", "store", "image", "host")]  # all see xen/disks/*.h
+DISKS = ["xen/disks/" + f for f in ("kernel", "aliases", "pool", "verify", "copy", "store", "image", "host")]  # all see xen/disks/*.h
 GROUPS = {"peer/common", "peer/root", "peer/client", "peer/daemon"}
 CORES = ["gossip", "overlay", "policy", "xen"]  # they know peer/base/ and themselves; all of peer/ may know them
 
@@ -31,7 +31,7 @@ PUBLIC = {
     "overlay/bulk": {"leftovers.h"},
     "policy": {"policy.h"}, "policy/host": {"standby.h"}, "policy/handover": set(), "policy/envmove": set(),
     "policy/survive": {"survive.h"},
-    "xen": {"hypervisor.h", "fencing.h", "quiesce.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "inspect.h", "orphan.h", "snap.h", "disk.h", "disks.h", "record.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},
+    "xen": {"hypervisor.h", "fencing.h", "quiesce.h", "images.h", "obstacles.h", "xl_file.h", "allowed.h", "storage_id.h"}, "xen/disks": {"cloud_image.h", "inspect.h", "orphan.h", "verify.h", "snap.h", "disk.h", "disks.h", "record.h", "host.h", "blocks.h"}, "xen/stream": {"check.h", "pages.h"},
     "xen/shared": {"shared.h"}, "xen/libxl": {"backend.h"}, "xen/simulated": {"simulated.h"},
     "peer/common/keys": {"keys.h"}, "peer/common/config": {"config.h", "characters.h"}, "peer/common/link": {"fence.h", "client.h", "iface.h", "link.h", "request.h", "wire.h"},
     "peer/root/supervisor": {"supervisor.h", "notify.h"}, "peer/root/agent": {"agent.h"}, "peer/client/setup": {"setup.h"},
@@ -44,7 +44,7 @@ PUBLIC = {
     "peer/daemon/guests": {"guests.h"},
     "peer/daemon/federation": {"federation.h", "abroad.h", "visitors.h"},
     "peer/daemon/envmove": {"envmove.h", "quota.h", "recall.h"}, "peer/daemon/provision": {"provision.h", "input.h", "deleted.h", "seed.h"},
-    "peer/daemon/disks": {"disks.h"}, "peer/daemon/policy": {"policy.h", "drain_sent.h"}, "peer/daemon/power": {"power.h"}, "peer/daemon/answers": {"answers.h"}, "peer/daemon/service": {"service.h"},
+    "peer/daemon/disks": {"disks.h", "verify.h"}, "peer/daemon/policy": {"policy.h", "drain_sent.h"}, "peer/daemon/power": {"power.h"}, "peer/daemon/answers": {"answers.h"}, "peer/daemon/service": {"service.h"},
     "peer/daemon/protect": {"protect.h"}, "peer/daemon/sleep": {"sleep.h"}, "peer/daemon/remote": {"remote.h"}, "policy/sleep": set(),
     "peer/daemon/snapshots": {"snapshots.h"}, "peer/daemon/backup": {"backup.h"}, "peer/daemon/usage": {"usage.h"},
     "peer/daemon": {"peer.h"},

@@ -17,7 +17,8 @@ def chosen(variable, kinds):
 
 def can_be_held(first, runs, protected):
     """Otherwise nothing that a test can stop stands between its beginning and its end."""
-    return {"guest.rollback": protected, "disk.detach": runs, "disk.move": not protected}.get(first, True)
+    return {"guest.rollback": protected, "disk.detach": runs, "disk.move": not protected,
+            "disk.verify": protected}.get(first, True)
 
 
 def can_succeed(first, second):
@@ -30,6 +31,14 @@ def can_succeed(first, second):
     disk_is_gone = first == "disk.detach" and second in ("disk.detach", "guest.snapshot")
     return not (needs_pool_or_free_disk or restores_over_snapshot or snapshot_is_dropped or disk_is_gone
                 or has_no_pool_yet or pair == {"disk.attach"})
+
+
+def keeps_a_standby(first, second, protected):
+    """A verification needs one until its end."""
+    ends_it = {"disk.detach", "guest.restore", "guest.remove", "guest.release"}
+    if first == "disk.verify":
+        return second not in {"migrate", *ends_it}
+    return second != "disk.verify" or (protected and first not in ends_it)
 
 
 def play_both(g, first, second, sign):
@@ -57,7 +66,7 @@ def play_all(runs, protected):
             play_conflicts(guest_for(lab, first, runs, protected, first in NEEDS_SNAPSHOT), first)
             for second in chosen("SECOND", possible(COMMANDS, runs)):
                 sign = sign_of(first, second, protected)
-                if sign == "R" or not can_succeed(first, second):
+                if sign == "R" or not can_succeed(first, second) or not keeps_a_standby(first, second, protected):
                     continue
 
                 print(f"      {first} {sign} {second}", flush=True)

@@ -29,6 +29,7 @@ COMMANDS = {
     "disk.move": "disk move {name}-xvda",
     "disk.attach": "disk attach {name}-spare {name}",
     "disk.detach": "disk detach {name}-xvda",
+    "disk.verify": "disk verify {name}-xvda",
     "guest.start": "guest start {name}",
     "guest.stop": "guest stop {name}",
     "guest.stop.force": "guest stop {name} --force",
@@ -215,6 +216,7 @@ def snapshot_removal(g):
 
 HELD_BY_AGENT = {"disk.grow": "is busy with `disk grow`", "disk.attach": "is getting a disk",
                  "disk.detach": "is giving up a disk", "disk.move": "is busy with `disk move`",
+                 "disk.verify": "is busy with `disk verify`",
                  "guest.snapshot.remove": "is having a snapshot removed"}
 HOLDERS = {
     "migrate": (migration, "is migrating"),

@@ -13,6 +13,7 @@ import env_actions
 import guest_actions
 import lock_actions  # noqa: F401; it registers its actions
 import refusals
+import verify_actions  # noqa: F401; it registers itself
 from jobs import TABLE
 from lab import call
 from mishaps import FAILOVER

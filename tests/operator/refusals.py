@@ -9,7 +9,7 @@ REASONS = []
 REMOVALS = "guest remove", "guest forget", "env resize", "env apply", "env remove"
 # These outlive a restart of any host.
 OPERATIONS = ("migrate", "guest start", "guest stop", "guest reboot", "guest remove", "guest snapshot",
-              "guest set", "guest eject",
+              "guest set", "guest eject", "disk verify",
               "guest rollback", "disk create", "disk attach", "disk detach", "disk grow", "disk move", "env create",
               "env start", "env stop", "env resize", "env remove", "env move", "env snapshot", "env rollback")
 # After a restart, these give up where a second order could hit something else. So does a forced stop.
@@ -85,7 +85,8 @@ def is_open(case):
 def rightly_gives_up(case):
     if "isn't continued" not in case.command.error or not case.during("restart"):
         return False
-    return case.is_a(*DISCARDING) or any(option in case.command.words for option in ("--force", "--remove"))
+    discarding_options = "--force", "--remove", "--repair"
+    return case.is_a(*DISCARDING) or any(option in case.command.words for option in discarding_options)
 
 
 def explains(*patterns):
@@ -109,6 +110,7 @@ JOBS = {"is migrating": ["migrate", "env.move"], "is being backed up": ["guest.b
         "is being restored": ["guest.restore"], "is getting a snapshot": ["guest.snapshot"],
         "is having a snapshot removed": ["guest.snapshot.remove"], "is being rolled back": ["guest.rollback"],
         "is busy with `disk grow`": ["disk.grow"], "is busy with `disk move`": ["disk.move"],
+        "is busy with `disk verify`": ["disk.verify"],
         "is getting a disk": ["disk.attach"], "is giving up a disk": ["disk.detach"]}
 
 

@@ -78,6 +78,8 @@ enum disk_command {
 #define DISK_WANTS_SNAPSHOTS 0x8 /* the operator's */
 /* A standby takes those that it has space for, and answers the questions of copy/keep.h. */
 #define DISK_KEEPS_SNAPSHOTS 0x100
+/* A standby answers the questions of verify/digest.h. */
+#define DISK_KNOWS_DIGESTS 0x1000
 
 struct disk_request {
     enum disk_command command;
@@ -242,6 +244,7 @@ struct disk_target {
     /* NULL: the copy can have no snapshots. Otherwise it needs `key` and `sectors`. */
     const struct history_store *history;
     bool wants_snapshots;
+    bool digests; /* see DISK_KNOWS_DIGESTS */
     /* Answers for a standby copy that can have snapshots. May be NULL. */
     bool (*keep)(void *arg, const struct keep_question *q);
 };
@@ -343,5 +346,13 @@ int disk_copy_finish(struct disk_copy *c, char *why, size_t cap);
 void disk_copy_end(struct disk_copy *c);
 /* Has this host's storage failed a request of the guest or of the copy? Also after its end. */
 bool disk_copy_met_failure(const struct disk_copy *c);
+
+/* For a copy that holds, one more thread may call these three until disk_copy_end(). */
+
+/* Was this in the standby's answer to DISK_FLAG_HELLO? */
+bool disk_copy_knows(const struct disk_copy *c, uint32_t what);
+/* Writes or reads whole sectors at the standby alone. data has the alignment DISK_SECTOR_MAX. */
+bool disk_copy_pass(struct disk_copy *c, bool writes, uint8_t *data, size_t len, uint64_t at);
+bool disk_copy_flush(struct disk_copy *c);
 
 #endif

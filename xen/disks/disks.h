@@ -114,6 +114,11 @@ struct disk_loan {
 #define DISK_LOAN_MAX (1U << 20)
 
 struct disks;
+struct verify_order;
+struct verify_result;
+
+/* The result counts only without an error. */
+typedef void disks_verified(void *arg, int err, const char *detail, const struct verify_result *r);
 
 struct disks_ops {
     int (*list)(struct disks *s, disks_list_done *done, void *arg);
@@ -255,6 +260,10 @@ struct disks_ops {
     /* Steps that name no copy take any id but zero. */
     int (*standby_step)(struct disks *s, const struct vi_id *copy, const struct vi_id *id,
                         enum disk_step step, hv_done *done, void *arg);
+    /* Compares a piece of a true copy with its standby copy, while the guest writes: see
+     * verify/verify.h. VI_ESTATE: no mirror holds. VI_EAGAIN: other work has the disk for now. */
+    int (*verify)(struct disks *s, const struct vi_id *id, const struct verify_order *order,
+                  disks_verified *done, void *arg);
 
     /* Ends all operations with VI_ECANCELED and frees s. The devices stay. NULL for the remote
      * implementation, which its client frees. */

@@ -140,6 +140,8 @@ int nbd_ping(struct nbd *n);
 int nbd_sync_writes(struct nbd *n, bool each);
 /* Likewise: writes or reads one sector, so many bytes behind the disk's end. */
 bool nbd_pass_behind(struct nbd *n, bool writes, uint64_t behind, uint8_t data[DISK_SECTOR]);
+/* See disk_copy_pass(). */
+bool nbd_pass(struct nbd *n, bool writes, uint8_t *data, size_t len, uint64_t at);
 /* Without `send` the kernel answers flushes itself. False: nothing has changed. */
 bool nbd_send_flushes(struct nbd *n, bool send);
 /* Ends the stream abruptly, so that the other side doesn't take it for a proper end. I/O that waits

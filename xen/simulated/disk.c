@@ -21,6 +21,7 @@
 
 #include "peer/base/bytes.h"
 #include "peer/base/log.h"
+#include "xen/disks/host/host_verify.h"
 #include "xen/disks/store/store.h"
 
 #define MAGIC 0x76696f6c696e6469ULL
@@ -333,6 +334,12 @@ static void follow_growth(struct sim *s, struct sim_disk *d)
     d->blocks = blocks;
 }
 
+static bool is_stopped(struct sim *s, const struct sim_disk *d)
+{
+    return !d->shared &&
+           (disk_host_is_stopped(s->disks, &d->id) || disk_verify_stops(s->disks, &d->id));
+}
+
 void sim_disks_write(struct sim *s)
 {
     vi_time now = vi_clock_boottime();
@@ -341,7 +348,7 @@ void sim_disks_write(struct sim *s)
     for (struct sim_disk *d = s->open_disks; d; d = d->next) {
         struct sim_guest *g = sim_model_by_uuid(s->model, &d->guest);
         if (!g || g->state != HV_RUNNING || still_waits(s, d) || !g->cfg.load.writes ||
-            !d->blocks || (!d->shared && disk_host_is_stopped(s->disks, &d->id))) {
+            !d->blocks || is_stopped(s, d)) {
             d->due = 0;
             continue;
         }

@@ -45,6 +45,7 @@ struct args {
     const char *owner, *max_disk, *max_snapshots, *rebuild, *month;
     bool no_env;
     const char *storage;
+    const char *repair, *range;
     bool replace, drop_snapshots;
 };
 

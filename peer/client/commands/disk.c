@@ -8,6 +8,7 @@
 #include "peer/client/commands/env/file.h"
 #include "peer/client/commands/internal.h"
 #include "xen/disks/image/inspect.h"
+#include "peer/client/commands/verify.h"
 
 static const struct cli_field list_fields[] = {{"name", "NAME", CLI_TEXT},
                                                {"size", "SIZE", CLI_BYTES},
@@ -25,6 +26,7 @@ static const struct cli_field show_fields[] = {{"name", "name", CLI_TEXT},
                                                {"used", "used", CLI_BYTES},
                                                {"generation", "generation", CLI_COUNT},
                                                {"since", "since", CLI_TIME},
+                                               {"verified", "verified", CLI_DATE},
                                                {"properties", "properties", CLI_TEXT},
                                                {NULL, NULL, CLI_TEXT}};
 static const struct cli_field copy_fields[] = {{"host", "COPY ON", CLI_TEXT},
@@ -253,6 +255,7 @@ static const char *no_copies(const msgpack_object *r)
 static void print_disk(const msgpack_object *r)
 {
     cli_list(r, show_fields);
+    cli_print_differences(r);
     if (cli_get(r, "copies"))
         cli_table(cli_get(r, "copies"), copy_fields, no_copies(r));
     for (const msgpack_object *host = NULL; cli_each(cli_get(r, "silent"), &host);)

@@ -2,6 +2,7 @@
 #include "peer/client/commands/guest/lock.h"
 #include "peer/client/commands/internal.h"
 #include "peer/web/web.h"
+#include "peer/client/commands/verify.h"
 
 const struct cli_topic cli_topics[] = {{"Set up this host", cli_host_commands},
                                        {NULL, cli_config_commands},
@@ -44,6 +45,7 @@ const struct cli_topic cli_topics[] = {{"Set up this host", cli_host_commands},
                                        {NULL, cli_owners_commands},
                                        {NULL, cli_image_commands},
                                        {NULL, cli_disk_commands},
+                                       {NULL, cli_disk_verify_commands},
                                        {"Members and their keys", cli_keys_commands},
                                        {"Other domains", cli_domains_commands},
                                        {"Help", cli_help_commands},

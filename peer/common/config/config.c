@@ -176,6 +176,11 @@ static const struct key keys[] = {
     K_WHOLE("disk-overcommit", disk_overcommit, 0, 0, 10000, "%",
             "How much more than its capacity `disk-pool` may promise. Above 0, guests can fill the "
             "pool, and then their writes fail."),
+    K_WHOLE("verify-interval", verify_interval, 2592000, 0, 31536000, "s",
+            "Time between two periodic comparisons of a protected guest's disk with its standby "
+            "copy. 0 turns them off."),
+    K_WHOLE("verify-rate", verify_rate, 4, 1, 10000, "MiB/s",
+            "How fast this host's periodic comparisons read. `violin disk verify` has no limit."),
     K_LIST("disk-adopt", disk_adopt, n_disk_adopt,
            "Directories, volume groups as /dev/GROUP, and single devices. Guests' disks there may "
            "be copied to other hosts and adopted, and disks that arrive get their own names there. "

@@ -53,6 +53,7 @@ struct config {
     char disk_folder[CONFIG_TEXT];
     char disk_pool[CONFIG_TEXT];
     long disk_overcommit; /* percent */
+    long verify_interval, verify_rate;
     char disk_adopt[CONFIG_LIST][CONFIG_TEXT];
     unsigned n_disk_adopt;
     char disk_shared[CONFIG_LIST][CONFIG_TEXT], disk_scripts[CONFIG_LIST][CONFIG_TEXT];

@@ -8,7 +8,7 @@
 
 static const char *const live[] = {
     "log-level", "cert-lifetime", "start-guests", "migration-bandwidth", "image-cache-size",
-    "image-bandwidth", "pinned",
+    "image-bandwidth", "pinned", "verify-interval", "verify-rate",
     /* what root allows; the agent reads them itself */
     "image-dirs", "disk-adopt", "disk-shared", "disk-scripts", "vif-scripts", "boot-loaders",
     "vnc-listen", "lan-bridges", "disk-properties", "disk-pool", "disk-overcommit",

@@ -76,6 +76,12 @@ static const struct advice all[] = {
     {"standby", false, "The guest's writes are as slow as its standby.",
      "Mend the standby's network or disk, or add a host with room, which then takes its place.",
      NULL},
+    {"verify", true,
+     "One of the two copies is damaged. The guest reads wrong data now, or would after a failover "
+     "or a migration.",
+     "Find out which host's storage is at fault, and use `violin disk verify DISK --repair "
+     "primary` or `--repair standby`. See violin-verifying(7).",
+     NULL},
     {"shortage", false, "Guests get less than they need, so they run slowly or out of memory.",
      "Do what the warning says. `violin explain GUEST` shows why the guest stays, and why each "
      "host doesn't take it. A higher `payoff-horizon` starts long copies earlier.",

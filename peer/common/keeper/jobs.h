@@ -21,6 +21,7 @@ enum job_kind {
     JOB_DISK_MOVE,
     JOB_DISK_ATTACH,
     JOB_DISK_DETACH,
+    JOB_DISK_VERIFY,
 
     /* These are one request. What follows from it is the guest's status. */
     JOB_START,

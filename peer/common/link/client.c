@@ -24,6 +24,7 @@ union result_value {
     struct hv_view view;
     struct link_card card;
     struct link_disks_listed disks;
+    struct verify_result verified;
 };
 
 static const struct codec *const result_codecs[R_IGNORED + 1] = {
@@ -32,7 +33,7 @@ static const struct codec *const result_codecs[R_IGNORED + 1] = {
     [R_FACTS] = &link_facts,   [R_FENCE] = &link_fence_facts,
     [R_IMAGE] = &link_image,   [R_CARD] = &link_card,
     [R_FILE] = &link_file,     [R_DISKS] = &link_disks_listed,
-    [R_VIEW] = &link_view};
+    [R_VIEW] = &link_view,     [R_VERIFIED] = &link_verified};
 
 /* v is all zeros after an error. */
 static void call_back(const struct call *k, int err, const char *text, const union result_value *v,
@@ -46,6 +47,7 @@ static void call_back(const struct call *k, int err, const char *text, const uni
     case R_LIST: k->cb.list(k->arg, err, listed, n); break;
     case R_DISKS: k->cb.disks(k->arg, err, text, listed, n, &v->disks.space); break;
     case R_SNAPS: k->cb.snaps(k->arg, err, text, listed, n); break;
+    case R_VERIFIED: k->cb.verified(k->arg, err, text, &v->verified); break;
     case R_DESCRIBE: k->cb.describe(k->arg, err, text, &v->description); break;
     case R_RESTORE: k->cb.restore(k->arg, err, text, v->built.domid, v->built.kb); break;
     case R_QUEUE: k->cb.queue(k->arg, err, text, &k->env, fd); break;

@@ -287,6 +287,14 @@ static int op_standby_step(struct disks *s, const struct vi_id *standby, const s
     return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
 }
 
+static int op_verify(struct disks *s, const struct vi_id *id, const struct verify_order *order,
+                     disks_verified *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_VERIFY, .disk = *id, .verify = *order};
+    return agent_call(client_of(s), &q, &(struct call){R_VERIFIED, .cb.verified = done, .arg = arg},
+                      -1);
+}
+
 const struct disks_ops agent_disks_ops = {
     .list = op_list,
     .create = op_create,
@@ -319,4 +327,5 @@ const struct disks_ops agent_disks_ops = {
     .standby_mirror = op_standby_mirror,
     .standby_serve = op_standby_serve,
     .standby_step = op_standby_step,
+    .verify = op_verify,
 };

@@ -26,6 +26,7 @@ enum result {
     R_CARD,
     R_DISKS,
     R_SNAPS,
+    R_VERIFIED,
     R_IGNORED
 };
 
@@ -49,6 +50,7 @@ struct call {
         agent_card_done *card;
         disks_list_done *disks;
         disks_snaps_done *snaps;
+        disks_verified *verified;
     } cb;
     void *arg;
     struct vi_id env; /* R_QUEUE */

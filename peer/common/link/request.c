@@ -218,6 +218,10 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_DISK_STANDBY_SERVE] = COPY("disk.standby.serve"),
     [AGENT_DISK_STANDBY_STEP] = {"disk.standby.step", STEP, PARAMS(DISK_OF,
         F_UINT(agent_request, step, DISK_STEP_SWITCH))},
+    [AGENT_DISK_VERIFY] = {"disk.verify", ON_DISK, PARAMS(DISK,
+        F_UINT(agent_request, verify.piece.first, DISK_SECTORS_MAX),
+        F_UINT(agent_request, verify.piece.sectors, VERIFY_PIECE_MOST),
+        F_UINT(agent_request, verify.wrong, VERIFY_STANDBY))},
 };
 /* clang-format on */
 

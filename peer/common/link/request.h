@@ -6,6 +6,7 @@
 #include "peer/common/link/iface.h"
 #include "peer/common/link/link.h"
 #include "xen/disks/disks.h"
+#include "xen/disks/verify/verify.h"
 
 enum agent_method {
     AGENT_HOST,
@@ -79,6 +80,7 @@ enum agent_method {
     AGENT_DISK_STANDBY_MIRROR,
     AGENT_DISK_STANDBY_SERVE,
     AGENT_DISK_STANDBY_STEP,
+    AGENT_DISK_VERIFY,
     AGENT_DISK_DISCARD,
     AGENT_COUNT
 };
@@ -113,6 +115,7 @@ struct agent_request {
     struct hv_view view;
     struct disk_set set;
     struct snap_order snap;
+    struct verify_order verify;
     uint8_t hash[HV_HASH_SIZE];
     struct hv_description description;
     /* FENCE: `list` is written. After decoding, `tenures` reads so many valid ones, as long as the

@@ -2,6 +2,7 @@
 #include "peer/common/link/wire.h"
 
 #include "peer/base/err.h"
+#include "xen/disks/verify/verify.h"
 
 #define KB_MAX   (UINT64_C(1) << 50)
 #define CPUS_MAX (1U << 20)
@@ -252,6 +253,16 @@ const struct codec link_progress = CODEC(link_progress, CODEC_UNBOUNDED, F_TUPLE
     F_ANY(link_progress, in_sync),
     F_ANY(link_progress, sectors),
     F_ANY(link_progress, to_copy)));
+
+const struct codec link_verified = CODEC(verify_result, CODEC_UNBOUNDED, F_TUPLE(
+    F_RANGE(verify_result, sectors, 1, VERIFY_PIECE_MOST),
+    F_UINT(verify_result, empty, VERIFY_PIECE_MOST),
+    F_BOOL(verify_result, stopped),
+    F_LIST(verify_result, found, n, F_TUPLE(
+        F_UINT(verify_result, found[0].range.first, DISK_SECTORS_MAX),
+        F_RANGE(verify_result, found[0].range.sectors, 1, VERIFY_PIECE_MOST),
+        F_UINT(verify_result, found[0].unreadable, VERIFY_BOTH),
+        F_UINT(verify_result, found[0].repaired, VERIFY_STANDBY)))));
 
 const struct codec link_lost = CODEC(link_lost, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(link_lost, id),

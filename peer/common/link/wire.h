@@ -17,6 +17,7 @@ extern const struct codec link_host, link_guest, link_event, link_description, l
 extern const struct codec link_built, link_image, link_file, link_card, link_env,
     link_guests_listed, link_disks_listed, link_progress, link_lost;
 extern const struct codec link_view, link_id; /* of a struct hv_view, and a struct vi_id */
+extern const struct codec link_verified;      /* of a struct verify_result */
 
 struct link_built {
     uint32_t domid;

@@ -85,6 +85,7 @@ operation_step op_drain, op_clear, op_wake, op_reach;
 /* storage.c */
 operation_step op_image_fetch, op_image_add, op_disk_create, op_disk_move;
 operation_step op_recover_disk_create, op_recover_attach, op_recover_detach;
+operation_step op_disk_verify, op_recover_verify;
 /* snapshots.c */
 operation_step op_recover_snapshot, op_recover_snapshot_removal;
 

@@ -57,6 +57,7 @@ static const struct operation_kind kinds[] = {
     {"image.add", "name", .accepted = op_image_add, .fleeting = true, .alone = true},
     {"disk.create", "name", .accepted = op_disk_create, .recover = op_recover_disk_create},
     {"disk.move", "disk", .accepted = op_disk_move, .recover = op_repeat},
+    {"disk.verify", "disk", .accepted = op_disk_verify, .recover = op_recover_verify},
     {"disk.attach", "disk", .accepted = done_at_once, .recover = op_recover_attach},
     {"disk.detach", "disk", .accepted = done_at_once, .recover = op_recover_detach},
     {"disk.grow", "disk", .accepted = done_at_once, .recover = op_repeat}};

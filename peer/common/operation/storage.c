@@ -1,4 +1,4 @@
-/* Operations that fetch or add an image, and make, move, attach or detach a disk. */
+/* Operations that fetch or add an image, and make, move, verify, attach or detach a disk. */
 #include "peer/common/operation/internal.h"
 
 #include <stdio.h>
@@ -71,7 +71,22 @@ void op_disk_move(struct operation *o, const struct operation_answer *a)
     op_ask(o, on_copying, "disk.making", "id", op_text(a->is, "id"));
 }
 
+void op_disk_verify(struct operation *o, const struct operation_answer *a)
+{
+    op_cancels_by(o, "disk.verify.cancel", "id", op_text(a->is, "id"));
+    op_ask(o, on_copying, "disk.verify.show", "id", op_text(a->is, "id"));
+}
+
 /* ---- after a restart ---- */
+
+/* The two copies may have changed their roles since the operator named the wrong one. */
+void op_recover_verify(struct operation *o, const struct operation_answer *a)
+{
+    if (op_param(o, "repair")[0])
+        op_abandon(o, a);
+    else
+        op_repeat(o, a);
+}
 
 static bool find_primary(struct vi_reader list, const char *name_or_id, struct vi_reader *disk)
 {

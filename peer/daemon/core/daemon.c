@@ -242,6 +242,7 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_OOM] = "oom",
                                                [WARN_GUARANTEE] = "guarantee",
                                                [WARN_SLOW] = "standby",
+                                               [WARN_DIFFERS] = "verify",
                                                [WARN_SHORTAGE] = "shortage",
                                                [WARN_ROOM] = "room",
                                                [WARN_POOL] = "pool",

@@ -56,6 +56,7 @@ struct daemon {
     struct provision_daemon *provision;
     struct guests *guests;
     struct disk_orders *disk_orders; /* disks/ */
+    struct verifying *verifying;     /* disks/verify/ */
     struct operator_orders *orders;  /* policy/ */
     struct power *power;
     struct protect *protect;
@@ -132,6 +133,7 @@ enum warning {
     WARN_OOM,        /* a guest's kernel has killed a process for lack of memory */
     WARN_GUARANTEE,  /* a guest lacks the memory or the weight that its operator gave it */
     WARN_SLOW,       /* a standby holds a guest's writes up */
+    WARN_DIFFERS,    /* a disk differs from its standby copy */
     WARN_SHORTAGE,   /* guests lack CPU, memory or bandwidth, and no migration relieves them */
     WARN_ROOM,       /* a file system that Violin writes to is full */
     WARN_POOL,       /* `disk-pool` fills up, or can't be used */

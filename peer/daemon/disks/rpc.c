@@ -11,6 +11,7 @@
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/standby/standby.h"
+#include "peer/daemon/disks/verify/verify.h"
 
 #define NOT_YET                                                                                    \
     "this host's disks aren't known yet: try again in a moment, or see what `violin status` says"
@@ -216,6 +217,8 @@ const char *disks_state(struct daemon *d, const struct disk_info *k, char *out, 
         vi_text_add(out, cap, ", used directly");
     else if (k->record.kind == DISK_TRUE)
         standby_text(d, k, out + at, cap - at);
+    if (verify_differs(d, &k->record.id))
+        vi_text_add(out, cap, "; its standby copy differs");
     return with_new_name(k, out, cap);
 }
 
@@ -252,6 +255,7 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
         put_id(w, "handover", &k->record.by);
     if (k->since > 0)
         put_number(w, "since", (double)k->since);
+    verify_write_disk(d, w, &k->record.id);
     if (disks_user(d, &k->record.id, user, sizeof user)[0])
         put_text(w, "guest", user);
 }

@@ -90,7 +90,7 @@ static enum job_kind ordered_as(enum job_kind kind)
 static const char *operation_of(const struct daemon *d, const struct guest_job *job)
 {
     bool names_disk = job->kind == JOB_DISK_GROW || job->kind == JOB_DISK_MOVE ||
-                      JOB_BIT(job->kind) & JOBS_PLUGGING;
+                      job->kind == JOB_DISK_VERIFY || JOB_BIT(job->kind) & JOBS_PLUGGING;
 
     return d->host->hooks->operation(d, job_name(ordered_as(job->kind)),
                                      names_disk ? disk_name_of(d, job) : subject_of(d, job));

@@ -108,6 +108,14 @@ static void on_snapshots(void *arg, int err, const char *detail, const struct di
     agent_answer(arg, err, detail);
 }
 
+static void on_verified(void *arg, int err, const char *detail, const struct verify_result *r)
+{
+    if (err)
+        agent_answer(arg, err, detail);
+    else
+        agent_result(arg, &link_verified, r, -1);
+}
+
 static void on_rebound(void *arg, int err, const char *detail)
 {
     struct agent_job *j = arg;
@@ -184,6 +192,7 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
                                 q->wish, agent_done, j);
     case AGENT_DISK_STANDBY_STEP:
         return o->standby_step(d, &q->handover, &q->disk, q->step, agent_done, j);
+    case AGENT_DISK_VERIFY: return o->verify(d, &q->disk, &q->verify, on_verified, j);
     case AGENT_DISK_BACKUP:
     case AGENT_DISK_RESTORE:
     case AGENT_DISK_STANDBY_MIRROR:

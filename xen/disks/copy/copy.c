@@ -304,6 +304,29 @@ bool disk_copy_ask(struct disk_copy *c, const struct keep_question *q)
     return sender_knows(c->sender, DISK_KEEPS_SNAPSHOTS) && ask_by_sender(c, q);
 }
 
+bool disk_copy_knows(const struct disk_copy *c, uint32_t what)
+{
+    return c->hold ? c->known & what : sender_knows(c->sender, what);
+}
+
+bool disk_copy_pass(struct disk_copy *c, bool writes, uint8_t *data, size_t len, uint64_t at)
+{
+    if (c->hold)
+        return hold_pass(c->hold, writes, data, len, at);
+    if (writes)
+        return !sender_write(c->sender, SENDER_COPIER, at, data, len);
+    return !sender_read(c->sender, at, data, len);
+}
+
+bool disk_copy_flush(struct disk_copy *c)
+{
+    char why[WHY];
+
+    if (c->hold)
+        return !hold_flush(c->hold, why, sizeof why);
+    return !sender_ask(c->sender, (struct disk_request){.command = DISK_FLUSH});
+}
+
 static bool can_be_sent(const struct disk_copy *c, const struct disk_snap *snap)
 {
     struct history_pin pin = {.snap = *snap};

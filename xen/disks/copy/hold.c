@@ -117,7 +117,7 @@ static int begin(struct hold **out, const struct routes *r, const char *file, in
     h->routes = *r;
     h->file = file ? open(file, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
     h->has_switch = known & DISK_KNOWS_SWITCH;
-    bool has_extra_block = known & (DISK_KNOWS_SWITCH | DISK_KEEPS_SNAPSHOTS);
+    bool has_extra_block = known & (DISK_KNOWS_SWITCH | DISK_KEEPS_SNAPSHOTS | DISK_KNOWS_DIGESTS);
 
     err = file && h->file < 0
               ? VI_ENOMEM
@@ -195,6 +195,11 @@ bool hold_ask(struct hold *h, const struct keep_question *q)
         return false;
     return q->verb == KEEP_DRAFT ||
            (nbd_pass_behind(h->nbd, false, KEEP_AT, sector) && sector[0] == 1);
+}
+
+bool hold_pass(struct hold *h, bool writes, uint8_t *data, size_t len, uint64_t at)
+{
+    return nbd_pass(h->nbd, writes, data, len, at);
 }
 
 void hold_end(struct hold *h)

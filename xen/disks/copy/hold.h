@@ -24,6 +24,8 @@ bool hold_met_failure(const struct hold *h); /* of this host's disk */
 int hold_flush(struct hold *h, char *why, size_t cap);
 /* See disk_copy_ask(). */
 bool hold_ask(struct hold *h, const struct keep_question *q);
+/* See disk_copy_pass(). */
+bool hold_pass(struct hold *h, bool writes, uint8_t *data, size_t len, uint64_t at);
 /* Cuts the stream and frees h. The device goes on holding until disk_settle(). */
 void hold_end(struct hold *h);
 

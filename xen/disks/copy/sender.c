@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
+#include <sys/param.h>
 #include <sys/queue.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -69,6 +70,11 @@ struct sender {
     uint64_t carried; /* bytes of all requests that were answered */
     struct window window;
     uint32_t known; /* the answer to DISK_FLAG_HELLO */
+    struct {
+        uint8_t *to; /* it is its caller's again once the sender has failed */
+        size_t left;
+        bool begun; /* its reply has come, and its bytes follow */
+    } read;
     bool retired, failed;
     char why[WHY];
 };
@@ -184,6 +190,22 @@ static void take_reply(struct sender *s, const struct item *it, const uint8_t *r
     answered(s);
 }
 
+/* Takes what belongs to sender_read() of these bytes, and returns how much. With the lock. */
+static size_t take_read(struct sender *s, const uint8_t *bytes, size_t len)
+{
+    if (!s->read.begun)
+        return 0;
+
+    size_t n = MIN(len, s->read.left);
+    if (!s->failed)
+        s->read.to = mempcpy(s->read.to, bytes, n);
+    s->read.left -= n;
+    s->read.begun = s->read.left > 0;
+    if (!s->read.begun)
+        answered(s);
+    return n;
+}
+
 /* These two return NULL, or why the stream is of no use any more. */
 static const char *send_some(struct sender *s, vi_time now)
 {
@@ -216,7 +238,6 @@ static const char *send_some(struct sender *s, vi_time now)
 static const char *take_replies(struct sender *s, vi_time now)
 {
     const char *trouble = NULL;
-    size_t at = 0;
     ssize_t n =
         recv(s->fd, s->replies + s->replies_len, sizeof s->replies - s->replies_len, MSG_DONTWAIT);
     if (n <= 0)
@@ -225,7 +246,8 @@ static const char *take_replies(struct sender *s, vi_time now)
     s->replies_len += (size_t)n;
 
     pthread_mutex_lock(&s->lock);
-    for (; !trouble && s->replies_len - at >= DISK_REPLY_SIZE; at += DISK_REPLY_SIZE) {
+    size_t at = take_read(s, s->replies, s->replies_len);
+    while (!trouble && s->replies_len - at >= DISK_REPLY_SIZE) {
         const struct item *first = STAILQ_FIRST(&s->queue);
         uint64_t handle;
         int err = disk_reply_decode(s->replies + at, &handle);
@@ -234,8 +256,13 @@ static const char *take_replies(struct sender *s, vi_time now)
             trouble = "the disk's stream has an invalid reply";
         else if (err)
             trouble = "the storage of the receiving host has failed";
+        else if (first->command == DISK_READ)
+            s->read.begun = true;
         else
             take_reply(s, first, s->replies + at, now);
+
+        at += DISK_REPLY_SIZE;
+        at += take_read(s, s->replies + at, s->replies_len - at);
         settle_disconnect(s);
     }
     pthread_mutex_unlock(&s->lock);
@@ -392,6 +419,17 @@ int sender_write(struct sender *s, enum sender_lane lane, uint64_t at, const voi
         }
     }
     return 0;
+}
+
+int sender_read(struct sender *s, uint64_t at, uint8_t *data, size_t len)
+{
+    const struct disk_request q = {.command = DISK_READ, .offset = at, .length = (uint32_t)len};
+
+    pthread_mutex_lock(&s->lock);
+    s->read.to = data;
+    s->read.left = len;
+    pthread_mutex_unlock(&s->lock);
+    return sender_ask(s, q);
 }
 
 uint64_t sender_compare(struct sender *s, const struct disk_hasher *h, uint64_t at,

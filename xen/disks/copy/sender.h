@@ -42,6 +42,8 @@ bool sender_has_room(struct sender *s, enum sender_lane lane);
  * other host allows. It never waits, so call sender_room() first. */
 int sender_write(struct sender *s, enum sender_lane lane, uint64_t at, const void *data,
                  size_t len);
+/* Reads from a copy that is whole, and waits for the bytes. One thread at a time may do so. */
+int sender_read(struct sender *s, uint64_t at, uint8_t *data, size_t len);
 /* Queues a DISK_COMPARE, and returns a ticket for it, or 0 after an error. *equal is set when it is
  * answered, and must last as long as the sender. */
 uint64_t sender_compare(struct sender *s, const struct disk_hasher *h, uint64_t at,

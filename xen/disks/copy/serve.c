@@ -21,6 +21,7 @@
 #include "xen/disks/kernel/chunks.h"
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/zeros.h"
+#include "xen/disks/verify/digest.h"
 
 /* Bytes that may wait to be written to the disk. With more, a slow disk could not answer a flush in
  * time. */
@@ -47,7 +48,8 @@ struct server {
     struct undo undo;
     bool by_history; /* both hosts have agreed on that */
     struct history_server history;
-    bool kept; /* the answer to the latest question of keep.h */
+    bool kept;                   /* the answer to the latest question of keep.h */
+    uint8_t digest[DISK_SECTOR]; /* the same of digest.h */
     struct pool pool;
     uint64_t credit; /* sectors that may be taken until the pool is measured again */
     /* Small requests that come together take one read, and their replies one write. */
@@ -317,6 +319,7 @@ static bool answer_hello(struct server *s, const struct disk_request *q)
                   DISK_KNOWS_BLOCKS | (has_switch(s) ? DISK_KNOWS_SWITCH : 0) |
                       (s->by_history ? DISK_KNOWS_HISTORY : 0) |
                       (s->to->wants_snapshots ? DISK_WANTS_SNAPSHOTS : 0) |
+                      (s->to->digests ? DISK_KNOWS_DIGESTS : 0) |
                       (s->to->keep ? DISK_KEEPS_SNAPSHOTS : 0));
 }
 
@@ -359,6 +362,47 @@ static int serve_keep(struct server *s, const struct disk_request *q, char *why,
     return result < 0 || answer(s, q, s->kept) ? result : VI_EIO;
 }
 
+static bool is_about_digests(const struct server *s, const struct disk_request *q)
+{
+    return s->to->digests && (q->command == DISK_READ || q->command == DISK_WRITE) &&
+           q->offset == s->size + DIGEST_AT && q->length == DISK_SECTOR;
+}
+
+/* What can't be read doesn't end the copy here, because the source repairs it. */
+static void make_digest(struct server *s, const struct digest_question *asked)
+{
+    struct digest d = {0};
+
+    memset(s->digest, 0, sizeof s->digest);
+    if (digest_of_disk(&d, asked, s->disk, s->data))
+        digest_encode(&d, s->digest);
+    if (d.unreadable || asked->distrusts)
+        tell_failure(s);
+
+    /* A repair must meet the bytes that were hashed, and not those of the cache. */
+    (void)posix_fadvise(s->disk, (off_t)asked->at, asked->length, POSIX_FADV_DONTNEED);
+}
+
+/* A write gets its reply first, so that the read of its answer is on the way meanwhile. */
+static int serve_digest(struct server *s, const struct disk_request *q, char *why, size_t cap)
+{
+    struct digest_question asked;
+
+    if (q->command == DISK_READ) {
+        memcpy(s->data, s->digest, sizeof s->digest);
+        return reply(s, q, true) ? 1 : VI_EIO;
+    }
+    if (!s->whole || !digest_question_decode(&asked, s->data, s->size))
+        return vi_fail(VI_EPROTO, why, cap, "the disk's stream has an invalid request");
+    if (!reply(s, q, true) || !send_replies(s))
+        return VI_EIO;
+
+    step(s);
+    make_digest(s, &asked);
+    step(s);
+    return 1;
+}
+
 static int serve_history(struct server *s, const struct disk_request *q, char *why, size_t cap)
 {
     uint32_t value = 0;
@@ -395,6 +439,11 @@ static int serve_switch(struct server *s, const struct disk_request *q, char *wh
     return reply(s, q, true) ? 1 : VI_EIO;
 }
 
+static bool has_extra_block(const struct server *s)
+{
+    return has_switch(s) || s->to->keep || s->to->digests;
+}
+
 /* Returns 1 to continue, 0 when the source has ended the stream, or a vi_err. */
 static int serve_one(struct server *s, char *why, size_t cap)
 {
@@ -406,7 +455,7 @@ static int serve_one(struct server *s, char *why, size_t cap)
 
     if (!receive(s, head, sizeof head))
         return VI_EIO;
-    if (disk_request_decode(&q, head, s->size + (has_switch(s) || s->to->keep ? DISK_BLOCK : 0))) {
+    if (disk_request_decode(&q, head, s->size + (has_extra_block(s) ? DISK_BLOCK : 0))) {
         snprintf(why, cap, "the disk's stream has an invalid request");
         return VI_EPROTO;
     }
@@ -415,6 +464,8 @@ static int serve_one(struct server *s, char *why, size_t cap)
         return err;
     if (disk_request_brings(&q) ? !receive(s, s->data, disk_request_brings(&q)) : !send_replies(s))
         return VI_EIO;
+    if (is_about_digests(s, &q))
+        return serve_digest(s, &q, why, cap);
     if (is_about_keeping(s, &q))
         return serve_keep(s, &q, why, cap);
     if (q.command == DISK_HISTORY)

@@ -30,6 +30,12 @@ struct disk_devices {
     /* Fills the draft, and puts it in the place of the disk's bytes. It has store_lock. */
     int (*move)(struct disk_way *w, struct pool_move *m, char *why, size_t cap);
 
+    /* For host_verify.c, while the guest begins no write. The first waits until both copies have
+     * all earlier ones, and is false if either has failed. The second is that of struct verifier.
+     */
+    bool (*is_drained)(const struct disk_way *w);
+    bool (*rewrite)(const struct disk_way *w, const uint8_t *data, size_t length, uint64_t at);
+
     /* A backup's snapshots (snapshot.h). One of the two takes them: in the loop's thread, or apart.
      */
     int (*find_origin)(struct disk_host *h, const struct disk_record *r, struct disk_saving *k,

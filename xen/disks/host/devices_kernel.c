@@ -1,6 +1,7 @@
 /* The device mapper's devices. See devices.h. */
 #include <fcntl.h>
 #include <stdio.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "peer/base/file.h"
@@ -121,6 +122,45 @@ static void forget_writes(const struct disk_way *w)
     written_forget(w->device);
 }
 
+/* ---- verification */
+
+/* The suspension has waited for the writes. */
+static bool is_drained(const struct disk_way *w)
+{
+    enum disk_hold hold;
+
+    return !disk_holds(w->device, &hold, NULL, 0) && hold == DISK_HELD;
+}
+
+/* The tap leads to this host's disk alone, and a write to it isn't taken for another program's. */
+static int open_tap(const struct disk_way *w)
+{
+    char node[DISK_PATH];
+    struct dm_info tap;
+
+    if (dm_info(route_name(w->device, ROUTE_TAP).name, &tap, NULL, 0))
+        return -1;
+    snprintf(node, sizeof node, "/dev/dm-%u", minor(tap.number));
+    return open(node, O_WRONLY | O_DIRECT | O_CLOEXEC);
+}
+
+static bool rewrite(const struct disk_way *w, const uint8_t *data, size_t length, uint64_t at)
+{
+    int fd = open_tap(w);
+
+    if (fd < 0)
+        return false;
+    foreign_expect_write(disk_store_foreign(w->host->store), &w->id, length / DISK_SECTOR);
+    bool is_written = file_write_all_at(fd, data, length, at);
+    bool is_flushed = !fdatasync(fd);
+    close(fd);
+
+    /* The disk reports that only once, and it may have lost the guest's writes, too. */
+    if (!is_flushed)
+        (void)route_mark_failed(w->device, ROUTE_OWN_FLUSHES, NULL, 0);
+    return is_written && is_flushed;
+}
+
 /* ---- backups */
 
 static int find_origin(struct disk_host *h, const struct disk_record *r, struct disk_saving *k,
@@ -181,6 +221,8 @@ const struct disk_devices disk_devices_kernel = {
     .will_release = will_release,
     .forget_writes = forget_writes,
     .move = disk_way_copy_and_switch,
+    .is_drained = is_drained,
+    .rewrite = rewrite,
     .find_origin = find_origin,
     .take_in_loop = take_in_loop,
     .take_apart = take_apart,

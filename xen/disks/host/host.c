@@ -603,6 +603,7 @@ static const struct disks_ops ops = {
     .standby_mirror = disk_way_standby_mirror,
     .standby_serve = disk_way_standby_serve,
     .standby_step = disk_standby_step,
+    .verify = disk_verify,
     .close = op_close,
 };
 

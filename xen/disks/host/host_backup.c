@@ -423,6 +423,9 @@ static void check_users(struct disk_set_work *w)
 
 static void take(struct disk_job *j)
 {
+    for (unsigned i = 0; i < j->set->set.n; i++)
+        disk_verify_await(j->host, &j->set->set.disk[i].id);
+
     if (!j->err)
         (void)take_snapshots(j->set);
 }

@@ -10,6 +10,7 @@
 #include "xen/disks/host/host.h"
 #include "xen/disks/host/host_keep.h"
 #include "xen/disks/host/host_turns.h"
+#include "xen/disks/host/host_verify.h"
 #include "xen/disks/store/store_pool.h"
 #include "xen/images.h"
 
@@ -107,6 +108,7 @@ struct disk_way {
     /* the rest is protected by the host's lock */
     bool stop, want_finish, switches, written; /* from the loop to the thread */
     bool synced, finish_answered, ended;       /* from the thread to the loop */
+    bool ends;                                 /* see disk_verify_let_go() */
     bool disk_failed;                          /* a standby's */
     int err;
     char why[DISK_WHY];
@@ -176,8 +178,9 @@ struct disk_host {
     pthread_t thread;
     pthread_mutex_t lock; /* protects what follows */
     pthread_cond_t work;
-    struct disk_way *keepers; /* the mirrors to standbys, for host_keep.c */
-    pthread_cond_t kept;      /* one of them has news */
+    struct disk_way *keepers;           /* the mirrors to standbys, for host_keep.c */
+    struct verification *verifications; /* that use them, for host_verify.c */
+    pthread_cond_t kept;                /* one of them has news */
     struct disk_job *queue, **queue_last, *finished, **finished_last;
     unsigned apart;  /* running threads of disk_job_apart() */
     bool end, ended; /* the store's thread must end; it has ended */
@@ -343,6 +346,7 @@ int disk_snapshots(struct disks *s, disks_snaps_done *done, void *arg);
 /* Has it a snapshot that is taken, but that a copy which begins now wouldn't find? */
 bool disk_awaits_commit(const struct disk_host *h, const struct vi_id *id);
 bool disk_snaps_concern(const struct snap_session *s, const struct vi_id *disk);
+bool disk_has_snap_session(const struct disk_host *h, const struct vi_id *id);
 bool disk_rolls_back(struct disk_host *h, const struct vi_id *id);
 /* Ends the sessions that have waited too long, or all idle ones when the host closes. */
 void disk_snaps_expire(struct disk_host *h);

@@ -68,6 +68,14 @@ bool disk_awaits_commit(const struct disk_host *h, const struct vi_id *id)
     return false;
 }
 
+bool disk_has_snap_session(const struct disk_host *h, const struct vi_id *id)
+{
+    for (const struct snap_session *s = h->snaps; s; s = s->next)
+        if (disk_snaps_concern(s, id))
+            return true;
+    return false;
+}
+
 bool disk_rolls_back(struct disk_host *h, const struct vi_id *id)
 {
     const struct snap_session *s = stopper_of(h, id);
@@ -128,6 +136,9 @@ static void prepare_work(struct disk_job *j)
 static void freeze_work(struct disk_job *j)
 {
     struct snap_session *s = j->snaps;
+
+    for (unsigned i = 0; i < s->order.n; i++)
+        disk_verify_await(j->host, &s->order.part[i].disk);
 
     s->freeze = (struct freeze){.devices = s->devices, .n = s->order.n};
     if (j->host->devices->are_blocks)

@@ -73,6 +73,7 @@ static int begin(struct disk_way *w, char *why, size_t cap)
 {
     enum disk_base base = DISK_BASE_HASHES;
 
+    disk_verify_await(w->host, &w->id);
     bool flushes = w->standby && w->host->devices->begin_standby(w) &&
                    !disk_store_writes_through(w->host->store, &w->id);
     if (w->standby && disk_standby_greet(w->fd, w->hashes, flushes, &base, why, cap))
@@ -138,6 +139,7 @@ void *disk_way_run_mirror(void *way)
         }
     }
 
+    disk_verify_let_go(w);
     disk_copy_end(w->copy);
     disk_way_note_failure(w);
     snprintf(named, sizeof named, "disk %s: %s", w->name, why);
@@ -231,6 +233,7 @@ void *disk_way_run_serve(void *way)
                              .key = &key,
                              .history = w->history,
                              .keep = w->keeps.can ? keep_answer : NULL,
+                             .digests = w->standby,
                              .wants_snapshots = w->wants_snapshots};
     char why[DISK_WHY] = "";
     pthread_t hashes;

@@ -267,6 +267,15 @@ void foreign_count(struct foreign *f, const struct vi_id *id, dev_t ours)
     pthread_mutex_unlock(&f->mutex);
 }
 
+void foreign_expect_write(struct foreign *f, const struct vi_id *id, uint64_t sectors)
+{
+    enter(f);
+    struct watched *w = *place_of(f, id);
+    if (w)
+        w->surplus += (int64_t)sectors;
+    pthread_mutex_unlock(&f->mutex);
+}
+
 bool foreign_knows(struct foreign *f, const struct vi_id *id)
 {
     return copy_of(f, id).what.st_mode != 0;

@@ -38,6 +38,8 @@ void foreign_note(struct foreign *f, const struct vi_id *id);
 /* Call it while Violin's device `ours` is idle. Has the volume below it written more than that
  * device since the last call, as through `kpartx`? That counts as seen. */
 void foreign_count(struct foreign *f, const struct vi_id *id, dev_t ours);
+/* Call it before Violin itself writes so many sectors past that device. */
+void foreign_expect_write(struct foreign *f, const struct vi_id *id, uint64_t sectors);
 /* Keeps a watched block device from being mounted. A path of NULL ends that. */
 void foreign_lock_out(struct foreign *f, const struct vi_id *id, const char *path);
 

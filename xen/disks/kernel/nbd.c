@@ -215,14 +215,19 @@ int nbd_sync_writes(struct nbd *n, bool each)
     return sector[0] ? VI_EUNSUPPORTED : 0;
 }
 
+bool nbd_pass(struct nbd *n, bool writes, uint8_t *data, size_t len, uint64_t at)
+{
+    return writes ? file_write_all_at(n->fd, data, len, at)
+                  : file_read_all_at(n->fd, data, len, at);
+}
+
 bool nbd_pass_behind(struct nbd *n, bool writes, uint64_t behind, uint8_t data[DISK_SECTOR])
 {
     _Alignas(512) uint8_t sector[DISK_SECTOR];
     uint64_t at = n->sectors * DISK_SECTOR + behind;
 
     memcpy(sector, data, sizeof sector);
-    bool well = writes ? file_write_all_at(n->fd, sector, sizeof sector, at)
-                       : file_read_all_at(n->fd, sector, sizeof sector, at);
+    bool well = nbd_pass(n, writes, sector, sizeof sector, at);
     memcpy(data, sector, sizeof sector);
     return well;
 }

@@ -12,6 +12,7 @@
 #include "peer/base/file.h"
 #include "tests/unit/xen/disks/agents_world.h"
 #include "tests/unit/xen/disks/probe_snaps.h"
+#include "tests/unit/xen/disks/probe_verify.h"
 
 static struct vi_id id, by;
 static char direct[DISK_PATH], **entries;
@@ -304,6 +305,11 @@ static int stay(int h, const char *word)
     return OP(h, standby_step, &by, &id, DISK_STEP_STAY_EQUAL);
 }
 
+static int verify(int h, const char *wrong)
+{
+    return verify_all(h, &id, listed(h).record.sectors, wrong, &r);
+}
+
 static int set_delay(int h, const char *ms)
 {
     (void)h;
@@ -587,7 +593,8 @@ static int obey(const char *line)
                  {"space", show_space},   {"choose", choose},
                  {"create", create},      {"move", move},
                  {"other", remove_other}, {"discards", offers_discards},
-                 {"rebind", rebind},      {"meanwhile", create_meanwhile}};
+                 {"rebind", rebind},      {"meanwhile", create_meanwhile},
+                 {"verify", verify}};
     char verb[20] = "", word[DISK_PATH] = "";
     int h = 0;
 

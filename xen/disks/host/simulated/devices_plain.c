@@ -1,8 +1,10 @@
 /* The plain files of simulated guests. See devices.h. */
+#include <fcntl.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/disks/host/devices.h"
 #include "xen/disks/kernel/written.h"
 
@@ -72,6 +74,28 @@ static int move(struct disk_way *w, struct pool_move *m, char *why, size_t cap)
     return disk_store_move_plain(w->host->store, m, why, cap);
 }
 
+/* ---- verification */
+
+/* A flush takes a round trip, and fails once the standby is lost. */
+static bool is_drained(const struct disk_way *w)
+{
+    while (!disk_copy_answered(w->copy))
+        if (!disk_copy_flush(w->copy))
+            return false;
+    return disk_store_file_hold(w->host->store, &w->id) == DISK_HELD;
+}
+
+static bool rewrite(const struct disk_way *w, const uint8_t *data, size_t length, uint64_t at)
+{
+    int fd = open(w->bytes, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+
+    if (fd < 0)
+        return false;
+    bool is_stored = file_write_all_at(fd, data, length, at) && !fdatasync(fd);
+    disk_host_close_file(&w->host->disks, &w->id, fd);
+    return is_stored;
+}
+
 /* ---- backups */
 
 static int find_origin(struct disk_host *h, const struct disk_record *r, struct disk_saving *k,
@@ -132,6 +156,8 @@ const struct disk_devices disk_devices_plain = {
     .will_release = will_release,
     .forget_writes = forget_writes,
     .move = move,
+    .is_drained = is_drained,
+    .rewrite = rewrite,
     .find_origin = find_origin,
     .take_in_loop = take_in_loop,
     .take_apart = take_apart,

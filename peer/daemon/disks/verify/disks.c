@@ -1,0 +1,151 @@
+/* Keeps a ledger for each protected disk of this host, and warns of the differences in them. */
+#include "peer/daemon/disks/verify/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "peer/base/fail.h"
+#include "peer/base/text.h"
+
+/* Each new text of a warning is an event, and a pass may find more ranges all the time. */
+#define REWORDED_AFTER VI_MIN
+
+struct verified_disk *verify_find(const struct daemon *d, const struct vi_id *disk)
+{
+    struct verified_disk *v;
+
+    LIST_FOREACH (v, &d->verifying->disks, link)
+        if (vi_id_equal(&v->id, disk))
+            return v;
+    return NULL;
+}
+
+bool verify_differs(const struct daemon *d, const struct vi_id *disk)
+{
+    const struct verified_disk *v = verify_find(d, disk);
+
+    return v && v->ledger.differences.n;
+}
+
+static void add(struct daemon *d, struct verified_disk disk)
+{
+    struct verified_disk *v = malloc(sizeof *v);
+
+    if (!v)
+        return;
+    *v = disk;
+    LIST_INSERT_HEAD(&d->verifying->disks, v, link);
+}
+
+int verify_open(struct daemon *d, char *why, size_t cap)
+{
+    if (!(d->verifying = calloc(1, sizeof *d->verifying)))
+        return vi_fail(VI_ENOMEM, why, cap, "out of memory");
+
+    for (struct store_rows r = store_rows(d->store, STORE_VERIFIED); store_next(&r);) {
+        struct verified_disk v = {.id = r.key};
+
+        if (!decode_as(verify_ledger, &v.ledger, r.value, r.len))
+            add(d, v);
+    }
+    return 0;
+}
+
+void verify_free(struct daemon *d)
+{
+    if (!d->verifying)
+        return;
+
+    for (struct verified_disk *v = LIST_FIRST(&d->verifying->disks), *next; v; v = next) {
+        next = LIST_NEXT(v, link);
+        free(v);
+    }
+    free(d->verifying);
+}
+
+bool verify_is_protected(const struct daemon *d, const struct disk_info *k)
+{
+    struct found_guest user;
+
+    if (!k || k->record.kind != DISK_TRUE)
+        return false;
+    return k->hold != DISK_FREE ||
+           (host_find_by_disk(d, &k->record.id, &user) && host_guest_protected(d, &user.uuid));
+}
+
+void verify_describe(const char *disk, const struct verify_ranges *r, char out[WARNING_TEXT])
+{
+    snprintf(out, WARNING_TEXT, "disk %s differs from its standby copy in ", disk);
+    verify_ranges_text(r, out, WARNING_TEXT);
+}
+
+/* ---- the review */
+
+static void store(struct daemon *d, struct verified_disk *v, vi_time now)
+{
+    uint8_t bytes[VERIFY_RECORD_MAX];
+    size_t len = codec_encode_fitting(&verify_ledger_codec, &v->ledger, bytes, sizeof bytes);
+
+    v->store_at = daemon_store_put(d, STORE_VERIFIED, &v->id, bytes, len) ? now + VI_MIN : 0;
+}
+
+static void forget(struct daemon *d, struct verified_disk *v, const struct disk_info *k)
+{
+    char text[WARNING_TEXT];
+
+    if (k && v->ledger.differences.n) {
+        verify_describe(k->record.name, &v->ledger.differences, text);
+        daemon_record(d, EVENT_OF_DISK, k->record.name,
+                      "%s, and has left this host or lost its protection without a repair", text);
+    }
+
+    (void)daemon_store_delete(d, STORE_VERIFIED, &v->id);
+    LIST_REMOVE(v, link);
+    free(v);
+}
+
+/* A disk that has just arrived is stored later, so that its guest waits for no sync. */
+static void add_new(struct daemon *d, vi_time now)
+{
+    const struct host_disks *all = host_disks(d);
+
+    for (const struct disk_info *k = all->disk; k < all->disk + all->n; k++)
+        if (!verify_find(d, &k->record.id) && verify_is_protected(d, k))
+            add(d, (struct verified_disk){
+                       .id = k->record.id,
+                       .ledger = {.generation = k->record.generation, .since = vi_clock_wall()},
+                       .store_at = now + VI_MIN});
+}
+
+static void warn(struct daemon *d, vi_time now)
+{
+    const struct verified_disk *v;
+    char text[WARNING_TEXT] = "";
+    unsigned n = 0;
+
+    LIST_FOREACH (v, &d->verifying->disks, link)
+        if (v->ledger.differences.n && !n++)
+            verify_describe(host_disk(d, &v->id)->record.name, &v->ledger.differences, text);
+    if (n > 1)
+        vi_text_add(text, sizeof text, " (%u disks differ: see `violin disk list`)", n);
+    if (n && now < d->verifying->next_warning)
+        return;
+
+    d->verifying->next_warning = n ? now + REWORDED_AFTER : 0;
+    daemon_warn(d, WARN_DIFFERS, "%s", text);
+}
+
+void verify_review(struct daemon *d, vi_time now)
+{
+    for (struct verified_disk *v = LIST_FIRST(&d->verifying->disks), *next; v; v = next) {
+        const struct disk_info *k = host_disk(d, &v->id);
+
+        next = LIST_NEXT(v, link);
+        if (!verify_is_protected(d, k) || k->record.generation != v->ledger.generation)
+            forget(d, v, k);
+        else if (v->store_at && now >= v->store_at)
+            store(d, v, now);
+    }
+    add_new(d, now);
+    warn(d, now);
+}

@@ -1,0 +1,58 @@
+/* The state of verify/, and what its files share. */
+#ifndef PEER_VERIFY_INTERNAL_H
+#define PEER_VERIFY_INTERNAL_H
+
+#include <sys/queue.h>
+
+#include "peer/daemon/disks/verify/ledger.h"
+#include "peer/daemon/disks/verify/verify.h"
+
+#define VERIFY_PASSES 16 /* of operators; a further one is refused with VI_EFULL */
+
+/* A primary copy of a protected guest. */
+struct verified_disk {
+    LIST_ENTRY(verified_disk) link;
+    struct vi_id id;
+    struct verify_ledger ledger;
+    vi_time store_at; /* 0: the store has the ledger */
+    vi_time retry_at; /* after a periodic pass that has failed */
+};
+
+struct verify_pass {
+    struct daemon *d; /* NULL: the place was never used */
+    struct vi_id id, disk, guest;
+    char name[DISK_NAME];
+    uint64_t generation;
+    enum verify_side wrong;
+    uint64_t first, next, end; /* sectors */
+    bool covers_all;
+
+    bool runs, asking, cancelled;
+    vi_time again;      /* the agent is asked for the next piece; or when the pass has ended */
+    vi_time give_up_at; /* while the disk has no whole standby copy; otherwise 0 */
+
+    struct verify_ranges differences, repairs;
+    uint64_t differing, repaired; /* sectors */
+    char why[WARNING_TEXT];       /* it has failed, or the copies differ */
+};
+
+struct verifying {
+    LIST_HEAD(, verified_disk) disks;
+    struct verify_pass ordered[VERIFY_PASSES], periodic;
+    vi_time next_review, next_warning;
+};
+
+/* disks.c */
+/* NULL: nothing is known of it. */
+struct verified_disk *verify_find(const struct daemon *d, const struct vi_id *disk);
+/* Is it a primary copy that has a standby copy, or is to get one? */
+bool verify_is_protected(const struct daemon *d, const struct disk_info *k);
+/* Follows the host's list of disks, stores ledgers that are due, and warns. */
+void verify_review(struct daemon *d, vi_time now);
+void verify_describe(const char *disk, const struct verify_ranges *r, char out[WARNING_TEXT]);
+
+/* passes.c */
+/* A pass over the whole disk, which begins in the next turn. */
+struct verify_pass verify_pass_over(struct daemon *d, const struct disk_info *k);
+
+#endif

@@ -1,0 +1,27 @@
+"""`disk verify`. Nothing damages a copy here, so any difference or repair is false."""
+from action import Action
+from model import require
+from refusals import REMOVALS, explains, jobs_beside, outage
+
+
+class Verify(Action):
+    kind, job, weight = "disk verify", "disk.verify", 4
+
+    def choose(self, state):
+        self.take_guest(state)
+        self.mostly(state.protected)
+        name = self.take_disk(state, state.disks_of(self.guest))
+        return f"disk verify {name}" + self.maybe(f"--repair {self.pick(['primary', 'standby'])} --yes", 0.3)
+
+    def apply(self, state):
+        state.disk(self.disk)
+        require("were repaired" not in self.command.said)
+
+
+@explains("has no standby copy to compare", "is no longer protected", "has no whole standby copy",
+          "was not verified: the other host's copy was lost", "only the host with the primary copy")
+def its_standby_copy_is_gone(case):
+    is_unprotected = case.state(lambda state: not state.protected) or case.guest(lambda guest: guest.abroad)
+    loses_its_guest = case.beside("disk detach", "guest restore", "guest release", "xl ", *REMOVALS)
+    changes_hosts = "migrate" in jobs_beside(case) or case.beside("env rehearse") or outage(case)
+    return case.is_a("disk verify") and (is_unprotected or loses_its_guest or changes_hosts)
