@@ -35,7 +35,7 @@ static void extend_work(struct disk_job *j)
 
     j->err = disk_store_extend_volume(s, &j->id, j->sectors, &j->added, &j->must_clear, j->why,
                                       sizeof j->why);
-    if (j->added.sectors) {
+    if (j->added.sectors || j->must_clear) {
         const struct disk_record *r = disk_store_find(s, &j->id);
 
         memcpy(j->path, r->below, sizeof j->path);
@@ -75,8 +75,8 @@ static void clear_work(struct disk_job *j)
 
     if (!well || fsync(fd))
         j->err = vi_fail(VI_EIO, j->why, sizeof j->why,
-                         "%s was extended, but not cleared: its guest still gets the new part, "
-                         "which may have other volumes' old data",
+                         "%s was extended, but not cleared: the disk keeps its size until you "
+                         "repeat this command",
                          j->path);
     if (fd >= 0)
         disk_host_close_file(&j->host->disks, &j->id, fd);
@@ -84,12 +84,13 @@ static void clear_work(struct disk_job *j)
 
 static void end_work(struct disk_job *j)
 {
-    disk_store_cleared(j->host->store);
+    disk_store_cleared(j->host->store, !j->must_clear);
     grow(j);
 }
 
 static void cleared(struct disk_job *j)
 {
+    j->must_clear = j->err != 0;
     if (!j->err && disk_way_running(j->host, &j->id))
         j->err = vi_fail(VI_EAGAIN, j->why, sizeof j->why, COPIED);
     disk_job_submit(j, end_work, NULL);

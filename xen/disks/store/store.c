@@ -169,6 +169,7 @@ void store_forget(struct disk_store *s, const struct disk_record *r)
     store_remove_file(s, r, PARTIAL);
     store_remove_file(s, r, RENAMING);
     store_remove_file(s, r, SAVED);
+    store_remove_file(s, r, UNCLEARED);
     store_remove_file(s, r, VISITOR);
     store_remove_file(s, r, IDENTITY);
     (void)fsync(s->fd);

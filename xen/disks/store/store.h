@@ -167,10 +167,11 @@ int disk_store_grow(struct disk_store *s, const struct vi_id *id, uint64_t secto
                     size_t cap);
 /* Call it before that: enlarges the disk's LVM volume, if it has one of the operator's that is too
  * small. *added gets the new sectors. If `must_clear`, they have other volumes' old bytes, and no
- * guest gets them until disk_store_cleared(). */
+ * guest gets them until disk_store_cleared() tells of a success. Until then each call has them in
+ * *added, also after a restart. */
 int disk_store_extend_volume(struct disk_store *s, const struct vi_id *id, uint64_t sectors,
                              struct disk_range *added, bool *must_clear, char *why, size_t cap);
-void disk_store_cleared(struct disk_store *s);
+void disk_store_cleared(struct disk_store *s, bool succeeded);
 /* The sectors that its volume or file has room for, and at least those of the record. */
 uint64_t disk_store_capacity(const struct disk_store *s, const struct disk_record *r);
 

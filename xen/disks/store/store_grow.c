@@ -3,14 +3,20 @@
  * A true copy grows in three steps: its bytes, its record, its device. So the bytes always reach as
  * far as the record says, and the guest never sees more than the record. After a crash the bytes
  * may be longer than the record, as if somebody had enlarged them. Or the device may be shorter,
- * which disk_store_device() mends. */
+ * which disk_store_device() mends.
+ *
+ * Before a thick volume is extended, the file ID.uncleared gets its size: 8 bytes, big-endian.
+ * While that exists, the disk doesn't follow its volume, however the clearing has ended. */
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/disks/store/store_internal.h"
 #include "xen/disks/store/volumes.h"
 
@@ -34,7 +40,7 @@ uint64_t disk_store_capacity(const struct disk_store *s, const struct disk_recor
     else if (disk_is_qcow2(r) || !r->below[0] || disk_sectors(bytes, &sectors))
         return r->sectors;
 
-    if (sectors <= r->sectors || vi_id_equal(&s->clears, &r->id))
+    if (sectors <= r->sectors || store_has_mark(s, &r->id, UNCLEARED))
         return r->sectors;
     sectors = sectors < DISK_SECTORS_MAX ? sectors : DISK_SECTORS_MAX;
     return sectors - sectors % (disk_store_sector_size(s, r) / DISK_SECTOR);
@@ -183,6 +189,60 @@ static int admit_to_pool(struct disk_store *s, const struct disk_record *r, uint
     return thin_sectors(&s->pool->thin, r->below) ? pool_reserve(s, r, more, why, cap) : 0;
 }
 
+/* The first sector that an earlier growth has left uncleared, or `had`. A guest of `xl` may have
+ * got all of the volume since, and the record has that size then. */
+static int find_uncleared(const struct disk_store *s, const struct disk_record *r, uint64_t had,
+                          uint64_t *first, char *why, size_t cap)
+{
+    const struct file f = file_of(&r->id, UNCLEARED);
+    uint64_t stored;
+
+    *first = had;
+    if (store_lacks(s, f.name))
+        return 0;
+
+    int fd = openat(s->fd, f.name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    bool was_read = fd >= 0 && file_read_all(fd, &stored, sizeof stored);
+    if (fd >= 0)
+        close(fd);
+    if (!was_read)
+        return store_said(why, cap, VI_EIO, r, "disk-folder can't be read");
+    *first = MIN(had, MAX(be64toh(stored), r->sectors));
+    return 0;
+}
+
+static int note_uncleared(const struct disk_store *s, const struct disk_record *r, uint64_t first,
+                          char *why, size_t cap)
+{
+    const uint64_t stored = htobe64(first);
+
+    if (file_replace_at(s->fd, file_of(&r->id, UNCLEARED).name, &stored, sizeof stored,
+                        FILE_DURABLE))
+        return store_said(why, cap, VI_EIO, r, FOLDER_FAILS);
+    return 0;
+}
+
+/* *first comes with the volume's size, and gets the first sector to clear. */
+static int extend_thick(struct disk_store *s, const struct disk_record *r,
+                        const struct disk_home *volume, uint64_t sectors, uint64_t *first,
+                        char *why, size_t cap)
+{
+    const uint64_t had = *first;
+    char stall[WHY];
+    uint64_t has;
+
+    int err = find_uncleared(s, r, had, first, why, cap);
+    if (err || had >= sectors || (err = note_uncleared(s, r, *first, why, cap)) != 0)
+        return err;
+
+    err = volume_extend(volume, sectors, why, cap);
+    bool was_refused = err && !volume_is_stalled(r->below, stall, sizeof stall) &&
+                       !disk_sectors(r->below, &has) && has == *first;
+    if (was_refused)
+        store_remove_file(s, r, UNCLEARED);
+    return err;
+}
+
 int disk_store_extend_volume(struct disk_store *s, const struct vi_id *id, uint64_t sectors,
                              struct disk_range *added, bool *must_clear, char *why, size_t cap)
 {
@@ -195,7 +255,12 @@ int disk_store_extend_volume(struct disk_store *s, const struct vi_id *id, uint6
     bool is_lvm = there && there->below[0] && !disk_is_qcow2(there) &&
                   home_of_path(&volume, there->below, false) &&
                   (volume.kind == HOME_LVM || volume.kind == HOME_THIN);
-    if (!is_lvm || disk_sectors(there->below, &had) || had >= sectors)
+    if (!is_lvm || disk_sectors(there->below, &had))
+        return 0;
+
+    bool is_thick = volume.kind == HOME_LVM;
+    bool resumes = is_thick && sectors > there->sectors && store_has_mark(s, id, UNCLEARED);
+    if (had >= sectors && !resumes)
         return 0;
     if (!vi_id_is_zero(&s->clears))
         return store_said(why, cap, VI_EAGAIN, there, "a volume is growing already");
@@ -204,10 +269,11 @@ int disk_store_extend_volume(struct disk_store *s, const struct vi_id *id, uint6
     int err = check_growth(s, there, sectors, why, cap);
     if (!err)
         err = disk_store_check_true(s, there, why, cap);
-    if (!err && volume.kind == HOME_THIN)
+    if (!err && !is_thick)
         err = admit_to_pool(s, &r, sectors - had, why, cap);
     if (!err)
-        err = volume_extend(&volume, sectors, why, cap);
+        err = is_thick ? extend_thick(s, &r, &volume, sectors, &had, why, cap)
+                       : volume_extend(&volume, sectors, why, cap);
     if (err)
         return err;
 
@@ -215,14 +281,16 @@ int disk_store_extend_volume(struct disk_store *s, const struct vi_id *id, uint6
     if (disk_sectors(r.below, &has) || has < sectors)
         return store_said(why, cap, VI_EIO, &r, "its volume hasn't got its new size");
     *added = (struct disk_range){had, has - had};
-    *must_clear = volume.kind == HOME_LVM;
+    *must_clear = is_thick;
     if (*must_clear)
         s->clears = r.id;
     return 0;
 }
 
-void disk_store_cleared(struct disk_store *s)
+void disk_store_cleared(struct disk_store *s, bool succeeded)
 {
+    if (succeeded)
+        store_set_mark(s, &s->clears, UNCLEARED, false);
     s->clears = (struct vi_id){0};
 }
 

@@ -245,6 +245,7 @@ int store_accept(struct disk_store *s, const struct disk_record *there, char *wh
             r.home = home;
         r.made = false;
         r.replacements++;
+        store_remove_file(s, &r, UNCLEARED);
         int err = store_put_record(s, &r, why, cap);
         if (err)
             return err;

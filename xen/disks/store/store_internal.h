@@ -48,6 +48,9 @@ struct disk_store {
 #define THROUGH  ".through"
 #define VISITOR  ".visitor"
 
+/* The same for store_grow.c. */
+#define UNCLEARED ".uncleared"
+
 /* The same for store_history.c. */
 #define FALLBACK       ".fallback"
 #define WITH_SNAPSHOTS ".with-snapshots"

@@ -113,7 +113,9 @@ static bool has_other_size(const struct disk_store *s, const struct disk_record 
 {
     uint64_t sectors, used;
 
-    if (vi_id_equal(&s->clears, &r->id) || home_measure(r->home.kind, r->below, &sectors, &used))
+    if (!replaced && store_has_mark(s, &r->id, UNCLEARED))
+        return false;
+    if (home_measure(r->home.kind, r->below, &sectors, &used))
         return false;
     if (replaced || disk_is_qcow2(r) || sectors < r->sectors)
         return sectors != r->sectors;
