@@ -16,10 +16,14 @@ DRIVE, SECTORS = "/media/a.pv", 72 * 2048
 SOUND = f"0 {SECTORS} linear /dev/loop5 0"
 
 
-def start():
-    """Host 0 has the disk, on a drive whose table the test can change. Returns the guest's device."""
+def drive():
     sh(f"truncate -s {SECTORS * 512} {DRIVE}; losetup /dev/loop5 {DRIVE}; dmsetup create pva --table '{SOUND}'")
     sh("vgcreate a /dev/mapper/pva")
+
+
+def start():
+    """Host 0 has the disk, on a drive whose table the test can change. Returns the guest's device."""
+    drive()
     agents()
     pool(0)
     pool(1)

@@ -7,9 +7,10 @@ import shlex
 import subprocess
 
 import action_cases
+import drives
 import failure_cases
-from action_cases import (FILE, MNT, agents, answer_to, ask, content, copy_on, kib_of, main, put, refused, sh, test,
-                          wait_for)
+from action_cases import (FILE, MNT, VOLUME, agents, answer_to, ask, content, copy_on, kib_of, main, put, refused, sh,
+                          test, wait_for)
 from pool_cases import MIB, in_pool, pool, volumes
 from snapshot_cases import is_frozen
 
@@ -83,6 +84,30 @@ def another_program_has_the_groups_lock():
 
 
 @test
+def disks_of_other_storage_come_and_go():
+    """The report that holds them up is left to finish. After its minute it would have been killed."""
+    in_pool(0)
+    put(FILE, "january")
+    with open("/run/lock/lvm/V_a", "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        ask("meanwhile 0 db,4", f"adopt 0 {FILE}", "disk 0 remove")
+        assert "lvs (process" in refused("meanwhile 0") and ask("space 0").startswith("0 stalled lvs")
+    wait_for("the group works", lambda: answer_to("create 0 db,4")[0] == "ok")
+
+
+@test
+def a_failover_onto_stalled_storage_waits_alone():
+    was = content(failure_cases.start())
+    put(FILE, "january")
+    ask("migrate 0", "protect 1", "step 1 release")
+    wait_for("the mirror ends", lambda: "busy" not in ask("list 0"))
+    sh("dmsetup suspend pva")
+    ask("promoting 0", f"adopt 0 {FILE}", "start 0")
+    sh("dmsetup resume pva")
+    assert content(ask("meanwhile 0", "choose 0 web", "start 0")) == was
+
+
+@test
 def slow_snapshots_are_given_up():
     """Each of them is in time, but not all together."""
     agents()
@@ -95,6 +120,30 @@ def slow_snapshots_are_given_up():
 
 
 # ---- refusals
+
+@test
+def a_growth_that_is_cut_short_shows_no_old_data():
+    """neither when the agent dies after lvextend, nor when the zeroing fails"""
+    failure_cases.drive()
+    sh("lvcreate -n web -L 8M a; lvcreate -n removed -L 8M a")
+    put(VOLUME, "january")
+    put("/dev/a/removed", "payroll")
+    sh("lvremove -f a/removed")
+    agents("/dev/a")
+    was = content(ask(f"xl 0 {VOLUME}", "start 0"))
+
+    before("lvextend", 'mkdir /run/once && { $0 "$@"; kill -9 $PPID; exit; }')
+    answer_to(f"grow 0 {16 * MIB}")
+    kill_agents()
+    agents("/dev/a")
+    assert kib_of("payroll", VOLUME) and content(ask("recall 0", "start 0")) == was
+
+    failure_cases.payroll_goes_bad()
+    assert "keeps its size" in refused(f"grow 0 {16 * MIB}")
+    assert content(ask("backup 0 /media/backup", "start 0")) == was
+    drives.load("pva", failure_cases.SOUND)
+    assert content(ask(f"grow 0 {16 * MIB}", "start 0")) == was + bytes(8 * MIB)
+
 
 @test
 def the_pool_is_above_lvms_threshold():

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/host/devices.h"
 #include "xen/disks/internal.h"
@@ -110,6 +111,55 @@ static void step_work(struct disk_job *j)
                               j->why, sizeof j->why);
 }
 
+/* ---- A promotion syncs its copy in a thread of its own first. If that storage stalls, only this
+ * guest waits, and not all that need the store. */
+
+static bool find_standby_copy(const struct disk_job *j, struct disk_record *out)
+{
+    struct disk_host *h = j->host;
+    bool found = false;
+
+    pthread_mutex_lock(&h->lock);
+    for (unsigned i = 0; i < h->n_seen && !found; i++) {
+        *out = h->seen[i].record;
+        found = vi_id_equal(&out->id, &j->id) && out->kind == DISK_STANDBY &&
+                vi_id_equal(&out->by, &j->handover);
+    }
+    pthread_mutex_unlock(&h->lock);
+    return found;
+}
+
+/* The store judges a copy that can't be opened. A failed sync is reported only once, though. */
+static void sync_work(struct disk_job *j)
+{
+    char bytes[DISK_PATH * 2];
+
+    disk_store_bytes(j->host->store, &j->record, bytes);
+    int fd = open(bytes, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    if (fsync(fd))
+        j->err =
+            vi_fail(VI_EIO, j->why, sizeof j->why,
+                    "disk %s: its standby copy is damaged, or can't be synced", j->record.name);
+    close(fd);
+}
+
+static void cut_and_step(struct disk_job *j);
+
+/* Without a thread, the store's own sync has to do. */
+static void synced(struct disk_job *j)
+{
+    if (j->err == VI_EIO) {
+        disk_job_done(j);
+        return;
+    }
+    j->err = 0;
+    cut_and_step(j);
+}
+
+/* ---- steps */
+
 /* Looks again after a stream has ended, because another one may have waited for that, too. */
 static void cut_and_step(struct disk_job *j)
 {
@@ -124,6 +174,8 @@ static void cut_and_step(struct disk_job *j)
         disk_way_stop_then(w, j, cut_and_step);
     else if (j->step == DISK_STEP_RELEASE)
         disk_job_submit(j, release_work, released);
+    else if (promotes && j->work != sync_work && find_standby_copy(j, &j->record))
+        disk_job_apart(j, sync_work, synced);
     else
         disk_job_submit(j, step_work, NULL);
 }

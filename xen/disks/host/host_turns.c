@@ -8,6 +8,7 @@
 #include "peer/base/assert.h"
 #include "peer/base/text.h"
 #include "xen/disks/host/host_set.h"
+#include "xen/disks/kernel/stalled.h"
 
 #define JOIN_LOOK (20 * VI_MSEC)
 
@@ -63,6 +64,46 @@ static bool may_pass(const struct disk_host *h, const struct disk_job *j)
     return j->passes == PASSES_AT_ONCE || !disk_is_at_home(disk_store_find(h->store, &j->id));
 }
 
+/* ---- who can't pass, and must not wait */
+
+/* Without a record here, its disk is yet to be made. */
+static bool can_do_without_group(const struct disk_host *h, const struct disk_job *j)
+{
+    const struct awaited *command = h->turns.awaited;
+    bool has_record = false;
+
+    if (vi_id_is_zero(&j->id) && !j->set && !j->snaps) /* upkeep, and lists */
+        return false;
+
+    for (const struct disk_seen *d = h->seen; d < h->seen + h->n_seen; d++) {
+        if (!job_concerns(j, &d->record.id))
+            continue;
+        if (disk_turn_concerns(h, &d->record.id) || stalled_may_concern(command, d->record.below) ||
+            stalled_may_concern(command, d->volume.path))
+            return false;
+        has_record = true;
+    }
+    if (has_record)
+        return true;
+
+    const char *place = j->path[0] ? j->path : h->pool.name;
+    return !stalled_may_concern(command, place) && !stalled_may_concern(command, j->wish);
+}
+
+static bool holds_others_up(struct disk_host *h)
+{
+    bool does = false;
+
+    if (vi_clock_boottime() - h->turns.awaited->since < TURN_LONG)
+        return false;
+
+    pthread_mutex_lock(&h->lock);
+    for (const struct disk_job *j = h->queue; j && !does; j = j->next)
+        does = !may_pass(h, j) && can_do_without_group(h, j);
+    pthread_mutex_unlock(&h->lock);
+    return does;
+}
+
 /* ---- the holder */
 
 static struct disk_job *take_passer(struct disk_host *h)
@@ -91,7 +132,7 @@ static void let_pass(struct disk_host *h, struct disk_job *j)
     disk_job_finish(j);
 }
 
-static void on_waiting(void *host, const struct awaited *command)
+static bool on_waiting(void *host, const struct awaited *command)
 {
     struct disk_host *h = host;
 
@@ -99,7 +140,9 @@ static void on_waiting(void *host, const struct awaited *command)
     h->turns.awaited = command;
     for (struct disk_job *j; command && (j = take_passer(h));)
         let_pass(h, j);
+    bool gives_up = command && holds_others_up(h);
     pthread_mutex_unlock(&h->turns.lock);
+    return !gives_up;
 }
 
 static void become_holder(struct disk_host *h, const struct disk_job *job)

@@ -5,6 +5,8 @@
  * holder leaves alone. That is all which a running or starting guest waits for: the release of its
  * writes, a failover, the last steps of a migration, and its device. Lists pass, too.
  *
+ * For any other job that doesn't need the command's group, the holder gives up after TURN_LONG.
+ *
  * Jobs pass in the holder's thread, and other threads by disk_turn_join(). One passes at a time,
  * and the holder goes on only after it. Whoever takes store_lock directly lets nothing pass. */
 #ifndef XEN_DISK_HOST_TURNS_H

@@ -55,6 +55,15 @@ void stalled_describe(const struct awaited *command, char *out, size_t cap)
              command->program, command->pid, group_of(command->subject).text);
 }
 
+bool stalled_may_concern(const struct awaited *command, const char *place)
+{
+    const struct name group = group_of(command->subject);
+    char folder[sizeof group.text + 2];
+
+    snprintf(folder, sizeof folder, "/%s/", group.text);
+    return strstr(place, folder) || !strcmp(group_of(place).text, group.text);
+}
+
 /* ---- notes */
 
 static struct name note_of(pid_t pid)
@@ -211,7 +220,7 @@ bool stalled_after_waiting(const char *group, char *why, size_t cap)
     pthread_mutex_unlock(&lock);
 
     while (waits && stalled_in(group, NULL, 0) && vi_clock_boottime() < now + GRACE) {
-        waiting_tick(&command);
+        waits = waiting_tick(&command);
         usleep(WAITING_TICK_MS * VI_MSEC);
     }
     waiting_end();

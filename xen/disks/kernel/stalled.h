@@ -23,6 +23,9 @@ void stalled_note_end(const struct awaited *command);
 /* Instead of the second: takes over this child, which the caller hasn't reaped. */
 void stalled_add(const struct awaited *command);
 
+/* Does this pool, path or wish name the command's group? */
+bool stalled_may_concern(const struct awaited *command, const char *place);
+
 /* The sentence for the operator. */
 void stalled_describe(const struct awaited *command, char *out, size_t cap);
 /* Has the group such a command? why then says so. NULL stands for any group. Only the first call

@@ -101,22 +101,26 @@ static void end_program(pid_t pid, struct pollfd *ended)
         pthread_detach(reaper);
 }
 
-/* Frequent looks would take a busy CPU from the program, so they only stand in for a pidfd. */
+/* Frequent looks would take a busy CPU from the program, so they only stand in for a pidfd.
+ * VI_EAGAIN: it runs on. A report does so if other work must not wait for it, or for the next one.
+ */
 static int await(const struct awaited *command, const char *const words[],
                  struct tool_limits limits)
 {
     const pid_t pid = command->pid;
     struct pollfd p[] = {{.fd = limits.socket}, {.fd = pidfd_open(pid, 0), .events = POLLIN}};
     int status = 0;
+    bool may_wait = true;
     pid_t ended;
 
-    while ((ended = waitpid(pid, &status, WNOHANG)) == 0 && !p[0].revents &&
+    while ((ended = waitpid(pid, &status, WNOHANG)) == 0 && !p[0].revents && may_wait &&
            vi_clock_boottime() <= limits.until) {
         if (manages_volumes(words))
-            waiting_tick(command);
+            may_wait = waiting_tick(command);
         (void)poll(p, ARRAY_SIZE(p), p[1].fd < 0 ? LOOK_MS : WAITING_TICK_MS);
     }
-    if (!ended && !changes_volumes(words))
+    bool runs_on = !ended && (changes_volumes(words) || !may_wait);
+    if (!ended && !runs_on)
         end_program(pid, &p[1]);
     waiting_end();
 
@@ -124,6 +128,8 @@ static int await(const struct awaited *command, const char *const words[],
         close(p[1].fd);
     if (ended)
         return ended == pid && WIFEXITED(status) && WEXITSTATUS(status) == 0 ? 0 : VI_EIO;
+    if (runs_on)
+        return VI_EAGAIN;
     return p[0].revents ? VI_ECANCELED : VI_ETIMEDOUT;
 }
 
@@ -168,7 +174,7 @@ static int supervise(pid_t pid, const char *group, const char *const words[],
         stalled_note_start(&command);
 
     int err = await(&command, words, limits);
-    if (changes && err == VI_ETIMEDOUT) {
+    if (err == VI_EAGAIN) {
         stalled_add(&command);
         stalled_describe(&command, why, cap);
     } else if (changes) {
@@ -176,7 +182,7 @@ static int supervise(pid_t pid, const char *group, const char *const words[],
     } else if (err == VI_ETIMEDOUT) {
         snprintf(why, cap, "%s didn't end in time", words[0]);
     }
-    return err;
+    return err == VI_EAGAIN ? VI_ETIMEDOUT : err;
 }
 
 static int run(const char *group, const char *const words[], int printed, struct tool_limits limits,

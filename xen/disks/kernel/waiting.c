@@ -16,16 +16,17 @@ void waiting_set_hook(waiting_hook *hook, void *arg)
     mine.arg = arg;
 }
 
-void waiting_tick(const struct awaited *command)
+bool waiting_tick(const struct awaited *command)
 {
     if (!mine.hook || mine.runs)
-        return;
+        return true;
     mine.runs = true;
-    mine.hook(mine.arg, command);
+    bool goes_on = mine.hook(mine.arg, command);
     mine.runs = false;
+    return goes_on;
 }
 
 void waiting_end(void)
 {
-    waiting_tick(NULL);
+    (void)waiting_tick(NULL);
 }

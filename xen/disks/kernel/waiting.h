@@ -2,6 +2,7 @@
 #ifndef XEN_DISK_WAITING_H
 #define XEN_DISK_WAITING_H
 
+#include <stdbool.h>
 #include <sys/types.h>
 
 #include "peer/base/clock.h"
@@ -16,12 +17,12 @@ struct awaited {
 };
 
 /* Is called at each tick of a wait, and with NULL when that is over. It isn't called for its own
- * waits. */
-typedef void waiting_hook(void *arg, const struct awaited *command);
+ * waits. False: the wait is to end now, and the command counts as stalled. */
+typedef bool waiting_hook(void *arg, const struct awaited *command);
 
 /* It holds for this thread only. hook may be NULL. */
 void waiting_set_hook(waiting_hook *hook, void *arg);
-void waiting_tick(const struct awaited *command);
+bool waiting_tick(const struct awaited *command);
 void waiting_end(void);
 
 #endif

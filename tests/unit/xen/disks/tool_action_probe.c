@@ -298,6 +298,14 @@ static int take_step(int h, const char *name)
                                          : DISK_STEP_DISCARD);
 }
 
+/* Begins a promotion, whose answer `meanwhile` gives. */
+static int promote_meanwhile(int h, const char *word)
+{
+    (void)word;
+    return hosts[h]->ops->standby_step(hosts[h], &by, &id, DISK_STEP_PROMOTE, on_done,
+                                       memset(&later, 0, sizeof later));
+}
+
 /* The source's last step when its guest has migrated to the standby. */
 static int stay(int h, const char *word)
 {
@@ -594,7 +602,7 @@ static int obey(const char *line)
                  {"create", create},      {"move", move},
                  {"other", remove_other}, {"discards", offers_discards},
                  {"rebind", rebind},      {"meanwhile", create_meanwhile},
-                 {"verify", verify}};
+                 {"verify", verify},      {"promoting", promote_meanwhile}};
     char verb[20] = "", word[DISK_PATH] = "";
     int h = 0;
 
