@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """check_operator.py BUILD: a seeded random operator (random_operator.py) in user-mode Linux.
 
-It plays seeds from $SEED on, until $SECONDS have passed. With $FAULTS, it must find each of OLD_FAULTS instead."""
+It plays seeds from $SEED on, until $SECONDS have passed. With $FAULTS, it must find each of OLD_FAULTS instead.
+Odd seeds have pools; POOL=1 gives them to all, and POOL=0 to none."""
 import collections
 import itertools
 import os
@@ -36,13 +37,13 @@ OLD_FAULTS = [
 ]
 
 
-def play(lab, probe, seed):
+def play(lab, probe, seed, pools, actions):
     """Returns the console's lines."""
     tools, lines = uml.unpack(lab.build + "/uml", PACKAGES), []
-    seconds = POOL_SECONDS if os.environ.get("POOL") else SECONDS
+    seconds = POOL_SECONDS if pools else SECONDS
     with tempfile.TemporaryDirectory(dir=uml.in_memory_or(lab.build)) as lasting:
         case = (f"sh -c 'mkdir /media/lasting; mount -t hostfs -o {lasting} none /media/lasting;"
-                f"POOL={os.environ.get('POOL', '')} "
+                f"POOL={'1' if pools else ''} DISK_ACTIONS={actions} "
                 f"PROBE={probe} {sys.executable} -uB {OPERATOR} {seed}; echo operator: failed'")
         while not lines or lines[-1] == "operator: power cut":
             lines += uml.run(lab.kernel, SCRIPT.format(tools=tools, case=case), seconds, seed,
@@ -54,7 +55,7 @@ def finds(lab, name, first, changes):
     """Only the model's finding counts."""
     probe = lab.with_changes("operator-fault", changes, "action")
     for seed in range(first, first + SEEDS_TO_FIND * KINDS, KINDS):
-        for line in play(lab, probe, seed):
+        for line in play(lab, probe, seed, pools=False, actions="operator_world"):
             if line.startswith("AssertionError: wrong bytes"):
                 print(f"  ok  put back: {name}: SEED={seed}:{line.split(':')[-1]}", flush=True)
                 return True
@@ -66,7 +67,8 @@ def play_seeds(lab):
     end = time.monotonic() + float(os.environ.get("SECONDS", 120))
     played = collections.Counter()
     for seed in itertools.count(SEED):
-        lines = play(lab, lab.probe("action"), seed)
+        pools = int(os.environ.get("POOL") or seed % 2)
+        lines = play(lab, lab.probe("action"), seed, pools, os.environ.get("DISK_ACTIONS", ""))
         played.update(re.findall(r"^(?:\d+:|    with) ([\w ]+)", "\n".join(lines), re.M))
         failure = lines[-1] != "operator: good"
         if failure:
