@@ -8,7 +8,7 @@
 #include "peer/client/commands/env/file.h"
 #include "peer/client/commands/internal.h"
 #include "xen/disks/image/inspect.h"
-#include "peer/client/commands/verify.h"
+#include "peer/client/commands/disk/verify.h"
 
 static const struct cli_field list_fields[] = {{"name", "NAME", CLI_TEXT},
                                                {"size", "SIZE", CLI_BYTES},

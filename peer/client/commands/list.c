@@ -2,7 +2,7 @@
 #include "peer/client/commands/guest/lock.h"
 #include "peer/client/commands/internal.h"
 #include "peer/web/web.h"
-#include "peer/client/commands/verify.h"
+#include "peer/client/commands/disk/verify.h"
 
 const struct cli_topic cli_topics[] = {{"Set up this host", cli_host_commands},
                                        {NULL, cli_config_commands},

@@ -8,7 +8,7 @@
  *
  * A stop has no watchdog, or a late repair could overwrite a newer write. If the agent dies in it,
  * the release of the hold resumes the device. */
-#include "xen/disks/host/host_verify.h"
+#include "xen/disks/host/verify/host_verify.h"
 
 #include <fcntl.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 /* `violin disk verify`: compares a disk with its standby copy. */
-#include "peer/client/commands/verify.h"
+#include "peer/client/commands/disk/verify.h"
 
 #include <stdlib.h>
 #include <string.h>
