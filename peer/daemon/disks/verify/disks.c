@@ -6,6 +6,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
+#include "peer/daemon/envs/envs.h"
 
 /* Each new text of a warning is an event, and a pass may find more ranges all the time. */
 #define REWORDED_AFTER VI_MIN
@@ -63,14 +64,22 @@ void verify_free(struct daemon *d)
     free(d->verifying);
 }
 
-bool verify_is_protected(const struct daemon *d, const struct disk_info *k)
+/* A restart of Violin lifts the protection of a running guest for a moment. */
+static bool is_to_be_protected(struct daemon *d, const struct found_guest *g)
+{
+    const struct env *e = g->listed ? envs_of_guest(d, g->listed) : NULL;
+
+    return host_guest_protected(d, &g->uuid) || (e && e->protection.on && e->protection.disks);
+}
+
+bool verify_is_protected(struct daemon *d, const struct disk_info *k)
 {
     struct found_guest user;
 
     if (!k || k->record.kind != DISK_TRUE)
         return false;
     return k->hold != DISK_FREE ||
-           (host_find_by_disk(d, &k->record.id, &user) && host_guest_protected(d, &user.uuid));
+           (host_find_by_disk(d, &k->record.id, &user) && is_to_be_protected(d, &user));
 }
 
 void verify_describe(const char *disk, const struct verify_ranges *r, char out[WARNING_TEXT])

@@ -46,7 +46,7 @@ struct verifying {
 /* NULL: nothing is known of it. */
 struct verified_disk *verify_find(const struct daemon *d, const struct vi_id *disk);
 /* Is it a primary copy that has a standby copy, or is to get one? */
-bool verify_is_protected(const struct daemon *d, const struct disk_info *k);
+bool verify_is_protected(struct daemon *d, const struct disk_info *k);
 /* Follows the host's list of disks, stores ledgers that are due, and warns. */
 void verify_review(struct daemon *d, vi_time now);
 void verify_describe(const char *disk, const struct verify_ranges *r, char out[WARNING_TEXT]);
