@@ -54,6 +54,7 @@ const struct option *option_at(const char *path);
 /* The carried option with this name, of the guest (`list` NULL) or of one of its "nics" or
  * "disks". */
 const struct option *option_named(const char *list, const char *name);
+const struct option *option_refused(const char *list, const char *name);
 
 /* options_value.c */
 bool option_is_name(const char *text);

@@ -483,14 +483,24 @@ const struct option *option_at(const char *path)
     return NULL;
 }
 
-const struct option *option_named(const char *list, const char *name)
+static const struct option *find(enum option_fate fate, const char *list, const char *name)
 {
     for (size_t i = 0; i < ROWS(table); i++) {
         const struct option *o = &table[i];
         const char *of = strstr(o->path, "/#/");
         bool here = list ? of && strncmp(o->path, list, strlen(list)) == 0 : !of;
-        if (here && o->fate == OPTION_CARRIED && strcmp(o->name, name) == 0)
+        if (here && o->fate == fate && strcmp(o->name, name) == 0)
             return o;
     }
     return NULL;
+}
+
+const struct option *option_named(const char *list, const char *name)
+{
+    return find(OPTION_CARRIED, list, name);
+}
+
+const struct option *option_refused(const char *list, const char *name)
+{
+    return find(OPTION_REFUSED, list, name);
 }

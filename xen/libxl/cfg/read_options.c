@@ -1,0 +1,326 @@
+/* Reads the settings that become options. Most have the same name and value in xl and in the table
+ * of ../options.h, and the others are translated here. */
+#include "xen/libxl/cfg/internal.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/base/text.h"
+
+#define CPUS_MOST 4096
+#define SCRIPTS   "/etc/xen/scripts/"
+
+/* By libxl's numbers. */
+const char *const cfg_viridian[CFG_VIRIDIAN] = {"base",
+                                                "freq",
+                                                "time_ref_count",
+                                                "reference_tsc",
+                                                "hcall_remote_tlb_flush",
+                                                "apic_assist",
+                                                "crash_ctl",
+                                                "synic",
+                                                "stimer",
+                                                "hcall_ipi",
+                                                "ex_processor_masks",
+                                                "no_vp_limit",
+                                                "cpu_hotplug"};
+
+static const struct {
+    const char *key, *value, *means;
+} spellings[] = {{"vga", "stdvga", "std"},
+                 {"type", "ioemu", "vif_ioemu"},
+                 {"device_model_version", "qemu-xen", "qemu_xen"},
+                 {"ms_vm_genid", "generate", "00000000000000000000000000000000"},
+                 {"ms_vm_genid", "none", ""},
+                 {"timer_mode", "0", "delay_for_missed_ticks"},
+                 {"timer_mode", "1", "no_delay_for_missed_ticks"},
+                 {"timer_mode", "2", "no_missed_ticks_pending"},
+                 {"timer_mode", "3", "one_missed_tick_pending"},
+                 {"tsc_mode", "0", "default"},
+                 {"tsc_mode", "1", "always_emulate"},
+                 {"tsc_mode", "2", "native"},
+                 {"on_", "rename-restart", "restart_rename"},
+                 {"on_", "coredump-destroy", "coredump_destroy"},
+                 {"on_", "coredump-restart", "coredump_restart"},
+                 {"on_", "soft-reset", "soft_reset"}};
+
+/* Each host decides about these. */
+static const char *const ignored[] = {"vnclisten",
+                                      "vncconsole",
+                                      "vncviewer",
+                                      "sdl",
+                                      "opengl",
+                                      "display",
+                                      "xauthority",
+                                      "backendtype",
+                                      "bootloader_restrict",
+                                      "bootloader_user"};
+
+bool cfg_is_in_mib(const char *name)
+{
+    return !strcmp(name, "videoram") || !strcmp(name, "shadow_memory") ||
+           !strcmp(name, "mmio_hole");
+}
+
+/* ---- one value ---- */
+
+static const char *respell(const char *name, const char *value)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(spellings); i++)
+        if (!strncmp(name, spellings[i].key, strlen(spellings[i].key)) &&
+            !strcmp(value, spellings[i].value))
+            return spellings[i].means;
+
+    if (!strcmp(name, "script") && !strncmp(value, SCRIPTS, strlen(SCRIPTS)))
+        return value + strlen(SCRIPTS);
+    return !strcmp(name, "bootloader") && option_means_pygrub(value) ? "pygrub" : value;
+}
+
+static void translate(const struct option *o, const char *value, char out[CFG_VALUE])
+{
+    bool is_switch = o->form == OPTION_SWITCH || o->form == OPTION_TRUTH;
+    long long n;
+
+    snprintf(out, CFG_VALUE, "%s", respell(o->name, value));
+    if ((!is_switch && o->form != OPTION_NUMBER) || !cfg_number(value, &n) || n > INT32_MAX ||
+        n < INT32_MIN)
+        return;
+
+    if (is_switch)
+        n = n != 0;
+    else if (cfg_is_in_mib(o->name))
+        n *= 1024;
+    else if (!strcmp(o->name, "rtc_timeoffset"))
+        n = (uint32_t)n;
+    snprintf(out, CFG_VALUE, "%lld", n);
+}
+
+static bool refuse_value(struct cfg_reading *r, unsigned line, const struct option *o,
+                         const char *value)
+{
+    unsigned shift = cfg_is_in_mib(o->name) ? 10 : 0;
+    char advice[OBJECTION_TEXT] = "";
+
+    if (o->form == OPTION_NUMBER)
+        snprintf(advice, sizeof advice, ": use a number from %llu to %llu",
+                 (unsigned long long)o->least >> shift, (unsigned long long)o->most >> shift);
+    else if (o->form == OPTION_SWITCH || o->form == OPTION_TRUTH)
+        strcpy(advice, ": use 0 or 1");
+    else if (o->words)
+        snprintf(advice, sizeof advice, ": use one of `%s`", o->words);
+    else if (o->why)
+        snprintf(advice, sizeof advice, ": %s", o->why);
+    return cfg_refuse(r->found, line, "`%s` can't be `%.60s`%s", o->name, value, advice);
+}
+
+static bool judge_uncarried(struct cfg_reading *r, struct cfg_device of, const char *name,
+                            const char *value)
+{
+    const struct option *o = option_refused(of.list, name);
+
+    if (!o)
+        return cfg_refuse(r->found, of.line, "Violin doesn't know the setting `%.60s`", name);
+    if (!value[0] || option_usual(o, respell(name, value), of.number))
+        return true;
+    return cfg_refuse(r->found, of.line,
+                      "`%s` would keep the guest from migrating, and only `xl` starts such a "
+                      "guest: %s",
+                      name, o->why);
+}
+
+static bool is_ignored(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(ignored); i++)
+        if (!strcmp(name, ignored[i]))
+            return true;
+    return false;
+}
+
+static bool suits_type(const struct option *o, enum hv_type type)
+{
+    char own[16];
+
+    snprintf(own, sizeof own, "/type.%s/", hv_type_name(type));
+    return !strstr(o->path, "/type.") || strstr(o->path, own);
+}
+
+static bool append(struct cfg_reading *r, struct cfg_device of, const struct option *o,
+                   const char *value)
+{
+    char *options = r->guest->is.options, name[CFG_KEY] = "", line[CFG_KEY + CFG_VALUE + 4];
+
+    if (of.list)
+        snprintf(name, sizeof name, "%s%u.", of.name, of.number);
+    vi_text_add(name, sizeof name, "%s", o->name);
+    if (options_value(options, name, line, sizeof line))
+        return cfg_refuse(r->found, of.line, "`%s` is set twice", o->name);
+
+    snprintf(line, sizeof line, "%s%s=%s\n", o->soft ? "~" : "", name, value);
+    return hv_options_add(options, line) ||
+           cfg_refuse(r->found, of.line, "the guest has too many settings");
+}
+
+bool cfg_add_option(struct cfg_reading *r, struct cfg_device of, const char *name,
+                    const char *value)
+{
+    const struct option *o = option_named(of.list, name);
+    enum hv_type type = r->guest->is.type;
+    char text[CFG_VALUE];
+
+    if (is_ignored(name)) {
+        objections_warn(r->found, "line %u: `%s` is ignored, since each host decides about that",
+                        of.line, name);
+        return true;
+    }
+    if (!o || o->form == OPTION_STORE)
+        return judge_uncarried(r, of, name, value);
+    if (!suits_type(o, type)) {
+        objections_warn(r->found, "line %u: `%s` is ignored for a guest of the type `%s`", of.line,
+                        name, hv_type_name(type));
+        return true;
+    }
+
+    translate(o, value, text);
+    if (!text[0])
+        return true;
+
+    json_t *checked = option_json(o, text, r->cpus);
+    if (!checked)
+        return option_usual(o, text, of.number) || refuse_value(r, of.line, o, value);
+
+    json_decref(checked);
+    return append(r, of, o, text);
+}
+
+/* ---- lists ---- */
+
+/* Takes `list`. */
+static bool add_list(struct cfg_reading *r, const char *name, unsigned line, json_t *list)
+{
+    char text[CFG_VALUE] = "";
+    bool fits = !json_array_size(list) ||
+                option_text(option_named(NULL, name), list, r->cpus, text, sizeof text);
+
+    json_decref(list);
+    if (!fits)
+        return cfg_refuse(r->found, line, "`%s` is too long", name);
+    return !text[0] || cfg_add_option(r, (struct cfg_device){.line = line}, name, text);
+}
+
+static json_t *numbers_of(const bool *has, unsigned n)
+{
+    json_t *list = json_array();
+
+    for (unsigned i = 0; i < n; i++)
+        if (has[i])
+            json_array_append_new(list, json_integer(i));
+    return list;
+}
+
+/* Reads `all`, `3` or `0-3`, which a `^` before it takes out of the set. */
+static bool mark_cpus(char *word, unsigned cpus, bool has[CPUS_MOST])
+{
+    bool removes = *word == '^';
+    unsigned long from = 0, to = cpus - 1;
+
+    word += removes;
+    if (strcmp(word, "all") != 0) {
+        if (!isdigit((unsigned char)*word))
+            return false;
+        from = to = strtoul(word, &word, 10);
+        if (*word == '-' && word[1])
+            to = strtoul(word + 1, &word, 10);
+        if (*word)
+            return false;
+    }
+
+    for (unsigned long i = from; i <= to && i < CPUS_MOST; i++)
+        has[i] = !removes;
+    return from <= to && to < CPUS_MOST;
+}
+
+static json_t *cpus_of(const char *text, unsigned cpus)
+{
+    char copy[CFG_VALUE], *rest;
+    bool has[CPUS_MOST] = {false};
+
+    for (char *w = strtok_r(strcpy(copy, text), ", ", &rest); w; w = strtok_r(NULL, ", ", &rest))
+        if (!mark_cpus(w, cpus, has))
+            return NULL;
+    return numbers_of(has, CPUS_MOST);
+}
+
+static bool read_affinity(struct cfg_reading *r, const struct cfg_setting *s)
+{
+    json_t *each = json_array();
+
+    for (unsigned i = 0; i < r->guest->is.vcpus && (!s->is_list || i < s->n); i++) {
+        const struct cfg_item *item = &s->item[s->is_list ? i : 0];
+
+        if (json_array_append_new(each, cpus_of(item->text, r->cpus))) {
+            json_decref(each);
+            return cfg_refuse(r->found, item->line,
+                              "`%.40s` is not a set of CPUs: write one like `0-3,^2`", item->text);
+        }
+    }
+    return add_list(r, s->key, s->line, each);
+}
+
+static bool read_viridian(struct cfg_reading *r, const struct cfg_setting *s)
+{
+    bool on[CFG_VIRIDIAN] = {false}, off[CFG_VIRIDIAN] = {false}, has_defaults = false;
+
+    for (const struct cfg_item *item = s->item; item < s->item + s->n; item++) {
+        bool removes = item->text[0] == '!', is_known = !strcmp(item->text, "defaults");
+
+        has_defaults |= is_known;
+        for (unsigned i = 0; i < CFG_VIRIDIAN; i++) {
+            if (strcmp(item->text, "all") != 0 &&
+                strcmp(item->text + removes, cfg_viridian[i]) != 0)
+                continue;
+            on[i] = !removes;
+            off[i] = removes;
+            is_known = true;
+        }
+        if (!is_known)
+            return cfg_refuse(r->found, item->line, "`viridian` has no group `%.40s`", item->text);
+    }
+
+    if (has_defaults && !cfg_add_option(r, (struct cfg_device){.line = s->line}, s->key, "1"))
+        return false;
+    return add_list(r, "viridian_enable", s->line, numbers_of(on, CFG_VIRIDIAN)) &&
+           add_list(r, "viridian_disable", s->line, numbers_of(off, CFG_VIRIDIAN));
+}
+
+static bool read_words(struct cfg_reading *r, const struct cfg_setting *s)
+{
+    char name[CFG_KEY + 8], words[CFG_VALUE] = "";
+
+    snprintf(name, sizeof name, "%s_list", s->key);
+    if (!option_named(NULL, name))
+        strcpy(name, s->key);
+
+    const struct option *o = option_named(NULL, name);
+    if (o && o->form != OPTION_WORDS)
+        return cfg_is_single(r, s);
+
+    for (unsigned i = 0; i < s->n; i++)
+        if (!vi_text_item(words, sizeof words, ",", "%s", s->item[i].text))
+            return cfg_refuse(r->found, s->line, "`%s` is too long", s->key);
+    return cfg_add_option(r, (struct cfg_device){.line = s->line}, name, words);
+}
+
+bool cfg_read_option(struct cfg_reading *r, const struct cfg_setting *s)
+{
+    const struct cfg_device guest = {.line = s->line};
+
+    if (!strcmp(s->key, "cpus") || !strcmp(s->key, "cpus_soft"))
+        return read_affinity(r, s);
+    if (s->is_list)
+        return strcmp(s->key, "viridian") ? read_words(r, s) : read_viridian(r, s);
+    if (!strcmp(s->key, "stdvga"))
+        return !strcmp(s->item[0].text, "0") || cfg_add_option(r, guest, "vga", "std");
+    return cfg_add_option(r, guest, s->key, s->item[0].text);
+}
