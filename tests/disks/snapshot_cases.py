@@ -5,6 +5,7 @@ import itertools
 import mmap
 import os
 import signal
+import subprocess
 import threading
 import time
 
@@ -59,6 +60,26 @@ def two_hosts_at_one_instant():
     assert taken == [taken[0], taken[0] + 1, taken[0] + 2], taken
     ask("close 0", "open 0", "snap 0 rollback,x", "snap 1 rollback,x")
     assert sorted(map(number_in, devices)) == taken and len(volumes(0)) == 4
+
+
+@test
+def clones_are_of_one_instant():
+    """and share their origins' chunks, but not their later writes"""
+    def used():
+        return int(subprocess.getoutput("dmsetup status --target thin-pool").split()[6].partition("/")[0])
+
+    agents()
+    pool(0)
+    devices = [ask("create 0 one,4"), ask("create 0 two,4")]
+    sh(f"dd if=/dev/urandom of={devices[0]} bs=1M seek=1 count=3 oflag=direct")
+    with counting(devices):
+        before = used()
+        ask("clone 0 twin")
+        taken = sorted(map(number_in, clones := volumes(0, "twin*")))
+        wait_for("it goes on", lambda: number_in(devices[0]) > taken[-1])
+
+    assert sorted(map(number_in, clones)) == [taken[0], taken[0] + 1] and used() <= before + 2
+    assert content(devices[0])[MIB:] in [content(clone)[MIB:] for clone in clones]
 
 
 @test

@@ -124,6 +124,7 @@ static void fill(struct disk_job *j)
     char path[DISK_PATH * 2];
     unsigned n = w->n_made;
 
+    clones_make(w);
     for (unsigned i = 0; i < n; i++) {
         enum home_kind kind =
             disk_store_in_pool(j->host->store, &w->made[i]) ? HOME_THIN : w->made[i].home.kind;
@@ -131,6 +132,8 @@ static void fill(struct disk_job *j)
 
         disk_store_bytes(j->host->store, &w->made[i], path); /* uses only what never changes */
         targets[i].clean = volume && (kind == HOME_LVM || !home_keeps_zeros(path)) ? 0 : UINT64_MAX;
+        if (!vi_id_is_zero(&w->set.disk[i].origin))
+            targets[i].clean = UINT64_MAX;
         targets[i].at = disk_store_outside(j->host->store, &w->made[i]);
         targets[i].thin = kind == HOME_THIN || (kind == HOME_FILE && zeros_is_sparse(path));
         targets[i].fd = open(path, O_RDWR | O_CLOEXEC | (volume ? O_EXCL : O_NOFOLLOW));
@@ -198,6 +201,7 @@ int disk_restore(struct disks *s, const struct disk_set *set, int fd, hv_done *d
         return err;
 
     w->restores = true;
+    clones_admit(w);
     disk_job_submit(w->job, allocate, allocated);
     return 0;
 }

@@ -39,6 +39,7 @@ struct disk_set_work {
     bool torn;             /* a record was sent in part */
     atomic_bool let_go;    /* its disks are free, and it only waits for the command */
     atomic_bool gives_way; /* to a mirror to a standby */
+    atomic_bool clones;    /* its origins are still to be cloned */
 };
 
 /* host_set.c */
@@ -57,6 +58,13 @@ bool disk_set_transfer(struct disk_set_work *w, bool sends, void *data, size_t l
 bool disk_set_agent_ends(const struct disk_set_work *w);
 /* The opposite. If it is false, the job has that result. */
 bool disk_set_agent_stays(struct disk_set_work *w);
+
+/* host_clone.c. The last two set the job's result. */
+
+bool disk_is_being_cloned(const struct disk_host *h, const struct vi_id *id);
+void clones_admit(struct disk_set_work *w);
+/* Gives their bytes to the drafts that have an origin. */
+void clones_make(struct disk_set_work *w);
 
 /* host_backup_thin.c. Only take is called without store_lock. */
 

@@ -49,7 +49,7 @@ static const struct snap_session *stopper_of(const struct disk_host *h, const st
 
 bool disk_host_is_stopped(struct disks *s, const struct vi_id *id)
 {
-    return stopper_of((struct disk_host *)s, id) != NULL;
+    return stopper_of((struct disk_host *)s, id) || disk_is_being_cloned((struct disk_host *)s, id);
 }
 
 /* If its leader has died, a guest must not wait for its standby until the session expires. */

@@ -13,6 +13,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
+#include "xen/disks/internal.h"
 #include "xen/disks/store/orphan.h"
 #include "xen/disks/store/store_internal.h"
 #include "xen/disks/store/store_snaps.h"
@@ -109,6 +110,8 @@ static int make_draft(struct disk_store *s, const struct disk_set *set, unsigned
     randombytes_buf(blank.id.b, sizeof blank.id.b);
     name_with(&blank, k->name, "new");
     *draft = blank;
+    if (!vi_id_is_zero(&k->origin))
+        return store_begin_in(s, NULL, draft, &blank.id, blank.name, k->sectors, why, cap);
 
     /* It must be in their pool, and large enough to be rolled back to each. */
     uint64_t snapshot = largest_snapshot(s, &k->id);
@@ -154,7 +157,7 @@ int disk_store_draft(struct disk_store *s, const struct disk_set *set, unsigned 
     int err = make_draft(s, set, i, entries, draft, why, cap);
 
     (void)disk_demand_read(set->disk[i].wish, &had);
-    if (err || set->storage[0])
+    if (err || set->storage[0] || !vi_id_is_zero(&set->disk[i].origin))
         return err;
 
     unsigned needs = had.has & (DISK_ENCRYPTED | (set->replaces ? DISK_RAID : 0));
@@ -177,6 +180,46 @@ void disk_store_drop_draft(struct disk_store *s, const struct disk_record *draft
 
     (void)disk_store_remove(s, &draft->id, why, sizeof why);
     disk_store_abandon(s, draft);
+}
+
+/* ---- drafts that are clones */
+
+int disk_store_reserve_clones(struct disk_store *s, const struct disk_set *set,
+                              const struct disk_record *drafts, char *why, size_t cap)
+{
+    uint64_t sectors = 0;
+
+    for (const struct disk_of_set *k = set->disk; k < set->disk + set->n; k++) {
+        const struct disk_record *r = disk_store_find(s, &k->origin);
+
+        if (r && !is_in_present_pool(s, &r->id))
+            return store_said(why, cap, VI_ESTATE, r,
+                              "it is outside `disk-pool`: name a place with `--storage`");
+        sectors += r ? thin_round_up(&s->pool->thin, k->sectors) : 0;
+    }
+    return pool_reserve(s, drafts, sectors, why, cap);
+}
+
+/* Once this host's disk has failed under a hold, only the standby is known to be right. */
+int disk_store_clone_into(struct disk_store *s, struct disk_record *draft,
+                          const struct vi_id *origin, char *why, size_t cap)
+{
+    const struct disk_record *r = disk_store_find(s, origin);
+    enum disk_hold hold = DISK_FREE;
+    char bytes[DISK_PATH * 2];
+
+    if (!r || r->kind != DISK_TRUE || r->sectors != draft->sectors || !s->pooled->has(s, r) ||
+        store_identify(s, r) != COPY_SAME)
+        return vi_fail(VI_ESTATE, why, cap, "a disk of the original has just changed: try again");
+
+    draft->sector_size = r->sector_size;
+    disk_store_bytes(s, r, bytes);
+    disk_drop_cache(bytes);
+
+    int err = s->pooled->clone(s, draft, bytes, why, cap);
+    if (!err)
+        err = disk_store_holds(s, origin, &hold, why, cap);
+    return hold == DISK_OWN_FAILED ? vi_fail(VI_EIO, why, cap, DISK_OWN_FAILED_TEXT) : err;
 }
 
 /* ---- changing a copy's id */

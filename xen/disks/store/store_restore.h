@@ -11,6 +11,11 @@
 int disk_store_draft(struct disk_store *s, const struct disk_set *set, unsigned i,
                      const struct home_entries *entries, struct disk_record *draft, char *why,
                      size_t cap);
+/* The draft of a disk with an origin has no bytes before these two steps. */
+int disk_store_reserve_clones(struct disk_store *s, const struct disk_set *set,
+                              const struct disk_record *drafts, char *why, size_t cap);
+int disk_store_clone_into(struct disk_store *s, struct disk_record *draft,
+                          const struct vi_id *origin, char *why, size_t cap);
 /* Makes the drafts the set's true copies: all or none. */
 int disk_store_settle_drafts(struct disk_store *s, const struct disk_set *set,
                              const struct home_entries *entries, const struct disk_record *drafts,

@@ -581,6 +581,30 @@ static int roll_back(int h, const char *storage)
     return OP(h, restore, &set, pair[1]) || start(h, "");
 }
 
+/* Clones all disks of the host at one instant. */
+static int clone_all(int h, const char *prefix)
+{
+    struct disk_set set = {0};
+    uint8_t end[BACKUP_HEAD];
+    struct result l;
+    int pair[2];
+
+    ASK(l, hosts[h]->ops->list(hosts[h], on_list, &l));
+    for (struct disk_of_set *k = set.disk; set.n < l.n; k++, set.n++) {
+        k->origin = l.disks[set.n].record.id;
+        k->sectors = l.disks[set.n].record.sectors;
+        randombytes_buf(&k->id, VI_ID_SIZE);
+        snprintf(k->name, sizeof k->name, "%.20s%u", prefix, set.n);
+    }
+
+    backup_record_encode(end, &(struct backup_record){.kind = BACKUP_DONE});
+    must(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, pair) ||
+             !file_write_all(pair[0], end, sizeof end),
+         "records", "");
+    close(pair[0]);
+    return OP(h, restore, &set, pair[1]);
+}
+
 static int obey(const char *line)
 {
     static const struct {
@@ -602,7 +626,8 @@ static int obey(const char *line)
                  {"create", create},      {"move", move},
                  {"other", remove_other}, {"discards", offers_discards},
                  {"rebind", rebind},      {"meanwhile", create_meanwhile},
-                 {"verify", verify},      {"promoting", promote_meanwhile}};
+                 {"verify", verify},      {"promoting", promote_meanwhile},
+                 {"clone", clone_all}};
     char verb[20] = "", word[DISK_PATH] = "";
     int h = 0;
 
