@@ -20,6 +20,7 @@ NET_SLOW += tests/net/test_examples.py
 NET_SLOW += tests/net/test_freeze.py
 NET_SLOW += tests/net/test_start_order.py tests/net/test_locks.py
 NET_SLOW += tests/net/test_verify.py
+NET_SLOW += tests/net/test_one_guest.py
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)

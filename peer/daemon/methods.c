@@ -6,6 +6,8 @@
 #include "peer/daemon/backup/backup.h"
 #include "peer/base/array.h"
 #include "peer/daemon/envs/locks.h"
+#include "peer/daemon/edits/edits.h"
+#include "peer/daemon/guests/config.h"
 #include "peer/daemon/operations/operations.h"
 #include "peer/daemon/owners/owners.h"
 #include "peer/daemon/policy/drain_sent.h"
@@ -57,6 +59,16 @@ const struct rpc_entry methods[] = {
     {"guest.reboot", guests_do_reboot, RPC_OPERATE | RPC_GUESTS, "guest"},
     {"guest.set", guests_do_set, RPC_OPERATE | RPC_GUESTS,
      "guest memory_mib min_mib max_mib vcpus on_crash force autostart start_order start_delay_s"},
+    {"guest.details", guests_do_details, RPC_READ | RPC_GUESTS, "guest"},
+    {"guest.text", edits_do_text, RPC_OPERATE | RPC_UNRECORDED, "id text"},
+    {"guest.config", edits_do_config, RPC_OPERATE | RPC_GUESTS, "guest"},
+    {"guest.create", edits_do_create, RPC_OPERATE | RPC_GUESTS,
+     "name env text text_id imports check type firmware kernel ramdisk cmdline images disks "
+     "memory_mib max_mib vcpus weight on_poweroff on_reboot on_crash network gateway dns ssh_keys "
+     "ssh_keys_id user_data user_data_id"},
+    {"guest.edit", edits_do_edit, RPC_OPERATE | RPC_GUESTS,
+     "guest text text_id imports revision check"},
+    {"guest.rename", edits_do_rename, RPC_OPERATE | RPC_GUESTS, "guest to"},
     {"guest.eject", guests_do_eject, RPC_OPERATE | RPC_GUESTS, "guest"},
     {"guest.remove", guests_do_remove, RPC_OPERATE | RPC_GUESTS, "guest check"},
     {"guest.forget", guests_do_forget, RPC_OPERATE | RPC_GUESTS, "guest"},
@@ -66,7 +78,7 @@ const struct rpc_entry methods[] = {
     {"guest.restore.part", backup_do_restore_part, RPC_OPERATE | RPC_UNRECORDED,
      "stream text file"},
     {"guest.restore", backup_do_restore, RPC_OPERATE | RPC_GUESTS,
-     "stream name env replace storage without"},
+     "stream name env replace storage without clone"},
     {"guest.restore.end", backup_do_restore_end, RPC_OPERATE, "stream"},
     {"backup.stream", backup_do_stream, RPC_ROOT | RPC_UNRECORDED, "stream to"},
     {"guest.snapshots", snapshots_do_guest_list, RPC_READ | RPC_GUESTS, "guest"},

@@ -31,6 +31,7 @@
 #include "peer/daemon/usage/usage.h"
 #include "peer/daemon/wiring.h"
 #include "peer/daemon/disks/verify/verify.h"
+#include "peer/daemon/edits/edits.h"
 
 #define LAG_WORTH_SAYING (200 * VI_MSEC) /* the gossip makes allowances for a longer delay */
 #define GOODBYE_MOST     (2 * VI_SEC) /* the process ends then, even if nobody heard its good-bye */
@@ -94,6 +95,7 @@ static void turn(struct daemon *d)
         provision_turn(d, now);
         owners_turn(d, now);
         usage_turn(d, now);
+        edits_turn(d, now);
         guests_turn(d, now);
         images_turn(d, now);
         protect_turn(d, now); /* it may let a handover go on */
@@ -301,6 +303,7 @@ static void close_all(struct peer *p)
 static void free_all(struct daemon *d)
 {
     service_free(d);
+    edits_free(d);
     backups_free(d);
     standby_free(d);
     protect_free(d);

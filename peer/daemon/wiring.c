@@ -25,6 +25,7 @@
 #include "peer/daemon/snapshots/snapshots.h"
 #include "peer/daemon/usage/usage.h"
 #include "peer/daemon/disks/verify/verify.h"
+#include "peer/daemon/edits/edits.h"
 
 /* ---- core/ ---- */
 
@@ -322,6 +323,18 @@ static void pin(struct daemon *d, struct hv_guest *guests, unsigned n)
     power_pin(d, guests, n);
 }
 
+/* Restores and drafts claim a guest's identity in the same way. */
+static const struct hv_description *next_claim(const struct daemon *d, unsigned *pos)
+{
+    const struct hv_description *g;
+    unsigned skip = (*pos)++;
+
+    for (unsigned at = 0; (g = backups_next_restored(d, &at)); skip--)
+        if (!skip)
+            return g;
+    return edits_next_claim(d, &skip);
+}
+
 static const struct host_hooks host_hooks = {
     .change = list_changes,
     .pin = pin,
@@ -335,7 +348,7 @@ static const struct host_hooks host_hooks = {
     .restored_into = backups_restored_into,
     .check_guest_lock = envs_check_guest_lock,
     .check_env_locks = envs_check_locks,
-    .next_restored = backups_next_restored,
+    .next_restored = next_claim,
     .carries_backups = backups_any,
     .sleeps = sleep_sleeps,
     .failovers = protect_failovers,
@@ -433,10 +446,11 @@ int wire(struct daemon *d)
     d->standby = standby_new();
     d->orders = policy_orders_new();
     d->backups = backups_new();
+    d->edits = edits_new();
     d->power = power_new(protect_may_leave);
     return d->services && d->net && d->authority && d->host && d->envs && d->ethernet &&
                    d->places && d->images && d->streams && d->standby && d->orders && d->backups &&
-                   d->power
+                   d->edits && d->power
                ? 0
                : VI_ENOMEM;
 }

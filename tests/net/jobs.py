@@ -35,6 +35,8 @@ COMMANDS = {
     "guest.stop.force": "guest stop {name} --force",
     "guest.reboot": "guest reboot {name}",
     "guest.set": "guest set {name} --memory 96",
+    "guest.edit": "guest edit {name} --file {archive}.cfg --check",
+    "guest.rename": "guest rename {name} {name}",
     "guest.eject": "guest eject {name}",
     "guest.remove": "guest remove {name} --yes",
     "guest.lock": "guest unlock {name}",
@@ -42,7 +44,6 @@ COMMANDS = {
     "disk.remove": "disk remove {name}-xvda --force",
 }
 NEVER_SECOND = {"env.move": "it needs a second domain", "guest.restore.plan": "every restore begins with it"}
-NEVER_SECOND |= {"guest.edit": "it has no command", "guest.rename": "it has no command"}
 NEVER_FIRST = {"env.move": "it needs a second domain"}
 NEEDS_RUNNING = {"disk.attach", "guest.reboot", "guest.stop.force"}
 NEEDS_OFF = {"guest.restore", "guest.restore.plan", "guest.rollback", "guest.remove"}
@@ -102,6 +103,7 @@ class Guest:
         self.other, self.third = (h for h in lab.hosts if h is not self.host)
 
         self.order("disk create {name}-spare 1M" if runs else "guest backup {name} {archive}")
+        Path(f"{self.archive}.cfg").write_text(self.call("guest.config", guest=self.name)["text"])
         if snapshot:
             self.order("guest snapshot {name} old")
         if protected:

@@ -13,11 +13,12 @@ class Command:
     cpu = 0  # seconds, of all that have ended
     took = math.inf  # until it has ended
 
-    def __init__(self, host, words):
+    def __init__(self, host, words, variables={}):
         assert not host.lab.closed
         self.host, self.words, self.began = host, words, time.monotonic()
         self.output = open(os.memfd_create("output"), "w+", errors="replace")
         self.process = subprocess.Popen([host.program, "-c", host.conf, *words.split()], start_new_session=True,
+                                        env={**os.environ, **variables},
                                         stdin=subprocess.DEVNULL, stdout=self.output, stderr=self.output)
         host.lab.procs.append(self.process)
 

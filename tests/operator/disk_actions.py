@@ -45,7 +45,7 @@ class Attach(Action):
 
     def choose(self, state):
         guest = self.take_guest(state)
-        self.mostly(guest.runs)
+        self.mostly(guest.runs or guest.kept)
         require(len(state.disks_of(self.guest)) < ATTACHED_MOST)
         name = self.take_disk(state, [key for key, disk in state.disks_of(None).items() if disk.host == guest.host])
         return f"disk attach {name} {self.guest}"

@@ -9,6 +9,7 @@ import tempfile
 import time
 
 import disk_actions
+import edit_actions  # noqa: F401
 import env_actions
 import guest_actions
 import lock_actions  # noqa: F401; it registers its actions

@@ -1,4 +1,4 @@
-"""operate_life.py: facts of check_operate.py about `violin guest set`, and guests that migrate while they are off."""
+"""operate_life.py: facts of check_operate.py about creating and changing a guest, and migrating it while off."""
 import json
 
 import facts
@@ -88,3 +88,30 @@ def migrates_while_off():
     h1.violin(f"guest start {NAME}")
     assert facts.running(lab.hosts, NAME) == [to.name]
     assert configured(to) == (144, 144, 3, 3, "preserve"), configured(to)
+
+
+@fact
+@follows(life_hosts)
+def one_guest():
+    """it is created, edited, renamed and migrated, starts with its second interface, and its clone boots beside it"""
+    def macs(host, name):
+        return {nic["mac"] for nic in json.loads(host.sh(f"xl list -l {name}"))[0]["config"]["nics"]}
+
+    h1.violin(f"guest stop {NAME} --force")
+    h1.violin("guest create mail --kernel vmlinux.gz --ramdisk domu.cpio --memory 96 --max-memory 96 --disk 2M "
+              f"--append '{CMDLINE} {SELDOM}'")
+    h1.violin("guest edit mail --print >/tmp/mail.cfg")
+    h1.sh("""echo 'vif += ["bridge=web"]; memory = 112' >>/tmp/mail.cfg""")
+    assert h1.json("guest edit mail --file /tmp/mail.cfg")["changes"] == ["memory", "vif"]
+    h1.violin("guest file mail --here >/tmp/mail.cfg")
+    h1.sh("xl -N create /tmp/mail.cfg")
+
+    wait_for("it has booted", lambda: "DOMU-UP" in h1.guest_log("mail"), 900)
+    h1.violin("guest rename mail mx1")
+    h1.violin(f"migrate mx1 {h2.name}")
+    assert len(macs(h2, "mx1")) == 1 and facts.running(lab.hosts, "mx1") == [h2.name]
+
+    for line in "clone mx1 twin", "stop mx1 --force", "start mx1", "start twin":
+        h2.violin(f"guest {line}")
+    wait_for("its clone has booted", lambda: "DOMU-UP" in h2.guest_log("twin"), 900)
+    assert len(macs(h2, "mx1") | macs(h2, "twin")) == 4 and facts.state_of(h2, "mx1") == "running"

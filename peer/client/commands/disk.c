@@ -9,6 +9,7 @@
 #include "peer/client/commands/internal.h"
 #include "xen/disks/image/inspect.h"
 #include "peer/client/commands/disk/verify.h"
+#include "peer/client/commands/guest/config.h"
 
 static const struct cli_field list_fields[] = {{"name", "NAME", CLI_TEXT},
                                                {"size", "SIZE", CLI_BYTES},
@@ -285,24 +286,47 @@ static int plug(struct cli_client *c, const struct args *a, const char *method,
     return err;
 }
 
+void cli_print_attached(const msgpack_object *r)
+{
+    const char *vdev = or_empty(cli_text(r, "vdev")); /* a restart may have lost it */
+
+    printf("%s has %s%s%s\n", cli_text(r, "guest"), cli_text(r, "disk"), vdev[0] ? " as " : "",
+           vdev);
+    say_but(r);
+}
+
+/* A disk doesn't go to its guest by itself. */
+static void name_host_of_guest(struct cli_client *c, const struct args *a)
+{
+    const msgpack_object *there = NULL, *r = cli_peek(c, "locate", CLI_PARAM("guest", a->arg[1]));
+
+    c->code = VI_ENOTFOUND;
+    if (cli_each(cli_get(r, "found"), &there) && !cli_is_true(there, "here"))
+        snprintf(c->error, sizeof c->error,
+                 "there is no guest `%.64s` on this host: it is on %.80s, and needs its disks "
+                 "there. `violin guest add-disk %.64s SIZE` makes one; to attach %.64s, migrate "
+                 "the guest here first",
+                 a->arg[1], cli_text(there, "host"), a->arg[1], a->arg[0]);
+}
+
 static int do_attach(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    int err;
     const struct cli_param *p = CLI_PARAMS(P_TEXT("disk", a->arg[0]), P_TEXT("guest", a->arg[1]),
                                            P_TEXT("vdev", a->arg[2]));
     c->finds = "guest";
     c->name = a->arg[1];
     c->disk = a->arg[0];
-    err = plug(c, a, "disk.attach", p, &r);
-    if (err || a->json)
-        return err;
 
-    const char *vdev = or_empty(cli_text(&r, "vdev")); /* a restart may have lost it */
-    printf("%s has %s%s%s\n", cli_text(&r, "guest"), cli_text(&r, "disk"), vdev[0] ? " as " : "",
-           vdev);
-    say_but(&r);
-    return CLI_OK;
+    c->quiet = true;
+    int err = plug(c, a, "disk.attach", p, &r);
+    if (err && c->code == VI_ENOTFOUND && strstr(c->error, "there is no guest"))
+        name_host_of_guest(c, a);
+    c->quiet = false;
+
+    if (!err && !a->json)
+        cli_print_attached(&r);
+    return cli_ended(c, err);
 }
 
 static int remove_it(struct cli_client *c, const struct args *a)
@@ -547,10 +571,11 @@ const struct cli_command cli_disk_commands[] = {
     {.name = "disk attach",
      .waits = true,
      .args = "DISK GUEST [DEVICE]",
-     .what = "Give a disk to a guest that runs.",
+     .what = "Give a disk to a guest, whether it runs or is off.",
      .text =
          "DEVICE is how the guest sees it, like xvdb; the default is the next free name. A guest "
-         "that violin made has the disk at its next start, too.",
+         "that violin made has the disk at its next start, too. The disk must be on the guest's "
+         "host: `violin guest add-disk` creates one there, and attaches it.",
      .ask = do_attach},
     {.name = "disk detach",
      .waits = true,

@@ -3,6 +3,7 @@
 #include "peer/client/commands/internal.h"
 #include "peer/web/web.h"
 #include "peer/client/commands/disk/verify.h"
+#include "peer/client/commands/guest/config.h"
 
 const struct cli_topic cli_topics[] = {{"Set up this host", cli_host_commands},
                                        {NULL, cli_config_commands},
@@ -21,6 +22,9 @@ const struct cli_topic cli_topics[] = {{"Set up this host", cli_host_commands},
                                        {NULL, cli_operation_commands},
                                        {NULL, cli_handover_commands},
                                        {NULL, cli_guest_commands},
+                                       {NULL, cli_guest_create_commands},
+                                       {NULL, cli_guest_edit_commands},
+                                       {NULL, cli_guest_clone_commands},
                                        {NULL, cli_guest_console_commands},
                                        {NULL, cli_guest_snapshot_commands},
                                        {NULL, cli_guest_lock_commands},

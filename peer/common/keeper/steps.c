@@ -8,6 +8,7 @@
 #include "peer/base/assert.h"
 #include "peer/base/err.h"
 #include "peer/common/keeper/order.h"
+#include "peer/common/keeper/edited.h"
 
 #define AGAIN         (1 * VI_SEC)    /* between two operations */
 #define AGAIN_LATE    (10 * VI_SEC)   /* after a failure */
@@ -70,6 +71,28 @@ __attribute__((format(printf, 2, 3))) static void tell(const struct step *s, con
     va_start(words, fmt);
     vsnprintf(fx->text, sizeof fx->text, fmt, words);
     va_end(words);
+}
+
+/* ---- a pending edit, once the guest has no domain ---- */
+
+/* False: it can't be stored. A failover keeps all disks, since its protection has them. */
+static bool settle_edit(const struct step *s)
+{
+    struct hv_description next;
+    if (!guest_edit_is_pending(&s->g->is) || !guest_described(&s->g->is, &next))
+        return true;
+
+    unsigned n_disks = next.n_disks;
+    guest_edit_settle(&next);
+    if (keeper_fails_over(s->g) && next.n_disks != n_disks)
+        return true;
+    return !keeper_change(s->k, s->g, &(struct guest_change){GUEST_DESCRIBE, .description = &next});
+}
+
+static void build(const struct step *s)
+{
+    (void)settle_edit(s); /* else it starts as edited, but with its leaving disks */
+    operate(s, KEEPER_OP_CREATE);
 }
 
 /* ---- starting ---- */
@@ -194,7 +217,7 @@ static void create(const struct step *s)
             return;
         }
     }
-    operate(s, KEEPER_OP_CREATE);
+    build(s);
 }
 
 static void runs(const struct step *s)
@@ -283,7 +306,7 @@ static void fail_over(const struct step *s)
     else if (v->here) /* it may be half made, or hold memory that is older than the disks */
         operate(s, KEEPER_OP_DESTROY);
     else
-        operate(s, KEEPER_OP_CREATE);
+        build(s);
 }
 
 static void failover_step_done(struct kept_guest *g, vi_time now, enum keeper_op op, int err,
@@ -328,7 +351,9 @@ static void forgetting_ended(const struct step *s, int err)
 /* The guest is gone for good: removes its disks, and then its record. */
 static void vanish(const struct step *s)
 {
-    if (guest_has_disks(&s->g->is.disks) && !s->g->wiped)
+    if (!settle_edit(s))
+        forgetting_ended(s, VI_EIO);
+    else if (guest_has_disks(&s->g->is.disks) && !s->g->wiped)
         operate(s, KEEPER_OP_WIPE);
     else
         forgetting_ended(s, keeper_forget(s->k, s->g));
@@ -363,6 +388,9 @@ static void step(const struct step *s)
             return;
         (void)keeper_change(s->k, g, &(struct guest_change){.kind = GUEST_CONFIRM});
     }
+
+    if (!here && !s->view.reboots && g->is.want != WANT_RUN)
+        (void)settle_edit(s);
 
     if (is_made(g) && !keeper_owns(s->k, &g->is.uuid))
         forgetting_ended(s, keeper_given(s->k, s->wall, &g->is.uuid, NULL));

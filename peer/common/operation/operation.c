@@ -72,8 +72,8 @@ const struct operation_kind *operation_kind_of(const char *method)
 
 const struct operation_kind *operation_attached_kind(const char *method)
 {
-    static const struct operation_kind attached[] = {{.method = "guest.backup"},
-                                                     {.method = "guest.restore"}};
+    static const struct operation_kind attached[] = {
+        {.method = "guest.backup"}, {.method = "guest.restore"}, {.method = "guest.clone"}};
 
     for (unsigned i = 0; i < ARRAY_SIZE(attached); i++)
         if (!strcmp(attached[i].method, method))

@@ -47,6 +47,7 @@ struct backup_job {
     char text[MANIFEST_MAX];
     size_t len;
     bool is_new;                          /* not the guest that was backed up */
+    bool is_clone;                        /* its backup is made meanwhile, on this host */
     char file[HV_FILE_MAX + 1];           /* the guest's own */
     char env[HV_VIFS_MAX * ENV_NAME_MAX]; /* as the operator has named them */
     char dropped[DAEMON_NAME];            /* disks that the guest no longer has */
@@ -107,6 +108,10 @@ void restore_keep(struct backup_job *j);
 /* restore_networks.c, restore_disks.c: complete the manifest of the guest to be, in this order. */
 bool restore_plan_networks(struct backup_job *j, bool has_peers); /* false: ask again */
 void restore_plan_disks(struct backup_job *j);
+
+/* restore_clone.c: the first comes between those two. */
+void restore_plan_clone(struct backup_job *j);
+void restore_write_clones(const struct backup_job *j, struct vi_writer *w);
 
 /* restore_copies.c: asks the other hosts for their copies of the planned disks, and may have the
  * job ask again instead of calling `then`. After the restore, has them set the old ones aside. */

@@ -86,6 +86,7 @@ static void answer(struct backup_job *j, struct rpc_call *call)
     write_interfaces(w, &j->m);
     put_bool(w, "shares_network", j->shares_network);
     put_text_if_any(w, "without", j->dropped);
+    restore_write_clones(j, w);
     if (j->phase == RESTORE_OVER) {
         write_storage(w, j);
         write_former_disks(w, j);
@@ -176,6 +177,8 @@ static void on_roster(struct roster *r)
         return;
     }
     if (j->phase == RESTORE_OFFERED) {
+        if (j->is_clone)
+            restore_plan_clone(j);
         restore_plan_disks(j);
         j->phase = RESTORE_PLANNED;
     }
@@ -208,16 +211,19 @@ void backup_restore_ask(struct backup_job *j)
 static bool read_order(struct backup_job *j, struct rpc_call *call)
 {
     char name[HV_NAME_MAX], storage[DISK_PATH];
-    uint64_t replace = 0;
+    uint64_t replace = 0, clone = 0;
 
     if (!rpc_param_name(call, "name", name, sizeof name) ||
         !rpc_param_name(call, "env", j->env, sizeof j->env) ||
         !rpc_param_name(call, "storage", storage, sizeof storage) ||
         !rpc_param_name(call, "without", j->without, sizeof j->without) ||
-        !rpc_param_uint(call, "replace", 1, &replace))
+        !rpc_param_uint(call, "clone", 1, &clone) || !rpc_param_uint(call, "replace", 1, &replace))
         return false;
 
     restore_identify(j, name);
+    j->is_clone = clone;
+    if (clone && !j->is_new)
+        restore_obstacle(j, VI_EEXIST, "a clone needs a name of its own");
     if (storage[0] && storage[0] != '/')
         restore_obstacle(j, VI_EINVAL,
                          "`%s` is not a whole path: use one like /srv/guests or /dev/vg0", storage);
@@ -266,10 +272,11 @@ static void end(struct backup_job *j)
     j->claimed_at = 0;
     host_disks_changed(j->d);
 
-    daemon_history(j->d, j->err ? daemon_event(j->d, EVENT_OF_GUEST, name,
-                                               "the restore of %s has failed: %s", name, j->why)
-                                : daemon_event(j->d, EVENT_OF_GUEST, name,
-                                               "%s is restored from a backup", name));
+    daemon_history(
+        j->d, j->err ? daemon_event(j->d, EVENT_OF_GUEST, name, "the %s of %s has failed: %s",
+                                    j->is_clone ? "making" : "restore", name, j->why)
+                     : daemon_event(j->d, EVENT_OF_GUEST, name, "%s is %s", name,
+                                    j->is_clone ? "made as a clone" : "restored from a backup"));
     if (!j->awaits)
         tell(j);
 }

@@ -68,6 +68,7 @@ static void make_new(struct daemon *d, struct hv_description *g, const char *nam
     rename_in_cmdline(g);
     drop_exclusive_options(g->options);
     guest_drop_option(g->options, "locked=");
+    guest_drop_option(g->options, "first_name=");
     g->kept = false;
     for (unsigned i = 0; i < g->n_vifs; i++) {
         vi_rng_id(&d->rng, &random);
@@ -134,8 +135,8 @@ static void judge_row(struct backup_job *j, const struct roster_entry *e, const 
     if (!strcmp(e->state, ROSTER_RESTORING))
         restore_obstacle(j, VI_EEXIST, "%s is restoring `%s` already", host, e->name);
     else if (j->is_new)
-        restore_obstacle(j, VI_EEXIST, "%s has a guest `%s` (%s): use another `--name`", host,
-                         e->name, e->state);
+        restore_obstacle(j, VI_EEXIST, "%s has a guest `%s` (%s): use another %s", host, e->name,
+                         e->state, j->is_clone ? "name" : "`--name`");
     else if (!vi_id_equal(&e->id, &j->m.guest.uuid))
         restore_obstacle(j, VI_EEXIST,
                          "%s has a guest `%s` (%s) with another UUID: remove it if you don't need "

@@ -8,6 +8,7 @@
 
 #include "peer/daemon/guests/guests.h"
 #include "peer/daemon/host/quiesce.h"
+#include "peer/common/keeper/edited.h"
 
 __attribute__((format(printf, 3, 4))) static bool refuse(struct backup_job *j, int err,
                                                          const char *fmt, ...)
@@ -315,7 +316,9 @@ static void describe(struct backup_job *j, const struct hv_guest *listed,
         if (!can_have_snapshot(j, &listed->disks[i]))
             return;
 
-    if (kept && (!listed || kept->is.origin == ORIGIN_MADE) && guest_described(&kept->is, &desc)) {
+    bool has_record =
+        kept && (!listed || kept->is.origin == ORIGIN_MADE || guest_edit_is_pending(&kept->is));
+    if (has_record && guest_described(&kept->is, &desc)) {
         j->m.guest = desc;
         j->m.guest.kept = kept->is.origin == ORIGIN_MADE;
         ask_for_disks(j);

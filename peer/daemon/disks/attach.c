@@ -8,6 +8,7 @@
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/common/keeper/edited.h"
 
 #define LETTERS   16            /* xvda to xvdp */
 #define WAIT_MOST (20 * VI_SEC) /* for the guest */
@@ -168,10 +169,32 @@ static void carry_out(struct disk_change *c, const struct hv_guest *domain)
         spread(c);
 }
 
+/* Is something under way that has read the guest's disks already, and may use or delete them? */
+static bool must_wait(const struct disk_change *c, const struct hv_guest *listed)
+{
+    struct guest_status s = guest_status(c->d->keeper, &c->guest);
+    bool list_is_behind = !s.view.known && !s.view.unreachable;
+    bool keeper_works = s.kept && (s.kept->busy || s.kept->wiped);
+
+    if (provision_making(provision_core(c->d), &c->guest))
+        return true;
+    return !listed && (list_is_behind || keeper_works || s.view.reboots || s.view.failover);
+}
+
+static void wait_or_give_up(struct disk_change *c)
+{
+    if (daemon_now() > c->until)
+        rpc_error(c->call, VI_EAGAIN,
+                  "%s is being created, started, changed or removed: try again in a moment",
+                  c->guest_name);
+    else
+        enter(c, CHANGE_WAITS);
+}
+
 /* ---- attach ---- */
 
 static bool may_attach(struct daemon *d, struct rpc_call *call, const struct disk_info *k,
-                       const struct hv_guest *g)
+                       const struct hv_description *g)
 {
     const struct grant_size size = {.disk_mib = (uint32_t)(k->record.sectors >> 11)};
     char user[HV_NAME_MAX + 32], why[300];
@@ -211,7 +234,7 @@ static bool may_attach(struct daemon *d, struct rpc_call *call, const struct dis
     return false;
 }
 
-static bool choose_vdev(struct rpc_call *call, const struct hv_guest *g, char vdev[16])
+static bool choose_vdev(struct rpc_call *call, const struct hv_description *g, char vdev[16])
 {
     bool given = vdev[0] != '\0';
     /* A device model emulates xvda to xvdd, or to xvdf with AHCI, from the guest's next start. It
@@ -234,39 +257,56 @@ static bool choose_vdev(struct rpc_call *call, const struct hv_guest *g, char vd
 
 static void say_unlisted(struct daemon *d, struct rpc_call *call, const char *guest)
 {
-    const struct kept_guest *kept = guests_unlisted_named(d, guest);
     struct found_guest g;
 
     if (host_guests_unknown(d))
         rpc_error(call, VI_EAGAIN, "%s", host_guests_unknown(d));
     else if (host_find_by_name(d, guest, &g) && found_is_left_to_xl(&g))
         rpc_error(call, VI_ENOTFOUND, GUEST_LEFT_TO_XL, g.name, d->me.name);
-    else if (!kept)
+    else
         rpc_error(call, VI_ENOTFOUND,
                   "there is no guest `%.64s` on this host: `violin guests` shows those that are",
                   guest);
-    else if (guest_status(d->keeper, &kept->is.uuid).state == STATUS_STARTING)
-        rpc_error(call, VI_EAGAIN, "%s is still starting: try again when it runs", kept->is.name);
-    else
-        rpc_error(call, VI_ENOTFOUND, "%s is off: use `violin guest start %s` first", kept->is.name,
-                  kept->is.name);
+}
+
+/* An edit may have taken further names for the next start. */
+static void outline_of(struct daemon *d, const struct hv_guest *domain, struct hv_description *out)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, &domain->uuid);
+    struct hv_description next;
+
+    guest_outline(domain, out);
+    if (!g || !guest_edit_is_pending(&g->is) || !guest_described(&g->is, &next))
+        return;
+
+    for (unsigned i = 0; i < next.n_disks && out->n_disks < HV_DISKS_MAX; i++)
+        if (!guest_disk_by_vdev(out->disks, out->n_disks, next.disks[i].vdev))
+            out->disks[out->n_disks++] = next.disks[i];
 }
 
 static void attach(struct disk_change *c, const struct disk_info *k)
 {
-    const struct hv_guest *g = host_guest_named(c->d, c->guest_name);
+    const struct hv_guest *domain = host_guest_named(c->d, c->guest_name);
+    const struct kept_guest *kept = guests_unlisted_named(c->d, c->guest_name);
+    struct hv_description g;
 
-    if (!g) {
+    if (domain) {
+        outline_of(c->d, domain, &g);
+    } else if (!kept || !guest_described(&kept->is, &g)) {
         say_unlisted(c->d, c->call, c->guest_name);
         return;
     }
 
-    c->guest = g->uuid;
-    if (!is_admitted(c) || !may_attach(c->d, c->call, k, g) || !choose_vdev(c->call, g, c->vdev))
+    c->guest = g.uuid;
+    if (!is_admitted(c))
         return;
 
-    snprintf(c->guest_name, sizeof c->guest_name, "%s", g->name);
-    carry_out(c, g);
+    if (!domain && must_wait(c, NULL)) {
+        wait_or_give_up(c);
+    } else if (may_attach(c->d, c->call, k, &g) && choose_vdev(c->call, &g, c->vdev)) {
+        snprintf(c->guest_name, sizeof c->guest_name, "%s", g.name);
+        carry_out(c, domain);
+    }
 }
 
 /* ---- detach ---- */
@@ -292,18 +332,6 @@ static bool find_user(struct disk_change *c)
     return false;
 }
 
-/* Is something under way that has read the guest's disks already, and may use or delete them? */
-static bool must_wait(const struct disk_change *c, const struct hv_guest *listed)
-{
-    struct guest_status s = guest_status(c->d->keeper, &c->guest);
-    bool list_is_behind = !s.view.known && !s.view.unreachable;
-    bool keeper_works = s.kept && (s.kept->busy || s.kept->wiped);
-
-    if (provision_making(provision_core(c->d), &c->guest))
-        return true;
-    return !listed && (list_is_behind || keeper_works || s.view.reboots || s.view.failover);
-}
-
 static void detach(struct disk_change *c)
 {
     const struct hv_guest *listed = host_disk_guest(c->d, &c->disk);
@@ -323,12 +351,8 @@ static void detach(struct disk_change *c)
                   "this host's hypervisor can't detach disks from running guests");
     else if (!must_wait(c, listed))
         carry_out(c, listed);
-    else if (daemon_now() > c->until)
-        rpc_error(c->call, VI_EAGAIN,
-                  "%s is being created, started, changed or removed: try again in a moment",
-                  c->guest_name);
     else
-        enter(c, CHANGE_WAITS);
+        wait_or_give_up(c);
 }
 
 /* ---- the turn ---- */

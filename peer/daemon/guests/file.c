@@ -12,6 +12,7 @@
 #include "peer/base/err.h"
 #include "peer/base/log.h"
 #include "peer/daemon/guests/file_wire.h"
+#include "peer/daemon/guests/config.h"
 
 #define JOBS_MAX    (2 * HV_GUESTS_MAX)
 #define ASK_AGAIN   (200 * VI_MSEC) /* and twice as long each time */
@@ -42,6 +43,13 @@ bool guests_file_stored(struct daemon *d, const struct vi_id *guest, char text[X
 
     xl_file_clean(text, len);
     return true;
+}
+
+bool guests_has_file(struct daemon *d, const struct vi_id *guest)
+{
+    char text[XL_FILE_SIZE];
+
+    return guests_file_stored(d, guest, text);
 }
 
 /* What another domain sends lacks the passwords, so it doesn't replace a file that is here. */

@@ -11,6 +11,7 @@
 
 #include "peer/base/log.h"
 #include "peer/common/keeper/failed.h"
+#include "peer/common/keeper/edited.h"
 
 #define DESCRIBED_A_LIST 16 /* the agent refuses large bursts */
 
@@ -228,7 +229,7 @@ static bool follow_list(struct daemon *d, struct kept_guest *g, const struct hv_
         const struct guest_change c = {GUEST_RENAME, .name = domain->name};
         done &= keeper_change(d->keeper, g, &c) != VI_EIO; /* `xl` allows more names than Violin */
     }
-    if (host_recalled(d) && was.weight != domain->own_weight)
+    if (host_recalled(d) && was.weight != domain->own_weight && !guest_edit_is_pending(&g->is))
         done &= change(d, g, (struct guest_change){GUEST_WEIGH, .weight = domain->own_weight});
     return done;
 }
@@ -266,6 +267,11 @@ static bool follow_kept(struct daemon *d, struct kept_guest *g, const struct hv_
         return false;
 
     bool done = follow_list(d, g, domain, is_steady);
+    if (guest_edit_is_pending(&g->is)) {
+        if (done)
+            has_followed(g, print);
+        return false;
+    }
     if (g->is.origin != ORIGIN_MADE)
         return true;
     if (!done)

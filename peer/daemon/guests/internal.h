@@ -5,10 +5,11 @@
 #include <sys/queue.h>
 
 #include "peer/daemon/guests/guests.h"
+#include "peer/daemon/guests/meant.h"
 #include "xen/xl_file.h"
 
 /* The file for xendomains: a line with UUID and name for each guest. */
-#define TOLD_MOST ((KEEPER_GUESTS + PROVISION_HERE) * (VI_UUID_TEXT + HV_NAME_MAX + 1) + 1)
+#define TOLD_MOST ((2 * KEEPER_GUESTS + PROVISION_HERE) * (VI_UUID_TEXT + HV_NAME_MAX + 1) + 1)
 
 /* The question to all members whether they have guests that are to be started here: whose.c. */
 struct whose_wanted {
@@ -84,28 +85,7 @@ bool guests_is_let_go(struct daemon *d, const struct kept_guest *g);
 struct guest_record guests_made_record(const struct hv_description *desc,
                                        const struct handover_disk *disks, unsigned n);
 
-/* rpc.c. If one of these returns false, the call has its error. */
-/* A guest of this host: in the hypervisor's list, kept, or both. See struct found_guest. */
-struct meant {
-    const struct hv_guest *listed;
-    struct kept_guest *kept;
-    const char *name;
-    struct guest_status status;
-    struct kept_guest *record;
-};
-
-bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m);
-/* It also finds a guest that is off and left to `xl`, which has only `record`. */
-bool guests_find_any(struct daemon *d, struct rpc_call *call, struct meant *m);
-/* Is no other job in the way, and is it not being taken over? The next two include this. */
-bool guests_may_begin(struct daemon *d, struct rpc_call *call, const struct meant *m,
-                      enum job_kind job);
-/* Of a guest that isn't in the list. */
-bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct meant *m,
-                         enum job_kind job);
-/* Of a guest in the list. */
-bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
-                         enum job_kind job, const char *xl_command);
+/* rpc.c. If it returns false, the call has its error. */
 bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g);
 
 /* set.c */
@@ -127,6 +107,8 @@ void guests_file_free(struct daemon *d);
 
 /* told.c: writes the file from which xendomains learns which guests aren't its own. */
 void guests_tell(struct daemon *d);
+/* The name by which a file of `xl` knows a guest that was renamed. False: there is no other. */
+bool guests_name_in_file(const struct kept_guest *g, char out[HV_NAME_MAX]);
 
 /* whose.c */
 /* For keeper_hooks.elsewhere. A migrated guest's name counts, too: `xl` may have started it

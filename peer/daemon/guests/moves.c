@@ -6,6 +6,7 @@
 
 #include "peer/base/err.h"
 #include "xen/storage_id.h"
+#include "peer/common/keeper/edited.h"
 
 struct guest_record guests_made_record(const struct hv_description *desc,
                                        const struct handover_disk *disks, unsigned n)
@@ -17,6 +18,47 @@ struct guest_record guests_made_record(const struct hv_description *desc,
                                  .disks = provision_made_with(desc, disks, n)};
 }
 
+static void add_origin(struct hv_description *out, const struct hv_description *made)
+{
+    if (!out->kept && strstr(made->options, GUEST_CRASH_ENDS))
+        (void)hv_options_add(out->options, GUEST_CRASH_ENDS);
+    if (strstr(made->options, GUEST_UEFI) && !strstr(out->options, GUEST_UEFI))
+        (void)hv_options_add(out->options, GUEST_UEFI);
+    guest_detached_copy(out->options, made->options);
+    guest_source_write(out->options, guest_source(made->options));
+    out->kept = true;
+    if (!out->boot_kb)
+        out->boot_kb = made->target_kb < out->max_kb ? made->target_kb : out->max_kb;
+}
+
+/* The simulated hypervisor chooses the vdev of an image itself. */
+static bool has_drive(const struct hv_description *d, const struct hv_disk *wanted)
+{
+    for (const struct hv_disk *k = d->disks; k < d->disks + d->n_disks; k++) {
+        bool are_images = k->kind == HV_DISK_IMAGE && wanted->kind == HV_DISK_IMAGE;
+        if (!strcmp(k->vdev, wanted->vdev) ||
+            (are_images && !memcmp(k->hash, wanted->hash, HV_HASH_SIZE)))
+            return true;
+    }
+    return false;
+}
+
+static void add_images(struct hv_description *out, const struct hv_description *made)
+{
+    /* These are taken from the record, since the simulated hypervisor forgets some of them. */
+    out->has_kernel = made->has_kernel;
+    out->has_ramdisk = made->has_ramdisk;
+    memcpy(out->kernel, made->kernel, sizeof out->kernel);
+    memcpy(out->ramdisk, made->ramdisk, sizeof out->ramdisk);
+    memcpy(out->cmdline, made->cmdline, sizeof out->cmdline);
+    /* Disks with data may have been attached or detached since: for them the hypervisor is
+     * right. */
+    for (unsigned i = 0; i < made->n_disks && out->n_disks < HV_DISKS_MAX; i++)
+        if (made->disks[i].kind != HV_DISK_MOVABLE && !storage_id_of(&made->disks[i], NULL) &&
+            !has_drive(out, &made->disks[i]))
+            out->disks[out->n_disks++] = made->disks[i];
+}
+
 void guests_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out)
 {
     const struct kept_guest *g = keeper_find(d->keeper, guest);
@@ -25,30 +67,20 @@ void guests_describe(const struct daemon *d, const struct vi_id *guest, struct h
         return;
 
     guest_settings_copy(out->options, made.options);
-    if (g->is.origin != ORIGIN_MADE)
+    if (guest_edit_is_pending(&g->is)) {
+        out->kept = g->is.origin == ORIGIN_MADE;
+        if (!guest_edit_pack(out->options, &made)) /* no host accepts this */
+            (void)hv_options_add(out->options, HV_OPTION_EDIT "\n");
         return;
+    }
 
-    if (!out->kept && strstr(made.options, GUEST_CRASH_ENDS))
-        (void)hv_options_add(out->options, GUEST_CRASH_ENDS);
-    if (strstr(made.options, GUEST_UEFI) && !strstr(out->options, GUEST_UEFI))
-        (void)hv_options_add(out->options, GUEST_UEFI);
-    guest_detached_copy(out->options, made.options);
-    guest_source_write(out->options, guest_source(made.options));
-    out->kept = true;
-    if (!out->boot_kb)
-        out->boot_kb = made.target_kb < out->max_kb ? made.target_kb : out->max_kb;
-    /* These are taken from the record, since the simulated hypervisor forgets some of them. */
-    out->has_kernel = made.has_kernel;
-    out->has_ramdisk = made.has_ramdisk;
-    memcpy(out->kernel, made.kernel, sizeof out->kernel);
-    memcpy(out->ramdisk, made.ramdisk, sizeof out->ramdisk);
-    memcpy(out->cmdline, made.cmdline, sizeof out->cmdline);
-    /* Disks with data may have been attached or detached since: for them the hypervisor is
-     * right. */
-    for (unsigned i = 0; i < made.n_disks && out->n_disks < HV_DISKS_MAX; i++)
-        if (made.disks[i].kind != HV_DISK_MOVABLE && !storage_id_of(&made.disks[i], NULL) &&
-            !guest_disk_by_vdev(out->disks, out->n_disks, made.disks[i].vdev))
-            out->disks[out->n_disks++] = made.disks[i];
+    bool is_authored = strstr(made.options, GUEST_AUTHORED);
+    if (g->is.origin == ORIGIN_MADE)
+        add_origin(out, &made);
+    if (g->is.origin == ORIGIN_MADE || is_authored)
+        add_images(out, &made);
+    if (is_authored)
+        guest_keep_authored(out, &made);
 }
 
 /* came: by a migration. */
@@ -71,6 +103,8 @@ static int keep_made(struct daemon *d, const struct handover_guest *offered,
         (void)hv_options_add(full.options, GUEST_CRASH_ENDS);
     guest_source_write(full.options, guest_source(offered->options));
     guest_settings_copy(full.options, offered->options);
+    if (strstr(full.options, GUEST_AUTHORED))
+        (void)hv_options_add(full.options, offered->options);
     err = guest_describe(&r, &full);
     r.env = offered->env;
     if (!err)
@@ -101,9 +135,28 @@ static void keep_migrated(struct daemon *d, const struct handover_guest *offered
     (void)take_in(d, offered, &r, came);
 }
 
+static void keep_as(struct daemon *d, const struct handover_guest *offered,
+                    struct hv_description *desc, bool came)
+{
+    guest_detached_copy(desc->options, offered->options);
+    if (!desc->kept || keep_made(d, offered, desc, came) == VI_EFULL)
+        keep_migrated(d, offered, desc, came);
+}
+
+/* The options beside the description are the domain's. */
+static void keep_edited(struct daemon *d, struct handover_guest offered,
+                        struct hv_description *edited, bool came)
+{
+    char why[HANDOVER_WHY];
+
+    offered.options[0] = '\0';
+    keep_as(d, &offered, edited, came);
+    images_needed(d, edited, NULL, why, sizeof why);
+}
+
 static void keep(struct daemon *d, const struct handover_guest *offered, bool came)
 {
-    struct hv_description desc;
+    struct hv_description desc, edited;
     provision_disk_back(d, &offered->uuid);
     if (keeper_kept(d->keeper, &offered->uuid, ORIGIN_MADE) ||
         hv_description_decode(&desc, offered->description, offered->description_len))
@@ -111,9 +164,10 @@ static void keep(struct daemon *d, const struct handover_guest *offered, bool ca
 
     /* Its present memory target may be too small to boot with. */
     desc.target_kb = handover_boot_kb(&desc, offered);
-    guest_detached_copy(desc.options, offered->options);
-    if (!desc.kept || keep_made(d, offered, &desc, came) == VI_EFULL)
-        keep_migrated(d, offered, &desc, came);
+    if (guest_edit_unpack(&desc, &edited))
+        keep_edited(d, *offered, &edited, came);
+    else
+        keep_as(d, offered, &desc, came);
     d->guests->untold = came && host_polls_wait(d);
     if (!d->guests->untold)
         guests_tell(d);
@@ -161,7 +215,13 @@ int guests_store_off(struct daemon *d, const struct handover_guest *offered, boo
 void guests_given(struct daemon *d, const struct vi_id *guest)
 {
     const struct hv_guest *have = host_guest(d, guest);
-    (void)keeper_given(d->keeper, vi_clock_wall(), guest, have ? have->name : NULL);
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
+    const char *name = have ? have->name : NULL;
+    char in_file[HV_NAME_MAX];
+
+    if (g && guests_name_in_file(g, in_file))
+        name = in_file;
+    (void)keeper_given(d->keeper, vi_clock_wall(), guest, name);
     guests_tell(d); /* before the next boot, in which xendomains reads it */
 }
 

@@ -11,6 +11,8 @@
 #include "peer/daemon/guests/file_here.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/host/stopped.h"
+#include "peer/daemon/guests/config.h"
+#include "peer/common/keeper/edited.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 
@@ -61,6 +63,14 @@ bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m)
     return guests_find_any(d, call, m) && is_not_left_to_xl(d, call, m);
 }
 
+bool guests_find_by_id(struct daemon *d, struct rpc_call *call, const struct vi_id *guest,
+                       struct meant *m)
+{
+    char uuid[VI_UUID_TEXT];
+
+    return find_named(d, call, vi_uuid_format(guest, uuid), m) && is_not_left_to_xl(d, call, m);
+}
+
 /* ---- guests that are off ---- */
 
 struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_uuid)
@@ -72,7 +82,7 @@ struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_u
     return g.kept && guests_is_unlisted(d, g.kept) ? g.kept : NULL;
 }
 
-static void write_guest(struct daemon *d, struct vi_writer *w, const struct meant *m)
+static void write_fields(struct daemon *d, struct vi_writer *w, const struct meant *m)
 {
     const struct kept_guest *g = m->listed ? m->kept : m->record;
     const struct vi_id *uuid = g ? &g->is.uuid : &m->listed->uuid;
@@ -81,7 +91,6 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
     const char *operation;
     enum job_kind job;
 
-    vi_open_map(w);
     put_text(w, "name", m->name);
     put_uuid(w, "uuid", uuid);
     if (e)
@@ -108,6 +117,12 @@ static void write_guest(struct daemon *d, struct vi_writer *w, const struct mean
     put_flag(w, "unconfirmed", host_stop_is_unconfirmed(d, uuid));
     if (g && g->why[0])
         put_text(w, "why_off", g->why);
+}
+
+static void write_guest(struct daemon *d, struct vi_writer *w, const struct meant *m)
+{
+    vi_open_map(w);
+    write_fields(d, w, m);
     vi_close(w);
 }
 
@@ -158,6 +173,18 @@ void guests_do_show(struct daemon *d, struct rpc_call *call)
     struct meant m;
     if (guests_find_any(d, call, &m))
         answer(d, call, &m);
+}
+
+void guests_do_details(struct daemon *d, struct rpc_call *call)
+{
+    struct meant m;
+    if (!guests_find_any(d, call, &m))
+        return;
+
+    struct vi_writer *w = rpc_begin_map(call);
+    write_fields(d, w, &m);
+    guests_write_details(d, w, m.listed, m.record);
+    rpc_end(call);
 }
 
 static bool is_made(const struct meant *m)
@@ -374,9 +401,8 @@ void guests_do_start(struct daemon *d, struct rpc_call *call)
 
 void guests_start(struct daemon *d, struct rpc_call *call, const struct vi_id *guest)
 {
-    char uuid[VI_UUID_TEXT];
     struct meant m;
-    if (find_named(d, call, vi_uuid_format(guest, uuid), &m) && is_not_left_to_xl(d, call, &m))
+    if (guests_find_by_id(d, call, guest, &m))
         start(d, call, &m);
 }
 
@@ -510,11 +536,39 @@ static void show_file(struct showing *s, const char *text, bool local)
     rpc_end(s->call);
 }
 
+static bool is_authored(const struct showing *s)
+{
+    const struct kept_guest *g = guest_status(s->d->keeper, &s->guest).kept;
+    struct hv_description desc;
+
+    return g && guest_described(&g->is, &desc) && strstr(desc.options, GUEST_AUTHORED);
+}
+
+/* False: the guest's file says more than its record. */
+static bool show_record(struct showing *s, bool has_file)
+{
+    const struct kept_guest *g = guest_status(s->d->keeper, &s->guest).kept;
+    struct hv_description desc;
+    if (!g || !guest_described(&g->is, &desc))
+        return false;
+
+    if (!s->here || (has_file && !is_authored(s)) ||
+        !guests_config(s->d, &desc, CONFIG_WITH_PATHS, s->text))
+        return false;
+
+    s->here = false;
+    show_file(s, s->text, true);
+    return true;
+}
+
 static void on_file(void *arg, int err, const char *detail, const char *text)
 {
     struct showing *s = arg;
     char stored[XL_FILE_SIZE];
     bool is_left_to_xl = guest_status(s->d->keeper, &s->guest).reason == REASON_LEFT_TO_XL;
+
+    if (show_record(s, !err || guests_has_file(s->d, &s->guest)))
+        return;
 
     if (!err)
         show_file(s, text, true);
@@ -522,8 +576,9 @@ static void on_file(void *arg, int err, const char *detail, const char *text)
         show_file(s, stored, is_left_to_xl);
     else if (is_left_to_xl)
         rpc_error(s->call, VI_ENOTFOUND, "no file in /etc/xen was plainly that of %s", s->name);
-    else if (keeper_kept(s->d->keeper, &s->guest, ORIGIN_MADE))
-        rpc_error(s->call, VI_ENOTFOUND, "%s has no file, because Violin has made it", s->name);
+    else if (keeper_kept(s->d->keeper, &s->guest, ORIGIN_MADE) || is_authored(s))
+        rpc_error(s->call, VI_ENOTFOUND,
+                  "%s has no file, because Violin has made it: `--here` writes one", s->name);
     else if (guests_is_ours(s->d, &s->guest))
         rpc_error(s->call, VI_ENOTFOUND,
                   "no file has come with %s: its first host couldn't tell which file in /etc/xen "

@@ -21,12 +21,20 @@ static size_t line(char *out, size_t cap, const struct vi_id *uuid, const char *
     return (size_t)snprintf(out, cap, "%s %s\n", vi_uuid_format(uuid, id), name);
 }
 
+bool guests_name_in_file(const struct kept_guest *g, char out[HV_NAME_MAX])
+{
+    struct hv_description desc;
+
+    return g->is.origin == ORIGIN_MIGRATED && g->is.len && guest_described(&g->is, &desc) &&
+           guest_first_name(desc.options, out) && hv_name_ok(out);
+}
+
 void guests_tell(struct daemon *d)
 {
     char *text = d->guests->text;
     struct provision_guest_view v;
     const struct kept_guest *g;
-    char path[CONFIG_TEXT + 16];
+    char path[CONFIG_TEXT + 16], in_file[HV_NAME_MAX];
     unsigned pos = 0;
     size_t n = 0;
     uint64_t sum;
@@ -38,6 +46,9 @@ void guests_tell(struct daemon *d)
             (g->is.origin == ORIGIN_UNKNOWN && !host_owns(d, &g->is.uuid)))
             n += line(text + n, sizeof d->guests->text - n, &g->is.uuid,
                       g->is.origin == ORIGIN_MIGRATED ? g->is.name : "-");
+    for (pos = 0; (g = keeper_next(d->keeper, &pos));)
+        if (guests_name_in_file(g, in_file) && !guests_is_let_go(d, g))
+            n += line(text + n, sizeof d->guests->text - n, &g->is.uuid, in_file);
 
     sum = vi_bucket(text, n) | 1;
     if (sum == d->guests->told || store_would_stall(d->store))

@@ -8,6 +8,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/phrases.h"
+#include "peer/common/keeper/edited.h"
 
 #define ADMIT_AGAIN (50 * VI_MSEC)
 
@@ -76,6 +77,19 @@ static void look_again_soon(struct admission *w)
     free(w);
 }
 
+/* An edit may name networks and sizes that another domain's guest wasn't admitted with. */
+static int judge_edit(const struct admission *w, char why[HANDOVER_WHY])
+{
+    struct hv_description edited;
+
+    if (!guest_carries_edit(&w->description) ||
+        (net_is_member(w->d, &w->peer) && guest_edit_unpack(&w->description, &edited)))
+        return 0;
+
+    snprintf(why, HANDOVER_WHY, "an edit waits for its next start: stop and start it first");
+    return VI_EUNSUPPORTED;
+}
+
 void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id *peer,
                     const struct handover_guest *guest, vi_time offered)
 {
@@ -96,7 +110,9 @@ void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id
         (void)handovers_step(d->handovers, daemon_now(), &ev);
         return;
     }
-    err = d->streams->hooks->admit(d, guest, peer, offered, &w->description, why);
+    err = judge_edit(w, why);
+    if (!err)
+        err = d->streams->hooks->admit(d, guest, peer, offered, &w->description, why);
     if (err == HANDOVER_LOOKS)
         look_again_soon(w);
     else if (err)

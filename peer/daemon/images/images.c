@@ -14,6 +14,7 @@
 #include "peer/base/text.h"
 #include "peer/base/thread.h"
 #include "peer/base/log.h"
+#include "peer/daemon/images/paths.h"
 
 #define RECORD_MAX   1400 /* bytes of an image's record in the store */
 #define SMALL        (16 << 20)
@@ -67,6 +68,14 @@ static int load_files(struct daemon *d)
 }
 
 /* ---- the list ---- */
+
+const struct image_file *image_at_path(const struct daemon *d, const char *path)
+{
+    for (unsigned i = 0; i < d->images->n && d->images->scanned; i++)
+        if (!strcmp(d->images->files[i].path, path))
+            return &d->images->files[i];
+    return NULL;
+}
 
 struct image_file *image_here(struct daemon *d, const uint8_t hash[IMAGE_HASH])
 {

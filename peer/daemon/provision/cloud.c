@@ -81,8 +81,9 @@ bool provision_cloud_read(struct rpc_call *call, const struct provision_spec *s,
 {
     char dns[SEED_DNS * (SEED_ADDRESS + 1)];
 
-    if (!rpc_param_text(call, "ssh_keys", false, t->keys, sizeof t->keys) ||
-        !rpc_param_text(call, "user_data", false, t->user_data, sizeof t->user_data) ||
+    if ((!t->keys[0] && !rpc_param_text(call, "ssh_keys", false, t->keys, sizeof t->keys)) ||
+        (!t->user_data[0] &&
+         !rpc_param_text(call, "user_data", false, t->user_data, sizeof t->user_data)) ||
         !rpc_param_text(call, "gateway", false, t->gateway, sizeof t->gateway) ||
         !rpc_param_text(call, "dns", false, dns, sizeof dns))
         return false;

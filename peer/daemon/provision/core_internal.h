@@ -355,4 +355,8 @@ int provision_answer_decode(struct provision_answer *a, const uint8_t *data, siz
 int provision_job_encode(const struct provision_job *j, uint8_t *out, size_t cap);
 int provision_job_decode(struct provision_job *j, const uint8_t *data, size_t len);
 
+/* core_spec.c: as provision_describe(), for a guest that is no node. net4 is its own address. */
+int provision_describe_single(const struct provision_spec *s, const struct vi_id *job,
+                              const struct vi_id *env, const char *name, struct hv_description *d);
+
 #endif

@@ -1,6 +1,6 @@
 /* Checks the order for an environment's guests, and turns it into a description of each guest.
  * Pure; see core.h. */
-#include "peer/daemon/provision/core.h"
+#include "peer/daemon/provision/core_internal.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -12,9 +12,10 @@
 #define MEMORY_MIN  (16 * 1024) /* KiB */
 #define MEMORY_MAX  ((uint64_t)1 << 32)
 #define VCPUS_MAX   128
-#define HEAD_HOST   1  /* the head's address in the guests' network */
-#define FIRST_HOST  10 /* other guests have this plus their number */
-#define SEED_DIGITS 16 /* of the template's hash */
+#define HEAD_HOST   1                      /* the head's address in the guests' network */
+#define FIRST_HOST  10                     /* other guests have this plus their number */
+#define SINGLE      (PROVISION_GUESTS + 1) /* the number of a guest that is no node */
+#define SEED_DIGITS 16                     /* of the template's hash */
 
 /* Cloud images and installers write to the first serial port. */
 #define SERIAL "serial=pty\n"
@@ -147,7 +148,7 @@ uint32_t provision_address(const struct provision_spec *s, unsigned number)
     uint32_t host = number ? FIRST_HOST + number : HEAD_HOST;
     uint32_t net = (uint32_t)s->net4[0] << 24 | (uint32_t)s->net4[1] << 16 |
                    (uint32_t)s->net4[2] << 8 | s->net4[3];
-    return (net & (UINT32_MAX << (32 - s->prefix))) + host;
+    return number == SINGLE ? net : (net & (UINT32_MAX << (32 - s->prefix))) + host;
 }
 
 static void address(const struct provision_spec *s, unsigned number, char out[16])
@@ -164,7 +165,7 @@ static int cmdline(const struct provision_spec *s, const char *name, unsigned nu
     struct text t = {.out = out, .cap = cap};
     char n[16], p[16], a[16] = "", one[2] = "";
     out[0] = '\0';
-    snprintf(n, sizeof n, "%u", number);
+    snprintf(n, sizeof n, "%u", number == SINGLE ? 1 : number);
     snprintf(p, sizeof p, "%u", s->prefix);
     if (s->net)
         address(s, number, a);
@@ -214,17 +215,15 @@ static void describe_pc(const struct provision_spec *s, struct hv_description *d
     (void)hv_options_add(d->options, DRIVE);
 }
 
-int provision_describe(const struct provision_spec *s, const struct vi_id *job,
-                       const struct vi_id *env, const char *env_name, unsigned number,
-                       struct hv_description *d)
+static int describe(const struct provision_spec *s, const struct vi_id *job,
+                    const struct vi_id *env, const char *name, unsigned number,
+                    struct hv_description *d)
 {
     uint8_t n8 = (uint8_t)number, encoded[HV_DESCRIPTION_MAX];
     int n, most = PROVISION_DESCRIPTION;
     memset(d, 0, sizeof *d);
-    if (number > PROVISION_GUESTS)
-        return VI_EINVAL;
     vi_id_hash(&d->uuid, "violin guest", job->b, VI_ID_SIZE, &n8, 1);
-    provision_guest_name(env_name, number, d->name);
+    snprintf(d->name, sizeof d->name, "%s", name);
     d->type = s->hvm ? HV_HVM : HV_PVH;
     d->vcpus = s->vcpus;
     d->target_kb = s->kb;
@@ -267,9 +266,29 @@ int provision_describe(const struct provision_spec *s, const struct vi_id *job,
         (void)hv_options_add(d->options, GUEST_CRASH_ENDS);
     if (s->cluster)
         (void)hv_options_add(d->options, SEED_CLUSTER);
+    if (number == SINGLE)
+        return 0;
+
     d->kept = true;
     n = hv_description_encode(d, encoded, sizeof encoded);
     if (n + GUEST_SOURCE_BYTES <= most)
         guest_source_write(d->options, s->source);
     return n < 0 ? VI_EINVAL : n > most ? VI_EFULL : 0;
+}
+
+int provision_describe(const struct provision_spec *s, const struct vi_id *job,
+                       const struct vi_id *env, const char *env_name, unsigned number,
+                       struct hv_description *d)
+{
+    char name[HV_NAME_MAX];
+
+    memset(d, 0, sizeof *d);
+    provision_guest_name(env_name, number, name);
+    return number > PROVISION_GUESTS ? VI_EINVAL : describe(s, job, env, name, number, d);
+}
+
+int provision_describe_single(const struct provision_spec *s, const struct vi_id *job,
+                              const struct vi_id *env, const char *name, struct hv_description *d)
+{
+    return describe(s, job, env, name, SINGLE, d);
 }

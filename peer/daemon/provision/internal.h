@@ -4,6 +4,7 @@
 
 #include "peer/daemon/provision/provision.h"
 #include "peer/daemon/provision/seed.h"
+#include "peer/daemon/provision/single.h"
 #include "xen/disks/store/record.h"
 
 /* The last step of removing an environment: its guests are gone, and its definition is removed as
@@ -75,15 +76,6 @@ void provision_check_addresses(struct daemon *d, const struct provision_wanted *
 void provision_check_boot(struct daemon *d, const struct provision_spec *s, struct objections *f);
 
 /* disks.c: writable disks of guests that Violin makes */
-/* Each of the next four calls done once, perhaps before it returns; not at all if it returns an
- * error. make and wipe are KEEPER_OP_DISKS and KEEPER_OP_WIPE. */
-int provision_disk_make(struct daemon *d, const struct hv_description *desc,
-                        const struct guest_disks *disks, hv_done *done, void *arg);
-int provision_disk_wipe(struct daemon *d, const struct hv_description *desc,
-                        const struct guest_disks *disks, hv_done *done, void *arg);
-/* Is there room for these disks beside what is promised already? Else VI_EFULL. */
-int provision_disk_room(struct daemon *d, const struct hv_description *desc,
-                        const struct guest_disks *disks, hv_done *done, void *arg);
 /* Is the true copy of each writable disk in the description on this host? Else VI_ESTATE. */
 int provision_disk_there(struct daemon *d, const struct hv_description *desc, hv_done *done,
                          void *arg);
@@ -99,7 +91,8 @@ void provision_disk_load(struct daemon *d);
 void provision_disk_turn(struct daemon *d, vi_time now);
 
 /* cloud.c */
-/* Reads the template from an order with a checked spec. False: the call is answered. */
+/* Reads the template from an order with a checked spec. Keys and user data that it has already
+ * stay. False: the call is answered. */
 bool provision_cloud_read(struct rpc_call *call, const struct provision_spec *s,
                           struct seed_template *t);
 /* Checks the cloud image, which the order calls `image`, and fills in the first disk's size, GRUB

@@ -11,6 +11,7 @@
 #include "peer/daemon/provision/input/input.h"
 #include "xen/disks/image/inspect.h"
 #include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/provision/core_internal.h"
 
 #define FILES       (2 + GUEST_DISKS) /* kernel, ramdisk, images */
 #define FILE_TEXT   80
@@ -35,6 +36,10 @@ struct making {
     unsigned at; /* the file that is being looked up */
     struct seed_template seed;
     struct objections found;
+
+    provision_single_done *single; /* NULL: the order is for an environment's guests */
+    char guest[HV_NAME_MAX];
+    struct vi_id env;
 };
 
 /* ---- parameters ---- */
@@ -257,6 +262,8 @@ static int check_spec(const struct making *m, char *why, size_t cap)
     for (unsigned i = 0; i < sized.n_disks; i++)
         if (m->copy[i] && !sized.sectors[i])
             sized.sectors[i] = 1;
+    if (m->single && sized.prefix > 28) /* it needs no addresses for other guests */
+        sized.prefix = 28;
     return provision_spec_check(&sized, why, cap);
 }
 
@@ -591,7 +598,8 @@ static bool can_work(struct making *m)
     }
     provision_check_boot(m->d, s, f);
     provision_check_size(m->d, &(struct provision_size){s->kb, s->max_kb, s->vcpus}, false, f);
-    provision_check_addresses(m->d, &w, &m->seed, f);
+    if (!m->single)
+        provision_check_addresses(m->d, &w, &m->seed, f);
     if (m->seed.user_data[0])
         user_data_check(m->seed.user_data, m->seed.keys[0] != '\0', f);
 
@@ -612,7 +620,22 @@ static bool complete(struct making *m)
         if (m->copy[i])
             provision_source_add(&m->spec.source, i, m->file[2 + i], m->spec.disk[i]);
     return size_copies(m) && (!cloud || complete_cloud(m, false)) && can_work(m) &&
-           (!cloud || (m->look && !m->add) || m->check || complete_cloud(m, true));
+           (!cloud || (m->look && !m->add) || (m->check && !m->single) || complete_cloud(m, true));
+}
+
+static void describe_single(struct making *m)
+{
+    struct provision_single one = {.found = m->found, .only_checks = m->check};
+
+    vi_rng_id(&m->d->rng, &m->job);
+    provision_disks_of_spec(&m->spec, &one.disks);
+    const char *fault = provision_describe_single(&m->spec, &m->job, &m->env, m->guest, &one.guest)
+                            ? "its command line is too long"
+                            : provision_cloud_lacks(m->d, &one.guest, &one.disks);
+    if (fault)
+        rpc_error(m->call, VI_EINVAL, "%s isn't created: %s", m->guest, fault);
+    else
+        m->single(m->d, m->call, &one);
 }
 
 /* Finds the hash of each image that the guests are made from, and then begins to make them. */
@@ -624,7 +647,7 @@ static void next_file(struct making *m)
         m->at++;
     if (m->at == FILES) {
         if (complete(m))
-            head_or_go(m);
+            (m->single ? describe_single : head_or_go)(m);
         return;
     }
     if (strchr(m->file[m->at], '/')) {
@@ -652,6 +675,40 @@ static void make_or_look(struct daemon *d, struct rpc_call *call, bool look)
     m->call = call;
     m->look = look;
     if (read_params(m))
+        next_file(m);
+}
+
+static bool read_single(struct making *m)
+{
+    char why[PROVISION_WHY] = "";
+    uint64_t check = 0;
+
+    if (!rpc_param_uint(m->call, "check", 1, &check) || !read_files(m->call, m) ||
+        !read_boot(m->call, m) || !read_sizes(m->call, &m->spec) ||
+        !read_actions(m->call, &m->spec))
+        return false;
+
+    m->check = check;
+    return !rpc_failed(m->call, check_spec(m, why, sizeof why), why) &&
+           provision_cloud_read(m->call, &m->spec, &m->seed);
+}
+
+void provision_read_single(struct daemon *d, struct rpc_call *call, const char *name,
+                           const struct env *e, const char *keys, const char *user_data,
+                           provision_single_done *done)
+{
+    struct making *m = rpc_state(call, sizeof *m);
+    if (!m)
+        return;
+
+    m->d = d;
+    m->call = call;
+    m->single = done;
+    m->env = e->def.id;
+    snprintf(m->guest, sizeof m->guest, "%s", name);
+    snprintf(m->seed.keys, sizeof m->seed.keys, "%s", keys);
+    snprintf(m->seed.user_data, sizeof m->seed.user_data, "%s", user_data);
+    if (read_single(m))
         next_file(m);
 }
 

@@ -11,6 +11,7 @@
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/remote/roster_wire.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/guests/config.h"
 
 _Static_assert(ROSTER_IP_BYTES == IP_BYTES, "addresses are as the switch has them");
 
@@ -32,7 +33,9 @@ static bool is_asked_for(struct daemon *d, const struct vi_id *home,
 static bool is_told(struct daemon *d, const struct vi_id *home, const struct roster_question *q,
                     const struct found_guest *g)
 {
-    if (!is_meant(q, g->name, &g->uuid) || (found_is_left_to_xl(g) && !q->remembered))
+    bool matches = is_meant(q, g->name, &g->uuid) || guests_found_has_key(g, q->name);
+
+    if (!matches || (found_is_left_to_xl(g) && !q->remembered))
         return false;
     if (!home || is_asked_for(d, home, q, visitor_env(d, &g->uuid)))
         return true;
@@ -122,7 +125,7 @@ static void add_restored(struct daemon *d, const struct roster_question *q, stru
         struct roster_entry e = {
             .id = g->uuid, .env = g->vifs[0].environment, .state = ROSTER_RESTORING};
         snprintf(e.name, sizeof e.name, "%s", g->name);
-        if (is_meant(q, g->name, &g->uuid))
+        if (is_meant(q, g->name, &g->uuid) || guest_has_key(g, q->name))
             roster_page_add(p, &q->after, &e);
     }
 }

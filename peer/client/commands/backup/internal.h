@@ -69,6 +69,11 @@ int input_text(struct input *in, char *out, size_t cap);
 int input_damaged(const struct input *in, const char *lacks);
 void input_close(struct input *in);
 
+/* restore.c: sends the manifest or the guest's file, and reads the answer of `guest.restore`. */
+struct reseed;
+int restore_send_text(struct cli_client *c, const char *stream, const char *text, bool is_file);
+void restore_read_copy(struct reseed *copy, const msgpack_object *r);
+
 /* restore_report.c */
 /* Prints the answer of `guest.restore.end`. */
 void restore_report(const msgpack_object *r, const struct manifest *m, bool reseeded);

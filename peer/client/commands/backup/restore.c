@@ -43,7 +43,7 @@ static int ask(struct restoring *s, const char *method, msgpack_object *r)
 }
 
 /* Hosts of earlier releases refuse a file, and the guest does without it. */
-static int send_text(struct restoring *s, const char *text, bool is_file)
+int restore_send_text(struct cli_client *c, const char *stream, const char *text, bool is_file)
 {
     msgpack_object r;
     int err = 0;
@@ -52,14 +52,14 @@ static int send_text(struct restoring *s, const char *text, bool is_file)
         char piece[MANIFEST_PIECE + 1];
         text += snprintf(piece, sizeof piece, "%.*s", MANIFEST_PIECE, text);
         err = (is_file ? cli_try : cli_call)(
-            s->c, "guest.restore.part",
-            CLI_PARAMS(P_TEXT("stream", s->stream), P_TEXT("text", piece), P_FLAG("file", is_file)),
+            c, "guest.restore.part",
+            CLI_PARAMS(P_TEXT("stream", stream), P_TEXT("text", piece), P_FLAG("file", is_file)),
             &r);
     }
     return is_file ? 0 : err;
 }
 
-static void read_copy(struct reseed *copy, const msgpack_object *r)
+void restore_read_copy(struct reseed *copy, const msgpack_object *r)
 {
     unsigned n = 0;
 
@@ -75,14 +75,14 @@ static int offer(struct restoring *s)
     msgpack_object r;
 
     backup_new_stream(s->stream);
-    int err = send_text(s, s->text, false);
+    int err = restore_send_text(s->c, s->stream, s->text, false);
     if (err || (err = ask(s, "guest.restore", &r)))
         return err;
 
     s->offered_at = cli_seconds_now();
     (void)cli_get_text(&r, "host_id", s->host_id, sizeof s->host_id);
     if (cli_is_true(&r, "new"))
-        read_copy(&s->copy, &r);
+        restore_read_copy(&s->copy, &r);
     return 0;
 }
 
@@ -318,7 +318,7 @@ static int restore(struct restoring *s)
     if (!err)
         err = take_members(s);
     if (!err)
-        err = send_text(s, s->file, true);
+        err = restore_send_text(s->c, s->stream, s->file, true);
     if (!err)
         attached_commit();
     if (!err)

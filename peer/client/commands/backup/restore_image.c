@@ -9,6 +9,7 @@
 
 #include "peer/base/file.h"
 #include "peer/client/commands/backup/internal.h"
+#include "peer/client/commands/guest/config.h"
 
 #define PIECE        (64 << 10)
 #define HASH_IN_NAME 16 /* digits */
@@ -69,7 +70,18 @@ static int add(const struct cli_client *c, int fd, const char *name)
 
     while (child > 0 && waitpid(child, &status, 0) < 0 && errno == EINTR)
         ;
-    return status ? cli_fail("the backup's image `%s` can't be added", name) : 0;
+    return status ? cli_fail("the image `%s` can't be added", name) : 0;
+}
+
+int cli_import_image(const struct cli_client *c, int fd, const char *hash, const char *name)
+{
+    char other[MANIFEST_NAME], path[PATH_MAX];
+
+    if (image_field(c, hash, "path", path))
+        return 0;
+
+    snprintf(other, sizeof other, "%.40s-%.*s", name, HASH_IN_NAME, hash);
+    return add(c, fd, is_anothers_name(c, name, hash) ? other : name);
 }
 
 int restore_image(const struct cli_client *c, struct archive *from, const struct manifest_image *m,

@@ -6,6 +6,7 @@
 #include "peer/base/text.h"
 #include "peer/client/commands/env/file.h"
 #include "peer/client/commands/internal.h"
+#include "peer/client/commands/guest/config.h"
 
 static const struct cli_field guest_fields[] = {{"name", "GUEST", CLI_TEXT},
                                                 {"host", "HOST", CLI_TEXT},
@@ -64,12 +65,9 @@ static void warn_if_empty(const char *option, const char *value)
         fprintf(stderr, "violin: warning: `--%s` is empty, and is ignored\n", option);
 }
 
-static int from_options(struct envfile *f, const struct args *a)
+int cli_env_more_options(struct envfile *f, const struct args *a)
 {
     char why[200];
-    int err = cli_env_options(f, a);
-    if (err)
-        return err;
 
     for (unsigned i = 0; i < a->n_disks; i++)
         if (envfile_set(f, a->disk[i].key, a->disk[i].text, why, sizeof why))
@@ -186,8 +184,7 @@ static int do_create(struct cli_client *c, struct args *a)
         return cli_usage("`--bridge` takes guests that exist. For new ones, first use `violin env "
                          "create %s --bridge %s`, then this command without `--bridge`",
                          a->arg[0], a->bridge);
-    err = from_options(&f, a);
-    if (err)
+    if ((err = cli_env_options(&f, a)) || (err = cli_env_more_options(&f, a)))
         return err;
     cli_write_env(&p, &f, false, f.head, 1, (unsigned)f.guests, false);
     err = run_and_show(c, a, "env.make", p.param, NULL);

@@ -3,21 +3,7 @@
 #include <string.h>
 
 #include "peer/client/commands/internal.h"
-
-static const struct cli_field show_fields[] = {{"name", "guest", CLI_TEXT},
-                                               {"uuid", "uuid", CLI_TEXT},
-                                               {"host", "host", CLI_TEXT},
-                                               {"environment", "environment", CLI_TEXT},
-                                               {"state", "state", CLI_TEXT},
-                                               {"status.state", "status", CLI_TEXT},
-                                               {"status.reason", "reason", CLI_TEXT},
-                                               {"status.age_s", "status age", CLI_SECONDS},
-                                               {"job.kind", "job", CLI_TEXT},
-                                               {"job.operation", "operation", CLI_TEXT},
-                                               {"vcpus", "CPUs", CLI_COUNT},
-                                               {"memory_mib", "memory", CLI_MIB},
-                                               {"addresses", "addresses", CLI_TEXT},
-                                               {NULL, NULL, CLI_TEXT}};
+#include "peer/client/commands/guest/config.h"
 
 static int do_file(struct cli_client *c, struct args *a)
 {
@@ -58,20 +44,41 @@ static void show_starting(void *arg, const msgpack_object *r, const msgpack_obje
     fprintf(stderr, "%s waits: %s\n", cli_text(operation, "subject"), s->why);
 }
 
-static int do_start(struct cli_client *c, struct args *a)
+static int begin_start(struct cli_client *c, const struct args *a, const char *name, bool anywhere,
+                       msgpack_object *r)
+{
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("guest", name), P_FLAG("yes", a->yes), P_FLAG("anywhere", anywhere));
+    int err = cli_begin(c, "guest.start", p, r);
+
+    if (!err && !a->json && cli_get(r, "handover"))
+        fprintf(stderr, "%s can't run on its host, so it migrates first\n", name);
+    return err;
+}
+
+static int await_start(struct cli_client *c, const struct args *a, msgpack_object *r)
 {
     struct starting shown = {.migration = cli_migration_new()};
-    msgpack_object r;
 
-    const struct cli_param *p =
-        CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_FLAG("yes", a->yes), P_FLAG("anywhere", !a->here));
-    int err = cli_begin(c, "guest.start", p, &r);
+    return cli_await(c, a->json ? NULL : show_starting, &shown, r);
+}
+
+int cli_start_guest(struct cli_client *c, const struct args *a, const char *name, bool anywhere,
+                    msgpack_object *r)
+{
+    int err = begin_start(c, a, name, anywhere, r);
+
+    return err ? err : await_start(c, a, r);
+}
+
+static int do_start(struct cli_client *c, struct args *a)
+{
+    msgpack_object r;
+    int err = begin_start(c, a, a->arg[0], !a->here, &r);
     if (err)
         return err;
-    if (!a->json && cli_get(&r, "handover"))
-        fprintf(stderr, "%s can't run on its host, so it migrates first\n", a->arg[0]);
 
-    err = cli_await(c, a->json ? NULL : show_starting, &shown, &r);
+    err = await_start(c, a, &r);
     if (!err && !a->json)
         printf("%s runs\n", cli_text(&r, "name"));
     return cli_conclude(c, a, err, &r);
@@ -115,29 +122,6 @@ static int do_reboot(struct cli_client *c, struct args *a)
     return CLI_OK;
 }
 
-static int do_show(struct cli_client *c, struct args *a)
-{
-    msgpack_object r;
-    int err;
-
-    if ((err = cli_order(c, a, "locate", CLI_PARAM("guest", a->arg[0]), &r)))
-        return err;
-
-    const msgpack_object *found = cli_get(&r, "found");
-    for (uint32_t i = 0; !a->json && i < cli_length(found); i++) {
-        printf("%s", i ? "\n" : "");
-        cli_list(&found->via.array.ptr[i], show_fields);
-    }
-    if (cli_length(found))
-        return CLI_OK;
-
-    fprintf(stderr,
-            "violin: no host that answers has a guest `%s`: `violin guests --all` shows them\n",
-            a->arg[0]);
-    cli_print_lacking(&r, "it may be there");
-    return CLI_FAILED;
-}
-
 static int do_forget(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
@@ -162,7 +146,8 @@ static const struct cli_option file_options[] = {
     CLI_FLAG(
         "here", 0, here,
         "Put in the name, UUID, disks, kernel, bridges and MAC addresses that the guest has on "
-        "this host, so that `xl create` can use the file."),
+        "this host, so that `xl create` can use the file. For a guest that Violin has made or "
+        "edited, write the whole file."),
     {0}};
 
 static const struct cli_option start_options[] = {
@@ -181,7 +166,7 @@ static const struct cli_option forget_options[] = {CLI_YES, {0}};
 const struct cli_command cli_guest_commands[] = {
     {.name = "guest",
      .args = "COMMAND",
-     .what = "Start, stop, change, back up or remove a guest, or open its console.",
+     .what = "Create, start, stop, edit, clone, back up or remove one guest.",
      .text = "GUEST is a name or a UUID. The guest may be on any host: `violin guests --all` lists "
              "them, also those that are off.\n"
              "A guest that Violin has migrated has no file in /etc/xen on its new host. So Violin "
@@ -193,9 +178,9 @@ const struct cli_command cli_guest_commands[] = {
      .ask = cli_guest_list},
     {.name = "guest show",
      .args = "GUEST",
-     .what = "Show where a guest is, its state and its addresses.",
+     .what = "Show a guest's host, state, addresses, disks, interfaces and snapshots.",
      .fails = "no host that answers has it",
-     .ask = do_show},
+     .ask = cli_guest_show},
     {.name = "guest file",
      .finds = "guest",
      .args = "GUEST",

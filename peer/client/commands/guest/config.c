@@ -1,0 +1,224 @@
+/* Brings a configuration to a guest's host. See config.h. */
+#include "peer/client/commands/guest/config.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "peer/base/file.h"
+#include "peer/base/text.h"
+#include "peer/common/config/characters.h"
+
+#define PIECE     720 /* bytes that fit into a call for another host */
+#define HASH_TEXT (2 * HV_HASH_SIZE + 1)
+
+int cli_send_text(struct cli_client *c, const char *text, struct cli_long_text *out)
+{
+    *out = (struct cli_long_text){.text = text[0] && !c->other[0] ? text : NULL};
+
+    while (*text && !out->text) {
+        char piece[PIECE + 1];
+        msgpack_object r;
+        int len = (int)strnlen(text, PIECE);
+
+        while (len > PIECE - 3 && (text[len] & 0xc0) == 0x80) /* a character stays whole */
+            len--;
+        text += snprintf(piece, sizeof piece, "%.*s", len, text);
+
+        int err =
+            cli_call(c, "guest.text",
+                     CLI_PARAMS(P_TEXT_IF(out->id[0], "id", out->id), P_TEXT("text", piece)), &r);
+        if (err)
+            return err;
+        (void)cli_get_text(&r, "id", out->id, sizeof out->id);
+    }
+    return 0;
+}
+
+/* ---- the file ---- */
+
+static int take_text(struct cli_guest_config *g, const char *bytes, size_t len)
+{
+    if (len > HV_FILE_MAX)
+        return cli_fail("%s has more than %d bytes: remove some comments", g->source, HV_FILE_MAX);
+    if (memchr(bytes, '\0', len))
+        return cli_fail("%s is not a text: save it as UTF-8", g->source);
+
+    memcpy(g->text, bytes, len);
+    g->text[len] = '\0';
+    vi_text_make_utf8(g->text); /* a comment may be in any encoding */
+    return 0;
+}
+
+int cli_config_read(struct cli_guest_config *g, const char *path)
+{
+    bool is_input = !strcmp(path, "-");
+    FILE *f = is_input ? stdin : fopen(path, "re");
+    char bytes[2 * XL_FILE_SIZE + 2];
+    size_t len = f ? fread(bytes, 1, sizeof bytes, f) : 0;
+
+    g->source = is_input ? "standard input" : path;
+    int err = !f || ferror(f) ? cli_fail("%s: %s", g->source, strerror(errno)) : 0;
+    if (f && !is_input)
+        fclose(f);
+    if (err)
+        return err;
+
+    char *utf8 = config_from_utf16(bytes, len, &len);
+    err = take_text(g, utf8 ? utf8 : bytes, len);
+    free(utf8);
+    return err;
+}
+
+/* ---- what it names ---- */
+
+struct imports {
+    struct cli_client line;
+    const char *source;
+    char images[XL_FILE_SIZE];
+    unsigned n_disks;
+    char disk[HV_DISKS_MAX][HV_NAME_MAX];
+};
+
+static int refuse_need(const struct imports *im, const msgpack_object *need, const char *why)
+{
+    const char *path = cli_text(need, "path");
+    bool names_it = strstr(why, path);
+
+    return cli_fail("%s, line %s: %s%s%s", im->source, cli_text(need, "line"), names_it ? "" : path,
+                    names_it ? "" : ": ", why);
+}
+
+static bool hash_file(int fd, char out[HASH_TEXT])
+{
+    uint8_t data[1 << 16], hash[HV_HASH_SIZE];
+    crypto_generichash_state state;
+    struct stat st;
+    ssize_t n;
+    if (fstat(fd, &st) || !S_ISREG(st.st_mode))
+        return false;
+
+    crypto_generichash_init(&state, NULL, 0, sizeof hash);
+    while ((n = read(fd, data, sizeof data)) > 0)
+        crypto_generichash_update(&state, data, (size_t)n);
+    crypto_generichash_final(&state, hash, sizeof hash);
+    sodium_bin2hex(out, HASH_TEXT, hash, sizeof hash);
+    return n == 0;
+}
+
+static int import_image(struct imports *im, const msgpack_object *need)
+{
+    const char *path = cli_text(need, "path");
+    char hash[HASH_TEXT];
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0)
+        return refuse_need(im, need, strerror(errno));
+
+    int err = hash_file(fd, hash) ? cli_import_image(&im->line, fd, hash, basename(path))
+                                  : refuse_need(im, need, "an image must be a readable file");
+    close(fd);
+    if (!err)
+        vi_text_add(im->images, sizeof im->images, "%s %s\n", hash, path);
+    return err;
+}
+
+static int adopt_disk(struct imports *im, const char *guest, const msgpack_object *need)
+{
+    msgpack_object r;
+    if (im->n_disks == HV_DISKS_MAX)
+        return refuse_need(im, need, "the guest has too many disks");
+
+    char *name = im->disk[im->n_disks];
+    snprintf(name, HV_NAME_MAX, "%.36s-%.10s", guest, cli_text(need, "vdev"));
+    if (cli_try(&im->line, "disk.adopt",
+                CLI_PARAMS(P_TEXT("name", name), P_TEXT("path", cli_text(need, "path"))), &r))
+        return refuse_need(im, need, im->line.error);
+
+    im->n_disks++;
+    return 0;
+}
+
+/* Root opens these paths, so the peer can't name others than the operator has. */
+static int import_one(struct imports *im, const struct args *a, const struct cli_guest_config *g,
+                      const msgpack_object *r, const msgpack_object *need)
+{
+    const char *path = cli_text(need, "path");
+
+    if (path[0] != '/' || !strstr(g->text, path))
+        return refuse_need(im, need, "use `violin image add` or `violin disk adopt`, and its name");
+    if (a->check && access(path, R_OK))
+        return refuse_need(im, need, strerror(errno));
+    if (a->check) {
+        fprintf(stderr, "%s isn't Violin's yet, so Xen wasn't asked about the guest\n", path);
+        return 0;
+    }
+    return cli_text_is(need, "kind", "image") ? import_image(im, need)
+                                              : adopt_disk(im, cli_text(r, "name"), need);
+}
+
+/* An adopted disk keeps its contents. */
+static void give_disks_back(struct imports *im)
+{
+    for (unsigned i = 0; i < im->n_disks; i++)
+        if (!cli_peek(&im->line, "disk.remove", CLI_PARAM("disk", im->disk[i])))
+            fprintf(stderr, "violin: warning: the disk %s stays adopted\n", im->disk[i]);
+}
+
+/* ---- the call ---- */
+
+static int call(struct cli_client *c, const struct args *a, const struct cli_guest_config *g,
+                const char *images, msgpack_object *r)
+{
+    struct cli_long_text text;
+    char reason[sizeof c->error];
+    int err = cli_send_text(c, g->text, &text);
+    if (err)
+        return err;
+
+    err = cli_try(c, g->method,
+                  CLI_PARAMS(g->guest, P_LONG_TEXT("text", text), P_TEXT("revision", g->revision),
+                             P_TEXT_IF(images[0], "imports", images), P_FLAG("check", a->check)),
+                  r);
+    if (!err || !c->code)
+        return err;
+
+    if (!strncmp(strcpy(reason, c->error), "line ", strlen("line ")))
+        snprintf(c->error, sizeof c->error, "%.200s, %.800s", g->source, reason);
+    return cli_print_error(c);
+}
+
+int cli_config_submit(struct cli_client *c, const struct args *a, const struct cli_guest_config *g,
+                      msgpack_object *r)
+{
+    struct imports im = {.source = g->source};
+    const msgpack_object *need = NULL;
+    int err = g->text[0] ? call(c, a, g, "", r) : cli_fail("%s is empty", g->source);
+    if (err || !cli_get(r, "needs"))
+        return err;
+
+    cli_client_beside(&im.line, c, "");
+    while (!err && !c->other[0] && cli_each(cli_get(r, "needs"), &need))
+        err = import_one(&im, a, g, r, need);
+    if (!err && !c->other[0] && !a->check)
+        err = call(c, a, g, im.images, r);
+
+    need = NULL;
+    if (!err && (c->other[0] || !a->check) && cli_each(cli_get(r, "needs"), &need))
+        err = refuse_need(&im, need,
+                          "the guest's host has no such image or disk: use `violin image add` or "
+                          "`violin disk adopt` there, and then its name");
+    if (err)
+        give_disks_back(&im);
+    cli_disconnect(&im.line);
+    return err;
+}
+
+void cli_print_stays(const msgpack_object *r)
+{
+    for (const msgpack_object *why = NULL; cli_each(cli_get(r, "stays"), &why);)
+        printf("%s: %s\n", cli_text(r, "name"), cli_text_of(why));
+}

@@ -1,0 +1,194 @@
+/* See edited.h. The line of a migration has the encoded description, deflated and in Base64. */
+#include "peer/common/keeper/edited.h"
+
+#include <sodium.h>
+#include <stdio.h>
+#include <string.h>
+#include <zlib.h>
+
+#include "peer/base/array.h"
+#include "peer/common/keeper/settings.h"
+#include "xen/storage_id.h"
+
+#define LEAVING     "~disk%u.leaving=1\n"
+#define DRIVE       "disk%u.cdrom=1\n"
+#define BASE64      sodium_base64_VARIANT_ORIGINAL_NO_PADDING
+#define PACKED_MOST (HV_OPTIONS_MAX / 4 * 3 - 16)
+
+/* The line that begins with the first `len` bytes of `name`, or NULL. */
+static const char *line_with(const char *options, const char *name, size_t len)
+{
+    for (const char *line = options, *end; (end = strchr(line, '\n')); line = end + 1)
+        if (!strncmp(line, name, len))
+            return line;
+    return NULL;
+}
+
+/* Every tick asks this, so most records aren't decoded. */
+bool guest_edit_is_pending(const struct guest_record *g)
+{
+    struct hv_description d;
+
+    return memmem(g->description, g->len, GUEST_PENDING, strlen(GUEST_PENDING)) &&
+           guest_described(g, &d) && line_with(d.options, GUEST_PENDING, strlen(GUEST_PENDING));
+}
+
+/* ---- disks ---- */
+
+bool guest_disk_holds_data(const struct hv_disk *k)
+{
+    return k->kind == HV_DISK_MOVABLE || storage_id_of(k, NULL);
+}
+
+const struct hv_disk *guest_same_data(const struct hv_description *d, const struct hv_disk *k)
+{
+    struct storage_id wanted, has;
+
+    if (k->kind == HV_DISK_MOVABLE)
+        return guest_disk_by_id(d->disks, d->n_disks, &k->id);
+    for (unsigned i = 0; storage_id_of(k, &wanted) && i < d->n_disks; i++)
+        if (storage_id_of(&d->disks[i], &has) && !strcmp(has.target, wanted.target))
+            return &d->disks[i];
+    return NULL;
+}
+
+bool guest_add_leaving_disk(struct hv_description *d, const struct hv_disk *k)
+{
+    char line[32];
+
+    snprintf(line, sizeof line, LEAVING, d->n_disks);
+    if (d->n_disks == HV_DISKS_MAX || !hv_options_add(d->options, line))
+        return false;
+
+    d->disks[d->n_disks++] = *k;
+    return true;
+}
+
+bool guest_disk_is_leaving(const struct hv_description *d, unsigned i)
+{
+    char line[32];
+
+    snprintf(line, sizeof line, LEAVING, i);
+    return line_with(d->options, line, strlen(line)) != NULL;
+}
+
+void guest_edit_settle(struct hv_description *d)
+{
+    for (unsigned i = d->n_disks; i-- > 0;)
+        if (guest_disk_is_leaving(d, i))
+            hv_description_drop_disk(d, i);
+    guest_drop_option(d->options, &GUEST_PENDING[1]);
+}
+
+/* ---- a live migration ---- */
+
+bool guest_edit_pack(char options[HV_OPTIONS_MAX], const struct hv_description *edited)
+{
+    uint8_t plain[HV_DESCRIPTION_MAX], packed[PACKED_MOST];
+    char line[HV_OPTIONS_MAX] = HV_OPTION_EDIT;
+    uLongf size = sizeof packed;
+
+    guest_drop_option(options, HV_OPTION_EDIT);
+    int len = hv_description_encode(edited, plain, sizeof plain);
+    if (len < 0 || compress(packed, &size, plain, (uLong)len) != Z_OK)
+        return false;
+
+    sodium_bin2base64(line + strlen(line), sizeof line - sizeof HV_OPTION_EDIT, packed, size,
+                      BASE64);
+    return hv_options_add(options, strcat(line, "\n"));
+}
+
+bool guest_carries_edit(const struct hv_description *running)
+{
+    return line_with(running->options, HV_OPTION_EDIT, strlen(HV_OPTION_EDIT)) != NULL;
+}
+
+/* Only the running guest's disks were admitted. */
+static bool take_admitted_disks(struct hv_description *edited, const struct hv_description *running)
+{
+    for (struct hv_disk *k = edited->disks; k < edited->disks + edited->n_disks; k++) {
+        const struct hv_disk *admitted = guest_same_data(running, k);
+
+        if (admitted)
+            *k = *admitted;
+        else if (guest_disk_holds_data(k))
+            return false;
+    }
+    return !hv_description_fault(edited);
+}
+
+bool guest_edit_unpack(const struct hv_description *running, struct hv_description *edited)
+{
+    const char *text = line_with(running->options, HV_OPTION_EDIT, strlen(HV_OPTION_EDIT));
+    uint8_t plain[HV_DESCRIPTION_MAX], packed[PACKED_MOST];
+    uLongf len = sizeof plain;
+    size_t size;
+    if (!text)
+        return false;
+
+    text += strlen(HV_OPTION_EDIT);
+    if (sodium_base642bin(packed, sizeof packed, text, strcspn(text, "\n"), NULL, &size, NULL,
+                          BASE64) ||
+        uncompress(plain, &len, packed, size) != Z_OK || hv_description_decode(edited, plain, len))
+        return false;
+
+    memcpy(edited->name, running->name, sizeof edited->name);
+    edited->kept = running->kept;
+    return vi_id_equal(&edited->uuid, &running->uuid) &&
+           vi_id_equal(&edited->vifs[0].environment, &running->vifs[0].environment) &&
+           take_admitted_disks(edited, running);
+}
+
+/* ---- what was written ---- */
+
+/* `xl` or Violin can take these from a running guest. */
+static bool may_have_ended(const char *line)
+{
+    static const char *const names[] = {"~",    "vcpus=", "cpus", "pool=", "on_crash=", "vm-data",
+                                        "vif=", "disk",   "vfb",  "vkb",   "vncunused="};
+
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++)
+        if (!strncmp(line, names[i], strlen(names[i])))
+            return true;
+    return false;
+}
+
+static bool has_same_interfaces(const struct hv_description *a, const struct hv_description *b)
+{
+    for (unsigned i = 0; i < a->n_vifs; i++)
+        if (memcmp(a->vifs[i].mac, b->vifs[i].mac, sizeof a->vifs[i].mac) != 0)
+            return false;
+    return a->n_vifs == b->n_vifs;
+}
+
+static void keep_drives(struct hv_description *described, const struct hv_description *authored)
+{
+    char had[32], has[32];
+
+    for (unsigned i = 0; i < described->n_disks; i++) {
+        const struct hv_disk *k = &described->disks[i];
+        const struct hv_disk *was = guest_disk_by_vdev(authored->disks, authored->n_disks, k->vdev);
+        if (!was || guest_disk_holds_data(k))
+            continue;
+
+        snprintf(had, sizeof had, DRIVE, (unsigned)(was - authored->disks));
+        snprintf(has, sizeof has, DRIVE, i);
+        if (strstr(authored->options, had) && !strstr(described->options, has))
+            (void)hv_options_add(described->options, has);
+    }
+}
+
+void guest_keep_authored(struct hv_description *described, const struct hv_description *authored)
+{
+    char copy[HV_OPTIONS_MAX];
+
+    keep_drives(described, authored);
+    for (const char *line = authored->options, *end; (end = strchr(line, '\n')); line = end + 1) {
+        snprintf(copy, sizeof copy, "%.*s\n", (int)(end - line), line);
+
+        bool device_stays = strncmp(line, "vif", 3) || has_same_interfaces(described, authored);
+        bool holds = !strcmp(copy, GUEST_AUTHORED) || (device_stays && !may_have_ended(line));
+        if (holds && !line_with(described->options, line, strcspn(line, "=") + 1))
+            (void)hv_options_add(described->options, copy);
+    }
+}

@@ -1,0 +1,156 @@
+/* The list of drafts, and the steps that all of them have. No draft outlasts this process. */
+#include "peer/daemon/edits/internal.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define DRAFTS_MAX 32
+
+struct edits *edits_new(void)
+{
+    return calloc(1, sizeof(struct edits));
+}
+
+void edits_free(struct daemon *d)
+{
+    if (!d->edits)
+        return;
+
+    for (struct draft *t = LIST_FIRST(&d->edits->drafts), *next; t; t = next) {
+        next = LIST_NEXT(t, link);
+        draft_refuse(t, VI_ECANCELED, 0, "the peer has stopped");
+    }
+    for (unsigned i = 0; i < EDITS_TEXTS; i++)
+        free(d->edits->texts[i].text);
+    free(d->edits);
+}
+
+const struct hv_description *edits_next_claim(const struct daemon *d, unsigned *pos)
+{
+    const struct draft *t;
+    unsigned skip = (*pos)++;
+
+    LIST_FOREACH (t, &d->edits->drafts, link)
+        if (t->claims && skip-- == 0)
+            return &t->next.is;
+    return NULL;
+}
+
+void edits_random_mac(struct daemon *d, uint8_t mac[6])
+{
+    static const uint8_t xen_prefix[] = {0x00, 0x16, 0x3e};
+    struct vi_id random;
+
+    vi_rng_id(&d->rng, &random);
+    memcpy(mac, random.b, 6);
+    memcpy(mac, xen_prefix, sizeof xen_prefix);
+}
+
+/* ---- a draft's life ---- */
+
+struct draft *draft_new(struct daemon *d, struct rpc_call *call)
+{
+    struct draft *t = d->edits->n_drafts < DRAFTS_MAX ? calloc(1, sizeof *t) : NULL;
+    if (!t) {
+        rpc_error(call, VI_EAGAIN, "%s is creating or changing too many guests: try again",
+                  d->me.name);
+        return NULL;
+    }
+
+    t->d = d;
+    t->call = call;
+    LIST_INSERT_HEAD(&d->edits->drafts, t, link);
+    d->edits->n_drafts++;
+    return t;
+}
+
+void draft_free(struct draft *t)
+{
+    LIST_REMOVE(t, link);
+    t->d->edits->n_drafts--;
+    free(t);
+}
+
+bool draft_refuse(struct draft *t, int err, unsigned line, const char *fmt, ...)
+{
+    char text[2 * OBJECTION_TEXT];
+    va_list words;
+
+    va_start(words, fmt);
+    vsnprintf(text, sizeof text, fmt, words);
+    va_end(words);
+
+    if (line)
+        rpc_error(t->call, err, "line %u: %s", line, text);
+    else
+        rpc_error(t->call, err, "%s", text);
+    draft_free(t);
+    return false;
+}
+
+struct vi_writer *draft_answer(struct draft *t)
+{
+    struct vi_writer *w = rpc_begin_map(t->call);
+
+    put_text(w, "name", t->next.is.name);
+    put_uuid(w, "uuid", &t->next.is.uuid);
+    put_text(w, "host", t->d->me.name);
+    if (t->found.n)
+        put_texts(w, "warnings", t->found.warning, t->found.n);
+    return w;
+}
+
+void draft_end(struct draft *t)
+{
+    rpc_end(t->call);
+    draft_free(t);
+}
+
+/* ---- its guest ---- */
+
+/* Otherwise a domain could come that was built from the former description. */
+static bool is_at_rest(struct rpc_call *call, const struct meant *m)
+{
+    const struct guest_view *v = &m->status.view;
+
+    if (m->kept->is.want == WANT_REMOVE)
+        return rpc_refuse(call, VI_ESTATE, "%s is being removed", m->name);
+    if (!v->known || v->reboots || m->kept->busy || m->kept->is.intent.kind)
+        return rpc_refuse(call, VI_EAGAIN,
+                          "%s is just being started, stopped or changed: try again in a moment",
+                          m->name);
+    return true;
+}
+
+static bool may_change(struct daemon *d, struct rpc_call *call, enum job_kind job,
+                       const struct meant *m, struct hv_description *out)
+{
+    const char *xl_command = job == JOB_RENAME ? "rename" : "config-update";
+
+    if (m->listed ? !guests_may_be_asked(d, call, m, job, xl_command)
+                  : !guests_may_begin(d, call, m, job))
+        return false;
+    if (m->kept && guest_described(&m->kept->is, out))
+        return is_at_rest(call, m);
+
+    guests_take_in(d, call, m);
+    return false;
+}
+
+bool edits_find(struct daemon *d, struct rpc_call *call, enum job_kind job, struct meant *m,
+                struct hv_description *out)
+{
+    return guests_find(d, call, m) && may_change(d, call, job, m, out);
+}
+
+bool draft_find_again(struct draft *t, enum job_kind job, struct meant *m,
+                      struct hv_description *out)
+{
+    if (guests_find_by_id(t->d, t->call, &t->was.uuid, m) && may_change(t->d, t->call, job, m, out))
+        return true;
+
+    draft_free(t);
+    return false;
+}

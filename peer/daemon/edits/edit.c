@@ -1,0 +1,262 @@
+/* `violin guest edit`. peer/common/keeper/edited.h says what becomes of a running guest's edit. */
+#include "peer/daemon/edits/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/daemon/federation/visitors.h"
+
+#define TOO_LONG "the configuration of %s is too long to be edited"
+
+/* It names the configuration as an editor has got it. */
+static const char *revision_of(const char *text, char out[VI_ID_TEXT])
+{
+    struct vi_id hash;
+
+    vi_id_hash(&hash, "violin configuration", text, strlen(text), "", 0);
+    return vi_id_format(&hash, out);
+}
+
+void edits_do_config(struct daemon *d, struct rpc_call *call)
+{
+    char text[XL_FILE_SIZE], revision[VI_ID_TEXT];
+    struct hv_description desc;
+    struct meant m;
+    if (!guests_find(d, call, &m))
+        return;
+
+    bool is_described = m.kept && guest_described(&m.kept->is, &desc);
+    if (!is_described && !edits_find(d, call, JOB_EDIT, &m, &desc))
+        return;
+    if (!guests_config(d, &desc, CONFIG_WITH_NAMES, text)) {
+        rpc_error(call, VI_EFULL, TOO_LONG, m.name);
+        return;
+    }
+
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "name", m.name);
+    put_uuid(w, "uuid", &desc.uuid);
+    put_text(w, "text", text);
+    put_text(w, "revision", revision_of(text, revision));
+    rpc_end(call);
+}
+
+/* ---- the answer ---- */
+
+static bool is_same(struct xl_piece a, struct xl_piece b)
+{
+    return a.len == b.len && !memcmp(a.at, b.at, a.len);
+}
+
+/* Its value is empty if the text lacks the setting. */
+static struct xl_piece value_in(const char *text, struct xl_piece key)
+{
+    for (struct xl_statement s; xl_file_next(&text, &s);)
+        if (is_same(s.key, key))
+            return s.value;
+    return (struct xl_piece){"", 0};
+}
+
+/* Returns how many settings differ, and writes their names unless w is NULL. */
+static unsigned list_changes(const struct draft *t, struct vi_writer *w)
+{
+    struct xl_statement s;
+    unsigned n = 0;
+
+    for (unsigned of_removed = 0; of_removed <= 1; of_removed++)
+        for (const char *text = of_removed ? t->before : t->after; xl_file_next(&text, &s);) {
+            bool differs = of_removed ? !value_in(t->after, s.key).len
+                                      : !is_same(s.value, value_in(t->before, s.key));
+            n += differs;
+            if (differs && w)
+                vi_write_strn(w, s.key.at, s.key.len);
+        }
+    return n;
+}
+
+/* Those that `has` has, and `lacks` lacks. */
+static void write_disks(const struct draft *t, struct vi_writer *w, const char *key,
+                        const struct hv_description *has, const struct hv_description *lacks)
+{
+    put_array(w, key);
+    for (const struct hv_disk *k = has->disks; k < has->disks + has->n_disks; k++)
+        if (guest_disk_holds_data(k) && !guest_same_data(lacks, k))
+            guests_write_disk(t->d, w, k);
+    vi_close(w);
+}
+
+static void answer(void *arg, enum guest_spread how)
+{
+    struct draft *t = arg;
+    const struct kept_guest *g = keeper_find(t->d->keeper, &t->was.uuid);
+    struct hv_description stored;
+
+    if (how != SPREAD_DONE)
+        objections_warn(&t->found, GUEST_UNCONFIRMED);
+
+    struct vi_writer *w = draft_answer(t);
+    put_bool(w, "off", !t->runs);
+    put_array(w, "changes");
+    (void)list_changes(t, w);
+    vi_close(w);
+
+    write_disks(t, w, "detached", &t->was, &t->next.is);
+    if (t->runs && g && guest_described(&g->is, &stored))
+        write_disks(t, w, "to_attach", &t->next.is, &stored);
+    draft_write_obstacles(t, w);
+    draft_end(t);
+}
+
+/* ---- what can't change ---- */
+
+static bool keeps_identity(struct draft *t)
+{
+    struct hv_description *g = &t->next.is;
+
+    if (strcmp(g->name, t->was.name) != 0)
+        return draft_refuse(t, VI_EINVAL, t->next.name_line,
+                            "an edit keeps the name %s: use `violin guest rename %s %s`",
+                            t->was.name, t->was.name, g->name);
+    if (t->next.uuid_line && !vi_id_equal(&g->uuid, &t->was.uuid))
+        return draft_refuse(t, VI_EINVAL, t->next.uuid_line,
+                            "a guest keeps its UUID: `violin guest clone` makes one with another");
+
+    g->uuid = t->was.uuid;
+    g->kept = t->was.kept;
+    memcpy(g->cpu_features, t->was.cpu_features, sizeof g->cpu_features);
+    return true;
+}
+
+/* The first interface says which environment a guest belongs to, and which of its nodes it is. */
+static const char *fault_of_first_interface(const struct draft *t, const struct meant *m)
+{
+    const struct hv_description *g = &t->next.is;
+    bool leaves = !vi_id_equal(&g->vifs[0].environment, &t->was.vifs[0].environment);
+    bool has_other_mac = memcmp(g->vifs[0].mac, t->was.vifs[0].mac, sizeof g->vifs[0].mac) != 0;
+
+    if (m->kept->is.origin == ORIGIN_MADE && (leaves || has_other_mac))
+        return "a node keeps the network and MAC address of its first interface: add another "
+               "interface, or use `violin guest clone`";
+    if (!leaves)
+        return NULL;
+    if (visitor_env(t->d, &g->uuid))
+        return "a guest of another domain stays in its environment";
+    if (host_guest_protected(t->d, &g->uuid))
+        return "a protected guest stays in its environment: use `violin env unprotect` first";
+    return m->listed ? "stop the guest before its first interface changes its environment" : NULL;
+}
+
+/* ---- the record ---- */
+
+/* What `guest set` has stored would override the edit. */
+static void withdraw_settings(const struct hv_description *was, struct hv_description *g)
+{
+    struct guest_settings s;
+    bool has_any = guest_settings_read(&s, g->options);
+
+    s.mib = s.mib ? (uint32_t)(g->target_kb >> 10) : 0;
+    s.max_mib = s.max_mib ? (uint32_t)(g->max_kb >> 10) : 0;
+    s.vcpus = s.vcpus && !cfg_has_option(g->options, "vcpus") ? g->vcpus : 0;
+    if (s.on_crash || g->on_crash != was->on_crash)
+        s.on_crash = cfg_has_option(g->options, "on_crash") ? 0 : g->on_crash + 1;
+
+    if (has_any || s.on_crash)
+        (void)guest_settings_write(&s, g->options);
+    guest_drop_option(g->options, &HV_OPTION_OWN_KB[1]);
+}
+
+/* The command attaches a new disk afterwards, which also puts it into the record. */
+static bool keep_disks_of_domain(struct draft *t, const struct hv_description *present,
+                                 struct hv_description *g)
+{
+    for (unsigned i = g->n_disks; i-- > 0;) {
+        const struct hv_disk *k = &g->disks[i], *same = guest_same_data(present, k);
+        const struct hv_disk *there = guest_disk_by_vdev(present->disks, present->n_disks, k->vdev);
+        bool stays = same && same == there && same->readonly == k->readonly &&
+                     !strcmp(same->storage_id, k->storage_id);
+
+        if (k->kind == HV_DISK_MOVABLE && !same && !there)
+            hv_description_drop_disk(g, i);
+        else if (!stays && (guest_disk_holds_data(k) || (there && guest_disk_holds_data(there))))
+            return draft_refuse(t, VI_ESTATE, t->next.disk[i].line,
+                                "stop %s before this change of %s", g->name, k->vdev);
+    }
+
+    bool fits = hv_options_add(g->options, GUEST_PENDING);
+    for (const struct hv_disk *k = present->disks; k < present->disks + present->n_disks; k++)
+        if (guest_disk_holds_data(k) && !guest_same_data(g, k))
+            fits &= guest_add_leaving_disk(g, k);
+    return fits || draft_refuse(t, VI_EFULL, 0, "stop %s before so large a change", g->name);
+}
+
+static bool is_as_it_was(struct draft *t, const struct hv_description *present)
+{
+    char revision[VI_ID_TEXT];
+
+    if (!guests_config(t->d, present, CONFIG_WITH_NAMES, t->before) ||
+        !guests_config(t->d, &t->next.is, CONFIG_WITH_NAMES, t->after))
+        return draft_refuse(t, VI_EFULL, 0, TOO_LONG, present->name);
+    if (t->revision[0] && strcmp(t->revision, revision_of(t->before, revision)) != 0)
+        return draft_refuse(t, VI_EEXPIRED, 0, "%s was changed meanwhile: edit it again",
+                            present->name);
+
+    /* The draft has taken over what no text shows, such as a lock. */
+    return keeper_find(t->d->keeper, &present->uuid)->revision == t->record_revision ||
+           draft_refuse(t, VI_EAGAIN, 0, "%s was changed meanwhile: try again", present->name);
+}
+
+static void store(struct draft *t, const struct hv_description *g)
+{
+    if (!guests_change(t->d, t->call, &g->uuid,
+                       &(struct guest_change){GUEST_DESCRIBE, .description = g})) {
+        draft_free(t);
+        return;
+    }
+
+    t->claims = false;
+    daemon_record(t->d, EVENT_OF_GUEST, g->name, "an operator has edited %s", g->name);
+    t->wait = (struct guest_wait){.guest = g->uuid, .done = answer, .arg = t};
+    guests_await_standby(t->d, &t->wait);
+}
+
+static void on_checked(struct draft *t)
+{
+    struct hv_description present, edited = t->next.is;
+    struct meant m;
+    if (!draft_find_again(t, JOB_EDIT, &m, &present) || !is_as_it_was(t, &present))
+        return;
+
+    const char *fault = fault_of_first_interface(t, &m);
+    if (fault) {
+        draft_refuse(t, VI_ESTATE, t->next.bridge[0].line, "%s", fault);
+        return;
+    }
+
+    t->runs = m.listed != NULL;
+    withdraw_settings(&present, &edited);
+    if (t->runs && !keep_disks_of_domain(t, &present, &edited))
+        return;
+
+    if (t->only_checks || !list_changes(t, NULL))
+        answer(t, SPREAD_DONE);
+    else
+        store(t, &edited);
+}
+
+void edits_do_edit(struct daemon *d, struct rpc_call *call)
+{
+    char revision[VI_ID_TEXT];
+    struct hv_description was;
+    struct draft *t;
+    struct meant m;
+    if (!rpc_param_text(call, "revision", false, revision, sizeof revision) ||
+        !edits_find(d, call, JOB_EDIT, &m, &was) || !(t = draft_new(d, call)))
+        return;
+
+    strcpy(t->revision, revision);
+    t->record_revision = m.kept->revision;
+    t->was = was;
+    guest_edit_settle(&t->was);
+    if (draft_take_text(t) && keeps_identity(t))
+        draft_resolve_and_check(t, on_checked);
+}

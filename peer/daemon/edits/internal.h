@@ -1,0 +1,98 @@
+/* What the files of edits/ share. If a function returns false or NULL, the call has its error, and
+ * the draft is freed. */
+#ifndef PEER_EDITS_INTERNAL_H
+#define PEER_EDITS_INTERNAL_H
+
+#include "peer/common/keeper/edited.h"
+#include "peer/daemon/edits/edits.h"
+#include "peer/daemon/guests/config.h"
+#include "peer/daemon/guests/meant.h"
+
+#define EDITS_TEXTS  32
+#define DRAFT_PLACES (HV_BOOT_MAX + HV_DISKS_MAX)
+
+struct draft;
+typedef void draft_step(struct draft *t);
+
+struct draft {
+    LIST_ENTRY(draft) link;
+    struct daemon *d;
+    struct rpc_call *call;
+    bool is_new, only_checks;
+    struct hv_description was; /* as it would have started; zero if it is new */
+    struct cfg_guest next;
+    struct objections found;
+    struct guest_wait wait;
+
+    /* resolve.c */
+    char text[XL_FILE_SIZE];
+    char imports[XL_FILE_SIZE]; /* lines of "HASH PATH" for files that have become images */
+    bool takes_no_paths;
+    unsigned n_needs;
+    struct draft_need {
+        const struct cfg_place *place;
+        bool is_image;
+    } need[DRAFT_PLACES];
+
+    /* checks.c, unique.c */
+    draft_step *checked, *is_unique;
+    bool claims;
+    unsigned question;
+
+    /* create.c */
+    struct guest_disks disks;
+    int err;
+
+    /* edit.c */
+    char revision[VI_ID_TEXT], before[XL_FILE_SIZE], after[XL_FILE_SIZE];
+    unsigned record_revision;
+    bool runs;
+
+    /* rename.c */
+    bool extends_grant;
+    vi_time awaits_list_until; /* 0: it doesn't wait */
+};
+
+struct edits {
+    LIST_HEAD(, draft) drafts;
+    unsigned n_drafts, next_text;
+    struct edits_text {
+        struct vi_id id;
+        char *text;
+    } texts[EDITS_TEXTS];
+};
+
+/* drafts.c */
+struct draft *draft_new(struct daemon *d, struct rpc_call *call);
+void draft_free(struct draft *t);
+/* line: of the text, or 0. */
+__attribute__((format(printf, 4, 5))) bool draft_refuse(struct draft *t, int err, unsigned line,
+                                                        const char *fmt, ...);
+/* Opens the answer, with the fields that all have. draft_end() sends it, and frees the draft. */
+struct vi_writer *draft_answer(struct draft *t);
+void draft_end(struct draft *t);
+/* Finds the call's guest, and its description. A guest of `xl` becomes Violin's first. */
+bool edits_find(struct daemon *d, struct rpc_call *call, enum job_kind job, struct meant *m,
+                struct hv_description *out);
+/* The same for a draft's guest, after its checks have taken their time. */
+bool draft_find_again(struct draft *t, enum job_kind job, struct meant *m,
+                      struct hv_description *out);
+void edits_random_mac(struct daemon *d, uint8_t mac[6]);
+
+/* texts.c: reads the parameter `key`, or the text that KEY_id names. It frees no draft. */
+bool edits_param_text(struct daemon *d, struct rpc_call *call, const char *key, char *out,
+                      size_t cap);
+
+/* resolve.c */
+bool draft_take_text(struct draft *t);
+/* Completes `next`, and goes on as draft_check(). */
+void draft_resolve_and_check(struct draft *t, draft_step *then);
+bool draft_has_own_disks(struct draft *t);
+
+/* checks.c, unique.c: these call `then` unless they end the draft. The first has the second. */
+void draft_check(struct draft *t, draft_step *then);
+void draft_check_unique(struct draft *t, draft_step *then);
+/* The field `stays`: what would keep the guest from migrating. */
+void draft_write_obstacles(const struct draft *t, struct vi_writer *w);
+
+#endif

@@ -1,0 +1,164 @@
+/* A guest's configuration in xl's syntax is read as xl reads it, and written back without a loss.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/array.h"
+#include "peer/base/rng.h"
+#include "peer/common/keeper/edited.h"
+#include "tests/unit/unit.h"
+#include "xen/libxl/cfg/cfg.h"
+#include "xen/libxl/options.h"
+
+#define CPUS 8
+#define BASE                                                                                       \
+    "name='a'; type='hvm'; memory=64; vcpus=2; uuid='ab000000-0000-0000-0000-000000000000'\r\n"
+#define MAC "mac=00:16:3e:00:00:01"
+
+static const struct {
+    const char *text, *options;
+} samples[] = {
+    {"boot = 'd'; boot += \"c\" # first the disc", "boot=dc\n"},
+    {"maxvcpus = 4", "vcpus=0-1\n"},
+    {"cpus = 'all,^1-5'", "cpus=2x0,6-7\n"},
+    {"cpus_soft = [1, '2-3']", "cpus_soft=1/2-3\n"},
+    {"videoram = 0x10; stdvga = 1", "videoram=16384\nvga=std\n"},
+    {"rtc_timeoffset = -1", "rtc_timeoffset=4294967295\n"},
+    {"usbdevice = ['tablet',\n'mouse',]", "usbdevice_list=tablet,mouse\n"},
+    {"viridian = ['defaults', 'synic', '!freq']",
+     "viridian=1\nviridian_enable=7\nviridian_disable=1\n"},
+    {"on_crash = 'coredump-restart'", "on_crash=coredump_restart\n"},
+    {"vncpasswd = 'a\"\\\\#'", "vncpasswd=a\"\\#\n"},
+    {"pci = []; device_model_version = 'qemu-xen'; sdl = 0", ""},
+    {"vif = ['" MAC ", type=ioemu, rate=8Mb/s']",
+     "vif0.type=vif_ioemu\nvif0.rate=50000\nvif0.rate_interval=50000\n"},
+    {"disk = ['phy:/dev/vg/a,xvda,w', ',hdc:cdrom,r']", "disk1.cdrom=1\ndisk1.removable=1\n"},
+    {"vfb = ['type=vnc,keymap=de']", "vfb0.devid=0\nvfb0.keymap=de\nvkb0.devid=0\n"}};
+
+static struct cfg_guest guest;
+static struct objections found;
+
+static bool read_with(const char *more)
+{
+    char text[XL_FILE_SIZE];
+
+    snprintf(text, sizeof text, "\xef\xbb\xbf" BASE "%s", more);
+    found = (struct objections){.n = 0};
+    return cfg_read(&guest, text, CPUS, &found);
+}
+
+static void write_and_read(char text[XL_FILE_SIZE])
+{
+    assert_true(cfg_write(&guest, text));
+    if (!cfg_read(&guest, text, CPUS, &found))
+        fail_msg("%s\n%s", found.refusal, text);
+}
+
+static void settings_become_options(void **unused)
+{
+    char text[XL_FILE_SIZE], why[200];
+
+    (void)unused;
+    for (size_t i = 0; i < ARRAY_SIZE(samples); i++) {
+        assert_true(read_with(samples[i].text));
+        assert_string_equal(guest.is.options, samples[i].options);
+        write_and_read(text);
+        assert_string_equal(guest.is.options, samples[i].options);
+
+        char *json = options_give(&guest.is, CPUS, why, sizeof why);
+        assert_non_null(json);
+        free(json);
+    }
+}
+
+static void disks_in_each_spelling(void **unused)
+{
+    static const char *const targets[] = {"/a", "/b", "/c,d", "drbd:r0", "/e"};
+
+    (void)unused;
+    assert_true(read_with("disk = ['/a,,xvda', 'tap:qcow2:/b,xvdb,r', 'vdev=xvdc, target=/c,d', "
+                          "'drbd:r0,xvdd,w', '/e,,xvde,cdrom']"));
+    for (unsigned i = 0; i < ARRAY_SIZE(targets); i++) {
+        assert_string_equal(guest.disk[i].text, targets[i]);
+        assert_int_equal(guest.is.disks[i].vdev[3], 'a' + i);
+        assert_int_equal(guest.is.disks[i].readonly, i == 1 || i == 4);
+        assert_int_equal(guest.disk[i].qcow2, i == 1);
+    }
+}
+
+static void a_fault_names_its_line(void **unused)
+{
+    static const char *const faults[] = {"memory = 4G",
+                                         "boot = dc",
+                                         "boot 'c'",
+                                         "boot = 'c' 'd'",
+                                         "vif = ['a=1'\n'']",
+                                         "vif = ['script=/tmp/x']",
+                                         "vif = ['" MAC "', '" MAC "']",
+                                         "disk = [",
+                                         "disk = ['/a,,xvda,script=x']",
+                                         "bootloader = '/bin/true'",
+                                         "serial = 'file:/tmp/x'",
+                                         "device_model_args = ['-S']",
+                                         "extra = '\\n'",
+                                         "locked = 1",
+                                         "edit = 'x'"};
+
+    (void)unused;
+    for (size_t i = 0; i < ARRAY_SIZE(faults); i++) {
+        assert_false(read_with(faults[i]));
+        assert_memory_equal(found.refusal, "line 2: ", strlen("line 2: "));
+    }
+}
+
+static void what_is_read_can_be_written(void **unused)
+{
+    static const char signs[] = "'\"\\[],;=+#\n -^!01ax";
+    char more[200], first[XL_FILE_SIZE], second[XL_FILE_SIZE];
+    unsigned good = 0;
+    struct vi_rng rng;
+
+    (void)unused;
+    vi_rng_seed(&rng, 1);
+    for (unsigned round = 0; round < 2000; round++) {
+        strcpy(more, samples[round % ARRAY_SIZE(samples)].text);
+        more[vi_rng_below(&rng, (uint32_t)strlen(more))] = signs[vi_rng_below(&rng, sizeof signs)];
+        if (!read_with(more))
+            continue;
+
+        write_and_read(first);
+        write_and_read(second);
+        assert_string_equal(first, second);
+        good++;
+    }
+    assert_in_range(good, 100, 1500);
+}
+
+static void an_edit_travels_only_with_admitted_disks(void **unused)
+{
+    const struct hv_disk disk = {.kind = HV_DISK_MOVABLE, .vdev = "xvda", .id.b = {1}};
+    struct hv_description running, come;
+
+    (void)unused;
+    assert_true(read_with("boot = 'n'"));
+    running = guest.is;
+    assert_true(guest_add_leaving_disk(&guest.is, &disk));
+    assert_true(guest_edit_pack(running.options, &guest.is));
+    assert_false(guest_edit_unpack(&running, &come));
+
+    running.disks[running.n_disks++] = disk;
+    assert_true(guest_edit_unpack(&running, &come));
+    guest_edit_settle(&come);
+    assert_int_equal(come.n_disks, 0);
+    assert_string_equal(come.options, "boot=n\n");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(settings_become_options), cmocka_unit_test(disks_in_each_spelling),
+        cmocka_unit_test(a_fault_names_its_line), cmocka_unit_test(what_is_read_can_be_written),
+        cmocka_unit_test(an_edit_travels_only_with_admitted_disks)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
