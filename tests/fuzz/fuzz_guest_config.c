@@ -9,8 +9,8 @@
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static char text[XL_FILE_SIZE];
-    static struct cfg_guest g;
+    char text[XL_FILE_SIZE];
+    struct cfg_guest g;
     struct objections found = {.n = 0};
     struct hv_description edited;
     if (size > HV_FILE_MAX)

@@ -64,7 +64,7 @@ bool guest_add_leaving_disk(struct hv_description *d, const struct hv_disk *k)
     return true;
 }
 
-bool guest_disk_is_leaving(const struct hv_description *d, unsigned i)
+static bool is_leaving(const struct hv_description *d, unsigned i)
 {
     char line[32];
 
@@ -75,7 +75,7 @@ bool guest_disk_is_leaving(const struct hv_description *d, unsigned i)
 void guest_edit_settle(struct hv_description *d)
 {
     for (unsigned i = d->n_disks; i-- > 0;)
-        if (guest_disk_is_leaving(d, i))
+        if (is_leaving(d, i))
             hv_description_drop_disk(d, i);
     guest_drop_option(d->options, &GUEST_PENDING[1]);
 }

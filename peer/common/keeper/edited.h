@@ -22,7 +22,6 @@ const struct hv_disk *guest_same_data(const struct hv_description *d, const stru
 
 /* False: there is no space. */
 bool guest_add_leaving_disk(struct hv_description *d, const struct hv_disk *k);
-bool guest_disk_is_leaving(const struct hv_description *d, unsigned i);
 /* Makes it the description of a guest whose domain has ended. */
 void guest_edit_settle(struct hv_description *d);
 

@@ -92,7 +92,7 @@ static const struct disk_info *disk_at(const struct daemon *d, const char *place
 /* A disk that the guest has already keeps its identity. False: it is no shared one. */
 static bool take_shared(const struct draft *t, const struct cfg_place *p, struct hv_disk *k)
 {
-    static struct allowed allowed;
+    struct allowed allowed;
     struct storage_id id = {0};
     struct hv_disk shared = *k;
     if (strlen(p->text) >= sizeof id.target || !storage_target_ok(p->text))

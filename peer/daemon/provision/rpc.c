@@ -44,19 +44,6 @@ struct making {
 
 /* ---- parameters ---- */
 
-static bool read_hash(const char *text, uint8_t hash[HV_HASH_SIZE])
-{
-    if (strlen(text) != 2 * HV_HASH_SIZE ||
-        strspn(text, "0123456789abcdefABCDEF") != 2 * HV_HASH_SIZE)
-        return false;
-    for (unsigned i = 0; i < HV_HASH_SIZE; i++) {
-        unsigned v;
-        (void)sscanf(text + 2 * i, "%2x", &v);
-        hash[i] = (uint8_t)v;
-    }
-    return true;
-}
-
 /* Reads names of images, such as "a,b". */
 static bool split_images(struct making *m, char *text)
 {
@@ -642,8 +629,8 @@ static void describe_single(struct making *m)
 static void next_file(struct making *m)
 {
     int err;
-    while (m->at < FILES &&
-           (!m->file[m->at][0] || read_hash(m->file[m->at], hash_of(m, m->at)) || in_cache(m)))
+    while (m->at < FILES && (!m->file[m->at][0] ||
+                             !image_hash_parse(hash_of(m, m->at), m->file[m->at]) || in_cache(m)))
         m->at++;
     if (m->at == FILES) {
         if (complete(m))

@@ -59,7 +59,7 @@ bool disk_set_agent_ends(const struct disk_set_work *w);
 /* The opposite. If it is false, the job has that result. */
 bool disk_set_agent_stays(struct disk_set_work *w);
 
-/* host_clone.c. The last two set the job's result. */
+/* clone/clone.c. The last two set the job's result. */
 
 bool disk_is_being_cloned(const struct disk_host *h, const struct vi_id *id);
 void clones_admit(struct disk_set_work *w);
