@@ -100,13 +100,12 @@ def one_guest():
     h1.violin(f"guest stop {NAME} --force")
     h1.violin("guest create mail --kernel vmlinux.gz --ramdisk domu.cpio --memory 96 --max-memory 96 --disk 2M "
               f"--append '{CMDLINE} {SELDOM}'")
+    wait_for("it has booted", lambda: "DOMU-UP" in h1.guest_log("mail"), 900)
+
     h1.violin("guest edit mail --print >/tmp/mail.cfg")
     h1.sh("""echo 'vif += ["bridge=web"]; memory = 112' >>/tmp/mail.cfg""")
-    assert h1.json("guest edit mail --file /tmp/mail.cfg")["changes"] == ["memory", "vif"]
-    h1.violin("guest file mail --here >/tmp/mail.cfg")
-    h1.sh("xl -N create /tmp/mail.cfg")
+    changes = h1.json("guest edit mail --file /tmp/mail.cfg")["changes"]
 
-    wait_for("it has booted", lambda: "DOMU-UP" in h1.guest_log("mail"), 900)
     h1.violin("guest rename mail mx1")
     h1.violin(f"migrate mx1 {h2.name}")
     assert len(macs(h2, "mx1")) == 1 and facts.running(lab.hosts, "mx1") == [h2.name]
@@ -115,3 +114,7 @@ def one_guest():
         h2.violin(f"guest {line}")
     wait_for("its clone has booted", lambda: "DOMU-UP" in h2.guest_log("twin"), 900)
     assert len(macs(h2, "mx1") | macs(h2, "twin")) == 4 and facts.state_of(h2, "mx1") == "running"
+
+    assert changes == ["memory", "vif"], changes
+    h2.violin("guest file mx1 --here >/tmp/mail.cfg")
+    h2.sh("xl -N create /tmp/mail.cfg")

@@ -89,8 +89,6 @@ struct guest_record guests_made_record(const struct hv_description *desc,
 bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g);
 
 /* set.c */
-/* A guest that `xl` has made becomes Violin's, as by a migration. The call must be repeated. */
-void guests_take_in(struct daemon *d, struct rpc_call *call, const struct meant *m);
 extern const char *const guests_action_names[HV_ACT_PRESERVE + 1];
 
 /* crashes.c */
