@@ -79,7 +79,7 @@ def only_what_the_operator_names_is_repaired():
 
     assert blocks(json.loads(verify("--json", status=1))["differences"]) == [(1, 1), (250, 30)]
     assert warns_of("4096-8191, 1024000-1146879") and [content(side) for side in files] == damaged
-    assert "were repaired (primary)" in verify("--repair", "primary", "--range", "4096-8191")
+    assert "bytes 4096-8191 (4 KiB) were repaired (primary)" in verify("--repair", "primary", "--range", "4096-8191")
     assert warns_of("1024000-1146879") and "copy differs" in owner.violin("disk", "list").stdout
     assert blocks(json.loads(verify("--repair", "standby", "--json"))["repairs"]) == [(250, 30)]
     assert content("primary") == right == content("standby") and not warns_of("")
@@ -115,6 +115,16 @@ def the_periodic_pass_warns():
     wait_for("it is remembered", lambda: warns_of("3141632-3145727"))
     owner.violin("env", "unprotect", "db")
     wait_for("there is no standby copy to warn of", lambda: not warns_of(""), 120)
+
+
+@test
+def a_repair_does_not_follow_a_migration():
+    with frozen("agent", lab.hosts[1]):
+        migration = lab.spawn(owner.ns, owner.program, "-c", owner.conf, "migrate", "g", lab.hosts[1].name,
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        wait_for("it has begun", lambda: call(owner.socket, "guest.show", {"guest": "g"}).get("job"))
+        assert "may swap the roles" in verify("--repair", "standby", status=1)
+    migration.wait(180)
 
 
 with lab:

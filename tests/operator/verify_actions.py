@@ -25,3 +25,8 @@ def its_standby_copy_is_gone(case):
     loses_its_guest = case.beside("disk detach", "guest restore", "guest release", "xl ", *REMOVALS)
     changes_hosts = "migrate" in jobs_beside(case) or case.beside("env rehearse") or outage(case)
     return case.is_a("disk verify") and (is_unprotected or loses_its_guest or changes_hosts)
+
+
+@explains("a migration may swap the roles")
+def its_copies_change_roles(case):
+    return "--repair" in case.command.words and ("migrate" in jobs_beside(case) or outage(case))

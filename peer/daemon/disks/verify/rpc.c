@@ -60,6 +60,17 @@ static bool read_range(struct rpc_call *call, struct verify_pass *p)
     return true;
 }
 
+/* A command that waits for a migration follows the guest, perhaps to the copy that it has named. */
+static bool sides_are_clear(struct daemon *d, struct rpc_call *call, const struct verify_pass *p)
+{
+    if (!p->wrong || !host_has_job(d, &p->guest, JOBS_MOVING))
+        return true;
+    return rpc_refuse(call, VI_ESTATE,
+                      "a migration may swap the roles of the copies of %s: wait for its end, and "
+                      "see which one is wrong then",
+                      p->name);
+}
+
 static bool may_verify(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
 {
     const char *name = k->record.name;
@@ -100,8 +111,8 @@ void verify_do_begin(struct daemon *d, struct rpc_call *call)
         return;
 
     struct verify_pass pass = verify_pass_over(d, k), *place;
-    if (!read_side(call, &pass) || !read_range(call, &pass) || !may_verify(d, call, k) ||
-        !(place = free_place(d, call)))
+    if (!read_side(call, &pass) || !read_range(call, &pass) || !sides_are_clear(d, call, &pass) ||
+        !may_verify(d, call, k) || !(place = free_place(d, call)))
         return;
 
     verify_review(d, daemon_now()); /* its protection may only just have begun */
