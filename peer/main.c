@@ -30,6 +30,7 @@
 #include "peer/base/trace.h"
 #include "peer/client/cli/command.h"
 #include "peer/common/config/config.h"
+#include "peer/daemon/guests/standalone.h"
 #include "peer/daemon/peer.h"
 #include "peer/client/setup/setup.h"
 #include "peer/root/supervisor/supervisor.h"
@@ -239,7 +240,7 @@ int main(int argc, char **argv)
                                             {"h", no_argument, NULL, 'h'}, /* stays short for it */
                                             {"version", no_argument, NULL, 'V'},
                                             {NULL, 0, NULL, 0}};
-    struct cli_context x = {.run_peer = run_supervisor};
+    struct cli_context x = {.run_peer = run_supervisor, .stored_files = standalone_of_store};
     int opt;
     violin_built_from(VIOLIN_COMMIT);
     opterr = 0;

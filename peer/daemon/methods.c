@@ -13,6 +13,7 @@
 #include "peer/daemon/policy/drain_sent.h"
 #include "peer/daemon/power/power.h"
 #include "peer/daemon/protect/protect.h"
+#include "peer/daemon/protect/release.h"
 #include "peer/daemon/remote/remote.h"
 #include "peer/daemon/service/service.h"
 #include "peer/daemon/snapshots/snapshots.h"
@@ -72,6 +73,8 @@ const struct rpc_entry methods[] = {
     {"guest.eject", guests_do_eject, RPC_OPERATE | RPC_GUESTS, "guest"},
     {"guest.remove", guests_do_remove, RPC_OPERATE | RPC_GUESTS, "guest check"},
     {"guest.forget", guests_do_forget, RPC_OPERATE | RPC_GUESTS, "guest"},
+    {"guest.standalone", guests_do_standalone, RPC_OPERATE | RPC_GUESTS, "guest bridge"},
+    {"guest.release", protect_do_guest_release, RPC_OPERATE | RPC_GUESTS, "guest bridge"},
     {"guest.lock", guests_do_lock, RPC_OPERATE | RPC_GUESTS, "guest"},
     {"guest.unlock", guests_do_unlock, RPC_OPERATE | RPC_GUESTS, "guest"},
     {"guest.backup", backup_do_backup, RPC_OPERATE | RPC_GUESTS, "guest stream to room without"},

@@ -123,6 +123,20 @@ class Forget(Action):
         state.remove(self.guest)
 
 
+class Release(Action):
+    """The lab's hosts have no bridge of their own, so the file names their loopback interface."""
+    kind, job, weight = "guest release", "guest.release", 1
+
+    def choose(self, state):
+        self.alone()
+        guest = self.take_guest(state)
+        require(guest.runs is False and guest.kept is True and guest.origin != "made")
+        return f"guest release {self.guest} --bridge lo"
+
+    def apply(self, state):
+        state.change_guest(self.guest, kept=False, origin="xl")
+
+
 # ---- backups
 
 class Backup(Action):

@@ -23,10 +23,11 @@ FAULT = "/run/violin-rebind-dies"
 BOTH = ["xvda", "xvdb"]
 REBOUND = ["violin-mail", "violin-spool"]
 BEFORE_GUESTS = "cd /mnt/as-is; cp vmlinux.gz initrd /boot"
-MAKE_POOL = """set -e; cd /mnt/thin
+THIN_TOOLS = """set -e; cd /mnt/thin
 cp sbin/pdata_tools /sbin; cp -n lib/x86_64-linux-gnu/* /lib/x86_64-linux-gnu
 for tool in check delta dump ls; do ln -s pdata_tools /sbin/thin_$tool; done; ln -s lvm /sbin/lvextend
-(exec -a modprobe kmod -d /mnt/thin dm-thin-pool); lvcreate -qq -T -Zy -c 64k -L 128M vg0/violin
+(exec -a modprobe kmod -d /mnt/thin dm-thin-pool)"""
+MAKE_POOL = THIN_TOOLS + """; lvcreate -qq -T -Zy -c 64k -L 128M vg0/violin
 echo 'disk-pool = "vg0/violin"' >>/etc/violin/violin.conf; violin config reload"""
 lab = h1 = h2 = None
 
@@ -256,6 +257,46 @@ def rolled_back():
         written, bad, digest = wait_for("it boots", lambda: blocks.begun(h2, "mail", disk), 900)
         assert written and not bad and digest not in (early[disk], late[disk])
     return figures
+
+
+@fact
+@follows(pooled)
+def released():
+    """it migrates and is released, and `xl` boots it with its newest data on a rebooted host without Violin"""
+    h1.violin("migrate mail host2 --force")
+    verified(h2, "mail", BOTH)
+    hashes = rests(h2, "mail", BOTH)
+    h2.violin("guest stop mail")
+    text = h2.violin("guest release mail 2>/root/said")
+    assert text.count("target=/dev/vg0/violin.") == 2 and "bridge=xenbr0" in text, text
+    h1.kill()
+    h2.stop()
+    assert h2.violin("guest file mail --standalone 2>/root/said") == text
+
+    h2.sh("rm -r /var/lib/violin*; sync")
+    h2.kill()
+    h2.boot()
+    h2.wait_ready(1200)
+    h2.sh(f"""{THIN_TOOLS}; {BEFORE_GUESTS}; vgchange -qq -ay vg0
+        ip link add xenbr0 type bridge; ip link set xenbr0 up; test -z "$(pidof violin-agent)" """)
+    h2.xl_create("mail", text.rstrip() + "\n")
+    begins_with(h2, "mail", hashes)
+    return {"blocks": verified(h2, "mail", BOTH)}
+
+
+@fact
+@follows(pooled)
+def restored():
+    """after a migration, `xl save` and `xl restore` leave it the memory that `xl mem-set` gave it"""
+    h1.violin("migrate mail host2 --force")
+    h1.kill()
+    note = "xenstore-ls /violin/memory"
+    h2.sh("xl mem-set mail 104")
+    wait_for("Violin has seen that", lambda: f' {104 << 10}"' in h2.sh(note))
+    h2.sh("xl save mail /var/lib/mail.save && xl restore /var/lib/mail.save", 600)
+    wait_for("Violin has seen its new domain", lambda: f'"{h2.domid("mail")} ' in h2.sh(note), 120)
+    is_movable(h2, "mail")
+    assert int(h2.sh(f"xenstore-read /local/domain/{h2.domid('mail')}/memory/target")) <= 104 << 10
 
 
 @fact

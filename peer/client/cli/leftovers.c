@@ -1,16 +1,15 @@
 /* `violin leftovers`: what must stay on a host from which Violin is removed. The Debian package
- * asks this while it still has the program, and keeps such folders when it is purged. */
+ * asks this while it still has the program, and keeps such folders when it is purged.
+ * `violin dependents` names the guests that nobody would start, and saves their files. */
 #include <dirent.h>
 #include <errno.h>
-#include <grp.h>
+#include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
-#include "peer/base/store.h"
+#include "peer/base/file.h"
 #include "peer/base/text.h"
-#include "peer/client/cli/command.h"
-#include "peer/common/keeper/record.h"
+#include "peer/client/cli/stored.h"
 
 /* Guests, running or not, whose configuration on this host may be only in the database. */
 struct kept {
@@ -53,54 +52,26 @@ static void count_rows(struct store *s, enum store_kind kind, enum guest_row for
     }
 }
 
-static int count_kept(const struct config *c, struct kept *n)
+static int count_kept(struct store *s, void *arg)
 {
-    char why[900];
-    struct store *s;
-    int err;
-    if (store_open_whole(&s, c->state_dir, why, sizeof why))
-        return cli_fail("%s", why);
+    struct kept *n = arg;
+
     /* No peer may have converted the store yet. */
     n->made = store_count(s, STORE_KEPT);
     count_rows(s, STORE_MOVED, ROW_MIGRATED, n);
     count_rows(s, STORE_GUEST, ROW_GUEST, n);
     n->protected = store_count(s, STORE_RECIPE);
-    err = store_unread(s);
-    if (err)
-        fprintf(stderr, "violin: %s\n", store_error(s));
-    store_close(s);
-    return err ? CLI_FAILED : CLI_OK;
-}
-
-/* The state folder belongs to the peer's user, who faces the network. With that user's rights, a
- * link that stands there leads to nothing that is root's. */
-static int kept_guests(const struct config *c, struct kept *n)
-{
-    char path[CONFIG_TEXT + 16];
-    bool root = geteuid() == 0;
-    struct stat st;
-    int status = CLI_FAILED;
-    snprintf(path, sizeof path, "%s/violin.db", c->state_dir);
-    if (access(path, F_OK))
-        return CLI_OK;
-
-    if (root &&
-        (stat(c->state_dir, &st) || setgroups(0, NULL) || setegid(st.st_gid) || seteuid(st.st_uid)))
-        fprintf(stderr, "violin: %s can't be read as its owner: %s\n", c->state_dir,
-                strerror(errno));
-    else
-        status = count_kept(c, n);
-    return root && (seteuid(0) || setegid(0)) ? CLI_FAILED : status;
+    return CLI_OK;
 }
 
 static int do_leftovers(const struct cli_context *x, struct args *a)
 {
     struct config c;
     struct kept guests = {0};
-    char path[CONFIG_TEXT + 16];
+    char path[STANDALONE_FOLDER];
     int err = cli_load_config(x, &c);
     (void)a;
-    if (err || (err = kept_guests(&c, &guests)))
+    if (err || (err = cli_read_store(&c, count_kept, &guests)))
         return err;
     say(c.state_dir, guests.made, "guest that Violin made", "guests that Violin made");
     say(c.state_dir, guests.migrated, "configuration of a guest that Violin has migrated or keeps",
@@ -112,12 +83,39 @@ static int do_leftovers(const struct cli_context *x, struct args *a)
             "images from which guests may start");
     snprintf(path, sizeof path, "%s/authority", c.state_dir);
     say(path, access(path, F_OK) == 0, "key that admits hosts to the domain", "");
-    snprintf(path, sizeof path, "%s/disks",
-             strcmp(c.hypervisor, "simulated") ? c.agent_dir : c.simulated_dir);
-    if (c.disk_folder[0])
-        snprintf(path, sizeof path, "%s", c.disk_folder);
+    standalone_disk_folder(&c, path);
     say(path, files(path, ".disk"), "disk", "disks");
     return CLI_OK;
+}
+
+/* Root doesn't trust a name from the peer's store, and two guests may have the same. */
+static void save_file(const char *folder, struct standalone_file *f)
+{
+    char path[CONFIG_TEXT + HV_NAME_MAX], uuid[VI_UUID_TEXT];
+
+    xl_file_clean(f->name, strlen(f->name));
+    snprintf(path, sizeof path, "%s/%s.cfg", folder, f->name);
+    if (strchr(f->name, '/') || !access(path, F_OK))
+        snprintf(path, sizeof path, "%s/%s.cfg", folder, vi_uuid_format(&f->uuid, uuid));
+
+    if (f->found.refusal[0])
+        printf("%s: no file, because %s\n", f->name, f->found.refusal);
+    else if (file_replace(path, f->text, strlen(f->text), FILE_DURABLE))
+        printf("%s: %s can't be written: %s\n", f->name, path, strerror(errno));
+    else
+        printf("%s: %s\n", f->name, path);
+}
+
+static int do_dependents(const struct cli_context *x, struct args *a)
+{
+    struct cli_stored_files all;
+    int status = cli_stored_files(x, a, &all);
+
+    for (unsigned i = 0; !status && i < all.n; i++)
+        if (!all.file[i].released)
+            save_file(a->arg[0], &all.file[i]);
+    free(all.file);
+    return status;
 }
 
 const struct cli_command cli_leftovers_commands[] = {
@@ -125,5 +123,10 @@ const struct cli_command cli_leftovers_commands[] = {
      .args = "",
      .what = "Print the folders that guests or other hosts need after Violin is removed.",
      .here = do_leftovers,
+     .hidden = true},
+    {.name = "dependents",
+     .args = "FOLDER",
+     .what = "Name the guests that need Violin, and save their files for `xl`.",
+     .here = do_dependents,
      .hidden = true},
     {.name = NULL}};

@@ -1,5 +1,6 @@
 /* All commands, in the order in which help and the manual page have them. */
 #include "peer/client/commands/guest/lock.h"
+#include "peer/client/commands/guest/release.h"
 #include "peer/client/commands/internal.h"
 #include "peer/web/web.h"
 #include "peer/client/commands/disk/verify.h"
@@ -28,6 +29,7 @@ const struct cli_topic cli_topics[] = {{"Set up this host", cli_host_commands},
                                        {NULL, cli_guest_console_commands},
                                        {NULL, cli_guest_snapshot_commands},
                                        {NULL, cli_guest_lock_commands},
+                                       {NULL, cli_guest_release_commands},
                                        {NULL, cli_backup_commands},
                                        {NULL, cli_restore_commands},
                                        {NULL, cli_drain_commands},

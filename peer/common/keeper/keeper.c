@@ -8,6 +8,7 @@
 #include "peer/base/assert.h"
 #include "peer/base/err.h"
 #include "peer/common/keeper/order.h"
+#include "peer/common/keeper/standalone.h"
 
 struct keeper *keeper_new(const struct vi_id *self, const struct keeper_hooks *hooks)
 {
@@ -432,6 +433,22 @@ int keeper_remember(struct keeper *k, vi_time wall, const struct hv_description 
     if (!g->is.len)
         clear(k, g);
     return err;
+}
+
+int keeper_release(struct keeper *k, vi_time wall, struct kept_guest *g)
+{
+    struct guest_record released = {.uuid = g->is.uuid, .origin = ORIGIN_XL, .moved_at = wall};
+    struct kept_guest before = *g;
+    struct hv_description d;
+
+    VI_ASSERT(guest_is_kept(&g->is) && !g->busy);
+    if (!guest_described(&g->is, &d))
+        return VI_EINVAL;
+    if (!hv_options_add(d.options, GUEST_RELEASED) || guest_describe(&released, &d))
+        return VI_EFULL;
+
+    replace(k, g, &released);
+    return write_or_undo(k, g, &before);
 }
 
 int keeper_set_renews(struct keeper *k, struct kept_guest *g, bool renews)

@@ -12,6 +12,7 @@
 
 #include "peer/base/codec.h"
 #include "peer/base/fail.h"
+#include "peer/daemon/envs/stored.h"
 #include "xen/allowed.h"
 
 /* What the store has, once this host knows more than the definition says. */
@@ -44,6 +45,24 @@ void envs_bridge_load(struct daemon *d, struct env *e)
     }
     memcpy(e->lan.bridge, k.name, sizeof e->lan.bridge);
     e->lan.proved = env_is_cardless(&e->def) || vi_id_equal(&k.proved_for, &e->def.origin);
+}
+
+bool envs_stored_bridge(struct store *s, const char *domain, const struct vi_id *env,
+                        char out[ENV_BRIDGE_MAX])
+{
+    struct env_definition def;
+    struct kept_bridge k;
+    uint8_t b[ENV_RECORD_MAX];
+    size_t len;
+
+    if (store_get(s, STORE_RECORD, env, b, sizeof b, &len) || env_definition_decode(&def, b, len) ||
+        !env_is_lan(&def) || strcmp(def.home, domain) != 0)
+        return false;
+
+    bool has_own = !store_get(s, STORE_ATTACHED, env, b, sizeof b, &len) &&
+                   !codec_decode(&kept_codec, &k, b, len);
+    memcpy(out, has_own ? k.name : def.bridge, ENV_BRIDGE_MAX);
+    return out[0] != '\0';
 }
 
 int envs_bridge_set(struct daemon *d, struct env *e, const char *bridge, bool proved)

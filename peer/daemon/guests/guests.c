@@ -6,6 +6,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/common/keeper/convert.h"
+#include "peer/common/keeper/standalone.h"
 #include "peer/daemon/shared/shared.h"
 #include "policy/survive/survive.h"
 
@@ -148,7 +149,9 @@ void guests_boot(struct daemon *d)
 bool guests_is_ours(const struct daemon *d, const struct vi_id *guest)
 {
     const struct kept_guest *g = keeper_find(d->keeper, guest);
-    return g && (g->is.want != WANT_NOTHING || (g->is.owner.known && host_owns(d, guest)));
+    if (!g || guest_is_released(&g->is))
+        return false;
+    return g->is.want != WANT_NOTHING || (g->is.owner.known && host_owns(d, guest));
 }
 
 const struct hv_description *guests_next_description(const struct daemon *d, unsigned *pos)
@@ -158,7 +161,8 @@ const struct hv_description *guests_next_description(const struct daemon *d, uns
     unsigned of_made;
 
     while (*pos < KEEPER_GUESTS && (g = keeper_next(d->keeper, pos)))
-        if (g->is.origin == ORIGIN_MIGRATED && guest_described(&g->is, &d->guests->described))
+        if ((g->is.origin == ORIGIN_MIGRATED || guest_is_released(&g->is)) &&
+            guest_described(&g->is, &d->guests->described))
             return &d->guests->described;
 
     of_made = *pos < KEEPER_GUESTS ? 0 : *pos - KEEPER_GUESTS;

@@ -4,6 +4,7 @@
 #include "peer/daemon/guests/internal.h"
 
 #include "peer/common/keeper/failed.h"
+#include "peer/common/keeper/standalone.h"
 
 static bool is_violins(const struct daemon *d, const struct hv_disk *k)
 {
@@ -37,7 +38,7 @@ void guests_remember(struct daemon *d, const struct hv_guest *domain)
     bool is_new = !g || g->is.origin == ORIGIN_UNKNOWN;
     struct hv_description outline;
 
-    if (!is_new && g->is.origin != ORIGIN_XL)
+    if (!is_new && (g->is.origin != ORIGIN_XL || guest_is_released(&g->is)))
         return;
 
     outline_of(g, domain, &outline);
@@ -70,7 +71,10 @@ static void drop_lost_disks(struct daemon *d, const struct found_guest *g)
     for (const struct hv_disk *k = disks; k < disks + n; k++) {
         const struct guest_change c = {GUEST_PLUG, .plug = {PLUG_DETACH, .disk = k->id}};
 
-        if (k->kind == HV_DISK_MOVABLE && (!is_violins(d, k) || is_claimed(d, k)))
+        /* The file of a released guest shall rather be refused than lack a disk. */
+        bool is_gone = !is_violins(d, k) && !guest_is_released(&g->record->is);
+
+        if (k->kind == HV_DISK_MOVABLE && (is_gone || is_claimed(d, k)))
             (void)keeper_change(d->keeper, g->record, &c);
     }
 }
@@ -81,6 +85,9 @@ static bool is_obsolete(struct daemon *d, const struct found_guest *g)
     struct found_guest namesake;
     bool is_replaced =
         !g->listed && host_find_by_name(d, g->name, &namesake) && !found_is_left_to_xl(&namesake);
+
+    if (guest_is_released(&g->record->is))
+        return is_replaced || !host_owns(d, &g->uuid);
 
     if (g->listed)
         outline_of(g->record, g->listed, &has);

@@ -2,6 +2,7 @@
  * be removed. It also remembers which hosts are distrusted because they sent something wrong. */
 #include "peer/daemon/images/internal.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 #include "peer/base/thread.h"
 #include "peer/base/log.h"
 #include "peer/daemon/images/paths.h"
+#include "peer/daemon/images/stored.h"
 
 #define RECORD_MAX   1400 /* bytes of an image's record in the store */
 #define SMALL        (16 << 20)
@@ -65,6 +67,24 @@ static int load_files(struct daemon *d)
             !codec_decode(&file_codec, &im->files[im->n], r.value, r.len))
             im->n++;
     return r.err;
+}
+
+bool images_stored_file(struct store *s, const uint8_t hash[IMAGE_HASH], struct image_file *out)
+{
+    struct image_file f;
+    bool found = false;
+
+    for (struct store_rows r = store_rows(s, STORE_IMAGE); store_next(&r);) {
+        if (codec_decode(&file_codec, &f, r.value, r.len) || memcmp(f.hash, hash, IMAGE_HASH) != 0)
+            continue;
+
+        bool is_gone = access(f.path, F_OK) && errno == ENOENT;
+        if (!is_gone && (!found || out->cached)) {
+            *out = f;
+            found = true;
+        }
+    }
+    return found;
 }
 
 /* ---- the list ---- */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/common/keeper/order.h"
+#include "peer/common/keeper/standalone.h"
 
 /* A guest that somebody has just started may yet turn out to be a copy of another host's. */
 #define SETTLED_MS     3000
@@ -23,6 +24,10 @@ void protect_guests_listed(struct daemon *d, const struct hv_guest *guests, unsi
 const struct env *protect_ordered(struct daemon *d, const struct hv_guest *g)
 {
     const struct env *e = envs_of_guest(d, g);
+    const struct kept_guest *record = keeper_find(d->keeper, &g->uuid);
+    if (record && guest_is_released(&record->is))
+        return NULL;
+
     return e && e->protection.on && !g->incoming && g->state != HV_SHUTDOWN &&
                    host_owns(d, &g->uuid) && !host_copy(d, &g->uuid)
                ? e
@@ -134,6 +139,8 @@ bool protected_enrol(struct protected_guest *pg)
 {
     struct daemon *d = pg->d;
     struct survive_event ev = {.kind = SURVIVE_EV_PROTECT, .id = pg->guest};
+    if (daemon_now() < pg->released_until)
+        return false;
     if (!d->protect->fence_known || d->protect->fence.orphans || protected_shares_disk(pg) ||
         protect_step(d, &ev))
         return false;

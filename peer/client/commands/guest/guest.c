@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/client/commands/guest/release.h"
 #include "peer/client/commands/internal.h"
 #include "peer/client/commands/guest/config.h"
 
@@ -9,6 +10,9 @@ static int do_file(struct cli_client *c, struct args *a)
 {
     const msgpack_object *text;
     msgpack_object r;
+
+    if (a->standalone || a->bridge || cli_is_without_peer(c))
+        return cli_standalone_file(c, a);
 
     int err = cli_order(c, a, "guest.file",
                         CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("here", a->here)), &r);
@@ -148,6 +152,13 @@ static const struct cli_option file_options[] = {
         "Put in the name, UUID, disks, kernel, bridges and MAC addresses that the guest has on "
         "this host, so that `xl create` can use the file. For a guest that Violin has made or "
         "edited, write the whole file."),
+    CLI_FLAG("standalone", 0, standalone,
+             "Print a file whose disks, kernel and bridges work without Violin. While Violin is "
+             "stopped, that is the default."),
+    CLI_OTHER_BRIDGE,
+    CLI_FLAG("force", 'F', force,
+             "While Violin is stopped, print it for a protected guest, too. You confirm that no "
+             "other host has started the guest, or can."),
     {0}};
 
 static const struct cli_option start_options[] = {
