@@ -40,7 +40,7 @@ COMMANDS = {
     "guest.eject": "guest eject {name}",
     "guest.remove": "guest remove {name} --yes",
     "guest.lock": "guest unlock {name}",
-    "guest.release": "guest release {name}",
+    "guest.release": "guest release {name} --bridge lo",
     "disk.remove": "disk remove {name}-xvda --force",
 }
 NEVER_SECOND = {"env.move": "it needs a second domain", "guest.restore.plan": "every restore begins with it"}

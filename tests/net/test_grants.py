@@ -107,6 +107,9 @@ def a_new_owner():
     said = do(f"env grant cloud --owner bob --ssh-key {bob} --rebuild yes").stderr
     assert "files of ada" in said and "former user data" in said, said
     assert "add `--yes`" in owner(bob, "rebuild 1", 1)
+    do("guest lock cloud-1")
+    assert "is locked" in owner(bob, "rebuild 1 --yes", 1) and lab.where("cloud-1")
+    do("guest unlock cloud-1")
     do(create)
     owner(bob, "rebuild 1 --yes")
     assert opens_for() == [bob]
