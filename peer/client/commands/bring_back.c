@@ -1,6 +1,7 @@
 /* See bring_back.h. */
 #include "peer/client/commands/bring_back.h"
 
+#include "peer/client/commands/guest/config.h"
 #include "peer/client/commands/internal.h"
 
 #define LOOK_MS 500
@@ -13,14 +14,6 @@ struct homecoming {
     bool json;
     unsigned n, away;
 };
-
-/* A connection of its own, so that the list of guests stays valid. */
-static void connect_like(struct cli_client *c, const struct cli_client *first)
-{
-    cli_client_init(c, first->path);
-    c->reconnects = first->reconnects;
-    c->deadline = first->deadline;
-}
 
 /* Migrations that the drain has begun go on, and their guests shall return, too. */
 static int ask_for_sent(struct cli_client *c, const char *host, msgpack_object *sent)
@@ -95,7 +88,7 @@ static void bring_back_one(struct homecoming *h, const msgpack_object *guest)
     char uuid[48] = "";
 
     (void)cli_get_text(guest, "uuid", uuid, sizeof uuid);
-    connect_like(&c, h->first);
+    cli_client_beside(&c, h->first, ""); /* so that the list of guests stays valid */
     bool is_late = cli_is_overdue(&c);
     enum outcome is = is_late ? STAYS_AWAY : fetch(h, &c, uuid);
 
