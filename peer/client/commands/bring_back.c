@@ -34,8 +34,17 @@ static int ask_for_sent(struct cli_client *c, const char *host, msgpack_object *
     }
 }
 
+/* The messages of a migration call the guest as the command has. */
+static bool name_means(struct cli_client *c, const char *name, const char *uuid)
+{
+    const msgpack_object *found = cli_get(cli_peek(c, "locate", CLI_PARAM("guest", name)), "found");
+
+    return cli_length(found) == 1 && cli_text_is(found->via.array.ptr, "uuid", uuid);
+}
+
 /* After STAYS_AWAY, c->error says why. */
-static enum outcome fetch(const struct homecoming *h, struct cli_client *c, const char *uuid)
+static enum outcome fetch(const struct homecoming *h, struct cli_client *c, const char *name,
+                          const char *uuid)
 {
     struct cli_migration shown = cli_migration_new();
     msgpack_object r;
@@ -50,9 +59,9 @@ static enum outcome fetch(const struct homecoming *h, struct cli_client *c, cons
         return IS_BACK;
 
     c->finds = "guest";
-    c->name = uuid;
+    c->name = name_means(c, name, uuid) ? name : uuid;
     c->quiet = true;
-    if (cli_begin(c, "migrate", CLI_PARAMS(P_TEXT("guest", uuid), P_TEXT("host", h->host)), &r))
+    if (cli_begin(c, "migrate", CLI_PARAMS(P_TEXT("guest", c->name), P_TEXT("host", h->host)), &r))
         return STAYS_AWAY;
     return cli_await(c, h->json ? NULL : cli_show_handover, &shown, &r) ? STAYS_AWAY : IS_BACK;
 }
@@ -85,14 +94,15 @@ static void report(const struct homecoming *h, const char *name, enum outcome is
 static void bring_back_one(struct homecoming *h, const msgpack_object *guest)
 {
     struct cli_client c;
-    char uuid[48] = "";
+    char name[80] = "", uuid[48] = "";
 
+    (void)cli_get_text(guest, "name", name, sizeof name);
     (void)cli_get_text(guest, "uuid", uuid, sizeof uuid);
     cli_client_beside(&c, h->first, ""); /* so that the list of guests stays valid */
     bool is_late = cli_is_overdue(&c);
-    enum outcome is = is_late ? STAYS_AWAY : fetch(h, &c, uuid);
+    enum outcome is = is_late ? STAYS_AWAY : fetch(h, &c, name, uuid);
 
-    report(h, cli_text(guest, "name"), is, is_late ? "the time of `--timeout` is over" : c.error);
+    report(h, name, is, is_late ? "the time of `--timeout` is over" : c.error);
     h->n++;
     h->away += is == STAYS_AWAY;
     cli_own_free(&c);
