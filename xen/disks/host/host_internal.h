@@ -346,7 +346,6 @@ int disk_snapshots(struct disks *s, disks_snaps_done *done, void *arg);
 /* Has it a snapshot that is taken, but that a copy which begins now wouldn't find? */
 bool disk_awaits_commit(const struct disk_host *h, const struct vi_id *id);
 bool disk_snaps_concern(const struct snap_session *s, const struct vi_id *disk);
-bool disk_has_snap_session(const struct disk_host *h, const struct vi_id *id);
 bool disk_rolls_back(struct disk_host *h, const struct vi_id *id);
 /* Ends the sessions that have waited too long, or all idle ones when the host closes. */
 void disk_snaps_expire(struct disk_host *h);

@@ -68,14 +68,6 @@ bool disk_awaits_commit(const struct disk_host *h, const struct vi_id *id)
     return false;
 }
 
-bool disk_has_snap_session(const struct disk_host *h, const struct vi_id *id)
-{
-    for (const struct snap_session *s = h->snaps; s; s = s->next)
-        if (disk_snaps_concern(s, id))
-            return true;
-    return false;
-}
-
 bool disk_rolls_back(struct disk_host *h, const struct vi_id *id)
 {
     const struct snap_session *s = stopper_of(h, id);

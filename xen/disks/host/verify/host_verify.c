@@ -187,7 +187,7 @@ static bool may_stop(struct disk_host *h, const struct vi_id *id)
     const struct disk_way *w = disk_way_of_standby(h, id, false);
 
     return w && w->held && !w->stands && !disk_way_of_successor(h, id) &&
-           !disk_in_set(h, id, false) && !disk_has_snap_session(h, id) && !h->closing;
+           !disk_in_set(h, id, false) && !disk_host_is_stopped(&h->disks, id) && !h->closing;
 }
 
 static void scanned(struct disk_job *j)
