@@ -108,6 +108,9 @@ void clones_make(struct disk_set_work *w)
     if (!w->clones)
         return;
 
+    for (unsigned i = 0; i < w->set.n; i++)
+        disk_verify_await(w->job->host, &w->set.disk[i].origin);
+
     int err = w->job->err ? w->job->err : prepare(w, devices, &f.n, why);
     if (!err && f.n > 1 && w->job->host->devices->are_blocks)
         err = freeze_begin(&f, why, sizeof why);
