@@ -175,7 +175,7 @@ const struct rpc_entry methods[] = {
     {"disk.making", disks_do_disk_making, RPC_READ, "id"},
     {"disk.adopt", disks_do_disk_adopt, RPC_OPERATE, "name path"},
     {"disk.attach", disks_do_disk_attach, RPC_OPERATE, "disk guest vdev"},
-    {"disk.detach", disks_do_disk_detach, RPC_OPERATE, "disk"},
+    {"disk.detach", disks_do_disk_detach, RPC_OPERATE | RPC_GUESTS, "disk"},
     {"disk.remove", disks_do_disk_remove, RPC_OPERATE, "disk force unused"},
     {"disk.grow", disks_do_disk_grow, RPC_OPERATE, "disk size"},
     {"disk.move", disks_do_disk_move, RPC_OPERATE, "disk force"},

@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
 """Operations outlive a restart. check_restarts.py plays the whole table."""
+import itertools
 import json
 import re
+from concurrent.futures import ThreadPoolExecutor
 
 from harness import main, test
+from lab import Lab, call, wait_for
 from restarts import play, site
 
 
@@ -27,6 +30,34 @@ def the_commands_host_restarts():
 def the_guests_host_crashes():
     with site(["start", "grow", "detach", "set"]) as s:
         play(s, 2, crashes=True)
+
+
+@test
+def commands_at_the_edges_of_a_restart():
+    """they are told to try again while the peer says good-bye, and until it has listed its guests"""
+    def attempt(method, **params):
+        try:
+            return call(h.socket, method, params)
+        except RuntimeError as error:
+            assert re.search("try again|closed the connection", str(error)), error
+
+    def has_ended():
+        if h.proc.poll() is not None:
+            return True
+        attempt("env.priority", name="web", priority=next(turns) % 100)
+
+    with Lab(hosts=2) as lab, ThreadPoolExecutor() as thread:
+        lab.form()
+        h, turns = lab.hosts[0], itertools.count()
+        lab.guest(h, "mine", bridge=h.json("env", "create", "web")["bridge"])
+        h.proc.terminate()
+        wait_for("it has ended", has_ended, every=0.02)
+
+        with open(f"{h.dir}/sim/host.conf", "a") as hardware:
+            hardware.write("late=3000\n")
+        started = thread.submit(h.start)
+        wait_for("it shows its guest", lambda: attempt("guest.show", guest="mine"), every=0.02)
+        started.result()
 
 
 main()

@@ -34,6 +34,22 @@ static bool never_waits(const struct rpc_entry *e)
     return e->access & RPC_UNROUTED || !strcmp(e->name, "events.follow");
 }
 
+/* The hypervisor's first answer comes before its first list. */
+static bool is_starting(const struct daemon *d)
+{
+    bool list_comes = host_hypervisor_there(d) && !host_guests(d)->known;
+
+    return (!host_recovered(d) || list_comes) && daemon_now() - d->started < START_MAX;
+}
+
+/* The gossip has said good-bye, so a change would be stored and then fail to be published. Steps of
+ * work that has begun still pass. */
+static bool comes_too_late(const struct daemon *d, const struct rpc_entry *e)
+{
+    return d->stopping && e->access & RPC_CHANGES && !(e->access & RPC_UNRECORDED) &&
+           !never_waits(e);
+}
+
 static bool takes(struct daemon *d, struct rpc_call *call, const struct rpc_entry *e)
 {
     struct waiting_call *w;
@@ -44,8 +60,12 @@ static bool takes(struct daemon *d, struct rpc_call *call, const struct rpc_entr
         rpc_error(call, VI_EAUTH, "%s", why);
         return true;
     }
-    if (e->access & RPC_GUESTS && !host_recovered(d) && daemon_now() - d->started < START_MAX) {
+    if (e->access & RPC_GUESTS && is_starting(d)) {
         rpc_error(call, VI_EAGAIN, "%s has only just started: try again in a moment", d->me.name);
+        return true;
+    }
+    if (comes_too_late(d, e)) {
+        rpc_error(call, VI_EAGAIN, "Violin is being stopped on %s: try again later", d->me.name);
         return true;
     }
 
