@@ -6,8 +6,8 @@ import contextlib
 import os
 
 from harness import main, test
-from jobs import (COMMANDS, HELD_BY_AGENT, HOLDERS, NEEDS_SNAPSHOT, Guest, backup, error_of, migration, play_conflicts,
-                  possible, restore, sign_of, site, succeeds, without_pools)
+from jobs import (COMMANDS, HELD_BY_AGENT, HOLDERS, NEEDS_SNAPSHOT, Guest, backup, error_of, play_conflicts, possible,
+                  restore, sign_of, site, succeeds, without_pools)
 from lab import wait_for
 
 
@@ -18,7 +18,7 @@ def chosen(variable, kinds):
 def can_be_held(first, runs, protected):
     """Otherwise nothing that a test can stop stands between its beginning and its end."""
     return {"guest.rollback": protected, "disk.detach": runs, "disk.move": not protected,
-            "disk.verify": protected}.get(first, True)
+            "disk.verify": protected, "env.move": not protected}.get(first, True)
 
 
 def can_succeed(first, second):
@@ -29,8 +29,9 @@ def can_succeed(first, second):
     snapshot_is_dropped = first in ("migrate", "guest.snapshot.remove") and second in NEEDS_SNAPSHOT
     has_no_pool_yet = first == "disk.move" and second in (*NEEDS_SNAPSHOT, "guest.snapshot")
     disk_is_gone = first == "disk.detach" and second in ("disk.detach", "guest.snapshot")
+    snapshot_goes_abroad = first == "env.move" and second in (*NEEDS_SNAPSHOT, "guest.snapshot")
     return not (needs_pool_or_free_disk or restores_over_snapshot or snapshot_is_dropped or disk_is_gone
-                or has_no_pool_yet or pair == {"disk.attach"})
+                or has_no_pool_yet or snapshot_goes_abroad or pair == {"disk.attach"})
 
 
 def keeps_a_standby(first, second, protected):
@@ -44,7 +45,9 @@ def keeps_a_standby(first, second, protected):
 def play_both(g, first, second, sign):
     """Both succeed, unless the second ends the first."""
     needs_what_is_held = first in (*HELD_BY_AGENT, "guest.rollback") or second == "guest.remove"
-    with migration(g, outcome=error_of) if sign == "E" else HOLDERS[first][0](g):
+    ends_it = sign == "E" or (first, second) == ("env.move", "guest.stop.force")  # The move has no other guest.
+    hold = HOLDERS[first][0]
+    with hold(g, outcome=error_of) if ends_it else hold(g):
         command = g.begin(COMMANDS[second])
         if sign != "W" and not needs_what_is_held:
             command.wait(180)
@@ -62,7 +65,7 @@ def play_all(runs, protected):
         if not can_be_held(first, runs, protected):
             continue
 
-        with site() as lab:
+        with site(federated=first == "env.move") as lab:
             play_conflicts(guest_for(lab, first, runs, protected, first in NEEDS_SNAPSHOT), first)
             for second in chosen("SECOND", possible(COMMANDS, runs)):
                 sign = sign_of(first, second, protected)

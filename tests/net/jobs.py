@@ -44,16 +44,28 @@ COMMANDS = {
     "disk.remove": "disk remove {name}-xvda --force",
 }
 NEVER_SECOND = {"env.move": "it needs a second domain", "guest.restore.plan": "every restore begins with it"}
-NEVER_FIRST = {"env.move": "it needs a second domain"}
-NEEDS_RUNNING = {"disk.attach", "guest.reboot", "guest.stop.force"}
+NEEDS_RUNNING = {"disk.attach", "guest.reboot", "guest.stop.force", "env.move"}
 NEEDS_OFF = {"guest.restore", "guest.restore.plan", "guest.rollback", "guest.remove"}
 NEEDS_SNAPSHOT = {"guest.rollback", "guest.snapshot.remove"}
 STEPS = {"guest.snapshot": "prepare", "guest.snapshot.remove": "remove", "guest.rollback": "check"}
 numbers = itertools.count(1)
 
 
-def site():
-    lab = Lab(hosts=3, cpus=64, memory=16384, settings={"settle-time": 0, "protect-tenure": 60, "mode": "observe"})
+def federate(lab):
+    lab.far.violin("init", "--domain", "away", "--host", lab.far.name)
+    lab.far.start()
+    lab.far.violin("image", "add", f"{lab.dir}/vmlinuz")
+    for h, other in itertools.permutations([lab.hosts[0], lab.far]):
+        h.violin("federate", other.json("federate", "--card")["card"], *"--guests 16 --memory 4096 --cpu 1600".split())
+    for h in lab.hosts:
+        h.federated("away")
+
+
+def site(federated=False):
+    """The host of a second domain is `far`, and not one of the lab's `hosts`."""
+    lab = Lab(hosts=3 + federated, cpus=64, memory=16384,
+              settings={"settle-time": 0, "protect-tenure": 60, "mode": "observe"})
+    lab.far = lab.hosts.pop() if federated else None
     first = lab.hosts[0]
     first.violin("init", "--domain", "lab", "--host", first.name)
     first.start()
@@ -68,6 +80,8 @@ def site():
         for image in "vmlinuz", "root":
             h.violin("image", "add", f"{lab.dir}/{image}")
         wait_for("the loads are known", lambda: all("memory_free_mib" in m for m in h.json("members")))
+    if federated:
+        federate(lab)
     return lab
 
 
@@ -163,6 +177,17 @@ def migration(g, outcome=succeeds):
 
 
 @contextlib.contextmanager
+def env_move(g, outcome=succeeds):
+    """Its guests are held while the other domain is asked for capacity. A move waits 12 seconds for that answer."""
+    g.order("env allow {env} away")
+    with frozen("peer-child", g.lab.far):
+        command = g.begin("env move {env} away --json")
+        g.await_job("env.move")
+        yield
+    outcome(command)
+
+
+@contextlib.contextmanager
 def backup(g):
     command = g.begin("guest backup {name} -")
     command.stdout.read(MIB // 2)
@@ -222,6 +247,7 @@ HELD_BY_AGENT = {"disk.grow": "is busy with `disk grow`", "disk.attach": "is get
                  "guest.snapshot.remove": "is having a snapshot removed"}
 HOLDERS = {
     "migrate": (migration, "is migrating"),
+    "env.move": (env_move, "is migrating with its environment"),
     "guest.backup": (backup, "is being backed up"),
     "guest.restore": (restore, "is being restored"),
     "guest.restore.plan": (restore_plan, "is being restored"),
@@ -232,7 +258,7 @@ HOLDERS = {
        for kind, phrase in HELD_BY_AGENT.items()},
     "guest.snapshot.remove": (snapshot_removal, HELD_BY_AGENT["guest.snapshot.remove"]),
 }
-assert set(TABLE) == {*COMMANDS, *NEVER_SECOND} and set(LASTING) == {*HOLDERS, *NEVER_FIRST}, "a kind isn't played"
+assert set(TABLE) == {*COMMANDS, *NEVER_SECOND} and set(LASTING) == set(HOLDERS), "a kind isn't played"
 
 
 # ---- pairs ----
@@ -251,6 +277,8 @@ def sign_of(first, second, protected):
 
 def is_refused(g, second, phrase):
     words = COMMANDS[second].replace("{other.name}", "{third.name}")  # to the same host, it would join the first
+    if g.lab.far:  # After a refusal, the search for the guest would wait for the frozen domain.
+        words = "-H {host.name} " + words
     error = error_of(g.begin(words + " --json"))
     assert phrase in error["message"], (second, error)
     assert error["name"] == ("exists" if second == "guest.backup" else "state"), (second, error)
