@@ -1,10 +1,13 @@
 #!/usr/bin/env python3
-"""Operations act on hosts of a release that has none (RELEASED=PROGRAM), and today's commands work with its peer."""
+"""Operations act on hosts of an earlier release (RELEASED=PROGRAM), and today's commands work with its peer."""
 import os
 import re
 
 from harness import main, test
 from lab import ROOT, Lab, run, wait_for
+
+# Such a release also withdraws rights, obeys a guest's home domain and takes snapshots along.
+HAS_OPERATIONS = "operation" in run(os.environ["RELEASED"], "help").stdout.split()
 
 
 def operate(upgraded):
@@ -31,11 +34,14 @@ def operate(upgraded):
         for order, places in ("stop", []), ("start", [other]), ("reboot", [other]), ("stop", []):
             h1.violin("guest", order, "shop-1")
             assert lab.where("shop-1") == places, order
+        if HAS_OPERATIONS:
+            assert "from its next start" in h1.violin("guest", "set", "shop-1", "--memory", "96").stdout
         h1.violin("guest", "remove", "shop-1", "--yes")
         assert not h1.json("guests", "--all")["guests"] and h1.json("clear")["clear"]
         if upgraded:
             warning = h1.violin("delegate", h2.name, "none").stderr
-            assert "ignore the withdrawal" in warning and h3.name in warning and h1.name not in warning, warning
+            names_the_release = "ignore the withdrawal" in warning and h3.name in warning
+            assert names_the_release != HAS_OPERATIONS and h1.name not in warning, warning
 
 
 @test
@@ -66,9 +72,16 @@ def make_job(lab, earth, venus, *options):
         wait_for("federated", lambda: [d["state"] for d in h.json("domains")["domains"]] == ["federated"], 90)
 
 
+def is_out_of_reach(earth):
+    assert [m["host"] for m in earth.json("guests", "--all")["missing"]] == ["host2.venus"]
+    for words in ("guest", "stop", "job-1"), ("env", "move", "job", "earth"), ("env", "remove", "job", "--force"):
+        r = earth.violin(*words, check=False)
+        assert r.returncode == 1 and "older release" in r.stderr, r
+
+
 @test
 def in_a_released_domain():
-    """guests there are named as missing, and obey their home once that host is upgraded"""
+    """guests there obey their home, or are named as missing until that host is upgraded"""
     with Lab(hosts=2, settings={"settle-time": 0}) as lab:
         earth, venus = lab.hosts
         venus.program = os.environ["RELEASED"]
@@ -76,10 +89,12 @@ def in_a_released_domain():
         assert not earth.json("guests", "--all")["missing"]
 
         earth.violin("env", "move", "job", "venus")
-        assert [m["host"] for m in earth.json("guests", "--all")["missing"]] == ["host2.venus"]
-        for words in ("guest", "stop", "job-1"), ("env", "move", "job", "earth"), ("env", "remove", "job", "--force"):
-            r = earth.violin(*words, check=False)
-            assert r.returncode == 1 and "older release" in r.stderr, r
+        if HAS_OPERATIONS:
+            for order, places in ("stop", []), ("start", [venus]):
+                earth.violin("env", order, "job")
+                assert lab.where("job-1") == places, order
+        else:
+            is_out_of_reach(earth)
 
         venus.stop()
         venus.program = lab.program
@@ -89,7 +104,6 @@ def in_a_released_domain():
         assert not lab.where("job-1")
 
 
-@test
 def snapshots_are_lost_only_by_order():
     """neither a released host nor another domain takes them, and a drain leaves their guest"""
     with Lab(hosts=3, settings={"settle-time": 0, "evaluation-period": 1}) as lab:
@@ -114,6 +128,10 @@ def snapshots_are_lost_only_by_order():
         earth.violin("undrain")
         earth.violin("migrate", "job-1", old.name, "--drop-snapshots")
         assert lab.where("job-1") == [old]
+
+
+if not HAS_OPERATIONS:  # check_snapshots_upgrade.py has the other releases.
+    test(snapshots_are_lost_only_by_order)
 
 
 @test
