@@ -136,7 +136,8 @@ class Rehearse(Action):
         for name, guest in state.guests.items():
             if guest.runs and guest.host == self.on:
                 state.move(name, tuple(host for host in HOME if host != self.on))
-                state.drop_snapshots(name)
+                if not self.lane.world.has_pools:
+                    state.drop_snapshots(name)
 
 
 # ---- settings

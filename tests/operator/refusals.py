@@ -191,7 +191,7 @@ def a_start_has_overtaken_it(case):
 
 
 @explains("it has migrated to", "is on .*: repeat the command", "it belongs to another host", "the guest is gone",
-          "guests have come or gone meanwhile", "it is being started, or migrating")
+          "guests have come or gone meanwhile", "it is being started, or migrating", "have only just migrated")
 def a_migration_has_overtaken_it(case):
     return "migrate" in jobs_beside(case) or a_failover_has_overtaken_it(case)
 
@@ -323,7 +323,8 @@ def another_command_has_the_environment(case):
     return outage(case) or case.beside("env start", "env stop", "env resize", "env apply", "env remove")
 
 
-@explains("has migrated meanwhile, or was removed", "it is being removed", "has left its host", "isn't off")
+@explains("has migrated meanwhile, or was removed", "it is being removed", "has left its host", "isn't off",
+          "lacks a disk's primary copy")
 def a_guest_is_removed(case):
     """Its state is `removing` meanwhile, and not `off`."""
     return case.beside(*REMOVALS)
@@ -406,6 +407,13 @@ def the_original_is_out_of_sight(case):
     return case.is_a("guest restore") and (some_guest_is_abroad(case) or the_domains_have_lost_touch(case))
 
 
+@explains("away doesn't answer")
+def the_other_domain_has_not_heard_of_it(case):
+    """It talks only to the hosts of environments that it knows, and representatives pass those on every 10 s."""
+    return any(action.kind == "env allow" and action.command.began > case.command.began - 20
+               for action in case.action.lane.history)
+
+
 @explains("may not be in away")
 def it_is_not_allowed_there(case):
     return case.state(lambda state: not state.settings.get("allowed"))
@@ -469,7 +477,7 @@ def an_outage_ends_a_rehearsal(case):
     return case.is_a("env rehearse") and outage(case)
 
 
-@explains("the domain .* is silent")
+@explains("the domain .* is silent", "away (is absent|doesn't answer)")
 def the_domains_have_lost_touch(case):
     """Members hear of the other domain every 30 s, and only once both have a representative again."""
     return any(mishap.is_outage for mishap in case.action.lane.world.mishaps_since(case.command.began - 60))
