@@ -104,7 +104,7 @@ static int configure_sshd(const char *user, const char *program, const char *soc
     char text[LINE];
     int len =
         snprintf(text, sizeof text,
-                 "# `violin owners disable` removes this file: see violin-owners(7).\n"
+                 "# `violin owners disable` removes this file: see violin-grants(7).\n"
                  "Match User %s\n"
                  "    AuthenticationMethods publickey\n"
                  "    PubkeyAuthentication yes\n"
