@@ -67,6 +67,11 @@ class Site:
                 "peer", "name", cable, "netns", self.lab.under)
             run("ip", "-n", self.lab.under, "link", "set", cable, "master", bridge, "up")
 
+    def damage(self, host: Host, offset: int, length: int) -> None:
+        """The file stays open, because Violin would notice a writer that closes it."""
+        disk, = pathlib.Path(host.dir, "sim", "disks").glob("*.img")
+        os.pwrite(os.open(disk, os.O_WRONLY), os.urandom(length), offset)
+
     def stand_in(self, host: Host, command: str) -> bool:
         """Does what Xen, systemd or a cable would. Returns whether the command is of that kind."""
         match command.partition(" #")[0].split():
@@ -79,6 +84,8 @@ class Site:
                     g["name"] == name and g.get("watched_s", 0) > 1 for g in host.json("guests")))
             case ["full-disk", name, mib]:
                 host.create_full_disk(name, int(mib))
+            case ["damage", offset, length]:
+                self.damage(host, int(offset), int(length))
             case ["lan", bridge]:
                 self.add_lan(bridge)
             case ["systemctl", "stop", "violin"]:
