@@ -21,6 +21,7 @@ NET_SLOW += tests/net/test_freeze.py
 NET_SLOW += tests/net/test_start_order.py tests/net/test_locks.py tests/net/test_release.py
 NET_SLOW += tests/net/test_verify.py
 NET_SLOW += tests/net/test_one_guest.py
+NET_SLOW += tests/net/test_replicas.py
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)
@@ -118,6 +119,12 @@ check-disk-pool: need-disk-faults $(BUILD)/tests/action_probe $(BUILD)/faults/vi
 .PHONY: check-disk-snapshots
 check-disk-snapshots: need-disk-faults $(BUILD)/tests/action_probe
 	$(Q)SUITE=snapshot PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-snapshots "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
+
+.PHONY: check-disk-replicas check-replica-kills
+check-disk-replicas: need-disk-faults $(BUILD)/tests/action_probe $(BUILD)/faults/violin
+	$(Q)SUITE=replica CASE_SECONDS=3000 PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 disk-replicas "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
+check-replica-kills: need $(BUILD)/violin
+	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 replica-kills "$(PYTHON) tests/net/check_replica_kills.py"
 
 .PHONY: check-disk-history
 check-disk-history: need-disk-faults $(BUILD)/tests/action_probe
@@ -233,7 +240,7 @@ LONG := $(addprefix long-,operator sim survive twice weeks net late faults fuzz 
 check-long: need-all
 	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-second-network check-openvswitch check-neighbours \
 	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-disk-verify check-disk-lvm check-disk-costs check-xenstore check-agent check-freeze check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs check-restarts model mutants soak bench-sleep \
-	    check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
+	    check-disk-replicas check-replica-kills check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-operator:
 	$(Q)$(MAKE) check-operator COMMANDS=20000 LABS=2 SEED=$$(date +%s)
 long-sim:

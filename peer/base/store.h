@@ -111,8 +111,10 @@ enum store_kind {
     STORE_FEDERATION_VIEW = 21, /* where to reach that domain */
     STORE_FEDERATION_KEYS = 22, /* what that domain said about its keys */
     STORE_FEDERATION_HOST = 27, /* the presence of one of its hosts */
-    STORE_OWN_CAP = 23, /* of a guest that a quota has capped: peer/daemon/envmove/quota.c */
-    STORE_IMAGE = 24,   /* an image on this host, by its path: peer/daemon/images/images.c */
+    STORE_OWN_CAP = 23,      /* of a guest that a quota has capped: peer/daemon/envmove/quota.c */
+    STORE_IMAGE = 24,        /* an image on this host, by its path: peer/daemon/images/images.c */
+    STORE_REPLICATION = 110, /* a schedule of this receiver: peer/daemon/replicas/wire.h */
+    STORE_POINT = 111,       /* the description of a restore point: the same */
     /* a statement about keys: a byte with its kind, then peer/common/keys/statements.h */
     STORE_STATEMENT = 10
 };

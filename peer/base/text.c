@@ -63,6 +63,13 @@ void vi_text_make_utf8(char *s)
     }
 }
 
+void vi_text_make_printable(char *s)
+{
+    for (; *s; s++)
+        if (*s < ' ' || *s > '~')
+            *s = '?';
+}
+
 bool vi_text_is_printable(const char *s)
 {
     for (; *s; s++)

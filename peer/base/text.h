@@ -10,6 +10,7 @@ size_t vi_utf8(const char *s, size_t n);
 bool vi_text_is_utf8(const char *s);
 void vi_text_make_utf8(char *s);          /* other bytes become `?` */
 bool vi_text_is_printable(const char *s); /* ASCII without control characters */
+void vi_text_make_printable(char *s);     /* other bytes become `?` */
 
 /* Where `ending` begins, if the text ends with it and has more; otherwise NULL. As with strchr(),
  * the caller may write there if the text is its own. */

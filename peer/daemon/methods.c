@@ -15,6 +15,7 @@
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/protect/release.h"
 #include "peer/daemon/remote/remote.h"
+#include "peer/daemon/replicas/replicas.h"
 #include "peer/daemon/service/service.h"
 #include "peer/daemon/snapshots/snapshots.h"
 #include "peer/daemon/usage/usage.h"
@@ -81,9 +82,18 @@ const struct rpc_entry methods[] = {
     {"guest.restore.part", backup_do_restore_part, RPC_OPERATE | RPC_UNRECORDED,
      "stream text file"},
     {"guest.restore", backup_do_restore, RPC_OPERATE | RPC_GUESTS,
-     "stream name env replace storage without clone"},
+     "stream name env replace storage without clone point"},
     {"guest.restore.end", backup_do_restore_end, RPC_OPERATE, "stream"},
     {"backup.stream", backup_do_stream, RPC_ROOT | RPC_UNRECORDED, "stream to"},
+    {"env.receiver", replicas_do_receiver, RPC_ROOT, "name receiver allow recover"},
+    {"env.replicate", replicas_do_replicate, RPC_ROOT,
+     "env every_s keep quota now verify force check"},
+    {"env.replicate.stop", replicas_do_stop, RPC_ROOT, "env"},
+    {"env.replicate.remove", replicas_do_remove, RPC_ROOT, "env"},
+    {"env.replicas", replicas_do_list, RPC_READ, "env"},
+    {"guest.points", replicas_do_points, RPC_READ, "guest"},
+    {"point.read", replicas_do_point_read, RPC_OPERATE, "guest point stream to place"},
+    {"point.remove", replicas_do_point_remove, RPC_ROOT, "guest point"},
     {"guest.snapshots", snapshots_do_guest_list, RPC_READ | RPC_GUESTS, "guest"},
     {"guest.snapshot", snapshots_do_guest_take, RPC_OPERATE | RPC_GUESTS, "guest snapshot"},
     {"guest.snapshot.remove", snapshots_do_guest_remove, RPC_OPERATE | RPC_GUESTS,

@@ -22,6 +22,7 @@
 #include "peer/daemon/owners/owners.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/remote/remote.h"
+#include "peer/daemon/replicas/replicas.h"
 #include "peer/daemon/service/service.h"
 #include "peer/daemon/standby/standby.h"
 #include "peer/daemon/sleep/sleep.h"
@@ -57,7 +58,8 @@ static vi_time earliest(struct daemon *d)
         envmove_deadline(d),          provision_next_turn(d),     guests_deadline(d),
         images_deadline(d),           net_twins_deadline(d),      protect_deadline(d),
         gathers_deadline(d->gathers), remote_deadline(d),         operations_deadline(d),
-        quiesce_deadline(d),          verify_deadline(d),         daemon_now() + VI_SEC};
+        quiesce_deadline(d),          verify_deadline(d),         replicas_deadline(d),
+        daemon_now() + VI_SEC};
     vi_time min = VI_NEVER;
     for (unsigned i = 0; i < ARRAY_SIZE(t); i++)
         if (t[i] < min)
@@ -106,6 +108,7 @@ static void turn(struct daemon *d)
         envs_warn_of_absent(d, now, sleep_sleeps);
         remote_turn(d, now);
         backups_turn(d, now);
+        replicas_turn(d, now);
         snapshots_turn(d, now);
         quiesce_turn(d, now);
         daemon_warnings_turn(d, now);
@@ -182,6 +185,8 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
         err = usage_open(d);
     if (!err)
         err = snapshots_open(d, methods);
+    if (!err)
+        err = replicas_open(d, methods);
     if (!err)
         err = authority_open_invites(d);
     if (!err)
@@ -276,6 +281,7 @@ static void close_all(struct peer *p)
     remote_tunnels_close(d);
     images_close(d);
     backups_close(d);
+    replicas_close(d);
     snapshots_close(d);
     standby_close(d);
     disks_growth_close(d);
@@ -305,6 +311,7 @@ static void free_all(struct daemon *d)
     service_free(d);
     edits_free(d);
     backups_free(d);
+    replicas_free(d);
     standby_free(d);
     protect_free(d);
     shared_free(d);

@@ -17,6 +17,7 @@
 #include "peer/daemon/operations/operations.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/remote/remote.h"
+#include "peer/daemon/replicas/replicas.h"
 #include "peer/daemon/shared/shared.h"
 #include "peer/daemon/standby/standby.h"
 #include "peer/daemon/sleep/sleep.h"
@@ -118,6 +119,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_DRAIN: return policy_drain_asked(d, from, body, len, out);
     case CALL_REMOTE: return remote_answer_peer(d, methods, from, body, len, out);
     case CALL_ROSTER: return remote_roster_answer(d, from, body, len, out);
+    case CALL_REPLICA: return replicas_answer(d, from, body, len, out);
     case CALL_RENEW: return authority_renew_answer(d, from, body, len, out);
     case CALL_REVOKED: authority_told(d, body, len); return 0;
     default: return VI_EUNSUPPORTED;
@@ -127,7 +129,8 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
 static bool expects_stream(struct daemon *d, const struct vi_id *from, const uint8_t *purpose,
                            size_t len)
 {
-    if (remote_tunnel_expects(d, from, purpose, len) || backup_expects(d, from, purpose, len))
+    if (remote_tunnel_expects(d, from, purpose, len) || backup_expects(d, from, purpose, len) ||
+        replicas_expect(d, from, purpose, len))
         return true;
     return standby_expects(d, from, purpose, len) || handover_disk_expects(d, from, purpose, len) ||
            handover_expects(d, from, purpose, len) || images_expects(d, from, purpose, len);
@@ -143,6 +146,8 @@ static int stream(void *arg, const struct vi_id *peer, const uint8_t *purpose, s
         return standby_stream(d, peer, purpose, done, done_arg);
     if (backup_expects(d, peer, purpose, len))
         return backup_stream(d, purpose, done, done_arg);
+    if (replicas_expect(d, peer, purpose, len))
+        return replicas_stream(d, peer, purpose, done, done_arg);
     if (len == DISK_PURPOSE)
         return handover_disk_stream(d, peer, purpose, done, done_arg);
     if (handover_expects(d, peer, purpose, len))
@@ -296,12 +301,18 @@ static const struct job_source job_sources[] = {
     {JOB_BIT(JOB_ENV_MOVE), envmove_report_jobs},
     {JOB_BIT(JOB_BACKUP) | JOBS_RESTORING, backups_report_jobs},
     {JOBS_ON_SNAPSHOTS, snapshots_report_jobs},
+    {JOB_BIT(JOB_REPLICATE), replicas_report_jobs},
     {JOB_BIT(JOB_DISK_GROW), disks_report_growth},
     {JOB_BIT(JOB_DISK_MOVE), disks_report_moves},
     {JOBS_PLUGGING, disks_report_changes},
     {JOB_BIT(JOB_DISK_VERIFY), verify_report_jobs},
     {0},
 };
+
+static bool carries_backups(const struct daemon *d)
+{
+    return backups_any(d) || replicas_keep_awake(d);
+}
 
 static bool clears_up(const struct daemon *d)
 {
@@ -349,7 +360,7 @@ static const struct host_hooks host_hooks = {
     .check_guest_lock = envs_check_guest_lock,
     .check_env_locks = envs_check_locks,
     .next_restored = next_claim,
-    .carries_backups = backups_any,
+    .carries_backups = carries_backups,
     .sleeps = sleep_sleeps,
     .failovers = protect_failovers,
     .clears_up = clears_up,
@@ -401,7 +412,9 @@ static const struct envs_hooks envs_hooks = {
 /* ---- images/ ---- */
 
 static const struct images_hooks images_hooks = {.kept_guest = guests_next_description,
-                                                 .protected_guest = protect_needs_image};
+                                                 .protected_guest = protect_needs_image,
+                                                 .point = replicas_need_image,
+                                                 .is_replicated = replicas_offer_image};
 
 /* ---- handover/ ---- */
 

@@ -15,7 +15,7 @@ import uml
 SUITE = os.environ.get("SUITE", "action") + "_cases"
 CASES = os.path.join(os.path.dirname(os.path.abspath(__file__)), SUITE + ".py")
 PACKAGES = ["lvm2", "dmsetup", "libaio1", "libdevmapper-event1.02.1", "libedit2", "thin-provisioning-tools"]
-SECONDS = 400
+SECONDS = int(os.environ.get("CASE_SECONDS", 400))
 SCRIPT = """exec 2>&1
 modprobe -d /run/kernel dm-thin-pool
 rm /dev/tty?* # each LVM command looks at all of /dev

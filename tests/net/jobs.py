@@ -44,6 +44,8 @@ COMMANDS = {
     "disk.remove": "disk remove {name}-xvda --force",
 }
 NEVER_SECOND = {"env.move": "it needs a second domain", "guest.restore.plan": "every restore begins with it"}
+NEVER_FIRST = {"env.replicate": "its receiver begins it: see test_replicas.py"}
+NEVER_SECOND |= NEVER_FIRST
 NEEDS_RUNNING = {"disk.attach", "guest.reboot", "guest.stop.force", "env.move"}
 NEEDS_OFF = {"guest.restore", "guest.restore.plan", "guest.rollback", "guest.remove"}
 NEEDS_SNAPSHOT = {"guest.rollback", "guest.snapshot.remove"}
@@ -258,7 +260,7 @@ HOLDERS = {
        for kind, phrase in HELD_BY_AGENT.items()},
     "guest.snapshot.remove": (snapshot_removal, HELD_BY_AGENT["guest.snapshot.remove"]),
 }
-assert set(TABLE) == {*COMMANDS, *NEVER_SECOND} and set(LASTING) == set(HOLDERS), "a kind isn't played"
+assert set(TABLE) == {*COMMANDS, *NEVER_SECOND} and set(LASTING) == {*HOLDERS, *NEVER_FIRST}, "a kind isn't played"
 
 
 # ---- pairs ----

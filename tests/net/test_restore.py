@@ -159,8 +159,11 @@ def trial_copies():
     assert networks("trial") == ["sandbox"] * 2 and os.listdir(SRV) == ["wall.img"]
     assert "logs.img" in domain_of("wall") and "logs.img" not in domain_of("trial")
 
-    for name, options, address in ("apart", "--env sandbox", "10.9.0.11/24"), ("beside", "", None):
-        copy = restore(f"web-1.tar --name {name} {options}")
+    order("env replicate web --now")
+    order("env replicate web --stop")
+    for name, source, address in (("apart", "web-1.tar --env sandbox", "10.9.0.11/24"), ("beside", "web-1.tar", None),
+                                  ("cloned", "web-1@latest", None)):
+        copy = restore(f"{source} --name {name}")
         order(f"guest start {name}")
         seed = read_seed(file_of(h1, f"{name}-xvdb"))
         (card,) = seed["network-config"]["config"]

@@ -11,7 +11,8 @@ from lab import ROOT, Lab, run, wait_for
 # Besides these, a member may send all that has a name.
 FEDERATED = {"FEDERATION", "ENVMOVE", "CALL", "CALL_REDIRECT", "CALL_RIGHTS", "CALL_ROSTER", "CALL_USAGE",
              "CALL_RECOVERY"}
-HOME = FEDERATED | {"CALL_REMOTE", "CALL_ENVMAKE", "CALL_IMAGE_FIND", "CALL_IMAGE_SEND"}
+READER = FEDERATED | {"CALL_REPLICA", "CALL_IMAGE_FIND", "CALL_IMAGE_SEND"}
+HOME = READER | {"CALL_REMOTE", "CALL_ENVMAKE"}
 PARTNER = HOME | {"SWITCH", "HANDOVER", "CALL_GUEST_FILE", "CALL_OFFERS"}
 BRINGER = PARTNER | {"CALL_LOAD", "CALL_CPU"}
 
@@ -114,6 +115,16 @@ def a_host_of_a_trusted_domain():
     venus.violin("federate", earth.json("federate", "--card")["card"])
     wait_for("federated", lambda: [d["state"] for d in venus.json("domains")["domains"]] == ["federated"], 90)
     may_send("federated", venus, FEDERATED)
+
+
+@test
+def a_host_that_may_keep_replicas():
+    """only what reads guests and images"""
+    earth.violin("env", "create", "shop")
+    earth.violin("env", "allow", "shop", "venus", "--replicas")
+    may_send("reader", venus, READER)
+    earth.violin("env", "deny", "shop", "venus")
+    assert passed(venus) == FEDERATED
 
 
 @test

@@ -63,6 +63,9 @@ struct disk_set {
     uint64_t room;           /* sectors for each snapshot of a backup; 0: the host chooses */
     bool replaces;           /* a restore may set true copies aside, too */
     char storage[DISK_PATH]; /* the folder or group for all disks of a restore; "": as they wish */
+    /* Not zero: the bytes are those of this point's disks (point.h), from that one on. */
+    struct vi_id point;
+    unsigned first_of_point;
 };
 
 struct disk_info {
@@ -112,6 +115,11 @@ struct disk_loan {
     uint64_t offset, len; /* whole blocks of 4 KiB */
 };
 #define DISK_LOAN_MAX (1U << 20)
+
+struct disk_point;
+struct point_order;
+typedef void disks_points_done(void *arg, int err, const char *detail,
+                               const struct disk_point *points, unsigned n);
 
 struct disks;
 struct verify_order;
@@ -178,6 +186,12 @@ struct disks_ops {
     /* Makes all of the disks from such a stream, or none. Copies that have their ids stay
      * as old copies, under other ids and names. */
     int (*restore)(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg);
+
+    /* Restore points: see point.h. Only the two ends of a round have a set, a stream socket and
+     * progress. The list has the newest point first. */
+    int (*point)(struct disks *s, const struct point_order *order, const struct disk_set *set,
+                 int fd, disks_progress *progress, hv_done *done, void *arg);
+    int (*points)(struct disks *s, disks_points_done *done, void *arg);
 
     /* ---- the source of a handover */
 

@@ -23,6 +23,16 @@ struct disk_snap {
     uint32_t guests; /* in an environment's snapshot; 0: it is one guest's */
 };
 
+/* A base is a snapshot of Violin's own that a receiver has as a restore point. Its `guest` is that
+ * host. Earlier releases take it for a common snapshot. */
+#define SNAP_FOR_RECEIVER UINT32_MAX /* its `guests` */
+#define SNAP_BASES        6          /* of one disk */
+
+static inline bool snap_is_base(const struct disk_snap *snap)
+{
+    return !snap->name[0] && snap->guests == SNAP_FOR_RECEIVER;
+}
+
 #define SNAP_PARTS     256 /* disks of one order */
 #define SNAP_SESSION_S 120 /* for which a host waits for the next step, unless it is frozen */
 

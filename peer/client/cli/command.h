@@ -44,6 +44,8 @@ struct args {
     unsigned n_listed;
     const char *owner, *max_disk, *max_snapshots, *rebuild, *month;
     bool no_env;
+    const char *every, *keep, *quota;
+    bool now, verify, stop, removes, replicas, recover;
     const char *storage;
     const char *repair, *range;
     bool replace, drop_snapshots;

@@ -17,6 +17,9 @@ extern const struct cli_command cli_host_commands[], cli_config_commands[], cli_
     cli_env_move_commands[], cli_image_commands[], cli_disk_commands[], cli_keys_commands[],
     cli_domains_commands[], cli_wake_commands[], cli_guest_commands[];
 
+/* env/replicate.c */
+extern const struct cli_command cli_env_replica_commands[], cli_guest_point_commands[];
+
 /* env/usage.c */
 extern const struct cli_command cli_usage_commands[];
 /* console/commands.c */

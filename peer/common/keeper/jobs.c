@@ -16,7 +16,9 @@
  * removal runs beside a backup or a move, because the agent keeps the disks until those are over.
  * The agent also lets only one snapshot at a time freeze a disk. An environment's move goes on
  * without a guest that is stopped by force. A verification holds nothing up: it fails if its
- * standby copy goes. */
+ * standby copy goes.
+ *
+ * A migration runs beside a round, because the agent has that let go of the disks. */
 static const struct {
     const char *conflicts, *name, *phrase;
 } kinds[] = {
@@ -33,37 +35,42 @@ static const struct {
      *                        | | | | | | | | | disk move
      *                        | | | | | | | | | | disk attach
      *                        | | | | | | | | | | | disk detach
-     *                        | | | | | | | | | | | | disk verify */
-    [JOB_MIGRATE]         = {"R R R R . R R R W R W W .", "migrate", "is migrating"},
-    [JOB_ENV_MOVE]        = {"W R W W . W W W W W W W .", "env.move",
+     *                        | | | | | | | | | | | | disk verify
+     *                        | | | | | | | | | | | | | replicate */
+    [JOB_MIGRATE]         = {"R R R R . R R R W R W W . .", "migrate", "is migrating"},
+    [JOB_ENV_MOVE]        = {"W R W W . W W W W W W W . .", "env.move",
                              "is migrating with its environment"},
-    [JOB_BACKUP]          = {"W W R R . W . W W w W W .", "guest.backup", "is being backed up"},
-    [JOB_RESTORE]         = {"R R R R . W W W W R W W .", "guest.restore", "is being restored"},
-    [JOB_RESTORE_PLAN]    = {"R R R R . W W W W R W W .", "guest.restore.plan",
+    [JOB_BACKUP]          = {"W W R R . W . W W w W W . E", "guest.backup", "is being backed up"},
+    [JOB_RESTORE]         = {"R R R R . W W W W R W W . E", "guest.restore", "is being restored"},
+    [JOB_RESTORE_PLAN]    = {"R R R R . W W W W R W W . E", "guest.restore.plan",
                              "is being restored"},
-    [JOB_SNAPSHOT]        = {"W W W W . . . W W W W W .", "guest.snapshot",
+    [JOB_SNAPSHOT]        = {"W W W W . . . W W W W W . E", "guest.snapshot",
                              "is getting a snapshot"},
-    [JOB_SNAPSHOT_REMOVE] = {"W W . . . . . W . . . . .", "guest.snapshot.remove",
+    [JOB_SNAPSHOT_REMOVE] = {"W W . . . . . W . . . . . .", "guest.snapshot.remove",
                              "is having a snapshot removed"},
-    [JOB_ROLLBACK]        = {"W W W W . . W W W W W W .", "guest.rollback", "is being rolled back"},
-    [JOB_DISK_GROW]       = {"R R R R . R R R . w . . .", "disk.grow", "is busy with `disk grow`"},
-    [JOB_DISK_MOVE]       = {"R R r R . . . W w r . . .", "disk.move", "is busy with `disk move`"},
-    [JOB_DISK_ATTACH]     = {"R R . R r . . W . . W W .", "disk.attach", "is getting a disk"},
-    [JOB_DISK_DETACH]     = {"R R . R r . . W . . W W .", "disk.detach", "is giving up a disk"},
-    [JOB_DISK_VERIFY]     = {"W W . R . . . W W . W W r", "disk.verify",
+    [JOB_ROLLBACK]        = {"W W W W . . W W W W W W . E", "guest.rollback",
+                             "is being rolled back"},
+    [JOB_DISK_GROW]       = {"R R R R . R R R . w . . . E", "disk.grow",
+                             "is busy with `disk grow`"},
+    [JOB_DISK_MOVE]       = {"R R r R . . . W w r . . . E", "disk.move",
+                             "is busy with `disk move`"},
+    [JOB_DISK_ATTACH]     = {"R R . R r . . W . . W W . .", "disk.attach", "is getting a disk"},
+    [JOB_DISK_DETACH]     = {"R R . R r . . W . . W W . .", "disk.detach", "is giving up a disk"},
+    [JOB_DISK_VERIFY]     = {"W W . R . . . W W . W W r .", "disk.verify",
                              "is busy with `disk verify`"},
-    [JOB_START]           = {"R R . R . . . W . . . . .", "guest.start", NULL},
-    [JOB_STOP]            = {"R R . . . . . . . . . . .", "guest.stop", NULL},
-    [JOB_FORCED_STOP]     = {"E . . . . . . . . . . . .", "guest.stop.force", NULL},
-    [JOB_REBOOT]          = {"R R . . . . . . . . . . .", "guest.reboot", NULL},
-    [JOB_SET]             = {"R R P R . . . . . . . . .", "guest.set", NULL},
-    [JOB_EJECT]           = {"R R . R . . . . . . . . .", "guest.eject", NULL},
-    [JOB_EDIT]            = {"R R P R . W . W . . W W .", "guest.edit", NULL},
-    [JOB_RENAME]          = {"R R P R . . . . . . . . .", "guest.rename", NULL},
-    [JOB_REMOVE]          = {"R R . R . W W W W . . . .", "guest.remove", NULL},
-    [JOB_LOCK]            = {"R R . R . . . W . . . . .", "guest.lock", NULL},
-    [JOB_RELEASE]         = {"R R R R R W W W W R W W .", "guest.release", NULL},
-    [JOB_DISK_REMOVE]     = {"r . r r . . . W w r w w .", "disk.remove", NULL},
+    [JOB_REPLICATE]       = {"W . W W . W . W W W W W . W", "env.replicate", "is being replicated"},
+    [JOB_START]           = {"R R . R . . . W . . . . . .", "guest.start", NULL},
+    [JOB_STOP]            = {"R R . . . . . . . . . . . .", "guest.stop", NULL},
+    [JOB_FORCED_STOP]     = {"E . . . . . . . . . . . . .", "guest.stop.force", NULL},
+    [JOB_REBOOT]          = {"R R . . . . . . . . . . . .", "guest.reboot", NULL},
+    [JOB_SET]             = {"R R P R . . . . . . . . . .", "guest.set", NULL},
+    [JOB_EJECT]           = {"R R . R . . . . . . . . . .", "guest.eject", NULL},
+    [JOB_EDIT]            = {"R R P R . W . W . . W W . .", "guest.edit", NULL},
+    [JOB_RENAME]          = {"R R P R . . . . . . . . . .", "guest.rename", NULL},
+    [JOB_REMOVE]          = {"R R . R . W W W W . . . . E", "guest.remove", NULL},
+    [JOB_LOCK]            = {"R R . R . . . W . . . . . .", "guest.lock", NULL},
+    [JOB_RELEASE]         = {"R R R R R W W W W R W W . E", "guest.release", NULL},
+    [JOB_DISK_REMOVE]     = {"r . r r . . . W w r w w . E", "disk.remove", NULL},
     /* clang-format on */
 };
 _Static_assert(ARRAY_SIZE(kinds) == JOB_KINDS, "every kind of job has its row");

@@ -22,6 +22,7 @@ enum job_kind {
     JOB_DISK_ATTACH,
     JOB_DISK_DETACH,
     JOB_DISK_VERIFY,
+    JOB_REPLICATE, /* a round at its source, until its snapshots are volumes of their own */
 
     /* These are one request. What follows from it is the guest's status. */
     JOB_START,

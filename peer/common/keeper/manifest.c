@@ -22,12 +22,18 @@ static bool is_saved(const struct manifest *m, unsigned place)
     return m->guest.disks[place].kind == HV_DISK_MOVABLE && !(m->left_out >> place & 1);
 }
 
-static void list_image(struct manifest *m, const uint8_t hash[HV_HASH_SIZE])
+bool manifest_has_image(const struct manifest *m, const uint8_t hash[HV_HASH_SIZE])
 {
     for (unsigned i = 0; i < m->n_images; i++)
         if (!memcmp(m->image[i].hash, hash, HV_HASH_SIZE))
-            return;
-    memcpy(m->image[m->n_images++].hash, hash, HV_HASH_SIZE);
+            return true;
+    return false;
+}
+
+static void list_image(struct manifest *m, const uint8_t hash[HV_HASH_SIZE])
+{
+    if (!manifest_has_image(m, hash))
+        memcpy(m->image[m->n_images++].hash, hash, HV_HASH_SIZE);
 }
 
 bool manifest_list(struct manifest *m)

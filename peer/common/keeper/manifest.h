@@ -35,6 +35,7 @@ struct manifest {
 /* Fills in the ids of the disks and the hashes of the images from `guest`. False: it has too many
  * disks. */
 bool manifest_list(struct manifest *m);
+bool manifest_has_image(const struct manifest *m, const uint8_t hash[HV_HASH_SIZE]);
 /* The name under which the guest sees the i-th of `disks`, such as xvda. */
 const char *manifest_vdev(const struct manifest *m, unsigned i);
 /* The place of that disk in `guest`. */

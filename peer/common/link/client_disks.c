@@ -127,6 +127,25 @@ static int op_restore(struct disks *s, const struct disk_set *set, int fd, hv_do
     return agent_call_with_stream(client_of(s), &q, DONE_CALL(done, arg), fd);
 }
 
+static int op_point(struct disks *s, const struct point_order *order, const struct disk_set *set,
+                    int fd, disks_progress *progress, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = set ? AGENT_DISK_ROUND : AGENT_DISK_POINT, .point = *order};
+    const struct call how = {R_DONE, .cb.done = done, .arg = arg, .progress = progress};
+
+    if (!set)
+        return agent_call(client_of(s), &q, &how, -1);
+    q.set = *set;
+    return agent_call_with_stream(client_of(s), &q, &how, fd);
+}
+
+static int op_points(struct disks *s, disks_points_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_POINTS};
+    return agent_call(client_of(s), &q, &(struct call){R_POINTS, .cb.points = done, .arg = arg},
+                      -1);
+}
+
 /* The second descriptor goes first, in a message of its own. If the agent can't take it, the answer
  * to the copy's request says so. */
 static int copy(struct disks *s, struct agent_request *q, int fd, int hashes,
@@ -310,6 +329,8 @@ const struct disks_ops agent_disks_ops = {
     .snapshots = op_snapshots,
     .backup = op_backup,
     .restore = op_restore,
+    .point = op_point,
+    .points = op_points,
     .mirror = op_mirror,
     .salvage = op_salvage,
     .finish = op_finish,

@@ -27,6 +27,7 @@ enum result {
     R_DISKS,
     R_SNAPS,
     R_VERIFIED,
+    R_POINTS,
     R_IGNORED
 };
 
@@ -51,6 +52,7 @@ struct call {
         disks_list_done *disks;
         disks_snaps_done *snaps;
         disks_verified *verified;
+        disks_points_done *points;
     } cb;
     void *arg;
     struct vi_id env; /* R_QUEUE */

@@ -101,6 +101,9 @@ struct method {
     F_BYTES(agent_request, set.disk[0].aside),                                          \
     F_RANGE(agent_request, set.disk[0].sectors, 1, DISK_SECTORS_MAX),                   \
     F_OPTIONAL(F_BYTES(agent_request, set.disk[0].origin))))
+#define POINT       F_STRUCT(agent_request, point, point_order_codec)
+#define OF_POINT    F_OPTIONAL(F_BYTES(agent_request, set.point),                       \
+    F_UINT(agent_request, set.first_of_point, BACKUP_DISKS_MAX))
 #define STEP        (ON_DISK | BY_HANDOVER)
 #define COPY(name)  {name, STEP | HAS_STREAM, PARAMS(DISK_OF, F_BOOL(agent_request, hashes))}
 
@@ -191,10 +194,15 @@ static const struct method methods[AGENT_COUNT] = {
         F_ANY(agent_request, snap.guests),
         F_LIST(agent_request, snap.part, snap.n, F_BYTES(agent_request, snap.part[0])))},
     [AGENT_DISK_BACKUP] = {"disk.backup", ON_SET | HAS_STREAM, PARAMS(SET,
-        F_UINT(agent_request, set.room, DISK_SECTORS_MAX))},
+        F_UINT(agent_request, set.room, DISK_SECTORS_MAX),
+        OF_POINT)},
     [AGENT_DISK_RESTORE] = {"disk.restore", ON_SET | HAS_STREAM, PARAMS(SET,
         F_BOOL(agent_request, set.replaces),
-        F_TEXT(agent_request, set.storage))},
+        F_TEXT(agent_request, set.storage),
+        OF_POINT)},
+    [AGENT_DISK_ROUND] = {"disk.round", ON_SET | HAS_STREAM, PARAMS(POINT, SET)},
+    [AGENT_DISK_POINT] = {"disk.point", ON_SET, PARAMS(POINT)},
+    [AGENT_DISK_POINTS] = {"disk.points", ON_SET, NO_PARAMS},
 
     [AGENT_DISK_HASHES] = {"disk.hashes", STEP | HAS_STREAM, PARAMS(DISK_OF)},
     [AGENT_DISK_MIRROR] = COPY("disk.mirror"),
@@ -259,6 +267,10 @@ static bool makes_sense(const struct agent_request *q)
 {
     unsigned is = methods[q->method].is;
     bool is_multicast = q->mac[0] & 1;
+    bool is_round = q->point.verb == POINT_SEND || q->point.verb == POINT_RECEIVE;
+
+    if (q->method == (is_round ? AGENT_DISK_POINT : AGENT_DISK_ROUND))
+        return false;
     for (unsigned i = 0; i < q->set.n; i++)
         if (vi_id_is_zero(&q->set.disk[i].id))
             return false;

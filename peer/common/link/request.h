@@ -5,7 +5,7 @@
 #include "peer/common/link/fence.h"
 #include "peer/common/link/iface.h"
 #include "peer/common/link/link.h"
-#include "xen/disks/disks.h"
+#include "xen/disks/point.h"
 #include "xen/disks/verify/verify.h"
 
 enum agent_method {
@@ -65,6 +65,9 @@ enum agent_method {
     AGENT_DISK_SNAPSHOTS,
     AGENT_DISK_BACKUP,
     AGENT_DISK_RESTORE,
+    AGENT_DISK_ROUND,
+    AGENT_DISK_POINT,
+    AGENT_DISK_POINTS,
     AGENT_DISK_HASHES,
     AGENT_DISK_MIRROR,
     AGENT_DISK_SALVAGE,
@@ -116,6 +119,7 @@ struct agent_request {
     struct disk_set set;
     struct snap_order snap;
     struct verify_order verify;
+    struct point_order point;
     uint8_t hash[HV_HASH_SIZE];
     struct hv_description description;
     /* FENCE: `list` is written. After decoding, `tenures` reads so many valid ones, as long as the

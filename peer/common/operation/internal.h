@@ -86,6 +86,8 @@ operation_step op_drain, op_clear, op_wake, op_reach;
 operation_step op_image_fetch, op_image_add, op_disk_create, op_disk_move;
 operation_step op_recover_disk_create, op_recover_attach, op_recover_detach;
 operation_step op_disk_verify, op_recover_verify;
+/* replicas.c */
+operation_step op_replicate, op_replicas_remove, op_recover_replicas_removal;
 /* snapshots.c */
 operation_step op_recover_snapshot, op_recover_snapshot_removal;
 

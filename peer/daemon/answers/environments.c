@@ -7,6 +7,7 @@
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/locks.h"
+#include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/owners/owners.h"
 
@@ -72,6 +73,7 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
     put_flag(w, "locked", envs_is_locked(e));
     put_bool(w, "packing", !e->migration.packing_off);
     put_bool(w, "sharing", !e->migration.sharing_off);
+    envs_write_receivers(d, w, e);
     write_env_people(d, w, e);
     owners_write_grant(w, e);
     places_rules_write(d, w, e);

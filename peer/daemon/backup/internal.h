@@ -44,6 +44,7 @@ struct backup_job {
 
     /* RESTORES */
     enum restore_phase phase;
+    bool has_no_command, recovers; /* see backup_restore_point() */
     char text[MANIFEST_MAX];
     size_t len;
     bool is_new;                          /* not the guest that was backed up */
@@ -77,16 +78,8 @@ struct backup_job *backup_job_new(struct daemon *d, struct rpc_call *call, enum 
 struct backup_job *backup_job_find(struct daemon *d, enum backup_role role,
                                    const struct vi_id *stream);
 void backup_job_free(struct backup_job *j);
-/* Reads a parameter that is an id; a missing one is zero. False: the call has its error. */
-bool backup_param_id(struct rpc_call *call, const char *key, bool must, struct vi_id *id);
-bool backup_uses_disk(const struct hv_description *g, const struct vi_id *disk);
 /* Of a backup: its guest, and the disks that it has chosen by now. */
 struct guest_job backup_as_job(const struct backup_job *j);
-
-/* streams.c: returns a descriptor whose bytes reach the command that waits on that host. -1: the
- * call has its error. */
-int backup_stream_to(struct daemon *d, struct rpc_call *call, const struct vi_id *host,
-                     const struct vi_id *stream);
 
 /* restore.c: has the agent make the disks of a planned restore from fd, which it takes. */
 void backup_restore_from(struct backup_job *j, int fd);

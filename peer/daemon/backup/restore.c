@@ -4,7 +4,9 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "peer/base/text.h"
 
@@ -161,10 +163,46 @@ void backup_do_restore_part(struct daemon *d, struct rpc_call *call)
     rpc_answer_nothing(call);
 }
 
+/* The clones need no bytes, so their stream has only its last record. */
+static void clone_point(struct backup_job *j)
+{
+    uint8_t head[BACKUP_HEAD];
+    int pair[2];
+
+    if (bulk_pair(pair)) {
+        restore_obstacle(j, VI_EIO, "%s can't open another stream", j->d->me.name);
+        tell(j);
+        return;
+    }
+
+    backup_record_encode(head, &(struct backup_record){.kind = BACKUP_DONE});
+    (void)file_send_all(pair[0], head, sizeof head);
+    close(pair[0]);
+    backup_restore_from(j, pair[1]);
+}
+
+static void judge(struct backup_job *j)
+{
+    if (j->err) {
+        tell(j);
+        return;
+    }
+
+    if (j->phase == RESTORE_PLANNED || j->phase == RESTORE_WRITES)
+        j->claimed_at = daemon_now();
+    j->awaits++;
+    backup_restore_ask(j);
+}
+
 static void on_judged(struct backup_job *j)
 {
     j->awaits--;
-    tell(j);
+    if (j->err || !j->has_no_command)
+        tell(j);
+    else if (j->claimed_at)
+        clone_point(j);
+    else
+        judge(j);
 }
 
 static void on_roster(struct roster *r)
@@ -212,12 +250,15 @@ static bool read_order(struct backup_job *j, struct rpc_call *call)
 {
     char name[HV_NAME_MAX], storage[DISK_PATH];
     uint64_t replace = 0, clone = 0;
+    struct vi_id point;
 
     if (!rpc_param_name(call, "name", name, sizeof name) ||
         !rpc_param_name(call, "env", j->env, sizeof j->env) ||
         !rpc_param_name(call, "storage", storage, sizeof storage) ||
         !rpc_param_name(call, "without", j->without, sizeof j->without) ||
-        !rpc_param_uint(call, "clone", 1, &clone) || !rpc_param_uint(call, "replace", 1, &replace))
+        !rpc_param_uint(call, "clone", 1, &clone) ||
+        !rpc_param_uint(call, "replace", 1, &replace) ||
+        !backup_param_id(call, "point", false, &point))
         return false;
 
     restore_identify(j, name);
@@ -229,6 +270,13 @@ static bool read_order(struct backup_job *j, struct rpc_call *call)
                          "`%s` is not a whole path: use one like /srv/guests or /dev/vg0", storage);
     if (replace && j->is_new)
         restore_obstacle(j, VI_EINVAL, "a new guest replaces nothing: use `--name` or `--replace`");
+    if (storage[0] && !vi_id_is_zero(&point))
+        restore_obstacle(j, VI_EINVAL,
+                         "a point is cloned in `disk-pool`: for `--storage`, restore a `violin "
+                         "guest backup` of it");
+    if (clone && !vi_id_is_zero(&point))
+        restore_obstacle(j, VI_EINVAL, "`clone` and `point` exclude each other");
+    j->m.disks.point = point;
     strcpy(j->m.disks.storage, storage);
     j->m.disks.replaces = replace;
     return true;
@@ -244,14 +292,30 @@ void backup_do_restore(struct daemon *d, struct rpc_call *call)
 
     j->call = call;
     rpc_set_subject(call, j->m.guest.name);
-    if (j->err) {
-        tell(j);
+    judge(j);
+}
+
+void backup_restore_point(struct daemon *d, struct rpc_call *call,
+                          const struct point_restore *order)
+{
+    struct vi_id stream;
+
+    vi_rng_id(&d->rng, &stream);
+    struct backup_job *j = backup_job_new(d, call, JOB_RESTORES, &stream);
+    if (!j)
         return;
-    }
-    if (j->phase == RESTORE_PLANNED || j->phase == RESTORE_WRITES)
-        j->claimed_at = daemon_now();
-    j->awaits++;
-    backup_restore_ask(j);
+
+    j->call = call;
+    j->has_no_command = true;
+    j->recovers = order->recovers;
+    j->len = strnlen(order->manifest, sizeof j->text);
+    memcpy(j->text, order->manifest, j->len);
+    snprintf(j->file, sizeof j->file, "%s", order->file);
+    snprintf(j->env, sizeof j->env, "%s", order->env ? order->env : "");
+
+    restore_identify(j, "");
+    j->m.disks.point = order->point;
+    judge(j);
 }
 
 /* ---- the disks ---- */
@@ -272,11 +336,13 @@ static void end(struct backup_job *j)
     j->claimed_at = 0;
     host_disks_changed(j->d);
 
-    daemon_history(
-        j->d, j->err ? daemon_event(j->d, EVENT_OF_GUEST, name, "the %s of %s has failed: %s",
-                                    j->is_clone ? "making" : "restore", name, j->why)
-                     : daemon_event(j->d, EVENT_OF_GUEST, name, "%s is %s", name,
-                                    j->is_clone ? "made as a clone" : "restored from a backup"));
+    const char *restored =
+        vi_id_is_zero(&j->m.disks.point) ? "restored from a backup" : "restored from a point";
+    daemon_history(j->d,
+                   j->err ? daemon_event(j->d, EVENT_OF_GUEST, name, "the %s of %s has failed: %s",
+                                         j->is_clone ? "making" : "restore", name, j->why)
+                          : daemon_event(j->d, EVENT_OF_GUEST, name, "%s is %s", name,
+                                         j->is_clone ? "made as a clone" : restored));
     if (!j->awaits)
         tell(j);
 }

@@ -122,8 +122,8 @@ static struct guest_disks if_made_with(const struct backup_job *j, const struct 
 static void choose_id(struct backup_job *j, struct disk_of_set *of, struct hv_disk *k)
 {
     struct guest_disks made = if_made_with(j, &k->id);
-    bool keeps_id = j->m.guest.kept && guest_has_disks(&made) && !is_anothers(j, &k->id) &&
-                    !is_detached_elsewhere(j, &k->id);
+    bool id_matters = j->recovers || (j->m.guest.kept && guest_has_disks(&made));
+    bool keeps_id = id_matters && !is_anothers(j, &k->id) && !is_detached_elsewhere(j, &k->id);
 
     if (!keeps_id && !follow_original(j, k))
         vi_rng_id(&j->d->rng, &k->id);

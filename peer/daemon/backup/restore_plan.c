@@ -350,7 +350,7 @@ bool restore_judge(struct backup_job *j, const struct roster *r)
     else
         judge_environments(j);
     j->has_original = original_stays_known(j, r);
-    if (!j->is_new && !j->has_original)
+    if (!j->is_new && !j->has_original && !j->recovers)
         judge_silence(j, r);
     if (decided && !j->err && j->claimed_at)
         decided = original_here(j) ? release_original(j) : !is_still_protected(j);

@@ -62,9 +62,7 @@ void audit_take_login(struct rpc_caller *c, struct vi_reader params)
 /* A caller's text must not pass for a further line of the log. */
 static char *printable(char *text)
 {
-    for (char *c = text; *c; c++)
-        if (*c < ' ' || *c > '~')
-            *c = '?';
+    vi_text_make_printable(text);
     return text;
 }
 

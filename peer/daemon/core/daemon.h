@@ -65,6 +65,7 @@ struct daemon {
     struct operations *operations;
     struct owners *owners;
     struct snapshots *snapshots;
+    struct replicas *replicas;
     struct edits *edits;
     struct backups *backups;            /* backup/ */
     struct whynot *whynot;              /* answers/ */

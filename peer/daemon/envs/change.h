@@ -41,6 +41,8 @@ enum env_part {
     ENV_PART_GUESTS,
     ENV_PART_REBUILD,
     ENV_PART_MAX_SNAPSHOTS,
+
+    ENV_PART_RECEIVER, /* one for each, named as `domain`; enum env_receiver */
     ENV_PARTS
 };
 

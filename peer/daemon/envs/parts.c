@@ -1,6 +1,7 @@
 /* Reads and sets each part of an environment that change.h names. A part is set by the same
  * function as a command uses, so the same checks apply. */
 #include "peer/daemon/envs/internal.h"
+#include "peer/daemon/envs/receivers.h"
 
 #include <string.h>
 
@@ -33,6 +34,7 @@ static uint64_t number_of(const struct env *e, const struct env_value *v)
     case ENV_PART_SHARING_OFF: return e->migration.sharing_off;
     case ENV_PART_MIN_MEMORY: return e->migration.min_mib;
     case ENV_PART_LOST: return e->migration.lost;
+    case ENV_PART_RECEIVER: return env_receiver_may(&e->migration, v->domain);
     case ENV_PART_MAX_GUESTS: return e->grant.max_guests;
     case ENV_PART_MAX_MEMORY: return e->grant.max.memory_mib;
     case ENV_PART_MAX_VCPUS: return e->grant.max.vcpus;
@@ -141,6 +143,8 @@ int envs_part_set(struct daemon *d, struct env *e, const struct env_value *v, ch
         struct env_protection p = protection_with(e->protection, v);
         return envs_protect(d, e, &p, why, cap);
     }
+    if (v->part == ENV_PART_RECEIVER)
+        return envs_set_receiver(d, e, v->domain, (enum env_receiver)v->number, why, cap);
     if (record == ENV_RECORD_MIGRATION) {
         struct env_migration m = migration_with(e->migration, v);
         return envs_set_migration(d, e, &m, IS(v->part), why, cap);

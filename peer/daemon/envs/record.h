@@ -135,6 +135,11 @@ struct env_protection_record {
     uint8_t cert[ENV_CERT_MAX];
 };
 
+/* What a receiver of replicas may do. Each includes those before it. The numbers are sent. */
+enum env_receiver { RECEIVER_NOTHING, RECEIVER_READS, RECEIVER_RECOVERS };
+
+#define ENV_RECEIVERS 6
+
 /* All zeros are the defaults. */
 struct env_migration {
     uint32_t max_pause_ms; /* 0: each host's `max-pause` counts */
@@ -142,7 +147,16 @@ struct env_migration {
     uint32_t min_mib; /* its `min-memory`; 0: each host's counts */
     uint64_t lost;    /* see abroad_lose() */
     uint64_t lock;    /* grows with each `env lock` and `env unlock`; odd: it is locked */
+    unsigned n_receivers;
+    struct {
+        struct vi_id who; /* a hash of a domain's name, or of a member's id */
+        enum env_receiver may;
+    } receiver[ENV_RECEIVERS];
 };
+
+enum env_receiver env_receiver_may(const struct env_migration *m, const char *who);
+/* False: the list is full. */
+bool env_receiver_set(struct env_migration *m, const char *who, enum env_receiver may);
 
 /* What the records of an environment's protection and migration begin with. */
 struct env_annex {

@@ -30,6 +30,7 @@ static const struct {
     [ENV_PART_SHARING_OFF] = {"deduplication", ENV_RECORD_MIGRATION, 1},
     [ENV_PART_MIN_MEMORY] = {"minimum memory", ENV_RECORD_MIGRATION, ENV_MIN_MIB_MAX},
     [ENV_PART_LOST] = {"lost guests", ENV_RECORD_MIGRATION, UINT64_MAX},
+    [ENV_PART_RECEIVER] = {"receivers of replicas", ENV_RECORD_MIGRATION, RECEIVER_RECOVERS},
     [ENV_PART_OWNER] = {"owner", ENV_RECORD_GRANT, 0},
     [ENV_PART_KEYS] = {"owner's keys", ENV_RECORD_GRANT, 0},
     [ENV_PART_MAX_GUESTS] = {"owner's guest limit", ENV_RECORD_GRANT, GRANT_GUESTS_MAX},
@@ -63,7 +64,7 @@ const struct signed_codec env_change_signed = {ENV_LABEL, 0,
         F_UINT(env_change, is.part, ENV_PARTS - 1),
         F_ANY(env_change, is.number),
         F_TEXT(env_change, is.owner),
-        F_WHEN(env_change, is.part, IS(ENV_PART_ALLOWED),
+        F_WHEN(env_change, is.part, IS(ENV_PART_ALLOWED) | IS(ENV_PART_RECEIVER),
             F_NAME(env_change, is.domain, cert_name_ok)),
         F_WHEN(env_change, is.part, IS(ENV_PART_RULE),
             F_RANGE(env_change, is.rule.kind, POLICY_RULE_SPREAD, POLICY_RULE_NEVER),
@@ -140,7 +141,8 @@ void env_change_key(struct vi_id *out, const struct vi_id *env, const struct env
         struct vi_id rule = hash_of_rule(v->rule);
         memcpy(which + 1, rule.b, VI_ID_SIZE);
     } else if (v->part != ENV_PART_OWNER) {
-        const char *name = v->part == ENV_PART_ALLOWED ? v->domain : v->owner;
+        bool names_domain = v->part == ENV_PART_ALLOWED || v->part == ENV_PART_RECEIVER;
+        const char *name = names_domain ? v->domain : v->owner;
         memcpy(which + 1, name, strlen(name) + 1);
     }
 
@@ -177,6 +179,8 @@ enum env_remedy env_change_remedy(const struct env_change *c, uint64_t record_ve
     if (env_change_has_expired(c, wall) || record_version < c->record_version)
         return ENV_REMEDY_NONE;
     if (c->is.part == ENV_PART_GUESTS) /* an earlier release drops it, which widens the grant */
+        return ENV_REMEDY_RESTORE;
+    if (c->is.part == ENV_PART_RECEIVER) /* it drops this, too, and no operator means that */
         return ENV_REMEDY_RESTORE;
     return record_version == with_mark(record_version) ? ENV_REMEDY_RESTORE : ENV_REMEDY_YIELD;
 }

@@ -2,6 +2,8 @@
  * label tells them from all other records in the store. */
 #include "peer/daemon/envs/record.h"
 
+#include <string.h>
+
 #include "peer/base/codec.h"
 #include "peer/daemon/envs/record_internal.h"
 
@@ -26,7 +28,10 @@ const struct signed_codec env_migration_record_signed = {ENV_LABEL, 0,
         F_BOOL(env_migration_record, is.sharing_off),
         F_OPTIONAL(F_UINT(env_migration_record, is.min_mib, ENV_MIN_MIB_MAX),
             F_OPTIONAL(F_ANY(env_migration_record, is.lost),
-                F_OPTIONAL(F_ANY(env_migration_record, is.lock)))),
+            F_OPTIONAL(F_ANY(env_migration_record, is.lock),
+            F_OPTIONAL(F_LIST(env_migration_record, is.receiver, is.n_receivers, F_TUPLE(
+                F_BYTES(env_migration_record, is.receiver[0].who),
+                F_UINT(env_migration_record, is.receiver[0].may, RECEIVER_RECOVERS))))))),
         F_LATER))};
 
 const struct signed_codec env_template_part_signed = {ENV_LABEL, 0,
@@ -53,4 +58,41 @@ void env_template_key(struct vi_id *out, const struct vi_id *env, unsigned kind)
 void env_migration_key(struct vi_id *out, const struct vi_id *env)
 {
     vi_id_hash(out, "violin migration of an environment", env->b, sizeof env->b, NULL, 0);
+}
+
+/* n_receivers: it isn't among them. */
+static unsigned place_of_receiver(const struct env_migration *m, const char *who,
+                                  struct vi_id *hash)
+{
+    unsigned at = 0;
+
+    vi_id_hash(hash, "violin receiver", who, strlen(who), NULL, 0);
+    while (at < m->n_receivers && !vi_id_equal(&m->receiver[at].who, hash))
+        at++;
+    return at;
+}
+
+enum env_receiver env_receiver_may(const struct env_migration *m, const char *who)
+{
+    struct vi_id hash;
+    unsigned at = place_of_receiver(m, who, &hash);
+
+    return at < m->n_receivers ? m->receiver[at].may : RECEIVER_NOTHING;
+}
+
+bool env_receiver_set(struct env_migration *m, const char *who, enum env_receiver may)
+{
+    struct vi_id hash;
+    unsigned at = place_of_receiver(m, who, &hash);
+
+    if (at < m->n_receivers)
+        m->receiver[at] = m->receiver[--m->n_receivers];
+    if (may == RECEIVER_NOTHING)
+        return true;
+    if (m->n_receivers == ENV_RECEIVERS)
+        return false;
+
+    m->receiver[m->n_receivers].who = hash;
+    m->receiver[m->n_receivers++].may = may;
+    return true;
 }

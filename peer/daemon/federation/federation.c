@@ -8,6 +8,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/federation/abroad.h"
 
 /* ---- tables ---- */
@@ -242,18 +243,24 @@ static bool is_home(const struct daemon *d, const char *domain, bool taking_part
     return false;
 }
 
+static bool has_business_here(const struct daemon *d, const char *domain)
+{
+    return is_home(d, domain, true) || envs_have_reader(d, domain);
+}
+
 bool federation_needs_session(struct daemon *d, const struct vi_id *peer)
 {
     struct cert c;
     return federation_takes_part(d, peer) || handover_owes(d, peer) ||
            abroad_has_host(d, NULL, peer) ||
-           (net_foreign(d, peer, &c) && is_home(d, c.domain, true));
+           (net_foreign(d, peer, &c) && has_business_here(d, c.domain));
 }
 
 /* A host of another domain gets a session if it takes part in an environment that may be here, if
  * one of the two hosts may have guests of the other's domain, if a decided handover with it isn't
- * over, or if this host represents the domain. Elsewhere a few more may connect, only to be told
- * who represents us. A host of a domain that isn't trusted gets no answer. */
+ * over, if its domain may keep replicas, or if this host represents the domain. Elsewhere a few
+ * more may connect, only to be told who represents us. A host of a domain that isn't trusted gets
+ * no answer. */
 bool federation_refuses(void *arg, const struct vi_id *peer, const struct cert *c)
 {
     struct daemon *d = arg;
@@ -263,7 +270,7 @@ bool federation_refuses(void *arg, const struct vi_id *peer, const struct cert *
         return true;
     if (federation_takes_part(d, peer) || handover_owes(d, peer) || abroad_has_host(d, NULL, peer))
         return false;
-    if (is_home(d, c->domain, true))
+    if (has_business_here(d, c->domain))
         return federation_sessions(d, peer, c->domain) >= FEDERATION_HOSTS_EACH;
     return d->federation->rep.acting
                ? federation_sessions(d, peer, c->domain) >= FEDERATION_SESSIONS_EACH
@@ -284,6 +291,8 @@ unsigned federation_sender(struct daemon *d, const struct vi_id *peer, const str
         is |= SENDER_OWED;
     if (asked & SENDER_HOME && is_home(d, c->domain, false))
         is |= SENDER_HOME;
+    if (asked & SENDER_READER && envs_have_reader(d, c->domain))
+        is |= SENDER_READER;
     return is;
 }
 

@@ -6,6 +6,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/federation/abroad.h"
 
 /* If nothing was ever heard, the other domain may not trust this one yet. */
@@ -153,6 +154,17 @@ static bool has_to_do_with(struct daemon *d, const struct env *e, const char *do
     return e && env_allows(&e->def, domain);
 }
 
+/* A domain that is denied, and allowed again, must not get the disks back unasked. */
+static int end_replicas(struct daemon *d, struct env *e, const char *domain, bool allow, char *why,
+                        size_t cap)
+{
+    if (!abroad_is_ours(d, e) || env_receiver_may(&e->migration, domain) == RECEIVER_NOTHING)
+        return 0;
+
+    bool stays_allowed = allow && env_allows(&e->def, domain);
+    return stays_allowed ? 0 : envs_set_receiver(d, e, domain, RECEIVER_NOTHING, why, cap);
+}
+
 void federation_do_env_allow(struct daemon *d, struct rpc_call *call)
 {
     char name[128], domain[CERT_NAME_MAX + 1], why[400] = "";
@@ -164,7 +176,9 @@ void federation_do_env_allow(struct daemon *d, struct rpc_call *call)
         return;
 
     bool is_slip = !allow && !has_to_do_with(d, envs_by_name(d, name), domain);
-    err = envs_allow(d, name, domain, allow, why, sizeof why);
+    err = end_replicas(d, envs_by_name(d, name), domain, allow, why, sizeof why);
+    if (!err)
+        err = envs_allow(d, name, domain, allow, why, sizeof why);
     if (!err && lost && !allow)
         err = abroad_lose(d, envs_by_name(d, name), domain, why, sizeof why);
     if (rpc_failed(call, err, why))

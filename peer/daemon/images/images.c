@@ -248,7 +248,9 @@ static const char *kept_guest(struct daemon *d, const uint8_t hash[IMAGE_HASH])
     while ((kept = d->images->hooks->kept_guest(d, &pos)))
         if (among(of, image_of_description(kept, of), hash))
             return kept->name;
-    return d->images->hooks->protected_guest(d, hash);
+
+    const char *protected = d->images->hooks->protected_guest(d, hash);
+    return protected ? protected : d->images->hooks->point(d, hash);
 }
 
 const char *image_used_by(struct daemon *d, const uint8_t hash[IMAGE_HASH])

@@ -14,6 +14,11 @@ struct images_hooks {
     const struct hv_description *(*kept_guest)(const struct daemon *d, unsigned *pos);
     /* The name of a protected guest that this host may have to start from the image, or NULL. */
     const char *(*protected_guest)(const struct daemon *d, const uint8_t hash[IMAGE_HASH]);
+    /* The same for a restore point. */
+    const char *(*point)(const struct daemon *d, const uint8_t hash[IMAGE_HASH]);
+    /* Does that host need it for a replica which it may have? */
+    bool (*is_replicated)(const struct daemon *d, const struct vi_id *to,
+                          const uint8_t hash[IMAGE_HASH]);
 };
 
 /* ---- what is here (images.c) ---- */

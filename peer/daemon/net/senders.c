@@ -37,7 +37,10 @@ unsigned senders_of_call(unsigned method)
     /* Their handlers judge which file or image. */
     case CALL_GUEST_FILE: return SENDER_MEMBER | SENDER_PARTNER;
     case CALL_IMAGE_FIND:
-    case CALL_IMAGE_SEND: return SENDER_MEMBER | SENDER_PARTNER | SENDER_HOME;
+    case CALL_IMAGE_SEND: return SENDER_MEMBER | SENDER_PARTNER | SENDER_HOME | SENDER_READER;
+
+    /* It only reads guests. No call reaches a restore point. */
+    case CALL_REPLICA: return SENDER_MEMBER | SENDER_HOME | SENDER_READER;
 
     /* Also of a domain that may bring nothing but our own guests, which come home. */
     case CALL_OFFERS: return SENDER_MEMBER | SENDER_PARTNER;

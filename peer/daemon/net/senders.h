@@ -11,7 +11,8 @@ enum sender {
     SENDER_PARTNER = 1 << 2,   /* it takes part in an environment that may be in both domains */
     SENDER_BRINGER = 1 << 3,   /* a partner whose domain may bring guests */
     SENDER_OWED = 1 << 4,      /* a decided handover with it isn't over */
-    SENDER_HOME = 1 << 5       /* its domain is the home of an environment that is known here */
+    SENDER_HOME = 1 << 5,      /* its domain is the home of an environment that is known here */
+    SENDER_READER = 1 << 6     /* such a home lets its domain keep replicas */
 };
 
 /* These return who may use a channel of the mesh, or ask an enum call_method. */

@@ -31,9 +31,6 @@ bool remote_may_operate(const struct daemon *d, const uint8_t key[CERT_KEY]);
 /* The sentence that refuses this host or another, and says how to get the right. */
 void remote_say_no_right(const char *host, char *out, size_t cap);
 
-/* serve.c */
-bool remote_member_operates(const struct daemon *d, const struct vi_id *member);
-
 /* tunnel.c. offer takes ownership of the guest's socket, and keeps it for whoever brings the
  * ticket. False: the call has its error. */
 bool remote_tunnel_offer(struct daemon *d, struct rpc_call *call, int guest, struct vi_id *ticket);

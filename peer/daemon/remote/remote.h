@@ -20,7 +20,9 @@ void remote_do_use(struct daemon *d, struct rpc_call *call);
 /* Has that member answer one call, or a host of another domain: see federation/visitors.h. */
 rpc_forward remote_forward;
 
-/* serve.c: CALL_REMOTE */
+/* serve.c */
+bool remote_member_operates(const struct daemon *d, const struct vi_id *member);
+/* CALL_REMOTE */
 int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const struct vi_id *from,
                        const uint8_t *body, size_t len, uint8_t *out);
 

@@ -84,7 +84,7 @@ static const char *by_data(struct daemon *d)
         if (host_disks(d)->disk[i].record.kind != DISK_OLD)
             return "it has the true or the standby copy of a disk";
     if (host_carries_backups(d))
-        return "a backup or a restore is under way";
+        return "a backup or a restore is under way, or it receives replicas";
     return images_any_added(d) ? "an operator has added an image on it" : NULL;
 }
 

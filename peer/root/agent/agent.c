@@ -130,7 +130,7 @@ static void open_disks(struct agent *a)
                                  .n_image_folders =
                                      allowed_pointers(&a->allowed.image_dirs, images),
                                  .files = !strcmp(o->hypervisor, "simulated")};
-    c.users = c.files ? NULL : &disk_users_of_xen;
+    c.users = c.files || a->witness_only ? NULL : &disk_users_of_xen;
 #ifdef VIOLIN_FAULTS
     c.files &= !getenv("VIOLIN_DEVICES"); /* for tests of commands on real LVM, without guests */
 #endif
@@ -142,6 +142,12 @@ static void open_disks(struct agent *a)
     else
         vi_log(VI_LOG_WARN, "agent", "this host has no disks that migrate with their guests: %s",
                a->no_disks);
+}
+
+void agent_open_for_points(struct agent *a)
+{
+    if (a->witness_only && !a->disks && a->allowed.disk_pool[0])
+        open_disks(a);
 }
 
 /* deploy/violin.rules reads the disks' records there. */
@@ -440,7 +446,9 @@ int agent_main(const struct agent_options *o)
                "the agent can't be started by hand: start `violin peer`, which starts it");
         status = EXIT_CONFIG;
         stop(a);
-    } else if (!a->witness_only) {
+    } else if (a->witness_only) {
+        agent_open_for_points(a);
+    } else {
         agent_fence_open(a); /* first, because a former agent's watchdog may be running */
         agent_unfinished_load(a);
         open_disks(a);

@@ -14,6 +14,8 @@ static void apply(struct agent *a)
 {
     if (a->disks)
         disk_host_allow(a->disks, &a->allowed);
+    else
+        agent_open_for_points(a);
     if (a->hv && !strcmp(a->options->hypervisor, "simulated"))
         hypervisor_simulated_allow(a->hv, &a->allowed);
     else if (a->hv)

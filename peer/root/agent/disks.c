@@ -97,6 +97,11 @@ static void on_list(void *arg, int err, const char *detail, const struct disk_in
         agent_answer(j, err, detail);
         return;
     }
+    if (j->a->witness_only) { /* its pool is only for restore points */
+        agent_result(j, &link_disks_listed, &(struct link_disks_listed){0, {.pool = space->pool}},
+                     -1);
+        return;
+    }
     agent_send_pages(j, "disk.page", &link_disk, disks, n);
     agent_result(j, &link_disks_listed, &(struct link_disks_listed){n, *space}, -1);
 }
@@ -114,6 +119,13 @@ static void on_verified(void *arg, int err, const char *detail, const struct ver
         agent_answer(arg, err, detail);
     else
         agent_result(arg, &link_verified, r, -1);
+}
+
+static void on_points(void *arg, int err, const char *detail, const struct disk_point *points,
+                      unsigned n)
+{
+    agent_send_pages(arg, "point.page", &disk_point_codec, points, n);
+    agent_answer(arg, err, detail);
 }
 
 static void on_rebound(void *arg, int err, const char *detail)
@@ -145,6 +157,8 @@ static int copy(struct agent_job *j, struct disks *d, const char **why)
         return d->ops->backup(d, &q->set, fd, on_progress, agent_done, j);
     if (q->method == AGENT_DISK_RESTORE)
         return d->ops->restore(d, &q->set, fd, agent_done, j);
+    if (q->method == AGENT_DISK_ROUND)
+        return d->ops->point(d, &q->point, &q->set, fd, on_progress, agent_done, j);
     if (q->method == AGENT_DISK_MIRROR)
         return d->ops->mirror(d, &q->handover, &q->disk, fd, hashes, on_progress, agent_done, j);
     if (q->method == AGENT_DISK_SALVAGE)
@@ -184,6 +198,8 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
         return o->move(d, &q->handover, &q->disk, q->forced, on_progress, agent_done, j);
     case AGENT_DISK_SNAPSHOT: return o->snapshot(d, &q->snap, agent_done, j);
     case AGENT_DISK_SNAPSHOTS: return o->snapshots(d, on_snapshots, j);
+    case AGENT_DISK_POINT: return o->point(d, &q->point, NULL, -1, NULL, agent_done, j);
+    case AGENT_DISK_POINTS: return o->points(d, on_points, j);
     case AGENT_DISK_REBIND: return o->rebind(d, &q->disk, on_rebound, j);
     case AGENT_DISK_REVIVE: return o->revive(d, &q->disk, agent_done, j);
     case AGENT_DISK_WORTH: return o->set_worth(d, &q->disk, q->worth, agent_done, j);
@@ -195,6 +211,7 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
     case AGENT_DISK_VERIFY: return o->verify(d, &q->disk, &q->verify, on_verified, j);
     case AGENT_DISK_BACKUP:
     case AGENT_DISK_RESTORE:
+    case AGENT_DISK_ROUND:
     case AGENT_DISK_STANDBY_MIRROR:
     case AGENT_DISK_STANDBY_SERVE:
     case AGENT_DISK_MIRROR:

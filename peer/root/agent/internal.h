@@ -216,6 +216,9 @@ bool agent_witness_serve(struct agent_job *j);
 /* power.c */
 void agent_power(struct agent_job *j); /* carries out one of AGENT_POWER_… */
 
+/* agent.c. A host without a hypervisor opens its storage only once it has a pool for points. */
+void agent_open_for_points(struct agent *a);
+
 /* disks.c */
 void agent_disk(struct agent_job *j); /* carries out one of the operations of disks.h */
 /* closes the descriptors that wait, after the peer has gone */

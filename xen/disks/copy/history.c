@@ -201,12 +201,13 @@ static int copy_stage(struct history *h, const struct history_pin *to, char *why
     enum disk_copy_state state = DISK_COPY_BUSY;
 
     copier_free(h->reader);
-    h->stage = (struct disk_source){.device = h->from.device,
-                                    .below = to->path,
-                                    .sectors = to->snap.sectors,
-                                    .damage = to->snap.name[0] ? &h->damage : h->from.damage,
-                                    .told = told,
-                                    .arg = h};
+    h->stage = (struct disk_source){
+        .device = h->from.device,
+        .below = to->path,
+        .sectors = to->snap.sectors,
+        .damage = to->snap.name[0] || snap_is_base(&to->snap) ? &h->damage : h->from.damage,
+        .told = told,
+        .arg = h};
     if (!(h->reader = copier_new(&h->stage))) {
         close(to->fd);
         return vi_fail(VI_ENOMEM, why, cap, "out of memory");
@@ -291,10 +292,30 @@ static int send_named(struct history *h, const struct disk_snap *snap, unsigned 
                : leave_out(h, snap, "can't be made there", why, cap);
 }
 
+/* Without it, a replica's next round compares all data. That is no reason to keep the guest here.
+ */
+static int send_base(struct history *h, const struct disk_snap *snap, char *why, size_t cap)
+{
+    const struct history_store *store = h->from.history;
+    struct history_pin to = {.snap = *snap};
+
+    if (snap->sectors > h->from.sectors || !store->confirm(h->from.arg, snap) ||
+        !ask(h, HISTORY_FITS, NULL, 1) || store->pin(h->from.arg, &to, why, cap))
+        return sender_error(h->sender, why, cap);
+
+    h->will_lack = h->lacks / 2;
+    int err = copy_stage(h, &to, why, cap);
+    if (err)
+        return err;
+
+    (void)ask(h, HISTORY_TAKE, snap, !store->confirm(h->from.arg, snap));
+    return sender_error(h->sender, why, cap);
+}
+
 static void drop_superseded(struct history *h)
 {
     for (unsigned i = 0; i < h->n; i++)
-        if (h->is_there[i] && !h->all[i].name[0]) {
+        if (h->is_there[i] && !h->all[i].name[0] && !snap_is_base(&h->all[i])) {
             (void)ask(h, HISTORY_DROP, &h->all[i], 0);
             h->from.history->drop(h->from.arg, &h->all[i].id);
         }
@@ -329,6 +350,11 @@ static bool is_lacking(const struct history *h, unsigned i)
            sender_knows(h->sender, DISK_WANTS_SNAPSHOTS | DISK_KEEPS_SNAPSHOTS);
 }
 
+static bool is_lacking_base(const struct history *h, unsigned i)
+{
+    return snap_is_base(&h->all[i]) && !h->is_there[i] && !h->from.standby && !h->from.salvage;
+}
+
 /* A salvage sends zeros for what it can't read, so no snapshot would be equal at both hosts. */
 int history_send(struct history *h, char *why, size_t cap)
 {
@@ -340,6 +366,8 @@ int history_send(struct history *h, char *why, size_t cap)
     for (unsigned i = 0; !err && i < h->n; i++)
         if (is_lacking(h, i))
             err = send_named(h, &h->all[i], left--, why, cap);
+        else if (is_lacking_base(h, i))
+            err = send_base(h, &h->all[i], why, cap);
     return err || h->from.salvage ? err : send_next_common(h, why, cap);
 }
 

@@ -8,7 +8,7 @@
 #include "xen/disks/snap.h"
 
 #define HISTORY_OWN  2 /* snapshots of Violin's own that a disk keeps */
-#define HISTORY_MOST (SNAPS_A_DISK + HISTORY_OWN)
+#define HISTORY_MOST (SNAPS_A_DISK + HISTORY_OWN + SNAP_BASES)
 
 _Static_assert(SNAP_TEXT <= DISK_SECTOR, "a DISK_HISTORY brings less than a sector");
 

@@ -16,6 +16,7 @@
 
 #include "peer/base/log.h"
 #include "xen/disks/host/devices.h"
+#include "xen/disks/host/points/points.h"
 
 #define TICK_MS 1000
 
@@ -535,12 +536,14 @@ static void on_wake(uv_async_t *wake)
     }
     disk_ways_look(h);
     disk_makings_look(h);
+    rounds_look(h);
     disk_host_try_end(h);
 }
 
 static void on_tick(uv_timer_t *tick)
 {
     disk_ways_late(tick->data);
+    rounds_report_progress(tick->data);
     disk_snaps_expire(tick->data);
     disk_ways_check_foreign(tick->data);
 }
@@ -586,6 +589,8 @@ static const struct disks_ops ops = {
     .snapshots = disk_snapshots,
     .backup = disk_backup,
     .restore = disk_restore,
+    .point = disk_point_order,
+    .points = disk_point_list,
     .mirror = disk_way_mirror,
     .salvage = disk_way_salvage,
     .finish = disk_way_finish,

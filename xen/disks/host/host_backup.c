@@ -15,7 +15,9 @@
 #include <unistd.h>
 
 #include "peer/base/log.h"
+#include "peer/base/file.h"
 #include "xen/disks/host/devices.h"
+#include "xen/disks/host/points/points.h"
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/stalled.h"
 #include "xen/disks/kernel/zeros.h"
@@ -155,6 +157,11 @@ static void prepare(struct disk_job *j)
 {
     struct disk_set_work *w = j->set;
 
+    if (!vi_id_is_zero(&w->set.point)) {
+        point_backup_begin(w);
+        return;
+    }
+
     w->thin = backup_thin_fits(w);
     for (unsigned i = 0; i < w->set.n && !j->err; i++)
         (void)look_up(w, i);
@@ -183,9 +190,10 @@ static bool do_without_lvm(struct disk_set_work *w)
 static bool take_snapshots(struct disk_set_work *w)
 {
     char why[DISK_WHY];
-    int err = w->thin ? backup_thin_take(w, why, sizeof why) : 0;
+    int err = w->thin && !w->point ? backup_thin_take(w, why, sizeof why) : 0;
 
-    if (err && stalled_in(w->saving[0].at.path, NULL, 0)) /* it may have suspended this volume */
+    /* LVM may have suspended this volume. Other snapshots of plain files are taken in the loop. */
+    if (err && (stalled_in(w->saving[0].at.path, NULL, 0) || !w->job->host->devices->are_blocks))
         return disk_set_fail(w, err, "%s", why);
     if (err) {
         vi_log(VI_LOG_WARN, "disk", "a backup does without thin snapshots: %s", why);
@@ -205,7 +213,7 @@ static bool check_snapshots(struct disk_set_work *w)
     for (unsigned i = 0; i < w->set.n; i++) {
         struct snapshot *s = &w->saving[i].snapshot;
         int err;
-        if (pool_is_exhausted(s->room, w->thin ? s->fd : s->room_fd))
+        if (!w->point && pool_is_exhausted(s->room, w->thin ? s->fd : s->room_fd))
             return fail_disk(w, i, VI_EFULL,
                              "`disk-pool` is nearly full, so its snapshot gives way");
         err = w->thin ? 0 : w->job->host->devices->check_snapshot(w, s, why, sizeof why);
@@ -215,23 +223,26 @@ static bool check_snapshots(struct disk_set_work *w)
     return true;
 }
 
-static bool may_go_on(struct disk_set_work *w)
+bool backup_may_go_on(struct disk_set_work *w)
 {
-    if (w->gives_way)
+    if (w->gives_way && w->round && !w->is_detached)
+        return disk_set_fail(w, VI_EAGAIN, "its round has given way to a migration or a standby");
+    if (w->gives_way && !w->round)
         return disk_set_fail(w, VI_ECANCELED,
                              "the guest needs a new standby copy, which comes first: try again");
     return disk_set_agent_stays(w) &&
            (vi_clock_boottime() - w->checked_at < LOOK_EVERY || check_snapshots(w));
 }
 
-static bool read_at(struct disk_set_work *w, unsigned i, size_t len, uint64_t at)
+bool backup_read(struct disk_set_work *w, unsigned i, size_t len, uint64_t at)
 {
     const struct snapshot *s = &w->saving[i].snapshot;
     bool well;
-    if (!may_go_on(w))
+    if (!backup_may_go_on(w))
         return false;
 
-    well = w->job->host->devices->read_snapshot(w, s, len, at);
+    well = w->thin ? file_read_all_at(s->fd, w->data, len, at)
+                   : w->job->host->devices->read_snapshot(w, s, len, at);
     if (!well && check_snapshots(w)) {
         disk_history_note_failure(w->job->host->store);
         disk_set_fail(w, VI_EIO, "disk %s can't be read at %llu MiB", w->saving[i].name,
@@ -242,7 +253,7 @@ static bool read_at(struct disk_set_work *w, unsigned i, size_t len, uint64_t at
 
 /* ---- ending the snapshots */
 
-static void end_snapshots(struct disk_set_work *w)
+void backup_end_snapshots(struct disk_set_work *w)
 {
     struct disk_host *h = w->job->host;
     char why[DISK_WHY];
@@ -259,7 +270,7 @@ static void end_snapshots(struct disk_set_work *w)
             close(k->memory);
     }
 
-    disk_turn_begin(h, w->job);
+    disk_turn_begin(h, w->is_detached ? NULL : w->job);
     if (w->thin)
         backup_thin_end(w);
     for (; w->n_made; w->n_made--)
@@ -279,8 +290,8 @@ static void end_snapshots(struct disk_set_work *w)
  * that the command can be told the reason when it reads on. */
 static bool waits_for_command(struct disk_set_work *w)
 {
-    if (!w->let_go && !may_go_on(w))
-        end_snapshots(w);
+    if (!w->let_go && !backup_may_go_on(w))
+        backup_end_snapshots(w);
     return disk_set_agent_stays(w);
 }
 
@@ -355,7 +366,7 @@ static bool search(struct disk_set_work *w, struct map *m)
 {
     for (uint64_t at = 0; (at = skip_hole(w->saving[m->disk].file, m, at)) < m->size;) {
         size_t len = least(m->size - at, BACKUP_DATA_MAX);
-        if (!read_at(w, m->disk, len, at))
+        if (!backup_read(w, m->disk, len, at))
             return false;
 
         for (size_t in = 0; in < len; in += m->grain) {
@@ -384,7 +395,7 @@ static bool send_runs(struct disk_set_work *w, const struct map *m, enum backup_
             end += m->grain;
 
         struct backup_record r = {kind, m->disk, (uint32_t)(least(end, m->size) - at), at};
-        if ((kind == BACKUP_DATA && !read_at(w, m->disk, r.length, at)) ||
+        if ((kind == BACKUP_DATA && !backup_read(w, m->disk, r.length, at)) ||
             !send_record(w, r, w->data))
             return false;
     }
@@ -421,6 +432,13 @@ static void check_users(struct disk_set_work *w)
     pthread_mutex_unlock(&h->store_lock);
 }
 
+bool backup_was_of_one_instant(struct disk_set_work *w)
+{
+    if (check_snapshots(w) && !w->is_detached)
+        check_users(w);
+    return !w->job->err;
+}
+
 static void take(struct disk_job *j)
 {
     for (unsigned i = 0; i < j->set->set.n; i++)
@@ -437,9 +455,9 @@ static void run(struct disk_job *j)
 
     for (unsigned i = 0; i < w->set.n && well; i++)
         well = send_disk(w, i);
-    if (well && check_snapshots(w))
-        check_users(w);
-    end_snapshots(w);
+    if (well)
+        (void)backup_was_of_one_instant(w);
+    backup_end_snapshots(w);
 
     struct backup_record last = {.kind = j->err ? BACKUP_FAILED : BACKUP_DONE};
     last.length = j->err ? (uint32_t)strnlen(j->why, BACKUP_TEXT_MAX) : 0;
@@ -453,18 +471,23 @@ static void on_taken(struct disk_job *j)
 {
     if (j->progress)
         j->progress(j->arg, 0, 0, 0);
-    disk_job_apart(j, run, disk_set_end);
+    disk_job_apart(j, j->set->round ? round_send : run, disk_set_end);
 }
 
 static void prepared(struct disk_job *j)
 {
-    if (!j->err)
-        j->host->devices->take_in_loop(j->set);
+    struct disk_set_work *w = j->set;
+
+    if (w->round)
+        w->round->stops_guest = w->thin && !j->host->devices->are_blocks;
+    if (!j->err && !w->thin)
+        j->host->devices->take_in_loop(w);
     disk_job_apart(j, take, on_taken);
 }
 
-int disk_backup(struct disks *s, const struct disk_set *set, int fd, disks_progress *taken,
-                hv_done *done, void *arg)
+/* The work takes `round`, unless this fails. */
+static int begin(struct disks *s, struct round_source *round, const struct disk_set *set, int fd,
+                 disks_progress *taken, hv_done *done, void *arg)
 {
     struct disk_host *h = (struct disk_host *)s;
     bool copied = false;
@@ -479,6 +502,7 @@ int disk_backup(struct disks *s, const struct disk_set *set, int fd, disks_progr
         return err;
 
     w->job->progress = taken;
+    w->round = round;
     if (copied)
         disk_set_fail(w, VI_EAGAIN, "a disk of it is being copied: try again");
     for (unsigned i = 0; i < w->set.n; i++) {
@@ -488,4 +512,27 @@ int disk_backup(struct disks *s, const struct disk_set *set, int fd, disks_progr
     }
     disk_job_submit(w->job, prepare, prepared);
     return 0;
+}
+
+int disk_backup(struct disks *s, const struct disk_set *set, int fd, disks_progress *taken,
+                hv_done *done, void *arg)
+{
+    return begin(s, NULL, set, fd, taken, done, arg);
+}
+
+int backup_begin_round(struct disks *s, const struct vi_id *receiver, const struct disk_set *set,
+                       int fd, disks_progress *progress, hv_done *done, void *arg)
+{
+    struct round_source *round = calloc(1, sizeof *round);
+
+    if (!round) {
+        close(fd);
+        return VI_ENOMEM;
+    }
+
+    round->receiver = *receiver;
+    int err = begin(s, round, set, fd, progress, done, arg);
+    if (err)
+        free(round);
+    return err;
 }

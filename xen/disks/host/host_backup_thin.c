@@ -5,7 +5,9 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "xen/disks/host/devices.h"
 #include "xen/disks/host/host_set.h"
+#include "xen/disks/host/points/points.h"
 #include "xen/disks/kernel/freeze.h"
 #include "xen/disks/store/store_history.h"
 
@@ -15,6 +17,8 @@ bool backup_thin_fits(struct disk_set_work *w)
         w->drafts[i].snap.disk = w->set.disk[i].id;
         randombytes_buf(&w->drafts[i].snap.id, sizeof(struct vi_id));
     }
+    if (w->round)
+        round_prepare(w);
     return w->set.n && disk_history_has_space(w->job->host->store, w->drafts, w->set.n);
 }
 
@@ -42,7 +46,7 @@ int backup_thin_take(struct disk_set_work *w, char *why, size_t cap)
     struct disk_host *h = w->job->host;
     char devices[BACKUP_DISKS_MAX][DISK_NAME];
     struct freeze f = {.devices = devices, .n = w->set.n};
-    bool several = w->set.n > 1;
+    bool several = w->set.n > 1 && h->devices->are_blocks;
 
     for (unsigned i = 0; i < w->set.n; i++)
         memcpy(devices[i], w->saving[i].snapshot.device, DISK_NAME);
@@ -70,5 +74,8 @@ void backup_thin_end(struct disk_set_work *w)
             close(k->snapshot.fd);
         k->snapshot.fd = -1;
     }
-    disk_snaps_abandon(w->job->host->store, w->drafts, w->set.n);
+    if (vi_id_is_zero(&w->set.point))
+        disk_snaps_abandon(w->job->host->store, w->drafts, w->set.n);
+    else
+        point_backup_end(w);
 }

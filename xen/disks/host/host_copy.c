@@ -25,6 +25,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/host/devices.h"
+#include "xen/disks/host/points/points.h"
 
 #define COMPLETE_MS 30000
 #define WAYS_MAX    (DISK_COPIES_MAX + 2 * DISK_STANDBYS_MAX)
@@ -474,6 +475,9 @@ static void begin_way(struct disk_job *j)
 {
     struct disk_way *w = j->way, *old = find(j->host, &j->id);
     struct disk_host *h = j->host;
+
+    if (rounds_delay(j, begin_way))
+        return;
 
     w->succeeds = w->beside = may_succeed(w, old);
     if (w->succeeds)

@@ -55,6 +55,7 @@ struct disk_job {
     unsigned n;
     struct disk_space space;
     struct disk_set_work *set; /* backup, restore */
+    struct round_target *target;
     struct snap_session *snaps;
     struct disk_way *way; /* mirror, serve */
     uint64_t deadline;    /* complete: as uv_now(); 0: none */
@@ -172,6 +173,7 @@ struct disk_host {
     struct disk_way *ways;
     struct disk_ailing *ailing;
     struct disk_set_work *sets;
+    struct round_target *targets;
     struct snap_session *snaps;
     unsigned n_running, n_jobs, n_lenders;
     struct disk_job *making; /* disks that are being made */

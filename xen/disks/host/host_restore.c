@@ -7,6 +7,7 @@
 
 #include "peer/base/file.h"
 #include "xen/disks/host/host_set.h"
+#include "xen/disks/host/points/points.h"
 #include "xen/disks/kernel/chunks.h"
 #include "xen/disks/kernel/pool.h"
 #include "xen/disks/kernel/zeros.h"
@@ -80,7 +81,8 @@ static bool write_data(struct disk_set_work *w, struct target *t, const struct b
             w, VI_EFULL,
             "the storage for disk %s is nearly full, or fails: name another with `--storage`",
             w->set.disk[r->disk].name);
-    if (t->thin && t->clean == UINT64_MAX)
+    w->is_changed = true;
+    if (t->thin && t->clean == UINT64_MAX && vi_id_is_zero(&w->set.point))
         return chunks_fill(t->fd, w->data, r->length, r->offset);
 
     if (!clean_up_to(w, t, r->offset))
@@ -132,8 +134,8 @@ static void fill(struct disk_job *j)
 
         disk_store_bytes(j->host->store, &w->made[i], path); /* uses only what never changes */
         targets[i].clean = volume && (kind == HOME_LVM || !home_keeps_zeros(path)) ? 0 : UINT64_MAX;
-        if (!vi_id_is_zero(&w->set.disk[i].origin))
-            targets[i].clean = UINT64_MAX;
+        if (!vi_id_is_zero(&w->set.disk[i].origin) || !vi_id_is_zero(&w->set.point))
+            targets[i].clean = UINT64_MAX; /* a clone has its bytes */
         targets[i].at = disk_store_outside(j->host->store, &w->made[i]);
         targets[i].thin = kind == HOME_THIN || (kind == HOME_FILE && zeros_is_sparse(path));
         targets[i].fd = open(path, O_RDWR | O_CLOEXEC | (volume ? O_EXCL : O_NOFOLLOW));
@@ -164,6 +166,8 @@ static void commit(struct disk_job *j)
                                           sizeof j->why);
     for (unsigned i = 0; i < w->n_made; i++)
         disk_store_drop_draft(j->host->store, &w->made[i]);
+    if (!j->err && !vi_id_is_zero(&w->set.point))
+        point_restored(w);
     for (unsigned i = 0; settles && i < w->set.n; i++)
         disk_host_lost_device(j->host, &w->set.disk[i].id);
 }

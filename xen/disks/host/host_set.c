@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include "xen/disks/host/points/points.h"
 #include "xen/disks/kernel/written.h"
 
 #define LOOK_MS      1000
@@ -16,7 +17,7 @@
 static struct disk_set_work *find(struct disk_host *h, const struct vi_id *id, unsigned *place)
 {
     for (struct disk_set_work *w = h->sets; w; w = w->next)
-        for (*place = 0; *place < w->set.n && !w->let_go; ++*place)
+        for (*place = 0; *place < w->set.n && !w->let_go && !w->is_detached; ++*place)
             if (vi_id_equal(&w->set.disk[*place].id, id))
                 return w;
     return NULL;
@@ -76,6 +77,7 @@ static void free_work(struct disk_set_work *w)
 {
     close(w->fd);
     pthread_mutex_destroy(&w->plain);
+    free(w->round);
     free(w->data);
     free(w);
 }
@@ -115,6 +117,8 @@ void disk_set_end(struct disk_job *j)
     while (*p != w)
         p = &(*p)->next;
     *p = w->next;
+    if (w->round)
+        round_release(w->round);
 
     disk_job_done(j); /* first, so that the peer hears the reason before it sees the stream end */
     free_work(w);

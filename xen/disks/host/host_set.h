@@ -36,9 +36,14 @@ struct disk_set_work {
     struct snap_draft drafts[BACKUP_DISKS_MAX];
     pthread_mutex_t plain;
     vi_time checked_at, sent_at;
-    bool torn;             /* a record was sent in part */
-    atomic_bool let_go;    /* its disks are free, and it only waits for the command */
-    atomic_bool gives_way; /* to a mirror to a standby */
+    bool torn;               /* a record was sent in part */
+    atomic_bool let_go;      /* its disks are free, and it only waits for the command */
+    atomic_bool gives_way;   /* to a mirror to a standby; a round does to any mirror */
+    atomic_bool is_detached; /* its disks are free, although it still reads its snapshots */
+
+    struct round_source *round; /* NULL: it is no round */
+    struct store_point *point;  /* that a backup reads */
+    bool is_changed;            /* a restore has written to the clones of a point */
     atomic_bool clones;    /* its origins are still to be cloned */
 };
 
@@ -65,6 +70,16 @@ bool disk_is_being_cloned(const struct disk_host *h, const struct vi_id *id);
 void clones_admit(struct disk_set_work *w);
 /* Gives their bytes to the drafts that have an origin. */
 void clones_make(struct disk_set_work *w);
+
+/* host_backup.c: for a round. After false the job has its result. */
+
+int backup_begin_round(struct disks *s, const struct vi_id *receiver, const struct disk_set *set,
+                       int fd, disks_progress *progress, hv_done *done, void *arg);
+bool backup_may_go_on(struct disk_set_work *w);
+/* Into the work's `data`. */
+bool backup_read(struct disk_set_work *w, unsigned i, size_t len, uint64_t at);
+bool backup_was_of_one_instant(struct disk_set_work *w);
+void backup_end_snapshots(struct disk_set_work *w);
 
 /* host_backup_thin.c. Only take is called without store_lock. */
 

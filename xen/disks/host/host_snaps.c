@@ -7,6 +7,7 @@
 
 #include "peer/base/fail.h"
 #include "xen/disks/host/devices.h"
+#include "xen/disks/host/points/points.h"
 #include "xen/disks/kernel/freeze.h"
 #include "xen/disks/store/store_snaps.h"
 
@@ -49,7 +50,9 @@ static const struct snap_session *stopper_of(const struct disk_host *h, const st
 
 bool disk_host_is_stopped(struct disks *s, const struct vi_id *id)
 {
-    return stopper_of((struct disk_host *)s, id) || disk_is_being_cloned((struct disk_host *)s, id);
+    struct disk_host *h = (struct disk_host *)s;
+
+    return stopper_of(h, id) || disk_is_being_cloned(h, id) || rounds_stop_guest(h, id);
 }
 
 /* If its leader has died, a guest must not wait for its standby until the session expires. */

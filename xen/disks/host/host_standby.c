@@ -6,6 +6,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/host/devices.h"
+#include "xen/disks/host/points/points.h"
 #include "xen/disks/internal.h"
 #include "xen/disks/kernel/written.h"
 
@@ -163,6 +164,11 @@ static void synced(struct disk_job *j)
 /* Looks again after a stream has ended, because another one may have waited for that, too. */
 static void cut_and_step(struct disk_job *j)
 {
+    bool gives_disk_up =
+        j->step == DISK_STEP_RETIRE || j->step == DISK_STEP_STAY || j->step == DISK_STEP_STAY_EQUAL;
+    if (gives_disk_up && rounds_delay(j, cut_and_step))
+        return;
+
     bool promotes = j->step == DISK_STEP_PROMOTE;
     struct disk_way *w =
         disk_way_of_standby(j->host, &j->id, promotes || j->step == DISK_STEP_DISCARD);

@@ -82,6 +82,22 @@ bool pool_is_tight(const struct pool_budget *b)
                                       percent(b->metadata_used, b->metadata_size) >= TIGHT_PERCENT);
 }
 
+bool pool_takes_points(const struct pool_budget *b)
+{
+    return b->health == POOL_OK && percent(b->metadata_used, b->metadata_size) < WARN_PERCENT &&
+           percent(b->group.area_used, b->group.area_size) < WARN_PERCENT;
+}
+
+/* What only `disk-overcommit` promises counts as far as the pool really has it. */
+uint64_t pool_room_for_points(const struct pool_budget *b)
+{
+    uint64_t warns_at = b->size / 100 * WARN_PERCENT;
+    uint64_t unreserved = b->capacity - MIN(b->capacity, b->reserved);
+    uint64_t unused = warns_at - MIN(warns_at, b->used);
+
+    return pool_takes_points(b) ? MIN(pool_room(b, 0), MAX(unreserved, unused)) : 0;
+}
+
 const char *pool_state_name(const struct pool_budget *b)
 {
     static const char *const names[] = {"ok",         "full",          "missing", "unlisted",

@@ -63,6 +63,10 @@ void pool_device_name(const char *name, char out[2 * POOL_NAME]);
 void pool_set_limit(struct pool_budget *b, uint64_t usable, uint64_t chunk, unsigned overcommit);
 /* What new volumes may have, once volumes of `yielding` sectors are removed. */
 uint64_t pool_room(const struct pool_budget *b, uint64_t yielding);
+/* Restore points never give way. So they leave the guests all that is reserved, and don't fill the
+ * pool's data, its metadata or its group beyond the level of a warning. */
+bool pool_takes_points(const struct pool_budget *b);
+uint64_t pool_room_for_points(const struct pool_budget *b);
 /* Must Violin remove what it can do without? */
 bool pool_is_tight(const struct pool_budget *b);
 /* One word, for programs. */

@@ -183,6 +183,8 @@ static bool read_list(const struct delta *d, FILE *list)
         enum delta_line is = delta_parse(&parser, line, &range);
         if (is == DELTA_INVALID)
             return false;
+        if (d->only_mapped && parser.only_in_base)
+            continue;
         if (is == DELTA_DIFFERS || (is == DELTA_SAME && !d->base))
             d->visit(d->arg, range);
     }

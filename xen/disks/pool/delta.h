@@ -13,6 +13,7 @@ typedef void delta_visitor(void *arg, struct disk_range changed);
 struct delta {
     const char *base; /* NULL: a volume of zeros */
     const char *volume;
+    bool only_mapped;   /* what only the base has is left out */
     const char *folder; /* for temporary files */
     int socket;         /* it gives up when this is shut down */
     delta_visitor *visit;
@@ -31,6 +32,7 @@ void delta_recover(const char *folder);
 struct delta_parser {
     uint64_t chunk; /* sectors */
     bool in_list, complete;
+    bool only_in_base; /* the latest range */
 };
 
 enum delta_line { DELTA_INVALID, DELTA_FRAME, DELTA_SAME, DELTA_DIFFERS };

@@ -38,6 +38,7 @@ enum delta_line delta_parse(struct delta_parser *p, const char *line, struct dis
     if (sscanf(line, " <%15[a-z_/]", tag) != 1 || strchr(line, '<') != strrchr(line, '<'))
         return DELTA_INVALID;
 
+    p->only_in_base = !strcmp(tag, "left_only");
     if (!p->chunk)
         valid = !strcmp(tag, "superblock") && attribute(line, " data_block_size", &p->chunk);
     else if (p->complete)

@@ -7,6 +7,7 @@
 #define XEN_DISK_STORAGE_H
 
 #include "xen/disks/pool/seal.h"
+#include "xen/disks/pool/delta.h"
 #include "xen/disks/pool/thin.h"
 #include "xen/disks/store/store_pool.h"
 
@@ -33,6 +34,13 @@ struct storage {
                  char *why, size_t cap);
     int (*snapshot)(struct disk_store *s, const struct disk_record *draft, const char *origin,
                     char *why, size_t cap);
+    /* As clone, but not in a full pool, and `origin` may be NULL. */
+    int (*make)(struct disk_store *s, const struct disk_record *draft, const char *origin,
+                char *why, size_t cap);
+    /* Of the volume with this name in the folder. 0: it isn't in the pool. */
+    uint64_t (*size_of)(const struct disk_store *s, const char *name);
+    /* See delta_find(). */
+    int (*changes)(const struct delta *d, char *why, size_t cap);
     /* See disk_snap_path(). */
     int (*snapshot_path)(const struct disk_store *s, const char *frozen, char path[DISK_PATH * 2],
                          char *why, size_t cap);
@@ -106,6 +114,10 @@ bool simulated_take_in(const struct disk_store *s, const struct disk_record *r);
 /* Writes the data of the file `origin` to a draft of zeros. */
 bool simulated_fill(const struct disk_store *s, const struct disk_record *draft,
                     const char *origin);
+
+/* ---- simulated/changes.c */
+
+int simulated_changes(const struct delta *d, char *why, size_t cap);
 
 /* ---- store_template.c */
 

@@ -334,8 +334,10 @@ static struct pool_budget look(const struct disk_store *s)
 {
     struct pool_budget b = thin_look(&s->pool->thin);
 
-    if (b.reserved)
-        b.reserved -= MIN(b.reserved, snaps_excess(s));
+    if (b.reserved) {
+        const struct points_space points = points_space(s);
+        b.reserved -= MIN(b.reserved, snaps_excess(s) + points.size - points.used);
+    }
     return b;
 }
 
@@ -359,6 +361,13 @@ static uint64_t snapshot_share(const struct disk_store *s, const char *frozen)
     return thin_sectors(&s->pool->thin, volume);
 }
 
+static uint64_t size_of(const struct disk_store *s, const char *name)
+{
+    char volume[DISK_PATH];
+
+    return pool_read_link(s, name, volume) ? thin_sectors(&s->pool->thin, volume) : 0;
+}
+
 const struct storage storage_pool = {
     .name = "`disk-pool`",
     .room = pool_unreserved,
@@ -370,6 +379,9 @@ const struct storage storage_pool = {
     .has = disk_store_in_pool,
     .clone = clone_snapshot,
     .snapshot = snapshot,
+    .make = pool_make,
+    .size_of = size_of,
+    .changes = delta_find,
     .snapshot_path = snapshot_path,
     .snapshot_share = snapshot_share,
     .seal = seal_make,

@@ -219,6 +219,12 @@ static void sweep(struct disk_store *s, const char *name)
     pool_unlink(s, name);
 }
 
+static void read_other_file(struct disk_store *s, const struct vi_id *key, const char *ending)
+{
+    snaps_read_file(s, key, ending);
+    points_read_file(s, key, ending);
+}
+
 static void read_folder(struct disk_store *s, DIR *d)
 {
     struct dirent *e;
@@ -234,7 +240,7 @@ static void read_folder(struct disk_store *s, DIR *d)
                  !strcmp(ending, FILE_UNFINISHED) /* of release 0.2 */)
             sweep(s, e->d_name);
         else if (!vi_id_parse(&key, text))
-            snaps_read_file(s, &key, ending);
+            read_other_file(s, &key, ending);
     }
     pool_follow_renaming(s);
     snaps_recover(s);
@@ -282,6 +288,7 @@ void disk_store_close(struct disk_store *s)
     if (s && s->fd >= 0)
         close(s->fd);
     if (s) {
+        points_free(s);
         foreign_free(s->foreign);
         free(s->pool);
     }
@@ -321,7 +328,8 @@ static void follow_folder(struct disk_store *s)
     struct stat was, is;
     DIR *d;
     if (fstat(s->fd, &was) || stat(s->folder, &is) ||
-        (was.st_dev == is.st_dev && was.st_ino == is.st_ino) || !has_only_spares(s))
+        (was.st_dev == is.st_dev && was.st_ino == is.st_ino) || !has_only_spares(s) ||
+        points_are_pinned(s))
         return;
     if (is.st_uid != geteuid() || is.st_mode & (S_IWGRP | S_IWOTH) || !(d = opendir(s->folder)))
         return;
@@ -330,6 +338,7 @@ static void follow_folder(struct disk_store *s)
     if (dup3(dirfd(d), s->fd, O_CLOEXEC) >= 0) {
         vi_log(VI_LOG_INFO, "disk", "%s is another folder now, and is read anew", s->folder);
         s->n = s->n_snaps = 0;
+        points_free(s);
         read_folder(s, d);
     }
     closedir(d);

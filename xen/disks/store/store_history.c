@@ -9,6 +9,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "xen/disks/internal.h"
+#include "xen/disks/store/store_bases.h"
 #include "xen/disks/store/store_internal.h"
 
 #define WHY 256
@@ -22,7 +23,8 @@ static bool is_fallback(const struct disk_snap *snap)
 
 static bool is_common(const struct disk_snap *snap, const struct vi_id *disk)
 {
-    return vi_id_equal(&snap->disk, disk) && !snap->name[0] && !is_fallback(snap);
+    return vi_id_equal(&snap->disk, disk) && !snap->name[0] && !is_fallback(snap) &&
+           !snap_is_base(snap);
 }
 
 static unsigned count_common(const struct disk_store *s, const struct vi_id *disk)
@@ -50,9 +52,22 @@ static bool takes_snapshots(const struct disk_store *s, const struct disk_record
     return disk_history_is_wanted(s, r) || disk_history_is_kept(s, r);
 }
 
+/* Otherwise a snapshot of Violin's own would cost more than it saves. */
+static bool shares_blocks(const struct disk_store *s)
+{
+    return s->pooled == &storage_pool;
+}
+
+/* A simulated pool has bases all the same, so that its replicas behave as real ones do. */
+static bool carries_simulated_bases(const struct disk_store *s, const struct disk_record *r)
+{
+    return !shares_blocks(s) && disk_store_is_pooled(s, r) &&
+           (r->kind == DISK_ARRIVING || disk_bases_count(s, &r->id));
+}
+
 bool disk_history_works(const struct disk_store *s, const struct disk_record *r)
 {
-    if (disk_store_in_pool(s, r) && delta_is_installed())
+    if ((disk_store_in_pool(s, r) && delta_is_installed()) || carries_simulated_bases(s, r))
         return true;
     return r->kind == DISK_TRUE ? disk_snaps_named(s, &r->id) > 0 : takes_snapshots(s, r);
 }
@@ -64,8 +79,9 @@ unsigned disk_history_list(const struct disk_store *s, const struct vi_id *disk,
     const struct disk_snap *snap;
 
     for (unsigned i = 0; (snap = disk_snap_at(s, i)) && n < HISTORY_MOST; i++)
-        if (is_common(snap, disk) ? common-- <= HISTORY_OWN
-                                  : snap->name[0] && vi_id_equal(&snap->disk, disk))
+        if (is_common(snap, disk)
+                ? common-- <= HISTORY_OWN
+                : (snap->name[0] || snap_is_base(snap)) && vi_id_equal(&snap->disk, disk))
             all[n++] = *snap;
     return n;
 }
@@ -127,12 +143,6 @@ bool disk_history_confirm(struct disk_store *s, const struct disk_snap *snap)
 
 /* ---- space */
 
-/* Otherwise a snapshot of Violin's own would cost more than it saves. */
-static bool shares_blocks(const struct disk_store *s)
-{
-    return s->pooled == &storage_pool;
-}
-
 /* 0: the copy isn't in the pool. */
 static uint64_t size_in_pool(const struct disk_store *s, const struct vi_id *disk)
 {
@@ -150,7 +160,7 @@ static uint64_t unreserved(const struct disk_store *s, uint64_t yielding)
 
 bool disk_history_has_space(const struct disk_store *s, const struct snap_draft *of, unsigned n)
 {
-    uint64_t space = shares_blocks(s) ? unreserved(s, 0) : 0;
+    uint64_t space = shares_blocks(s) || (n && snap_is_base(&of->snap)) ? unreserved(s, 0) : 0;
 
     for (unsigned i = 0; i < n; i++) {
         uint64_t size = size_in_pool(s, &of[i].snap.disk);
@@ -202,6 +212,13 @@ static bool drop_oldest_common(struct disk_store *s, const struct vi_id *disk)
 
 static bool make_space(struct disk_store *s, const struct snap_draft *d)
 {
+    if (snap_is_base(&d->snap)) {
+        disk_bases_make_place(s, &d->snap.disk);
+        return disk_history_has_space(s, d, 1);
+    }
+    if (!delta_is_installed())
+        return false;
+
     while (count_common(s, &d->snap.disk) >= HISTORY_OWN || !disk_history_has_space(s, d, 1))
         if (!drop_oldest_common(s, &d->snap.disk))
             return false;
@@ -257,7 +274,7 @@ int disk_history_take(struct disk_store *s, struct disk_snap *snap, bool doubtfu
 
     if (!r || is_fallback(snap) || (is_operators && !takes_snapshots(s, r)))
         return vi_fail(VI_EREFUSED, why, cap, "it isn't expected");
-    if (!snap->name[0] && !(delta_is_installed() && make_space(s, &d)))
+    if (!snap->name[0] && !make_space(s, &d))
         return vi_fail(VI_EFULL, why, cap, "that needs space in `disk-pool`, and thin_delta");
 
     seek_space_for(s, r);
@@ -373,6 +390,7 @@ void store_tend_history(struct disk_store *s)
     delta_recover(s->folder);
     seals_store_failures(&s->seals);
     snaps_drop_unwanted(s);
+    disk_bases_expire(s);
     for (unsigned i = 0; (snap = disk_snap_at(s, i)); i++)
         if (is_fallback(snap))
             store_settle_fallback(s, snap->disk);

@@ -33,7 +33,8 @@ struct disk_store {
     bool untidy;         /* a copy has changed its kind since */
     bool rolls_back;     /* a rollback isn't settled */
     struct vi_id clears; /* see disk_store_extend_volume() */
-    unsigned n, n_snaps;
+    struct store_point *points;
+    unsigned n, n_snaps, n_points;
     struct disk_record disks[DISKS_MAX];
     struct store_snap snaps[SNAPS_MAX];
 };
@@ -115,6 +116,20 @@ uint64_t snaps_excess(const struct disk_store *s);
 /* For those that give way. */
 uint64_t snaps_yielding(const struct disk_store *s);
 bool snaps_drop_oldest(struct disk_store *s);
+
+/* ---- store_points.c */
+
+#define POINT_BYTES ".point-"
+
+/* Call it for each file of the folder. */
+void points_read_file(struct disk_store *s, const struct vi_id *key, const char *ending);
+bool points_are_pinned(const struct disk_store *s);
+void points_free(struct disk_store *s);
+/* The sectors of their volumes in the pool, and how many of those they have to pay for. */
+struct points_space {
+    uint64_t size, used;
+};
+struct points_space points_space(const struct disk_store *s);
 
 /* ---- store_rollback.c */
 

@@ -16,6 +16,7 @@
 #include "xen/disks/internal.h"
 #include "xen/disks/store/orphan.h"
 #include "xen/disks/store/store_internal.h"
+#include "xen/disks/store/store_points.h"
 #include "xen/disks/store/store_snaps.h"
 
 #define WHY       200
@@ -96,6 +97,16 @@ static bool is_in_present_pool(const struct disk_store *s, const struct vi_id *d
     return false;
 }
 
+static int draft_from_point(struct disk_store *s, const struct disk_set *set, unsigned i,
+                            struct disk_record *draft, char *why, size_t cap)
+{
+    struct point_volume v;
+    int err = disk_point_select(s, set, i, &v, why, cap);
+
+    draft->sectors = MAX(draft->sectors, largest_snapshot(s, &set->disk[i].id));
+    return err ? err : disk_point_clone(s, v, draft, why, cap);
+}
+
 static int make_draft(struct disk_store *s, const struct disk_set *set, unsigned i,
                       const struct home_entries *entries, struct disk_record *draft, char *why,
                       size_t cap)
@@ -123,6 +134,8 @@ static int make_draft(struct disk_store *s, const struct disk_set *set, unsigned
             VI_ESTATE, why, cap,
             "disk %s has snapshots outside `disk-pool`: set that to their pool, or remove them",
             k->name);
+    if (!vi_id_is_zero(&set->point))
+        return draft_from_point(s, set, i, draft, why, cap);
     if (snapshot)
         return store_begin_in(s, storage_for(s, 0), draft, &blank.id, blank.name,
                               MAX(k->sectors, snapshot), why, cap);
@@ -157,7 +170,8 @@ int disk_store_draft(struct disk_store *s, const struct disk_set *set, unsigned 
     int err = make_draft(s, set, i, entries, draft, why, cap);
 
     (void)disk_demand_read(set->disk[i].wish, &had);
-    if (err || set->storage[0] || !vi_id_is_zero(&set->disk[i].origin))
+    if (err || set->storage[0] || !vi_id_is_zero(&set->disk[i].origin) ||
+        !vi_id_is_zero(&set->point))
         return err;
 
     unsigned needs = had.has & (DISK_ENCRYPTED | (set->replaces ? DISK_RAID : 0));

@@ -321,12 +321,24 @@ uint64_t snaps_yielding(const struct disk_store *s)
     return sum;
 }
 
+/* Bases go last, because they are certain to be needed. */
 bool snaps_drop_oldest(struct disk_store *s)
 {
-    for (unsigned i = 0; i < s->n_snaps; i++)
-        if (yields(s, &s->snaps[i]))
-            return drop(s, &s->snaps[i]);
-    return false;
+    const struct store_snap *base = NULL;
+
+    for (const struct store_snap *e = s->snaps; e < s->snaps + s->n_snaps; e++) {
+        if (!yields(s, e))
+            continue;
+        if (!snap_is_base(&e->is))
+            return drop(s, e);
+        base = base ? base : e;
+    }
+
+    if (base)
+        vi_log(
+            VI_LOG_WARN, "disk",
+            "`disk-pool` needs the space of a replica's base, so its next round compares all data");
+    return base && drop(s, base);
 }
 
 /* ---- making */

@@ -29,6 +29,8 @@ struct saving {
     char host[80], text[MANIFEST_MAX + 1];
     struct manifest m, again;
     time_t taken_at;
+    bool is_point;
+    struct named_point point;
     enum consistency consistency;
 
     /* The disk that is coming. */
@@ -138,8 +140,10 @@ static int order(struct saving *s, const struct cli_param *p, struct manifest *m
 
     for (unsigned waits = 0, searches = 0;;) {
         c->impatient = !waits;
-        err = cli_try(c, "guest.backup", p, &r);
+        err = cli_try(c, s->is_point ? "point.read" : "guest.backup", p, &r);
         c->impatient = false;
+        if (s->is_point)
+            break;
         if (err && c->code == VI_EAGAIN && cli_seconds_now() < until) {
             if (!waits++)
                 fprintf(stderr, "the backup waits, because %s\n", c->error);
@@ -168,6 +172,10 @@ static int order(struct saving *s, const struct cli_param *p, struct manifest *m
 
 static int put_own_file(struct saving *s, const struct cli_param *guest)
 {
+    if (s->is_point)
+        return s->point.file[0] ? put_file(s, MEMBER_FILE, s->point.file, strlen(s->point.file))
+                                : 0;
+
     const msgpack_object *text = cli_get(cli_peek(s->c, "guest.file", guest), "text");
     if (!text || text->type != MSGPACK_OBJECT_STR)
         return 0;
@@ -361,11 +369,14 @@ static int put_disks(struct saving *s, uint64_t room)
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("guest", s->a->arg[0]), P_TEXT("stream", stream), P_TEXT("to", own),
                    P_NUMBER("room", room), P_TEXT("without", s->a->without));
-    if ((err = order(s, p, &s->again)))
+    const struct cli_param *of_point =
+        CLI_PARAMS(P_TEXT("guest", s->point.guest), P_TEXT("point", s->point.point),
+                   P_TEXT("stream", stream), P_TEXT("to", own));
+    if ((err = order(s, s->is_point ? of_point : p, &s->again)))
         return err;
     if (!has_same_disks(&s->m, &s->again))
         return cli_fail("the disks of %s have just changed: try again", s->m.guest.name);
-    s->taken_at = time(NULL);
+    s->taken_at = s->is_point ? s->point.taken_at : time(NULL);
     attached_progress(&s->m.disks, 0, 0);
     return receive_disks(s);
 }
@@ -387,7 +398,8 @@ static int put_end(struct saving *s)
 static int save(struct saving *s, uint64_t room)
 {
     const struct cli_param *p = CLI_PARAM("guest", s->a->arg[0]);
-    int err = order(s, CLI_PARAMS(*p, P_TEXT("without", s->a->without)), &s->m);
+    int err = s->is_point ? point_look_up(s->c, &s->point, s->text, &s->m)
+                          : order(s, CLI_PARAMS(*p, P_TEXT("without", s->a->without)), &s->m);
 
     if (!err)
         err = open_archive(s);
@@ -456,8 +468,11 @@ static int do_backup(struct cli_client *c, struct args *a)
     if (!tar_load())
         return CLI_FAILED;
 
-    struct saving s = {.c = c, .a = a, .data = calloc(2, BACKUP_DATA_MAX)};
-    if (!s.data)
+    struct saving s = {.c = c, .a = a};
+    s.is_point = point_is_named(&s.point, a->arg[0]);
+    if (s.is_point && (a->room || a->without))
+        return cli_usage("a point is backed up as it is: leave out `--room` and `--without`");
+    if (!(s.data = calloc(2, BACKUP_DATA_MAX)))
         return cli_fail("out of memory");
     s.zeros = s.data + BACKUP_DATA_MAX;
     int err = write_backup(&s, room_mib << 20);
@@ -482,11 +497,13 @@ const struct cli_command cli_backup_commands[] = {
      .finds = "guest",
      .args = "GUEST FILE",
      .what = "Write a guest with all of its disks to a file.",
-     .text = "The guest runs on, and all disks are of one instant, as after a power cut unless it "
-             "runs `violin-freeze`. FILE is "
-             "on this host, or `-` for standard output. It is a tar archive with the guest's "
-             "description, its kernel and images, and each disk as a raw file without its zeros.\n"
-             "The guest doesn't migrate meanwhile. A backup that fails doesn't harm it.",
+     .text =
+         "The guest runs on, and all disks are of one instant, as after a power cut unless it "
+         "runs `violin-freeze`. FILE is "
+         "on this host, or `-` for standard output. It is a tar archive with the guest's "
+         "description, its kernel and images, and each disk as a raw file without its zeros.\n"
+         "The guest doesn't migrate meanwhile. A backup that fails doesn't harm it.\n"
+         "GUEST@POINT writes one of this host's restore points instead, without the guest's host.",
      .options = options,
      .fails = "the backup isn't whole",
      .ask = do_backup},

@@ -28,6 +28,22 @@ int backup_open_stream(const struct cli_client *c, struct cli_client *line, cons
 bool backup_fetch_image(struct cli_client *c, const struct args *a, const char *hash,
                         char path[PATH_MAX]);
 
+/* point.c */
+struct named_point {
+    char guest[MEMBER_NAME], point[MEMBER_NAME];
+    time_t taken_at;
+    char file[HV_FILE_MAX + 1]; /* the guest's own */
+};
+
+/* Is it GUEST@POINT? */
+bool point_is_named(struct named_point *p, const char *text);
+/* These return 0, or an exit status with the reason printed. After the first, `point` is an id. */
+int point_look_up(struct cli_client *c, struct named_point *p, char manifest[MANIFEST_MAX + 1],
+                  struct manifest *m);
+/* Reads the i-th disk into memory that has its size, and zeros. */
+int point_read_disk(struct cli_client *c, const struct named_point *p, const struct manifest *m,
+                    unsigned i, uint8_t *disk);
+
 /* attached.c. `host` is read at each report. A cancellation ends the process. */
 void attached_begin(const struct cli_client *c, const struct args *a, const char *method,
                     const char *subject, const char *host);

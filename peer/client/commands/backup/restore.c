@@ -16,6 +16,8 @@ struct restoring {
     struct cli_client *c, line;
     const struct args *a;
     struct input in;
+    bool is_point; /* in the place of `in` */
+    struct named_point point;
 
     char text[MANIFEST_MAX + 1], end[MANIFEST_MAX + 1], file[HV_FILE_MAX + 1]; /* members */
     struct manifest m;
@@ -38,7 +40,8 @@ static int ask(struct restoring *s, const char *method, msgpack_object *r)
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("stream", s->stream), P_TEXT_IF(plans, "name", a->name),
                    P_TEXT_IF(plans, "env", a->env), P_TEXT_IF(plans, "storage", a->storage),
-                   P_TEXT_IF(plans, "without", a->without), P_FLAG("replace", plans && a->replace));
+                   P_TEXT_IF(plans, "without", a->without), P_FLAG("replace", plans && a->replace),
+                   P_TEXT_IF(plans && s->is_point, "point", s->point.point));
     return cli_call(s->c, method, p, r);
 }
 
@@ -196,10 +199,15 @@ static int read_disk(struct restoring *s, unsigned i, uint8_t *held)
     return err || result == ARCHIVE_EOF ? err : input_damaged(&s->in, NULL);
 }
 
+static bool may_need_new_seed(const struct restoring *s, unsigned i)
+{
+    return s->copy.mac[0][0] && s->m.disks.disk[i].sectors == FAT_SECTORS;
+}
+
 static int take_disk(struct restoring *s, unsigned i)
 {
     int err = s->sum[i][0] ? cli_fail("%s has %s twice", s->in.path, s->in.member) : need_stream(s);
-    if (err || !s->copy.mac[0][0] || s->m.disks.disk[i].sectors != FAT_SECTORS)
+    if (err || !may_need_new_seed(s, i))
         return err ? err : read_disk(s, i, NULL);
 
     uint8_t *seed = calloc(1, FAT_BYTES);
@@ -287,6 +295,37 @@ static int read_manifest(struct restoring *s)
     return err ? input_damaged(&s->in, "a valid " MEMBER_MANIFEST) : 0;
 }
 
+/* ---- a point ---- */
+
+static int reseed_clone(struct restoring *s, unsigned i)
+{
+    _Static_assert(FAT_BYTES <= BACKUP_DATA_MAX, "one record overwrites a seed");
+    uint8_t *seed = calloc(1, FAT_BYTES);
+    int err = seed ? point_read_disk(s->c, &s->point, &s->m, i, seed) : cli_fail("out of memory");
+
+    if (!err && reseed(seed, &s->copy)) {
+        s->reseeded = true;
+        err = send_record(s, (struct backup_record){BACKUP_DATA, i, FAT_BYTES, 0}, seed);
+    }
+    free(seed);
+    return err;
+}
+
+/* Its host clones the disks. The stream carries only a copy's new seed. */
+static int take_point(struct restoring *s)
+{
+    int err = 0;
+
+    memcpy(s->file, s->point.file, sizeof s->file);
+    for (unsigned i = 0; !err && i < s->m.n_images; i++)
+        err = fetch_image(s, i);
+    if (!err)
+        err = need_stream(s);
+    for (unsigned i = 0; !err && i < s->m.disks.n; i++)
+        err = may_need_new_seed(s, i) ? reseed_clone(s, i) : 0;
+    return err;
+}
+
 /* ---- the command ---- */
 
 static int only_check(struct restoring *s)
@@ -312,11 +351,11 @@ static int restore(struct restoring *s)
 
     attached_begin(s->c, s->a, "guest.restore", s->a->name ? s->a->name : s->m.guest.name,
                    s->c->other);
-    if (s->a->replace && !s->c->other[0])
+    if (s->a->replace && !s->c->other[0] && !s->is_point)
         go_to_original(s);
     int err = offer(s);
     if (!err)
-        err = take_members(s);
+        err = s->is_point ? take_point(s) : take_members(s);
     if (!err)
         err = restore_send_text(s->c, s->stream, s->file, true);
     if (!err)
@@ -353,13 +392,17 @@ static int do_restore(struct cli_client *c, struct args *a)
         return cli_usage("the host's name is empty");
     if (standard && isatty(STDIN_FILENO))
         return cli_usage("a backup isn't read from a terminal: name a file");
-    if (!tar_load())
+    s.is_point = access(a->arg[0], F_OK) != 0 && point_is_named(&s.point, a->arg[0]);
+    if (s.is_point && a->check)
+        return cli_usage(
+            "`--check` reads a file: `violin guest points` shows the state of a point");
+    if (!s.is_point && !tar_load())
         return CLI_FAILED;
 
     if (a->n > 1)
         snprintf(c->other, sizeof c->other, "%s", a->arg[1]);
     cli_client_init(&s.line, NULL);
-    int err = read_manifest(&s);
+    int err = s.is_point ? point_look_up(c, &s.point, s.text, &s.m) : read_manifest(&s);
     if (!err)
         err = a->check ? only_check(&s) : attached_end(restore(&s));
     input_close(&s.in);
@@ -393,7 +436,9 @@ const struct cli_command cli_restore_commands[] = {
              "off afterwards. A restore deletes no copy of its disks, and one that fails leaves "
              "the original as it was.\n"
              "The guest never comes back beside its original. Either it replaces that, or all "
-             "hosts must answer that they don't have it. For a trial, use `--name` and `--env`.",
+             "hosts must answer that they don't have it. For a trial, use `--name` and `--env`.\n"
+             "FILE may be GUEST@POINT, a restore point on that host. Its disks are cloned, so no "
+             "data is copied.",
      .options = options,
      .fails = "the guest isn't restored",
      .ask = do_restore},

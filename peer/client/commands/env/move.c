@@ -132,8 +132,38 @@ static int set_allowed(struct cli_client *c, const struct args *a, bool allow)
     return err;
 }
 
+/* A recovery needs replicas. So the wider option counts for allowing, and for denying. */
+static int set_receiver(struct cli_client *c, const struct args *a, bool allow)
+{
+    bool recover = allow ? a->recover : !a->replicas;
+
+    if (a->force)
+        return cli_usage("`--lost` denies the whole domain: leave out the other options");
+
+    int err = cli_order(c, a, "env.receiver",
+                        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("receiver", a->arg[1]),
+                                   P_NUMBER("allow", allow), P_FLAG("recover", recover)),
+                        NULL);
+    if (err || a->json)
+        return err;
+
+    if (recover)
+        printf("%s may %srecover %s from its replicas\n", a->arg[1], allow ? "" : "no longer ",
+               a->arg[0]);
+    else if (allow)
+        printf("%s may read the disks of %s: use `violin env replicate %s` there\n", a->arg[1],
+               a->arg[0], a->arg[0]);
+    else
+        printf("%s may no longer read the disks of %s; the points that it has stay\n", a->arg[1],
+               a->arg[0]);
+    return CLI_OK;
+}
+
 static int do_allow(struct cli_client *c, struct args *a)
 {
+    if (a->replicas || a->recover)
+        return set_receiver(c, a, true);
+
     int err = set_allowed(c, a, true);
     if (err || a->json)
         return err;
@@ -150,6 +180,9 @@ static int do_allow(struct cli_client *c, struct args *a)
 
 static int do_deny(struct cli_client *c, struct args *a)
 {
+    if (a->replicas || a->recover)
+        return set_receiver(c, a, false);
+
     int err = set_allowed(c, a, false);
     if (!err && !a->json)
         printf("guests of %s may no longer run in %s; those that do lose its Ethernet\n", a->arg[0],
@@ -157,14 +190,26 @@ static int do_deny(struct cli_client *c, struct args *a)
     return err;
 }
 
+static const struct cli_option allow_options[] = {
+    CLI_FLAG("replicas", 0, replicas,
+             "Let it also read the guests' disks, for `violin env replicate` there."),
+    CLI_FLAG("recover", 0, recover,
+             "Let it also keep replicas, and recover the environment from them. For this, DOMAIN "
+             "may be a host of this domain."),
+    {0}};
+
 static const struct cli_option deny_options[] = {
-    CLI_FLAG("lost", 0, force, "Its guests there are lost for good, and may be made again."), {0}};
+    CLI_FLAG("replicas", 0, replicas, "Take back only what `--replicas` and `--recover` allow."),
+    CLI_FLAG("recover", 0, recover, "Take back only the right to recover."),
+    CLI_FLAG("lost", 0, force, "Its guests there are lost for good, and may be made again."),
+    {0}};
 
 const struct cli_command cli_env_move_commands[] = {
     {.name = "env allow",
      .args = "ENV DOMAIN",
      .what = "Allow an environment's guests in another domain, too.",
      .text = "Both domains must be federated; see `violin federate`.",
+     .options = allow_options,
      .ask = do_allow},
     {.name = "env deny",
      .args = "ENV DOMAIN",

@@ -11,6 +11,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/file.h"
 #include "tests/unit/xen/disks/agents_world.h"
+#include "tests/unit/xen/disks/probe_points.h"
 #include "tests/unit/xen/disks/probe_snaps.h"
 #include "tests/unit/xen/disks/probe_verify.h"
 
@@ -539,7 +540,7 @@ static int stream(int h, const char *path, bool restores)
     ends[!restores] = file;
     must(pthread_create(&thread, NULL, pump, ends), "thread", "");
 
-    int err = restores ? OP(h, restore, &set, pair[1]) : OP(h, backup, &set, pair[1]);
+    int err = restores ? OP(h, restore, &set, pair[1]) : OP(h, backup, &set, pair[1], NULL);
     shutdown(pair[0], SHUT_RDWR);
     pthread_join(thread, NULL);
     close(pair[0]);
@@ -605,6 +606,31 @@ static int clone_all(int h, const char *prefix)
     return OP(h, restore, &set, pair[1]);
 }
 
+static int run_round(int h, const char *word)
+{
+    const struct disk_info k = listed(h);
+
+    return points_round(h, &k.record, word, &r);
+}
+
+static int stall_round(int h, const char *word)
+{
+    const struct disk_info k = listed(h);
+
+    return points_stall(h, &k.record, word, &r);
+}
+
+static int list_points(int h, const char *word)
+{
+    (void)word;
+    return points_list(h, &r);
+}
+
+static int use_point(int h, const char *word)
+{
+    return points_order(h, word, &r);
+}
+
 static int obey(const char *line)
 {
     static const struct {
@@ -622,6 +648,8 @@ static int obey(const char *line)
                  {"restore", restore},    {"properties", properties},
                  {"rollback", roll_back}, {"pool", set_pool},
                  {"snap", snap},          {"snaps", list_snaps},
+                 {"round", run_round},    {"stall", stall_round},
+                 {"points", list_points}, {"point", use_point},
                  {"space", show_space},   {"choose", choose},
                  {"create", create},      {"move", move},
                  {"other", remove_other}, {"discards", offers_discards},

@@ -40,7 +40,7 @@ static bool add_volumes(const struct disk_store *s, struct pool_budget *b)
     for (int i = 0; i < n; i++) {
         struct stat st;
 
-        if (is_volume(s, all[i]->d_name, &st)) {
+        if (!strstr(all[i]->d_name, POINT_BYTES) && is_volume(s, all[i]->d_name, &st)) {
             b->reserved += (uint64_t)st.st_size / DISK_SECTOR;
             b->used += (uint64_t)MIN(st.st_blocks, st.st_size / DISK_SECTOR);
         }
@@ -60,6 +60,7 @@ static struct pool_budget look(const struct disk_store *s)
         return (struct pool_budget){0};
     memcpy(b.name, setting->name, sizeof b.name);
 
+    b.reserved = b.used = points_space(s).used; /* as if they shared their chunks */
     bool listed = add_volumes(s, &b);
     b.used = MIN(b.used, b.size);
     if (!listed)
@@ -184,6 +185,12 @@ static int copy(struct disk_store *s, const struct disk_record *draft, const cha
     return err;
 }
 
+static int make(struct disk_store *s, const struct disk_record *draft, const char *origin,
+                char *why, size_t cap)
+{
+    return origin ? copy(s, draft, origin, why, cap) : set_size(s, draft, VOLUME_MODE, why, cap);
+}
+
 static int snapshot_path(const struct disk_store *s, const char *frozen, char path[DISK_PATH * 2],
                          char *why, size_t cap)
 {
@@ -193,7 +200,7 @@ static int snapshot_path(const struct disk_store *s, const char *frozen, char pa
                : vi_fail(VI_ENOTFOUND, why, cap, "the snapshot %s is missing", path);
 }
 
-/* No copy skips anything for the sake of these snapshots, so they need no seals. */
+/* Nobody repairs this pool, so it needs no seals. */
 static void seal(struct seals *seals, const char *path, bool doubtful)
 {
     (void)seals, (void)path, (void)doubtful;
@@ -216,6 +223,9 @@ const struct storage storage_simulated = {
     .has = has,
     .clone = copy,
     .snapshot = copy,
+    .make = make,
+    .size_of = share_of_file,
+    .changes = simulated_changes,
     .snapshot_path = snapshot_path,
     .snapshot_share = share_of_file,
     .seal = seal,

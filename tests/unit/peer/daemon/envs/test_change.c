@@ -20,7 +20,7 @@ static struct env_change largest(enum env_part part)
 
     if (env_part_record(part) == ENV_RECORD_GRANT)
         memset(c.is.owner, 'a', GRANT_OWNER - 1);
-    if (part == ENV_PART_ALLOWED)
+    if (part == ENV_PART_ALLOWED || part == ENV_PART_RECEIVER)
         memset(c.is.domain, 'a', ENV_DOMAIN_MAX - 1);
     if (part == ENV_PART_KEYS)
         c.is.n_keys = GRANT_KEYS;

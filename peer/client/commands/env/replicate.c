@@ -1,0 +1,290 @@
+/* `violin env replicate`, `env replicas` and `guest points`. */
+#include <string.h>
+#include <unistd.h>
+
+#include "peer/client/commands/internal.h"
+
+#define EVERY_MOST_DAYS 7
+#define QUOTA_MOST_MIB  (UINT64_C(1) << 40)
+
+/* ---- showing ---- */
+
+static void print_schedule(const msgpack_object *env)
+{
+    if (cli_text_is(env, "state", "active"))
+        printf("%s is replicated every %s, and keeps %s. ", cli_text(env, "environment"),
+               cli_shown(env, "every_s", CLI_SECONDS), cli_text(env, "keep"));
+    else
+        printf("%s gets no further points. ", cli_text(env, "environment"));
+    printf("Its points use %s of %s.\n", cli_shown(env, "used", CLI_BYTES),
+           cli_shown(env, "quota", CLI_BYTES));
+}
+
+static void print_notes(const char *guest, const msgpack_object *point)
+{
+    if (cli_get(point, "read_all_because") && !cli_text_is(point, "round", "first"))
+        cli_line(2, "%s: its latest round compared hashes of all data, because %s", guest,
+                 cli_text(point, "read_all_because"));
+    if (cli_get_number(point, "repaired", 0) > 0)
+        cli_line(2, "%s: its latest round repaired %s, which earlier points may have wrong", guest,
+                 cli_shown(point, "repaired", CLI_BYTES));
+}
+
+static void print_guests(const msgpack_object *env)
+{
+    static const struct cli_field fields[] = {
+        {"name", "GUEST", CLI_TEXT},     {"host", "FROM", CLI_TEXT},
+        {"state", "STATE", CLI_TEXT},    {"point", "LATEST", CLI_TEXT},
+        {"age_s", "AGE", CLI_SECONDS},   {"sent", "SENT", CLI_BYTES},
+        {"points", "POINTS", CLI_COUNT}, {"used", "USED", CLI_BYTES},
+        {NULL, NULL, CLI_TEXT}};
+
+    cli_table(cli_get(env, "guests"), fields, "no guests were found yet");
+    for (const msgpack_object *g = NULL; cli_each(cli_get(env, "guests"), &g);)
+        print_notes(cli_text(g, "name"), g);
+}
+
+static void print_problems(const msgpack_object *env)
+{
+    if (cli_get(env, "problem"))
+        cli_warn(cli_text(env, "problem"));
+    for (const msgpack_object *g = NULL; cli_each(cli_get(env, "guests"), &g);)
+        if (cli_get(g, "problem") && !cli_text_is(g, "problem", cli_text(env, "problem")))
+            cli_line(2, "%s: %s", cli_text(g, "name"), cli_text(g, "problem"));
+    cli_print_doubts(env);
+}
+
+static void print_replicas(const msgpack_object *r)
+{
+    const msgpack_object *all = cli_get(r, "environments");
+
+    if (!cli_length(all))
+        printf("this host has no replicas: `violin env replicate ENV` begins them\n");
+    for (const msgpack_object *env = NULL; cli_each(all, &env);) {
+        if (env != all->via.array.ptr)
+            putchar('\n');
+        print_schedule(env);
+        print_guests(env);
+        print_problems(env);
+    }
+}
+
+static const msgpack_object *only_env(const msgpack_object *r)
+{
+    const msgpack_object *env = NULL;
+
+    return cli_each(cli_get(r, "environments"), &env) ? env : NULL;
+}
+
+/* ---- `env replicate` ---- */
+
+static int confirm_deletion(const struct args *a, double points)
+{
+    if (a->yes || points <= 0)
+        return CLI_OK;
+    if (!cli_may_ask(a))
+        return cli_fail("this deletes %.0f point(s) of %s: add `--yes`", points, a->arg[0]);
+
+    fprintf(stderr, "This deletes %.0f point(s) of %s.\n", points, a->arg[0]);
+    return cli_confirm_or_give_up();
+}
+
+static int stop(struct cli_client *c, const struct args *a)
+{
+    msgpack_object r;
+    int err = cli_order(c, a, "env.replicate.stop", CLI_PARAM("env", a->arg[0]), &r);
+
+    if (!err && !a->json)
+        print_schedule(&r);
+    return err;
+}
+
+static int remove_all(struct cli_client *c, const struct args *a)
+{
+    msgpack_object r;
+    int err = cli_call(c, "env.replicas", CLI_PARAM("env", a->arg[0]), &r);
+
+    if (!err)
+        err = confirm_deletion(a, cli_get_number(only_env(&r), "points", 0));
+    if (!err)
+        err = cli_begin(c, "env.replicate.remove", CLI_PARAM("env", a->arg[0]), &r);
+    if (err || (err = cli_ended(c, cli_await(c, NULL, NULL, &r))) != 0)
+        return err;
+
+    if (a->json)
+        printf("{}\n");
+    else
+        printf("the replicas of %s are removed\n", a->arg[0]);
+    return CLI_OK;
+}
+
+static void show_rounds(void *bar, const msgpack_object *r, const msgpack_object *operation)
+{
+    double done = 0, of = 0;
+    (void)operation;
+
+    for (const msgpack_object *g = NULL; cli_each(cli_get(only_env(r), "guests"), &g);) {
+        done += cli_get_number(g, "done_bytes", 0);
+        of += cli_get_number(g, "of_bytes", 0);
+    }
+    if (of > 0)
+        cli_bar_show(bar, done, of);
+}
+
+static int await_rounds(struct cli_client *c, const struct args *a)
+{
+    struct cli_bar bar = cli_bar_new(a, "copying");
+    msgpack_object r;
+    int err = cli_await(c, show_rounds, &bar, &r);
+    const msgpack_object *env = only_env(&r);
+
+    cli_bar_end(&bar);
+    if (env && a->json)
+        cli_json(env, true);
+    else if (env)
+        print_guests(env);
+    return cli_ended(c, err);
+}
+
+static int confirm_retention(struct cli_client *c, const struct args *a)
+{
+    msgpack_object r;
+    int err = cli_call(
+        c, "env.replicate",
+        CLI_PARAMS(P_TEXT("env", a->arg[0]), P_TEXT("keep", a->keep), P_NUMBER("check", 1)), &r);
+
+    return err ? err : confirm_deletion(a, cli_get_number(&r, "surplus", 0));
+}
+
+static int set_schedule(struct cli_client *c, const struct args *a)
+{
+    uint64_t every_s = 0, quota_mib = 0;
+    msgpack_object r;
+
+    if (!cli_duration("`--every`", a->every, EVERY_MOST_DAYS, &every_s) ||
+        !cli_amount("`--quota`", a->quota, "MiB", 0, QUOTA_MOST_MIB, &quota_mib))
+        return CLI_USAGE;
+
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("env", a->arg[0]), P_NUMBER_IF(a->every != NULL, "every_s", every_s),
+                   P_TEXT("keep", a->keep), P_NUMBER_IF(a->quota != NULL, "quota", quota_mib << 20),
+                   P_FLAG("now", a->now), P_FLAG("verify", a->verify), P_FLAG("force", a->force));
+    int err = a->keep ? confirm_retention(c, a) : 0;
+    if (!err)
+        err =
+            a->now ? cli_begin(c, "env.replicate", p, &r) : cli_order(c, a, "env.replicate", p, &r);
+    if (err)
+        return err;
+
+    cli_print_doubts(&r);
+    if (a->now)
+        return await_rounds(c, a);
+    if (!a->json)
+        print_schedule(&r);
+    return CLI_OK;
+}
+
+static int do_replicate(struct cli_client *c, struct args *a)
+{
+    bool sets = a->every || a->keep || a->quota || a->now;
+
+    if (a->stop + a->removes + sets > 1)
+        return cli_usage("`--stop` and `--delete` take no other option than `--yes`");
+    if ((a->verify || a->force) && !a->now)
+        return cli_usage("`--verify` and `--force` are for one round: add `--now`");
+    if (a->stop)
+        return stop(c, a);
+    return a->removes ? remove_all(c, a) : set_schedule(c, a);
+}
+
+/* ---- `guest points` ---- */
+
+static int remove_point(struct cli_client *c, const struct args *a)
+{
+    if (!strcmp(a->remove, "latest"))
+        return cli_usage("a round may replace `latest` at any moment: give the point's name");
+
+    int err = confirm_deletion(a, 1);
+    if (!err)
+        err = cli_order(c, a, "point.remove",
+                        CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_TEXT("point", a->remove)), NULL);
+    if (!err && !a->json)
+        printf("the point %s of %s is removed\n", a->remove, a->arg[0]);
+    return err;
+}
+
+static int do_points(struct cli_client *c, struct args *a)
+{
+    static const struct cli_field fields[] = {{"name", "POINT", CLI_TEXT},
+                                              {"age_s", "AGE", CLI_SECONDS},
+                                              {"environment", "ENVIRONMENT", CLI_TEXT | CLI_SPARE},
+                                              {"host", "FROM", CLI_TEXT},
+                                              {"consistency", "KIND", CLI_TEXT},
+                                              {"used", "USED", CLI_BYTES},
+                                              {"state", "STATE", CLI_TEXT},
+                                              {NULL, NULL, CLI_TEXT}};
+    const msgpack_object *newest = NULL;
+    msgpack_object r;
+
+    if (a->remove)
+        return remove_point(c, a);
+
+    int err = cli_order(c, a, "guest.points", CLI_PARAM("guest", a->arg[0]), &r);
+    if (err || a->json)
+        return err;
+
+    cli_table(cli_get(&r, "points"), fields, "no points yet: see `violin env replicas`");
+    if (cli_each(cli_get(&r, "points"), &newest))
+        print_notes(a->arg[0], newest);
+    return CLI_OK;
+}
+
+static const struct cli_option replicate_options[] = {
+    CLI_VALUE("every", 0, "TIME", every,
+              "Make a point of each guest so often, from 5s to 7d. The default is 15m."),
+    CLI_VALUE("keep", 0, "LIST", keep,
+              "Keep so many of the newest points, and the first one of so many hours, days, weeks "
+              "and months, like `4,24h,7d,4w,6m`. The default is `4,7d,4w`."),
+    CLI_VALUE("quota", 0, "SIZE", quota,
+              "Let its points use this much of `disk-pool`. The default, 0, is half of the pool."),
+    CLI_FLAG("now", 0, now, "Make a point of each guest now, and wait for them."),
+    CLI_FLAG("verify", 0, verify, "With `--now`, compare all data with the source."),
+    CLI_FLAG("force", 'F', force,
+             "With `--now`, accept a guest that seems to be an older copy than its newest point."),
+    CLI_FLAG("stop", 0, stop, "Make no further points, and keep those that exist."),
+    CLI_FLAG("delete", 0, removes, "Make no further points, and delete all that exist."),
+    CLI_YES,
+    {0}};
+
+static const struct cli_option points_options[] = {
+    CLI_VALUE("remove", 'r', "POINT", remove, "Delete this point instead."), CLI_YES, {0}};
+
+const struct cli_command cli_env_replica_commands[] = {
+    {.name = "env replicate",
+     .waits = true,
+     .args = "ENV",
+     .what = "Keep restore points of an environment's guests on this host.",
+     .text = "This host needs `disk-pool` and the right `operate`, but no hypervisor. For another "
+             "domain's environment, use `violin env allow ENV DOMAIN --replicas` at its home "
+             "first.\n"
+             "The first round begins at once, and later ones read only what has changed. The same "
+             "command changes the settings that it names, and resumes rounds that were stopped. No "
+             "other host can change or delete a point.",
+     .options = replicate_options,
+     .fails = "with `--now`, a guest has no new point",
+     .ask = do_replicate},
+    {.name = "env replicas",
+     .args = "[ENV]",
+     .what = "Show the replicas on this host, and how old they are.",
+     .call = {"env.replicas", "env", print_replicas}},
+    {.name = NULL}};
+
+const struct cli_command cli_guest_point_commands[] = {
+    {.name = "guest points",
+     .args = "GUEST",
+     .what = "List a guest's restore points on this host, or delete one.",
+     .text = "A point is named after its time in UTC. `violin guest restore` and `violin guest "
+             "backup` take GUEST@POINT, or GUEST@latest.",
+     .options = points_options,
+     .ask = do_points},
+    {.name = NULL}};

@@ -1,0 +1,143 @@
+/* What the files of replicas/ share. */
+#ifndef PEER_REPLICAS_INTERNAL_H
+#define PEER_REPLICAS_INTERNAL_H
+
+#include "peer/daemon/handover/disk_line.h"
+#include "peer/daemon/replicas/replicas.h"
+
+#define REPLICATIONS_MAX 64
+#define REPLICAS_MAX     256           /* guests of one environment */
+#define ROUND_SILENCE    (30 * VI_SEC) /* then either end gives a round up */
+
+struct point_removal {
+    struct vi_id point, replica; /* zero: none is under way */
+    struct rpc_call *call;       /* of an operator; may be NULL */
+};
+
+struct replicas {
+    const struct rpc_entry *methods;
+
+    /* The receiver's. */
+    LIST_HEAD(, replication) all;
+    LIST_HEAD(, replica_round) rounds;
+    struct point *points; /* as the agent has listed them: the newest first */
+    unsigned n_points;
+    bool are_listed, may_prune;
+    vi_time list_at;
+    struct point_removal removal;
+
+    /* The source's. */
+    LIST_HEAD(, replica_offer) offers;
+    unsigned forgets; /* such orders that the agent has */
+};
+
+/* ---- replicas.c */
+
+/* Stores the record, and takes it over. NULL: the store has failed. */
+struct replication *replication_put(struct daemon *d, const struct replication_record *is);
+void replication_delete(struct daemon *d, struct replication *r);
+/* Begins its schedule anew, from the ages of its points. */
+void replication_reschedule(struct daemon *d, struct replication *r);
+uint64_t replication_quota(const struct daemon *d, const struct replication *r);
+/* Finds it, or adds it. NULL: there are too many. */
+struct replica *replica_get(struct replication *of, const struct vi_id *id);
+void replica_free(struct replica *r);
+
+/* ---- points.c: the list of points, and their descriptions in the store */
+
+typedef void points_listed(struct daemon *d, void *arg, int err);
+
+/* Asks the agent anew. `then` may be NULL, and may be called at once. */
+void points_list(struct daemon *d, points_listed *then, void *arg);
+struct point *points_find(const struct daemon *d, const struct vi_id *id);
+int points_store_row(struct daemon *d, const struct vi_id *id, const struct point_row *row);
+/* Gives a point that begins now a name which no other point of such a guest has. */
+void points_name(const struct daemon *d, const struct replica *r, struct point_label *label);
+/* In sectors, also of unfinished points. only: NULL for all guests. */
+uint64_t points_used(const struct daemon *d, const struct replication *of,
+                     const struct replica *only);
+
+/* ---- prune.c */
+
+void prune_turn(struct daemon *d, vi_time now);
+/* How many points that retention would remove. */
+unsigned prune_count(const struct daemon *d, const struct replication *of,
+                     const struct retention *keep);
+/* No other removal may be under way. The call, if there is one, gets the result. */
+void prune_remove(struct daemon *d, const struct point *p, struct rpc_call *call);
+
+/* ---- survey.c */
+
+/* Why this host can't have rounds of the environment; 0: nothing is known. e may be NULL. */
+int replication_obstacle(struct daemon *d, const struct env *e, char *why, size_t cap);
+void survey_begin(struct daemon *d, struct replication *r);
+/* Tells the environment's hosts to remove their bases. */
+void survey_take_leave(struct daemon *d, const struct vi_id *env);
+
+/* ---- line.c: calls and streams between the two ends */
+
+/* Makes a call's error an answer with a sentence about that host. */
+void replica_read_answer(struct daemon *d, const struct vi_id *from, int err, const uint8_t *body,
+                         size_t len, struct replica_answer *a);
+/* As calls_ask(). For this host, `done` is called at once. It may be NULL. */
+int replica_ask(struct daemon *d, const struct vi_id *host, const struct replica_question *q,
+                call_done *done, void *arg);
+/* *refs counts its open streams. */
+void replica_line_init(struct disk_line *l, struct daemon *d, const struct vi_id *peer,
+                       const struct vi_id *round, unsigned *refs);
+int replica_line_dial(struct disk_line *l, char *why, size_t cap);
+
+/* ---- round.c: the receiver's end */
+
+unsigned rounds_count(const struct daemon *d);
+/* The name of a guest whose round needs the image, or NULL. */
+const char *rounds_need_image(const struct daemon *d, const uint8_t hash[HV_HASH_SIZE]);
+void round_begin(struct daemon *d, struct replica *r);
+/* It ends soon, without a point unless the agent has all of it. */
+void round_cancel(struct replica_round *round);
+void round_write_progress(struct vi_writer *w, const struct replica_round *round);
+/* The line of the round that waits for this stream, or NULL. */
+struct disk_line *round_awaiting(struct daemon *d, const struct vi_id *from,
+                                 const struct vi_id *id);
+/* Has the agent receive that round from fd, which it takes. */
+void round_connect(struct daemon *d, const struct vi_id *id, int fd);
+void replica_rounds_turn(struct daemon *d, vi_time now);
+vi_time replica_rounds_deadline(const struct daemon *d);
+void replica_rounds_close(struct daemon *d);
+void replica_rounds_free(struct daemon *d);
+
+/* ---- source.c: what a source answers */
+
+/* 0, CALL_LATER, or VI_EAUTH with why. */
+int source_judge_reader(struct daemon *d, const struct vi_id *host, const struct env *e, char *why,
+                        size_t cap);
+/* False: this host has no such guest in the environment. */
+bool source_find_guest(struct daemon *d, const struct vi_id *env, const struct vi_id *uuid,
+                       struct replica_guest *out);
+
+/* ---- offer.c: the source's end of a round */
+
+/* Returns 0, or an error with its sentence in the answer. */
+int offer_answer(struct daemon *d, const struct vi_id *from, const struct replica_question *q,
+                 struct replica_answer *a);
+void offers_withdraw(struct daemon *d, const struct vi_id *from, const struct vi_id *env);
+struct disk_line *offer_awaiting(struct daemon *d, const struct vi_id *from,
+                                 const struct vi_id *id);
+void offers_turn(struct daemon *d, vi_time now);
+void offers_close(struct daemon *d);
+void offers_free(struct daemon *d);
+
+/* ---- show.c */
+
+/* Does an operator wait for rounds of it? */
+bool replication_is_awaited(const struct replication *r);
+/* One word, as `violin guest points` shows it. */
+const char *point_state(struct daemon *d, const struct point *p);
+/* Into an open map. */
+void replication_write(struct vi_writer *w, const struct daemon *d, const struct replication *r);
+/* That the parameter `env` names. NULL: the call has its error. */
+struct replication *replication_of_call(struct daemon *d, struct rpc_call *call);
+/* That the parameters `guest` and `point` name; likewise. */
+const struct point *point_of_call(struct daemon *d, struct rpc_call *call);
+
+#endif

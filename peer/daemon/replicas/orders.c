@@ -1,0 +1,168 @@
+/* The methods that change a schedule or delete points. All are RPC_ROOT, so no other host can call
+ * them, whatever its rights. */
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/daemon/replicas/internal.h"
+
+static bool is_ready(struct daemon *d, struct rpc_call *call)
+{
+    return (replicas_are_known(d) && host_disks(d)->known) ||
+           rpc_refuse(call, VI_EAGAIN, "%s doesn't know its storage yet: see `violin status`",
+                      d->me.name);
+}
+
+static void answer(struct daemon *d, struct rpc_call *call, const struct replication *r)
+{
+    replication_write(rpc_begin_map(call), d, r);
+    rpc_end(call);
+}
+
+static void refuse_for_store(struct daemon *d, struct rpc_call *call)
+{
+    rpc_error(call, VI_EIO, "the schedule can't be stored: %s", store_error(d->store));
+}
+
+/* ---- env.replicate ---- */
+
+static bool begin_record(struct daemon *d, struct rpc_call *call, const struct env *e,
+                         struct replication_record *is)
+{
+    char why[REPLICA_WHY];
+
+    if (rpc_failed(call, replication_obstacle(d, e, why, sizeof why), why))
+        return false;
+    if (store_count(d->store, STORE_REPLICATION) >= REPLICATIONS_MAX)
+        return rpc_refuse(call, VI_EFULL, "%s has replicas of %d environments, which is the limit",
+                          d->me.name, REPLICATIONS_MAX);
+
+    *is = (struct replication_record){.env = e->def.id, .every_s = SCHEDULE_DEFAULT_S};
+    memcpy(is->name, e->def.name, sizeof is->name);
+    memcpy(is->home, e->def.home, sizeof is->home);
+    return retention_parse(&is->keep, RETENTION_DEFAULT);
+}
+
+/* An environment that was created anew gets a schedule of its own. */
+static bool find_record(struct daemon *d, struct rpc_call *call, struct replication_record *is)
+{
+    char name[DAEMON_NAME];
+
+    if (!rpc_param_text(call, "env", true, name, sizeof name))
+        return false;
+
+    const struct env *e = envs_by_name(d, name);
+    const struct replication *r = e ? replicas_of_env(d, &e->def.id) : replicas_by_name(d, name);
+    if (!r && !e)
+        return rpc_refuse(call, VI_ENOTFOUND,
+                          "there is no environment `%s`. If it is another domain's, use `violin "
+                          "env allow NAME %s --replicas` there",
+                          name, d->me.cert.domain);
+    if (!r)
+        return begin_record(d, call, e, is);
+
+    *is = r->is;
+    return !is->is_removed ||
+           rpc_refuse(call, VI_EAGAIN, "the points of %s are still being deleted", is->name);
+}
+
+static bool read_settings(struct rpc_call *call, struct replication_record *is)
+{
+    uint64_t every_s = is->every_s, quota = is->quota * DISK_SECTOR;
+    char keep[DAEMON_NAME];
+
+    if (!rpc_param_uint(call, "every_s", (uint64_t)SCHEDULE_MOST_DAYS * 24 * 3600, &every_s) ||
+        !rpc_param_uint(call, "quota", INT64_MAX, &quota) ||
+        !rpc_param_name(call, "keep", keep, sizeof keep))
+        return false;
+    if (every_s < SCHEDULE_LEAST_S)
+        return rpc_refuse(call, VI_EINVAL, "rounds are at least %d seconds apart",
+                          SCHEDULE_LEAST_S);
+    if (keep[0] && !retention_parse(&is->keep, keep))
+        return rpc_refuse(call, VI_EINVAL,
+                          "`%s` is not a list of points to keep: use one like `4,24h,7d,4w,6m`, "
+                          "with at most %d points in all",
+                          keep, RETENTION_MOST);
+
+    is->every_s = (uint32_t)every_s;
+    is->quota = quota / DISK_SECTOR;
+    return true;
+}
+
+static void answer_check(struct daemon *d, struct rpc_call *call,
+                         const struct replication_record *is)
+{
+    const struct replication *r = replicas_of_env(d, &is->env);
+
+    put_uint(rpc_begin_map(call), "surplus", r ? prune_count(d, r, &is->keep) : 0);
+    rpc_end(call);
+}
+
+void replicas_do_replicate(struct daemon *d, struct rpc_call *call)
+{
+    struct replication_record is;
+    uint64_t check = 0, now = 0, verify = 0, force = 0;
+
+    if (!rpc_param_uint(call, "check", 1, &check) || !rpc_param_uint(call, "now", 1, &now) ||
+        !rpc_param_uint(call, "verify", 1, &verify) || !rpc_param_uint(call, "force", 1, &force) ||
+        !is_ready(d, call) || !find_record(d, call, &is) || !read_settings(call, &is))
+        return;
+    if (check) {
+        answer_check(d, call, &is);
+        return;
+    }
+
+    is.is_stopped = false;
+    struct replication *r = replication_put(d, &is);
+    if (!r) {
+        refuse_for_store(d, call);
+        return;
+    }
+
+    replication_reschedule(d, r);
+    if (now) {
+        r->verifies_all = verify || (r->verifies_all && replication_is_awaited(r));
+        r->accepts_older = force;
+        schedule_ask(&r->schedule, daemon_now());
+    }
+    answer(d, call, r);
+}
+
+/* ---- ending ---- */
+
+/* The sources keep their bases, so that the rounds can go on with only the changes. */
+void replicas_do_stop(struct daemon *d, struct rpc_call *call)
+{
+    struct replication *r = replication_of_call(d, call);
+
+    if (r && replicas_set_stopped(d, r, true))
+        refuse_for_store(d, call);
+    else if (r)
+        answer(d, call, r);
+}
+
+void replicas_do_remove(struct daemon *d, struct rpc_call *call)
+{
+    struct replication *r = replication_of_call(d, call);
+
+    if (!r)
+        return;
+
+    struct replication_record next = r->is;
+    next.is_stopped = next.is_removed = true;
+    if (replicas_set_stopped(d, r, true) || !replication_put(d, &next)) {
+        refuse_for_store(d, call);
+        return;
+    }
+    survey_take_leave(d, &r->is.env);
+    answer(d, call, r);
+}
+
+void replicas_do_point_remove(struct daemon *d, struct rpc_call *call)
+{
+    const struct point *p = point_of_call(d, call);
+
+    if (p && !vi_id_is_zero(&d->replicas->removal.point))
+        rpc_error(call, VI_EAGAIN, "another point is being removed: try again");
+    else if (p)
+        prune_remove(d, p, call);
+}

@@ -1,0 +1,277 @@
+/* The list of this host's points. The agent says which exist, and the store has their descriptions.
+ *
+ * A description is stored before its round begins, and deleted after its point. So a crash can
+ * leave one without a point, but no point without one. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+#include <time.h>
+
+#include "peer/daemon/replicas/internal.h"
+
+#define LIST_EVERY   VI_MIN
+#define LIST_RETRY   (5 * VI_SEC)
+#define STRAYS_MOST  64 /* descriptions without a point that one start deletes */
+#define NAME_OF_TIME sizeof "20270101-223000"
+
+/* ---- looking ---- */
+
+struct point *points_find(const struct daemon *d, const struct vi_id *id)
+{
+    for (unsigned i = 0; i < d->replicas->n_points; i++)
+        if (vi_id_equal(&d->replicas->points[i].is.id, id))
+            return &d->replicas->points[i];
+    return NULL;
+}
+
+const struct point *replica_next_point(const struct daemon *d, const struct replica *r,
+                                       unsigned *pos)
+{
+    while (*pos < d->replicas->n_points) {
+        const struct point *p = &d->replicas->points[(*pos)++];
+
+        if (p->label.name[0] && vi_id_equal(&p->is.replica, &r->id))
+            return p;
+    }
+    return NULL;
+}
+
+const struct point *replica_newest(const struct daemon *d, const struct replica *r)
+{
+    const struct point *p;
+
+    for (unsigned pos = 0; (p = replica_next_point(d, r, &pos));)
+        if (!p->is.is_damaged)
+            break;
+    return p;
+}
+
+vi_time point_age(const struct point *p)
+{
+    vi_time age = vi_clock_wall() - (vi_time)p->is.taken;
+
+    return MAX(age, 0);
+}
+
+uint64_t points_used(const struct daemon *d, const struct replication *of,
+                     const struct replica *only)
+{
+    uint64_t sum = 0;
+
+    for (unsigned i = 0; i < d->replicas->n_points; i++) {
+        const struct disk_point *p = &d->replicas->points[i].is;
+
+        if (only ? vi_id_equal(&p->replica, &only->id) : vi_id_equal(&p->env, &of->is.env))
+            sum += point_used(p);
+    }
+    return sum;
+}
+
+const char *replicas_need_image(const struct daemon *d, const uint8_t hash[HV_HASH_SIZE])
+{
+    static char name[HV_NAME_MAX + POINT_NAME];
+
+    for (unsigned i = 0; i < d->replicas->n_points; i++) {
+        const struct point *p = &d->replicas->points[i];
+
+        for (unsigned k = 0; k < p->n_images; k++)
+            if (!memcmp(p->image[k], hash, HV_HASH_SIZE)) {
+                snprintf(name, sizeof name, "%s@%s", p->label.guest.name, p->label.name);
+                return name;
+            }
+    }
+    return replicas_are_known(d) ? rounds_need_image(d, hash) : "a point that isn't listed yet";
+}
+
+/* ---- names and descriptions ---- */
+
+static bool is_taken(const struct daemon *d, const struct replica *r, const struct point_label *l)
+{
+    for (unsigned i = 0; i < d->replicas->n_points; i++) {
+        const struct point *p = &d->replicas->points[i];
+        bool is_of_such_a_guest =
+            vi_id_equal(&p->is.replica, &r->id) || !strcmp(p->label.guest.name, l->guest.name);
+
+        if (is_of_such_a_guest && !strcmp(p->label.name, l->name))
+            return true;
+    }
+    return false;
+}
+
+/* A point that was pruned within its second must not pass its name on. So the name follows that of
+ * the newest point. */
+void points_name(const struct daemon *d, const struct replica *r, struct point_label *label)
+{
+    const struct point *newest = replica_next_point(d, r, &(unsigned){0});
+    time_t now = (time_t)(vi_clock_wall() / VI_SEC);
+    char date[NAME_OF_TIME] = "";
+    unsigned short number = 1;
+    struct tm utc;
+
+    size_t len = strftime(date, sizeof date, "%Y%m%d-%H%M%S", gmtime_r(&now, &utc));
+    bool is_same_second = newest && !strncmp(newest->label.name, date, len);
+    if (is_same_second)
+        (void)sscanf(newest->label.name + len, ".%hu", &number);
+
+    snprintf(label->name, sizeof label->name, "%s", is_same_second ? newest->label.name : date);
+    while (is_taken(d, r, label))
+        snprintf(label->name, sizeof label->name, "%s.%hu", date, ++number);
+}
+
+static int read_row(struct daemon *d, const struct vi_id *id, struct point_row *row)
+{
+    uint8_t bytes[STORE_RECORD_MAX];
+    size_t len;
+    int err = store_get(d->store, STORE_POINT, id, bytes, sizeof bytes, &len);
+
+    return err ? err : decode_as(point_row, row, bytes, len);
+}
+
+int points_store_row(struct daemon *d, const struct vi_id *id, const struct point_row *row)
+{
+    uint8_t bytes[STORE_RECORD_MAX];
+    struct point *listed = points_find(d, id);
+    int len = encode_as(point_row, row, bytes, sizeof bytes);
+    int err = len < 0 ? len : daemon_store_put(d, STORE_POINT, id, bytes, (size_t)len);
+
+    if (!err && listed && listed->label.name[0])
+        listed->label = row->label;
+    return err;
+}
+
+int point_describe(struct daemon *d, const struct point *p, struct point_description *out)
+{
+    struct point_row row;
+    int err = read_row(d, &p->is.id, &row);
+
+    if (!err)
+        *out = row.description;
+    return err;
+}
+
+static void load_label(struct daemon *d, struct point *p)
+{
+    struct point_row row;
+    struct manifest m;
+
+    if (read_row(d, &p->is.id, &row) ||
+        manifest_decode(&m, row.description.manifest, strlen(row.description.manifest)))
+        return;
+
+    p->label = row.label;
+    p->n_images = m.n_images;
+    for (unsigned i = 0; i < m.n_images; i++)
+        memcpy(p->image[i], m.image[i].hash, HV_HASH_SIZE);
+}
+
+/* An empty list may only mean that `disk-folder` isn't mounted. */
+static void delete_stray_rows(struct daemon *d)
+{
+    struct vi_id strays[STRAYS_MOST];
+    unsigned n = 0;
+
+    if (!d->replicas->n_points)
+        return;
+
+    for (struct store_rows r = store_rows(d->store, STORE_POINT); store_next(&r);)
+        if (n < STRAYS_MOST && !points_find(d, &r.key))
+            strays[n++] = r.key;
+    while (n > 0)
+        (void)daemon_store_delete(d, STORE_POINT, &strays[--n]);
+}
+
+/* ---- a new list ---- */
+
+static void note_replica(struct daemon *d, const struct point *p)
+{
+    struct replication *of = replicas_of_env(d, &p->is.env);
+    struct replica *r = of ? replica_get(of, &p->is.replica) : NULL;
+
+    if (!r || r->name[0] || !p->label.name[0])
+        return;
+    memcpy(r->name, p->label.guest.name, sizeof r->name);
+    r->guest = p->label.guest.uuid;
+    r->source = p->label.source;
+}
+
+static int take_list(struct daemon *d, const struct disk_point *listed, unsigned n)
+{
+    struct replicas *all = d->replicas;
+    struct point *next = calloc(n + 1, sizeof *next), *former = all->points;
+    unsigned n_former = all->n_points;
+
+    if (!next)
+        return VI_ENOMEM;
+
+    for (unsigned i = 0; i < n; i++) {
+        const struct point *known = points_find(d, &listed[i].id);
+
+        if (known)
+            next[i] = *known;
+        next[i].is = listed[i];
+        if (listed[i].is_whole && !next[i].label.name[0])
+            load_label(d, &next[i]);
+        note_replica(d, &next[i]);
+    }
+    all->points = next;
+    all->n_points = n;
+
+    /* A round that goes on with an unfinished point gives it another id. */
+    for (unsigned i = 0; i < n_former; i++)
+        if (!former[i].is.is_whole && !points_find(d, &former[i].is.id))
+            (void)daemon_store_delete(d, STORE_POINT, &former[i].is.id);
+    free(former);
+    return 0;
+}
+
+static void take_first_list(struct daemon *d)
+{
+    d->replicas->are_listed = true;
+    delete_stray_rows(d);
+    for (struct replication *r = NULL; (r = replicas_next(d, r));)
+        replication_reschedule(d, r);
+}
+
+struct listing {
+    struct daemon *d;
+    points_listed *then;
+    void *arg;
+};
+
+static void on_list(void *listing, int err, const char *detail, const struct disk_point *points,
+                    unsigned n)
+{
+    const struct listing l = *(struct listing *)listing;
+    struct replicas *all = l.d->replicas;
+    (void)detail;
+
+    free(listing);
+    if (!err)
+        err = take_list(l.d, points, n);
+    if (!err && !all->are_listed)
+        take_first_list(l.d);
+
+    all->may_prune = !err;
+    all->list_at = daemon_now() + (err ? LIST_RETRY : LIST_EVERY);
+    if (l.then)
+        l.then(l.d, l.arg, err);
+}
+
+void points_list(struct daemon *d, points_listed *then, void *arg)
+{
+    struct disks *agent = host_disks(d)->ops;
+    struct listing *l = malloc(sizeof *l);
+
+    if (!l) {
+        if (then)
+            then(d, arg, VI_ENOMEM);
+        return;
+    }
+
+    *l = (struct listing){d, then, arg};
+    d->replicas->list_at = VI_NEVER;
+    int err = agent->ops->points(agent, on_list, l);
+    if (err)
+        on_list(l, err, "", NULL, 0);
+}

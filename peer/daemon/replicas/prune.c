@@ -1,0 +1,155 @@
+/* Removes points, one at a time: those that retention.h doesn't keep, and those that this host's
+ * operator names. Nothing else removes one. */
+#include "peer/base/assert.h"
+#include "peer/base/log.h"
+#include "peer/daemon/replicas/internal.h"
+
+#define SPARED (30 * VI_SEC)
+
+/* ---- removing ---- */
+
+static void end_removal(struct daemon *d, void *arg, int err)
+{
+    (void)arg, (void)err;
+
+    if (d->replicas->removal.call)
+        rpc_answer_nothing(d->replicas->removal.call);
+    d->replicas->removal = (struct point_removal){0};
+}
+
+static void on_removed(void *daemon, int err, const char *detail)
+{
+    struct daemon *d = daemon;
+    struct point_removal *r = &d->replicas->removal;
+    struct point *p = points_find(d, &r->point);
+
+    if (!err) {
+        daemon_fault(d, "replica.pruned");
+        (void)daemon_store_delete(d, STORE_POINT, &r->point);
+        host_disks_changed(d);
+        points_list(d, end_removal, NULL);
+        return;
+    }
+
+    vi_log(VI_LOG_INFO, "replica", "a point stays for now: %s", detail);
+    if (p)
+        p->spared_until = daemon_now() + SPARED;
+    if (r->call)
+        (void)rpc_failed(r->call, err, detail);
+    *r = (struct point_removal){0};
+}
+
+void prune_remove(struct daemon *d, const struct point *p, struct rpc_call *call)
+{
+    const struct point_order order = {.verb = POINT_REMOVE, .id = p->is.id};
+    struct disks *agent = host_disks(d)->ops;
+
+    VI_ASSERT(vi_id_is_zero(&d->replicas->removal.point));
+    d->replicas->removal = (struct point_removal){p->is.id, p->is.replica, call};
+
+    int err = agent->ops->point(agent, &order, NULL, -1, NULL, on_removed, d);
+    if (err)
+        on_removed(d, err, "the agent can't be reached");
+}
+
+/* ---- choosing ---- */
+
+struct surplus {
+    unsigned stays, n;
+    const struct point *point[POINTS_MAX];
+};
+
+static void find_surplus(const struct daemon *d, const struct replica *r,
+                         const struct retention *keep, struct surplus *s)
+{
+    const struct point *whole[POINTS_MAX];
+    struct retained verdict[POINTS_MAX];
+    unsigned n = 0;
+
+    s->stays = s->n = 0;
+    for (unsigned i = 0; i < d->replicas->n_points; i++) {
+        const struct point *p = &d->replicas->points[i];
+        if (!vi_id_equal(&p->is.replica, &r->id))
+            continue;
+
+        s->stays++;
+        if (r->of->is.is_removed || (!p->is.is_whole && schedule_is_gone(&r->schedule))) {
+            s->point[s->n++] = p;
+        } else if (p->is.is_whole) {
+            verdict[n] = (struct retained){.taken = (vi_time)p->is.taken,
+                                           .is_damaged = p->is.is_damaged || !p->label.name[0]};
+            whole[n++] = p;
+        }
+    }
+
+    retention_apply(keep, verdict, n);
+    for (unsigned i = 0; i < n; i++)
+        if (!verdict[i].stays)
+            s->point[s->n++] = whole[i];
+    s->stays -= s->n;
+}
+
+unsigned prune_count(const struct daemon *d, const struct replication *of,
+                     const struct retention *keep)
+{
+    const struct replica *r;
+    struct surplus s;
+    unsigned sum = 0;
+
+    LIST_FOREACH (r, &of->replicas, link) {
+        find_surplus(d, r, keep, &s);
+        sum += s.n;
+    }
+    return sum;
+}
+
+/* True: a removal has begun. A guest that is gone is forgotten with its last point. */
+static bool prune_replica(struct daemon *d, struct replica *r, vi_time now)
+{
+    struct surplus s;
+
+    if (r->round)
+        return false;
+
+    find_surplus(d, r, &r->of->is.keep, &s);
+    for (unsigned i = 0; i < s.n; i++)
+        if (now >= s.point[i]->spared_until) {
+            prune_remove(d, s.point[i], NULL);
+            return true;
+        }
+
+    if (!s.stays && !s.n && (r->of->is.is_removed || schedule_is_gone(&r->schedule)))
+        replica_free(r);
+    return false;
+}
+
+static bool prune_replication(struct daemon *d, struct replication *of, vi_time now)
+{
+    struct replica *next;
+
+    for (struct replica *r = LIST_FIRST(&of->replicas); r; r = next) {
+        next = LIST_NEXT(r, link);
+        if (prune_replica(d, r, now))
+            return true;
+    }
+
+    if (of->is.is_removed && LIST_EMPTY(&of->replicas))
+        replication_delete(d, of);
+    return false;
+}
+
+void prune_turn(struct daemon *d, vi_time now)
+{
+    struct replicas *all = d->replicas;
+    struct replication *next;
+
+    if (!all->are_listed || !all->may_prune || !vi_id_is_zero(&all->removal.point))
+        return;
+
+    for (struct replication *of = replicas_next(d, NULL); of; of = next) {
+        next = replicas_next(d, of);
+        if (prune_replication(d, of, now))
+            return;
+    }
+    all->may_prune = false;
+}

@@ -1,0 +1,328 @@
+/* The methods `env.replicas` and `guest.points`, and what a call's parameters name. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "peer/base/text.h"
+#include "peer/daemon/replicas/internal.h"
+
+#define LATEST "latest"
+#define NO_POINTS                                                                                  \
+    "%s has no point of a guest `%s`: use the command on the host that replicates it, where "      \
+    "`violin env replicas` lists the guests"
+
+/* ---- finding ---- */
+
+static bool are_known(struct daemon *d, struct rpc_call *call)
+{
+    return replicas_are_known(d) ||
+           rpc_refuse(call, VI_EAGAIN, "%s doesn't know its points yet: see `violin status`",
+                      d->me.name);
+}
+
+struct replication *replication_of_call(struct daemon *d, struct rpc_call *call)
+{
+    char name[DAEMON_NAME];
+
+    if (!rpc_param_text(call, "env", true, name, sizeof name) || !are_known(d, call))
+        return NULL;
+
+    struct replication *r = replicas_by_name(d, name);
+    if (!r)
+        rpc_error(call, VI_ENOTFOUND, "%s has no replicas of `%s`: see `violin env replicas`",
+                  d->me.name, name);
+    return r;
+}
+
+/* Former names count, so that a source can't hide points by renaming their guest. */
+static bool is_meant(const struct daemon *d, const struct replica *r, const char *name_or_uuid)
+{
+    const struct point *p;
+    struct vi_id uuid;
+    bool is_uuid = !vi_id_parse(&uuid, name_or_uuid);
+
+    for (unsigned pos = 0; (p = replica_next_point(d, r, &pos));)
+        if (!strcmp(p->label.guest.name, name_or_uuid) ||
+            (is_uuid && vi_id_equal(&p->label.guest.uuid, &uuid)))
+            return true;
+    return r->name[0] && !strcmp(r->name, name_or_uuid);
+}
+
+/* `after` is NULL at first. */
+static const struct replica *next_meant(const struct daemon *d, const struct replica *after,
+                                        const char *guest)
+{
+    const struct replication *of = after ? after->of : NULL;
+    const struct replica *r = after ? LIST_NEXT(after, link) : NULL;
+
+    for (;; r = LIST_FIRST(&of->replicas)) {
+        for (; r; r = LIST_NEXT(r, link))
+            if (is_meant(d, r, guest))
+                return r;
+        if (!(of = replicas_next(d, of)))
+            return NULL;
+    }
+}
+
+static const struct point *point_named(const struct daemon *d, const struct replica *r,
+                                       const char *name)
+{
+    const struct point *p;
+    char id[VI_ID_TEXT];
+
+    if (!strcmp(name, LATEST))
+        return replica_newest(d, r);
+    for (unsigned pos = 0; (p = replica_next_point(d, r, &pos));)
+        if (!strcmp(name, p->label.name) || !strcmp(name, vi_id_format(&p->is.id, id)))
+            break;
+    return p;
+}
+
+const struct point *point_of_call(struct daemon *d, struct rpc_call *call)
+{
+    char guest[DAEMON_NAME], name[DAEMON_NAME];
+    const struct point *found = NULL, *p;
+    unsigned n = 0;
+
+    if (!rpc_param_text(call, "guest", true, guest, sizeof guest) ||
+        !rpc_param_text(call, "point", true, name, sizeof name) || !are_known(d, call))
+        return NULL;
+
+    for (const struct replica *r = NULL; (r = next_meant(d, r, guest));)
+        if ((p = point_named(d, r, name)) && !n++)
+            found = p;
+
+    if (!next_meant(d, NULL, guest))
+        rpc_error(call, VI_ENOTFOUND, NO_POINTS, d->me.name, guest);
+    else if (!n)
+        rpc_error(call, VI_ENOTFOUND, "%s has no point `%s`: see `violin guest points %s`", guest,
+                  name, guest);
+    else if (n > 1)
+        rpc_error(call, VI_EEXIST,
+                  "%u guests `%s` have a point `%s`: name it by its `id` from `violin guest points "
+                  "%s --json`",
+                  n, guest, name, guest);
+    return n == 1 ? found : NULL;
+}
+
+/* ---- a point ---- */
+
+static void write_round(struct vi_writer *w, const struct point *p)
+{
+    put_number(w, "at", (double)p->is.taken / VI_SEC);
+    put_number(w, "age_s", (double)point_age(p) / VI_SEC);
+    put_text(w, "host", p->label.source_name);
+    put_text(w, "consistency", consistency_name(p->label.consistency));
+    put_text(w, "round", point_way_name(p->is.way));
+    put_text_if_any(w, "read_all_because", point_way_reason(p->is.way));
+    put_uint(w, "compared", p->is.figures.compared);
+    put_uint(w, "sent", p->is.figures.sent);
+    put_uint(w, "verified", p->is.figures.verified);
+    put_uint(w, "repaired", p->is.figures.repaired);
+}
+
+static bool has_images(struct daemon *d, const struct point *p)
+{
+    for (unsigned i = 0; i < p->n_images; i++)
+        if (!image_here(d, p->image[i]))
+            return false;
+    return true;
+}
+
+/* The list has the later points first. */
+const char *point_state(struct daemon *d, const struct point *p)
+{
+    if (p->is.is_damaged)
+        return "damaged";
+    for (const struct point *later = d->replicas->points; later < p; later++)
+        if (later->is.figures.repaired && vi_id_equal(&later->is.replica, &p->is.replica))
+            return "suspect";
+    return has_images(d, p) ? "whole" : "lacks-image";
+}
+
+static void write_point(struct vi_writer *w, struct daemon *d, const struct replica *r,
+                        const struct point *p)
+{
+    vi_open_map(w);
+    put_text(w, "name", p->label.name);
+    put_id(w, "id", &p->is.id);
+    put_text(w, "guest", p->label.guest.name);
+    put_uuid(w, "uuid", &p->label.guest.uuid);
+    put_text(w, "environment", r->of->is.name);
+    put_text(w, "state", point_state(d, p));
+    put_uint(w, "disks", p->is.n);
+    put_uint(w, "used", point_used(&p->is) * DISK_SECTOR);
+    write_round(w, p);
+    vi_close(w);
+}
+
+struct asking {
+    struct rpc_call *call;
+    char guest[DAEMON_NAME];
+};
+
+static void answer_points(struct daemon *d, void *asking, int err)
+{
+    const struct asking *a = asking;
+    const struct point *p;
+
+    if (rpc_failed(a->call, err, "this host's agent doesn't list its points"))
+        return;
+    if (!next_meant(d, NULL, a->guest)) {
+        rpc_error(a->call, VI_ENOTFOUND, NO_POINTS, d->me.name, a->guest);
+        return;
+    }
+
+    struct vi_writer *w = rpc_begin_map(a->call);
+    put_array(w, "points");
+    for (const struct replica *r = NULL; (r = next_meant(d, r, a->guest));)
+        for (unsigned pos = 0; (p = replica_next_point(d, r, &pos));)
+            write_point(w, d, r, p);
+    vi_close(w);
+    rpc_end(a->call);
+}
+
+void replicas_do_points(struct daemon *d, struct rpc_call *call)
+{
+    struct asking *a = rpc_state(call, sizeof *a);
+
+    if (!a || !rpc_param_text(call, "guest", true, a->guest, sizeof a->guest))
+        return;
+    a->call = call;
+    points_list(d, answer_points, a);
+}
+
+/* ---- an environment ---- */
+
+static const char *state_of(const struct daemon *d, const struct replica *r)
+{
+    const struct replica_health h = replica_health(d, r);
+
+    if (r->round)
+        return "copying";
+    if (r->of->is.is_stopped)
+        return "stopped";
+    if (h.is_gone)
+        return "gone";
+    if (h.has_missed)
+        return "missed";
+    return r->schedule.is_due ? "due" : "ok";
+}
+
+static unsigned count_points(const struct daemon *d, const struct replica *r)
+{
+    unsigned n = 0;
+
+    for (unsigned pos = 0; replica_next_point(d, r, &pos);)
+        n++;
+    return n;
+}
+
+static void write_replica(struct vi_writer *w, const struct daemon *d, const struct replica *r)
+{
+    const struct point *newest = replica_newest(d, r);
+
+    vi_open_map(w);
+    put_text(w, "name", r->name);
+    put_uuid(w, "uuid", &r->guest);
+    put_text(w, "state", state_of(d, r));
+    put_uint(w, "points", count_points(d, r));
+    put_uint(w, "used", points_used(d, r->of, r) * DISK_SECTOR);
+    put_text_if_any(w, "problem", r->of->is.is_stopped ? NULL : r->problem);
+    if (newest) {
+        put_text(w, "point", newest->label.name);
+        write_round(w, newest);
+    }
+    if (r->round)
+        round_write_progress(w, r->round);
+    vi_close(w);
+}
+
+static int by_name(const void *a, const void *b)
+{
+    return strverscmp((*(const struct replica *const *)a)->name,
+                      (*(const struct replica *const *)b)->name);
+}
+
+static void write_replicas(struct vi_writer *w, const struct daemon *d,
+                           const struct replication *of)
+{
+    const struct replica *sorted[REPLICAS_MAX], *r;
+    unsigned n = 0, points = 0;
+
+    LIST_FOREACH (r, &of->replicas, link) {
+        points += count_points(d, r);
+        if (r->name[0])
+            sorted[n++] = r;
+    }
+    qsort(sorted, n, sizeof(const struct replica *), by_name);
+
+    put_uint(w, "points", points);
+    put_array_of(w, "guests", n);
+    for (unsigned i = 0; i < n; i++)
+        write_replica(w, d, sorted[i]);
+}
+
+bool replication_is_awaited(const struct replication *of)
+{
+    const struct replica *r;
+    bool is = of->schedule.is_asked || of->schedule.survey_is_asked;
+
+    LIST_FOREACH (r, &of->replicas, link)
+        is |= r->schedule.is_asked || r->schedule.round_is_asked;
+    return is && !of->is.is_stopped;
+}
+
+static void write_doubts(struct vi_writer *w, const struct replication *r)
+{
+    const char *period = retention_unmet(&r->is.keep, r->schedule.every);
+    char text[REPLICA_WHY] = "";
+
+    if (!period)
+        return;
+    vi_text_add(text, sizeof text,
+                "the rounds of %s are too far apart for a point of each %s: shorten `--every`",
+                r->is.name, period);
+    put_array_of(w, "warnings", 1);
+    vi_write_str(w, text);
+}
+
+void replication_write(struct vi_writer *w, const struct daemon *d, const struct replication *r)
+{
+    char keep[RETENTION_TEXT];
+
+    put_text(w, "environment", r->is.name);
+    put_text(w, "home", r->is.home);
+    put_id(w, "id", &r->is.env);
+    put_text(w, "state", r->is.is_removed ? "removing" : r->is.is_stopped ? "stopped" : "active");
+    put_uint(w, "every_s", r->is.every_s);
+    put_text(w, "keep", retention_format(&r->is.keep, keep));
+    put_uint(w, "quota", replication_quota(d, r) * DISK_SECTOR);
+    put_uint(w, "used", points_used(d, r, NULL) * DISK_SECTOR);
+    put_uint(w, "verify_rounds", schedule_verify_parts(r->schedule.every));
+    put_bool(w, "busy", replication_is_awaited(r) || d->replicas->may_prune);
+    put_text_if_any(w, "problem", r->is.is_stopped ? NULL : r->problem);
+    write_doubts(w, r);
+    write_replicas(w, d, r);
+}
+
+void replicas_do_list(struct daemon *d, struct rpc_call *call)
+{
+    const struct replication *only = NULL;
+    struct vi_reader value;
+
+    if (!are_known(d, call) ||
+        (rpc_param(call, "env", &value) && !(only = replication_of_call(d, call))))
+        return;
+
+    struct vi_writer *w = rpc_begin_map(call);
+    put_array(w, "environments");
+    for (const struct replication *r = NULL; (r = replicas_next(d, r));) {
+        if (only && r != only)
+            continue;
+        vi_open_map(w);
+        replication_write(w, d, r);
+        vi_close(w);
+    }
+    vi_close(w);
+    rpc_end(call);
+}

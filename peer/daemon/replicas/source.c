@@ -1,0 +1,167 @@
+/* Answers a receiver's questions, if the environment's home lets it read the disks. None of them
+ * reaches the points that this host may have itself. */
+#include <stdio.h>
+#include <string.h>
+
+#include "peer/base/fail.h"
+#include "peer/base/text.h"
+#include "peer/daemon/envs/lookup.h"
+#include "peer/daemon/envs/receivers.h"
+#include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/guests/guests.h"
+#include "peer/daemon/host/witness.h"
+#include "peer/daemon/replicas/internal.h"
+
+#define FORGETS_MOST 128
+
+/* ---- who may ask ---- */
+
+/* In its own domain a receiver needs the right that a backup needs. */
+int source_judge_reader(struct daemon *d, const struct vi_id *host, const struct env *e, char *why,
+                        size_t cap)
+{
+    bool is_ours = vi_id_equal(host, &d->me.id) || net_is_member(d, host);
+    struct cert c = d->me.cert;
+
+    if (!e || (!is_ours && !net_foreign(d, host, &c)))
+        return vi_fail(VI_EAUTH, why, cap, "%s doesn't know the environment", d->me.name);
+    if (envs_domain_may(e, c.domain) < RECEIVER_READS)
+        return vi_fail(VI_EAUTH, why, cap,
+                       "the domain %s may not read the disks of %s: use `violin env allow %s %s "
+                       "--replicas` in the domain %s",
+                       c.domain, e->def.name, e->def.name, c.domain, e->def.home);
+
+    int err = !is_ours                          ? visit_may(d, host, RPC_OPERATE)
+              : remote_member_operates(d, host) ? 0
+                                                : VI_EAUTH;
+    if (err != VI_EAUTH)
+        return err;
+
+    const char *name = is_ours ? net_member_name(d, host) : c.host;
+    return vi_fail(err, why, cap,
+                   "%s needs the right `operate` to read other hosts' disks: use `violin delegate "
+                   "%s operate` on the host with its domain's authority key",
+                   name, name);
+}
+
+/* ---- guests ---- */
+
+/* A guest that a hosting domain has added to the environment isn't the home's to give away. */
+bool source_find_guest(struct daemon *d, const struct vi_id *env, const struct vi_id *uuid,
+                       struct replica_guest *out)
+{
+    const struct env *e = visitor_or_own_env(d, uuid);
+    struct found_guest g;
+
+    if (!e || !vi_id_equal(&e->def.id, env) || !host_find_by_id(d, uuid, &g) || !host_owns(d, uuid))
+        return false;
+    if (g.listed ? g.listed->incoming : !g.kept || !guests_is_unlisted(d, g.kept))
+        return false;
+
+    *out = (struct replica_guest){
+        .uuid = *uuid, .epoch = host_guest_epoch(d, uuid), .runs = g.listed != NULL};
+    snprintf(out->name, sizeof out->name, "%s", g.name);
+    vi_text_make_printable(out->name);
+    return true;
+}
+
+/* The page keeps those with the lowest UUIDs. */
+static void add_to_page(struct replica_answer *a, const struct replica_guest *g)
+{
+    unsigned at = 0;
+
+    while (at < a->n_guests && vi_id_compare(&a->guest[at].uuid, &g->uuid) < 0)
+        at++;
+    if (at == REPLICA_PAGE || (at < a->n_guests && vi_id_equal(&a->guest[at].uuid, &g->uuid)))
+        return;
+
+    a->n_guests += a->n_guests < REPLICA_PAGE;
+    memmove(a->guest + at + 1, a->guest + at, (a->n_guests - at - 1) * sizeof *g);
+    a->guest[at] = *g;
+}
+
+static int list_guests(struct daemon *d, const struct env *e, const struct vi_id *after,
+                       struct replica_answer *a)
+{
+    struct replica_guest guest;
+    struct found_guest g;
+
+    if (!host_witness_only(d) && (host_guests_unknown(d) || !host_recovered(d)))
+        return vi_fail(VI_EAGAIN, a->why, sizeof a->why, "%s can't reach its hypervisor",
+                       d->me.name);
+
+    for (unsigned pos = 0; envs_find_guest(d, e, &pos, &g);)
+        if (vi_id_compare(&g.uuid, after) > 0 && source_find_guest(d, &e->def.id, &g.uuid, &guest))
+            add_to_page(a, &guest);
+    return 0;
+}
+
+/* ---- bases ---- */
+
+static void on_forgotten(void *daemon, int err, const char *detail)
+{
+    struct daemon *d = daemon;
+    (void)err, (void)detail;
+
+    d->replicas->forgets--;
+    host_disks_changed(d);
+}
+
+/* However often a receiver asks, it must not fill the agent's queue. Bases that stay expire. */
+static int forget_bases(struct daemon *d, const struct vi_id *receiver, const struct env *e)
+{
+    struct disks *agent = host_disks(d)->ops;
+    struct hv_disk disks[HV_DISKS_MAX];
+    struct found_guest g;
+
+    offers_withdraw(d, receiver, &e->def.id);
+    for (unsigned pos = 0; envs_find_guest(d, e, &pos, &g);)
+        for (unsigned i = found_disks(&g, disks); i-- > 0 && d->replicas->forgets < FORGETS_MOST;) {
+            const struct point_order order = {
+                .verb = POINT_FORGET, .receiver = *receiver, .id = disks[i].id};
+
+            if (disks[i].kind == HV_DISK_MOVABLE &&
+                !agent->ops->point(agent, &order, NULL, -1, NULL, on_forgotten, d))
+                d->replicas->forgets++;
+        }
+    return 0;
+}
+
+/* ---- the call ---- */
+
+static int carry_out(struct daemon *d, const struct vi_id *from, const struct replica_question *q,
+                     struct replica_answer *a)
+{
+    const struct env *e = envs_by_id(d, &q->env);
+    int err = source_judge_reader(d, from, e, a->why, sizeof a->why);
+
+    if (err == VI_EAUTH)
+        offers_withdraw(d, from, &q->env);
+    if (err)
+        return err;
+
+    switch (q->verb) {
+    case REPLICA_GUESTS: return list_guests(d, e, &q->guest, a);
+    case REPLICA_FORGET: return forget_bases(d, from, e);
+    default: return offer_answer(d, from, q, a);
+    }
+}
+
+int replicas_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
+                    uint8_t *out)
+{
+    struct replica_answer a = {0};
+    struct replica_question q;
+
+    if (decode_as(replica_question, &q, body, len))
+        return VI_EPROTO;
+
+    int err = d->stopping ? vi_fail(VI_EAGAIN, a.why, sizeof a.why, "%s is stopping", d->me.name)
+                          : carry_out(d, from, &q, &a);
+    if (err == CALL_LATER)
+        return err;
+
+    a.code = (unsigned)-err;
+    vi_text_make_printable(a.why);
+    return encode_as(replica_answer, &a, out, CALL_BODY_MAX);
+}

@@ -1,0 +1,94 @@
+/* What a receiver asks a source (CALL_REPLICA), and what it stores. No question goes the other way.
+ * Pure. */
+#ifndef PEER_REPLICAS_WIRE_H
+#define PEER_REPLICAS_WIRE_H
+
+#include "peer/common/keeper/manifest.h"
+#include "peer/daemon/envs/record.h"
+#include "peer/daemon/replicas/retention.h"
+#include "xen/disks/point.h"
+#include "xen/quiesce.h"
+
+#define REPLICA_WHY   400
+#define REPLICA_PIECE 900
+#define REPLICA_PAGE  8 /* guests in one answer */
+#define POINT_NAME    24
+
+enum replica_verb {
+    REPLICA_GUESTS,   /* which guests of `env` have you, after `guest`? */
+    REPLICA_DESCRIBE, /* offer `guest` for `round`, and tell its description from `offset` on */
+    REPLICA_SEND,     /* send its disks, or tell how that goes */
+    REPLICA_END,      /* that round is over */
+    REPLICA_FORGET    /* no round of `env` will follow */
+};
+
+struct replica_question {
+    enum replica_verb verb;
+    struct vi_id env, guest, round;
+    uint32_t offset;
+    uint32_t bandwidth; /* KiB/s that the receiver allows; 0: any */
+};
+
+struct replica_guest {
+    struct vi_id uuid;
+    char name[HV_NAME_MAX];
+    uint64_t epoch; /* of its owner */
+    bool runs;
+};
+
+struct replica_answer {
+    unsigned code; /* a vi_err without its sign */
+    char why[REPLICA_WHY];
+    /* GUESTS, by rising UUID. After a full page there may be more. */
+    unsigned n_guests;
+    struct replica_guest guest[REPLICA_PAGE];
+    /* DESCRIBE. Without a total it isn't ready yet. */
+    uint32_t total;
+    unsigned n;
+    uint8_t piece[REPLICA_PIECE];
+    /* SEND */
+    bool is_taken; /* so `consistency` is final */
+    enum consistency consistency;
+};
+
+/* What the source says about the guest of a round. */
+#define POINT_DESCRIPTION_MAX (MANIFEST_MAX + HV_FILE_MAX + 128)
+struct point_description {
+    struct replica_guest guest;
+    char manifest[MANIFEST_MAX + 1]; /* as in a backup */
+    char file[HV_FILE_MAX + 1];      /* its own; may be "" */
+};
+
+/* What the receiver notes about a point. */
+struct point_label {
+    char name[POINT_NAME];
+    struct replica_guest guest;
+    enum consistency consistency;
+    struct vi_id source;
+    char source_name[2 * ENV_DOMAIN_MAX];
+};
+
+/* STORE_POINT, by the point's id. */
+struct point_row {
+    struct point_label label;
+    struct point_description description;
+};
+
+/* STORE_REPLICATION, by the environment's id. */
+struct replication_record {
+    struct vi_id env;
+    char name[ENV_NAME_MAX], home[ENV_DOMAIN_MAX];
+    uint32_t every_s;
+    struct retention keep;
+    uint64_t quota; /* sectors; 0: half of the pool */
+    bool is_stopped;
+    bool is_removed; /* its points are being deleted, and then it is */
+    /* The signed definition, as it last was while it allowed this host's rounds. */
+    unsigned definition_len;
+    uint8_t definition[ENV_RECORD_MAX];
+};
+
+extern const struct codec replica_question_codec, replica_answer_codec, point_description_codec,
+    point_row_codec, replication_record_codec;
+
+#endif

@@ -1,0 +1,293 @@
+#!/usr/bin/env python3
+"""Replicas and their restore points, with simulated pools. tests/disks/replica_cases.py has real ones."""
+import os
+import re
+
+from harness import main, part, test
+from lab import ROOT, Lab, call, wait_for
+from replicas import (CHUNK, MIB, archived, begin_site, content, files, join, points, refused, replica, round_now,
+                      violin, write)
+
+lab = Lab(hosts=3, memory=4096, settings={"settle-time": 0, "mode": "observe"})
+home, vault, third = lab.hosts
+
+
+def one_domain():
+    begin_site(home, "earth")
+    join(vault, home, "--operate")
+
+
+def is_right(source=home):
+    return archived(vault)["xvda.img"] == content(source)
+
+
+def job_on(host):
+    return call(host.socket, "guest.show", {"guest": "shop-1"}).get("job", {}).get("kind")
+
+
+def set_bandwidth(host, mib_s):
+    with open(host.conf) as f:
+        lines = [line for line in f if not line.startswith("migration-bandwidth")]
+    with open(host.conf, "w") as f:
+        f.writelines([*lines, f"migration-bandwidth = {mib_s}\n"])
+    violin(host, "config reload")
+
+
+def begin_slow_round(source, slow):
+    """It would take a minute at 1 MiB/s."""
+    write(source, "shop-1", 0, os.urandom(64 * MIB))
+    set_bandwidth(slow, 1)
+    call(vault.socket, "env.replicate", {"env": "shop", "now": 1})
+    wait_for("it is under way", lambda: MIB <= replica(vault)["done_bytes"] < 32 * MIB)
+
+
+part("first", one_domain)
+
+
+@test
+def rounds_send_only_changes():
+    was = content(home)
+    refused(vault, "env replicate shop --keep 4x", "not a list of points")
+    refused(vault, "env replicate shop --every 1s", "at least 5 seconds")
+    refused(vault, "env replicate none", "no environment `none`")
+    assert "too far apart" in violin(vault, "env replicate shop --every 2d --keep 2,7d")
+    first, = wait_for("the first round begins by itself", lambda: points(vault))
+
+    write(home, "shop-1", MIB, os.urandom(4096))
+    write(home, "shop-1", 2 * MIB, bytes(MIB))
+    second = round_now(vault, "--every 1h --keep 20")
+    assert (second["round"], second["compared"], second["used"]) == ("changes", MIB + CHUNK, CHUNK), second
+    assert second["sent"] < 3 * 4096 and is_right()
+    members = archived(vault, first["name"])
+    assert members["xvda.img"] == was and b"a kernel" in members.values()
+    assert first["name"] in violin(vault, "guest points shop-1") and "shop-1" in violin(vault, "env replicas")
+
+
+@test
+def a_trial_leaves_the_point_alone():
+    refused(vault, "guest restore shop-1@latest", "has the original")
+    refused(vault, "guest restore shop-1@never --name test", "no point `never`")
+    violin(vault, "env create sandbox")
+    violin(vault, "guest restore shop-1@latest --name test --env sandbox")
+    violin(vault, "guest start test")
+    assert content(vault, "test") == content(home)
+    write(vault, "test", 0, os.urandom(MIB))
+    assert is_right() and round_now(vault)["compared"] == 0
+    violin(vault, "guest stop test")
+    violin(vault, "guest remove test --yes")
+
+
+@test
+def rounds_follow_their_guests():
+    """that migrate, also to the receiver, stop, grow, come and go"""
+    join(third, home)
+    refused(third, "env replicate shop", "needs the right `operate`")
+    for source, to in (home, third), (third, vault), (vault, home):
+        write(source, "shop-1", 0, os.urandom(4096))
+        source.order("migrate", "shop-1", to.name)
+        point = round_now(vault)
+        assert (point["host"], point["round"], point["compared"]) == (to.name, "changes", CHUNK) and is_right(to), point
+
+    violin(home, "guest stop shop-1")
+    violin(home, "disk grow shop-1-xvda 6M")
+    write(home, "shop-1", 5 * MIB, b"grown")
+    point = round_now(vault)
+    assert (point["consistency"], point["compared"]) == ("off", CHUNK) and is_right(), point
+
+    violin(home, "env resize shop 2")
+    wait_for("the new guest has a point", lambda: round_now(vault) and points(vault, "shop-2"))
+    violin(home, "guest stop shop-2")
+    violin(home, "guest remove shop-2 --yes")
+    round_now(vault)
+    assert replica(vault, "shop-2")["state"] == "gone" and points(vault, "shop-2")
+
+
+@test
+def only_the_receiver_changes_points():
+    """not even the host with the authority's key does, by any method that is about them"""
+    before = [(p["name"], p["at"]) for p in points(vault)]
+    for words in ("env replicate shop --keep 1 --yes", "env replicate shop --now", "env replicate shop --stop",
+                  "env replicate shop --delete --yes", f"guest points shop-1 --remove {before[0][0]} --yes"):
+        refused(home, f"-H {vault.name} {words}", "only")
+    refused(home, f"-H {vault.name} image remove vmlinuz", "shop-")
+
+    with open(ROOT + "/peer/daemon/methods.c") as f:
+        rights = dict(re.findall(r'\{"([\w.]+)", replicas_do_\w+,\s+(\w+)', f.read()))
+    for method, right in rights.items():
+        print(f"      {method:22}{'-' if right == 'RPC_ROOT' else 'reads'}")
+    assert {m for m, right in rights.items() if right != "RPC_ROOT"} == {"env.replicas", "guest.points", "point.read"}
+
+    was = content(home)
+    violin(home, "env remove shop --force --yes")
+    wait_for("the receiver hears of it", lambda: "shop" not in violin(vault, "env list"))
+    refused(vault, "env replicate shop --now", "was removed")
+    assert [(p["name"], p["at"]) for p in points(vault)] == before and archived(vault)["xvda.img"] == was
+
+    violin(home, "env create shop")
+    violin(vault, "guest restore shop-1@latest")
+    assert content(vault) == was
+
+
+part("limits", one_domain)
+
+
+@test
+def junk_rounds_push_no_day_out():
+    vault.stop()
+    vault.clock = 2 * 86400  # the receiver's clock alone dates them
+    vault.start()
+    first = round_now(vault, "--every 1d --keep 2,7d")
+    assert first["at"] > os.path.getmtime(home.conf) + 86400
+    for _ in range(4):
+        write(home, "shop-1", 0, os.urandom(CHUNK))
+        round_now(vault)
+    days = {p["name"][:8] for p in points(vault)}
+    assert points(vault)[-1]["name"] == first["name"] and len(points(vault)) <= 2 + len(days)
+
+    refused(vault, "env replicate shop --keep 2", "point(s) of shop: add `--yes`")
+    round_now(vault, "--keep 2 --yes")
+    assert [p["used"] for p in points(vault)] == [0, 4 * MIB]
+
+
+@test
+def a_lack_of_space_refuses_the_round():
+    before, was = [p["name"] for p in points(vault)], content(home)
+    write(home, "shop-1", 0, os.urandom(4 * MIB))
+    refused(vault, "env replicate shop --now --quota 6M", "quota of 6 MiB")
+    vault.set_pool(64)
+    violin(vault, f"disk create other {vault.json('disk', 'list')['room'] // MIB - 1}M")
+    refused(vault, "env replicate shop --now --quota 0", "has no space")
+    refused(vault, "disk create more 4M", "room")
+    assert [p["name"] for p in points(vault)] == before and archived(vault)["xvda.img"] == was
+    assert replica(vault)["state"] == "missed" and len(files(vault, "*.point-0")) == 2
+
+    vault.set_pool(1024)
+    assert round_now(vault)["round"] == "changes" and replica(vault)["state"] == "ok"
+
+
+@test
+def damage_is_repaired():
+    for path in files(vault, "*.point-0"):
+        with open(path, "r+b") as f:
+            os.pwrite(f.fileno(), b"rot", 3 * MIB)
+    assert round_now(vault, "--verify")["repaired"] == 4096 and is_right()
+    assert [p["state"] for p in points(vault)] == ["whole", "suspect"]
+
+
+@test
+def the_schedule_outlasts_a_restart_and_ends():
+    violin(vault, "env replicate shop --every 5s")
+    vault.stop()
+    vault.start()
+    for _ in range(2):
+        newest = points(vault)[0]["name"]
+        wait_for("a further point", lambda: points(vault)[0]["name"] != newest)
+
+    violin(vault, "env replicate shop --stop")
+    wait_for("it rests", lambda: replica(vault)["state"] == "stopped" and len(points(vault)) == 2)
+    violin(vault, f"guest points shop-1 --remove {points(vault)[1]['name']} --yes")
+    refused(vault, "env replicate shop --delete", "deletes 1 point(s)")
+    violin(vault, "env replicate shop --delete --yes")
+    assert "no replicas" in violin(vault, "env replicas") and not files(vault, "*.point*")
+    wait_for("the source drops its base", lambda: not files(home, "*.frozen"))
+
+
+part("hindered", one_domain)
+
+
+@test
+def a_round_goes_on_after_a_cut_link():
+    violin(home, "disk grow shop-1-xvda 64M")
+    first = round_now(vault, "--every 1h --keep 1")
+    begin_slow_round(home, slow=home)
+    vault.link(False)
+    wait_for("the round fails", lambda: replica(vault)["state"] == "missed", 120)
+    assert [p["name"] for p in points(vault)] == [first["name"]]
+
+    set_bandwidth(home, 0)
+    vault.link(True)
+    wait_for("it goes on by itself", lambda: replica(vault)["state"] == "ok", 180)
+    assert replica(vault)["sent"] < 64 * MIB - CHUNK and is_right()
+
+
+@test
+def a_source_without_a_pool_gives_way():
+    """to another job, and to a drain"""
+    join(third, home)
+    third.set_pool(0)
+    home.order("migrate", "shop-1", third.name)
+    assert "compared hashes of all data, because a disk isn't in" in violin(vault, "env replicate shop --now")
+
+    begin_slow_round(third, slow=vault)
+    assert job_on(third) == "env.replicate"
+    violin(third, "disk grow shop-1-xvda 65M")
+    wait_for("the round is repeated", lambda: replica(vault)["done_bytes"] and job_on(third))
+
+    newest = points(vault)[0]["name"]
+    violin(home, "drain " + vault.name)
+    violin(third, "drain")
+    wait_for("it has left", lambda: lab.where("shop-1") == [home])
+    assert points(vault)[0]["name"] == newest
+    set_bandwidth(vault, 0)
+    assert round_now(vault) and is_right()
+
+
+part("abroad")
+
+
+@test
+def another_domain_needs_the_homes_permission():
+    """and reaches a host that doesn't represent the home"""
+    begin_site(home, "earth")
+    join(third, home)
+    home.order("migrate", "shop-1", third.name)
+    vault.violin("init", "--domain", "venus", "--host", vault.name)
+    vault.start()
+    home.violin("federate", vault.json("federate", "--card")["card"])
+    vault.violin("federate", home.json("federate", "--card")["card"])
+
+    violin(home, "env allow shop venus")
+    wait_for("it is known there", lambda: vault.json("env", "show", "shop"), 120)
+    refused(vault, "env replicate shop", "`violin env allow shop venus --replicas`")
+    refused(vault, "env allow shop earth --replicas", "only that domain")
+    refused(third, "env allow shop venus --replicas", "`operate`")
+
+    violin(home, "env allow shop venus --replicas")
+    assert home.json("env", "show", "shop")["replicas_in"] == ["venus"]
+    assert wait_for("it has a point", lambda: round_now(vault), 180)["host"] == third.name + ".earth"
+    assert is_right(third) and b"a kernel" in archived(vault).values()
+
+
+@test
+def the_source_enforces_a_withdrawal():
+    """also against a receiver that hasn't heard of it"""
+    vault.link(False)
+    violin(home, "env deny shop venus --replicas")
+    wait_for("the source knows", lambda: "replicas_in" not in third.json("env", "show", "shop"))
+    before = len(points(vault))
+    vault.link(True)
+    refused(vault, "env replicate shop --now", "no new point")
+    assert len(points(vault)) == before
+
+    violin(home, "env allow shop venus --recover")
+    assert home.json("env", "show", "shop")["recovery_by"] == ["venus"]
+    violin(home, "env deny shop venus")
+    violin(home, "env allow shop venus")
+    assert "replicas_in" not in home.json("env", "show", "shop")
+
+
+@test
+def points_need_no_home():
+    was = content(third)
+    home.stop()
+    third.stop()
+    vault.stop()
+    vault.start()
+    violin(vault, "env create sandbox")
+    violin(vault, "guest restore shop-1@latest --name test --env sandbox")
+    violin(vault, "guest start test")
+    assert content(vault, "test") == was
+
+
+with lab:
+    main()

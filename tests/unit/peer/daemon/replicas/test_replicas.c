@@ -1,0 +1,281 @@
+/* Which points stay, when rounds begin, and what the parsers take. */
+#include "peer/base/array.h"
+#include "peer/daemon/net/call.h"
+#include "peer/daemon/replicas/schedule.h"
+#include "tests/unit/peer/daemon/replicas/parsers.h"
+#include "tests/unit/unit.h"
+
+#define DAY    (24 * VI_HOUR)
+#define MONDAY (20822 * DAY) /* 2027-01-04 */
+#define EVERY  (15 * VI_MIN)
+
+/* ---- retention */
+
+struct shelf {
+    struct retention keep;
+    unsigned n;
+    struct retained point[2 * RETENTION_MOST + 1];
+};
+
+static struct shelf shelf_of(const char *keep)
+{
+    struct shelf s = {0};
+
+    assert_true(retention_parse(&s.keep, keep));
+    return s;
+}
+
+static void add(struct shelf *s, vi_time taken, bool is_damaged)
+{
+    unsigned before = s->n + 1;
+
+    memmove(s->point + 1, s->point, s->n * sizeof *s->point);
+    s->point[0] = (struct retained){.taken = taken, .is_damaged = is_damaged};
+    retention_apply(&s->keep, s->point, before);
+
+    s->n = 0;
+    for (unsigned i = 0; i < before; i++)
+        if (s->point[i].stays)
+            s->point[s->n++] = s->point[i];
+}
+
+static bool has(const struct shelf *s, vi_time taken)
+{
+    for (unsigned i = 0; i < s->n; i++)
+        if (s->point[i].taken == taken)
+            return true;
+    return false;
+}
+
+static void test_junk_pushes_no_day_out(void **state)
+{
+    const vi_time today = MONDAY + 45 * DAY; /* a Thursday */
+    struct shelf s = shelf_of("4,7d,4w");
+    (void)state;
+
+    for (vi_time t = MONDAY; t <= today; t += EVERY)
+        add(&s, t, false);
+    for (int junk = 1; junk < 2000; junk++)
+        add(&s, today + junk * VI_SEC, false);
+
+    for (int day = 0; day < 7; day++)
+        assert_true(has(&s, today - day * DAY));
+    for (int week = 0; week < 4; week++)
+        assert_true(has(&s, today - (3 + 7 * week) * DAY));
+    assert_int_equal(s.n, 4 + 7 + 3);
+}
+
+static void test_outages_wrong_clocks_and_damage_cost_little(void **state)
+{
+    struct shelf s = shelf_of("7d");
+    (void)state;
+
+    for (int day = 0; day < 5; day++)
+        add(&s, MONDAY + day * DAY, false);
+    add(&s, MONDAY + 4000 * DAY, false);
+    for (int i = 1; i < 50; i++)
+        add(&s, MONDAY + i % 2 * DAY + i, false);
+    for (int day = 10; day < 30; day++)
+        add(&s, MONDAY + day * DAY, true);
+
+    for (int day = 0; day < 5; day++)
+        assert_true(has(&s, MONDAY + day * DAY));
+    assert_int_equal(s.n, 7 + 7);
+}
+
+static void test_lists_to_keep(void **state)
+{
+    const char *const wrong[] = {"",    "0",  "4,", ",4",     "d", "4,4",
+                                 "7dd", "-1", "4 ", "60,60d", "1y"};
+    struct shelf s = shelf_of("2m,24h");
+    char text[RETENTION_TEXT];
+    (void)state;
+
+    assert_string_equal(retention_format(&s.keep, text), "1,24h,2m");
+    assert_null(retention_unmet(&s.keep, VI_HOUR));
+    assert_string_equal(retention_unmet(&s.keep, VI_HOUR + 1), "hour");
+    for (int day = 0; day < 100; day++)
+        add(&s, MONDAY + day * DAY, false);
+    assert_true(has(&s, MONDAY + 56 * DAY) && !has(&s, MONDAY + 28 * DAY)); /* March, February */
+
+    for (size_t i = 0; i < ARRAY_SIZE(wrong); i++)
+        assert_false(retention_parse(&s.keep, wrong[i]));
+}
+
+/* ---- the schedule */
+
+struct receiver {
+    struct schedule env;
+    struct replica_schedule guest;
+    vi_time now;
+};
+
+static struct receiver started(vi_time age)
+{
+    struct receiver r = {.now = VI_HOUR};
+
+    schedule_begin(&r.env, r.now, EVERY);
+    schedule_recall(&r.env, &r.guest, r.now, age);
+    return r;
+}
+
+static void survey(struct receiver *r, bool finds, bool is_certain)
+{
+    r->now = MAX(r->now, schedule_deadline(&r->env));
+    if (schedule_step(&r->env, r->now) == SCHEDULE_SURVEY_ALL)
+        schedule_make_due(&r->env, &r->guest);
+    assert_true(r->env.surveys);
+
+    if (finds)
+        schedule_found(&r->guest);
+    else
+        schedule_not_found(&r->env, &r->guest, r->now, is_certain);
+    schedule_surveyed(&r->env, r->now, is_certain);
+}
+
+/* Returns how long it had to wait. */
+static vi_time next_round(struct receiver *r, enum round_outcome outcome)
+{
+    vi_time before = r->now;
+
+    while (!schedule_may_begin(&r->guest))
+        survey(r, true, true);
+    schedule_round_began(&r->guest);
+    schedule_round_ended(&r->env, &r->guest, r->now, outcome);
+    return r->now - before;
+}
+
+static bool has_missed(const struct receiver *r, vi_time age)
+{
+    return schedule_has_missed(&r->env, &r->guest, r->now, age);
+}
+
+static void test_rounds_keep_their_interval(void **state)
+{
+    struct receiver r = started(VI_MIN), late = started(EVERY), set_back = started(-DAY);
+    (void)state;
+
+    assert_int_equal(next_round(&late, ROUND_MADE_POINT), 0);
+    assert_int_equal(next_round(&set_back, ROUND_MADE_POINT), 0);
+    assert_int_equal(next_round(&r, ROUND_MADE_POINT), EVERY - VI_MIN);
+
+    r.now += 5 * EVERY + VI_MIN;
+    assert_int_equal(next_round(&r, ROUND_MADE_POINT), 0);
+    assert_int_equal(next_round(&r, ROUND_WAS_REFUSED), EVERY - VI_MIN);
+    assert_true(has_missed(&r, EVERY));
+    assert_int_equal(next_round(&r, ROUND_HAS_FAILED), EVERY);
+
+    for (int i = 0; i < 100; i++)
+        assert_in_range(next_round(&r, ROUND_HAS_FAILED), 1, VI_MIN);
+    next_round(&r, ROUND_MADE_POINT);
+    assert_false(has_missed(&r, 2 * EVERY - 1));
+    assert_true(has_missed(&r, 2 * EVERY));
+}
+
+static void test_an_operator_waits_for_a_busy_guest(void **state)
+{
+    struct receiver r = started(0);
+    vi_time waited = 0;
+    (void)state;
+
+    schedule_ask(&r.env, r.now);
+    do
+        waited += next_round(&r, ROUND_WAS_PUT_OFF);
+    while (r.guest.is_asked);
+
+    assert_in_range(waited, SCHEDULE_PATIENCE, SCHEDULE_PATIENCE + 2 * VI_SEC);
+    assert_true(r.guest.is_due && !has_missed(&r, waited));
+}
+
+static void test_silence_is_no_removal(void **state)
+{
+    struct receiver r = started(EVERY);
+    (void)state;
+
+    for (int i = 0; i < 20; i++)
+        survey(&r, false, i % 3);
+    assert_true(has_missed(&r, EVERY) && !schedule_is_gone(&r.guest));
+
+    for (int i = 0; i < 3; i++)
+        survey(&r, false, true);
+    assert_true(schedule_is_gone(&r.guest) && !has_missed(&r, DAY));
+    next_round(&r, ROUND_MADE_POINT);
+    assert_false(schedule_is_gone(&r.guest));
+}
+
+/* ---- parsers */
+
+static void mutate(uint8_t *bytes, int len)
+{
+    struct vi_rng rng;
+
+    assert_true(len > 0);
+    vi_rng_seed(&rng, (uint64_t)len);
+    for (int i = 0; i < 3000; i++) {
+        uint8_t *at = bytes + vi_rng_below(&rng, (uint32_t)len), was = *at;
+
+        *at = (uint8_t)vi_rng_u64(&rng);
+        assert_true(replica_parsers_are_sound(bytes, (size_t)len));
+        *at = was;
+    }
+}
+
+static void test_the_largest_messages_fit_and_bear_damage(void **state)
+{
+    struct replica_answer page = {.n_guests = REPLICA_PAGE};
+    const struct replica_answer piece = {.total = POINT_DESCRIPTION_MAX, .n = REPLICA_PIECE};
+    struct disk_point point = {.n = BACKUP_DISKS_MAX};
+    uint8_t bytes[POINT_RECORD_MAX] = "4,24h,7d,4w,6m";
+    (void)state;
+
+    for (unsigned i = 0; i < page.n_guests; i++) {
+        memset(page.guest[i].name, 'a', HV_NAME_MAX - 1);
+        page.guest[i].epoch = UINT64_MAX;
+    }
+    for (struct point_disk *k = point.disk; k < point.disk + point.n; k++) {
+        k->sectors = k->used = k->verified_to = DISK_SECTORS_MAX;
+        k->sector_size = DISK_SECTOR_MAX;
+    }
+
+    mutate(bytes, (int)strlen((char *)bytes));
+    mutate(bytes, encode_as(replica_answer, &page, bytes, CALL_BODY_MAX));
+    mutate(bytes, encode_as(replica_answer, &piece, bytes, CALL_BODY_MAX));
+    mutate(bytes, encode_as(disk_point, &point, bytes, sizeof bytes));
+    round_record_encode(bytes, &(struct round_record){.kind = ROUND_HASHES, .length = ROUND_PIECE});
+    mutate(bytes, ROUND_HEAD);
+}
+
+static void test_all_receivers_fit_into_their_record(void **state)
+{
+    struct env_migration_record r = {.head = {.version = UINT64_MAX, .cert_len = ENV_CERT_MAX}};
+    uint8_t bytes[ENV_RECORD_MAX], key[64] = {0};
+    (void)state;
+
+    memset(&r.is, 1, sizeof r.is); /* each number takes all of its bytes */
+    r.is.n_receivers = 0;
+    for (char who[] = "a"; who[0] < 'a' + ENV_RECEIVERS; who[0]++)
+        assert_true(env_receiver_set(&r.is, who, RECEIVER_READS));
+    assert_false(env_receiver_set(&r.is, "z", RECEIVER_READS));
+    assert_true(encode_signed(env_migration_record, &r, key, bytes, sizeof bytes) > 0);
+
+    assert_true(env_receiver_set(&r.is, "b", RECEIVER_RECOVERS));
+    assert_true(env_receiver_set(&r.is, "a", RECEIVER_NOTHING));
+    assert_int_equal(env_receiver_may(&r.is, "a"), RECEIVER_NOTHING);
+    assert_int_equal(env_receiver_may(&r.is, "b"), RECEIVER_RECOVERS);
+    assert_int_equal(env_receiver_may(&r.is, "c"), RECEIVER_READS);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_junk_pushes_no_day_out),
+        cmocka_unit_test(test_outages_wrong_clocks_and_damage_cost_little),
+        cmocka_unit_test(test_lists_to_keep),
+        cmocka_unit_test(test_rounds_keep_their_interval),
+        cmocka_unit_test(test_an_operator_waits_for_a_busy_guest),
+        cmocka_unit_test(test_silence_is_no_removal),
+        cmocka_unit_test(test_the_largest_messages_fit_and_bear_damage),
+        cmocka_unit_test(test_all_receivers_fit_into_their_record),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
