@@ -15,7 +15,7 @@ from lab import ROOT, Lab, run, wait_for
 PAGES = [os.path.join(ROOT, "README.md"), *sorted(glob.glob(os.path.join(ROOT, "deploy/doc/*.md")))]
 VALUES = {"COMMAND": "status", "MIB": "50", "ID": "0123abcd", "GUEST": "web-1", "HOST": "host2", "PEER": "host2",
           "ENV": "web", "NAME": "web", "SIZE": "1G", "~/.ssh/id_ed25519.pub": "id_ed25519.pub",
-          "user.pub": "id_ed25519.pub", "bob.pub": "id_ed25519.pub", "2027-06-30": "tomorrow"}
+          "ada.pub": "id_ed25519.pub", "bob.pub": "id_ed25519.pub", "2027-06-30": "tomorrow"}
 # These change nothing, so a running peer can judge their arguments, too.
 SHOW = "history events members explain plan guests status todo reachability domains cert".split()
 # A sentence may name a command or an option without what it needs.
