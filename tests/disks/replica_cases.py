@@ -149,7 +149,7 @@ class Peer:
         self.program = [os.path.dirname(os.environ["PROBE"]) + "/../faults/violin", "-c", self.dir + "/conf"]
         self.configure({"state-dir": self.dir + "/state", "run-dir": self.dir + "/run", "port": port, "user": "nobody",
                         "group": "nogroup", "socket": self.dir + "/run/sock", "agent-dir": self.dir + "/agent",
-                        "advertise": f"127.0.0.1:{port}", **settings})
+                        "advertise": f"192.0.2.1:{port}", **settings})
 
     def configure(self, settings):
         with open(self.dir + "/conf", "a") as f:
@@ -169,6 +169,7 @@ class Peer:
 def a_receiver_needs_no_hypervisor():
     """it keeps a simulated guest's points in a real pool, and makes an archive of one"""
     sh("modprobe -d /run/kernel -a tun bridge; ip link set lo up; mkdir /media/sim; echo a kernel >/media/vmlinuz")
+    sh("ip link add lan up type bridge; ip address add 192.0.2.1/24 dev lan")
     sh("echo cpus=2 memory=1024 dom0=256 >/media/sim/host.conf")
     home = Peer("one", 7411, {"hypervisor": "simulated", "simulated-dir": "/media/sim", "settle-time": 0})
     vault = Peer("two", 7421, {"hypervisor": "none"})

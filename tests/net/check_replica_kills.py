@@ -4,15 +4,17 @@ import collections
 import contextlib
 import os
 import random
+import signal
 import sqlite3
 import time
 
 from harness import main, test
 from lab import Lab, call, wait_for
-from mortal import kill
+from mortal import kill, signal_each
 from replicas import MIB, archived, begin_site, content, files, join, points, replica, round_now, violin, write
 
 STORE_POINT = 111
+CHANGES = 14  # about so many files come or go in a round
 KILLS = int(os.environ.get("KILLS") or 100)
 rng = random.Random(int(os.environ.get("SEED") or 1))
 lab = Lab(hosts=2, settings={"settle-time": 0, "mode": "observe"})
@@ -38,11 +40,19 @@ def begin_round():
     wait_for("a round begins", has_begun, every=0.01)
 
 
-def time_a_round():
-    begin_round()
-    began = time.monotonic()
-    wait_for("it ends", lambda: not is_busy(), every=0.01)
-    return time.monotonic() - began
+def await_changes(n):
+    """Most of a round's time passes in waiting. So it is measured by what happens to the hosts' files."""
+    def listed():
+        return {*files(home, "*"), *files(vault, "*")}
+
+    before, asked = listed(), time.monotonic()
+    while n > 0:
+        time.sleep(0.001)
+        n -= len(before ^ (before := listed()))
+        if time.monotonic() > asked + 1:
+            asked = time.monotonic()
+            if not is_busy():
+                return
 
 
 def rest():
@@ -60,19 +70,20 @@ def descriptions():
 def every_listed_point_is_right():
     begin_site(home, "lab")
     join(vault, home, "--operate")
-    round_now(vault, "--every 1d --keep 2")
+    for _ in range(2):
+        round_now(vault, "--every 1d --keep 2")
     wanted, now, left = {}, content(home), collections.Counter()
 
     for n in range(KILLS):
-        if n % 10 == 0:
-            seconds = time_a_round()
-            rest()
         wanted.update({p["id"]: now for p in points(vault) if p["id"] not in wanted})
         now = change()
+        victims = rng.choice([[home], [vault], [vault], [vault, home]])
+        pids = [pid for host in victims for pid in host.pids()]
 
         begin_round()
-        time.sleep(rng.uniform(0, seconds))
-        kill(*(victims := rng.choice([[home], [vault], [vault], [vault, home]])))
+        await_changes(rng.randrange(CHANGES))
+        signal_each(pids, signal.SIGSTOP)
+        kill(*victims)
         left[len(files(vault, "*.point")), len(files(home, "*.frozen")), len(files(home, "*.img"))] += 1
         for host in victims:
             host.start()

@@ -28,7 +28,8 @@ struct replicas {
 
     /* The source's. */
     LIST_HEAD(, replica_offer) offers;
-    unsigned forgets; /* such orders that the agent has */
+    unsigned forgets;                          /* such orders that the agent has */
+    char image_user[HV_NAME_MAX + POINT_NAME]; /* what replicas_need_image() returns */
 };
 
 /* ---- replicas.c */

@@ -70,14 +70,15 @@ uint64_t points_used(const struct daemon *d, const struct replication *of,
 
 const char *replicas_need_image(const struct daemon *d, const uint8_t hash[HV_HASH_SIZE])
 {
-    static char name[HV_NAME_MAX + POINT_NAME];
+    char *name = d->replicas->image_user;
 
     for (unsigned i = 0; i < d->replicas->n_points; i++) {
         const struct point *p = &d->replicas->points[i];
 
         for (unsigned k = 0; k < p->n_images; k++)
             if (!memcmp(p->image[k], hash, HV_HASH_SIZE)) {
-                snprintf(name, sizeof name, "%s@%s", p->label.guest.name, p->label.name);
+                snprintf(name, sizeof d->replicas->image_user, "%s@%s", p->label.guest.name,
+                         p->label.name);
                 return name;
             }
     }
