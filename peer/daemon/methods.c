@@ -20,6 +20,7 @@
 #include "peer/daemon/snapshots/snapshots.h"
 #include "peer/daemon/usage/usage.h"
 #include "peer/daemon/disks/verify/verify.h"
+#include "peer/daemon/recovery/recovery.h"
 
 /* what guests are made from, and how many */
 #define GUESTS                                                                                     \
@@ -211,6 +212,8 @@ const struct rpc_entry methods[] = {
     {"federate", federation_do_federate, RPC_ROOT, "card guests memory_mib cpu_pct"},
     {"unfederate", usage_do_unfederate, RPC_ROOT, "domain"},
     {"federation.card", federation_do_federation_card, RPC_READ, "by_name"},
+    {"env.recover", recovery_do_recover, RPC_OPERATE | RPC_GUESTS, "name guest before force check"},
+    {"env.recover.choose", recovery_do_choose, RPC_OPERATE | RPC_GUESTS, "name choice here"},
     {"env.allow", federation_do_env_allow, RPC_ROOT, "name domain allow lost"},
     {"revocations", authority_do_revocations, RPC_READ, ""},
     {"delegate", authority_do_delegate, RPC_ROOT, "host capabilities ttl_s no_env"},

@@ -33,6 +33,8 @@
 #include "peer/daemon/wiring.h"
 #include "peer/daemon/disks/verify/verify.h"
 #include "peer/daemon/edits/edits.h"
+#include "peer/daemon/apart/apart.h"
+#include "peer/daemon/recovery/recovery.h"
 
 #define LAG_WORTH_SAYING (200 * VI_MSEC) /* the gossip makes allowances for a longer delay */
 #define GOODBYE_MOST     (2 * VI_SEC) /* the process ends then, even if nobody heard its good-bye */
@@ -110,6 +112,7 @@ static void turn(struct daemon *d)
         backups_turn(d, now);
         replicas_turn(d, now);
         snapshots_turn(d, now);
+        recovery_turn(d, now);
         quiesce_turn(d, now);
         daemon_warnings_turn(d, now);
         daemon_store_turn(d, now);
@@ -185,6 +188,10 @@ static int open_all(struct daemon *d, int link_fd, char *why, size_t cap)
         err = usage_open(d);
     if (!err)
         err = snapshots_open(d, methods);
+    if (!err)
+        err = apart_open(d, why, cap);
+    if (!err)
+        err = recovery_open(d, methods);
     if (!err)
         err = replicas_open(d, methods);
     if (!err)
@@ -311,6 +318,7 @@ static void free_all(struct daemon *d)
     service_free(d);
     edits_free(d);
     backups_free(d);
+    recovery_free(d);
     replicas_free(d);
     standby_free(d);
     protect_free(d);
@@ -332,6 +340,7 @@ static void free_all(struct daemon *d)
     free(d->load_log);
     free(d->surveys);
     free(d->whynot);
+    apart_free(d);
     envs_free(d);
     guests_free(d);
     quiesce_free_all(d);

@@ -27,6 +27,7 @@
 #include "peer/daemon/usage/usage.h"
 #include "peer/daemon/disks/verify/verify.h"
 #include "peer/daemon/edits/edits.h"
+#include "peer/daemon/recovery/recovery.h"
 
 /* ---- core/ ---- */
 
@@ -118,6 +119,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_PROTECTION: return answers_protection_answer(d, from, body, len, out);
     case CALL_DRAIN: return policy_drain_asked(d, from, body, len, out);
     case CALL_REMOTE: return remote_answer_peer(d, methods, from, body, len, out);
+    case CALL_RECOVERY: return recovery_answer(d, from, body, len, out);
     case CALL_ROSTER: return remote_roster_answer(d, from, body, len, out);
     case CALL_REPLICA: return replicas_answer(d, from, body, len, out);
     case CALL_RENEW: return authority_renew_answer(d, from, body, len, out);

@@ -304,6 +304,27 @@ static void write_protection(FILE *out, const msgpack_object *r)
     write_figures(out, cli_get(r, "hosts"), host, ARRAY_SIZE(host), by_host);
 }
 
+/* ---- this host's replicas ---- */
+
+static void write_replicas(FILE *out, const msgpack_object *status)
+{
+    static const char *const labels[] = {"guest", "guest", "environment", "environment",
+                                         "id",    "id",    NULL};
+    static const struct figure all[] = {
+        {"violin_replica_age_seconds", "Age of the replica's newest point.", "age_s", 1},
+        {"violin_replica_interval_seconds", "Time between its rounds.", "every_s", 1},
+        {"violin_replica_late", "Whether it has missed a round.", "late", 1},
+        {"violin_replica_full_copy", "Whether its latest round has unexpectedly read all data.",
+         "full_copy", 1}};
+    unsigned undecided = 0;
+
+    write_figures(out, cli_get(status, "replicas"), all, ARRAY_SIZE(all), labels);
+    for (const msgpack_object *r = NULL; cli_each(cli_get(status, "recoveries"), &r);)
+        undecided += cli_text_is(r, "state", "undecided");
+    head(out, "violin_recoveries_undecided", "gauge", "Recoveries that a person must decide.");
+    fprintf(out, "violin_recoveries_undecided %u\n", undecided);
+}
+
 /* ---- warnings and migrations ---- */
 
 static struct metrics_counter *counter_of(struct metrics_counts *c, const msgpack_object *host)
@@ -410,6 +431,8 @@ bool metrics_write(FILE *out, const struct metrics_of *m, const struct metrics_c
     write_own(out, m->status);
     if (m->status)
         write_pool(out, m->status);
+    if (m->status)
+        write_replicas(out, m->status);
     if (m->members)
         write_members(out, m->members);
     if (m->guests && !write_guests(out, cli_get(m->guests, "hosts"), m->details))

@@ -147,7 +147,7 @@ static void write_json(FILE *out, const struct round *r, enum snapshot_part part
     static const char *const of_status[] = {"host",      "domain",       "version",  "mode",
                                             "placement", "paused_for_s", "draining", "hypervisor",
                                             "members",   "env_moves",    "uptime_s", "suggestions",
-                                            "warnings",  "handovers",    NULL};
+                                            "warnings",  "handovers",    "replicas", NULL};
     static const char *const of_members[] = {"id",
                                              "sleep",
                                              "name",

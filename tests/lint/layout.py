@@ -2,9 +2,9 @@
 import os
 
 # From the ground up: a folder may include those above it in its list, itself, and what USES names.
-DAEMON = ["peer/daemon/" + f for f in """core net authority host envs ethernet places images shared handover standby federation
+DAEMON = ["peer/daemon/" + f for f in """core net authority host envs apart ethernet places images shared handover standby federation
           envmove provision guests disks policy power protect sleep remote operations owners snapshots edits
-          backup replicas usage answers service""".split()]
+          backup replicas recovery usage answers service""".split()]
 PEER = ["peer/base", "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
         "peer/common/operation", "peer/root/supervisor", "peer/root/agent",
         "peer/client/setup", "peer/client/cli", "peer/client/watch", "peer/web", "peer/client/commands", *DAEMON,

@@ -103,6 +103,10 @@ def leftovers(world, removed):
             if operation["state"] == "running":
                 yield f"{host.name} runs {operation['kind']} {operation.get('subject')}"
 
+        for replicated in call(host.socket, "env.replicas", {})["environments"]:
+            if replicated["environment"] in removed:
+                yield f"{host.name} has replicas of {replicated['environment']}"
+
         copies = [copy for copy in call(host.socket, "disk.list", {})["disks"] if copy["kind"] != "old"]
         for entry in copies + call(host.socket, "guests", {"off": 1, "unmanaged": 1}) + host.json("env", "list"):
             if env_of(entry["name"]) in removed:

@@ -157,13 +157,19 @@ class Restore(Action):
 
     def choose(self, state):
         path = self.take_archive(state, lambda name: name not in state.guests)
-        self.to = self.pick(HOME)
+        self.to = self.destination()
         require(not self.saved_disks.keys() & state.disks.keys())
         self.alone()
         return f"guest restore {path} {self.to}"
 
+    def archives(self, state):
+        return [path for path in state.archives if "@" not in path]  # The others are points.
+
+    def destination(self):
+        return self.pick(HOME)
+
     def take_archive(self, state, fits):
-        path = self.pick([path for path, (name, _, _) in state.archives.items() if fits(name)])
+        path = self.pick([path for path in self.archives(state) if fits(state.archives[path][0])])
         self.guest, self.saved, self.saved_disks = state.archives[path]
         return path
 
@@ -221,7 +227,7 @@ class TrialCopy(Restore):
         require(len(state.guests) < GUESTS_MOST)
         path = self.take_archive(state, lambda name: True)
         self.guest, self.saved = self.lane.new_name("copy"), replace(self.saved, origin="copy")
-        self.to = self.pick(HOME)
+        self.to = self.destination()
         return f"guest restore {path} {self.to} --name {self.guest} --env {self.env}"
 
     def apply(self, state):

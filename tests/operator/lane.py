@@ -14,6 +14,7 @@ import env_actions
 import guest_actions
 import lock_actions  # noqa: F401; it registers its actions
 import refusals
+import replica_actions
 import verify_actions  # noqa: F401; it registers itself
 from jobs import TABLE
 from lab import call
@@ -290,6 +291,10 @@ class Lane:
                 if attempts == 8:
                     raise Abandoned(f"`{kind.kind}` keeps failing")
                 time.sleep(2 * attempts)
+
+        for _ in range(3):  # A mishap may cut one off.
+            if replica_actions.is_replicated(self):
+                self.do(replica_actions.Remove)
 
         # Stale copies of the disks that an operator has made or detached are his to remove.
         for host, copy in self.copies:

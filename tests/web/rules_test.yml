@@ -16,6 +16,10 @@ tests:
       - {series: 'violin_host_migrations_undecided{instance="c", host="a", peer="1"}', values: "1x60"}
       - {series: 'violin_host_migrations_total{instance="a", host="a", peer="1", result="failed"}', values: "0+1x60"}
       - {series: 'violin_guest_short{instance="a", guest="web", environment="shop", uuid="3"}', values: "0x60"}
+      - {series: 'violin_replica_age_seconds{instance="a", guest="web", environment="shop"}', values: "2400x60"}
+      - {series: 'violin_replica_late{instance="a", guest="web", environment="shop"}', values: "1x60"}
+      - {series: 'violin_replica_age_seconds{instance="a", guest="db", environment="shop"}', values: "60x60"}
+      - {series: 'violin_replica_late{instance="a", guest="db", environment="shop"}', values: "0x60"}
     alert_rule_test:
       - alertname: ViolinDown
         eval_time: 10m
@@ -52,5 +56,12 @@ tests:
             exp_annotations:
               summary: Guests fail to leave a.
               description: "`violin history --kind move` on that host has the reasons."
+      - alertname: ViolinReplicaLate
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, guest: web, environment: shop}
+            exp_annotations:
+              summary: The replica of web has missed a round, and is 40m 0s old.
+              description: "`violin env replicas shop` on a says why."
       - {alertname: ViolinGuestShort, eval_time: 50m, exp_alerts: []}
       - {alertname: ViolinWarning, eval_time: 50m, exp_alerts: []}

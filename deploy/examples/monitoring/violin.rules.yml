@@ -66,6 +66,31 @@ groups:
           summary: "Guests of {{ $labels.environment }} would not outlive their host."
           description: "`violin env protection {{ $labels.environment }}` says what is missing."
 
+      - alert: ViolinReplicaLate
+        expr: violin_replica_age_seconds and violin_replica_late == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: "The replica of {{ $labels.guest }} has missed a round, and is {{ $value | humanizeDuration }} old."
+          description: "`violin env replicas {{ $labels.environment }}` on {{ $labels.instance }} says why."
+
+      - alert: ViolinReplicaFullCopy
+        expr: violin_replica_full_copy == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: "A round has read all data of {{ $labels.guest }}."
+          description: "`violin env replicas {{ $labels.environment }}` on {{ $labels.instance }} says why."
+
+      - alert: ViolinRecoveryUndecided
+        expr: violin_recoveries_undecided > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Recovered guests and their originals may both run."
+          description: "`violin status` on {{ $labels.instance }} names the command that chooses."
+
       - alert: ViolinMemoryRunsOut
         expr: >
           sum by (instance) (violin_host_memory_free_bytes and on (host, peer) violin_host_up == 1)

@@ -12,7 +12,7 @@
 #include "peer/base/text.h"
 #include "peer/client/cli/command.h"
 
-#define OPTIONS_MAX  64 /* of all commands of a family together */
+#define OPTIONS_MAX  96 /* of all commands of a family together */
 #define TIMEOUT_DAYS 30
 #define LONG_OPTION  256 /* what getopt returns for the first long option; letters are below */
 

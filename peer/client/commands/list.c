@@ -5,6 +5,7 @@
 #include "peer/web/web.h"
 #include "peer/client/commands/disk/verify.h"
 #include "peer/client/commands/guest/config.h"
+#include "peer/client/commands/env/recover.h"
 
 const struct cli_topic cli_topics[] = {{"Set up this host", cli_host_commands},
                                        {NULL, cli_config_commands},
@@ -48,6 +49,7 @@ const struct cli_topic cli_topics[] = {{"Set up this host", cli_host_commands},
                                        {NULL, cli_env_protection_commands},
                                        {NULL, cli_env_rehearse_commands},
                                        {NULL, cli_env_replica_commands},
+                                       {NULL, cli_env_recover_commands},
                                        {NULL, cli_env_grant_commands},
                                        {NULL, cli_env_move_commands},
                                        {NULL, cli_owners_commands},

@@ -1,5 +1,6 @@
 /* `violin status` and `violin guests`: this peer and the guests on its host. */
 #include "peer/client/commands/internal.h"
+#include "peer/client/commands/env/recover.h"
 
 static const struct cli_field status_fields[] = {
     {"host", "host", CLI_TEXT},
@@ -95,6 +96,7 @@ static int do_status(struct cli_client *c, struct args *a)
         cli_list(&r, protection_fields);
         cli_add_protection(c, 0);
     }
+    cli_print_replica_ages(&r);
     return CLI_OK;
 }
 

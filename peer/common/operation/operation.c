@@ -40,6 +40,7 @@ static const struct operation_kind kinds[] = {
     {"env.look", "name", .accepted = op_job, .recover = op_repeat, .fleeting = true,
      .unlisted = true},
     {"env.protect", "name", .accepted = op_protect, .recover = op_repeat},
+    {"env.recover", "name", .accepted = done_at_once, .recover = op_repeat},
     {"env.rehearse", "name", .accepted = op_rehearse},
     {"guest.snapshot", "guest", .accepted = done_at_once, .recover = op_recover_snapshot},
     {"guest.snapshot.remove", "guest", .accepted = done_at_once,

@@ -9,6 +9,7 @@
 #include "peer/daemon/owners/owners.h"
 #include "peer/common/doctor/doctor.h"
 #include "peer/daemon/host/witness.h"
+#include "peer/daemon/recovery/recovery.h"
 
 /* ---- status ---- */
 
@@ -93,6 +94,7 @@ void answers_do_status(struct daemon *d, struct rpc_call *call)
     write_mesh(d, w);
     protection_write_status(d, w);
     owners_write_status(d, w);
+    recovery_write_status(d, w);
     put_array_of(w, "warnings", warnings);
     for (unsigned i = 0; i < WARNINGS; i++)
         if (daemon_warning(d, i)[0])

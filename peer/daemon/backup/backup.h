@@ -44,6 +44,7 @@ struct point_restore {
     const char *manifest, *file;
     const char *env; /* as `--env`; may be NULL */
     bool recovers;   /* it keeps all its disks' ids, and silent hosts don't stop it */
+    uint64_t epoch;  /* the least that its owner gets */
 };
 
 /* Takes all steps of a restore from a point, and answers as `guest.restore.end` does. */

@@ -45,6 +45,7 @@ struct backup_job {
     /* RESTORES */
     enum restore_phase phase;
     bool has_no_command, recovers; /* see backup_restore_point() */
+    uint64_t least_epoch;
     char text[MANIFEST_MAX];
     size_t len;
     bool is_new;                          /* not the guest that was backed up */

@@ -308,6 +308,7 @@ void backup_restore_point(struct daemon *d, struct rpc_call *call,
     j->call = call;
     j->has_no_command = true;
     j->recovers = order->recovers;
+    j->least_epoch = order->epoch;
     j->len = strnlen(order->manifest, sizeof j->text);
     memcpy(j->text, order->manifest, j->len);
     snprintf(j->file, sizeof j->file, "%s", order->file);

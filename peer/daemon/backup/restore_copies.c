@@ -37,7 +37,7 @@ static bool take(void *state, unsigned n, int err, const uint8_t *body, size_t l
     const struct vi_id *id = &s->hosts[n / j->m.disks.n];
     const char *host = net_member_name(j->d, id);
     struct diskcopy c;
-    bool patient = !j->err && daemon_now() - j->used_at < PATIENCE;
+    bool patient = !j->err && !j->recovers && daemon_now() - j->used_at < PATIENCE;
     bool unheard = err == VI_EAGAIN || err == VI_ETIMEDOUT;
 
     if (s->restored)
@@ -46,6 +46,8 @@ static bool take(void *state, unsigned n, int err, const uint8_t *body, size_t l
     if (err || decode_as(diskcopy, &c, body, len) || !c.here)
         return false;
 
+    if (c.kind != DISK_OLD && j->recovers) /* it stays, whichever copy of the guest yields */
+        return false;
     /* The original's standby copy becomes an old one when its protection ends. */
     if (c.kind == DISK_STANDBY && j->has_original && !j->claimed_at)
         return false;

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "peer/base/text.h"
 #include "peer/daemon/envs/locks.h"
@@ -179,6 +180,8 @@ static bool judge_guests(struct backup_job *j, const struct roster *r)
         int order = vi_id_compare(&j->d->me.id, host);
 
         if (!collides(j, &row->is.id, row->is.name) || (claim && order == 0))
+            continue;
+        if (j->recovers && !claim && order != 0) /* the recovery deals with its originals */
             continue;
         if (claim && may_wait && order < 0)
             decided = false;
@@ -404,7 +407,8 @@ void restore_keep(struct backup_job *j)
     }
     /* A replaced guest keeps its epoch: this host knows no better than before who else has it. */
     if (!j->is_new && !there)
-        host_owner_set(d, &g->uuid, &d->me.id, epoch_after_original(d, &g->uuid));
+        host_owner_set(d, &g->uuid, &d->me.id,
+                       MAX(epoch_after_original(d, &g->uuid), j->least_epoch));
 
     int err = guests_restored(d, g, disks, n);
     if (err)

@@ -11,6 +11,7 @@
 #include "peer/base/log.h"
 #include "peer/daemon/envmove/recall.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/apart/apart.h"
 
 static void step(struct daemon *d, struct envmove_event *ev)
 {
@@ -180,6 +181,11 @@ static bool too_busy(void *arg, const struct vi_id *uuid)
     return policy_pace(d->policy, uuid, NULL).too_busy || (g && envs_stands_too_long(d, g));
 }
 
+static struct vi_id former_host(void *arg, const struct vi_id *uuid)
+{
+    return apart_former_host(arg, uuid);
+}
+
 static vi_time wall(void *arg)
 {
     (void)arg;
@@ -288,6 +294,7 @@ static void configured(struct daemon *d, struct envmove_config *to)
                                      .look = look,
                                      .guest = guest,
                                      .too_busy = too_busy,
+                                     .former_host = former_host,
                                      .arriving = arriving,
                                      .can_take = can_take,
                                      .wall = wall,

@@ -10,6 +10,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/apart/apart.h"
 
 #define USED_EVERY  VI_SEC        /* how often the threads are asked which sessions were used */
 #define LINGERS     (10 * VI_SEC) /* how long this host takes part after its last guest has gone */
@@ -375,10 +376,24 @@ void ethernet_turn(struct daemon *d, vi_time now)
     }
 }
 
+/* Each message begins with its kind and its environment. */
+static bool is_from_apart(const struct daemon *d, const struct vi_id *from, const uint8_t *data,
+                          size_t len)
+{
+    struct vi_reader r;
+    struct vi_id env;
+
+    vi_reader_init(&r, data, len);
+    (void)vi_read_array(&r, UINT32_MAX);
+    (void)vi_read_uint(&r, UINT64_MAX);
+    vi_read_id(&r, &env);
+    return !r.err && apart_from(d, &env, from);
+}
+
 void ethernet_message(struct daemon *d, const struct vi_id *from, const uint8_t *data, size_t len)
 {
     struct switch_event ev = {.kind = SWITCH_EV_MESSAGE, .peer = *from, .data = data, .len = len};
-    if (!ethernet_declared_message(d, from, data, len))
+    if (!is_from_apart(d, from, data, len) && !ethernet_declared_message(d, from, data, len))
         switch_step(d->vswitch, daemon_now(), &ev);
 }
 
@@ -413,10 +428,12 @@ void ethernet_env_close(struct daemon *d, struct env *e)
 
 void ethernet_participants(struct daemon *d, struct env *e)
 {
-    struct switch_event ev = {.kind = SWITCH_EV_PARTICIPANTS,
-                              .env = e->def.id,
-                              .peers = e->participants,
-                              .n = e->n_participants};
+    struct vi_id peers[ENV_PARTICIPANTS];
+    struct switch_event ev = {.kind = SWITCH_EV_PARTICIPANTS, .env = e->def.id, .peers = peers};
+
+    for (unsigned i = 0; i < e->n_participants; i++)
+        if (!apart_from(d, &e->def.id, &e->participants[i]))
+            peers[ev.n++] = e->participants[i];
     if (e->open)
         switch_step(d->vswitch, daemon_now(), &ev);
     ethernet_declared_greet(d, e);

@@ -16,6 +16,7 @@
 #include "peer/base/err.h"
 #include "peer/daemon/handover/handover.h"
 #include "peer/daemon/host/witness.h"
+#include "peer/daemon/apart/apart.h"
 
 static struct whose_wanted *wanted_of(struct daemon *d, const struct vi_id *guest, bool make);
 
@@ -124,6 +125,9 @@ int guests_whose(struct daemon *d, const struct vi_id *from, const uint8_t *body
         age = 0;
     else if (host_guests_unknown(d) || !host_recovered(d))
         return VI_EAGAIN; /* this host doesn't know its guests yet */
+    for (unsigned i = 0; i < q.n; i++)
+        if (apart_guest_from(d, &q.guest[i].uuid, from))
+            return VI_EAGAIN; /* only the recovery decides whether the asker's copy yields */
     a.age_ms = (uint32_t)(age / VI_MSEC < UINT32_MAX ? age / VI_MSEC + 1 : UINT32_MAX);
     for (a.n = 0; a.n < q.n; a.n++)
         find(d, from, &q, a.n, &a.guest[a.n]);
@@ -259,7 +263,7 @@ static void note(struct daemon *d, const struct asked *q, const struct whose_fou
     bool has = vi_id_equal(&f->uuid, &w->guest) ? has_it(d, &q->peer, f) : f->state == WHOSE_RUNS;
     if (as_of < w->as_of)
         w->as_of = as_of;
-    if (!has || (w->state != WHOSE_NONE && !w->old))
+    if (!has || apart_guest_from(d, &w->guest, &q->peer) || (w->state != WHOSE_NONE && !w->old))
         return;
     w->state = f->state;
     w->host = q->peer;

@@ -11,6 +11,7 @@
 #include "peer/base/log.h"
 #include "peer/daemon/handover/old_copies.h"
 #include "policy/survive/survive.h"
+#include "peer/daemon/apart/apart.h"
 
 #define STREAMS_ELSE 8 /* of the BULK_STREAMS_MAX, kept free for streams that aren't a disk's */
 
@@ -118,12 +119,23 @@ struct admitting {
     void *arg;
 };
 
-/* Another domain can work out the ids of disks that Violin has made for a guest. So it gets the
- * contents of such a copy only if it knows the handover that took the disk away. */
-static bool may_build_on(const struct daemon *d, const struct vi_id *peer,
-                         const struct disk_record *r, const struct handover_disk *k)
+static bool has_yielded_to(struct daemon *d, const struct vi_id *peer, const struct disk_record *r)
 {
-    return net_is_member(d, peer) || r->below[0] ||
+    struct cert c;
+    if (!net_foreign(d, peer, &c))
+        return false;
+
+    const struct vi_id by = apart_yield_id(&r->id, c.domain);
+    return vi_id_equal(&r->by, &by);
+}
+
+/* Another domain can work out the ids of disks that Violin has made for a guest. So it gets the
+ * contents of such a copy only if it knows the handover that took the disk away, or if the disk's
+ * guest has yielded to that domain. */
+static bool may_build_on(struct daemon *d, const struct vi_id *peer, const struct disk_record *r,
+                         const struct handover_disk *k)
+{
+    return net_is_member(d, peer) || r->below[0] || has_yielded_to(d, peer, r) ||
            (vi_id_equal(&r->by, &k->since) && !vi_id_equal(&r->by, &r->id));
 }
 

@@ -11,6 +11,7 @@
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/shared/shared.h"
+#include "peer/daemon/apart/apart.h"
 
 #define OLDER_DISKS_MAX 8 /* of all kinds, in a description that a released host can read */
 
@@ -328,6 +329,11 @@ static void hand_to_core(struct beginning *b, const struct handover_guest *guest
     struct handover_event ev = {.kind = HANDOVER_EV_START, .peer = b->peer, .guest = guest};
     int err;
 
+    if (apart_bars_migration(b->d, &guest->env, &b->peer)) {
+        not_begun(b, VI_EREFUSED,
+                  "the two hosts are kept apart after a recovery: see `violin status`");
+        return;
+    }
     vi_rng_id(&b->d->rng, &ev.id);
     ev.epoch = host_guest_epoch(b->d, &b->guest);
     err = b->wish.salvage ? salvage_order(b->d, &ev.id) : 0;

@@ -6,7 +6,6 @@
 #include "peer/daemon/replicas/replicas.h"
 
 #define REPLICATIONS_MAX 64
-#define REPLICAS_MAX     256           /* guests of one environment */
 #define ROUND_SILENCE    (30 * VI_SEC) /* then either end gives a round up */
 
 struct point_removal {

@@ -9,6 +9,8 @@
 #include "peer/daemon/replicas/schedule.h"
 #include "peer/daemon/replicas/wire.h"
 
+#define REPLICAS_MAX 256 /* guests of one environment */
+
 /* Without a name it is unfinished, or lacks its description. Only this folder sees those. */
 struct point {
     struct disk_point is;
@@ -50,6 +52,8 @@ struct replication *replicas_next(const struct daemon *d, const struct replicati
 struct replication *replicas_of_env(const struct daemon *d, const struct vi_id *env);
 /* NAME or NAME@DOMAIN. It needs neither the environment nor its home. */
 struct replication *replicas_by_name(struct daemon *d, const char *name);
+/* Those whose guest is known, by name. Returns how many. */
+unsigned replicas_sorted(const struct replication *of, const struct replica *out[REPLICAS_MAX]);
 
 /* The newest comes first, and *pos begins at 0. Damaged ones are among them. */
 const struct point *replica_next_point(const struct daemon *d, const struct replica *r,

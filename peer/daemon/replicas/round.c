@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "peer/daemon/replicas/internal.h"
+#include "peer/daemon/apart/apart.h"
 
 #define ASK_SOON     (50 * VI_MSEC)
 #define ASK_EVERY    VI_SEC
@@ -434,6 +435,10 @@ void round_begin(struct daemon *d, struct replica *guest)
     replica_line_init(&r->line, d, &guest->source, &r->q.round, &r->refs);
     enter(r, DESCRIBES);
     LIST_INSERT_HEAD(&d->replicas->rounds, r, link);
+
+    /* Points of the copy that is going to yield must not displace any. */
+    if (apart_is_recovering(d, &r->q.env, &guest->guest))
+        give_up(r, ROUND_HAS_FAILED, "it was recovered, and its original may still exist");
 }
 
 void round_cancel(struct replica_round *r)

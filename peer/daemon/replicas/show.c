@@ -243,18 +243,26 @@ static int by_name(const void *a, const void *b)
                       (*(const struct replica *const *)b)->name);
 }
 
+unsigned replicas_sorted(const struct replication *of, const struct replica *out[REPLICAS_MAX])
+{
+    const struct replica *r;
+    unsigned n = 0;
+
+    LIST_FOREACH (r, &of->replicas, link)
+        if (r->name[0])
+            out[n++] = r;
+    qsort(out, n, sizeof(const struct replica *), by_name);
+    return n;
+}
+
 static void write_replicas(struct vi_writer *w, const struct daemon *d,
                            const struct replication *of)
 {
     const struct replica *sorted[REPLICAS_MAX], *r;
-    unsigned n = 0, points = 0;
+    unsigned n = replicas_sorted(of, sorted), points = 0;
 
-    LIST_FOREACH (r, &of->replicas, link) {
+    LIST_FOREACH (r, &of->replicas, link)
         points += count_points(d, r);
-        if (r->name[0])
-            sorted[n++] = r;
-    }
-    qsort(sorted, n, sizeof(const struct replica *), by_name);
 
     put_uint(w, "points", points);
     put_array_of(w, "guests", n);

@@ -1,12 +1,12 @@
 // Shows the model. All texts of hosts and guests are put in as text nodes, never as HTML.
-import { $, button, cpus, date, keep, make, memory, pastRow, percent, prose, put, time } from "/elements.js";
+import { $, button, cpus, date, keep, make, memory, pastRow, percent, prose, put, span, time } from "/elements.js";
 import { openGuest, showGuest, stateOf } from "/guest.js";
 import { drawLoad, peaks, together } from "/load.js";
 import { byName, many, names } from "/model.js";
 import { drawTimeline } from "/timeline.js";
 
 // So many items of each list are shown until the reader asks for all. The button for that is "more-" and the list's name.
-const FOLDS = { issues: 12, environments: 8, hosts: 60, protected: 4, past: 10, guests: 40 };
+const FOLDS = { issues: 12, environments: 8, hosts: 60, protected: 4, replicas: 6, past: 10, guests: 40 };
 const unfolded = new Set();
 
 // The items that are shown, in their order. rank: which ones stay, the lowest first.
@@ -97,6 +97,21 @@ function showProtection(environments) {
   keep($("protected"), rows, (e) => [e.id, e.summary, facts(e), ...e.missing].join("\n"), (e) =>
     make(e.holds ? "li.holds" : "li", make("p", make("bdi.name", e.name), ` ${e.summary}.`),
       make("p.note", facts(e)), ...e.missing.map((text) => make("p.note", ...prose(text)))));
+}
+
+// ---- replicas ----
+
+function showReplicas(replicas) {
+  const states = { missed: "It has missed a round.", stopped: "Its rounds are stopped.", gone: "Its guest is gone." };
+  const isWell = (r) => r.state === "ok" && !r.full_copy;
+  $("replication").hidden = !replicas.length;
+  keep($("replicas"), fold("replicas", replicas, (r) => (isWell(r) ? 1 : 0)), (r) => r.id + r.guest, (r) =>
+    make("li", make("p", make("bdi.name", r.guest), " of ", make("bdi", r.environment), make("span")), make("p.note")),
+  (e, r) => {
+    e.classList.toggle("holds", isWell(r));
+    put(e.querySelector("span"), r.age_s == null ? " has no point yet." : `: its newest point is ${span(r.age_s)} old (${r.consistency}).`);
+    put(e.lastChild, states[r.state] ?? (r.full_copy ? "Its latest round has read all data." : `A round is due every ${span(r.every_s)}.`));
+  });
 }
 
 // ---- hosts ----
@@ -260,6 +275,7 @@ function render() {
   showMoves(model.moves);
   showHosts(model.hosts);
   showProtection(model.protection);
+  showReplicas(model.status.replicas ?? []);
   showLoad(model);
   showPast(model);
   showEnvironments(model);

@@ -1,0 +1,78 @@
+/* What the files of recovery/ share. */
+#ifndef PEER_RECOVERY_INTERNAL_H
+#define PEER_RECOVERY_INTERNAL_H
+
+#include "peer/daemon/apart/apart.h"
+#include "peer/daemon/envs/lookup.h"
+#include "peer/daemon/recovery/recovery.h"
+
+struct recovery {
+    const struct rpc_entry *methods;
+    vi_time next_look, next_ages;
+    LIST_HEAD(, recovering) orders;
+    LIST_HEAD(, yielding) yields;
+    LIST_HEAD(, watched) watched;
+};
+
+/* ---- recovery.c ---- */
+
+/* Does this host know its guests and migrations, if it can have any? */
+bool recovery_knows_guests(const struct daemon *d);
+bool recovery_is_recovered(const struct daemon *d, const struct claim *c,
+                           const struct found_guest *g);
+void recovery_read_facts(struct daemon *d, struct claim *c, const struct env *e);
+
+/* ---- survey.c: asks some hosts for their rivals of some guests ---- */
+
+struct rival_survey {
+    struct daemon *d;
+    struct claim_question question; /* without guests */
+    /* Each page's answer, whose bits stand for guests[0] on. It is NULL after an error. */
+    void (*heard)(struct rival_survey *s, unsigned host, int err, const struct claim_answer *a,
+                  const struct claim_guest *guests, unsigned n);
+    void (*done)(struct rival_survey *s);
+    void *arg;
+
+    unsigned n_guests, n_hosts;
+    struct claim_guest guest[HV_GUESTS_MAX];
+    struct surveyed {
+        struct vi_id id;
+        unsigned asked; /* guests that it has answered for, with the page that is being heard */
+        enum claim_standing standing; /* for the caller */
+    } host[CLAIM_PEERS];
+};
+
+/* It has the environment's participants. NULL: out of memory. */
+struct rival_survey *rivals_new(struct daemon *d, const struct env *e, bool abroad_too);
+/* Both leave out what doesn't fit. The first ignores this host, zero and repetitions. */
+void rivals_add_host(struct rival_survey *s, const struct vi_id *host);
+void rivals_add_guest(struct rival_survey *s, const struct vi_id *uuid, const char *name,
+                      struct vi_id former);
+void rivals_begin(struct rival_survey *s);
+
+/* ---- ask.c ---- */
+
+void recovery_ask(struct daemon *d, struct claim *c, struct env *e);
+
+/* ---- yield.c ---- */
+
+/* Stops the guest, keeps its disks and gives it to that host. It may be repeated. */
+void recovery_yield(struct daemon *d, const struct claim *c, const struct vi_id *guest,
+                    const struct vi_id *to);
+/* A sentence about a guest that fails to yield, or NULL. */
+const char *recovery_yield_problem(const struct daemon *d);
+void recovery_yields_turn(struct daemon *d, vi_time now);
+void recovery_yields_free(struct daemon *d);
+
+/* ---- recover.c ---- */
+
+void recovery_orders_turn(struct daemon *d, vi_time now);
+void recovery_orders_free(struct daemon *d);
+
+/* ---- ages.c ---- */
+
+void recovery_write_ages(struct daemon *d, struct vi_writer *w);
+void recovery_watch_ages(struct daemon *d);
+void recovery_ages_free(struct daemon *d);
+
+#endif
