@@ -29,6 +29,12 @@ for tool in check delta dump ls; do ln -s pdata_tools /sbin/thin_$tool; done; ln
 (exec -a modprobe kmod -d /mnt/thin dm-thin-pool)"""
 MAKE_POOL = THIN_TOOLS + """; lvcreate -qq -T -Zy -c 64k -L 128M vg0/violin
 echo 'disk-pool = "vg0/violin"' >>/etc/violin/violin.conf; violin config reload"""
+# The lab's guests have no agent, so dom0 answers one request to freeze.
+AS_ITS_AGENT = """at=/local/domain/{domid}/data; xenstore-write $at/violin-frozen 'ready 0'
+(for step in freeze:frozen thaw:held; do
+    until set -- $(xenstore-read $at/violin-freeze); [ "$1" = ${{step%:*}} ]; do sleep 1; done
+    xenstore-write $at/violin-frozen "${{step#*:}} $2"
+done &) </dev/null >/dev/null 2>&1"""
 lab = h1 = h2 = None
 
 
@@ -297,6 +303,25 @@ def restored():
     wait_for("Violin has seen its new domain", lambda: f'"{h2.domid("mail")} ' in h2.sh(note), 120)
     is_movable(h2, "mail")
     assert int(h2.sh(f"xenstore-read /local/domain/{h2.domid('mail')}/memory/target")) <= 104 << 10
+
+
+@fact
+@follows(pooled)
+def recovered():
+    """it gets a point while it writes and one at rest; after its host's loss it boots from that on the other one"""
+    wait_for("host2 gets the right", lambda: h1.violin("delegate host2 operate"))
+    wait_for("it has a point", lambda: h2.violin("env replicate office --every 1h --now"), 300, 5)
+    writes_on(h1, "mail", BOTH)
+    hashes = rests(h1, "mail", BOTH)
+    h1.sh(AS_ITS_AGENT.format(domid=h1.domid("mail")))
+    h2.violin("env replicate office --now")
+    last, first = h2.json("guest points mail")["points"][:2]
+
+    h1.kill()
+    h2.violin("env recover office")
+    begins_with(h2, "mail", hashes)
+    assert (first["consistency"], last["consistency"]) == ("crash-consistent", "frozen"), (first, last)
+    return {"blocks": verified(h2, "mail", BOTH), "compared": [first["compared"], last["compared"]]}
 
 
 @fact
