@@ -19,6 +19,8 @@
 #include "peer/daemon/host/witness.h"
 #include "xen/quiesce.h"
 
+#define START_MOST (10 * VI_MIN)
+
 struct recovered {
     struct vi_id uuid;
     char name[HV_NAME_MAX];
@@ -378,12 +380,26 @@ static void restore_next(struct recovering *o)
     }
 }
 
+/* A guest that is merely slow loses its turn, but hasn't failed. */
+static bool is_under_way(const struct kept_guest *g, vi_time now)
+{
+    bool is_unhindered = g->reason == REASON_NONE || g->reason == REASON_START_ORDER ||
+                         g->reason == REASON_ASKING_HOSTS;
+
+    return (g->busy || is_unhindered) && now - g->turn.began < START_MOST;
+}
+
 static bool is_starting(const struct recovering *o, vi_time now)
 {
-    for (const struct recovered *g = o->guest; g < o->guest + o->n; g++)
-        if (g->starts && guest_status(o->d->keeper, &g->uuid).start_pending)
-            return host_hypervisor_there(o->d) &&
-                   keeper_front(o->d->keeper, now) != START_RANK_NONE;
+    bool has_queue =
+        host_hypervisor_there(o->d) && keeper_front(o->d->keeper, now) != START_RANK_NONE;
+
+    for (const struct recovered *g = o->guest; g < o->guest + o->n; g++) {
+        const struct guest_status s = guest_status(o->d->keeper, &g->uuid);
+
+        if (g->starts && s.start_pending && (has_queue || is_under_way(s.kept, now)))
+            return true;
+    }
     return false;
 }
 
