@@ -171,7 +171,8 @@ def a_receiver_needs_no_hypervisor():
     sh("modprobe -d /run/kernel -a tun bridge; ip link set lo up; mkdir /media/sim; echo a kernel >/media/vmlinuz")
     sh("ip link add lan up type bridge; ip address add 192.0.2.1/24 dev lan")
     sh("echo cpus=2 memory=1024 dom0=256 >/media/sim/host.conf")
-    home = Peer("one", 7411, {"hypervisor": "simulated", "simulated-dir": "/media/sim", "settle-time": 0})
+    home = Peer("one", 7411, {"hypervisor": "simulated", "simulated-dir": "/media/sim", "settle-time": 0,
+                              "disk-pool": "simulated/violin"})
     vault = Peer("two", 7421, {"hypervisor": "none"})
     home("init --domain earth --host home")
     home.start()
