@@ -16,6 +16,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "xen/libxl/affinity.h"
 #include "xen/libxl/internal.h"
 
 static bool being_created(const struct backend_op *op)
@@ -102,6 +103,7 @@ void backend_make_then(struct backend_op *op, backend_step *then)
 
     op->domid = INVALID_DOMID_VALUE;
     backend_boot_lend_disk(op->lx, &op->config);
+    backend_choose_nodes(op);
     /* libxl may store a failure in op->rc during the call, and then returns 0. */
     rc = libxl_domain_create_new(op->lx->ctx, &op->config, &op->domid, backend_how(op, then), NULL);
     if (rc) {

@@ -23,6 +23,7 @@
 #include <unistd.h>
 
 #include "peer/base/fail.h"
+#include "xen/libxl/affinity.h"
 #include "xen/libxl/early.h"
 #include "xen/libxl/internal.h"
 #include "xen/stream/check.h"
@@ -458,6 +459,7 @@ static void read_stream(struct backend_op *op)
 
     libxl_domain_restore_params_init(&params);
     params.stream_version = 2;
+    backend_choose_nodes(op);
     backend_will_build(op);
     rc = libxl_domain_create_restore(lx->ctx, &op->config, &op->domid, op->pipe, -1, &params,
                                      backend_how(op, restore_ended), NULL);
