@@ -53,6 +53,25 @@ def balanced_if_it_fits():
 
 @test
 @needs()
+def large_guests_take_turns():
+    """a drain copies the second one's disk only when the first has left, because dom0 can't scan both"""
+    names = ("large1", "large2")
+    configure('mode = "observe"\nmigration-bandwidth = 1')
+    for name in names:
+        h1.create_full_disk(name, 4)
+        lab.guest(h1, name, bridge=bridge, type="pv", memory=64, maxmem=8192, used=32, cpu=1, disk=name, writes=0)
+    wait_for("both can migrate", lambda: sum(g["name"] in names and g["movable"] for g in h1.json("guests")) == 2)
+
+    h1.violin("drain", "host1")
+    wait_for("both have left", lambda: all(lab.where(name) == [h2] for name in names), 180)
+    h1.violin("undrain", "host1")
+    steps = [e["subject"] for e in h1.json("events", "--limit", "1000")
+             if e["kind"] == "handover" and e["subject"] in names]
+    assert sum(a != b for a, b in zip(steps, steps[1:])) == 1, steps
+
+
+@test
+@needs()
 def never_suspended_unannounced():
     """if it ceases to be live while its disk is copied, it stays; the next order says so first"""
     configure('mode = "observe"\nmigration-bandwidth = 1')
@@ -61,7 +80,7 @@ def never_suspended_unannounced():
     wait_for("it is live", lambda: any(g["name"] == "db" and g["live"] and g["movable"] for g in h1.json("guests")))
     with ThreadPoolExecutor() as pool:
         order = pool.submit(h1.violin, "migrate", "db", "host2", "--force", check=False)
-        wait_for("its disk arrives", lambda: h2.json("disk", "list")["disks"])
+        wait_for("its disk arrives", lambda: any(d["name"] == "data" for d in h2.json("disk", "list")["disks"]))
         h1.sim("no-scan")
     assert order.result().returncode == 1 and "can't migrate live any more" in order.result().stderr, order.result()
     assert lab.where("db") == [h1]

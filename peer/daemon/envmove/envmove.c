@@ -12,6 +12,7 @@
 #include "peer/daemon/envmove/recall.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/apart/apart.h"
+#include "peer/daemon/handover/scans.h"
 
 static void step(struct daemon *d, struct envmove_event *ev)
 {
@@ -150,7 +151,7 @@ static bool is_hindered(const struct daemon *d, const struct hv_guest *g)
     struct job_request r = job_for_guest(JOB_ENV_MOVE, &g->uuid);
 
     r.ignores = JOBS_MOVING; /* the core knows of these */
-    return obstacles_transient(&g->obstacles) || g->awaits_scan ||
+    return obstacles_transient(&g->obstacles) || handover_awaits_scan(d, g) ||
            host_job_obstacle(d, r).verdict == JOB_WAITS;
 }
 

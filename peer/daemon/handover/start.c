@@ -12,6 +12,7 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/shared/shared.h"
 #include "peer/daemon/apart/apart.h"
+#include "peer/daemon/handover/scans.h"
 
 #define OLDER_DISKS_MAX 8 /* of all kinds, in a description that a released host can read */
 
@@ -590,7 +591,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
                                : "it has only just appeared; try again in a few seconds");
         return call && (!g->why_not[0] || !hv_guest_stays(g)) ? VI_EAGAIN : VI_EUNSUPPORTED;
     }
-    if (g->awaits_scan)
+    if (handover_awaits_scan(d, g))
         return vi_fail(call ? VI_EAGAIN : VI_ESTATE, why, cap,
                        "%s can't migrate yet: " HV_AWAITS_SCAN, g->name);
     if (net_foreign(d, peer, &cert) && envs_joined_by(d, g)) {

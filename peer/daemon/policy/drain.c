@@ -14,6 +14,7 @@
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/policy/drain_sent.h"
+#include "peer/daemon/handover/scans.h"
 
 /* The value of drain_until if the host is being drained without a deadline. */
 #define NO_DEADLINE 1
@@ -102,7 +103,7 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
         why = g->why_not;
     else if (host_pinned(d, g->name))
         why = "pinned by the configuration of this host";
-    else if (g->awaits_scan)
+    else if (handover_awaits_scan(d, g))
         why = HV_AWAITS_SCAN;
     else if (is_ruled_out(d, g, rule))
         why = rule;

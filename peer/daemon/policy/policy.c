@@ -19,6 +19,7 @@
 #include "policy/host/growth/standby.h"
 #include "xen/storage_id.h"
 #include "policy/survive/survive.h"
+#include "peer/daemon/handover/scans.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 
@@ -215,7 +216,7 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
         p->movable_soon = job.verdict == JOB_WAITS;
         snprintf(p->why_not, sizeof p->why_not, "it %s", job_phrase(job.kind));
     }
-    if (p->movable && g->awaits_scan) {
+    if (p->movable && handover_awaits_scan(d, g)) {
         p->movable = false;
         p->movable_soon = true;
         strcpy(p->why_not, HV_AWAITS_SCAN);
