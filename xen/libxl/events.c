@@ -138,9 +138,13 @@ static void act_where_due(struct backend *lx)
     }
 }
 
+/* A scan asks xenstore about every domain, and a guest that is down needs xenstore more. */
 static void on_scan_timer(uv_timer_t *t)
 {
-    backend_scan(t->data, false);
+    struct backend *lx = t->data;
+
+    if (vi_clock_boottime() >= lx->quiet_until)
+        backend_scan(lx, false);
 }
 
 static void scan_again(struct backend *lx, vi_time took)

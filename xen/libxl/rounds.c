@@ -24,6 +24,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/log.h"
+#include "xen/libxl/early.h"
 #include "xen/libxl/hook/rounds.h"
 #include "xen/libxl/internal.h"
 
@@ -262,6 +263,8 @@ static void release(struct backend_op *copy, struct backend_dom *dom, bool stops
         backend_slow(copy->lx, dom, cap);
     else
         backend_unslow(copy->lx, dom);
+    if (stops)
+        backend_downtime_begins(copy->lx);
     answer(copy, stops ? HOOK_STOP : HOOK_GO_ON);
 }
 
