@@ -2,7 +2,8 @@
 """bench_downtime.py: a migrating guest's downtime on emulated Xen hosts, beside `xl migrate`.
 
 CASES=pvh,hvm and SYSTEMS=violin measure only those, and keep the other rows of the last report.
-RUNS=4 is the number of migrations for each row."""
+RUNS=4 is the number of migrations for each row. One more goes before them and isn't counted, because a host's first
+migration fills its caches."""
 import json
 import os
 import sys
@@ -15,16 +16,19 @@ from as_is_operator import verified  # noqa: E402
 from downtime_lab import DISKS, GUEST, PING_S, DowntimeLab  # noqa: E402
 
 # A guest's type and MiB, what Violin is compared with, and the aim: a metric, and the most that their ratio may be.
-CASES = {"pvh": ("pvh", 96, "xl", "instructions", 0.5),
+CASES = {"pvh": ("pvh", 96, "xl", "instructions_both", 0.5),
          "pvh-disks": ("pvh", 96, "xl", "instructions", 0.35),
          "hvm": ("hvm", 128, "xl", "instructions", 1),
          "pv": ("pv", 192, "violin-suspended", "silence_s", 0.15),
          "pv-large": ("pv", 768, "violin-suspended", "silence_s", 0.15)}
 SYSTEMS = ("xl", "violin-suspended", "violin")
 MOST_SYNCS = {"pvh": 10}
-UNITS = {"instructions": "millions", "silence_s": "s", "syncs": "calls"}
+UNITS = {"instructions": "millions", "instructions_source": "millions", "instructions_both": "millions",
+         "silence_s": "s", "syncs": "calls"}
 DEFINITIONS = {"silence_s": f"the longest gap between the answers to a third machine, which pings every {PING_S} s",
                "instructions": "of the destination during that gap: Xen, dom0 and the guest",
+               "instructions_source": "the same of the source",
+               "instructions_both": "their sum",
                "syncs": "fsync, fdatasync, syncfs and sync in both dom0s during that gap",
                "violin-suspended": "Violin without rounds.so, which suspends a PV guest for its whole copy"}
 
@@ -46,12 +50,12 @@ def measure(lab, case, system):
         lab.start_violin()
 
     runs = []
-    for _ in range(int(os.environ.get("RUNS", 4))):
+    for _ in range(1 + int(os.environ.get("RUNS", 4))):
         runs.append(lab.measure(lab.by_xl if system == "xl" else lab.by_violin))
         print(case, system, *(f"{metric} {value:.1f}" for metric, value in runs[-1].items()), flush=True)
     if case == "pvh-disks":
         verified(lab.hosts[len(runs) % 2], GUEST, DISKS)
-    return runs
+    return runs[1:]
 
 
 def aims(rows):

@@ -42,11 +42,11 @@ class CountingHost(AsIsHost):
 
 
 class Watch(threading.Thread):
-    """Notes the time, the destination's instructions and both hosts' syncs whenever the guest answers a ping."""
+    """Notes the time, and both hosts' instructions and syncs, whenever the guest answers a ping."""
 
-    def __init__(self, lab, target):
+    def __init__(self, lab, source, target):
         super().__init__(daemon=True)
-        self.hosts, self.monitor, self.answers = lab.hosts, Monitor(target), []
+        self.hosts, self.monitors, self.answers = lab.hosts, [Monitor(source), Monitor(target)], []
         self.traces = [self.trace(h) for h in lab.hosts]
         self.ping = subprocess.Popen(lab.machine.inside("ping", "-n", f"-i{PING_S}", ADDRESS), bufsize=0,
                                      stdout=subprocess.PIPE, preexec_fn=die_with_parent)
@@ -69,7 +69,8 @@ class Watch(threading.Thread):
                 if not (said := self.ping.stdout.read(1 << 16)):
                     return
                 if b"bytes from" in said:
-                    self.answers.append((time.monotonic(), self.monitor("query-replay")["icount"], syncs))
+                    counts = (m("query-replay")["icount"] for m in self.monitors)
+                    self.answers.append((time.monotonic(), *counts, syncs))
             if self.answers and silent != (time.monotonic() - self.answers[-1][0] > 3 * PING_S):
                 silent = not silent
                 for h in self.hosts:  # other work on this machine shall not lengthen the silence
@@ -81,14 +82,15 @@ class Watch(threading.Thread):
 
     def longest_silence(self):
         gaps = ([b - a for a, b in zip(*pair)] for pair in zip(self.answers, self.answers[1:]))
-        seconds, instructions, syncs = max(gaps)
-        return {"instructions": instructions / 1e6, "silence_s": seconds, "syncs": syncs}
+        seconds, source, target, syncs = max(gaps)
+        return {"instructions": target / 1e6, "instructions_source": source / 1e6,
+                "instructions_both": (source + target) / 1e6, "silence_s": seconds, "syncs": syncs}
 
     def close(self):
         self.ping.kill()
         self.join()
         self.ping.wait()
-        for opened in (self.monitor, *self.traces):
+        for opened in (*self.monitors, *self.traces):
             opened.close()
         for h in self.hosts:
             h.set_nice(0)
@@ -174,7 +176,7 @@ class DowntimeLab(AsIsLab):
     def measure(self, migrate):
         """Migrates the guest to the other host. Returns the figures of its longest silence."""
         source, target = self.hosts if self.hosts[0].domid(GUEST) else reversed(self.hosts)
-        with contextlib.closing(Watch(self, target)) as watch:
+        with contextlib.closing(Watch(self, source, target)) as watch:
             watch.hears()
             migrate(source, target)
             watch.hears()
