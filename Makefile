@@ -121,6 +121,16 @@ SEEDERS := $(patsubst %,$(BUILD)/%/peer/daemon/provision/seed_vendor.o,obj fault
 $(SEEDERS): $(wildcard deploy/guest/violin-* deploy/guest/*.sh) $(BUILD)/violin-report.base64
 $(SEEDERS): private VCFLAGS += -Wa,-I$(BUILD)
 
+# The program of the self-test's guest is static, too, and is put into that command.
+SELFTEST := peer/client/commands/selftest
+$(BUILD)/violin-selftest-init: deploy/guest/selftest/init.c $(foreach f,interface pattern workload,$(SELFTEST)/$(f).c $(SELFTEST)/$(f).h)
+	@echo '  LINK   $@'
+	@mkdir -p $(@D)
+	$(Q)$(CC) $(VCFLAGS) -O2 -static -s -Wl,--gc-sections -o $@ $(filter %.c,$^)
+SELFTESTERS := $(patsubst %,$(BUILD)/%/$(SELFTEST)/program_embedded.o,obj faults/obj fuzz/obj)
+$(SELFTESTERS): $(BUILD)/violin-selftest-init
+$(SELFTESTERS): private VCFLAGS += -Wa,-I$(BUILD)
+
 $(BUILD)/obj/%.o: %.c
 	@echo '  CC     $<'
 	@mkdir -p $(@D)

@@ -9,6 +9,7 @@
 #include "peer/daemon/edits/edits.h"
 #include "peer/daemon/guests/config.h"
 #include "peer/daemon/operations/operations.h"
+#include "peer/daemon/operations/selftests.h"
 #include "peer/daemon/owners/owners.h"
 #include "peer/daemon/policy/drain_sent.h"
 #include "peer/daemon/power/power.h"
@@ -28,7 +29,7 @@
     "firmware ssh_keys user_data gateway dns "                                                     \
     "type max_mib vcpus weight ramdisk images disks cmdline network on_poweroff on_reboot "        \
     "on_crash "                                                                                    \
-    "check"
+    "check host"
 
 const struct rpc_entry methods[] = {
     {"status", answers_do_status, RPC_READ, ""},
@@ -52,6 +53,8 @@ const struct rpc_entry methods[] = {
     {"operation.list", operations_do_list, RPC_READ, ""},
     {"operation.wait", operations_do_wait, RPC_READ | RPC_UNROUTED, "id after timeout_s"},
     {"operation.cancel", operations_do_cancel, RPC_OPERATE | RPC_UNROUTED, "id"},
+    {"selftest.begin", selftests_do_begin, RPC_ROOT | RPC_ENVS, "hosts kernel ramdisk"},
+    {"selftest.list", selftests_do_list, RPC_READ, ""},
     {"guest.console", remote_do_console, RPC_OPERATE, "guest position"},
     {"guest.screen", remote_do_screen, RPC_OPERATE, "guest"},
     {"console.join", remote_do_console_join, RPC_ROOT | RPC_UNRECORDED, "host ticket"},

@@ -19,6 +19,7 @@
 #include "peer/daemon/host/quiesce.h"
 #include "peer/daemon/methods.h"
 #include "peer/daemon/operations/operations.h"
+#include "peer/daemon/operations/selftests.h"
 #include "peer/daemon/owners/owners.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/remote/remote.h"
@@ -77,6 +78,7 @@ static void turn(struct daemon *d)
     gathers_turn(d->gathers, now);
     if (!d->stopping) {
         operations_turn(d, now);
+        selftests_turn(d, now);
         authority_turn(d, now);
         net_reach_turn(d, now);
         net_gossip_address(d, now);
@@ -268,6 +270,7 @@ static void load_all(struct daemon *d)
     sleep_load(d);
     remote_mode_load(d);
     operations_load(d);
+    selftests_load(d);
 }
 
 static void on_walk_close(uv_handle_t *h, void *arg)
@@ -347,6 +350,7 @@ static void free_all(struct daemon *d)
     free(d->host);
     authority_free(d);
     free(d->net);
+    selftests_free(d);
     operations_free(d);
     remote_free(d);
     free(d->owners);

@@ -14,6 +14,7 @@ EXCUSED = {
         "authority retire", "authority export", "authority import", "federate", "config reload", "pause", "resume",
         "wake", "owners enable", "owners disable", "image add", "image fetch", "image cancel", "image remove"],
     "The actions `guest lock` and `env lock` end with it.": ["guest unlock", "env unlock"],
+    "It only gives other commands, for a guest of its own; tests/net/test_selftest.py disturbs it.": ["selftest"],
     "It takes a host or a domain away for good, and all lanes need them.": ["revoke", "unfederate"],
     "It belongs to a host's shutdown, which tests/net/test_shutdown.py plays.": ["clear"],
     "The lab's hosts have no LAN; tests/net/test_attach.py has one.": ["env attach", "env detach"],

@@ -85,6 +85,12 @@ check-xen-pv: need-xen
 	$(Q)$(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-pv "$(PYTHON) tests/xen/check_pv.py $(BUILD)/violin $(FACTS)"
 
+# Two real Xen hosts: a migrated guest's superpages and size, a host's threads, and `violin selftest`.
+.PHONY: check-xen-server
+check-xen-server: need-xen
+	$(Q)$(MAKE) all
+	$(Q)PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 xen-server "$(PYTHON) tests/xen/check_server.py $(BUILD)/violin $(FACTS)"
+
 # Two real Xen hosts: devices are added while the guest still runs, and go when its migration fails. RELEASE=13: on Xen 4.20.
 .PHONY: check-xen-early
 check-xen-early: need-xen

@@ -2,6 +2,7 @@
 #include "peer/client/commands/guest/lock.h"
 #include "peer/client/commands/guest/release.h"
 #include "peer/client/commands/internal.h"
+#include "peer/client/commands/selftest/selftest.h"
 #include "peer/web/web.h"
 #include "peer/client/commands/disk/verify.h"
 #include "peer/client/commands/guest/config.h"
@@ -11,6 +12,7 @@ const struct cli_topic cli_topics[] = {{"Set up this host", cli_host_commands},
                                        {NULL, cli_config_commands},
                                        {"See what happens, and why", cli_status_commands},
                                        {NULL, watch_doctor_commands},
+                                       {NULL, cli_selftest_commands},
                                        {NULL, cli_members_commands},
                                        {NULL, cli_reachability_commands},
                                        {NULL, cli_top_commands},

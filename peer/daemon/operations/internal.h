@@ -9,6 +9,7 @@
 
 #define OPERATIONS_MAX 1024 /* those that have ended make way */
 #define ANNOUNCED_MAX  64
+#define SELFTESTS_MAX  16
 #define HOST_DIGITS    8 /* with which an operation's id begins */
 
 struct waiter {
@@ -54,6 +55,8 @@ struct operations {
     bool settled; /* this peer knows enough for those that it has resumed */
     unsigned n_announcing;
     struct announced announced[ANNOUNCED_MAX];
+    struct selftest_lease *selftest[SELFTESTS_MAX];
+    unsigned n_selftests;
 };
 
 /* operations.c */
@@ -62,6 +65,8 @@ void operations_new_id(struct daemon *d, char id[OPERATION_ID]);
 struct running *operations_add(struct daemon *d, unsigned most);
 double operations_since(const struct running *r); /* its beginning, in seconds since 1970 */
 void operations_call(struct running *r, const struct operation_call *c, rpc_done *done);
+/* Does this peer know enough to go on with work from before its start? */
+bool operations_have_settled(struct daemon *d, vi_time now);
 
 /* announced.c */
 void operations_announce(struct running *r, vi_time now);

@@ -185,6 +185,13 @@ static bool has_settled(struct daemon *d, vi_time now)
            (!envs_absent(d, note_absence, &any_absent) && !any_absent);
 }
 
+bool operations_have_settled(struct daemon *d, vi_time now)
+{
+    if (!d->operations->settled)
+        d->operations->settled = has_settled(d, now);
+    return d->operations->settled;
+}
+
 void operations_turn(struct daemon *d, vi_time now)
 {
     struct operations *all = d->operations;
@@ -193,8 +200,8 @@ void operations_turn(struct daemon *d, vi_time now)
     for (r = TAILQ_FIRST(&all->active); r; r = next) {
         if (r->attached)
             operations_watch_command(r);
-        if (r->resumed && !all->settled)
-            all->settled = has_settled(d, now);
+        if (r->resumed)
+            (void)operations_have_settled(d, now);
         if (due(r) <= now) {
             operations_store(r);
             r->calling = true;

@@ -173,7 +173,7 @@ int provision_begin(struct provision *m, vi_time now, const struct vi_id *id,
         struct provision_item *t = &j->item[j->n++];
         t->head = head && i == 0;
         t->number = t->head ? 0 : first + i - head;
-        if (t->head && head_host && !vi_id_is_zero(head_host)) {
+        if ((t->head || !head) && head_host && !vi_id_is_zero(head_host)) {
             t->host = *head_host;
             t->placed = t->fixed = true;
         }

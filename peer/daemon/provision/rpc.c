@@ -242,6 +242,19 @@ static bool find_head_host(struct making *m, const char *name)
     return false;
 }
 
+/* Without a head, the core makes all guests on the head's host. Only `host` asks for that. */
+static bool read_host(struct making *m)
+{
+    char name[DAEMON_NAME];
+    if (!rpc_param_name(m->call, "host", name, sizeof name))
+        return false;
+    if (m->head)
+        return !name[0] || rpc_refuse(m->call, VI_EINVAL, "`host` can't be used with `head`");
+
+    m->head_host = (struct vi_id){0};
+    return !name[0] || !net_member_by_name(m->d, m->call, name, &m->head_host);
+}
+
 /* A copy without a size gets one only when its image is found. */
 static int check_spec(const struct making *m, char *why, size_t cap)
 {
@@ -291,7 +304,7 @@ static bool read_params(struct making *m)
     m->priority = (unsigned)priority;
     if (check_spec(m, why, sizeof why))
         return rpc_refuse(call, VI_EINVAL, "%s", why);
-    return provision_cloud_read(call, &m->spec, &m->seed);
+    return read_host(m) && provision_cloud_read(call, &m->spec, &m->seed);
 }
 
 /* ---- beginning ---- */

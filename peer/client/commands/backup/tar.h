@@ -16,7 +16,8 @@
     X(write_free) X(read_new) X(read_support_format_tar) X(read_support_filter_gzip) \
     X(read_support_filter_xz) X(read_support_filter_zstd) X(read_open_fd) X(read_next_header) \
     X(read_data) X(read_data_block) X(read_free) X(read_support_filter_bzip2) \
-    X(read_support_filter_lz4) X(read_support_filter_lzip) X(entry_filetype)
+    X(read_support_filter_lz4) X(read_support_filter_lzip) X(entry_filetype) \
+    X(read_support_format_raw)
 #define TAR_MEMBER(name) __typeof__(archive_##name) *name;
 /* clang-format on */
 
