@@ -1,17 +1,20 @@
 #!/usr/bin/env python3
 """`violin selftest` on simulated hosts: its steps, its refusals, and that nothing is left however it ends."""
+import contextlib
 import glob
 import json
 import signal
+import sqlite3
 import subprocess
 
 import mortal
-from harness import main, test
+from harness import main, needs, test
 from lab import Lab, call, wait_for
 
 lab = Lab(hosts=3, settings={"mode": "observe"})
 h1, h2, h3 = lab.hosts
 KERNEL = f"{lab.dir}/kernel"
+STORE_TAKES_PART = 5
 before = {}
 
 
@@ -137,10 +140,17 @@ def killed():
 
 
 @test
+@needs(forms)
 def its_own_host_crashes():
+    """also before it has stored that host2 takes part, so that it removes the environment without the guest"""
     past("migrate").send_signal(signal.SIGSTOP)
     cut_power(h1)
+    with contextlib.closing(sqlite3.connect(f"{h1.dir}/state/violin.db")) as db, db:
+        db.execute("DELETE FROM records WHERE kind = ?", [STORE_TAKES_PART])
+    h1.link(False)
     h1.start()
+    wait_for("the environment is gone", lambda: things(h1)["environments"] == ["web"])
+    h1.link(True)
     is_cleaned_up()
 
 

@@ -4,7 +4,7 @@
  *      the command's connection.
  *   2. The test is over when that connection ends, or when this peer starts again.
  *   3. The environment of that name is removed, with its guest.
- *   4. Each host is asked to remove the images and the disk's stale copy.
+ *   4. Each host is asked to remove the guest, the images and the disk's stale copy.
  *
  * Each call is repeated until its object is "not found". So no progress needs to be stored, and an
  * absent host is served when it returns. The record goes last. */
@@ -29,16 +29,25 @@
 #define REST_LEAST     VI_SEC
 #define REST_MOST      VI_MIN
 
-enum object { ENVIRONMENT, KERNEL, RAMDISK, DISK };
+enum object { ENVIRONMENT, GUEST, KERNEL, RAMDISK, DISK };
 
 static const struct chore {
     const char *method, *key;
     enum object object;
     bool force;
-} chores[] = {{"env.detach", "name", ENVIRONMENT, false}, {"env.remove", "name", ENVIRONMENT, true},
-              {"env.show", "name", ENVIRONMENT, false},   {"image.cancel", "image", KERNEL, false},
-              {"image.cancel", "image", RAMDISK, false},  {"image.remove", "image", KERNEL, false},
-              {"image.remove", "image", RAMDISK, false},  {"disk.remove", "disk", DISK, true}};
+    bool prepares; /* it goes before each try of the next one, and its answer doesn't count */
+} chores[] = {
+    {"env.detach", "name", .object = ENVIRONMENT},
+    {"env.remove", "name", .object = ENVIRONMENT, .force = true},
+    /* After a crash, this host may have removed the environment without knowing of the guest. */
+    {"guest.stop", "guest", .object = GUEST, .force = true, .prepares = true},
+    {"guest.remove", "guest", .object = GUEST},
+    {"env.show", "name", .object = ENVIRONMENT},
+    {"image.cancel", "image", .object = KERNEL},
+    {"image.cancel", "image", .object = RAMDISK},
+    {"image.remove", "image", .object = KERNEL},
+    {"image.remove", "image", .object = RAMDISK},
+    {"disk.remove", "disk", .object = DISK, .force = true}};
 #define OWN_CHORES 2 /* the first ones are only for this host, and all others wait for them */
 
 struct leftovers {
@@ -149,11 +158,18 @@ static void on_answer(void *arg, int err, const void *bytes, size_t len)
 {
     struct sweep *s = arg;
 
+    s->calling = false;
+    if (chores[s->chore].prepares) {
+        s->chore++;
+        return;
+    }
     if (err == VI_ENOTFOUND) {
         *s = (struct sweep){.chore = s->chore + 1};
         return;
     }
-    s->calling = false;
+
+    if (err && s->chore > 0 && chores[s->chore - 1].prepares)
+        s->chore--;
     s->due = daemon_now() + s->rest;
     s->rest = s->rest < REST_LEAST ? REST_LEAST : s->rest < REST_MOST ? s->rest * 9 / 8 : REST_MOST;
     snprintf(s->why, sizeof s->why, "%.*s", err ? (int)len : 0, err ? (const char *)bytes : "");
@@ -161,10 +177,14 @@ static void on_answer(void *arg, int err, const void *bytes, size_t len)
 
 static void write_params(struct vi_writer *w, const struct chore *c, const struct leftovers *is)
 {
-    char disk[DAEMON_NAME];
-    const char *const names[] = {
-        [ENVIRONMENT] = is->name, [KERNEL] = is->kernel, [RAMDISK] = is->ramdisk, [DISK] = disk};
+    char guest[DAEMON_NAME], disk[DAEMON_NAME];
+    const char *const names[] = {[ENVIRONMENT] = is->name,
+                                 [GUEST] = guest,
+                                 [KERNEL] = is->kernel,
+                                 [RAMDISK] = is->ramdisk,
+                                 [DISK] = disk};
 
+    snprintf(guest, sizeof guest, "%s-1", is->name);
     snprintf(disk, sizeof disk, "%s-1-xvda", is->name);
     vi_write_map(w, c->force ? 2 : 1);
     put_text(w, c->key, names[c->object]);
