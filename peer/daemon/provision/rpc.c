@@ -8,6 +8,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/provision/input/hosts.h"
 #include "peer/daemon/provision/input/input.h"
 #include "xen/disks/image/inspect.h"
 #include "peer/daemon/federation/abroad.h"
@@ -224,37 +225,6 @@ static bool read_files(struct rpc_call *call, struct making *m)
     return true;
 }
 
-static bool find_head_host(struct making *m, const char *name)
-{
-    struct gossip_member g;
-    size_t pos = 0;
-    if (!name[0])
-        return true;
-    while (gossip_member_next(m->d->gossip, &pos, &g))
-        if (!strcmp(g.name, name) && g.state == GOSSIP_ALIVE) {
-            m->head_host = g.id;
-            return true;
-        }
-    rpc_error(m->call, VI_ENOTFOUND,
-              "the head can't be made on `%.64s`: no living host has that name; `violin members` "
-              "shows them",
-              name);
-    return false;
-}
-
-/* Without a head, the core makes all guests on the head's host. Only `host` asks for that. */
-static bool read_host(struct making *m)
-{
-    char name[DAEMON_NAME];
-    if (!rpc_param_name(m->call, "host", name, sizeof name))
-        return false;
-    if (m->head)
-        return !name[0] || rpc_refuse(m->call, VI_EINVAL, "`host` can't be used with `head`");
-
-    m->head_host = (struct vi_id){0};
-    return !name[0] || !net_member_by_name(m->d, m->call, name, &m->head_host);
-}
-
 /* A copy without a size gets one only when its image is found. */
 static int check_spec(const struct making *m, char *why, size_t cap)
 {
@@ -284,7 +254,7 @@ static bool read_params(struct making *m)
         !rpc_param_uint(call, "spread", 1, &spread) ||
         !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority) || !read_files(call, m) ||
         !read_boot(call, m) || !read_sizes(call, &m->spec) || !read_actions(call, &m->spec) ||
-        !find_head_host(m, head_host))
+        !provision_find_head_host(m->d, call, head_host, &m->head_host))
         return false;
     if (!env_name_valid(name))
         return rpc_refuse(
@@ -304,7 +274,8 @@ static bool read_params(struct making *m)
     m->priority = (unsigned)priority;
     if (check_spec(m, why, sizeof why))
         return rpc_refuse(call, VI_EINVAL, "%s", why);
-    return read_host(m) && provision_cloud_read(call, &m->spec, &m->seed);
+    return provision_read_host(m->d, call, m->head, &m->head_host) &&
+           provision_cloud_read(call, &m->spec, &m->seed);
 }
 
 /* ---- beginning ---- */
