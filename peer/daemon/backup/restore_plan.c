@@ -9,6 +9,7 @@
 #include "peer/base/text.h"
 #include "peer/daemon/envs/locks.h"
 #include "peer/daemon/guests/guests.h"
+#include "peer/daemon/host/witness.h"
 #include "peer/daemon/protect/protect.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/common/keeper/settings.h"
@@ -91,7 +92,7 @@ void restore_identify(struct backup_job *j, const char *name)
     if (err)
         restore_obstacle(j, err, "%s can't read the backup's description%s", j->d->me.name,
                          err == VI_EVERSION ? ": upgrade its Violin" : "");
-    if (host_guests_unknown(j->d) || !host_recovered(j->d))
+    if (host_witness_only(j->d) || host_guests_unknown(j->d) || !host_recovered(j->d))
         restore_obstacle(j, VI_ESTATE, "%s can't reach a hypervisor: name another host",
                          j->d->me.name);
     if (j->err)
