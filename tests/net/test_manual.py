@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 import examples
-from harness import main, test
+from harness import main, needs, test
 from lab import ROOT, Lab, run, wait_for
 
 PAGES = [os.path.join(ROOT, "README.md"), *sorted(glob.glob(os.path.join(ROOT, "deploy/doc/*.md")))]
@@ -89,6 +89,7 @@ def anchors(name):
 
 
 @test
+@needs()
 def links_lead_somewhere():
     """to a file that exists, and to one of its headings"""
     broken = []
@@ -101,6 +102,7 @@ def links_lead_somewhere():
 
 
 @test
+@needs()
 def questions_are_answered():
     """a peer accepts the lines that only ask, unless they name something that it doesn't have"""
     lab.form()
@@ -118,6 +120,7 @@ def questions_are_answered():
 
 
 @test
+@needs()
 def on_one_machine():
     """the blocks of "Trying it on one machine" run as one script, and the guests get more memory"""
     section = page("deploy/doc/simulation.md").split("## Trying it on one machine")[1].split("\n## ")[0]
@@ -160,6 +163,7 @@ DEFINE = re.compile(r"^#define (\w+) +(?:(\d+)\b|\(\(uint64_t\)1 << (\d+)\))", r
 
 
 @test
+@needs()
 def limits():
     """the table's rows, in their order, have the values of the program's constants"""
     constants = {}
