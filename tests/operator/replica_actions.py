@@ -7,6 +7,7 @@ import guest_actions
 import refusals
 from action import Action
 from lab import call
+from lock_actions import Ended
 from model import ANY, HOME, require
 from world import UNREACHABLE
 
@@ -133,6 +134,11 @@ class Recover(Restore):
         self.mostly(not state.protected)
         super().choose(state)
         return f"env recover {self.env} --only {self.guest}"
+
+    def begin(self, host):
+        """Without the permission, the guest would stay apart until somebody chooses."""
+        self.lane.world.log(self.env, Ended(host, f"env allow {self.env} {host.name} --recover"))
+        return super().begin(host)
 
     def apply(self, state):
         super().apply(state)
