@@ -22,12 +22,11 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/operations/internal.h"
 
-#define STORE_SELFTEST ((enum store_kind)156)
-#define HOSTS_MOST     32
-#define HASH_DIGITS    (2 * HV_HASH_SIZE)
-#define RECORD_MOST    1024
-#define REST_LEAST     VI_SEC
-#define REST_MOST      VI_MIN
+#define HOSTS_MOST  32
+#define HASH_DIGITS (2 * HV_HASH_SIZE)
+#define RECORD_MOST 1024
+#define REST_LEAST  VI_SEC
+#define REST_MOST   VI_MIN
 
 enum object { ENVIRONMENT, GUEST, KERNEL, RAMDISK, DISK };
 

@@ -308,9 +308,10 @@ struct vi_id provision_lock_key(const char *env_name);
 int provision_reserve(struct provision *m, vi_time now, const struct vi_id *id,
                       const char *env_name, char *why, size_t cap);
 /* Begins to make the missing guests, numbered from `first` on, and with `head` also the
- * environment's head: at head_host, unless that is zero. fresh: the environment was created for
- * this job, and is removed if the job fails. Returns 0, or with why: VI_EINVAL, VI_EFULL, VI_EIO,
- * VI_EEXIST (the environment has a job already), or VI_ESTATE (before provision_loaded()). */
+ * environment's head: at head_host, unless that is zero. Without a head, all guests go there.
+ * fresh: the environment was created for this job, and is removed if the job fails. Returns 0, or
+ * with why: VI_EINVAL, VI_EFULL, VI_EIO, VI_EEXIST (the environment has a job already), or
+ * VI_ESTATE (before provision_loaded()). */
 int provision_begin(struct provision *m, vi_time now, const struct vi_id *id,
                     const struct vi_id *env, const char *env_name,
                     const struct provision_spec *spec, unsigned first, unsigned guests, bool head,
