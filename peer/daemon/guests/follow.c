@@ -12,6 +12,7 @@
 #include "peer/base/log.h"
 #include "peer/common/keeper/failed.h"
 #include "peer/common/keeper/edited.h"
+#include "xen/storage_id.h"
 
 #define DESCRIBED_A_LIST 16 /* the agent refuses large bursts */
 
@@ -252,6 +253,24 @@ static bool has_networks_of(struct daemon *d, const struct hv_description *desc,
     return true;
 }
 
+/* The hypervisor would only add its defaults to what an operator has written, perhaps while that
+ * is being edited. But it alone knows the identity of a shared disk. */
+static bool runs_as_authored(struct daemon *d, const struct kept_guest *g,
+                             const struct hv_guest *domain)
+{
+    const struct env *e = envs_of_guest(d, domain);
+    struct hv_description desc;
+    if (!e || !guest_described(&g->is, &desc) || !strstr(desc.options, GUEST_AUTHORED))
+        return false;
+
+    bool has_its_size = desc.max_kb == domain->max_kb && desc.vcpus == domain->vcpus;
+    bool crashes_alike = (desc.on_crash == HV_ACT_RESTART) == domain->restarts_at_crash;
+    bool has_its_devices = vi_id_equal(&e->def.id, &g->is.env) &&
+                           guest_has_devices_of(&desc, domain) && has_networks_of(d, &desc, domain);
+    return has_its_size && crashes_alike && has_its_devices &&
+           !storage_count(desc.disks, desc.n_disks);
+}
+
 /* Returns whether the hypervisor must describe it, too. */
 static bool follow_kept(struct daemon *d, struct kept_guest *g, const struct hv_guest *listed)
 {
@@ -270,6 +289,11 @@ static bool follow_kept(struct daemon *d, struct kept_guest *g, const struct hv_
     if (guest_edit_is_pending(&g->is)) {
         if (done)
             has_followed(g, print);
+        return false;
+    }
+    if (done && runs_as_authored(d, g, domain)) {
+        g->watch.ends_at_crash &= !domain->restarts_at_crash;
+        has_followed(g, print);
         return false;
     }
     if (g->is.origin != ORIGIN_MADE)
