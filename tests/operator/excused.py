@@ -19,5 +19,5 @@ EXCUSED = {
     "It belongs to a host's shutdown, which tests/net/test_shutdown.py plays.": ["clear"],
     "The lab's hosts have no LAN; tests/net/test_attach.py has one.": ["env attach", "env detach"],
     "`operation cancel` ends a move by the same method.": ["env cancel"],
-    "Every absent host returns here, so each migration must be decided without it.": ["handover resolve"],
+    "It is rarely needed, since every absent host returns here. README.md names the exception.": ["handover resolve"],
 }

@@ -27,7 +27,12 @@ class Migrate(Action):
         state.move(self.guest, self.to or tuple(host for host in HOME if host != here))
         state.change_guest(self.guest, kept=True)
         if self.drops:
-            state.drop_snapshots(self.guest)
+            (state.doubt_all_snapshots if self.may_join_another() else state.drop_snapshots)(self.guest)
+
+    def may_join_another(self):
+        """It follows a migration to the same host that is under way, and that takes the snapshots along."""
+        return (any(isinstance(other, Migrate) and not other.drops for other in self.lane.round)
+                or any(not mishap.is_outage for mishap in self.lane.mishaps()))
 
 
 class Start(Action):

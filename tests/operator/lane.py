@@ -216,6 +216,11 @@ class Lane:
             if len({(action.job, action.guest, action.disk) for action in actions}) == len(actions):  # no repetition
                 self.world.fail(self.env, "should have been refused: " + "; ".join(str(a.command) for a in actions))
 
+    def shutdown_may_be_undone(self):
+        """For some seconds Violin can't tell `xl shutdown` from a reboot, and starts the guest if its host fails."""
+        return any(action.kind == "xl shutdown" and mishap.is_outage and mishap.host.name == action.on
+                   for action in self.round for mishap in self.mishaps())
+
     def look(self):
         """Returns the state, the copies of disks, and the complaints."""
         asks_domains = any(isinstance(action, env_actions.Setting) for action in self.round)  # That asks all hosts.
@@ -223,7 +228,8 @@ class Lane:
         if seen.state.settings:
             seen.state.settings.setdefault("allowed", self.state.settings.get("allowed", False))
 
-        state, complaints = reconcile(outcomes(self.possible, [], [], self.meanwhile), seen.state)
+        possible = self.possible + self.passed * self.shutdown_may_be_undone()
+        state, complaints = reconcile(outcomes(possible, [], [], self.meanwhile), seen.state)
         return state, seen.copies, complaints
 
     def check(self, works_on=False):

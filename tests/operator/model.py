@@ -139,6 +139,12 @@ class State:
             if isinstance(count := disk.snapshot_count, int):
                 self.change_disk(key, snapshot_count=(count - 1, count, count + 1))
 
+    def doubt_all_snapshots(self, name):
+        for key, disk in self.disks_of(name).items():
+            count = disk.snapshot_count
+            if count not in (0, ANY):
+                self.change_disk(key, snapshot_count=(0, *count) if isinstance(count, tuple) else (0, count))
+
     def drop_snapshots(self, name):
         for key in self.disks_of(name):
             self.set_snapshots(key, ())

@@ -160,7 +160,8 @@ class Observation:
     def add_disk(self, host, copy):
         key = copy["id"]
         insist(key not in self.state.disks, f"{copy['name']} has two primary copies")
-        insist("being made" not in copy.get("guest", ""), f"{copy['name']} is being made")
+        for phase in "being made", "being removed":
+            insist(phase not in copy.get("guest", ""), f"{copy['name']} is {phase}")
         insist("writes wait" not in copy["state"], f"{copy['name']} is a {copy['state']}")
 
         self.state.disks[key] = Disk(copy["name"], host.name, self.users.pop((host.name, key), None),

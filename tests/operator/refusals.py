@@ -308,6 +308,17 @@ def there_is_no_such_snapshot(case):
     return case.state(lambda state: case.action.name not in state.snapshots_of(*case.names(state)))
 
 
+@explains("has no snapshot `")
+def two_removals_have_shared_the_work(case):
+    """It has removed its part on some hosts, has waited for the other command, and then finds nothing left."""
+    def removes_it(other):
+        if other.kind.endswith("snapshot --remove"):
+            return other.name == case.action.name
+        return other.kind.startswith(REMOVALS) or "--drop-snapshots" in other.words
+
+    return case.is_a("env snapshot --remove") and any(map(removes_it, case.others))
+
+
 # ---- environments
 
 @explains("differ from the file")
@@ -324,7 +335,7 @@ def another_command_has_the_environment(case):
 
 
 @explains("has migrated meanwhile, or was removed", "it is being removed", "has left its host", "isn't off",
-          "lacks a disk's primary copy")
+          "lacks a disk's primary copy", "hasn't come back on its host")
 def a_guest_is_removed(case):
     """Its state is `removing` meanwhile, and not `off`."""
     return case.beside(*REMOVALS)
@@ -379,7 +390,8 @@ def some_guest_is_abroad(case):
     return case.state(lambda state: any(guest.abroad for guest in state.guests.values())) or case.beside("env move")
 
 
-@explains("no guest .* on this host", "no disk `", "only the true copy", "no host of this domain confirms")
+@explains("no guest .* on this host", "no disk `", "only the true copy", "no host of this domain confirms",
+          "doesn't allow another domain this command")
 def it_is_abroad(case):
     return not case.action.works_abroad and (case.guest(lambda guest: guest.abroad) or
                                              case.disk(lambda disk: disk.host in AWAY))
