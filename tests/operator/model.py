@@ -213,11 +213,17 @@ def differences(expected, seen):
             for name in expected.VISIBLE if not allows(getattr(expected, name), getattr(seen, name))]
 
 
+def known_blocks(disk):
+    """An empty disk that was written on is like any other, so it must be identified last."""
+    return len(disk.data.blocks) if isinstance(disk.data, Bytes) else 0
+
+
 def identify_new_disks(state, seen):
     """Gives each new disk the id of the unknown one that is most like it. A restore may reuse an id."""
     state = state.copy()
     free = {key for key in seen.disks if key not in state.disks or state.disks[key].optional}
-    pairs = [(other.user != disk.user, len(differences(disk, other)), other.name != disk.name, key, its_id)
+    pairs = [(other.user != disk.user, len(differences(disk, other)), other.name != disk.name,
+              -known_blocks(disk), key, its_id)
              for key, disk in state.disks.items() if key.startswith("new ")
              for its_id, other in seen.disks.items() if its_id in free]
 

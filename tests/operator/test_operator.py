@@ -66,6 +66,13 @@ def bytes_and_settings_must_stay():
 
 
 @test
+def restored_disks_are_told_apart():
+    root, data = frozenset({(0, 1), (1, 1)}), frozenset({(7, 2)})
+    expected = State(disks={"new 1": Disk(data=Bytes(written_on=True)), "new 2": Disk(data=Bytes(root, True))})
+    assert not reconcile([expected], State(disks={"a": Disk(data=Bytes(root)), "b": Disk(data=Bytes(data))}))[1]
+
+
+@test
 def a_refusal_needs_a_true_reason():
     def complaint(error, *jobs):
         command = SimpleNamespace(ok=False, hung=False, error=error)
