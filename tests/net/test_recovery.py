@@ -113,7 +113,10 @@ def federate():
 
 
 def prepare():
-    follow("Prepare", lambda: wait_for("venus knows shop", lambda: h3.json("env", "show", "shop")["hosts"], 120))
+    def knows_all_hosts():
+        return len(h3.json("env", "show", "shop")["hosts"]) >= len(set(homes.values()))
+
+    follow("Prepare", lambda: wait_for("venus knows where shop is", knows_all_hosts, 120))
 
 
 def two_sites():
