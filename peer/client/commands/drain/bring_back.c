@@ -1,5 +1,5 @@
 /* See bring_back.h. */
-#include "peer/client/commands/bring_back.h"
+#include "peer/client/commands/drain/bring_back.h"
 
 #include "peer/client/commands/guest/config.h"
 #include "peer/client/commands/internal.h"

@@ -3,7 +3,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/text.h"
-#include "peer/client/commands/bring_back.h"
+#include "peer/client/commands/drain/bring_back.h"
 #include "peer/client/commands/internal.h"
 
 #define NAMED 8 /* guests in a message */
