@@ -104,24 +104,27 @@ static inline int points_round(int h, const struct disk_record *k, const char *w
     return 0;
 }
 
+static struct {
+    struct result sent;
+    int ends[2];
+} stalled_round;
+
 /* A round whose receiver says nothing, until the word is "end". That gives the source's answer. */
 static inline int points_stall(int h, const struct disk_record *k, const char *word,
                                struct result *out)
 {
-    static struct result sent;
-    static int ends[2];
-
     if (!strcmp(word, "end")) {
-        close(ends[1]);
-        (void)await_round(&sent);
+        close(stalled_round.ends[1]);
+        (void)await_round(&stalled_round.sent);
     } else {
-        connect_round(ends, 0);
-        must(begin_round(h, any_order, POINT_SEND, k, ends[0], &sent), "round", "");
-        while (!sent.done && !sent.to_copy)
+        connect_round(stalled_round.ends, 0);
+        must(begin_round(h, any_order, POINT_SEND, k, stalled_round.ends[0], &stalled_round.sent),
+             "round", "");
+        while (!stalled_round.sent.done && !stalled_round.sent.to_copy)
             uv_run(&loop, UV_RUN_ONCE);
     }
-    *out = sent;
-    return sent.err;
+    *out = stalled_round.sent;
+    return stalled_round.sent.err;
 }
 
 /* With `as_itself` it keeps its id. Otherwise it is the disk `trial`. */

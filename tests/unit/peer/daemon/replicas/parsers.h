@@ -40,7 +40,7 @@ static inline bool record_is_sound(const uint8_t *data, size_t size)
 
 static inline bool messages_are_sound(const uint8_t *data, size_t size)
 {
-    static struct point_row row;
+    struct point_row row;
     struct replication_record schedule;
     struct replica_question question;
     struct replica_answer answer;

@@ -28,7 +28,7 @@ static void a_question_stays_inside_the_disk(void **unused)
 
 static void a_changed_bit_shows_in_its_part(void **unused)
 {
-    static uint8_t data[3 * DIGEST_CHUNK];
+    uint8_t data[3 * DIGEST_CHUNK];
     uint8_t sector[DISK_SECTOR];
     struct digest before, after, sent;
     struct vi_rng rng;
