@@ -5,7 +5,7 @@ from pathlib import Path
 
 from harness import main, test
 from jobs import frozen
-from lab import Lab, call, run, wait_for
+from lab import ROOT, Lab, call, run, wait_for
 from mortal import kill, running_on, stays
 
 lab = Lab(hosts=3, settings={"protect-tenure": 30, "settle-time": 0})
@@ -25,6 +25,13 @@ def refusal(h, words):
 
 def disk_in(text):
     return Path(re.search(r'target=(.*)"', text)[1])
+
+
+def package_script(h, name, action):
+    """Runs a script of the Debian package, with the host's directory as the root."""
+    Path(h.dir, "var/lib/violin").mkdir(parents=True, exist_ok=True)
+    script = re.sub("/(var/lib|run)/", rf"{h.dir}/\1/", Path(ROOT, f"deploy/debian/violin.{name}").read_text())
+    return run("sh", "-c", f'violin() {{ {h.program} -c {h.conf} "$@"; }}\n{script}', name, action).stdout
 
 
 def is_released():
@@ -60,8 +67,14 @@ def without_a_peer():
         h.stop()
 
     assert do(h2, FILE) == text and "keeps no guest" in refusal(h1, FILE)
-    assert do(h2, f"dependents {lab.dir}") == f"shop-1: {lab.dir}/shop-1.cfg\n" and not do(h1, f"dependents {lab.dir}")
-    assert disk_in(Path(lab.dir, "shop-1.cfg").read_text()) == disk_in(text)
+    assert "depend on Violin" not in package_script(h1, "prerm", "remove")
+    saved = Path(h2.dir, "var/lib/violin-agent/xl-files/shop-1.cfg")
+    for comeback in "configure", "abort-remove":
+        assert f"reboot:\n    shop-1: {saved}\nviolin: read" in package_script(h2, "prerm", "remove")
+        assert disk_in(saved.read_text()) == disk_in(text)
+        assert f"{saved.parent}\t" in saved.parent.with_name("leftovers").read_text()
+        package_script(h2, "postinst", comeback)
+        assert not saved.exists()
     for h in h1, h2:
         h.start()
     lab.wait_members(3)
