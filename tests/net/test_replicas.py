@@ -7,6 +7,7 @@ from harness import main, part, test
 from lab import ROOT, Lab, call, wait_for
 from replicas import (CHUNK, MIB, archived, begin_site, content, files, join, points, refused, replica, round_now,
                       violin, write)
+from terminal import at_terminal
 
 lab = Lab(hosts=3, memory=4096, settings={"settle-time": 0, "mode": "observe"})
 home, vault, third = lab.hosts
@@ -75,6 +76,26 @@ def a_trial_leaves_the_point_alone():
     assert is_right() and round_now(vault)["compared"] == 0
     violin(vault, "guest stop test")
     violin(vault, "guest remove test --yes")
+
+
+@test
+def deletions_are_listed_at_a_terminal():
+    def question(line):
+        return at_terminal(vault, line, b"n\n", 1)
+
+    round_now(vault, "--every 1h --keep 20")
+    round_now(vault)
+    names = [p["name"] for p in points(vault)]
+    assert f"  {len(names)} of shop-1\n" in question("env replicate shop --delete")
+    assert f"  {len(names) - 1} of shop-1\n" in question("env replicate shop --keep 1")
+    assert f"the point {names[0]} of shop-1" in question(f"guest points shop-1 --remove {names[0]}")
+    assert [p["name"] for p in points(vault)] == names
+
+    violin(home, f"guest backup shop-1 {lab.dir}/asked.tar")
+    replace = f"guest restore {lab.dir}/asked.tar --replace"
+    assert re.search("its disk xvda.*nothing was done", question(replace), re.S)
+    assert "isn't off" in at_terminal(home, replace, b"y\n", 1)
+    assert "Go on?" not in at_terminal(home, replace + " --yes", b"", 1)
 
 
 @test

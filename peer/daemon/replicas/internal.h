@@ -61,8 +61,7 @@ uint64_t points_used(const struct daemon *d, const struct replication *of,
 
 void prune_turn(struct daemon *d, vi_time now);
 /* How many points that retention would remove. */
-unsigned prune_count(const struct daemon *d, const struct replication *of,
-                     const struct retention *keep);
+unsigned prune_count(const struct daemon *d, const struct replica *r, const struct retention *keep);
 /* No other removal may be under way. The call, if there is one, gets the result. */
 void prune_remove(struct daemon *d, const struct point *p, struct rpc_call *call);
 

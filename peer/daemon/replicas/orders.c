@@ -92,8 +92,22 @@ static void answer_check(struct daemon *d, struct rpc_call *call,
                          const struct replication_record *is)
 {
     const struct replication *r = replicas_of_env(d, &is->env);
+    const struct replica *sorted[REPLICAS_MAX];
+    unsigned n = r ? replicas_sorted(r, sorted) : 0, sum = 0;
+    struct vi_writer *w = rpc_begin_map(call);
 
-    put_uint(rpc_begin_map(call), "surplus", r ? prune_count(d, r, &is->keep) : 0);
+    put_array(w, "guests");
+    for (unsigned i = 0; i < n; i++) {
+        unsigned surplus = prune_count(d, sorted[i], &is->keep);
+
+        vi_open_map(w);
+        put_text(w, "name", sorted[i]->name);
+        put_uint(w, "surplus", surplus);
+        vi_close(w);
+        sum += surplus;
+    }
+    vi_close(w);
+    put_uint(w, "surplus", sum);
     rpc_end(call);
 }
 

@@ -89,18 +89,12 @@ static void find_surplus(const struct daemon *d, const struct replica *r,
     s->stays -= s->n;
 }
 
-unsigned prune_count(const struct daemon *d, const struct replication *of,
-                     const struct retention *keep)
+unsigned prune_count(const struct daemon *d, const struct replica *r, const struct retention *keep)
 {
-    const struct replica *r;
     struct surplus s;
-    unsigned sum = 0;
 
-    LIST_FOREACH (r, &of->replicas, link) {
-        find_surplus(d, r, keep, &s);
-        sum += s.n;
-    }
-    return sum;
+    find_surplus(d, r, keep, &s);
+    return s.n;
 }
 
 /* True: a removal has begun. A guest that is gone is forgotten with its last point. */

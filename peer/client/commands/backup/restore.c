@@ -381,6 +381,20 @@ static int restore(struct restoring *s)
     return 0;
 }
 
+static int confirm_replacing(const struct restoring *s)
+{
+    if (!s->a->replace || s->a->check || !cli_may_ask(s->a))
+        return CLI_OK;
+
+    fprintf(stderr, "This replaces these parts of %s with those of %s:\n  its configuration\n",
+            s->m.guest.name, s->a->arg[0]);
+    for (unsigned i = 0; i < s->m.disks.n; i++)
+        fprintf(stderr, "  its disk %s\n", manifest_vdev(&s->m, i));
+    if (s->m.disks.n)
+        fprintf(stderr, "Its present disks stay as stale copies.\n");
+    return cli_confirm_or_go_on();
+}
+
 static int do_restore(struct cli_client *c, struct args *a)
 {
     struct restoring s = {.c = c, .a = a};
@@ -404,6 +418,8 @@ static int do_restore(struct cli_client *c, struct args *a)
     cli_client_init(&s.line, NULL);
     int err = s.is_point ? point_look_up(c, &s.point, s.text, &s.m) : read_manifest(&s);
     if (!err)
+        err = confirm_replacing(&s);
+    if (!err)
         err = a->check ? only_check(&s) : attached_end(restore(&s));
     input_close(&s.in);
     return err;
@@ -426,6 +442,7 @@ static const struct cli_option options[] = {
     CLI_FLAG("check", 0, check,
              "Only read FILE, and say whether it has all that the guest needs to start. This needs "
              "no peer."),
+    CLI_FLAG("yes", 'y', yes, "Don't ask before the original is replaced."),
     {0}};
 
 const struct cli_command cli_restore_commands[] = {

@@ -78,14 +78,20 @@ static const msgpack_object *only_env(const msgpack_object *r)
 
 /* ---- `env replicate` ---- */
 
-static int confirm_deletion(const struct args *a, double points)
+/* count: the field that says how many points go, in `env` and in each of its guests. */
+static int confirm_deletion(const struct args *a, const msgpack_object *env, const char *count)
 {
+    double points = cli_get_number(env, count, 0);
+
     if (a->yes || points <= 0)
         return CLI_OK;
     if (!cli_may_ask(a))
         return cli_fail("this deletes %.0f point(s) of %s: add `--yes`", points, a->arg[0]);
 
-    fprintf(stderr, "This deletes %.0f point(s) of %s.\n", points, a->arg[0]);
+    fprintf(stderr, "This deletes %.0f point(s) of %s:\n", points, a->arg[0]);
+    for (const msgpack_object *g = NULL; cli_each(cli_get(env, "guests"), &g);)
+        if (cli_get_number(g, count, 0) > 0)
+            fprintf(stderr, "  %.0f of %s\n", cli_get_number(g, count, 0), cli_text(g, "name"));
     return cli_confirm_or_give_up();
 }
 
@@ -105,7 +111,7 @@ static int remove_all(struct cli_client *c, const struct args *a)
     int err = cli_call(c, "env.replicas", CLI_PARAM("env", a->arg[0]), &r);
 
     if (!err)
-        err = confirm_deletion(a, cli_get_number(only_env(&r), "points", 0));
+        err = confirm_deletion(a, only_env(&r), "points");
     if (!err)
         err = cli_begin(c, "env.replicate.remove", CLI_PARAM("env", a->arg[0]), &r);
     if (err || (err = cli_ended(c, cli_await(c, NULL, NULL, &r))) != 0)
@@ -153,7 +159,7 @@ static int confirm_retention(struct cli_client *c, const struct args *a)
         c, "env.replicate",
         CLI_PARAMS(P_TEXT("env", a->arg[0]), P_TEXT("keep", a->keep), P_NUMBER("check", 1)), &r);
 
-    return err ? err : confirm_deletion(a, cli_get_number(&r, "surplus", 0));
+    return err ? err : confirm_deletion(a, &r, "surplus");
 }
 
 static int set_schedule(struct cli_client *c, const struct args *a)
@@ -199,12 +205,23 @@ static int do_replicate(struct cli_client *c, struct args *a)
 
 /* ---- `guest points` ---- */
 
+static int confirm_point(const struct args *a)
+{
+    if (a->yes)
+        return CLI_OK;
+    if (!cli_may_ask(a))
+        return cli_fail("this deletes the point %s of %s: add `--yes`", a->remove, a->arg[0]);
+
+    fprintf(stderr, "This deletes the point %s of %s.\n", a->remove, a->arg[0]);
+    return cli_confirm_or_give_up();
+}
+
 static int remove_point(struct cli_client *c, const struct args *a)
 {
     if (!strcmp(a->remove, "latest"))
         return cli_usage("a round may replace `latest` at any moment: give the point's name");
 
-    int err = confirm_deletion(a, 1);
+    int err = confirm_point(a);
     if (!err)
         err = cli_order(c, a, "point.remove",
                         CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_TEXT("point", a->remove)), NULL);
