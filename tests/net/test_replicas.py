@@ -194,6 +194,11 @@ def damage_is_repaired():
     assert round_now(vault, "--verify")["repaired"] == 4096 and is_right()
     assert [p["state"] for p in points(vault)] == ["whole", "suspect"]
 
+    round_now(vault, "--keep 1,2m")  # the suspect one stays as its month's first, and the repaired one for its sake
+    assert [p["state"] for p in points(vault)] == ["whole", "whole", "suspect"]
+    round_now(vault, "--keep 2 --yes")
+    assert [p["repaired"] for p in points(vault)] == [0, 0]
+
 
 @test
 def the_schedule_outlasts_a_restart_and_ends():
@@ -229,6 +234,22 @@ def a_round_goes_on_after_a_cut_link():
     vault.link(True)
     wait_for("it goes on by itself", lambda: replica(vault)["state"] == "ok", 180)
     assert replica(vault)["sent"] < 64 * MIB - CHUNK and is_right()
+
+
+@test
+def a_round_that_fails_remembers_its_repairs():
+    wait_for("the former point is pruned", lambda: len(files(vault, "*.point-0")) == 1)
+    with open(files(vault, "*.point-0")[0], "r+b") as f:
+        f.write(os.urandom(64 * MIB))
+    set_bandwidth(home, 1)
+    call(vault.socket, "env.replicate", {"env": "shop", "now": 1, "verify": 1})
+    wait_for("it repairs", lambda: replica(vault)["done_bytes"] >= MIB)
+    violin(vault, "env replicate shop --stop")
+    wait_for("it rests", lambda: replica(vault)["state"] == "stopped")
+    assert [p["state"] for p in points(vault)] == ["suspect"]
+
+    set_bandwidth(home, 0)
+    assert round_now(vault, "--verify")["repaired"] >= 64 * MIB and is_right()
 
 
 @test

@@ -59,6 +59,18 @@ struct surplus {
     const struct point *point[POINTS_MAX];
 };
 
+/* Only the point that was repaired shows that the earlier ones are suspect, so it outlasts them. */
+static void keep_latest_repair(const struct point *const *whole, struct retained *verdict,
+                               unsigned n)
+{
+    unsigned repair = 0;
+
+    while (repair < n && !whole[repair]->is.figures.repaired)
+        repair++;
+    for (unsigned earlier = repair + 1; earlier < n; earlier++)
+        verdict[repair].stays |= verdict[earlier].stays;
+}
+
 static void find_surplus(const struct daemon *d, const struct replica *r,
                          const struct retention *keep, struct surplus *s)
 {
@@ -83,6 +95,7 @@ static void find_surplus(const struct daemon *d, const struct replica *r,
     }
 
     retention_apply(keep, verdict, n);
+    keep_latest_repair(whole, verdict, n);
     for (unsigned i = 0; i < n; i++)
         if (!verdict[i].stays)
             s->point[s->n++] = whole[i];

@@ -68,7 +68,7 @@ static void begin(struct disk_job *j)
 
     t->result = t->point->is;
     t->result.way = POINT_BY_CHANGES;
-    t->result.figures = (struct point_figures){0};
+    t->result.figures = (struct point_figures){.repaired = t->point->is.figures.repaired};
     for (unsigned i = 0; i < t->set.n; i++)
         find_bases(s, (struct point_volume){t->point, i}, &t->bases[i]);
 }
@@ -223,6 +223,13 @@ static int commit(struct round_target *t, struct disk_store *s, char *why, size_
     return disk_point_commit(s, t->point, disk_history_failures(s) != t->failures, why, cap);
 }
 
+/* The next round goes on with the repaired blocks, and so can't find that damage again. */
+static void remember_repairs(struct round_target *t, const struct disk_store *s)
+{
+    t->point->is.figures.repaired = t->result.figures.repaired;
+    (void)disk_point_save(s, t->point);
+}
+
 static void conclude(struct disk_job *j, bool is_whole)
 {
     struct round_target *t = j->target;
@@ -232,6 +239,8 @@ static void conclude(struct disk_job *j, bool is_whole)
     disk_turn_begin(j->host, NULL);
     if (is_whole)
         j->err = commit(t, s, j->why, DISK_WHY);
+    else if (t->result.figures.repaired)
+        remember_repairs(t, s);
     t->point->pins--;
     if (j->err == VI_EFULL)
         (void)disk_point_remove(s, t->point, why, sizeof why);
