@@ -179,8 +179,22 @@ def guard_is_killed_too():
     with Agent() as agent:
         agent.ask("freeze", "frozen")
         os.kill(int(sh(f"pgrep -P {agent.process.pid}")), signal.SIGKILL)
-    assert "thawed the file systems" in sh("$AGENT --thaw 2>&1")
+        agent.process.kill()
+        agent.process.wait()
+        assert "thawed the file systems" in sh("$AGENT --thaw 2>&1")
     is_thawed()
+
+
+@test
+def disabled():
+    """--thaw tells the host not to wait for an agent, but only if that has ended"""
+    with Agent() as agent:
+        sh("$AGENT --thaw")
+        assert agent.nodes[ANSWER] == "ready 0"
+        agent.process.terminate()
+        agent.process.wait()
+        sh("$AGENT --thaw")
+        agent.answers("none")
 
 
 @test

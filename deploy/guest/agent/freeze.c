@@ -65,10 +65,14 @@ int freeze_undo(void)
 {
     int fd;
     struct freeze_journal *j = open_journal(&fd);
+    if (!j)
+        return 1;
 
-    if (j)
-        undo(j);
-    return !j;
+    undo(j);
+    bool has_no_agent = !flock(fd, LOCK_EX | LOCK_NB);
+    if (has_no_agent)
+        requests_withdraw();
+    return 0;
 }
 
 /* ---- the guard ---- */

@@ -58,5 +58,7 @@ void requests_open(void);
 bool requests_await(int64_t until);
 struct quiesce_node requests_read(void);
 void requests_answer(enum quiesce_word word, uint32_t number);
+/* Tells the host not to wait for an agent any more. It needs no requests_open(). */
+void requests_withdraw(void);
 
 #endif

@@ -108,3 +108,9 @@ void requests_answer(enum quiesce_word word, uint32_t number)
     quiesce_format((struct quiesce_node){word, number}, text);
     (void)call(&m, XS_WRITE, QUIESCE_ANSWER, text, strlen(text));
 }
+
+void requests_withdraw(void)
+{
+    if (store_open(&store))
+        requests_answer(QUIESCE_NOTHING, 0);
+}
