@@ -24,6 +24,15 @@ static void reopen(struct claim *c, vi_time now, const struct claim_asked *a)
         c->is.choice = CHOICE_PERMITTED;
 }
 
+/* Nor does it cover guests that join the recovery after this host's originals have yielded. */
+static void use_up_choice(struct claim *c, vi_time now, const struct claim_asked *a)
+{
+    bool all_have_yielded = !a->originals && now >= c->opposed_until;
+
+    if (c->is.choice == CHOICE_RECOVERED && all_have_yielded)
+        c->is.choice = CHOICE_PERMITTED;
+}
+
 struct claim_answer claim_hear(struct claim *c, vi_time now, const struct claim_asked *a)
 {
     bool is_permitted = c->at_home && a->is_permitted;
@@ -33,6 +42,7 @@ struct claim_answer claim_hear(struct claim *c, vi_time now, const struct claim_
     if (a->has_guests) {
         c->needed_at = now;
         reopen(c, now, a);
+        use_up_choice(c, now, a);
     }
     if (c->is.choice == CHOICE_NONE && is_permitted)
         c->is.choice = CHOICE_PERMITTED;

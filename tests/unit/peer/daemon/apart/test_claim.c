@@ -164,6 +164,25 @@ static void a_choice_is_no_permission_for_later(void **state)
     assert_false(claim_choose(&c, CHOICE_ORIGINAL));
 }
 
+static void a_further_guest_needs_a_further_choice(void **state)
+{
+    const struct claim_asked with = {.has_guests = true, .originals = 1};
+    const struct claim_asked without = {.has_guests = true};
+    struct claim c = {.at_home = true};
+
+    (void)state;
+    assert_int_equal(claim_hear(&c, 0, &with).yields, 0);
+    assert_true(claim_choose(&c, CHOICE_RECOVERED));
+    assert_true(claim_hear(&c, VI_SEC, &without).joins); /* another page of the question */
+    assert_int_equal(claim_hear(&c, VI_SEC, &with).yields, 1);
+
+    assert_true(claim_hear(&c, 20 * VI_SEC, &without).joins);
+    assert_int_equal(claim_hear(&c, 21 * VI_SEC, &with).yields, 0);
+    assert_true(c.undecided_until > 21 * VI_SEC);
+    assert_true(claim_choose(&c, CHOICE_RECOVERED));
+    assert_int_equal(claim_hear(&c, 22 * VI_SEC, &with).yields, 1);
+}
+
 static void damaged_questions_stay_within_bounds(void **state)
 {
     const struct claim_question full = {.epoch = INT64_MAX, .domain = "venus", .n = CLAIM_PAGE};
@@ -191,6 +210,7 @@ int main(void)
         cmocka_unit_test(an_absent_host_keeps_it_open),
         cmocka_unit_test(a_mere_claim_separates_no_hosts_of_the_home),
         cmocka_unit_test(a_choice_is_no_permission_for_later),
+        cmocka_unit_test(a_further_guest_needs_a_further_choice),
         cmocka_unit_test(damaged_questions_stay_within_bounds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
