@@ -288,6 +288,7 @@ def a_member_recovers():
     h1.learns(h2, "operate")
     wait_for("host2 knows shop", lambda: h2.json("env", "show", "shop")["hosts"])
     violin(h2, "env replicate shop --every 15m --now")
+    violin(h2, "env replicate shop --stop")
     power_off(h1)
     violin(h2, "env recover shop")
     assert running_on(h2) == GUESTS | {"mail"}
@@ -301,6 +302,10 @@ def a_member_recovers():
     for guest in "shop-1", "mail":
         violin(h2, f"migrate {guest} host1 --force")
     assert running_on(h1) == {"shop-1", "mail"} and disk(h1, "spool-diverged").exists()
+
+    wait_for("they have left", lambda: running_on(h2) == {"shop-2"})
+    refused(h2, "env recover shop --force", "shop-1: it was recovered already")
+    assert running_on(h2) == {"shop-2"}
 
 
 if __name__ == "__main__":

@@ -102,6 +102,22 @@ static const struct point *choose_point(const struct recovering *o, const struct
     return p;
 }
 
+/* Was its guest recovered here since that point, and has it gone on to another member? A second
+ * copy would be just as recovered, so neither would ever yield. */
+static bool has_migrated_since(const struct recovering *o, const struct point *p)
+{
+    const struct guest_owner *owner = host_owner_find(o->d, &p->label.guest.uuid);
+
+    if (!owner || vi_id_equal(&owner->host, &o->d->me.id) || !net_is_listed(o->d, &owner->host))
+        return false;
+    for (const struct claim *c = NULL; (c = apart_next(o->d, c));) {
+        bool is_between = p->label.guest.epoch < c->is.epoch && c->is.epoch <= owner->epoch;
+        if (c->is.is_own && vi_id_equal(&c->is.env, &o->env) && is_between)
+            return true;
+    }
+    return false;
+}
+
 static void add_guest(struct recovering *o, const struct replica *r)
 {
     const struct point *p = choose_point(o, r);
@@ -115,6 +131,10 @@ static void add_guest(struct recovering *o, const struct replica *r)
         g->starts &= apart_is_recovering(o->d, &o->env, &g->uuid);
     } else if (!p) {
         snprintf(g->why, sizeof g->why, "it has no such point: see `violin guest points %s`",
+                 r->name);
+    } else if (!o->only[0] && has_migrated_since(o, p)) {
+        snprintf(g->why, sizeof g->why,
+                 "it was recovered already, and has migrated: if it is lost again, use `--only %s`",
                  r->name);
     } else {
         g->point = p->is.id;
