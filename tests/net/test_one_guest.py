@@ -95,6 +95,7 @@ def a_cloud_guest_and_its_clones():
         assert clone["interfaces"][0]["mac"] != mail["interfaces"][0]["mac"]
         run("cmp", disk_file(lab, "mail-xvda"), disk_file(lab, f"{name}-xvda"))
 
+    assert "for a clone of mail" in said("history", on=h2) and "backup of mail" not in said("history", on=h2)
     said("guest start thin")
     assert "has a guest `copied`" in said("guest clone mail copied", 1)
     said("guest remove copied --disks --yes")
@@ -118,6 +119,34 @@ def a_file_of_xl():
     said("guest rename db sql")
     said("migrate sql host3")
     assert "sql" in running_on(h3) and " db\n" in next(Path(h1.dir).glob("state/guests")).read_text()
+
+
+@test
+@needs()
+def beside_xl_and_nodes():
+    """no file starts it a second time, no namesake replaces it, and what leaves it out says so"""
+    def left_out_by_xendomains():
+        return set(Path(h1.dir, "state/guests").read_text().split())
+
+    said(f"env create farm --guests 1 {SMALL}")
+    said("disk create crop 1M")
+    text = "name='filed'; memory=64; kernel='vmlinuz'; vif=['bridge=farm']; disk=['crop,,xvda']"
+    assert "xendomains won't start" in said("guest create barn --file -", input=text)
+    assert {"filed", "barn"} <= left_out_by_xendomains()
+
+    said(f"guest create hut {SMALL} --env farm --off")
+    said("guest rename hut shed")
+    wait_for("both names are left out", lambda: {"hut", "shed"} <= left_out_by_xendomains())
+    assert "still run: barn." in said("env stop farm") and "stay off: shed." in said("env start farm")
+
+    said("env lock farm")
+    assert "leaves farm and its lock" in edit("shed", "vif = ['bridge=office']")
+
+    uuid, before = shown("shed")["uuid"], config("shed")
+    lab.guest(h1, "shed", bridge=h1.json("env", "show", "office")["bridge"])
+    wait_for("its namesake runs", lambda: "shed" in running_on(h1))
+    restart("barn")  # The host reads its list several times.
+    assert config(uuid) == before
 
 
 @test

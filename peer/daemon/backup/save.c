@@ -166,12 +166,13 @@ static void on_saved(void *arg, int err, const char *detail)
 {
     struct backup_job *j = arg;
     const char *name = j->m.guest.name, *host = net_member_name(j->d, &j->to);
+    const char *what = j->is_clone ? "copy for a clone" : "backup";
 
     daemon_history(j->d, err ? daemon_event(j->d, EVENT_OF_GUEST, name,
-                                            "the backup of %s to %s has failed: %s", name, host,
+                                            "the %s of %s to %s has failed: %s", what, name, host,
                                             detail[0] ? detail : vi_strerror(err))
-                             : daemon_event(j->d, EVENT_OF_GUEST, name,
-                                            "a backup of %s was sent to %s", name, host));
+                             : daemon_event(j->d, EVENT_OF_GUEST, name, "a %s of %s was sent to %s",
+                                            what, name, host));
     thaw(j);
     if (!--j->awaits)
         backup_job_free(j);
@@ -339,10 +340,11 @@ void backup_do_backup(struct daemon *d, struct rpc_call *call)
     struct vi_id stream, to;
     struct backup_job *j;
     char name[DAEMON_NAME], without[DAEMON_NAME];
-    uint64_t room = 0;
+    uint64_t room = 0, clone = 0;
     if (!backup_param_id(call, "stream", false, &stream) ||
         !backup_param_id(call, "to", !vi_id_is_zero(&stream), &to) ||
         !rpc_param_uint(call, "room", DISK_SECTORS_MAX * DISK_SECTOR, &room) ||
+        !rpc_param_uint(call, "clone", 1, &clone) ||
         !rpc_param_name(call, "without", without, sizeof without) ||
         !rpc_param_text(call, "guest", true, name, sizeof name))
         return;
@@ -366,6 +368,7 @@ void backup_do_backup(struct daemon *d, struct rpc_call *call)
 
     j->call = call;
     j->to = to;
+    j->is_clone = clone;
     strcpy(j->without, without);
     j->m.disks.room = (room + DISK_SECTOR - 1) / DISK_SECTOR;
     j->m.guest.uuid = g.uuid;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/daemon/envs/locks.h"
 #include "xen/storage_id.h"
 
 bool edits_is_name_of_node(const struct env *e, const char *name)
@@ -53,6 +54,16 @@ static bool suits_environment(struct draft *t)
                         g->name, envs_owner(e));
     return !envs_check_limits(e, 0, &size, why, sizeof why) ||
            draft_refuse(t, VI_EAUTH, 0, "%s", why);
+}
+
+static void warn_of_lost_lock(struct draft *t)
+{
+    const struct env *former = envs_by_id(t->d, &t->was.vifs[0].environment);
+    bool leaves = former && !vi_id_equal(&former->def.id, &t->next.is.vifs[0].environment);
+
+    if (leaves && envs_is_locked(former))
+        objections_warn(&t->found, "%s leaves %s and its lock: see `violin guest lock`",
+                        t->was.name, former->def.name);
 }
 
 static bool is_sound(struct draft *t)
@@ -149,6 +160,7 @@ static bool has_bridges(struct draft *t)
 void draft_check(struct draft *t, draft_step *then)
 {
     t->checked = then;
+    warn_of_lost_lock(t);
     if (is_sound(t) && suits_environment(t) && has_bridges(t))
         draft_check_unique(t, ask_agent);
 }

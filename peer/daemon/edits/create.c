@@ -162,6 +162,24 @@ static void create_from_images(struct daemon *d, struct rpc_call *call, const ch
 
 /* ---- from a file ---- */
 
+/* xendomains knows the file by the name in it, and would start a second guest on its disks. */
+static void replace_name(struct draft *t, const char *name)
+{
+    struct hv_description *g = &t->next.is;
+    bool writes = false;
+
+    for (unsigned i = 0; i < g->n_disks; i++)
+        writes |= !g->disks[i].readonly;
+    if (writes && hv_name_ok(g->name) && strcmp(g->name, name) != 0) {
+        guest_note_first_name(g->options, g->name);
+        objections_warn(&t->found, "%s gets the disks of %s, so xendomains won't start that", name,
+                        g->name);
+    }
+
+    strcpy(g->name, name);
+    t->next.name_line = 0;
+}
+
 static void create_from_text(struct daemon *d, struct rpc_call *call, const char *name)
 {
     struct draft *t = draft_new(d, call);
@@ -170,10 +188,8 @@ static void create_from_text(struct daemon *d, struct rpc_call *call, const char
 
     t->is_new = true;
     t->takes_no_paths = rpc_caller(call) && rpc_caller(call)->host[0];
-    if (name[0]) {
-        strcpy(t->next.is.name, name);
-        t->next.name_line = 0;
-    }
+    if (name[0])
+        replace_name(t, name);
     if (vi_id_is_zero(&t->next.is.uuid))
         vi_rng_id(&d->rng, &t->next.is.uuid);
 

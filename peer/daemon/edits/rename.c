@@ -131,10 +131,11 @@ static void on_renamed(void *arg, int err, const char *detail)
                  detail[0] ? detail : vi_strerror(err));
 }
 
-/* xendomains must go on leaving out the guest's file, which has its first name. */
+/* xendomains must go on leaving out the guest's file, which has its first name. There may be
+ * one even if Violin has never found it. */
 static bool note_name_of_file(struct draft *t, struct hv_description *present)
 {
-    if (!guests_has_file(t->d, &present->uuid))
+    if (keeper_kept(t->d->keeper, &present->uuid, ORIGIN_MADE))
         return true;
 
     guest_note_first_name(present->options, present->name);

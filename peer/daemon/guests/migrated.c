@@ -10,7 +10,22 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/common/keeper/edited.h"
 #include "peer/daemon/shared/shared.h"
+
+/* No file has what an operator has written into the record, so a name alone doesn't replace it. */
+static bool is_only_namesake(const struct kept_guest *g, const struct hv_guest *have)
+{
+    struct hv_description desc;
+    if (!guest_is_kept(&g->is) || !guest_described(&g->is, &desc) ||
+        !strstr(desc.options, GUEST_AUTHORED))
+        return false;
+
+    for (const struct hv_disk *k = have->disks; k < have->disks + have->n_disks; k++)
+        if (!k->readonly && guest_same_data(&desc, k))
+            return false;
+    return true;
+}
 
 /* The operator has started the guest here again, so it is his. */
 static void forget_named(struct daemon *d, const struct hv_guest *have)
@@ -20,7 +35,7 @@ static void forget_named(struct daemon *d, const struct hv_guest *have)
     while ((g = keeper_next(d->keeper, &pos)))
         if (g->is.origin == ORIGIN_MIGRATED && !g->busy && !g->settings.locked &&
             !strcmp(g->is.name, have->name) && !vi_id_equal(&g->is.uuid, &have->uuid) &&
-            !host_guest(d, &g->is.uuid))
+            !host_guest(d, &g->is.uuid) && !is_only_namesake(g, have))
             (void)keeper_forget(d->keeper, g);
 }
 

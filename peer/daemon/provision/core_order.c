@@ -366,7 +366,7 @@ static void all_listed(struct provision *m, vi_time now, struct provision_job *j
     else if (j->n == 0 && j->kind != PROVISION_REMOVE)
         provision_job_over(
             m, j, VI_ENOTFOUND,
-            "Violin has made no guest of it; use `xl` for guests that were made with `xl create`");
+            "Violin has made no guest of it as a node; for others, use `violin guest` or `xl`");
     else {
         if (!j->err)
             j->why[0] = 0;

@@ -124,7 +124,8 @@ static int begin_backup(struct cloning *s, unsigned n)
 
     err = order_backup(s,
                        CLI_PARAMS(P_TEXT("guest", s->a->arg[0]), P_TEXT("stream", stream),
-                                  P_TEXT("to", own), P_TEXT_IF(s->unsent[0], "without", s->unsent)),
+                                  P_TEXT("to", own), P_FLAG("clone", true),
+                                  P_TEXT_IF(s->unsent[0], "without", s->unsent)),
                        &s->sent);
     if (!err && !has_planned_disks(s, n))
         return cli_fail("the disks of %s have just changed: try again", s->a->arg[0]);

@@ -23,6 +23,40 @@ static int left_elsewhere(const msgpack_object *job)
                     cli_get_number(job, "elsewhere", 0), name, cli_text(job, "where"), name);
 }
 
+static bool has_guest(const msgpack_object *job, const char *name)
+{
+    for (const msgpack_object *g = NULL; cli_each(cli_get(job, "guests"), &g);)
+        if (cli_text_is(g, "name", name))
+            return true;
+    return false;
+}
+
+/* A start or a stop reaches only nodes, which its last line doesn't say. */
+static void name_skipped(const struct cli_client *c, const char *env, const msgpack_object *job)
+{
+    bool starts = cli_text_is(job, "kind", "start");
+    char names[CLI_TEXT_MAX] = "", name[HV_NAME_MAX];
+    struct cli_client line;
+    if (!starts && !cli_text_is(job, "kind", "stop"))
+        return;
+
+    cli_client_beside(&line, c, "");
+    line.silent = true;
+    const msgpack_object *r = cli_peek(&line, "guests.all", CLI_PARAM("env", env));
+    for (const msgpack_object *g = NULL; cli_each(cli_get(r, "guests"), &g);) {
+        bool is_left = cli_text_is(g, "environment", env) &&
+                       cli_text_is(g, "state", starts ? "off" : "running");
+
+        if (is_left && cli_get_text(g, "name", name, sizeof name) && !has_guest(job, name))
+            vi_text_item(names, sizeof names, ", ", "%s", name);
+    }
+    cli_disconnect(&line);
+
+    if (names[0])
+        fprintf(stderr, "violin: warning: these guests of %s %s: %s. Use `violin guest %s`\n", env,
+                starts ? "stay off" : "still run", names, starts ? "start" : "stop");
+}
+
 static int run_and_show(struct cli_client *c, const struct args *a, const char *method,
                         const struct cli_param *p, const char *done)
 {
@@ -36,6 +70,8 @@ static int run_and_show(struct cli_client *c, const struct args *a, const char *
         cli_table(guests, guest_fields, "");
     if ((!err || err == CLI_FAILED) && cli_get_number(&job, "elsewhere", 0) > 0)
         return left_elsewhere(&job);
+    if (!err && !a->json)
+        name_skipped(c, a->arg[0], &job);
     if (!err && !a->json && done)
         printf("%s\n", done);
     return err;
@@ -398,7 +434,7 @@ const struct cli_command cli_env_create_commands[] = {
              "`violin status` warns of it. A guest that powered itself off stays off until `env "
              "start` or a reboot of the host.\n"
              "Guests start in the order that `violin guest set` has given them, and those with "
-             "`--autostart no` stay off.\n"
+             "`--autostart no` stay off. So do those from `violin guest create` and clones.\n"
              "A protected guest that is off on an absent host is started on its standby.",
      .fails = "guests are out of reach, or could not be started",
      .ask = do_start},
