@@ -37,6 +37,13 @@ void handover_counts(struct daemon *d, struct vi_writer *w)
     vi_close(w);
 }
 
+/* The streams have ended by then, and have no figures any more. */
+static bool disks_are_complete(const struct handover_view *v)
+{
+    return v->state == HANDOVER_SOURCE_SYNCED || v->state == HANDOVER_SOURCE_GO ||
+           v->state == HANDOVER_SOURCE_DESTROYING || v->state == HANDOVER_SOURCE_DONE;
+}
+
 static void write_disks(struct daemon *d, struct vi_writer *w, const struct handover_view *v)
 {
     const struct moved *m = moved_of(d, v);
@@ -50,12 +57,11 @@ static void write_disks(struct daemon *d, struct vi_writer *w, const struct hand
     put_uint(w, "disks", v->guest->n_disks);
     put_number(w, "disk_mib", (double)sectors / 2048);
     put_uint(w, "disk_bytes", f.bytes);
-    if (v->role == HANDOVER_SOURCE) /* complete copies stay in sync until their streams end */
+
+    uint64_t in_sync = f.copying ? f.in_sync : 0;
+    if (v->role == HANDOVER_SOURCE)
         put_number(w, "disk_in_sync_mib",
-                   (double)(v->state == HANDOVER_SOURCE_DONE ? sectors
-                            : f.copying                      ? f.in_sync
-                                                             : 0) /
-                       2048);
+                   (double)(disks_are_complete(v) ? sectors : in_sync) / 2048);
 }
 
 static void put_time(struct vi_writer *w, const char *key, vi_time t)
