@@ -164,7 +164,7 @@ static int judge(struct envmoves *s, const struct envmove_msg *m, char *why, siz
         return vi_fail(VI_ENOTFOUND, why, cap,
                        "its environment isn't known here, or may not be here");
     if (here(s, &m->guest))
-        return vi_fail(VI_EEXIST, why, cap, "a guest with its UUID is here");
+        return vi_fail(VI_EEXIST, why, cap, "the destination has a copy of the guest already");
     if (!env.at_home &&
         (m->kb > env.limits.kb || m->pct > env.limits.pct || env.limits.guests == 0))
         return vi_fail(VI_EFULL, why, cap, "the limits for its domain would be exceeded");

@@ -96,6 +96,7 @@ def a_cloud_guest_and_its_clones():
         run("cmp", disk_file(lab, "mail-xvda"), disk_file(lab, f"{name}-xvda"))
 
     assert "for a clone of mail" in said("history", on=h2) and "backup of mail" not in said("history", on=h2)
+    assert not re.search(r"(synced|go|destroying) .* 0 MiB of", said("migrate thin host3"))
     said("guest start thin")
     assert "has a guest `copied`" in said("guest clone mail copied", 1)
     said("guest remove copied --disks --yes")
@@ -166,7 +167,10 @@ def what_is_refused():
         refusal = said("guest edit one", 1, input=before + line)
         assert f"line {len(before.splitlines()) + 1}: " in refusal and reason in refusal, refusal
     assert "boot-loaders" in edit("one", "bootloader = 'pygrub'", 1)
+    assert "--print" in said("guest edit one", 1, input="vif += ['bridge=sandbox']")
+    assert "--print" in said("guest edit one --file -", 1, input="")
     assert config("one") == before
+    assert "Its file" not in said("guest set near --vcpus 2")
 
     twin = f"name='twin'; uuid='{far['uuid']}'; type='hvm'; memory=64; vif=['bridge=office']"
     for line in f"guest create far {SMALL} --env sandbox", "guest rename one far", "guest create --file -":

@@ -10,7 +10,7 @@ static const struct cli_field domain_fields[] = {{"domain", "DOMAIN", CLI_TEXT},
                                                  {"memory_free_mib", "FREE", CLI_MIB},
                                                  {"memory_mib", "OF", CLI_MIB},
                                                  {"heard_s", "HEARD", CLI_SECONDS},
-                                                 {"takes_guests", "TAKES GUESTS", CLI_YESNO},
+                                                 {"takes_guests", "WE TAKE GUESTS", CLI_YESNO},
                                                  {NULL, NULL, CLI_TEXT}};
 
 static void print_domains(const msgpack_object *r)
@@ -104,8 +104,10 @@ const struct cli_command cli_domains_commands[] = {
     {.name = "domains",
      .args = "",
      .what = "Show the other domains.",
-     .text = "It shows which host represents this domain, and for each other domain whether it "
-             "trusts this one, too, which host represents it, and how full it is.",
+     .text =
+         "It shows which host represents this domain, and for each other domain whether it "
+         "trusts this one, too, which host represents it, and how full it is. The last column says "
+         "whether this domain takes guests of that one, as `violin federate --guests` allows.",
      .call = {"domains", NULL, print_domains}},
     {.name = "federate",
      .args = "[CARD]",

@@ -148,6 +148,7 @@ const struct cli_command cli_history_commands[] = {
      .text = "Each record has its time, kind, reason, and where a guest came from and went. A "
              "migration also has how much was sent, how long it took, and the guest's downtime. A "
              "summary of all that was asked for follows.\n"
+             "Each host keeps its own history: use `violin --host HOST history` for another's.\n"
              "A migration within the domain is in the histories of both hosts, as `moved` where "
              "the guest left, with its figures, and as `arrived` where it came. An environment's "
              "move to another domain is in the history of the representative that led it, and its "

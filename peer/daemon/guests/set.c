@@ -7,6 +7,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/common/keeper/edited.h"
 #include "peer/common/keeper/order.h"
 #include "peer/daemon/federation/visitors.h"
 
@@ -373,8 +374,9 @@ void guests_do_set(struct daemon *d, struct rpc_call *call)
     if (!s || !fit_maximum(call, &desc, &to))
         return;
 
+    bool has_no_file = m.kept->is.origin == ORIGIN_MADE || strstr(desc.options, GUEST_AUTHORED);
     *s = (struct setting){d, call, desc.uuid, .domid = m.listed ? m.listed->domid : 0,
-                          .made = m.kept->is.origin == ORIGIN_MADE};
+                          .made = has_no_file};
     snprintf(s->name, sizeof s->name, "%s", m.name);
     if (!check_grant(s, m.kept, &to) || !check_sizes(s, m.listed, &desc, &to) ||
         !store(d, call, m.kept, &desc, &to))

@@ -288,7 +288,7 @@ const struct cli_command cli_env_replica_commands[] = {
              "command changes the settings that it names, and resumes rounds that were stopped. No "
              "other host can change or delete a point.",
      .options = replicate_options,
-     .fails = "with `--now`, a guest has no new point",
+     .fails = "`--now` leaves a guest without a new point",
      .ask = do_replicate},
     {.name = "env replicas",
      .args = "[ENV]",

@@ -146,7 +146,7 @@ const struct cli_command cli_usage_commands[] = {
      .text = "All hosts are asked, and a warning names each one that is missing. Days begin at "
              "midnight UTC. Without `--since`, all that was ever recorded counts, also of removed "
              "environments, revoked hosts and former partners.",
-     .fails = "with `--strict`: the report is incomplete",
+     .fails = "`--strict` finds the report incomplete",
      .options = options,
      .ask = do_usage},
     {.name = NULL}};

@@ -170,6 +170,8 @@ static void give_disks_back(struct imports *im)
 
 /* ---- the call ---- */
 
+#define WHOLE_TEXT ": give a whole configuration, such as `violin guest edit GUEST --print` shows"
+
 static int call(struct cli_client *c, const struct args *a, const struct cli_guest_config *g,
                 const char *images, msgpack_object *r)
 {
@@ -188,6 +190,8 @@ static int call(struct cli_client *c, const struct args *a, const struct cli_gue
 
     if (!strncmp(strcpy(reason, c->error), "line ", strlen("line ")))
         snprintf(c->error, sizeof c->error, "%.200s, %.800s", g->source, reason);
+    else if (!strcmp(reason, "`name` is missing"))
+        vi_text_add(c->error, sizeof c->error, WHOLE_TEXT);
     return cli_print_error(c);
 }
 
@@ -196,7 +200,10 @@ int cli_config_submit(struct cli_client *c, const struct args *a, const struct c
 {
     struct imports im = {.source = g->source};
     const msgpack_object *need = NULL;
-    int err = g->text[0] ? call(c, a, g, "", r) : cli_fail("%s is empty", g->source);
+    if (!g->text[0])
+        return cli_fail("%s is empty" WHOLE_TEXT, g->source);
+
+    int err = call(c, a, g, "", r);
     if (err || !cli_get(r, "needs"))
         return err;
 

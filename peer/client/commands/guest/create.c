@@ -121,7 +121,7 @@ static int create_from_images(struct cli_client *c, const struct args *a, msgpac
             *end++ = *p;
 
     if (!a->json && !a->check && f.cloud.image[0])
-        fprintf(stderr, "copying %s to the disk of %s\n", f.cloud.image, a->arg[0]);
+        fprintf(stderr, "creating %s from a copy of %s\n", a->arg[0], f.cloud.image);
     return cli_call(c, "guest.create", all, r);
 }
 

@@ -236,7 +236,7 @@ static int do_rename(struct cli_client *c, struct args *a)
         return err;
 
     cli_print_doubts(&r);
-    printf("%s is now called %s. Its disks keep their names, and its system its host name.\n",
+    printf("%s is now called %s. Its disks' names and its own host name are unchanged.\n",
            cli_text(&r, "former_name"), cli_text(&r, "name"));
     return CLI_OK;
 }
@@ -308,6 +308,7 @@ const struct cli_command cli_guest_edit_commands[] = {
          "The command opens the configuration in $EDITOR, or reads the whole new one from "
          "standard input. The syntax is that of xl.cfg(5). Images, disks and environments may "
          "stand for paths and bridges, so `vif += [\"bridge=office\"]` adds an interface.\n"
+         "A script can change what `--print` shows, and give all of it back with `--file`.\n"
          "The text is checked first, and one that is refused changes nothing. Settings that tie "
          "a guest to its host, such as `pci`, are refused.\n"
          "The changes apply at the guest's next start; a reboot isn't enough. Only a further "
