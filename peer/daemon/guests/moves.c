@@ -193,9 +193,10 @@ bool guests_fail_over(struct daemon *d, const struct handover_guest *g)
 void guests_stayed(struct daemon *d, const struct handover_guest *offered)
 {
     struct kept_guest *g = keeper_find(d->keeper, &offered->uuid);
-    /* Was it the other host's for a moment? Perhaps this host was rebooted since. */
+    /* Was it the other host's for a moment? Perhaps this host was rebooted since. A failed handover
+     * ends only when its destination answers, and by then the guest may have left by another. */
     if (g && g->is.origin == ORIGIN_MIGRATED && g->is.want == WANT_NOTHING &&
-        (!offered->off || host_owns(d, &offered->uuid))) {
+        host_owns(d, &offered->uuid)) {
         bool was_stopped = g->watch.stopped; /* by force, while the migration was undecided */
 
         keep(d, offered, false);
