@@ -367,6 +367,7 @@ static void on_written(void *arg, int err, const char *detail)
 {
     struct backup_job *j = arg;
 
+    daemon_fault(j->d, "restore.disks.made");
     if (err && !j->err)
         restore_obstacle(j, err, "%s: %s", j->d->me.name, detail[0] ? detail : vi_strerror(err));
     if (err)

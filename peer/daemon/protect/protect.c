@@ -209,12 +209,21 @@ static void look(struct daemon *d, vi_time now)
     p->changed |= !LIST_EMPTY(&p->guests) || p->stop_by;
 }
 
+/* A guest that is being restored, cloned or created gets its record just after its disks. A stop in
+ * between would leave those without a guest. */
+static bool may_stop(struct daemon *d)
+{
+    unsigned pos = 0;
+
+    return survive_stopped(d->survive) && !host_next_restored(d, &pos);
+}
+
 static void stop_if_ready(struct daemon *d, vi_time now)
 {
     struct survive_view v;
     unsigned pos = 0;
 
-    if (!d->protect->stop_by || (now < d->protect->stop_by && !survive_stopped(d->survive)))
+    if (!d->protect->stop_by || (now < d->protect->stop_by && !may_stop(d)))
         return;
 
     while (survive_next(d->survive, &pos, &v))
