@@ -27,6 +27,13 @@ def its_standby_copy_is_gone(case):
     return case.is_a("disk verify") and (is_unprotected or loses_its_guest or changes_hosts)
 
 
+@explains("its guest is off, and gets one when it starts")
+def it_has_not_run_under_protection(case):
+    had_standby = any(copy["id"] == case.action.disk and copy["kind"] == "standby"
+                      for _, copy in case.action.lane.copies)
+    return case.guest(lambda guest: guest.runs is not True) and not had_standby
+
+
 @explains("a migration may swap the roles")
 def its_copies_change_roles(case):
     return "--repair" in case.command.words and ("migrate" in jobs_beside(case) or outage(case))

@@ -8,6 +8,7 @@
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/disks/internal.h"
+#include "peer/daemon/envs/lookup.h"
 
 static const char *const side_names[] = {[VERIFY_NEITHER] = "",
                                          [VERIFY_PRIMARY] = "primary",
@@ -71,6 +72,17 @@ static bool sides_are_clear(struct daemon *d, struct rpc_call *call, const struc
                       p->name);
 }
 
+static const char *how_to_get_a_standby(struct daemon *d, const struct disk_info *k)
+{
+    struct found_guest user;
+    const struct env *e =
+        host_find_by_disk(d, &k->record.id, &user) ? envs_of_found(d, &user) : NULL;
+
+    if (e && e->protection.on && e->protection.disks)
+        return "its guest is off, and gets one when it starts";
+    return "`violin env protect ENV --disks` gives its guest one";
+}
+
 static bool may_verify(struct daemon *d, struct rpc_call *call, const struct disk_info *k)
 {
     const char *name = k->record.name;
@@ -83,10 +95,8 @@ static bool may_verify(struct daemon *d, struct rpc_call *call, const struct dis
                           "show %s` says which that is",
                           name, name);
     if (!verify_is_protected(d, k))
-        return rpc_refuse(call, VI_ESTATE,
-                          "%s has no standby copy to compare it with: `violin env protect ENV "
-                          "--disks` gives its guest one",
-                          name);
+        return rpc_refuse(call, VI_ESTATE, "%s has no standby copy to compare it with: %s", name,
+                          how_to_get_a_standby(d, k));
     return true;
 }
 
