@@ -22,6 +22,7 @@ NET_SLOW += tests/net/test_start_order.py tests/net/test_locks.py tests/net/test
 NET_SLOW += tests/net/test_verify.py
 NET_SLOW += tests/net/test_one_guest.py
 NET_SLOW += tests/net/test_replicas.py
+NET_SLOW += tests/net/test_cut_short.py
 NET_SLOW += tests/net/test_recovery.py
 NET_SLOW += tests/net/test_selftest.py
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))

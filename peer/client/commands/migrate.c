@@ -164,6 +164,6 @@ const struct cli_command cli_migrate_commands[] = {
              "If that happened, stop violin on this host, `xl unpause` the guest and `xl migrate` "
              "it back to where it was. Then start violin, and use `violin migrate` there.",
      .options = cli_migrate_options,
-     .fails = "the guest was not moved, and is where it was",
+     .fails = "the guest was not moved, and is where it was, or the migration is undecided",
      .ask = cli_migrate},
     {.name = NULL}};

@@ -20,9 +20,10 @@
 
 bool op_handover_has_ended(struct vi_reader h)
 {
+    bool needs_person = vi_field_flag(h, "undecided") && !vi_field_flag(h, "witnesses_decide");
+
     return vi_field_is(h, "state", "done") || vi_field_is(h, "state", "aborted") ||
-           vi_field_is(h, "state", "refused") || vi_field_is(h, "state", "lost") ||
-           vi_field_flag(h, "undecided");
+           vi_field_is(h, "state", "refused") || vi_field_is(h, "state", "lost") || needs_person;
 }
 
 static void conclude(struct operation *o)
@@ -37,6 +38,9 @@ static void conclude(struct operation *o)
         op_done(o);
     else if (vi_field_is(h, "state", "refused") && vi_has_field(h, "to"))
         op_fail(o, VI_EREFUSED, "the guest was not moved: %s says: %s", op_text(h, "to"),
+                op_text(h, "why"));
+    else if (vi_field_flag(h, "undecided"))
+        op_fail(o, VI_ESTATE, "the migration is undecided (see `violin handover list`): %s",
                 op_text(h, "why"));
     else
         op_fail(o, VI_ESTATE, "the guest was not moved: %s", op_text(h, "why"));

@@ -140,6 +140,13 @@ const char *handover_progress(const struct daemon *d, const struct vi_id *id, ui
     return t ? t->reason : "";
 }
 
+static bool has_witnesses(struct daemon *d, const struct handover_view *v)
+{
+    struct survive_view replica;
+
+    return survive_find(d->survive, &v->guest->uuid, &replica);
+}
+
 static void write_one(struct daemon *d, struct vi_writer *w, const struct handover_view *v,
                       bool with_lost)
 {
@@ -161,6 +168,7 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
     put_number(w, "since_s", (double)(daemon_now() - v->since) / 1e6);
     put_number(w, "memory_mib", (double)v->guest->kb / 1024);
     put_bool(w, "undecided", v->undecided);
+    put_flag(w, "witnesses_decide", v->undecided && has_witnesses(d, v));
     if (v->guest->off)
         put_bool(w, "off", true);
     if (bytes)
@@ -269,7 +277,6 @@ void handover_do_resolve(struct daemon *d, struct rpc_call *call)
 {
     struct handover_event ev = {.kind = HANDOVER_EV_RESOLVE};
     struct handover_view v;
-    struct survive_view replica;
     char id[64], action[32];
     if (!rpc_param_text(call, "id", true, id, sizeof id) ||
         !rpc_param_text(call, "action", true, action, sizeof action))
@@ -284,8 +291,7 @@ void handover_do_resolve(struct daemon *d, struct rpc_call *call)
         return;
     }
     ev.absent = handover_peer_is_absent(d, &v);
-    if ((v.undecided || (ev.absent && !has_given_up(&v))) &&
-        survive_find(d->survive, &v.guest->uuid, &replica)) {
+    if ((v.undecided || (ev.absent && !has_given_up(&v))) && has_witnesses(d, &v)) {
         rpc_error(
             call, VI_ESTATE,
             "%s is protected, so its witnesses decide; if they are gone for good, use `violin "

@@ -159,6 +159,17 @@ static void test_unready_host_is_awaited(void **unused)
     has_ended(VI_EREFUSED, 0, 0);
 }
 
+static void test_witnesses_are_awaited(void **unused)
+{
+    (void)unused;
+    begin("migrate");
+    answer("migrate", "{'handover': 'h'}");
+    answer("handover.show", "{'state': 'go', 'undecided': true, 'witnesses_decide': true}");
+    answer("handover.show", "{'state': 'done', 'to': 'host2'}");
+    refuse("handover.show", VI_ENOTFOUND);
+    has_ended(0, 0, 0);
+}
+
 static void test_start_follows_its_guest(void **unused)
 {
     (void)unused;
@@ -584,6 +595,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_images_are_awaited),
         cmocka_unit_test(test_unready_host_is_awaited),
+        cmocka_unit_test(test_witnesses_are_awaited),
         cmocka_unit_test(test_start_follows_its_guest),
         cmocka_unit_test(test_reboot_and_start_follow_a_migration),
         cmocka_unit_test(test_start_follows_a_drained_guest),
