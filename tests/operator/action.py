@@ -36,6 +36,11 @@ class Action:
     def has_effect(self):
         return self.command.ok
 
+    def user_of_new_disks(self, guest):
+        """A guest gets its record after its disks, and the power may fail in between."""
+        is_cut_off = not self.command.ok and any(mishap.kind == "power cut" for mishap in self.lane.mishaps())
+        return (guest, None) if is_cut_off else guest
+
     def pick(self, choices):
         require(choices)
         return self.dice.choice(list(choices))

@@ -78,8 +78,8 @@ class Clone(Action):
         original = state.guest(self.guest)
         state.guests[self.name] = replace(original, runs=False, kept=True, origin="copy")
         for key, disk in state.disks_of(self.guest).items():
-            state.disks[f"new {self.name} {key}"] = Disk(host=original.host, user=self.name, mib=disk.mib,
-                                                         data=disk.data)
+            state.disks[f"new {self.name} {key}"] = Disk(host=original.host, user=self.user_of_new_disks(self.name),
+                                                         mib=disk.mib, data=disk.data)
 
 
 class AddDisk(Action):

@@ -19,5 +19,5 @@ EXCUSED = {
     "It belongs to a host's shutdown, which tests/net/test_shutdown.py plays.": ["clear"],
     "The lab's hosts have no LAN; tests/net/test_attach.py has one.": ["env attach", "env detach"],
     "`operation cancel` ends a move by the same method.": ["env cancel"],
-    "It is rarely needed, since every absent host returns here. README.md names the exception.": ["handover resolve"],
+    "A lane calls its method when a power cut has left a migration undecided.": ["handover resolve"],
 }

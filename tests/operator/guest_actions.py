@@ -183,7 +183,8 @@ class Restore(Action):
         state.guests[self.guest] = replace(self.saved, host=host, runs=False, kept=True, optional=False)
         for key, disk in self.saved_disks.items():
             owned = ANY if self.saved.origin == "made" else False
-            restored = Disk(host=host, user=self.guest, mib=disk.mib, data=disk.data, owned=owned)
+            restored = Disk(host=host, user=self.user_of_new_disks(self.guest), mib=disk.mib, data=disk.data,
+                            owned=owned)
             if key in same_ids:
                 former = state.disks[key]
                 restored = replace(restored, snapshots=former.snapshots, snapshot_count=former.snapshot_count,

@@ -20,7 +20,8 @@ from jobs import TABLE
 from lab import call
 from mishaps import FAILOVER
 from model import ANY, Impossible, State, distinct, outcomes, reconcile
-from observe import Observation, Restless
+from observe import Observation, Restless, env_of
+from undecided import give_back
 from world import UNREACHABLE
 
 ROUNDS = 60
@@ -252,6 +253,7 @@ class Lane:
             except (Restless, *UNREACHABLE) as why:
                 if now > began + REST_WITHIN:
                     raise Abandoned(f"no rest: {why}{self.story()}")
+                self.decide_migrations()
             time.sleep(min(2, (now - began) / 4))
 
         if complaints:
@@ -259,6 +261,13 @@ class Lane:
         self.note_unordered_moves(state)
         self.log_state(state, now - began)
         self.go_on_from(state, copies, now)
+
+    def decide_migrations(self):
+        if any(mishap.kind == "power cut" for mishap in self.mishaps()):
+            with contextlib.suppress(*UNREACHABLE):
+                for name in give_back(self.world.lab.hosts, lambda guest: env_of(guest) == self.env):
+                    self.world.log(self.env, f"-- the undecided migration of {name} is given up")
+                    self.world.note("undecided migrations")
 
     def note_unordered_moves(self, state):
         if any(action.kind in ("migrate", "env move", "env rehearse", "guest start") for action in self.round):

@@ -15,7 +15,8 @@ OPERATIONS = ("migrate", "guest start", "guest stop", "guest reboot", "guest rem
 # After a restart, these give up where a second order could hit something else. So does a forced stop.
 DISCARDING = "guest rollback", "env rollback", "disk detach", "env resize", "env remove"
 UNSURE = ("may have been carried out|goes on trying|stays ordered|may still do so|peer closed the connection"
-          "|how it ended isn't known|isn't known how this has ended|see how far it has got| partial: remove it")
+          "|how it ended isn't known|isn't known how this has ended|see how far it has got| partial: remove it"
+          "|the migration is undecided")
 
 # The command has succeeded, and warns that a failover may undo it.
 UNCONFIRMED = "ha(s|ve)n't confirmed"
@@ -323,7 +324,8 @@ def two_removals_have_shared_the_work(case):
 
 @explains("differ from the file")
 def guests_were_changed(case):
-    changing = "guest set", "guest eject", "guest restore", "disk attach", "disk detach", "disk grow"
+    changing = ("guest set", "guest eject", "guest restore", "guest add-disk", "env recover", "disk attach",
+                "disk detach", "disk grow")
     return any(action.kind.startswith(changing) for action in case.action.lane.history)
 
 
@@ -498,6 +500,12 @@ def the_domains_have_lost_touch(case):
 @explains("there is no handover", "there is no such move", "was (stopped or )?restarted")
 def a_host_has_lost_its_memory(case):
     return case.during("power cut", "restart")
+
+
+@explains("the migration is undecided")
+def its_destination_has_lost_power(case):
+    is_off = case.guest(lambda guest: guest.runs is not True)  # so it may have no witnesses yet
+    return case.during("power cut") and (case.state(lambda state: not state.protected) or is_off)
 
 
 @explains("no peer answers", "the peer closed the connection")
