@@ -94,11 +94,13 @@ static void answer_check(struct daemon *d, struct rpc_call *call,
     const struct replication *r = replicas_of_env(d, &is->env);
     const struct replica *sorted[REPLICAS_MAX];
     unsigned n = r ? replicas_sorted(r, sorted) : 0, sum = 0;
+    /* Just after a round, the present rule has a point too many, and that goes in any case. */
+    bool is_new_rule = r && memcmp(&r->is.keep, &is->keep, sizeof is->keep) != 0;
     struct vi_writer *w = rpc_begin_map(call);
 
     put_array(w, "guests");
     for (unsigned i = 0; i < n; i++) {
-        unsigned surplus = prune_count(d, sorted[i], &is->keep);
+        unsigned surplus = is_new_rule ? prune_count(d, sorted[i], &is->keep) : 0;
 
         vi_open_map(w);
         put_text(w, "name", sorted[i]->name);
