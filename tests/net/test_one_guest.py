@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 
 from harness import main, needs, test
-from lab import Lab, run, wait_for
+from lab import Lab, call, run, wait_for
 from mortal import guests_of, kill, running_on
 from seeds import disk_file, read_seed
 
@@ -239,6 +239,9 @@ def a_failover_starts_it_as_edited():
     assert "hasn't confirmed" not in edit("till", "vif += ['bridge=sandbox']") + said("guest rename till cash")
     said("env protect shop --disks --wait")
     said("migrate cash host2")
+    said("env protect shop --disks --wait")
+    assert call(h1.socket, "guest.show", {"guest": "cash"})["state"] == "elsewhere"  # as only a standby says
+    assert "cash has cash-disk1" in said("guest add-disk cash 1M")
     said("env protect shop --disks --wait")
 
     kill(h2)

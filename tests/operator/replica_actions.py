@@ -164,6 +164,16 @@ def its_receiver_is_busy_with_a_point(case):
     return case.is_a(RemovePoint.kind)
 
 
+@refusals.explains("is busy with other rounds")
+def its_last_try_has_met_other_rounds(case):
+    """Only a guest that something else has held up gets as far as a last try."""
+    others = [action for lane in case.action.lane.world.lanes for action in lane.history if action is not case.action]
+    overlap = any(isinstance(other, Schedule) or
+                  isinstance(other, Round) and other.command.began + other.command.took > case.command.began
+                  for other in others)
+    return overlap and bool(case.mishaps or case.others or lately(case, Recover.kind))
+
+
 @refusals.explains("the environment was removed")
 def its_environment_is_gone(case):
     return refusals.there_is_no_such_environment(case)

@@ -262,6 +262,17 @@ static int make_disk(struct cli_client *c, const struct args *a, const char *gue
     return err ? err : cli_ended(c, cli_await(c, NULL, NULL, &r));
 }
 
+/* Every release knows `guest.show`, but a standby answers that too, which would end the search. */
+static int go_to_its_host(struct cli_client *c, const char *guest, msgpack_object *r)
+{
+    int err = cli_call(c, "guest.show", CLI_PARAM("guest", guest), r);
+    if (err || !cli_text_is(r, "state", "elsewhere"))
+        return err;
+
+    c->finds = "guest";
+    return cli_call(c, "guest.details", CLI_PARAM("guest", guest), r);
+}
+
 static int do_add_disk(struct cli_client *c, struct args *a)
 {
     char guest[HV_NAME_MAX] = "", disk[HV_NAME_MAX];
@@ -271,7 +282,7 @@ static int do_add_disk(struct cli_client *c, struct args *a)
     if (!envfile_size(a->arg[1], &mib))
         return cli_usage("`%s` is not a disk's size: use one like 512M or 10G", a->arg[1]);
 
-    int err = cli_call(c, "guest.show", CLI_PARAM("guest", a->arg[0]), &r);
+    int err = go_to_its_host(c, a->arg[0], &r);
     if (err)
         return err;
 
