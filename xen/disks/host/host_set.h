@@ -44,7 +44,7 @@ struct disk_set_work {
     struct round_source *round; /* NULL: it is no round */
     struct store_point *point;  /* that a backup reads */
     bool is_changed;            /* a restore has written to the clones of a point */
-    atomic_bool clones;    /* its origins are still to be cloned */
+    atomic_bool clones;         /* its origins are still to be cloned */
 };
 
 /* host_set.c */
