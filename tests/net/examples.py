@@ -42,6 +42,7 @@ VARYING = {
     "gap": r" ?… ?",
     "key": r"SHA256:\S{43}",
     "mac": r"\b(?:[0-9a-f]{2}:){5}[0-9a-f]{2}\b",
+    "point": r"\b\d{8}-\d{6}(?:\.\d+)?",  # the second one within a second has a number
     "id": r"\b[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}\b|\b[0-9a-f]{6,}\b",
     "time": r"\b\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d)?(?: UTC)?)?|\b\d\d:\d\d(?::\d\d)?",
     "size": r"\b\d[\d.]* (?:[KMGT]iB|[kMG]?B|bytes)\b",
@@ -49,6 +50,7 @@ VARYING = {
     "figure": r"(?<![\w-])\d+(?:\.\d+)*",
     "host": r"\bhost\d\b",
 }
+NAMES = ("point", "id")  # later commands may repeat these
 TOKEN = re.compile("|".join(f"(?P<{kind}>{pattern})" for kind, pattern in VARYING.items()) + "|.")
 
 Shell = Callable[[str, str], tuple[int, str]]  # from a host and a command to its exit status and output
@@ -105,19 +107,19 @@ def match(shown: str, output: str, any_host: bool = False) -> Optional[re.Match]
             return re.escape(token[0])
         if kind == "gap":
             return ".*"
-        return f"({VARYING[kind]})" if kind == "id" else f"(?:{VARYING[kind]})"
+        return f"({VARYING[kind]})" if kind in NAMES else f"(?:{VARYING[kind]})"
 
     wanted = (r"(?:.*\n)*?" if line == "…" else TOKEN.sub(pattern, line) + "\n" for line in lines(shown))
     return re.fullmatch("".join(wanted), "".join(line + "\n" for line in lines(output)))
 
 
 def real_ids(example: Example, output: str) -> dict[str, str]:
-    shown = [t[0] for line in lines(example.shown) for t in TOKEN.finditer(line) if t.lastgroup == "id"]
+    shown = [t[0] for line in lines(example.shown) for t in TOKEN.finditer(line) if t.lastgroup in NAMES]
     return dict(zip(shown, match(example.shown, output, example.any_host).groups()))
 
 
 def attempt(example: Example, shell: Shell, ids: dict[str, str]) -> tuple[int, str]:
-    command = re.sub(VARYING["id"], lambda m: ids.get(m[0], m[0]), example.command)
+    command = re.sub("|".join(VARYING[kind] for kind in NAMES), lambda m: ids.get(m[0], m[0]), example.command)
     may_differ = UPDATE and example.shown is not None
     end = time.monotonic() + (UPDATE_PATIENCE if may_differ else PATIENCE)
     pause = 3 if may_differ else 0.25

@@ -29,6 +29,8 @@ ELSEWHERE = {
     "modules": "unit/peer/common/doctor/test_read.c test_modules",
     "namesake": "net/test_shutdown.py no warning",
     "network": "net/test_apart.py the warning goes",
+    "recovery": "net/test_recovery.py none warns",
+    "replica": "net/test_recovery.py has missed a round",
     "revoked": "net/test_keys.py host4 says that it was revoked",
     "pool": "disks/pool_cases.py the_commands",
     "room": "net/test_room.py the_destination_cannot_write",
@@ -38,6 +40,7 @@ ELSEWHERE = {
     "standby": "net/test_protect_off.py which is slow",
     "start": "net/test_room.py the_folder_is_not_mounted",
     "unprotected": "net/test_room.py a_standby_that_cannot_write",
+    "verify": "net/test_verify.py and not warns_of",
     "versions": "unit/peer/common/doctor/test_checks.c test_members",
     "xendomains": "unit/peer/common/doctor/test_read.c test_xendomains",
 }

@@ -181,7 +181,7 @@ def no_disk_for_a_guest_that_leaves():
 
     h3.violin("guest", "stop", "db")
     h3.violin("disk", "create", "late", "1M")
-    assert "db is off" in h3.violin("disk", "attach", "late", "db", check=False).stderr
+    assert h3.json("disk", "attach", "late", "db")["vdev"] == "xvdb"
 
 
 @test

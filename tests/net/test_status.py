@@ -85,16 +85,16 @@ def two_hosts_start_one_guest():
 @test
 @needs()
 def a_disk_waits_for_its_guest():
-    """`disk attach` refuses a guest that is off, and waits for one that is starting"""
+    """`disk attach` serves a guest that is off, and waits for one that is starting"""
     home, _ = make("shop")
     home.violin("env", "stop", "shop")
     home.violin("disk", "create", "stock", "1M")
-    refused = home.violin("disk", "attach", "stock", "shop-1", check=False)
-    assert refused.returncode == 1 and "shop-1 is off" in refused.stderr, refused
+    home.violin("disk", "create", "first", "1M")
+    assert home.json("disk", "attach", "first", "shop-1")["vdev"] == "xvda" and not home.sim_guest("shop-1")
 
     home.sim("late-lists 1500")
     call(home.socket, "guest.start", {"guest": "shop-1"})
-    assert home.json("disk", "attach", "stock", "shop-1")["vdev"] == "xvda"
+    assert home.json("disk", "attach", "stock", "shop-1")["vdev"] == "xvdb"
     home.sim(f"late-lists {LATE}")
 
 
