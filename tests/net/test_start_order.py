@@ -73,6 +73,8 @@ def bring_back():
     h2.start()
     lab.wait_members(3)
     h1.order("migrate", LAST, "host3" if LAST in running_on(h1) else "host1")
+    if SECOND in running_on(h1):  # one must run elsewhere than where the command is typed
+        h1.order("migrate", SECOND, "host3")
 
     sent = h1.json("undrain", "host2", "--bring-back")["sent"]
     assert {g["name"]: g["outcome"] for g in sent} == dict.fromkeys([SECOND, LAST, MANUAL], "back")

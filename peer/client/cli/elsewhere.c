@@ -160,14 +160,19 @@ static bool is_here(const msgpack_object *roster)
     return false;
 }
 
+static bool lacks_guest(const struct cli_client *c)
+{
+    return c->code == VI_ENOTFOUND &&
+           (strstr(c->error, PHRASE_NO_GUEST) || strstr(c->error, PHRASE_USE_THERE));
+}
+
 /* A host says that it lacks the guest, although the search has found it there. Then the guest is
  * between two hosts, or has migrated between the two questions. True: search again. */
 static bool has_slipped(struct cli_client *c, bool in_transit, unsigned searches)
 {
-    bool lacks_guest = strstr(c->error, PHRASE_NO_GUEST) || strstr(c->error, PHRASE_USE_THERE);
     bool lacks_migration = strstr(c->error, PHRASE_MIGRATING_FROM);
 
-    if (c->code != VI_ENOTFOUND || !lacks_guest || lacks_migration)
+    if (!lacks_guest(c) || lacks_migration)
         return false;
     if (in_transit && searches == SEARCHES) {
         c->code = VI_ESTATE;
@@ -281,7 +286,7 @@ static int order_where_it_was(struct cli_client *c, const char *method,
     bool has_waited;
     int err = call_quietly(c, method, params, result, &has_waited);
 
-    if (err == CLI_FAILED && c->code == VI_ENOTFOUND && strstr(c->error, PHRASE_NO_GUEST)) {
+    if (err == CLI_FAILED && lacks_guest(c)) {
         come_back(c);
         return call_where_it_is(c, c->follows, method, params, result);
     }

@@ -58,8 +58,8 @@ static enum outcome fetch(const struct homecoming *h, struct cli_client *c, cons
     if (cli_length(found) == 1 && cli_text_is(found->via.array.ptr, "host", h->host))
         return IS_BACK;
 
-    c->finds = "guest";
     c->name = name_means(c, name, uuid) ? name : uuid;
+    c->finds = "guest"; /* for the next call */
     c->quiet = true;
     if (cli_begin(c, "migrate", CLI_PARAMS(P_TEXT("guest", c->name), P_TEXT("host", h->host)), &r))
         return STAYS_AWAY;
