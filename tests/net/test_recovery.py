@@ -114,7 +114,8 @@ def federate():
 
 def prepare():
     def knows_all_hosts():
-        return len(h3.json("env", "show", "shop")["hosts"]) >= len(set(homes.values()))
+        shop = h3.json("env", "show", "shop")
+        return shop.get("replicas_in") and len(shop["hosts"]) >= len(set(homes.values()))
 
     follow("Prepare", lambda: wait_for("venus knows where shop is", knows_all_hosts, 120))
 
