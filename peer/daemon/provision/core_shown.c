@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/text.h"
 
 enum provision_state provision_making_state(const struct provision_guest *g)
 {
@@ -166,8 +167,11 @@ static bool refuses_removal(const struct provision *m, const struct provision_qu
     for (unsigned pos = 0; next_written(m, &pos, &g);) {
         bool is_meant = vi_id_equal(&g.is->env, &q->env) && g.is->number >= q->number;
 
-        if (is_meant && g.kept && g.kept->settings.locked)
-            return vi_fail(VI_EREFUSED, why, cap, LOCKED_REFUSAL, g.is->name, "guest", g.is->name);
+        if (is_meant && g.kept && g.kept->settings.locked) {
+            why[0] = '\0';
+            vi_text_add(why, cap, LOCKED_REFUSAL, g.is->name, "guest", g.is->name);
+            return VI_EREFUSED;
+        }
     }
     return !q->number && h->admit_removal && h->admit_removal(h->arg, &q->env, why, cap);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/text.h"
 #include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/host/witness.h"
 
@@ -89,12 +90,15 @@ static bool needs_operator(struct daemon *d, const struct claim *c, const struct
         return vi_fail(true, out, WARNING_TEXT,
                        "%s was recovered in %s, and is kept apart from the guests here: " CHOOSE,
                        name, c->is.domain, name);
-    if ((p = peer_that_is(c, STANDING_CONTESTS)) || (p = peer_that_is(c, STANDING_UNDECIDED)))
-        return vi_fail(true, out, WARNING_TEXT,
-                       "%s was recovered, and is kept apart from %s%s: in %s, " CHOOSE, name,
-                       net_member_name(d, &p->id),
-                       p->standing == STANDING_CONTESTS ? ", which has the same guests" : "",
-                       e->def.home, name);
+    if ((p = peer_that_is(c, STANDING_CONTESTS)) || (p = peer_that_is(c, STANDING_UNDECIDED))) {
+        out[0] = '\0';
+        vi_text_add(out, WARNING_TEXT,
+                    "%s was recovered, and is kept apart from %s%s: in %s, " CHOOSE, name,
+                    net_member_name(d, &p->id),
+                    p->standing == STANDING_CONTESTS ? ", which has the same guests" : "",
+                    e->def.home, name);
+        return true;
+    }
     if ((p = peer_that_is(c, STANDING_OLDER)))
         return vi_fail(true, out, WARNING_TEXT,
                        "%s was recovered, and is kept apart from %s, which can't say whether it "

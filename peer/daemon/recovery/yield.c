@@ -74,8 +74,9 @@ void recovery_yield(struct daemon *d, const struct claim *c, const struct vi_id 
 static void hinder(struct yielding *y, const char *why)
 {
     y->again = daemon_now() + AGAIN_LATE;
-    (void)vi_fail(0, y->problem, sizeof y->problem, "%s can't yield to its other copy yet: %s",
-                  y->name, why);
+    y->problem[0] = '\0';
+    vi_text_add(y->problem, sizeof y->problem, "%s can't yield to its other copy yet: %s", y->name,
+                why);
 }
 
 /* ---- stopping ---- */
