@@ -301,6 +301,10 @@ coverage: need-coverage
 # Under sanitizers everything is built a second time, in build/asan. Their reports need no more than the lines of -g1.
 ASAN := BUILD=$(BUILD)/asan CFLAGS="-O1 -g1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=undefined"
 TSAN := BUILD=$(BUILD)/tsan CFLAGS="-O1 -g1 -fsanitize=thread"
+# These tests spend little time in the commands, and TSan's little in the daemon, so optimising them costs more than it saves.
+ifneq ($(filter %/asan %/tsan,$(BUILD)),)
+$(filter $(BUILD)/obj/peer/$(if $(filter %/asan,$(BUILD)),client/)%,$(OBJ)): private override CFLAGS += -O0
+endif
 .PHONY: check-tsan tsan-built
 check-asan: need
 	$(Q)$(MAKE) $(ASAN) check-asan-run
