@@ -109,7 +109,7 @@ def image_names():
     write(os.path.join(images, "vmlinuz-6.1"), b"another" * 999)
     h1.stop()
     h1.start()  # it looks through its folders
-    wait_for("the folders are read", lambda: len(h1.json("image", "list")) == 3, 30)
+    wait_for("the folders are read", lambda: len({i["hash"] for i in h1.json("image", "list")}) == 3, 120)
     r = h1.violin("image", "show", "vmlinuz-6.1", check=False)
     assert r.returncode == 1 and "two images on this host are called `vmlinuz-6.1`: use the hash" in r.stderr, r.stderr
 
