@@ -144,7 +144,9 @@ def only_the_receiver_changes_points():
     refused(vault, "env replicate shop --now", "was removed")
     assert [(p["name"], p["at"]) for p in points(vault)] == before and archived(vault)["xvda.img"] == was
 
+    wait_for("the original is gone", lambda: "shop-1" not in violin(vault, "guests --all"), 120)
     violin(home, "env create shop")
+    wait_for("the receiver hears of it", lambda: "shop" in violin(vault, "env list"))
     violin(vault, "guest restore shop-1@latest")
     assert content(vault) == was
 
