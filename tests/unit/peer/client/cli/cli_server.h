@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <jansson.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -27,6 +28,11 @@ typedef void answer_fn(const char *method, uint64_t id, struct vi_writer *w);
 static char dir[64], path[96];
 static int listener;
 static pthread_t thread;
+/* A command is forked only while the server waits for a connection. ASan's allocator isn't safe
+ * across fork(): a child waits for ever for a lock that the server held, as it does at its start.
+ */
+static sem_t server_started;
+static pthread_mutex_t serving = PTHREAD_MUTEX_INITIALIZER;
 static answer_fn *answer;
 static char
     asked[4096]; /* "method {key value …}\n" of each request; complete once the client has ended */
@@ -129,9 +135,12 @@ static inline void *server(void *arg)
 {
     int fd;
     (void)arg;
+    sem_post(&server_started);
     while ((fd = accept(listener, NULL, NULL)) >= 0) {
+        pthread_mutex_lock(&serving);
         serve(fd);
         close(fd);
+        pthread_mutex_unlock(&serving);
     }
     return NULL;
 }
@@ -148,7 +157,9 @@ static inline int set_up(void **unused)
     listener = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_int_equal(bind(listener, (struct sockaddr *)&a, sizeof a), 0);
     assert_int_equal(listen(listener, 4), 0);
-    return pthread_create(&thread, NULL, server, NULL);
+    assert_int_equal(sem_init(&server_started, 0, 0), 0);
+    assert_int_equal(pthread_create(&thread, NULL, server, NULL), 0);
+    return sem_wait(&server_started);
 }
 
 static inline int tear_down(void **unused)
@@ -184,7 +195,9 @@ static inline int run_at(const char *socket_path, const char *words)
     asked[0] = 0;
     fflush(stdout);
     fflush(stderr);
+    pthread_mutex_lock(&serving);
     pid = fork();
+    pthread_mutex_unlock(&serving);
     assert_true(pid >= 0);
     if (pid == 0) {
         dup2(fileno(o), 1);
