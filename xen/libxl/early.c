@@ -6,6 +6,9 @@
  * any source wait before it suspends the guest. A backend does nothing until the guest connects to
  * it, and goes with its domain.
  *
+ * The interfaces follow the disks, as with `xl`. libxl gives each script 40 s, which a slow dom0
+ * would exceed sooner if all ran at once.
+ *
  * If a device fails, the stream is cut. If the stream fails, libxl sees its end only after the
  * scripts, so that it removes no device that is half made. */
 #include "xen/libxl/early.h"
@@ -21,7 +24,9 @@ struct backend_early {
     libxl_domain_config added; /* only its devices count */
     struct backend_static st;
     int gate, pipe;
+    uint32_t domid;
     unsigned pending;
+    bool nics_wait; /* for the disks' scripts */
     const char *failure;
     backend_step *then;
 };
@@ -106,8 +111,12 @@ static void one_ended(struct backend_op *op, const char *failure)
     if (--e->pending)
         return;
 
-    (void)shutdown(e->gate, SHUT_RDWR);
-    backend_close_fd(&e->pipe);
+    if (e->failure)
+        e->nics_wait = false;
+    if (!e->nics_wait) {
+        (void)shutdown(e->gate, SHUT_RDWR);
+        backend_close_fd(&e->pipe);
+    }
     backend_queue(op, e->then);
 }
 
@@ -157,14 +166,45 @@ static void prepare_grants(uint32_t domid)
     backend_close_fd(&fd);
 }
 
+static void add_disks(struct backend_op *op)
+{
+    struct backend_early *e = op->early;
+
+    for (int i = 0; i < e->added.num_disks; i++)
+        add_disk(op, e->domid, &e->added.disks[i]);
+}
+
+static void add_nics(struct backend_op *op)
+{
+    struct backend_early *e = op->early;
+
+    for (int i = 0; i < e->added.num_nics; i++)
+        add_nic(op, e->domid, &e->added.nics[i]);
+}
+
 /* libxl hotplugs only into a domain with a stored configuration, and only if that needs no QEMU.
  * The blank one goes again at once, since everybody takes it for the sign of a finished domain. */
+static void with_blank_config(struct backend_op *op, backend_step *add)
+{
+    uint32_t domid = op->early->domid;
+    libxl_domain_config blank;
+
+    libxl_domain_config_init(&blank);
+    blank.c_info.type = op->config.c_info.type;
+    libxl_domain_build_info_init_type(&blank.b_info, blank.c_info.type);
+    (void)backend_store(op->lx, domid, &blank); /* else the devices fail */
+    libxl_domain_config_dispose(&blank);
+
+    add(op);
+    (void)libxl_userdata_store(op->lx->ctx, domid, "libxl-json", NULL, 0);
+}
+
 void backend_early_add(struct backend_op *op, uint32_t domid, backend_step *then)
 {
     struct backend_early *e = op->early;
-    libxl_domain_config blank;
 
     e->then = then;
+    e->domid = domid;
     e->pending = 1;
     if (domid == INVALID_DOMID_VALUE) { /* libxl reports why */
         backend_cut(op);
@@ -173,23 +213,30 @@ void backend_early_add(struct backend_op *op, uint32_t domid, backend_step *then
     }
 
     prepare_grants(domid);
-    libxl_domain_config_init(&blank);
-    blank.c_info.type = op->config.c_info.type;
-    libxl_domain_build_info_init_type(&blank.b_info, blank.c_info.type);
-    (void)backend_store(op->lx, domid, &blank); /* else the devices fail */
-    libxl_domain_config_dispose(&blank);
-
-    for (int i = 0; i < e->added.num_disks; i++)
-        add_disk(op, domid, &e->added.disks[i]);
-    for (int i = 0; i < e->added.num_nics; i++)
-        add_nic(op, domid, &e->added.nics[i]);
-    (void)libxl_userdata_store(op->lx->ctx, domid, "libxl-json", NULL, 0);
+    e->nics_wait = e->added.num_disks && e->added.num_nics;
+    with_blank_config(op, e->added.num_disks ? add_disks : add_nics);
     one_ended(op, NULL);
 }
 
-bool backend_early_pending(const struct backend_op *op)
+bool backend_early_continue(struct backend_op *op)
 {
-    return op->early && op->early->pending;
+    struct backend_early *e = op->early;
+    if (!e || !(e->pending || e->nics_wait))
+        return false;
+    if (e->pending)
+        return true;
+
+    const char *failure = NULL;
+    e->nics_wait = false;
+    e->pending = 1;
+    if (op->lx->closing)
+        failure = "network interface";
+    else if (op->ao)
+        with_blank_config(op, add_nics);
+    else if (!op->rc) /* A stream that was shorter than the gate has been restored already. */
+        add_nics(op);
+    one_ended(op, failure);
+    return true;
 }
 
 const char *backend_early_failure(const struct backend_op *op)

@@ -8,9 +8,12 @@
 /* Takes those out of op->config that can be added early. `pipe` is the end of libxl's pipe that
  * the stream checker writes to. Returns the checker's gate, which the caller closes, or -1. */
 int backend_early_choose(struct backend_op *op, int pipe);
-/* libxl has made the domain. `then` runs when the hotplug scripts have ended. */
+/* libxl has made the domain. `then` runs when the disks' hotplug scripts have ended, and again
+ * after those of the interfaces. */
 void backend_early_add(struct backend_op *op, uint32_t domid, backend_step *then);
-bool backend_early_pending(const struct backend_op *op);
+/* Adds the interfaces if it is their turn. True: scripts are under way, so `then` will run again.
+ */
+bool backend_early_continue(struct backend_op *op);
 /* The kind of device that could not be added, or NULL. */
 const char *backend_early_failure(const struct backend_op *op);
 /* libxl has restored the guest. Completes its stored configuration, and scans the domains. */

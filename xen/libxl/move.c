@@ -377,7 +377,7 @@ static void restore_ended(struct backend_op *op)
 {
     struct backend *lx = op->lx;
 
-    if (op->ao || backend_early_pending(op))
+    if (backend_early_continue(op) || op->ao)
         return;
     backend_close_fd(&op->pipe);
     if (op->child_running) {

@@ -121,7 +121,7 @@ void backend_work(struct backend_op *op, backend_step *work, backend_step *then)
 
 static void abandon(struct backend_op *op)
 {
-    if (op->ao || backend_early_pending(op))
+    if (backend_early_continue(op) || op->ao)
         return; /* libxl will still report its end */
     if (op->child_running)
         uv_process_kill(&op->child, SIGKILL);
