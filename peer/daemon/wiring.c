@@ -362,6 +362,7 @@ static const struct host_hooks host_hooks = {
     .check_guest_lock = envs_check_guest_lock,
     .check_env_locks = envs_check_locks,
     .next_restored = next_claim,
+    .copies_differ = verify_guest_differs,
     .carries_backups = carries_backups,
     .sleeps = sleep_sleeps,
     .failovers = protect_failovers,

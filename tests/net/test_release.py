@@ -117,5 +117,15 @@ def released():
     assert not do(h2, f"dependents {lab.dir}")
 
 
+@test
+def a_drain_leaves_it():
+    """its file would name a stale copy afterwards"""
+    guest = re.search(r'uuid = "(.*)"', do(h2, "guest release shop-1 --bridge br0"))[1]
+    bridge = re.search(r"vi-\w+", do(h2, "env create office"))[0]
+    lab.guest(h2, "shop-1", bridge=bridge, uuid=guest, memory=64)
+    wait_for("it says why", lambda: "it is released" in do(h2, "drain"))
+    assert "`violin migrate GUEST HOST`" in do(h2, "guests") and running_on(h2)
+
+
 with lab:
     main()

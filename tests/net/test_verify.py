@@ -100,6 +100,19 @@ def it_is_a_job_that_can_be_cancelled():
 
 
 @test
+def a_drain_leaves_a_guest_whose_copies_differ():
+    """because a migration to the standby would change data under it"""
+    damage("standby", 5)
+    verify(status=1)
+    owner.violin("drain")
+    wait_for("it says why", lambda: "differs from its standby copy" in owner.violin("drain").stdout)
+    assert "--repair" in owner.violin("guests").stdout
+    owner.violin("undrain")
+    verify("--repair", "standby")
+    assert "differs" not in owner.violin("guests").stdout and lab.where("g") == [owner]
+
+
+@test
 def the_periodic_pass_warns():
     """and a restart forgets nothing"""
     damage("standby", 767)

@@ -237,8 +237,8 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
             .current_kb = g->current_kb,
             .target_kb = g->target_kb,
             .movable = movable && !keeps_guests && !host_has_snapshots(d, g->disks, g->n_disks) &&
-                       !host_pinned(d, g->name) && !e->protection.on && !envs_joined_by(d, g) &&
-                       !places_rules_pinned(d, e, &g->uuid),
+                       !host_pinned(d, &g->uuid, g->name) && !e->protection.on &&
+                       !envs_joined_by(d, g) && !places_rules_pinned(d, e, &g->uuid),
             .by_order = envs_stands_too_long(d, g),
             .on_lan = env_is_lan(&e->def) || e->attached,
             .placed_s = placed_s(d, g),

@@ -262,14 +262,6 @@ vi_time host_guests_deadline(const struct daemon *d)
     return !h->next_list && host_memory_comes(d) ? h->look + LIST_GAP : h->next_list;
 }
 
-bool host_pinned(const struct daemon *d, const char *name)
-{
-    for (unsigned i = 0; i < d->cfg.n_pinned; i++)
-        if (!strcmp(d->cfg.pinned[i], name))
-            return true;
-    return false;
-}
-
 /* ---- for other folders ---- */
 
 const struct host_guests *host_guests(const struct daemon *d)

@@ -82,6 +82,8 @@ struct host_hooks {
     int (*check_env_locks)(struct daemon *d, const struct vi_id *env, char *why, size_t cap);
     const struct hv_description *(*next_restored)(const struct daemon *d, unsigned *pos);
     vi_time (*rest_of)(const struct daemon *d, const struct vi_id *guest); /* of its downtime */
+    /* Is one of its disks known to differ from its standby copy? */
+    bool (*copies_differ)(const struct daemon *d, const struct vi_id *guest);
     bool (*carries_backups)(const struct daemon *d);
     bool (*sleeps)(const struct daemon *d, const struct vi_id *member);
     unsigned (*failovers)(const struct daemon *d, struct policy_failover out[POLICY_GUESTS]);
@@ -124,8 +126,13 @@ void host_standstill_measured(struct daemon *d, uint64_t kb, vi_time took);
 /* What a live migration's downtime takes beside the last round and its scan, with the resume. */
 vi_time host_standstill_rest(const struct daemon *d, const struct hv_guest *g);
 void host_standstill_rest_measured(struct daemon *d, vi_time rest);
-/* Does the configuration forbid the guest to migrate? */
-bool host_pinned(const struct daemon *d, const char *name);
+/* What keeps the policy, drains and environment moves from migrating a guest that could migrate.
+ * `violin migrate GUEST HOST` still does. NULL: nothing. */
+struct host_pin {
+    const char *why, *remedy;
+};
+const struct host_pin *host_pinned(const struct daemon *d, const struct vi_id *guest,
+                                   const char *name);
 /* The entry in the witnesses' register, if they decide whether this host may run the guest; else
  * NULL. The pointer is valid until the event loop's next iteration. */
 const struct survive_entry *host_guest_protected(const struct daemon *d, const struct vi_id *uuid);

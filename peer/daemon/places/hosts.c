@@ -37,13 +37,13 @@ static void own_guest(struct daemon *d, struct hostview_guest *out, const struct
     struct guest_status s = guest_status(d->keeper, &g->uuid);
     out->running = s.view.running;
     out->moving = s.view.migrating;
-    out->movable = g->movable && !host_pinned(d, g->name);
+    const struct host_pin *pin = host_pinned(d, &g->uuid, g->name);
+    out->movable = g->movable && !pin;
     out->pauses = g->pauses;
     out->by_order = envs_stands_too_long(d, g) || envs_leads_outside(d, g);
     out->more_obstacles = has_several_obstacles(g);
     if (!out->movable)
-        vi_text_add(out->why_not, sizeof out->why_not, "%s",
-                    !g->movable ? g->why_not : "pinned by its host's configuration");
+        vi_text_add(out->why_not, sizeof out->why_not, "%s", !g->movable ? g->why_not : pin->why);
     if (policy_view(d->policy, daemon_now(), &g->uuid, &v)) {
         out->short_of_memory = v.short_of_memory;
         out->short_of_cpu = v.short_of_cpu;

@@ -88,6 +88,7 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
     const char *failed = stuck ? NULL : why;
     struct guest_status s = guest_status(d->keeper, &g->uuid);
     struct job_obstacle job = host_job_keeping(d, &g->uuid);
+    const struct host_pin *pin = host_pinned(d, &g->uuid, g->name);
     if (!d->orders->drain_until)
         why = "this host is not being drained";
     else if (s.view.migrating)
@@ -101,8 +102,8 @@ static void why_here(struct daemon *d, const struct hv_guest *g, char *out, size
         return;
     } else if (!g->movable)
         why = g->why_not;
-    else if (host_pinned(d, g->name))
-        why = "pinned by the configuration of this host";
+    else if (pin)
+        why = pin->why;
     else if (handover_awaits_scan(d, g))
         why = HV_AWAITS_SCAN;
     else if (is_ruled_out(d, g, rule))

@@ -25,7 +25,8 @@ void policy_evacuate_anew(struct daemon *d)
 static bool is_stuck(struct daemon *d, const struct hv_guest *g)
 {
     bool stuck;
-    if (!g->movable || host_has_snapshots(d, g->disks, g->n_disks) || host_pinned(d, g->name) ||
+    if (!g->movable || host_has_snapshots(d, g->disks, g->n_disks) ||
+        host_pinned(d, &g->uuid, g->name) ||
         guest_status(d->keeper, &g->uuid).state != STATUS_RUNNING)
         return false;
     (void)policy_drain_why(d->policy, daemon_now(), &g->uuid, &stuck);
@@ -50,7 +51,7 @@ static void needs_here(struct daemon *d, const struct env *e, uint64_t *kb, doub
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         struct policy_needs needs = {.kb = g->current_kb};
         if (envs_of_guest(d, g) != e || hv_guest_stays(g) ||
-            host_has_snapshots(d, g->disks, g->n_disks) || host_pinned(d, g->name))
+            host_has_snapshots(d, g->disks, g->n_disks) || host_pinned(d, &g->uuid, g->name))
             continue;
         (void)policy_needs(d->policy, &g->uuid, &needs);
         *kb += needs.kb;

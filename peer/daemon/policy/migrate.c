@@ -101,7 +101,7 @@ static bool is_movable_now(struct daemon *d, const struct policy_choosing *c)
     const struct hv_guest *g = host_guest(d, &c->guest);
     struct guest_status s = guest_status(d->keeper, &c->guest);
 
-    return g && g->movable && !host_pinned(d, g->name) && !guest_is_ending(&s);
+    return g && g->movable && !host_pinned(d, &g->uuid, g->name) && !guest_is_ending(&s);
 }
 
 static void on_hosts(struct places_hosts *v)

@@ -19,11 +19,11 @@ static void write_one(struct vi_writer *w, const struct obstacle *o)
 void policy_write_obstacles(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)
 {
     struct obstacles all = g->obstacles;
+    const struct host_pin *pin = host_pinned(d, &g->uuid, g->name);
     struct obstacle o;
 
-    if (host_pinned(d, g->name))
-        obstacles_add(&all, "take its name out of `pinned`",
-                      "it is pinned by the configuration of this host");
+    if (pin)
+        obstacles_add(&all, pin->remedy, "%s", pin->why);
 
     put_array(w, "obstacles");
     for (unsigned i = 0; obstacles_at(&all, i, &o); i++)

@@ -204,12 +204,10 @@ static void one_guest(struct daemon *d, struct policy_guest *p, const struct hv_
     p->extra_kb = g->extra_kb;
     p->pause_s = host_standstill_of(d, g);
     p->max_pause = p->pause_s > 0 ? envs_standstill_limit(d, g) : 0;
-    p->movable = g->movable && !host_pinned(d, g->name);
+    const struct host_pin *pin = host_pinned(d, &g->uuid, g->name);
+    p->movable = g->movable && !pin;
     p->movable_soon = obstacles_transient(&g->obstacles);
-    snprintf(p->why_not, sizeof p->why_not, "%s",
-             !g->movable  ? g->why_not
-             : p->movable ? ""
-                          : "pinned by the configuration of this host");
+    snprintf(p->why_not, sizeof p->why_not, "%s", !g->movable ? g->why_not : pin ? pin->why : "");
     struct job_obstacle job = host_job_keeping(d, &g->uuid);
     if (p->movable && job.verdict != JOB_RUNS_BESIDE) {
         p->movable = false;

@@ -54,7 +54,7 @@ static bool is_refused(const struct daemon *d, const struct vi_id *guest)
 
 static bool is_hopeless(struct daemon *d, vi_time now, const struct hv_guest *g)
 {
-    return hv_guest_stays(g) || host_pinned(d, g->name) || gossip_alive(d->gossip) < 2 ||
+    return hv_guest_stays(g) || host_pinned(d, &g->uuid, g->name) || gossip_alive(d->gossip) < 2 ||
            !envs_of_guest(d, g) ||
            (now - d->power->migrated > HOPE && !any_migrates(d) && is_refused(d, &g->uuid));
 }
@@ -62,12 +62,13 @@ static bool is_hopeless(struct daemon *d, vi_time now, const struct hv_guest *g)
 static const char *why_not_migrated(struct daemon *d, const struct hv_guest *g)
 {
     const char *why = policy_rush_why(d->policy, &g->uuid);
+    const struct host_pin *pin = host_pinned(d, &g->uuid, g->name);
 
     return gossip_alive(d->gossip) < 2 ? "no other host is there"
            : why                       ? why
            : d->power->cut             ? "the time for migrations is over"
            : hv_guest_stays(g)         ? g->why_not
-           : host_pinned(d, g->name)   ? "it is pinned"
+           : pin                       ? pin->why
                                        : "it can't migrate";
 }
 

@@ -33,7 +33,7 @@ static void do_guest_recall(struct daemon *d, struct rpc_call *call)
     struct vi_id guest = id_param(call, "guest"), to = id_param(call, "to");
     struct kept_guest *g = keeper_find(d->keeper, &guest);
     struct guest_status s = guest_status(d->keeper, &guest);
-    char why[HANDOVER_WHY] = "it is pinned there";
+    char why[HANDOVER_WHY] = "";
     int err = VI_EREFUSED;
 
     if (!guest_stays_off(&s) || !envs_has_host(envs_by_id(d, &g->is.env), &to)) {
@@ -41,7 +41,11 @@ static void do_guest_recall(struct daemon *d, struct rpc_call *call)
                   d->me.cert.domain);
         return;
     }
-    if (!host_pinned(d, g->is.name)) {
+
+    const struct host_pin *pin = host_pinned(d, &guest, g->is.name);
+    if (pin) {
+        snprintf(why, sizeof why, "%s", pin->why);
+    } else {
         g->watch.moves_off = true;
         err = handover_start_off(d, &guest, &to, HANDOVER_STAYS_OFF, "its home recalls it",
                                  &(struct handover_wish){0}, why, sizeof why);

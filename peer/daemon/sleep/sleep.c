@@ -81,7 +81,7 @@ static void find_guest(struct daemon *d, vi_time now, struct sleep_facts *f)
         if (host_draining(d))
             (void)policy_drain_why(d->policy, now, &g->uuid, &stuck);
         if ((stuck || policy_in_need(d->policy, now, &g->uuid)) && g->movable &&
-            !host_pinned(d, g->name) && !policy_needs(d->policy, &g->uuid, &needs) &&
+            !host_pinned(d, &g->uuid, g->name) && !policy_needs(d->policy, &g->uuid, &needs) &&
             needs.kb > f->wants.kb) {
             f->guest = g->uuid;
             f->wants = (struct sleep_room){needs.kb, needs.pct};

@@ -28,6 +28,18 @@ bool verify_differs(const struct daemon *d, const struct vi_id *disk)
     return v && v->ledger.differences.n;
 }
 
+bool verify_guest_differs(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct verified_disk *v;
+    struct found_guest user;
+
+    LIST_FOREACH (v, &d->verifying->disks, link)
+        if (v->ledger.differences.n && host_find_by_disk(d, &v->id, &user) &&
+            vi_id_equal(&user.uuid, guest))
+            return true;
+    return false;
+}
+
 static void add(struct daemon *d, struct verified_disk disk)
 {
     struct verified_disk *v = malloc(sizeof *v);

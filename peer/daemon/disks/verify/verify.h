@@ -11,6 +11,7 @@ void verify_do_show(struct daemon *d, struct rpc_call *call);
 void verify_do_cancel(struct daemon *d, struct rpc_call *call);
 /* Is the disk known to differ from its standby copy? */
 bool verify_differs(const struct daemon *d, const struct vi_id *disk);
+bool verify_guest_differs(const struct daemon *d, const struct vi_id *guest);
 /* Adds what is known of the disk to an open map. */
 void verify_write_disk(const struct daemon *d, struct vi_writer *w, const struct vi_id *disk);
 

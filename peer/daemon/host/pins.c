@@ -1,0 +1,36 @@
+/* Says which guests migrate only when an operator names their destination. */
+#include "peer/daemon/host/internal.h"
+
+#include <string.h>
+
+#include "peer/common/keeper/standalone.h"
+
+/* Each `why` fits into POLICY_WHY and HOSTVIEW_WHY. */
+static const struct host_pin configured = {"it is pinned by its host's configuration",
+                                           "take its name out of `pinned`"};
+/* The file that its operator has saved would name a stale copy after a migration. */
+static const struct host_pin released = {"it is released, and its file names this host's disks",
+                                         "name its destination with `violin migrate GUEST HOST`"};
+/* A migration to the standby would swap the copies, and so change data under the guest. */
+static const struct host_pin differing = {"a disk of it differs from its standby copy",
+                                          "repair that with `violin disk verify DISK --repair`"};
+
+static bool is_configured(const struct daemon *d, const char *name)
+{
+    for (unsigned i = 0; i < d->cfg.n_pinned; i++)
+        if (!strcmp(d->cfg.pinned[i], name))
+            return true;
+    return false;
+}
+
+const struct host_pin *host_pinned(const struct daemon *d, const struct vi_id *guest,
+                                   const char *name)
+{
+    const struct kept_guest *g = keeper_find(d->keeper, guest);
+
+    if (is_configured(d, name))
+        return &configured;
+    if (g && guest_is_released(&g->is))
+        return &released;
+    return d->host->hooks->copies_differ(d, guest) ? &differing : NULL;
+}
