@@ -68,6 +68,7 @@ def play_seeds(lab):
     played = collections.Counter()
     for seed in itertools.count(SEED):
         pools = int(os.environ.get("POOL") or seed % 2)
+        began = time.monotonic()
         lines = play(lab, lab.probe("action"), seed, pools, os.environ.get("DISK_ACTIONS", ""))
         played.update(re.findall(r"^(?:\d+:|    with) ([\w ]+)", "\n".join(lines), re.M))
         failure = lines[-1] != "operator: good"
@@ -75,7 +76,7 @@ def play_seeds(lab):
             print(f"FAIL  SEED={seed}", *[line for line in lines if line and line != "operator: failed"], "",
                   sep="\n", flush=True)
         else:
-            print(f"  ok  SEED={seed}", flush=True)
+            print(f"  ok  SEED={seed}  {time.monotonic() - began:.0f} s", flush=True)
         yield not failure
         if time.monotonic() > end:
             print("  played:", ", ".join(f"{what} {times}" for what, times in sorted(played.items())))
