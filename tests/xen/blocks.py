@@ -4,14 +4,23 @@ import os, re, struct, time
 from facts import wait_for
 
 
+def mixed(x, ones=2**64 - 1):
+    x &= ones
+    x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9 & ones
+    x = (x ^ x >> 27) * 0x94d049bb133111eb & ones
+    return x ^ x >> 31
+
+
+def with_zeros(table, mib, grown_mib):
+    """What a disk's hash becomes when zeros are added at its end."""
+    digest = int(table, 16)
+    for block in range(mib * 256, grown_mib * 256):
+        digest = (mixed(digest) + block) % 2**64
+    return f"{digest:016x}"
+
+
 def full_disk(folder, mib):
     """Returns the name of a file in the folder in which each block holds write 1. A disk of zeros wouldn't be sent."""
-    def mixed(x, ones=2**64 - 1):
-        x &= ones
-        x = (x ^ x >> 30) * 0xbf58476d1ce4e5b9 & ones
-        x = (x ^ x >> 27) * 0x94d049bb133111eb & ones
-        return x ^ x >> 31
-
     path = f"{folder}/blocks-{mib}.img"
     if not os.path.exists(path):
         with open(path + ".new", "wb") as f:

@@ -275,6 +275,8 @@ def released():
     h1.violin("migrate mail host2 --force")
     text = h2.violin("guest release mail 2>/root/said")
     assert text.count("target=/dev/vg0/violin.") == 2 and "bridge=xenbr0" in text, text
+    assert "zeros added to its disk xvdb" in (said := h2.sh("cat /root/said")) and "disk xvda" not in said, said
+    hashes["xvdb"] = blocks.with_zeros(hashes["xvdb"], 2, 4)
     h1.kill()
     h2.stop()
     assert h2.violin("guest file mail --standalone 2>/root/said") == text
@@ -291,7 +293,7 @@ def released():
 
 
 @fact
-@follows(pooled)
+@follows(installed)
 def restored():
     """after a migration, `xl save` and `xl restore` leave it the memory that `xl mem-set` gave it"""
     h1.violin("migrate mail host2 --force")

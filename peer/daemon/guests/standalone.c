@@ -14,6 +14,8 @@
 #include "xen/libxl/cfg/cfg.h"
 #include "xen/storage_id.h"
 
+#define LVM_USUAL_EXTENT ((4U << 20) / DISK_SECTOR)
+
 struct writing {
     const struct standalone_host *host;
     struct objections *found;
@@ -84,13 +86,21 @@ static void place_copy(struct writing *w, struct cfg_place *at, const struct hv_
         return;
     }
 
+    bool is_volume = k->volume[0] == '/';
     standalone_disk_folder(w->host->config, folder);
     snprintf(file, sizeof file, "%s/%s.img", folder, vi_id_format(&disk->id, id));
     at->qcow2 = disk_is_qcow2(&k->record);
     if (k->record.below[0])
         set_place(w, at, k->record.below);
     else
-        set_place(w, at, k->volume[0] == '/' ? k->volume : file);
+        set_place(w, at, is_volume ? k->volume : file);
+
+    /* Only Violin's device hides the rest of the volume's last extent. */
+    if (is_volume && k->record.sectors % LVM_USUAL_EXTENT)
+        objections_warn(w->found,
+                        "the guest may see zeros added to its disk %s, because LVM rounds "
+                        "volumes up to whole extents",
+                        disk->vdev);
 }
 
 static void place_disk(struct writing *w, struct cfg_place *at, const struct hv_disk *disk)
