@@ -208,6 +208,16 @@ def a_qcow2_file_is_restored_while_no_agent_runs():
 
 
 @test
+def a_stale_qcow2_file_loses_its_name():
+    """also if its host stands by right after the failover"""
+    sh(f"qemu-img create -f qcow2 {ONE}/web.qcow2 {KIB}k")
+    agents()
+    ask(f"xl 0 {ONE}/web.qcow2", "start 0", "protect 0")
+    ask("step 1 promote", "step 0 release", "step 0 retire", "start 1", "protect 1")
+    assert not os.path.exists(f"{ONE}/web.qcow2") and glob.glob(f"{ONE}/violin.*.web.qcow2.copy")
+
+
+@test
 def a_file_is_written_while_no_agent_runs():
     on_file("adopt")
     ask("protect 0", "close 0")

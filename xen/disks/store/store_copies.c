@@ -395,6 +395,11 @@ int disk_store_stand_by(struct disk_store *s, const struct vi_id *copy, const st
     struct disk_placing homeless;
     bool is_new = !r;
 
+    /* store_home_reuse() forgets a stale qcow2 file. That must have lost its guest's name by then,
+     * or `xl create` would start from it. */
+    if (r && disk_is_qcow2(r) && disk_is_misnamed(r))
+        disk_store_tidy(s);
+
     if (placing && placing->wish.home.kind == HOME_QCOW2) { /* see store_home_reuse() */
         homeless = (struct disk_placing){{.demand = placing->wish.demand}, placing->entries};
         placing = &homeless;
