@@ -20,7 +20,7 @@ static bool keep(struct roster *r, unsigned host, const struct roster_entry *e)
         (r->host[host].domain[0] && r->host[host].n_rows++ == FOREIGN_MOST))
         return false;
     if (r->n_rows == r->room) {
-        unsigned room = r->room ? 2 * r->room : ROSTER_PAGE;
+        unsigned room = 2 * r->room;
         struct roster_row *more = realloc(r->row, room * sizeof *more);
         if (!more)
             return false;
@@ -122,8 +122,7 @@ static void finish(void *state)
     drop_remembered(r);
     if (r->judge)
         r->judge(r);
-    if (r->n_rows)
-        qsort(r->row, r->n_rows, sizeof *r->row, by_name);
+    qsort(r->row, r->n_rows, sizeof *r->row, by_name);
     r->done(r);
 }
 
@@ -145,13 +144,17 @@ static const struct gather_kind gathering = {.method = CALL_ROSTER,
 
 bool roster_begin(struct gathers *all, const struct roster *plan)
 {
-    struct roster *r = gather_new(all, &gathering);
+    struct roster_row *rows = malloc(ROSTER_PAGE * sizeof *rows);
+    struct roster *r = rows ? gather_new(all, &gathering) : NULL;
     if (!r) {
+        free(rows);
         free(plan->host);
         return false;
     }
 
     *r = *plan;
+    r->row = rows;
+    r->room = ROSTER_PAGE;
     gather_begin(r, r->n_hosts);
     return true;
 }

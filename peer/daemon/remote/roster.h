@@ -47,7 +47,7 @@ struct roster {
     void *arg, *call;
     unsigned unasked; /* for the caller */
 
-    struct roster_row *row;
+    struct roster_row *row; /* never NULL, so that `row + n_rows` is defined */
     unsigned n_rows, room;
 };
 

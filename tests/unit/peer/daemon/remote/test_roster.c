@@ -132,6 +132,27 @@ static void test_ten_thousand_guests(void **unused)
     assert_true(took < 2 * VI_SEC);
 }
 
+static void judge_empty(struct roster *r)
+{
+    assert_non_null(r->row);
+    assert_int_equal(r->n_rows, 0);
+    over = true;
+}
+
+static void test_an_empty_roster_has_an_array(void **unused)
+{
+    struct calls *calls = calls_new(&(struct call_hooks){.send = to_others}, &rng);
+    struct gathers *all = gathers_new(calls);
+    (void)unused;
+
+    over = false;
+    assert_true(roster_begin(all, &(struct roster){.done = judge_empty}));
+    gathers_turn(all, 0);
+    assert_true(over);
+    gathers_free(all);
+    calls_free(calls);
+}
+
 static void test_hosts_that_lack(void **unused)
 {
     (void)unused;
@@ -156,6 +177,7 @@ static void test_a_page_must_get_on(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_ten_thousand_guests),
+                                       cmocka_unit_test(test_an_empty_roster_has_an_array),
                                        cmocka_unit_test(test_hosts_that_lack),
                                        cmocka_unit_test(test_a_page_must_get_on)};
     printf("seed %d\n", SEED);
