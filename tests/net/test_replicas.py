@@ -124,6 +124,21 @@ def rounds_follow_their_guests():
 
 
 @test
+def a_removed_guest_stays_gone():
+    """also after a restart, when no host is asked"""
+    def recovered(**options):
+        plan = call(vault.socket, "env.recover", {"name": "shop", "check": 1, **options})
+        return {g["guest"] for g in plan["guests"]}
+
+    violin(vault, "env replicate shop --stop")
+    vault.stop()
+    vault.start()
+    assert wait_for("it knows its points", recovered) == {"shop-1"}
+    assert recovered(guest="shop-2") == {"shop-2"}
+    assert recovered(before=int(points(vault, "shop-2")[0]["at"])) == {"shop-1", "shop-2"}
+
+
+@test
 def only_the_receiver_changes_points():
     """not even the host with the authority's key does, by any method that is about them"""
     before = [(p["name"], p["at"]) for p in points(vault)]

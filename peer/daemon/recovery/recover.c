@@ -143,15 +143,21 @@ static void add_guest(struct recovering *o, const struct replica *r)
     }
 }
 
-/* A guest that its home has removed comes back only by its name. */
+/* A guest that its home has removed comes back only by its name, or from a time when it existed. */
+static bool is_meant(const struct recovering *o, const struct replica *r)
+{
+    if (o->only[0])
+        return !strcmp(r->name, o->only);
+    return !r->gone_since || (o->before && (vi_time)o->before * VI_SEC < r->gone_since);
+}
+
 static bool choose_guests(struct recovering *o, const struct replication *all)
 {
     const struct replica *sorted[REPLICAS_MAX];
 
     for (unsigned i = 0, n = replicas_sorted(all, sorted); i < n; i++) {
         const struct replica *r = sorted[i];
-        bool is_meant = o->only[0] ? !strcmp(r->name, o->only) : !replica_health(o->d, r).is_gone;
-        if (is_meant && o->n < HV_GUESTS_MAX)
+        if (is_meant(o, r) && o->n < HV_GUESTS_MAX)
             add_guest(o, r);
     }
     return o->n ||

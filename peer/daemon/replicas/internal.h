@@ -36,6 +36,8 @@ struct replicas {
 /* Stores the record, and takes it over. NULL: the store has failed. */
 struct replication *replication_put(struct daemon *d, const struct replication_record *is);
 void replication_delete(struct daemon *d, struct replication *r);
+/* Stores which of its guests are gone, if that has changed. */
+void replication_store_gone(struct daemon *d, const struct replication *r);
 /* Begins its schedule anew, from the ages of its points. */
 void replication_reschedule(struct daemon *d, struct replication *r);
 uint64_t replication_quota(const struct daemon *d, const struct replication *r);

@@ -63,7 +63,7 @@ static struct replication *add(struct daemon *d, const struct replication_record
 struct replication *replication_put(struct daemon *d, const struct replication_record *is)
 {
     struct replication *r = replicas_of_env(d, &is->env);
-    uint8_t bytes[2 * ENV_RECORD_MAX];
+    uint8_t bytes[REPLICATION_RECORD_MAX];
     size_t len = codec_encode_fitting(&replication_record_codec, is, bytes, sizeof bytes);
 
     if (daemon_store_put(d, STORE_REPLICATION, &is->env, bytes, len))
@@ -74,6 +74,24 @@ struct replication *replication_put(struct daemon *d, const struct replication_r
         return add(d, is);
     r->is = *is;
     return r;
+}
+
+/* An empty list of points may only mean that `disk-folder` isn't mounted. After a failure, the next
+ * survey tries again. */
+void replication_store_gone(struct daemon *d, const struct replication *r)
+{
+    struct replication_record next = r->is;
+    const struct replica *guest;
+
+    next.n_gone = 0;
+    LIST_FOREACH (guest, &r->replicas, link)
+        if (guest->gone_since)
+            next.gone[next.n_gone++] = (struct gone_guest){guest->id, (uint64_t)guest->gone_since};
+
+    bool is_same = next.n_gone == r->is.n_gone &&
+                   !memcmp(next.gone, r->is.gone, next.n_gone * sizeof *next.gone);
+    if (!is_same && d->replicas->n_points)
+        (void)replication_put(d, &next);
 }
 
 static void replication_free(struct replication *r)
@@ -134,6 +152,17 @@ uint64_t replication_quota(const struct daemon *d, const struct replication *r)
 
 /* ---- guests ---- */
 
+static void recall_gone(struct replica *r)
+{
+    const struct replication_record *is = &r->of->is;
+
+    for (const struct gone_guest *g = is->gone; g < is->gone + is->n_gone; g++)
+        if (vi_id_equal(&g->replica, &r->id)) {
+            r->gone_since = (vi_time)g->since;
+            schedule_recall_gone(&r->schedule);
+        }
+}
+
 struct replica *replica_get(struct replication *of, const struct vi_id *id)
 {
     struct replica *r;
@@ -149,6 +178,7 @@ struct replica *replica_get(struct replication *of, const struct vi_id *id)
 
     r->of = of;
     r->id = *id;
+    recall_gone(r);
     LIST_INSERT_HEAD(&of->replicas, r, link);
     return r;
 }

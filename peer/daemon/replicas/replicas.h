@@ -9,8 +9,6 @@
 #include "peer/daemon/replicas/schedule.h"
 #include "peer/daemon/replicas/wire.h"
 
-#define REPLICAS_MAX 256 /* guests of one environment */
-
 /* Without a name it is unfinished, or lacks its description. Only this folder sees those. */
 struct point {
     struct disk_point is;
@@ -20,7 +18,7 @@ struct point {
     vi_time spared_until; /* it was in use when it was to be pruned */
 };
 
-/* One guest of a replicated environment. Only its points are stored. */
+/* One guest of a replicated environment. Only its points and `gone_since` are stored. */
 struct replica {
     LIST_ENTRY(replica) link;
     struct replication *of;
@@ -29,6 +27,7 @@ struct replica {
     struct vi_id source;       /* the host that has it, or may have it */
     char problem[REPLICA_WHY]; /* of its latest round; "": none */
     struct replica_schedule schedule;
+    vi_time gone_since;          /* by the wall clock; 0: a host may have the guest */
     struct replica_round *round; /* NULL: none is under way */
     vi_time round_began;
 };

@@ -88,6 +88,11 @@ void schedule_recall(struct schedule *s, struct replica_schedule *r, vi_time now
         r->is_due = true;
 }
 
+void schedule_recall_gone(struct replica_schedule *r)
+{
+    r->absences = ABSENCES_GONE;
+}
+
 void schedule_make_due(const struct schedule *s, struct replica_schedule *r)
 {
     r->is_due = true;

@@ -59,6 +59,8 @@ enum round_outcome {
 
 /* age: of its newest point; VI_NEVER: it has none. */
 void schedule_recall(struct schedule *s, struct replica_schedule *r, vi_time now, vi_time age);
+/* It was gone before this process started. */
+void schedule_recall_gone(struct replica_schedule *r);
 void schedule_make_due(const struct schedule *s, struct replica_schedule *r);
 void schedule_found(struct replica_schedule *r);
 /* is_certain: all hosts that could have it have answered. */

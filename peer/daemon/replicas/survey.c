@@ -204,6 +204,7 @@ static void take_sighting(struct replica *r, const struct sighting *seen)
     memcpy(r->name, seen->guest.name, sizeof r->name);
     r->guest = seen->guest.uuid;
     r->source = seen->host;
+    r->gone_since = 0;
     schedule_found(&r->schedule);
 }
 
@@ -227,7 +228,11 @@ static void take_absence(struct survey *s, struct replica *r)
         snprintf(r->problem, sizeof r->problem, "%s may have it, and doesn't answer",
                  net_member_name(s->d, &r->source));
 
-    if (!was_gone && schedule_is_gone(&r->schedule) && r->name[0])
+    if (was_gone || !schedule_is_gone(&r->schedule))
+        return;
+
+    r->gone_since = vi_clock_wall();
+    if (r->name[0])
         daemon_record(s->d, EVENT_OF_GUEST, r->name,
                       "no host has %s any more, so it gets no further points", r->name);
 }
@@ -255,6 +260,7 @@ static void conclude(void *survey)
         else
             take_absence(s, r);
     }
+    replication_store_gone(s->d, of);
 
     /* If nothing was seen, another domain's hosts may not be known here yet. */
     memcpy(of->problem, s->problem, sizeof of->problem);

@@ -53,17 +53,21 @@ const struct codec point_row_codec = CODEC(point_row, STORE_RECORD_MAX, F_TUPLE(
     F_STRUCT(point_row, description, point_description_codec),
     F_LATER));
 
-const struct codec replication_record_codec = CODEC(replication_record, STORE_RECORD_MAX, F_TUPLE(
-    F_VERSION(1),
-    F_BYTES(replication_record, env),
-    F_TEXT(replication_record, name),
-    F_TEXT(replication_record, home),
-    F_RANGE(replication_record, every_s, SCHEDULE_LEAST_S, EVERY_MOST_S),
-    F_TUPLE(F_EACH(replication_record, keep.count,
-        F_UINT(replication_record, keep.count[0], RETENTION_MOST))),
-    F_UINT(replication_record, quota, INT64_MAX / DISK_SECTOR),
-    F_BOOL(replication_record, is_stopped),
-    F_BOOL(replication_record, is_removed),
-    F_BIN(replication_record, definition, definition_len),
-    F_LATER));
+const struct codec replication_record_codec =
+    CODEC(replication_record, REPLICATION_RECORD_MAX, F_TUPLE(
+        F_VERSION(1),
+        F_BYTES(replication_record, env),
+        F_TEXT(replication_record, name),
+        F_TEXT(replication_record, home),
+        F_RANGE(replication_record, every_s, SCHEDULE_LEAST_S, EVERY_MOST_S),
+        F_TUPLE(F_EACH(replication_record, keep.count,
+            F_UINT(replication_record, keep.count[0], RETENTION_MOST))),
+        F_UINT(replication_record, quota, INT64_MAX / DISK_SECTOR),
+        F_BOOL(replication_record, is_stopped),
+        F_BOOL(replication_record, is_removed),
+        F_BIN(replication_record, definition, definition_len),
+        F_LIST(replication_record, gone, n_gone, F_TUPLE(
+            F_BYTES(replication_record, gone[0].replica),
+            F_RANGE(replication_record, gone[0].since, 1, INT64_MAX))),
+        F_LATER));
 /* clang-format on */

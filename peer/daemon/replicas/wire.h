@@ -13,6 +13,7 @@
 #define REPLICA_PIECE 900
 #define REPLICA_PAGE  8 /* guests in one answer */
 #define POINT_NAME    24
+#define REPLICAS_MAX  256 /* guests of one environment */
 
 enum replica_verb {
     REPLICA_GUESTS,   /* which guests of `env` have you, after `guest`? */
@@ -75,6 +76,7 @@ struct point_row {
 };
 
 /* STORE_REPLICATION, by the environment's id. */
+#define REPLICATION_RECORD_MAX (2 * ENV_RECORD_MAX + REPLICAS_MAX * 32)
 struct replication_record {
     struct vi_id env;
     char name[ENV_NAME_MAX], home[ENV_DOMAIN_MAX];
@@ -86,6 +88,12 @@ struct replication_record {
     /* The signed definition, as it last was while it allowed this host's rounds. */
     unsigned definition_len;
     uint8_t definition[ENV_RECORD_MAX];
+    /* The replicas whose guests no host has any more. Once the site is lost, nobody can say so. */
+    unsigned n_gone;
+    struct gone_guest {
+        struct vi_id replica;
+        uint64_t since; /* microseconds since 1970, by this host's clock */
+    } gone[REPLICAS_MAX];
 };
 
 extern const struct codec replica_question_codec, replica_answer_codec, point_description_codec,

@@ -245,6 +245,24 @@ static void test_the_largest_messages_fit_and_bear_damage(void **state)
     mutate(bytes, ROUND_HEAD);
 }
 
+static void test_all_guests_can_be_gone(void **state)
+{
+    struct replication_record full = {
+        .every_s = SCHEDULE_DEFAULT_S, .definition_len = ENV_RECORD_MAX, .n_gone = REPLICAS_MAX};
+    struct replication_record read;
+    uint8_t bytes[REPLICATION_RECORD_MAX];
+    (void)state;
+
+    memset(full.name, 'a', sizeof full.name - 1);
+    memset(full.home, 'a', sizeof full.home - 1);
+    for (unsigned i = 0; i < full.n_gone; i++)
+        full.gone[i].since = INT64_MAX - i;
+
+    size_t len = codec_encode_fitting(&replication_record_codec, &full, bytes, sizeof bytes);
+    assert_int_equal(decode_as(replication_record, &read, bytes, len), 0);
+    assert_memory_equal(read.gone, full.gone, sizeof full.gone);
+}
+
 static void test_all_receivers_fit_into_their_record(void **state)
 {
     struct env_migration_record r = {.head = {.version = UINT64_MAX, .cert_len = ENV_CERT_MAX}};
@@ -275,6 +293,7 @@ int main(void)
         cmocka_unit_test(test_an_operator_waits_for_a_busy_guest),
         cmocka_unit_test(test_silence_is_no_removal),
         cmocka_unit_test(test_the_largest_messages_fit_and_bear_damage),
+        cmocka_unit_test(test_all_guests_can_be_gone),
         cmocka_unit_test(test_all_receivers_fit_into_their_record),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
