@@ -289,6 +289,11 @@ def a_member_recovers():
     h1.learns(h2, "operate")
     wait_for("host2 knows shop", lambda: h2.json("env", "show", "shop")["hosts"])
     violin(h2, "env replicate shop --every 15m --now")
+    h1.sim("destroy mail")
+    wait_for("it has ended", lambda: running_on(h1) == GUESTS)
+    xl_create()
+    violin(h2, "env replicate shop --now")
+    assert [g["points"] for g in h2.json("env", "replicas")["environments"][0]["guests"]] == [2, 2, 2]
     violin(h2, "env replicate shop --stop")
     power_off(h1)
     violin(h2, "env recover shop")

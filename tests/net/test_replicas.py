@@ -139,6 +139,27 @@ def a_removed_guest_stays_gone():
 
 
 @test
+def a_namesake_is_another_guest():
+    """it prunes none of the removed guest's points, and is meant by the name"""
+    removed = points(vault, "shop-2")[0]
+    violin(home, "env resize shop 2")
+    source, = lab.where("shop-2")
+    if source is not home:  # on the receiver, it would need no recovery
+        source.order("migrate", "shop-2", home.name)
+    write(home, "shop-2", 0, b"the second")
+    wait_for("it has a point",
+             lambda: round_now(vault, "--keep 1 --yes") and points(vault, "shop-2")[0]["id"] != removed["id"])
+
+    new, old = points(vault, "shop-2")
+    assert old["id"] == removed["id"] and new["uuid"] != old["uuid"]
+    assert f"{old['name']} and the points below it are of an earlier guest" in violin(vault, "guest points shop-2")
+    assert archived(vault, guest="shop-2")["xvda.img"].startswith(b"the second")
+    for only, point in ("shop-2", new), (old["uuid"], old):
+        plan = vault.json("env", "recover", "shop", "--check", "--force", "--only", only)
+        assert [g["point"] for g in plan["guests"]] == [point["name"]]
+
+
+@test
 def only_the_receiver_changes_points():
     """not even the host with the authority's key does, by any method that is about them"""
     before = [(p["name"], p["at"]) for p in points(vault)]

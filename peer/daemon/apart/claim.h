@@ -47,7 +47,7 @@ struct claim_question {
     bool is_accepted; /* by the asker, for the home */
     unsigned n;
     struct claim_guest {
-        struct vi_id uuid, named, former; /* `xl` may give a guest another UUID at each start */
+        struct vi_id uuid, likeness, former; /* see ../replicas/likeness.h */
     } guest[CLAIM_PAGE];
 };
 

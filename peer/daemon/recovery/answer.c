@@ -41,9 +41,10 @@ static struct rivals find_rivals(struct daemon *d, const struct env *e,
             (g.listed && g.listed->incoming))
             continue;
 
-        const struct vi_id named = whose_named(&e->def.id, g.name);
+        const struct likenesses its = likenesses_of(d, &g);
         for (unsigned i = 0; i < q->n; i++)
-            if (vi_id_equal(&q->guest[i].uuid, &g.uuid) || vi_id_equal(&q->guest[i].named, &named))
+            if (vi_id_equal(&q->guest[i].uuid, &g.uuid) ||
+                likenesses_have(&its, &q->guest[i].likeness))
                 add_rival(d, q, i, &g, &r);
     }
     return r;

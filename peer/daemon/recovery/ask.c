@@ -142,7 +142,8 @@ void recovery_ask(struct daemon *d, struct claim *c, struct env *e)
 
     for (unsigned pos = 0; envs_find_guest(d, e, &pos, &g);)
         if (recovery_is_recovered(d, c, &g))
-            rivals_add_guest(s, &g.uuid, g.name, claim_former_of(&c->is, &g.uuid));
+            rivals_add_guest(s, (struct claim_guest){g.uuid, likenesses_of(d, &g).of[0],
+                                                     claim_former_of(&c->is, &g.uuid)});
     if (s->n_guests)
         add_destinations(s, c, e);
 

@@ -5,6 +5,7 @@
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/recovery/recovery.h"
+#include "peer/daemon/replicas/likeness.h"
 
 struct recovery {
     const struct rpc_entry *methods;
@@ -46,8 +47,7 @@ struct rival_survey {
 struct rival_survey *rivals_new(struct daemon *d, const struct env *e, bool abroad_too);
 /* Both leave out what doesn't fit. The first ignores this host, zero and repetitions. */
 void rivals_add_host(struct rival_survey *s, const struct vi_id *host);
-void rivals_add_guest(struct rival_survey *s, const struct vi_id *uuid, const char *name,
-                      struct vi_id former);
+void rivals_add_guest(struct rival_survey *s, struct claim_guest guest);
 void rivals_begin(struct rival_survey *s);
 
 /* ---- ask.c ---- */

@@ -118,6 +118,33 @@ static bool has_migrated_since(const struct recovering *o, const struct point *p
     return false;
 }
 
+/* A guest that its home has removed comes back only by its name, or from a time when it existed. */
+static bool is_meant(const struct recovering *o, const struct replica *r)
+{
+    struct vi_id uuid;
+
+    if (o->only[0])
+        return vi_id_parse(&uuid, o->only) ? !strcmp(r->name, o->only)
+                                           : vi_id_equal(&uuid, &r->guest);
+    return !r->gone_since || (o->before && (vi_time)o->before * VI_SEC < r->gone_since);
+}
+
+/* Of the guests that have had one name, only that with the latest point can get it. */
+static bool has_later_namesake(const struct recovering *o, const struct replica *r)
+{
+    const struct point *own = choose_point(o, r);
+    const struct replica *other;
+
+    LIST_FOREACH (other, &r->of->replicas, link) {
+        bool is_namesake = other != r && !strcmp(other->name, r->name) && is_meant(o, other);
+        const struct point *its = is_namesake ? choose_point(o, other) : NULL;
+
+        if (its && (!own || its->is.taken > own->is.taken))
+            return true;
+    }
+    return false;
+}
+
 static void add_guest(struct recovering *o, const struct replica *r)
 {
     const struct point *p = choose_point(o, r);
@@ -143,21 +170,13 @@ static void add_guest(struct recovering *o, const struct replica *r)
     }
 }
 
-/* A guest that its home has removed comes back only by its name, or from a time when it existed. */
-static bool is_meant(const struct recovering *o, const struct replica *r)
-{
-    if (o->only[0])
-        return !strcmp(r->name, o->only);
-    return !r->gone_since || (o->before && (vi_time)o->before * VI_SEC < r->gone_since);
-}
-
 static bool choose_guests(struct recovering *o, const struct replication *all)
 {
     const struct replica *sorted[REPLICAS_MAX];
 
     for (unsigned i = 0, n = replicas_sorted(all, sorted); i < n; i++) {
         const struct replica *r = sorted[i];
-        if (is_meant(o, r) && o->n < HV_GUESTS_MAX)
+        if (is_meant(o, r) && !has_later_namesake(o, r) && o->n < HV_GUESTS_MAX)
             add_guest(o, r);
     }
     return o->n ||
@@ -291,7 +310,8 @@ static void ask_for_originals(struct recovering *o, const struct env *e)
     for (const struct recovered *g = o->guest; g < o->guest + o->n; g++) {
         if (vi_id_is_zero(&g->point))
             continue;
-        rivals_add_guest(s, &g->uuid, g->name, g->label.source);
+        rivals_add_guest(s,
+                         (struct claim_guest){g->uuid, g->label.guest.likeness, g->label.source});
         rivals_add_host(s, &g->label.source);
     }
     s->heard = on_heard;

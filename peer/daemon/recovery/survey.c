@@ -76,12 +76,10 @@ void rivals_add_host(struct rival_survey *s, const struct vi_id *host)
         s->host[s->n_hosts++].id = *host;
 }
 
-void rivals_add_guest(struct rival_survey *s, const struct vi_id *uuid, const char *name,
-                      struct vi_id former)
+void rivals_add_guest(struct rival_survey *s, struct claim_guest guest)
 {
     if (s->n_guests < ARRAY_SIZE(s->guest))
-        s->guest[s->n_guests++] =
-            (struct claim_guest){*uuid, whose_named(&s->question.env, name), former};
+        s->guest[s->n_guests++] = guest;
 }
 
 void rivals_begin(struct rival_survey *s)

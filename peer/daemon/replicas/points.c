@@ -193,6 +193,7 @@ static void note_replica(struct daemon *d, const struct point *p)
         return;
     memcpy(r->name, p->label.guest.name, sizeof r->name);
     r->guest = p->label.guest.uuid;
+    r->likeness = p->label.guest.likeness;
     r->source = p->label.source;
 }
 

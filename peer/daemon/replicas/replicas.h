@@ -22,7 +22,7 @@ struct point {
 struct replica {
     LIST_ENTRY(replica) link;
     struct replication *of;
-    struct vi_id id, guest;
+    struct vi_id id, guest, likeness;
     char name[HV_NAME_MAX];
     struct vi_id source;       /* the host that has it, or may have it */
     char problem[REPLICA_WHY]; /* of its latest round; "": none */

@@ -63,6 +63,21 @@ static const struct replica *next_meant(const struct daemon *d, const struct rep
     }
 }
 
+/* Has a later guest of its environment got that name, and a point? */
+static bool is_superseded(const struct daemon *d, const struct replica *r, const char *name)
+{
+    const struct point *own = strcmp(r->name, name) ? NULL : replica_newest(d, r);
+    const struct replica *other;
+
+    LIST_FOREACH (other, &r->of->replicas, link) {
+        const struct point *its = strcmp(other->name, name) ? NULL : replica_newest(d, other);
+
+        if (other != r && its && (!own || its->is.taken > own->is.taken))
+            return true;
+    }
+    return false;
+}
+
 static const struct point *point_named(const struct daemon *d, const struct replica *r,
                                        const char *name)
 {
@@ -87,9 +102,12 @@ const struct point *point_of_call(struct daemon *d, struct rpc_call *call)
         !rpc_param_text(call, "point", true, name, sizeof name) || !are_known(d, call))
         return NULL;
 
-    for (const struct replica *r = NULL; (r = next_meant(d, r, guest));)
+    for (const struct replica *r = NULL; (r = next_meant(d, r, guest));) {
+        if (!strcmp(name, LATEST) && is_superseded(d, r, guest))
+            continue;
         if ((p = point_named(d, r, name)) && !n++)
             found = p;
+    }
 
     if (!next_meant(d, NULL, guest))
         rpc_error(call, VI_ENOTFOUND, NO_POINTS, d->me.name, guest);
@@ -140,13 +158,14 @@ const char *point_state(struct daemon *d, const struct point *p)
 }
 
 static void write_point(struct vi_writer *w, struct daemon *d, const struct replica *r,
-                        const struct point *p)
+                        const struct point *p, bool is_of_earlier_guest)
 {
     vi_open_map(w);
     put_text(w, "name", p->label.name);
     put_id(w, "id", &p->is.id);
     put_text(w, "guest", p->label.guest.name);
     put_uuid(w, "uuid", &p->label.guest.uuid);
+    put_bool(w, "superseded", is_of_earlier_guest);
     put_text(w, "environment", r->of->is.name);
     put_text(w, "state", point_state(d, p));
     put_uint(w, "disks", p->is.n);
@@ -160,10 +179,21 @@ struct asking {
     char guest[DAEMON_NAME];
 };
 
+static void write_points(struct vi_writer *w, struct daemon *d, const char *guest, bool superseded)
+{
+    const struct point *p;
+
+    for (const struct replica *r = NULL; (r = next_meant(d, r, guest));) {
+        if (is_superseded(d, r, guest) != superseded)
+            continue;
+        for (unsigned pos = 0; (p = replica_next_point(d, r, &pos));)
+            write_point(w, d, r, p, superseded);
+    }
+}
+
 static void answer_points(struct daemon *d, void *asking, int err)
 {
     const struct asking *a = asking;
-    const struct point *p;
 
     if (rpc_failed(a->call, err, "this host's agent doesn't list its points"))
         return;
@@ -174,9 +204,8 @@ static void answer_points(struct daemon *d, void *asking, int err)
 
     struct vi_writer *w = rpc_begin_map(a->call);
     put_array(w, "points");
-    for (const struct replica *r = NULL; (r = next_meant(d, r, a->guest));)
-        for (unsigned pos = 0; (p = replica_next_point(d, r, &pos));)
-            write_point(w, d, r, p);
+    write_points(w, d, a->guest, false);
+    write_points(w, d, a->guest, true);
     vi_close(w);
     rpc_end(a->call);
 }
@@ -237,10 +266,14 @@ static void write_replica(struct vi_writer *w, const struct daemon *d, const str
     vi_close(w);
 }
 
+/* Of two with one name, the one that is gone comes first. */
 static int by_name(const void *a, const void *b)
 {
-    return strverscmp((*(const struct replica *const *)a)->name,
-                      (*(const struct replica *const *)b)->name);
+    const struct replica *x = *(const struct replica *const *)a;
+    const struct replica *y = *(const struct replica *const *)b;
+    int order = strverscmp(x->name, y->name);
+
+    return order ? order : !x->gone_since - !y->gone_since;
 }
 
 unsigned replicas_sorted(const struct replication *of, const struct replica *out[REPLICAS_MAX])

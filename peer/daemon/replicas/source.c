@@ -11,6 +11,7 @@
 #include "peer/daemon/guests/guests.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/replicas/internal.h"
+#include "peer/daemon/replicas/likeness.h"
 
 #define FORGETS_MOST 128
 
@@ -58,8 +59,10 @@ bool source_find_guest(struct daemon *d, const struct vi_id *env, const struct v
     if (g.listed ? g.listed->incoming : !g.kept || !guests_is_unlisted(d, g.kept))
         return false;
 
-    *out = (struct replica_guest){
-        .uuid = *uuid, .epoch = host_guest_epoch(d, uuid), .runs = g.listed != NULL};
+    *out = (struct replica_guest){.uuid = *uuid,
+                                  .likeness = likenesses_of(d, &g).of[0],
+                                  .epoch = host_guest_epoch(d, uuid),
+                                  .runs = g.listed != NULL};
     snprintf(out->name, sizeof out->name, "%s", g.name);
     vi_text_make_printable(out->name);
     return true;

@@ -167,14 +167,19 @@ static const struct sighting *sighting_of(const struct survey *s, const struct r
     return NULL;
 }
 
-static void match(struct survey *s, struct replication *of, bool by_name)
+static bool is_alike(const struct replica *r, const struct replica_guest *g)
+{
+    return !vi_id_is_zero(&g->likeness) && vi_id_equal(&r->likeness, &g->likeness);
+}
+
+static void match(struct survey *s, struct replication *of, bool by_likeness)
 {
     struct replica *r;
 
     for (struct sighting *seen = s->seen; seen < s->seen + s->n_seen; seen++)
         LIST_FOREACH (r, &of->replicas, link) {
-            bool fits = by_name ? !strcmp(r->name, seen->guest.name)
-                                : vi_id_equal(&r->guest, &seen->guest.uuid);
+            bool fits =
+                by_likeness ? is_alike(r, &seen->guest) : vi_id_equal(&r->guest, &seen->guest.uuid);
 
             if (fits && !seen->replica && !sighting_of(s, r))
                 seen->replica = r;
@@ -203,6 +208,7 @@ static void take_sighting(struct replica *r, const struct sighting *seen)
 {
     memcpy(r->name, seen->guest.name, sizeof r->name);
     r->guest = seen->guest.uuid;
+    r->likeness = seen->guest.likeness;
     r->source = seen->host;
     r->gone_since = 0;
     schedule_found(&r->schedule);
@@ -247,7 +253,7 @@ static void conclude(void *survey)
         return;
 
     match(s, of, false);
-    match(s, of, true); /* a guest of `xl` may have another UUID at each start */
+    match(s, of, true);
     for (struct sighting *seen = s->seen; seen < s->seen + s->n_seen; seen++)
         if (!seen->replica)
             add_replica(s, of, seen);

@@ -12,6 +12,7 @@
 /* clang-format off */
 static const struct codec guest_codec = CODEC(replica_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(replica_guest, uuid),
+    F_BYTES(replica_guest, likeness),
     F_NAME(replica_guest, name, vi_text_is_printable),
     F_ANY(replica_guest, epoch),
     F_BOOL(replica_guest, runs),

@@ -31,7 +31,7 @@ struct replica_question {
 };
 
 struct replica_guest {
-    struct vi_id uuid;
+    struct vi_id uuid, likeness; /* see likeness.h */
     char name[HV_NAME_MAX];
     uint64_t epoch; /* of its owner */
     bool runs;

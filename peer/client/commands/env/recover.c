@@ -112,7 +112,7 @@ static int do_recover(struct cli_client *c, struct args *a)
 
 static const struct cli_option options[] = {
     CLI_FLAG("check", 0, check, "Only show the points that would be used."),
-    CLI_VALUE("only", 0, "GUEST", guest, "Recover only this guest."),
+    CLI_VALUE("only", 0, "GUEST", guest, "Recover only the guest with this name or UUID."),
     CLI_VALUE("before", 0, "TIME", since,
               "Use each guest's newest point from before this time, such as `09:30` or `2h`."),
     CLI_FLAG("force", 'F', force, "Recover guests even if their originals are known to run."),

@@ -230,6 +230,16 @@ static int remove_point(struct cli_client *c, const struct args *a)
     return err;
 }
 
+static void print_superseded(const msgpack_object *points)
+{
+    for (const msgpack_object *p = NULL; cli_each(points, &p);)
+        if (cli_is_true(p, "superseded")) {
+            cli_line(2, "%s and the points below it are of an earlier guest with this name",
+                     cli_text(p, "name"));
+            return;
+        }
+}
+
 static int do_points(struct cli_client *c, struct args *a)
 {
     static const struct cli_field fields[] = {{"name", "POINT", CLI_TEXT},
@@ -253,6 +263,7 @@ static int do_points(struct cli_client *c, struct args *a)
     cli_table(cli_get(&r, "points"), fields, "no points yet: see `violin env replicas`");
     if (cli_each(cli_get(&r, "points"), &newest))
         print_notes(a->arg[0], newest);
+    print_superseded(cli_get(&r, "points"));
     return CLI_OK;
 }
 
