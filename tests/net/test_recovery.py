@@ -113,11 +113,7 @@ def federate():
 
 
 def prepare():
-    def knows_all_hosts():
-        shop = h3.json("env", "show", "shop")
-        return shop.get("replicas_in") and len(shop["hosts"]) >= len(set(homes.values()))
-
-    follow("Prepare", lambda: wait_for("venus knows where shop is", knows_all_hosts, 120))
+    follow("Prepare", lambda: wait_for("venus has heard", lambda: h3.json("env", "show", "shop")["replicas_in"], 120))
 
 
 def two_sites():

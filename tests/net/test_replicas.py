@@ -5,6 +5,7 @@ import re
 
 from harness import main, part, test
 from lab import ROOT, Lab, call, wait_for
+from mortal import stays
 from replicas import (CHUNK, MIB, archived, begin_site, content, files, join, points, refused, replica, round_now,
                       violin, write)
 from terminal import at_terminal
@@ -316,11 +317,23 @@ part("abroad")
 
 
 @test
-def another_domain_needs_the_homes_permission():
-    """and reaches a host that doesn't represent the home"""
+def a_host_that_was_never_asked_is_missed():
     begin_site(home, "earth")
     join(third, home)
     home.order("migrate", "shop-1", third.name)
+    third.stop()
+    wait_for("it is absent", lambda: [m["name"] for m in home.json("members") if m["state"] == "alive"] == [home.name])
+    refused(home, "env replicate shop --now", f"{third.name} doesn't answer")
+    violin(home, "env replicate shop --delete")
+
+
+@test
+def another_domain_needs_the_homes_permission():
+    """`--now` misses a host of which the receiver hasn't heard, and then reaches it"""
+    def has_succeeded():
+        shop, = call(vault.socket, "env.replicas", {})["environments"]
+        return not shop["busy"] and "problem" not in shop
+
     vault.violin("init", "--domain", "venus", "--host", vault.name)
     vault.start()
     home.violin("federate", vault.json("federate", "--card")["card"])
@@ -330,10 +343,16 @@ def another_domain_needs_the_homes_permission():
     wait_for("it is known there", lambda: vault.json("env", "show", "shop"), 120)
     refused(vault, "env replicate shop", "`violin env allow shop venus --replicas`")
     refused(vault, "env allow shop earth --replicas", "only that domain")
-    refused(third, "env allow shop venus --replicas", "`operate`")
 
     violin(home, "env allow shop venus --replicas")
     assert home.json("env", "show", "shop")["replicas_in"] == ["venus"]
+    wait_for("the receiver may", lambda: call(vault.socket, "env.replicate", {"env": "shop", "now": 1}), 120)
+    wait_for("it knows its points", lambda: call(vault.socket, "env.replicas", {}))
+    stays("it doesn't succeed", lambda: not has_succeeded(), 1)
+
+    third.start()
+    wait_for("it is back", lambda: third.json("env", "show", "shop")["replicas_in"])
+    refused(third, "env allow shop venus --replicas", "`operate`")
     assert wait_for("it has a point", lambda: round_now(vault), 180)["host"] == third.name + ".earth"
     assert is_right(third) and b"a kernel" in archived(vault).values()
 

@@ -92,6 +92,16 @@ int abroad_lose(struct daemon *d, struct env *e, const char *domain, char *why, 
                : envs_set_migration(d, e, &next, IS(ENV_PART_LOST), why, cap);
 }
 
+bool abroad_representative(struct daemon *d, const char *domain, struct vi_id *id)
+{
+    const struct federation_domain *f = federation_find(d, domain);
+    if (!f || !f->view.version)
+        return false;
+
+    cert_peer_id(id, f->view.rep.ed);
+    return true;
+}
+
 bool abroad_may_be_in(struct daemon *d, const struct env *e, const struct federation_domain *f)
 {
     if (!f->used || f->trust.withdrawn)

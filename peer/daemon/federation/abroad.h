@@ -27,6 +27,8 @@ void abroad_forget(struct daemon *d, const struct vi_id *host);
  * they repeat their presence. */
 int abroad_lose(struct daemon *d, struct env *e, const char *domain, char *why, size_t cap);
 
+/* The host that represents another domain. False: none is known. */
+bool abroad_representative(struct daemon *d, const char *domain, struct vi_id *id);
 /* Is the domain trusted, and may the environment be there? */
 bool abroad_may_be_in(struct daemon *d, const struct env *e, const struct federation_domain *f);
 /* Is such a domain silent, so that it may have hosts which aren't known here? Then why names it.

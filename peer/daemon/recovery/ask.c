@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "peer/daemon/ethernet/ethernet.h"
+#include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/federation/visitors.h"
 
 #define ASK_EVERY VI_SEC
@@ -98,10 +99,8 @@ static void add_destinations(struct rival_survey *s, const struct claim *c, cons
     struct vi_id representative;
     struct gossip_member m;
 
-    if (home && home->view.version) {
-        cert_peer_id(&representative, home->view.rep.ed);
+    if (abroad_representative(s->d, e->def.home, &representative))
         rivals_add_host(s, &representative);
-    }
     for (unsigned i = 0; home && i < c->is.n_formers; i++)
         rivals_add_host(s, &c->is.former[i].host);
 

@@ -49,7 +49,7 @@ enum schedule_effect schedule_step(struct schedule *s, vi_time now)
     /* Intervals that have passed aren't made up for, and a late one doesn't shift the next. */
     s->due += ((now - s->due) / s->every + 1) * s->every;
     s->backoff = 0;
-    s->survey_is_asked = s->is_asked;
+    s->survey_is_asked |= s->is_asked;
     s->is_asked = false;
     return SCHEDULE_SURVEY_ALL;
 }
@@ -65,11 +65,28 @@ static void retry(struct schedule *s, vi_time now, bool is_awaited)
         s->retry_at = MIN(s->retry_at, now + RETRY_AWAITED);
 }
 
+static bool awaits_hosts(const struct schedule *s, vi_time now)
+{
+    return s->lacks_hosts_since && now - s->lacks_hosts_since < SCHEDULE_PATIENCE;
+}
+
+bool schedule_awaits_hosts(struct schedule *s, vi_time now, bool lacks_hosts)
+{
+    if (!lacks_hosts)
+        s->lacks_hosts_since = 0;
+    else if (!s->lacks_hosts_since)
+        s->lacks_hosts_since = now;
+    return awaits_hosts(s, now);
+}
+
 void schedule_surveyed(struct schedule *s, vi_time now, bool is_complete)
 {
-    s->surveys = s->survey_is_asked = false;
-    if (!is_complete)
-        retry(s, now, false);
+    bool awaits = awaits_hosts(s, now);
+
+    s->surveys = false;
+    s->survey_is_asked &= awaits;
+    if (!is_complete || awaits)
+        retry(s, now, awaits);
 }
 
 unsigned schedule_verify_parts(vi_time every)

@@ -12,7 +12,8 @@
 #define SCHEDULE_LEAST_S   5
 #define SCHEDULE_MOST_DAYS 7
 #define SCHEDULE_DEFAULT_S (15 * 60)
-#define SCHEDULE_PATIENCE  VI_MIN /* of an operator's round, with a guest that is busy */
+#define SCHEDULE_PATIENCE  VI_MIN /* of an operator's round, with a busy guest or an unknown host  \
+                                   */
 
 /* ---- an environment */
 
@@ -21,6 +22,7 @@ struct schedule {
     vi_time retry_at, backoff; /* VI_NEVER and 0 until something fails */
     bool is_asked;             /* an operator waits for the next survey */
     bool surveys, survey_is_asked;
+    vi_time lacks_hosts_since; /* 0: it has heard of all */
 };
 
 enum schedule_effect {
@@ -34,6 +36,9 @@ void schedule_begin(struct schedule *s, vi_time now, vi_time every);
 /* An operator wants a round of all guests now. */
 void schedule_ask(struct schedule *s, vi_time now);
 enum schedule_effect schedule_step(struct schedule *s, vi_time now);
+/* Call this before schedule_surveyed(). The news of a host takes seconds to arrive, so for a while
+ * its lack is no failure, and an operator's round waits for it. Returns whether that is so. */
+bool schedule_awaits_hosts(struct schedule *s, vi_time now, bool lacks_hosts);
 /* is_complete: no host that may have guests was silent. */
 void schedule_surveyed(struct schedule *s, vi_time now, bool is_complete);
 vi_time schedule_deadline(const struct schedule *s);

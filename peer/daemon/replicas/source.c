@@ -7,11 +7,13 @@
 #include "peer/base/text.h"
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/envs/receivers.h"
+#include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/guests/guests.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/replicas/internal.h"
 #include "peer/daemon/replicas/likeness.h"
+#include "peer/daemon/sleep/sleep.h"
 
 #define FORGETS_MOST 128
 
@@ -43,6 +45,42 @@ int source_judge_reader(struct daemon *d, const struct vi_id *host, const struct
                    "%s needs the right `operate` to read other hosts' disks: use `violin delegate "
                    "%s operate` on the host with its domain's authority key",
                    name, name);
+}
+
+/* ---- hosts ---- */
+
+bool source_is_missed(const struct daemon *d, const struct absent_host *h)
+{
+    return h->exposed && !sleep_sleeps(d, &h->id);
+}
+
+struct host_count {
+    struct daemon *d;
+    const struct env *env;
+    unsigned n;
+};
+
+static void count_absent(void *count, const struct absent_host *h, const struct env *e)
+{
+    struct host_count *c = count;
+
+    c->n += e == c->env && source_is_missed(c->d, h);
+}
+
+static unsigned count_hosts(struct daemon *d, const struct vi_id *receiver, const struct env *e)
+{
+    struct host_count count = {d, e, envs_takes_part(e)};
+    struct cert its = d->me.cert;
+    struct abroad_host h;
+
+    for (unsigned i = 0; i < e->n_participants; i++)
+        count.n += net_is_listed(d, &e->participants[i]);
+    (void)envs_absent(d, count_absent, &count);
+
+    (void)net_foreign(d, receiver, &its);
+    for (unsigned pos = 0; abroad_next(d, e, &pos, &h);)
+        count.n += envs_has_host(e, &h.id) && strcmp(h.domain, its.domain) != 0;
+    return count.n;
 }
 
 /* ---- guests ---- */
@@ -83,8 +121,8 @@ static void add_to_page(struct replica_answer *a, const struct replica_guest *g)
     a->guest[at] = *g;
 }
 
-static int list_guests(struct daemon *d, const struct env *e, const struct vi_id *after,
-                       struct replica_answer *a)
+static int list_guests(struct daemon *d, const struct vi_id *receiver, const struct env *e,
+                       const struct vi_id *after, struct replica_answer *a)
 {
     struct replica_guest guest;
     struct found_guest g;
@@ -96,6 +134,10 @@ static int list_guests(struct daemon *d, const struct env *e, const struct vi_id
     for (unsigned pos = 0; envs_find_guest(d, e, &pos, &g);)
         if (vi_id_compare(&g.uuid, after) > 0 && source_find_guest(d, &e->def.id, &g.uuid, &guest))
             add_to_page(a, &guest);
+
+    a->is_from_home = abroad_is_ours(d, e);
+    if (a->is_from_home && vi_id_is_zero(after))
+        a->n_hosts = count_hosts(d, receiver, e);
     return 0;
 }
 
@@ -144,7 +186,7 @@ static int carry_out(struct daemon *d, const struct vi_id *from, const struct re
         return err;
 
     switch (q->verb) {
-    case REPLICA_GUESTS: return list_guests(d, e, &q->guest, a);
+    case REPLICA_GUESTS: return list_guests(d, from, e, &q->guest, a);
     case REPLICA_FORGET: return forget_bases(d, from, e);
     default: return offer_answer(d, from, q, a);
     }

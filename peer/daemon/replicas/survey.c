@@ -1,15 +1,17 @@
 /* Asks an environment's hosts for its guests, and tells each guest's schedule what was found. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "peer/base/fail.h"
+#include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/replicas/internal.h"
 
-#define HOSTS_MOST (1 + ENV_PARTICIPANTS + REPLICAS_MAX)
+#define HOSTS_MOST (2 + ENV_PARTICIPANTS + REPLICAS_MAX) /* with this one, and a representative */
 
 struct asked_host {
     struct vi_id id, after;
-    bool takes_part; /* otherwise it only had a guest before */
+    bool takes_part; /* otherwise it had a guest before, or represents the home */
     bool has_answered;
 };
 
@@ -24,6 +26,8 @@ struct survey {
     struct vi_id env;
     char problem[REPLICA_WHY];
     struct vi_id doubtful; /* a host that may have any guest that wasn't seen; zero: none */
+    bool is_at_home, has_heard_home;
+    unsigned n_wanted; /* the most hosts that the home has said there are */
     unsigned n_hosts, n_seen;
     struct asked_host host[HOSTS_MOST];
     struct sighting seen[REPLICAS_MAX];
@@ -59,8 +63,24 @@ static void note_absent(void *survey, const struct absent_host *h, const struct 
 {
     struct survey *s = survey;
 
-    if (h->guests && vi_id_equal(&e->def.id, &s->env))
-        s->doubtful = h->id;
+    if (!h->guests || !vi_id_equal(&e->def.id, &s->env))
+        return;
+
+    s->doubtful = h->id;
+    if (source_is_missed(s->d, h))
+        snprintf(s->problem, sizeof s->problem, "%s doesn't answer", h->name);
+}
+
+/* It knows how many hosts there are, even if this host has heard of none. */
+static void add_representative(struct survey *s, const struct env *e)
+{
+    const struct vi_id *ours = s->is_at_home ? federation_representative(s->d) : NULL;
+    struct vi_id theirs;
+
+    if (ours)
+        add_host(s, ours, false);
+    else if (abroad_representative(s->d, e->def.home, &theirs))
+        add_host(s, &theirs, false);
 }
 
 static void add_hosts(struct survey *s, const struct replication *r, const struct env *e)
@@ -73,6 +93,7 @@ static void add_hosts(struct survey *s, const struct replication *r, const struc
     LIST_FOREACH (guest, &r->replicas, link)
         if (!schedule_is_gone(&guest->schedule))
             add_host(s, &guest->source, false);
+    add_representative(s, e);
     (void)envs_absent(s->d, note_absent, s);
 }
 
@@ -118,6 +139,8 @@ static bool take_page(void *survey, unsigned host, int err, const uint8_t *body,
     if (a.code)
         return false;
 
+    s->has_heard_home |= a.is_from_home;
+    s->n_wanted = MAX(s->n_wanted, a.n_hosts);
     for (const struct replica_guest *g = a.guest; g < a.guest + a.n_guests; g++) {
         if (vi_id_compare(&g->uuid, &h->after) <= 0 || !note_guest(s, &h->id, g))
             return false;
@@ -216,12 +239,14 @@ static void take_sighting(struct replica *r, const struct sighting *seen)
 
 /* A silent host is remembered as its source. Otherwise the guest would count as removed once the
  * gossip has forgotten that host. */
-static void take_absence(struct survey *s, struct replica *r)
+static void take_absence(struct survey *s, struct replica *r, bool awaits_hosts)
 {
     const struct asked_host *last = find_host(s, &r->source);
     bool was_gone = schedule_is_gone(&r->schedule), has_left = !last || last->has_answered;
     bool is_certain = has_left && vi_id_is_zero(&s->doubtful) && !s->problem[0];
 
+    if (has_left && awaits_hosts) /* it may be on one of those */
+        return;
     if (has_left && !vi_id_is_zero(&s->doubtful))
         r->source = s->doubtful;
     schedule_not_found(&r->of->schedule, &r->schedule, daemon_now(), is_certain);
@@ -243,6 +268,33 @@ static void take_absence(struct survey *s, struct replica *r)
                       "no host has %s any more, so it gets no further points", r->name);
 }
 
+static bool lacks_hosts(const struct survey *s)
+{
+    unsigned n = 0;
+
+    for (const struct asked_host *h = s->host; h < s->host + s->n_hosts; h++) {
+        bool is_ours = vi_id_equal(&h->id, &s->d->me.id) || net_is_listed(s->d, &h->id);
+        bool has_guests = !vi_id_is_zero(&h->after);
+
+        n += (h->takes_part || has_guests) && (s->is_at_home || !is_ours);
+    }
+    return n < s->n_wanted || !(s->is_at_home || s->has_heard_home);
+}
+
+/* True: the hosts that are lacking may still be heard of. */
+static bool judge_hosts(struct survey *s, struct replication *of)
+{
+    bool lacks = !s->problem[0] && lacks_hosts(s);
+    bool awaits = schedule_awaits_hosts(&of->schedule, daemon_now(), lacks);
+
+    if (lacks && !awaits)
+        snprintf(s->problem, sizeof s->problem,
+                 "a host that may have guests of it is absent or unknown here: see `violin env "
+                 "show %s` in the domain %s",
+                 of->is.name, of->is.home);
+    return awaits;
+}
+
 static void conclude(void *survey)
 {
     struct survey *s = survey;
@@ -252,6 +304,7 @@ static void conclude(void *survey)
     if (!of)
         return;
 
+    bool awaits_hosts = judge_hosts(s, of);
     match(s, of, false);
     match(s, of, true);
     for (struct sighting *seen = s->seen; seen < s->seen + s->n_seen; seen++)
@@ -264,11 +317,11 @@ static void conclude(void *survey)
         if (seen)
             take_sighting(r, seen);
         else
-            take_absence(s, r);
+            take_absence(s, r, awaits_hosts);
     }
     replication_store_gone(s->d, of);
 
-    /* If nothing was seen, another domain's hosts may not be known here yet. */
+    /* If nothing was seen, its first guests may be about to be made. */
     memcpy(of->problem, s->problem, sizeof of->problem);
     schedule_surveyed(&of->schedule, daemon_now(), !s->problem[0] && s->n_seen);
     s->d->replicas->may_prune = true;
@@ -309,6 +362,7 @@ void survey_begin(struct daemon *d, struct replication *r)
 
     s->d = d;
     s->env = r->is.env;
+    s->is_at_home = abroad_is_ours(d, e);
     if (!replication_obstacle(d, e, s->problem, sizeof s->problem)) {
         keep_definition(d, r);
         add_hosts(s, r, e);

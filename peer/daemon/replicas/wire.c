@@ -31,6 +31,8 @@ const struct codec replica_answer_codec = CODEC(replica_answer, CALL_BODY_MAX, F
     F_UINT(replica_answer, code, CODE_MOST),
     F_NAME(replica_answer, why, vi_text_is_printable),
     F_LIST(replica_answer, guest, n_guests, F_STRUCT(replica_answer, guest[0], guest_codec)),
+    F_BOOL(replica_answer, is_from_home),
+    F_ANY(replica_answer, n_hosts),
     F_UINT(replica_answer, total, POINT_DESCRIPTION_MAX),
     F_BIN(replica_answer, piece, n),
     F_BOOL(replica_answer, is_taken),

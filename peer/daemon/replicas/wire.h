@@ -43,6 +43,10 @@ struct replica_answer {
     /* GUESTS, by rising UUID. After a full page there may be more. */
     unsigned n_guests;
     struct replica_guest guest[REPLICA_PAGE];
+    /* Its first page, from a host of the home: how many hosts the receiver must ask. A receiver
+     * abroad knows its own domain's hosts better, so those aren't counted. */
+    bool is_from_home;
+    uint32_t n_hosts;
     /* DESCRIBE. Without a total it isn't ready yet. */
     uint32_t total;
     unsigned n;

@@ -187,6 +187,31 @@ static void test_an_operator_waits_for_a_busy_guest(void **state)
     assert_true(r.guest.is_due && !has_missed(&r, waited));
 }
 
+static void test_an_operator_waits_for_unknown_hosts(void **state)
+{
+    struct receiver r = started(0);
+    struct replica_schedule found_late = {0};
+    const vi_time began = r.now;
+    (void)state;
+
+    schedule_ask(&r.env, r.now);
+    do {
+        r.now = MAX(r.now, schedule_deadline(&r.env));
+        assert_int_not_equal(schedule_step(&r.env, r.now), SCHEDULE_WAIT);
+        found_late.is_asked = false;
+        schedule_make_due(&r.env, &found_late);
+        assert_true(found_late.is_asked);
+
+        bool awaits = schedule_awaits_hosts(&r.env, r.now, true);
+        schedule_surveyed(&r.env, r.now, true);
+        assert_int_equal(r.env.survey_is_asked, awaits);
+    } while (r.env.survey_is_asked);
+    assert_in_range(r.now - began, SCHEDULE_PATIENCE, SCHEDULE_PATIENCE + 2 * VI_SEC);
+
+    assert_false(schedule_awaits_hosts(&r.env, r.now, false));
+    assert_true(schedule_awaits_hosts(&r.env, r.now, true));
+}
+
 static void test_silence_is_no_removal(void **state)
 {
     struct receiver r = started(EVERY);
@@ -222,7 +247,7 @@ static void mutate(uint8_t *bytes, int len)
 
 static void test_the_largest_messages_fit_and_bear_damage(void **state)
 {
-    struct replica_answer page = {.n_guests = REPLICA_PAGE};
+    struct replica_answer page = {.n_guests = REPLICA_PAGE, .n_hosts = UINT32_MAX};
     const struct replica_answer piece = {.total = POINT_DESCRIPTION_MAX, .n = REPLICA_PIECE};
     struct disk_point point = {.n = BACKUP_DISKS_MAX};
     uint8_t bytes[POINT_RECORD_MAX] = "4,24h,7d,4w,6m";
@@ -291,6 +316,7 @@ int main(void)
         cmocka_unit_test(test_lists_to_keep),
         cmocka_unit_test(test_rounds_keep_their_interval),
         cmocka_unit_test(test_an_operator_waits_for_a_busy_guest),
+        cmocka_unit_test(test_an_operator_waits_for_unknown_hosts),
         cmocka_unit_test(test_silence_is_no_removal),
         cmocka_unit_test(test_the_largest_messages_fit_and_bear_damage),
         cmocka_unit_test(test_all_guests_can_be_gone),
