@@ -257,6 +257,29 @@ def the_schedule_outlasts_a_restart_and_ends():
     wait_for("the source drops its base", lambda: not files(home, "*.frozen"))
 
 
+@test
+def images_count_against_the_quota():
+    """once, however many points have them"""
+    def used():
+        return call(vault.socket, "env.replicas", {"env": "big"})["environments"][0]["used"]
+
+    with open(kernel := home.dir + "/big", "wb") as f:
+        f.write(os.urandom(3 * MIB))
+    violin(home, "image add " + kernel)
+    violin(vault, "drain --wait")
+    wait_for("the source knows", lambda: any("drained" in m.get("ordered", []) for m in home.json("members")))
+    violin(home, "env create big --guests 1 --kernel big --memory 64 --disk 4M")
+    wait_for("the receiver hears of it", lambda: vault.json("env", "show", "big")["hosts"])
+    refused(vault, "env replicate big --now --quota 2M", "quota of 2 MiB, of which their images take 3 MiB")
+    assert used() == 0
+
+    for _ in range(2):
+        violin(vault, "env replicate big --now --quota 4M")
+    assert used() == 3 * MIB
+    write(home, "big-1", 0, os.urandom(2 * MIB))
+    refused(vault, "env replicate big --now", "quota of 4 MiB")
+
+
 part("hindered", one_domain)
 
 

@@ -40,7 +40,6 @@ void replication_delete(struct daemon *d, struct replication *r);
 void replication_store_gone(struct daemon *d, const struct replication *r);
 /* Begins its schedule anew, from the ages of its points. */
 void replication_reschedule(struct daemon *d, struct replication *r);
-uint64_t replication_quota(const struct daemon *d, const struct replication *r);
 /* Finds it, or adds it. NULL: there are too many. */
 struct replica *replica_get(struct replication *of, const struct vi_id *id);
 void replica_free(struct replica *r);
@@ -55,9 +54,17 @@ struct point *points_find(const struct daemon *d, const struct vi_id *id);
 int points_store_row(struct daemon *d, const struct vi_id *id, const struct point_row *row);
 /* Gives a point that begins now a name which no other point of such a guest has. */
 void points_name(const struct daemon *d, const struct replica *r, struct point_label *label);
-/* In sectors, also of unfinished points. only: NULL for all guests. */
+/* The disks' sectors, also of unfinished points. only: NULL for all guests. */
 uint64_t points_used(const struct daemon *d, const struct replication *of,
                      const struct replica *only);
+
+/* ---- quota.c: all in sectors */
+
+uint64_t quota_of(const struct daemon *d, const struct replication *of);
+uint64_t quota_used(struct daemon *d, const struct replication *of);
+/* Of the images that its points have, and those that are coming will have. Each counts once. */
+uint64_t quota_images(struct daemon *d, const struct replication *of,
+                      const struct manifest *const *coming, unsigned n_coming);
 
 /* ---- prune.c */
 
@@ -137,7 +144,7 @@ bool replication_is_awaited(const struct replication *r);
 /* One word, as `violin guest points` shows it. */
 const char *point_state(struct daemon *d, const struct point *p);
 /* Into an open map. */
-void replication_write(struct vi_writer *w, const struct daemon *d, const struct replication *r);
+void replication_write(struct vi_writer *w, struct daemon *d, const struct replication *r);
 /* That the parameter `env` names. NULL: the call has its error. */
 struct replication *replication_of_call(struct daemon *d, struct rpc_call *call);
 /* That the parameters `guest` and `point` name; likewise. */

@@ -145,11 +145,6 @@ int replicas_set_stopped(struct daemon *d, struct replication *r, bool stopped)
     return 0;
 }
 
-uint64_t replication_quota(const struct daemon *d, const struct replication *r)
-{
-    return r->is.quota ? r->is.quota : host_disks(d)->pool.size / 2;
-}
-
 /* ---- guests ---- */
 
 static void recall_gone(struct replica *r)

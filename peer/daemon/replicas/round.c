@@ -20,6 +20,10 @@
 #define PREPARE_MOST (2 * VI_MIN)  /* for the description and the stream */
 #define CONFIRM_MOST (10 * VI_SEC) /* for the source's last word */
 
+#define OVER_QUOTA                                                                                 \
+    "the points would exceed their quota of %llu MiB, of which their images take %llu MiB: raise " \
+    "`--quota`, or keep fewer points"
+
 enum phase { DESCRIBES, FETCHES, CONNECTS, RECEIVES, CONFIRMS, ENDS, LISTS, IS_OVER };
 
 struct replica_round {
@@ -107,8 +111,46 @@ static bool has_images(struct replica_round *r)
     return !why[0];
 }
 
+/* With those of the environment's other rounds that have got as far as their disks. */
+static uint64_t images_with(const struct replica_round *r)
+{
+    const struct manifest *coming[POINT_ROUNDS_MAX + 1] = {&r->m};
+    const struct replica_round *other;
+    unsigned n = 1;
+
+    LIST_FOREACH (other, &r->d->replicas->rounds, link)
+        if (other->replica && other->replica->of == r->replica->of && other->row.label.name[0])
+            coming[n++] = &other->m;
+    return quota_images(r->d, r->replica->of, coming, n);
+}
+
+static void say_over_quota(const struct replica_round *r, char why[REPLICA_WHY])
+{
+    snprintf(why, REPLICA_WHY, OVER_QUOTA,
+             (unsigned long long)(quota_of(r->d, r->replica->of) * DISK_SECTOR >> 20),
+             (unsigned long long)(images_with(r) * DISK_SECTOR >> 20));
+}
+
+/* An image's size is only known once it is here. The cache evicts those that no point keeps. */
+static bool has_room_for_images(struct replica_round *r)
+{
+    const struct replication *of = r->replica->of;
+    uint64_t images = images_with(r);
+    bool are_more = images > quota_images(r->d, of, NULL, 0);
+
+    if (!are_more || points_used(r->d, of, NULL) + images <= quota_of(r->d, of))
+        return true;
+
+    char why[REPLICA_WHY];
+    say_over_quota(r, why);
+    return give_up(r, ROUND_WAS_REFUSED, "%s", why);
+}
+
 static void store_description(struct replica_round *r)
 {
+    if (!has_room_for_images(r))
+        return;
+
     r->row.label.guest = r->row.description.guest;
     points_name(r->d, r->replica, &r->row.label);
 
@@ -177,6 +219,9 @@ static void on_received(void *round, int err, const char *detail)
         snprintf(r->why, sizeof r->why, "%s", detail[0] ? detail : vi_strerror(err));
         r->reason_is_final = err != VI_ECANCELED;
     }
+    /* The agent names only its own part of the quota. */
+    if (err == VI_EFULL && strstr(detail, "`--quota`"))
+        say_over_quota(r, r->why);
     if (r->phase == RECEIVES)
         enter(r, r->reason_is_final ? ENDS : CONFIRMS);
 }
@@ -185,12 +230,13 @@ static void receive_from(struct replica_round *r, int fd)
 {
     const struct replication *of = r->replica->of;
     bool verifies_all = r->replica->schedule.round_is_asked && of->verifies_all;
+    uint64_t quota = quota_of(r->d, of), images = images_with(r);
     const struct point_order order = {
         .verb = POINT_RECEIVE,
         .id = r->q.round,
         .replica = r->replica->id,
         .env = of->is.env,
-        .quota = replication_quota(r->d, of),
+        .quota = quota - MIN(quota, images),
         .verify_parts = verifies_all ? 1 : schedule_verify_parts(of->schedule.every)};
     struct disks *agent = host_disks(r->d)->ops;
 

@@ -327,7 +327,7 @@ static void write_doubts(struct vi_writer *w, const struct replication *r)
     vi_write_str(w, text);
 }
 
-void replication_write(struct vi_writer *w, const struct daemon *d, const struct replication *r)
+void replication_write(struct vi_writer *w, struct daemon *d, const struct replication *r)
 {
     char keep[RETENTION_TEXT];
 
@@ -337,8 +337,8 @@ void replication_write(struct vi_writer *w, const struct daemon *d, const struct
     put_text(w, "state", r->is.is_removed ? "removing" : r->is.is_stopped ? "stopped" : "active");
     put_uint(w, "every_s", r->is.every_s);
     put_text(w, "keep", retention_format(&r->is.keep, keep));
-    put_uint(w, "quota", replication_quota(d, r) * DISK_SECTOR);
-    put_uint(w, "used", points_used(d, r, NULL) * DISK_SECTOR);
+    put_uint(w, "quota", quota_of(d, r) * DISK_SECTOR);
+    put_uint(w, "used", quota_used(d, r) * DISK_SECTOR);
     put_uint(w, "verify_rounds", schedule_verify_parts(r->schedule.every));
     put_bool(w, "busy", replication_is_awaited(r) || d->replicas->may_prune);
     put_text_if_any(w, "problem", r->is.is_stopped ? NULL : r->problem);

@@ -273,8 +273,9 @@ static const struct cli_option replicate_options[] = {
     CLI_VALUE("keep", 0, "LIST", keep,
               "Keep so many of the newest points, and the first one of so many hours, days, weeks "
               "and months, like `4,24h,7d,4w,6m`. The default is `4,7d,4w`."),
-    CLI_VALUE("quota", 0, "SIZE", quota,
-              "Let its points use this much of `disk-pool`. The default, 0, is half of the pool."),
+    CLI_VALUE(
+        "quota", 0, "SIZE", quota,
+        "Let its points use this much, with their images. The default, 0, is half of `disk-pool`."),
     CLI_FLAG("now", 0, now, "Make a point of each guest now, and wait for them."),
     CLI_FLAG("verify", 0, verify, "With `--now`, compare all data with the source."),
     CLI_FLAG("force", 'F', force,
