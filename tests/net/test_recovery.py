@@ -4,6 +4,7 @@ import glob
 import os
 import re
 import shlex
+import subprocess
 from pathlib import Path
 
 import examples
@@ -105,11 +106,11 @@ def start(host, domain=None):
     host.start()
 
 
-def federate():
-    start(h3, "venus")
-    for one, other in (h1, h3), (h3, h1):
+def federate(host=h3, domain="venus"):
+    start(host, domain)
+    for one, other in (h1, host), (host, h1):
         one.violin("federate", other.json("federate", "--card")["card"], "--guests", 9, "--memory", 999, "--cpu", 200)
-    h1.federated("venus")
+    h1.federated(domain)
 
 
 def prepare():
@@ -267,6 +268,79 @@ def the_home_yields_to_its_recoverer():
     assert "-old-" in aside and disk(h1, aside).read_bytes() == written and running_on(h3) == {"shop-1"}
 
 
+def replicate_once(receiver, domain):
+    violin(h1, f"env allow shop {domain} --recover")
+    wait_for("it has heard", lambda: receiver.json("env", "show", "shop")["recovery_by"], 120)
+    violin(receiver, "env replicate shop --now")
+    violin(receiver, "env replicate shop --stop")
+
+
+def move_to_other(host, guest):
+    def edit():
+        done = subprocess.run([host.program, "-c", host.conf, "guest", "edit", guest], input=text, capture_output=True,
+                              text=True, timeout=300)
+        return "try again" not in done.stderr and done
+
+    text = violin(host, f"guest edit {guest} --print").replace("bridge=shop", "bridge=other")
+    return wait_for("the edit is judged", edit)
+
+
+part("changed")
+
+
+@test
+def originals_are_known_by_their_identity():
+    """a namesake is none; one in another environment is, on a host that never took part, and yields only by choice"""
+    start(h1, "earth")
+    create_shop()
+    violin(h1, "guest clone shop-2 web")
+    violin(h1, "guest start web")
+    federate()
+    replicate_once(h3, "venus")
+    start(h2)
+
+    violin(h1, "env create other")
+    for guest in *GUESTS, "web":
+        violin(h1, f"guest stop {guest}")
+    violin(h1, "guest remove shop-1 --yes")
+    lab.guest(h1, "shop-1", bridge=h1.json("env", "show", "shop")["bridge"], memory=64)
+    move_to_other(h1, "web").check_returncode()
+    violin(h1, "guest start web")
+    wait_for("it has migrated", lambda: not shell(h1.name, "migrate web host2")[0])
+
+    violin(h3, "env recover shop")
+    wait_for("both warn", lambda: warns(h2, "recovery") and warns(h3, "recovery"), 120)
+    assert running_on(h2) == {"web"}
+    violin(h1, "env recover shop --choose recovered")
+    wait_for("it has yielded", lambda: not running_on(h2) and is_joined(h3))
+    assert running_on(h1) == {"shop-1"} and running_on(h3) == GUESTS | {"web"}
+
+
+part("twice")
+
+
+@test
+def two_receivers_recover_one_guest():
+    """they don't know each other, so the home tells them"""
+    start(h1, "earth")
+    create_shop()
+    for receiver, domain in (h2, "mars"), (h3, "venus"):
+        federate(receiver, domain)
+        replicate_once(receiver, domain)
+
+    violin(h2, "env recover shop --force --only shop-1")
+    wait_for("the original has yielded", lambda: running_on(h1) == {"shop-2"} and is_joined(h2))
+    violin(h3, "env recover shop --only shop-1")
+    for host in h1, h3:
+        wait_for(f"{host.name} warns", lambda: "remove one copy" in str(host.status()["warnings"]), 120)
+    assert not is_joined(h3)
+
+    violin(h3, "guest stop shop-1")
+    violin(h3, "guest remove shop-1 --yes")
+    wait_for("the other goes on", lambda: is_joined(h2) and not warns(h3, "recovery"))
+    assert running_on(h2) == {"shop-1"}
+
+
 part("member")
 
 
@@ -294,6 +368,9 @@ def a_member_recovers():
     power_off(h1)
     violin(h2, "env recover shop")
     assert running_on(h2) == GUESTS | {"mail"}
+    refused(h2, "guest rename mail post", "its original may still exist")
+    violin(h2, "env create other")
+    assert "its original may still exist" in move_to_other(h2, "mail").stderr
 
     h1.start()
     xl_create()

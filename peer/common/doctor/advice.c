@@ -43,7 +43,7 @@ static const struct advice all[] = {
      NULL},
     {"recovery", true, "A guest may run at both sites, and its two copies drift apart.",
      "In the environment's home, use `violin env recover ENV --choose recovered` or `--choose "
-     "original`. The disks of both stay.",
+     "original`. The disks of both stay. Where neither copy yields, remove one.",
      NULL},
     {"mac", true, "The guest is paused.",
      "Destroy it if it is a copy; give a clone another `mac=`, and start it again.", NULL},

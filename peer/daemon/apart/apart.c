@@ -70,6 +70,15 @@ bool apart_is_recovering(const struct daemon *d, const struct vi_id *env, const 
     return false;
 }
 
+bool apart_is_unsettled(const struct daemon *d, const struct vi_id *env, const struct vi_id *guest)
+{
+    for (const struct claim *c = NULL; (c = apart_next(d, c));)
+        if (vi_id_equal(&c->is.env, env) && claim_asks(c) &&
+            host_guest_epoch(d, guest) >= c->is.epoch && !claim_is_settled(c, daemon_now()))
+            return true;
+    return false;
+}
+
 struct vi_id apart_former_host(const struct daemon *d, const struct vi_id *guest)
 {
     struct vi_id host = {0};

@@ -16,6 +16,9 @@ bool apart_bars_migration(const struct daemon *d, const struct vi_id *env, const
 /* Was the guest recovered here, and may it still have an original? NULL: any of its guests. */
 bool apart_is_recovering(const struct daemon *d, const struct vi_id *env,
                          const struct vi_id *guest);
+/* Is it a recovered guest of this host whose rivals are still searched for? They are only found
+ * while it stays in its environment. */
+bool apart_is_unsettled(const struct daemon *d, const struct vi_id *env, const struct vi_id *guest);
 /* The host of a recovered guest's original; zero: none is known. */
 struct vi_id apart_former_host(const struct daemon *d, const struct vi_id *guest);
 /* Stands for the handover that took a disk to that domain, in the stale copy of one that yielded.

@@ -36,7 +36,8 @@ static void use_up_choice(struct claim *c, vi_time now, const struct claim_asked
 struct claim_answer claim_hear(struct claim *c, vi_time now, const struct claim_asked *a)
 {
     bool is_permitted = c->at_home && a->is_permitted;
-    struct claim_answer out = {.rivals = a->originals | a->twins,
+    struct claim_answer out = {.rivals = a->originals | a->twins | a->abroad,
+                               .twins = (uint16_t)((a->twins | a->abroad) & ~a->originals),
                                .is_whole = c->at_home && c->is_whole};
 
     if (a->has_guests) {
@@ -50,14 +51,18 @@ struct claim_answer claim_hear(struct claim *c, vi_time now, const struct claim_
     out.joins = !c->at_home || c->is.is_own || c->is.choice != CHOICE_NONE;
     if (c->is.choice == CHOICE_ORIGINAL)
         out.insists = a->originals;
-    else if (c->is.choice == CHOICE_RECOVERED || is_permitted)
+    else if (c->is.choice == CHOICE_RECOVERED)
         out.yields = a->originals;
+    else if (is_permitted) /* for this environment, and no other */
+        out.yields = a->originals & (uint16_t)~a->strays;
 
     bool is_unwelcome = a->has_guests && !out.joins;
     if (a->originals || is_unwelcome)
         c->opposed_until = now + ASKED_WITHIN;
     if (a->originals != (out.yields | out.insists) || is_unwelcome)
         c->undecided_until = now + ASKED_WITHIN;
+    if (a->abroad)
+        c->twice_until = now + ASKED_WITHIN;
     VI_ASSERT(!(out.yields & out.insists));
     return out;
 }
@@ -84,8 +89,10 @@ bool claim_asks(const struct claim *c)
 
 enum claim_standing claim_standing_of(const struct claim_answer *a, uint16_t here)
 {
-    if (a->rivals & here & ~(a->yields | a->insists))
-        return STANDING_CONTESTS;
+    uint16_t staying = a->rivals & here & (uint16_t) ~(a->yields | a->insists);
+
+    if (staying)
+        return staying & ~a->twins ? STANDING_CONTESTS : STANDING_TWICE;
     if (a->rivals & here)
         return STANDING_SETTLES;
     return a->joins ? STANDING_CLEAR : STANDING_UNDECIDED;
@@ -148,7 +155,7 @@ bool claim_bars_migration(const struct claim *c, vi_time now, const struct vi_id
     return is_foreign ? needs_proof(c) && !is_welcome_abroad(c) : claim_keeps_apart(c, to);
 }
 
-static bool is_settled(const struct claim *c, vi_time now)
+bool claim_is_settled(const struct claim *c, vi_time now)
 {
     bool is_whole = c->at_home && c->is_whole;
 
@@ -166,7 +173,7 @@ void claim_tick(struct claim *c, vi_time now)
 
     if (stands_for_guests)
         c->needed_at = now;
-    if (!stands_for_guests || !is_settled(c, now))
+    if (!stands_for_guests || !claim_is_settled(c, now))
         c->unsettled_at = now;
 
     if (now - c->needed_at >= CLAIM_CALM || now - c->unsettled_at >= CLAIM_CALM) {

@@ -42,7 +42,7 @@ struct claim_record {
 /* CALL_RECOVERY */
 struct claim_question {
     struct vi_id env;
-    uint64_t epoch; /* 0: nothing is recovered yet, and only `running` is wanted */
+    uint64_t epoch; /* 0: it makes no claim, and only `rivals` and `running` are wanted */
     char domain[CLAIM_DOMAIN];
     bool is_accepted; /* by the asker, for the home */
     unsigned n;
@@ -56,6 +56,7 @@ struct claim_answer {
     bool is_whole; /* it is of the home, where no host that may have originals is absent */
     /* Masks: its rivals; those that run; those that yield; those that the asker's must yield to. */
     uint16_t rivals, running, yields, insists;
+    uint16_t twins; /* rivals for which no choice makes either copy yield */
 };
 
 extern const struct codec claim_record_codec, claim_question_codec, claim_answer_codec;
@@ -67,6 +68,7 @@ enum claim_standing {
     STANDING_OLDER,     /* it doesn't know the question */
     STANDING_UNDECIDED, /* it has no rival, but waits for an operator */
     STANDING_SETTLES,   /* each rival yields, or is yielded to */
+    STANDING_TWICE,     /* the other rivals are twins */
     STANDING_CONTESTS
 };
 
@@ -89,6 +91,7 @@ struct claim {
     vi_time unsettled_at;  /* when something was last left to decide */
     vi_time opposed_until; /* this host has originals, or doesn't join */
     vi_time undecided_until;
+    vi_time twice_until; /* a third domain has some of the guests, too */
     unsigned n_peers;
     struct claim_peer peer[CLAIM_PEERS];
 };
@@ -99,7 +102,9 @@ struct claim_asked {
     bool has_guests;   /* the question names some */
     bool is_permitted; /* the home's permission covers the asker */
     uint16_t originals;
-    uint16_t twins; /* rivals that aren't older than the recovery, so that neither yields */
+    uint16_t strays; /* those of them that are in another environment by now */
+    uint16_t twins;  /* rivals that aren't older than the recovery, so that neither yields */
+    uint16_t abroad; /* rivals in a third domain, which don't yield either */
 };
 /* Store c->is before the answer is sent, or any guest yields. */
 struct claim_answer claim_hear(struct claim *c, vi_time now, const struct claim_asked *a);
@@ -122,6 +127,8 @@ const struct claim_peer *claim_peer_of(const struct claim *c, const struct vi_id
 bool claim_keeps_apart(const struct claim *c, const struct vi_id *host);
 bool claim_bars_migration(const struct claim *c, vi_time now, const struct vi_id *to,
                           bool is_foreign);
+/* Have all hosts that could have a rival answered that they have none? */
+bool claim_is_settled(const struct claim *c, vi_time now);
 /* Closes it when it is no longer needed. Call it only while the facts are known. */
 void claim_tick(struct claim *c, vi_time now);
 

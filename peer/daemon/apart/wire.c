@@ -31,5 +31,6 @@ const struct codec claim_answer_codec = CODEC(claim_answer, CODEC_UNBOUNDED, F_T
     F_ANY(claim_answer, running),
     F_ANY(claim_answer, yields),
     F_ANY(claim_answer, insists),
+    F_ANY(claim_answer, twins),
     F_LATER));
 /* clang-format on */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envs/locks.h"
 #include "xen/storage_id.h"
 
@@ -41,6 +42,8 @@ static bool suits_environment(struct draft *t)
 
     if (!e || e->removed)
         return draft_refuse(t, VI_ESTATE, 0, "the environment of %s was removed", g->name);
+    if (joins && apart_is_unsettled(t->d, &t->was.vifs[0].environment, &g->uuid))
+        return draft_refuse(t, VI_ESTATE, 0, EDITS_UNSETTLED, g->name, "environment");
     if (joins && edits_is_name_of_node(e, g->name))
         return draft_refuse(t, VI_EEXIST, t->next.name_line, EDITS_NAME_OF_NODE, g->name,
                             e->def.name);

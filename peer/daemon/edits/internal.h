@@ -11,6 +11,10 @@
 #define EDITS_TEXTS  32
 #define DRAFT_PLACES (HV_BOOT_MAX + HV_DISKS_MAX)
 
+#define EDITS_UNSETTLED                                                                            \
+    "%s keeps its %s for now, because it was recovered, and its original may still exist: see "    \
+    "`violin status`"
+
 struct draft;
 typedef void draft_step(struct draft *t);
 

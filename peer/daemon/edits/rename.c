@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "peer/daemon/apart/apart.h"
 #include "peer/daemon/federation/visitors.h"
 
 #define LIST_MOST (10 * VI_SEC)
@@ -163,6 +164,13 @@ static void on_unique(struct draft *t)
         on_renamed(t, VI_EREFUSED, "this host's hypervisor can't be reached");
 }
 
+/* The original of a guest of `xl` may have another UUID, and is then found by this one's name. */
+static bool finds_original_by_name(const struct draft *t)
+{
+    return !keeper_kept(t->d->keeper, &t->was.uuid, ORIGIN_MADE) &&
+           apart_is_unsettled(t->d, &t->was.vifs[0].environment, &t->was.uuid);
+}
+
 void edits_do_rename(struct daemon *d, struct rpc_call *call)
 {
     char name[DAEMON_NAME], first[HV_NAME_MAX] = "";
@@ -181,6 +189,8 @@ void edits_do_rename(struct daemon *d, struct rpc_call *call)
 
     if (!strcmp(name, m.name))
         answer(t, SPREAD_DONE);
+    else if (finds_original_by_name(t))
+        draft_refuse(t, VI_ESTATE, 0, EDITS_UNSETTLED, was.name, "name");
     else if (edits_is_name_of_node(environment_of(t), name) && strcmp(name, first) != 0)
         draft_refuse(t, VI_EEXIST, 0, EDITS_NAME_OF_NODE, name, environment_of(t)->def.name);
     else

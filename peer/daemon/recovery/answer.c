@@ -8,21 +8,30 @@
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/federation/visitors.h"
 
+#define TAKES_PART_FOR (30 * VI_SEC) /* for a receiver abroad to hear of it, and to ask */
+
 struct rivals {
     struct claim_asked asked;
     uint16_t running;
+    bool has_strays; /* some are in another environment */
     struct vi_id uuid[CLAIM_PAGE];
 };
 
+/* No choice for this environment stops a guest that is in another domain's by now. */
 static void add_rival(struct daemon *d, const struct claim_question *q, unsigned i,
                       const struct found_guest *g, struct rivals *r)
 {
+    const struct env *its = envs_of_found(d, g);
+    bool is_stray = !its || !vi_id_equal(&its->def.id, &q->env);
+    bool may_yield = !is_stray || !its || abroad_is_ours(d, its);
     uint16_t bit = (uint16_t)(1U << i);
 
+    r->has_strays |= is_stray;
     if (g->listed)
         r->running |= bit;
-    if (host_guest_epoch(d, &g->uuid) < q->epoch) {
+    if (host_guest_epoch(d, &g->uuid) < q->epoch && may_yield) {
         r->asked.originals |= bit;
+        r->asked.strays |= is_stray ? bit : 0;
         r->uuid[i] = g->uuid;
     } else if (!host_is_moving(d, &g->uuid)) {
         r->asked.twins |= bit;
@@ -30,13 +39,12 @@ static void add_rival(struct daemon *d, const struct claim_question *q, unsigned
 }
 
 /* One that arrives may be the recovered guest itself, and hasn't its epoch yet. */
-static struct rivals find_rivals(struct daemon *d, const struct env *e,
-                                 const struct claim_question *q)
+static struct rivals find_rivals(struct daemon *d, const struct claim_question *q)
 {
     struct rivals r = {.asked = {.has_guests = q->n > 0}};
     struct found_guest g;
 
-    for (unsigned pos = 0; envs_find_guest(d, e, &pos, &g);) {
+    for (unsigned pos = 0; host_find_next(d, &pos, &g);) {
         if (!host_owns(d, &g.uuid) || handover_brings(d->handovers, &g.uuid) ||
             (g.listed && g.listed->incoming))
             continue;
@@ -48,6 +56,13 @@ static struct rivals find_rivals(struct daemon *d, const struct env *e,
                 add_rival(d, q, i, &g, &r);
     }
     return r;
+}
+
+/* A receiver abroad only knows the hosts that take part. */
+static void take_part(struct daemon *d, struct env *e)
+{
+    e->lingers_until = daemon_now() + TAKES_PART_FOR;
+    envs_publish(d);
 }
 
 static bool may_ask(struct daemon *d, const struct env *e, const struct vi_id *from,
@@ -91,12 +106,15 @@ static int hear(struct daemon *d, const struct env *e, const struct vi_id *from,
 
     if (err == CALL_LATER)
         return err;
+    r->asked.is_permitted = !err;
+    if (abroad_is_ours(d, e) && !net_is_member(d, from) &&
+        (err = recovery_search(d, e, q, &r->asked.abroad)))
+        return err;
     if (!c && !q->n) /* or hosts without guests would pass a claim on for ever */
         return VI_ENOTFOUND;
     if (!c && !(c = apart_add(d, &q->env, q->epoch, q->domain)))
         return VI_EFULL;
 
-    r->asked.is_permitted = !err;
     recovery_read_facts(d, c, e);
     *out = claim_hear(c, daemon_now(), &r->asked);
     if (!c->is.is_own && out->joins && (!c->at_home || !net_is_member(d, from)))
@@ -118,13 +136,17 @@ int recovery_answer(struct daemon *d, const struct vi_id *from, const uint8_t *b
 
     if (decode_as(claim_question, &q, body, len))
         return VI_EPROTO;
-    const struct env *e = envs_by_id(d, &q.env);
+    struct env *e = envs_by_id(d, &q.env);
     if (!may_ask(d, e, from, &q))
         return VI_EAUTH;
     if (!recovery_knows_guests(d))
         return VI_EAGAIN;
 
-    struct rivals r = find_rivals(d, e, &q);
+    struct rivals r = find_rivals(d, &q);
+    if (r.has_strays && abroad_is_ours(d, e))
+        take_part(d, e);
+
+    a.rivals = r.asked.twins; /* without an epoch, all of them are */
     int err = q.epoch ? hear(d, e, from, &q, &r, &a) : 0;
     a.running = r.running;
     return err ? err : encode_as(claim_answer, &a, out, CALL_BODY_MAX);

@@ -128,11 +128,12 @@ static void renew_peers(struct claim *c, const struct rival_survey *s, const str
 
 void recovery_ask(struct daemon *d, struct claim *c, struct env *e)
 {
-    struct rival_survey *s = rivals_new(d, e, c->in_its_domain);
+    struct rival_survey *s = rivals_new(d, e);
     struct found_guest g;
     if (!s)
         return;
 
+    rivals_add_participants(s, e, c->in_its_domain);
     s->question.epoch = c->is.epoch;
     s->question.is_accepted = claim_is_accepted(c);
     strcpy(s->question.domain, c->is.domain);

@@ -13,6 +13,7 @@ struct recovery {
     LIST_HEAD(, recovering) orders;
     LIST_HEAD(, yielding) yields;
     LIST_HEAD(, watched) watched;
+    LIST_HEAD(, search) searches;
 };
 
 /* ---- recovery.c ---- */
@@ -43,8 +44,9 @@ struct rival_survey {
     } host[CLAIM_PEERS];
 };
 
-/* It has the environment's participants. NULL: out of memory. */
-struct rival_survey *rivals_new(struct daemon *d, const struct env *e, bool abroad_too);
+/* NULL: out of memory. */
+struct rival_survey *rivals_new(struct daemon *d, const struct env *e);
+void rivals_add_participants(struct rival_survey *s, const struct env *e, bool abroad_too);
 /* Both leave out what doesn't fit. The first ignores this host, zero and repetitions. */
 void rivals_add_host(struct rival_survey *s, const struct vi_id *host);
 void rivals_add_guest(struct rival_survey *s, struct claim_guest guest);
@@ -53,6 +55,15 @@ void rivals_begin(struct rival_survey *s);
 /* ---- ask.c ---- */
 
 void recovery_ask(struct daemon *d, struct claim *c, struct env *e);
+
+/* ---- search.c ---- */
+
+/* At the home, for a question from abroad: sets the bits of the guests that a third domain has.
+ * VI_EAGAIN: that isn't known yet. */
+int recovery_search(struct daemon *d, const struct env *e, const struct claim_question *q,
+                    uint16_t *abroad);
+void recovery_searches_turn(struct daemon *d, vi_time now);
+void recovery_searches_free(struct daemon *d);
 
 /* ---- yield.c ---- */
 

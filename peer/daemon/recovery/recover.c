@@ -301,12 +301,13 @@ static void on_asked(struct rival_survey *s)
 
 static void ask_for_originals(struct recovering *o, const struct env *e)
 {
-    struct rival_survey *s = rivals_new(o->d, e, true);
+    struct rival_survey *s = rivals_new(o->d, e);
     if (!s) {
         rpc_busy(o->call);
         return;
     }
 
+    rivals_add_participants(s, e, true);
     for (const struct recovered *g = o->guest; g < o->guest + o->n; g++) {
         if (vi_id_is_zero(&g->point))
             continue;

@@ -13,6 +13,7 @@
 #define LOOK_EVERY VI_SEC
 #define AGES_EVERY (2 * VI_SEC)
 #define CHOOSE     "use `violin env recover %s --choose recovered` or `--choose original`"
+#define REMOVE_ONE "remove one copy of each, since neither yields"
 
 int recovery_open(struct daemon *d, const struct rpc_entry *methods)
 {
@@ -28,6 +29,7 @@ void recovery_free(struct daemon *d)
         return;
     recovery_orders_free(d);
     recovery_yields_free(d);
+    recovery_searches_free(d);
     recovery_ages_free(d);
     free(d->recovery);
 }
@@ -99,6 +101,16 @@ static bool needs_operator(struct daemon *d, const struct claim *c, const struct
                     e->def.home, name);
         return true;
     }
+    if (daemon_now() < c->twice_until)
+        return vi_fail(
+            true, out, WARNING_TEXT,
+            "%s was recovered in %s, but a third domain has the same guests: " REMOVE_ONE, name,
+            c->is.domain);
+    if ((p = peer_that_is(c, STANDING_TWICE)))
+        return vi_fail(true, out, WARNING_TEXT,
+                       "%s was recovered, and is kept apart from %s, which knows of further copies "
+                       "of its guests: " REMOVE_ONE,
+                       name, net_member_name(d, &p->id));
     if ((p = peer_that_is(c, STANDING_OLDER)))
         return vi_fail(true, out, WARNING_TEXT,
                        "%s was recovered, and is kept apart from %s, which can't say whether it "
@@ -185,6 +197,7 @@ void recovery_turn(struct daemon *d, vi_time now)
         return;
 
     recovery_yields_turn(d, now);
+    recovery_searches_turn(d, now);
     if (now >= r->next_look) {
         r->next_look = now + LOOK_EVERY;
         look_at_claims(d, now);

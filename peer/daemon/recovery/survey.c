@@ -51,7 +51,7 @@ static const struct gather_kind surveying = {.method = CALL_RECOVERY,
                                              .answer = take,
                                              .done = done};
 
-struct rival_survey *rivals_new(struct daemon *d, const struct env *e, bool abroad_too)
+struct rival_survey *rivals_new(struct daemon *d, const struct env *e)
 {
     struct rival_survey *s = gather_new(d->gathers, &surveying);
     if (!s)
@@ -60,10 +60,14 @@ struct rival_survey *rivals_new(struct daemon *d, const struct env *e, bool abro
     s->d = d;
     s->question.env = e->def.id;
     snprintf(s->question.domain, sizeof s->question.domain, "%s", d->me.cert.domain);
-    for (unsigned i = 0; i < e->n_participants; i++)
-        if (abroad_too || net_is_listed(d, &e->participants[i]))
-            rivals_add_host(s, &e->participants[i]);
     return s;
+}
+
+void rivals_add_participants(struct rival_survey *s, const struct env *e, bool abroad_too)
+{
+    for (unsigned i = 0; i < e->n_participants; i++)
+        if (abroad_too || net_is_listed(s->d, &e->participants[i]))
+            rivals_add_host(s, &e->participants[i]);
 }
 
 void rivals_add_host(struct rival_survey *s, const struct vi_id *host)

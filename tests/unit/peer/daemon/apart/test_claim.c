@@ -183,6 +183,40 @@ static void a_further_guest_needs_a_further_choice(void **state)
     assert_int_equal(claim_hear(&c, 22 * VI_SEC, &with).yields, 1);
 }
 
+static void a_permission_covers_no_other_environment(void **state)
+{
+    const struct claim_asked a = {true, .is_permitted = true, .originals = 3, .strays = 2};
+    struct claim c = {.at_home = true};
+
+    (void)state;
+    struct claim_answer answer = claim_hear(&c, 0, &a);
+    assert_int_equal(answer.yields, 1);
+    assert_int_equal(claim_standing_of(&answer, 3), STANDING_CONTESTS);
+    assert_true(c.undecided_until > 0);
+
+    assert_true(claim_choose(&c, CHOICE_RECOVERED));
+    assert_int_equal(claim_hear(&c, VI_SEC, &a).yields, 3);
+}
+
+static void a_copy_in_a_third_domain_keeps_the_receiver_apart(void **state)
+{
+    const struct claim_asked a = {true, .is_permitted = true, .abroad = 1};
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    w.is_permitted = true;
+    meet(&w);
+
+    w.late[0] = claim_hear(&w.home[0], w.now, &a);
+    hear(&w, 0);
+    assert_int_equal(w.receiver.peer[0].standing, STANDING_TWICE);
+    assert_true(w.home[0].twice_until > w.now && w.recovered == ALL);
+
+    pass(&w, 1000 * VI_HOUR);
+    assert_true(is_apart(&w, 1) && !claim_is_settled(&w.receiver, w.now));
+}
+
 static void damaged_questions_stay_within_bounds(void **state)
 {
     const struct claim_question full = {.epoch = INT64_MAX, .domain = "venus", .n = CLAIM_PAGE};
@@ -211,6 +245,8 @@ int main(void)
         cmocka_unit_test(a_mere_claim_separates_no_hosts_of_the_home),
         cmocka_unit_test(a_choice_is_no_permission_for_later),
         cmocka_unit_test(a_further_guest_needs_a_further_choice),
+        cmocka_unit_test(a_permission_covers_no_other_environment),
+        cmocka_unit_test(a_copy_in_a_third_domain_keeps_the_receiver_apart),
         cmocka_unit_test(damaged_questions_stay_within_bounds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
