@@ -26,6 +26,7 @@ struct recovered {
     char name[HV_NAME_MAX];
     struct vi_id point; /* zero: it is here already, or has `why` */
     struct point_label label;
+    const char *point_state;
     vi_time age;
     bool starts;
     char why[REPLICA_WHY];
@@ -64,6 +65,7 @@ static void write_guest(struct vi_writer *w, const struct recovering *o, const s
     put_text(w, "guest", g->name);
     if (!vi_id_is_zero(&g->point)) {
         put_text(w, "point", g->label.name);
+        put_text(w, "point_state", g->point_state);
         put_number(w, "age_s", (double)g->age / VI_SEC);
         put_text(w, "consistency", consistency_name(g->label.consistency));
     }
@@ -166,6 +168,7 @@ static void add_guest(struct recovering *o, const struct replica *r)
     } else {
         g->point = p->is.id;
         g->label = p->label;
+        g->point_state = point_state(o->d, p);
         g->age = point_age(p);
     }
 }

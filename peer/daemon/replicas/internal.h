@@ -141,8 +141,6 @@ void offers_free(struct daemon *d);
 
 /* Does an operator wait for rounds of it? */
 bool replication_is_awaited(const struct replication *r);
-/* One word, as `violin guest points` shows it. */
-const char *point_state(struct daemon *d, const struct point *p);
 /* Into an open map. */
 void replication_write(struct vi_writer *w, struct daemon *d, const struct replication *r);
 /* That the parameter `env` names. NULL: the call has its error. */

@@ -60,6 +60,8 @@ const struct point *replica_next_point(const struct daemon *d, const struct repl
 /* The newest one that isn't damaged, or NULL. */
 const struct point *replica_newest(const struct daemon *d, const struct replica *r);
 vi_time point_age(const struct point *p);
+/* One word, as `violin guest points` shows it. */
+const char *point_state(struct daemon *d, const struct point *p);
 /* Reads what the source has said about the guest from the store. */
 int point_describe(struct daemon *d, const struct point *p, struct point_description *out);
 

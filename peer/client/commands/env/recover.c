@@ -49,6 +49,16 @@ static void print_points(const msgpack_object *guests)
     fflush(stdout);
 }
 
+static void warn_of_points(const msgpack_object *guests)
+{
+    for (const msgpack_object *g = NULL; cli_each(guests, &g);)
+        if (cli_get(g, "point") && strcmp(cli_text(g, "point_state"), "whole") != 0)
+            fprintf(stderr,
+                    "warning: the point of %s has the state `%s`: `violin guest points %s` lists "
+                    "others, which `--before` chooses\n",
+                    cli_text(g, "guest"), cli_text(g, "point_state"), cli_text(g, "guest"));
+}
+
 static void warn_of_originals(const msgpack_object *plan)
 {
     if (cli_get(plan, "running"))
@@ -104,6 +114,7 @@ static int do_recover(struct cli_client *c, struct args *a)
         return err;
     if (!a->json)
         print_points(cli_get(&r, "guests"));
+    warn_of_points(cli_get(&r, "guests"));
     warn_of_originals(&r);
 
     err = a->check ? CLI_OK : order(c, a, before, false, &r);
