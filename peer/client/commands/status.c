@@ -168,9 +168,10 @@ static int do_guests(struct cli_client *c, struct args *a)
 }
 
 static const struct cli_option guests_options[] = {
-    CLI_FLAG("all", 'a', all,
-             "Show the guests of all hosts, stopped ones too, with host, state and addresses, and "
-             "name the hosts that don't answer."),
+    CLI_FLAG(
+        "all", 'a', all,
+        "Show the guests of all hosts, stopped ones too, with host, state, size and addresses, and "
+        "name the hosts that don't answer."),
     CLI_FLAG("unmanaged", 0, unmanaged,
              "With `--json`, also list the guests that are in no environment. The table always has "
              "them."),

@@ -249,7 +249,8 @@ static void other_guests(struct top_picture *p, const msgpack_object *roster)
             cli_text(absent, "why"));
     for (const msgpack_object *o = NULL; cli_each(cli_get(roster, "guests"), &o);) {
         const char *host = cli_text(o, "host");
-        if (!strcmp(host, p->host) && cli_get(o, "vcpus"))
+        bool has_domain = cli_get(o, "vcpus") && !cli_is_true(o, "at_start");
+        if (!strcmp(host, p->host) && has_domain)
             continue;
 
         if (!any)

@@ -50,6 +50,10 @@ static void write_row(struct vi_writer *w, const struct roster *r, const struct 
     if (row->is.vcpus) {
         put_uint(w, "vcpus", row->is.vcpus);
         put_uint(w, "memory_mib", row->is.memory_mib);
+    } else if (row->is.boot_vcpus) {
+        put_uint(w, "vcpus", row->is.boot_vcpus);
+        put_uint(w, "memory_mib", row->is.boot_mib);
+        put_flag(w, "at_start", true);
     }
     if (row->is.n_ips)
         write_addresses(w, &row->is);

@@ -118,6 +118,17 @@ static void add_sizes(struct daemon *d, struct roster_entry *e)
         add_size(d, e, next.max_kb, next.vcpus, next.disks, next.n_disks);
 }
 
+static void add_boot_size(struct daemon *d, struct roster_entry *e)
+{
+    struct hv_description next;
+    struct found_guest g;
+
+    if (!host_find_by_id(d, &e->id, &g) || g.listed || !guest_described(&g.record->is, &next))
+        return;
+    e->boot_vcpus = next.vcpus;
+    e->boot_mib = (uint32_t)(next.target_kb >> 10);
+}
+
 static void add_restored(struct daemon *d, const struct roster_question *q, struct roster_page *p)
 {
     const struct hv_description *g;
@@ -250,6 +261,8 @@ int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8
         add_status(d, &p.entry[i]);
         if (q.name[0] && !is_foreign)
             add_job(d, &p.entry[i]);
+        if (!q.name[0])
+            add_boot_size(d, &p.entry[i]);
         add_addresses(d, &p.entry[i]);
         if (envs_by_id(d, &p.entry[i].env))
             add_sizes(d, &p.entry[i]);

@@ -27,7 +27,8 @@ static const struct codec entry_codec = CODEC(roster_entry, CODEC_UNBOUNDED, F_T
     F_OPTIONAL(F_ANY(roster_entry, status), F_ANY(roster_entry, reason),
                F_ANY(roster_entry, age_ms), F_ANY(roster_entry, max_mib),
                F_ANY(roster_entry, max_vcpus), F_ANY(roster_entry, max_disk_mib),
-               F_OPTIONAL(F_TEXT(roster_entry, job), F_TEXT(roster_entry, operation))),
+               F_OPTIONAL(F_ANY(roster_entry, boot_vcpus), F_ANY(roster_entry, boot_mib),
+                          F_OPTIONAL(F_TEXT(roster_entry, job), F_TEXT(roster_entry, operation)))),
     F_LATER));
 
 static const struct codec page_codec = CODEC(roster_page, CODEC_UNBOUNDED, F_TUPLE(
