@@ -1,5 +1,6 @@
-/* `--all` of `image list`, `image remove` and `operation list`: the same call on each member, one
- * after another. A host that fails is named, and doesn't keep the others from being asked. */
+/* `--all` of `image list`, `image remove`, `operation list` and `history`: the same call on each
+ * member, one after another. A host that fails is named, and doesn't keep the others from being
+ * asked. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -46,27 +47,18 @@ static int call_at(struct cli_client *c, const struct member *m, const char *met
     return !err ? 0 : c->code && c->uses_other ? c->code : VI_EIO;
 }
 
-static void show(const struct args *a, const char *host, const msgpack_object *r,
-                 const struct cli_field *fields, const char *none, bool first)
+static void print_json_entry(const char *host, const msgpack_object *r, bool first)
 {
-    if (a->json) {
-        const msgpack_object key = {MSGPACK_OBJECT_STR, .via.str = {(uint32_t)strlen(host), host}};
-        fputs(first ? "" : ",", stdout);
-        cli_json(&key, false);
-        putchar(':');
-        cli_json(r, false);
-    } else if (fields) {
-        printf("%s%s:\n", first ? "" : "\n", host);
-        cli_table(r, fields, none);
-    } else {
-        printf("%s is removed from %s\n", a->arg[0], host);
-    }
+    fputs(first ? "" : ",", stdout);
+    cli_json_text(host);
+    putchar(':');
+    cli_json(r, false);
 }
 
-int cli_everywhere(struct cli_client *c, const struct args *a, const char *method,
-                   const struct cli_param *p, const struct cli_field *fields, const char *none)
+int cli_ask_each_host(struct cli_client *c, const struct args *a, const char *method,
+                      const struct cli_param *p, struct cli_round *round)
 {
-    uint32_t n, done = 0, failed = 0;
+    uint32_t n;
     struct member *all = ask_members(c, &n);
 
     if (!all)
@@ -76,20 +68,51 @@ int cli_everywhere(struct cli_client *c, const struct args *a, const char *metho
         msgpack_object r;
         int code = call_at(c, &all[i], method, p, &r);
 
-        if (!code)
-            show(a, all[i].name, &r, fields, none, !done++);
-        if (!code && !fields)
+        if (!code) {
+            if (a->json)
+                print_json_entry(all[i].name, &r, !round->done);
+            else
+                round->take(round, all[i].name, &r);
             cli_print_doubts(&r);
-        if (!code || code == VI_ENOTFOUND)
-            continue;
-        fflush(stdout);
-        fprintf(stderr, "violin: %s: %s\n", all[i].name, c->error);
-        failed++;
+            round->done++;
+        } else if (code != VI_ENOTFOUND) {
+            fflush(stdout);
+            fprintf(stderr, "violin: %s: %s\n", all[i].name, c->error);
+            round->failed++;
+        }
     }
     fputs(a->json ? "}\n" : "", stdout);
     free(all);
+    return CLI_OK;
+}
 
-    if (!done && !failed)
+/* ---- lists, and the removal of an image ---- */
+
+struct shown {
+    const struct cli_field *fields;
+    const char *none, *image;
+};
+
+static void show(struct cli_round *round, const char *host, const msgpack_object *r)
+{
+    const struct shown *s = round->arg;
+
+    if (s->fields) {
+        printf("%s%s:\n", round->done ? "\n" : "", host);
+        cli_table(r, s->fields, s->none);
+    } else {
+        printf("%s is removed from %s\n", s->image, host);
+    }
+}
+
+int cli_everywhere(struct cli_client *c, const struct args *a, const char *method,
+                   const struct cli_param *p, const struct cli_field *fields, const char *none)
+{
+    struct cli_round round = {.take = show, .arg = &(struct shown){fields, none, a->arg[0]}};
+
+    if (cli_ask_each_host(c, a, method, p, &round))
+        return CLI_FAILED;
+    if (!round.done && !round.failed)
         fprintf(stderr, "violin: no host has such an image\n");
-    return done && (fields || !failed) ? CLI_OK : CLI_FAILED;
+    return round.done && (fields || !round.failed) ? CLI_OK : CLI_FAILED;
 }

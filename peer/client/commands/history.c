@@ -1,11 +1,17 @@
-/* `violin history`: what was decided and done on this host. The peer keeps it over restarts. */
+/* `violin history`: what was decided and done on this host, or on all. Each peer keeps its own. */
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/event_kinds.h"
 #include "peer/base/text.h"
 #include "peer/client/commands/internal.h"
 
+#define RECORD_TEXT 2048
+
 static const struct cli_option options[] = {
+    CLI_FLAG("all", 'a', all,
+             "Show the records of every host of the domain in the order of time, each with its "
+             "host, and name the hosts that don't answer."),
     CLI_VALUE(
         "since", 'I', "TIME", since,
         "Show only what happened since TIME, like 90m, 7d, 18:30, yesterday or 2026-12-21. The "
@@ -51,20 +57,31 @@ static void add_figures(char *line, size_t cap, const msgpack_object *r)
         vi_text_add(line, cap, "%spause %.2f s", sep, v);
 }
 
-static void print_record(const msgpack_object *r)
+/* host: NULL if all records are of one host. */
+static void format_record(char line[RECORD_TEXT], const msgpack_object *r, const char *host)
 {
-    char line[2048] = "";
     bool ways = cli_get(r, "words.from") && cli_get(r, "words.to");
     const char *kind = cli_text(r, "kind");
-    vi_text_add(line, sizeof line, "%s  %-8s ", cli_shown(r, "at", CLI_TIME), kind);
+
+    snprintf(line, RECORD_TEXT, "%.40s  ", cli_shown(r, "at", CLI_TIME));
+    if (host)
+        vi_text_add(line, RECORD_TEXT, "%s  ", host);
+    vi_text_add(line, RECORD_TEXT, "%-8s ", kind);
     if (ways && strcmp(kind, "failed") != 0 && strcmp(kind, "protect") != 0) {
-        vi_text_add(line, sizeof line, "%s  %s → %s", cli_text(r, "subject"),
+        vi_text_add(line, RECORD_TEXT, "%s  %s → %s", cli_text(r, "subject"),
                     cli_text(r, "words.from"), cli_text(r, "words.to"));
-        add_figures(line, sizeof line, r);
+        add_figures(line, RECORD_TEXT, r);
     } else
-        vi_text_add(line, sizeof line, "%s", cli_text(r, "text"));
+        vi_text_add(line, RECORD_TEXT, "%s", cli_text(r, "text"));
     if (ways && cli_get(r, "words.why"))
-        vi_text_add(line, sizeof line, "  (%s)", cli_text(r, "words.why"));
+        vi_text_add(line, RECORD_TEXT, "  (%s)", cli_text(r, "words.why"));
+}
+
+static void print_record(const msgpack_object *r)
+{
+    char line[RECORD_TEXT];
+
+    format_record(line, r, NULL);
     cli_line(19, "%s", line);
 }
 
@@ -85,60 +102,159 @@ void cli_print_moves(struct cli_client *c, const char *guest, const char *headin
         printf("%s knows why it left: `violin -H %s history %s`\n", from, from, guest);
 }
 
-static void print_summary(const msgpack_object *r)
+static void format_summary(char line[RECORD_TEXT], const msgpack_object *r)
 {
     const msgpack_object *s = cli_get(r, "summary");
-    char line[1024] = "";
     bool sent = cli_get_number(s, "bytes", 0) > 0;
     double pause;
-    vi_text_add(line, sizeof line, "%s: %.0f migrated away", cli_text(r, "host"),
+
+    line[0] = '\0';
+    vi_text_add(line, RECORD_TEXT, "%s: %.0f migrated away", cli_text(r, "host"),
                 cli_get_number(s, "moved", 0));
     if (sent)
-        vi_text_add(line, sizeof line, " (%s sent", cli_shown(s, "bytes", CLI_BYTES));
+        vi_text_add(line, RECORD_TEXT, " (%s sent", cli_shown(s, "bytes", CLI_BYTES));
     if (is_number(s, "mean_pause_s", &pause))
-        vi_text_add(line, sizeof line, "%s mean pause %.2f s", sent ? "," : " (", pause);
-    vi_text_add(line, sizeof line, "%s, %.0f arrived, %.0f failed", sent || pause >= 0 ? ")" : "",
+        vi_text_add(line, RECORD_TEXT, "%s mean pause %.2f s", sent ? "," : " (", pause);
+    vi_text_add(line, RECORD_TEXT, "%s, %.0f arrived, %.0f failed", sent || pause >= 0 ? ")" : "",
                 cli_get_number(s, "arrived", 0), cli_get_number(s, "failed", 0));
     if (cli_get_number(s, "takeovers", 0) > 0)
-        vi_text_add(line, sizeof line, ", %.0f taken over", cli_get_number(s, "takeovers", 0));
+        vi_text_add(line, RECORD_TEXT, ", %.0f taken over", cli_get_number(s, "takeovers", 0));
     if (cli_get_number(s, "environments", 0) > 0)
-        vi_text_add(line, sizeof line, ", %.0f environments moved to other domains",
+        vi_text_add(line, RECORD_TEXT, ", %.0f environments moved to other domains",
                     cli_get_number(s, "environments", 0));
-    vi_text_add(line, sizeof line, "; %.0f records", cli_get_number(s, "records", 0));
+    vi_text_add(line, RECORD_TEXT, "; %.0f records", cli_get_number(s, "records", 0));
     if (cli_get(r, "kept.since"))
-        vi_text_add(line, sizeof line, " of %.0f since %s", cli_get_number(r, "kept.records", 0),
+        vi_text_add(line, RECORD_TEXT, " of %.0f since %s", cli_get_number(r, "kept.records", 0),
                     cli_shown(r, "kept.since", CLI_DATE));
-    printf("\n");
-    cli_line(2, "%s", line);
 }
 
-static int do_history(struct cli_client *c, struct args *a)
+/* Without any other filter, no record at all suggests a wrong name. */
+static bool may_be_mistyped(const struct args *a)
 {
+    return a->arg[0] && !a->kind && !a->since;
+}
+
+static int show_one_host(struct cli_client *c, struct args *a, const struct cli_param *p)
+{
+    char summary[RECORD_TEXT];
     msgpack_object r;
-    const msgpack_object *list;
-    uint64_t since = 0, limit = 100;
-    int err;
-    if (!cli_since("`--since`", a->since, &since) ||
-        !cli_number("`--limit`", a->limit, 1, 1000, &limit))
-        return CLI_USAGE;
-    const struct cli_param *p = CLI_PARAMS(P_NUMBER("since_s", since), P_NUMBER("limit", limit),
-                                           P_TEXT("subject", a->arg[0]), P_TEXT("kind", a->kind));
-    err = cli_order(c, a, "history", p, &r);
+    int err = cli_order(c, a, "history", p, &r);
     if (err || a->json)
         return err;
-    list = cli_get(&r, "records");
+
+    const msgpack_object *list = cli_get(&r, "records");
     if (!cli_length(list))
         printf("this host's history has no such records\n");
     for (const msgpack_object *item = NULL; cli_each(list, &item);)
         print_record(item);
-    print_summary(&r);
+    format_summary(summary, &r);
+    printf("\n");
+    cli_line(2, "%s", summary);
+
     fflush(stdout);
-    if (a->arg[0] && !cli_length(list) && !a->kind && !a->since)
+    if (!cli_length(list) && may_be_mistyped(a))
         fprintf(stderr,
-                "violin: warning: nothing here is about `%s`: check the name, or ask another host "
-                "with `--host`\n",
+                "violin: warning: nothing here is about `%s`: check the name, or ask all hosts "
+                "with `--all`\n",
                 a->arg[0]);
-    return 0;
+    return CLI_OK;
+}
+
+/* ---- all hosts ---- */
+
+/* Lines in the order of their times. Those of the same time stay as they were added. */
+struct timeline {
+    size_t n, most;
+    struct timed_line {
+        double at;
+        char *text;
+    } * line;
+    bool lacks_memory;
+};
+
+/* Beyond `most` lines, the oldest is dropped. */
+static void timeline_add(struct timeline *t, double at, const char *text)
+{
+    struct timed_line *all = realloc(t->line, (t->n + 1) * sizeof *all);
+    char *copy = all ? strdup(text) : NULL;
+    size_t place = t->n;
+
+    t->line = all ? all : t->line;
+    t->lacks_memory |= !copy;
+    if (!copy)
+        return;
+
+    for (; place && all[place - 1].at > at; place--)
+        all[place] = all[place - 1];
+    all[place] = (struct timed_line){at, copy};
+    if (++t->n > t->most) {
+        free(all[0].text);
+        memmove(all, all + 1, --t->n * sizeof *all);
+    }
+}
+
+static void timeline_print_and_free(struct timeline *t, int indent)
+{
+    for (size_t i = 0; i < t->n; i++) {
+        cli_line(indent, "%s", t->line[i].text);
+        free(t->line[i].text);
+    }
+    free(t->line);
+}
+
+struct histories {
+    struct timeline records, summaries;
+};
+
+static void take_history(struct cli_round *round, const char *host, const msgpack_object *r)
+{
+    struct histories *h = round->arg;
+    char line[RECORD_TEXT];
+    (void)host; /* the answer's own is made safe for a terminal */
+
+    for (const msgpack_object *item = NULL; cli_each(cli_get(r, "records"), &item);) {
+        format_record(line, item, cli_text(r, "host"));
+        timeline_add(&h->records, cli_get_number(item, "at", 0), line);
+    }
+    format_summary(line, r);
+    timeline_add(&h->summaries, 0, line);
+}
+
+static int show_all_hosts(struct cli_client *c, struct args *a, const struct cli_param *p,
+                          size_t limit)
+{
+    struct histories h = {.records.most = limit, .summaries.most = SIZE_MAX};
+    struct cli_round round = {.take = take_history, .arg = &h};
+
+    if (cli_ask_each_host(c, a, "history", p, &round) || !round.done)
+        return CLI_FAILED;
+    if (a->json)
+        return CLI_OK;
+
+    if (!h.records.n)
+        printf("no host that answers has such records\n");
+    timeline_print_and_free(&h.records, 19);
+    printf("\n");
+    timeline_print_and_free(&h.summaries, 2);
+
+    fflush(stdout);
+    if (h.records.lacks_memory || h.summaries.lacks_memory)
+        return cli_fail("out of memory, so records are missing");
+    if (!h.records.n && may_be_mistyped(a))
+        fprintf(stderr, "violin: warning: no record is about `%s`: check the name\n", a->arg[0]);
+    return CLI_OK;
+}
+
+static int do_history(struct cli_client *c, struct args *a)
+{
+    uint64_t since = 0, limit = 100;
+    if (!cli_since("`--since`", a->since, &since) ||
+        !cli_number("`--limit`", a->limit, 1, 1000, &limit))
+        return CLI_USAGE;
+
+    const struct cli_param *p = CLI_PARAMS(P_NUMBER("since_s", since), P_NUMBER("limit", limit),
+                                           P_TEXT("subject", a->arg[0]), P_TEXT("kind", a->kind));
+    return a->all ? show_all_hosts(c, a, p, limit) : show_one_host(c, a, p);
 }
 
 const struct cli_command cli_history_commands[] = {
@@ -148,7 +264,10 @@ const struct cli_command cli_history_commands[] = {
      .text = "Each record has its time, kind, reason, and where a guest came from and went. A "
              "migration also has how much was sent, how long it took, and the guest's downtime. A "
              "summary of all that was asked for follows.\n"
-             "Each host keeps its own history: use `violin --host HOST history` for another's.\n"
+             "Each host keeps its own history: use `--host HOST` for another's, or `--all`. That "
+             "orders "
+             "records by their hosts' clocks. With `--json` it prints each host's answer under its "
+             "name.\n"
              "A migration within the domain is in the histories of both hosts, as `moved` where "
              "the guest left, with its figures, and as `arrived` where it came. An environment's "
              "move to another domain is in the history of the representative that led it, and its "

@@ -149,8 +149,16 @@ void cli_migration_sum_up(const msgpack_object *h);
 /* revoke.c: names what is on the host, and asks a person. CLI_OK: go on. */
 int cli_before_revoke(struct cli_client *c, const struct args *a);
 
-/* everywhere.c. fields: of the list that each host answers with; NULL: the method removes an image.
- */
+/* everywhere.c: makes the call on each member, and names those that fail. With `--json` it prints
+ * all answers by their hosts' names, and else passes each to `take`. */
+struct cli_round {
+    void (*take)(struct cli_round *round, const char *host, const msgpack_object *answer);
+    void *arg;
+    uint32_t done, failed; /* hosts so far; one that lacks what the call names is neither */
+};
+int cli_ask_each_host(struct cli_client *c, const struct args *a, const char *method,
+                      const struct cli_param *p, struct cli_round *round);
+/* fields: of the list that each host answers with; NULL: the method removes an image. */
 int cli_everywhere(struct cli_client *c, const struct args *a, const char *method,
                    const struct cli_param *p, const struct cli_field *fields, const char *none);
 
