@@ -110,6 +110,11 @@ def the_release_takes_a_snapshot():
 def one_host_is_upgraded():
     """snapshots migrate both ways, and each release rolls back what the other has taken"""
     upgrade(h1)
+    wait_for("it counts vCPUs", lambda: usage(h1)["vcpu_hours"] > 0)
+    assert usage(h1)["vcpu_hours_incomplete"]
+    assert "vCPU hours are incomplete" in h1.violin("usage", "--csv").stderr
+    assert h1.violin("usage", "--strict", check=False).returncode == 1
+    assert set(h1.json("history", "--all")) == {"host1", "host2"}
     roll_back("old", h1)
     swap_hosts()
     take_snapshot("mixed", h1)

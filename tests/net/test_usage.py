@@ -38,7 +38,7 @@ def environments_run():
     h1.violin("image", "add", kernel)
     wait_for("load is known", lambda: all("mode" in m for m in h1.json("members")), 60)
     h1.violin("env", "create", "db", "--guests", "2", "--spread", "--kernel", "vmlinuz", "--memory", "64",
-              "--disk", "4M", "--append", "password=sesame", timeout=120)
+              "--vcpus", "2", "--disk", "4M", "--append", "password=sesame", timeout=120)
     for h in lab.hosts:
         h.sim(f"load {next(iter(running_on(h)))} cpu=50")
 
@@ -55,6 +55,9 @@ def hours_are_in_proportion_also_over_a_restart():
     after = used("db")
     memory, disk = (after[k] - before[k] for k in ("memory_gib_hours", "disk_gib_hours"))
     assert abs(memory / disk / 16 - 1) < 0.01, (before, after)
+    assert abs(after["vcpu_hours"] / after["memory_gib_hours"] / 32 - 1) < 0.01, after
+    assert h1.violin("usage", "--csv", "--strict").stdout.startswith(
+        "environment,owner,home,domain,cpu_hours,memory_gib_hours,disk_gib_hours,vcpu_hours\n")
     assert not h1.json("usage", "--until", "2020-01-01")["usage"] and h1.json("usage", "--since", "2d")["usage"]
     for bad in ("--since", "2026-02-30"), ("--by", "colour"), ("--csv", "--json"):
         assert h1.violin("usage", *bad, check=False).returncode
@@ -73,6 +76,20 @@ def both_hosts_record_who_opened_a_console():
         assert audit(h2, method, "env:db") == [{**same, "environment": "db"}], audit(h2, method)
     assert "host1 orders `guest.reboot` here" in h2.violin("events").stdout  # as release 0.3 said it
     assert audit(h1, "env.make") and "sesame" not in json.dumps(h1.json("history")) and not audit(h1, "history")
+
+
+@test
+@needs(both_hosts_record_who_opened_a_console)
+def the_histories_of_all_hosts_are_one_list():
+    name, = running_on(h2)
+    words = "history", name, "--all", "--kind", "audit"
+    lines = h2.violin(*words).stdout.split("\n\n")[0].splitlines()
+    assert [line.split("`")[1] for line in lines] == ["env.make", *["guest.console"] * 2, *["guest.reboot"] * 2], lines
+    assert sorted(line.split()[1] for line in lines) == ["host1"] * 2 + ["host2"] * 3, lines
+    assert h2.violin(*words, "--limit", "3").stdout.split("\n\n")[0].splitlines() == lines[-3:]
+    assert {host: len(r["records"]) for host, r in h2.json(*words).items()} == {"host1": 2, "host2": 3}
+    assert "no record is about `bd`" in h2.violin("history", "bd", "--all").stderr
+    assert h2.violin("history", "--all", "--kind", "colour", check=False).returncode
 
 
 @test
@@ -96,7 +113,9 @@ def stopped_guests_use_only_disks_and_removed_ones_stay_on_record():
     h1.violin("env", "stop", "db", timeout=120)
     before = used("db")
     wait_for("disks count", lambda: used("db")["disk_gib_hours"] > before["disk_gib_hours"] + 16 / 1024 / 3600, 60)
-    assert used("db")["memory_gib_hours"] == before["memory_gib_hours"]
+    assert all(used("db")[hours] == before[hours] for hours in ("memory_gib_hours", "vcpu_hours"))
+    assert [(g["state"], g["vcpus"], g["memory_mib"]) for g in h1.json("guest", "list")["guests"]] == [("off", 2, 64)] * 2
+    assert all(name in h1.violin("top", "--times", "1").stdout for name in ("db-1", "db-2"))
     h1.violin("env", "remove", "db", "--force", timeout=120)
     assert used("db")["cpu_hours"] == before["cpu_hours"]
     assert audit(h1, "env.remove", "env:db") and [r["origin"] for r in audit(h2, "guest.remove")] == ["host1"]
@@ -111,6 +130,7 @@ def an_absent_host_is_named_and_names_stay_text():
     r = h1.violin("usage", "--csv")
     assert {row["environment"] for row in csv.DictReader(r.stdout.splitlines())} == {"db", *("'" + n for n in ODD)}
     assert "host2 is absent" in r.stderr, r.stderr
+    assert "host2: it is" in h1.violin("history", "--all").stderr
     assert len(h1.violin("usage", "--by", "domain").stdout.splitlines()) == 2
 
 

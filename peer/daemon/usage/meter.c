@@ -4,7 +4,8 @@
 #include <math.h>
 #include <string.h>
 
-#define TAG(g) ((g)->uuid.b + VI_ID_SIZE - 4)
+#define TAG(g)         ((g)->uuid.b + VI_ID_SIZE - 4)
+#define ROUNDING_MIB_S 1
 
 /* clang-format off */
 const struct codec usage_meter_codec = CODEC(usage_meter, CODEC_UNBOUNDED, F_TUPLE(
@@ -25,16 +26,26 @@ void usage_add(struct usage_amount *to, const struct usage_amount *a, double par
     to->cpu_s += a->cpu_s * part;
     to->memory_mib_s += a->memory_mib_s * part;
     to->disk_mib_s += a->disk_mib_s * part;
+    to->vcpu_s += a->vcpu_s * part;
+    to->with_vcpus_mib_s += a->with_vcpus_mib_s * part;
+}
+
+bool usage_lacks_vcpus(const struct usage_amount *a)
+{
+    return a->memory_mib_s - a->with_vcpus_mib_s > ROUNDING_MIB_S;
 }
 
 bool usage_raise(struct usage_amount *to, const struct usage_amount *a)
 {
     bool rises = a->cpu_s > to->cpu_s || a->memory_mib_s > to->memory_mib_s ||
-                 a->disk_mib_s > to->disk_mib_s;
+                 a->disk_mib_s > to->disk_mib_s || a->vcpu_s > to->vcpu_s ||
+                 a->with_vcpus_mib_s > to->with_vcpus_mib_s;
 
     to->cpu_s = fmax(to->cpu_s, a->cpu_s);
     to->memory_mib_s = fmax(to->memory_mib_s, a->memory_mib_s);
     to->disk_mib_s = fmax(to->disk_mib_s, a->disk_mib_s);
+    to->vcpu_s = fmax(to->vcpu_s, a->vcpu_s);
+    to->with_vcpus_mib_s = fmax(to->with_vcpus_mib_s, a->with_vcpus_mib_s);
     return rises;
 }
 
@@ -78,8 +89,12 @@ struct usage_amount meter_used(const struct usage_meter *m, const struct meter_s
         span = fmax(fmin(span, 1), cpu / vcpus);
     }
 
-    /* The source counts a migrating guest's memory. */
-    return (struct usage_amount){cpu, g->incoming ? 0 : (double)g->current_kb / 1024 * span, 0};
+    if (g->incoming) /* the source counts a migrating guest's memory and vCPUs */
+        return (struct usage_amount){.cpu_s = cpu};
+
+    double memory = (double)g->current_kb / 1024 * span;
+    return (struct usage_amount){
+        .cpu_s = cpu, .memory_mib_s = memory, .vcpu_s = vcpus * span, .with_vcpus_mib_s = memory};
 }
 
 bool meter_advance(struct usage_meter *m, const struct meter_sample *s)

@@ -1,4 +1,4 @@
-/* Turns samples of a host's guests into amounts of CPU time, memory and disk space. Pure.
+/* Turns samples of a host's guests into amounts of CPU time, vCPUs, memory and disk space. Pure.
  *
  * The meter is stored together with what it has counted. So a daemon that restarts goes on from
  * the stored counters, and counts the time between exactly once. */
@@ -15,7 +15,13 @@
 
 struct usage_amount {
     double cpu_s, memory_mib_s, disk_mib_s;
+    double vcpu_s;
+    /* The part of `memory_mib_s` during which vCPUs were counted. Earlier releases count none, and
+     * drop both amounts from a row that they add to. */
+    double with_vcpus_mib_s;
 };
+/* Have guests run whose vCPUs weren't counted? */
+bool usage_lacks_vcpus(const struct usage_amount *a);
 void usage_add(struct usage_amount *to, const struct usage_amount *a, double part);
 /* Raises each amount of `to` that is lower than that of `a`. Returns whether there was one. */
 bool usage_raise(struct usage_amount *to, const struct usage_amount *a);
@@ -42,7 +48,7 @@ struct meter_sample {
 
 /* The time between the latest sample and this one. */
 vi_time meter_span(const struct usage_meter *m, const struct meter_sample *s);
-/* The CPU time and memory that a guest of the sample has used in that time. */
+/* The CPU time, vCPUs and memory that a guest of the sample has used in that time. */
 struct usage_amount meter_used(const struct usage_meter *m, const struct meter_sample *s,
                                const struct hv_guest *g);
 /* Makes it the latest sample. True: guests have come or gone. */

@@ -156,6 +156,8 @@ static void write_line(struct vi_writer *w, const struct line *l)
     put_number(w, "cpu_hours", l->is.used.cpu_s / HOUR_S);
     put_number(w, "memory_gib_hours", l->is.used.memory_mib_s / GIB_HOUR);
     put_number(w, "disk_gib_hours", l->is.used.disk_mib_s / GIB_HOUR);
+    put_number(w, "vcpu_hours", l->is.used.vcpu_s / HOUR_S);
+    put_flag(w, "vcpu_hours_incomplete", usage_lacks_vcpus(&l->is.used));
     vi_close(w);
 }
 

@@ -24,8 +24,11 @@ const struct codec usage_row_codec = CODEC(usage_row, CODEC_UNBOUNDED, F_TUPLE(
     F_ROUNDED(usage_row, used.cpu_s, 1000000, AMOUNT_MAX),
     F_ROUNDED(usage_row, used.memory_mib_s, 10, AMOUNT_MAX),
     F_ROUNDED(usage_row, used.disk_mib_s, 10, AMOUNT_MAX),
-    F_OPTIONAL(F_NAME(usage_row, guest, vi_text_is_utf8),
-        F_OPTIONAL(F_BYTES(usage_row, host), F_NAME(usage_row, domain, vi_text_is_utf8))),
+    F_ADDED(
+        F_ROUNDED(usage_row, used.vcpu_s, 10000, AMOUNT_MAX),
+        F_ROUNDED(usage_row, used.with_vcpus_mib_s, 10, AMOUNT_MAX),
+        F_OPTIONAL(F_NAME(usage_row, guest, vi_text_is_utf8),
+            F_OPTIONAL(F_BYTES(usage_row, host), F_NAME(usage_row, domain, vi_text_is_utf8)))),
     F_LATER));
 
 const struct codec usage_question_codec = CODEC(usage_question, CODEC_UNBOUNDED, F_TUPLE(

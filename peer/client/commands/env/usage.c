@@ -5,6 +5,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/client/commands/internal.h"
 
 static const struct cli_field columns[] = {{"guest", "GUEST", CLI_TEXT},
@@ -15,6 +16,7 @@ static const struct cli_field columns[] = {{"guest", "GUEST", CLI_TEXT},
                                            {"cpu_hours", "CPU h", CLI_DECIMAL},
                                            {"memory_gib_hours", "MEMORY GiB h", CLI_DECIMAL},
                                            {"disk_gib_hours", "DISK GiB h", CLI_DECIMAL},
+                                           {"vcpu_hours", "vCPU h", CLI_DECIMAL},
                                            {NULL, NULL, CLI_TEXT}};
 
 /* Even in quotes, a spreadsheet takes =A1 for a formula, 1e5 for a number and mar-1 for a date. */
@@ -45,12 +47,33 @@ static void print_csv(const msgpack_object *rows, const struct cli_field *fields
 
     for (const msgpack_object *row = NULL; cli_each(rows, &row);)
         for (const struct cli_field *f = fields; f->key; f++) {
-            if (f->format == CLI_DECIMAL)
+            if (f->format == CLI_DECIMAL && cli_get(row, f->key))
                 printf("%.6f", cli_get_number(row, f->key, 0));
             else if (cli_get(row, f->key))
                 print_cell(cli_text(row, f->key));
             putchar(f[1].key ? ',' : '\n');
         }
+}
+
+/* Names each row whose vCPU hours are too low, and returns whether there is one. */
+static bool warn_of_uncounted_vcpus(const msgpack_object *rows, const struct cli_field *fields)
+{
+    bool any = false;
+
+    for (const msgpack_object *row = NULL; cli_each(rows, &row);) {
+        char names[CLI_TEXT_MAX] = "";
+        if (cli_get(row, "vcpu_hours") && !cli_is_true(row, "vcpu_hours_incomplete"))
+            continue;
+
+        for (const struct cli_field *f = fields; f->format == CLI_TEXT; f++)
+            if (cli_get(row, f->key))
+                vi_text_item(names, sizeof names, ", ", "%s %s", f->key, cli_text(row, f->key));
+        fprintf(stderr,
+                "warning: vCPU hours are incomplete, since earlier releases don't count them: %s\n",
+                names);
+        any = true;
+    }
+    return any;
 }
 
 static int print_report(const struct args *a, const msgpack_object *report)
@@ -76,13 +99,14 @@ static int print_report(const struct args *a, const msgpack_object *report)
         fprintf(stderr, "warning: %s %s, so its usage is missing\n", cli_text(m, "host"),
                 cli_text(m, "why"));
 
+    bool lacks_vcpus = warn_of_uncounted_vcpus(cli_get(report, "usage"), fields);
     bool is_unknown = cli_is_true(report, "no_such_environment");
     if (is_unknown)
         fprintf(
             stderr,
             "violin: warning: no environment `%s` exists, or has used anything in that time%s\n",
             a->arg[0], cli_is_month(a->arg[0]) ? ": a month needs `--month`" : "");
-    if (a->strict && (is_unknown || cli_length(missing)))
+    if (a->strict && (is_unknown || lacks_vcpus || cli_length(missing)))
         return cli_fail("the report is incomplete");
     return CLI_OK;
 }
@@ -135,15 +159,20 @@ static const struct cli_option options[] = {
     CLI_VALUE("until", 0, "DAY", deadline, "End with this day, which counts."),
     CLI_VALUE("month", 0, "MONTH", month,
               "Show one month, like 2026-12, December or \"last month\"."),
-    CLI_FLAG("strict", 0, strict, "Fail if a host or domain is missing, or ENV matches nothing."),
+    CLI_FLAG(
+        "strict", 0, strict,
+        "Fail if a host or domain is missing, vCPU hours are incomplete, or ENV matches nothing."),
     CLI_FLAG("csv", 0, csv, "Print CSV, for a spreadsheet."),
     {0}};
 
 const struct cli_command cli_usage_commands[] = {
     {.name = "usage",
      .args = "[ENV]",
-     .what = "Show CPU, memory and disk hours.",
-     .text = "All hosts are asked, and a warning names each one that is missing. Days begin at "
+     .what = "Show CPU, vCPU, memory and disk hours.",
+     .text = "CPU hours are the time that guests have computed. vCPU hours count each vCPU of a "
+             "running guest, busy or idle. "
+             "Earlier releases count none, so a warning names each row in which they are too low.\n"
+             "All hosts are asked, and a warning names each one that is missing. Days begin at "
              "midnight UTC. Without `--since`, all that was ever recorded counts, also of removed "
              "environments, revoked hosts and former partners.",
      .fails = "`--strict` finds the report incomplete",

@@ -44,6 +44,44 @@ static void counters_begin_anew_with_each_domain(void **state)
     assert_int_equal(sample(&s, VI_MIN).memory_mib_s, 0);
 }
 
+static void idle_vcpus_count_but_not_twice_in_a_migration(void **state)
+{
+    struct hv_guest g = {.domid = 1, .vcpus = 4, .current_kb = 1 << 20};
+    struct meter_sample s = {.boot = {{9}}, .n = 1, .guest = &g};
+    (void)state;
+
+    (void)sample(&s, VI_SEC);
+    struct usage_amount used = sample(&s, VI_MIN);
+    assert_true(used.vcpu_s == 240 && used.cpu_s == 0 && !usage_lacks_vcpus(&used));
+    g.vcpus = 2;
+    assert_int_equal(sample(&s, VI_MIN).vcpu_s, 120);
+    g.incoming = true;
+    assert_int_equal(sample(&s, VI_MIN).vcpu_s, 0);
+}
+
+static void a_row_of_an_earlier_release_lacks_vcpus(void **state)
+{
+    /* An id, three names, 1 s of CPU, 10 MiB s of memory, and no disk. */
+    static const uint8_t stored[] = "\x97\xc4\x10ghijklmnopqrstuv\xa1n\xa1h\xa0"
+                                    "\xce\x00\x0f\x42\x40\x64\x00";
+    const struct usage_amount later = {.memory_mib_s = 1e9, .vcpu_s = 5, .with_vcpus_mib_s = 1e9};
+    struct usage_amount copy = {0};
+    struct usage_row row;
+    uint8_t b[USAGE_ROW_MAX];
+    (void)state;
+
+    assert_int_equal(decode_as(usage_row, &row, stored, sizeof stored - 1), 0);
+    assert_true(row.used.cpu_s == 1 && usage_lacks_vcpus(&row.used));
+
+    usage_add(&row.used, &later, 1);
+    int n = encode_as(usage_row, &row, b, sizeof b);
+    assert_int_equal(decode_as(usage_row, &row, b, (size_t)n), 0);
+    assert_true(row.used.vcpu_s == 5 && usage_lacks_vcpus(&row.used));
+
+    assert_true(usage_raise(&copy, &later) && copy.vcpu_s == 5 && !usage_lacks_vcpus(&copy));
+    assert_false(usage_lacks_vcpus(&(struct usage_amount){.disk_mib_s = 1e9}));
+}
+
 static void a_span_is_divided_at_midnight(void **state)
 {
     static const int hours[] = {0, 2, 24, 6, 0};
@@ -60,7 +98,7 @@ static void a_span_is_divided_at_midnight(void **state)
 
 static void the_largest_records_fit_and_damaged_ones_do_no_harm(void **state)
 {
-    struct usage_row row = {.used = {4e12, 4e17, 4e17}}, again;
+    struct usage_row row = {.used = {4e12, 4e17, 4e17, 4e14, 4e17}}, again;
     uint8_t b[STORE_RECORD_MAX];
     struct vi_rng rng;
     (void)state;
@@ -89,6 +127,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(counters_begin_anew_with_each_domain),
+        cmocka_unit_test(idle_vcpus_count_but_not_twice_in_a_migration),
+        cmocka_unit_test(a_row_of_an_earlier_release_lacks_vcpus),
         cmocka_unit_test(a_span_is_divided_at_midnight),
         cmocka_unit_test(the_largest_records_fit_and_damaged_ones_do_no_harm)};
     return cmocka_run_group_tests(tests, NULL, NULL);
