@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """What a grant covers and allows, a change of owner, mistaken end dates, and the questions before deleting."""
+import json
 import os
 import re
 import time
@@ -78,6 +79,50 @@ def the_operators_guest_stays_the_operators():
         wait_for("the warning ends", lambda: "grant" not in str(h.status()["warnings"]))
     assert lab.where("files") and guests()["physics-1"]["state"] == "off"
     do("env ungrant physics")
+
+
+@test
+@needs()
+def a_covered_name_gives_the_owner_no_other_guest():
+    """by a creation, clone, rename, edit or restore; the owner's own guest comes back"""
+    def refused(line, **more):
+        r = h1.violin(*line.split(), check=False, timeout=120, **more)
+        assert r.returncode == 1 and "so ada would get the guest" in r.stderr, r
+
+    def adas():
+        return sorted(g["name"] for g in json.loads(owner(ada, "show --json"))["guests"])
+
+    def create(name, env):
+        return f"guest create {name} --env {env} {SMALL} --off"
+
+    for line in "env create chem", "env create office", create("payroll", "chem"), create("scratch", "chem"):
+        do(line)
+    do(f"guest backup scratch {lab.dir}/operators.tar")
+    do(f"guest backup payroll {lab.dir}/payroll.tar")
+    do("guest remove scratch --yes")
+    do(create("scratch", "chem"))
+    do(f"env grant chem --owner ada --ssh-key {ada} --include scratch")
+    do(f"guest backup scratch {lab.dir}/adas.tar")
+    assert "ada can use it" in do(f"guest restore {lab.dir}/adas.tar --replace --yes").stdout
+    do("guest remove scratch --yes")
+
+    refused(create("scratch", "chem"))
+    refused("guest clone payroll scratch")
+    refused("guest clone payroll chem-7")
+    refused("guest rename payroll scratch")
+    refused(f"guest restore {lab.dir}/payroll.tar --name scratch")
+    refused(f"guest restore {lab.dir}/payroll.tar --name chem-head")
+    refused(f"guest restore {lab.dir}/operators.tar")
+    do(create("scratch", "office"))
+    refused("guest edit scratch", input=do("guest edit scratch --print").stdout.replace("=office", "=chem"))
+    do("guest remove scratch --yes")
+    assert "ada" not in do("guest clone payroll copy").stdout and not adas()
+
+    do(f"guest restore {lab.dir}/adas.tar")
+    assert adas() == ["scratch"]
+    do("env grant chem --include all")
+    assert "ada can use it" in do("guest clone scratch more").stdout
+    do("env ungrant chem")
 
 
 @test

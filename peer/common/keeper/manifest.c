@@ -159,13 +159,14 @@ int manifest_encode(const struct manifest *m, char out[MANIFEST_MAX])
         return n;
 
     sodium_bin2base64(text, sizeof text, bytes, (size_t)n, BASE64);
-    json_t *all = json_pack(
-        "{si ss ss ss ss si sI sI ss so so so so* ss}", "violin_backup",
-        m->left_out ? FORMAT_PART : FORMAT, "name", g->name, "uuid", vi_uuid_format(&g->uuid, uuid),
-        "environment", m->environment, "type", hv_type_name(g->type), "vcpus", (int)g->vcpus,
-        "memory_mib", (json_int_t)(g->target_kb >> 10), "max_mib", (json_int_t)(g->max_kb >> 10),
-        "cmdline", g->cmdline, "disks", disks_of(m), "images", images_of(m), "networks",
-        networks_of(m), "without", left_out_of(m), "description", text);
+    json_t *all = json_pack("{si ss ss ss ss* ss si sI sI ss so so so so* ss}", "violin_backup",
+                            m->left_out ? FORMAT_PART : FORMAT, "name", g->name, "uuid",
+                            vi_uuid_format(&g->uuid, uuid), "environment", m->environment, "owner",
+                            m->owner[0] ? m->owner : NULL, "type", hv_type_name(g->type), "vcpus",
+                            (int)g->vcpus, "memory_mib", (json_int_t)(g->target_kb >> 10),
+                            "max_mib", (json_int_t)(g->max_kb >> 10), "cmdline", g->cmdline,
+                            "disks", disks_of(m), "images", images_of(m), "networks",
+                            networks_of(m), "without", left_out_of(m), "description", text);
     size_t len = all ? json_dumpb(all, out, MANIFEST_MAX, JSON_INDENT(2) | JSON_ENSURE_ASCII) : 0;
     json_decref(all);
     if (!len || len >= MANIFEST_MAX)
@@ -249,8 +250,10 @@ int manifest_decode(struct manifest *m, const char *text, size_t len)
     for (unsigned i = 0; !err && i < m->n_images; i++)
         take_optional(json_array_get(json_object_get(all, "images"), i), "name", m->image[i].name,
                       sizeof m->image[i].name);
-    if (!err)
+    if (!err) {
         take_networks(m, json_object_get(all, "networks"));
+        take_optional(all, "owner", m->owner, sizeof m->owner);
+    }
     json_decref(all);
     return err;
 }

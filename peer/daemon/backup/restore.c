@@ -79,6 +79,7 @@ static void answer(struct backup_job *j, struct rpc_call *call)
     put_text(w, "name", g->name);
     put_uuid(w, "uuid", &g->uuid);
     put_text(w, "environment", j->m.environment);
+    put_text_if_any(w, "owner", envs_owner(restore_granted_env(j)));
     put_text(w, "host", j->d->me.name);
     put_id(w, "host_id", &j->d->me.id);
     put_bool(w, "new", j->is_new);

@@ -34,7 +34,7 @@ void restore_plan_clone(struct backup_job *j)
     struct manifest *m = &j->m;
     const struct env *e = envs_by_id(j->d, &m->guest.vifs[0].environment);
 
-    if (edits_is_name_of_node(e, m->guest.name))
+    if (!j->err && edits_is_name_of_node(e, m->guest.name))
         restore_obstacle(j, VI_EEXIST, EDITS_NAME_OF_NODE, m->guest.name, e->def.name);
 
     guest_drop_option(m->guest.options, &GUEST_AUTHORED[1]);

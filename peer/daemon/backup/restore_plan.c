@@ -295,6 +295,40 @@ static void judge_grant(struct backup_job *j)
         restore_obstacle(j, VI_EAUTH, "%s", why);
 }
 
+/* Is the guest that comes back the one that the grant means by its name? */
+static bool is_owners(const struct backup_job *j, const struct env *e)
+{
+    const struct hv_description *g = &j->m.guest;
+    const struct kept_guest *original = original_here(j);
+
+    if (j->is_new)
+        return false;
+    if (original)
+        return vi_id_equal(&original->is.env, &e->def.id) && envs_if_granted(e, original->is.name);
+
+    bool is_node = g->kept && grant_node_number(e->def.name, g->name) >= 0;
+    return is_node || j->recovers || !strcmp(j->m.owner, envs_owner(e));
+}
+
+const struct env *restore_granted_env(const struct backup_job *j)
+{
+    const struct hv_description *g = &j->m.guest;
+    const struct env *e = envs_by_id(j->d, &g->vifs[0].environment);
+    bool is_hosts_own = e && !abroad_is_ours(j->d, e) && guest_is_hosts_own(g->options);
+
+    return is_hosts_own ? NULL : envs_if_granted(e, g->name);
+}
+
+/* The grant may change while the disks are written, so this is asked each time. */
+static void judge_owner(struct backup_job *j)
+{
+    const struct env *e = restore_granted_env(j);
+    char why[BACKUP_WHY];
+
+    if (e && !is_owners(j, e) && envs_check_newcomer(e, j->m.guest.name, why, sizeof why))
+        restore_obstacle(j, VI_EAUTH, "%s", why);
+}
+
 /* Another guest may have got a disk of the original since the backup. */
 static void judge_locks(struct backup_job *j)
 {
@@ -353,6 +387,7 @@ bool restore_judge(struct backup_job *j, const struct roster *r)
         judge_grant(j);
     else
         judge_environments(j);
+    judge_owner(j);
     j->has_original = original_stays_known(j, r);
     if (!j->is_new && !j->has_original && !j->recovers)
         judge_silence(j, r);

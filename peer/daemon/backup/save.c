@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/guests/guests.h"
 #include "peer/daemon/host/quiesce.h"
 #include "peer/common/keeper/edited.h"
@@ -213,6 +214,8 @@ static void add_names(struct daemon *d, struct manifest *m)
         n->strict = e->def.strict;
     }
     strcpy(m->environment, m->network[0].name);
+    strcpy(m->owner,
+           envs_owner(envs_if_granted(visitor_or_own_env(d, &m->guest.uuid), m->guest.name)));
 
     for (unsigned i = 0; i < m->n_images; i++) {
         const struct image_file *f = image_here(d, m->image[i].hash);

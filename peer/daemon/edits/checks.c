@@ -8,6 +8,7 @@
 #include "peer/base/array.h"
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envs/locks.h"
+#include "peer/daemon/envs/lookup.h"
 #include "xen/storage_id.h"
 
 bool edits_is_name_of_node(const struct env *e, const char *name)
@@ -31,6 +32,15 @@ static struct grant_size size_of(const struct draft *t)
     return size;
 }
 
+/* `xl` has started it so far, in this environment, from the file that Violin gets now. */
+static bool is_taken_from_xl(const struct draft *t, const struct env *e)
+{
+    struct found_guest g;
+
+    return t->is_new && t->text[0] && host_find_by_name(t->d, t->next.is.name, &g) == 1 &&
+           found_is_left_to_xl(&g) && envs_of_found(t->d, &g) == e;
+}
+
 /* A guest that this domain puts into another's environment stays this domain's own. */
 static bool suits_environment(struct draft *t)
 {
@@ -52,6 +62,8 @@ static bool suits_environment(struct draft *t)
     if (guest_is_hosts_own(g->options) || !envs_if_granted(e, g->name))
         return true;
 
+    if (joins && !is_taken_from_xl(t, e) && envs_check_newcomer(e, g->name, why, sizeof why))
+        return draft_refuse(t, VI_EAUTH, t->next.name_line, "%s", why);
     if (joins)
         objections_warn(&t->found, "the grant of %s covers %s, so %s can use it", e->def.name,
                         g->name, envs_owner(e));

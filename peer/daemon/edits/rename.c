@@ -31,11 +31,8 @@ static bool extend_grant(struct draft *t)
 
     if (is_granted(t, t->was.name) == is_granted(t, name))
         return true;
-    if (is_granted(t, name))
-        return draft_refuse(t, VI_EAUTH, 0,
-                            "the grant of %s covers the name `%s`, so %s would get the guest: "
-                            "choose another",
-                            e->def.name, name, envs_owner(e));
+    if (envs_check_newcomer(e, name, why, sizeof why))
+        return draft_refuse(t, VI_EAUTH, 0, "%s", why);
 
     struct env_grant grant = e->grant;
     t->extends_grant =

@@ -160,6 +160,9 @@ const struct policy_rule *envs_rule_like(const struct env *e, const struct polic
 const char *envs_owner(const struct env *e);
 /* Returns e, which may be NULL, if its grant covers the guest of this name; otherwise NULL. */
 const struct env *envs_if_granted(const struct env *e, const char *guest);
+/* May a guest that isn't the owner's get this name in e, which may be NULL? 0, or VI_EAUTH with why
+ * if the grant would take it for the guest that it knows by that name. */
+int envs_check_newcomer(const struct env *e, const char *guest, char *why, size_t cap);
 /* Has it an owner, or has it had one? */
 bool envs_ever_granted(struct daemon *d, const struct env *e);
 /* Does its grant, if it has one, let a guest of this number and size run? 0, or VI_EAUTH with why.

@@ -15,6 +15,23 @@ const struct env *envs_if_granted(const struct env *e, const char *guest)
     return e && grant_covers(&e->grant, e->def.name, guest) ? e : NULL;
 }
 
+/* A grant for all guests means later ones, too. */
+int envs_check_newcomer(const struct env *e, const char *guest, char *why, size_t cap)
+{
+    if (!envs_if_granted(e, guest) || !e->grant.guests.only_named)
+        return 0;
+    if (grant_node_number(e->def.name, guest) >= 0)
+        return vi_fail(VI_EAUTH, why, cap,
+                       "the name `%s` is reserved for a node of %s, so %s would get the guest: "
+                       "choose another",
+                       guest, e->def.name, e->grant.owner);
+    return vi_fail(
+        VI_EAUTH, why, cap,
+        "the grant of %s covers the name `%s`, so %s would get the guest: choose "
+        "another, or first use `violin env grant %s --include` with other names or `none`",
+        e->def.name, guest, e->grant.owner, e->def.name);
+}
+
 bool envs_ever_granted(struct daemon *d, const struct env *e)
 {
     struct stored_annex s;

@@ -225,7 +225,9 @@ static void name_unknown(struct granting *g, const struct env *e, const struct r
         for (unsigned i = 0; i < r->n_rows; i++)
             exists |= !strcmp(r->row[i].is.name, g->included[k]);
         if (!exists)
-            objections_warn(&g->found, "%s has no guest `%s` now", e->def.name, g->included[k]);
+            objections_warn(&g->found,
+                            "%s has no guest `%s` now: create a guest before you include it",
+                            e->def.name, g->included[k]);
     }
 }
 

@@ -232,6 +232,7 @@ static void report(const struct cloning *s, const msgpack_object *r)
 
     printf("%s is a clone of %s on %s, and is off: `violin guest start %s` starts it\n", name,
            original, cli_text(r, "host"), name);
+    restore_report_owner(r);
     if (cli_get(r, "cloned_in_pool"))
         printf("No data was copied, since its disks are in the pool.\n");
     if (cli_get(r, "without"))

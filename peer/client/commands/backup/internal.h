@@ -93,6 +93,7 @@ void restore_read_copy(struct reseed *copy, const msgpack_object *r);
 /* restore_report.c */
 /* Prints the answer of `guest.restore.end`. */
 void restore_report(const msgpack_object *r, const struct manifest *m, bool reseeded);
+void restore_report_owner(const msgpack_object *r);
 /* Prints the result of `--check` for an undamaged archive, and returns its status. */
 int restore_report_check(const struct args *a, const struct manifest *m, const bool *has_image);
 

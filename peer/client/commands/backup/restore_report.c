@@ -58,12 +58,20 @@ static void print_disks(const msgpack_object *r)
                cli_text(r, "stale_copies_on"));
 }
 
+void restore_report_owner(const msgpack_object *r)
+{
+    if (cli_get(r, "owner"))
+        printf("The grant of %s covers it, so %s can use it.\n", cli_text(r, "environment"),
+               cli_text(r, "owner"));
+}
+
 void restore_report(const msgpack_object *r, const struct manifest *m, bool reseeded)
 {
     const char *name = cli_text(r, "name");
 
     printf("%s is restored on %s, and is off: `violin guest start %s` starts it\n", name,
            cli_text(r, "host"), name);
+    restore_report_owner(r);
     print_networks(r, m, reseeded);
     print_disks(r);
 }
