@@ -44,6 +44,7 @@
 #define ENVMOVE_MESSAGE_MAX 1200
 #define ENVMOVE_RECORD_MAX  4800
 #define ENVMOVE_WHY         160
+#define ENVMOVE_NAME        64 /* of a guest */
 
 /* how long a lease or a grant lasts, by the clock of the host that gives it */
 #define ENVMOVE_TERM (60 * VI_SEC)
@@ -82,7 +83,8 @@ struct envmove_guest {
     bool stays;
     bool movable; /* it isn't pinned, and nothing else prevents its migration */
     bool running;
-    bool by_order; /* `stays`, for the last of those reasons */
+    bool by_order; /* `stays`, for the last of those reasons, or because it is `edited` */
+    bool edited;   /* an edit waits for its next start, so no other domain takes it */
     /* Seconds since an operator started it by hand on that host; 0: Violin put it there. */
     uint32_t placed_s;
     /* To choose an environment, a host sums each one up as a single guest. That stands for
@@ -102,7 +104,8 @@ struct envmove_seen {
     double free_pct;
     /* what guests and leases of the home domain in question use here */
     struct envmove_limits of_home;
-    unsigned more; /* how many guests it has beside those that it tells of */
+    char edited_name[ENVMOVE_NAME]; /* of a listed guest that is `edited` */
+    unsigned more;                  /* how many guests it has beside those that it tells of */
     unsigned n;
     struct envmove_guest guest[ENVMOVE_LISTED];
 };

@@ -272,6 +272,38 @@ static const char *why_not_whole(const struct envmoves *s, const struct envmove_
     return all.guests > l->plan.n ? "one of its guests is paused or migrating" : NULL;
 }
 
+/* The other domain would refuse that guest only after the others have left. NULL: there is none. */
+static const char *name_of_edited(const struct envmove_lead *l, const struct envmove_look *k)
+{
+    for (unsigned i = 0; i < k->n_hosts; i++)
+        for (unsigned n = 0; k->answered[i] && n < k->seen[i].n; n++) {
+            const struct envmove_guest *g = &k->seen[i].guest[n];
+            if (g->edited && envmove_goes_along(g, &l->plan.env, l->placed_s))
+                return k->seen[i].edited_name[0] ? k->seen[i].edited_name : "a guest";
+        }
+    return NULL;
+}
+
+/* False: l->why has the reason. */
+static bool may_move(const struct envmoves *s, struct envmove_lead *l, const struct envmove_look *k)
+{
+    const char *edited = name_of_edited(l, k);
+    if (edited) {
+        snprintf(l->why, sizeof l->why,
+                 "%s has an edit that waits for its next start: use `violin guest stop` and "
+                 "`start` first",
+                 edited);
+        return false;
+    }
+
+    const char *why = !l->plan.n                      ? "no guest of it in this domain may move"
+                      : envmove_is_ordered(l->ballot) ? NULL
+                                                      : why_not_whole(s, l, k);
+    if (why)
+        snprintf(l->why, sizeof l->why, "%s", why);
+    return !why;
+}
+
 static void looking(struct envmoves *s, vi_time now, struct envmove_lead *l)
 {
     if (l->look < 0) {
@@ -288,12 +320,9 @@ static void looking(struct envmoves *s, vi_time now, struct envmove_lead *l)
     }
     take_guests(l, &s->looks[l->look]);
 
-    const char *why = !l->plan.n                      ? "no guest of it in this domain may move"
-                      : envmove_is_ordered(l->ballot) ? NULL
-                                                      : why_not_whole(s, l, &s->looks[l->look]);
+    bool moves = may_move(s, l, &s->looks[l->look]);
     envmove_look_end(s, &l->look);
-    if (why) {
-        snprintf(l->why, sizeof l->why, "%s", why);
+    if (!moves) {
         envmove_lead_over(s, now, l, LEAD_REFUSED);
         return;
     }

@@ -2,6 +2,7 @@
 #include "policy/envmove/survey.h"
 
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -92,7 +93,7 @@ void survey_add(struct survey_total *t, const struct policy_load *l)
 
 static bool needs_order(const struct policy *p, const struct survey_guest *g)
 {
-    return g->by_order || policy_pace(p, &g->uuid, NULL).too_busy;
+    return g->by_order || g->edited || policy_pace(p, &g->uuid, NULL).too_busy;
 }
 
 static struct envmove_guest of_guest(const struct policy *p, vi_time now,
@@ -105,6 +106,7 @@ static struct envmove_guest of_guest(const struct policy *p, vi_time now,
                                 .movable = g->movable,
                                 .running = g->running,
                                 .by_order = needs_order(p, g),
+                                .edited = g->edited && g->movable && g->running,
                                 .placed_s = g->placed_s};
     (void)policy_needs(p, &g->uuid, &needs);
     out.kb = needs.kb > out.size_kb ? needs.kb : out.size_kb;
@@ -192,6 +194,10 @@ void survey_look(const struct policy *p, vi_time now, uint64_t leased_kb, double
             out->of_home.pct += x.pct;
         }
         x.size_kb += policy_disk_kb(p, &x.uuid);
+
+        /* Some moves leave the guests behind that an operator has placed here. */
+        if (x.edited && vi_id_equal(env, &x.env) && (!out->edited_name[0] || !x.placed_s))
+            snprintf(out->edited_name, sizeof out->edited_name, "%s", guests[i].edited);
         if (vi_id_is_zero(env) && !for_room)
             sum_up(out, &x, policy_traffic(p, &x.uuid), guests[i].on_lan);
         else if (vi_id_is_zero(env) || vi_id_equal(env, &guests[i].env))

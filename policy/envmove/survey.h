@@ -46,9 +46,10 @@ struct survey_guest {
     struct vi_id uuid, env, home; /* home: the id of the environment's home domain */
     uint64_t current_kb, target_kb;
     bool movable, running;
-    bool by_order;     /* it would stand still for longer than the policy may let it */
-    bool on_lan;       /* its environment has machines that are no guests */
-    uint32_t placed_s; /* as in struct envmove_guest */
+    bool by_order;      /* it would stand still for longer than the policy may let it */
+    const char *edited; /* its name if an edit waits for its next start; otherwise NULL */
+    bool on_lan;        /* its environment has machines that are no guests */
+    uint32_t placed_s;  /* as in struct envmove_guest */
 };
 /* Implements envmove_hooks.look. If `env` isn't zero, only its guests are listed. The smallest
  * guests are listed, and the others counted. What guests of the domain `home` use is added up.

@@ -1,7 +1,10 @@
 /* Encodes and decodes the environment moves' messages and records. Both may be hostile, so every
  * field is checked. */
+#include <string.h>
+
 #include "peer/base/codec.h"
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/base/wire.h"
 #include "policy/envmove/internal.h"
 
@@ -166,20 +169,36 @@ static const struct codec seen_fields = CODEC(envmove_seen, CODEC_UNBOUNDED,
         F_PARTS(envmove_seen, guest[0].pct, 100, 0, PCT_MAX),
         F_CUSTOM(envmove_seen, guest[0], write_flags, read_flags)));
 
-static const struct codec further_fields = CODEC(envmove_guest, CODEC_UNBOUNDED, F_TUPLE(
-    F_BOOL(envmove_guest, by_order),
-    F_ANY(envmove_guest, placed_s),
-    F_UINT(envmove_guest, others, UINT16_MAX),
-    F_ROUNDED(envmove_guest, traffic, 1, UINT32_MAX),
-    F_ROUNDED(envmove_guest, traffic_behind, 1, UINT32_MAX),
+/* The first guest that is `edited` carries its host's `edited_name`. */
+struct further {
+    struct envmove_guest g;
+    char edited_name[ENVMOVE_NAME];
+};
+
+static const struct codec further_fields = CODEC(further, CODEC_UNBOUNDED, F_TUPLE(
+    F_BOOL(further, g.by_order),
+    F_ANY(further, g.placed_s),
+    F_UINT(further, g.others, UINT16_MAX),
+    F_ROUNDED(further, g.traffic, 1, UINT32_MAX),
+    F_ROUNDED(further, g.traffic_behind, 1, UINT32_MAX),
+    F_OPTIONAL(F_BOOL(further, g.edited),
+        F_OPTIONAL(F_NAME(further, edited_name, vi_text_is_printable))),
     F_LATER));
 
 static void write_further(struct vi_writer *w, const void *seen)
 {
     const struct envmove_seen *s = seen;
+    bool is_named = false;
+
     vi_write_array(w, s->n);
-    for (unsigned i = 0; i < s->n; i++)
-        codec_write(w, &further_fields, &s->guest[i]);
+    for (unsigned i = 0; i < s->n; i++) {
+        struct further x = {.g = s->guest[i]};
+
+        if (x.g.edited && !is_named)
+            memcpy(x.edited_name, s->edited_name, sizeof x.edited_name);
+        is_named |= x.g.edited;
+        codec_write(w, &further_fields, &x);
+    }
 }
 
 static void read_further(struct vi_reader *r, void *seen)
@@ -187,13 +206,18 @@ static void read_further(struct vi_reader *r, void *seen)
     struct envmove_seen *s = seen;
     if (vi_read_array(r, ENVMOVE_LISTED) != s->n)
         r->err = VI_EPROTO;
-    for (struct envmove_guest *g = s->guest, x; !r->err && g < s->guest + s->n; g++) {
+    for (struct envmove_guest *g = s->guest; !r->err && g < s->guest + s->n; g++) {
+        struct further x = {0};
+
         codec_read(r, &further_fields, &x);
-        g->by_order = x.by_order;
-        g->placed_s = x.placed_s;
-        g->others = x.others;
-        g->traffic = x.traffic;
-        g->traffic_behind = x.traffic_behind;
+        g->by_order = x.g.by_order;
+        g->placed_s = x.g.placed_s;
+        g->others = x.g.others;
+        g->traffic = x.g.traffic;
+        g->traffic_behind = x.g.traffic_behind;
+        g->edited = x.g.edited;
+        if (x.edited_name[0])
+            memcpy(s->edited_name, x.edited_name, sizeof s->edited_name);
     }
 }
 

@@ -75,7 +75,7 @@ def errors_at(host, calls):
 
 @test
 def they_are_listed():
-    """on each host of their home, also after a migration there"""
+    """on each host of their home, also after a migration there; an edit that waits keeps all of them at home"""
     with open(kernel := os.path.join(lab.dir, "vmlinuz"), "w") as f:
         f.write("a kernel")
     for h, domain in (earth, "earth"), (venus, "venus"):
@@ -91,6 +91,11 @@ def they_are_listed():
     earth.violin("federate", venus.json("federate", "--card")["card"])
     for h in earth, venus:
         wait_for("federated", lambda: [d["state"] for d in h.json("domains")["domains"]] == ["federated"], 90)
+    edited = earth.violin("guest", "edit", "job-2", "--print").stdout + "localtime = 1\n"
+    earth.violin("guest", "edit", "job-2", input=edited)
+    assert "job-2 has an edit that waits" in fails(earth, "env", "move", "job", "venus") and running(earth) == ALL
+    for verb in "stop", "start":
+        earth.violin("guest", verb, "job-2")
     earth.violin("env", "move", "job", "venus", timeout=200)
     join(clerk, earth)
     join(second, venus)

@@ -4,6 +4,7 @@ from dataclasses import replace
 from action import Action
 from command import Command
 from disk_actions import ATTACHED_MOST, ROOT_IMAGE
+from env_actions import EDIT_WAITS
 from guest_actions import GUESTS_MOST
 from model import HOME, Disk, Guest, require
 from refusals import explains, it_is_protected, outage, policy
@@ -109,9 +110,8 @@ def the_guest_has_changed_under_the_editor(case):
     return case.is_a("guest edit") and bool(case.others or case.mishaps)
 
 
-@explains("not all guests of .* have (moved|come home)", "differ from the file")
+@explains(EDIT_WAITS, "differ from the file")
 def a_guest_was_edited(case):
-    """It stays in its domain until its next start."""
     return any(isinstance(action, Edit) for action in case.action.lane.history)
 
 

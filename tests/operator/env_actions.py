@@ -105,8 +105,16 @@ class Stop(Start):
             state.stop(name)
 
 
+EDIT_WAITS = "has an edit that waits for its next start"
+
+
 class Move(Action):
-    kind, job, weight, piecemeal, works_abroad = "env move", "env.move", 5, True, True
+    kind, job, weight, works_abroad = "env move", "env.move", 5, True
+
+    @property
+    def piecemeal(self):
+        """An edit refuses it before any guest has left."""
+        return EDIT_WAITS not in self.command.error
 
     def choose(self, state):
         self.to = "home" if any(guest.abroad for guest in state.guests.values()) else "away"

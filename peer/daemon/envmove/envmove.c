@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/common/keeper/edited.h"
 #include "peer/daemon/envmove/quota.h"
 #include "peer/base/log.h"
 #include "peer/daemon/envmove/recall.h"
@@ -146,12 +147,19 @@ static bool arriving(void *arg, const struct vi_id *uuid)
     return handover_brings(d->handovers, uuid);
 }
 
+static bool is_edited(const struct daemon *d, const struct hv_guest *g)
+{
+    const struct kept_guest *kept = keeper_find(d->keeper, &g->uuid);
+    return kept && guest_edit_is_pending(&kept->is);
+}
+
+/* A lead doesn't know of an edit that came after its look, nor of any if its release is earlier. */
 static bool is_hindered(const struct daemon *d, const struct hv_guest *g)
 {
     struct job_request r = job_for_guest(JOB_ENV_MOVE, &g->uuid);
 
     r.ignores = JOBS_MOVING; /* the core knows of these */
-    return obstacles_transient(&g->obstacles) || handover_awaits_scan(d, g) ||
+    return obstacles_transient(&g->obstacles) || handover_awaits_scan(d, g) || is_edited(d, g) ||
            host_job_obstacle(d, r).verdict == JOB_WAITS;
 }
 
@@ -240,6 +248,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
                        !host_pinned(d, &g->uuid, g->name) && !e->protection.on &&
                        !envs_joined_by(d, g) && !places_rules_pinned(d, e, &g->uuid),
             .by_order = envs_stands_too_long(d, g),
+            .edited = is_edited(d, g) ? g->name : NULL,
             .on_lan = env_is_lan(&e->def) || e->attached,
             .placed_s = placed_s(d, g),
             .running = s.view.running && !guest_is_ending(&s)};

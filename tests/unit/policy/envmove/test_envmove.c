@@ -372,7 +372,9 @@ static void test_largest_messages(void **state)
             m.seen.guest[i].kb = m.seen.guest[i].size_kb = ((uint64_t)1 << 32) - 1;
             m.seen.guest[i].age = i ? VI_NEVER : 129 * VI_SEC;
             m.seen.guest[i].stays = i == 1;
+            m.seen.guest[i].edited = i > 0;
         }
+        memset(m.seen.edited_name, 'e', sizeof m.seen.edited_name - 1);
         n = envmove_encode(&m, b, sizeof b);
         assert_true(n > 0);
         assert_int_equal(envmove_decode(&back, b, (size_t)n), 0);
@@ -382,6 +384,8 @@ static void test_largest_messages(void **state)
             assert_int_equal(back.seen.guest[0].age, 120 * VI_SEC);
             assert_in_range(back.seen.guest[1].age, 45 * VI_HOUR, 46 * VI_HOUR);
             assert_true(back.seen.guest[1].stays && !back.seen.guest[2].stays);
+            assert_true(!back.seen.guest[0].edited && back.seen.guest[2].edited);
+            assert_string_equal(back.seen.edited_name, m.seen.edited_name);
         }
         if (k == ENVMOVE_MSG_GO)
             assert_memory_equal(&back.plan, &m.plan, sizeof m.plan);

@@ -161,6 +161,14 @@ static void test_a_guest_that_was_too_busy(void **unused)
         for (unsigned i = 0; i < seen.n; i++)
             assert_true(seen.guest[i].movable);
     }
+
+    /* An edit that waits keeps the policy from choosing its environment, too. */
+    g[1].edited = "web";
+    survey_look(h.p, h.now, 0, 0, g, ENVMOVE_SEEN + 1, &none, &none, &seen);
+    assert_true(seen.guest[1].stays);
+    survey_look(h.p, h.now, 0, 0, g, ENVMOVE_SEEN + 1, &g[1].env, &none, &seen);
+    assert_true(seen.guest[0].edited && !seen.guest[1].edited);
+    assert_string_equal(seen.edited_name, "web");
     ph_close(&h);
 }
 
