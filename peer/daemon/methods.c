@@ -122,7 +122,7 @@ const struct rpc_entry methods[] = {
     {"env.list", answers_do_env_list, RPC_READ, ""},
     {"env.show", answers_do_env_show, RPC_READ, "name"},
     {"env.create", answers_do_env_create, RPC_ROOT, "name shares strict priority bridge"},
-    {"env.remove", answers_do_env_remove, RPC_ROOT | RPC_ENVS, "name force"},
+    {"env.remove", answers_do_env_remove, RPC_ROOT | RPC_ENVS | RPC_GUESTS, "name force"},
     {"env.make", provision_do_env_make, RPC_ROOT | RPC_ENVS | RPC_GUESTS, GUESTS},
     {"env.start", provision_do_env_start, RPC_ROOT | RPC_ENVS_KEPT | RPC_GUESTS, "name"},
     {"env.stop", provision_do_env_stop, RPC_ROOT | RPC_ENVS_KEPT | RPC_GUESTS, "name force"},

@@ -6,7 +6,7 @@ import pty
 import subprocess
 
 from harness import main, test
-from lab import Lab, wait_for
+from lab import Lab, run, wait_for
 
 lab = Lab(hosts=3, settings={"settle-time": 0, "evaluation-period": 1})
 h1, h2, h3 = lab.hosts
@@ -29,9 +29,33 @@ def is_gone(h):
 
 
 @test
+def a_host_has_missed_a_guest():
+    """it was down when the guest began, and is told to remove the environment before it hears any other host"""
+    lab.form()
+    bridge = h1.json("env", "create", "shop")["bridge"]
+    wait_for("host2 has its bridge", lambda: bridge in run("ip", "-n", h2.ns, "link").stdout)
+    h1.stop()
+    h2.sim(f"create name=till memory=64 mac=00:16:3e:00:01:01 bridge={bridge}")
+    wait_for("host2 has the guest", lambda: h2.json("env", "list")[0]["guests"])
+
+    h1.link(False)
+    h1.start()
+    order = lab.spawn(h1.ns, h1.program, "-c", h1.conf, "env", "remove", "shop", stderr=subprocess.PIPE, text=True)
+    wait_for("it has the order", lambda: order.poll() is not None or "env.remove" in h1.violin("history").stdout)
+    h1.link(True)
+    said = order.communicate(timeout=120)[1]
+    assert order.returncode == 1 and "have guests of shop" in said, said
+
+    h2.sim("destroy till")
+    wait_for("it is removed", lambda: not h1.violin("env", "remove", "shop", check=False).returncode, 120)
+    for h in lab.hosts:
+        wait_for("it is gone", lambda: not h.json("env", "list"))
+    lab.wait_members(3)
+
+
+@test
 def a_host_is_absent():
     """its guest isn't made again, also after a restart of the asked host, and no command claims to have reached it"""
-    lab.form()
     with open(kernel := os.path.join(lab.dir, "vmlinuz"), "w") as f:
         f.write("a kernel")
     with open(FILE, "w") as f:

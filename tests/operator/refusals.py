@@ -410,6 +410,11 @@ def no_guest_may_move(case):
                                         for name, guest in state.guests.items()))
 
 
+@explains("has only just told of its guests", "hasn't heard all hosts yet")
+def the_gossip_lags(case):
+    return outage(case) or case.during("overload")
+
+
 @explains("or had them a moment ago", "can't be protected while it has guests in another")
 def a_move_has_left_a_lease(case):
     return any(action.kind == "env move" and action.command.began > case.command.began - 180

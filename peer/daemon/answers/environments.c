@@ -198,20 +198,6 @@ void answers_do_env_memory(struct daemon *d, struct rpc_call *call)
         answer_env(d, call, e, NULL);
 }
 
-/* An order to remove must name one environment. Answers the call if it doesn't. */
-static bool names_one(struct daemon *d, struct rpc_call *call, const char *name)
-{
-    const struct env *e = envs_by_name(d, name), *other = e ? envs_same_name(d, e) : NULL;
-    char bridge[2][ENV_BRIDGE_MAX];
-    if (!other || !strcmp(name, env_bridge_name(&e->def.id, bridge[0])))
-        return true;
-    rpc_error(call, VI_EEXIST,
-              "several environments are called %s: name the one that you mean by its bridge, such "
-              "as %s or %s",
-              e->def.name, bridge[0], env_bridge_name(&other->def.id, bridge[1]));
-    return false;
-}
-
 static void write_absent(void *arg, const struct absent_host *h, const struct env *e)
 {
     struct vi_writer *w = arg;
@@ -228,44 +214,4 @@ void answers_do_absent(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin_array(call);
     daemon_store_check(d, envs_absent(d, write_absent, w));
     rpc_end(call);
-}
-
-static bool may_be_abroad(struct daemon *d, const struct env *e, char *why, size_t cap)
-{
-    struct abroad_host h;
-    for (unsigned pos = 0; abroad_next(d, e, &pos, &h);)
-        if (!h.given_up)
-            return true;
-    return abroad_say_silent(d, e, why, cap);
-}
-
-/* To give up an existing bridge ends no guest. */
-static bool waits_for_absent(struct daemon *d, const char *name, char *why, size_t cap)
-{
-    const struct env *e = envs_by_name(d, name);
-    return e && !e->def.bridge[0] && !strcmp(e->def.home, d->me.cert.domain) &&
-           (envs_say_absent(d, e, why, cap) || may_be_abroad(d, e, why, cap));
-}
-
-void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
-{
-    char name[128], why[300] = "";
-    uint64_t force = 0;
-    int err;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, "force", 1, &force) || !names_one(d, call, name))
-        return;
-
-    const struct env *e = envs_by_name(d, name);
-    if (e && rpc_failed(call, host_job_admit_env_removal(d, &e->def.id, why, sizeof why), why))
-        return;
-
-    err = waits_for_absent(d, name, why, sizeof why) ? VI_ESTATE
-                                                     : envs_remove(d, name, why, sizeof why);
-    if (err == VI_ESTATE) /* it has guests; those that Violin made are removed first */
-        provision_remove(d, call, name, force == 1);
-    else if (err)
-        rpc_error(call, err, "%s", why[0] ? why : vi_strerror(err));
-    else
-        rpc_answer_nothing(call);
 }

@@ -120,6 +120,8 @@ bool net_foreign(struct daemon *d, const struct vi_id *peer, struct cert *c);
 bool net_is_member(const struct daemon *d, const struct vi_id *peer);
 /* Does the gossip know it, in whatever state? */
 bool net_is_listed(const struct daemon *d, const struct vi_id *peer);
+/* Has this host only just started, and heard nothing yet of a member that it knew before? */
+bool net_awaits_members(struct daemon *d);
 /* Is it a member that nobody suspects? */
 bool net_is_alive(const struct daemon *d, const struct vi_id *peer);
 /* Is it a member that is alive, or only suspected? */

@@ -13,8 +13,9 @@
 #define TRY        (2 * VI_SEC) /* for each address */
 #define PAUSE      (4 * VI_SEC) /* after all of them; doubled each time up to: */
 #define PAUSE_MOST (20 * VI_SEC)
-#define ALONE_LONG VI_MIN /* after a power cut, the others are there by then */
-#define WAYS       16     /* addresses of one seed; further ones are ignored */
+#define ALONE_LONG VI_MIN        /* after a power cut, the others are there by then */
+#define HEARD_MOST (15 * VI_SEC) /* after a start; less than a refused call is repeated for */
+#define WAYS       16            /* addresses of one seed; further ones are ignored */
 
 bool net_reached(struct daemon *d, const struct vi_id *peer)
 {
@@ -162,6 +163,18 @@ static bool misses_members(struct daemon *d)
             (first_of(d, &p.id) || net_was_member(d, &p.id)))
             return true;
     return false;
+}
+
+bool net_awaits_members(struct daemon *d)
+{
+    bool any = false;
+    if (daemon_now() - d->started > HEARD_MOST)
+        return false;
+
+    for (struct store_rows r = store_rows(d->store, STORE_PEER); store_next(&r);)
+        any |= !net_is_listed(d, &r.key) && !keyring_revoked(d->keyring, &r.key) &&
+               !d->net->hooks->sleeps(d, &r.key);
+    return any;
 }
 
 /* A handshake needs the other's key. If all hosts that this one knew were installed anew while it

@@ -257,6 +257,9 @@ int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8
         add_restored(d, &q, &p);
         add_in_transit(d, &q, &p);
     }
+
+    const struct env *asked = is_foreign ? NULL : envs_by_id(d, &q.env);
+    p.takes_part |= asked && envs_takes_part(asked);
     for (unsigned i = 0; i < p.n && !q.disks; i++) {
         add_status(d, &p.entry[i]);
         if (q.name[0] && !is_foreign)

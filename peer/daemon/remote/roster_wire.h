@@ -42,7 +42,7 @@ struct roster_page {
     unsigned n;
     struct roster_entry entry[ROSTER_PAGE];
     /* For another domain: whether this host takes part in its environments, and how many hosts of
-     * this domain do. */
+     * this domain do. A member is told the first, about the one environment that it asks for. */
     bool takes_part;
     uint32_t hosting;
 };
