@@ -127,6 +127,19 @@ def a_covered_name_gives_the_owner_no_other_guest():
 
 @test
 @needs()
+def a_key_is_added():
+    """and the former one stays"""
+    do("env create maths")
+    do(f"env grant maths --owner ada --ssh-key {ada}")
+    assert "is removed" not in do(f"env grant maths --add-ssh-key {bob}").stdout
+    assert all("maths" in owner(key, "show") for key in (ada, bob))
+    assert read(bob).split()[1][:40] not in do("history").stdout
+    assert h1.violin("env", "grant", "maths", "--ssh-key", ada, "--add-ssh-key", cy, check=False).returncode == 2
+    do("env ungrant maths")
+
+
+@test
+@needs()
 def a_new_owner():
     """new nodes have nothing of the former one, also if another host has the seed"""
     def opens_for():

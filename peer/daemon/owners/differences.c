@@ -87,8 +87,9 @@ void grant_tell_changes(struct granting *g, const struct env *e, struct vi_write
         tell(&t, "the owner %s is replaced by %s", was->owner, is->owner);
     tell_keys(&t, is, was, "added");
     if (tell_keys(&t, was, is, "removed") && same_owner)
-        objections_warn(&g->found,
-                        "`--ssh-key` replaces all keys: repeat it for each one that shall stay");
+        objections_warn(
+            &g->found,
+            "`--ssh-key` replaces all keys: `--add-ssh-key` brings one back, and keeps the others");
 
     tell_count(&t, "max-guests", was->max_guests, is->max_guests);
     tell_limit(&t, "max-memory", " MiB", was->max.memory_mib, is->max.memory_mib);

@@ -96,6 +96,7 @@ void owners_write_status(struct daemon *d, struct vi_writer *w)
 
 /* ---- the parameters; false: the call has its error ---- */
 
+/* Adds them to those that the grant has. */
 static bool read_keys(struct granting *g, const char *text)
 {
     uint8_t key[GRANT_KEY_SIZE];
@@ -107,7 +108,7 @@ static bool read_keys(struct granting *g, const char *text)
         return rpc_refuse(g->call, VI_EINVAL, "%s",
                           g->found.refusal[0] ? g->found.refusal : g->found.warning[0]);
 
-    for (g->is.n_keys = 0; (line = ssh_key_next(&text, &len));) {
+    while ((line = ssh_key_next(&text, &len))) {
         if (!ssh_key_hash(line, key))
             return rpc_refuse(g->call, VI_EINVAL,
                               "a grant can't keep options such as `from=`: give the key alone");
@@ -139,7 +140,19 @@ static bool read_owner(struct granting *g)
     if (!g->is.owner[0] || (!g->is.n_keys && !keys[0]))
         return rpc_refuse(g->call, VI_EINVAL,
                           "a new grant needs `--owner NAME` and `--ssh-key FILE`");
-    return !keys[0] || read_keys(g, keys);
+    if (!keys[0])
+        return true;
+
+    g->is.n_keys = 0;
+    return read_keys(g, keys);
+}
+
+static bool read_added_keys(struct granting *g)
+{
+    char keys[sizeof g->keys];
+
+    return rpc_param_text(g->call, "added_keys", false, keys, sizeof keys) &&
+           (!keys[0] || read_keys(g, keys));
 }
 
 static bool read_limit(struct rpc_call *call, const char *key, uint32_t most, uint32_t *limit)
@@ -340,8 +353,8 @@ void owners_do_env_grant(struct daemon *d, struct rpc_call *call)
 
     *g = (struct granting){
         .d = d, .call = call, .env = e->def.id, .before = e->grant, .is = e->grant};
-    if (read_owner(g) && read_guests(g) && read_rights(g) && read_user_data(g) &&
-        read_limit(call, "max_guests", GRANT_GUESTS_MAX, &g->is.max_guests) &&
+    if (read_owner(g) && read_added_keys(g) && read_guests(g) && read_rights(g) &&
+        read_user_data(g) && read_limit(call, "max_guests", GRANT_GUESTS_MAX, &g->is.max_guests) &&
         read_limit(call, "max_mib", UINT32_MAX, &g->is.max.memory_mib) &&
         read_limit(call, "max_vcpus", GRANT_VCPUS_MAX, &g->is.max.vcpus) &&
         read_limit(call, "max_disk_mib", UINT32_MAX, &g->is.max.disk_mib) &&

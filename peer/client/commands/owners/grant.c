@@ -35,17 +35,21 @@ static void say_if_disabled(const struct cli_client *c, const struct args *a)
         fprintf(stderr, "Owners can't log in on this host: `violin owners enable` allows it.\n");
 }
 
-static int read_lists(const struct args *a, char keys[ENVFILE_KEYS + 1], char include[CLI_TEXT_MAX])
+static int read_lists(const struct args *a, char keys[ENVFILE_KEYS + 1],
+                      char added[ENVFILE_KEYS + 1], char include[CLI_TEXT_MAX])
 {
     for (unsigned i = 0; i < a->n_listed; i++) {
         const char *text = a->listed[i].text;
-        bool is_key = !strcmp(a->listed[i].key, "ssh-key");
+        bool adds = !strcmp(a->listed[i].key, "add-ssh-key");
+        bool is_key = adds || !strcmp(a->listed[i].key, "ssh-key");
 
-        if (is_key && cli_read_keys(text, NULL, keys))
+        if (is_key && cli_read_keys(text, NULL, adds ? added : keys))
             return CLI_USAGE;
         if (!is_key && (!text[0] || !vi_text_item(include, CLI_TEXT_MAX, ",", "%s", text)))
             return cli_usage("`--include` needs the names of a few guests, `all` or `none`");
     }
+    if (keys[0] && added[0])
+        return cli_usage("use either `--ssh-key` or `--add-ssh-key`");
     return CLI_OK;
 }
 
@@ -78,8 +82,8 @@ static void print_granted(const msgpack_object *r)
 static int do_grant(struct cli_client *c, struct args *a)
 {
     uint64_t guests = 0, mib = 0, vcpus = 0, disk = 0, until = 0, snapshots = 0;
-    char keys[ENVFILE_KEYS + 1] = "", user_data[ENVFILE_USER_DATA + 1] = "",
-                             include[CLI_TEXT_MAX] = "";
+    char keys[ENVFILE_KEYS + 1] = "", added[ENVFILE_KEYS + 1] = "";
+    char user_data[ENVFILE_USER_DATA + 1] = "", include[CLI_TEXT_MAX] = "";
     int rebuild = a->rebuild ? config_yes(a->rebuild) : 0;
     msgpack_object r;
     if (!cli_number("`--max-guests`", a->guests, 0, 64, &guests) ||
@@ -91,16 +95,16 @@ static int do_grant(struct cli_client *c, struct args *a)
         return CLI_USAGE;
     if (rebuild < 0)
         return cli_usage("`%s` is not allowed for `--rebuild`: use `yes` or `no`", a->rebuild);
-    if (read_lists(a, keys, include) ||
+    if (read_lists(a, keys, added, include) ||
         (a->user_data && cli_read_user_data(a->user_data, NULL, user_data)))
         return CLI_USAGE;
 
     const struct cli_param *p = CLI_PARAMS(
         P_TEXT("name", a->arg[0]), P_TEXT("owner", a->owner), P_TEXT("ssh_keys", keys),
-        P_NUMBER_IF(a->guests, "max_guests", guests), P_NUMBER_IF(a->max_memory, "max_mib", mib),
-        P_NUMBER_IF(a->vcpus, "max_vcpus", vcpus), P_NUMBER_IF(a->max_disk, "max_disk_mib", disk),
-        P_NUMBER_IF(a->deadline, "until", until), P_TEXT_IF(include[0], "include", include),
-        P_NUMBER_IF(a->rebuild, "rebuild", rebuild > 0),
+        P_TEXT_IF(added[0], "added_keys", added), P_NUMBER_IF(a->guests, "max_guests", guests),
+        P_NUMBER_IF(a->max_memory, "max_mib", mib), P_NUMBER_IF(a->vcpus, "max_vcpus", vcpus),
+        P_NUMBER_IF(a->max_disk, "max_disk_mib", disk), P_NUMBER_IF(a->deadline, "until", until),
+        P_TEXT_IF(include[0], "include", include), P_NUMBER_IF(a->rebuild, "rebuild", rebuild > 0),
         P_NUMBER_IF(a->max_snapshots, "max_snapshots", snapshots),
         P_TEXT_IF(user_data[0], "user_data", user_data));
     int err = cli_order(c, a, "env.grant", p, &r);
@@ -140,6 +144,9 @@ static const struct cli_option grant_options[] = {
     CLI_VALUE(
         "ssh-key", 0, "FILE", listed,
         "The owner's public keys, 4 at most. It may be repeated, and replaces all former keys."),
+    CLI_VALUE("add-ssh-key", 0, "FILE", listed,
+              "Let these keys log in as the owner, too, and keep the former ones. It may be "
+              "repeated. No node gets them."),
     CLI_VALUE("max-guests", 0, "N", guests,
               "The most guests beside the head; the default is their present number."),
     CLI_VALUE("max-memory", 0, "MIB", max_memory,
