@@ -30,6 +30,7 @@
       "`unsignalled` (one attempt to wake it failed).") \
     X(GRANT, "grant", "an environment", \
       "Its grant ends soon, or has ended. Words: `environment`, `owner`.") \
+    X(STARTED, "started", "this host", "The peer has started.") \
     X(MODE, "mode", "this host", "Its mode has changed.") \
     X(DISK, "disk", "a disk", \
       "It was made or removed. Of a salvage, the subject is the guest and the word `disk` " \
@@ -52,7 +53,6 @@
     X(CONFIG, "config", "this host", "Its configuration was read again.")
 
 #define ALL_EVENTS(X) HISTORY_EVENTS(X) \
-    X(STARTED, "started", "this host", "The peer has started.") \
     X(ADDRESS, "address", "this host", "Its address has changed.") \
     X(NAME, "name", "this host", "Its name has changed.") \
     X(COPY, "copy", "this host", \

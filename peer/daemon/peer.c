@@ -388,8 +388,8 @@ static int run(struct peer *p, int link_fd)
     uv_signal_start(&p->sigint, on_signal, SIGINT);
     uv_signal_start(&p->sighup, on_signal, SIGHUP);
     uv_prepare_start(&p->prepare, on_prepare);
-    daemon_tell(d, EVENT_OF_STARTED, d->me.name, "%s of %s has started: address %s, mode %s",
-                d->me.name, d->me.cert.domain, net_address_text(d), d->cfg.mode);
+    daemon_record(d, EVENT_OF_STARTED, d->me.name, "%s of %s has started: address %s, mode %s",
+                  d->me.name, d->me.cert.domain, net_address_text(d), d->cfg.mode);
     daemon_warn_of_doubts(d, d->cfg.doubts);
     service_ready(d);
     uv_run(&d->loop, UV_RUN_DEFAULT);

@@ -41,14 +41,17 @@ static const char *name_of(struct daemon *d, const struct vi_id *id)
     const struct kept_guest *kept = keeper_find(d->keeper, id);
     uint8_t tag[POLICY_RULE_TAG];
 
-    if (kept && kept->is.name[0])
+    if (kept && guest_is_kept(&kept->is))
         return kept->is.name;
     if (envs_by_id(d, id))
         return envs_by_id(d, id)->def.name;
     if (host_disk(d, id))
         return host_disk(d, id)->record.name;
+
+    /* The record of a guest that has left may have its name from before a rename. */
     policy_rule_tag(id, tag);
-    return places_guest_name(d, tag);
+    const char *name = places_guest_name(d, tag);
+    return name || !kept || !kept->is.name[0] ? name : kept->is.name;
 }
 
 static const char *env_of(struct daemon *d, const char *guest)

@@ -96,11 +96,33 @@ def a_cloud_guest_and_its_clones():
         run("cmp", disk_file(lab, "mail-xvda"), disk_file(lab, f"{name}-xvda"))
 
     assert "for a clone of mail" in said("history", on=h2) and "backup of mail" not in said("history", on=h2)
+    assert "for thin as a step of `guest clone`" in said("history", on=h2) and "without=" not in said("history", on=h2)
     assert not re.search(r"(synced|go|destroying) .* 0 MiB of", said("migrate thin host3"))
     said("guest start thin")
     assert "has a guest `copied`" in said("guest clone mail copied", 1)
     said("guest remove copied --disks --yes")
     wait_for("its disks are gone", lambda: not any(name.startswith("copied") for name in disks(h2)))
+
+
+@test
+@needs()
+def a_renamed_guest_with_a_disc():
+    """messages name its host, the image that is meant, its drive, and its present name"""
+    said(f"image add {write('tools.iso', bytes(1 << 20))}")
+    assert "did you mean `tools.iso`" in said("guest create pc --env office --cdrom tools", 1)
+    said(f"-H host3 guest create pc --cloud debian:4M --memory 256 --env office --ssh-key {lab.dir}/me.pub")
+    said("guest rename pc desk")
+
+    disc = "disk += ['tools.iso,raw,hdc,cdrom']"
+    said(re.search("`violin (-H host3 image fetch tools.iso)`", edit("desk", disc, 1))[1])
+    edit("desk", disc)
+    restart("desk")
+    assert [disk["name"] for disk in shown("desk")["disks"] if disk["kind"] == "cdrom"] == ["tools.iso"], config("desk")
+
+    said("drain host3 --wait")
+    assert "desk is on host3 now" in said("undrain host3 --bring-back")
+    said("guest stop desk")
+    said("guest remove desk --disks --yes")
 
 
 @test

@@ -86,7 +86,9 @@ def the_histories_of_all_hosts_are_one_list():
     lines = h2.violin(*words).stdout.split("\n\n")[0].splitlines()
     assert [line.split("`")[1] for line in lines] == ["env.make", *["guest.console"] * 2, *["guest.reboot"] * 2], lines
     assert sorted(line.split()[1] for line in lines) == ["host1"] * 2 + ["host2"] * 3, lines
-    assert h2.violin(*words, "--limit", "3").stdout.split("\n\n")[0].splitlines() == lines[-3:]
+    newest = h2.violin(*words, "--limit", "3")
+    assert newest.stdout.split("\n\n")[0].splitlines() == lines[-3:] and "2 older record(s)" in newest.stderr
+    assert "host1 of lab has started" in h2.violin("history", "host1", "--all", "--kind", "started").stdout
     assert {host: len(r["records"]) for host, r in h2.json(*words).items()} == {"host1": 2, "host2": 3}
     assert "no record is about `bd`" in h2.violin("history", "bd", "--all").stderr
     assert h2.violin("history", "--all", "--kind", "colour", check=False).returncode

@@ -46,6 +46,7 @@ static const struct {
                 {"block-detach", "disk detach", ""},
                 {"cd-eject", "guest eject", ""},
                 {"cd-insert", "guest edit", ""},
+                {"insert", "guest edit", ""},
                 {"hosts", "members", ""},
                 {"nodes", "members", ""},
                 {"log", "events", ""},

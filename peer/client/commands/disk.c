@@ -573,7 +573,8 @@ const struct cli_command cli_disk_commands[] = {
      .args = "DISK GUEST [DEVICE]",
      .what = "Give a disk to a guest, whether it runs or is off.",
      .text =
-         "DEVICE is how the guest sees it, like xvdb; the default is the next free name. A guest "
+         "DEVICE is how the guest sees it, like xvdb; the default is the next free name, for an "
+         "HVM guest from xvdg on. A guest "
          "that violin made has the disk at its next start, too. The disk must be on the guest's "
          "host: `violin guest add-disk` creates one there, and attaches it.",
      .ask = do_attach},

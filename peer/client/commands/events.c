@@ -244,7 +244,7 @@ const struct cli_command cli_events_commands[] = {
      .what = "Show what happened on this host.",
      .text =
          "The peer keeps as many events as `events-kept` in the configuration says, until it is "
-         "restarted. `violin history` goes back further.",
+         "restarted. `violin history` goes back further, and with `--all` has every host.",
      .options = events_options,
      .ask = do_events},
     {.name = "monitor",

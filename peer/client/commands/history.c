@@ -134,6 +134,13 @@ static bool may_be_mistyped(const struct args *a)
     return a->arg[0] && !a->kind && !a->since;
 }
 
+static void say_left_out(double matching, size_t shown)
+{
+    if (matching > (double)shown)
+        fprintf(stderr, "%.0f older record(s) are left out: raise `--limit`, or use `--kind`\n",
+                matching - (double)shown);
+}
+
 static int show_one_host(struct cli_client *c, struct args *a, const struct cli_param *p)
 {
     char summary[RECORD_TEXT];
@@ -152,6 +159,7 @@ static int show_one_host(struct cli_client *c, struct args *a, const struct cli_
     cli_line(2, "%s", summary);
 
     fflush(stdout);
+    say_left_out(cli_get_number(&r, "summary.records", 0), cli_length(list));
     if (!cli_length(list) && may_be_mistyped(a))
         fprintf(stderr,
                 "violin: warning: nothing here is about `%s`: check the name, or ask all hosts "
@@ -204,6 +212,7 @@ static void timeline_print_and_free(struct timeline *t, int indent)
 
 struct histories {
     struct timeline records, summaries;
+    double matching;
 };
 
 static void take_history(struct cli_round *round, const char *host, const msgpack_object *r)
@@ -216,6 +225,7 @@ static void take_history(struct cli_round *round, const char *host, const msgpac
         format_record(line, item, cli_text(r, "host"));
         timeline_add(&h->records, cli_get_number(item, "at", 0), line);
     }
+    h->matching += cli_get_number(r, "summary.records", 0);
     format_summary(line, r);
     timeline_add(&h->summaries, 0, line);
 }
@@ -238,6 +248,7 @@ static int show_all_hosts(struct cli_client *c, struct args *a, const struct cli
     timeline_print_and_free(&h.summaries, 2);
 
     fflush(stdout);
+    say_left_out(h.matching, h.records.n);
     if (h.records.lacks_memory || h.summaries.lacks_memory)
         return cli_fail("out of memory, so records are missing");
     if (!h.records.n && may_be_mistyped(a))

@@ -301,9 +301,11 @@ const struct cli_command cli_image_commands[] = {
      .waits = true,
      .args = "FILE",
      .what = "Copy a file into this host's image cache.",
-     .text = "Prints its hash, by which guests' configuration files name it. If the host has the "
-             "same image with this name already, that is a success. `image-cache` in the "
-             "configuration says where the cache is.",
+     .text =
+         "The image is called like its file, with the ending, unless you use `--name`. The command "
+         "prints its hash, by which guests' configuration files name it. If the host has the "
+         "same image with this name already, that is a success. `image-cache` in the "
+         "configuration says where the cache is.",
      .options = add_options,
      .ask = do_add},
     {.name = "image show",

@@ -242,7 +242,7 @@ static void add_plain(struct top_picture *p, enum cli_colour colour, const char 
 /* Those of other hosts, and those that are off. */
 static void other_guests(struct top_picture *p, const msgpack_object *roster)
 {
-    bool any = false;
+    bool any = false, any_elsewhere = false;
 
     for (const msgpack_object *absent = NULL; cli_each(cli_get(roster, "missing"), &absent);)
         add(&p->guests, CLI_YELLOW, "%s %s: its guests aren't shown", cli_text(absent, "host"),
@@ -258,7 +258,10 @@ static void other_guests(struct top_picture *p, const msgpack_object *roster)
         any = true;
         add_plain(p, CLI_PLAIN, cli_text(o, "name"), cli_text(o, "state"), host,
                   cli_text(o, "addresses"));
+        any_elsewhere |= strcmp(host, p->host) != 0;
     }
+    if (any_elsewhere)
+        add(&p->guests, CLI_PLAIN, "`violin -H HOST top` has the load of another host's guests");
 }
 
 static void top_free(struct top_picture *p)
@@ -514,6 +517,7 @@ const struct cli_command cli_top_commands[] = {
      .args = "",
      .what = "Show the load of hosts and guests, live.",
      .text = "It shows all hosts of the domain, the guests of this one, and below them all others. "
+             "For the load of those, use `--host HOST`. "
              "With `--json` each "
              "picture is one line.\n"
              "q\tQuit.\n"

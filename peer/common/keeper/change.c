@@ -9,7 +9,7 @@
 /* ---- drives ---- */
 
 /* An HVM guest that Violin has made has no other images than discs. */
-static bool is_disc(const struct hv_description *d, unsigned i)
+bool guest_disk_is_disc(const struct hv_description *d, unsigned i)
 {
     const struct hv_disk *k = &d->disks[i];
     char line[32];
@@ -22,7 +22,7 @@ static bool is_disc(const struct hv_description *d, unsigned i)
 bool guest_has_disc(const struct hv_description *d)
 {
     for (unsigned i = 0; i < d->n_disks; i++)
-        if (is_disc(d, i))
+        if (guest_disk_is_disc(d, i))
             return true;
     return false;
 }
@@ -30,7 +30,7 @@ bool guest_has_disc(const struct hv_description *d)
 static void eject(struct hv_description *d)
 {
     for (unsigned i = 0; i < d->n_disks; i++) {
-        if (!is_disc(d, i))
+        if (!guest_disk_is_disc(d, i))
             continue;
         d->disks[i].kind = HV_DISK_SHARED;
         strcpy(d->disks[i].storage_id, HV_STORAGE_NO_DISC);

@@ -37,6 +37,7 @@ int guest_apply(struct guest_record *g, const struct guest_change *c);
 
 /* Would PLUG_EJECT change it? */
 bool guest_has_disc(const struct hv_description *d);
+bool guest_disk_is_disc(const struct hv_description *d, unsigned i);
 /* Has the domain carried that out? */
 bool guest_domain_shows(const struct hv_guest *domain, const struct guest_plug *plug);
 /* Has the description the domain's interfaces and disks, as far as the list tells? */

@@ -82,7 +82,7 @@ static bool one_of_latest(void *arg, uint64_t seq, vi_time wall, const void *rec
 {
     struct latest *l = arg;
     struct event *ev = &l->ev[l->n];
-    if (event_read(ev, record, len) || !strcmp(ev->kind, "audit"))
+    if (event_read(ev, record, len) || !strcmp(ev->kind, "audit") || !strcmp(ev->kind, "started"))
         return true;
     ev->seq = seq;
     ev->wall = wall;

@@ -118,7 +118,9 @@ static unsigned whys_of(struct daemon *d, const struct places_host *v, char out[
             snprintf(out[n++], WHY, "%s", word);
     }
     if (short_of == 0 && !saturated)
-        snprintf(out[n++], WHY, "nothing is short: each guest has what it should have");
+        snprintf(out[n++], WHY,
+                 "nothing is short on this host, but a guest may be too small: see `violin explain "
+                 "GUEST`");
     else if (short_of && !own)
         snprintf(out[n++], WHY,
                  "%u guest(s) are short; `violin explain GUEST` on that host says why they stay",

@@ -20,6 +20,7 @@ struct audit {
     bool searches;  /* the command tries other hosts if this one lacks the guest or disk */
     bool has_input; /* its error may quote a secret */
     bool repeats;
+    bool clones; /* it is one of the calls of which `guest clone` consists */
     char method[32], subject[EVENT_SUBJECT], env[EVENT_SUBJECT], target[EVENT_SUBJECT];
     char details[120];
 };
@@ -70,11 +71,17 @@ static char *printable(char *text)
 static bool is_secret(const char *key)
 {
     static const char *const keys[] = {"user_data", "cmdline", "ssh_keys", "text",
-                                       "card",      "ticket",  "stream"};
+                                       "card",      "ticket",  "stream",   "added_keys"};
     for (unsigned i = 0; i < ARRAY_SIZE(keys); i++)
         if (!strcmp(key, keys[i]))
             return true;
     return false;
+}
+
+/* A clone's backup goes without the disks that the pool clones. */
+static bool is_inside_clone(const char *key)
+{
+    return !strcmp(key, "clone") || !strcmp(key, "to") || !strcmp(key, "without");
 }
 
 /* For the others, 0 is the same as leaving them out. */
@@ -123,7 +130,7 @@ static void list_details(struct audit *a, struct vi_reader params, const char *b
 
         vi_read_cstr(&r, key, sizeof key);
         vi_read_skip(&r);
-        if (r.err || !strcmp(key, but) || is_secret(key))
+        if (r.err || !strcmp(key, but) || is_secret(key) || (a->clones && is_inside_clone(key)))
             continue;
 
         double number = vi_field_flag(params, key) ? 1 : vi_field_number(params, key);
@@ -192,6 +199,8 @@ struct audit *audit_begin(struct daemon *d, const struct rpc_caller *by, const s
     a->by = *by;
     a->changes = e->access & RPC_CHANGES && !(e->access & RPC_UNRECORDED) && !is_dry_run(e, params);
     a->searches = !target && !by->host[0] && (!strcmp(key, "guest") || !strcmp(key, "disk"));
+    a->clones = strstr(e->takes, "clone") &&
+                (vi_field_number(params, "clone") || vi_field_flag(params, "clone"));
     a->has_input = vi_has_field(params, "user_data");
     if (target)
         snprintf(a->target, sizeof a->target, "%s", hooks->host_name(d, target));
@@ -223,6 +232,8 @@ static void say(const struct audit *a, char *out, size_t cap)
         vi_text_add(out, cap, " for %s", a->subject);
     if (a->target[0])
         vi_text_add(out, cap, " at %s", a->target);
+    if (a->clones)
+        vi_text_add(out, cap, " as a step of `guest clone`");
 }
 
 static bool was_just_said(struct services *s, const char *text)

@@ -55,6 +55,20 @@ static bool find_import(const struct draft *t, const char *path, uint8_t hash[HV
     return !image_hash_parse(hash, digits);
 }
 
+/* The command may have been given on another host, which has other images. */
+static bool refuse_unknown_image(struct draft *t, const struct cfg_place *p)
+{
+    const char *host = t->d->me.name, *like = image_name_like(t->d, p->text);
+    char hint[100] = ": use";
+
+    if (like)
+        snprintf(hint, sizeof hint, ": did you mean `%.64s`? Otherwise use", like);
+    return draft_refuse(t, VI_EINVAL, p->line,
+                        "%s has no image `%.64s`%s `violin -H %s image fetch %.64s`, after "
+                        "`violin image add FILE` if no host has it",
+                        host, p->text, hint, host, p->text);
+}
+
 static bool resolve_image(struct draft *t, const struct cfg_place *p, uint8_t hash[HV_HASH_SIZE])
 {
     bool is_path = p->text[0] == '/';
@@ -71,6 +85,8 @@ static bool resolve_image(struct draft *t, const struct cfg_place *p, uint8_t ha
         memcpy(hash, f->hash, HV_HASH_SIZE);
     else if (is_path)
         t->need[t->n_needs++] = (struct draft_need){p, .is_image = true};
+    else if (!strncmp(why, IMAGE_UNKNOWN, strlen(IMAGE_UNKNOWN)))
+        return refuse_unknown_image(t, p);
     else
         return draft_refuse(t, VI_EINVAL, p->line, "%s", why);
     return true;

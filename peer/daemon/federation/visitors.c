@@ -20,7 +20,7 @@ static const struct visit_rule rules[] = {
     {"guest.console", VISIT_GUEST, RPC_OPERATE, "guest", "guest position"},
     {"guest.screen", VISIT_GUEST, RPC_OPERATE, "guest", "guest"},
     {"guest.file", VISIT_GUEST, RPC_OPERATE, "guest", "guest here"},
-    {"guest.backup", VISIT_GUEST, RPC_OPERATE, "guest", "guest stream to room without"},
+    {"guest.backup", VISIT_GUEST, RPC_OPERATE, "guest", "guest stream to room without clone"},
     {"guest.recall", VISIT_GUEST, RPC_OPERATE | RPC_ENVS, "guest", "guest to"},
     {"handover.show", VISIT_HANDOVER, RPC_READ, "id", "id"},
     {"handover.cancel", VISIT_HANDOVER, RPC_OPERATE, "guest", "guest"},

@@ -112,7 +112,8 @@ static const char *kind_of(const struct hv_disk *k)
     return hv_drive_is_empty(k) ? "empty" : storage_id_of(k, NULL) ? "shared" : "local";
 }
 
-void guests_write_disk(struct daemon *d, struct vi_writer *w, const struct hv_disk *k)
+static void write_disk(struct daemon *d, struct vi_writer *w, const struct hv_disk *k,
+                       const char *kind)
 {
     const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(d, &k->id) : NULL;
     const struct image_file *image = k->kind == HV_DISK_IMAGE ? image_here(d, k->hash) : NULL;
@@ -121,12 +122,17 @@ void guests_write_disk(struct daemon *d, struct vi_writer *w, const struct hv_di
     place_disk(d, k, CONFIG_WITH_NAMES, &place);
     vi_open_map(w);
     put_text(w, "vdev", k->vdev);
-    put_text(w, "kind", kind_of(k));
+    put_text(w, "kind", kind);
     put_text_if_any(w, "name", place.text);
     put_bool(w, "writable", !k->readonly);
     if (copy || image)
         put_uint(w, "size", copy ? copy->record.sectors * DISK_SECTOR : image->size);
     vi_close(w);
+}
+
+void guests_write_disk(struct daemon *d, struct vi_writer *w, const struct hv_disk *k)
+{
+    write_disk(d, w, k, kind_of(k));
 }
 
 static void write_interface(struct daemon *d, struct vi_writer *w, const struct hv_description *g,
@@ -147,19 +153,38 @@ static void write_interface(struct daemon *d, struct vi_writer *w, const struct 
     vi_close(w);
 }
 
-void guests_write_devices(struct daemon *d, struct vi_writer *w, const struct hv_description *g)
+/* A domain doesn't say which of its disks are CD-ROM drives, and may have other names for them. */
+static bool is_disc(const struct hv_disk *k, const struct hv_description *recorded)
+{
+    for (unsigned i = 0; recorded && k->kind == HV_DISK_IMAGE && i < recorded->n_disks; i++)
+        if (guest_disk_is_disc(recorded, i) &&
+            !memcmp(recorded->disks[i].hash, k->hash, sizeof k->hash))
+            return true;
+    return false;
+}
+
+/* recorded: may be NULL. */
+static void write_devices(struct daemon *d, struct vi_writer *w, const struct hv_description *g,
+                          const struct hv_description *recorded)
 {
     put_text(w, "type", hv_type_name(g->type));
     put_array_of(w, "disks", g->n_disks);
     for (unsigned i = 0; i < g->n_disks; i++)
-        guests_write_disk(d, w, &g->disks[i]);
+        write_disk(d, w, &g->disks[i],
+                   is_disc(&g->disks[i], recorded) ? "cdrom" : kind_of(&g->disks[i]));
 
     put_array_of(w, "interfaces", g->n_vifs);
     for (unsigned i = 0; i < g->n_vifs; i++)
         write_interface(d, w, g, i);
 }
 
-static void write_domain(struct daemon *d, struct vi_writer *w, const struct hv_guest *domain)
+void guests_write_devices(struct daemon *d, struct vi_writer *w, const struct hv_description *g)
+{
+    write_devices(d, w, g, g);
+}
+
+static void write_domain(struct daemon *d, struct vi_writer *w, const struct hv_guest *domain,
+                         const struct hv_description *recorded)
 {
     struct hv_description g;
 
@@ -171,17 +196,18 @@ static void write_domain(struct daemon *d, struct vi_writer *w, const struct hv_
         if (e)
             g.vifs[i].environment = e->def.id;
     }
-    guests_write_devices(d, w, &g);
+    write_devices(d, w, &g, recorded);
 }
 
 void guests_write_details(struct daemon *d, struct vi_writer *w, const struct hv_guest *domain,
                           const struct kept_guest *record)
 {
     struct hv_description next;
+    bool is_described = record && guest_described(&record->is, &next);
 
     if (domain)
-        write_domain(d, w, domain);
-    if (!record || !guest_described(&record->is, &next))
+        write_domain(d, w, domain, is_described ? &next : NULL);
+    if (!is_described)
         return;
 
     guest_edit_settle(&next);

@@ -120,6 +120,19 @@ static bool differ(const struct image_file *a, const struct image_file *b)
     return memcmp(a->hash, b->hash, IMAGE_HASH) != 0;
 }
 
+const char *image_name_like(const struct daemon *d, const char *text)
+{
+    const struct images_daemon *im = d->images;
+    size_t len = strlen(text);
+
+    for (unsigned i = 0; i < im->n && im->scanned; i++) {
+        const char *name = im->files[i].name;
+        if (len && !strncmp(name, text, len) && name[len] && strchr(".-_", name[len]))
+            return name;
+    }
+    return NULL;
+}
+
 struct image_file *image_by_text(struct daemon *d, const char *text, char *why, size_t cap)
 {
     struct images_daemon *im = d->images;
@@ -153,12 +166,11 @@ struct image_file *image_by_text(struct daemon *d, const char *text, char *why, 
         found = found && found->cached ? found : &im->files[i];
     }
     if (!found)
-        snprintf(
-            why, cap,
-            im->scanned
-                ? "there is no image `%.64s` on this host: `violin image list` shows those that are"
-                : "this host is still reading its images: try again in a moment",
-            text);
+        snprintf(why, cap,
+                 im->scanned ? IMAGE_UNKNOWN
+                     " `%.64s` on this host: `violin image list` shows those that are"
+                             : "this host is still reading its images: try again in a moment",
+                 text);
     return found;
 }
 

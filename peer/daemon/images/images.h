@@ -30,6 +30,9 @@ bool images_any_added(const struct daemon *d);
 /* Finds an image on this host by its name, by its hash, or by the first digits of its hash: 8 or
  * more, which fit no other image. Returns NULL with why. */
 struct image_file *image_by_text(struct daemon *d, const char *text, char *why, size_t cap);
+#define IMAGE_UNKNOWN "there is no image" /* begins its `why` if nothing matches */
+/* The name of an image here that is this text with an ending, such as debian.raw; or NULL. */
+const char *image_name_like(const struct daemon *d, const char *text);
 /* The hashes of the images that a guest is made from: returns how many of out[IMAGE_OF_GUEST] it
  * filled in. */
 unsigned image_of_description(const struct hv_description *desc, uint8_t out[][IMAGE_HASH]);

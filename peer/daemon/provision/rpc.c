@@ -485,11 +485,16 @@ static void on_image(void *arg, int err, const char *detail, const uint8_t hash[
 {
     struct making *m = arg;
     if (err) {
+        const char *like = image_name_like(m->d, m->file[m->at]);
+        char hint[100] = "; use";
+
+        if (like)
+            snprintf(hint, sizeof hint, "; did you mean `%.64s`? Otherwise use", like);
         if (err == VI_ENOTFOUND)
             rpc_error(m->call, err,
-                      "there is no image `%s` on this host or in its image-dirs; use `violin image "
+                      "there is no image `%s` on this host or in its image-dirs%s `violin image "
                       "add FILE` or `violin image fetch %s`",
-                      m->file[m->at], m->file[m->at]);
+                      m->file[m->at], hint, m->file[m->at]);
         else
             rpc_error(m->call, err, "%s: %s", m->file[m->at], detail);
         return;

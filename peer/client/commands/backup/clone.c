@@ -70,7 +70,9 @@ static int plan(struct cloning *s)
     msgpack_object r;
 
     backup_new_stream(s->stream);
-    int err = order_backup(s, CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_TEXT("without", a->without)),
+    int err = order_backup(s,
+                           CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_TEXT("without", a->without),
+                                      P_FLAG("clone", true)),
                            &s->all);
     if (err || (err = restore_send_text(s->c, s->stream, s->text, false)) ||
         (err = order_restore(s, &r)))

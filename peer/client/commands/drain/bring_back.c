@@ -4,7 +4,8 @@
 #include "peer/client/commands/guest/config.h"
 #include "peer/client/commands/internal.h"
 
-#define LOOK_MS 500
+#define LOOK_MS   500
+#define NAME_TEXT 80
 
 enum outcome { IS_BACK, IS_GONE, STAYS_AWAY };
 
@@ -42,8 +43,9 @@ static bool name_means(struct cli_client *c, const char *name, const char *uuid)
     return cli_length(found) == 1 && cli_text_is(found->via.array.ptr, "uuid", uuid);
 }
 
-/* After STAYS_AWAY, c->error says why. */
-static enum outcome fetch(const struct homecoming *h, struct cli_client *c, const char *name,
+/* `name` gets the guest's present one: its former host notes the one in its file. After STAYS_AWAY,
+ * c->error says why. */
+static enum outcome fetch(const struct homecoming *h, struct cli_client *c, char name[NAME_TEXT],
                           const char *uuid)
 {
     struct cli_migration shown = cli_migration_new();
@@ -55,6 +57,8 @@ static enum outcome fetch(const struct homecoming *h, struct cli_client *c, cons
     const msgpack_object *found = cli_get(&r, "found");
     if (!cli_length(found) && !cli_length(cli_get(&r, "missing")))
         return IS_GONE;
+    if (cli_length(found))
+        (void)cli_get_text(found->via.array.ptr, "name", name, NAME_TEXT);
     if (cli_length(found) == 1 && cli_text_is(found->via.array.ptr, "host", h->host))
         return IS_BACK;
 
@@ -94,7 +98,7 @@ static void report(const struct homecoming *h, const char *name, enum outcome is
 static void bring_back_one(struct homecoming *h, const msgpack_object *guest)
 {
     struct cli_client c;
-    char name[80] = "", uuid[48] = "";
+    char name[NAME_TEXT] = "", uuid[48] = "";
 
     (void)cli_get_text(guest, "name", name, sizeof name);
     (void)cli_get_text(guest, "uuid", uuid, sizeof uuid);

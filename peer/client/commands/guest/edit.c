@@ -342,7 +342,8 @@ const struct cli_command cli_guest_edit_commands[] = {
      .what = "Give a guest a new empty disk, whether it runs or is off.",
      .text =
          "This is `violin disk create` on the guest's host, and then `violin disk attach`. SIZE "
-         "is like 10G. DEVICE is like xvdb; the default is the next free name.",
+         "is like 10G. DEVICE is like xvdb; the default is the next free name. For an HVM guest "
+         "that is xvdg or later, since its QEMU would emulate the earlier ones.",
      .options = add_disk_options,
      .ask = do_add_disk},
     {.name = NULL}};

@@ -266,7 +266,10 @@ const struct cli_command cli_guest_commands[] = {
      .args = "GUEST",
      .what = "Take the disc out of an HVM guest's CD-ROM drive.",
      .text = "The guest may run or be off. Its drives stay empty, so migrations and backups do "
-             "without the disc. The file of a guest that `xl` has made isn't changed.",
+             "without the disc. The file of a guest that `xl` has made isn't changed.\n"
+             "To put a disc in, use `violin image add FILE`, and name the image in `violin guest "
+             "edit`, "
+             "like `disk += [\"IMAGE,raw,hdc,cdrom\"]`. The guest has it from its next start.",
      .ask = cli_guest_eject},
     {.name = "guest remove",
      .deletes = true,

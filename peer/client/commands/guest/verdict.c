@@ -141,7 +141,7 @@ static void judge_memory(const struct verdict_facts *f, struct guest_verdict *v)
             "cgroup was full.",
             m->kill_age_s);
     else
-        SAY(x->text, "it has %.0f MiB, and uses %.0f with its swap.", m->mib, m->used_mib);
+        SAY(x->text, "it has %.0f MiB, and uses %.0f MiB with its swap.", m->mib, m->used_mib);
     advise_memory(f, x);
 }
 
