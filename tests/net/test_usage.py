@@ -116,7 +116,8 @@ def stopped_guests_use_only_disks_and_removed_ones_stay_on_record():
     before = used("db")
     wait_for("disks count", lambda: used("db")["disk_gib_hours"] > before["disk_gib_hours"] + 16 / 1024 / 3600, 60)
     assert all(used("db")[hours] == before[hours] for hours in ("memory_gib_hours", "vcpu_hours"))
-    assert [(g["state"], g["vcpus"], g["memory_mib"]) for g in h1.json("guest", "list")["guests"]] == [("off", 2, 64)] * 2
+    listed = h1.json("guest", "list")["guests"]
+    assert [(g["state"], g["vcpus"], g["memory_mib"]) for g in listed] == [("off", 2, 64)] * 2
     assert all(name in h1.violin("top", "--times", "1").stdout for name in ("db-1", "db-2"))
     h1.violin("env", "remove", "db", "--force", timeout=120)
     assert used("db")["cpu_hours"] == before["cpu_hours"]

@@ -45,7 +45,6 @@ void answers_do_env_limit(struct daemon *d, struct rpc_call *call);
 void answers_do_env_memory(struct daemon *d, struct rpc_call *call);
 void answers_do_env_migration(struct daemon *d, struct rpc_call *call);
 void answers_do_absent(struct daemon *d, struct rpc_call *call);
-/* env_remove.c */
 void answers_do_env_remove(struct daemon *d, struct rpc_call *call);
 
 /* protection_orders.c */
