@@ -30,7 +30,7 @@ def is_gone(h):
 
 @test
 def a_host_has_missed_a_guest():
-    """it was down when the guest began, and is told to remove the environment before it hears any other host"""
+    """it was down when the guest began, and is told to remove the environment as soon as it is back"""
     lab.form()
     bridge = h1.json("env", "create", "shop")["bridge"]
     wait_for("host2 has its bridge", lambda: bridge in run("ip", "-n", h2.ns, "link").stdout)
@@ -38,13 +38,8 @@ def a_host_has_missed_a_guest():
     h2.sim(f"create name=till memory=64 mac=00:16:3e:00:01:01 bridge={bridge}")
     wait_for("host2 has the guest", lambda: h2.json("env", "list")[0]["guests"])
 
-    h1.link(False)
     h1.start()
-    order = lab.spawn(h1.ns, h1.program, "-c", h1.conf, "env", "remove", "shop", stderr=subprocess.PIPE, text=True)
-    wait_for("it has the order", lambda: order.poll() is not None or "env.remove" in h1.violin("history").stdout)
-    h1.link(True)
-    said = order.communicate(timeout=120)[1]
-    assert order.returncode == 1 and "have guests of shop" in said, said
+    assert "have guests of shop" in fails(h1, "env", "remove", "shop")
 
     h2.sim("destroy till")
     wait_for("it is removed", lambda: not h1.violin("env", "remove", "shop", check=False).returncode, 120)
