@@ -21,6 +21,7 @@ from points import points, replicate  # noqa: E402
 
 WORK, FILES, PIPE = "/media/work", "/media/mnt", "/run/backup"
 COPY, REPOSITORY = FILES + "/copy", FILES + "/repository"
+DATA, BOOT_SECONDS = "data", 3600
 DRIVES = "loop5", "loop6", "loop7"
 VERIFY_PARTS = 672  # of `--every 15m`
 METRICS = {"read_mb": "MB", "sent_mb": "MB", "seconds": "s"}
@@ -52,7 +53,7 @@ def start_hosts(mib, first, second):
         sh(f"vgcreate {name} {drive} && lvcreate -T -Zy -c 64k -l 95%FREE {name}/pool" if is_new else
            f"vgchange -ay {name}")
     agents()
-    ask(f"pool 0 {first}/pool", f"pool 1 {second}/pool", "recall 0", "list 1")
+    ask(f"patience 0 {BOOT_SECONDS}", f"pool 0 {first}/pool", f"pool 1 {second}/pool", "recall 0", "list 1")
 
 
 def measure(work):
@@ -105,11 +106,19 @@ def change(mib, piece, seed):
         os.fsync(disk)
 
 
+def assert_equals_copy(device):
+    """cmp would read 4 KiB at a time, and each system call is slow here."""
+    found, wanted = bytearray(1 << 20), bytearray(1 << 20)
+    with open(device, "rb", buffering=0) as disk, open(COPY, "rb", buffering=0) as copy:
+        while length := copy.readinto(wanted):
+            assert disk.readinto(found) == length and found == wanted, f"{device} differs before byte {copy.tell()}"
+
+
 def compare(case):
     for system, work in ("violin", by_violin), ("rsync", by_rsync), ("borg", by_borg):
         yield case, system, measure(work)
     point, = points().values()
-    sh(f"cmp {point.volume} {COPY}")
+    assert_equals_copy(point.volume)
 
 
 def trial_by_violin():
@@ -128,9 +137,8 @@ def trial_by(command):
 
 def first_boot(mib):
     start_hosts(mib, "first", "receiver")
-    rng = random.Random(1)
-    with open(ask(f"create 0 web,{mib}"), "wb") as disk:
-        disk.writelines(rng.randbytes(1 << 20) for _ in range(mib))
+    device = ask(f"create 0 web,{mib}")
+    sh(f"dd if={WORK}/{DATA} of={device} bs=4M oflag=direct conv=fsync && rm {WORK}/{DATA}")
     output("borg init -e none " + REPOSITORY)
     by_violin(), by_rsync(), by_borg()
 
@@ -155,7 +163,7 @@ def third_boot(mib):
     yield "trial", "violin", measure(trial_by_violin)
     yield "trial", "rsync", measure(lambda: trial_by("cat " + COPY))
     yield "trial", "borg", measure(lambda: trial_by(f"borg extract --stdout {REPOSITORY}::{archive}"))
-    sh("cmp /dev/mapper/violin-trial " + COPY)
+    assert_equals_copy("/dev/mapper/violin-trial")
 
 
 BOOTS = first_boot, second_boot, third_boot
@@ -170,6 +178,13 @@ def play(boot, mib):
 
 
 # ---- outside
+
+def make_data(path, mib):
+    """Here that is much faster than in user-mode Linux."""
+    rng = random.Random(1)
+    with open(path, "wb") as f:
+        f.writelines(rng.randbytes(1 << 20) for _ in range(mib))
+
 
 def meets_aims(results):
     met = results["trial", "violin"][1] == 0
@@ -193,10 +208,11 @@ def main():
         return line.startswith(("done", "failed"))
 
     with tempfile.TemporaryDirectory(dir=build) as work:
+        make_data(f"{work}/{DATA}", mib)
         for boot in range(len(BOOTS)):
             command = (f"sh -c 'mkdir {WORK}; mount -t hostfs -o {work} none {WORK}; PROBE={build}/tests/action_probe "
                        f"{sys.executable} -uB {os.path.abspath(__file__)} {boot} {mib}; echo failed'")
-            lines = uml.run(kernel, SCRIPT.format(tools=tools, case=command), 3600, is_last=is_last)
+            lines = uml.run(kernel, SCRIPT.format(tools=tools, case=command), BOOT_SECONDS, is_last=is_last)
             assert lines[-1].startswith("done"), "\n".join(lines[-30:])
 
     for (case, system), values in results.items():

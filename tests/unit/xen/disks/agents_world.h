@@ -30,6 +30,7 @@ static const char *const names[2] = {"host-a",
                                      "host-b"}; /* one kernel: no two devices of one name */
 static const struct vi_id disk = {.b = {0xd1}};
 static uint64_t sectors;
+static double patience = 300; /* seconds that an answer may take */
 
 /* ---- asking */
 
@@ -81,7 +82,7 @@ static inline bool wait_for(const struct result *r, double s)
 
 static inline int answer(int err, struct result *r)
 {
-    if (!err && !wait_for(r, 300))
+    if (!err && !wait_for(r, patience))
         err = VI_ETIMEDOUT;
     return err ? err : r->err;
 }

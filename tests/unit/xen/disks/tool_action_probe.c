@@ -326,6 +326,13 @@ static int set_delay(int h, const char *ms)
     return 0;
 }
 
+static int set_patience(int h, const char *seconds)
+{
+    (void)h;
+    patience = atof(seconds);
+    return 0;
+}
+
 static int force(int h, const char *word)
 {
     (void)h, (void)word;
@@ -655,7 +662,7 @@ static int obey(const char *line)
                  {"other", remove_other}, {"discards", offers_discards},
                  {"rebind", rebind},      {"meanwhile", create_meanwhile},
                  {"verify", verify},      {"promoting", promote_meanwhile},
-                 {"clone", clone_all}};
+                 {"clone", clone_all},    {"patience", set_patience}};
     char verb[20] = "", word[DISK_PATH] = "";
     int h = 0;
 
