@@ -310,20 +310,22 @@ def restored():
 @fact
 @follows(pooled)
 def recovered():
-    """it gets a point while it writes and one at rest; after its host's loss it boots from that on the other one"""
+    """it gets a point while it writes and two at rest; after its host's loss it boots from the last on the other one"""
     wait_for("host2 gets the right", lambda: h1.violin("delegate host2 operate"))
     wait_for("it has a point", lambda: h2.violin("env replicate office --every 1h --now"), 300, 5)
     writes_on(h1, "mail", BOTH)
     hashes = rests(h1, "mail", BOTH)
+    h2.violin("env replicate office --now")  # The guest has written to nearly each chunk of its small disks.
     h1.sh(AS_ITS_AGENT.format(domid=h1.domid("mail")))
     h2.violin("env replicate office --now")
-    last, first = h2.json("guest points mail")["points"][:2]
+    last, second, first = h2.json("guest points mail")["points"][:3]
 
     h1.kill()
     h2.violin("env recover office")
     begins_with(h2, "mail", hashes)
     assert (first["consistency"], last["consistency"]) == ("crash-consistent", "frozen"), (first, last)
-    return {"blocks": verified(h2, "mail", BOTH), "compared": [first["compared"], last["compared"]]}
+    assert (second["round"], last["round"], last["compared"]) == ("changes", "changes", 0), (second, last)
+    return {"blocks": verified(h2, "mail", BOTH), "compared": [point["compared"] for point in (first, second, last)]}
 
 
 @fact
