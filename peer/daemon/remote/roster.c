@@ -67,8 +67,6 @@ static int page_question(struct roster *r, unsigned host, uint8_t out[CALL_BODY_
     struct roster_question q = r->question;
     q.after = r->host[host].after;
     q.remembered &= !r->host[host].remembers_none;
-    if (!r->host[host].domain[0])
-        q.env = (struct vi_id){0};
     return encode_as(roster_question, &q, out, CALL_BODY_MAX);
 }
 

@@ -132,6 +132,41 @@ static void test_ten_thousand_guests(void **unused)
     assert_true(took < 2 * VI_SEC);
 }
 
+static int tell_of_taking_part(void *arg, const uint8_t *body, size_t len, uint8_t *out)
+{
+    struct roster_question q;
+    assert_int_equal(decode_as(roster_question, &q, body, len), 0);
+    return roster_page_encode(&(struct roster_page){.takes_part = vi_id_equal(&q.env, arg)}, out,
+                              CALL_BODY_MAX);
+}
+
+static void judge_taking_part(struct roster *r)
+{
+    over = r->host[0].takes_part;
+}
+
+/* `env remove` relies on it for guests that are off. */
+static void test_a_member_hears_the_environment(void **unused)
+{
+    struct vi_id env = id_of(7);
+    struct roster plan = {.question.env = env,
+                          .host = calloc(1, sizeof *plan.host),
+                          .n_hosts = 1,
+                          .own = tell_of_taking_part,
+                          .done = judge_taking_part,
+                          .arg = &env};
+    (void)unused;
+    asker = calls_new(&(struct call_hooks){.send = to_others}, &rng);
+    struct gathers *all = gathers_new(asker);
+
+    over = false;
+    assert_true(roster_begin(all, &plan));
+    gathers_turn(all, now);
+    assert_true(over);
+    gathers_free(all);
+    calls_free(asker);
+}
+
 static void judge_empty(struct roster *r)
 {
     assert_non_null(r->row);
@@ -177,6 +212,7 @@ static void test_a_page_must_get_on(void **unused)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_ten_thousand_guests),
+                                       cmocka_unit_test(test_a_member_hears_the_environment),
                                        cmocka_unit_test(test_an_empty_roster_has_an_array),
                                        cmocka_unit_test(test_hosts_that_lack),
                                        cmocka_unit_test(test_a_page_must_get_on)};
