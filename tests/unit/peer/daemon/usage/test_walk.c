@@ -46,7 +46,7 @@ static void test_the_longest_rows_fit(void **unused)
         uint8_t b[CALL_BODY_MAX];
 
         for (struct usage_row *r = page.row; r < page.row + page.n; r++) {
-            r->used = (struct usage_amount){1e12, 1e12, 1e12};
+            r->used = (struct usage_amount){1e12, 1e12, 1e12, 1e12, 1e12};
             memset(r->name, 'a', sizeof r->name - 1);
             memset(r->home, 'a', sizeof r->home - 1);
             memset(r->owner, 'a', sizeof r->owner - 1);
