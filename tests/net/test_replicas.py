@@ -309,7 +309,7 @@ def a_round_that_fails_remembers_its_repairs():
     violin(vault, "env replicate shop --stop")
     wait_for("it rests", lambda: replica(vault)["state"] == "stopped")
     assert [p["state"] for p in points(vault)] == ["suspect"]
-    assert "has the state `suspect`" in vault.violin("env", "recover", "shop", "--check").stderr
+    assert "has the state `suspect`" in vault.violin("env", "recover", "shop", "--check", "--force").stderr
 
     set_bandwidth(home, 0)
     assert round_now(vault, "--verify")["repaired"] >= 64 * MIB and is_right()
