@@ -12,8 +12,8 @@
 #define SCHEDULE_LEAST_S   5
 #define SCHEDULE_MOST_DAYS 7
 #define SCHEDULE_DEFAULT_S (15 * 60)
-#define SCHEDULE_PATIENCE  VI_MIN /* of an operator's round, with a busy guest or an unknown host  \
-                                   */
+/* How long an operator's round waits for a busy guest or an unknown host. */
+#define SCHEDULE_PATIENCE VI_MIN
 
 /* ---- an environment */
 
