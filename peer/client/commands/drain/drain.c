@@ -6,7 +6,8 @@
 #include "peer/client/commands/drain/bring_back.h"
 #include "peer/client/commands/internal.h"
 
-#define NAMED 8 /* guests in a message */
+#define NAMED     8    /* guests in a message */
+#define SPREAD_MS 1500 /* at least three rounds of gossip */
 
 static const struct cli_option drain_options[] = {
     CLI_VALUE("deadline", 't', "TIME", deadline,
@@ -159,7 +160,12 @@ static int is_empty(struct cli_client *c, const struct args *a, const msgpack_ob
 
     left += cli_name_last_images(c, host, a->json ? stderr : stdout);
     fflush(stdout);
-    return left > 0 ? cli_fail("the host is drained, but not empty") : CLI_OK;
+    if (left > 0)
+        return cli_fail("the host is drained, but not empty");
+
+    /* A script revokes it next, and then nobody accepts the changes that it has only just made. */
+    cli_pause(SPREAD_MS);
+    return CLI_OK;
 }
 
 struct emptying {
