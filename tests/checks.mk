@@ -124,7 +124,7 @@ check-disk-snapshots: need-disk-faults $(BUILD)/tests/action_probe
 	$(Q)SUITE=snapshot PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 disk-snapshots "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
 
 .PHONY: check-disk-replicas check-replica-kills
-check-disk-replicas: need-disk-faults $(BUILD)/tests/action_probe $(BUILD)/faults/violin
+check-disk-replicas: need-disk-faults $(BUILD)/tests/action_probe $(BUILD)/violin-report $(BUILD)/faults/violin
 	$(Q)SUITE=replica CASE_SECONDS=3000 PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 disk-replicas "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
 check-replica-kills: need $(BUILD)/violin
 	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 replica-kills "$(PYTHON) tests/net/check_replica_kills.py"

@@ -55,7 +55,7 @@ def main(build, *chosen):
     kernel, tools = uml.unpack(build + "/uml", ["user-mode-linux"]), uml.unpack(build + "/uml", PACKAGES)
     with open(CASES) as f:
         names = chosen or re.findall(r"^@test\ndef (\w+)", f.read(), re.M)
-    env = [f"PROBE={build}/tests/action_probe"]
+    env = [f"PROBE={build}/tests/action_probe", f"AGENT={build}/violin-report"]
     if SUITE == "xenstore_cases":
         env.append("XEN_TOOLS=" + xen_tools(build))
 

@@ -1,11 +1,13 @@
 """Replicas in real pools, for `make check-disk-replicas`. They are played as action_cases.py is.
 
 KILLS says how often the agents are killed, and SEED when."""
+import concurrent.futures
 import glob
 import json
 import os
 import random
 import subprocess
+import sys
 import tarfile
 import time
 
@@ -15,6 +17,9 @@ from action_cases import KIB, agents, ask, content, group, main, on_file, put, r
 from history_cases import full_disk, reads, reboot
 from points import points, replicate, round_line
 from pool_cases import MIB, discard, mapped_kib, pool, room
+
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "guest"))
+from freezing import DATA, Agent, Bank, bank_is_whole, needs_replay  # noqa: E402
 
 CHUNK = 65536
 
@@ -57,6 +62,35 @@ def a_round_reads_and_stores_only_changes():
     assert reads(round_line()) < 0.5
     ask(f"point 1 remove,{first.number}")
     assert_use_is_real()
+
+
+@test
+def a_busy_database_is_frozen():
+    """its point needs no journal replay, has every commit, and passes SQLite's check"""
+    device = full_disk(overcommit=400)
+    sh(f"set -e; mkdir /dev/pts /dev/xen '{DATA}'; mount -t devpts pts /dev/pts;"
+       f"mkfs.ext4 -q {device}; mount {device} '{DATA}'")
+    bank = Bank(daemon=True)
+    bank.start()
+    bank.goes_on()
+    unfrozen = replicate()
+    assert needs_replay(points()[unfrozen.number].volume)
+
+    # As the daemon does, this thaws the guest once the source has its snapshot.
+    committed, before = bank.commits, set(bases(0))
+    with Agent() as agent, concurrent.futures.ThreadPoolExecutor() as beside:
+        agent.ask("freeze", "frozen")
+        frozen = beside.submit(replicate)
+        wait_for("the snapshot is taken", lambda: set(bases(0)) - before or frozen.done())
+        agent.ask("thaw", "held")
+        bank.goes_on()
+    bank.ends = True
+    bank.join()
+
+    volume = points()[frozen.result().number].volume
+    assert frozen.result().way == "changes" and not needs_replay(volume)
+    sh(f"set -e; e2fsck -fn {volume}; cp {volume} /media/point; mount -o loop /media/point /media/mnt")
+    assert bank_is_whole("/media/mnt", committed)
 
 
 @test
