@@ -266,9 +266,10 @@ def assert_nothing_has_leaked():
 @test
 def kills_leave_only_whole_points():
     rng, device = random.Random(int(os.environ.get("SEED") or 1)), full_disk(overcommit=100)
-    wanted = {replicate().number: content(device)}
+    first = replicate()
     began = time.monotonic()
-    ask(f"point 1 remove,{replicate().number}")
+    wanted = {replicate().number: content(device)}  # the next round builds on the newest point
+    ask(f"point 1 remove,{first.number}")
     seconds, made = time.monotonic() - began, 0
 
     for kill in range(int(os.environ.get("KILLS") or 100)):
