@@ -143,6 +143,8 @@ static bool take_uuid(void *state, unsigned i, int err, const uint8_t *body, siz
         memcpy(guest.b, body, VI_ID_SIZE);
         policy_rule_tag(&guest, m->rule.guest[m->asked[i].guest]);
         m->known[m->asked[i].guest] = true;
+        /* The answer has names only from hosts that are known to take part. */
+        places_keep_guest_name(m->d, &guest, m->name[m->asked[i].guest]);
     }
     return false;
 }
@@ -202,7 +204,7 @@ static bool find_here(struct daemon *d, const struct vi_id *env, const char *nam
     if (!host_find_by_name(d, name, &g))
         return false;
 
-    const struct env *e = g.listed ? envs_of_guest(d, g.listed) : envs_by_id(d, &g.kept->is.env);
+    const struct env *e = g.listed ? envs_of_guest(d, g.listed) : envs_by_id(d, &g.record->is.env);
     *out = g.uuid;
     return e && vi_id_equal(&e->def.id, env);
 }
