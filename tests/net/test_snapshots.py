@@ -330,6 +330,19 @@ def a_host_gets_a_pool():
 
 @test
 @needs(an_environment_is_rolled_back)
+def the_only_host_of_stopped_guests_keeps_their_snapshots():
+    violin("env create lone --guests 1 --kernel vmlinuz --memory 64 --disk 1M")
+    (host,) = lab.where("lone-1")
+    violin("env stop lone")
+    violin("guest snapshot lone-1 kept")
+
+    refused("env remove lone", "snapshots", host)
+    violin("env remove lone --force", host)
+    assert not disk(host, "lone-1-xvda")
+
+
+@test
+@needs(an_environment_is_rolled_back)
 def a_host_is_lost():
     kill(h3)
     refused("env snapshot shop late", "host3")
