@@ -5,6 +5,7 @@
 #define PEER_BASE_PHRASES_H
 
 #define PHRASE_NO_GUEST         "no guest `"
+#define PHRASE_NO_DISK          "no disk `"
 #define PHRASE_USE_THERE        "use the command there"
 #define PHRASE_MIGRATING_FROM   "is migrating from"
 #define PHRASE_IMAGE_FETCHED    "is being fetched"

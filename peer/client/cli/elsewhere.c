@@ -166,13 +166,19 @@ static bool lacks_guest(const struct cli_client *c)
            (strstr(c->error, PHRASE_NO_GUEST) || strstr(c->error, PHRASE_USE_THERE));
 }
 
-/* A host says that it lacks the guest, although the search has found it there. Then the guest is
+static bool lacks_disk(const struct cli_client *c)
+{
+    return c->code == VI_ENOTFOUND && !strcmp(c->follows, "disk") &&
+           strstr(c->error, PHRASE_NO_DISK);
+}
+
+/* A host says that it lacks the guest or disk, although the search has found it there. Then that is
  * between two hosts, or has migrated between the two questions. True: search again. */
 static bool has_slipped(struct cli_client *c, bool in_transit, unsigned searches)
 {
     bool lacks_migration = strstr(c->error, PHRASE_MIGRATING_FROM);
 
-    if (!lacks_guest(c) || lacks_migration)
+    if (!(lacks_guest(c) || lacks_disk(c)) || lacks_migration)
         return false;
     if (in_transit && searches == SEARCHES) {
         c->code = VI_ESTATE;
@@ -264,6 +270,13 @@ static int call_where_it_is(struct cli_client *c, const char *kind, const char *
         bool migrates = is_in_transit(roster);
         if (is_here(roster) && has_slipped(c, migrates, searches)) {
             cli_pause(migrates ? searches * TRANSIT_MS : 0);
+            continue;
+        }
+
+        /* At a migration's end, one host may answer just before it has it, and one just after. */
+        bool has_vanished = (told[0] || has_waited) && !cli_length(cli_get(roster, "found"));
+        if (has_vanished && searches < SEARCHES / 2) {
+            cli_pause(searches * TRANSIT_MS);
             continue;
         }
         if (!go_where_it_is(c, roster, told) || (err = use_other(c)))

@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/standby/standby.h"
@@ -35,8 +36,8 @@ const struct disk_info *disks_named(struct daemon *d, struct rpc_call *call, con
         rpc_error(call, VI_EAGAIN, "%s", NOT_YET);
     else if (!k)
         rpc_error(call, VI_ENOTFOUND,
-                  "there is no disk `%.64s` on this host: `violin disk list` shows those that are. "
-                  "A guest's are named like GUEST-xvda",
+                  "there is " PHRASE_NO_DISK "%.64s` on this host: `violin disk list` shows those "
+                  "that are. A guest's are named like GUEST-xvda",
                   text);
     return k;
 }
