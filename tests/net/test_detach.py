@@ -3,6 +3,7 @@
 import glob
 import os
 import signal
+import socket
 import subprocess
 from pathlib import Path
 
@@ -357,6 +358,20 @@ def during_a_restore():
     restore.stdin.close()
     assert not restore.wait(120)
     order(h1, "disk detach e-1-xvdb")
+
+
+@test
+@needs()
+def a_reboot_is_waited_out():
+    """the guest reboots while the request is on its way to the agent"""
+    create("r")
+    for method, more in ("disk.detach", {}), ("disk.attach", {"guest": "r-1"}):
+        call(h1.socket, "guests", {})  # It answers with a fresh list.
+        with socket.socket(socket.AF_UNIX) as hypervisor:
+            hypervisor.connect(f"{h1.dir}/sim/sim.sock")
+            hypervisor.sendall(b"stall 2\nreboot r-1\n")
+            call(h1.socket, method, {"disk": "r-1-xvdb", **more})
+    assert disks_in(h1, "r-1") == 2
 
 
 if __name__ == "__main__":

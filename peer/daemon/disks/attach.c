@@ -14,6 +14,8 @@
 #define WAIT_MOST (20 * VI_SEC) /* for the guest */
 #define NOT_NOW   "the hypervisor can't be asked now: try again in a moment"
 
+#define LIST_WITHIN (3 * VI_SEC)
+
 enum change_phase {
     CHANGE_WAITS, /* to begin */
     CHANGE_ASKED, /* the agent changes the domain */
@@ -31,6 +33,10 @@ struct disk_change {
     char name[DISK_NAME], guest_name[DAEMON_NAME], vdev[16];
     bool standby_renewed;
     struct guest_wait wait;
+    uint32_t domid; /* of the domain that was asked last */
+    /* The agent hasn't found that domain. Until then, a list may still show that it has ended. */
+    vi_time missed_until;
+    char missed_why[JOB_WHY];
 };
 
 static void enter(struct disk_change *c, enum change_phase phase)
@@ -124,10 +130,16 @@ static void on_changed(void *arg, int err, const char *detail)
         daemon_fault(c->d, "disk.domain.changed");
 
     guests_domain_answered(c->d, &c->guest, err);
-    if (err)
-        rpc_error(c->call, err, "%s", detail && detail[0] ? detail : vi_strerror(err));
-    else
+    const char *why = detail && detail[0] ? detail : vi_strerror(err);
+    if (err == VI_ENOTFOUND && daemon_now() <= c->until) { /* it may have rebooted or stopped */
+        snprintf(c->missed_why, sizeof c->missed_why, "%s", why);
+        c->missed_until = daemon_now() + LIST_WITHIN;
+        enter(c, CHANGE_WAITS);
+    } else if (err) {
+        rpc_error(c->call, err, "%s", why);
+    } else {
         spread(c);
+    }
 }
 
 static void ask_domain(struct disk_change *c, uint32_t domid)
@@ -136,6 +148,7 @@ static void ask_domain(struct disk_change *c, uint32_t domid)
     int err = c->attaches ? h->ops->attach(h, domid, &c->guest, &c->disk, c->vdev, on_changed, c)
                           : h->ops->detach(h, domid, &c->guest, &c->disk, on_changed, c);
     if (!err) {
+        c->domid = domid;
         enter(c, CHANGE_ASKED);
         return;
     }
@@ -151,6 +164,14 @@ static void carry_out(struct disk_change *c, const struct hv_guest *domain)
     struct guest_change change = {
         domain ? GUEST_INTEND : GUEST_PLUG,
         .plug = {c->attaches ? PLUG_ATTACH : PLUG_DETACH, .disk = c->disk}};
+
+    if (c->missed_until && domain && domain->domid == c->domid) {
+        if (daemon_now() <= c->missed_until)
+            enter(c, CHANGE_WAITS);
+        else
+            rpc_error(c->call, VI_ENOTFOUND, "%s", c->missed_why);
+        return;
+    }
 
     /* A record has one intent at a time. */
     if (record && record->is.intent.kind && daemon_now() <= c->until) {
