@@ -118,6 +118,8 @@ static int run_agent(const char *config_file)
     int err = load(config_file, &c);
     if (err)
         return err;
+    /* The agent trims its heap, but malloc_trim() leaves the top of each further arena alone. */
+    (void)mallopt(M_ARENA_MAX, 1);
     name_process("violin-agent");
     if (config_image_cache(&c))
         return EXIT_CONFIGURATION; /* the peer finds the same, and logs why */

@@ -7,6 +7,7 @@
  * polls, and no peer may be held dead while its message waits unread. */
 #include "peer/daemon/peer.h"
 
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,13 +40,15 @@
 
 #define LAG_WORTH_SAYING (200 * VI_MSEC) /* the gossip makes allowances for a longer delay */
 #define GOODBYE_MOST     (2 * VI_SEC) /* the process ends then, even if nobody heard its good-bye */
+#define TRIM_EVERY       (10 * VI_SEC)
 
 struct peer {
     struct daemon *d;
     uv_timer_t wake;
     uv_prepare_t prepare;
     uv_signal_t sigterm, sigint, sighup;
-    vi_time wake_at;       /* when the timer is due */
+    vi_time wake_at; /* when the timer is due */
+    vi_time trim_at;
     vi_time goodbye_until; /* 0: good-bye wasn't said yet */
 };
 
@@ -155,6 +158,16 @@ static void on_wake(uv_timer_t *t)
     mesh_io_drain(p->d->mesh);
 }
 
+/* glibc gives only the heap's top back by itself, so one busy minute would stay resident. */
+static void give_memory_back(struct peer *p, vi_time now)
+{
+    if (now < p->trim_at)
+        return;
+
+    (void)malloc_trim(0);
+    p->trim_at = now + TRIM_EVERY;
+}
+
 static void on_prepare(uv_prepare_t *h)
 {
     struct peer *p = h->data;
@@ -162,6 +175,7 @@ static void on_prepare(uv_prepare_t *h)
     stop(p);
     turn(p->d);
     stop(p);
+    give_memory_back(p, daemon_now());
     now = daemon_now();
     next = earliest(p->d);
     /* A deadline that has passed already is no delay of the loop. */

@@ -349,7 +349,7 @@ static void on_guard(uv_timer_t *t)
     agent_repair_all(a);
     agent_env_guard_all(a);
     agent_probe_all(a);
-    /* Each copy and backup leaves its large buffers as holes in one of glibc's arenas. A fixed
+    /* Each copy and backup leaves its large buffers as holes in glibc's heap. A fixed
      * M_MMAP_THRESHOLD, as in the peer, would cost a mapping for each large write. */
     (void)malloc_trim(0);
     rest = vi_rest(cpu_time() - began, GUARD_PARTS, GUARD_MS * VI_MSEC, GUARD_MOST);

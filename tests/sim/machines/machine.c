@@ -400,6 +400,13 @@ static void log_line(void *arg, enum vi_level level, const char *area, const cha
                area, text);
 }
 
+/* The machines share one heap, whose pages they would only clear again. */
+STAND_IN(int, malloc_trim, size_t pad)
+{
+    (void)pad;
+    return 0;
+}
+
 struct machines *machines_new(uint64_t seed, unsigned n, const char *dir)
 {
     struct machines *all = zeroed(1, sizeof *all);
