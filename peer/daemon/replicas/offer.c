@@ -22,6 +22,9 @@
 /* One receiver can't take all places, and the agent keeps some for backups and restores. */
 #define ACTIVE_MAX (POINT_ROUNDS_MAX + 2)
 _Static_assert(ACTIVE_MAX < DISK_SETS_MAX, "a restore finds a place");
+/* The job that has ended a round asks again when the agent has let the disks go. */
+#define WAY_STAYS_FREE (5 * VI_SEC)
+#define GAVE_WAY       "its round has given way to another job"
 
 enum phase { DESCRIBES, IS_READY, CONNECTS, FREEZES, SENDS, IS_OVER };
 
@@ -31,8 +34,9 @@ struct replica_offer {
     struct replica_question q; /* the first one, with the latest bandwidth */
     enum phase phase;
     vi_time heard;
-    unsigned refs;  /* callbacks and streams */
-    bool has_disks; /* so it is a job */
+    vi_time yields_until; /* no further round of its guest begins */
+    unsigned refs;        /* callbacks and streams */
+    bool has_disks;       /* so it is a job */
     struct disk_line line;
     int fd; /* for the agent, until that gets it; -1: none */
     struct quiesce *frozen;
@@ -77,6 +81,16 @@ __attribute__((format(printf, 3, 4))) static bool give_up(struct replica_offer *
     return false;
 }
 
+static bool has_just_given_way(const struct replica_offer *next)
+{
+    const struct replica_offer *o;
+
+    LIST_FOREACH (o, &next->d->replicas->offers, link)
+        if (daemon_now() < o->yields_until && vi_id_equal(&o->q.guest, &next->q.guest))
+            return true;
+    return false;
+}
+
 /* Whatever job is in its way, the receiver tries again. */
 static bool may_go_on(struct replica_offer *o)
 {
@@ -84,6 +98,8 @@ static bool may_go_on(struct replica_offer *o)
 
     if (!source_find_guest(o->d, &o->q.env, &o->q.guest, &o->description.guest))
         return give_up(o, VI_EAGAIN, "it has left %s", o->d->me.name);
+    if (has_just_given_way(o))
+        return give_up(o, VI_EAGAIN, GAVE_WAY);
     return !host_job_admit(o->d, job_for_guest(JOB_REPLICATE, &o->q.guest), why, sizeof why) ||
            give_up(o, VI_EAGAIN, "%s", why);
 }
@@ -431,8 +447,10 @@ static void give_way(struct daemon *d, const struct vi_id *guest)
     struct replica_offer *o;
 
     LIST_FOREACH (o, &d->replicas->offers, link)
-        if (o->has_disks && vi_id_equal(&o->q.guest, guest))
-            give_up(o, VI_EAGAIN, "its round has given way to another job");
+        if (o->has_disks && vi_id_equal(&o->q.guest, guest)) {
+            give_up(o, VI_EAGAIN, GAVE_WAY);
+            o->yields_until = daemon_now() + WAY_STAYS_FREE;
+        }
 }
 
 void replicas_report_jobs(const struct daemon *d, const struct guest_job *about,
