@@ -68,10 +68,12 @@ void op_replicate(struct operation *o, const struct operation_answer *a)
 static void on_removing(struct operation *o, const struct operation_answer *a)
 {
     struct vi_items envs = vi_field_items(a->is, "environments");
+    bool has_replicas = vi_items_next(&envs) && !vi_field_is(envs.item, "state", "removing");
 
-    if (a->err == VI_ENOTFOUND)
+    /* Rounds can begin anew only after the removal, unless a restart has lost its order. */
+    if (a->err == VI_ENOTFOUND || (has_replicas && !o->interruptions))
         op_done(o);
-    else if (vi_items_next(&envs) && !vi_field_is(envs.item, "state", "removing"))
+    else if (has_replicas)
         op_abandon(o, a);
     else if (op_shows(o, a))
         op_again(o, LOOK_EVERY);

@@ -65,7 +65,13 @@ void replicas_do_point_read(struct daemon *d, struct rpc_call *call)
     const struct point *p = point_of_call(d, call);
     struct point_description is;
 
-    if (!p || rpc_failed(call, point_describe(d, p, &is), "its description can't be read") ||
+    if (!p)
+        return;
+    if (vi_id_equal(&d->replicas->removal.point, &p->is.id)) {
+        rpc_error(call, VI_ENOTFOUND, "the point %s is being removed", p->label.name);
+        return;
+    }
+    if (rpc_failed(call, point_describe(d, p, &is), "its description can't be read") ||
         !send_if_asked(d, call, p))
         return;
 
