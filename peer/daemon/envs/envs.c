@@ -245,6 +245,7 @@ static void take_definition(struct daemon *d, const struct env_definition *def)
         }
         d->envs->places += i == d->envs->places;
         e->used = true;
+        e->known_since = daemon_now();
         e->place = i;
         e->def = *def;
         envs_bridge_load(d, e);

@@ -32,6 +32,7 @@ struct env {
     bool open, opening; /* its bridge is there; the agent is creating it */
     bool removed;       /* from the domain, but it stays here while this host has guests of it */
     struct env_definition def;
+    vi_time known_since;   /* to this process; its other records may still be on their way */
     vi_time retry_at;      /* when to try again to create the bridge */
     char problem[120];     /* why it can't be created; "": it can */
     unsigned local_guests; /* guests that are on this host now */

@@ -604,6 +604,13 @@ static void next_phase(struct provision *m, vi_time now, struct provision_job *j
     ask_all_again(j, now);
 }
 
+/* A new environment, and each one after a restart, is open only when its bridge is ready. */
+static bool has_lost_its_env(const struct provision *m, vi_time now, const struct provision_job *j)
+{
+    return !m->cfg.hooks.env_open(m->cfg.hooks.arg, &j->env) &&
+           now - j->since > PROVISION_NO_ANSWER;
+}
+
 static void tick(struct provision *m, vi_time now, struct provision_job *j)
 {
     unsigned asking = 0;
@@ -614,10 +621,11 @@ static void tick(struct provision *m, vi_time now, struct provision_job *j)
         return;
     if (j->phase == JOB_RUNNING)
         provision_clear_remakes(m, now, j);
+    if (j->phase == JOB_PLACING && has_lost_its_env(m, now, j))
+        give_up(j, now, "the environment was removed meanwhile");
     if (j->phase == JOB_PLACING)
         find_places(m, now, j);
-    if (j->phase == JOB_RUNNING && !m->cfg.hooks.env_open(m->cfg.hooks.arg, &j->env) &&
-        now - j->since > PROVISION_NO_ANSWER) {
+    if (j->phase == JOB_RUNNING && has_lost_its_env(m, now, j)) {
         provision_job_over(m, j, VI_ENOTFOUND, "the environment was removed meanwhile");
         return;
     }

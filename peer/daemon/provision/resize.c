@@ -6,6 +6,8 @@
 #include "peer/base/fail.h"
 #include "peer/daemon/envs/named.h"
 
+#define TEMPLATE_WITHIN (10 * VI_SEC) /* after the environment's definition */
+
 bool provision_template(const struct env *e, struct provision_spec *out)
 {
     return !provision_spec_decode(out, e->template.bytes, e->template.len);
@@ -91,6 +93,10 @@ static int resize(struct daemon *d, const struct env *e, const struct vi_id *job
         return vi_fail(VI_EAUTH, why, cap,
                        "%s is at home in %s, and only that domain can resize it", e->def.name,
                        e->def.home);
+
+    if (!known && guests && daemon_now() - e->known_since < TEMPLATE_WITHIN)
+        return vi_fail(VI_EAGAIN, why, cap, "%s has only just heard of %s: try again in a moment",
+                       d->me.name, e->def.name);
 
     memcpy(seed.gateway, spec.gateway, sizeof spec.gateway);
     provision_check_addresses(
