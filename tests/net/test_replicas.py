@@ -27,6 +27,12 @@ def job_on(host):
     return call(host.socket, "guest.show", {"guest": "shop-1"}).get("job", {}).get("kind")
 
 
+def create_stopped(host, name):
+    wait_for("it takes no part", lambda: host.name not in str(home.json("env", "show", "shop")["hosts"]), 120)
+    host.violin("image", "add", home.dir + "/vmlinuz")
+    violin(host, f"guest create {name} --env shop --kernel vmlinuz --memory 64 --disk 1M --off")
+
+
 def set_bandwidth(host, mib_s):
     with open(host.conf) as f:
         lines = [line for line in f if not line.startswith("migration-bandwidth")]
@@ -122,6 +128,14 @@ def rounds_follow_their_guests():
     violin(home, "guest remove shop-2 --yes")
     round_now(vault)
     assert replica(vault, "shop-2")["state"] == "gone" and points(vault, "shop-2")
+
+
+@test
+def a_stopped_guest_is_found_on_a_host_without_others():
+    create_stopped(third, "lone")
+    round_now(vault)
+    assert points(vault, "lone")
+    violin(third, "guest remove lone --yes --disks")
 
 
 @test
@@ -379,6 +393,17 @@ def another_domain_needs_the_homes_permission():
     refused(third, "env allow shop venus --replicas", "`operate`")
     assert wait_for("it has a point", lambda: round_now(vault), 180)["host"] == third.name + ".earth"
     assert is_right(third) and b"a kernel" in archived(vault).values()
+
+
+@test
+def another_domain_finds_a_stopped_guest_on_a_host_without_others():
+    home.order("migrate", "shop-1", home.name)
+    wait_for("it is found there", lambda: round_now(vault)["host"] == home.name + ".earth", 120)
+    create_stopped(third, "lone")
+    wait_for("it has a point", lambda: round_now(vault) and points(vault, "lone"), 120)
+    violin(third, "guest remove lone --yes --disks")
+    home.order("migrate", "shop-1", third.name)
+    wait_for("it is found again", lambda: round_now(vault)["host"] == third.name + ".earth", 120)
 
 
 @test

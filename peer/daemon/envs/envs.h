@@ -37,6 +37,7 @@ struct env {
     char problem[120];     /* why it can't be created; "": it can */
     unsigned local_guests; /* guests that are on this host now */
     unsigned kept;         /* guests that Violin made and this host keeps, running or not */
+    bool is_sought;        /* another domain replicates it, and has a stopped guest to find here */
     unsigned expecting;    /* migrations that bring a guest to this host */
     bool attached;         /* a LAN is connected to it on this host */
     struct env_lan lan;

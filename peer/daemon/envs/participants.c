@@ -161,7 +161,7 @@ bool envs_takes_part(const struct env *e)
 {
     /* Guests on a bridge that is another LAN need no frames. */
     unsigned guests = e->local_guests - (e->lan.proved ? 0 : e->lan.guests);
-    return guests || e->kept || e->expecting || e->attached || e->lan.near ||
+    return guests || e->kept || e->is_sought || e->expecting || e->attached || e->lan.near ||
            daemon_now() < e->lingers_until || daemon_now() < e->recalls_until;
 }
 

@@ -25,6 +25,14 @@ bool envs_have_reader(const struct daemon *d, const char *domain)
     return false;
 }
 
+bool envs_is_read_abroad(const struct env *e)
+{
+    for (unsigned i = 0; i < e->def.n_allowed; i++)
+        if (envs_domain_may(e, e->def.allowed[i]) >= RECEIVER_READS)
+            return true;
+    return false;
+}
+
 static bool names_host(const struct env *e, const struct vi_id *host)
 {
     char id[VI_ID_TEXT];

@@ -8,6 +8,8 @@
 enum env_receiver envs_domain_may(const struct env *e, const char *domain);
 /* May that other domain read any environment that is known here? */
 bool envs_have_reader(const struct daemon *d, const char *domain);
+/* May any other domain read this one? */
+bool envs_is_read_abroad(const struct env *e);
 /* For this host, a member, or a host of another domain that has a session. */
 bool envs_may_recover(struct daemon *d, const struct env *e, const struct vi_id *host);
 

@@ -9,6 +9,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
 #include "peer/daemon/envs/locks.h"
+#include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/host/stopped.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/core/audit.h"
@@ -595,6 +596,17 @@ static unsigned count_visitors(struct daemon *d, const struct env *e)
     return n;
 }
 
+/* A receiver in another domain can ask only the hosts that take part. */
+static bool is_sought(struct daemon *d, const struct env *e)
+{
+    const struct kept_guest *g;
+
+    for (unsigned pos = 0; envs_is_read_abroad(e) && (g = keeper_next(d->keeper, &pos));)
+        if (vi_id_equal(&g->is.env, &e->def.id) && guests_is_unlisted(d, g))
+            return true;
+    return false;
+}
+
 static void count_kept(struct daemon *d)
 {
     bool changed = false;
@@ -604,6 +616,10 @@ static void count_kept(struct daemon *d)
             n = count_visitors(d, e);
         changed |= (n > 0) != (e->kept > 0);
         e->kept = n;
+
+        bool was_sought = e->is_sought;
+        e->is_sought = is_sought(d, e);
+        changed |= e->is_sought != was_sought;
     }
     if (changed)
         envs_publish(d);

@@ -7,11 +7,13 @@
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/replicas/internal.h"
 
-#define HOSTS_MOST (2 + ENV_PARTICIPANTS + REPLICAS_MAX) /* with this one, and a representative */
+#define MEMBERS_MOST 256 /* that are asked although they take no part */
+/* With this one, and a representative. */
+#define HOSTS_MOST (2 + ENV_PARTICIPANTS + REPLICAS_MAX + MEMBERS_MOST)
 
 struct asked_host {
     struct vi_id id, after;
-    bool takes_part; /* otherwise it had a guest before, or represents the home */
+    bool takes_part; /* otherwise its silence is no problem by itself */
     bool has_answered;
 };
 
@@ -83,6 +85,19 @@ static void add_representative(struct survey *s, const struct env *e)
         add_host(s, &theirs, false);
 }
 
+/* A host takes no part if it has only stopped guests that aren't the environment's nodes. */
+static void add_members(struct survey *s)
+{
+    struct gossip_member m;
+    unsigned n = 0;
+
+    for (size_t pos = 0; n < MEMBERS_MOST && gossip_member_next(s->d->gossip, &pos, &m);)
+        if (!m.self && m.state == GOSSIP_ALIVE) {
+            add_host(s, &m.id, false);
+            n++;
+        }
+}
+
 static void add_hosts(struct survey *s, const struct replication *r, const struct env *e)
 {
     const struct replica *guest;
@@ -94,6 +109,8 @@ static void add_hosts(struct survey *s, const struct replication *r, const struc
         if (!schedule_is_gone(&guest->schedule))
             add_host(s, &guest->source, false);
     add_representative(s, e);
+    if (s->is_at_home)
+        add_members(s);
     (void)envs_absent(s->d, note_absent, s);
 }
 
