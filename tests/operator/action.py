@@ -28,7 +28,9 @@ class Action:
         raise NotImplementedError
 
     def apply(self, state):
-        """Changes the state as a success does. Raises Impossible if the command must be refused."""
+        """Changes the state as a success does. Raises Impossible if the command must be refused.
+
+        If a success may also leave another state, it returns that."""
 
     def begin(self, host):
         return Command(host, self.words)

@@ -26,8 +26,10 @@ class Migrate(Action):
         here = state.guest(self.guest).host
         state.move(self.guest, self.to or tuple(host for host in HOME if host != here))
         state.change_guest(self.guest, kept=True)
+        with_snapshots = state.copy()
         if self.drops:
-            (state.doubt_all_snapshots if self.may_join_another() else state.drop_snapshots)(self.guest)
+            state.drop_snapshots(self.guest)
+        return with_snapshots if self.drops and self.may_join_another() else None
 
     def may_join_another(self):
         """It follows a migration to the same host that is under way, and that takes the snapshots along."""

@@ -139,12 +139,6 @@ class State:
             if isinstance(count := disk.snapshot_count, int):
                 self.change_disk(key, snapshot_count=(count - 1, count, count + 1))
 
-    def doubt_all_snapshots(self, name):
-        for key, disk in self.disks_of(name).items():
-            count = disk.snapshot_count
-            if count not in (0, ANY):
-                self.change_disk(key, snapshot_count=(0, *count) if isinstance(count, tuple) else (0, count))
-
     def drop_snapshots(self, name):
         for key in self.disks_of(name):
             self.set_snapshots(key, ())
@@ -180,14 +174,16 @@ def distinct(states):
 def outcomes(states, certain, uncertain, meanwhile):
     """The states after all certain changes and any of the uncertain ones, in any order that is possible.
 
-    `meanwhile` turns a state into those that it may become without a command."""
+    A change may return a second state, if it can end in two ways. `meanwhile` turns a state into those that it may
+    become without a command."""
     def after(change, before):
         for state in map(State.copy, before):
             try:
-                change(state)
+                other = change(state)
             except Impossible:
                 continue
             yield from meanwhile(state)
+            yield from meanwhile(other) if other else ()
 
     found, start = [], distinct([later for state in states for later in meanwhile(state)])
     for count in range(len(uncertain) + 1):

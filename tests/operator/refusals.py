@@ -6,6 +6,7 @@ from lab import call
 from model import AWAY, allows
 
 REASONS = []
+PATIENCE = 20  # seconds for which a command waits for another job
 REMOVALS = "guest remove", "guest forget", "env resize", "env apply", "env remove"
 # These outlive a restart of any host.
 OPERATIONS = ("migrate", "guest start", "guest stop", "guest reboot", "guest remove", "guest snapshot",
@@ -50,6 +51,11 @@ class Case:
 
     def beside(self, *kinds):
         return any(other.kind.startswith(kinds) for other in self.others)
+
+    def follows(self, kind, seconds):
+        """Did a command of that kind begin at most so long before this one?"""
+        return any(action.kind == kind and action.command.began > self.command.began - seconds
+                   for action in self.action.lane.history)
 
     def during(self, *kinds):
         return any(mishap.kind in kinds for mishap in self.mishaps)
@@ -125,9 +131,10 @@ def jobs_beside(case):
 
 @explains(*JOBS)
 def the_table_of_jobs_says_so(case):
-    """A job that must wait gives up only if an outage holds the other one up, or a whole environment moves."""
+    """A job that must wait gives up only after its time, or if an outage or the move of an environment holds it up."""
     named = {job for phrase, jobs in JOBS.items() if phrase in case.command.error for job in jobs}
-    refusing = "RrPEWw" if outage(case) or case.beside("env move") else "RrPE"
+    may_give_up = case.command.took > PATIENCE or outage(case) or case.beside("env move")
+    refusing = "RrPEWw" if may_give_up else "RrPE"
     return case.action.job and any(TABLE[case.action.job][job] in refusing for job in named & jobs_beside(case))
 
 
@@ -139,7 +146,8 @@ def the_agent_has_its_disks_for_another_job(case):
 
 @explains("still has the guest's disks", "has standby copies of its disks")
 def its_disks_have_outlived_it(case):
-    return case.is_a("guest restore") and (it_is_protected(case) or case.beside("guest restore")
+    was_protected = it_is_protected(case) or case.follows("env unprotect", 20)
+    return case.is_a("guest restore") and (was_protected or case.beside("guest restore")
                                            or case.state(lambda s: s.disks.keys() & case.action.saved_disks.keys()))
 
 
@@ -202,7 +210,7 @@ def a_guest_has_ended_beside_it(case):
     return case.beside("guest stop", "env stop", *REMOVALS)
 
 
-@explains("no guest `", "belongs to host")
+@explains("no guest `", "belongs to host", "has no `.*` of your domain")
 def there_is_no_such_guest(case):
     is_gone = case.action.guest and case.state(lambda state: case.action.guest not in state.guests)
     return is_gone or case.guest(lambda guest: guest.optional)
@@ -278,7 +286,7 @@ def disks_have_changed_since_the_archive_was_begun(case):
 
 @explains("its standby copy is being made or given up", "needs a new standby copy", "isn't ready for it")
 def its_protection_may_be_changing(case):
-    return case.is_a("guest backup", "env rehearse") and it_is_protected(case)
+    return case.is_a("guest backup", "env rehearse", "env replicate --now") and it_is_protected(case)
 
 
 @explains("is in .*pool.* already")
@@ -364,7 +372,7 @@ def its_name_was_used_again(case):
     return case.is_a("guest restore") and remakes and case.guest(lambda guest: guest.origin == "made")
 
 
-@explains("no environment `")
+@explains("no environment `", "the environment was removed meanwhile")
 def there_is_no_such_environment(case):
     return case.state(lambda state: not state.settings)
 
@@ -415,10 +423,9 @@ def the_gossip_lags(case):
     return outage(case) or case.during("overload")
 
 
-@explains("or had them a moment ago", "can't be protected while it has guests in another")
+@explains("or had them a moment ago", "can't be protected while it has guests in another", "may be out of reach in")
 def a_move_has_left_a_lease(case):
-    return any(action.kind == "env move" and action.command.began > case.command.began - 180
-               for action in case.action.lane.history)
+    return case.follows("env move", 180)
 
 
 @explains("the original may be in another domain")
@@ -429,8 +436,7 @@ def the_original_is_out_of_sight(case):
 @explains("away doesn't answer")
 def the_other_domain_has_not_heard_of_it(case):
     """It talks only to the hosts of environments that it knows, and representatives pass those on every 10 s."""
-    return any(action.kind == "env allow" and action.command.began > case.command.began - 20
-               for action in case.action.lane.history)
+    return case.follows("env allow", 20)
 
 
 @explains("may not be in away")
@@ -462,7 +468,7 @@ def other_environments_are_moving(case):
 @explains("does(n't| not) answer", "is absent", "no living member", "has restarted Violin", "may have been carried out",
           "no host of this domain confirms", "only the true copy", "there is no operation", "belongs to host",
           "is known: use its UUID", "can't reach its hypervisor",
-          "Violin was restarted there", "Violin is being stopped",
+          "Violin was restarted there", "Violin is being stopped", r"host\d is stopping",
           "is being (started|stopped|stopped by force|resized|removed): see", "is getting new guests",
           "no other host may take it", "by a restart or an outage", "has left the snapshot .* partial")
 def a_host_is_away(case):

@@ -153,13 +153,14 @@ def lately(case, *kinds):
     return any(action.kind in kinds and action is not case.action for action in case.action.lane.history)
 
 
-@refusals.explains("has no point", "has no replicas of", "still being deleted", "no such point", "rounds? .*stopped")
+@refusals.explains("has no point", "has no replicas of", "still being deleted", "no such point", "rounds? .*stopped",
+                   r"the point \S+ is being removed")
 def its_points_were_pruned_or_removed(case):
     return isinstance(case.action, OnReceiver) and (
         case.beside("env replicate", "guest points") or lately(case, Schedule.kind, Remove.kind))
 
 
-@refusals.explains("another point is being removed", "point is in use")
+@refusals.explains("another point is being removed", "a round is using the point")
 def its_receiver_is_busy_with_a_point(case):
     return case.is_a(RemovePoint.kind)
 

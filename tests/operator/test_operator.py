@@ -75,7 +75,7 @@ def restored_disks_are_told_apart():
 @test
 def a_refusal_needs_a_true_reason():
     def complaint(error, *jobs):
-        command = SimpleNamespace(ok=False, hung=False, error=error)
+        command = SimpleNamespace(ok=False, hung=False, took=1, error=error)
         action = SimpleNamespace(kind="guest remove", job="guest.remove", guest="web", disk=None, command=command)
         others = [SimpleNamespace(kind=job, job=job) for job in jobs]
         return refusals.complaint(refusals.Case(action, others, [shop()], []))

@@ -62,6 +62,7 @@ class World:
         for host in self.home:
             host.federated("away")
         self.has_pools = "pool" in self.home[0].status()
+        threading.Thread(target=self.copy_logs, daemon=True).start()
 
     def form_domain(self, name, hosts):
         first, *others = hosts
@@ -82,6 +83,16 @@ class World:
         now = time.time()
         with self.lock:
             self.journal.write(f"{time.strftime('%T', time.localtime(now))}.{int(now % 1 * 1000):03} {who}: {text}\n")
+
+    def copy_logs(self):
+        """The hosts' own logs have no times, so the journal gets their lines as they come."""
+        with contextlib.ExitStack() as files:
+            logs = {host.name: files.enter_context(open(f"{host.dir}/log", errors="replace")) for host in self.lab.hosts}
+            while not self.lab.closed:
+                for name, log in logs.items():
+                    for line in log.readlines():
+                        self.log(f"{name} logs", line.removeprefix("violin: ").rstrip())
+                time.sleep(0.1)
 
     def fail(self, who, text):
         if self.lab.closed:  # It was interrupted, and the lanes have lost their hosts.
