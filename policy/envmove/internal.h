@@ -51,6 +51,8 @@
 #define ENVMOVE_SHIFT_FOR (3 * VI_MIN)
 /* a room is forgotten if its lead is silent for this long */
 #define ENVMOVE_HEARD (30 * VI_SEC)
+/* At least, between two attempts of a lead. */
+#define ENVMOVE_BACKS_OFF (5 * VI_SEC)
 /* if a host with GO is silent for this long, its guests are left where they are */
 #define ENVMOVE_HOST_LOST (5 * VI_MIN)
 /* if a guest is stuck and no lead says anything for this long, it stays */
@@ -227,6 +229,7 @@ struct envmove_room {
     enum envmove_phase phase;
     struct vi_id move, lead, domain, home;
     bool at_home;
+    bool is_given_back; /* and therefore ROOM_REFUSED */
     struct envmove_limits limits;
     struct envmove_places plan;
     unsigned round;

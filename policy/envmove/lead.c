@@ -186,7 +186,7 @@ static void given_back(struct envmoves *s, vi_time now, struct envmove_lead *l)
         return;
     }
     envmove_lead_phase(s, now, l, LEAD_BACKING_OFF, NULL);
-    l->until = now + 5 * VI_SEC + (vi_time)vi_rng_below(s->rng, 15000) * VI_MSEC;
+    l->until = now + ENVMOVE_BACKS_OFF + (vi_time)vi_rng_below(s->rng, 15000) * VI_MSEC;
 }
 
 static void again_or_refused(struct envmoves *s, vi_time now, struct envmove_lead *l,

@@ -506,7 +506,9 @@ static void asked(struct envmoves *s, vi_time now, const struct vi_id *from,
         return;
     if (r && !vi_id_equal(&r->domain, &domain))
         return; /* only the domain that asked may use it */
-    if (!r || m->round > r->round) {
+    /* The lead's next attempt has the same id and round. An earlier question is only late. */
+    bool is_next_attempt = r && r->is_given_back && now - r->entered > ENVMOVE_BACKS_OFF / 2;
+    if (!r || m->round > r->round || is_next_attempt) {
         if (s->represents)
             begin(s, now, from, &domain, m);
         return;
@@ -536,8 +538,10 @@ void envmove_room_message(struct envmoves *s, vi_time now, const struct vi_id *f
         return;
     if (m->kind == ENVMOVE_MSG_BACK) {
         if (s->cfg.hooks.kin(s->cfg.hooks.arg, from, &domain) == ENVMOVE_FOREIGN &&
-            vi_id_equal(&domain, &r->domain) && r->phase != ROOM_REFUSED)
+            vi_id_equal(&domain, &r->domain) && r->phase != ROOM_REFUSED) {
             refuse(s, now, r, "given back");
+            r->is_given_back = true;
+        }
     } else if (m->kind == ENVMOVE_MSG_SHIFTED)
         shifted(now, r, from, m);
     else

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
+#include "policy/envmove/internal.h"
 #include "tests/sim/engine/seeds.h"
 #include "tests/sim/engine/tools.h"
 #include "tests/sim/envmove/world.h"
@@ -153,6 +154,22 @@ static void all_return_to_one_that_cant_leave(void)
     send_to(HOME);
 }
 
+/* The other domain still remembers the first attempt. */
+static void a_second_attempt_gets_room(void)
+{
+    struct envmove_lead *l = ew_host(ew->rep[HOME])->moves->lead;
+    const struct envmove_room *r = ew_host(ew->rep[ABROAD])->moves->room;
+
+    (void)ew_order(0, ABROAD);
+    for (unsigned i = 0; i < 60000 && !r->used; i++)
+        site_run(&ew->site, VI_MSEC);
+    l->host[0].granted = false;
+
+    await_whole_in(ABROAD);
+    if (l->attempts != 1 || ew->refused)
+        ew_bad("it was repeated %u times, and refused %u times", l->attempts, ew->refused);
+}
+
 static const struct {
     void (*play)(void);
     unsigned hosts;
@@ -161,7 +178,8 @@ static const struct {
                {capacity_must_last, 4},
                {all_or_none, 4},
                {an_order_is_completed_and_lasts, 4},
-               {all_return_to_one_that_cant_leave, 4}};
+               {all_return_to_one_that_cant_leave, 4},
+               {a_second_attempt_gets_room, 4}};
 
 static void with_fault(unsigned n)
 {
