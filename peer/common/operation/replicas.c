@@ -44,10 +44,10 @@ static void on_replicating(struct operation *o, const struct operation_answer *a
 {
     struct vi_items envs = vi_field_items(a->is, "environments");
 
-    if (!op_shows(o, a))
+    if (a->err != VI_ENOTFOUND && !op_shows(o, a))
         return;
 
-    if (!vi_items_next(&envs)) {
+    if (a->err || !vi_items_next(&envs)) {
         op_fail(o, VI_ENOTFOUND, "the replicas of %s were removed", o->subject);
     } else if (vi_field_flag(envs.item, "busy")) {
         count_bytes(o, envs.item);
