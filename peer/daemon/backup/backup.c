@@ -82,7 +82,7 @@ bool backup_uses_disk(const struct hv_description *g, const struct vi_id *disk)
 
 struct guest_job backup_as_job(const struct backup_job *j)
 {
-    struct guest_job job = {JOB_BACKUP, j->m.guest.uuid, .n_disks = j->m.disks.n};
+    struct guest_job job = {j->kind, j->m.guest.uuid, .n_disks = j->m.disks.n};
 
     for (unsigned i = 0; i < job.n_disks; i++)
         job.disks[i] = j->m.disks.disk[i].id;

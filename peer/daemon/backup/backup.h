@@ -33,6 +33,8 @@ int backup_stream(struct daemon *d, const uint8_t *purpose, bulk_done **done, vo
 
 /* save.c */
 void backup_do_backup(struct daemon *d, struct rpc_call *call);
+/* For a call that wants only the manifest. It meets other jobs as a round does, not as a backup. */
+void backup_describe_for_round(struct daemon *d, struct rpc_call *call);
 
 /* restore.c */
 void backup_do_restore_part(struct daemon *d, struct rpc_call *call);

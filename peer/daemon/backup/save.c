@@ -338,7 +338,7 @@ static void describe(struct backup_job *j, const struct hv_guest *listed,
     }
 }
 
-void backup_do_backup(struct daemon *d, struct rpc_call *call)
+static void begin(struct daemon *d, struct rpc_call *call, enum job_kind kind)
 {
     struct vi_id stream, to;
     struct backup_job *j;
@@ -365,11 +365,12 @@ void backup_do_backup(struct daemon *d, struct rpc_call *call)
         return;
     }
 
-    if (!host_job_may_begin(d, call, job_for_guest(JOB_BACKUP, &g.uuid)) ||
+    if (!host_job_may_begin(d, call, job_for_guest(kind, &g.uuid)) ||
         !(j = backup_job_new(d, call, JOB_SAVES, &stream)))
         return;
 
     j->call = call;
+    j->kind = kind;
     j->to = to;
     j->is_clone = clone;
     strcpy(j->without, without);
@@ -378,4 +379,14 @@ void backup_do_backup(struct daemon *d, struct rpc_call *call)
     memcpy(j->m.guest.name, g.name, HV_NAME_MAX);
     if (may_go_on(j))
         describe(j, g.listed, g.kept);
+}
+
+void backup_do_backup(struct daemon *d, struct rpc_call *call)
+{
+    begin(d, call, JOB_BACKUP);
+}
+
+void backup_describe_for_round(struct daemon *d, struct rpc_call *call)
+{
+    begin(d, call, JOB_REPLICATE);
 }

@@ -18,6 +18,8 @@
 #include "peer/daemon/host/quiesce.h"
 #include "peer/daemon/replicas/internal.h"
 
+#define FILE_METHOD "guest.file"
+
 #define OFFERS_MAX 64
 /* One receiver can't take all places, and the agent keeps some for backups and restores. */
 #define ACTIVE_MAX (POINT_ROUNDS_MAX + 2)
@@ -106,7 +108,10 @@ static bool may_go_on(struct replica_offer *o)
 
 /* ---- describing ---- */
 
-static void call_method(struct replica_offer *o, const char *method, rpc_done *done)
+static const struct rpc_entry manifest_method = {"guest.backup", backup_describe_for_round,
+                                                 RPC_OPERATE | RPC_GUESTS, "guest"};
+
+static void call_method(struct replica_offer *o, const struct rpc_entry *method, rpc_done *done)
 {
     uint8_t params[2 * VI_UUID_TEXT];
     struct vi_writer w;
@@ -115,8 +120,7 @@ static void call_method(struct replica_offer *o, const char *method, rpc_done *d
     vi_write_map(&w, 1);
     put_uuid(&w, "guest", &o->q.guest);
     o->refs++;
-    rpc_run(rpc_find(o->d->replicas->methods, method, strlen(method)), o->d, params, w.len, done,
-            o);
+    rpc_run(method, o->d, params, w.len, done, o);
 }
 
 static void read_field(const void *result, size_t len, const char *key, char *out, size_t cap)
@@ -158,7 +162,7 @@ static void give_devices(struct replica_offer *o)
             on_rebound(o, VI_EIO, "its host's agent can't be reached");
         return;
     }
-    call_method(o, "guest.file", on_file);
+    call_method(o, rpc_find(o->d->replicas->methods, FILE_METHOD, strlen(FILE_METHOD)), on_file);
 }
 
 static void on_rebound(void *offer, int err, const char *detail)
@@ -176,11 +180,11 @@ static void on_manifest(void *offer, int err, const void *result, size_t len)
 {
     struct replica_offer *o = offer;
     char *text = o->description.manifest;
-    bool passes = err == VI_ENOTFOUND || err == VI_EEXIST; /* it has left, or has a backup */
+    bool has_left = err == VI_ENOTFOUND;
 
     o->refs--;
     if (err)
-        give_up(o, passes ? VI_EAGAIN : err, "%.*s", (int)len, (const char *)result);
+        give_up(o, has_left ? VI_EAGAIN : err, "%.*s", (int)len, (const char *)result);
     if (o->phase != DESCRIBES)
         return;
 
@@ -377,7 +381,7 @@ static struct replica_offer *begin(struct daemon *d, const struct vi_id *from,
     o->line.source = true;
     LIST_INSERT_HEAD(&d->replicas->offers, o, link);
     if (may_go_on(o))
-        call_method(o, "guest.backup", on_manifest);
+        call_method(o, &manifest_method, on_manifest);
     return o;
 }
 
