@@ -294,7 +294,7 @@ static void refuse(const struct order *o, int err)
              ENVMOVE_LEADS);
     rpc_error(o->call, code_of(o, err), "%s",
               err == VI_ESTATE   ? too_early_or_late(o->is.what)
-              : err == VI_EEXIST ? "it is moving already"
+              : err == VI_EEXIST ? "it is moving already: see `violin env moves`"
               : err == VI_EFULL  ? full
               : err == VI_ENOTFOUND
                   ? (o->is.what == ENVMOVE_ASK_START
