@@ -211,6 +211,19 @@ static uint32_t placed_s(struct daemon *d, const struct hv_guest *g)
     return by_violin ? 0 : host_guest_for(d, &g->uuid) / 1000 + 1;
 }
 
+/* The move then waits for that job, instead of leaving the guest behind. */
+static bool loses_last_snapshot(const struct daemon *d, const struct hv_guest *g)
+{
+    for (unsigned i = 0; i < g->n_disks; i++) {
+        const struct hv_disk *k = &g->disks[i];
+        const struct disk_info *copy = k->kind == HV_DISK_MOVABLE ? host_disk(d, &k->id) : NULL;
+
+        if (copy && copy->snapshots > 1)
+            return false;
+    }
+    return host_has_job(d, &g->uuid, JOB_BIT(JOB_SNAPSHOT_REMOVE));
+}
+
 /* A plan that counts on this host would be refused, and so would each later one. */
 static void offer_nothing(struct envmove_seen *out)
 {
@@ -228,6 +241,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
     uint64_t promised_kb;
     double promised_pct;
     unsigned n = 0;
+    bool is_for_one_env = !vi_id_is_zero(env_id) && vi_id_is_zero(home);
     /* A host that only observes offers its free room, but doesn't make more for another domain. */
     bool keeps_guests = vi_id_is_zero(env_id) && !vi_id_is_zero(home) &&
                         strcmp(d->cfg.mode, "auto") != 0 && !federation_represents(d);
@@ -239,19 +253,21 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
         struct guest_status s = guest_status(d->keeper, &g->uuid);
         bool movable =
             vi_id_is_zero(home) ? !hv_guest_stays(g) : g->movable; /* a shift can't wait */
-        guests[n] = (struct survey_guest){
-            .uuid = g->uuid,
-            .env = e->def.id,
-            .current_kb = g->current_kb,
-            .target_kb = g->target_kb,
-            .movable = movable && !keeps_guests && !host_has_snapshots(d, g->disks, g->n_disks) &&
-                       !host_pinned(d, &g->uuid, g->name) && !e->protection.on &&
-                       !envs_joined_by(d, g) && !places_rules_pinned(d, e, &g->uuid),
-            .by_order = envs_stands_too_long(d, g),
-            .edited = is_edited(d, g) ? g->name : NULL,
-            .on_lan = env_is_lan(&e->def) || e->attached,
-            .placed_s = placed_s(d, g),
-            .running = s.view.running && !guest_is_ending(&s)};
+        bool keeps_snapshots = host_has_snapshots(d, g->disks, g->n_disks) &&
+                               !(is_for_one_env && loses_last_snapshot(d, g));
+        guests[n] = (struct survey_guest){.uuid = g->uuid,
+                                          .env = e->def.id,
+                                          .current_kb = g->current_kb,
+                                          .target_kb = g->target_kb,
+                                          .movable = movable && !keeps_guests && !keeps_snapshots &&
+                                                     !host_pinned(d, &g->uuid, g->name) &&
+                                                     !e->protection.on && !envs_joined_by(d, g) &&
+                                                     !places_rules_pinned(d, e, &g->uuid),
+                                          .by_order = envs_stands_too_long(d, g),
+                                          .edited = is_edited(d, g) ? g->name : NULL,
+                                          .on_lan = env_is_lan(&e->def) || e->attached,
+                                          .placed_s = placed_s(d, g),
+                                          .running = s.view.running && !guest_is_ending(&s)};
         federation_domain_key(&guests[n++].home, e->def.home);
     }
     survey_look(d->policy, daemon_now(), d->envmove->leased_kb, promised_pct, guests, n, env_id,
