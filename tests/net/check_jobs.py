@@ -10,6 +10,8 @@ from jobs import (COMMANDS, HELD_BY_AGENT, HOLDERS, NEEDS_SNAPSHOT, Guest, backu
                   restore, sign_of, site, succeeds, without_pools)
 from lab import wait_for
 
+MOVES = "migrate", "env.move"
+
 
 def chosen(variable, kinds):
     return [kind for kind in kinds if kind in os.environ.get(variable, kind).split()]
@@ -18,19 +20,20 @@ def chosen(variable, kinds):
 def can_be_held(first, runs, protected):
     """Otherwise nothing that a test can stop stands between its beginning and its end."""
     return {"guest.rollback": protected, "disk.detach": runs, "disk.move": not protected,
-            "disk.verify": protected, "env.move": not protected}.get(first, True)
+            "disk.verify": protected}.get(first, True)
 
 
-def can_succeed(first, second):
+def can_succeed(first, second, protected):
     """These would also fail one after the other."""
     pair = {first, second}
-    needs_pool_or_free_disk = second in ("disk.move", "disk.remove")
+    needs_free_disk = second == "disk.remove"
+    cannot_be_moved = second == "disk.move" and (protected or first in (*NEEDS_SNAPSHOT, "guest.snapshot"))
     restores_over_snapshot = pair & NEEDS_SNAPSHOT and pair & {"guest.restore", "guest.restore.plan"}
     snapshot_is_dropped = first in ("migrate", "guest.snapshot.remove") and second in NEEDS_SNAPSHOT
     has_no_pool_yet = first == "disk.move" and second in (*NEEDS_SNAPSHOT, "guest.snapshot")
     disk_is_gone = first == "disk.detach" and second in ("disk.detach", "guest.snapshot")
     snapshot_goes_abroad = first == "env.move" and second in (*NEEDS_SNAPSHOT, "guest.snapshot")
-    return not (needs_pool_or_free_disk or restores_over_snapshot or snapshot_is_dropped or disk_is_gone
+    return not (needs_free_disk or cannot_be_moved or restores_over_snapshot or snapshot_is_dropped or disk_is_gone
                 or has_no_pool_yet or snapshot_goes_abroad or pair == {"disk.attach"})
 
 
@@ -42,40 +45,63 @@ def keeps_a_standby(first, second, protected):
     return second != "disk.verify" or (protected and first not in ends_it)
 
 
+def host_for(g, first, second):
+    """A round's receiver is a host that the first job leaves alone."""
+    return g.third if second == "env.replicate" and first not in ("guest.rollback", "env.replicate") else g.host
+
+
+def await_waiting(g, first, second, host):
+    """For the kinds that play_conflicts() can't ask, because no single call begins them."""
+    phrase = HOLDERS[first][1]
+    if second == "env.replicate":
+        wait_for("the round is put off", lambda: phrase in g.replica(host)["problem"], 15)
+    elif second == "env.move":
+        wait_for("the guest's host withholds its grant", lambda: any(
+            move["environment"] == g.env and move["phase"] == "getting grants" and move["since_s"] > 2
+            for h in g.lab.hosts for move in h.json("env", "moves")), 15)
+        assert g.job() == first
+
+
 def play_both(g, first, second, sign):
-    """Both succeed, unless the second ends the first."""
-    needs_what_is_held = first in (*HELD_BY_AGENT, "guest.rollback") or second == "guest.remove"
-    ends_it = sign == "E" or (first, second) == ("env.move", "guest.stop.force")  # The move has no other guest.
+    """Both succeed, unless the second ends the first for good. A round that is ended is repeated."""
+    needs_what_is_held = first in (*HELD_BY_AGENT, "guest.rollback") or (second == "guest.remove" and sign != "E")
+    ends_it = second == "guest.stop.force" and first in MOVES  # The environment's move has no other guest.
     hold = HOLDERS[first][0]
+    host = host_for(g, first, second)
+    options = " --json" if second == "env.move" else ""  # or it would first ask the agent, to warn of snapshots
     with hold(g, outcome=error_of) if ends_it else hold(g):
-        command = g.begin(COMMANDS[second])
-        if sign != "W" and not needs_what_is_held:
+        command = g.begin(COMMANDS[second] + options, host)
+        if sign == "W":
+            await_waiting(g, first, second, host)
+        elif not needs_what_is_held:
             command.wait(180)
+            if first == "env.replicate" and second not in (*MOVES, "guest.remove", "guest.release"):
+                assert (g.job() == first) == (sign == "-"), (g.job(), command.returncode)
     succeeds(command)
 
 
-def guest_for(lab, first, *state):
-    with without_pools(lab) if first == "disk.move" else contextlib.nullcontext():
-        return Guest(lab, *state)
+def guest_for(lab, kinds, runs, protected):
+    with without_pools(lab) if "disk.move" in kinds else contextlib.nullcontext():
+        return Guest(lab, runs, protected, snapshot=kinds & NEEDS_SNAPSHOT)
 
 
 def play_all(runs, protected):
     failed = []
-    for first in chosen("FIRST", possible(HOLDERS, runs)):
+    for first in chosen("FIRST", possible(HOLDERS, runs, protected)):
         if not can_be_held(first, runs, protected):
             continue
 
-        with site(federated=first == "env.move") as lab:
-            play_conflicts(guest_for(lab, first, runs, protected, first in NEEDS_SNAPSHOT), first)
-            for second in chosen("SECOND", possible(COMMANDS, runs)):
+        with site(federated=runs and not protected) as lab:
+            play_conflicts(guest_for(lab, {first}, runs, protected), first)
+            for second in chosen("SECOND", possible(COMMANDS, runs, protected)):
                 sign = sign_of(first, second, protected)
-                if sign == "R" or not can_succeed(first, second) or not keeps_a_standby(first, second, protected):
+                both_can = can_succeed(first, second, protected) and keeps_a_standby(first, second, protected)
+                if sign == "R" or not both_can:
                     continue
 
                 print(f"      {first} {sign} {second}", flush=True)
                 try:
-                    g = guest_for(lab, first, runs, protected, {first, second} & NEEDS_SNAPSHOT)
-                    play_both(g, first, second, sign)
+                    play_both(guest_for(lab, {first, second}, runs, protected), first, second, sign)
                 except AssertionError as error:
                     print(f"      has failed: {error}", flush=True)
                     failed.append((first, second))

@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from lab import ROOT, Lab, call, wait_for
+from replicas import disk_file
 
 MIB = 1 << 20
 ROWS = re.findall(r"^\| (\d+ )?`([a-z.]+)` \|((?: [-WRwrPE] \|)+)$",
@@ -20,6 +21,7 @@ TABLE = {name: dict(zip(LASTING, signs.replace("|", "").split())) for _, name, s
 
 COMMANDS = {
     "migrate": "migrate {name} {other.name} --drop-snapshots",
+    "env.move": "env move {env} away",
     "guest.backup": "guest backup {name} {archive}.2 --force",
     "guest.restore": "guest restore {archive} --replace",
     "guest.snapshot": "guest snapshot {name} new",
@@ -30,6 +32,7 @@ COMMANDS = {
     "disk.attach": "disk attach {name}-spare {name}",
     "disk.detach": "disk detach {name}-xvda",
     "disk.verify": "disk verify {name}-xvda",
+    "env.replicate": "env replicate {env} --now",
     "guest.start": "guest start {name}",
     "guest.stop": "guest stop {name}",
     "guest.stop.force": "guest stop {name} --force",
@@ -43,11 +46,10 @@ COMMANDS = {
     "guest.release": "guest release {name} --bridge lo",
     "disk.remove": "disk remove {name}-xvda --force",
 }
-NEVER_SECOND = {"env.move": "it needs a second domain", "guest.restore.plan": "every restore begins with it"}
-NEVER_FIRST = {"env.replicate": "its receiver begins it: see test_replicas.py"}
-NEVER_SECOND |= NEVER_FIRST
+NEVER_SECOND = {"guest.restore.plan": "every restore begins with it"}
 NEEDS_RUNNING = {"disk.attach", "guest.reboot", "guest.stop.force", "env.move"}
 NEEDS_OFF = {"guest.restore", "guest.restore.plan", "guest.rollback", "guest.remove"}
+NEEDS_UNPROTECTED = {"env.move"}
 NEEDS_SNAPSHOT = {"guest.rollback", "guest.snapshot.remove"}
 STEPS = {"guest.snapshot": "prepare", "guest.snapshot.remove": "remove", "guest.rollback": "check"}
 numbers = itertools.count(1)
@@ -124,6 +126,8 @@ class Guest:
             self.order("guest snapshot {name} old")
         if protected:
             self.order("env protect {env} --disks --wait")
+        if lab.far:
+            self.order("env allow {env} away")
         if not runs:
             self.order("guest stop {name}")
         wait_for("it has no job", lambda: not self.job())
@@ -141,6 +145,9 @@ class Guest:
 
     def job(self):
         return self.call("guest.show", guest=self.name).get("job", {}).get("kind")
+
+    def replica(self, receiver):
+        return call(receiver.socket, "env.replicas", {"env": self.env})["environments"][0]["guests"][0]
 
     def await_job(self, kind):
         wait_for(f"{self.name} has the job {kind}", lambda: self.job() == kind, 60, 0.05)
@@ -178,13 +185,39 @@ def migration(g, outcome=succeeds):
     return held_by(g, "migrate", frozen("agent", g.other), outcome)
 
 
-@contextlib.contextmanager
 def env_move(g, outcome=succeeds):
     """Its guests are held while the other domain is asked for capacity. A move waits 12 seconds for that answer."""
-    g.order("env allow {env} away")
-    with frozen("peer-child", g.lab.far):
-        command = g.begin("env move {env} away --json")
-        g.await_job("env.move")
+    return held_by(g, "env.move", frozen("peer-child", g.lab.far), outcome)
+
+
+@contextlib.contextmanager
+def full_pool(g):
+    g.order(f"disk create {g.name}-filler {g.call('disk.list')['room'] // MIB}M")
+    yield
+    g.order("disk remove {name}-filler --force")
+
+
+def times_open(g):
+    """How many descriptors the agent has for the guest's first disk."""
+    disk = disk_file(g.host, g.name)
+    return sum(os.path.realpath(fd) == disk for fd in Path(f"/proc/{g.host.pid_of('agent')}/fd").iterdir())
+
+
+@contextlib.contextmanager
+def replica_round(g, outcome=succeeds):
+    """Without space for a thin snapshot, a round keeps the disks until its receiver has read them."""
+    if g.protected and g.third.name in g.call("protection", name=g.env)["guests"][0]["standbys"]:
+        g.other, g.third = g.third, g.other  # second jobs need the standby's agent
+
+    before = times_open(g)
+    with contextlib.ExitStack() as receiver:
+        with full_pool(g):
+            with frozen("agent", g.host):  # The receiver needs its own agent until the round has begun.
+                command = g.begin(COMMANDS["env.replicate"] + " --json", g.third)
+                wait_for("the round has begun", lambda: g.replica(g.third)["state"] == "copying")
+                receiver.enter_context(frozen("agent", g.third))
+            g.await_job("env.replicate")
+            wait_for("the agent reads the disk itself", lambda: times_open(g) > before)
         yield
     outcome(command)
 
@@ -250,6 +283,7 @@ HELD_BY_AGENT = {"disk.grow": "is busy with `disk grow`", "disk.attach": "is get
 HOLDERS = {
     "migrate": (migration, "is migrating"),
     "env.move": (env_move, "is migrating with its environment"),
+    "env.replicate": (replica_round, "is being replicated"),
     "guest.backup": (backup, "is being backed up"),
     "guest.restore": (restore, "is being restored"),
     "guest.restore.plan": (restore_plan, "is being restored"),
@@ -260,13 +294,14 @@ HOLDERS = {
        for kind, phrase in HELD_BY_AGENT.items()},
     "guest.snapshot.remove": (snapshot_removal, HELD_BY_AGENT["guest.snapshot.remove"]),
 }
-assert set(TABLE) == {*COMMANDS, *NEVER_SECOND} and set(LASTING) == {*HOLDERS, *NEVER_FIRST}, "a kind isn't played"
+assert set(TABLE) == {*COMMANDS, *NEVER_SECOND} and set(LASTING) == set(HOLDERS), "a kind isn't played"
 
 
 # ---- pairs ----
 
-def possible(kinds, runs):
-    return [kind for kind in kinds if kind not in (NEEDS_OFF if runs else NEEDS_RUNNING)]
+def possible(kinds, runs, protected):
+    excluded = (NEEDS_OFF if runs else NEEDS_RUNNING) | (NEEDS_UNPROTECTED if protected else set())
+    return [kind for kind in kinds if kind not in excluded]
 
 
 def sign_of(first, second, protected):
@@ -279,11 +314,11 @@ def sign_of(first, second, protected):
 
 def is_refused(g, second, phrase):
     words = COMMANDS[second].replace("{other.name}", "{third.name}")  # to the same host, it would join the first
-    if g.lab.far:  # After a refusal, the search for the guest would wait for the frozen domain.
+    if g.job() == "env.move":  # After a refusal, the search for the guest would wait for the frozen domain.
         words = "-H {host.name} " + words
     error = error_of(g.begin(words + " --json"))
-    assert phrase in error["message"], (second, error)
-    assert error["name"] == ("exists" if second == "guest.backup" else "state"), (second, error)
+    assert ("is moving already" if second == "env.move" else phrase) in error["message"], (second, error)
+    assert error["name"] == ("exists" if second in ("guest.backup", "env.move") else "state"), (second, error)
 
 
 def is_told_to_wait(g, second, phrase):
@@ -302,7 +337,7 @@ def is_told_to_wait(g, second, phrase):
 
 
 def answers_at_once(first, second):
-    waits_in_the_peer = second in ("guest.restore", "disk.attach", "disk.detach")
+    waits_in_the_peer = second in ("guest.restore", "disk.attach", "disk.detach", "env.move", "env.replicate")
     waits_in_the_peer |= (first, second) == ("disk.move", "guest.backup")  # it asks the agent for the disks first
     return not waits_in_the_peer and not (first in HELD_BY_AGENT and second in STEPS)
 
@@ -312,7 +347,7 @@ def play_conflicts(g, first):
     hold, phrase = HOLDERS[first]
     with hold(g):
         assert g.job() == first
-        for second in possible(COMMANDS, g.runs):
+        for second in possible(COMMANDS, g.runs, g.protected):
             sign = sign_of(first, second, g.protected)
             if sign == "R":
                 is_refused(g, second, phrase)
