@@ -349,7 +349,8 @@ def play_conflicts(g, first):
         assert g.job() == first
         for second in possible(COMMANDS, g.runs, g.protected):
             sign = sign_of(first, second, g.protected)
-            if sign == "R":
+            asks_frozen_agent = first in HELD_BY_AGENT and second == "guest.restore"  # before it looks at the jobs
+            if sign == "R" and not asks_frozen_agent:
                 is_refused(g, second, phrase)
             elif sign == "W" and answers_at_once(first, second):
                 is_told_to_wait(g, second, phrase)
