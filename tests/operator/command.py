@@ -1,11 +1,13 @@
 """Runs the program `violin` as an operator does."""
 import math
 import os
+import re
 import select
 import subprocess
 import time
 
 LONGEST = 330  # seconds; `env move` may wait for four minutes
+REMARKS = re.compile("^violin: warning: |; waiting for it")
 
 
 class Command:
@@ -37,7 +39,7 @@ class Command:
             self.output.seek(0)
             lines = self.output.read().strip().splitlines()
         self.said = " | ".join(line for line in lines if line.startswith("violin: ") or line in lines[-2:])[-900:]
-        errors = [line for line in lines if line.startswith("violin: ") and "; waiting for it" not in line]
+        errors = [line for line in lines if line.startswith("violin: ") and not REMARKS.search(line)]
         self.error = " | ".join(errors or lines[-3:])
         return self
 
