@@ -502,6 +502,11 @@ def an_outage_ends_a_rehearsal(case):
     return case.is_a("env rehearse") and outage(case)
 
 
+@explains("it has no guest of this environment")
+def the_rehearsing_host_was_emptied(case):
+    return case.is_a("env rehearse") and (policy(case) or a_failover_has_overtaken_it(case))
+
+
 @explains("the domain .* is silent", "away (is absent|doesn't answer)")
 def the_domains_have_lost_touch(case):
     """Members hear of the other domain every 30 s, and only once both have a representative again."""
