@@ -487,6 +487,11 @@ def a_failover_has_overtaken_it(case):
     return it_is_protected(case) and case.during("power cut", "cut link")
 
 
+@explains("the guest isn't running")
+def its_host_has_fenced_it(case):
+    return case.is_a("guest reboot") and a_failover_has_overtaken_it(case)
+
+
 @explains("standby copy can't be given up", "the standby of .* hasn't started it")
 def its_witnesses_or_its_host_are_away(case):
     return it_is_protected(case) and outage(case)
