@@ -155,6 +155,8 @@ struct replica {
 
     /* taker.c */
     vi_time owner_heard;
+    /* Its owner has a new register of the guest, so the witnesses are asked about this one. */
+    bool is_superseded;
     bool owner_leaves, relieved;
     struct {
         vi_time until;

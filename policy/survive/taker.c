@@ -174,6 +174,11 @@ static struct replica *new_replica(struct survive *s, const struct survive_item 
     if (other && other->note.role == SURVIVE_STANDBY && !migration_is_open(other) &&
         other->phase == SURVIVE_WATCHING && is_stale(s, other))
         replica_enter(s, other, SURVIVE_DISMISSED, SURVIVE_WATCHING);
+    if (other && other->note.role == SURVIVE_STANDBY && !other->is_superseded &&
+        vi_id_equal(&other->note.entry.owner.host, &q->entry.owner.host)) {
+        other->is_superseded = true;
+        wake_at(s, s->now);
+    }
     if (other && is_owner(other))
         say(a, SURVIVE_UNFIT, "it has a guest with the same UUID");
     if (other)
@@ -204,6 +209,7 @@ static bool hear_owner(struct survive *s, struct replica *r, const struct vi_id 
         return false;
 
     r->owner_heard = s->now;
+    r->is_superseded = false;
     r->open_at = VI_NEVER;
     r->order.until = r->unanswered_since = r->grace_until = 0;
     register_new_round(s, r); /* what the witnesses said before may be older */
@@ -272,7 +278,8 @@ bool survive_is_relieved(const struct survive *s, vi_time now, const struct vi_i
 static bool owner_is_silent(struct survive *s, const struct replica *r)
 {
     vi_time lease = r->note.entry.lease, most = survive_lease(SURVIVE_TENURE_MOST, true);
-    return is_due(s, r->owner_heard + (lease < most ? lease : most) / WATCHES_A_LEASE);
+    return r->is_superseded ||
+           is_due(s, r->owner_heard + (lease < most ? lease : most) / WATCHES_A_LEASE);
 }
 
 bool taker_watches(struct survive *s, const struct replica *r)
