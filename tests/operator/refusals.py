@@ -248,7 +248,7 @@ def there_is_no_such_disk(case):
     return case.action.disk and case.state(lambda state: case.action.disk not in state.disks)
 
 
-@explains("has .* already: use `violin disk detach", "has it: use `violin disk detach")
+@explains("has .* already: use `violin disk detach", "has it: use `violin disk detach", "a guest still uses it")
 def the_disk_is_attached(case):
     return case.disk(lambda disk: disk.user)
 
