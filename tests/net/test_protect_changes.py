@@ -46,6 +46,26 @@ def removed():
 
 
 @test
+def generations_only_grow():
+    """also if the guest migrates to a third host, whose stale copy becomes the standby first"""
+    def generations():
+        return {h: d["generation"] for h in lab.hosts for d in call(h.socket, "disk.list", {})["disks"]}
+
+    h1.violin(*"env create tour --guests 1 --kernel vmlinuz --memory 64 --disk 1M".split(), timeout=180)
+    h1.violin("env", "protect", "tour", "--disks", "--wait", timeout=180)
+    for migrations in 1, 2, 3:
+        (owner,) = lab.where("tour-1")
+        (guest,) = call(owner.socket, "protection", {"name": "tour"})["guests"]
+        third = next(h for h in lab.hosts if h is not owner and h.name not in guest["standbys"])
+        owner.order("migrate", "tour-1", third.name)
+        protected(third, "tour", 1)
+        assert generations()[third] == 1 + migrations == max(generations().values()), generations()
+
+    h1.violin("env", "remove", "tour", "--force", timeout=180)
+    wait_for("no disk is left", lambda: not generations(), 120)
+
+
+@test
 def detached_before_a_migration():
     """the disk that stays behind is the true copy, and doesn't hold writes back"""
     for disk in ("root", "data"):

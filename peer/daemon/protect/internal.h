@@ -55,7 +55,8 @@ struct protected_guest {
     /* prepare.c */
     struct vi_id awaited; /* the copy to which the guest migrates as soon as that is whole */
     bool owner_is_older;
-    unsigned n_wishes;
+    unsigned n_generations, n_wishes;
+    uint64_t generations[HANDOVER_DISKS]; /* of the true copies; 0: not known */
     char wishes[HANDOVER_DISKS][HOME_WISH];
     struct vi_id compared; /* at the owner: the standby copy whose RAID is asked for */
     vi_time compared_since, compare_again;

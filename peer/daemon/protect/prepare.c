@@ -9,8 +9,10 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "peer/base/text.h"
+#include "peer/daemon/disks/disks.h"
 
 #define COMPARE_SOON  (2 * VI_SEC)
 #define COMPARE_AGAIN VI_MIN /* an array may lose a drive */
@@ -136,6 +138,8 @@ static void go_on(struct protected_guest *pg)
         return;
     }
 
+    for (unsigned i = 0; i < disks.n; i++)
+        disks.disk[i].generation = MAX(disks.disk[i].generation, pg->generations[i]);
     for (unsigned i = 0; i < pg->n_wishes; i++)
         memcpy(disks.disk[i].wish, pg->wishes[i], HOME_WISH);
     pg->step_due = daemon_now() + PROTECT_STEP_MOST;
@@ -143,11 +147,51 @@ static void go_on(struct protected_guest *pg)
     standby_prepare(pg->d, &disks, &pg->copy, &pg->owner, on_prepared, pg);
 }
 
+static void learn_generations(struct protected_guest *pg);
+
+static void on_generation(void *arg, int err, const uint8_t *body, size_t len)
+{
+    struct protected_guest *pg = arg;
+    struct diskcopy c;
+
+    if (err == VI_ECANCELED || err == VI_ETIMEDOUT || err == VI_EAGAIN) {
+        protected_step_ended(pg, VI_EAGAIN, "it asks for the generations of the guest's disks");
+        return;
+    }
+
+    bool is_told = !err && !decode_as(diskcopy, &c, body, len) && c.here && c.kind == DISK_TRUE;
+    pg->busy = false;
+    pg->generations[pg->n_generations++] = is_told ? c.generation : 0;
+    learn_generations(pg);
+}
+
+/* The recipe keeps its generations while the guest migrates between its copies. A new copy with one
+ * of those would count as older than the stale copies that the guest has left behind. */
+static void learn_generations(struct protected_guest *pg)
+{
+    for (; pg->n_generations < pg->recipe.n_disks; pg->n_generations++) {
+        const struct vi_id *id = &pg->recipe.disk[pg->n_generations].id;
+        const struct disk_info *k = host_disk(pg->d, id);
+        uint8_t question[DISKCOPY_MAX];
+
+        if (k && (k->record.kind == DISK_TRUE || vi_id_equal(&k->record.by, &pg->copy))) {
+            pg->generations[pg->n_generations] = k->record.generation;
+            continue;
+        }
+
+        int len = diskcopy_ask(id, question);
+        pg->busy = len > 0 && !calls_ask(pg->d->calls, daemon_now(), &pg->owner, CALL_DISK_COPY,
+                                         question, (size_t)len, on_generation, pg);
+        return;
+    }
+    go_on(pg);
+}
+
 void protected_prepare(struct protected_guest *pg)
 {
-    pg->n_wishes = 0;
+    pg->n_generations = pg->n_wishes = 0;
     pg->owner_is_older = false;
-    go_on(pg);
+    learn_generations(pg);
 }
 
 /* ---- what a failover would lose ---- */
