@@ -43,7 +43,9 @@ static void on_moved(void *making, int err, const char *detail)
     m->err = err == VI_EEXIST ? 0 : err;
     if (m->err)
         snprintf(m->why, sizeof m->why, "%s",
-                 detail[0] && err != VI_ECANCELED ? detail : vi_strerror(err));
+                 err == VI_ECANCELED ? "the move was cancelled"
+                 : detail[0]         ? detail
+                                     : vi_strerror(err));
     if (!err)
         daemon_record(m->d, EVENT_OF_DISK, m->name, "disk %s has moved into the pool", m->name);
     if (err || host_disks_ask(m->d, on_listed, m))

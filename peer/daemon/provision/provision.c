@@ -20,7 +20,7 @@
  * do so for the length of a lease of an environment move. If no guest had to be removed, only the
  * news of an earlier removal may still be on its way. */
 #define CLOSE_MOST  (2 * VI_MIN)
-#define CLOSE_SOON  (8 * VI_SEC)
+#define CLOSE_SOON  (15 * VI_SEC)   /* a host takes part for 10 s after its last guest has left */
 #define CLOSE_EVERY (500 * VI_MSEC) /* how often it is tried */
 
 /* ---- the core's questions ---- */
