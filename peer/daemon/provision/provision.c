@@ -602,7 +602,8 @@ static bool is_sought(struct daemon *d, const struct env *e)
     const struct kept_guest *g;
 
     for (unsigned pos = 0; envs_is_read_abroad(e) && (g = keeper_next(d->keeper, &pos));)
-        if (vi_id_equal(&g->is.env, &e->def.id) && guests_is_unlisted(d, g))
+        if (vi_id_equal(&g->is.env, &e->def.id) && g->is.want != WANT_NOTHING &&
+            g->is.want != WANT_REMOVE)
             return true;
     return false;
 }
