@@ -32,7 +32,7 @@ struct order {
         struct order *order;
         struct vi_id id;
         uint32_t guests;
-        bool answers;
+        bool answers, has_nothing_to_remove;
     } host[ROUND_HOSTS];
 };
 
@@ -179,7 +179,7 @@ static bool begin_steps(struct order *o)
         return false;
 
     for (unsigned i = 0; i < o->round.n; i++)
-        if (o->host[i].answers)
+        if (o->host[i].answers && !o->host[i].has_nothing_to_remove)
             o->host[n++] = o->host[i];
     o->round = (struct round){.n = n, .step = steps[o->verb][0], .last = steps[o->verb][!o->check]};
     o->tallied = true;
@@ -202,6 +202,11 @@ static int take_tally(struct order_host *h, const void *bytes, size_t len, char 
 
     tally_merge(&o->tally, &o->answer);
     h->answers = true;
+
+    /* If such a host made the command wait, its repetition would miss what others have removed. */
+    const struct tally_row *row;
+    h->has_nothing_to_remove =
+        o->verb == REMOVES && o->answer.n < TALLY_ROWS && !tally_find(&o->answer, o->name, &row);
     return 0;
 }
 
