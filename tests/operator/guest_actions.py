@@ -225,7 +225,12 @@ class Replace(Restore):
         for key in former:
             state.change_disk(key, user=None, owned=ANY, optional=True)
         self.set_aside(state)
-        self.create(state, original.host if original else HOME, () if self.solitary else former)
+
+        # A disk that was detached beside this command may come back under its id, with its snapshots.
+        host, taken_back = original.host if original else HOME, state.copy()
+        self.create(state, host, () if self.solitary else former)
+        self.create(taken_back, host, self.saved_disks.keys() & taken_back.disks_of(None).keys())
+        return None if self.solitary else taken_back
 
 
 class TrialCopy(Restore):
