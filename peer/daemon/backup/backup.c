@@ -94,8 +94,9 @@ struct guest_job backup_as_job(const struct backup_job *j)
 static struct guest_job restore_as_job(const struct backup_job *j)
 {
     const struct hv_description *g = j->phase == RESTORE_OFFERED ? &j->original : &j->m.guest;
-    struct guest_job job = {j->phase == RESTORE_WRITES ? JOB_RESTORE : JOB_RESTORE_PLAN,
-                            .guest = g->uuid};
+    /* Other jobs are judged for the last time before it writes, so none may begin in between. */
+    bool is_about_to_write = j->phase == RESTORE_WRITES || j->claimed_at;
+    struct guest_job job = {is_about_to_write ? JOB_RESTORE : JOB_RESTORE_PLAN, .guest = g->uuid};
 
     for (unsigned i = 0; i < g->n_disks; i++)
         if (g->disks[i].kind == HV_DISK_MOVABLE)
