@@ -5,6 +5,7 @@ import os
 import signal
 import socket
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from harness import main, needs, part, test
@@ -372,6 +373,22 @@ def a_reboot_is_waited_out():
             hypervisor.sendall(b"stall 2\nreboot r-1\n")
             call(h1.socket, method, {"disk": "r-1-xvdb", **more})
     assert disks_in(h1, "r-1") == 2
+
+
+@test
+@needs()
+def a_disk_that_is_being_removed_is_not_attached():
+    """the record of a guest that is off would take it without the agent"""
+    create("x")
+    order(h1, "guest stop x-1")
+    order(h1, "disk detach x-1-xvdb")
+    with socket.socket(socket.AF_UNIX) as hypervisor, ThreadPoolExecutor() as thread:
+        hypervisor.connect(f"{h1.dir}/sim/sim.sock")
+        hypervisor.sendall(b"stall 2\n")
+        removal = thread.submit(call, h1.socket, "disk.remove", {"disk": "x-1-xvdb", "force": 1})
+        attachment = begin(h1, "disk attach x-1-xvdb x-1", stderr=subprocess.DEVNULL)
+        assert (attachment.wait(120) == 0) == bool(removal.exception()), "exactly one of them succeeds"
+    order(h1, "guest start x-1")
 
 
 if __name__ == "__main__":

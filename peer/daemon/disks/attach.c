@@ -384,6 +384,8 @@ static void begin(struct disk_change *c)
 
     if (!k)
         rpc_error(c->call, VI_ENOTFOUND, "%s was removed meanwhile", c->name);
+    else if (c->attaches && disks_is_being_removed(c->d, &c->disk))
+        rpc_error(c->call, VI_EAGAIN, "%s is being removed", c->name);
     else if (c->attaches)
         attach(c, k);
     else

@@ -41,6 +41,9 @@ void disks_attach_turn(struct daemon *d);
 /* Answers the commands that wait. */
 void disks_attach_close(struct daemon *d);
 
+/* `disk remove` is deleting it, so no guest's record may get it. */
+bool disks_is_being_removed(const struct daemon *d, const struct vi_id *disk);
+
 /* Tells the agent which old copies it may remove for their room. */
 void disks_spares_turn(struct daemon *d, vi_time now);
 

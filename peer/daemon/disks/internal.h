@@ -74,6 +74,7 @@ struct disk_orders {
     unsigned n_spares, telling;
     vi_time next_spares;
     LIST_HEAD(, disk_change) changes; /* attach.c */
+    LIST_HEAD(, order) removals;      /* orders.c */
 };
 
 /* A disk's size is rounded up to a multiple of the largest sector. */

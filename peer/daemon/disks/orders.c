@@ -18,6 +18,7 @@
 
 /* A command that waits for the agent's answer. */
 struct order {
+    LIST_ENTRY(order) link; /* of a removal */
     struct daemon *d;
     struct rpc_call *call;
     struct vi_id disk;
@@ -360,16 +361,38 @@ void disks_do_disk_adopt(struct daemon *d, struct rpc_call *call)
 
 /* ---- remove ---- */
 
+bool disks_is_being_removed(const struct daemon *d, const struct vi_id *disk)
+{
+    const struct order *o;
+
+    LIST_FOREACH (o, &d->disk_orders->removals, link)
+        if (vi_id_equal(&o->disk, disk))
+            return true;
+    return false;
+}
+
+static void on_unlisted(void *arg, int err)
+{
+    struct order *o = arg;
+
+    (void)err; /* the disk is gone in any case */
+    LIST_REMOVE(o, link);
+    put_text_if_any(rpc_begin_map(o->call), "stranded", o->guest_name);
+    rpc_end(o->call);
+}
+
 static void on_removed(void *arg, int err, const char *detail)
 {
     struct order *o = arg;
     if (err) {
+        LIST_REMOVE(o, link);
         failed(o, err == VI_ESTATE && o->unused ? VI_EAGAIN : err, detail);
         return;
     }
+
     said(o, "is removed");
-    put_text_if_any(rpc_begin_map(o->call), "stranded", o->guest_name);
-    rpc_end(o->call);
+    if (host_disks_ask(o->d, on_unlisted, o))
+        on_unlisted(o, VI_EIO);
 }
 
 /* Also of guests that Violin didn't make, whose disks an operator may remove while they are off. */
@@ -439,12 +462,16 @@ static void remove_copy(struct daemon *d, struct rpc_call *call, const struct di
     o->unused = unused || outlasts_its_guest; /* its standby copy is about to be given up */
     snprintf(o->guest_name, sizeof o->guest_name, "%s", user ? user : "");
     host_disk_is_unwanted(d, &k->record.id);
+    o->disk = k->record.id;
+    LIST_INSERT_HEAD(&d->disk_orders->removals, o, link);
     if (k->record.kind == DISK_ARRIVING) /* its migration is forgotten, and can't discard it */
         err = all->ops->discard(all, &k->record.by, &k->record.id, on_removed, o);
     else
         err = all->ops->remove(all, &k->record.id, on_removed, o);
-    if (err)
+    if (err) {
+        LIST_REMOVE(o, link);
         failed(o, err, "the agent can't be asked now: try again in a moment");
+    }
 }
 
 static void remove_unless_last(struct disk_copies *q, const struct disk_info *k)

@@ -9,6 +9,7 @@
 
 #include "peer/base/blocks.h"
 #include "peer/common/link/iface.h"
+#include "peer/daemon/disks/disks.h"
 #include "peer/daemon/images/paths.h"
 #include "xen/shared/shared.h"
 #include "xen/storage_id.h"
@@ -209,6 +210,8 @@ static bool may_get_disk(struct draft *t, const struct hv_disk *k, unsigned line
         return draft_refuse(t, VI_ESTATE, line,
                             "%s doesn't have the primary copy of %s: see `violin disk show %s`",
                             t->d->me.name, name, name);
+    if (disks_is_being_removed(t->d, &k->id))
+        return draft_refuse(t, VI_ESTATE, line, "the disk %s is being removed", name);
 
     int err = host_job_admit(t->d, job_for_disk(t->d, JOB_DISK_ATTACH, &k->id), why, sizeof why);
     return !err || draft_refuse(t, err, line, "%s", why);
