@@ -155,12 +155,27 @@ class OfGuest(Action):
 
 class OfEnv:
     weight = 1
+    passed_over = ()
 
     def take_subject(self, state):
         return self.env
 
     def guests(self, state):
-        return list(state.guests)
+        return [name for name in state.guests if name not in self.passed_over]
+
+    def apply(self, state):
+        """Nobody knows that an absent host has stopped guests, unless they are nodes."""
+        absent = {mishap.host.name for mishap in self.lane.mishaps() if mishap.kind in ("power cut", "cut link")}
+        without_them = state.copy()
+        super().apply(state)
+
+        self.passed_over = [name for name, guest in state.guests.items()
+                            if guest.host in absent and guest.origin != "made" and guest.runs is not True]
+        try:
+            super().apply(without_them)
+        finally:
+            self.passed_over = ()
+        return without_them
 
 
 class TakeSnapshot(OfGuest):
