@@ -470,7 +470,8 @@ def other_environments_are_moving(case):
           "is known: use its UUID", "can't reach its hypervisor",
           "Violin was restarted there", "Violin is being stopped", r"host\d is stopping",
           "is being (started|stopped|stopped by force|resized|removed): see", "is getting new guests",
-          "no other host may take it", "by a restart or an outage", "has left the snapshot .* partial")
+          "no other host may take it", "by a restart or an outage", "has left the snapshot .* partial",
+          "the operation waits for an answer")
 def a_host_is_away(case):
     return outage(case)
 
