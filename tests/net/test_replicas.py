@@ -407,6 +407,17 @@ def another_domain_finds_a_stopped_guest_on_a_host_without_others():
 
 
 @test
+def such_a_guest_does_not_keep_its_environment():
+    violin(home, "env create brief")
+    violin(home, "env allow brief venus")
+    violin(home, "env allow brief venus --replicas")
+    wait_for("it is known there", lambda: third.json("env", "show", "brief")["replicas_in"])
+    violin(third, "guest create left --env brief --kernel vmlinuz --memory 64 --off")
+    wait_for("its host takes part", lambda: third.name in str(home.json("env", "show", "brief")["hosts"]))
+    violin(home, "env remove brief")
+
+
+@test
 def the_source_enforces_a_withdrawal():
     """also against a receiver that hasn't heard of it"""
     vault.link(False)

@@ -619,12 +619,12 @@ int envs_remove(struct daemon *d, const char *name, char *why, size_t cap)
     if (e->def.bridge[0] && !e->kept) {
         if (envs_may_undeclare(d, e, why, cap))
             return VI_EREFUSED;
-    } else if (e->local_guests || e->kept || e->n_participants) {
+    } else if (envs_count_users(d, e)) {
         return vi_fail(
             VI_ESTATE, why, cap,
             "%u host(s) have guests of %s, or had them a moment ago: stop or remove those that "
             "`violin guests --all` shows, then try again",
-            e->n_participants + (e->local_guests || e->kept ? 1 : 0), e->def.name);
+            envs_count_users(d, e), e->def.name);
     }
     def = e->def;
     def.removed = true;

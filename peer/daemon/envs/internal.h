@@ -130,4 +130,8 @@ void envs_tag_only_lan(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 /* And this one that it has a guest without protection, though the environment is protected. */
 void envs_tag_exposed(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 
+/* participants.c: the hosts that keep an environment from being removed, with this one. Those that
+ * take part only so that a receiver finds their stopped guests don't count. */
+unsigned envs_count_users(struct daemon *d, const struct env *e);
+
 #endif

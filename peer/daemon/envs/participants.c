@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "peer/base/err.h"
 #include "policy/survive/survive.h"
@@ -157,12 +158,17 @@ bool envs_has_host(const struct env *e, const struct vi_id *host)
     return false;
 }
 
-bool envs_takes_part(const struct env *e)
+static bool has_use_for(const struct env *e)
 {
     /* Guests on a bridge that is another LAN need no frames. */
     unsigned guests = e->local_guests - (e->lan.proved ? 0 : e->lan.guests);
-    return guests || e->kept || e->is_sought || e->expecting || e->attached || e->lan.near ||
+    return guests || e->kept || e->expecting || e->attached || e->lan.near ||
            daemon_now() < e->lingers_until || daemon_now() < e->recalls_until;
+}
+
+bool envs_takes_part(const struct env *e)
+{
+    return has_use_for(e) || e->is_sought;
 }
 
 void envs_tag_none_made(const struct env *e, uint8_t out[ENV_TAG_SIZE])
@@ -181,6 +187,39 @@ void envs_tag_exposed(const struct env *e, uint8_t out[ENV_TAG_SIZE])
 {
     envs_tag_none_made(e, out);
     out[1] = e->def.id.b[1];
+}
+
+static void tag_only_sought(const struct env *e, uint8_t out[ENV_TAG_SIZE])
+{
+    envs_tag_none_made(e, out);
+    out[2] = e->def.id.b[2];
+}
+
+unsigned envs_count_users(struct daemon *d, const struct env *e)
+{
+    uint8_t tag[ENV_TAG_SIZE];
+    struct env_takes_part t;
+    struct gossip_record r;
+    unsigned only_sought = 0;
+
+    tag_only_sought(e, tag);
+    for (size_t pos = 0; gossip_record_next(d->gossip, &pos, &r);) {
+        if (!is_list(&r) || !envs_has_host(e, &r.origin) ||
+            decode_signed(env_takes_part, &t, r.bytes, r.len))
+            continue;
+        for (unsigned i = 0; i < t.n; i++)
+            only_sought += !memcmp(t.envs[i], tag, sizeof tag);
+    }
+    return e->n_participants - MIN(only_sought, e->n_participants) + (e->local_guests || e->kept);
+}
+
+static void add_only_sought(struct daemon *d, unsigned list, struct env_takes_part *t)
+{
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+        const struct env *e = envs_at(d, i);
+        if (e->used && e->is_sought && !has_use_for(e))
+            tag_only_sought(e, t->envs[t->n++]);
+    }
 }
 
 /* As far as there is room. Without such a tag, others assume that there are made guests. */
@@ -247,6 +286,7 @@ static void publish_list(struct daemon *d, unsigned list)
     add_none_made(d, list, &t);
     add_only_lan(d, list, &t);
     add_exposed(d, list, &t);
+    add_only_sought(d, list, &t);
     if (d->envs->published[list].told && t.n == last->n &&
         !memcmp(t.envs, last->envs, sizeof t.envs))
         return;

@@ -619,7 +619,7 @@ static void count_kept(struct daemon *d)
         e->kept = n;
 
         bool was_sought = e->is_sought;
-        e->is_sought = is_sought(d, e);
+        e->is_sought = !e->removed && is_sought(d, e);
         changed |= e->is_sought != was_sought;
     }
     if (changed)

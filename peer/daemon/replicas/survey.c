@@ -13,7 +13,8 @@
 
 struct asked_host {
     struct vi_id id, after;
-    bool takes_part; /* otherwise its silence is no problem by itself */
+    bool takes_part;    /* otherwise its silence is no problem by itself */
+    bool is_any_member; /* nothing else suggests that it has guests */
     bool has_answered;
 };
 
@@ -92,8 +93,8 @@ static void add_members(struct survey *s)
     unsigned n = 0;
 
     for (size_t pos = 0; n < MEMBERS_MOST && gossip_member_next(s->d->gossip, &pos, &m);)
-        if (!m.self && m.state == GOSSIP_ALIVE) {
-            add_host(s, &m.id, false);
+        if (!m.self && m.state == GOSSIP_ALIVE && !find_host(s, &m.id)) {
+            s->host[s->n_hosts++] = (struct asked_host){.id = m.id, .is_any_member = true};
             n++;
         }
 }
@@ -291,7 +292,7 @@ static bool lacks_hosts(const struct survey *s)
 
     for (const struct asked_host *h = s->host; h < s->host + s->n_hosts; h++) {
         bool is_ours = vi_id_equal(&h->id, &s->d->me.id) || net_is_listed(s->d, &h->id);
-        bool has_guests = !vi_id_is_zero(&h->after);
+        bool has_guests = !vi_id_is_zero(&h->after) && !h->is_any_member;
 
         n += (h->takes_part || has_guests) && (s->is_at_home || !is_ours);
     }
