@@ -54,6 +54,10 @@ class Guest:
     def abroad(self):
         return self.host == AWAY or self.host in AWAY
 
+    @property
+    def may_be_abroad(self):
+        return any(allows(self.host, host) for host in AWAY)
+
 
 @dataclass(frozen=True)
 class Disk:

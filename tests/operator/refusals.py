@@ -384,7 +384,7 @@ def it_has_no_made_guest(case):
 
 @explains("no guest .* is known: use its UUID")
 def a_rule_names_a_guest_that_is_not_at_home(case):
-    return case.state(lambda state: any(name not in state.guests or state.guests[name].abroad
+    return case.state(lambda state: any(name not in state.guests or state.guests[name].may_be_abroad
                                         for name in case.action.named))
 
 
@@ -397,13 +397,13 @@ def it_is_protected(case):
 
 @explains("has guests in (another|the) domain")
 def some_guest_is_abroad(case):
-    return case.state(lambda state: any(guest.abroad for guest in state.guests.values())) or case.beside("env move")
+    return case.beside("env move") or case.state(lambda s: any(guest.may_be_abroad for guest in s.guests.values()))
 
 
 @explains("no guest .* on this host", "no disk `", "only the true copy", "no host of this domain confirms",
           "doesn't allow another domain this command")
 def it_is_abroad(case):
-    return not case.action.works_abroad and (case.guest(lambda guest: guest.abroad) or
+    return not case.action.works_abroad and (case.guest(lambda guest: guest.may_be_abroad) or
                                              case.disk(lambda disk: disk.host in AWAY))
 
 
