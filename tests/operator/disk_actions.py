@@ -204,6 +204,8 @@ class RemoveSnapshot(OfGuest):
         """It also reaches the disks that a guest has given up, while they are on that guest's host."""
         hosts = {name: state.guests[name].host for name in self.guests(state)}
         for key, disk in state.disks.items():
+            if disk.snapshot_count != len(disk.snapshots):  # One whose name isn't known may be this one.
+                state.change_disk(key, snapshot_count=ANY)
             for snapshot in disk.snapshots:
                 if snapshot.name == self.name and (disk.user in hosts or hosts.get(snapshot.guest) == disk.host):
                     state.set_snapshots(key, [other for other in disk.snapshots if other != snapshot])

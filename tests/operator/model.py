@@ -237,6 +237,8 @@ def identify_new_disks(state, seen):
 def learn(candidates, seen):
     """The guest or disk as it was seen, with what only the model knows of it."""
     first = candidates[0]
+    if isinstance(first, Disk):  # A count that was in doubt may fit a candidate that lacks the snapshots' names.
+        first = min(candidates, key=lambda disk: len(disk.snapshots) != seen.snapshot_count)
     visible = {name: getattr(seen, name) for name in seen.VISIBLE if getattr(seen, name) != ANY}
     learned = replace(first, optional=False, **visible)
 
