@@ -607,8 +607,8 @@ static void next_phase(struct provision *m, vi_time now, struct provision_job *j
 /* A new environment, and each one after a restart, is open only when its bridge is ready. */
 static bool has_lost_its_env(const struct provision *m, vi_time now, const struct provision_job *j)
 {
-    return !m->cfg.hooks.env_open(m->cfg.hooks.arg, &j->env) &&
-           now - j->since > PROVISION_NO_ANSWER;
+    return now - j->since > PROVISION_NO_ANSWER &&
+           !m->cfg.hooks.env_open(m->cfg.hooks.arg, &j->env);
 }
 
 static void tick(struct provision *m, vi_time now, struct provision_job *j)
