@@ -147,8 +147,9 @@ def the_agent_has_its_disks_for_another_job(case):
 @explains("still has the guest's disks", "has standby copies of its disks")
 def its_disks_have_outlived_it(case):
     was_protected = it_is_protected(case) or case.follows("env unprotect", 20)
-    return case.is_a("guest restore") and (was_protected or case.beside("guest restore")
-                                           or case.state(lambda s: s.disks.keys() & case.action.saved_disks.keys()))
+    return case.is_a("guest restore", "env recover") and (
+        was_protected or case.beside("guest restore")
+        or case.state(lambda state: state.disks.keys() & case.action.saved_disks.keys()))
 
 
 @explains("cancelled")
