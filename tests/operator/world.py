@@ -87,7 +87,8 @@ class World:
     def copy_logs(self):
         """The hosts' own logs have no times, so the journal gets their lines as they come."""
         with contextlib.ExitStack() as files:
-            logs = {host.name: files.enter_context(open(f"{host.dir}/log", errors="replace")) for host in self.lab.hosts}
+            logs = {name: files.enter_context(open(f"{host.dir}/log", errors="replace"))
+                    for name, host in self.hosts.items()}
             while not self.lab.closed:
                 for name, log in logs.items():
                     for line in log.readlines():
