@@ -310,6 +310,8 @@ void source_message(struct handovers *s, vi_time now, struct handover *h, const 
     case MSG_READY:
         if (h->state == HANDOVER_SOURCE_ACCEPTED)
             ready_there(s, now, h);
+        else if (h->state == HANDOVER_SOURCE_ABORTED)
+            handover_send(s, h, MSG_ABORT); /* an early one is sent only once */
         break;
     case MSG_RESTORED: restored_there(s, now, h, m); break;
     case MSG_COMPLETE: complete_there(s, now, h, m); break;

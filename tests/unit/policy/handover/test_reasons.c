@@ -72,6 +72,22 @@ static void the_source_knows_why(void **state)
     assert_string_equal(reported(), "cancelled");
 }
 
+static void a_lost_cancellation_is_repeated(void **state)
+{
+    (void)state;
+    assert_int_equal(begin(1), 0);
+    pass(0, 1); /* OFFER */
+    tell(1, HANDOVER_EV_ADMITTED, 0);
+    pass(1, 0); /* RESERVE */
+    pass(0, 1); /* MEMORY, ACCEPT */
+    tell(0, HANDOVER_EV_CANCEL, 0);
+
+    tell(1, HANDOVER_EV_PERSISTED, 0);
+    pass(1, 0); /* READY */
+    pass(0, 1); /* ABORT */
+    assert_int_equal(state_of(1, 1), HANDOVER_DEST_ABORTING);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -79,6 +95,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_long_reason_displaces_the_symptom, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_destination_only_obeys, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_source_knows_why, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_lost_cancellation_is_repeated, set_up, tear_down),
     };
 
     if (sodium_init() < 0)
