@@ -86,6 +86,21 @@ def a_forced_stop_takes_over():
 
 @test
 @needs()
+def a_snapshot_is_removed_beside_a_migrating_guest_without_it():
+    g = Guest(lab, runs=True)
+    g.order("env resize {env} 2")
+    if lab.where(f"{g.env}-2") != [g.third]:
+        g.order("migrate {env}-2 {third.name}")
+    g.order("env snapshot {env} both")
+    g.order("guest snapshot {name} --remove both")
+
+    with migration(g):
+        g.order("env snapshot {env} --remove both", g.third)
+    assert not g.call("env.snapshots", env=g.env)["snapshots"]
+
+
+@test
+@needs()
 def a_forced_stop_in_an_undecided_migration():
     """it ends the suspended domain, and the guest starts only after the decision"""
     g = Guest(lab, runs=True)
@@ -105,21 +120,6 @@ def a_forced_stop_in_an_undecided_migration():
     assert command.wait(120) == 1
     wait_for("it is off", lambda: g.call("guest.show", guest=g.name)["state"] == "off")
     g.order("guest start {name} --here")
-
-
-@test
-@needs()
-def a_snapshot_is_removed_beside_a_migrating_guest_without_it():
-    g = Guest(lab, runs=True)
-    g.order("env resize {env} 2")
-    if lab.where(f"{g.env}-2") != [g.third]:
-        g.order("migrate {env}-2 {third.name}")
-    g.order("env snapshot {env} both")
-    g.order("guest snapshot {name} --remove both")
-
-    with migration(g):
-        g.order("env snapshot {env} --remove both", g.third)
-    assert not g.call("env.snapshots", env=g.env)["snapshots"]
 
 
 if __name__ == "__main__":
