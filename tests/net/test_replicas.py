@@ -131,14 +131,6 @@ def rounds_follow_their_guests():
 
 
 @test
-def a_stopped_guest_is_found_on_a_host_without_others():
-    create_stopped(third, "lone")
-    round_now(vault)
-    assert points(vault, "lone")
-    violin(third, "guest remove lone --yes --disks")
-
-
-@test
 def a_removed_guest_stays_gone():
     """also after a restart, when no host is asked"""
     def recovered(**options):
@@ -200,6 +192,17 @@ def only_the_receiver_changes_points():
     wait_for("the receiver hears of it", lambda: "shop" in violin(vault, "env list"))
     violin(vault, "guest restore shop-1@latest")
     assert content(vault) == was
+
+
+part("stopped", one_domain)
+
+
+@test
+def a_stopped_guest_is_found_on_a_host_without_others():
+    join(third, home)
+    create_stopped(third, "lone")
+    round_now(vault)
+    assert points(vault, "lone")
 
 
 part("limits", one_domain)
