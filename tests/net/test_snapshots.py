@@ -338,7 +338,7 @@ def the_only_host_of_stopped_guests_keeps_their_snapshots():
 
     refused("env remove lone", "snapshots", host)
     violin("env remove lone --force", host)
-    assert not disk(host, "lone-1-xvda")
+    wait_for("its disk is deleted", lambda: not disk(host, "lone-1-xvda"))
 
 
 @test
