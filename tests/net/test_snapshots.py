@@ -331,6 +331,8 @@ def a_host_gets_a_pool():
 @test
 @needs(an_environment_is_rolled_back)
 def the_only_host_of_stopped_guests_keeps_their_snapshots():
+    for h in lab.hosts:
+        h.set_pool(1024)
     violin("env create lone --guests 1 --kernel vmlinuz --memory 64 --disk 1M")
     (host,) = lab.where("lone-1")
     violin("env stop lone")
