@@ -28,7 +28,8 @@ struct disk_change {
     struct rpc_call *call;
     bool attaches;
     enum change_phase phase;
-    vi_time until; /* it stops waiting to begin */
+    vi_time until;   /* it stops waiting to begin */
+    uint64_t change; /* of the guests, by an earlier command: the list must show it first */
     struct vi_id disk, guest;
     char name[DISK_NAME], guest_name[DAEMON_NAME], vdev[16];
     bool standby_renewed;
@@ -386,6 +387,8 @@ static void begin(struct disk_change *c)
         rpc_error(c->call, VI_ENOTFOUND, "%s was removed meanwhile", c->name);
     else if (c->attaches && disks_is_being_removed(c->d, &c->disk))
         rpc_error(c->call, VI_EAGAIN, "%s is being removed", c->name);
+    else if (!host_guests_show(c->d, c->change) && daemon_now() <= c->until)
+        enter(c, CHANGE_WAITS);
     else if (c->attaches)
         attach(c, k);
     else
@@ -435,6 +438,8 @@ static void enqueue(struct disk_change asked)
     c->disk = k->record.id;
     memcpy(c->name, k->record.name, sizeof c->name);
     c->until = daemon_now() + WAIT_MOST;
+    if (host_guests(c->d)->known && !host_guests_are_current(c->d))
+        c->change = host_guests_changed(c->d);
     enter(c, CHANGE_WAITS);
 }
 
