@@ -377,6 +377,30 @@ def a_reboot_is_waited_out():
 
 @test
 @needs()
+def a_slow_list_is_waited_for():
+    """the last list still shows the guest as it was before the previous command"""
+    create("s")
+    h1.sim("late-lists 3000")
+    call(h1.socket, "disk.detach", {"disk": "s-1-xvdb"})
+    call(h1.socket, "disk.attach", {"disk": "s-1-xvdb", "guest": "s-1"})
+    h1.sim("late-lists 0")
+    assert disks_in(h1, "s-1") == 2
+
+
+@test
+@needs()
+def two_reboots_at_once_succeed():
+    """the second one finds the domain gone"""
+    create("t")
+    h1.sim("late-lists 3000")
+    for _ in range(2):
+        call(h1.socket, "guest.reboot", {"guest": "t-1"})
+    h1.sim("late-lists 0")
+    order(h1, "guest stop t-1")
+
+
+@test
+@needs()
 def a_disk_that_is_being_removed_is_not_attached():
     """the record of a guest that is off would take it without the agent"""
     create("x")

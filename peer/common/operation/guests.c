@@ -252,15 +252,16 @@ static void on_rebooting(struct operation *o, const struct operation_answer *a)
         return;
     }
 
+    bool is_overdue = a->now - o->began >= OPERATION_STOP_MAX;
     if (is_there(a->is))
         o->until = a->now + GONE_MAX;
     if (vi_field_is(a->is, "state", "running") && vi_field_number(a->is, "domid") != old)
         op_done(o);
-    else if (a->now >= o->until)
+    else if (a->now >= o->until || (is_overdue && vi_field_is(a->is, "state", "off")))
         op_fail(o, VI_ESTATE,
                 "%s hasn't come back on its host: see `violin guest show %s`, and its `on_reboot`",
                 o->subject, o->subject);
-    else if (a->now - o->began >= OPERATION_STOP_MAX)
+    else if (is_overdue)
         op_fail(o, VI_ETIMEDOUT, "%s hasn't rebooted within %d s: it may still do so", o->subject,
                 (int)(OPERATION_STOP_MAX / VI_SEC));
     else

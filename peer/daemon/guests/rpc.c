@@ -323,12 +323,13 @@ struct rebooting {
     struct daemon *d;
     struct rpc_call *call;
     uint32_t domid;
+    bool is_second; /* the domain was rebooting already, so it may be gone by now */
 };
 
 static void on_asked_to_reboot(void *arg, int err, const char *detail)
 {
     struct rebooting *r = arg;
-    if (err) {
+    if (err && !(r->is_second && err == VI_ENOTFOUND)) {
         host_ending_forget(r->d, r->domid);
         rpc_error(r->call, err, "it can't be rebooted: %s", detail[0] ? detail : vi_strerror(err));
     } else {
@@ -352,7 +353,7 @@ void guests_do_reboot(struct daemon *d, struct rpc_call *call)
         !(r = rpc_state(call, sizeof *r)))
         return;
 
-    *r = (struct rebooting){d, call, m.listed->domid};
+    *r = (struct rebooting){d, call, m.listed->domid, m.status.view.reboots};
     host_ending_note(d, m.listed, true);
     int err = h->ops->reboot(h, r->domid, &m.listed->uuid, on_asked_to_reboot, r);
     if (err)
