@@ -154,6 +154,7 @@ def an_operators_own_guest():
         return [g["holds"] for g in h1.json("env", "protection", "own")["guests"]]
 
     lab.guest(h1, "mine", bridge=h1.json("env", "create", "own")["bridge"])
+    wait_for("its host lists it", lambda: any(g["name"] == "mine" for g in h1.json("guests")))
     h1.violin("env", "protect", "own", "--wait", timeout=180)
     wait_for("its host has a record of it", lambda: "on_crash" in call(h1.socket, "guest.show", {"guest": "mine"}))
     for order in ("start", "forget"):
