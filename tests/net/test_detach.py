@@ -389,6 +389,17 @@ def a_slow_list_is_waited_for():
 
 @test
 @needs()
+def a_stopped_guest_gets_no_disk_that_is_in_use():
+    """also if neither is a node"""
+    order(h1, "env create singles")
+    for guest in "one", "two":
+        order(h1, f"guest create {guest} --env singles --kernel vmlinuz --memory 64 --disk 2M --off")
+    for guest in "one", "two":
+        assert "one has one-xvda already" in refusal(h1, f"disk attach one-xvda {guest}")
+
+
+@test
+@needs()
 def two_reboots_at_once_succeed():
     """the second one finds the domain gone"""
     create("t")

@@ -48,6 +48,8 @@ class Attach(Action):
         self.mostly(guest.runs or guest.kept)
         require(len(state.disks_of(self.guest)) < ATTACHED_MOST)
         name = self.take_disk(state, [key for key, disk in state.disks_of(None).items() if disk.host == guest.host])
+        # A running guest may borrow a stopped one's disk, but the model gives each disk one user.
+        require(all(other.guest == self.guest for other in self.lane.round if other.disk == self.disk))
         return f"disk attach {name} {self.guest}"
 
     def apply(self, state):

@@ -215,6 +215,18 @@ static void wait_or_give_up(struct disk_change *c)
 
 /* ---- attach ---- */
 
+/* A running guest may borrow the disk of one that is off and no node, for example to repair it. */
+static void name_user(struct daemon *d, const struct vi_id *disk, const struct hv_description *to,
+                      char *out, size_t cap)
+{
+    struct found_guest off;
+
+    if (disks_user(d, disk, out, cap)[0] || !host_find_by_disk(d, disk, &off))
+        return;
+    if (!found_is_left_to_xl(&off) && !host_guest(d, &to->uuid))
+        snprintf(out, cap, "%s", off.name);
+}
+
 static bool may_attach(struct daemon *d, struct rpc_call *call, const struct disk_info *k,
                        const struct hv_description *g)
 {
@@ -224,7 +236,7 @@ static bool may_attach(struct daemon *d, struct rpc_call *call, const struct dis
     unsigned writable = 0;
     for (unsigned i = 0; i < g->n_disks; i++)
         writable += g->disks[i].kind == HV_DISK_MOVABLE;
-    disks_user(d, &k->record.id, user, sizeof user);
+    name_user(d, &k->record.id, g, user, sizeof user);
     if (k->record.kind == DISK_OLD)
         rpc_error(call, VI_ESTATE,
                   "%s is an old copy on this host, since its guest has migrated: `violin disk show "
