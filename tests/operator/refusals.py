@@ -254,6 +254,12 @@ def the_disk_is_attached(case):
     return case.disk(lambda disk: disk.user)
 
 
+@explains("is the standby copy of a protected guest")
+def it_was_typed_on_the_standby(case):
+    """The guest has taken the disk to another host in this round, or the standby hasn't let go of it yet."""
+    return case.is_a("disk remove") and it_is_protected(case) and the_disk_is_attached(case)
+
+
 @explains("no guest .* on this host", "is (an old|a standby) copy on this host", "no disk `")
 def the_disk_and_the_guest_are_apart(case):
     """`disk attach` stays on a host that has any copy of the disk."""
