@@ -134,6 +134,16 @@ part("own", protect)
 
 
 @test
+def a_failover_ends_a_migration_that_waits():
+    """else that would keep the guest from coming back"""
+    owner, standby, third = roles()
+    call(owner.socket, "env.rehearse", {"name": "shop"})
+    migration = owner.violin("migrate", "shop-1", third.name, check=False, timeout=180)
+    assert "its standby has taken it over" in migration.stderr, migration
+    assert roles()[0] is standby
+
+
+@test
 def xen_restarts_it():
     """with `--on-crash restart`, no warning says that it is down while its next domain is awaited"""
     create("again", "--on-crash", "restart")
