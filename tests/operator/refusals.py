@@ -1,5 +1,6 @@
 """Why a command may fail. An error is explained if it gives a reason that the model knows to be true."""
 import re
+import time
 
 from jobs import TABLE
 from lab import call
@@ -168,14 +169,23 @@ def there_is_nothing_to_cancel(case):
     return case.is_a("handover cancel", "operation cancel")
 
 
+@explains("there is no such move", "there is no handover", "there is no job", "has run lately", "was created lately")
+def its_work_has_just_ended(case):
+    """An operation learns of that at its next question, and passes a cancellation on until then."""
+    ended = case.command.began + case.command.took
+    return case.is_a("operation cancel") and any(
+        other.command.began + other.command.took < ended + 2 for other in case.others)
+
+
 @explains("there is no operation")
 def its_host_has_dropped_it(case):
-    """A call that only waits for its turn is listed as an operation until then."""
+    """A call that only waits for its turn is listed as an operation until then. Its next try has the same id."""
     try:
         listed = call(case.action.its_host.socket, "operation.list", {})
     except OSError:
         return False
-    return all(operation["id"] not in case.action.words for operation in listed)
+    began = time.time() - (time.monotonic() - case.command.began)
+    return all(operation["since"] > began for operation in listed if operation["id"] in case.action.words)
 
 
 @explains("being stopped by force")
