@@ -139,6 +139,12 @@ def the_table_of_jobs_says_so(case):
     return case.action.job and any(TABLE[case.action.job][job] in refusing for job in named & jobs_beside(case))
 
 
+@explains("Some guests may be rolled back and others not")
+def a_job_has_begun_between_the_check_and_the_rollback(case):
+    named = {job for phrase, jobs in JOBS.items() if phrase in case.command.error for job in jobs}
+    return named & jobs_beside(case)
+
+
 @explains("is restoring .* already", "is being backed up or made already")
 def the_agent_has_its_disks_for_another_job(case):
     return case.is_a("guest restore") and case.beside("guest restore", "guest backup", "guest rollback",
