@@ -256,7 +256,9 @@ static void write_replica(struct vi_writer *w, const struct daemon *d, const str
     put_text(w, "state", state_of(d, r));
     put_uint(w, "points", count_points(d, r));
     put_uint(w, "used", points_used(d, r->of, r) * DISK_SECTOR);
-    put_text_if_any(w, "problem", r->of->is.is_stopped ? NULL : r->problem);
+    /* A round that was under way may still fail after its guest has counted as gone. */
+    if (!r->of->is.is_stopped && !schedule_is_gone(&r->schedule))
+        put_text_if_any(w, "problem", r->problem);
     if (newest) {
         put_text(w, "point", newest->label.name);
         write_round(w, newest);
