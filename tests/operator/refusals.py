@@ -396,7 +396,7 @@ def its_name_was_used_again(case):
     return case.is_a("guest restore") and remakes and case.guest(lambda guest: guest.origin == "made")
 
 
-@explains("no environment `", "the environment was removed meanwhile")
+@explains("no environment `", "the environment was removed meanwhile", "environments isn't open on this host")
 def there_is_no_such_environment(case):
     return case.state(lambda state: not state.settings)
 
