@@ -114,6 +114,20 @@ static bool own_copy(struct cli_client *c, char *id, size_t cap)
     return false;
 }
 
+/* While a migration passes the role on, two hosts or none may report the primary copy. */
+static const msgpack_object *locate_primary(struct cli_client *c, const char *id)
+{
+    for (unsigned searches = 1;; searches++) {
+        const msgpack_object *roster = cli_peek(c, "locate", CLI_PARAM("disk", id));
+        uint32_t found = cli_length(cli_get(roster, "found"));
+        bool is_complete = roster && !cli_length(cli_get(roster, "missing"));
+
+        if (found == 1 || (!found && !is_complete) || searches >= (found ? SEARCHES : SEARCHES / 2))
+            return roster;
+        cli_pause(searches * TRANSIT_MS);
+    }
+}
+
 /* Another host's disk of the name may be another disk, so a copy here leads only to its own. */
 static const msgpack_object *locate(struct cli_client *c, const char *kind)
 {
@@ -122,7 +136,8 @@ static const msgpack_object *locate(struct cli_client *c, const char *kind)
     if (has_copy && strcmp(kind, "disk") != 0)
         return NULL;
 
-    const msgpack_object *roster = cli_peek(c, "locate", CLI_PARAM(kind, has_copy ? id : c->name));
+    const msgpack_object *roster =
+        has_copy ? locate_primary(c, id) : cli_peek(c, "locate", CLI_PARAM(kind, c->name));
     const msgpack_object *found = cli_get(roster, "found");
     if (!has_copy || !cli_length(found)) /* it still names the hosts that don't answer */
         return roster;
