@@ -112,6 +112,11 @@ static void on_hosts(struct places_hosts *v)
     struct vi_id peer;
     unsigned n = 0;
     int err;
+    if (!host_guest(v->d, &c->guest)) { /* the repeated call finds it off, or elsewhere */
+        rpc_error(c->call, VI_EAGAIN, "the guest is gone: try again");
+        return;
+    }
+
     for (unsigned i = 0; i < v->n; i++) {
         const struct hostview *h = &v->view[i].host;
         if (v->view[i].known && !vi_id_equal(&v->view[i].id, &v->d->me.id))
