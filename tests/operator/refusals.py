@@ -463,6 +463,11 @@ def the_other_domain_has_not_heard_of_it(case):
     return case.follows("env allow", 20)
 
 
+@explains("away,? (which )?has hosts that can't be asked")
+def a_host_has_not_heard_where_they_have_arrived(case):
+    return some_guest_is_abroad(case) and (case.follows("env move", 30) or policy(case))
+
+
 @explains("may not be in away")
 def it_is_not_allowed_there(case):
     return case.state(lambda state: not state.settings.get("allowed"))
