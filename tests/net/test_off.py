@@ -222,6 +222,31 @@ def its_destination_dies():
 
 
 part("destination", begin)
+
+
+@test
+def it_is_listed_between_two_hosts():
+    """else a snapshot of its environment would leave it out, and a restore would make it twice"""
+    global home
+    to = other_than(home)
+    done = os.path.join(to.dir, "state", "fault-done")
+    to.stop()
+    to.start({"VIOLIN_FAULT": "handover.owned.journalled:stop"})
+    lab.wait_members(3)
+    content = scribble(home)
+    order = lab.spawn(home.ns, home.program, "-c", home.conf, "migrate", "shop-1", to.name, stderr=subprocess.DEVNULL)
+    wait_for("its destination stands still", lambda: os.path.exists(done), 120)
+    listed = home.violin("guests", "--all", check=False).stdout
+    os.kill(to.pid_of("peer-child"), signal.SIGCONT)
+
+    assert "shop-1" in listed and not order.wait(180), listed
+    home = is_off_on(to, content)
+    to.stop()
+    os.unlink(done)
+    to.start()
+    lab.wait_members(3)
+
+
 faults("destination", False, ("disks.made", False), ("restored.journalled", None), ("owned.journalled", True),
        ("running.journalled", True))
 faults("destination", True, ("complete.journalled", True), ("disks.owned", True))

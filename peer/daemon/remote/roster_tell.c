@@ -141,15 +141,24 @@ static void add_restored(struct daemon *d, const struct roster_question *q, stru
     }
 }
 
+/* Until then its source has the guest's record, and a list needn't show it twice. */
+static bool is_about_to_arrive(const struct handover_view *v)
+{
+    return v->state == HANDOVER_DEST_COMPLETE || v->state == HANDOVER_DEST_CHECKING ||
+           v->state == HANDOVER_DEST_OWNED || v->state == HANDOVER_DEST_RUNNING;
+}
+
 /* Near the end of its migration, a guest that is off has neither a domain nor a record. */
 static void add_in_transit(struct daemon *d, const struct roster_question *q, struct roster_page *p)
 {
     struct handover_view v;
 
-    for (unsigned pos = 0; q->name[0] && handover_next(d->handovers, &pos, &v);) {
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
         struct roster_entry e = {.id = v.guest->uuid, .env = v.guest->env};
         if (v.over || !v.guest->off || !host_is_moving(d, &e.id) ||
             !is_meant(q, v.guest->name, &e.id))
+            continue;
+        if (!q->name[0] && v.role != HANDOVER_SOURCE && !is_about_to_arrive(&v))
             continue;
 
         snprintf(e.name, sizeof e.name, "%s", v.guest->name);
