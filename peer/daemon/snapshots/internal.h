@@ -7,6 +7,8 @@
 #include "peer/daemon/snapshots/snapshots.h"
 #include "peer/daemon/snapshots/tally.h"
 
+#define PUT_OFF_REMOVALS 16
+
 struct snapshots {
     const struct rpc_entry *methods;
     LIST_HEAD(, part) waiting; /* rollbacks, for the end of standby copies */
@@ -18,6 +20,13 @@ struct snapshots {
         enum job_kind kind;
         bool of_disk; /* `guest` is the id of a disk that no guest has */
     } pin[HV_GUESTS_MAX];
+    /* Removals that a busy host has put off, perhaps after others have done all that was left. */
+    struct put_off_removal {
+        char env[DAEMON_NAME];
+        struct tally_row snapshot;
+        vi_time until;
+    } put_off[PUT_OFF_REMOVALS];
+    unsigned n_put_off;
 };
 
 /* The values of the parameter `step`. */

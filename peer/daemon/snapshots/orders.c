@@ -11,7 +11,8 @@
 #include "peer/base/fields.h"
 #include "peer/daemon/snapshots/round.h"
 
-#define WHY 500
+#define WHY          500
+#define RETRY_WITHIN (30 * VI_SEC)
 
 enum verb { LISTS, TAKES, REMOVES, ROLLS_BACK };
 
@@ -81,8 +82,38 @@ static void answer(struct order *o, unsigned of_guests)
     rpc_end(o->call);
 }
 
+static void note_put_off(const struct order *o)
+{
+    struct snapshots *all = o->d->snapshots;
+    struct put_off_removal *r = &all->put_off[all->n_put_off++ % PUT_OFF_REMOVALS];
+
+    memcpy(r->env, o->subject, sizeof r->env);
+    r->snapshot = o->snapshot;
+    r->until = daemon_now() + RETRY_WITHIN;
+}
+
+/* Forgets the earlier tries of this removal. True: there was one, and `snapshot` is its. */
+static bool take_put_off(struct order *o)
+{
+    struct put_off_removal *all = o->d->snapshots->put_off;
+    bool was_tried = false;
+
+    for (struct put_off_removal *r = all; r < all + PUT_OFF_REMOVALS; r++) {
+        if (daemon_now() >= r->until || strcmp(r->env, o->subject) != 0 ||
+            strcmp(r->snapshot.name, o->name) != 0)
+            continue;
+        o->snapshot = r->snapshot;
+        r->until = 0;
+        was_tried = true;
+    }
+    return was_tried;
+}
+
 static void conclude(struct order *o)
 {
+    if (o->of_env && o->verb == REMOVES && o->round.err == VI_EAGAIN)
+        note_put_off(o);
+
     if (o->round.err && o->of_env && o->round.step == SNAP_ROLL_BACK)
         rpc_error(o->call, VI_EIO,
                   "%s. Some guests may be rolled back and others not: repeat the command before "
@@ -126,6 +157,11 @@ static bool choose(struct order *o)
         return found ? rpc_refuse(o->call, VI_EEXIST, "%s has a snapshot `%s` already", o->subject,
                                   o->name)
                      : plan_new(o);
+
+    if (o->of_env && o->verb == REMOVES && take_put_off(o) && !found) {
+        answer(o, 0);
+        return false;
+    }
 
     /* Not VI_ENOTFOUND, which has the command look for the guest on other hosts. */
     if (!found)
