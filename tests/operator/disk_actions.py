@@ -49,12 +49,20 @@ class Attach(Action):
         require(len(state.disks_of(self.guest)) < ATTACHED_MOST)
         name = self.take_disk(state, [key for key, disk in state.disks_of(None).items() if disk.host == guest.host])
         # A running guest may borrow a stopped one's disk, but the model gives each disk one user.
-        require(all(other.guest == self.guest for other in self.lane.round if other.disk == self.disk))
+        require(all(other.guest == self.guest for other in self.lane.round
+                    if other.disk == self.disk and isinstance(other, Attach)))
+        is_being_removed = any(isinstance(other, Remove) and other.disk == self.disk for other in self.lane.round)
+        require(not is_being_removed or not may_strand_its_guest(self, state))
         return f"disk attach {name} {self.guest}"
 
     def apply(self, state):
         require(self.guest in state.guests and state.disk(self.disk).user is None)
         state.change_disk(self.disk, user=self.guest)
+
+
+def may_strand_its_guest(action, state):
+    """`disk remove --force` also takes the disk of a stopped guest that is no node. The model lacks that state."""
+    return isinstance(action, Attach) and state.guests[action.guest].origin != "made"
 
 
 class Detach(Action):
@@ -103,6 +111,7 @@ class Remove(Action):
     def choose(self, state):
         name = self.take_disk(state, state.disks_of(None))
         self.on = state.disks[self.disk].host
+        require(not any(may_strand_its_guest(other, state) for other in self.lane.round if other.disk == self.disk))
         return f"disk remove {name} --force"
 
     def apply(self, state):
