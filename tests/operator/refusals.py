@@ -252,17 +252,18 @@ def a_rule_forbids_it(case):
 
 @explains("no guest on this host has that disk", "the guest doesn't have this disk")
 def the_disk_is_free(case):
-    return case.disk(lambda disk: disk.user is None) or there_is_no_such_disk(case)
+    return case.disk(lambda disk: allows(disk.user, None)) or there_is_no_such_disk(case)
 
 
 @explains("take the disk out of its file")
 def its_guest_is_left_to_xl(case):
-    return case.guest(lambda guest: not guest.runs and not guest.kept)
+    return case.guest(lambda guest: guest.runs is not True and guest.kept is not True)
 
 
 @explains("no disk `", "no such disk", "was removed meanwhile", "only the true copy")
 def there_is_no_such_disk(case):
-    return case.action.disk and case.state(lambda state: case.action.disk not in state.disks)
+    return case.action.disk and (case.state(lambda state: case.action.disk not in state.disks)
+                                 or case.disk(lambda disk: disk.optional))
 
 
 @explains("has .* already: use `violin disk detach", "has it: use `violin disk detach", "a guest still uses it")
@@ -293,7 +294,7 @@ def the_disk_is_outside_the_pool(case):
 @explains("would lose the .* snapshot", "snapshots would be lost", "lacks snapshots", "its snapshots need")
 def it_has_snapshots(case):
     is_blamed_on_a_release = "older Violin" in case.command.error  # All hosts have the same.
-    return case.disk(lambda disk: disk.snapshots) and not is_blamed_on_a_release
+    return case.disk(lambda disk: disk.snapshots or disk.snapshot_count) and not is_blamed_on_a_release
 
 
 @explains("may have a newer copy")
@@ -337,7 +338,8 @@ def there_is_no_pool(case):
 
 @explains("has no snapshot `")
 def there_is_no_such_snapshot(case):
-    return case.state(lambda state: case.action.name not in state.snapshots_of(*case.names(state)))
+    is_in_doubt = case.disk(lambda disk: disk.snapshot_count != len(disk.snapshots))
+    return is_in_doubt or case.state(lambda state: case.action.name not in state.snapshots_of(*case.names(state)))
 
 
 @explains("has no snapshot `")
@@ -403,7 +405,7 @@ def there_is_no_such_environment(case):
 
 @explains("Violin has made no guest of it")
 def it_has_no_made_guest(case):
-    return case.state(lambda state: not state.made())
+    return case.state(lambda state: all(state.guests[name].optional for name in state.made()))
 
 
 @explains("no guest .* is known: use its UUID")
@@ -570,7 +572,7 @@ def a_start_passes_an_absent_host_over(case):
     return case.is_a("env start") and it_is_protected(case) and outage(case)
 
 
-@explains("is being drained", "no other host may take it")
+@explains("(is|are) being drained", "no other host may take it")
 def a_host_is_drained(case):
     return case.during("drain")
 
