@@ -371,7 +371,7 @@ def another_command_has_the_environment(case):
 
 @explains("has migrated meanwhile, or was removed", "it is being removed", "has left its host", "isn't off",
           "lacks a disk's primary copy", "hasn't come back on its host", "is off: use",
-          "it can't be rebooted: this guest is not on this host")
+          "it can't be rebooted: this guest is not on this host", "has no `.*` of your domain")
 def a_guest_is_removed(case):
     """Its state is `removing` meanwhile, and not `off`."""
     return case.beside(*REMOVALS)
