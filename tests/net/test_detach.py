@@ -185,6 +185,21 @@ def a_guest_of_xl_ends_at_once():
     assert "mail" in disks(h1)
 
 
+def create_off(guest):
+    """It is no node, and has one disk."""
+    order(h1, f"env create {guest}-net")
+    order(h1, f"guest create {guest} --env {guest}-net --kernel vmlinuz --memory 64 --disk 2M --off")
+
+
+@test
+@needs()
+def a_stopped_guest_is_named_with_its_disk():
+    """also if it is no node; its disk may be removed all the same"""
+    create_off("idle")
+    assert disks(h1)["idle-xvda"]["guest"] == h1.json("disk", "show", "idle-xvda")["guest"] == "idle (stopped)"
+    assert call(h1.socket, "disk.remove", {"disk": "idle-xvda", "force": 1})["stranded"] == "idle"
+
+
 part("off")
 
 

@@ -67,6 +67,20 @@ const char *disks_user(struct daemon *d, const struct vi_id *disk, char *out, si
     return out;
 }
 
+/* Also names a guest that is off and no node, although that doesn't keep others from the disk. */
+static const char *shown_user(struct daemon *d, const struct vi_id *disk, char *out, size_t cap)
+{
+    struct found_guest g;
+
+    if (disks_user(d, disk, out, cap)[0] || !host_find_by_disk(d, disk, &g) || !g.kept)
+        return out;
+
+    enum guest_state state = guest_status(d->keeper, &g.uuid).state;
+    snprintf(out, cap, "%s (%s)", g.name,
+             state == STATUS_OFF ? "stopped" : guest_state_name(state));
+    return out;
+}
+
 /* ---- its state in words ---- */
 
 static bool move_of(struct daemon *d, const struct vi_id *disk, struct handover_view *v)
@@ -257,7 +271,7 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
     if (k->since > 0)
         put_number(w, "since", (double)k->since);
     verify_write_disk(d, w, &k->record.id);
-    if (disks_user(d, &k->record.id, user, sizeof user)[0])
+    if (shown_user(d, &k->record.id, user, sizeof user)[0])
         put_text(w, "guest", user);
 }
 
