@@ -200,6 +200,19 @@ def a_stopped_guest_is_named_with_its_disk():
     assert call(h1.socket, "disk.remove", {"disk": "idle-xvda", "force": 1})["stranded"] == "idle"
 
 
+@test
+@needs()
+def a_lock_holds_for_a_disk_that_is_lent():
+    """also when the guest that has borrowed it is off, too"""
+    create_off("rescue")
+    create_off("broken")
+    order(h1, "guest lock broken")
+    order(h1, "guest start rescue")
+    order(h1, "disk attach broken-xvda rescue")
+    order(h1, "guest stop rescue")
+    assert "broken is locked" in refusal(h1, "disk remove broken-xvda --force")
+
+
 part("off")
 
 

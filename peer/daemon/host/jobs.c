@@ -135,6 +135,21 @@ static bool may_run_elsewhere(const struct daemon *d, const struct vi_id *guest)
     return host_guest_protected(d, guest) && guest_status(d->keeper, guest).view.fenced;
 }
 
+/* Two guests have a disk that one of them has borrowed. */
+static bool has_locked_user(struct daemon *d, const struct vi_id *disk, char *why, size_t cap)
+{
+    struct hv_disk disks[HV_DISKS_MAX];
+    struct found_guest g;
+
+    for (unsigned pos = 0; host_find_next(d, &pos, &g);) {
+        unsigned n = g.kept ? found_disks(&g, disks) : 0;
+        if (guest_disk_by_id(disks, n, disk) &&
+            d->host->hooks->check_guest_lock(d, &g.uuid, why, cap))
+            return true;
+    }
+    return false;
+}
+
 /* A release counts, because the lock would end with it. */
 static bool lock_applies_to(const struct daemon *d, const struct guest_job *job)
 {
@@ -146,6 +161,15 @@ static bool lock_applies_to(const struct daemon *d, const struct guest_job *job)
     return copy && copy->record.kind == DISK_TRUE;
 }
 
+static bool is_locked(struct daemon *d, const struct guest_job *job, char *why, size_t cap)
+{
+    if (!lock_applies_to(d, job))
+        return false;
+    if (job->kind == JOB_DISK_REMOVE && has_locked_user(d, &job->disks[0], why, cap))
+        return true;
+    return d->host->hooks->check_guest_lock(d, &job->guest, why, cap) != 0;
+}
+
 int host_job_admit(struct daemon *d, struct job_request r, char *why, size_t cap)
 {
     /* A method for a guest waits for the journal by RPC_GUESTS, but one for a disk doesn't. */
@@ -154,7 +178,7 @@ int host_job_admit(struct daemon *d, struct job_request r, char *why, size_t cap
                        "this host doesn't know yet which migrations aren't over: try again in a "
                        "moment, or see what `violin status` says");
 
-    if (lock_applies_to(d, &r.job) && d->host->hooks->check_guest_lock(d, &r.job.guest, why, cap))
+    if (is_locked(d, &r.job, why, cap))
         return VI_EREFUSED;
 
     if (r.job.kind == JOB_REMOVE && may_run_elsewhere(d, &r.job.guest))
