@@ -213,6 +213,20 @@ def a_lock_holds_for_a_disk_that_is_lent():
     assert "broken is locked" in refusal(h1, "disk remove broken-xvda --force")
 
 
+@test
+@needs()
+def commands_wait_for_a_slow_list():
+    """the last list still shows the disks that the guest had before the previous command"""
+    create("slow")
+    order(h1, "disk create fresh 1M")
+    h1.sim("late-lists 2500")
+    order(h1, "disk attach fresh slow-1")
+    assert "of 3 disk(s)" in order(h1, "guest snapshot slow-1 all")
+    order(h1, "disk detach fresh")
+    order(h1, "disk remove fresh --force")
+    h1.sim("late-lists 0")
+
+
 part("off")
 
 

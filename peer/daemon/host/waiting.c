@@ -10,6 +10,8 @@
 
 /* For one list. `status` must answer while the agent hangs. */
 #define WAIT_MOST (2 * VI_SEC)
+/* For one list, if the call changes guests. By an old list, a snapshot would lack a new disk. */
+#define CHANGE_WAIT_MOST (10 * VI_SEC)
 /* For the first one. After that, the methods say what is wrong. */
 #define START_MAX (15 * VI_SEC)
 
@@ -17,14 +19,28 @@ struct waiting_call {
     STAILQ_ENTRY(waiting_call) link;
     struct rpc_call *call;
     uint64_t change;
+    vi_time most; /* for one list */
 };
 
-static bool must_wait(const struct daemon *d, uint64_t change)
+static bool must_wait(const struct daemon *d, const struct waiting_call *w)
 {
     const struct host *h = d->host;
-    bool list_comes = h->listing ? daemon_now() - h->look < WAIT_MOST : !h->next_list;
+    bool list_comes = h->listing ? daemon_now() - h->look < w->most : !h->next_list;
 
-    return list_comes && !host_guests_show(d, change);
+    return list_comes && !host_guests_show(d, w->change);
+}
+
+static bool begins_a_change(const struct rpc_entry *e)
+{
+    return e->access & RPC_CHANGES && !(e->access & RPC_UNRECORDED);
+}
+
+static vi_time longest_wait(const struct rpc_entry *e)
+{
+    bool looks_for_users = !strcmp(e->name, "disk.remove") || !strcmp(e->name, "image.remove");
+    bool goes_by_list = e->access & RPC_GUESTS || looks_for_users;
+
+    return goes_by_list && begins_a_change(e) ? CHANGE_WAIT_MOST : WAIT_MOST;
 }
 
 /* If these waited, the client's next call could go to the wrong host, or it could miss events. An
@@ -46,8 +62,7 @@ static bool is_starting(const struct daemon *d)
  * work that has begun still pass. */
 static bool comes_too_late(const struct daemon *d, const struct rpc_entry *e)
 {
-    return d->stopping && e->access & RPC_CHANGES && !(e->access & RPC_UNRECORDED) &&
-           !never_waits(e);
+    return d->stopping && begins_a_change(e) && !never_waits(e);
 }
 
 static bool takes(struct daemon *d, struct rpc_call *call, const struct rpc_entry *e)
@@ -70,34 +85,45 @@ static bool takes(struct daemon *d, struct rpc_call *call, const struct rpc_entr
     }
 
     host_waiting_turn(d); /* those before it */
-    if (d->stopping || never_waits(e) || !must_wait(d, d->host->changes) ||
-        !(w = malloc(sizeof *w)))
+    const struct waiting_call asked = {
+        .call = call, .change = d->host->changes, .most = longest_wait(e)};
+    if (d->stopping || never_waits(e) || !must_wait(d, &asked) || !(w = malloc(sizeof *w)))
         return false;
 
-    *w = (struct waiting_call){.call = call, .change = d->host->changes};
+    *w = asked;
     STAILQ_INSERT_TAIL(&d->host->waiting, w, link);
     return true;
 }
 
-static struct rpc_call *take_first(struct host *h)
+static struct rpc_call *take(struct host *h, struct waiting_call *w)
 {
-    struct waiting_call *w = STAILQ_FIRST(&h->waiting);
     struct rpc_call *call = w->call;
 
-    STAILQ_REMOVE_HEAD(&h->waiting, link);
+    STAILQ_REMOVE(&h->waiting, w, waiting_call, link);
     free(w);
     return call;
 }
 
+/* A call that waits longer doesn't hold up those behind it. */
+static struct waiting_call *first_ready(const struct daemon *d)
+{
+    struct waiting_call *w;
+
+    STAILQ_FOREACH (w, &d->host->waiting, link)
+        if (!must_wait(d, w))
+            return w;
+    return NULL;
+}
+
 void host_waiting_turn(struct daemon *d)
 {
-    const struct waiting_call *w;
+    struct waiting_call *w;
 
     /* They fail once the socket is closed, so that their commands ask the next peer instead. */
     if (d->stopping)
         return;
-    while ((w = STAILQ_FIRST(&d->host->waiting)) && !must_wait(d, w->change))
-        rpc_go_on(take_first(d->host), d);
+    while ((w = first_ready(d)))
+        rpc_go_on(take(d->host, w), d);
 }
 
 void host_waiting_open(struct host *h)
@@ -109,5 +135,5 @@ void host_waiting_open(struct host *h)
 void host_waiting_close(struct host *h)
 {
     while (!STAILQ_EMPTY(&h->waiting))
-        rpc_error(take_first(h), VI_ECANCELED, "the peer is stopping");
+        rpc_error(take(h, STAILQ_FIRST(&h->waiting)), VI_ECANCELED, "the peer is stopping");
 }
