@@ -445,10 +445,12 @@ def a_stopped_guest_gets_no_disk_that_is_in_use():
 def two_reboots_at_once_succeed():
     """the second one finds the domain gone"""
     create("t")
-    h1.sim("late-lists 3000")
-    for _ in range(2):
-        call(h1.socket, "guest.reboot", {"guest": "t-1"})
-    h1.sim("late-lists 0")
+    call(h1.socket, "guests", {})  # It answers with a fresh list.
+    with socket.socket(socket.AF_UNIX) as hypervisor, ThreadPoolExecutor() as thread:
+        hypervisor.connect(f"{h1.dir}/sim/sim.sock")
+        hypervisor.sendall(b"stall 2\n")
+        for reboot in [thread.submit(call, h1.socket, "guest.reboot", {"guest": "t-1"}) for _ in range(2)]:
+            reboot.result()
     order(h1, "guest stop t-1")
 
 
