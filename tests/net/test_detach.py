@@ -209,7 +209,9 @@ def a_lock_holds_for_a_disk_that_is_lent():
     order(h1, "guest lock broken")
     order(h1, "guest start rescue")
     order(h1, "disk attach broken-xvda rescue")
+    order(h1, "guest snapshot rescue before")
     order(h1, "guest stop rescue")
+    assert "broken is locked" in refusal(h1, "guest rollback rescue before --yes --force")
     assert "broken is locked" in refusal(h1, "disk remove broken-xvda --force")
 
 

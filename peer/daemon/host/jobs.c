@@ -150,6 +150,18 @@ static bool has_locked_user(struct daemon *d, const struct vi_id *disk, char *wh
     return false;
 }
 
+static bool shares_locked_disk(struct daemon *d, const struct vi_id *guest, char *why, size_t cap)
+{
+    struct hv_disk disks[HV_DISKS_MAX];
+    struct found_guest g;
+    unsigned n = host_find_by_id(d, guest, &g) ? found_disks(&g, disks) : 0;
+
+    for (unsigned i = 0; i < n; i++)
+        if (disks[i].kind == HV_DISK_MOVABLE && has_locked_user(d, &disks[i].id, why, cap))
+            return true;
+    return false;
+}
+
 /* A release counts, because the lock would end with it. */
 static bool lock_applies_to(const struct daemon *d, const struct guest_job *job)
 {
@@ -166,6 +178,8 @@ static bool is_locked(struct daemon *d, const struct guest_job *job, char *why, 
     if (!lock_applies_to(d, job))
         return false;
     if (job->kind == JOB_DISK_REMOVE && has_locked_user(d, &job->disks[0], why, cap))
+        return true;
+    if (job->kind == JOB_ROLLBACK && shares_locked_disk(d, &job->guest, why, cap))
         return true;
     return d->host->hooks->check_guest_lock(d, &job->guest, why, cap) != 0;
 }
