@@ -387,6 +387,20 @@ def gone_with_another_guest():
 
 @test
 @needs()
+def borrowed_since_the_backup():
+    """the operator isn't told to remove the disk of its lender"""
+    create_off("lender")
+    create_off("borrower")
+    order(h1, f"guest backup borrower {lab.dir}/borrower.tar")
+    order(h1, "guest start borrower")
+    order(h1, "disk attach lender-xvda borrower")
+    order(h1, "guest stop borrower")
+    (former,) = h1.json("guest", "restore", f"{lab.dir}/borrower.tar", "--replace")["former_disks"]
+    assert former.startswith("borrower-xvda")
+
+
+@test
+@needs()
 def during_a_restore():
     """it has decided already what becomes of the disk"""
     create("e")

@@ -56,6 +56,13 @@ static void write_storage(struct vi_writer *w, const struct backup_job *j)
     }
 }
 
+static bool was_borrowed(const struct backup_job *j, const struct vi_id *disk)
+{
+    struct found_guest user;
+
+    return host_find_by_disk(j->d, disk, &user) && !vi_id_equal(&user.uuid, &j->m.guest.uuid);
+}
+
 static void write_former_disks(struct vi_writer *w, const struct backup_job *j)
 {
     const struct disk_info *k;
@@ -66,7 +73,7 @@ static void write_former_disks(struct vi_writer *w, const struct backup_job *j)
             vi_write_str(w, k->record.name);
     for (unsigned i = 0; i < j->original.n_disks; i++)
         if ((k = host_disk(j->d, &j->original.disks[i].id)) &&
-            !backup_uses_disk(&j->m.guest, &k->record.id))
+            !backup_uses_disk(&j->m.guest, &k->record.id) && !was_borrowed(j, &k->record.id))
             vi_write_str(w, k->record.name);
     vi_close(w);
 }
