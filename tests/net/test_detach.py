@@ -216,6 +216,15 @@ def a_lock_holds_for_a_disk_that_is_lent():
 
 
 @test
+@needs(a_lock_holds_for_a_disk_that_is_lent)
+def a_disk_that_is_lent_stays_with_its_lender():
+    """it would be deleted with the borrower otherwise"""
+    assert "both rescue and broken have" in refusal(h1, "disk detach broken-xvda")
+    order(h1, "guest start rescue")
+    assert "is taken from rescue" in order(h1, "disk detach broken-xvda")
+
+
+@test
 @needs()
 def commands_wait_for_a_slow_list():
     """the last list still shows the disks that the guest had before the previous command"""

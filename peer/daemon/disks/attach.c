@@ -366,6 +366,23 @@ static bool find_user(struct disk_change *c)
     return false;
 }
 
+/* No record says which of two guests that are off has only borrowed the disk, unless one is a node:
+ * those lend none. NULL: there is no such doubt. */
+static const char *second_user(const struct disk_change *c)
+{
+    struct hv_disk disks[HV_DISKS_MAX];
+    struct found_guest g;
+
+    if (keeper_kept(c->d->keeper, &c->guest, ORIGIN_MADE))
+        return NULL;
+    for (unsigned pos = 0; host_find_next(c->d, &pos, &g);) {
+        unsigned n = g.kept && !vi_id_equal(&g.uuid, &c->guest) ? found_disks(&g, disks) : 0;
+        if (guest_disk_by_id(disks, n, &c->disk))
+            return g.name;
+    }
+    return NULL;
+}
+
 static void detach(struct disk_change *c)
 {
     const struct hv_guest *listed = host_disk_guest(c->d, &c->disk);
@@ -380,6 +397,10 @@ static void detach(struct disk_change *c)
         rpc_error(c->call, VI_ENOTFOUND, "no guest on this host has that disk");
     else if (!is_admitted(c))
         return;
+    else if (!listed && !must_wait(c, NULL) && second_user(c))
+        rpc_error(c->call, VI_ESTATE,
+                  "both %s and %s have %s: start the one that shall give it up, and detach it then",
+                  c->guest_name, second_user(c), c->name);
     else if (listed && !host_hypervisor(c->d)->ops->detach)
         rpc_error(c->call, VI_EUNSUPPORTED,
                   "this host's hypervisor can't detach disks from running guests");
