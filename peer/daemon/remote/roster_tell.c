@@ -13,6 +13,9 @@
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/guests/config.h"
 
+/* After a start. A host that hasn't listed its disks by then may have no place for any. */
+#define DISKS_KNOWN_WITHIN (15 * VI_SEC)
+
 _Static_assert(ROSTER_IP_BYTES == IP_BYTES, "addresses are as the switch has them");
 
 static bool is_meant(const struct roster_question *q, const char *name, const struct vi_id *id)
@@ -260,6 +263,7 @@ int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8
         add_guests(d, from, &q, &p);
         count_hosting(&(struct hosting){.d = d, .home = from, .q = &q}, &p);
     } else if (q.disks) {
+        p.unknown |= !host_disks(d)->known && daemon_now() - d->started < DISKS_KNOWN_WITHIN;
         add_disks(d, &q, &p);
     } else if (!p.unknown) {
         add_guests(d, NULL, &q, &p);
