@@ -271,6 +271,19 @@ static bool standby_lacks_any(const struct daemon *d, const struct hv_descriptio
     return false;
 }
 
+/* It is still listed here, but its disks may no longer be the primary copies. */
+static bool is_given_away(const struct daemon *d, const struct vi_id *guest)
+{
+    struct handover_view v;
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
+        bool has_gone = v.state == HANDOVER_SOURCE_GO || v.state == HANDOVER_SOURCE_DESTROYING;
+        if (has_gone && !v.over && !v.undecided && vi_id_equal(&v.guest->uuid, guest))
+            return true;
+    }
+    return false;
+}
+
 static void answer_tally(void *arg, int err, const char *detail, const struct disk_snap *snaps,
                          unsigned n)
 {
@@ -284,6 +297,11 @@ static void answer_tally(void *arg, int err, const char *detail, const struct di
 
     for (t->guests = 0; t->guests < p->n; t->guests++) {
         describe(p->d, &p->guests[t->guests], &g);
+        if (is_given_away(p->d, &g.uuid)) {
+            rpc_error(p->call, VI_EAGAIN, "%s is migrating: see `violin handover list`", g.name);
+            return;
+        }
+
         t->disks += g.n_disks;
         t->with_disks += g.n_disks > 0;
         if (g.n_disks && host_guest_protected(p->d, &g.uuid)) {
