@@ -467,6 +467,22 @@ def a_stopped_guest_gets_no_disk_that_is_in_use():
 
 @test
 @needs()
+def two_disks_are_attached_at_once():
+    """each gets a name of its own"""
+    create("u")
+    for disk in "u-one", "u-two":
+        order(h1, f"disk create {disk} 1M")
+    with socket.socket(socket.AF_UNIX) as hypervisor, ThreadPoolExecutor() as threads:
+        hypervisor.connect(f"{h1.dir}/sim/sim.sock")
+        hypervisor.sendall(b"late-lists 1000\nstall 1\n")
+        answers = threads.map(lambda disk: call(h1.socket, "disk.attach", {"disk": disk, "guest": "u-1"}),
+                              ["u-one", "u-two"])
+        assert sorted(answer["vdev"] for answer in answers) == ["xvdc", "xvdd"]
+    h1.sim("late-lists 0")
+
+
+@test
+@needs()
 def two_reboots_at_once_succeed():
     """the second one finds the domain gone"""
     create("t")

@@ -121,6 +121,16 @@ static void spread(struct disk_change *c)
     guests_await_standby(d, &c->wait);
 }
 
+/* By the last list, one of them might choose the name that a disk has just got. */
+static void make_others_wait_for_list(struct daemon *d)
+{
+    uint64_t change = host_guests_changed(d);
+    struct disk_change *other;
+
+    LIST_FOREACH (other, &d->disk_orders->changes, link)
+        other->change = change;
+}
+
 static void on_changed(void *arg, int err, const char *detail)
 {
     struct disk_change *c = arg;
@@ -131,6 +141,8 @@ static void on_changed(void *arg, int err, const char *detail)
         daemon_fault(c->d, "disk.domain.changed");
 
     guests_domain_answered(c->d, &c->guest, err);
+    make_others_wait_for_list(c->d);
+
     const char *why = detail && detail[0] ? detail : vi_strerror(err);
     if (err == VI_ENOTFOUND && daemon_now() <= c->until) { /* it may have rebooted or stopped */
         snprintf(c->missed_why, sizeof c->missed_why, "%s", why);
