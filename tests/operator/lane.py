@@ -214,8 +214,14 @@ class Lane:
         self.possible = outcomes(self.possible, certain, uncertain + self.pending, self.meanwhile)
         if not self.possible:
             self.possible = anything
-            if len({(action.job, action.guest, action.disk) for action in actions}) == len(actions):  # no repetition
+            is_repeated = len({(action.job, action.guest, action.disk) for action in actions}) < len(actions)
+            if not is_repeated and not any(map(self.has_missed_the_removal, actions)):
                 self.world.fail(self.env, "should have been refused: " + "; ".join(str(a.command) for a in actions))
+
+    def has_missed_the_removal(self, action):
+        """A host that is away accepts a setting for an environment that the others have removed. That has no effect."""
+        was_away = any(mishap.is_outage and mishap.host is action.command.host for mishap in self.mishaps())
+        return isinstance(action, env_actions.Setting) and was_away and not any(s.settings for s in self.possible)
 
     def shutdown_may_be_undone(self):
         """For some seconds Violin can't tell `xl shutdown` from a reboot, and starts the guest if its host fails."""
