@@ -47,7 +47,7 @@ def kill_at(point, side, goes):
     wait_for("both are up and agree", lambda: settled() and len(lab.where("g")) == 1, 150)
     where = lab.where("g")
     if point == "handover.restored.journalled" and broken_streams(source) > broken:
-        goes = False  # it died before it had confirmed the stream's end
+        goes = said.returncode == 0  # It may have died before it had confirmed the stream's end.
     assert where == [target if goes else source], (point, [h.name for h in where])
     copies = sum("name=g" in h.sim("list") for h in lab.hosts)
     assert copies == 1, f"{copies} copies are left"
