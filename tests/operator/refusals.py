@@ -514,7 +514,8 @@ def an_outage_breaks_a_copy_off(case):
     return outage(case)
 
 
-@explains("has migrated to .* meanwhile: stop it again", "another host has taken .* meanwhile")
+@explains("has migrated to .* meanwhile: stop it again", "another host has taken .* meanwhile",
+          "there is a `.*` on each of", "another host has .* by now")
 def a_failover_has_overtaken_it(case):
     return it_is_protected(case) and case.during("power cut", "cut link")
 

@@ -63,12 +63,21 @@ static enum hold hold_of(const msgpack_object *place)
     return HOLD_SETTLED;
 }
 
-/* Both hosts list a guest that migrates, and they don't answer at the same instant. */
+static bool is_fenced(const msgpack_object *place)
+{
+    return cli_text_is(cli_get(place, "status"), "reason", "no-quorum");
+}
+
+/* Both hosts list a guest that migrates, and they don't answer at the same instant. After a
+ * failover, the former host lists its fenced copy until it has heard of that. */
 static bool counts(const msgpack_object *found, const msgpack_object *place)
 {
-    for (const msgpack_object *other = NULL; cli_each(found, &other);)
-        if (hold_of(other) > hold_of(place) && cli_text_is(other, "uuid", cli_text(place, "uuid")))
+    for (const msgpack_object *other = NULL; cli_each(found, &other);) {
+        bool is_ahead = hold_of(other) == hold_of(place) ? is_fenced(place) && !is_fenced(other)
+                                                         : hold_of(other) > hold_of(place);
+        if (is_ahead && cli_text_is(other, "uuid", cli_text(place, "uuid")))
             return false;
+    }
     return cli_length(found) == 1 || !cli_text_is(place, "state", "arriving");
 }
 
