@@ -497,6 +497,19 @@ def two_reboots_at_once_succeed():
 
 @test
 @needs()
+def a_guest_that_reboots_is_stopped():
+    """it is no node, and reboots while the request is on its way to the agent"""
+    create_off("flighty")
+    order(h1, "guest start flighty")
+    with socket.socket(socket.AF_UNIX) as hypervisor:
+        hypervisor.connect(f"{h1.dir}/sim/sim.sock")
+        hypervisor.sendall(b"stall 2\nreboot flighty\n")
+        order(h1, "guest stop flighty")
+    assert not lab.where("flighty")
+
+
+@test
+@needs()
 def a_disk_that_is_being_removed_is_not_attached():
     """the record of a guest that is off would take it without the agent"""
     create("x")

@@ -10,6 +10,7 @@
 #include "peer/daemon/guests/guests.h"
 #include "peer/daemon/host/quiesce.h"
 #include "peer/common/keeper/edited.h"
+#include "peer/daemon/host/gone.h"
 
 __attribute__((format(printf, 3, 4))) static bool refuse(struct backup_job *j, int err,
                                                          const char *fmt, ...)
@@ -293,7 +294,7 @@ static void on_described(void *arg, int err, const char *detail, const struct hv
     if (!may_go_on(j))
         return;
     if (err) {
-        refuse(j, err, "%s", detail[0] ? detail : vi_strerror(err));
+        refuse(j, host_retry_if_gone(err), "%s", detail[0] ? detail : vi_strerror(err));
         return;
     }
 

@@ -3,6 +3,7 @@
 #include "peer/daemon/guests/internal.h"
 
 #include <stdio.h>
+#include "peer/daemon/host/gone.h"
 
 struct ejection {
     struct daemon *d;
@@ -39,7 +40,7 @@ static void on_ejected(void *arg, int err, const char *detail)
     if (is_empty)
         guests_await_standby(e->d, &e->wait);
     else
-        rpc_error(e->call, err, "%s keeps its disc: %s", e->name,
+        rpc_error(e->call, host_retry_if_gone(err), "%s keeps its disc: %s", e->name,
                   detail[0] ? detail : vi_strerror(err));
 }
 

@@ -13,6 +13,7 @@
 #include "peer/daemon/host/stopped.h"
 #include "peer/daemon/guests/config.h"
 #include "peer/common/keeper/edited.h"
+#include "peer/daemon/host/gone.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 
@@ -226,7 +227,8 @@ static void on_stopped(void *arg, int err, const char *detail)
     host_look_again(s->d);
     if (err) {
         host_ending_forget(s->d, s->domid);
-        rpc_error(s->call, err, "it can't be stopped: %s", detail[0] ? detail : vi_strerror(err));
+        rpc_error(s->call, host_retry_if_gone(err), "it can't be stopped: %s",
+                  detail[0] ? detail : vi_strerror(err));
     } else {
         struct vi_writer *w = rpc_begin_map(s->call);
         put_uuid(w, "uuid", &s->guest);
@@ -331,7 +333,8 @@ static void on_asked_to_reboot(void *arg, int err, const char *detail)
     struct rebooting *r = arg;
     if (err && !(r->is_second && err == VI_ENOTFOUND)) {
         host_ending_forget(r->d, r->domid);
-        rpc_error(r->call, err, "it can't be rebooted: %s", detail[0] ? detail : vi_strerror(err));
+        rpc_error(r->call, host_retry_if_gone(err), "it can't be rebooted: %s",
+                  detail[0] ? detail : vi_strerror(err));
     } else {
         put_uint(rpc_begin_map(r->call), "domid", r->domid);
         rpc_end(r->call);

@@ -13,6 +13,7 @@
 #include "peer/daemon/shared/shared.h"
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/handover/scans.h"
+#include "peer/daemon/host/gone.h"
 
 #define OLDER_DISKS_MAX 8 /* of all kinds, in a description that a released host can read */
 
@@ -496,7 +497,7 @@ static void on_described(void *arg, int err, const char *detail, const struct hv
 {
     struct beginning *b = arg;
     if (err) {
-        not_begun(b, err, detail);
+        not_begun(b, b->call ? host_retry_if_gone(err) : err, detail);
         return;
     }
     b->description = *desc;
