@@ -102,10 +102,14 @@ bool provision_present(void *daemon, const struct vi_id *env,
         if (g->n_vifs && !memcmp(g->vifs[0].mac, mac, 5) && g->vifs[0].mac[5] <= PROVISION_GUESTS)
             out[g->vifs[0].mac[5]] = g->uuid;
 
-    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
-        if (!v.over &&
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
+        /* It may wait long for the other host's last word, and the guest be removed meanwhile. */
+        bool is_aborted = v.state == HANDOVER_SOURCE_ABORTED || v.state == HANDOVER_DEST_ABORTED;
+
+        if (!v.over && !is_aborted &&
             !hv_description_decode(&moving, v.guest->description, v.guest->description_len))
             note_described(&moving, env, out);
+    }
     for (unsigned pos = 0; (restored = host_next_restored(d, &pos));)
         note_described(restored, env, out);
 
