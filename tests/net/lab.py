@@ -402,6 +402,8 @@ class Lab:
         for s in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
             signal.signal(s, signal.SIG_IGN)
         for p in self.procs:
+            if p.returncode is not None and os.path.exists(f"/proc/{p.pid}"):
+                continue  # It has ended long ago, and another process has got its id.
             try:
                 os.killpg(p.pid, signal.SIGKILL)
             except OSError:
