@@ -189,10 +189,12 @@ static bool is_its_handover(const struct operation *o, struct vi_reader h)
 
 static void on_handovers(struct operation *o, const struct operation_answer *a)
 {
-    if (!op_sees(o, a))
+    /* Another domain doesn't list its migrations, but a second start does no harm. */
+    bool starts_abroad = a->err == VI_EAUTH && o->kind->accepted == op_start;
+    if (!starts_abroad && !op_sees(o, a))
         return;
 
-    for (struct vi_items h = op_items(a->is); vi_items_next(&h);) {
+    for (struct vi_items h = op_items(a->is); !starts_abroad && vi_items_next(&h);) {
         if (!is_its_handover(o, h.item))
             continue;
         if (op_reconstruct_texts(o, o->kind->method, OP_TEXTS("handover", op_text(h.item, "id"))))
