@@ -63,9 +63,10 @@ static enum hold hold_of(const msgpack_object *place)
     return HOLD_SETTLED;
 }
 
-static bool is_fenced(const msgpack_object *place)
+static bool has_failed_over(const msgpack_object *from, const msgpack_object *to)
 {
-    return cli_text_is(cli_get(place, "status"), "reason", "no-quorum");
+    return cli_text_is(cli_get(from, "status"), "reason", "no-quorum") &&
+           cli_text_is(cli_get(to, "status"), "state", "running");
 }
 
 /* Both hosts list a guest that migrates, and they don't answer at the same instant. After a
@@ -73,8 +74,7 @@ static bool is_fenced(const msgpack_object *place)
 static bool counts(const msgpack_object *found, const msgpack_object *place)
 {
     for (const msgpack_object *other = NULL; cli_each(found, &other);) {
-        bool is_ahead = hold_of(other) == hold_of(place) ? is_fenced(place) && !is_fenced(other)
-                                                         : hold_of(other) > hold_of(place);
+        bool is_ahead = hold_of(other) > hold_of(place) || has_failed_over(place, other);
         if (is_ahead && cli_text_is(other, "uuid", cli_text(place, "uuid")))
             return false;
     }
