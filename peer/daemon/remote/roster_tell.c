@@ -161,7 +161,10 @@ static void add_in_transit(struct daemon *d, const struct roster_question *q, st
         if (v.over || !v.guest->off || !host_is_moving(d, &e.id) ||
             !is_meant(q, v.guest->name, &e.id))
             continue;
-        if (!q->name[0] && v.role != HANDOVER_SOURCE && !is_about_to_arrive(&v))
+
+        /* An undecided one would hold up its environment's commands until somebody decides. */
+        bool passes_on = !v.undecided && (v.role == HANDOVER_SOURCE || is_about_to_arrive(&v));
+        if (!q->name[0] && !passes_on)
             continue;
 
         snprintf(e.name, sizeof e.name, "%s", v.guest->name);
