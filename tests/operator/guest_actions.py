@@ -262,7 +262,8 @@ class CancelOperation(Action):
     kind, weight, works_abroad = "operation cancel", 12, True
 
     def choose(self, state):
-        self.its_host = self.pick(self.lane.under_way).command.host
+        self.target = self.pick(self.lane.under_way).command
+        self.its_host = self.target.host
         operations = [operation["id"] for operation in call(self.its_host.socket, "operation.list", {})
                       if operation["state"] == "running" and operation["cancellable"]
                       and env_of(operation.get("subject", "")) == self.env]
@@ -273,7 +274,7 @@ class CancelOperation(Action):
 
 class XlCommand:
     """Like a Command, for a line to the simulated hypervisor."""
-    hung = False
+    hung, took = False, 0
 
     def __init__(self, host, line):
         self.host, self.line, self.began = host, line, time.monotonic()

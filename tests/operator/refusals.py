@@ -179,8 +179,7 @@ def there_is_nothing_to_cancel(case):
 def its_work_has_just_ended(case):
     """An operation learns of that at its next question, and passes a cancellation on until then."""
     ended = case.command.began + case.command.took
-    return case.is_a("operation cancel") and any(
-        other.command.began + other.command.took < ended + 2 for other in case.others)
+    return case.is_a("operation cancel") and case.action.target.began + case.action.target.took < ended + 2
 
 
 @explains("there is no operation")
@@ -338,7 +337,8 @@ def there_is_no_pool(case):
 
 @explains("has no snapshot `")
 def there_is_no_such_snapshot(case):
-    is_in_doubt = case.disk(lambda disk: disk.snapshot_count != len(disk.snapshots))
+    is_in_doubt = case.disk(lambda disk: not isinstance(disk.snapshot_count, int)
+                            or disk.snapshot_count < len(disk.snapshots))
     return is_in_doubt or case.state(lambda state: case.action.name not in state.snapshots_of(*case.names(state)))
 
 
@@ -370,11 +370,15 @@ def another_command_has_the_environment(case):
 
 
 @explains("has migrated meanwhile, or was removed", "it is being removed", "has left its host", "isn't off",
-          "lacks a disk's primary copy", "hasn't come back on its host", "is off: use",
-          "it can't be rebooted: this guest is not on this host", "has no `.*` of your domain")
+          "lacks a disk's primary copy", "hasn't come back on its host", "has no `.*` of your domain")
 def a_guest_is_removed(case):
     """Its state is `removing` meanwhile, and not `off`."""
     return case.beside(*REMOVALS)
+
+
+@explains("is off: use")
+def it_is_off_on_its_way_out(case):
+    return case.beside(*REMOVALS) and there_is_no_such_guest(case)
 
 
 @explains("this host works on 8 environments already")
@@ -515,9 +519,15 @@ def an_outage_breaks_a_copy_off(case):
 
 
 @explains("has migrated to .* meanwhile: stop it again", "another host has taken .* meanwhile",
-          "there is a `.*` on each of", "another host has .* by now")
+          "another host has .* by now")
 def a_failover_has_overtaken_it(case):
     return it_is_protected(case) and case.during("power cut", "cut link")
+
+
+@explains("there is a `.*` on each of")
+def its_former_host_has_not_heard_of_the_failover(case):
+    """Only a guest that runs can be told from its former copy."""
+    return a_failover_has_overtaken_it(case) and (case.action.disk or case.guest(lambda guest: guest.runs is not True))
 
 
 @explains("the guest isn't running")
