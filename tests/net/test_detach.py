@@ -219,7 +219,8 @@ def a_lock_holds_for_a_disk_that_is_lent():
 @needs(a_lock_holds_for_a_disk_that_is_lent)
 def a_disk_that_is_lent_stays_with_its_lender():
     """it would be deleted with the borrower otherwise"""
-    assert "both rescue and broken have" in refusal(h1, "disk detach broken-xvda")
+    said = refusal(h1, "disk detach broken-xvda")
+    assert "both rescue and broken have" in said or "both broken and rescue have" in said, said
     order(h1, "guest start rescue")
     assert "is taken from rescue" in order(h1, "disk detach broken-xvda")
 
