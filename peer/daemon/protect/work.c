@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "peer/common/keeper/order.h"
+#include "peer/daemon/handover/handover.h"
 #include "peer/daemon/shared/shared.h"
 
 #define UNREACHABLE "this host's hypervisor can't be reached"
@@ -242,19 +243,6 @@ static void on_unmirrored(void *arg, int err, const char *detail)
         look_for_guest(arg, on_listed_for_eviction);
 }
 
-/* A migration that still waits for the witnesses would keep the guest from coming back here. */
-static void cancel_offer(struct daemon *d, const struct vi_id *guest)
-{
-    struct handover_view v;
-
-    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
-        struct handover_event ev = {
-            .kind = HANDOVER_EV_CANCEL, .id = v.id, .why = "its standby has taken it over"};
-        if (!v.over && v.state == HANDOVER_SOURCE_OFFERED && vi_id_equal(&v.guest->uuid, guest))
-            (void)handovers_step(d->handovers, daemon_now(), &ev);
-    }
-}
-
 /* A domain can't be destroyed while its writes wait, so the mirror ends first. The fence has paused
  * the guest, which therefore never learns that they are done. */
 static void evict(struct protected_guest *pg)
@@ -274,7 +262,9 @@ static void evict(struct protected_guest *pg)
         host_owner_learn(d, &pg->guest, &pg->peer, pg->epoch);
     }
 
-    cancel_offer(d, &pg->guest);
+    /* A migration that still waits for the witnesses would keep the guest from coming back here. */
+    handover_call_off(d, &pg->guest, true, "its standby has taken it over");
+
     pg->said_holds = pg->ends = false;
     with_disks(pg, standby_unmirror, on_unmirrored);
 }
