@@ -444,8 +444,9 @@ def all_guests_are_at_home(case):
 
 @explains("no guest of it in this domain may move")
 def no_guest_may_move(case):
-    return case.state(lambda state: all(guest.runs is not True or state.snapshots_of(name)
-                                        for name, guest in state.guests.items()))
+    """A guest's protection ends a moment after that of its environment."""
+    return case.follows("env unprotect", 20) or it_is_protected(case) or case.state(
+        lambda state: all(guest.runs is not True or state.snapshots_of(name) for name, guest in state.guests.items()))
 
 
 @explains("has only just told of its guests", "hasn't heard all hosts yet")
