@@ -123,15 +123,22 @@ static bool own_copy(struct cli_client *c, char *id, size_t cap)
     return false;
 }
 
+static bool is_one_disk_twice(const msgpack_object *found)
+{
+    return cli_length(found) == 2 &&
+           cli_text_is(&found->via.array.ptr[1], "uuid", cli_text(found->via.array.ptr, "uuid"));
+}
+
 /* While a migration passes the role on, two hosts or none may report the primary copy. */
-static const msgpack_object *locate_primary(struct cli_client *c, const char *id)
+static const msgpack_object *locate_primary(struct cli_client *c, const char *disk)
 {
     for (unsigned searches = 1;; searches++) {
-        const msgpack_object *roster = cli_peek(c, "locate", CLI_PARAM("disk", id));
-        uint32_t found = cli_length(cli_get(roster, "found"));
-        bool is_complete = roster && !cli_length(cli_get(roster, "missing"));
+        const msgpack_object *roster = cli_peek(c, "locate", CLI_PARAM("disk", disk));
+        const msgpack_object *found = cli_get(roster, "found");
+        bool is_nowhere = roster && !cli_length(found) && !cli_length(cli_get(roster, "missing"));
+        unsigned most = is_one_disk_twice(found) ? SEARCHES : is_nowhere ? SEARCHES / 2 : 1;
 
-        if (found == 1 || (!found && !is_complete) || searches >= (found ? SEARCHES : SEARCHES / 2))
+        if (searches >= most)
             return roster;
         cli_pause(searches * TRANSIT_MS);
     }
@@ -145,8 +152,9 @@ static const msgpack_object *locate(struct cli_client *c, const char *kind)
     if (has_copy && strcmp(kind, "disk") != 0)
         return NULL;
 
-    const msgpack_object *roster =
-        has_copy ? locate_primary(c, id) : cli_peek(c, "locate", CLI_PARAM(kind, c->name));
+    const msgpack_object *roster = !strcmp(kind, "disk")
+                                       ? locate_primary(c, has_copy ? id : c->name)
+                                       : cli_peek(c, "locate", CLI_PARAM(kind, c->name));
     const msgpack_object *found = cli_get(roster, "found");
     if (!has_copy || !cli_length(found)) /* it still names the hosts that don't answer */
         return roster;
