@@ -5,6 +5,7 @@ from action import Action
 from command import Command
 from lab import call, wait_for
 from model import require
+from refusals import explains
 from world import UNREACHABLE
 
 
@@ -65,3 +66,10 @@ class LockEnv(Locking):
             with contextlib.suppress(*UNREACHABLE):
                 return call(host.socket, "env.show", {"name": self.env}).get("locked", False) == locked
         wait_for("all hosts know of the lock", lambda: all(map(knows, self.lane.world.home)), 600)
+
+
+@explains("use `violin env unlock")
+def the_other_domain_has_not_heard_of_the_unlocking(case):
+    """Its hosts are asked, too, and representatives pass an environment's settings on every 10 s."""
+    was_allowed = any(action.kind == "env allow" for action in case.action.lane.history)
+    return case.is_a("env remove", "env resize", "env apply") and was_allowed and case.follows("env lock", 40)
