@@ -507,7 +507,7 @@ def other_environments_are_moving(case):
           "Violin was restarted there", "Violin is being stopped", r"host\d is stopping",
           "is being (started|stopped|stopped by force|resized|removed): see", "is getting new guests",
           "no other host may take it", "by a restart or an outage", "has left the snapshot .* partial",
-          "the operation waits for an answer")
+          "the operation waits for an answer", "or had them a moment ago")
 def a_host_is_away(case):
     return outage(case)
 
