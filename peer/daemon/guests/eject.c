@@ -3,6 +3,7 @@
 #include "peer/daemon/guests/internal.h"
 
 #include <stdio.h>
+
 #include "peer/daemon/host/gone.h"
 
 struct ejection {
