@@ -162,6 +162,14 @@ static bool collides(const struct backup_job *j, const struct vi_id *uuid, const
     return vi_id_equal(uuid, &j->m.guest.uuid) || !strcmp(name, j->m.guest.name);
 }
 
+/* Another restore on this host may have ended while the other hosts were asked. */
+static bool has_become_a_guest(const struct backup_job *j, const struct roster_entry *claim)
+{
+    struct found_guest g;
+
+    return !vi_id_equal(&claim->id, &j->m.guest.uuid) && host_find_by_id(j->d, &claim->id, &g);
+}
+
 /* A restore claims its guest before it asks for the last time, and goes on only if it sees no other
  * claim. Of two that see each other, that of the smaller host waits for the other to fail. */
 static bool judge_guests(struct backup_job *j, const struct roster *r)
@@ -180,7 +188,9 @@ static bool judge_guests(struct backup_job *j, const struct roster *r)
         bool claim = !strcmp(row->is.state, ROSTER_RESTORING);
         int order = vi_id_compare(&j->d->me.id, host);
 
-        if (!collides(j, &row->is.id, row->is.name) || (claim && order == 0))
+        if (!collides(j, &row->is.id, row->is.name))
+            continue;
+        if (claim && order == 0 && !has_become_a_guest(j, &row->is))
             continue;
         if (j->recovers && !claim && order != 0) /* the recovery deals with its originals */
             continue;
