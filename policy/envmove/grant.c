@@ -121,6 +121,7 @@ void envmove_grant_recover(struct envmoves *s, vi_time now, const struct envmove
         s->grant.used = false; /* all records have been read, and this was the last */
     *g = *found;
     g->used = true;
+    g->resumed = true;
     g->since = g->heard = g->next = now;
     g->until = now + ENVMOVE_TERM;
     g->tell_next = now + ENVMOVE_SILENT;
@@ -170,6 +171,8 @@ static void begin(struct envmoves *s, vi_time now, const struct vi_id *from,
     g->tell_next = now + ENVMOVE_SILENT;
     g->answer_to = *from;
     g->answer_round = m->round;
+    for (unsigned i = 0; i < g->plan.n; i++)
+        g->resumed |= !vi_id_is_zero(&g->plan.g[i].to);
     write_down(s, g);
     if (!g->writing)
         g->used = false;
@@ -452,8 +455,9 @@ static void turn(struct envmoves *s, vi_time now, struct envmove_grant *g, unsig
     unsigned slots = now - g->heard > ENVMOVE_ALONE && g->slots == 0 ? 1 : g->slots;
     bool busy;
     if (!here(s, &p->uuid, &busy)) {
-        /* or it has ended: in both cases it isn't ours to migrate any more */
-        p->state = ENVMOVE_MOVED;
+        p->state = g->resumed ? ENVMOVE_MOVED : ENVMOVE_LEFT;
+        if (!g->resumed)
+            envmove_tell(s, &g->move, &g->plan.env, "a guest stays where it is: it has ended");
         return;
     }
     if (!busy && !envmove_is_ordered(g->ballot) && is_too_busy(s, &p->uuid)) {

@@ -260,6 +260,8 @@ struct envmove_granted_guest {
 struct envmove_grant {
     bool used, over;
     bool writing, rewrite; /* the record is being written; it must be written again after that */
+    /* It was read after a restart, or granted again after GO, so guests may have left unseen. */
+    bool resumed;
     enum envmove_phase phase;
     struct vi_id move;
     uint64_t ballot;

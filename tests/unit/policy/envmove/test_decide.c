@@ -554,9 +554,11 @@ static struct envmove_effect gets_go(uint64_t ballot)
     struct envmove_msg m = with_one_guest(ENVMOVE_MSG_GRANT, ballot, HOSTS - 1);
     anew();
     t.here = true;
+    m.plan.g[0].to = (struct vi_id){0}; /* the first grant comes before the places */
     say(&t.host[5], &m);
     written();
-    m.kind = ENVMOVE_MSG_GO;
+    m = with_one_guest(ENVMOVE_MSG_GO, ballot, HOSTS - 1);
+    m.plan.version++;
     say(&t.host[5], &m);
     return written();
 }
@@ -639,6 +641,23 @@ static void test_only_an_order_tries_a_too_busy_guest_again(void **state)
     assert_int_equal(t.s->last.plan.g[0].state, ENVMOVE_LEFT);
 }
 
+static void test_a_guest_that_ends_has_not_moved(void **state)
+{
+    struct envmove_effect record = gets_go(1 << 16);
+
+    (void)state;
+    t.here = false;
+    assert_null(next_migration());
+    assert_int_equal(t.s->last.plan.g[0].state, ENVMOVE_LEFT);
+
+    /* The record doesn't follow each guest, so after a restart a missing one has migrated. */
+    anew();
+    step(&(struct envmove_event){
+        .kind = ENVMOVE_EV_RECORD, .id = record.id, .data = record.data, .len = record.len});
+    assert_null(next_migration());
+    assert_int_equal(t.s->last.plan.g[0].state, ENVMOVE_MOVED);
+}
+
 /* A move has a guest whose host says this of it, and then nothing more. */
 static bool frees_its_room(enum envmove_guest_state said)
 {
@@ -671,6 +690,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_one_that_moved_stays, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_guests_that_cant_be_counted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_guest_that_stays_frees_its_room, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_guest_that_ends_has_not_moved, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_comes_and_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_does_not_come, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_lease_stays_while_the_guests_are_unknown, set_up,
