@@ -136,6 +136,8 @@ struct envmove_hooks {
     /* Is this guest here, and not just arriving? `busy`: it is in a handover, or not ready for one.
      * Both are true while this host doesn't know its guests. */
     bool (*guest)(void *arg, const struct vi_id *uuid, bool *busy);
+    /* Does a job keep that guest busy? Then `why` names it. It may be NULL. */
+    bool (*job)(void *arg, const struct vi_id *uuid, char *why, size_t cap);
     /* Was its migration given up for its pause a short while ago? NULL: no guest's was. */
     bool (*too_busy)(void *arg, const struct vi_id *uuid);
     /* The host that has stale copies of a returning guest's disks, or zero. It may be NULL. */

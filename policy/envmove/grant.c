@@ -156,6 +156,14 @@ static enum envmove_kind judge(struct envmoves *s, const struct envmove_places *
     return held_up && !placed ? ENVMOVE_MSG_BUSY : ENVMOVE_MSG_GRANTED;
 }
 
+static void name_job(const struct envmoves *s, const struct envmove_places *p, char *why,
+                     size_t cap)
+{
+    for (unsigned i = 0; s->cfg.hooks.job && i < p->n; i++)
+        if (mine(s, p, i) && s->cfg.hooks.job(s->cfg.hooks.arg, &p->g[i].uuid, why, cap))
+            return;
+}
+
 static void begin(struct envmoves *s, vi_time now, const struct vi_id *from,
                   const struct envmove_msg *m)
 {
@@ -254,9 +262,10 @@ static void asked_to_grant(struct envmoves *s, vi_time now, const struct vi_id *
     is = judge(s, &m->plan, &gone);
     /* it is in a handover, not in another move, so the sender just waits */
     memset(&busy.peer, 0xff, sizeof busy.peer);
-    if (is == ENVMOVE_MSG_BUSY)
+    if (is == ENVMOVE_MSG_BUSY) {
+        name_job(s, &m->plan, busy.why, sizeof busy.why);
         envmove_send(s, now, from, &busy);
-    else if (is == ENVMOVE_MSG_NONE)
+    } else if (is == ENVMOVE_MSG_NONE)
         say(s, now, from, m, ENVMOVE_MSG_NONE, gone);
     else
         begin(s, now, from, m);

@@ -355,7 +355,9 @@ static void granting(struct envmoves *s, vi_time now, struct envmove_lead *l)
         return;
     }
     if (now - l->entered > ENVMOVE_GRANT_FOR) {
-        again_or_refused(s, now, l, "not all hosts with its guests have agreed to the move");
+        again_or_refused(s, now, l,
+                         l->why[0] ? l->why
+                                   : "not all hosts with its guests have agreed to the move");
         return;
     }
     if (now >= l->next) {
@@ -476,6 +478,8 @@ static void grant_answered(struct envmoves *s, vi_time now, struct envmove_lead 
         h->granted = false;
         if (vi_id_compare(&m->peer, &l->id) < 0)
             again_or_refused(s, now, l, "another environment's move goes first");
+        else if (l->phase == LEAD_GRANTING && m->why[0])
+            memcpy(l->why, m->why, sizeof l->why);
     }
 }
 

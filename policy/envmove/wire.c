@@ -261,6 +261,8 @@ static const struct codec message_codec = CODEC(envmove_msg, ENVMOVE_WHOLE_MAX, 
     IN(MSG(ROOM), F_UNITS(envmove_msg, left, VI_MSEC, VI_HOUR / VI_MSEC)),
     IN(MSG(SHIFTED), F_RANGE(envmove_msg, err, -1000, 0)),
     IN(MSG(WAIT) | MSG(REFUSE) | MSG(NOLEASE) | MSG(SHIFTED), F_TEXT(envmove_msg, why)),
+    /* A released lead drops a BUSY that names a job, and waits just the same. */
+    IN(MSG(BUSY), F_OPTIONAL(F_TEXT(envmove_msg, why))),
     IN(MSG(GRANT) | MSG(HELD) | MSG(GO) | MSG(ASK) | MSG(ROOM),
         F_CUSTOMS(PLAN_FIELDS, envmove_msg, plan, write_plan, read_plan)),
     IN(MSG(GRANT) | MSG(GRANTED) | MSG(GO) | MSG(ASK) | MSG(WAIT) | MSG(ROOM) | MSG(REFUSE),

@@ -56,8 +56,10 @@ def await_waiting(g, first, second, host):
     if second == "env.replicate":
         wait_for("the round is put off", lambda: phrase in g.replica(host)["problem"], 15)
     elif second == "env.move":
-        wait_for("the guest's host withholds its grant", lambda: any(
+        says = "" if first in MOVES else phrase
+        wait_for("the guest's host withholds its grant, and names the job", lambda: any(
             move["environment"] == g.env and move["phase"] == "getting grants" and move["since_s"] > 2
+            and says in move.get("why", "")
             for h in g.lab.hosts for move in h.json("env", "moves")), 15)
         assert g.job() == first
 

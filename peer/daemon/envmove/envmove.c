@@ -153,14 +153,29 @@ static bool is_edited(const struct daemon *d, const struct hv_guest *g)
     return kept && guest_edit_is_pending(&kept->is);
 }
 
+static struct job_request move_of(const struct vi_id *uuid)
+{
+    struct job_request r = job_for_guest(JOB_ENV_MOVE, uuid);
+
+    r.ignores = JOBS_MOVING; /* the core knows of these */
+    return r;
+}
+
+static bool waits_for_job(const struct daemon *d, const struct vi_id *uuid)
+{
+    return host_job_obstacle(d, move_of(uuid)).verdict == JOB_WAITS;
+}
+
+static bool job(void *arg, const struct vi_id *uuid, char *why, size_t cap)
+{
+    return waits_for_job(arg, uuid) && host_job_admit(arg, move_of(uuid), why, cap) != 0;
+}
+
 /* A lead doesn't know of an edit that came after its look, nor of any if its release is earlier. */
 static bool is_hindered(const struct daemon *d, const struct hv_guest *g)
 {
-    struct job_request r = job_for_guest(JOB_ENV_MOVE, &g->uuid);
-
-    r.ignores = JOBS_MOVING; /* the core knows of these */
     return obstacles_transient(&g->obstacles) || handover_awaits_scan(d, g) || is_edited(d, g) ||
-           host_job_obstacle(d, r).verdict == JOB_WAITS;
+           waits_for_job(d, &g->uuid);
 }
 
 static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
@@ -319,6 +334,7 @@ static void configured(struct daemon *d, struct envmove_config *to)
                                      .domains = domains,
                                      .look = look,
                                      .guest = guest,
+                                     .job = job,
                                      .too_busy = too_busy,
                                      .former_host = former_host,
                                      .arriving = arriving,
