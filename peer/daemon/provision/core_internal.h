@@ -161,6 +161,7 @@ struct provision_job_host {
     bool refused;     /* it has no room for another guest */
     /* JOB_LOOKING */
     bool other;               /* it isn't known to take part */
+    bool was_silent;          /* a question to it has timed out */
     bool listed;              /* it has told of all its guests */
     unsigned after;           /* else: the number from which it is to go on */
     bool has_snapshots;       /* of a guest that the job is for */

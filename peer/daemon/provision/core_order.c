@@ -207,18 +207,31 @@ static bool prepares_removal(const struct provision_job *j)
     return j->kind == PROVISION_REMOVE && !j->seeks;
 }
 
+/* Then it may be this host that is cut off, and that hasn't heard where a guest has migrated to. */
+static bool misses_participant(const struct provision_job *j)
+{
+    for (const struct provision_job_host *h = j->host; h < j->host + j->n_hosts; h++)
+        if (!h->other && (!h->listed || h->was_silent))
+            return true;
+    return false;
+}
+
 void provision_order_listed(struct provision *m, vi_time now, struct provision_job *j,
                             struct provision_job_host *h, int err, const struct provision_answer *a)
 {
     h->token = 0;
     if (err) {
-        bool may_get_ready = err != VI_ETIMEDOUT && now - j->since < READY_MOST;
+        bool may_answer_later =
+            err == VI_ETIMEDOUT ? misses_participant(j) : now - j->since < READY_MOST;
 
+        h->was_silent |= err == VI_ETIMEDOUT;
         h->refused = err == VI_EREFUSED;
         h->again = now + SOON;
-        h->listed = h->other && !h->after && !may_get_ready;
+        h->listed = h->other && !h->after && !may_answer_later;
         return;
     }
+    if (h->was_silent && !h->other && !h->after)
+        j->since = now; /* the link is back, so the others get their time again */
     if (a->state == GUEST_WAIT && prepares_removal(j)) {
         provision_job_over(m, j, VI_ESTATE, a->why);
         return;

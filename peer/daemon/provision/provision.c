@@ -168,7 +168,7 @@ static unsigned others(void *arg, const struct vi_id *id, struct vi_id *out, uns
         return 0;
 
     for (size_t pos = 0; n < most && gossip_member_next(d->gossip, &pos, &m);)
-        if (!m.self && m.state == GOSSIP_ALIVE && !(e && envs_has_host(e, &m.id)))
+        if (!m.self && member_may_live(&m) && !(e && envs_has_host(e, &m.id)))
             out[n++] = m.id;
     return n + hosts_abroad(d, e, true, out + n, most - n);
 }

@@ -369,6 +369,25 @@ static void test_a_stop_waits_for_standbys(void **state)
     }
 }
 
+/* The host that gives the order is cut off for a while, and hasn't heard of one guest's host. */
+static void test_a_stop_finds_all_when_the_link_is_back(void **state)
+{
+    (void)state;
+    for (vi_time cut = 0; cut <= 6 * VI_SEC; cut += 250 * VI_MSEC) {
+        world_new();
+        begin(HOSTS, false);
+        assert_true(run_until_over(120 * VI_SEC));
+        assert_true(w.host[HOSTS - 1].domain[0].used);
+
+        w.last_is_other = true;
+        w.host[0].cut_until = w.now + cut;
+        order(PROVISION_STOP, false);
+        assert_int_equal(w.over_err, 0);
+        assert_int_equal(domains(false), 0);
+        world_free();
+    }
+}
+
 /* A guest that has left, and that no other host lists, isn't taken for stopped. */
 static void test_moved_to_nowhere(void **state)
 {
@@ -726,6 +745,7 @@ int main(void)
         cmocka_unit_test(test_a_restore_hides_no_snapshots),
         cmocka_unit_test(test_elsewhere),
         cmocka_unit_test(test_restored_by_others),
+        cmocka_unit_test(test_a_stop_finds_all_when_the_link_is_back),
         cmocka_unit_test(test_moved),
         cmocka_unit_test(test_moved_before_the_job_knows),
         cmocka_unit_test(test_moved_before_it_is_told),

@@ -96,6 +96,7 @@ static struct {
     struct vi_id env;
     bool env_known;
     bool first_is_empty;              /* the first host is known to take no part */
+    bool last_is_other;               /* the last host isn't known to take part */
     bool own_arbiters;                /* so the lock is worth nothing */
     bool has_snapshots, is_restoring; /* on every host */
     const struct provision_spec *spec;
@@ -333,9 +334,19 @@ static unsigned hosts(void *arg, const struct vi_id *env, struct vi_id *out, uns
 {
     (void)arg;
     (void)env;
-    for (unsigned i = w.first_is_empty; i < HOSTS && i < most; i++)
+    for (unsigned i = w.first_is_empty; i + w.last_is_other < HOSTS && i < most; i++)
         *out++ = w.host[i].id;
-    return HOSTS - w.first_is_empty;
+    return HOSTS - w.first_is_empty - w.last_is_other;
+}
+
+static unsigned other_hosts(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most)
+{
+    (void)arg;
+    (void)env;
+    if (!w.last_is_other || !most)
+        return 0;
+    *out = w.host[HOSTS - 1].id;
+    return 1;
 }
 
 static unsigned arbiters(void *arg, const struct vi_id *key, struct vi_id out[PROVISION_ARBITERS])
@@ -391,6 +402,7 @@ static void open_core(struct host *h)
                                            .stop_is_unconfirmed = stop_is_unconfirmed,
                                            .present = present,
                                            .hosts = hosts,
+                                           .others = other_hosts,
                                            .arbiters = arbiters,
                                            .named = named,
                                            .fault = fault}};
