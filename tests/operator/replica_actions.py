@@ -175,7 +175,7 @@ def its_last_try_has_met_other_rounds(case):
     return overlap and bool(case.mishaps or case.others or lately(case, Recover.kind))
 
 
-@refusals.explains("the environment was removed")
+@refusals.explains("the environment was removed", "doesn't know the environment")
 def its_environment_is_gone(case):
     return refusals.there_is_no_such_environment(case)
 

@@ -15,7 +15,7 @@ struct asked_host {
     struct vi_id id, after;
     bool takes_part;    /* otherwise its silence is no problem by itself */
     bool is_any_member; /* nothing else suggests that it has guests */
-    bool has_answered;
+    bool has_answered, has_refused;
 };
 
 struct sighting {
@@ -28,7 +28,8 @@ struct survey {
     struct daemon *d;
     struct vi_id env;
     char problem[REPLICA_WHY];
-    struct vi_id doubtful; /* a host that may have any guest that wasn't seen; zero: none */
+    char refusal[REPLICA_WHY]; /* of a host that takes no part any more, but has had a guest */
+    struct vi_id doubtful;     /* a host that may have any guest that wasn't seen; zero: none */
     bool is_at_home, has_heard_home;
     unsigned n_wanted; /* the most hosts that the home has said there are */
     unsigned n_hosts, n_seen;
@@ -153,6 +154,9 @@ static bool take_page(void *survey, unsigned host, int err, const uint8_t *body,
     if (a.code && h->takes_part) {
         memcpy(s->problem, a.why, sizeof s->problem);
         s->doubtful = h->id;
+    } else if (a.code && !err && !h->is_any_member) {
+        memcpy(s->refusal, a.why, sizeof s->refusal);
+        h->has_refused = true;
     }
     if (a.code)
         return false;
@@ -273,6 +277,8 @@ static void take_absence(struct survey *s, struct replica *r, bool awaits_hosts)
         r->problem[0] = '\0';
     else if (!is_certain && r->schedule.is_due && s->problem[0])
         memcpy(r->problem, s->problem, sizeof r->problem);
+    else if (!has_left && r->schedule.is_due && last->has_refused)
+        memcpy(r->problem, s->refusal, sizeof r->problem);
     else if (!is_certain && r->schedule.is_due)
         snprintf(r->problem, sizeof r->problem, "%s may have it, and doesn't answer",
                  net_member_name(s->d, &r->source));
