@@ -332,6 +332,23 @@ def a_detached_disk_stays():
     assert words(h1, [detached]) == [b"apart"]
 
 
+part("heir", database)
+
+
+@test
+def a_disk_of_a_stopped_guest_of_xl_stays_its_own():
+    """although the backup has that disk"""
+    order("guest stop db-1 --force")
+    order("disk detach db-1-xvdb", h2)
+    (bridge,) = (e["bridge"] for e in h2.json("env", "list") if e["name"] == "db")
+    lab.guest(h2, "heir", bridge=bridge, disk="db-1-xvdb")
+    wait_for("it is listed", lambda: disks(h2)["db-1-xvdb"].get("guest") == "heir")
+    order("guest stop heir --force")
+
+    restore("db-1.tar --replace")
+    assert words(h2, ["db-1-xvdb"]) == [b"newer"] and "heir" in [name for name, _, _ in guests()]
+
+
 part("elsewhere", database)
 
 

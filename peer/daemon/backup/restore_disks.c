@@ -16,15 +16,23 @@ static const struct disk_info *true_copy(const struct daemon *d, const struct vi
     return k && k->record.kind == DISK_TRUE ? k : NULL;
 }
 
+/* The first search also finds a guest of `xl` that is off, and the second one that is being made.
+ */
 static bool is_anothers(const struct backup_job *j, const struct vi_id *id)
 {
-    const struct hv_guest *user = host_disk_guest(j->d, id);
+    struct hv_disk disks[HV_DISKS_MAX];
     const struct hv_description *g;
+    struct found_guest other;
+
+    for (unsigned pos = 0; host_find_next(j->d, &pos, &other);)
+        if (!vi_id_equal(&other.uuid, &j->m.guest.uuid) &&
+            guest_disk_by_id(disks, found_disks(&other, disks), id))
+            return true;
 
     for (unsigned pos = 0; (g = guests_next_description(j->d, &pos));)
         if (!vi_id_equal(&g->uuid, &j->m.guest.uuid) && backup_uses_disk(g, id))
             return true;
-    return user && !vi_id_equal(&user->uuid, &j->m.guest.uuid);
+    return false;
 }
 
 /* Gives it the id of the disk that the original has in its place. */
