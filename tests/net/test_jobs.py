@@ -1,5 +1,7 @@
 #!/usr/bin/env python3
 """Two jobs for one guest. check_jobs.py plays all pairs."""
+from pathlib import Path
+
 from harness import main, needs, test
 from jobs import Guest, backup, error_of, frozen, held_by, migration, play_conflicts, restore, site, succeeds
 from lab import call, wait_for
@@ -97,6 +99,30 @@ def a_snapshot_is_removed_beside_a_migrating_guest_without_it():
     with migration(g):
         g.order("env snapshot {env} --remove both", g.third)
     assert not g.call("env.snapshots", env=g.env)["snapshots"]
+
+
+@test
+@needs()
+def a_disk_is_detached_while_an_edit_waits_for_the_standby():
+    """the edit doesn't attach it again"""
+    def config():
+        return g.call("guest.config", guest=g.name)["text"]
+
+    g = Guest(lab, runs=True)
+    g.order("disk attach {name}-spare {name}")
+    g.order("env protect {env} --disks --wait")
+    (standby,) = (h for h in (g.other, g.third) if f"{g.name}-xvda" in str(call(h.socket, "disk.list", {})))
+    Path(f"{g.archive}.cfg").write_text(config() + "localtime = 1\n")
+
+    with frozen("peer-child", standby):
+        edit = g.begin("guest edit {name} --file {archive}.cfg")
+        wait_for("the edit is stored", lambda: "localtime" in config())
+        detach = g.begin("disk detach {name}-spare")
+        wait_for("the disk is detached", lambda: "spare" not in config(), 60)
+    succeeds(edit)
+    succeeds(detach)
+    assert "spare" not in config()
+    g.order("env unprotect {env}")
 
 
 @test

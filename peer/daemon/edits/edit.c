@@ -74,22 +74,28 @@ static unsigned list_changes(const struct draft *t, struct vi_writer *w)
     return n;
 }
 
-/* Those that `has` has, and `lacks` lacks. */
-static void write_disks(const struct draft *t, struct vi_writer *w, const char *key,
-                        const struct hv_description *has, const struct hv_description *lacks)
+static void write_detached(const struct draft *t, struct vi_writer *w)
 {
-    put_array(w, key);
-    for (const struct hv_disk *k = has->disks; k < has->disks + has->n_disks; k++)
-        if (guest_disk_holds_data(k) && !guest_same_data(lacks, k))
+    put_array(w, "detached");
+    for (const struct hv_disk *k = t->was.disks; k < t->was.disks + t->was.n_disks; k++)
+        if (guest_disk_holds_data(k) && !guest_same_data(&t->next.is, k))
             guests_write_disk(t->d, w, k);
+    vi_close(w);
+}
+
+/* The record may lack another disk by now, because `disk detach` has run beside the edit. */
+static void write_hot_plugged(const struct draft *t, struct vi_writer *w)
+{
+    put_array(w, "to_attach");
+    for (unsigned i = 0; i < t->next.is.n_disks; i++)
+        if (t->hot_plugged >> i & 1)
+            guests_write_disk(t->d, w, &t->next.is.disks[i]);
     vi_close(w);
 }
 
 static void answer(void *arg, enum guest_spread how)
 {
     struct draft *t = arg;
-    const struct kept_guest *g = keeper_find(t->d->keeper, &t->was.uuid);
-    struct hv_description stored;
 
     if (how != SPREAD_DONE)
         objections_warn(&t->found, GUEST_UNCONFIRMED);
@@ -100,9 +106,9 @@ static void answer(void *arg, enum guest_spread how)
     (void)list_changes(t, w);
     vi_close(w);
 
-    write_disks(t, w, "detached", &t->was, &t->next.is);
-    if (t->runs && g && guest_described(&g->is, &stored))
-        write_disks(t, w, "to_attach", &t->next.is, &stored);
+    write_detached(t, w);
+    if (t->runs)
+        write_hot_plugged(t, w);
     draft_write_obstacles(t, w);
     draft_end(t);
 }
@@ -175,11 +181,14 @@ static bool keep_disks_of_domain(struct draft *t, const struct hv_description *p
         bool stays = same && same == there && same->readonly == k->readonly &&
                      !strcmp(same->storage_id, k->storage_id);
 
-        if (k->kind == HV_DISK_MOVABLE && !same && !there)
+        if (k->kind == HV_DISK_MOVABLE && !same && !there) {
             hv_description_drop_disk(g, i);
-        else if (!stays && (guest_disk_holds_data(k) || (there && guest_disk_holds_data(there))))
+            t->hot_plugged |= 1U << i;
+        } else if (!stays &&
+                   (guest_disk_holds_data(k) || (there && guest_disk_holds_data(there)))) {
             return draft_refuse(t, VI_ESTATE, t->next.disk[i].line,
                                 "stop %s before this change of %s", g->name, k->vdev);
+        }
     }
 
     bool fits = hv_options_add(g->options, GUEST_PENDING);

@@ -51,6 +51,7 @@ struct draft {
     char revision[VI_ID_TEXT], before[XL_FILE_SIZE], after[XL_FILE_SIZE];
     unsigned record_revision;
     bool runs;
+    uint32_t hot_plugged; /* a bit for each disk of `next` that the running guest is to get */
 
     /* rename.c */
     bool extends_grant;
