@@ -204,6 +204,22 @@ def it_claims_no_disk():
     wait_for("its disk is no longer listed", lambda: "root" not in disks(h1))
 
 
+@test
+@needs()
+def it_is_left_out_of_snapshots_that_it_would_fail():
+    """its disk is outside the pool, and it may have ended for good"""
+    order(h1, "env create mixed --guests 1 --kernel vmlinuz --memory 64 --disk 1M")
+    (files / "plain.img").write_bytes(bytes(1 << 20))
+    order(h1, f"disk adopt plain {files}/plain.img")
+    lab.guest(h1, "plain", bridge=h1.json("env", "show", "mixed")["bridge"], memory=64, used=32, disk="plain")
+    wait_for("it is listed", lambda: found("plain"))
+    order(h1, "guest stop plain")
+    assert found("plain") == [("host1", "off")]
+
+    assert "of 1 disk(s)" in order(h2, "env snapshot mixed nodes")
+    order(h2, "env snapshot mixed --remove nodes")
+
+
 part("protected")
 
 

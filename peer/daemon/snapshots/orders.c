@@ -33,6 +33,7 @@ struct order {
         struct order *order;
         struct vi_id id;
         uint32_t guests;
+        uint32_t left_to_xl; /* of these; their host may leave them out */
         bool answers, has_nothing_to_remove;
     } host[ROUND_HOSTS];
 };
@@ -215,7 +216,7 @@ static bool begin_steps(struct order *o)
         return false;
 
     for (unsigned i = 0; i < o->round.n; i++)
-        if (o->host[i].answers && !o->host[i].has_nothing_to_remove)
+        if (o->host[i].answers && o->host[i].guests && !o->host[i].has_nothing_to_remove)
             o->host[n++] = o->host[i];
     o->round = (struct round){.n = n, .step = steps[o->verb][0], .last = steps[o->verb][!o->check]};
     o->tallied = true;
@@ -233,9 +234,11 @@ static int take_tally(struct order_host *h, const void *bytes, size_t len, char 
     codec_read(&r, &tally_codec, &o->answer);
     if (r.err)
         return vi_fail(VI_EPROTO, why, WHY, "its answer can't be read");
-    if (o->answer.guests != h->guests && o->verb != LISTS)
+    bool fits = o->answer.guests <= h->guests && o->answer.guests + h->left_to_xl >= h->guests;
+    if (!fits && o->verb != LISTS)
         return vi_fail(VI_EAGAIN, why, WHY, "guests have come or gone meanwhile: try again");
 
+    h->guests = o->answer.guests;
     tally_merge(&o->tally, &o->answer);
     h->answers = true;
 
@@ -361,7 +364,10 @@ static void on_roster(struct roster *r)
         struct order_host h = {.order = o, .id = r->host[i].id};
 
         for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
-            h.guests += row->host == i && vi_id_equal(&row->is.env, &r->question.env);
+            if (row->host == i && vi_id_equal(&row->is.env, &r->question.env)) {
+                h.guests++;
+                h.left_to_xl += row->is.reason == REASON_LEFT_TO_XL;
+            }
         if (h.guests && r->host[i].domain[0])
             snprintf(o->lacking, WHY, "%s has guests in the domain %s", o->subject,
                      r->host[i].domain);

@@ -490,8 +490,10 @@ static bool add_all_disks(struct part *p, const struct hv_description *g)
 static bool may_roll_back(struct part *p, const struct hv_description *g)
 {
     const struct guest_status s = guest_status(p->d->keeper, &g->uuid);
+    /* Other hosts are rolling back by now, so try_rollback() waits for the list of domains. */
+    bool awaits_list = p->order.step == SNAP_ROLL_BACK && !s.view.known;
 
-    if (!guest_stays_off(&s))
+    if (!guest_stays_off(&s) && !awaits_list)
         return rpc_refuse(p->call, s.state == STATUS_OFF || !s.view.known ? VI_EAGAIN : VI_ESTATE,
                           "%s isn't off: use `violin %s stop %s` first", g->name,
                           p->guest[0] ? "guest" : "env", p->guest[0] ? g->name : p->env);
