@@ -263,13 +263,13 @@ static const char *why_not_whole(const struct envmoves *s, const struct envmove_
 {
     struct envmove_tally all = envmove_count(s, k, l->placed_s);
 
-    if (l->more)
+    if (l->more && l->plan.n == most_guests(l))
         return l->older ? TOO_OLD : "it has more guests than one move takes";
     if (l->incomplete || k->n_hosts == ENVMOVE_HOSTS)
         return "not all hosts have said which of its guests they have";
     if (all.by_order)
         return "one of its guests would have too much downtime";
-    return all.guests > l->plan.n ? "one of its guests is paused or migrating" : NULL;
+    return l->more || all.guests > l->plan.n ? "one of its guests is paused or migrating" : NULL;
 }
 
 /* The other domain would refuse that guest only after the others have left. NULL: there is none. */
@@ -321,12 +321,15 @@ static void looking(struct envmoves *s, vi_time now, struct envmove_lead *l)
     take_guests(l, &s->looks[l->look]);
 
     bool moves = may_move(s, l, &s->looks[l->look]);
+    bool awaits_guest = l->more && l->plan.n < most_guests(l) && envmove_is_ordered(l->ballot);
+
     envmove_look_end(s, &l->look);
-    if (!moves) {
+    if (awaits_guest && l->attempts < ATTEMPTS / 2)
+        again_or_refused(s, now, l, "one of its guests is rebooting or migrating");
+    else if (!moves)
         envmove_lead_over(s, now, l, LEAD_REFUSED);
-        return;
-    }
-    envmove_lead_phase(s, now, l, LEAD_GRANTING, "");
+    else
+        envmove_lead_phase(s, now, l, LEAD_GRANTING, "");
 }
 
 static bool granted(const struct envmove_lead *l, vi_time now, vi_time margin)

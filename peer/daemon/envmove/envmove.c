@@ -11,6 +11,7 @@
 #include "peer/daemon/envmove/quota.h"
 #include "peer/base/log.h"
 #include "peer/daemon/envmove/recall.h"
+#include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/handover/scans.h"
@@ -248,6 +249,23 @@ static void offer_nothing(struct envmove_seen *out)
         out->guest[i].movable = false; /* the space that it would leave is of no use either */
 }
 
+/* Guests that don't run at this instant, but will. A move would otherwise leave them behind. */
+static unsigned count_interrupted(struct daemon *d, const struct vi_id *env)
+{
+    const struct env *e = envs_by_id(d, env);
+    struct found_guest g;
+    unsigned n = 0;
+
+    for (unsigned pos = 0; e && envs_find_guest(d, e, &pos, &g);) {
+        struct guest_status s = guest_status(d->keeper, &g.uuid);
+        bool is_between_hosts =
+            g.listed && s.state == STATUS_MIGRATING && !s.view.running && !s.view.undecided;
+
+        n += s.state == STATUS_REBOOTING || is_between_hosts;
+    }
+    return n;
+}
+
 static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home,
                  struct envmove_seen *out)
 {
@@ -288,6 +306,8 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
     survey_look(d->policy, daemon_now(), d->envmove->leased_kb, promised_pct, guests, n, env_id,
                 home, out);
     quotas_add_granted(d, home, &out->of_home);
+    if (is_for_one_env)
+        out->more += count_interrupted(d, env_id);
 
     bool takes_guests = !host_draining(d) && host_hypervisor_there(d);
     if (!vi_id_is_zero(home) && !takes_guests)
