@@ -17,6 +17,7 @@
 #define PHRASE_SILENT           "doesn't answer"
 #define PHRASE_IN_DOUBT         "the command may have been carried out there"
 #define PHRASE_STOP_UNCONFIRMED "its standby hasn't confirmed the stop"
+#define PHRASE_RESTORE_LOST     "has given the restore up, or has restarted Violin"
 #define PHRASE_SUGGESTED        "would do: "
 
 #endif

@@ -254,8 +254,10 @@ static int make_clone(struct cloning *s)
         s->c->silent = true;
         (void)await_end(s, &r);
     }
-    if (err || (err = await_end(s, &r)))
+    if (err)
         return err;
+    if ((err = await_end(s, &r)))
+        return restore_doubt_end(s->c, err);
 
     if (s->a->json)
         cli_json(&r, true);

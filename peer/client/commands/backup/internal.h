@@ -88,6 +88,9 @@ void input_close(struct input *in);
 /* restore.c: sends the manifest or the guest's file, and reads the answer of `guest.restore`. */
 struct reseed;
 int restore_send_text(struct cli_client *c, const char *stream, const char *text, bool is_file);
+/* For an error of `guest.restore.end` after the last record: a host that is restarted then may have
+ * finished the guest. Returns err. */
+int restore_doubt_end(const struct cli_client *c, int err);
 void restore_read_copy(struct reseed *copy, const msgpack_object *r);
 
 /* restore_report.c */

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/phrases.h"
 #include "peer/client/commands/backup/internal.h"
 #include "peer/client/commands/backup/reseed.h"
 
@@ -345,6 +346,14 @@ static void go_to_original(struct restoring *s)
         (void)cli_get_text(there, "host_id", s->c->other, sizeof s->c->other);
 }
 
+int restore_doubt_end(const struct cli_client *c, int err)
+{
+    if (c->code == VI_EAGAIN || strstr(c->error, PHRASE_RESTORE_LOST))
+        fprintf(stderr, "violin: the host had all the data, so it isn't known how this has ended: "
+                        "see `violin guests --all` and `violin disk list`\n");
+    return err;
+}
+
 static int restore(struct restoring *s)
 {
     msgpack_object r;
@@ -371,8 +380,10 @@ static int restore(struct restoring *s)
         s->c->silent = true;
         (void)ask(s, "guest.restore.end", &r);
     }
-    if (err || (err = ask(s, "guest.restore.end", &r)))
+    if (err)
         return err;
+    if ((err = ask(s, "guest.restore.end", &r)))
+        return restore_doubt_end(s->c, err);
 
     if (s->a->json)
         cli_json(&r, true);
