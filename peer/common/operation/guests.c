@@ -118,7 +118,10 @@ static void on_starting(struct operation *o, const struct operation_answer *a)
     /* A fenced guest goes on when the witnesses answer, or has failed over. */
     bool is_fenced = vi_field_is(vi_field_map(a->is, "status"), "reason", "no-quorum");
 
-    if ((starting || is_fenced || is_down_for_migration(a->is)) && a->now < o->until)
+    /* The cancellation has asked it to power off, and it still runs for a moment. */
+    if (o->cancelled && vi_field_is(vi_field_map(a->is, "status"), "state", "stopping"))
+        op_fail(o, VI_ECANCELED, "%s is stopping", op_text(a->is, "name"));
+    else if ((starting || is_fenced || is_down_for_migration(a->is)) && a->now < o->until)
         op_again(o, OP_SOON);
     else if (vi_field_is(a->is, "state", "running"))
         op_done(o);

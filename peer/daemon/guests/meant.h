@@ -30,5 +30,7 @@ bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct m
 /* For one without a description: it becomes Violin's if it can. The call gets an error in any case,
  * which is VI_EAGAIN if it is worth repeating. */
 void guests_take_in(struct daemon *d, struct rpc_call *call, const struct meant *m);
+/* It has no running domain yet, as after its host's start, and needs no operator to get one. */
+bool guests_is_about_to_run(const struct meant *m);
 
 #endif

@@ -15,7 +15,9 @@
 #include "peer/common/keeper/edited.h"
 #include "peer/daemon/host/gone.h"
 
-#define MIB(kb) ((double)(kb) / 1024.0)
+#define MIB(kb)         ((double)(kb) / 1024.0)
+#define DESCRIBING_MOST (2 * VI_SEC)
+#define JUST_STARTING   "%s is just being started on %s"
 
 /* ---- which guest ---- */
 
@@ -276,6 +278,14 @@ bool guests_is_being_built(struct daemon *d, const struct hv_guest *g)
     return !envs_of_guest(d, g) && (g->unread || (g->state != HV_RUNNING && may_be_ours));
 }
 
+bool guests_is_about_to_run(const struct meant *m)
+{
+    enum guest_reason reason = m->status.reason;
+
+    return m->status.state == STATUS_STARTING && reason != REASON_FAILED &&
+           reason != REASON_DISK_IN_USE;
+}
+
 bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
                          enum job_kind job, const char *xl_command)
 {
@@ -296,11 +306,17 @@ static void end_start(struct daemon *d, struct rpc_call *call, struct meant *m)
     struct kept_guest *g = m->kept;
 
     if (g->busy || keeper_fails_over(g))
-        rpc_error(call, VI_EAGAIN, "%s is just being started on %s", m->name, d->me.name);
+        rpc_error(call, VI_EAGAIN, JUST_STARTING, m->name, d->me.name);
     else if (g->starting && keeper_off(d->keeper, g))
         rpc_error(call, VI_EIO, "%s", store_error(d->store));
     else
         answer(d, call, m);
+}
+
+/* Its record comes first, and a guest that ended now would have no description to start from. */
+static bool is_being_described(const struct meant *m)
+{
+    return m->kept && !m->kept->is.len && vi_clock_wall() - m->kept->is.moved_at < DESCRIBING_MOST;
 }
 
 void guests_do_stop(struct daemon *d, struct rpc_call *call)
@@ -317,6 +333,10 @@ void guests_do_stop(struct daemon *d, struct rpc_call *call)
         want_of_made(d, call, &m, force ? WANT_KILL : WANT_STOP);
     else if (!m.listed)
         end_start(d, call, &m);
+    else if (!force && guests_is_about_to_run(&m))
+        rpc_error(call, VI_EAGAIN, JUST_STARTING, m.name, d->me.name);
+    else if (!force && is_being_described(&m))
+        rpc_error(call, VI_EAGAIN, "%s is just being described: try again in a moment", m.name);
     else if (guests_may_be_asked(d, call, &m, force ? JOB_FORCED_STOP : JOB_STOP, "shutdown"))
         stop_listed(d, call, &m, force);
 }
@@ -348,6 +368,10 @@ void guests_do_reboot(struct daemon *d, struct rpc_call *call)
     struct meant m;
     if (!guests_find(d, call, &m))
         return;
+    if (guests_is_about_to_run(&m)) {
+        rpc_error(call, VI_EAGAIN, JUST_STARTING, m.name, d->me.name);
+        return;
+    }
     if (!m.listed) {
         rpc_error(call, VI_ESTATE, "%s is off: use `violin guest start %s`", m.name, m.name);
         return;
@@ -432,6 +456,11 @@ void guests_do_forget(struct daemon *d, struct rpc_call *call)
         return;
     if (m.listed && m.kept && m.kept->settings.locked) {
         rpc_error(call, VI_EREFUSED, LOCKED_REFUSAL, m.name, "guest", m.name);
+        return;
+    }
+    if (guests_is_about_to_run(&m)) {
+        rpc_error(call, VI_ESTATE, "%s isn't off: use `violin guest stop %s` first", m.name,
+                  m.name);
         return;
     }
     if (!m.record || m.record->busy || (m.listed && !guests_is_let_go(d, m.record))) {

@@ -247,6 +247,11 @@ static bool read_settings(struct rpc_call *call, struct guest_settings *to)
 void guests_take_in(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
     const struct hv_guest *g = m->listed;
+    if (g && guest_is_ending(&m->status)) {
+        rpc_error(call, VI_EAGAIN, "%s is %s: try again in a moment", m->name,
+                  guest_state_name(m->status.state));
+        return;
+    }
     if (!g || !host_owns(d, &g->uuid) || g->state != HV_RUNNING || !g->movable) {
         rpc_error(call, g && obstacles_transient(&g->obstacles) ? VI_EAGAIN : VI_ESTATE,
                   "Violin can't start %s, so change it with `xl` and in its file: %s", m->name,

@@ -336,13 +336,16 @@ void operations_do_cancel(struct daemon *d, struct rpc_call *call)
         return;
 
     bool recovers = r->op.interruptions && !r->op.accepted.bytes && !r->op.cancel.method;
+    /* An answer that is on its way would report the start that the cancellation undoes. */
+    bool undoes_start = r->op.cancel.method && !strcmp(r->op.cancel.method, "guest.stop");
+
     if (r->op.cancelled ||
         (!r->calling && !r->canceller && operation_withdraw(&r->op, daemon_now()))) {
         rpc_answer_nothing(call);
     } else if (r->op.over) {
         rpc_error(call, VI_EEXPIRED, "the operation has ended already");
-    } else if (r->canceller ||
-               (r->calling && (r->op.next.is_order || r->op.version == 1 || recovers))) {
+    } else if (r->canceller || (r->calling && (r->op.next.is_order || r->op.version == 1 ||
+                                               recovers || undoes_start))) {
         rpc_error(call, VI_EAGAIN, "the operation waits for an answer: try again in a moment");
     } else if (!r->op.cancel.method) {
         rpc_error(call, VI_EEXPIRED, "the operation is past the point of no return");
