@@ -58,7 +58,7 @@ static const struct {
     [JOB_DISK_DETACH]     = {"R R . R r . . W . . W W . .", "disk.detach", "is giving up a disk"},
     [JOB_DISK_VERIFY]     = {"W W . R . . . W W . W W r .", "disk.verify",
                              "is busy with `disk verify`"},
-    [JOB_REPLICATE]       = {"W . W W . W . W W W W W . W", "env.replicate", "is being replicated"},
+    [JOB_REPLICATE]       = {"W . W W W W . W W W W W . W", "env.replicate", "is being replicated"},
     [JOB_START]           = {"R R . R . . . W . . . . . .", "guest.start", NULL},
     [JOB_STOP]            = {"R R . . . . . . . . . . . .", "guest.stop", NULL},
     [JOB_FORCED_STOP]     = {"E . . . . . . . . . . . . .", "guest.stop.force", NULL},
