@@ -154,7 +154,7 @@ const struct rpc_entry methods[] = {
     {"env.protect", answers_do_env_protect, RPC_ROOT, "name disks witnesses"},
     {"env.takeover", answers_do_env_takeover, RPC_ROOT | RPC_UNRECORDED | RPC_ENVS_KEPT, "name"},
     {"env.unprotect", answers_do_env_unprotect, RPC_ROOT, "name force"},
-    {"env.rehearse", answers_do_env_rehearse, RPC_ROOT, "name host"},
+    {"env.rehearse", answers_do_env_rehearse, RPC_ROOT | RPC_GUESTS, "name host"},
     {"protection", answers_do_protection, RPC_READ, "name"},
     {"env.attach", ethernet_do_env_attach, RPC_OPERATE, "name interface spare"},
     {"env.detach", ethernet_do_env_detach, RPC_OPERATE, "name"},

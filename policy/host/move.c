@@ -718,6 +718,7 @@ int policy_operator_choice_of(struct policy *p, const struct vi_id *guest, bool 
     double least = INFINITY;
     char forbids[POLICY_REASON] = "";
     bool drained = false; /* there is room, but only on such hosts */
+    bool heard = false;
     if (!g)
         return vi_fail(VI_ENOTFOUND, why, cap, "no such guest here");
     bool passes = g->in.frozen || g->in.movable_soon || !g->in.why_not[0];
@@ -732,6 +733,7 @@ int policy_operator_choice_of(struct policy *p, const struct vi_id *guest, bool 
     for (unsigned i = 0; i < n; i++) {
         const struct policy_peer *q = &peers[i];
         const char *against;
+        heard |= q->age <= POLICY_FRESH;
         if (q->age > POLICY_FRESH || q->load.free_kb < needs.kb)
             continue;
         drained |= q->load.draining;
@@ -756,6 +758,10 @@ int policy_operator_choice_of(struct policy *p, const struct vi_id *guest, bool 
                 "only hosts that are being drained have room for %s: `violin undrain HOST` lets "
                 "one take guests again",
                 g->in.name);
+        else if (!heard)
+            snprintf(why, cap,
+                     "no other host may take it, because none has reported its load "
+                     "lately: see `violin members`");
         else
             snprintf(why, cap, "no other host that takes guests has %.0f MiB free for %s",
                      MIB(needs.kb), g->in.name);

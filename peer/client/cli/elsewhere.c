@@ -158,8 +158,7 @@ static const msgpack_object *locate(struct cli_client *c, const char *kind)
     const msgpack_object *found = cli_get(roster, "found");
     if (!has_copy || !cli_length(found)) /* it still names the hosts that don't answer */
         return roster;
-    return cli_length(found) == 1 && cli_text_is(found->via.array.ptr, "name", c->disk) ? roster
-                                                                                        : NULL;
+    return cli_text_is(found->via.array.ptr, "name", c->disk) ? roster : NULL;
 }
 
 /* The error of this host stays, in case that no other has it either. */

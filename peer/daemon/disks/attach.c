@@ -405,6 +405,8 @@ static void detach(struct disk_change *c)
                   "no guest on this host has that disk: %s is off, and `xl` starts it, so take the "
                   "disk out of its file",
                   user.name);
+    else if (!find_user(c) && handover_has_disk(c->d->handovers, &c->disk))
+        rpc_error(c->call, VI_ESTATE, "%s is migrating: see `violin handover list`", c->name);
     else if (!find_user(c))
         rpc_error(c->call, VI_ENOTFOUND, "no guest on this host has that disk");
     else if (!is_admitted(c))

@@ -196,13 +196,30 @@ static void ask_others(struct making *m, const struct env *e)
     }
 }
 
+/* Near the end of its migration, neither host keeps a guest that is off. */
+static bool find_migrating(struct daemon *d, const struct vi_id *env, const char *name,
+                           struct vi_id *out)
+{
+    struct hv_description g;
+    struct handover_view v;
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
+        if (!v.over && !strcmp(v.guest->name, name) &&
+            !hv_description_decode(&g, v.guest->description, v.guest->description_len) &&
+            vi_id_equal(&g.vifs[0].environment, env)) {
+            *out = v.guest->uuid;
+            return true;
+        }
+    return false;
+}
+
 /* Whether it runs or is off. */
 static bool find_here(struct daemon *d, const struct vi_id *env, const char *name,
                       struct vi_id *out)
 {
     struct found_guest g;
     if (!host_find_by_name(d, name, &g))
-        return false;
+        return find_migrating(d, env, name, out);
 
     const struct env *e = g.listed ? envs_of_guest(d, g.listed) : envs_by_id(d, &g.record->is.env);
     *out = g.uuid;

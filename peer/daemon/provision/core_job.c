@@ -403,7 +403,7 @@ static void making(struct provision_job *j, vi_time now, struct provision_item *
     t->again = now + SOON;
     t->done = a->state == GUEST_MADE;
     if (a->state == GUEST_NONE)
-        fail(j, now, t, "its host was restarted meanwhile");
+        fail(j, now, t, "another command has removed it, or its host was restarted meanwhile");
     else if (a->state == GUEST_FAILED || a->state == GUEST_REFUSED)
         fail(j, now, t, a->why[0] ? a->why : "its host could not make it");
 }
