@@ -39,8 +39,9 @@ class Action:
         return self.command.ok
 
     def user_of_new_disks(self, guest):
-        """A guest gets its record after its disks, and the power may fail in between."""
-        is_cut_off = not self.command.ok and any(mishap.kind == "power cut" for mishap in self.lane.mishaps())
+        """A guest gets its record after its disks, and its host may stop in between."""
+        is_cut_off = not self.command.ok and any(mishap.kind in ("power cut", "restart")
+                                                 for mishap in self.lane.mishaps())
         return (guest, None) if is_cut_off else guest
 
     def pick(self, choices):

@@ -172,7 +172,7 @@ class OfEnv:
         return self.env
 
     def guests(self, state):
-        return [name for name in state.guests if name not in self.passed_over]
+        return [name for name in state.guests if name not in self.passed_over and not state.takes_no_snapshots(name)]
 
     def apply(self, state):
         """Nobody knows that an absent host has stopped guests, unless they are nodes."""
@@ -249,3 +249,7 @@ class EnvRemoveSnapshot(OfEnv, RemoveSnapshot):
 
 class EnvRollback(OfEnv, Rollback):
     kind, weight = "env rollback", 10
+
+    @property
+    def piecemeal(self):
+        return "Some guests may be rolled back" in self.command.error

@@ -7,7 +7,7 @@ from disk_actions import ATTACHED_MOST, ROOT_IMAGE
 from env_actions import EDIT_WAITS
 from guest_actions import GUESTS_MOST
 from model import HOME, Disk, Guest, require
-from refusals import explains, it_is_protected, outage, policy
+from refusals import explains, it_is_protected, jobs_beside, outage, policy
 
 
 class Create(Action):
@@ -123,6 +123,11 @@ def the_original_is_busy(case):
 @explains("no guest `")
 def the_guest_has_left_between_two_calls(case):
     return case.is_a("guest clone", "guest add-disk") and (policy(case) or outage(case))
+
+
+@explains("no guest `[0-9a-f-]{36}`")
+def it_has_migrated_under_the_editor(case):
+    return case.is_a("guest edit") and "migrate" in jobs_beside(case)
 
 
 @explains("has lost a text", "the peer has stopped", "can't list its disks", "isn't created on", "isn't renamed",

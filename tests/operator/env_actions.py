@@ -122,9 +122,15 @@ class Move(Action):
         self.mostly(self.to == "home" or may_leave and any(guest.runs for guest in state.guests.values()))
         return f"env move {self.env} {self.to}"
 
+    def hosts_may_disagree_on_protection(self):
+        """A protected guest stays, and each host goes by what it has heard."""
+        return any(other.kind in ("env protect", "env unprotect") and other.command.began > self.command.began - 20
+                   for other in self.lane.history)
+
     def apply(self, state):
         for name, guest in state.guests.items():
-            if self.to == "away" and (state.snapshots_of(name) or state.rules):
+            may_stay = state.snapshots_of(name) or state.rules or self.hosts_may_disagree_on_protection()
+            if self.to == "away" and may_stay:
                 state.move(name, HOME + DOMAINS["away"])
             elif (guest.runs or self.to == "home") and guest.host not in DOMAINS[self.to]:
                 state.move(name, DOMAINS[self.to])

@@ -122,6 +122,12 @@ class State:
     def snapshots_of(self, *users):
         return sorted({snapshot.name for disk in self.disks_of(*users).values() for snapshot in disk.snapshots})
 
+    def takes_no_snapshots(self, name):
+        """An environment's snapshots leave out a stopped guest of `xl` that would make them fail."""
+        guest, disks = self.guests[name], self.disks_of(name).values()
+        return (not guest.runs and not guest.kept and not all(disk.pooled for disk in disks)
+                and not any(disk.snapshot_count for disk in disks))
+
     def change_guest(self, name, **values):
         self.guests[name] = replace(self.guest(name), **values)
 

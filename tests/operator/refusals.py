@@ -159,12 +159,17 @@ def its_disks_have_outlived_it(case):
         or case.state(lambda state: state.disks.keys() & case.action.saved_disks.keys()))
 
 
+@explains("which can only be replaced there")
+def its_original_was_not_where_the_search_had_it(case):
+    return case.is_a("guest restore --replace") and ("migrate" in jobs_beside(case) or outage(case))
+
+
 @explains("cancelled")
 def it_was_cancelled(case):
     return case.beside("handover cancel", "operation cancel")
 
 
-@explains(r"violin: \S+ is (paused|off|shutdown)$")
+@explains(r"violin: \S+ is (paused|off|shutdown|stopping)(: .*)?$")
 def its_start_is_undone(case):
     return case.is_a("guest start") and case.beside("operation cancel", "guest stop", "env stop", *REMOVALS)
 
@@ -210,7 +215,8 @@ def the_guest_is_off(case):
     return case.guest(lambda guest: guest.runs is not True)
 
 
-@explains("isn't off any more", "was started (on .* )?meanwhile", "it is being started, or migrating")
+@explains("isn't off any more", "was started (on .* )?meanwhile", "it is being started, or migrating",
+          "is just starting")
 def a_start_has_overtaken_it(case):
     return case.beside("guest start", "env start") or a_failover_has_overtaken_it(case)
 
@@ -259,7 +265,7 @@ def its_guest_is_left_to_xl(case):
     return case.guest(lambda guest: guest.runs is not True and guest.kept is not True)
 
 
-@explains("no disk `", "no such disk", "was removed meanwhile", "only the true copy")
+@explains("no disk `", "no such disk", "no longer has the disk", "was removed meanwhile", "only the true copy")
 def there_is_no_such_disk(case):
     return case.action.disk and (case.state(lambda state: case.action.disk not in state.disks)
                                  or case.disk(lambda disk: disk.optional))
@@ -307,7 +313,8 @@ def disks_have_changed_since_the_archive_was_begun(case):
                                                      *REMOVALS)
 
 
-@explains("its standby copy is being made or given up", "needs a new standby copy", "isn't ready for it")
+@explains("its standby copy is being made or given up", "needs a new standby copy", "isn't ready for it",
+          "a disk of it is being copied")
 def its_protection_may_be_changing(case):
     return case.is_a("guest backup", "env rehearse", "env replicate --now") and it_is_protected(case)
 
@@ -319,11 +326,28 @@ def the_disk_is_in_the_pool(case):
 
 @explains("has no writable disk")
 def it_has_no_disk(case):
-    return case.state(lambda state: not state.disks_of(*case.names(state)))
+    return case.state(lambda state: not state.disks_of(*(
+        name for name in case.names(state) if case.action.guest or not state.takes_no_snapshots(name))))
+
+
+@explains("has no writable disk", "has no snapshot `")
+def an_absent_host_was_passed_over(case):
+    """The news that it has stopped guests may not have left it."""
+    absent = {mishap.host.name for mishap in case.mishaps if mishap.kind in ("power cut", "cut link")}
+
+    def the_others_lack_it(state):
+        rest = [name for name, guest in state.guests.items()
+                if guest.host not in absent or guest.origin == "made" or guest.runs is True]
+        if "no writable disk" in case.command.error:
+            return not state.disks_of(*rest)
+        return case.action.name not in state.snapshots_of(*rest)
+
+    return case.is_a("env snapshot", "env rollback") and case.state(the_others_lack_it)
 
 
 @explains("no disk `", "no such disk", "is the true copy", "has it: use", "standby copy of a protected guest",
-          "this copy is removed by itself", "it is being copied", "no host of this domain confirms")
+          "no longer has the disk", "this copy is removed by itself", "it is being copied",
+          "no host of this domain confirms")
 def the_stale_copy_has_changed(case):
     """A migration or a new standby builds on it, and it goes some time after a disk that was made with its guest."""
     is_reused = jobs_beside(case) & {"migrate", "disk.remove", "guest.restore"} or it_is_protected(case)
@@ -370,7 +394,8 @@ def another_command_has_the_environment(case):
 
 
 @explains("has migrated meanwhile, or was removed", "it is being removed", "has left its host", "isn't off",
-          "lacks a disk's primary copy", "hasn't come back on its host", "has no `.*` of your domain")
+          "lacks a disk's primary copy", "hasn't come back on its host", "has no `.*` of your domain",
+          "another command has removed it")
 def a_guest_is_removed(case):
     """Its state is `removing` meanwhile, and not `off`."""
     return case.beside(*REMOVALS)
@@ -391,7 +416,7 @@ def its_host_has_the_most_jobs(case):
                for other in others) >= 8
 
 
-@explains("another command has made guests")
+@explains("another command has made guests", "or had them a moment ago")
 def guests_are_made_beside_it(case):
     return case.beside("env resize", "env apply", "guest restore")
 
@@ -402,7 +427,7 @@ def its_name_was_used_again(case):
     return case.is_a("guest restore") and remakes and case.guest(lambda guest: guest.origin == "made")
 
 
-@explains("no environment `", "the environment was removed meanwhile", "environments isn't open on this host")
+@explains("no environment `", r"the environment (\S+ )?was removed meanwhile", "environments isn't open on this host")
 def there_is_no_such_environment(case):
     return case.state(lambda state: not state.settings)
 
@@ -483,7 +508,7 @@ def it_is_not_allowed_there(case):
 @explains("not all guests of .* have (moved|come home)")
 def a_guest_has_dropped_out_of_the_move(case):
     return policy(case) or case.beside("guest stop", "env stop", "guest snapshot", "env snapshot", "env protect",
-                                       "migrate", *REMOVALS)
+                                       "migrate", "guest reboot", *REMOVALS)
 
 
 @explains("it is moving already")
@@ -507,7 +532,7 @@ def other_environments_are_moving(case):
           "Violin was restarted there", "Violin is being stopped", r"host\d is stopping",
           "is being (started|stopped|stopped by force|resized|removed): see", "is getting new guests",
           "no other host may take it", "by a restart or an outage", "has left the snapshot .* partial",
-          "the operation waits for an answer", "or had them a moment ago")
+          "the operation waits for an answer", "is just being started on", "or had them a moment ago")
 def a_host_is_away(case):
     return outage(case)
 
@@ -533,7 +558,7 @@ def its_former_host_has_not_heard_of_the_failover(case):
 
 @explains("the guest isn't running")
 def its_host_has_fenced_it(case):
-    return case.is_a("guest reboot") and a_failover_has_overtaken_it(case)
+    return case.is_a("guest reboot", "guest stop") and a_failover_has_overtaken_it(case)
 
 
 @explains("standby copy can't be given up", "the standby of .* hasn't started it")

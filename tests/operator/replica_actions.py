@@ -154,7 +154,7 @@ def lately(case, *kinds):
 
 
 @refusals.explains("has no point", "has no replicas of", "still being deleted", "no such point", "rounds? .*stopped",
-                   r"the point \S+ is being removed", "the replicas of .* were removed")
+                   r"the point \S+ is being removed", "the point is gone", "the replicas of .* were removed")
 def its_points_were_pruned_or_removed(case):
     return isinstance(case.action, OnReceiver) and (
         case.beside("env replicate", "guest points") or lately(case, Schedule.kind, Remove.kind))
