@@ -220,6 +220,19 @@ def it_is_left_out_of_snapshots_that_it_would_fail():
     order(h2, "env snapshot mixed --remove nodes")
 
 
+@test
+@needs()
+def a_snapshot_misses_an_absent_host_with_a_stopped_guest():
+    """although that is no node"""
+    order(h1, "env create quiet")
+    wait_for("host3 knows it", lambda: h3.json("env", "show", "quiet"))
+    order(h3, "guest create dormant --env quiet --kernel vmlinuz --memory 64 --disk 1M --off")
+    h3.stop()
+    wait_for("it is missed", lambda: "host3 is absent" in refusal(h1, "env snapshot quiet"))
+    h3.start()
+    lab.wait_members(3)
+
+
 part("protected")
 
 

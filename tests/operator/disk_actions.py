@@ -175,7 +175,7 @@ class OfEnv:
         return [name for name in state.guests if name not in self.passed_over and not state.takes_no_snapshots(name)]
 
     def apply(self, state):
-        """Nobody knows that an absent host has stopped guests, unless they are nodes."""
+        """The news that an absent host has stopped guests may not have left it, unless they are nodes."""
         absent = {mishap.host.name for mishap in self.lane.mishaps() if mishap.kind in ("power cut", "cut link")}
         without_them = state.copy()
         super().apply(state)

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/envs/lookup.h"
 
 #define LOOK_EVERY (5 * VI_SEC)
 #define RESTART    (30 * VI_SEC) /* a host whose Violin is restarted is back by then */
@@ -15,6 +16,7 @@ struct search {
     struct daemon *d;
     envs_absent_each *each;
     void *arg;
+    bool only_stopped; /* it is for hosts with envs_tag_only_stopped(), which may take no part */
 };
 
 void envs_absent_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1])
@@ -49,7 +51,8 @@ static void go_through(const struct search *s, const struct env_takes_part *t)
     envs_absent_name(s->d, &h.id, h.name);
     for (const struct env *e = envs_first(s->d); e; e = envs_next(s->d, e)) {
         uint8_t none[ENV_TAG_SIZE];
-        if (!has_tag(t, e->def.id.b))
+        envs_tag_only_stopped(e, none);
+        if (!has_tag(t, s->only_stopped ? none : e->def.id.b))
             continue;
         envs_tag_none_made(e, none);
         h.made = !has_tag(t, none);
@@ -61,9 +64,9 @@ static void go_through(const struct search *s, const struct env_takes_part *t)
     }
 }
 
-int envs_absent(struct daemon *d, envs_absent_each *each, void *arg)
+static int search(struct search s)
 {
-    struct search s = {d, each, arg};
+    struct daemon *d = s.d;
     struct env_takes_part t;
     struct gossip_record r;
     size_t pos = 0;
@@ -79,6 +82,16 @@ int envs_absent(struct daemon *d, envs_absent_each *each, void *arg)
             !decode_signed(env_takes_part, &t, stored.value, stored.len))
             go_through(&s, &t);
     return stored.err;
+}
+
+int envs_absent(struct daemon *d, envs_absent_each *each, void *arg)
+{
+    return search((struct search){d, each, arg, .only_stopped = false});
+}
+
+int envs_absent_with_stopped(struct daemon *d, envs_absent_each *each, void *arg)
+{
+    return search((struct search){d, each, arg, .only_stopped = true});
 }
 
 /* ---- in a sentence ---- */

@@ -195,6 +195,12 @@ static void tag_only_sought(const struct env *e, uint8_t out[ENV_TAG_SIZE])
     out[2] = e->def.id.b[2];
 }
 
+void envs_tag_only_stopped(const struct env *e, uint8_t out[ENV_TAG_SIZE])
+{
+    envs_tag_none_made(e, out);
+    out[3] = e->def.id.b[3];
+}
+
 unsigned envs_count_users(struct daemon *d, const struct env *e)
 {
     uint8_t tag[ENV_TAG_SIZE];
@@ -239,6 +245,24 @@ static void add_only_lan(struct daemon *d, unsigned list, struct env_takes_part 
         if (e->used && (e->attached || e->lan.near) && !e->local_guests && !e->kept &&
             !e->expecting && host_recovered(d))
             envs_tag_only_lan(e, t->envs[t->n++]);
+    }
+}
+
+/* Such guests need no frames, but a snapshot of their environment must not pass them over. */
+static void add_only_stopped(struct daemon *d, unsigned list, struct env_takes_part *t)
+{
+    bool is_added[ENV_TAGS] = {false};
+    const struct kept_guest *g;
+
+    for (unsigned pos = 0; t->n < ENV_TAGS && (g = keeper_next(d->keeper, &pos));) {
+        const struct env *e = g->is.origin == ORIGIN_MIGRATED ? envs_by_id(d, &g->is.env) : NULL;
+        struct found_guest found;
+
+        if (!e || e->place / ENV_TAGS != list || is_added[e->place % ENV_TAGS] || e->local_guests ||
+            e->kept || !host_find_by_id(d, &g->is.uuid, &found) || !found.kept)
+            continue;
+        is_added[e->place % ENV_TAGS] = true;
+        envs_tag_only_stopped(e, t->envs[t->n++]);
     }
 }
 
@@ -287,6 +311,7 @@ static void publish_list(struct daemon *d, unsigned list)
     add_only_lan(d, list, &t);
     add_exposed(d, list, &t);
     add_only_sought(d, list, &t);
+    add_only_stopped(d, list, &t);
     if (d->envs->published[list].told && t.n == last->n &&
         !memcmp(t.envs, last->envs, sizeof t.envs))
         return;

@@ -9,6 +9,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/fields.h"
+#include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/snapshots/round.h"
 
 #define WHY          500
@@ -350,12 +351,23 @@ static void pump(struct order *o)
 
 /* ---- finding the hosts ---- */
 
+static void note_absent(void *roster, const struct absent_host *h, const struct env *e)
+{
+    const struct roster *r = roster;
+    struct order *o = r->call;
+
+    if (vi_id_equal(&e->def.id, &r->question.env))
+        snprintf(o->lacking, WHY, "%s is absent, and may have stopped guests of %s", h->name,
+                 o->subject);
+}
+
 static void on_roster(struct roster *r)
 {
     const struct roster_host *missing = roster_first_missing(r);
     struct order *o = r->call;
     char name[DAEMON_NAME];
 
+    (void)envs_absent_with_stopped(o->d, note_absent, r);
     if (missing)
         snprintf(o->lacking, WHY, "%s %s, and may have guests of %s",
                  roster_host_name(r, missing, name), roster_reply_text(missing->reply), o->subject);
