@@ -336,7 +336,7 @@ static unsigned hosts(void *arg, const struct vi_id *env, struct vi_id *out, uns
     (void)env;
     for (unsigned i = w.first_is_empty; i + w.last_is_other < HOSTS && i < most; i++)
         *out++ = w.host[i].id;
-    return HOSTS - w.first_is_empty - w.last_is_other;
+    return (unsigned)(HOSTS - w.first_is_empty - w.last_is_other);
 }
 
 static unsigned other_hosts(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most)
