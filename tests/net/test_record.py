@@ -213,6 +213,7 @@ def it_is_left_out_of_snapshots_that_it_would_fail():
     order(h1, f"disk adopt plain {files}/plain.img")
     lab.guest(h1, "plain", bridge=h1.json("env", "show", "mixed")["bridge"], memory=64, used=32, disk="plain")
     wait_for("it is listed", lambda: found("plain"))
+    refusal(h1, "guest file plain")  # that stores its record at once
     order(h1, "guest stop plain")
     assert found("plain") == [("host1", "off")]
 

@@ -343,6 +343,7 @@ def a_disk_of_a_stopped_guest_of_xl_stays_its_own():
     (bridge,) = (e["bridge"] for e in h2.json("env", "list") if e["name"] == "db")
     lab.guest(h2, "heir", bridge=bridge, disk="db-1-xvdb")
     wait_for("it is listed", lambda: disks(h2)["db-1-xvdb"].get("guest") == "heir")
+    fails("guest file heir", h2)  # that stores its record at once
     order("guest stop heir --force")
 
     restore("db-1.tar --replace")

@@ -129,7 +129,7 @@ void envs_tag_none_made(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 void envs_tag_only_lan(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 /* And this one that it has a guest without protection, though the environment is protected. */
 void envs_tag_exposed(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
-/* This one may stand alone: all of its guests on the host are off, and none is a node. */
+/* This one may stand alone: the host keeps guests of it, of which none runs or is a node. */
 void envs_tag_only_stopped(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 
 /* participants.c: the hosts that keep an environment from being removed, with this one. Those that

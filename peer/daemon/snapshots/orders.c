@@ -34,7 +34,7 @@ struct order {
         struct order *order;
         struct vi_id id;
         uint32_t guests;
-        uint32_t left_to_xl; /* of these; their host may leave them out */
+        bool remembers; /* one of them is off, and left to `xl` */
         bool answers, has_nothing_to_remove;
     } host[ROUND_HOSTS];
 };
@@ -217,7 +217,7 @@ static bool begin_steps(struct order *o)
         return false;
 
     for (unsigned i = 0; i < o->round.n; i++)
-        if (o->host[i].answers && o->host[i].guests && !o->host[i].has_nothing_to_remove)
+        if (o->host[i].answers && !o->host[i].has_nothing_to_remove)
             o->host[n++] = o->host[i];
     o->round = (struct round){.n = n, .step = steps[o->verb][0], .last = steps[o->verb][!o->check]};
     o->tallied = true;
@@ -235,11 +235,9 @@ static int take_tally(struct order_host *h, const void *bytes, size_t len, char 
     codec_read(&r, &tally_codec, &o->answer);
     if (r.err)
         return vi_fail(VI_EPROTO, why, WHY, "its answer can't be read");
-    bool fits = o->answer.guests <= h->guests && o->answer.guests + h->left_to_xl >= h->guests;
-    if (!fits && o->verb != LISTS)
+    if (o->answer.guests != h->guests && o->verb != LISTS)
         return vi_fail(VI_EAGAIN, why, WHY, "guests have come or gone meanwhile: try again");
 
-    h->guests = o->answer.guests;
     tally_merge(&o->tally, &o->answer);
     h->answers = true;
 
@@ -294,6 +292,8 @@ static const char *write_params(struct vi_writer *w, const struct order_host *h,
         return "snapshot.step";
 
     put_text(w, o->of_env ? "env" : "guest", o->subject);
+    if (h->remembers) /* so it isn't a released host, which would refuse this */
+        put_uint(w, "remembered", 1);
     if (!o->tallied)
         return "snapshot.tally";
 
@@ -357,8 +357,10 @@ static void note_absent(void *roster, const struct absent_host *h, const struct 
     struct order *o = r->call;
 
     if (vi_id_equal(&e->def.id, &r->question.env))
-        snprintf(o->lacking, WHY, "%s is absent, and may have stopped guests of %s", h->name,
-                 o->subject);
+        snprintf(o->lacking, WHY,
+                 "%s is absent, and may have stopped guests of %s: bring it back, or use `violin "
+                 "revoke` if it is gone for good",
+                 h->name, o->subject);
 }
 
 static void on_roster(struct roster *r)
@@ -378,7 +380,7 @@ static void on_roster(struct roster *r)
         for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
             if (row->host == i && vi_id_equal(&row->is.env, &r->question.env)) {
                 h.guests++;
-                h.left_to_xl += row->is.reason == REASON_LEFT_TO_XL;
+                h.remembers |= row->is.reason == REASON_LEFT_TO_XL;
             }
         if (h.guests && r->host[i].domain[0])
             snprintf(o->lacking, WHY, "%s has guests in the domain %s", o->subject,

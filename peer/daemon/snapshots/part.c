@@ -25,8 +25,9 @@ struct part {
     struct rpc_call *call;
     char guest[DAEMON_NAME], env[DAEMON_NAME];
     bool of_disk; /* `guest` names a disk, whose id stands for a guest that has only this disk */
-    uint64_t expected; /* guests, as in this host's tally */
-    unsigned n;
+    uint64_t expected;   /* guests, as in this host's tally */
+    uint64_t remembered; /* the leader has counted guests that are off and left to `xl` */
+    unsigned n, n_skipped;
     struct vi_id guests[HV_GUESTS_MAX];
     struct snap_order order;
     struct tally tally;
@@ -230,9 +231,15 @@ static bool find_guests(struct part *p)
     if (!e)
         return rpc_refuse(p->call, VI_ENOTFOUND, "there is no environment `%s`", p->env);
 
-    for (unsigned pos = 0; envs_find_guest(d, e, &pos, &g);)
-        if (!found_is_left_to_xl(&g) || has_or_takes_snapshots(d, &g.uuid))
+    for (unsigned pos = 0; envs_find_guest(d, e, &pos, &g);) {
+        bool is_left_to_xl =
+            found_is_left_to_xl(&g) && guest_status(d->keeper, &g.uuid).state != STATUS_REBOOTING;
+
+        if (!is_left_to_xl || (p->remembered && has_or_takes_snapshots(d, &g.uuid)))
             add_guest(p, &g.uuid);
+        else if (p->remembered)
+            p->n_skipped++;
+    }
     return true;
 }
 
@@ -246,7 +253,8 @@ static struct part *part_new(struct daemon *d, struct rpc_call *call)
     struct part *p = rpc_state(call, sizeof *p);
 
     if (!p || !rpc_param_name(call, "guest", p->guest, sizeof p->guest) ||
-        !rpc_param_name(call, "env", p->env, sizeof p->env))
+        !rpc_param_name(call, "env", p->env, sizeof p->env) ||
+        !rpc_param_uint(call, "remembered", 1, &p->remembered))
         return NULL;
     p->d = d;
     p->call = call;
@@ -312,6 +320,7 @@ static void answer_tally(void *arg, int err, const char *detail, const struct di
             if (belongs_to(s, &g))
                 tally_add(t, &g.uuid, s, has_disk(&g, &s->disk));
     }
+    t->guests += p->n_skipped;
     t->wait_ms = t->disks * host_disks(p->d)->pool.snapshot_ms;
     codec_write(rpc_begin(p->call), &tally_codec, t);
     rpc_end(p->call);
@@ -535,7 +544,7 @@ static void begin_part(void *arg, int err, const char *detail, const struct disk
 
     if (rpc_failed(p->call, err, detail) || !find_guests(p))
         return;
-    if (p->n != p->expected) {
+    if (p->n + p->n_skipped != p->expected) {
         rpc_error(p->call, VI_EAGAIN, "guests have come or gone meanwhile: try again");
         return;
     }
