@@ -52,7 +52,7 @@ static const struct {
                              "is being rolled back"},
     [JOB_DISK_GROW]       = {"R R R R . R R R . w . . . E", "disk.grow",
                              "is busy with `disk grow`"},
-    [JOB_DISK_MOVE]       = {"R R r R . . . W w r . . . E", "disk.move",
+    [JOB_DISK_MOVE]       = {"R R r R . W . W w r . . . E", "disk.move",
                              "is busy with `disk move`"},
     [JOB_DISK_ATTACH]     = {"R R . R r . . W . . W W . .", "disk.attach", "is getting a disk"},
     [JOB_DISK_DETACH]     = {"R R . R r . . W . . W W . .", "disk.detach", "is giving up a disk"},

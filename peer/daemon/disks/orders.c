@@ -458,7 +458,8 @@ static void remove_copy(struct daemon *d, struct rpc_call *call, const struct di
         return;
     memcpy(o->name, k->record.name, sizeof o->name);
     const char *user = k->record.kind == DISK_TRUE ? recorded_user(d, k) : NULL;
-    bool outlasts_its_guest = k->record.kind == DISK_TRUE && !user && k->hold != DISK_FREE;
+    bool outlasts_its_guest =
+        k->record.kind == DISK_TRUE && !user && (k->hold != DISK_FREE || k->busy);
     o->unused = unused || outlasts_its_guest; /* its standby copy is about to be given up */
     snprintf(o->guest_name, sizeof o->guest_name, "%s", user ? user : "");
     host_disk_is_unwanted(d, &k->record.id);

@@ -513,9 +513,16 @@ static bool add_disks(struct part *p, const struct vi_id *guest, const struct di
                       unsigned n)
 {
     const struct guest_status status = guest_status(p->d->keeper, guest);
-    const struct job_request request = {.job = job_on(kind_of(p), guest, p->of_disk)};
+    struct job_request request = {.job = job_on(kind_of(p), guest, p->of_disk)};
+    char why[JOB_WHY];
     bool removes = p->order.step == SNAP_REMOVE;
     struct hv_description g;
+
+    /* Other hosts are rolling back by now. This ends a round, and on_stepped() waits for that. */
+    if (p->order.step == SNAP_ROLL_BACK) {
+        (void)host_job_admit(p->d, request, why, sizeof why);
+        request.ignores = JOB_BIT(JOB_REPLICATE);
+    }
 
     describe(p->d, guest, &g);
     if (!host_job_may_begin(p->d, p->call, request))
