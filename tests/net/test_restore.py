@@ -350,6 +350,21 @@ def a_disk_of_a_stopped_guest_of_xl_stays_its_own():
     assert words(h2, ["db-1-xvdb"]) == [b"newer"] and "heir" in [name for name, _, _ in guests()]
 
 
+@test
+def a_disk_that_stayed_behind_gets_no_twin():
+    """the guest has given it up, and has migrated to a host that never had it"""
+    order("env create app --guests 1 --kernel vmlinuz --memory 64 --disk 2M --disk 2M")
+    (first,) = lab.where("app-1")
+    second = h2 if first is h1 else h1
+    order("guest backup app-1 app-1.tar")
+    order("guest stop app-1 --force")
+    order("disk detach app-1-xvdb", first)
+    migrate("app-1", second)
+
+    restore("app-1.tar --replace")
+    assert disks(second)["app-1-xvdb"]["id"] != disks(first)["app-1-xvdb"]["id"]
+
+
 part("elsewhere", database)
 
 

@@ -38,10 +38,13 @@ static bool is_anothers(const struct backup_job *j, const struct vi_id *id)
 /* Gives it the id of the disk that the original has in its place. */
 static bool follow_original(const struct backup_job *j, struct hv_disk *k)
 {
+    if (backup_uses_disk(&j->original, &k->id) && !is_anothers(j, &k->id))
+        return true; /* perhaps under another vdev by now */
+
     for (const struct hv_disk *o = j->original.disks; o < j->original.disks + j->original.n_disks;
          o++)
         if (o->kind == HV_DISK_MOVABLE && !strcmp(o->vdev, k->vdev) && !is_anothers(j, &o->id) &&
-            (vi_id_equal(&o->id, &k->id) || !backup_uses_disk(&j->m.guest, &o->id))) {
+            !backup_uses_disk(&j->m.guest, &o->id)) {
             k->id = o->id;
             return true;
         }
@@ -50,12 +53,12 @@ static bool follow_original(const struct backup_job *j, struct hv_disk *k)
 
 /* ---- disks that were detached after the backup ---- */
 
-/* Its true copy may have left this host with another guest. */
+/* Its true copy may have stayed on the guest's former host, or left with another guest. */
 static bool is_detached_elsewhere(const struct backup_job *j, const struct vi_id *id)
 {
     bool original_lacks_it =
         !vi_id_is_zero(&j->original.uuid) && !backup_uses_disk(&j->original, id);
-    return original_lacks_it && host_disk(j->d, id) && !true_copy(j->d, id);
+    return original_lacks_it && !true_copy(j->d, id);
 }
 
 static bool is_left_out(const struct manifest *m, const struct vi_id *id)
