@@ -66,6 +66,10 @@ static void on_started_elsewhere(struct operation *o, const struct operation_ans
 {
     struct vi_items g = vi_field_items(a->is, "found");
     const char *why = op_text(op_read(&o->progress), "why_off");
+    if (!g.left && vi_field_items(a->is, "missing").left && a->now < o->until) {
+        op_again(o, LOCATE_EVERY);
+        return;
+    }
     if (!vi_items_next(&g) || a->now >= o->until) {
         if (was_ordered_on_standby(o) && why[0])
             op_fail(o, VI_ESTATE, "the standby of %s hasn't started it: %s", o->subject, why);
@@ -116,12 +120,17 @@ static void on_starting(struct operation *o, const struct operation_answer *a)
         return;
 
     /* A fenced guest goes on when the witnesses answer, or has failed over. */
-    bool is_fenced = vi_field_is(vi_field_map(a->is, "status"), "reason", "no-quorum");
+    struct vi_reader status = vi_field_map(a->is, "status");
+    bool is_fenced =
+        vi_field_is(status, "reason", "no-quorum") && !vi_field_is(status, "state", "off");
+    bool reboots =
+        vi_field_is(status, "state", "rebooting") && !vi_field_is(a->is, "state", "running");
 
     /* The cancellation has asked it to power off, and it still runs for a moment. */
-    if (o->cancelled && vi_field_is(vi_field_map(a->is, "status"), "state", "stopping"))
+    if (o->cancelled && vi_field_is(status, "state", "stopping"))
         op_fail(o, VI_ECANCELED, "%s is stopping", op_text(a->is, "name"));
-    else if ((starting || is_fenced || is_down_for_migration(a->is)) && a->now < o->until)
+    else if ((starting || is_fenced || reboots || is_down_for_migration(a->is)) &&
+             a->now < o->until)
         op_again(o, OP_SOON);
     else if (vi_field_is(a->is, "state", "running"))
         op_done(o);
@@ -307,7 +316,7 @@ static operation_step on_disk_removed;
 static void leave_disks(struct operation *o)
 {
     op_fail(o, VI_EIO,
-            "%s is removed, but Violin was restarted before its other disks were: see "
+            "%s is removed, but its other disks may be left by a restart or an outage: see "
             "`violin disk list` on its host",
             o->subject);
 }
@@ -355,7 +364,9 @@ static void on_removing(struct operation *o, const struct operation_answer *a)
     if (!op_shows(o, a))
         return;
 
-    if (a->now < o->until)
+    if (vi_field_is(vi_field_map(a->is, "status"), "state", "off"))
+        op_done(o); /* a restore has brought it back, and the disks are that one's */
+    else if (a->now < o->until)
         op_again(o, OP_SOON);
     else
         op_fail(o, VI_ETIMEDOUT, "%s isn't removed yet, and its host goes on trying: %s",

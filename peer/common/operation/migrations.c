@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/move_words.h"
+#include "peer/base/phrases.h"
 
 /* A short migration's end is seen soon, and a long one costs few questions. */
 #define LOOK_MIN     (10 * VI_MSEC)
@@ -272,6 +273,22 @@ static void conclude_move(struct operation *o, unsigned moved)
         op_done(o);
 }
 
+/* The first order may have been a recall, and have brought them all home. */
+static void on_move_repeated(struct operation *o, const struct operation_answer *a)
+{
+    if (a->err == VI_EINVAL && strstr(a->why, PHRASE_NONE_ABROAD))
+        conclude_move(o, 0);
+    else
+        op_on_ordered(o, a);
+}
+
+static void repeat_move(struct operation *o, const struct operation_answer *a)
+{
+    op_repeat(o, a);
+    if (o->then == op_on_ordered)
+        o->then = on_move_repeated;
+}
+
 static void on_guests_of_move(struct operation *o, const struct operation_answer *a)
 {
     unsigned moved = 0, staying = 0, unsure = vi_field_items(a->is, "missing").left;
@@ -292,7 +309,7 @@ static void on_guests_of_move(struct operation *o, const struct operation_answer
     else if (moved && !staying)
         conclude_move(o, moved);
     else
-        op_repeat(o, a);
+        repeat_move(o, a);
 }
 
 /* Another representative may have taken the move over meanwhile. */

@@ -168,7 +168,7 @@ static void fail_with(struct operation *o, const struct operation_answer *a)
     op_fail(o, a->err, "%s", a->why);
 }
 
-static void on_ordered(struct operation *o, const struct operation_answer *a)
+void op_on_ordered(struct operation *o, const struct operation_answer *a)
 {
     o->in_doubt = false;
     o->milestones++;
@@ -180,7 +180,7 @@ static void on_ordered(struct operation *o, const struct operation_answer *a)
 
 void op_order(struct operation *o, vi_time rest)
 {
-    op_ask(o, on_ordered, o->kind->method, "", "");
+    op_ask(o, op_on_ordered, o->kind->method, "", "");
     o->next.is_order = true;
     o->in_doubt = true;
     o->milestones++;
@@ -277,7 +277,7 @@ void operation_answered(struct operation *o, vi_time now, int err, const void *b
 /* After an interruption, the first order may have had its effect. */
 static bool waits_to_order(const struct operation *o)
 {
-    return !o->over && o->then == on_ordered && !o->interruptions;
+    return !o->over && o->then == op_on_ordered && !o->interruptions;
 }
 
 bool operation_withdraw(struct operation *o, vi_time now)

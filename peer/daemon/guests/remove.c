@@ -34,7 +34,10 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct guest_r
 /* False: the call has its error. The same holds for the next function. */
 static bool may_go(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
-    if (m->listed || m->record->busy || guests_is_about_to_run(m))
+    /* A failover may also leave it off, and guests_may_begin() waits for that. */
+    bool will_run = guests_is_about_to_run(m) && !m->status.view.failover;
+
+    if (m->listed || m->record->busy || will_run)
         rpc_error(call, VI_ESTATE, "%s isn't off: use `violin guest stop %s` first", m->name,
                   m->name);
     else if (m->record->is.origin != ORIGIN_MADE)

@@ -281,9 +281,10 @@ bool guests_is_being_built(struct daemon *d, const struct hv_guest *g)
 bool guests_is_about_to_run(const struct meant *m)
 {
     enum guest_reason reason = m->status.reason;
+    bool needs_operator = reason == REASON_FAILED || reason == REASON_DISK_IN_USE ||
+                          reason == REASON_HOST_SILENT || reason == REASON_PAUSED;
 
-    return m->status.state == STATUS_STARTING && reason != REASON_FAILED &&
-           reason != REASON_DISK_IN_USE;
+    return m->status.state == STATUS_STARTING && !needs_operator;
 }
 
 bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
@@ -305,9 +306,16 @@ static void end_start(struct daemon *d, struct rpc_call *call, struct meant *m)
 {
     struct kept_guest *g = m->kept;
 
-    if (g->busy || keeper_fails_over(g))
+    if (g->busy || keeper_fails_over(g)) {
         rpc_error(call, VI_EAGAIN, JUST_STARTING, m->name, d->me.name);
-    else if (g->starting && keeper_off(d->keeper, g))
+        return;
+    }
+
+    if (g->starting) { /* what it has waited for isn't why it is off */
+        g->reason = REASON_NONE;
+        g->why[0] = '\0';
+    }
+    if (g->starting && keeper_off(d->keeper, g))
         rpc_error(call, VI_EIO, "%s", store_error(d->store));
     else
         answer(d, call, m);

@@ -7,6 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/fields.h"
+#include "peer/base/phrases.h"
 #include "peer/daemon/envmove/recall.h"
 #include "peer/daemon/federation/abroad.h"
 
@@ -181,7 +182,7 @@ static void on_roster(struct roster *r)
                   roster_host_name(r, missing, name), roster_reply_text(missing->reply),
                   e->def.name, e->def.name, e->def.home, e->def.home);
     else
-        rpc_error(c->call, VI_EINVAL, "%s is this domain, and no guest of %s is in another one",
+        rpc_error(c->call, VI_EINVAL, "%s is this domain, and no guest of %s " PHRASE_NONE_ABROAD,
                   e->def.home, e->def.name);
 }
 
