@@ -501,7 +501,7 @@ static void go_on(struct replica_offer *o)
 
     if (o->phase == CONNECTS && (o->fd >= 0 || disk_line_take(&o->line, &o->fd, &unused)))
         freeze(o);
-    else if (o->phase == CONNECTS && !disk_line_data(&o->line))
+    else if (o->phase == CONNECTS && !disk_line_data(&o->line) && may_go_on(o))
         give_up(o, VI_EIO, "%s can't open a stream to the receiver: see `violin doctor` there",
                 o->d->me.name);
     else if (o->phase == FREEZES && host_has_job(o->d, &o->q.guest, JOB_BIT(JOB_MIGRATE)))
