@@ -195,6 +195,10 @@ static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
             *busy |= is_hindered(d, g) && !envmove_holds(d->envmove->core, uuid);
             return !g->incoming && host_owns(d, uuid);
         }
+    if (guest_status(d->keeper, uuid).state == STATUS_REBOOTING) { /* between its two domains */
+        *busy = true;
+        return true;
+    }
     return handover_sends(d->handovers, uuid);
 }
 
@@ -249,6 +253,12 @@ static void offer_nothing(struct envmove_seen *out)
         out->guest[i].movable = false; /* the space that it would leave is of no use either */
 }
 
+static bool is_tied(struct daemon *d, const struct env *e, const struct hv_guest *g)
+{
+    return host_pinned(d, &g->uuid, g->name) || e->protection.on || envs_joined_by(d, g) ||
+           places_rules_pinned(d, e, &g->uuid);
+}
+
 /* Guests that don't run at this instant, but will. A move would otherwise leave them behind. */
 static unsigned count_interrupted(struct daemon *d, const struct vi_id *env)
 {
@@ -260,8 +270,10 @@ static unsigned count_interrupted(struct daemon *d, const struct vi_id *env)
         struct guest_status s = guest_status(d->keeper, &g.uuid);
         bool is_between_hosts =
             g.listed && s.state == STATUS_MIGRATING && !s.view.running && !s.view.undecided;
+        bool stays = g.listed && (is_tied(d, e, g.listed) ||
+                                  host_has_snapshots(d, g.listed->disks, g.listed->n_disks));
 
-        n += s.state == STATUS_REBOOTING || is_between_hosts;
+        n += (s.state == STATUS_REBOOTING || is_between_hosts) && !stays;
     }
     return n;
 }
@@ -293,9 +305,7 @@ static void look(void *arg, const struct vi_id *env_id, const struct vi_id *home
                                           .current_kb = g->current_kb,
                                           .target_kb = g->target_kb,
                                           .movable = movable && !keeps_guests && !keeps_snapshots &&
-                                                     !host_pinned(d, &g->uuid, g->name) &&
-                                                     !e->protection.on && !envs_joined_by(d, g) &&
-                                                     !places_rules_pinned(d, e, &g->uuid),
+                                                     !is_tied(d, e, g),
                                           .by_order = envs_stands_too_long(d, g),
                                           .edited = is_edited(d, g) ? g->name : NULL,
                                           .on_lan = env_is_lan(&e->def) || e->attached,
