@@ -218,8 +218,18 @@ class RemoveSnapshot(OfGuest):
             if disk.snapshot_count != len(disk.snapshots):  # One whose name isn't known may be this one.
                 state.change_disk(key, snapshot_count=ANY)
             for snapshot in disk.snapshots:
-                if snapshot.name == self.name and (disk.user in hosts or hosts.get(snapshot.guest) == disk.host):
-                    state.set_snapshots(key, [other for other in disk.snapshots if other != snapshot])
+                if snapshot.name != self.name:
+                    continue
+                others = tuple(other for other in disk.snapshots if other != snapshot)
+                if disk.user not in hosts and snapshot.guest in hosts and self.is_owner_in_doubt():
+                    state.change_disk(key, snapshots=others, snapshot_count=ANY)
+                elif disk.user in hosts or hosts.get(snapshot.guest) == disk.host:
+                    state.set_snapshots(key, others)
+
+    def is_owner_in_doubt(self):
+        """A node of that name may have been made again, and the policy may just have moved the guest."""
+        remakes = any(action.kind in ("env resize", "env apply") for action in self.lane.history)
+        return remakes or bool(self.lane.mishaps())
 
 
 class Rollback(OfGuest):

@@ -117,7 +117,8 @@ def a_guest_was_edited(case):
 
 @explains("disk of the original", "can't be copied", "has broken off", "has given the restore up")
 def the_original_is_busy(case):
-    return case.is_a("guest clone") and (it_is_protected(case) or policy(case) or outage(case))
+    has_rounds = any(action.kind.startswith("env replicate") for action in case.action.lane.history)
+    return case.is_a("guest clone") and (it_is_protected(case) or policy(case) or outage(case) or has_rounds)
 
 
 @explains("no guest `")

@@ -111,9 +111,15 @@ class Remove(Action):
         self.disks = self.maybe("--disks", 0.3)
         return f"guest remove {self.guest} --yes{self.disks}"
 
+    def has_effect(self):
+        return self.command.ok or "is removed, but" in self.command.error
+
     def apply(self, state):
         require(state.guest(self.guest).runs is not True)
+        with_disks_left = state.copy()
+        with_disks_left.remove(self.guest)
         state.remove(self.guest, bool(self.disks))
+        return with_disks_left if "is removed, but" in self.command.error else None
 
 
 class Forget(Action):

@@ -148,7 +148,7 @@ def a_job_has_begun_between_the_check_and_the_rollback(case):
 @explains("is restoring .* already", "is being backed up or made already")
 def the_agent_has_its_disks_for_another_job(case):
     return case.is_a("guest restore") and case.beside("guest restore", "guest backup", "guest rollback",
-                                                      "env rollback")
+                                                      "env rollback", "guest snapshot", "env snapshot")
 
 
 @explains("still has the guest's disks", "has standby copies of its disks")
@@ -157,6 +157,11 @@ def its_disks_have_outlived_it(case):
     return case.is_a("guest restore", "env recover") and (
         was_protected or case.beside("guest restore")
         or case.state(lambda state: state.disks.keys() & case.action.saved_disks.keys()))
+
+
+@explains("has it, too")
+def a_restore_has_taken_its_disks(case):
+    return case.is_a("guest remove") and case.beside("guest restore")
 
 
 @explains("which can only be replaced there")
@@ -448,6 +453,12 @@ def it_is_protected(case):
     return case.state(lambda state: state.protected)
 
 
+@explains("has a standby copy: use `violin env unprotect`", "is being mirrored to a standby",
+          "its standby copy is being made or given up", "a disk of it is being copied")
+def its_mirrors_outlast_its_protection(case):
+    return case.is_a("disk move", "guest backup", "guest clone") and case.follows("env unprotect", 20)
+
+
 # ---- the other domain
 
 @explains("has guests in (another|the) domain")
@@ -524,6 +535,11 @@ def other_environments_are_moving(case):
     return any(move.command.began > case.command.began - 180 for move in moves)
 
 
+@explains("away has hosts that can't be asked, and the original")
+def another_environment_is_arriving_there(case):
+    return case.state(lambda state: state.settings.get("allowed")) and other_environments_are_moving(case)
+
+
 # ---- mishaps
 
 @explains("does(n't| not) answer", "is absent", "no living member", "has restarted Violin", "may have been carried out",
@@ -554,6 +570,11 @@ def a_failover_has_overtaken_it(case):
 def its_former_host_has_not_heard_of_the_failover(case):
     """Only a guest that runs can be told from its former copy."""
     return a_failover_has_overtaken_it(case) and (case.action.disk or case.guest(lambda guest: guest.runs is not True))
+
+
+@explains("may still do so")
+def its_domid_was_used_again(case):
+    return case.is_a("guest reboot") and case.during("power cut")
 
 
 @explains("the guest isn't running")
