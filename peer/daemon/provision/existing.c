@@ -104,9 +104,9 @@ bool provision_present(void *daemon, const struct vi_id *env,
 
     for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
         /* It may wait long for the other host's last word, and the guest be removed meanwhile. */
-        bool is_aborted = v.state == HANDOVER_SOURCE_ABORTED || v.state == HANDOVER_DEST_ABORTED;
+        bool is_under_way = !v.over && handover_has_guest(d->handovers, &v.guest->uuid);
 
-        if (!v.over && !is_aborted &&
+        if (is_under_way &&
             !hv_description_decode(&moving, v.guest->description, v.guest->description_len))
             note_described(&moving, env, out);
     }
