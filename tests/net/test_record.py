@@ -209,6 +209,8 @@ def it_claims_no_disk():
 def it_is_left_out_of_snapshots_that_it_would_fail():
     """its disk is outside the pool, and it may have ended for good"""
     order(h1, "env create mixed --guests 1 --kernel vmlinuz --memory 64 --disk 1M")
+    if lab.where("mixed-1") != [h2]:
+        order(h1, "migrate mixed-1 host2")
     (files / "plain.img").write_bytes(bytes(1 << 20))
     order(h1, f"disk adopt plain {files}/plain.img")
     lab.guest(h1, "plain", bridge=h1.json("env", "show", "mixed")["bridge"], memory=64, used=32, disk="plain")

@@ -92,14 +92,16 @@ static bool renew_pins(struct snapshots *s, const struct vi_id *snapshot, vi_tim
 static bool pin_guests(struct part *p)
 {
     struct snapshots *s = p->d->snapshots;
+    /* A host that has skipped all of its guests pins the zero id, so that it knows later steps. */
+    unsigned n = p->n ? p->n : 1;
 
     if (renew_pins(s, &p->order.id, daemon_now() + SNAP_SESSION_S * VI_SEC) ||
-        s->n + p->n > ARRAY_SIZE(s->pin))
+        s->n + n > ARRAY_SIZE(s->pin))
         return rpc_refuse(p->call, VI_EAGAIN,
                           "another command works on snapshots: try again later");
 
     /* Only checking a rollback must not cost a standby copy, and the rollback itself asks again. */
-    for (unsigned i = 0; i < p->n && p->order.step != SNAP_CHECK; i++)
+    for (unsigned i = 0; i < n && p->order.step != SNAP_CHECK; i++)
         s->pin[s->n++] =
             (struct snapshot_pin){p->guests[i], p->order.id, VI_NEVER, kind_of(p), p->of_disk};
     return true;
