@@ -66,7 +66,10 @@ static void on_started_elsewhere(struct operation *o, const struct operation_ans
 {
     struct vi_items g = vi_field_items(a->is, "found");
     const char *why = op_text(op_read(&o->progress), "why_off");
-    if (!g.left && vi_field_items(a->is, "missing").left && a->now < o->until) {
+    bool has_lapsed = was_ordered_on_standby(o) && why[0];
+    bool may_be_unseen = !g.left && vi_field_items(a->is, "missing").left && !has_lapsed;
+
+    if (may_be_unseen && a->now - o->began < OPERATION_OUTAGE_MAX) {
         op_again(o, LOCATE_EVERY);
         return;
     }
@@ -365,7 +368,7 @@ static void on_removing(struct operation *o, const struct operation_answer *a)
         return;
 
     if (vi_field_is(vi_field_map(a->is, "status"), "state", "off"))
-        op_done(o); /* a restore has brought it back, and the disks are that one's */
+        remove_next_disk(o); /* a restore has brought it back; the disks that it uses stay */
     else if (a->now < o->until)
         op_again(o, OP_SOON);
     else

@@ -9,8 +9,8 @@ const struct env *envs_of_found(struct daemon *d, const struct found_guest *g);
 /* Goes through those of one environment, whether they run or not. *pos begins at 0. */
 bool envs_find_guest(struct daemon *d, const struct env *e, unsigned *pos, struct found_guest *out);
 
-/* absent.c: as envs_absent(), for hosts on which all guests of an environment are off, and none is
- * a node. Released hosts don't tell of those. */
+/* absent.c: as envs_absent(), for hosts that keep guests of an environment, of which none runs or
+ * is a node. Released hosts don't tell of those. */
 int envs_absent_with_stopped(struct daemon *d, envs_absent_each *each, void *arg);
 
 #endif

@@ -542,8 +542,7 @@ bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_
     unsigned pos = 0;
     while (handover_next(d->handovers, &pos, &v))
         if (!v.over && v.role == HANDOVER_SOURCE && vi_id_equal(&v.guest->uuid, guest) &&
-            (!peer || vi_id_equal(&v.peer, peer)) &&
-            !(v.guest->off && v.state == HANDOVER_SOURCE_ABORTED)) {
+            (!peer || vi_id_equal(&v.peer, peer)) && v.state != HANDOVER_SOURCE_ABORTED) {
             answer(d, call, &v.id, guest);
             return true;
         }
