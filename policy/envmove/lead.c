@@ -568,12 +568,23 @@ void envmove_lead_message(struct envmoves *s, vi_time now, const struct vi_id *f
         grant_answered(s, now, l, h, m);
 }
 
+/* A return or reunion follows the mode of the home, which may be another domain. */
+static bool is_unwanted(const struct envmoves *s, const struct envmove_lead *l)
+{
+    bool is_before_go = l->phase == LEAD_LOOKING || l->phase == LEAD_GRANTING ||
+                        l->phase == LEAD_ASKING || l->phase == LEAD_BACKING_OFF;
+
+    return is_before_go && !s->cfg.automatic && !l->by_operator && !l->for_home;
+}
+
 void envmove_lead_tick(struct envmoves *s, vi_time now)
 {
     for (unsigned i = 0; i < ENVMOVE_LEADS; i++) {
         struct envmove_lead *l = &s->lead[i];
         if (!l->used)
             continue;
+        if (is_unwanted(s, l))
+            envmove_lead_give_back(s, now, l, "the mode is no longer `auto`");
         switch (l->phase) {
         case LEAD_LOOKING: looking(s, now, l); break;
         case LEAD_GRANTING: granting(s, now, l); break;

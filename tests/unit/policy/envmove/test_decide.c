@@ -641,6 +641,19 @@ static void test_only_an_order_tries_a_too_busy_guest_again(void **state)
     assert_int_equal(t.s->last.plan.g[0].state, ENVMOVE_LEFT);
 }
 
+static void test_a_decision_ends_with_mode_auto(void **state)
+{
+    (void)state;
+    ballot_of_a_decision();
+    t.s->cfg.automatic = false;
+    for (unsigned seconds = 0; seconds < 60 && !t.s->lead[0].over; seconds++) {
+        t.now += VI_SEC;
+        tick();
+    }
+    assert_int_equal(t.s->lead[0].phase, LEAD_REFUSED);
+    assert_non_null(strstr(t.s->lead[0].why, "no longer `auto`"));
+}
+
 static void test_a_guest_that_ends_has_not_moved(void **state)
 {
     struct envmove_effect record = gets_go(1 << 16);
@@ -691,6 +704,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_guests_that_cant_be_counted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_guest_that_stays_frees_its_room, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_guest_that_ends_has_not_moved, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_decision_ends_with_mode_auto, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_comes_and_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_does_not_come, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_lease_stays_while_the_guests_are_unknown, set_up,
