@@ -19,6 +19,7 @@
 #define PHRASE_STOP_UNCONFIRMED "its standby hasn't confirmed the stop"
 #define PHRASE_RESTORE_LOST     "has given the restore up, or has restarted Violin"
 #define PHRASE_NONE_ABROAD      "is in another one"
+#define PHRASE_NO_VISITOR       "` of your domain"
 #define PHRASE_SUGGESTED        "would do: "
 
 #endif

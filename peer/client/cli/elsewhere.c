@@ -194,7 +194,8 @@ static bool is_here(const msgpack_object *roster)
 static bool lacks_guest(const struct cli_client *c)
 {
     return c->code == VI_ENOTFOUND &&
-           (strstr(c->error, PHRASE_NO_GUEST) || strstr(c->error, PHRASE_USE_THERE));
+           (strstr(c->error, PHRASE_NO_GUEST) || strstr(c->error, PHRASE_NO_VISITOR) ||
+            strstr(c->error, PHRASE_USE_THERE));
 }
 
 static bool lacks_disk(const struct cli_client *c)

@@ -29,7 +29,7 @@ static bool refuse_foreign(struct daemon *d, struct rpc_call *call, const struct
         if (net_is_foreign(d, &e->participants[i])) {
             rpc_error(call, VI_EUNSUPPORTED,
                       "%s can't be protected while it has guests in another domain, as on %s: use "
-                      "`violin env move %s %s` there",
+                      "`violin env move %s %s` there. If they have only just left, try again",
                       e->def.name, net_member_name(d, &e->participants[i]), e->def.name,
                       e->def.home);
             return true;

@@ -98,6 +98,8 @@ static void on_begun(void *arg, int err, const void *bytes, size_t len)
         ask(c, &c->representative); /* the guest's host may lack the right to order moves */
         return;
     }
+    if (err == VI_ENOTFOUND && c->off)
+        err = VI_EAGAIN; /* it has just left or been removed, which the next roster shows */
     if (err) {
         /* VI_EINVAL would pass for the recall's end. */
         rpc_error(c->call, err == VI_EINVAL ? VI_ESTATE : err, "%.*s", (int)len,
