@@ -124,8 +124,7 @@ class Move(Action):
 
     def hosts_may_disagree_on_protection(self):
         """A protected guest stays, and each host goes by what it has heard."""
-        return any(other.kind in ("env protect", "env unprotect") and other.command.began > self.command.began - 20
-                   for other in self.lane.history)
+        return self.follows("env protect", 20) or self.follows("env unprotect", 20)
 
     def apply(self, state):
         for name, guest in state.guests.items():

@@ -118,6 +118,8 @@ class Remove(Action):
         require(state.guest(self.guest).runs is not True)
         with_disks_left = state.copy()
         with_disks_left.remove(self.guest)
+        for key in state.disks_of(self.guest).keys() & with_disks_left.disks.keys():
+            with_disks_left.change_disk(key, optional=True)
         state.remove(self.guest, bool(self.disks))
         return with_disks_left if "is removed, but" in self.command.error else None
 

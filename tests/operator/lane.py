@@ -4,6 +4,7 @@ A round is one command or two at once. Then the lane waits for rest, and compare
 an outage not everything can be seen, so the round goes on with further commands until the host is back."""
 import contextlib
 import itertools
+import math
 import random
 import tempfile
 import time
@@ -29,6 +30,7 @@ CHANGES = "guest.set", "guest.rollback", "guest.restore", "disk.detach", "disk.g
 INVITERS_MOST, INVITES_FOR = 3, 75  # lanes, seconds
 NEED_A_DESCRIPTION = "migrate", "guest.backup", "guest.set", "disk.detach"
 GAPS = 0, 0, 0.01, 0.03, 0.1, 0.3  # seconds between two commands that are given at once
+ATTEMPTS = 15  # at one step of a removal; they outlast the three minutes for which a refusal may be true
 REST_WITHIN, AGREE_WITHIN = 150, 25  # seconds, from the last command or outage
 
 
@@ -59,6 +61,7 @@ class Lane:
     def live(self, env):
         self.env, self.dice, self.numbers = env, random.Random(f"{self.world.seed} {env}"), itertools.count(1)
         self.has_discs, self.focus, self.history = self.dice.random() < 0.15, None, []
+        self.abroad_at = -math.inf  # when a guest was last seen in the other domain
         self.go_on_from(State(), [], time.monotonic())
 
         # Each environment has its own favourites, so that rare sequences are common somewhere.
@@ -73,6 +76,8 @@ class Lane:
 
     def go_on_from(self, state, copies, seen_at):
         self.state, self.copies, self.seen_at = state, copies, seen_at
+        if any(guest.abroad for guest in state.guests.values()):
+            self.abroad_at = seen_at
         self.possible, self.passed = [state], [state]  # now; at any time in this round
         self.round, self.under_way, self.writer = [], [], None
         self.pending = []  # actions that have failed, and may still take effect
@@ -230,7 +235,8 @@ class Lane:
 
     def look(self):
         """Returns the state, the copies of disks, and the complaints."""
-        asks_domains = any(isinstance(action, env_actions.Setting) for action in self.round)  # That asks all hosts.
+        may_change_them = env_actions.Setting, env_actions.Apply
+        asks_domains = any(isinstance(action, may_change_them) for action in self.round)  # That asks all hosts.
         seen = Observation(self.world, self.surveyor, self.env, asks_domains)
         if seen.state.settings:
             seen.state.settings.setdefault("allowed", self.state.settings.get("allowed", False))
@@ -307,11 +313,10 @@ class Lane:
         while kind := self.next_removal():
             before = self.state
             self.do(kind)
-            if self.state == before:
-                attempts += 1
-                if attempts == 8:
-                    raise Abandoned(f"`{kind.kind}` keeps failing")
-                time.sleep(2 * attempts)
+            attempts = attempts + 1 if self.state == before else 0
+            if attempts == ATTEMPTS:
+                raise Abandoned(f"`{kind.kind}` keeps failing")
+            time.sleep(2 * attempts)
 
         for _ in range(3):  # A mishap may cut one off.
             if replica_actions.is_replicated(self):

@@ -9,7 +9,7 @@ import time
 
 from command import Command
 from lab import call, wait_for
-from model import AWAY, HOME
+from model import AWAY, HOME, allows
 from mortal import kill
 from observe import domains_on
 from world import TENURE, UNREACHABLE
@@ -152,10 +152,10 @@ class Drain(Policy):
 
     def consequences(self, state):
         for name, guest in state.guests.items():
-            if guest.host == self.host.name:
-                state.move(name, tuple(host.name for host in self.domain))
+            was = guest.host if isinstance(guest.host, tuple) else (guest.host,)
+            if allows(guest.host, self.host.name):
+                state.move(name, tuple(sorted({*was, *(host.name for host in self.domain)})))
             elif self.brings_back and not guest.abroad:
-                was = guest.host if isinstance(guest.host, tuple) else (guest.host,)
                 state.move(name, tuple(sorted({*was, self.host.name})))
 
 

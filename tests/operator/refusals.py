@@ -54,9 +54,7 @@ class Case:
         return any(other.kind.startswith(kinds) for other in self.others)
 
     def follows(self, kind, seconds):
-        """Did a command of that kind begin at most so long before this one?"""
-        return any(action.kind == kind and action.command.began > self.command.began - seconds
-                   for action in self.action.lane.history)
+        return self.action.follows(kind, seconds)
 
     def during(self, *kinds):
         return any(mishap.kind in kinds for mishap in self.mishaps)
@@ -195,9 +193,11 @@ def its_work_has_just_ended(case):
 @explains("there is no operation")
 def its_host_has_dropped_it(case):
     """A call that only waits for its turn is listed as an operation until then. Its next try has the same id."""
+    if not case.is_a("operation cancel"):
+        return False
     try:
         listed = call(case.action.its_host.socket, "operation.list", {})
-    except OSError:
+    except (OSError, RuntimeError):
         return False
     began = time.time() - (time.monotonic() - case.command.began)
     return all(operation["since"] > began for operation in listed if operation["id"] in case.action.words)
@@ -454,7 +454,7 @@ def it_is_protected(case):
 
 
 @explains("has a standby copy: use `violin env unprotect`", "is being mirrored to a standby",
-          "its standby copy is being made or given up", "a disk of it is being copied")
+          "its standby copy is being made or given up", "a disk of (it|the original) is being copied")
 def its_mirrors_outlast_its_protection(case):
     return case.is_a("disk move", "guest backup", "guest clone") and case.follows("env unprotect", 20)
 
@@ -492,7 +492,11 @@ def the_gossip_lags(case):
 
 @explains("or had them a moment ago", "can't be protected while it has guests in another", "may be out of reach in")
 def a_move_has_left_a_lease(case):
-    return case.follows("env move", 180)
+    """The policy moves environments, too."""
+    lane, since = case.action.lane, case.command.began - 70
+    policy_may_have_tried = case.state(lambda state: state.settings.get("allowed")) and any(
+        mishap.kind == "overload" for mishap in lane.world.mishaps_since(since))
+    return case.follows("env move", 180) or lane.abroad_at > since or policy_may_have_tried
 
 
 @explains("the original may be in another domain")
@@ -508,7 +512,10 @@ def the_other_domain_has_not_heard_of_it(case):
 
 @explains("away,? (which )?has hosts that can't be asked")
 def a_host_has_not_heard_where_they_have_arrived(case):
-    return some_guest_is_abroad(case) and (case.follows("env move", 30) or policy(case))
+    """A move that has failed may have left a lease there."""
+    if some_guest_is_abroad(case):
+        return case.follows("env move", 30) or policy(case)
+    return case.follows("env move", 30) and not case.action.guest and not case.action.disk
 
 
 @explains("may not be in away")
@@ -582,7 +589,8 @@ def its_host_has_fenced_it(case):
     return case.is_a("guest reboot", "guest stop") and a_failover_has_overtaken_it(case)
 
 
-@explains("standby copy can't be given up", "the standby of .* hasn't started it")
+@explains("standby copy can't be given up", "the standby of .* hasn't started it",
+          "is just being taken over", "witnesses haven't confirmed that .* is still")
 def its_witnesses_or_its_host_are_away(case):
     return it_is_protected(case) and outage(case)
 

@@ -156,8 +156,11 @@ def lately(case, *kinds):
 @refusals.explains("has no point", "has no replicas of", "still being deleted", "no such point", "rounds? .*stopped",
                    r"the point \S+ is being removed", "the point is gone", "the replicas of .* were removed")
 def its_points_were_pruned_or_removed(case):
+    """A round that has failed is repeated in the background."""
+    is_retried = any(isinstance(action, Round) and action is not case.action and not getattr(action.command, "ok", True)
+                     for action in case.action.lane.history)
     return isinstance(case.action, OnReceiver) and (
-        case.beside("env replicate", "guest points") or lately(case, Schedule.kind, Remove.kind))
+        is_retried or case.beside("env replicate", "guest points") or lately(case, Schedule.kind, Remove.kind))
 
 
 @refusals.explains("another point is being removed", "a round is using the point")
