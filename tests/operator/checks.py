@@ -13,6 +13,7 @@ Process = collections.namedtuple("Process", "host role supervisor pid")
 Sample = collections.namedtuple("Sample", "commands mib descriptors")
 WARM_AFTER = 2500  # commands of its lab, within which a process's caches and bounded tables fill
 MIB_MOST = 48
+WARM_MIB_AWAY = 16  # Few guests go abroad, so a peer there is still filling its tables; one at home has 26 to 30.
 LOSSES = re.compile(r"^(guest|disk) .*(is gone|is deleted|has data)|setting `|has lost writes|two primary copies")
 
 
@@ -34,14 +35,14 @@ def running_twice(world):
     return repeated(first) and repeated(set(first) & set(running()))  # One look may straddle a migration.
 
 
-def growth(samples):
+def growth(samples, warm_mib=0):
     """Says what hasn't levelled off, or None. The samples are taken at rest, when the hosts are empty."""
     before, last = samples[max(0, len(samples) - 2)], samples[-1]
     if last.mib > MIB_MOST:
         return f"it has {last.mib:.0f} MiB"
     if before.commands < WARM_AFTER:
         return None
-    if last.mib > 1.1 * before.mib + 2:
+    if last.mib > 1.1 * max(before.mib, warm_mib) + 2:
         return f"it grew from {before.mib:.1f} to {last.mib:.1f} MiB"
     if last.descriptors > before.descriptors + 10:
         return f"its descriptors rose from {before.descriptors} to {last.descriptors}"
@@ -82,7 +83,8 @@ class Processes:
             if lives > 1:
                 self.world.fail(host, f"its {role} has ended by itself")
         for process, samples in self.samples.items():
-            if why := growth(samples):
+            is_seldom_used = process.role == "peer" and process.host not in HOME
+            if why := growth(samples, WARM_MIB_AWAY if is_seldom_used else 0):
                 self.world.fail(process.host, f"its {process.role} doesn't level off: {why}")
 
     def report(self):
