@@ -181,7 +181,8 @@ class OfEnv:
         super().apply(state)
 
         self.passed_over = [name for name, guest in state.guests.items()
-                            if guest.host in absent and guest.origin != "made" and guest.runs is not True]
+                            if guest.host in absent and guest.origin != "made" and guest.runs is not True
+                            or without_them.may_take_no_snapshots(name)]
         try:
             super().apply(without_them)
         finally:

@@ -128,6 +128,12 @@ class State:
         return (not guest.runs and not guest.kept and not all(disk.pooled for disk in disks)
                 and not any(disk.snapshot_count for disk in disks))
 
+    def may_take_no_snapshots(self, name):
+        """The same where the model can't know, as whether protection has made it Violin's."""
+        guest, disks = self.guests[name], self.disks_of(name).values()
+        return (guest.runs is not True and guest.kept is not True and any(disk.pooled is not True for disk in disks)
+                and all(allows(disk.snapshot_count, 0) for disk in disks))
+
     def change_guest(self, name, **values):
         self.guests[name] = replace(self.guest(name), **values)
 

@@ -332,7 +332,7 @@ def the_disk_is_in_the_pool(case):
 @explains("has no writable disk")
 def it_has_no_disk(case):
     return case.state(lambda state: not state.disks_of(*(
-        name for name in case.names(state) if case.action.guest or not state.takes_no_snapshots(name))))
+        name for name in case.names(state) if case.action.guest or not state.may_take_no_snapshots(name))))
 
 
 @explains("has no writable disk", "has no snapshot `")
