@@ -313,6 +313,16 @@ int handover_disk_lacks(struct daemon *d, const uint8_t *body, size_t len, uint8
 
 /* ---- the core's operations ---- */
 
+static void end_op(void *arg, int err_of_list)
+{
+    struct disk_op *op = arg;
+
+    (void)err_of_list;
+    host_disks_changed(op->d);
+    op->done(op->arg, op->err, op->why);
+    free(op);
+}
+
 void disk_op_part(struct disk_op *op, int err, const char *why)
 {
     if (err && !op->err) {
@@ -323,9 +333,8 @@ void disk_op_part(struct disk_op *op, int err, const char *why)
         return;
     if (op->err && op->ends)
         handover_disk_end(op->d, &op->handover);
-    host_disks_changed(op->d);
-    op->done(op->arg, op->err, op->why);
-    free(op);
+    if (!op->awaits_list || op->err || host_disks_ask(op->d, end_op, op))
+        end_op(op, 0);
 }
 
 static void on_part(void *arg, int err, const char *detail)
@@ -410,6 +419,7 @@ void handover_disk_do(struct daemon *d, const struct handover_effect *fx, hv_don
     *op = (struct disk_op){.d = d,
                            .handover = fx->id,
                            .ends = fx->op == HANDOVER_OP_FINISH,
+                           .awaits_list = fx->op == HANDOVER_OP_RETIRE,
                            .left = 1,
                            .done = done,
                            .arg = arg};

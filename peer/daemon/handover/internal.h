@@ -121,7 +121,9 @@ struct handover_streams {
 struct disk_op {
     struct daemon *d;
     struct vi_id handover;
-    bool ends;     /* an error closes the disks' streams */
+    bool ends; /* an error closes the disks' streams */
+    /* Commands go by the list of disks, which must not show primary copies after the handover. */
+    bool awaits_list;
     unsigned left; /* answers that are still missing */
     int err;
     char why[HANDOVER_WHY];
