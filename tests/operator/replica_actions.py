@@ -178,6 +178,13 @@ def its_last_try_has_met_other_rounds(case):
     return overlap and bool(case.mishaps or case.others or lately(case, Recover.kind))
 
 
+@refusals.explains("it has left host", *refusals.JOBS)
+def it_was_put_off_for_a_minute(case):
+    """The command gives the reason of its last try."""
+    named = {job for phrase, jobs in refusals.JOBS.items() if phrase in case.command.error for job in jobs}
+    return case.is_a(Round.kind) and case.command.took > 60 and (named or {"migrate"}) & refusals.jobs_beside(case)
+
+
 @refusals.explains("the environment was removed", "doesn't know the environment")
 def its_environment_is_gone(case):
     return refusals.there_is_no_such_environment(case)
