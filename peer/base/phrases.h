@@ -20,6 +20,9 @@
 #define PHRASE_RESTORE_LOST     "has given the restore up, or has restarted Violin"
 #define PHRASE_NONE_ABROAD      "is in another one"
 #define PHRASE_NO_VISITOR       "` of your domain"
+#define PHRASE_NOT_PRIMARY      "only the true copy of"
+#define PHRASE_NO_USER          "no guest on this host has that disk"
+#define PHRASE_START_THERE      ": start it there"
 #define PHRASE_SUGGESTED        "would do: "
 
 #endif

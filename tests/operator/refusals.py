@@ -232,6 +232,11 @@ def a_migration_has_overtaken_it(case):
     return "migrate" in jobs_beside(case) or a_failover_has_overtaken_it(case)
 
 
+@explains("has migrated to .* meanwhile: stop it again")
+def a_start_has_taken_it_elsewhere(case):
+    return case.beside("guest start", "env start") and "migrate" in jobs_beside(case)
+
+
 @explains("the guest is gone", "guests have come or gone meanwhile")
 def a_guest_has_ended_beside_it(case):
     return case.beside("guest stop", "env stop", *REMOVALS)

@@ -193,15 +193,20 @@ static bool is_here(const msgpack_object *roster)
 
 static bool lacks_guest(const struct cli_client *c)
 {
+    if (c->code == VI_ESTATE && strstr(c->error, PHRASE_START_THERE))
+        return true; /* its former host stands by for it */
     return c->code == VI_ENOTFOUND &&
            (strstr(c->error, PHRASE_NO_GUEST) || strstr(c->error, PHRASE_NO_VISITOR) ||
             strstr(c->error, PHRASE_USE_THERE));
 }
 
+/* A migration leaves a stale or standby copy behind, so its source denies the disk in other words.
+ */
 static bool lacks_disk(const struct cli_client *c)
 {
-    return c->code == VI_ENOTFOUND && !strcmp(c->follows, "disk") &&
-           strstr(c->error, PHRASE_NO_DISK);
+    return !strcmp(c->follows, "disk") &&
+           (strstr(c->error, PHRASE_NO_DISK) || strstr(c->error, PHRASE_NOT_PRIMARY) ||
+            strstr(c->error, PHRASE_NO_USER));
 }
 
 /* A host says that it lacks the guest or disk, although the search has found it there. Then that is

@@ -170,6 +170,13 @@ void op_start(struct operation *o, const struct operation_answer *a)
  * its host has failed, its standby may have started it. */
 static void on_located(struct operation *o, const struct operation_answer *a)
 {
+    /* One that is off arrives, too. */
+    for (struct vi_items g = vi_field_items(a->is, "found"); vi_items_next(&g);)
+        if (vi_field_is(g.item, "state", "arriving") && a->now < o->until) {
+            op_again(o, OP_SOON);
+            return;
+        }
+
     for (struct vi_items g = vi_field_items(a->is, "found"); vi_items_next(&g);)
         if (is_there(g.item) || vi_field_is(g.item, "state", "arriving") ||
             vi_field_is(g.item, "state", "starting")) {

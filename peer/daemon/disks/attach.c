@@ -6,6 +6,7 @@
 
 #include "peer/base/assert.h"
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/common/keeper/edited.h"
@@ -402,13 +403,13 @@ static void detach(struct disk_change *c)
 
     if (host_find_by_disk(c->d, &c->disk, &user) && found_is_left_to_xl(&user))
         rpc_error(c->call, VI_ENOTFOUND,
-                  "no guest on this host has that disk: %s is off, and `xl` starts it, so take the "
-                  "disk out of its file",
+                  PHRASE_NO_USER ": %s is off, and `xl` starts it, so take the "
+                                 "disk out of its file",
                   user.name);
     else if (!find_user(c) && handover_has_disk(c->d->handovers, &c->disk))
         rpc_error(c->call, VI_ESTATE, "%s is migrating: see `violin handover list`", c->name);
     else if (!find_user(c))
-        rpc_error(c->call, VI_ENOTFOUND, "no guest on this host has that disk");
+        rpc_error(c->call, VI_ENOTFOUND, PHRASE_NO_USER);
     else if (!is_admitted(c))
         return;
     else if (!listed && !must_wait(c, NULL) && second_user(c))

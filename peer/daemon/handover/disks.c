@@ -419,7 +419,8 @@ void handover_disk_do(struct daemon *d, const struct handover_effect *fx, hv_don
     *op = (struct disk_op){.d = d,
                            .handover = fx->id,
                            .ends = fx->op == HANDOVER_OP_FINISH,
-                           .awaits_list = fx->op == HANDOVER_OP_RETIRE,
+                           .awaits_list = fx->op == HANDOVER_OP_RETIRE ||
+                                          (fx->op == HANDOVER_OP_OWN && fx->guest->off),
                            .left = 1,
                            .done = done,
                            .arg = arg};

@@ -122,7 +122,8 @@ struct disk_op {
     struct daemon *d;
     struct vi_id handover;
     bool ends; /* an error closes the disks' streams */
-    /* Commands go by the list of disks, which must not show primary copies after the handover. */
+    /* Commands go by the list of disks, so it must show where the primary copies are when the
+     * handover ends. A running guest doesn't wait for that at its destination. */
     bool awaits_list;
     unsigned left; /* answers that are still missing */
     int err;

@@ -262,6 +262,12 @@ void policy_do_migrate(struct daemon *d, struct rpc_call *call)
         return;
     if (host[0] && net_member_by_name(d, call, host, &peer))
         return;
+    if (host[0] && vi_id_equal(&peer, &d->me.id) && g && g->incoming &&
+        host_is_moving(d, &g->uuid)) {
+        /* So the command goes to the source, and follows that migration. */
+        rpc_error(call, VI_ESTATE, "%s is migrating already: see `violin handover list`", name);
+        return;
+    }
     if (host[0] && vi_id_equal(&peer, &d->me.id)) {
         rpc_error(call, VI_EINVAL, "%s is on %s already", name, host);
         return;

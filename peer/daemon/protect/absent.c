@@ -6,6 +6,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "peer/base/phrases.h"
 #include "peer/daemon/core/rpc_fields.h"
 
 #define MEMBERS_KNOWN VI_MIN       /* after its start, this host knows who is there */
@@ -244,7 +245,8 @@ void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
                   doubt_of(&v, doubt));
     else
         rpc_error(call, err,
-                  "%s belongs to %s: start it there. If that host is gone, `violin status` says "
+                  "%s belongs to %s" PHRASE_START_THERE
+                  ". If that host is gone, `violin status` says "
                   "after %.0f s which host can start it",
                   name, net_member_name(d, &v.entry->owner.host), (double)v.entry->lease / VI_SEC);
 }
