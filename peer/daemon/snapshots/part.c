@@ -281,14 +281,18 @@ static bool standby_lacks_any(const struct daemon *d, const struct hv_descriptio
     return false;
 }
 
-/* It is still listed here, but its disks may no longer be the primary copies. */
-static bool is_given_away(const struct daemon *d, const struct vi_id *guest)
+/* It is listed here, but its disks may not be the primary copies. */
+static bool changes_hands(const struct daemon *d, const struct vi_id *guest)
 {
     struct handover_view v;
 
     for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
         bool has_gone = v.state == HANDOVER_SOURCE_GO || v.state == HANDOVER_SOURCE_DESTROYING;
-        if (has_gone && !v.over && !v.undecided && vi_id_equal(&v.guest->uuid, guest))
+        bool is_coming = v.state == HANDOVER_DEST_COMPLETE || v.state == HANDOVER_DEST_CHECKING ||
+                         v.state == HANDOVER_DEST_OWNED;
+
+        if ((has_gone || is_coming) && !v.over && !v.undecided &&
+            vi_id_equal(&v.guest->uuid, guest))
             return true;
     }
     return false;
@@ -307,7 +311,7 @@ static void answer_tally(void *arg, int err, const char *detail, const struct di
 
     for (t->guests = 0; t->guests < p->n; t->guests++) {
         describe(p->d, &p->guests[t->guests], &g);
-        if (is_given_away(p->d, &g.uuid)) {
+        if (changes_hands(p->d, &g.uuid)) {
             rpc_error(p->call, VI_EAGAIN, "%s is migrating: see `violin handover list`", g.name);
             return;
         }
@@ -531,6 +535,8 @@ static bool add_disks(struct part *p, const struct vi_id *guest, const struct di
         return false;
     if (status.state == STATUS_REBOOTING || (status.state == STATUS_STARTING && status.view.here))
         return rpc_refuse(p->call, VI_EAGAIN, "%s is just starting: try again", g.name);
+    if (p->order.step == SNAP_PREPARE && status.state == STATUS_REMOVING)
+        return rpc_refuse(p->call, VI_EAGAIN, "%s gets no snapshot: it is being removed", g.name);
     if (p->order.step == SNAP_PREPARE && p->of_disk)
         return rpc_refuse(p->call, VI_EINVAL,
                           "only guests get new snapshots: start the guest of %s", g.name);
