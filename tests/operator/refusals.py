@@ -220,6 +220,11 @@ def the_guest_is_off(case):
     return case.guest(lambda guest: guest.runs is not True)
 
 
+@explains("can't move: it is (stopping|rebooting)")
+def it_is_ending(case):
+    return case.beside("guest stop", "guest reboot", "env stop", "xl shutdown", *REMOVALS)
+
+
 @explains("isn't off any more", "was started (on .* )?meanwhile", "it is being started, or migrating",
           "is just starting")
 def a_start_has_overtaken_it(case):

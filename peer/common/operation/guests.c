@@ -170,12 +170,16 @@ void op_start(struct operation *o, const struct operation_answer *a)
  * its host has failed, its standby may have started it. */
 static void on_located(struct operation *o, const struct operation_answer *a)
 {
-    /* One that is off arrives, too. */
-    for (struct vi_items g = vi_field_items(a->is, "found"); vi_items_next(&g);)
-        if (vi_field_is(g.item, "state", "arriving") && a->now < o->until) {
+    /* One that is off migrates, too. */
+    for (struct vi_items g = vi_field_items(a->is, "found"); vi_items_next(&g);) {
+        bool in_transit =
+            vi_field_is(g.item, "state", "arriving") || vi_field_is(g.item, "state", "migrating");
+
+        if (in_transit && a->now < o->until) {
             op_again(o, OP_SOON);
             return;
         }
+    }
 
     for (struct vi_items g = vi_field_items(a->is, "found"); vi_items_next(&g);)
         if (is_there(g.item) || vi_field_is(g.item, "state", "arriving") ||
@@ -202,6 +206,19 @@ static void await_standby(struct operation *o)
     op_done(o);
 }
 
+/* The order's answer has a status if the guest is a node or was off. Such a guest counts as running
+ * again only after a start. Of any other, it has the domain that was asked to end. */
+static bool was_started_again(const struct operation *o, struct vi_reader guest)
+{
+    struct vi_reader order = op_read(&o->accepted);
+
+    if (!vi_field_is(vi_field_map(guest, "status"), "state", "running"))
+        return false;
+    return vi_has_field(order, "status") ||
+           (vi_has_field(order, "domid") &&
+            vi_field_number(order, "domid") != vi_field_number(guest, "domid"));
+}
+
 static void on_stopping(struct operation *o, const struct operation_answer *a)
 {
     if (has_left(a) && o->work[0]) {
@@ -217,6 +234,8 @@ static void on_stopping(struct operation *o, const struct operation_answer *a)
         await_standby(o);
     else if (!is_there(a->is))
         op_done(o);
+    else if (was_started_again(o, a->is))
+        op_fail(o, VI_ESTATE, "%s was started meanwhile: stop it again", o->subject);
     else if (a->now < o->until)
         op_again(o, OP_SOON);
     else

@@ -234,6 +234,7 @@ static void on_stopped(void *arg, int err, const char *detail)
     } else {
         struct vi_writer *w = rpc_begin_map(s->call);
         put_uuid(w, "uuid", &s->guest);
+        put_uint(w, "domid", s->domid);
         put_bool(w, "forgotten", !s->kept && !s->undecided);
         put_flag(w, "undecided", s->undecided);
         rpc_end(s->call);
@@ -343,7 +344,7 @@ void guests_do_stop(struct daemon *d, struct rpc_call *call)
         end_start(d, call, &m);
     else if (!force && guests_is_about_to_run(&m))
         rpc_error(call, VI_EAGAIN, JUST_STARTING, m.name, d->me.name);
-    else if (!force && is_being_described(&m))
+    else if (is_being_described(&m))
         rpc_error(call, VI_EAGAIN, "%s is just being described: try again in a moment", m.name);
     else if (guests_may_be_asked(d, call, &m, force ? JOB_FORCED_STOP : JOB_STOP, "shutdown"))
         stop_listed(d, call, &m, force);

@@ -207,6 +207,28 @@ static void test_guest_that_left_is_not_stopped(void **unused)
     answer("guest.show", "{'state': 'running', 'uuid': 'u'}");
     refuse("guest.show", VI_ENOTFOUND);
     answer("locate", "{'found': [{'state': 'arriving', 'host': 'host2'}]}");
+    answer("locate", "{'found': [{'state': 'running', 'host': 'host2'}]}");
+    has_ended(VI_ESTATE, 0, 1);
+}
+
+static void test_guest_that_arrives_off_is_stopped(void **unused)
+{
+    (void)unused;
+    begin("guest.stop");
+    answer("guest.stop", "{'uuid': 'u'}");
+    refuse("guest.show", VI_ENOTFOUND);
+    answer("locate", "{'found': [{'state': 'arriving', 'host': 'host2'}]}");
+    answer("locate", "{'found': [{'state': 'off', 'host': 'host2'}]}");
+    has_ended(0, 0, 1);
+}
+
+static void test_stop_that_a_start_overtakes_says_so(void **unused)
+{
+    (void)unused;
+    begin("guest.stop");
+    answer("guest.stop", "{'uuid': 'u', 'domid': 4}");
+    answer("guest.show", "{'state': 'running', 'domid': 4, 'status': {'state': 'running'}}");
+    answer("guest.show", "{'state': 'running', 'domid': 5, 'status': {'state': 'running'}}");
     has_ended(VI_ESTATE, 0, 1);
 }
 
@@ -600,6 +622,8 @@ int main(void)
         cmocka_unit_test(test_reboot_and_start_follow_a_migration),
         cmocka_unit_test(test_start_follows_a_drained_guest),
         cmocka_unit_test(test_guest_that_left_is_not_stopped),
+        cmocka_unit_test(test_guest_that_arrives_off_is_stopped),
+        cmocka_unit_test(test_stop_that_a_start_overtakes_says_so),
         cmocka_unit_test(test_stop_waits_for_the_standby),
         cmocka_unit_test(test_forgotten_rehearsal_ends),
         cmocka_unit_test(test_start_follows_a_failover),
