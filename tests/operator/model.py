@@ -72,6 +72,7 @@ class Disk:
     snapshots: tuple = ()
     owned: object = False  # It is deleted with its guest.
     detached: bool = False  # ever
+    was_unpooled: bool = False  # So a standby may build on a stale copy outside its pool, which gets no snapshots.
     optional: bool = False
 
     VISIBLE = "host", "user", "mib", "data", "pooled", "snapshot_count"
@@ -153,7 +154,7 @@ class State:
         """A host that was cut off may have taken or removed one without its standby."""
         for key, disk in self.disks_of(name).items():
             if isinstance(count := disk.snapshot_count, int):
-                self.change_disk(key, snapshot_count=(count - 1, count, count + 1))
+                self.change_disk(key, snapshot_count=(count - 1, count, count + 1) + (0,) * disk.was_unpooled)
 
     def drop_snapshots(self, name):
         for key in self.disks_of(name):
@@ -256,6 +257,7 @@ def learn(candidates, seen):
 
     if isinstance(first, Disk):
         learned = replace(learned, name=seen.name)  # Violin changes one that is taken on a host.
+        learned = replace(learned, was_unpooled=first.was_unpooled or seen.pooled is False)
         if any(other.owned != first.owned for other in candidates):
             learned = replace(learned, owned=ANY)
         agreed = [snapshot if all(snapshot in other.snapshots for other in candidates) else snapshot._replace(data=ANY)
