@@ -175,7 +175,7 @@ class Lane:
     def meanwhile(self, state):
         state = state.copy()
         if self.writer:
-            state.let_write(self.writer)
+            state.let_write(self.writer, also=self.briefly_attached())
         for name, guest in state.guests.items():
             if state.protected and not guest.kept:
                 state.change_guest(name, kept=ANY)
@@ -187,6 +187,12 @@ class Lane:
                 mishap.consequences(state)
             states = distinct(states + worse)
         return states
+
+    def briefly_attached(self):
+        """A guest may write to a new disk until a failover undoes the attachment."""
+        may_be_undone = any(mishap.kind in ("power cut", "cut link") for mishap in self.mishaps())
+        return [action.disk for action in self.round
+                if may_be_undone and isinstance(action, disk_actions.Attach) and action.guest == self.writer]
 
     def finish(self):
         """Waits for the commands that are under way, and works out what may be true after them."""

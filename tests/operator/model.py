@@ -178,9 +178,9 @@ class State:
             else:
                 self.change_disk(key, user=None, owned=False, optional=disk.optional or disk.owned == ANY)
 
-    def let_write(self, name):
-        for key, disk in self.disks_of(name).items():
-            if disk.data != ANY:
+    def let_write(self, name, also=()):
+        for key, disk in self.disks.items():
+            if (disk.user == name or key in also) and disk.data != ANY:
                 self.change_disk(key, data=replace(disk.data, written_on=True))
 
 
