@@ -23,6 +23,7 @@
 #define PHRASE_NOT_PRIMARY      "only the true copy of"
 #define PHRASE_NO_USER          "no guest on this host has that disk"
 #define PHRASE_START_THERE      ": start it there"
+#define PHRASE_GUESTS_ENDED     "its guests have ended meanwhile"
 #define PHRASE_SUGGESTED        "would do: "
 
 #endif

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 
 /* ---- turns ---- */
 
@@ -98,18 +99,31 @@ static void follow(struct envmoves *s, vi_time now, const struct envmove_lead *l
     envmove_tell(s, &id, &env, "its other guests follow in another move");
 }
 
+/* Its host says that by its size, because released peers would refuse a further state. */
+static bool has_ended(const struct envmove_moving *g)
+{
+    return g->state == ENVMOVE_LEFT && g->kb == 0;
+}
+
 static void finish(struct envmoves *s, vi_time now, struct envmove_lead *l)
 {
-    unsigned moved = 0;
+    unsigned moved = 0, ended = 0;
     say_go(s, now, l); /* tell hosts that some guests are left where they are */
-    for (unsigned i = 0; i < l->plan.n; i++)
+    for (unsigned i = 0; i < l->plan.n; i++) {
         moved += l->plan.g[i].state == ENVMOVE_MOVED;
-    if (moved == l->plan.n && l->incomplete)
+        ended += has_ended(&l->plan.g[i]);
+    }
+
+    /* A move takes only guests that run, so one that has ended doesn't split the environment. */
+    bool is_whole = moved > 0 && moved + ended == l->plan.n;
+    if (is_whole && l->incomplete)
         snprintf(l->why, sizeof l->why,
                  "a host did not say which guests it has, so these stay: use `violin env move` to "
                  "try again");
-    else if (moved == l->plan.n)
+    else if (is_whole)
         l->why[0] = '\0';
+    else if (ended == l->plan.n)
+        snprintf(l->why, sizeof l->why, PHRASE_GUESTS_ENDED);
     else
         snprintf(l->why, sizeof l->why,
                  "%u of its %u guests stay where they were, and `violin history` on their hosts "
@@ -117,8 +131,8 @@ static void finish(struct envmoves *s, vi_time now, struct envmove_lead *l)
                  l->plan.n - moved, l->plan.n);
     if (moved < l->plan.n && !l->lost_host) /* their leases would count against the next attempt */
         envmove_lead_free_room(s, now, l);
-    envmove_lead_over(s, now, l, moved == l->plan.n && !l->incomplete ? LEAD_MOVED : LEAD_SPLIT);
-    if (moved == l->plan.n && l->more)
+    envmove_lead_over(s, now, l, is_whole && !l->incomplete ? LEAD_MOVED : LEAD_SPLIT);
+    if (is_whole && l->more)
         follow(s, now, l);
 }
 
@@ -256,6 +270,8 @@ static void take_states(struct envmove_lead *l, const struct vi_id *from,
             if (g->state == ENVMOVE_LEFT && m->plan.g[k].state != ENVMOVE_MOVED)
                 continue;
             g->state = m->plan.g[k].state;
+            if (has_ended(&m->plan.g[k]))
+                g->kb = 0;
         }
 }
 

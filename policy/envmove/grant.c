@@ -465,8 +465,10 @@ static void turn(struct envmoves *s, vi_time now, struct envmove_grant *g, unsig
     bool busy;
     if (!here(s, &p->uuid, &busy)) {
         p->state = g->resumed ? ENVMOVE_MOVED : ENVMOVE_LEFT;
-        if (!g->resumed)
+        if (!g->resumed) {
+            p->kb = 0; /* see has_ended() in going.c */
             envmove_tell(s, &g->move, &g->plan.env, "a guest stays where it is: it has ended");
+        }
         return;
     }
     if (!busy && !envmove_is_ordered(g->ballot) && is_too_busy(s, &p->uuid)) {

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/move_words.h"
+#include "peer/base/phrases.h"
 
 #define SILENCE_MAX VI_MIN        /* until another representative has taken a move over */
 #define IMAGES_MAX  (10 * VI_MIN) /* until this host has fetched those of a guest that is off */
@@ -31,13 +32,14 @@ static void ask_for_next_step(struct operation *o, vi_time rest)
 static void on_step(struct operation *o, const struct operation_answer *a)
 {
     bool moved = vi_field_is(a->is, "state", "done") || vi_field_number(a->is, "moved") > 0;
+    bool have_ended = vi_field_is(a->is, "why", PHRASE_GUESTS_ENDED); /* they come while off */
     bool asks_source = !strcmp(o->next.method, "handover.show");
     if ((asks_source && op_is_forgotten(o, a)) || !op_shows_within(o, a, SILENCE_MAX))
         return;
 
     if (!vi_field_flag(a->is, "over") && !op_handover_has_ended(a->is))
         op_again(o, OP_SOON);
-    else if (moved && !o->cancelled)
+    else if ((moved || have_ended) && !o->cancelled)
         ask_for_next_step(o, 0);
     else if (vi_field_flag(a->is, "again") && !o->cancelled && a->now < o->until)
         ask_for_next_step(o, IMAGES_REST);

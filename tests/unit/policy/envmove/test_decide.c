@@ -689,6 +689,35 @@ static bool frees_its_room(enum envmove_guest_state said)
     return back;
 }
 
+/* Of two guests, the first has this state, and the second has ended. */
+static enum envmove_phase end_beside_an_ended_guest(enum envmove_guest_state first)
+{
+    struct envmove_msg m = with_one_guest(ENVMOVE_MSG_HELD, 1 << 16, 0);
+
+    m.plan.g[m.plan.n++] = m.plan.g[0];
+    m.plan.g[1].uuid.b[0]++;
+    anew();
+    step(&(struct envmove_event){.kind = ENVMOVE_EV_REPRESENT, .on = true});
+    say(&t.host[0], &m);
+
+    m.n = t.s->lead[0].ballot;
+    m.plan.g[0].state = first;
+    m.plan.g[1].state = ENVMOVE_LEFT;
+    m.plan.g[1].kb = 0;
+    for (vi_time end = t.now + VI_MIN; !t.s->lead[0].over && t.now < end; t.now += VI_SEC) {
+        say(&t.host[0], &m);
+        tick();
+    }
+    return t.s->lead[0].phase;
+}
+
+static void test_an_ended_guest_splits_no_move(void **state)
+{
+    (void)state;
+    assert_int_equal(end_beside_an_ended_guest(ENVMOVE_MOVED), LEAD_MOVED);
+    assert_int_equal(end_beside_an_ended_guest(ENVMOVE_LEFT), LEAD_SPLIT);
+}
+
 static void test_a_guest_that_stays_frees_its_room(void **state)
 {
     (void)state;
@@ -705,6 +734,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_guest_that_stays_frees_its_room, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_guest_that_ends_has_not_moved, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_decision_ends_with_mode_auto, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_an_ended_guest_splits_no_move, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_comes_and_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_does_not_come, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_lease_stays_while_the_guests_are_unknown, set_up,
