@@ -68,8 +68,9 @@ static void on_started_elsewhere(struct operation *o, const struct operation_ans
     const char *why = op_text(op_read(&o->progress), "why_off");
     bool has_lapsed = was_ordered_on_standby(o) && why[0];
     bool may_be_unseen = !g.left && vi_field_items(a->is, "missing").left && !has_lapsed;
+    vi_time watched_since = o->until - START_MAX; /* a migration may have come first */
 
-    if (may_be_unseen && a->now - o->began < OPERATION_OUTAGE_MAX) {
+    if (may_be_unseen && a->now - watched_since < OPERATION_OUTAGE_MAX) {
         op_again(o, LOCATE_EVERY);
         return;
     }
@@ -235,7 +236,8 @@ static void on_stopping(struct operation *o, const struct operation_answer *a)
     else if (!is_there(a->is))
         op_done(o);
     else if (was_started_again(o, a->is))
-        op_fail(o, VI_ESTATE, "%s was started meanwhile: stop it again", o->subject);
+        op_fail(o, VI_ESTATE, "%s has rebooted or was started meanwhile: stop it again",
+                o->subject);
     else if (a->now < o->until)
         op_again(o, OP_SOON);
     else

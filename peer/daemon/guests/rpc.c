@@ -325,7 +325,11 @@ static void end_start(struct daemon *d, struct rpc_call *call, struct meant *m)
 /* Its record comes first, and a guest that ended now would have no description to start from. */
 static bool is_being_described(const struct meant *m)
 {
-    return m->kept && !m->kept->is.len && vi_clock_wall() - m->kept->is.moved_at < DESCRIBING_MOST;
+    if (!m->kept || m->kept->is.len)
+        return false;
+
+    vi_time age = vi_clock_wall() - m->kept->is.moved_at;
+    return age >= 0 && age < DESCRIBING_MOST; /* the clock may have been set back */
 }
 
 void guests_do_stop(struct daemon *d, struct rpc_call *call)

@@ -333,7 +333,10 @@ void disk_op_part(struct disk_op *op, int err, const char *why)
         return;
     if (op->err && op->ends)
         handover_disk_end(op->d, &op->handover);
-    if (!op->awaits_list || op->err || host_disks_ask(op->d, end_op, op))
+
+    /* A list may rename volumes, which must not prolong another guest's downtime. */
+    bool lists = op->awaits_list && !op->err && !host_polls_wait(op->d);
+    if (!lists || host_disks_ask(op->d, end_op, op))
         end_op(op, 0);
 }
 

@@ -71,7 +71,8 @@ static void describe_volume(const struct disk_host *h, struct disk_info *d)
         (void)home_measure(d->in_file ? HOME_FILE : HOME_THIN, d->volume, &sectors, &d->used);
 }
 
-/* The peer asks when a migration has brought all its disks. So no guest waits for their names. */
+/* The peer asks when a migration has brought all its disks. So no running guest waits for their
+ * names. */
 static void upkeep_work(struct disk_job *j)
 {
     struct disk_host *h = j->host;
