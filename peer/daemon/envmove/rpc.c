@@ -286,26 +286,29 @@ static int code_of(const struct order *o, int err)
     return o->is.what == ENVMOVE_ASK_START && early ? VI_EAGAIN : err;
 }
 
+static const char *reason_for(const struct order *o, int err)
+{
+    switch (err) {
+    case VI_ESTATE: return too_early_or_late(o->is.what);
+    case VI_EEXIST: return "it is moving already: see `violin env moves`";
+    case VI_ETIMEDOUT:
+        return "the domain's representative doesn't answer: see `violin env moves`, then try again";
+    case VI_ENOTFOUND:
+        if (o->is.what == ENVMOVE_ASK_START)
+            return "the environment or the other domain's representative isn't known yet: see "
+                   "`violin env list` and `violin domains`, then try again";
+        return "there is no such move, or it ended long ago; `violin env moves` shows them";
+    default: return vi_strerror(err);
+    }
+}
+
 static void refuse(const struct order *o, int err)
 {
     char full[120];
     snprintf(full, sizeof full,
              "too many moves are under way: at most %d environments can leave a domain at a time",
              ENVMOVE_LEADS);
-    rpc_error(
-        o->call, code_of(o, err), "%s",
-        err == VI_ESTATE   ? too_early_or_late(o->is.what)
-        : err == VI_EEXIST ? "it is moving already: see `violin env moves`"
-        : err == VI_EFULL  ? full
-        : err == VI_ETIMEDOUT
-            ? "the domain's representative doesn't answer: see `violin env moves`, then try again"
-        : err == VI_ENOTFOUND
-            ? (o->is.what == ENVMOVE_ASK_START
-                   ? "the environment or the other domain's representative isn't known yet: "
-                     "see `violin env list` and `violin domains`, then try again"
-                   : "there is no such move, or it ended long ago; `violin env moves` "
-                     "shows them")
-            : vi_strerror(err));
+    rpc_error(o->call, code_of(o, err), "%s", err == VI_EFULL ? full : reason_for(o, err));
 }
 
 static void write_shown(struct vi_writer *w, const uint8_t *body, size_t len)

@@ -200,13 +200,10 @@ static void ask_others(struct making *m, const struct env *e)
 static bool find_migrating(struct daemon *d, const struct vi_id *env, const char *name,
                            struct vi_id *out)
 {
-    struct hv_description g;
     struct handover_view v;
 
     for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
-        if (!v.over && !strcmp(v.guest->name, name) &&
-            !hv_description_decode(&g, v.guest->description, v.guest->description_len) &&
-            vi_id_equal(&g.vifs[0].environment, env)) {
+        if (!v.over && !strcmp(v.guest->name, name) && vi_id_equal(&v.guest->env, env)) {
             *out = v.guest->uuid;
             return true;
         }
