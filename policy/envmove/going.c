@@ -99,7 +99,7 @@ static void follow(struct envmoves *s, vi_time now, const struct envmove_lead *l
     envmove_tell(s, &id, &env, "its other guests follow in another move");
 }
 
-/* Its host says that by its size, because released peers would refuse a further state. */
+/* Its host sets the size of such a guest to 0. Released peers would refuse a new state for it. */
 static bool has_ended(const struct envmove_moving *g)
 {
     return g->state == ENVMOVE_LEFT && g->kb == 0;

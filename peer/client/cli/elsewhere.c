@@ -200,8 +200,7 @@ static bool lacks_guest(const struct cli_client *c)
             strstr(c->error, PHRASE_USE_THERE));
 }
 
-/* A migration leaves a stale or standby copy behind, so its source denies the disk in other words.
- */
+/* A migration's source keeps a stale or standby copy, so its refusal has other words. */
 static bool lacks_disk(const struct cli_client *c)
 {
     return !strcmp(c->follows, "disk") &&

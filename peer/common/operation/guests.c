@@ -207,8 +207,8 @@ static void await_standby(struct operation *o)
     op_done(o);
 }
 
-/* The order's answer has a status if the guest is a node or was off. Such a guest counts as running
- * again only after a start. Of any other, it has the domain that was asked to end. */
+/* For a node, or a guest that was off, the order's answer has a status, and only a start makes that
+ * `running` again. For any other guest, the answer has the id of the domain that was to end. */
 static bool was_started_again(const struct operation *o, struct vi_reader guest)
 {
     struct vi_reader order = op_read(&o->accepted);

@@ -16,8 +16,7 @@ static const struct disk_info *true_copy(const struct daemon *d, const struct vi
     return k && k->record.kind == DISK_TRUE ? k : NULL;
 }
 
-/* The first search also finds a guest of `xl` that is off, and the second one that is being made.
- */
+/* Only the first loop finds stopped guests of `xl`, and only the second finds those being made. */
 static bool is_anothers(const struct backup_job *j, const struct vi_id *id)
 {
     struct hv_disk disks[HV_DISKS_MAX];

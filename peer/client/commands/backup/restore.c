@@ -349,8 +349,9 @@ static void go_to_original(struct restoring *s)
 int restore_doubt_end(const struct cli_client *c, int err)
 {
     if (c->code == VI_EAGAIN || strstr(c->error, PHRASE_RESTORE_LOST))
-        fprintf(stderr, "violin: the host had all the data, so it isn't known how this has ended: "
-                        "see `violin guests --all` and `violin disk list`\n");
+        fprintf(stderr,
+                "violin: the host may have finished first, so it isn't known how this has ended: "
+                "see `violin guests --all` and `violin disk list`\n");
     return err;
 }
 
