@@ -217,7 +217,7 @@ def it_is_left_out_of_snapshots_that_it_would_fail():
     wait_for("it is listed", lambda: found("plain"))
     refusal(h1, "guest file plain")  # that stores its record at once
     order(h1, "guest stop plain")
-    assert found("plain") == [("host1", "off")]
+    wait_for("host1 remembers it", lambda: found("plain") == [("host1", "off")])
 
     assert "of 1 disk(s)" in order(h2, "env snapshot mixed nodes")
     order(h2, "env snapshot mixed --remove nodes")
@@ -225,13 +225,13 @@ def it_is_left_out_of_snapshots_that_it_would_fail():
 
 @test
 @needs()
-def a_snapshot_misses_an_absent_host_with_a_stopped_guest():
-    """although that is no node"""
+def an_absent_host_with_a_stopped_guest_prevents_a_snapshot():
+    """although that guest is no node"""
     order(h1, "env create quiet")
     wait_for("host3 knows it", lambda: h3.json("env", "show", "quiet"))
     order(h3, "guest create dormant --env quiet --kernel vmlinuz --memory 64 --disk 1M --off")
     h3.stop()
-    wait_for("it is missed", lambda: "host3 is absent" in refusal(h1, "env snapshot quiet"))
+    wait_for("it is missed", lambda: "may have stopped guests" in refusal(h1, "env snapshot quiet"))
     h3.start()
     lab.wait_members(3)
 
