@@ -272,6 +272,8 @@ static void take_states(struct envmove_lead *l, const struct vi_id *from,
             g->state = m->plan.g[k].state;
             if (has_ended(&m->plan.g[k]))
                 g->kb = 0;
+            else if (m->plan.g[k].kb > g->kb) /* see look_again() in grant.c */
+                g->kb = m->plan.g[k].kb;
         }
 }
 

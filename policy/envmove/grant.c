@@ -391,11 +391,32 @@ static void go(struct envmoves *s, vi_time now, const struct vi_id *from,
 
 /* ---- moving ---- */
 
+/* Since the lead's look, the guest may have got more memory than its lease admits, or something
+ * that keeps it from every place, such as a snapshot. */
+static void look_again(const struct envmoves *s, const struct vi_id *env, struct envmove_moving *p)
+{
+    struct envmove_seen seen = {0};
+
+    s->cfg.hooks.look(s->cfg.hooks.arg, env, &(struct vi_id){0}, &seen);
+    for (const struct envmove_guest *g = seen.guest; g < seen.guest + seen.n; g++) {
+        if (!vi_id_equal(&g->uuid, &p->uuid))
+            continue;
+        if (g->kb > p->kb)
+            p->kb = g->kb;
+        if (g->running && !g->movable)
+            p->state = ENVMOVE_LEFT;
+    }
+}
+
 static void stuck(struct envmoves *s, struct envmove_grant *g, unsigned i, const char *why)
 {
-    g->plan.g[i].state = ENVMOVE_STUCK;
+    struct envmove_moving *p = &g->plan.g[i];
+
+    p->state = ENVMOVE_STUCK;
+    look_again(s, &g->plan.env, p);
     snprintf(g->why, sizeof g->why, "%s", why);
-    envmove_tell(s, &g->move, &g->plan.env, "a guest is stuck: %s", why);
+    envmove_tell(s, &g->move, &g->plan.env, "a guest %s: %s",
+                 p->state == ENVMOVE_STUCK ? "is stuck" : "stays where it is", why);
 }
 
 static void keep_lease(struct envmoves *s, vi_time now, struct envmove_grant *g, unsigned i)

@@ -198,7 +198,7 @@ static void ask(struct envmoves *s, vi_time now, const struct vi_id *from,
 {
     struct envmove_lease *e = find(s, &m->guest);
     char why[ENVMOVE_WHY] = "";
-    if (e && vi_id_equal(&e->move, &m->move) && e->phase == LEASE_LEASED) {
+    if (e && vi_id_equal(&e->move, &m->move) && e->phase == LEASE_LEASED && m->kb <= e->kb) {
         if (!e->came)
             e->until = now + ENVMOVE_TERM;
         e->asker = *from;
@@ -216,7 +216,7 @@ static void ask(struct envmoves *s, vi_time now, const struct vi_id *from,
         return;
     }
     if (e)
-        let_go(s, e); /* a lease of an earlier move that failed */
+        let_go(s, e); /* of an earlier move that failed, or too small by now */
     e = place(s);
     if (!e)
         snprintf(why, sizeof why,

@@ -595,7 +595,7 @@ static void warn(struct daemon *d, vi_time now)
         return;
     }
     while (envmove_next(d->envmove->core, &pos, &v))
-        if (v.phase == LEAD_SPLIT) {
+        if (envmove_has_split(&v)) {
             const struct env *e = envs_by_id(d, &v.env);
             daemon_warn(d, WARN_ENVMOVE, "environment %s is split between two domains: %s",
                         e ? e->def.name : "?", v.why);

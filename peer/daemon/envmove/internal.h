@@ -22,4 +22,7 @@ struct envmove_daemon {
 /* What a member asks of the domain's representative (CALL_ENVMOVE). */
 enum { ENVMOVE_ASK_START = 1, ENVMOVE_ASK_SHOW = 2, ENVMOVE_ASK_CANCEL = 3 };
 
+/* Has this move taken some of its guests, and left others behind? */
+bool envmove_has_split(const struct envmove_view *v);
+
 #endif

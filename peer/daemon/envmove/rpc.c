@@ -36,6 +36,11 @@ static unsigned count(const struct envmove_view *v, enum envmove_guest_state st)
     return n;
 }
 
+bool envmove_has_split(const struct envmove_view *v)
+{
+    return v->phase == LEAD_SPLIT && count(v, ENVMOVE_MOVED) > 0;
+}
+
 /* A guest that has left is still known from its migration. NULL: this host has never met it. */
 static const char *guest_name(struct daemon *d, const struct vi_id *guest)
 {
@@ -129,7 +134,7 @@ void envmove_counts(struct daemon *d, struct vi_writer *w)
     unsigned pos = 0, n[ENVMOVE_LEASE + 1] = {0}, split = 0;
     while (envmove_next(d->envmove->core, &pos, &v)) {
         n[v.part] += !v.over;
-        split += v.phase == LEAD_SPLIT;
+        split += envmove_has_split(&v);
     }
     unsigned counted = 0;
     for (pos = 0; envmove_split_next(d->envmove->core, &pos, &(struct envmove_split){0});)

@@ -18,10 +18,11 @@ static struct {
     struct vi_rng rng;
     vi_time now;
     bool arriving, here, busy, abroad, too_busy;
-    unsigned foreign_here; /* guests of that home on each host */
-    struct vi_id counted;  /* whose guests were asked about */
-    int stays;             /* of which environment a host says so; -1: none */
-    double free_pct;       /* of the other domain */
+    unsigned foreign_here;    /* guests of that home on each host */
+    struct vi_id counted;     /* whose guests were asked about */
+    int stays;                /* of which environment a host says so; -1: none */
+    double free_pct;          /* of the other domain */
+    struct envmove_guest own; /* a look lists it, unless it has no size */
     unsigned asked[HOSTS];
     struct envmove_effect fx[512];
     unsigned n_fx;
@@ -91,6 +92,8 @@ static void look(void *arg, const struct vi_id *id, const struct vi_id *home,
                                  .capacity_pct = 100,
                                  .free_pct = 100,
                                  .of_home.guests = t.foreign_here};
+    if (t.own.kb)
+        out->guest[out->n++] = t.own;
 }
 
 static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
@@ -361,7 +364,7 @@ static unsigned leases(void)
     return n;
 }
 
-static void take_lease(const struct vi_id *move, const struct vi_id *uuid)
+static void take_lease_of(const struct vi_id *move, const struct vi_id *uuid, uint64_t kb)
 {
     struct envmove_msg m = {.kind = ENVMOVE_MSG_LEASE,
                             .move = *move,
@@ -369,7 +372,7 @@ static void take_lease(const struct vi_id *move, const struct vi_id *uuid)
                             .home = t.domain,
                             .guest = *uuid,
                             .peer = t.foreign,
-                            .kb = (uint64_t)GIB,
+                            .kb = kb,
                             .pct = 50,
                             .n = 1};
     struct envmove_event done = {.kind = ENVMOVE_EV_PERSISTED};
@@ -380,6 +383,25 @@ static void take_lease(const struct vi_id *move, const struct vi_id *uuid)
             step(&done);
             return;
         }
+}
+
+static void take_lease(const struct vi_id *move, const struct vi_id *uuid)
+{
+    take_lease_of(move, uuid, GIB);
+}
+
+static void test_a_lease_grows_and_does_not_shrink(void **state)
+{
+    struct vi_id move = {{5}}, uuid = {{2}};
+    uint64_t kb;
+    double pct;
+
+    (void)state;
+    take_lease_of(&move, &uuid, GIB);
+    take_lease_of(&move, &uuid, 2 * GIB);
+    take_lease_of(&move, &uuid, GIB);
+    assert_int_equal(envmove_leased(t.s, &kb, &pct), 1);
+    assert_int_equal(kb, 2 * GIB);
 }
 
 /* It comes, and is gone before anybody sees it in the list of guests: its lease goes with it, and
@@ -671,6 +693,51 @@ static void test_a_guest_that_ends_has_not_moved(void **state)
     assert_int_equal(t.s->last.plan.g[0].state, ENVMOVE_MOVED);
 }
 
+/* The guest has changed since the look, and its migrations fail. Returns what its host reports. */
+static struct envmove_moving after_failures(uint64_t kb, bool movable)
+{
+    gets_go(1 << 16);
+    t.own = (struct envmove_guest){.uuid = {{2}}, .kb = kb, .running = true, .movable = movable};
+    for (unsigned tries = 0; tries < 3; tries++) {
+        const struct envmove_effect *fx = next_migration();
+
+        assert_non_null(fx);
+        step(&(struct envmove_event){.kind = ENVMOVE_EV_MOVED,
+                                     .guest = fx->guest,
+                                     .peer = fx->peer,
+                                     .err = VI_EREFUSED,
+                                     .why = "refused"});
+    }
+    return t.s->grant.plan.g[0];
+}
+
+static void test_a_guest_that_has_grown_gets_a_larger_place(void **state)
+{
+    struct envmove_moving reported = after_failures(2 * GIB, true);
+    struct envmove_msg m = with_one_guest(ENVMOVE_MSG_HELD, taken_over(1 << 16), 0);
+    uint64_t asked_kb = 0;
+
+    (void)state;
+    assert_int_equal(reported.state, ENVMOVE_STUCK);
+    m.plan.g[0].state = reported.state;
+    m.plan.g[0].kb = reported.kb;
+    say(&t.host[0], &m);
+    for (vi_time end = t.now + 20 * VI_SEC; t.now < end; t.now += VI_SEC) {
+        tick();
+        for (unsigned i = 0; i < t.n_fx; i++)
+            if (t.fx[i].kind == ENVMOVE_FX_SEND && !envmove_decode(&m, t.fx[i].data, t.fx[i].len) &&
+                m.kind == ENVMOVE_MSG_ASK)
+                asked_kb = m.plan.g[0].kb;
+    }
+    assert_int_equal(asked_kb, 2 * GIB);
+}
+
+static void test_no_other_place_is_sought_for_a_guest_that_cant_move(void **state)
+{
+    (void)state;
+    assert_int_equal(after_failures(GIB, false).state, ENVMOVE_LEFT);
+}
+
 /* A move has a guest whose host says this of it, and then nothing more. */
 static bool frees_its_room(enum envmove_guest_state said)
 {
@@ -735,6 +802,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_guest_that_ends_has_not_moved, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_decision_ends_with_mode_auto, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_an_ended_guest_splits_no_move, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_guest_that_has_grown_gets_a_larger_place, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_no_other_place_is_sought_for_a_guest_that_cant_move,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_lease_grows_and_does_not_shrink, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_comes_and_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_does_not_come, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_lease_stays_while_the_guests_are_unknown, set_up,
