@@ -248,8 +248,6 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
 /* Any want asks also for the guests that are between two hosts. */
 static enum guest_want purpose_of_list(const struct provision_job *j)
 {
-    if (j->kind == PROVISION_LOOK)
-        return WANT_NOTHING;
     if (prepares_removal(j))
         return WANT_REMOVE;
     return j->kind == PROVISION_START ? WANT_RUN : WANT_STOP;
@@ -365,9 +363,35 @@ static bool any_has_snapshots(const struct provision_job *j)
     return false;
 }
 
+static bool any_is_between_hosts(const struct provision_job *j)
+{
+    for (unsigned i = 0; i < j->n; i++)
+        if (j->item[i].state == GUEST_UNKNOWN)
+            return true;
+    return false;
+}
+
+/* Only the host that has a guest can say what it is made of. */
+static void await_arrival(struct provision *m, vi_time now, struct provision_job *j)
+{
+    vi_time began = j->began;
+    if (now - began > SEEK_MOST) {
+        provision_job_over(m, j, VI_ESTATE,
+                           "a guest of it is migrating: see `violin handover list`");
+        return;
+    }
+
+    provision_order_look(m, now, j);
+    j->began = began;
+    for (unsigned i = 0; i < j->n_hosts; i++)
+        j->host[i].again = now + SOON;
+}
+
 static void all_listed(struct provision *m, vi_time now, struct provision_job *j)
 {
-    if (j->kind == PROVISION_REMOVE && !j->force && any_has_snapshots(j))
+    if (j->kind == PROVISION_LOOK && any_is_between_hosts(j))
+        await_arrival(m, now, j);
+    else if (j->kind == PROVISION_REMOVE && !j->force && any_has_snapshots(j))
         provision_job_over(m, j, VI_ESTATE,
                            "its guests have snapshots, which go with their disks: add `--force`");
     else if (j->kind == PROVISION_REMOVE && !j->force && any_runs(j))

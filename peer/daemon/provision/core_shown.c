@@ -178,7 +178,7 @@ static bool refuses_removal(const struct provision *m, const struct provision_qu
 
 /* Between a source's GO and the destination's record, no host has the guest. A restart prolongs
  * that, and a job must not take it for a guest that doesn't exist. */
-static void list_given_away(const struct provision *m, const struct vi_id *env,
+static void list_given_away(const struct provision *m, const struct vi_id *env, unsigned most,
                             struct provision_answer *a)
 {
     const struct provision_hooks *h = &m->cfg.hooks;
@@ -188,7 +188,7 @@ static void list_given_away(const struct provision *m, const struct vi_id *env,
     if (h->present)
         (void)h->present(h->arg, env, present);
 
-    for (unsigned n = 0; n <= PROVISION_GUESTS && a->n < PROVISION_LISTED; n++) {
+    for (unsigned n = 0; n <= PROVISION_GUESTS && a->n < most; n++) {
         if (vi_id_is_zero(&present[n]) || keeper_owns(m->cfg.keeper, &present[n]))
             continue;
 
@@ -214,9 +214,10 @@ void provision_list(const struct provision *m, const struct provision_question *
         return;
     }
 
+    unsigned most = q->committed ? PROVISION_COMPARED : PROVISION_LISTED;
     name_unmade(m, &q->env, a->why);
     for (unsigned least = q->number; lowest(m, &q->env, least, &g); least = g.is->number + 1) {
-        a->more = a->n == (q->committed ? PROVISION_COMPARED : PROVISION_LISTED);
+        a->more = a->n == most;
         if (a->more)
             return;
         a->listed[a->n++] = listed(m, &g, q);
@@ -224,8 +225,8 @@ void provision_list(const struct provision *m, const struct provision_question *
         if (h->has_snapshots && h->has_snapshots(h->arg, &g.is->uuid))
             a->state = GUEST_REFUSED;
     }
-    if (q->want != WANT_NOTHING && !q->committed)
-        list_given_away(m, &q->env, a);
+    if (q->want != WANT_NOTHING)
+        list_given_away(m, &q->env, most, a);
 }
 
 bool provision_guest_next(const struct provision *m, unsigned *pos,

@@ -29,10 +29,11 @@ struct plan {
     char unsure[200]; /* which host may have further guests, and can't be asked */
 };
 
+/* One that migrates may be off, and then the peer removes it without `--force`. */
 static bool is_running(const msgpack_object *guest)
 {
     return !cli_text_is(guest, "state", "stopped") && !cli_text_is(guest, "state", "made") &&
-           !cli_text_is(guest, "state", "being made");
+           !cli_text_is(guest, "state", "being made") && !cli_text_is(guest, "state", "moving");
 }
 
 static void add_name(char *list, size_t cap, const char *name)

@@ -313,18 +313,46 @@ static void test_moved_before_it_is_told(void **state)
     world_free();
 }
 
-static void test_between_two_hosts(void **state)
+/* A new world has four guests. Host 2 has given one away, which no host has taken yet. */
+static void give_one_away(struct hv_description *made)
 {
-    struct hv_description made;
-    (void)state;
     world_new();
     begin(4, false);
     assert_true(run_until_over(120 * VI_SEC));
 
-    w.host[2].moving = a_guest_of(&w.host[2], &made);
-    w.host[2].moving_number = made.vifs[0].mac[5];
-    disown(&w.host[2], &made.uuid);
-    assert_int_equal(keeper_given(w.host[2].keeper, w.now, &made.uuid, NULL), 0);
+    w.host[2].moving = a_guest_of(&w.host[2], made);
+    w.host[2].moving_number = made->vifs[0].mac[5];
+    disown(&w.host[2], &made->uuid);
+    assert_int_equal(keeper_given(w.host[2].keeper, w.now, &made->uuid, NULL), 0);
+}
+
+static void test_a_look_waits_for_a_guest_between_two_hosts(void **state)
+{
+    (void)state;
+    for (int arrives = 0; arrives <= 1; arrives++) {
+        struct hv_description made;
+        struct vi_id job = an_id(3000);
+        char why[PROVISION_WHY] = "";
+
+        give_one_away(&made);
+        assert_int_equal(provision_order(w.host[1].core, w.now, &job, &w.env, "web", PROVISION_LOOK,
+                                         false, 0, w.spec, why, sizeof why),
+                         0);
+        assert_false(run_until_over(10 * VI_SEC));
+
+        if (arrives)
+            handed_over(&w.host[2], &w.host[3], &made);
+        assert_true(run_until_over(60 * VI_SEC));
+        assert_int_equal(w.over_err, arrives ? 0 : VI_ESTATE);
+        world_free();
+    }
+}
+
+static void test_between_two_hosts(void **state)
+{
+    struct hv_description made;
+    (void)state;
+    give_one_away(&made);
     order_begins(PROVISION_STOP, false);
     assert_false(run_until_over(10 * VI_SEC));
 
@@ -751,6 +779,7 @@ int main(void)
         cmocka_unit_test(test_moved_before_it_is_told),
         cmocka_unit_test(test_moved_to_nowhere),
         cmocka_unit_test(test_between_two_hosts),
+        cmocka_unit_test(test_a_look_waits_for_a_guest_between_two_hosts),
         cmocka_unit_test(test_a_restart_drops_a_paused_guest_soon),
         cmocka_unit_test(test_a_stop_waits_for_standbys),
         cmocka_unit_test(test_disks),
