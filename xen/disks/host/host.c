@@ -352,7 +352,9 @@ static int op_remove(struct disks *s, const struct vi_id *id, hv_done *done, voi
     if (!j)
         return err;
     j->id = *id;
-    if (disk_way_running(h, id))
+    if (disk_way_of_standby(h, id, false)) /* the mirror outlasts its guest by a moment */
+        disk_job_later(j, VI_EAGAIN, "it is being mirrored to a standby");
+    else if (disk_way_running(h, id))
         disk_job_later(j, VI_ESTATE, "it is being copied");
     else if (disk_being_made(h, id))
         disk_job_later(j, VI_ESTATE, "it is being made");

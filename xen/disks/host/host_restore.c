@@ -197,6 +197,15 @@ static void allocated(struct disk_job *j)
     disk_job_apart(j, fill, filled);
 }
 
+static void admit(struct disk_job *j)
+{
+    if (clones_await_round(j->set, admit))
+        return;
+
+    clones_admit(j->set);
+    disk_job_submit(j, allocate, allocated);
+}
+
 int disk_restore(struct disks *s, const struct disk_set *set, int fd, hv_done *done, void *arg)
 {
     int err;
@@ -205,7 +214,6 @@ int disk_restore(struct disks *s, const struct disk_set *set, int fd, hv_done *d
         return err;
 
     w->restores = true;
-    clones_admit(w);
-    disk_job_submit(w->job, allocate, allocated);
+    admit(w->job);
     return 0;
 }

@@ -67,6 +67,8 @@ bool disk_set_agent_stays(struct disk_set_work *w);
 /* clone/clone.c. The last two set the job's result. */
 
 bool disk_is_being_cloned(const struct disk_host *h, const struct vi_id *id);
+/* As rounds_delay(), for the origins. */
+bool clones_await_round(struct disk_set_work *w, void (*go)(struct disk_job *j));
 void clones_admit(struct disk_set_work *w);
 /* Gives their bytes to the drafts that have an origin. */
 void clones_make(struct disk_set_work *w);

@@ -3,6 +3,7 @@
 #include "peer/base/fail.h"
 #include "xen/disks/host/devices.h"
 #include "xen/disks/host/host_set.h"
+#include "xen/disks/host/points/points.h"
 #include "xen/disks/kernel/freeze.h"
 #include "xen/disks/store/store_restore.h"
 
@@ -29,6 +30,18 @@ static bool is_busy(struct disk_host *h, const struct vi_id *id)
     bool is_copied = way && (!way->standby || !way->held || disk_way_of_successor(h, id));
 
     return is_copied || disk_in_set(h, id, false) || disk_being_made(h, id);
+}
+
+bool clones_await_round(struct disk_set_work *w, void (*go)(struct disk_job *j))
+{
+    bool waits = false;
+
+    for (const struct disk_of_set *k = w->set.disk; k < w->set.disk + w->set.n && !waits; k++) {
+        w->job->id = k->origin;
+        waits = has_origin(k) && rounds_delay(w->job, go);
+    }
+    w->job->id = (struct vi_id){0};
+    return waits;
 }
 
 void clones_admit(struct disk_set_work *w)
