@@ -24,6 +24,7 @@
 #define PHRASE_NO_USER          "no guest on this host has that disk"
 #define PHRASE_START_THERE      ": start it there"
 #define PHRASE_GUESTS_ENDED     "its guests have ended meanwhile"
+#define PHRASE_CANCELLED        "an operator has cancelled it"
 #define PHRASE_SUGGESTED        "would do: "
 
 #endif

@@ -7,7 +7,7 @@ import signal
 import subprocess
 
 from harness import main, needs, part, test
-from lab import Lab, run, wait_for
+from lab import Lab, call, run, wait_for
 from mortal import kill
 
 lab = Lab(hosts=3, settings={"settle-time": 0, "protect-tenure": 8})
@@ -123,6 +123,38 @@ def it_starts_where_there_is_room():
     for h in set(lab.hosts) - {roomy}:
         h.sim("destroy filler")
     home = roomy
+
+
+@test
+def a_migration_waits_for_its_start():
+    """it migrates live then"""
+    global home
+    h1.violin("guest", "stop", "shop-1", timeout=240)
+    to = other_than(home)
+    call(home.socket, "guest.start", {"guest": "shop-1"})
+    home.violin("migrate", "shop-1", to.name, timeout=180)
+    settled()
+    assert lab.where("shop-1") == [to]
+    home = to
+
+
+@test
+def an_offer_is_cancelled():
+    """the destination isn't blamed, and no other one is tried"""
+    h1.violin("guest", "stop", "shop-1", timeout=240)
+    content, to = scribble(home), other_than(home)
+    to.stop()
+    to.start({"VIOLIN_FAULT": "handover.receiving.journalled:stop"})
+    lab.wait_members(3)
+    order = lab.spawn(home.ns, home.program, "-c", home.conf, "migrate", "shop-1", to.name, stderr=subprocess.PIPE,
+                      text=True)
+    wait_for("its destination stands still", lambda: os.path.exists(os.path.join(to.dir, "state", "fault-done")), 120)
+    call(home.socket, "handover.cancel", {"guest": "shop-1"})
+    os.kill(to.pid_of("peer-child"), signal.SIGCONT)
+
+    said = order.communicate(timeout=180)[1]
+    assert order.returncode == 1 and "cancelled" in said and "hasn't taken it" not in said, said
+    is_off_on(home, content)
 
 
 part("drain", begin)

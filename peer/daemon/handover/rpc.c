@@ -7,10 +7,9 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "policy/survive/survive.h"
-
-#define CANCELLED "an operator has cancelled it"
 
 /* ---- looking ---- */
 
@@ -181,7 +180,7 @@ static void write_one(struct daemon *d, struct vi_writer *w, const struct handov
         put_text(w, "no_second_copy", second_copy_gap(d, &v->id));
     if (why[0])
         put_text(w, "why", why);
-    put_flag(w, "cancelled", !strcmp(why, CANCELLED));
+    put_flag(w, "cancelled", !strcmp(why, PHRASE_CANCELLED));
     put_flag(w, "again",
              v->too_early || (v->state == HANDOVER_SOURCE_REFUSED && images_awaited(why)));
     if (with_lost)
@@ -248,7 +247,7 @@ static bool find_leaving(struct daemon *d, const char *text, struct handover_vie
 
 void handover_do_cancel(struct daemon *d, struct rpc_call *call)
 {
-    struct handover_event ev = {.kind = HANDOVER_EV_CANCEL, .why = CANCELLED};
+    struct handover_event ev = {.kind = HANDOVER_EV_CANCEL, .why = PHRASE_CANCELLED};
     struct handover_view v;
     char guest[DAEMON_NAME];
     if (!rpc_param_text(call, "guest", true, guest, sizeof guest))

@@ -8,9 +8,11 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/daemon/federation/visitors.h"
 
@@ -81,6 +83,10 @@ bool policy_off_moved(struct daemon *d, const struct vi_id *guest, int err, cons
         if (e->call) /* the event loop has stood still for the whole handover */
             rpc_error(e->call, VI_ESTATE, "it has migrated to %s", net_member_name(d, &e->peer));
         e->state = ERRAND_FREE;
+        return true;
+    }
+    if (e->call && !strcmp(why, PHRASE_CANCELLED)) {
+        give_up(d, e, VI_ECANCELED, why);
         return true;
     }
 
@@ -176,10 +182,10 @@ static void on_hosts(struct places_hosts *v)
             !is_ruled_out(d, g, &h->id, rule) && (!best || h->host.free_kb > best->host.free_kb))
             best = h;
 
-    if (!best) {
-        give_up(d, e, VI_EFULL, e->why[0] ? e->why : "no other host may take it");
-    } else if (!stays_off(d, e)) {
+    if (!stays_off(d, e)) {
         wait_for(e, LOOK_AGAIN);
+    } else if (!best) {
+        give_up(d, e, VI_EFULL, e->why[0] ? e->why : "no other host may take it");
     } else {
         e->peer = best->id;
         offer(d, e);
@@ -235,7 +241,8 @@ static void go_on(struct daemon *d, vi_time now, struct errand *e)
     if (e->kind == ERRAND_DRAIN && (!policy_drain_ordered(d) || !g || !guests_is_unlisted(d, g))) {
         e->state = ERRAND_FREE;
     } else if (!g || !guests_is_unlisted(d, g)) {
-        give_up(d, e, VI_ESTATE, "it isn't off any more; try again");
+        /* The repeated call finds it running, or gone. */
+        give_up(d, e, VI_EAGAIN, "it isn't off any more; try again");
     } else if (starts && now - e->began < FIGURES_MOST && !policy_is_younger(d, e->began)) {
         wait_for(e, LOOK_AGAIN);
     } else if (starts && fits_here(d, g)) {
