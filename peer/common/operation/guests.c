@@ -264,6 +264,15 @@ void op_stop(struct operation *o, const struct operation_answer *a)
 
 static operation_step on_rebooting;
 
+/* Earlier releases send no `boot_id`. */
+static bool is_same_domain(struct vi_reader before, struct vi_reader guest)
+{
+    bool has_booted = vi_has_field(before, "boot_id") && vi_has_field(guest, "boot_id") &&
+                      !vi_field_is(guest, "boot_id", op_text(before, "boot_id"));
+
+    return !has_booted && vi_field_number(before, "domid") == vi_field_number(guest, "domid");
+}
+
 /* A guest doesn't migrate while it reboots. So one that runs on another host has come back. */
 static void on_rebooted_elsewhere(struct operation *o, const struct operation_answer *a)
 {
@@ -283,7 +292,6 @@ static void on_rebooted_elsewhere(struct operation *o, const struct operation_an
 
 static void on_rebooting(struct operation *o, const struct operation_answer *a)
 {
-    double old = vi_field_number(op_read(&o->accepted), "domid");
     if (a->err != VI_ENOTFOUND && !op_shows(o, a))
         return;
 
@@ -298,7 +306,7 @@ static void on_rebooting(struct operation *o, const struct operation_answer *a)
     bool is_overdue = a->now - o->began >= OPERATION_STOP_MAX;
     if (is_there(a->is))
         o->until = a->now + GONE_MAX;
-    if (vi_field_is(a->is, "state", "running") && vi_field_number(a->is, "domid") != old)
+    if (vi_field_is(a->is, "state", "running") && !is_same_domain(op_read(&o->accepted), a->is))
         op_done(o);
     else if (a->now >= o->until || (is_overdue && vi_field_is(a->is, "state", "off")))
         op_fail(o, VI_ESTATE,
@@ -334,7 +342,7 @@ void op_recover_reboot(struct operation *o, const struct operation_answer *a)
 {
     struct vi_reader before = op_read(&o->kept);
 
-    if (!is_there(before) || vi_field_number(before, "domid") == vi_field_number(a->is, "domid"))
+    if (!is_there(before) || is_same_domain(before, a->is))
         op_repeat(o, a);
     else if (op_reconstruct(o, "guest.show", before))
         op_reboot(o, a);

@@ -85,6 +85,13 @@ struct kept_guest *guests_unlisted_named(struct daemon *d, const char *name_or_u
     return g.kept && guests_is_unlisted(d, g.kept) ? g.kept : NULL;
 }
 
+/* After a boot of the host, the ids of domains are used again. */
+static void put_domain(const struct daemon *d, struct vi_writer *w, uint32_t domid)
+{
+    put_uint(w, "domid", domid);
+    put_id(w, "boot_id", &host_machine(d)->boot_id);
+}
+
 static void write_fields(struct daemon *d, struct vi_writer *w, const struct meant *m)
 {
     const struct kept_guest *g = m->listed ? m->kept : m->record;
@@ -102,7 +109,7 @@ static void write_fields(struct daemon *d, struct vi_writer *w, const struct mea
     if (host_job_of(d, uuid, &job, &operation))
         host_put_job(w, job_name(job), operation);
     if (m->listed)
-        put_uint(w, "domid", m->listed->domid);
+        put_domain(d, w, m->listed->domid);
     if (g && guest_is_kept(&g->is) && guest_described(&g->is, &desc)) {
         put_uint(w, "vcpus", desc.vcpus);
         put_number(w, "max_mib", MIB(desc.max_kb));
@@ -369,7 +376,7 @@ static void on_asked_to_reboot(void *arg, int err, const char *detail)
         rpc_error(r->call, host_retry_if_gone(err), "it can't be rebooted: %s",
                   detail[0] ? detail : vi_strerror(err));
     } else {
-        put_uint(rpc_begin_map(r->call), "domid", r->domid);
+        put_domain(r->d, rpc_begin_map(r->call), r->domid);
         rpc_end(r->call);
     }
 }

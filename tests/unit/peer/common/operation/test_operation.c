@@ -405,6 +405,18 @@ static void test_reboot_and_start_follow_a_migration(void **unused)
     has_ended(0, 0, 2);
 }
 
+static void test_a_reboot_across_a_power_cut(void **unused)
+{
+    (void)unused;
+    begin("guest.reboot");
+    answer("guest.show", "{'state': 'running', 'domid': 1, 'boot_id': 'a'}");
+    answer("guest.reboot", "{'domid': 1, 'boot_id': 'a'}");
+    answer("guest.show", "{'state': 'running', 'domid': 1, 'boot_id': 'a'}");
+    answer("guest.show", "{'state': 'running', 'domid': 1}"); /* an earlier release */
+    answer("guest.show", "{'state': 'running', 'domid': 1, 'boot_id': 'b'}");
+    has_ended(0, 0, 2);
+}
+
 static void test_nothing_is_done_twice(void **unused)
 {
     (void)unused;
@@ -632,6 +644,7 @@ int main(void)
         cmocka_unit_test(test_removal_waits_for_a_lan),
         cmocka_unit_test(test_drain_outlasts_a_restart),
         cmocka_unit_test(test_order_is_repeated_only_soon),
+        cmocka_unit_test(test_a_reboot_across_a_power_cut),
         cmocka_unit_test(test_nothing_is_done_twice),
         cmocka_unit_test(test_later_work_is_not_discarded),
         cmocka_unit_test(test_only_the_same_object_is_removed),
