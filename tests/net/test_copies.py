@@ -128,6 +128,9 @@ def started_on_its_former_host():
     create(h3, {**there_and_back, "netns": ns})
     wait_for("it is paused", lambda: state(h3, "there") == ["paused"] and warns(h3, "there", "host1"), 30)
     assert state(h1, "there") == ["running"]
+    for words in ("set", "there", "--vcpus", "1"), ("unlock", "there"):
+        refused = h3.violin("--host", "host3", "guest", *words, check=False)
+        assert "belongs to host1" in refused.stderr, refused
     h1.sim("destroy there")
     wait_for("it runs on", lambda: state(h3, "there") == ["running"], 30)
     wait_for("nobody warns any more", lambda: not warns(h1, "there") and not warns(h3, "there"), 120)

@@ -64,7 +64,7 @@ static void set_lock(struct daemon *d, struct rpc_call *call, bool locked)
         rpc_error(call, VI_ESTATE, "%s stays as it is: it is being removed", m.name);
     else if (m.kept && m.kept->is.len)
         change_record(d, l, m.kept);
-    else if (!locked)
+    else if (!locked && (!m.listed || host_owns(d, &m.listed->uuid)))
         answer(l, SPREAD_DONE);
     else if (m.listed && !envs_of_guest(d, m.listed) && !guests_is_being_built(d, m.listed))
         rpc_error(call, VI_EREFUSED, "%s is in no environment, so Violin leaves it alone", m.name);

@@ -7,6 +7,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 #include "peer/common/keeper/edited.h"
 #include "peer/common/keeper/order.h"
 #include "peer/daemon/federation/visitors.h"
@@ -247,12 +248,17 @@ static bool read_settings(struct rpc_call *call, struct guest_settings *to)
 void guests_take_in(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
     const struct hv_guest *g = m->listed;
+    if (g && !host_owns(d, &g->uuid)) { /* after a failover, its former domain lingers */
+        rpc_error(call, VI_ENOTFOUND, "%s belongs to %s: " PHRASE_USE_THERE, m->name,
+                  net_member_name(d, &host_owner_find(d, &g->uuid)->host));
+        return;
+    }
     if (g && guest_is_ending(&m->status)) {
         rpc_error(call, VI_EAGAIN, "%s is %s: try again in a moment", m->name,
                   guest_state_name(m->status.state));
         return;
     }
-    if (!g || !host_owns(d, &g->uuid) || g->state != HV_RUNNING || !g->movable) {
+    if (!g || g->state != HV_RUNNING || !g->movable) {
         rpc_error(call, g && obstacles_transient(&g->obstacles) ? VI_EAGAIN : VI_ESTATE,
                   "Violin can't start %s, so change it with `xl` and in its file: %s", m->name,
                   g && !g->movable ? g->why_not : "it doesn't know what it is made of");
