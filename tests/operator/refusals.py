@@ -329,9 +329,9 @@ def disks_have_changed_since_the_archive_was_begun(case):
 
 
 @explains("its standby copy is being made or given up", "needs a new standby copy", "isn't ready for it",
-          "a disk of it is being copied")
+          "a disk of (it|the original) is being copied")
 def its_protection_may_be_changing(case):
-    return case.is_a("guest backup", "env rehearse", "env replicate --now") and it_is_protected(case)
+    return case.is_a("guest backup", "guest clone", "env rehearse", "env replicate --now") and it_is_protected(case)
 
 
 @explains("is in .*pool.* already")
@@ -476,7 +476,7 @@ def some_guest_is_abroad(case):
     return case.beside("env move") or case.state(lambda s: any(guest.may_be_abroad for guest in s.guests.values()))
 
 
-@explains("no guest .* on this host", "no disk `", "only the true copy", "no host of this domain confirms",
+@explains("no guest (.* )?on this host", "no disk `", "only the true copy", "no host of this domain confirms",
           "doesn't allow another domain this command")
 def it_is_abroad(case):
     return not case.action.works_abroad and (case.guest(lambda guest: guest.may_be_abroad) or
@@ -571,7 +571,8 @@ def a_host_is_away(case):
 
 
 @explains("the guest was not moved", "stays on host", "not all guests of .* have (moved|come home)",
-          "the backup of .* has failed")
+          "the backup of .* has (failed|broken off)", "the round's stream has broken off",
+          "can't open a stream to the receiver")
 def an_outage_breaks_a_copy_off(case):
     """Its streams, witnesses and representatives each have their own words for that."""
     return outage(case)
@@ -587,11 +588,6 @@ def a_failover_has_overtaken_it(case):
 def its_former_host_has_not_heard_of_the_failover(case):
     """Only a guest that runs can be told from its former copy."""
     return a_failover_has_overtaken_it(case) and (case.action.disk or case.guest(lambda guest: guest.runs is not True))
-
-
-@explains("may still do so")
-def its_domid_was_used_again(case):
-    return case.is_a("guest reboot") and case.during("power cut")
 
 
 @explains("the guest isn't running")
