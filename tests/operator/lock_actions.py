@@ -29,8 +29,12 @@ class Locking(Action):
         guest, name = self.take_guest(state), self.guest
         require(guest.kept is True)
 
-        self.attempts = [f"guest remove {name} --yes --disks", f"env remove {self.env} --force",
+        self.attempts = [f"guest remove {name} --yes --disks",
                          *(f"guest rollback {name} {snapshot} --yes --force" for snapshot in state.snapshots_of(name))]
+
+        # An outage may begin at any time, and `env remove` doesn't wait for a host that has no node.
+        if self.kind == "env lock" or guest.origin == "made":
+            self.attempts.append(f"env remove {self.env} --force")
         return f"{self.kind} {self.env if self.kind == 'env lock' else name}"
 
     def await_all_hosts(self, locked):
