@@ -35,7 +35,7 @@ struct order {
         struct vi_id id;
         uint32_t guests;
         bool remembers; /* one of them is off, and left to `xl` */
-        bool answers, has_nothing_to_remove;
+        bool answers, has_nothing_to_remove, has_disks_to_roll_back;
     } host[ROUND_HOSTS];
 };
 
@@ -245,7 +245,19 @@ static int take_tally(struct order_host *h, const void *bytes, size_t len, char 
     const struct tally_row *row;
     h->has_nothing_to_remove =
         o->verb == REMOVES && o->answer.n < TALLY_ROWS && !tally_find(&o->answer, o->name, &row);
+    h->has_disks_to_roll_back =
+        o->verb == ROLLS_BACK && tally_find(&o->answer, o->name, &row) == 1 && row->disks;
     return 0;
+}
+
+/* Nothing pins a snapshot between the check and the rollback. Earlier releases don't count. */
+static bool has_lost_snapshot(const struct order_host *h, const void *bytes, size_t len)
+{
+    struct vi_reader r;
+
+    vi_reader_init(&r, bytes, len);
+    return h->has_disks_to_roll_back && vi_has_field(r, "rolled_back") &&
+           vi_field_number(r, "rolled_back") < 1;
 }
 
 static unsigned count_frozen(const struct order_host *h, const void *bytes, size_t len)
@@ -266,6 +278,8 @@ static void on_answer(void *arg, int err, const void *bytes, size_t len)
         memcpy(why, bytes, len < WHY ? len : WHY - 1);
     else if (!o->tallied)
         err = take_tally(h, bytes, len, why);
+    else if (has_lost_snapshot(h, bytes, len))
+        err = vi_fail(VI_ESTATE, why, WHY, "%s has no snapshot `%s` any more", o->subject, o->name);
     else
         o->frozen += count_frozen(h, bytes, len);
 

@@ -356,12 +356,16 @@ static void answer_step(void *arg, int err)
     struct part *p = arg;
 
     (void)err;
-    if (p->order.step == SNAP_PREPARE && !p->d->stopping)
+    if (p->order.step == SNAP_PREPARE && !p->d->stopping) {
         snapshots_freeze_guests(p->d, &p->order, p->call);
-    else if (p->order.step == SNAP_COMMIT)
+    } else if (p->order.step == SNAP_COMMIT) {
         snapshots_answer_commit(p->d, &p->order.id, p->call);
-    else
+    } else if (p->order.step == SNAP_ROLL_BACK) {
+        put_uint(rpc_begin_map(p->call), "rolled_back", p->order.n);
+        rpc_end(p->call);
+    } else {
         rpc_answer_nothing(p->call);
+    }
 }
 
 /* The policy must see the new count of snapshots, and so must the operator's next command. */
