@@ -3,6 +3,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/provision/deleted.h"
 
 struct revival {
     struct daemon *d;
@@ -110,6 +111,7 @@ static void on_copies(struct disk_copies *q, const struct disk_info *k)
         disks_answer_copies(q, k);
     } else if ((r = rpc_state(q->call, sizeof *r))) {
         *r = (struct revival){q->d, q->call, q->disk, k->since};
+        provision_disk_keep(q->d, &r->disk);
         int err = agent->ops->revive(agent, &r->disk, on_revived, r);
         if (err)
             rpc_error(q->call, err, "the agent can't be asked now: try again in a moment");

@@ -14,5 +14,7 @@ void provision_disk_restored(struct provision *m, const struct vi_id *disk);
 
 /* disks.c: removes this host's stale copy, if `env remove` would. */
 void provision_disk_sweep(struct daemon *d, const struct vi_id *disk);
+/* Before a stale copy is revived: a sweep goes by a list that may still show it as stale. */
+void provision_disk_keep(struct daemon *d, const struct vi_id *disk);
 
 #endif

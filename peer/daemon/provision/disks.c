@@ -450,6 +450,14 @@ void provision_disk_sweep(struct daemon *d, const struct vi_id *disk)
         sweep(d, l);
 }
 
+void provision_disk_keep(struct daemon *d, const struct vi_id *disk)
+{
+    struct left_disk *l = left_place(d->provision, disk);
+
+    if (l && l->used && !orphan_of(d, disk))
+        forget_left(d, l);
+}
+
 void provision_disk_turn(struct daemon *d, vi_time now)
 {
     const struct host_disks *k = host_disks(d);
