@@ -237,13 +237,14 @@ static void on_roster(struct roster *r)
 static void on_disks(void *arg, int err)
 {
     struct backup_job *j = arg;
-    if (!err && remote_ask_roster(j->d, &(struct roster_question){0}, on_roster, j))
-        return;
-
-    j->awaits--;
-    restore_obstacle(j, err ? err : VI_EFULL,
-                     err ? "%s can keep no disks" : "%s is busy: try again", j->d->me.name);
-    tell(j);
+    if (err) {
+        j->awaits--;
+        restore_obstacle(j, err, "%s can keep no disks", j->d->me.name);
+        tell(j);
+    } else if (!remote_ask_roster(j->d, &(struct roster_question){0}, on_roster, j)) {
+        /* The command can't try again: a refusal ends the job. */
+        j->asks_again = daemon_now() + RESTORE_ASK_AGAIN;
+    }
 }
 
 void backup_restore_ask(struct backup_job *j)

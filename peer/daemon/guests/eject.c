@@ -31,6 +31,15 @@ static void answer(void *arg, enum guest_spread how)
     rpc_end(e->call);
 }
 
+/* A domain that is still paused, or has just shut down, takes no change. */
+static int retry_if_passing(const struct ejection *e, int err)
+{
+    const struct meant m = {.status = guest_status(e->d->keeper, &e->wait.guest)};
+    bool comes_or_goes = guests_is_about_to_run(&m) || guest_is_ending(&m.status);
+
+    return err == VI_ESTATE && comes_or_goes ? VI_EAGAIN : host_retry_if_gone(err);
+}
+
 static void on_ejected(void *arg, int err, const char *detail)
 {
     struct ejection *e = arg;
@@ -41,7 +50,7 @@ static void on_ejected(void *arg, int err, const char *detail)
     if (is_empty)
         guests_await_standby(e->d, &e->wait);
     else
-        rpc_error(e->call, host_retry_if_gone(err), "%s keeps its disc: %s", e->name,
+        rpc_error(e->call, retry_if_passing(e, err), "%s keeps its disc: %s", e->name,
                   detail[0] ? detail : vi_strerror(err));
 }
 

@@ -7,6 +7,8 @@
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
 #include "peer/daemon/envs/envs.h"
+#include "peer/daemon/envs/lookup.h"
+#include "policy/survive/survive.h"
 
 /* Each new text of a warning is an event, and a pass may find more ranges all the time. */
 #define REWORDED_AFTER VI_MIN
@@ -76,10 +78,22 @@ void verify_free(struct daemon *d)
     free(d->verifying);
 }
 
+/* After a change of its disks, even a guest that is off gets a new protection at once. */
+static bool begins_anew(const struct daemon *d, const struct found_guest *g)
+{
+    struct survive_view v;
+    bool is_enrolled = survive_find(d->survive, &g->uuid, &v) && v.role == SURVIVE_OWNER &&
+                       v.entry->state != SURVIVE_ENDED;
+
+    return g->kept && (g->kept->is.renews || is_enrolled);
+}
+
 /* A restart of Violin lifts the protection of a running guest for a moment. */
 static bool is_to_be_protected(struct daemon *d, const struct found_guest *g)
 {
-    const struct env *e = g->listed ? envs_of_guest(d, g->listed) : NULL;
+    const struct env *e = g->listed           ? envs_of_guest(d, g->listed)
+                          : begins_anew(d, g) ? envs_of_found(d, g)
+                                              : NULL;
 
     return host_guest_protected(d, &g->uuid) || (e && e->protection.on && e->protection.disks);
 }
