@@ -123,7 +123,14 @@ static void on_renamed(void *arg, int err, const char *detail)
         return;
     }
 
-    if (t->extends_grant && !may_have_happened)
+    if (may_have_happened) {
+        draft_refuse(t, err, 0,
+                     "%s may be renamed, but how it ended isn't known: see `violin guests`",
+                     t->was.name);
+        return;
+    }
+
+    if (t->extends_grant)
         drop_from_grant(t, t->next.is.name);
     draft_refuse(t, err == VI_ENOTFOUND ? VI_EAGAIN : err, 0, "%s isn't renamed: %s", t->was.name,
                  detail[0] ? detail : vi_strerror(err));

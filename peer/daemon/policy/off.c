@@ -56,14 +56,16 @@ static void start_here(struct daemon *d, struct errand *e)
 static void give_up(struct daemon *d, struct errand *e, int err, const char *why)
 {
     struct kept_guest *g = keeper_find(d->keeper, &e->guest);
+    bool has_name = g && g->is.name[0]; /* a removed guest may leave the record of its owner */
+
     e->state = ERRAND_FREE;
     if (g && e->kind == ERRAND_DRAIN)
         snprintf(g->stays, sizeof g->stays, "%.*s", GUEST_WHY - 1, why);
     if (e->kind == ERRAND_START)
         start_here(d, e);
     else if (e->call)
-        rpc_error(e->call, err, "%s stays on %s: %s", g ? g->is.name : "the guest", d->me.name,
-                  why);
+        rpc_error(e->call, err, "%s stays on %s: %s", has_name ? g->is.name : "the guest",
+                  d->me.name, why);
 }
 
 static void wait_for(struct errand *e, vi_time pause)
