@@ -132,6 +132,6 @@ def it_has_migrated_under_the_editor(case):
 
 
 @explains("has lost a text", "the peer has stopped", "can't list its disks", "isn't created on", "isn't renamed",
-          "couldn't start")
+          "couldn't start", "may be renamed")
 def a_restart_ends_a_draft(case):
     return case.is_a("guest create", "guest edit", "guest rename") and outage(case)

@@ -122,6 +122,11 @@ class Move(Action):
         self.mostly(self.to == "home" or may_leave and any(guest.runs for guest in state.guests.values()))
         return f"env move {self.env} {self.to}"
 
+    def begin(self, host):
+        command = super().begin(host)
+        self.lane.world.moves.append(command)
+        return command
+
     def hosts_may_disagree_on_protection(self):
         """A protected guest stays, and each host goes by what it has heard."""
         return self.follows("env protect", 20) or self.follows("env unprotect", 20)

@@ -247,6 +247,11 @@ def a_guest_has_ended_beside_it(case):
     return case.beside("guest stop", "env stop", *REMOVALS)
 
 
+@explains("guests have come or gone meanwhile.*Some guests may be rolled back")
+def a_copy_has_come_between_the_check_and_the_rollback(case):
+    return case.beside("guest restore --name")
+
+
 @explains("no guest `", "belongs to host", "has no `.*` of your domain")
 def there_is_no_such_guest(case):
     is_gone = case.action.guest and case.state(lambda state: case.action.guest not in state.guests)
@@ -304,6 +309,18 @@ def the_disk_and_the_guest_are_apart(case):
         there_is_no_such_guest(case)
         or case.guest(lambda guest: case.disk(lambda disk: disk.host != guest.host))
         or any(host is case.command.host and copy["id"] == case.action.disk for host, copy in case.action.lane.copies))
+
+
+@explains("it is on .*, and needs its disks there")
+def another_attachment_has_brought_a_standby_copy(case):
+    """The last survey lacks that copy, and `disk attach` stays on its host."""
+    return case.is_a("disk attach") and it_is_protected(case) and the_disk_is_attached(case)
+
+
+@explains("this host has no old copy of that disk")
+def it_was_swept_away(case):
+    """A stale copy goes up to a minute after a disk that was made with its guest."""
+    return case.is_a("disk revive") and there_is_no_such_disk(case)
 
 
 @explains("isn't in `disk-pool`")
@@ -366,6 +383,7 @@ def an_absent_host_was_passed_over(case):
 def the_stale_copy_has_changed(case):
     """A migration or a new standby builds on it, and it goes some time after a disk that was made with its guest."""
     is_reused = jobs_beside(case) & {"migrate", "disk.remove", "guest.restore"} or it_is_protected(case)
+    is_reused = is_reused or case.follows("env unprotect", 20)
     return case.is_a("disk remove (stale)") and (is_reused or there_is_no_such_disk(case))
 
 
@@ -379,6 +397,11 @@ def there_is_no_such_snapshot(case):
     is_in_doubt = case.disk(lambda disk: not isinstance(disk.snapshot_count, int)
                             or disk.snapshot_count < len(disk.snapshots))
     return is_in_doubt or case.state(lambda state: case.action.name not in state.snapshots_of(*case.names(state)))
+
+
+@explains("has no snapshot `.*` any more")
+def it_has_gone_between_the_check_and_the_rollback(case):
+    return case.beside("guest snapshot --remove", "env snapshot --remove", "disk detach")
 
 
 @explains("has no snapshot `")
@@ -466,7 +489,8 @@ def it_is_protected(case):
 @explains("has a standby copy: use `violin env unprotect`", "is being mirrored to a standby",
           "its standby copy is being made or given up", "a disk of (it|the original) is being copied")
 def its_mirrors_outlast_its_protection(case):
-    return case.is_a("disk move", "guest backup", "guest clone") and case.follows("env unprotect", 20)
+    is_hindered = case.is_a("disk move", "guest backup", "guest clone") or case.is_a("disk remove") and outage(case)
+    return is_hindered and case.follows("env unprotect", 20)
 
 
 # ---- the other domain
@@ -477,7 +501,7 @@ def some_guest_is_abroad(case):
 
 
 @explains("no guest (.* )?on this host", "no disk `", "only the true copy", "no host of this domain confirms",
-          "doesn't allow another domain this command")
+          "doesn't allow another domain this command", "no guest `", "has no `.*` of your domain")
 def it_is_abroad(case):
     return not case.action.works_abroad and (case.guest(lambda guest: guest.may_be_abroad) or
                                              case.disk(lambda disk: disk.host in AWAY))
@@ -547,14 +571,14 @@ def it_is_moving(case):
 @explains("another environment of your domain is moving here already", "another environment's move goes first")
 def other_environments_are_moving(case):
     """A failed move keeps its reservation for two minutes."""
-    moves = [action for lane in case.action.lane.world.lanes for action in lane.history
-             if action.kind == "env move" and action is not case.action]
-    return any(move.command.began > case.command.began - 180 for move in moves)
+    return any(move.began > case.command.began - 180 for move in case.action.lane.world.moves
+               if move is not case.command)
 
 
 @explains("away has hosts that can't be asked, and the original")
 def another_environment_is_arriving_there(case):
-    return case.state(lambda state: state.settings.get("allowed")) and other_environments_are_moving(case)
+    may_arrive = other_environments_are_moving(case) or case.during("overload")
+    return case.state(lambda state: state.settings.get("allowed")) and may_arrive
 
 
 # ---- mishaps
@@ -590,15 +614,16 @@ def its_former_host_has_not_heard_of_the_failover(case):
     return a_failover_has_overtaken_it(case) and (case.action.disk or case.guest(lambda guest: guest.runs is not True))
 
 
-@explains("the guest isn't running")
+@explains("the guest isn't running", "keeps its disc: it doesn't run")
 def its_host_has_fenced_it(case):
-    return case.is_a("guest reboot", "guest stop") and a_failover_has_overtaken_it(case)
+    return case.is_a("guest reboot", "guest stop", "guest eject") and a_failover_has_overtaken_it(case)
 
 
 @explains("standby copy can't be given up", "the standby of .* hasn't started it",
-          "is just being taken over", "witnesses haven't confirmed that .* is still")
+          "is just being taken over", "witnesses haven't confirmed (that .* is still|the end of)",
+          "the original's witnesses don't answer")
 def its_witnesses_or_its_host_are_away(case):
-    return it_is_protected(case) and outage(case)
+    return (it_is_protected(case) or case.follows("env unprotect", 20)) and outage(case)
 
 
 @explains("the peer (is stopping|is ending|has stopped)", "the guests of .* were not made")

@@ -34,6 +34,13 @@ def it_has_not_run_under_protection(case):
     return case.guest(lambda guest: guest.runs is not True) and not had_standby
 
 
+@explains("its guest is off, and gets one when it starts", "is no longer protected")
+def its_standby_copy_has_outlasted_its_protection(case):
+    """The last survey may still have had that copy."""
+    has_ended = case.follows("guest release", 20) or case.follows("env unprotect", 20)
+    return case.is_a("disk verify") and has_ended and case.guest(lambda guest: guest.runs is not True)
+
+
 @explains("a migration may swap the roles")
 def its_copies_change_roles(case):
     return "--repair" in case.command.words and ("migrate" in jobs_beside(case) or outage(case))

@@ -37,6 +37,7 @@ class World:
         self.hosts = {host.name: host for host in self.lab.hosts}
         self.home, self.away = ([self.hosts[name] for name in names] for names in (HOME, AWAY))
         self.lanes, self.mishaps, self.failures, self.spared = [], [], [], []
+        self.moves = []  # all `env move`, because a lane's history ends with its environment
         self.given, self.succeeded, self.happened = (collections.Counter() for _ in range(3))
         self.ending, self.lock = threading.Event(), threading.Lock()
 
