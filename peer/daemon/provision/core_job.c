@@ -611,6 +611,16 @@ static bool has_lost_its_env(const struct provision *m, vi_time now, const struc
            !m->cfg.hooks.env_open(m->cfg.hooks.arg, &j->env);
 }
 
+/* A host that has restarted removes a guest only after PROVISION_TERM. A new environment can't go
+ * before that, and only the job's record carries its removal over another restart. */
+static vi_time drop_patience(const struct provision_job *j)
+{
+    for (const struct provision_item *t = j->item; j->fresh && t < j->item + j->n; t++)
+        if (!t->done && t->state == GUEST_DROPPING)
+            return PROVISION_TERM + DROP_MOST;
+    return DROP_MOST;
+}
+
 static void tick(struct provision *m, vi_time now, struct provision_job *j)
 {
     unsigned asking = 0;
@@ -642,7 +652,7 @@ static void tick(struct provision *m, vi_time now, struct provision_job *j)
         if (j->phase != before)
             return;
     }
-    if (j->phase == JOB_DROPPING && now - j->since > DROP_MOST)
+    if (j->phase == JOB_DROPPING && now - j->since > drop_patience(j))
         provision_job_over(m, j, VI_EREFUSED, j->why);
     else
         next_phase(m, now, j);
