@@ -101,6 +101,9 @@ def they_are_listed():
     join(second, venus)
     wait_for("it knows the environment", lambda: second.json("env", "list"))
     venus.violin("migrate", "job-2", second.name)
+    earth.violin("env", "stop", "job", timeout=200)  # Its home may not have heard of that host yet.
+    assert running(venus, second) == {"plain"}
+    earth.violin("env", "start", "job", timeout=200)
 
     wanted = {"job-1": "host3.venus", "job-2": "host4.venus", "plain": "host3.venus"}
     for h in earth, clerk:

@@ -13,6 +13,7 @@
 #include "xen/disks/image/inspect.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/provision/core_internal.h"
+#include "peer/daemon/remote/remote.h"
 
 #define FILES       (2 + GUEST_DISKS) /* kernel, ramdisk, images */
 #define FILE_TEXT   80
@@ -741,13 +742,57 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
         answer_job(call, &job, NULL);
 }
 
+/* A start or stop, while other domains are asked. */
+struct switching {
+    struct rpc_call *call;
+    enum provision_kind kind;
+    uint64_t force;
+    char name[128];
+};
+
+/* A guest reaches another domain's host before the news of that host comes home. */
+static void on_hosts_abroad(struct roster *r)
+{
+    struct daemon *d = r->arg;
+    const struct switching *s = r->call;
+    const struct roster_host *h = r->host;
+
+    while (h < r->host + r->n_hosts && h->reply != ROSTER_PARTLY)
+        h++;
+
+    if (d->stopping)
+        rpc_error(s->call, VI_ECANCELED, "the peer is stopping");
+    else if (h < r->host + r->n_hosts)
+        rpc_error(s->call, VI_EAGAIN, "%s %s, and may have guests of %s: try again in a moment",
+                  h->domain, roster_reply_text(h->reply), s->name);
+    else
+        order(d, s->call, s->name, s->kind, s->force == 1, 0);
+}
+
+static bool may_have_just_left(struct daemon *d, const struct env *e)
+{
+    for (unsigned i = 0; e && !e->protection.on && i < FEDERATION_DOMAINS; i++)
+        if (abroad_may_be_in(d, e, federation_domain_at(d, i)))
+            return true;
+    return false;
+}
+
 static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind kind)
 {
-    char name[128];
-    uint64_t force = 0;
-    if (rpc_param_text(call, "name", true, name, sizeof name) &&
-        rpc_param_uint(call, "force", 1, &force))
-        order(d, call, name, kind, force == 1, 0);
+    struct switching *s = rpc_state(call, sizeof *s);
+    if (!s)
+        return;
+
+    *s = (struct switching){.call = call, .kind = kind};
+    if (!rpc_param_text(call, "name", true, s->name, sizeof s->name) ||
+        !rpc_param_uint(call, "force", 1, &s->force))
+        return;
+
+    const struct env *e = envs_by_name(d, s->name);
+    if (!may_have_just_left(d, e))
+        order(d, call, s->name, kind, s->force == 1, 0);
+    else if (!remote_ask_abroad(d, e, on_hosts_abroad, s))
+        rpc_error(call, VI_EAGAIN, "too many questions are under way: try again in a moment");
 }
 
 void provision_do_env_start(struct daemon *d, struct rpc_call *call)
