@@ -131,6 +131,11 @@ def it_has_migrated_under_the_editor(case):
     return case.is_a("guest edit") and "migrate" in jobs_beside(case)
 
 
+@explains("can't list its disks", "can keep no disks", "agent (of host. )?can't be reached", r"host\d: closed")
+def a_restart_ends_a_clone(case):
+    return case.is_a("guest clone") and case.during("restart")
+
+
 @explains("has lost a text", "the peer has stopped", "can't list its disks", "isn't created on", "isn't renamed",
           "couldn't start", "may be renamed")
 def a_restart_ends_a_draft(case):

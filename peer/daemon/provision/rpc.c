@@ -13,7 +13,7 @@
 #include "xen/disks/image/inspect.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/provision/core_internal.h"
-#include "peer/daemon/remote/remote.h"
+#include "peer/daemon/provision/hosts_abroad.h"
 
 #define FILES       (2 + GUEST_DISKS) /* kernel, ramdisk, images */
 #define FILE_TEXT   80
@@ -23,6 +23,7 @@
 struct making {
     struct daemon *d;
     struct rpc_call *call;
+    struct hosts_wait wait;
     bool look;  /* only compares the guests with the order */
     bool add;   /* the environment exists already; with `look`: the order is being applied */
     bool check; /* only checks the order */
@@ -643,6 +644,11 @@ static void next_file(struct making *m)
     rpc_error(m->call, err, "%s: %s", m->file[m->at], vi_strerror(err));
 }
 
+static void begin_files(void *making)
+{
+    next_file(making);
+}
+
 static void make_or_look(struct daemon *d, struct rpc_call *call, bool look)
 {
     struct making *m = rpc_state(call, sizeof *m);
@@ -651,8 +657,9 @@ static void make_or_look(struct daemon *d, struct rpc_call *call, bool look)
     m->d = d;
     m->call = call;
     m->look = look;
+    m->wait = (struct hosts_wait){call, begin_files, m};
     if (read_params(m))
-        next_file(m);
+        provision_await_hosts(d, look ? envs_by_name(d, m->name) : NULL, &m->wait);
 }
 
 static bool read_single(struct making *m)
@@ -744,37 +751,18 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
 
 /* A start or stop, while other domains are asked. */
 struct switching {
+    struct daemon *d;
     struct rpc_call *call;
+    struct hosts_wait wait;
     enum provision_kind kind;
     uint64_t force;
     char name[128];
 };
 
-/* A guest reaches another domain's host before the news of that host comes home. */
-static void on_hosts_abroad(struct roster *r)
+static void order_switching(void *arg)
 {
-    struct daemon *d = r->arg;
-    const struct switching *s = r->call;
-    const struct roster_host *h = r->host;
-
-    while (h < r->host + r->n_hosts && h->reply != ROSTER_PARTLY)
-        h++;
-
-    if (d->stopping)
-        rpc_error(s->call, VI_ECANCELED, "the peer is stopping");
-    else if (h < r->host + r->n_hosts)
-        rpc_error(s->call, VI_EAGAIN, "%s %s, and may have guests of %s: try again in a moment",
-                  h->domain, roster_reply_text(h->reply), s->name);
-    else
-        order(d, s->call, s->name, s->kind, s->force == 1, 0);
-}
-
-static bool may_have_just_left(struct daemon *d, const struct env *e)
-{
-    for (unsigned i = 0; e && !e->protection.on && i < FEDERATION_DOMAINS; i++)
-        if (abroad_may_be_in(d, e, federation_domain_at(d, i)))
-            return true;
-    return false;
+    const struct switching *s = arg;
+    order(s->d, s->call, s->name, s->kind, s->force == 1, 0);
 }
 
 static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind kind)
@@ -783,16 +771,10 @@ static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind
     if (!s)
         return;
 
-    *s = (struct switching){.call = call, .kind = kind};
-    if (!rpc_param_text(call, "name", true, s->name, sizeof s->name) ||
-        !rpc_param_uint(call, "force", 1, &s->force))
-        return;
-
-    const struct env *e = envs_by_name(d, s->name);
-    if (!may_have_just_left(d, e))
-        order(d, call, s->name, kind, s->force == 1, 0);
-    else if (!remote_ask_abroad(d, e, on_hosts_abroad, s))
-        rpc_error(call, VI_EAGAIN, "too many questions are under way: try again in a moment");
+    *s = (struct switching){d, call, {call, order_switching, s}, .kind = kind};
+    if (rpc_param_text(call, "name", true, s->name, sizeof s->name) &&
+        rpc_param_uint(call, "force", 1, &s->force))
+        provision_await_hosts(d, envs_by_name(d, s->name), &s->wait);
 }
 
 void provision_do_env_start(struct daemon *d, struct rpc_call *call)

@@ -1,0 +1,20 @@
+/* A guest reaches another domain's host before the news of that host comes home. A job that began
+ * meanwhile would pass the guest over. */
+#ifndef PEER_PROVISION_HOSTS_ABROAD_H
+#define PEER_PROVISION_HOSTS_ABROAD_H
+
+#include "peer/daemon/core/rpc.h"
+#include "peer/daemon/envs/envs.h"
+
+/* It must last as long as its call. */
+struct hosts_wait {
+    struct rpc_call *call;
+    void (*go_on)(void *arg);
+    void *arg;
+};
+
+/* Calls `go_on`, perhaps at once, unless a domain has more hosts of e than are known here. Then the
+ * call is refused with VI_EAGAIN. e may be NULL. */
+void provision_await_hosts(struct daemon *d, const struct env *e, struct hosts_wait *w);
+
+#endif
