@@ -100,6 +100,18 @@ static void add_members(struct survey *s)
         }
 }
 
+/* A point may name a host of another domain that has no guests any more. Nobody can reach that, and
+ * its silence would keep the guest from counting as removed. */
+static bool may_still_have(const struct survey *s, const struct env *e, const struct vi_id *host)
+{
+    char why[REPLICA_WHY];
+    struct cert c;
+    bool is_member = net_is_listed(s->d, host) || s->d->keyring->kept(s->d, host, &c);
+
+    return is_member || !s->is_at_home || abroad_has_host(s->d, e, host) ||
+           abroad_say_silent(s->d, e, why, sizeof why);
+}
+
 static void add_hosts(struct survey *s, const struct replication *r, const struct env *e)
 {
     const struct replica *guest;
@@ -108,7 +120,7 @@ static void add_hosts(struct survey *s, const struct replication *r, const struc
     for (unsigned i = 0; i < e->n_participants; i++)
         add_host(s, &e->participants[i], true);
     LIST_FOREACH (guest, &r->replicas, link)
-        if (!schedule_is_gone(&guest->schedule))
+        if (!schedule_is_gone(&guest->schedule) && may_still_have(s, e, &guest->source))
             add_host(s, &guest->source, false);
     add_representative(s, e);
     if (s->is_at_home)
