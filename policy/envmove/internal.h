@@ -173,6 +173,7 @@ struct envmove_look {
     struct vi_id env, home;
     vi_time next, until;
     unsigned n_hosts;
+    unsigned n_unlikely; /* the last hosts, which aren't known to have guests, and may be silent */
     struct vi_id host[ENVMOVE_HOSTS];
     bool answered[ENVMOVE_HOSTS];
     bool older;                /* a host with guests runs an earlier release */
@@ -446,8 +447,10 @@ void envmove_hosting_tick(struct envmoves *s, vi_time now);
 /* look.c */
 int envmove_look_begin(struct envmoves *s, vi_time now, const struct vi_id *env,
                        const struct vi_id *home);
+/* For the guests that a move takes. It also asks hosts that may have just got one. */
+int envmove_look_widely(struct envmoves *s, vi_time now, const struct vi_id *env);
 void envmove_look_end(struct envmoves *s, int *look);
-/* Have all hosts answered? */
+/* Have all hosts answered, apart from the unlikely ones? */
 bool envmove_look_whole(const struct envmove_look *k);
 void envmove_look_tick(struct envmoves *s, vi_time now);
 void envmove_look_message(struct envmoves *s, vi_time now, const struct vi_id *from,

@@ -307,7 +307,7 @@ static bool may_move(const struct envmoves *s, struct envmove_lead *l, const str
 static void looking(struct envmoves *s, vi_time now, struct envmove_lead *l)
 {
     if (l->look < 0) {
-        l->look = envmove_look_begin(s, now, &l->plan.env, NULL);
+        l->look = envmove_look_widely(s, now, &l->plan.env);
         return;
     }
     if (!s->looks[l->look].done)

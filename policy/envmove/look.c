@@ -46,10 +46,31 @@ static void put_short_first(const struct envmoves *s, vi_time now, struct envmov
     memcpy(k->host, all, k->n_hosts * sizeof all[0]);
 }
 
-/* Begins a look. With `env` only its guests are listed. With `home` the use of that domain's guests
- * is added up. Either may be NULL. Both are NULL to decide which environment leaves. */
-int envmove_look_begin(struct envmoves *s, vi_time now, const struct vi_id *env,
-                       const struct vi_id *home)
+static bool has_host(const struct envmove_look *k, const struct vi_id *host)
+{
+    for (unsigned i = 0; i < k->n_hosts; i++)
+        if (vi_id_equal(&k->host[i], host))
+            return true;
+    return false;
+}
+
+/* A guest reaches a host before the news that this takes part. A large domain can't ask all. */
+static void add_unlikely(const struct envmoves *s, struct envmove_look *k)
+{
+    struct vi_id all[ENVMOVE_HOSTS];
+    unsigned n = s->cfg.hooks.hosts(s->cfg.hooks.arg, NULL, NULL, all, ENVMOVE_HOSTS);
+    if (k->n_hosts + n >= ENVMOVE_HOSTS)
+        return;
+
+    for (unsigned i = 0; i < n; i++)
+        if (!has_host(k, &all[i])) {
+            k->host[k->n_hosts++] = all[i];
+            k->n_unlikely++;
+        }
+}
+
+static int begin_look(struct envmoves *s, vi_time now, const struct vi_id *env,
+                      const struct vi_id *home, bool widely)
 {
     for (int i = 0; i < ENVMOVE_LOOKS; i++) {
         struct envmove_look *k = &s->looks[i];
@@ -65,6 +86,8 @@ int envmove_look_begin(struct envmoves *s, vi_time now, const struct vi_id *env,
         k->n_hosts = s->cfg.hooks.hosts(s->cfg.hooks.arg, env, home, k->host, ENVMOVE_HOSTS);
         if (!env && !home)
             put_short_first(s, now, k);
+        if (widely)
+            add_unlikely(s, k);
         if (!(k->seen = calloc(k->n_hosts + 1, sizeof *k->seen)))
             return -1;
         k->used = true;
@@ -72,6 +95,19 @@ int envmove_look_begin(struct envmoves *s, vi_time now, const struct vi_id *env,
         return i;
     }
     return -1;
+}
+
+/* Begins a look. With `env` only its guests are listed. With `home` the use of that domain's guests
+ * is added up. Either may be NULL. Both are NULL to decide which environment leaves. */
+int envmove_look_begin(struct envmoves *s, vi_time now, const struct vi_id *env,
+                       const struct vi_id *home)
+{
+    return begin_look(s, now, env, home, false);
+}
+
+int envmove_look_widely(struct envmoves *s, vi_time now, const struct vi_id *env)
+{
+    return begin_look(s, now, env, NULL, true);
 }
 
 void envmove_look_end(struct envmoves *s, int *look)
@@ -86,7 +122,7 @@ void envmove_look_end(struct envmoves *s, int *look)
 
 bool envmove_look_whole(const struct envmove_look *k)
 {
-    for (unsigned i = 0; i < k->n_hosts; i++)
+    for (unsigned i = 0; i < k->n_hosts - k->n_unlikely; i++)
         if (!k->answered[i])
             return false;
     return true;
@@ -98,7 +134,9 @@ void envmove_look_tick(struct envmoves *s, vi_time now)
         struct envmove_look *k = &s->looks[i];
         if (!k->used || k->done)
             continue;
-        if (now >= k->until)
+
+        bool is_half_over = now >= k->until - ENVMOVE_LOOK_FOR / 2;
+        if (now >= k->until || (is_half_over && envmove_look_whole(k)))
             k->done = true; /* without the hosts that didn't answer */
         else if (now >= k->next)
             ask_all(s, now, k);

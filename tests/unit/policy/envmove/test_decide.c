@@ -23,6 +23,7 @@ static struct {
     int stays;                /* of which environment a host says so; -1: none */
     double free_pct;          /* of the other domain */
     struct envmove_guest own; /* a look lists it, unless it has no size */
+    unsigned listed;          /* so many hosts are alive; 0: all */
     unsigned asked[HOSTS];
     struct envmove_effect fx[512];
     unsigned n_fx;
@@ -69,6 +70,7 @@ static unsigned hosts(void *arg, const struct vi_id *id, const struct vi_id *hom
     unsigned n = 0;
     (void)arg;
     t.counted = home ? *home : t.counted;
+    most = t.listed ? t.listed : most;
     for (unsigned i = HOSTS; !id && i > 0 && n < most; i--)
         out[n++] = t.host[i - 1];
     return n;
@@ -625,6 +627,33 @@ static uint64_t ballot_of_an_order(void)
     return t.s->lead[0].ballot;
 }
 
+/* No host is known to take part. One has a guest all the same, and the others are silent. */
+static void test_a_move_finds_a_guest_that_has_just_come(void **state)
+{
+    static struct envmove_msg m;
+    struct envmove_lead *l;
+
+    (void)state;
+    ballot_of_an_order();
+    l = &t.s->lead[0];
+    envmove_look_end(t.s, &l->look);
+    t.listed = 3;
+    t.now += VI_SEC;
+    tick();
+
+    m = (struct envmove_msg){.kind = ENVMOVE_MSG_SEEN, .n = t.s->looks[l->look].n, .seen.n = 1};
+    m.seen.guest[0] = (struct envmove_guest){
+        .uuid = {{2}}, .env = t.env[0], .kb = GIB, .movable = true, .running = true};
+    say(&t.host[HOSTS - 2], &m);
+    for (unsigned seconds = 0; seconds < 3; seconds++) {
+        t.now += VI_SEC;
+        tick();
+    }
+    assert_int_equal(l->phase, LEAD_GRANTING);
+    assert_int_equal(l->plan.n, 1);
+    assert_false(l->incomplete);
+}
+
 static uint64_t ballot_of_a_decision(void)
 {
     anew();
@@ -807,6 +836,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_no_other_place_is_sought_for_a_guest_that_cant_move,
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_lease_grows_and_does_not_shrink, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_move_finds_a_guest_that_has_just_come, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_it_comes_and_goes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_it_does_not_come, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_lease_stays_while_the_guests_are_unknown, set_up,
