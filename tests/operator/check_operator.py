@@ -95,7 +95,7 @@ def operate(world, processes):
     processes.sample()
     for shift in range(1, shifts + 1):
         work_shift(world, processes, SECONDS / shifts, COMMANDS / LABS * shift / shifts)
-        processes.sample()
+        processes.sample(settles=is_long)
     processes.judge()
 
 

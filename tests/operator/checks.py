@@ -3,6 +3,7 @@ import collections
 import contextlib
 import os
 import re
+import time
 from pathlib import Path
 
 from lab import call, wait_for
@@ -13,6 +14,7 @@ Process = collections.namedtuple("Process", "host role supervisor pid")
 Sample = collections.namedtuple("Sample", "commands mib descriptors")
 WARM_AFTER = 2500  # commands of its lab, within which a process's caches and bounded tables fill
 MIB_MOST = 48
+TRIMS_WITHIN = 15  # seconds; until then, memory that a process has freed may still be resident
 WARM_MIB_AWAY = 16  # Few guests go abroad, so a peer there is still filling its tables; one at home has 26 to 30.
 LOSSES = re.compile(r"^(guest|disk) .*(is gone|is deleted|has data)|setting `|has lost writes|two primary copies")
 
@@ -70,7 +72,9 @@ class Processes:
                 self.cpu[process] = (int(stat[11]) + int(stat[12])) / os.sysconf("SC_CLK_TCK")
                 self.born.setdefault(process, self.world.given.total())
 
-    def sample(self):
+    def sample(self, settles=False):
+        if settles:
+            time.sleep(TRIMS_WITHIN)
         self.watch()
         for process in self.living():
             _, resident, of_files, *_ = map(int, Path(f"/proc/{process.pid}/statm").read_text().split())
