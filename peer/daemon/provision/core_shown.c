@@ -225,8 +225,11 @@ void provision_list(const struct provision *m, const struct provision_question *
         if (h->has_snapshots && h->has_snapshots(h->arg, &g.is->uuid))
             a->state = GUEST_REFUSED;
     }
-    if (q->want != WANT_NOTHING)
-        list_given_away(m, &q->env, most, a);
+    if (q->want == WANT_NOTHING)
+        return;
+
+    a->more = a->n == most; /* then the next page has only those that are given away */
+    list_given_away(m, &q->env, most, a);
 }
 
 bool provision_guest_next(const struct provision *m, unsigned *pos,

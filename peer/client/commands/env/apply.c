@@ -18,6 +18,7 @@ struct plan {
     unsigned differ, missing, extra; /* guests; extra ones have higher numbers than wanted */
     char differing[4096];            /* names, each with its differences */
     char running[160];               /* names of extra ones that only --force removes */
+    bool needs_force;                /* one of those surely runs; one that migrates may be off */
     bool other, disc;                /* some guest has this difference */
     bool shares, strict, priority;   /* the environment's own differ from the file's */
     bool protection, migration;      /* so do its protection and its settings for migration */
@@ -29,11 +30,10 @@ struct plan {
     char unsure[200]; /* which host may have further guests, and can't be asked */
 };
 
-/* One that migrates may be off, and then the peer removes it without `--force`. */
 static bool is_running(const msgpack_object *guest)
 {
     return !cli_text_is(guest, "state", "stopped") && !cli_text_is(guest, "state", "made") &&
-           !cli_text_is(guest, "state", "being made") && !cli_text_is(guest, "state", "moving");
+           !cli_text_is(guest, "state", "being made");
 }
 
 static void add_name(char *list, size_t cap, const char *name)
@@ -63,8 +63,10 @@ static void look_at_guest(struct plan *n, const msgpack_object *g, unsigned numb
     }
     if (number == 0 && f->head_host[0] && !cli_text_is(g, "host", f->head_host))
         (void)cli_get_text(g, "host", n->head_on, sizeof n->head_on);
-    if (number > f->guests && is_running(g))
+    if (number > f->guests && is_running(g)) {
         add_name(n->running, sizeof n->running, name);
+        n->needs_force |= !cli_text_is(g, "state", "moving");
+    }
 }
 
 static void look_at(struct plan *n, const msgpack_object *job, const struct envfile *f)
@@ -254,7 +256,7 @@ static int fill_up(struct cli_client *c, const struct args *a, const struct envf
 /* The peer refuses guests that run, unless `--force` is given. */
 static int confirm_extra(const struct args *a, const struct envfile *f, const struct plan *n)
 {
-    if (!n->extra || a->force || n->running[0] || !cli_may_ask(a))
+    if (!n->extra || a->force || n->needs_force || !cli_may_ask(a))
         return CLI_OK;
 
     fprintf(stderr, "The file has fewer guests, so this deletes these with their disks:\n");
