@@ -547,7 +547,8 @@ def the_other_domain_has_not_heard_of_it(case):
 @explains("away,? (which )?has hosts that can't be asked")
 def a_host_has_not_heard_where_they_have_arrived(case):
     """A move that has failed may have left a lease there."""
-    if case.is_a("env start", "env stop", "env apply") and the_domains_have_lost_touch(case):
+    awaits_hosts = case.is_a("env start", "env stop", "env apply", "env remove", "env protect")
+    if awaits_hosts and the_domains_have_lost_touch(case):
         return True
     if some_guest_is_abroad(case):
         return case.follows("env move", 30) or policy(case)

@@ -10,6 +10,7 @@
 #include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/owners/owners.h"
+#include "peer/daemon/provision/hosts_abroad.h"
 #include "peer/daemon/remote/remote.h"
 
 /* The bridge that a new guest on this host belongs on. Returns out. */
@@ -223,7 +224,9 @@ void answers_do_absent(struct daemon *d, struct rpc_call *call)
  * crash or a failover that may be stale, so the hosts are asked first. */
 
 struct removal {
+    struct daemon *d;
     struct rpc_call *call;
+    struct hosts_wait wait;
     char name[128];
     bool force;
 };
@@ -321,6 +324,18 @@ static void on_roster(struct roster *r)
         remove_env(d, order);
 }
 
+static void ask_hosts(void *removal)
+{
+    struct removal *order = removal;
+    struct daemon *d = order->d;
+    const struct env *e = envs_by_name(d, order->name);
+
+    if (!concerns_guests(d, e) || waits_for_absent(d, e))
+        remove_env(d, order);
+    else if (!remote_ask_roster(d, &(struct roster_question){.env = e->def.id}, on_roster, order))
+        rpc_busy(order->call);
+}
+
 void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
 {
     struct removal *order = rpc_state(call, sizeof *order);
@@ -330,15 +345,15 @@ void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
         return;
 
     const struct env *e = envs_by_name(d, order->name);
+    order->d = d;
     order->call = call;
+    order->wait = (struct hosts_wait){call, ask_hosts, .arg = order};
     order->force = force == 1;
 
     if (concerns_guests(d, e) && net_awaits_members(d))
         rpc_error(call, VI_EAGAIN,
                   "%s has only just started, and hasn't heard all hosts yet: try again",
                   d->me.name);
-    else if (!concerns_guests(d, e) || waits_for_absent(d, e))
-        remove_env(d, order);
-    else if (!remote_ask_roster(d, &(struct roster_question){.env = e->def.id}, on_roster, order))
-        rpc_busy(call);
+    else
+        provision_await_hosts(d, concerns_guests(d, e) ? e : NULL, &order->wait);
 }

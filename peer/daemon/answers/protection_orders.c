@@ -7,6 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/text.h"
+#include "peer/daemon/provision/hosts_abroad.h"
 
 #define GUESTS_NAMED 2 /* in a refusal */
 
@@ -76,6 +77,33 @@ static void checked(const struct protection_survey *s)
     rpc_end(s->call);
 }
 
+/* An order, while other domains are asked. */
+struct protecting {
+    struct protection_survey plan;
+    struct hosts_wait wait;
+};
+
+static void check_guests(void *protecting)
+{
+    const struct protecting *p = protecting;
+    const struct env *e = envs_by_id(p->plan.d, &p->plan.env);
+
+    if (!e)
+        rpc_error(p->plan.call, VI_ENOTFOUND, "the environment was removed meanwhile");
+    else if (!refuse_foreign(p->plan.d, p->plan.call, e))
+        protection_survey(&p->plan);
+}
+
+static void await_hosts(const struct protection_survey *plan, const struct env *e)
+{
+    struct protecting *p = rpc_state(plan->call, sizeof *p);
+    if (!p)
+        return;
+
+    *p = (struct protecting){*plan, {plan->call, check_guests, .arg = p}};
+    provision_await_hosts(plan->d, e, &p->wait);
+}
+
 void answers_do_env_protect(struct daemon *d, struct rpc_call *call)
 {
     struct protection_survey plan = {.d = d, .call = call, .done = checked};
@@ -95,7 +123,7 @@ void answers_do_env_protect(struct daemon *d, struct rpc_call *call)
     else if (envs_may_protect(d, e, why, sizeof why))
         rpc_error(call, VI_EAUTH, "%s", why);
     else if (!refuse_foreign(d, call, e))
-        protection_survey(&plan);
+        await_hosts(&plan, e);
 }
 
 void answers_do_env_unprotect(struct daemon *d, struct rpc_call *call)

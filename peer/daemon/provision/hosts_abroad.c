@@ -1,9 +1,15 @@
 /* See hosts_abroad.h. */
 #include "peer/daemon/provision/hosts_abroad.h"
 
+#include <stdio.h>
+
 #include "peer/base/err.h"
 #include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/provision/internal.h"
 #include "peer/daemon/remote/remote.h"
+
+#define WAIT_MOST      (15 * VI_SEC) /* a command tries for 20 s */
+#define REMEMBERED_FOR (5 * VI_MIN)
 
 static const struct roster_host *partly_known_domain(const struct roster *r)
 {
@@ -13,18 +19,46 @@ static const struct roster_host *partly_known_domain(const struct roster *r)
     return NULL;
 }
 
+/* A host that has died there may never become known here, and must not block commands for ever. */
+static bool has_waited_enough(struct daemon *d, const struct vi_id *env)
+{
+    struct partly_known *all = d->provision->partly, *p = all;
+    vi_time now = daemon_now();
+
+    for (unsigned i = 0; i < PROVISION_JOBS && !vi_id_equal(&p->env, env); i++)
+        if (vi_id_equal(&all[i].env, env) || all[i].last < p->last)
+            p = &all[i];
+    if (!vi_id_equal(&p->env, env) || now - p->last > REMEMBERED_FOR)
+        *p = (struct partly_known){*env, .since = now};
+
+    p->last = now;
+    return now - p->since > WAIT_MOST;
+}
+
+static void forget_wait(struct daemon *d, const struct vi_id *env)
+{
+    for (unsigned i = 0; i < PROVISION_JOBS; i++)
+        if (vi_id_equal(&d->provision->partly[i].env, env))
+            d->provision->partly[i] = (struct partly_known){0};
+}
+
 /* The job itself deals with hosts and domains that are silent. */
 static void on_roster(struct roster *r)
 {
-    const struct daemon *d = r->arg;
-    const struct hosts_wait *w = r->call;
+    struct daemon *d = r->arg;
+    struct hosts_wait *w = r->call;
     const struct roster_host *h = partly_known_domain(r);
+
+    if (h)
+        snprintf(w->missing, sizeof w->missing, "%.80s %s, and may have guests of it", h->domain,
+                 roster_reply_text(h->reply));
+    else
+        forget_wait(d, &r->question.env);
 
     if (d->stopping)
         rpc_error(w->call, VI_ECANCELED, "the peer is stopping");
-    else if (h)
-        rpc_error(w->call, VI_EAGAIN, "%s %s, and may have guests of it: try again in a moment",
-                  h->domain, roster_reply_text(h->reply));
+    else if (h && !has_waited_enough(d, &r->question.env))
+        rpc_error(w->call, VI_EAGAIN, "%s: try again in a moment", w->missing);
     else
         w->go_on(w->arg);
 }
@@ -42,5 +76,5 @@ void provision_await_hosts(struct daemon *d, const struct env *e, struct hosts_w
     if (!e || e->protection.on || !may_be_abroad(d, e))
         w->go_on(w->arg);
     else if (!remote_ask_abroad(d, e, on_roster, w))
-        rpc_error(w->call, VI_EAGAIN, "too many questions are under way: try again in a moment");
+        rpc_busy(w->call);
 }

@@ -11,10 +11,11 @@ struct hosts_wait {
     struct rpc_call *call;
     void (*go_on)(void *arg);
     void *arg;
+    char missing[160]; /* says which domain's hosts were awaited in vain; "": none */
 };
 
 /* Calls `go_on`, perhaps at once, unless a domain has more hosts of e than are known here. Then the
- * call is refused with VI_EAGAIN. e may be NULL. */
+ * call is refused with VI_EAGAIN, but only for some seconds. e may be NULL. */
 void provision_await_hosts(struct daemon *d, const struct env *e, struct hosts_wait *w);
 
 #endif

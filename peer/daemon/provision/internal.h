@@ -25,6 +25,12 @@ struct left_disk {
     struct vi_id disk, env;
 };
 
+/* An environment of which another domain has more hosts than are known here: hosts_abroad.c */
+struct partly_known {
+    struct vi_id env;
+    vi_time since, last;
+};
+
 struct provision_daemon {
     struct provision *core;
     struct making *reserving; /* the list of orders that wait for their names: rpc.c */
@@ -33,6 +39,7 @@ struct provision_daemon {
     struct left_disk left[DISKS_MAX];
     unsigned sweeping; /* of `left`, disks that are being removed just now */
     vi_time next_sweep;
+    struct partly_known partly[PROVISION_JOBS];
 };
 
 /* provision.c */

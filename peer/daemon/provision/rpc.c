@@ -657,7 +657,7 @@ static void make_or_look(struct daemon *d, struct rpc_call *call, bool look)
     m->d = d;
     m->call = call;
     m->look = look;
-    m->wait = (struct hosts_wait){call, begin_files, m};
+    m->wait = (struct hosts_wait){call, begin_files, .arg = m};
     if (read_params(m))
         provision_await_hosts(d, look ? envs_by_name(d, m->name) : NULL, &m->wait);
 }
@@ -708,8 +708,9 @@ void provision_do_env_look(struct daemon *d, struct rpc_call *call)
 
 /* ---- start, stop, remove ---- */
 
+/* missing: why some hosts can't be asked, or "". */
 static void order(struct daemon *d, struct rpc_call *call, const char *name,
-                  enum provision_kind kind, bool force, unsigned least)
+                  enum provision_kind kind, bool force, unsigned least, const char *missing)
 {
     const struct env *e = envs_by_name(d, name);
     char why[PROVISION_WHY] = "", absent[PROVISION_WHY];
@@ -743,8 +744,8 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
     vi_rng_id(&d->rng, &job);
     err = provision_order(d->provision->core, daemon_now(), &job, &e->def.id, e->def.name, kind,
                           force, least, NULL, why, sizeof why);
-    if (!err && partial)
-        provision_order_partial(d->provision->core, &job, absent);
+    if (!err && (partial || missing[0]))
+        provision_order_partial(d->provision->core, &job, partial ? absent : missing);
     if (!rpc_failed(call, err, why))
         answer_job(call, &job, NULL);
 }
@@ -762,7 +763,7 @@ struct switching {
 static void order_switching(void *arg)
 {
     const struct switching *s = arg;
-    order(s->d, s->call, s->name, s->kind, s->force == 1, 0);
+    order(s->d, s->call, s->name, s->kind, s->force == 1, 0, s->wait.missing);
 }
 
 static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind kind)
@@ -771,7 +772,7 @@ static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind
     if (!s)
         return;
 
-    *s = (struct switching){d, call, {call, order_switching, s}, .kind = kind};
+    *s = (struct switching){d, call, {call, order_switching, .arg = s}, .kind = kind};
     if (rpc_param_text(call, "name", true, s->name, sizeof s->name) &&
         rpc_param_uint(call, "force", 1, &s->force))
         provision_await_hosts(d, envs_by_name(d, s->name), &s->wait);
@@ -806,10 +807,10 @@ void provision_do_env_shrink(struct daemon *d, struct rpc_call *call)
                   "raise `guests`, or use `--force` to delete them with their disks",
                   name, owner);
     else
-        order(d, call, name, PROVISION_REMOVE, force == 1, (unsigned)least);
+        order(d, call, name, PROVISION_REMOVE, force == 1, (unsigned)least, "");
 }
 
 void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force)
 {
-    order(d, call, name, PROVISION_REMOVE, force, 0);
+    order(d, call, name, PROVISION_REMOVE, force, 0, "");
 }
