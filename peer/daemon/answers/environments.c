@@ -10,7 +10,7 @@
 #include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/owners/owners.h"
-#include "peer/daemon/provision/hosts_abroad.h"
+#include "peer/daemon/remote/hosts_abroad.h"
 #include "peer/daemon/remote/remote.h"
 
 /* The bridge that a new guest on this host belongs on. Returns out. */
@@ -355,5 +355,5 @@ void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
                   "%s has only just started, and hasn't heard all hosts yet: try again",
                   d->me.name);
     else
-        provision_await_hosts(d, concerns_guests(d, e) ? e : NULL, &order->wait);
+        remote_await_hosts(d, concerns_guests(d, e) ? e : NULL, &order->wait);
 }

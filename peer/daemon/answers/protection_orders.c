@@ -7,7 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/text.h"
-#include "peer/daemon/provision/hosts_abroad.h"
+#include "peer/daemon/remote/hosts_abroad.h"
 
 #define GUESTS_NAMED 2 /* in a refusal */
 
@@ -101,7 +101,7 @@ static void await_hosts(const struct protection_survey *plan, const struct env *
         return;
 
     *p = (struct protecting){*plan, {plan->call, check_guests, .arg = p}};
-    provision_await_hosts(plan->d, e, &p->wait);
+    remote_await_hosts(plan->d, e, &p->wait);
 }
 
 void answers_do_env_protect(struct daemon *d, struct rpc_call *call)

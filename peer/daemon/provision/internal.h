@@ -2,6 +2,7 @@
 #ifndef PEER_PROVISION_INTERNAL_H
 #define PEER_PROVISION_INTERNAL_H
 
+#include "peer/daemon/provision/hosts_wait.h"
 #include "peer/daemon/provision/provision.h"
 #include "peer/daemon/provision/seed.h"
 #include "peer/daemon/provision/single.h"
@@ -25,12 +26,6 @@ struct left_disk {
     struct vi_id disk, env;
 };
 
-/* An environment of which another domain has more hosts than are known here: hosts_abroad.c */
-struct partly_known {
-    struct vi_id env;
-    vi_time since, last;
-};
-
 struct provision_daemon {
     struct provision *core;
     struct making *reserving; /* the list of orders that wait for their names: rpc.c */
@@ -39,7 +34,7 @@ struct provision_daemon {
     struct left_disk left[DISKS_MAX];
     unsigned sweeping; /* of `left`, disks that are being removed just now */
     vi_time next_sweep;
-    struct partly_known partly[PROVISION_JOBS];
+    hosts_await *await_hosts;
 };
 
 /* provision.c */
@@ -64,6 +59,9 @@ int provision_spread(void *daemon, const struct vi_id *env, const struct vi_id *
                      char *why, size_t cap);
 
 void provision_keep_template(struct daemon *d, struct env *e, const struct provision_spec *s);
+/* rpc.c: answers a call with the job that it has begun. f may be NULL. */
+void provision_answer_job(struct rpc_call *call, const struct vi_id *id,
+                          const struct objections *f);
 /* rpc.c: this PROVISION_RESERVE is over. NULL stands for all. */
 void provision_reserved(struct daemon *d, const struct vi_id *job, const struct vi_id *silent,
                         int err, const char *why);

@@ -1,4 +1,4 @@
-/* The control socket's methods that make, start, stop and remove guests from images. */
+/* The control socket's methods that make guests from images, or compare them with an order. */
 #include "peer/daemon/provision/internal.h"
 
 #include <arpa/inet.h>
@@ -11,9 +11,7 @@
 #include "peer/daemon/provision/input/hosts.h"
 #include "peer/daemon/provision/input/input.h"
 #include "xen/disks/image/inspect.h"
-#include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/provision/core_internal.h"
-#include "peer/daemon/provision/hosts_abroad.h"
 
 #define FILES       (2 + GUEST_DISKS) /* kernel, ramdisk, images */
 #define FILE_TEXT   80
@@ -282,7 +280,7 @@ static bool read_params(struct making *m)
 
 /* ---- beginning ---- */
 
-static void answer_job(struct rpc_call *call, const struct vi_id *id, const struct objections *f)
+void provision_answer_job(struct rpc_call *call, const struct vi_id *id, const struct objections *f)
 {
     struct vi_writer *w = rpc_begin_map(call);
     put_id(w, "job", id);
@@ -356,7 +354,7 @@ static void begin(struct making *m)
     if (err && fresh)
         (void)envs_remove(m->d, m->name, gone, sizeof gone);
     if (!rpc_failed(m->call, err, why))
-        answer_job(m->call, &m->job, &m->found);
+        provision_answer_job(m->call, &m->job, &m->found);
 }
 
 /* Other hosts may be about to create an environment of the same name. */
@@ -659,7 +657,7 @@ static void make_or_look(struct daemon *d, struct rpc_call *call, bool look)
     m->look = look;
     m->wait = (struct hosts_wait){call, begin_files, .arg = m};
     if (read_params(m))
-        provision_await_hosts(d, look ? envs_by_name(d, m->name) : NULL, &m->wait);
+        d->provision->await_hosts(d, look ? envs_by_name(d, m->name) : NULL, &m->wait);
 }
 
 static bool read_single(struct making *m)
@@ -704,113 +702,4 @@ void provision_do_env_make(struct daemon *d, struct rpc_call *call)
 void provision_do_env_look(struct daemon *d, struct rpc_call *call)
 {
     make_or_look(d, call, true);
-}
-
-/* ---- start, stop, remove ---- */
-
-/* missing: why some hosts can't be asked, or "". */
-static void order(struct daemon *d, struct rpc_call *call, const char *name,
-                  enum provision_kind kind, bool force, unsigned least, const char *missing)
-{
-    const struct env *e = envs_by_name(d, name);
-    char why[PROVISION_WHY] = "", absent[PROVISION_WHY];
-    struct vi_id job;
-    bool partial;
-    int err;
-    if (!e) {
-        rpc_error(call, VI_ENOTFOUND,
-                  "there is no environment `%.40s`; `violin env list` shows them", name);
-        return;
-    }
-    if (strcmp(e->def.home, d->me.cert.domain)) {
-        rpc_error(call, VI_EAUTH,
-                  "%s is at home in %s, and only that domain can start, stop and remove "
-                  "its guests",
-                  e->def.name, e->def.home);
-        return;
-    }
-    if (kind == PROVISION_START &&
-        rpc_failed(call, envs_check_grant(e, 0, NULL, why, sizeof why), why))
-        return;
-
-    /* Protected guests are started without their host. */
-    partial = !(kind == PROVISION_START && e->protection.on) &&
-              envs_say_absent(d, e, absent, sizeof absent);
-    if (kind == PROVISION_REMOVE && (partial || abroad_say_silent(d, e, absent, sizeof absent))) {
-        rpc_error(call, VI_ESTATE, "nothing of %s is removed: %s", e->def.name, absent);
-        return;
-    }
-
-    vi_rng_id(&d->rng, &job);
-    err = provision_order(d->provision->core, daemon_now(), &job, &e->def.id, e->def.name, kind,
-                          force, least, NULL, why, sizeof why);
-    if (!err && (partial || missing[0]))
-        provision_order_partial(d->provision->core, &job, partial ? absent : missing);
-    if (!rpc_failed(call, err, why))
-        answer_job(call, &job, NULL);
-}
-
-/* A start or stop, while other domains are asked. */
-struct switching {
-    struct daemon *d;
-    struct rpc_call *call;
-    struct hosts_wait wait;
-    enum provision_kind kind;
-    uint64_t force;
-    char name[128];
-};
-
-static void order_switching(void *arg)
-{
-    const struct switching *s = arg;
-    order(s->d, s->call, s->name, s->kind, s->force == 1, 0, s->wait.missing);
-}
-
-static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind kind)
-{
-    struct switching *s = rpc_state(call, sizeof *s);
-    if (!s)
-        return;
-
-    *s = (struct switching){d, call, {call, order_switching, .arg = s}, .kind = kind};
-    if (rpc_param_text(call, "name", true, s->name, sizeof s->name) &&
-        rpc_param_uint(call, "force", 1, &s->force))
-        provision_await_hosts(d, envs_by_name(d, s->name), &s->wait);
-}
-
-void provision_do_env_start(struct daemon *d, struct rpc_call *call)
-{
-    by_name(d, call, PROVISION_START);
-}
-
-void provision_do_env_stop(struct daemon *d, struct rpc_call *call)
-{
-    by_name(d, call, PROVISION_STOP);
-}
-
-void provision_do_env_shrink(struct daemon *d, struct rpc_call *call)
-{
-    char name[128];
-    uint64_t force = 0, least = 0;
-    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
-        !rpc_param_uint(call, "force", 1, &force) ||
-        !rpc_param_uint(call, "from", PROVISION_GUESTS + 1, &least))
-        return;
-
-    /* The operator's file doesn't follow the owner's `resize`. */
-    const char *owner = envs_owner(envs_by_name(d, name));
-    if (least < 1)
-        rpc_error(call, VI_EINVAL, "`from` must be from 1 to %d", PROVISION_GUESTS);
-    else if (owner[0] && !force)
-        rpc_error(call, VI_ESTATE,
-                  "%s has more guests than the file says, and its owner %s may have added them: "
-                  "raise `guests`, or use `--force` to delete them with their disks",
-                  name, owner);
-    else
-        order(d, call, name, PROVISION_REMOVE, force == 1, (unsigned)least, "");
-}
-
-void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force)
-{
-    order(d, call, name, PROVISION_REMOVE, force, 0, "");
 }

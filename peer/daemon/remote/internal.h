@@ -14,6 +14,14 @@ struct left_disk {
     vi_time until;
 };
 
+#define PARTLY_KNOWN 8 /* then the oldest makes way */
+
+/* An environment of which another domain has more hosts than are known here: hosts_abroad.c */
+struct partly_known {
+    struct vi_id env;
+    vi_time since, last;
+};
+
 struct remote {
     struct vi_id run; /* of this process */
     LIST_HEAD(, remote_call) calls;
@@ -24,6 +32,7 @@ struct remote {
     struct outcomes outcomes;
     struct left_disk left[4 * HV_DISKS_MAX]; /* a ring */
     unsigned next_left;
+    struct partly_known partly[PARTLY_KNOWN];
 };
 
 /* remote.c */

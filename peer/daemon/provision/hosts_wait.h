@@ -1,7 +1,7 @@
 /* A guest reaches another domain's host before the news of that host comes home. A job that began
  * meanwhile would pass the guest over. */
-#ifndef PEER_PROVISION_HOSTS_ABROAD_H
-#define PEER_PROVISION_HOSTS_ABROAD_H
+#ifndef PEER_PROVISION_HOSTS_WAIT_H
+#define PEER_PROVISION_HOSTS_WAIT_H
 
 #include "peer/daemon/core/rpc.h"
 #include "peer/daemon/envs/envs.h"
@@ -16,6 +16,9 @@ struct hosts_wait {
 
 /* Calls `go_on`, perhaps at once, unless a domain has more hosts of e than are known here. Then the
  * call is refused with VI_EAGAIN, but only for some seconds. e may be NULL. */
-void provision_await_hosts(struct daemon *d, const struct env *e, struct hosts_wait *w);
+typedef void hosts_await(struct daemon *d, const struct env *e, struct hosts_wait *w);
+
+/* rpc_orders.c: remote/ asks the other domains, and stands above this folder. */
+void provision_use_await(struct daemon *d, hosts_await *await);
 
 #endif

@@ -1,12 +1,11 @@
 /* See hosts_abroad.h. */
-#include "peer/daemon/provision/hosts_abroad.h"
+#include "peer/daemon/remote/hosts_abroad.h"
 
 #include <stdio.h>
 
 #include "peer/base/err.h"
 #include "peer/daemon/federation/abroad.h"
-#include "peer/daemon/provision/internal.h"
-#include "peer/daemon/remote/remote.h"
+#include "peer/daemon/remote/internal.h"
 
 #define WAIT_MOST      (15 * VI_SEC) /* a command tries for 20 s */
 #define REMEMBERED_FOR (5 * VI_MIN)
@@ -22,10 +21,10 @@ static const struct roster_host *partly_known_domain(const struct roster *r)
 /* A host that has died there may never become known here, and must not block commands for ever. */
 static bool has_waited_enough(struct daemon *d, const struct vi_id *env)
 {
-    struct partly_known *all = d->provision->partly, *p = all;
+    struct partly_known *all = d->remote->partly, *p = all;
     vi_time now = daemon_now();
 
-    for (unsigned i = 0; i < PROVISION_JOBS && !vi_id_equal(&p->env, env); i++)
+    for (unsigned i = 0; i < PARTLY_KNOWN && !vi_id_equal(&p->env, env); i++)
         if (vi_id_equal(&all[i].env, env) || all[i].last < p->last)
             p = &all[i];
     if (!vi_id_equal(&p->env, env) || now - p->last > REMEMBERED_FOR)
@@ -37,9 +36,9 @@ static bool has_waited_enough(struct daemon *d, const struct vi_id *env)
 
 static void forget_wait(struct daemon *d, const struct vi_id *env)
 {
-    for (unsigned i = 0; i < PROVISION_JOBS; i++)
-        if (vi_id_equal(&d->provision->partly[i].env, env))
-            d->provision->partly[i] = (struct partly_known){0};
+    for (unsigned i = 0; i < PARTLY_KNOWN; i++)
+        if (vi_id_equal(&d->remote->partly[i].env, env))
+            d->remote->partly[i] = (struct partly_known){0};
 }
 
 /* The job itself deals with hosts and domains that are silent. */
@@ -71,7 +70,7 @@ static bool may_be_abroad(struct daemon *d, const struct env *e)
     return false;
 }
 
-void provision_await_hosts(struct daemon *d, const struct env *e, struct hosts_wait *w)
+void remote_await_hosts(struct daemon *d, const struct env *e, struct hosts_wait *w)
 {
     if (!e || e->protection.on || !may_be_abroad(d, e))
         w->go_on(w->arg);

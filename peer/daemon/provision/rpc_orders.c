@@ -1,0 +1,120 @@
+/* The control socket's methods that start, stop and remove an environment's nodes. */
+#include "peer/daemon/provision/internal.h"
+
+#include <string.h>
+
+#include "peer/base/err.h"
+#include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/federation/abroad.h"
+
+void provision_use_await(struct daemon *d, hosts_await *await)
+{
+    d->provision->await_hosts = await;
+}
+
+/* missing: why some hosts can't be asked, or "". */
+static void order(struct daemon *d, struct rpc_call *call, const char *name,
+                  enum provision_kind kind, bool force, unsigned least, const char *missing)
+{
+    const struct env *e = envs_by_name(d, name);
+    char why[PROVISION_WHY] = "", absent[PROVISION_WHY];
+    struct vi_id job;
+    bool partial;
+    int err;
+    if (!e) {
+        rpc_error(call, VI_ENOTFOUND,
+                  "there is no environment `%.40s`; `violin env list` shows them", name);
+        return;
+    }
+    if (strcmp(e->def.home, d->me.cert.domain)) {
+        rpc_error(call, VI_EAUTH,
+                  "%s is at home in %s, and only that domain can start, stop and remove "
+                  "its guests",
+                  e->def.name, e->def.home);
+        return;
+    }
+    if (kind == PROVISION_START &&
+        rpc_failed(call, envs_check_grant(e, 0, NULL, why, sizeof why), why))
+        return;
+
+    /* Protected guests are started without their host. */
+    partial = !(kind == PROVISION_START && e->protection.on) &&
+              envs_say_absent(d, e, absent, sizeof absent);
+    if (kind == PROVISION_REMOVE && (partial || abroad_say_silent(d, e, absent, sizeof absent))) {
+        rpc_error(call, VI_ESTATE, "nothing of %s is removed: %s", e->def.name, absent);
+        return;
+    }
+
+    vi_rng_id(&d->rng, &job);
+    err = provision_order(d->provision->core, daemon_now(), &job, &e->def.id, e->def.name, kind,
+                          force, least, NULL, why, sizeof why);
+    if (!err && (partial || missing[0]))
+        provision_order_partial(d->provision->core, &job, partial ? absent : missing);
+    if (!rpc_failed(call, err, why))
+        provision_answer_job(call, &job, NULL);
+}
+
+/* A start or stop, while other domains are asked. */
+struct switching {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct hosts_wait wait;
+    enum provision_kind kind;
+    uint64_t force;
+    char name[128];
+};
+
+static void order_switching(void *arg)
+{
+    const struct switching *s = arg;
+    order(s->d, s->call, s->name, s->kind, s->force == 1, 0, s->wait.missing);
+}
+
+static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind kind)
+{
+    struct switching *s = rpc_state(call, sizeof *s);
+    if (!s)
+        return;
+
+    *s = (struct switching){d, call, {call, order_switching, .arg = s}, .kind = kind};
+    if (rpc_param_text(call, "name", true, s->name, sizeof s->name) &&
+        rpc_param_uint(call, "force", 1, &s->force))
+        d->provision->await_hosts(d, envs_by_name(d, s->name), &s->wait);
+}
+
+void provision_do_env_start(struct daemon *d, struct rpc_call *call)
+{
+    by_name(d, call, PROVISION_START);
+}
+
+void provision_do_env_stop(struct daemon *d, struct rpc_call *call)
+{
+    by_name(d, call, PROVISION_STOP);
+}
+
+void provision_do_env_shrink(struct daemon *d, struct rpc_call *call)
+{
+    char name[128];
+    uint64_t force = 0, least = 0;
+    if (!rpc_param_text(call, "name", true, name, sizeof name) ||
+        !rpc_param_uint(call, "force", 1, &force) ||
+        !rpc_param_uint(call, "from", PROVISION_GUESTS + 1, &least))
+        return;
+
+    /* The operator's file doesn't follow the owner's `resize`. */
+    const char *owner = envs_owner(envs_by_name(d, name));
+    if (least < 1)
+        rpc_error(call, VI_EINVAL, "`from` must be from 1 to %d", PROVISION_GUESTS);
+    else if (owner[0] && !force)
+        rpc_error(call, VI_ESTATE,
+                  "%s has more guests than the file says, and its owner %s may have added them: "
+                  "raise `guests`, or use `--force` to delete them with their disks",
+                  name, owner);
+    else
+        order(d, call, name, PROVISION_REMOVE, force == 1, (unsigned)least, "");
+}
+
+void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force)
+{
+    order(d, call, name, PROVISION_REMOVE, force, 0, "");
+}
