@@ -250,7 +250,7 @@ static int take_tally(struct order_host *h, const void *bytes, size_t len, char 
     return 0;
 }
 
-/* Nothing pins a snapshot between the check and the rollback. Earlier releases don't count. */
+/* A removal may come between the check and the rollback. Earlier releases send no count. */
 static bool has_lost_snapshot(const struct order_host *h, const void *bytes, size_t len)
 {
     struct vi_reader r;
