@@ -130,7 +130,8 @@ static void judge_memory(const struct verdict_facts *f, struct guest_verdict *v)
     struct verdict_finding *x = find(v, CAUSE_MEMORY);
     SAY(x->text, "Memory %sholds %s back: ", seems_full ? "probably " : "", f->guest);
     if (thrashes(m))
-        SAY(x->text, "it reads %.1f MiB/s again that didn't fit, and stalls %.0f %% of the time.",
+        SAY(x->text,
+            "it rereads %.1f MiB/s that didn't fit into its cache, and stalls %.0f %% of the time.",
             m->reread_kib_s / 1024, m->stall_pct);
     else if (is_held)
         SAY(x->text, "its agent holds programs %.0f %% of the time, until more has arrived.",
@@ -152,8 +153,8 @@ static void judge_cgroups(const struct verdict_facts *f, struct guest_verdict *v
 
     struct verdict_finding *x = find(v, CAUSE_MEMORY);
     SAY(x->text,
-        "Memory holds a container or service in %s back: it is at its own limit, and reads %.1f "
-        "MiB/s again that didn't fit.",
+        "Memory holds a container or service in %s back: it is at its own limit, and rereads %.1f "
+        "MiB/s that didn't fit into its cache.",
         f->guest, f->memory.capped_kib_s / 1024);
     SAY(x->remedy, "A larger guest wouldn't help. Raise that limit in the guest, as with "
                    "`systemctl set-property UNIT MemoryMax=SIZE`.");
