@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""bench_migrate.py: how long real guests take to migrate over real lines, beside `xl migrate` and the last release.
+"""bench_migrate.py: how long real guests take to migrate over real lines, beside `xl migrate` and an earlier release.
 
 Two hosts in namespaces of one machine, with Debian 12's TCP. The guests are simulated, and have the memory, the changes
 and the disks of real Debian guests of 512 MiB (memory_samples.sh). Their memory goes in Xen's records. After each run,
