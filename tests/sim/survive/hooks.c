@@ -83,13 +83,16 @@ static enum survive_fitness fitness(void *arg, const struct survive_view *v, cha
     struct sv_place *p = &h->place[sv_guest_of(&v->entry->guest)];
     bool needs_copy = v->entry->disks && !vi_id_is_zero(&v->copy);
     bool has_copy = p->disk.mark == SV_STANDBY && vi_id_equal(&p->disk.id, &v->copy);
+    /* A domain that a handover has brought since isn't one that the store has forgotten. */
+    bool has_stray =
+        p->forgotten && p->domain && !handover_has_guest(h->handovers, &v->entry->guest);
     if (needs_copy && !has_copy && !survive_lists(v->entry, &h->id, &v->copy) &&
         p->disk.mark != SV_TRUE && !handover_has_disk(h->handovers, &v->entry->guest)) {
         if (!h->dying)
             p->disk = (struct sv_disk){SV_STANDBY, v->copy, SV_TORN, .accepts = true};
         return SURVIVE_GETTING_READY;
     }
-    if ((needs_copy && (!has_copy || p->disk.failed)) || (p->forgotten && p->domain)) {
+    if ((needs_copy && (!has_copy || p->disk.failed)) || has_stray) {
         snprintf(why, SURVIVE_WHY, "it can't have a copy");
         return SURVIVE_UNFIT;
     }

@@ -130,7 +130,7 @@ const struct sv_story sv_stories[] = {
     {"a drained standby is relieved", 3, SV_RESTARTED, 2,
      .act = {{SV_DRAIN, 1, 8}, {SV_KILL, 0, 35}}},
     {"cancelled before the destination stands by", 3, SV_UNDISTURBED, 0,
-     {{SV_MIGRATE, 2, 1.2}, {SV_CANCEL, 0, 10}}, .covered_from = "the story begins"},
+     {{SV_MIGRATE, 2, 1}, {SV_CANCEL, 0, 10}}, .covered_from = "the story begins"},
     {"to the standby while it is relieved", 4, SV_UNDISTURBED, 1,
      {{SV_AT_POINT, 0, 0}, {SV_MIGRATE, 1, 0}, {SV_DRAIN, 1, 30}},
      .point = {"survive.standby.invited", "survive.successor.mirrored"}},
