@@ -545,9 +545,9 @@ static void over(struct daemon *d, const struct handover_effect *fx)
     else
         handover_disk_learn(d, fx);
     handover_paces_over(d, fx, t);
-    if (fx->role == HANDOVER_SOURCE)
+    if (fx->role == HANDOVER_SOURCE && !handover_is_superseded(d, fx))
         d->streams->hooks->moved(d, &fx->guest->uuid, &fx->peer, fx->err, fx->why, true);
-    else if (!fx->err)
+    else if (fx->role == HANDOVER_DESTINATION && !fx->err)
         d->streams->hooks->came(d, &fx->guest->uuid);
     said_over(d, fx, t);
     if (fx->role == HANDOVER_SOURCE && fx->err)

@@ -178,6 +178,9 @@ bool handover_copy_given(struct daemon *d, const struct hv_guest *g, const struc
 /* start.c */
 /* Ends the guest's migration if the core doesn't have it yet. */
 void handover_end_beginning(struct daemon *d, const struct vi_id *guest, const char *why);
+/* A failed handover ends only when its destination has answered, and the guest's next migration may
+ * have begun by then. Whoever waits for that one must not take this failure for its result. */
+bool handover_is_superseded(const struct daemon *d, const struct handover_effect *ended);
 /* The previous release can't read a description that has options, and doesn't say more than that.
  * This makes `why` say what the reason is. */
 void handover_explain_refusal(enum handover_role role, const struct handover_guest *g,

@@ -523,6 +523,12 @@ bool handover_begins(const struct daemon *d, const struct vi_id *guest)
     return false;
 }
 
+bool handover_is_superseded(const struct daemon *d, const struct handover_effect *ended)
+{
+    const struct vi_id *guest = &ended->guest->uuid;
+    return ended->err && (handover_begins(d, guest) || handover_sends(d->handovers, guest));
+}
+
 void handover_end_beginning(struct daemon *d, const struct vi_id *guest, const char *why)
 {
     struct beginning *b;
