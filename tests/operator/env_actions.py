@@ -209,6 +209,7 @@ class Allow(Setting):
 
 class Deny(Setting):
     kind, key, values, arguments = "env deny", "allowed", [False], "away"
+    weight = 4  # its conditions seldom hold
 
     def choose(self, state):
         """Guests that are abroad would be out of reach afterwards."""
