@@ -12,7 +12,8 @@ source, stalled, other = lab.hosts
 
 
 def begin(*words):
-    lab.spawn(source.ns, source.program, "-c", source.conf, *words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    lab.spawn(source.ns, source.program, "-c", source.conf, *words,
+              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
 
 def reaches(host, state):
