@@ -168,6 +168,9 @@ def namesakes():
 @test
 def time_is_over():
     """what still runs when the time is over is named, and the command ends with 1"""
+    h1.stop()
+    for guest in "web-1", "web-2":
+        h2.sim(f"load {guest} deaf=yes")
     r = h2.violin("clear", "--within", "1s", check=False, timeout=30)
     assert r.returncode == 1 and "web-1" in r.stdout and "web-2" in r.stdout, r
 
