@@ -182,7 +182,7 @@ static bool is_hindered(const struct daemon *d, const struct hv_guest *g)
 static bool guest(void *arg, const struct vi_id *uuid, bool *busy)
 {
     struct daemon *d = arg;
-    *busy = handover_has_guest(d->handovers, uuid);
+    *busy = handover_has_guest(d->handovers, uuid) || handover_begins(d, uuid);
     /* Until the hypervisor has answered, the guest counts as busy, so that nobody takes it for
      * gone. */
     if (!host_recovered(d) || !host_guests(d)->known) {

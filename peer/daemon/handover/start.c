@@ -560,13 +560,18 @@ bool handover_join(struct daemon *d, const struct vi_id *guest, const struct vi_
     return false;
 }
 
-static int admit_running(struct daemon *d, const struct hv_guest *g, char *why, size_t cap)
+static int admit_running(struct daemon *d, const struct hv_guest *g, const struct vi_id *peer,
+                         char *why, size_t cap)
 {
     struct job_request r = job_for_guest(JOB_MIGRATE, &g->uuid);
     bool has_just_arrived = g->incoming && !host_is_moving(d, &g->uuid);
 
-    /* An environment's move consists of such migrations. */
-    r.ignores = has_just_arrived ? JOBS_MOVING : JOB_BIT(JOB_ENV_MOVE);
+    /* An environment's move consists of migrations to another domain. One within the domain may
+     * have been decided before that move began, which would take the missing guest for ended. */
+    if (has_just_arrived)
+        r.ignores = JOBS_MOVING;
+    else if (!net_is_member(d, peer))
+        r.ignores = JOB_BIT(JOB_ENV_MOVE);
     return host_job_admit(d, r, why, cap);
 }
 
@@ -584,7 +589,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
     if (!g || !host_recovered(d))
         return vi_fail(VI_ESTATE, why, cap, "%s",
                        g ? "the hypervisor has not answered yet" : "the guest is gone");
-    if ((err = admit_running(d, g, why, cap)))
+    if ((err = admit_running(d, g, peer, why, cap)))
         return call ? err : VI_ESTATE;
 
     struct guest_status s = guest_status(d->keeper, guest);
