@@ -118,6 +118,23 @@ def a_guest_that_has_just_come():
 
 
 @test
+def a_guest_too_many():
+    """on an absent host isn't taken for removed"""
+    fewer = FILE + ".fewer"
+    with open(FILE) as whole, open(fewer, "w") as f:
+        f.write(whole.read().replace("guests = 3", "guests = 2"))
+    for name, host in ("web-1", h1), ("web-2", h2), ("web-3", h3):
+        if name not in kept(host):
+            h1.order("migrate", name, host.name)
+    h3.stop()
+    is_gone(h3)
+    said = fails(h1, "env", "apply", fewer, "--force")
+    assert "more guests than the file says" in said and "host3 is absent" in said, said
+    h3.start()
+    lab.wait_members(3)
+
+
+@test
 def a_drained_host_is_not_missed():
     """even if it is switched off at once"""
     h1.violin("drain", "host3", "--empty", timeout=180)

@@ -23,7 +23,7 @@ struct plan {
     bool shares, strict, priority;   /* the environment's own differ from the file's */
     bool protection, migration;      /* so do its protection and its settings for migration */
     bool min_memory, spread;
-    bool of_bridge;
+    bool of_bridge, is_protected;
     unsigned apart;             /* guests in its largest rule `spread` */
     char head_on[ENVFILE_TEXT]; /* the head's host, if the file names another */
     double has_shares, has_priority;
@@ -122,6 +122,7 @@ static int look_at_env(struct cli_client *c, struct plan *n, const struct envfil
     n->migration = cli_migration_differs(&r, f);
     n->min_memory = cli_min_memory_differs(&r, f);
     n->of_bridge = cli_get(&r, "lan");
+    n->is_protected = cli_get(&r, "witnesses");
     for (const msgpack_object *rule = NULL; cli_each(cli_get(&r, "rules"), &rule);)
         if (cli_text_is(rule, "kind", "spread") && cli_length(cli_get(rule, "guests")) > n->apart)
             n->apart = cli_length(cli_get(rule, "guests"));
@@ -313,14 +314,21 @@ static int ask_check(struct cli_client *c, const struct envfile *f, const struct
     return err;
 }
 
-/* Guests that seem to be missing may be on a host that can't be asked. */
-static bool too_unsure(const struct plan *n, const struct envfile *f)
+/* Guests that seem to be missing may be on a host that can't be asked. If none is missing, those
+ * on that host are too many, unless they have failed over. */
+static bool too_unsure(const struct plan *n, const struct envfile *f, bool removes_extra)
 {
-    bool missing = n->missing || n->head;
-    if (n->unsure[0])
-        fprintf(stderr, "violin: %s: %s%s\n", f->name,
-                missing ? "nothing was done, since guests might be made twice: " : "", n->unsure);
-    return n->unsure[0] && missing;
+    const char *refusal = "";
+
+    if (!n->unsure[0])
+        return false;
+    if (n->missing || n->head)
+        refusal = "nothing was done, since guests might be made twice: ";
+    else if (removes_extra && !n->is_protected)
+        refusal = "nothing was done, since it may have more guests than the file says: ";
+
+    fprintf(stderr, "violin: %s: %s%s\n", f->name, refusal, n->unsure);
+    return refusal[0];
 }
 
 static int look(struct cli_client *c, const struct args *a, const struct envfile *f,
@@ -352,9 +360,11 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
         if (err)
             return err;
         look_at(&n, &job, f);
-        err = too_unsure(&n, f) ? CLI_FAILED : look_at_env(c, &n, f);
+        err = look_at_env(c, &n, f);
         if (err)
             return err;
+        if (too_unsure(&n, f, true))
+            return CLI_FAILED;
         n.spread = spread_differs(&n, f);
     }
     if (a->check) {
@@ -395,7 +405,7 @@ static int compare(struct cli_client *c, const struct args *a, const struct envf
 
     look_at(n, job, f);
     n->spread = spread_differs(n, f);
-    return too_unsure(n, f) ? CLI_FAILED : CLI_OK;
+    return too_unsure(n, f, false) ? CLI_FAILED : CLI_OK;
 }
 
 static int with_guests(struct cli_client *c, const struct args *a, const struct envfile *f)
