@@ -31,6 +31,7 @@ INVITERS_MOST, INVITES_FOR = 3, 75  # lanes, seconds
 NEED_A_DESCRIPTION = "migrate", "guest.backup", "guest.set", "disk.detach"
 GAPS = 0, 0, 0.01, 0.03, 0.1, 0.3  # seconds between two commands that are given at once
 ATTEMPTS = 15  # at one step of a removal; they outlast the three minutes for which a refusal may be true
+OVERDUE_FROM = 600  # commands of one lab
 REST_WITHIN, AGREE_WITHIN = 150, 25  # seconds, from the last command or outage
 
 
@@ -65,7 +66,8 @@ class Lane:
         self.go_on_from(State(), [], time.monotonic())
 
         # Each environment has its own favourites, so that rare sequences are common somewhere.
-        self.weights = [action.weight * self.dice.choice([0.3, 1, 1, 3]) for action in self.actions]
+        self.weights = [action.weight * self.dice.choice([0.3, 1, 1, 3]) * self.urgency(action)
+                        for action in self.actions]
         self.do(env_actions.Create)
         if self.state.guests and env_actions.Protect in self.actions and self.dice.random() < 0.4:
             self.do(env_actions.ProtectFromTheStart)
@@ -73,6 +75,12 @@ class Lane:
             if self.state.guests and self.state.settings and not self.world.ending.is_set():
                 self.play_round()
         self.wind_up()
+
+    def urgency(self, action):
+        """A long run must see each kind succeed, and some do so only in a rare state or at the right instant."""
+        with self.world.lock:
+            is_overdue = self.world.given.total() > OVERDUE_FROM and not self.world.succeeded[action.kind]
+        return 8 if is_overdue and not action.kind.startswith("xl ") else 1
 
     def go_on_from(self, state, copies, seen_at):
         self.state, self.copies, self.seen_at = state, copies, seen_at

@@ -672,6 +672,12 @@ def a_start_passes_an_absent_host_over(case):
     return case.is_a("env start") and it_is_protected(case) and outage(case)
 
 
+@explains("Make sure that its host is off")
+def only_a_standby_copy_is_in_reach(case):
+    """After Violin was stopped on its host, a protected guest starts elsewhere only with `--yes`."""
+    return case.is_a("guest start") and it_is_protected(case) and case.during("restart")
+
+
 @explains("(is|are) being drained", "no other host may take it")
 def a_host_is_drained(case):
     return case.during("drain")
