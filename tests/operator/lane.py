@@ -66,7 +66,7 @@ class Lane:
         self.go_on_from(State(), [], time.monotonic())
 
         # Each environment has its own favourites, so that rare sequences are common somewhere.
-        self.weights = [action.weight * self.dice.choice([0.3, 1, 1, 3]) * self.urgency(action)
+        self.weights = [action.weight * self.dice.choice([0.3, 1, 1, 3]) * (8 if self.is_overdue(action) else 1)
                         for action in self.actions]
         self.do(env_actions.Create)
         if self.state.guests and env_actions.Protect in self.actions and self.dice.random() < 0.4:
@@ -74,13 +74,22 @@ class Lane:
         for _ in range(ROUNDS):
             if self.state.guests and self.state.settings and not self.world.ending.is_set():
                 self.play_round()
+        if self.is_overdue(replica_actions.Recover):
+            self.lose_and_recover()
         self.wind_up()
 
-    def urgency(self, action):
+    def is_overdue(self, action):
         """A long run must see each kind succeed, and some do so only in a rare state or at the right instant."""
         with self.world.lock:
-            is_overdue = self.world.given.total() > OVERDUE_FROM and not self.world.succeeded[action.kind]
-        return 8 if is_overdue and not action.kind.startswith("xl ") else 1
+            is_missed = self.world.given.total() > OVERDUE_FROM and not self.world.succeeded[action.kind]
+        return is_missed and action in self.actions and not action.kind.startswith("xl ")
+
+    def lose_and_recover(self):
+        """The dice seldom remove a guest while its newest point is known."""
+        if self.state.guests and self.state.settings and not self.state.protected:
+            self.focus = self.dice.choice(sorted(self.state.guests))
+            for kind in replica_actions.Round, guest_actions.Stop, guest_actions.Remove, replica_actions.Recover:
+                self.do(kind)
 
     def go_on_from(self, state, copies, seen_at):
         self.state, self.copies, self.seen_at = state, copies, seen_at
