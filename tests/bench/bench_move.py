@@ -83,7 +83,7 @@ def summary(case, system, moves):
 
 def main():
     began = time.monotonic()
-    report, left_out, wrong, aims = Report("move"), install(), [], []
+    report, left_out, wrong, aims = Report("move"), look(), [], []
     with Lab(hosts=3, settings={"mode": "observe"}) as lab:
         lab.form()
         for n, kind in enumerate(SYSTEMS, 1):
