@@ -73,7 +73,7 @@ def move_beside_migration(env, *options):
     source, other = wait_for("both name one representative", representative_and_other, 60)
     for name in names:
         lab.guest(source, name, bridge=bridge, memory=64, used=32)
-    wait_for("they may migrate", lambda: [g["movable"] for g in source.json("guests") if g["name"] in names] == [True] * 2, 30)
+    wait_for("they may migrate", lambda: set(names) <= {g["name"] for g in source.json("guests") if g["movable"]}, 30)
     wait_for("it fits", lambda: source.json("explain", env)["domains"][0]["fits"], 120)
 
     def is_offered():
@@ -85,7 +85,8 @@ def move_beside_migration(env, *options):
         try:
             migration = pool.submit(source.violin, "migrate", names[0], other.name, *options, check=False)
             wait([migration], timeout=0.5)
-            move = call(source.socket, "env.move", {"name": env, "domain": "venus"})  # the command would ask all hosts first
+            # The command would first wait for the stopped host.
+            move = call(source.socket, "env.move", {"name": env, "domain": "venus"})
             wait_for("the source no longer waits for the answer", lambda: migration.done() or is_offered(), 60)
         finally:
             os.kill(slow, signal.SIGCONT)
@@ -100,6 +101,7 @@ def move_beside_migration(env, *options):
 @test
 @needs()
 def env_move_waits_for_a_beginning_migration():
+    """and then takes the guest from its new host"""
     move_beside_migration("begun")
 
 
