@@ -130,6 +130,7 @@ def a_guest_too_many():
     is_gone(h3)
     said = fails(h1, "env", "apply", fewer, "--force")
     assert "more guests than the file says" in said and "host3 is absent" in said, said
+    assert "host3 is absent" in fails(h1, "env", "resize", "web", "2", "--yes")
     h3.start()
     lab.wait_members(3)
 
