@@ -7,7 +7,8 @@ CLANG     ?= clang
 PYTHON    := /usr/bin/python3
 
 WARN      := -std=c11 -Wall -Wextra -Wpedantic -Wshadow -Wconversion $(if $(WERROR),-Werror)
-CFLAGS    ?= -O2 -g
+# -g1 has the lines for a backtrace, and compiles faster than -g. The packages are built with Debian's flags.
+CFLAGS    ?= -O2 -g1
 VCFLAGS   := $(WARN) -D_GNU_SOURCE -DLIBXL_API_VERSION=0x041400 -I. -fno-strict-aliasing \
              -fstack-protector-strong -pthread
 # msgpack-c calls itself otherwise since its release 6, which Debian 13 has. It is looked for when a program is linked: before,
@@ -20,6 +21,15 @@ Q :=
 else
 Q := @
 MAKEFLAGS += --no-print-directory
+endif
+
+# Goals that only build use all cores, unless make was given -j. Tests and benchmarks would disturb each other, so they take turns.
+GOALS     := $(or $(MAKECMDGOALS),all)
+CORES     := $(shell deploy/jobs.sh)
+# GNU make 4.3 has -j in MAKEFLAGS only for recipes and for a make below it. But there, a -j of the command line overrides ours.
+has_jobs   = $(filter -j%,$(MAKEFLAGS) $(shell echo "$$MAKEFLAGS"))
+ifeq ($(filter-out all faults install $(BUILD)/%,$(GOALS))$(has_jobs),)
+MAKEFLAGS += -j$(CORES)
 endif
 
 comma     := ,
@@ -60,7 +70,7 @@ help:
 	@echo 'make uninstall   remove what make install has put there; settings, keys and disks stay'
 	@echo 'make clean       remove $(BUILD)/'
 	@echo 'make help-tests  all other tests and the benchmarks'
-	@echo 'V=1 shows the commands, and WERROR=1 makes errors of warnings'
+	@echo 'V=1 shows the commands, and WERROR=1 makes errors of warnings. Builds use all cores unless you give -jN.'
 help-tests:
 	@cat tests/help.txt
 
@@ -73,6 +83,9 @@ need:
 	@deploy/need.sh --install --demo --tests
 need-%:
 	@deploy/need.sh --install --demo --tests --$*
+# Nothing is compiled before that.
+NEEDED_FIRST := $(if $(filter faults,$(GOALS)),need,$(if $(filter all,$(GOALS)),need-build))
+$(OBJ) $(addprefix $(BUILD)/,obj/peer/main.o rounds.so violin-report violin-selftest-init): | $(NEEDED_FIRST)
 
 $(BUILD)/violin: $(BUILD)/obj/peer/main.o $(BUILD)/libviolin.a | $(BUILD)/rounds.so
 	@echo '  LINK   $@'

@@ -6,8 +6,10 @@ VECTORS := /usr/share/gocode/src/github.com/flynn/noise/vectors.txt
 sample = SAMPLE=$(if $(WHOLE),1,$(1))
 
 # Side by side: the net tests mostly wait, so they begin first, and what computes without waiting is nice to them.
+# The net tests get a job beyond the cores for that.
+CHECK_JOBS := $(shell echo $$(($(CORES) + 1)))
 check: need
-	$(Q)$(MAKE) -k -j3 BRIEF=$(if $(WHOLE),,1) check-net check-unit check-sim all
+	$(Q)$(MAKE) -k $(if $(has_jobs),,-j$(CHECK_JOBS)) BRIEF=$(if $(WHOLE),,1) check-net check-unit check-sim all
 # Each of these computes for up to a minute. `make check` leaves them to check-slow, but for the handover's single faults.
 SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests/hostile tests/oom tests/trace tests/soak tests/survive \
     unit/sim/test_scale unit/sim/test_adapt unit/policy/handover/test_model)
@@ -33,11 +35,11 @@ check-slow: need $(SLOW)
 CHOSEN := $(filter $(BUILD)/unit/$(if $(DIR),$(DIR:/=)/)%,$(UNIT))
 check-unit: need $(BUILD)/violin $(CHOSEN) $(TOOLS)
 	$(if $(CHOSEN),,$(error there are no tests in tests/unit/$(DIR)))
-	$(Q)$(call sample,4) $(RUN) --jobs 3 unit $(call brief,$(CHOSEN))
+	$(Q)$(call sample,4) $(RUN) --jobs $(CHECK_JOBS) unit $(call brief,$(CHOSEN))
 	$(Q)$(if $(DIR),true,$(RUN)) vectors "$(BUILD)/tests/noise_vectors $(VECTORS)" \
 	    "$(PYTHON) tests/unit/overlay/session/test_noise_json.py $(BUILD)/tests/noise_vectors $(VECTORS)"
 check-sim: need $(SIMS)
-	$(Q)$(call sample,4) PAIRS=$(or $(PAIRS),plain) nice $(RUN) --jobs 2 sim $(call brief,$(SIMS)) \
+	$(Q)$(call sample,4) PAIRS=$(or $(PAIRS),plain) nice $(RUN) --jobs $(CORES) sim $(call brief,$(SIMS)) \
 	    $(if $(BRIEF),"env PAIRS=0 SAMPLE=1 $(BUILD)/tests/handover")
 # Pairs of faults during a migration with disks, which `make check` leaves out because they take a CPU for a minute.
 .PHONY: check-pairs
@@ -287,7 +289,7 @@ scenarios: need $(BUILD)/violin-sim
 	@echo $(BUILD)/scenarios/index.html $(BUILD)/scenarios/report.json
 
 demo: need-demo
-	$(Q)$(MAKE) all
+	$(Q)$(if $(Q),deploy/progress.sh) $(MAKE) all
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/net/demo.py
 
 # The tests in namespaces aren't counted: they kill their peers, which write no counters then.
@@ -347,7 +349,7 @@ check-tsan-run: $(THREADED) $(BUILD)/violin
 FAULTY := $(patsubst %.c,$(BUILD)/faults/obj/%.o,$(shell grep -l VIOLIN_FAULTS $(SRC)))
 .PHONY: faults
 faults: need $(BUILD)/faults/violin
-$(FAULTY): $(BUILD)/faults/obj/%.o: %.c
+$(FAULTY): $(BUILD)/faults/obj/%.o: %.c | $(NEEDED_FIRST)
 	@echo '  CC     $< (fault points)'
 	@mkdir -p $(@D)
 	$(Q)$(CC) $(VCFLAGS) -DVIOLIN_FAULTS=1 $(CFLAGS) -MMD -MP -c -o $@ $<
