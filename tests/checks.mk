@@ -25,7 +25,7 @@ NET_SLOW += tests/net/test_verify.py
 NET_SLOW += tests/net/test_one_guest.py
 NET_SLOW += tests/net/test_replicas.py
 NET_SLOW += tests/net/test_cut_short.py
-NET_SLOW += tests/net/test_recovery.py
+NET_SLOW += tests/net/test_recovery.py tests/net/test_undecided.py
 NET_SLOW += tests/net/test_selftest.py
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow

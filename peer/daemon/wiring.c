@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "peer/daemon/answers/answers.h"
+#include "peer/daemon/apart/apart.h"
 #include "peer/daemon/backup/backup.h"
 #include "peer/base/err.h"
 #include "peer/daemon/core/audit.h"
@@ -407,6 +408,7 @@ static const struct envs_hooks envs_hooks = {
     .closing = env_closing,
     .participants = ethernet_participants,
     .away = ethernet_away,
+    .withholds = apart_withholds_any,
     .set_rules = places_rules_set,
     .older_host = places_older_host,
     .foreign = {.may_define = federation_definition,

@@ -1,19 +1,16 @@
 #!/usr/bin/env python3
 """A site is lost and returns, as deploy/doc/recovery.md tells it. Then come the other ends of that story."""
-import glob
-import os
 import re
 import shlex
 import subprocess
-from pathlib import Path
 
 import examples
+import lost_site
 from harness import main, needs, part, test
 from lab import Lab, run, wait_for
-from mortal import events, kill, running_on, stays
+from lost_site import GUESTS, MIB, disk, federate, is_joined, power_off, start, warns, write
+from mortal import events, running_on, stays
 
-MIB = 1 << 20
-GUESTS = {"shop-1", "shop-2"}
 SECTIONS = dict(text.split("\n", 1) for text in (examples.MANUAL / "recovery.md").read_text().split("\n## "))
 lab = Lab(hosts=3, settings={"settle-time": 0, "evaluation-period": 1, "mode": "observe", "web-user": "daemon"})
 h1, h2, h3 = lab.hosts
@@ -45,37 +42,6 @@ def refused(host, words, says):
     assert status == 1 and says in " ".join(output.split()), output
 
 
-def disk(host, name):
-    (its_id,) = [d["id"] for d in host.json("disk", "list")["disks"] if d["name"] == name]
-    return Path(*glob.glob(f"{host.dir}/**/{its_id}.img", recursive=True))
-
-
-def write(host, guest):
-    """Returns the disk's new bytes."""
-    path = disk(host, f"{guest}-xvda")
-    was = path.read_bytes()
-    host.sim(f"load {guest} writes=5")
-    wait_for(f"{guest} writes", lambda: path.read_bytes() != was)
-    host.sim(f"load {guest} writes=0")
-    return path.read_bytes()
-
-
-def power_off(*hosts):
-    kill(*hosts)
-    for host in hosts:
-        for pattern in "guests/*", "boot*", "watchdog", "disks/*.held":
-            for path in Path(host.dir, "sim").glob(pattern):
-                path.unlink()
-
-
-def warns(host, check):
-    return any(finding["check"] == check for finding in host.status()["findings"])
-
-
-def is_joined(host):
-    return {r["state"] for r in host.status()["recoveries"]} <= {"joined"}
-
-
 def metrics(host):
     get = ("import http.client; c = http.client.HTTPConnection('127.0.0.1:8080'); c.request('GET', '/metrics'); "
            "print(c.getresponse().read().decode())")
@@ -87,30 +53,8 @@ def reaches(namespace, address):
 
 
 def create_shop(*options):
-    Path(lab.dir, "vmlinuz").write_text("a kernel")
-    Path(lab.dir, "root").write_bytes(os.urandom(4 * MIB))
-    for image in "vmlinuz", "root":
-        violin(h1, f"image add {lab.dir}/{image}")
-    wait_for("the loads are known", lambda: all("memory_free_mib" in m for m in h1.json("members")))
-    h1.order(*"env create shop --guests 2 --kernel vmlinuz --memory 64 --copy root:4M".split(), *options)
+    lost_site.create_shop(h1, *options)
     homes.update({guest: lab.where(guest)[0] for guest in GUESTS})
-
-
-def start(host, domain=None):
-    with open(f"{host.dir}/sim/host.conf", "a") as hardware:
-        hardware.write("stream=0\n")
-    if domain:
-        host.violin("init", "--domain", domain, "--host", host.name)
-    else:
-        host.violin("join", "--host", host.name, h1.json("invite", "--operate")["token"])
-    host.start()
-
-
-def federate(host=h3, domain="venus"):
-    start(host, domain)
-    for one, other in (h1, host), (host, h1):
-        one.violin("federate", other.json("federate", "--card")["card"], "--guests", 9, "--memory", 999, "--cpu", 200)
-    h1.federated(domain)
 
 
 def prepare():
@@ -128,7 +72,7 @@ def two_sites():
     start(h2)
     lab.wait_members(2, [h1, h2])
     create_shop("--spread")
-    federate()
+    federate(h3, "venus")
 
 
 part("first", two_sites)
@@ -231,7 +175,7 @@ def one_host_each():
     """host1 has both guests, and host3 their replicas"""
     start(h1, "earth")
     create_shop()
-    federate()
+    federate(h3, "venus")
     prepare()
 
 
@@ -295,7 +239,7 @@ def originals_are_known_by_their_identity():
     create_shop()
     violin(h1, "guest clone shop-2 web")
     violin(h1, "guest start web")
-    federate()
+    federate(h3, "venus")
     replicate_once(h3, "venus")
     start(h2)
 

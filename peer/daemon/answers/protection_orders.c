@@ -7,6 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/text.h"
+#include "peer/daemon/apart/apart.h"
 #include "peer/daemon/remote/hosts_abroad.h"
 
 #define GUESTS_NAMED 2 /* in a refusal */
@@ -36,6 +37,19 @@ static bool refuse_foreign(struct daemon *d, struct rpc_call *call, const struct
             return true;
         }
     return false;
+}
+
+/* Witnesses know a guest by its UUID, so they would decide between its two copies. */
+static bool refuse_undecided(struct daemon *d, struct rpc_call *call, const struct env *e)
+{
+    if (!apart_awaits_choice(d, &e->def.id))
+        return false;
+
+    rpc_error(call, VI_ESTATE,
+              "%s can't be protected yet: it was recovered, and nobody has chosen the copies that "
+              "go on. See `violin status`",
+              e->def.name);
+    return true;
 }
 
 /* What is promised of shared disks depends on the watchdogs of the hosts that have such guests. */
@@ -122,7 +136,7 @@ void answers_do_env_protect(struct daemon *d, struct rpc_call *call)
                   (unsigned)witnesses);
     else if (envs_may_protect(d, e, why, sizeof why))
         rpc_error(call, VI_EAUTH, "%s", why);
-    else if (!refuse_foreign(d, call, e))
+    else if (!refuse_foreign(d, call, e) && !refuse_undecided(d, call, e))
         await_hosts(&plan, e);
 }
 

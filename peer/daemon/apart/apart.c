@@ -79,6 +79,52 @@ bool apart_is_unsettled(const struct daemon *d, const struct vi_id *env, const s
     return false;
 }
 
+static bool is_recovered_by(const struct daemon *d, const struct claim *c,
+                            const struct kept_guest *g)
+{
+    return guest_is_kept(&g->is) && vi_id_equal(&c->is.env, &g->is.env) &&
+           host_owns(d, &g->is.uuid) && host_guest_epoch(d, &g->is.uuid) >= c->is.epoch;
+}
+
+bool apart_withholds(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct kept_guest *g = d->apart ? keeper_find(d->keeper, guest) : NULL;
+
+    for (const struct claim *c = NULL; g && (c = apart_next(d, c));)
+        if (claim_withholds(c) && is_recovered_by(d, c, g))
+            return true;
+    return false;
+}
+
+static bool may_have_guests(const struct daemon *d, const struct claim *c)
+{
+    const struct kept_guest *g;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        if (is_recovered_by(d, c, g))
+            return true;
+    return c->restores || (c->has_guests && !host_recovered(d));
+}
+
+bool apart_withholds_any(const struct daemon *d, const struct vi_id *env)
+{
+    for (const struct claim *c = NULL; (c = apart_next(d, c));)
+        if (vi_id_equal(&c->is.env, env) && claim_withholds(c) && may_have_guests(d, c))
+            return true;
+    return false;
+}
+
+bool apart_awaits_choice(const struct daemon *d, const struct vi_id *env)
+{
+    for (const struct claim *c = NULL; (c = apart_next(d, c));) {
+        bool is_undecided = daemon_now() < c->undecided_until || c->is.consent == CONSENT_AWAITED;
+
+        if (vi_id_equal(&c->is.env, env) && !c->is.is_closed && is_undecided)
+            return true;
+    }
+    return false;
+}
+
 struct vi_id apart_former_host(const struct daemon *d, const struct vi_id *guest)
 {
     struct vi_id host = {0};

@@ -19,6 +19,12 @@ bool apart_is_recovering(const struct daemon *d, const struct vi_id *env,
 /* Is it a recovered guest of this host whose rivals are still searched for? They are only found
  * while it stays in its environment. */
 bool apart_is_unsettled(const struct daemon *d, const struct vi_id *env, const struct vi_id *guest);
+/* Is it a recovered guest of this host, over which its home has no power until somebody chooses? */
+bool apart_withholds(const struct daemon *d, const struct vi_id *guest);
+/* Has this host such a guest of the environment, or may it have one? */
+bool apart_withholds_any(const struct daemon *d, const struct vi_id *env);
+/* Does this host know that a recovery of the environment waits for an operator's choice? */
+bool apart_awaits_choice(const struct daemon *d, const struct vi_id *env);
 /* The host of a recovered guest's original; zero: none is known. */
 struct vi_id apart_former_host(const struct daemon *d, const struct vi_id *guest);
 /* Stands for the handover that took a disk to that domain, in the stale copy of one that yielded.

@@ -63,6 +63,7 @@ struct claim_answer claim_hear(struct claim *c, vi_time now, const struct claim_
         c->undecided_until = now + ASKED_WITHIN;
     if (a->abroad)
         c->twice_until = now + ASKED_WITHIN;
+    claim_weigh_consent(c);
     VI_ASSERT(!(out.yields & out.insists));
     return out;
 }
@@ -75,6 +76,7 @@ bool claim_choose(struct claim *c, enum claim_choice choice)
 
     c->is.choice = choice;
     c->undecided_until = 0;
+    claim_weigh_consent(c);
     return true;
 }
 
@@ -155,9 +157,41 @@ bool claim_bars_migration(const struct claim *c, vi_time now, const struct vi_id
     return is_foreign ? needs_proof(c) && !is_welcome_abroad(c) : claim_keeps_apart(c, to);
 }
 
+bool claim_withholds(const struct claim *c)
+{
+    return claim_asks(c) && c->in_its_domain && c->is.consent != CONSENT_GIVEN;
+}
+
+static bool home_has(const struct claim *c, enum claim_standing standing)
+{
+    for (const struct claim_peer *p = c->peer; p < c->peer + c->n_peers; p++)
+        if (p->is_of_home && p->standing == standing)
+            return true;
+    return false;
+}
+
+/* Silence changes nothing, so neither a restart nor a cut link gives or takes any right. While
+ * copies yield, a command could still mean either of them. */
+void claim_weigh_consent(struct claim *c)
+{
+    bool knows_itself = c->at_home && (c->is.choice != CHOICE_NONE || c->may_recover);
+    bool has_heard = home_has(c, STANDING_CLEAR) && !home_has(c, STANDING_UNDECIDED);
+
+    if (!claim_asks(c) || !c->in_its_domain)
+        return;
+    if (home_has(c, STANDING_CONTESTS))
+        c->is.consent = CONSENT_AWAITED;
+    else if ((knows_itself || has_heard) && !home_has(c, STANDING_SETTLES))
+        c->is.consent = CONSENT_GIVEN;
+}
+
 bool claim_is_settled(const struct claim *c, vi_time now)
 {
     bool is_whole = c->at_home && c->is_whole;
+
+    /* Removing the originals is no choice: the same command would next reach the recovered ones. */
+    if (c->is.consent == CONSENT_AWAITED)
+        return false;
 
     for (const struct claim_peer *p = c->peer; p < c->peer + c->n_peers; p++) {
         if (has_rivals(p) || (p->takes_part && p->standing != STANDING_CLEAR))
@@ -171,6 +205,7 @@ void claim_tick(struct claim *c, vi_time now)
 {
     bool stands_for_guests = claim_asks(c) && (c->has_guests || c->restores);
 
+    claim_weigh_consent(c);
     if (stands_for_guests)
         c->needed_at = now;
     if (!stands_for_guests || !claim_is_settled(c, now))
@@ -178,6 +213,7 @@ void claim_tick(struct claim *c, vi_time now)
 
     if (now - c->needed_at >= CLAIM_CALM || now - c->unsettled_at >= CLAIM_CALM) {
         c->is.is_closed = true;
+        c->is.consent = CONSENT_UNHEARD; /* it isn't for guests that reopen the claim */
         c->n_peers = 0;
     }
 }

@@ -25,6 +25,13 @@ enum claim_choice {
     CHOICE_ORIGINAL
 };
 
+/* What a host with recovered guests knows of the home's choice. The numbers are stored. */
+enum claim_consent {
+    CONSENT_UNHEARD,
+    CONSENT_AWAITED, /* originals have turned up, and nobody has chosen since */
+    CONSENT_GIVEN    /* by a choice, or by a permission to recover */
+};
+
 /* STORE_RECOVERY */
 struct claim_record {
     struct vi_id env;
@@ -37,6 +44,7 @@ struct claim_record {
     struct claim_former {
         struct vi_id guest, host; /* of its original */
     } former[CLAIM_FORMERS];
+    enum claim_consent consent;
 };
 
 /* CALL_RECOVERY */
@@ -74,7 +82,7 @@ enum claim_standing {
 
 struct claim_peer {
     struct vi_id id;
-    bool is_foreign, takes_part, is_whole;
+    bool is_foreign, is_of_home, takes_part, is_whole;
     enum claim_standing standing;
 };
 
@@ -82,6 +90,7 @@ struct claim {
     struct claim_record is;
     /* From the caller: facts about this host. */
     bool at_home, in_its_domain;
+    bool may_recover;    /* it is of the home, which has given it that permission */
     bool has_guests;     /* with such an epoch */
     bool restores;       /* more of them are coming */
     bool is_whole;       /* as in an answer */
@@ -127,6 +136,10 @@ const struct claim_peer *claim_peer_of(const struct claim *c, const struct vi_id
 bool claim_keeps_apart(const struct claim *c, const struct vi_id *host);
 bool claim_bars_migration(const struct claim *c, vi_time now, const struct vi_id *to,
                           bool is_foreign);
+/* Must the home's commands leave this host's recovered guests alone? */
+bool claim_withholds(const struct claim *c);
+/* Brings c->is.consent up to date, after the facts or a peer's standing have changed. */
+void claim_weigh_consent(struct claim *c);
 /* Have all hosts that could have a rival answered that they have none? */
 bool claim_is_settled(const struct claim *c, vi_time now);
 /* Closes it when it is no longer needed. Call it only while the facts are known. */

@@ -270,8 +270,8 @@ static bool may_attach(struct daemon *d, struct rpc_call *call, const struct dis
         rpc_error(call, VI_ESTATE,
                   "%s has %d writable disks already: with more it could no longer migrate", g->name,
                   HANDOVER_DISKS);
-    else if (envs_check_limits(envs_if_granted(visitor_or_own_env(d, &g->uuid), g->name), 0, &size,
-                               why, sizeof why))
+    else if (envs_check_limits(visitor_granted_env(d, &g->uuid, g->name), 0, &size, why,
+                               sizeof why))
         rpc_error(call, VI_EAUTH, "%s", why);
     else if (!host_hypervisor(d)->ops->attach)
         rpc_error(call, VI_EUNSUPPORTED,

@@ -89,8 +89,7 @@ static bool fits_grant(struct daemon *d, struct rpc_call *call, const struct dis
     char why[WHY];
 
     if (host_find_by_disk(d, &k->record.id, &g) && g.kept &&
-        envs_check_limits(envs_if_granted(visitor_or_own_env(d, &g.uuid), g.name), 0, &size, why,
-                          sizeof why))
+        envs_check_limits(visitor_granted_env(d, &g.uuid, g.name), 0, &size, why, sizeof why))
         return rpc_refuse(call, VI_EAUTH, "%s", why);
     return true;
 }

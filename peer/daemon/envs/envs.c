@@ -110,7 +110,8 @@ static bool has_incoming(struct daemon *d, const struct env *e)
 static bool has_guests(struct daemon *d, const struct env *e)
 {
     return !host_guests(d)->known || e->local_guests > e->lan.guests ||
-           (e->lan.near && e->lan.others_lack) || envs_migrating(d, e) || has_incoming(d, e);
+           (e->lan.near && e->lan.others_lack) || envs_migrating(d, e) || has_incoming(d, e) ||
+           d->envs->hooks->withholds(d, &e->def.id);
 }
 
 /* The warning that was just set says why. */

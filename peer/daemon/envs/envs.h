@@ -87,6 +87,8 @@ struct envs_hooks {
     void (*participants)(struct daemon *d, struct env *e);
     /* This host may have begun or ceased to take part in environments. */
     void (*away)(struct daemon *d);
+    /* Has this host guests of it that its home may not take away, even if they are off? */
+    bool (*withholds)(const struct daemon *d, const struct vi_id *env);
     /* The name of a living member that runs the previous release, or NULL. */
     const char *(*older_host)(struct daemon *d);
     /* Sets its priority, or adds or removes a rule. Returns 0, or a vi_err with why. */

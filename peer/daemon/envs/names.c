@@ -110,6 +110,13 @@ static bool trouble(struct daemon *d, const struct env *e, char *out, size_t cap
 {
     char bridge[ENV_BRIDGE_MAX], first[ENV_BRIDGE_MAX];
     const struct env *meant;
+    if (e->removed && d->envs->hooks->withholds(d, &e->def.id)) {
+        snprintf(out, cap,
+                 "environment %s was removed, but its recovered guests stay on this host until you "
+                 "remove them with `violin guest remove`",
+                 e->def.name);
+        return true;
+    }
     if (e->removed && e->lan.near && e->lan.others_lack) {
         snprintf(out, cap,
                  "environment %s was removed, but guests on other hosts still need its LAN: shut "

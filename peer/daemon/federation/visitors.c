@@ -6,9 +6,11 @@
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
 #include "peer/common/keeper/settings.h"
+#include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envs/lookup.h"
 
-/* All that an environment's home may call here. What has no row is refused. */
+/* All that an environment's home may call here. What has no row is refused. A recovered guest is
+ * open only to the rows with RPC_READ until somebody chooses. */
 static const struct visit_rule rules[] = {
     {"guest.show", VISIT_GUEST, RPC_READ, "guest", "guest"},
     {"guest.start", VISIT_GUEST, RPC_OPERATE, "guest", "guest yes anywhere"},
@@ -100,4 +102,11 @@ const struct env *visitor_or_own_env(struct daemon *d, const struct vi_id *guest
     if (!e && g)
         e = envs_by_id(d, &g->is.env);
     return e && !strcmp(e->def.home, d->me.cert.domain) ? e : visitor_env(d, guest);
+}
+
+const struct env *visitor_granted_env(struct daemon *d, const struct vi_id *guest, const char *name)
+{
+    bool is_out_of_reach = visitor_env(d, guest) && apart_withholds(d, guest);
+
+    return is_out_of_reach ? NULL : envs_if_granted(visitor_or_own_env(d, guest), name);
 }

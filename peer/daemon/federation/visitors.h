@@ -35,8 +35,12 @@ bool visit_from_home(struct daemon *d, const struct vi_id *from, const struct en
 const struct env *visitor_env(struct daemon *d, const struct vi_id *guest);
 /* Marks such a guest, since its next host couldn't tell it from a visitor. */
 void visitor_describe(struct daemon *d, const struct vi_id *guest, struct hv_description *out);
-/* The environment whose grant binds this guest, or NULL. Another domain's binds only visitors. */
+/* The environment of a visitor, or of a guest in one of this domain's own. Otherwise NULL. */
 const struct env *visitor_or_own_env(struct daemon *d, const struct vi_id *guest);
+/* The environment whose grant limits the guest under this name, or NULL. Another domain's grant
+ * limits only visitors, and no recovered ones until somebody chooses. */
+const struct env *visitor_granted_env(struct daemon *d, const struct vi_id *guest,
+                                      const char *name);
 
 /* rights.c. Has that host the right `operate` in its domain, and for RPC_ENVS also `env`? 0,
  * VI_EAUTH, or CALL_LATER while that is being asked. */

@@ -7,6 +7,7 @@
 #include "peer/base/fail.h"
 #include "peer/common/keeper/convert.h"
 #include "peer/common/keeper/standalone.h"
+#include "peer/daemon/apart/apart.h"
 #include "peer/daemon/shared/shared.h"
 #include "policy/survive/survive.h"
 
@@ -65,9 +66,10 @@ static unsigned priority(void *arg, const struct vi_id *env)
     return e ? e->priority : ENV_PRIORITY;
 }
 
+/* The keeper then deletes the guests that are off, which a home may not do to recovered ones. */
 static bool env_gone(void *arg, const struct vi_id *env)
 {
-    return provision_env_gone(arg, env);
+    return provision_env_gone(arg, env) && !apart_withholds_any(arg, env);
 }
 
 static void left(void *arg, const struct guest_record *g)

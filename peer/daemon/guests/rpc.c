@@ -409,9 +409,9 @@ void guests_do_reboot(struct daemon *d, struct rpc_call *call)
 
 static void start(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
-    const struct env *e = m->kept ? visitor_or_own_env(d, &m->kept->is.uuid) : NULL;
+    const struct env *e = m->kept ? visitor_granted_env(d, &m->kept->is.uuid, m->name) : NULL;
     char why[300] = "";
-    int err = envs_check_grant(envs_if_granted(e, m->name), 0, NULL, why, sizeof why);
+    int err = envs_check_grant(e, 0, NULL, why, sizeof why);
     if (rpc_failed(call, err, why))
         return;
 

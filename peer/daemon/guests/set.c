@@ -332,8 +332,8 @@ static bool check_grant(struct setting *s, const struct kept_guest *g,
 {
     const struct grant_size size = {to->max_mib > to->mib ? to->max_mib : to->mib, to->vcpus, 0};
     char why[300] = "";
-    int err = envs_check_limits(envs_if_granted(visitor_or_own_env(s->d, &g->is.uuid), g->is.name),
-                                0, &size, why, sizeof why);
+    int err = envs_check_limits(visitor_granted_env(s->d, &g->is.uuid, g->is.name), 0, &size, why,
+                                sizeof why);
 
     return !rpc_failed(s->call, err, why);
 }

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "peer/base/array.h"
+#include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/federation/visitors.h"
 
@@ -71,7 +72,8 @@ static void stop(struct daemon *d, const struct env *e, const struct vi_id *gues
             NULL);
 }
 
-/* Another domain's grant doesn't stop a guest that this domain has put on its bridge. */
+/* Another domain's grant doesn't stop a guest that this domain has put on its bridge. No grant
+ * stops a recovered guest until somebody chooses. */
 static void stop_here(struct daemon *d, const struct env *e, bool running_too)
 {
     struct found_guest g;
@@ -80,7 +82,7 @@ static void stop_here(struct daemon *d, const struct env *e, bool running_too)
         bool may_start = g.kept && g.kept->is.want == WANT_RUN && (g.kept->starting || !g.listed);
         bool is_due = may_start || (running_too && g.listed);
 
-        if (is_due && envs_if_granted(visitor_or_own_env(d, &g.uuid), g.name) == e)
+        if (is_due && visitor_granted_env(d, &g.uuid, g.name) == e && !apart_withholds(d, &g.uuid))
             stop(d, e, &g.uuid);
     }
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envmove/quota.h"
 #include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/host/witness.h"
@@ -136,6 +137,9 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
     int err;
     if (host_witness_only(d))
         return vi_fail(VI_EREFUSED, why, HANDOVER_WHY, "this host " HOST_WITNESS_ONLY);
+    if (apart_withholds(d, &g->uuid))
+        return vi_fail(VI_EREFUSED, why, HANDOVER_WHY,
+                       "it was recovered here, and nobody has chosen yet: see `violin status`");
     if (against)
         return vi_fail(VI_EREFUSED, why, HANDOVER_WHY, "%s", against);
     if (needs.kb < desc->target_kb) /* what it will really take */

@@ -6,6 +6,7 @@
 
 #include "peer/base/text.h"
 #include "peer/common/keeper/settings.h"
+#include "peer/daemon/apart/apart.h"
 
 #define NEARLY_KB 8192 /* a balloon at rest may be so far from what it should have */
 #define PATIENCE  3    /* evaluations in which the policy may put things right */
@@ -20,7 +21,12 @@ uint64_t policy_min_kb(const struct daemon *d, const struct hv_guest *g, const s
     if (kept && guest_described(&kept->is, &desc) && guest_settings_read(&set, desc.options) &&
         set.min_mib)
         return (uint64_t)set.min_mib * 1024;
-    return (e->migration.min_mib ? e->migration.min_mib : (uint64_t)d->cfg.min_memory) * 1024;
+
+    /* Until somebody chooses, a home can't have a recovered guest lend more than its host would. */
+    uint64_t of_env = e->migration.min_mib, of_host = (uint64_t)d->cfg.min_memory;
+    bool env_lends_more = !of_host || of_env < of_host;
+    bool env_counts = of_env && !(env_lends_more && apart_withholds(d, &g->uuid));
+    return (env_counts ? of_env : of_host) * 1024;
 }
 
 void policy_write_guarantees(struct daemon *d, struct vi_writer *w, const struct hv_guest *g)

@@ -367,8 +367,7 @@ void policy_do_guest_start(struct daemon *d, struct rpc_call *call)
     const struct kept_guest *g = anywhere ? guests_unlisted_named(d, name) : NULL;
     if (!g || guest_status(d->keeper, &g->is.uuid).state != STATUS_OFF ||
         host_pinned(d, &g->is.uuid, g->is.name) || handover_off_obstacle(d, &g->is) ||
-        envs_check_grant(envs_if_granted(visitor_or_own_env(d, &g->is.uuid), g->is.name), 0, NULL,
-                         NULL, 0)) {
+        envs_check_grant(visitor_granted_env(d, &g->is.uuid, g->is.name), 0, NULL, NULL, 0)) {
         guests_do_start(d, call);
         return;
     }

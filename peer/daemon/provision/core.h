@@ -219,6 +219,9 @@ struct provision_hooks {
     int (*admit_want)(void *arg, const struct vi_id *guest, enum guest_want want, char *why,
                       size_t cap);
     int (*admit_removal)(void *arg, const struct vi_id *env, char *why, size_t cap);
+    /* Is it a recovered guest that jobs must leave alone until somebody chooses? With NULL for the
+     * guest: has the environment any here? The hook may be NULL. */
+    bool (*withholds)(void *arg, const struct vi_id *env, const struct vi_id *guest);
     /* As host_stop_is_unconfirmed(). May be NULL. */
     bool (*stop_is_unconfirmed)(void *arg, const struct vi_id *guest);
 };
@@ -357,6 +360,7 @@ struct provision_job_view {
     bool part;                             /* REMOVE: only of some guests */
     bool surplus[PROVISION_GUESTS + 1];    /* by number: a resize has failed for want of `force` */
     struct vi_id surplus_id;               /* a hash of those guests' UUIDs */
+    struct vi_id withholder;               /* has recovered guests that it left alone; zero: none */
     const struct provision_spec *template; /* what further guests should be made from, or NULL */
     int err;
     unsigned n, done;

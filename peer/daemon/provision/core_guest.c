@@ -294,6 +294,12 @@ static bool follow(struct provision *m, vi_time now, const struct vi_id *from,
     struct provision_guest *g = provision_guest_find(m, &q->guest);
     const struct guest_record *r = kept ? &kept->is : g ? &g->is : NULL;
     if (q->ask == PROVISION_ASK_SET) {
+        if (kept && provision_withholds(m, from, q, &q->guest)) {
+            a->state = GUEST_REFUSED;
+            provision_say(a->why, "a guest of it was recovered, and nobody has chosen yet: see "
+                                  "`violin status`");
+            return false;
+        }
         if (kept && !may_want(m, q, a))
             return false;
         if (kept)
@@ -335,7 +341,7 @@ void provision_guest_asked(struct provision *m, vi_time now, const struct vi_id 
     const struct provision_guest *g;
     const struct kept_guest *kept;
     if (q->ask == PROVISION_ASK_LIST) {
-        provision_list(m, q, a);
+        provision_list(m, from, q, a);
         return;
     }
     if (!follow(m, now, from, q, a))

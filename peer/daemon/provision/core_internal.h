@@ -85,6 +85,9 @@ struct provision_listed {
     struct guest_start start;
 };
 
+/* The state of a list that leaves recovered guests out. Earlier releases overlook it. */
+#define LIST_WITHHOLDS GUEST_FAILED
+
 struct provision_answer {
     enum provision_state state;
     bool more; /* LIST: there are more guests than fit */
@@ -229,6 +232,7 @@ struct provision_job {
     bool counted; /* what had to wait for the lock or the first census has begun */
     struct vi_id surplus[PROVISION_GUESTS + 1]; /* a resize has found these, from `least` on */
     struct vi_id surplus_id, confirmed; /* their hash, or zero; the one that was agreed to */
+    struct vi_id withholder;            /* a host that has answered LIST_WITHHOLDS, or zero */
     struct provision_lock lock;
     struct provision_census census;
     unsigned least;
@@ -283,8 +287,11 @@ const char *provision_state_word(enum provision_state s);
 /* core_shown.c */
 enum provision_state provision_making_state(const struct provision_guest *g);
 enum provision_state provision_kept_state(const struct provision *m, const struct kept_guest *g);
-void provision_list(const struct provision *m, const struct provision_question *q,
-                    struct provision_answer *a);
+/* Is that guest out of this question's reach? With NULL: any guest of its environment. */
+bool provision_withholds(const struct provision *m, const struct vi_id *from,
+                         const struct provision_question *q, const struct vi_id *guest);
+void provision_list(const struct provision *m, const struct vi_id *from,
+                    const struct provision_question *q, struct provision_answer *a);
 
 /* core_job.c, core_order.c */
 void provision_job_what(struct provision *m, const struct provision_question *q,

@@ -718,6 +718,7 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
     for (unsigned i = 0; !j->force && i <= PROVISION_GUESTS; i++)
         out->surplus[i] = !vi_id_is_zero(&j->surplus[i]);
     out->surplus_id = j->surplus_id;
+    out->withholder = j->withholder;
     out->n = j->kind == PROVISION_MAKE && !j->counted ? 0 : j->n;
     for (unsigned i = 0; i < out->n; i++) {
         const struct provision_item *t = &j->item[i];

@@ -6,13 +6,14 @@
  *            other guests when they start, and after them when they stop. Guests with a start
  *            order start before both.
  *
- * If a guest migrates meanwhile, the job looks again for its new host, and goes on there. */
+ * If a guest migrates meanwhile, the job looks again for its new host, and goes on there. No host
+ * lists a recovered guest until somebody has chosen, so the job then deals with the originals. */
 #include "peer/daemon/provision/core_internal.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#include "peer/base/err.h"
+#include "peer/base/fail.h"
 #include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/common/keeper/order.h"
@@ -239,6 +240,8 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
     for (unsigned i = 0; i < a->n; i++)
         (j->seeks ? take_sought : take)(j, h, &a->listed[i], now);
     h->has_snapshots |= a->state == GUEST_REFUSED;
+    if (a->state == LIST_WITHHOLDS)
+        j->withholder = h->h.id;
     snprintf(h->unmade, sizeof h->unmade, "%.*s", (int)sizeof h->unmade - 1, a->why);
     h->listed = !a->more || a->n == 0;
     if (!h->listed)
@@ -387,6 +390,21 @@ static void await_arrival(struct provision *m, vi_time now, struct provision_job
         j->host[i].again = now + SOON;
 }
 
+/* Ends a job that has done all it can. A removal fails if it had to leave recovered guests alone,
+ * and so does a job that has found no others. */
+static void conclude(struct provision *m, struct provision_job *j)
+{
+    bool falls_short = !vi_id_is_zero(&j->withholder) && (j->kind == PROVISION_REMOVE || !j->n);
+
+    if (!j->err && falls_short)
+        j->err = vi_fail(VI_EREFUSED, j->why, sizeof j->why,
+                         "%s, and the recovered guests on %.40s stay as they are until somebody "
+                         "chooses: see `violin status`",
+                         j->n ? "the originals are removed" : "no original is left",
+                         provision_host_name(m, &j->withholder));
+    provision_job_over(m, j, j->err, j->why);
+}
+
 static void all_listed(struct provision *m, vi_time now, struct provision_job *j)
 {
     if (j->kind == PROVISION_LOOK && any_is_between_hosts(j))
@@ -400,6 +418,8 @@ static void all_listed(struct provision *m, vi_time now, struct provision_job *j
         unmade_runs(m, now, j, host_of_unmade(j));
     else if (j->kind == PROVISION_LOOK || (j->n == 0 && j->err))
         provision_job_over(m, j, j->err, j->why);
+    else if (j->n == 0 && !vi_id_is_zero(&j->withholder))
+        conclude(m, j);
     else if (j->n == 0 && j->kind != PROVISION_REMOVE)
         provision_job_over(
             m, j, VI_ENOTFOUND,
@@ -477,7 +497,7 @@ static void next_wave(struct provision *m, vi_time now, struct provision_job *j)
             next = wave_of(j, t);
 
     if (next == START_RANK_NONE) {
-        provision_job_over(m, j, j->err, j->why);
+        conclude(m, j);
     } else if (now >= j->delayed_until) {
         j->wave = next;
         j->wave_since = now;

@@ -113,14 +113,26 @@ static bool has_made(const struct provision *m, const struct vi_id *guest)
     return false;
 }
 
-static void name_unmade(const struct provision *m, const struct vi_id *env, char *name)
+/* The host of a recovered guest may start and stop it. But a removal may be meant for the
+ * originals, wherever it was ordered. */
+bool provision_withholds(const struct provision *m, const struct vi_id *from,
+                         const struct provision_question *q, const struct vi_id *guest)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+    bool is_exempt = vi_id_equal(from, &m->cfg.self) && q->want != WANT_REMOVE;
+
+    return !is_exempt && h->withholds && h->withholds(h->arg, &q->env, guest);
+}
+
+static void name_unmade(const struct provision *m, const struct vi_id *from,
+                        const struct provision_question *q, char *name)
 {
     const struct provision_hooks *hooks = &m->cfg.hooks;
     const struct hv_guest *g;
     unsigned pos = 0;
 
-    while (!name[0] && hooks->next_user && (g = hooks->next_user(hooks->arg, env, &pos)))
-        if (!has_made(m, &g->uuid))
+    while (!name[0] && hooks->next_user && (g = hooks->next_user(hooks->arg, &q->env, &pos)))
+        if (!has_made(m, &g->uuid) && !provision_withholds(m, from, q, &g->uuid))
             provision_say(name, g->name);
 }
 
@@ -158,14 +170,15 @@ static void list_for_census(const struct provision *m, const struct provision_qu
 }
 
 /* No guest is removed unless all of them may be. A resize lists from a number above 0. */
-static bool refuses_removal(const struct provision *m, const struct provision_question *q,
-                            char *why, size_t cap)
+static bool refuses_removal(const struct provision *m, const struct vi_id *from,
+                            const struct provision_question *q, char *why, size_t cap)
 {
     const struct provision_hooks *h = &m->cfg.hooks;
     struct written g;
 
     for (unsigned pos = 0; next_written(m, &pos, &g);) {
-        bool is_meant = vi_id_equal(&g.is->env, &q->env) && g.is->number >= q->number;
+        bool is_meant = vi_id_equal(&g.is->env, &q->env) && g.is->number >= q->number &&
+                        !provision_withholds(m, from, q, &g.is->uuid);
 
         if (is_meant && g.kept && g.kept->settings.locked) {
             why[0] = '\0';
@@ -173,7 +186,9 @@ static bool refuses_removal(const struct provision *m, const struct provision_qu
             return VI_EREFUSED;
         }
     }
-    return !q->number && h->admit_removal && h->admit_removal(h->arg, &q->env, why, cap);
+
+    bool ends_env = !q->number && !provision_withholds(m, from, q, NULL);
+    return ends_env && h->admit_removal && h->admit_removal(h->arg, &q->env, why, cap);
 }
 
 /* Between a source's GO and the destination's record, no host has the guest. A restart prolongs
@@ -198,8 +213,15 @@ static void list_given_away(const struct provision *m, const struct vi_id *env, 
     }
 }
 
-void provision_list(const struct provision *m, const struct provision_question *q,
-                    struct provision_answer *a)
+/* A list has one state. That of snapshots comes first, because it keeps them from being deleted. */
+static void note_withheld(struct provision_answer *a)
+{
+    if (a->state == GUEST_NONE)
+        a->state = LIST_WITHHOLDS;
+}
+
+void provision_list(const struct provision *m, const struct vi_id *from,
+                    const struct provision_question *q, struct provision_answer *a)
 {
     struct written g;
 
@@ -209,14 +231,22 @@ void provision_list(const struct provision *m, const struct provision_question *
     }
 
     const struct provision_hooks *h = &m->cfg.hooks;
-    if (q->want == WANT_REMOVE && refuses_removal(m, q, a->why, sizeof a->why)) {
+    if (q->want == WANT_REMOVE && refuses_removal(m, from, q, a->why, sizeof a->why)) {
         a->state = GUEST_WAIT;
         return;
     }
 
     unsigned most = q->committed ? PROVISION_COMPARED : PROVISION_LISTED;
-    name_unmade(m, &q->env, a->why);
+    name_unmade(m, from, q, a->why);
+    if (!q->number && provision_withholds(m, from, q, NULL)) /* they needn't be nodes */
+        note_withheld(a);
+
     for (unsigned least = q->number; lowest(m, &q->env, least, &g); least = g.is->number + 1) {
+        if (provision_withholds(m, from, q, &g.is->uuid)) {
+            note_withheld(a);
+            continue;
+        }
+
         a->more = a->n == most;
         if (a->more)
             return;

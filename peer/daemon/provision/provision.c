@@ -8,6 +8,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envs/locks.h"
 #include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/host/stopped.h"
@@ -210,6 +211,11 @@ static int admit_removal(void *arg, const struct vi_id *env, char *why, size_t c
     return host_job_admit_env_removal(arg, env, why, cap);
 }
 
+static bool withholds(void *arg, const struct vi_id *env, const struct vi_id *guest)
+{
+    return guest ? apart_withholds(arg, guest) : apart_withholds_any(arg, env);
+}
+
 static bool has_snapshots(void *arg, const struct vi_id *guest)
 {
     struct vi_id id;
@@ -281,6 +287,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .has_snapshots = has_snapshots,
                                        .admit_want = admit_want,
                                        .admit_removal = admit_removal,
+                                       .withholds = withholds,
                                        .stop_is_unconfirmed = host_stop_is_unconfirmed,
                                        .fault = daemon_fault};
     d->provision = calloc(1, sizeof *d->provision);

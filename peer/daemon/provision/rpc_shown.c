@@ -1,6 +1,8 @@
 /* The control socket's methods that show and cancel jobs, and show the guests that Violin made. */
 #include "peer/daemon/provision/internal.h"
 
+#include <stdio.h>
+
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
 
@@ -94,6 +96,18 @@ static void write_surplus(struct vi_writer *w, const struct provision_job_view *
     }
 }
 
+static void write_unsure(struct daemon *d, struct vi_writer *w, const struct provision_job_view *v)
+{
+    const struct env *e = envs_by_id(d, &v->env);
+    char why[PROVISION_WHY] = "";
+
+    if (e && !provision_unsure(d, e, why, sizeof why) && !vi_id_is_zero(&v->withholder))
+        snprintf(why, sizeof why,
+                 "%.50s has recovered guests of it, and nobody has chosen yet: see `violin status`",
+                 net_member_name(d, &v->withholder));
+    put_text_if_any(w, "unsure", why);
+}
+
 static void write_job(struct daemon *d, struct vi_writer *w, const struct provision_job_view *v,
                       bool guests)
 {
@@ -101,8 +115,6 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct provis
     unsigned away = elsewhere(d, v, &where);
     const struct env_closing *c = provision_closing(d, &v->id);
     bool waits = v->over && c && !c->over, failed = v->err || (c && c->over && c->err);
-    const struct env *e = envs_by_id(d, &v->env);
-    char unsure[PROVISION_WHY];
     vi_open_map(w);
     put_uint(w, "elsewhere", away);
     put_text(w, "where", where);
@@ -116,9 +128,10 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct provis
     put_uint(w, "done", v->done);
     put_uint(w, "total", v->n);
     write_surplus(w, v);
-    if (guests && v->over && v->kind == PROVISION_LOOK && e &&
-        provision_unsure(d, e, unsure, sizeof unsure))
-        put_text(w, "unsure", unsure);
+    if (!vi_id_is_zero(&v->withholder))
+        put_text(w, "recovered_on", net_member_name(d, &v->withholder));
+    if (guests && v->over && v->kind == PROVISION_LOOK)
+        write_unsure(d, w, v);
     if (guests) {
         put_array_of(w, "guests", v->n);
         for (unsigned i = 0; i < v->n; i++)

@@ -70,7 +70,10 @@ static bool may_ask(struct daemon *d, const struct env *e, const struct vi_id *f
 {
     struct cert c;
 
-    if (!e || !env_allows(&e->def, q->domain))
+    /* The receiver's own hosts go on asking each other after the home has denied their domain. */
+    bool is_among_receivers = net_is_member(d, from) && !strcmp(q->domain, d->me.cert.domain);
+
+    if (!e || !(is_among_receivers || env_allows(&e->def, q->domain)))
         return false;
     return net_is_member(d, from) || (net_foreign(d, from, &c) && !strcmp(c.domain, q->domain));
 }

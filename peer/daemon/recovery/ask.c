@@ -76,8 +76,10 @@ static void on_heard(struct rival_survey *s, unsigned host, int err, const struc
     enum claim_standing page = claim_standing_of(a, take_page(s->d, c, &h->id, a, guests, n));
     h->standing = MAX(h->standing, page);
     p->is_whole = a->is_whole;
+    p->is_of_home = c->at_home ? net_is_member(s->d, &h->id) : visit_from_home(s->d, &h->id, e);
     if (h->asked == s->n_guests && p->standing != h->standing) {
         p->standing = h->standing;
+        claim_weigh_consent(c);
         ethernet_participants(s->d, e);
     }
 }

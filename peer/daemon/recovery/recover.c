@@ -258,12 +258,18 @@ static bool make_claim(struct recovering *o)
     c->is.is_own = true;
     for (const struct recovered *g = o->guest; g < o->guest + o->n; g++)
         claim_set_former(&c->is, &g->uuid, &g->label.source);
+
+    /* What other hosts have answered says nothing about these guests. */
+    c->n_peers = 0;
+    if (c->is.consent == CONSENT_GIVEN)
+        c->is.consent = CONSENT_UNHEARD;
+    recovery_read_facts(o->d, c, e);
+    claim_weigh_consent(c);
     if (apart_store(o->d, c))
         return false;
 
     o->epoch = c->is.epoch;
     c->restores = true;
-    c->n_peers = 0; /* what they have answered says nothing about these guests */
     ethernet_participants(o->d, e);
     return true;
 }

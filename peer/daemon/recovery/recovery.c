@@ -7,6 +7,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
+#include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/host/witness.h"
 
@@ -60,6 +61,7 @@ void recovery_read_facts(struct daemon *d, struct claim *c, const struct env *e)
     struct found_guest g;
 
     c->at_home = !strcmp(e->def.home, d->me.cert.domain);
+    c->may_recover = c->at_home && c->is.is_own && envs_may_recover(d, e, &d->me.id);
     c->has_guests = false;
     for (unsigned pos = 0; !c->has_guests && envs_find_guest(d, e, &pos, &g);)
         c->has_guests = recovery_is_recovered(d, c, &g);
@@ -116,6 +118,13 @@ static bool needs_operator(struct daemon *d, const struct claim *c, const struct
                        "%s was recovered, and is kept apart from %s, which can't say whether it "
                        "has originals: upgrade its Violin",
                        name, net_member_name(d, &p->id));
+
+    bool lacks_choice = c->is.consent == CONSENT_AWAITED && !peer_that_is(c, STANDING_SETTLES);
+    if (lacks_choice && c->at_home && c->has_guests)
+        return vi_fail(true, out, WARNING_TEXT,
+                       "%s was recovered here, and nobody has chosen since its originals turned "
+                       "up: " CHOOSE,
+                       name, name);
     return false;
 }
 

@@ -66,6 +66,10 @@ int remote_host_by_name(struct daemon *d, struct rpc_call *call, const char *nam
                         struct vi_id *id);
 void remote_calls_turn(struct daemon *d, vi_time now);
 
+/* withheld.c: for a call that changes something. Returns 0, or an error with why. */
+int remote_judge_withheld(struct daemon *d, const struct vi_id *from,
+                          const struct remote_question *q, char *why, size_t cap);
+
 /* namesake.c */
 rpc_gate remote_check_namesake;
 

@@ -35,8 +35,8 @@ bool remote_awaits_rights_of(struct daemon *d, const struct vi_id *host)
 }
 
 /* Returns 0, or an error with a sentence in why. e: NULL if no method has that name. */
-static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_entry *e, char *why,
-                 size_t cap)
+static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_entry *e,
+                 const struct remote_question *q, char *why, size_t cap)
 {
     if (!e)
         return vi_fail(VI_EUNSUPPORTED, why, cap, "%s runs a version of Violin that can't do this",
@@ -50,7 +50,7 @@ static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_en
         remote_say_no_right(net_member_name(d, from), why, cap);
         return VI_EAUTH;
     }
-    return 0;
+    return e->access & RPC_CHANGES ? remote_judge_withheld(d, from, q, why, cap) : 0;
 }
 
 static struct rpc_caller caller_of(struct daemon *d, const struct vi_id *from,
@@ -73,7 +73,7 @@ static struct outcome *begin(struct daemon *d, const struct rpc_entry *e, const 
     const struct rpc_caller by = caller_of(d, from, q);
     const struct vi_reader params = {q->params, q->params + q->n_params, 0};
     if (!err)
-        err = judge(d, from, e, why, sizeof a->piece);
+        err = judge(d, from, e, q, why, sizeof a->piece);
     if (!err && !(o = outcome_begin(&d->remote->outcomes, daemon_now(), from, &q->id,
                                     e->access & RPC_CHANGES)))
         err = vi_fail(VI_EFULL, why, sizeof a->piece,

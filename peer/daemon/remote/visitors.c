@@ -157,6 +157,8 @@ int remote_narrow(struct daemon *d, const struct vi_id *from, struct remote_ques
                        d->me.name, d->me.cert.domain, text);
     if (!rewrite(q, map, rule, &subject, from))
         return vi_fail(VI_EINVAL, why, cap, "%s", fault);
+    if (rule->access && (err = remote_judge_withheld(d, from, q, why, cap)))
+        return err;
 
     if (!strcmp(q->method, "guest.remove"))
         note_disks(d, from, &subject);

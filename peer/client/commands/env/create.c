@@ -31,6 +31,15 @@ static bool has_guest(const msgpack_object *job, const char *name)
     return false;
 }
 
+static void name_recovered(const char *env, const msgpack_object *job)
+{
+    if (cli_get(job, "recovered_on"))
+        fprintf(stderr,
+                "violin: warning: the recovered guests of %s on %s stay as they are until somebody "
+                "chooses: see `violin status`\n",
+                env, cli_text(job, "recovered_on"));
+}
+
 /* A start or a stop reaches only nodes, which its last line doesn't say. */
 static void name_skipped(const struct cli_client *c, const char *env, const msgpack_object *job)
 {
@@ -70,6 +79,8 @@ static int run_and_show(struct cli_client *c, const struct args *a, const char *
         cli_table(guests, guest_fields, "");
     if ((!err || err == CLI_FAILED) && cli_get_number(&job, "elsewhere", 0) > 0)
         return left_elsewhere(&job);
+    if (!err && !a->json)
+        name_recovered(a->arg[0], &job);
     if (!err && !a->json)
         name_skipped(c, a->arg[0], &job);
     if (!err && !a->json && done)
@@ -258,6 +269,16 @@ static void name_absent(struct cli_client *c, const char *env)
                     cli_text(h, "host"), env);
 }
 
+static bool awaits_choice(struct cli_client *c, const char *env)
+{
+    const msgpack_object *status = cli_peek(c, "status", NULL);
+
+    for (const msgpack_object *r = NULL; cli_each(cli_get(status, "recoveries"), &r);)
+        if (cli_text_is(r, "environment", env) && cli_text_is(r, "state", "undecided"))
+            return true;
+    return false;
+}
+
 static int confirm_removal(struct cli_client *c, const char *env)
 {
     const msgpack_object *r = cli_peek(c, "guests.all", CLI_PARAM("env", env));
@@ -275,6 +296,9 @@ static int confirm_removal(struct cli_client *c, const char *env)
         fprintf(stderr, "%s belongs to %s.\n", env, cli_text(r, "grant.owner"));
     fprintf(stderr, "This deletes the guests that Violin made for %s, with their disks.%s\n%s", env,
             names[0] ? " It has these guests:" : "", names);
+    if (awaits_choice(c, env))
+        fprintf(stderr, "Only the originals are deleted. The recovered guests stay, and so does "
+                        "the environment.\n");
     return cli_confirm_or_go_on();
 }
 
@@ -454,7 +478,8 @@ const struct cli_command cli_env_create_commands[] = {
      .args = "ENV",
      .what = "Remove an environment and the guests that violin made for it.",
      .text = "Guests that `xl create` made, or that were restored under a new name, are left "
-             "alone: stop those first. Guests in another domain are removed there.\n"
+             "alone: stop those first. Guests in another domain are removed there. After a "
+             "recovery, only the originals are removed until somebody chooses.\n"
              "The guests' disks are deleted. At a terminal, the command lists the guests and asks. "
              "It goes on after ten seconds without an answer.",
      .options = remove_options,

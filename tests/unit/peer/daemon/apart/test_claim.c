@@ -1,6 +1,8 @@
 /* Who yields after a recovery, and who is kept apart. */
 #include "tests/unit/unit.h"
 
+#include <string.h>
+
 #include "peer/base/rng.h"
 #include "peer/daemon/apart/claim.h"
 
@@ -11,7 +13,7 @@ struct world {
     vi_time now;
     struct claim receiver, home[HOSTS];
     uint16_t recovered, originals; /* the guests that haven't yielded */
-    bool is_permitted, was_allowed;
+    bool is_permitted, was_allowed, was_chosen;
     struct claim_answer late[HOSTS]; /* under way */
     bool has_late[HOSTS];
 };
@@ -22,8 +24,8 @@ static void begin(struct world *w)
     w->receiver = (struct claim){
         .is.is_own = true, .in_its_domain = true, .has_guests = true, .n_peers = HOSTS};
     for (uint8_t i = 0; i < HOSTS; i++) {
-        w->receiver.peer[i] =
-            (struct claim_peer){{{i + 1}}, .is_foreign = true, .takes_part = true};
+        w->receiver.peer[i] = (struct claim_peer){
+            {{i + 1}}, .is_foreign = true, .is_of_home = true, .takes_part = true};
         w->home[i] = (struct claim){.at_home = true, .is_whole = true};
     }
 }
@@ -47,6 +49,7 @@ static void hear(struct world *w, unsigned host)
     w->receiver.peer[host].is_whole = w->late[host].is_whole;
     w->recovered &= (uint16_t)~w->late[host].insists;
     w->receiver.has_guests = w->recovered;
+    claim_weigh_consent(&w->receiver);
 }
 
 static void pass(struct world *w, vi_time time)
@@ -77,12 +80,13 @@ static void take_step(struct world *w, struct vi_rng *rng)
     switch (vi_rng_below(rng, 16)) {
     case 0: w->is_permitted ^= true; break;
     case 1: w->was_allowed |= claim_choose(&w->home[host], CHOICE_RECOVERED); break;
-    case 2: (void)claim_choose(&w->home[host], CHOICE_ORIGINAL); break;
+    case 2: w->was_chosen |= claim_choose(&w->home[host], CHOICE_ORIGINAL); break;
     case 3: w->receiver.peer[host].standing = STANDING_UNKNOWN; break;
     case 4: pass(w, vi_rng_below(rng, 100) * VI_SEC); break;
     default: (vi_rng_below(rng, 2) ? ask : hear)(w, host);
     }
     w->was_allowed |= w->is_permitted;
+    w->was_chosen |= w->was_allowed;
 }
 
 static void one_copy_stays_and_two_never_meet(void **state)
@@ -98,6 +102,7 @@ static void one_copy_stays_and_two_never_meet(void **state)
             take_step(&w, &rng);
             assert_int_equal(w.recovered | w.originals, ALL);
             assert_true(w.originals == ALL || w.was_allowed);
+            assert_true(claim_withholds(&w.receiver) || w.was_chosen);
             for (unsigned i = 0; i < HOSTS; i++)
                 assert_true(is_apart(&w, i) || !(w.recovered & w.originals & 1 << i));
         }
@@ -217,6 +222,78 @@ static void a_copy_in_a_third_domain_keeps_the_receiver_apart(void **state)
     assert_true(is_apart(&w, 1) && !claim_is_settled(&w.receiver, w.now));
 }
 
+static void only_a_choice_gives_the_home_its_rights(void **state)
+{
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    w.receiver.peer[w.receiver.n_peers++] =
+        (struct claim_peer){{{99}}, .is_foreign = true, .standing = STANDING_CLEAR};
+    pass(&w, VI_HOUR); /* a third domain doesn't speak for the home */
+    assert_true(claim_withholds(&w.receiver));
+
+    meet(&w);
+    w.originals = 0;
+    meet(&w);
+    pass(&w, VI_HOUR);
+    assert_true(claim_withholds(&w.receiver));
+
+    for (unsigned i = 0; i < HOSTS; i++)
+        assert_true(claim_choose(&w.home[i], CHOICE_RECOVERED));
+    meet(&w);
+    assert_false(claim_withholds(&w.receiver));
+}
+
+static void the_rights_outlast_a_restart_but_no_further_original(void **state)
+{
+    struct claim_record stored;
+    uint8_t row[CLAIM_ROW_MAX];
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    strcpy(w.receiver.is.domain, "venus");
+    w.receiver.n_peers = 1; /* the home's other hosts are still down */
+    assert_true(claim_choose(&w.home[0], CHOICE_RECOVERED));
+    for (unsigned i = 0; i < 2; i++) {
+        assert_true(claim_withholds(&w.receiver));
+        ask(&w, 0);
+        hear(&w, 0);
+    }
+
+    size_t len = codec_encode_fitting(&claim_record_codec, &w.receiver.is, row, sizeof row);
+    assert_int_equal(decode_as(claim_record, &stored, row, len), 0);
+    assert_false(claim_withholds(&(struct claim){.is = stored, .in_its_domain = true}));
+
+    w.receiver.n_peers = HOSTS;
+    meet(&w);
+    assert_true(claim_withholds(&w.receiver));
+}
+
+static void a_member_waits_for_the_choice_once_it_has_seen_originals(void **state)
+{
+    struct claim c = {.is.is_own = true,
+                      .at_home = true,
+                      .in_its_domain = true,
+                      .has_guests = true,
+                      .is_whole = true,
+                      .n_peers = 1,
+                      .peer = {{.is_of_home = true, .standing = STANDING_CONTESTS}}};
+
+    (void)state;
+    claim_tick(&c, 0);
+    c.peer[0].standing = STANDING_UNDECIDED; /* it has removed them, and takes no part any more */
+    claim_tick(&c, VI_HOUR);
+    claim_tick(&c, 2 * VI_HOUR);
+    assert_true(claim_withholds(&c));
+
+    assert_true(claim_choose(&c, CHOICE_RECOVERED));
+    assert_false(claim_withholds(&c));
+    claim_tick(&c, 3 * VI_HOUR);
+    assert_true(c.is.is_closed);
+}
+
 static void damaged_questions_stay_within_bounds(void **state)
 {
     const struct claim_question full = {.epoch = INT64_MAX, .domain = "venus", .n = CLAIM_PAGE};
@@ -247,6 +324,9 @@ int main(void)
         cmocka_unit_test(a_further_guest_needs_a_further_choice),
         cmocka_unit_test(a_permission_covers_no_other_environment),
         cmocka_unit_test(a_copy_in_a_third_domain_keeps_the_receiver_apart),
+        cmocka_unit_test(only_a_choice_gives_the_home_its_rights),
+        cmocka_unit_test(the_rights_outlast_a_restart_but_no_further_original),
+        cmocka_unit_test(a_member_waits_for_the_choice_once_it_has_seen_originals),
         cmocka_unit_test(damaged_questions_stay_within_bounds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
