@@ -184,7 +184,7 @@ mutants: need $(SIMS)
 
 # The releases, built from this repository. Of the first: what it accepts and answers, a domain of it that is upgraded host by host,
 # and guests that move between it and this one. The second has protected guests and standby copies. The third takes commands of other hosts,
-# and the latest has snapshots and counts usage.
+# and the fourth has snapshots and counts usage. The latest has replicas, edits and locks.
 .PHONY: check-upgrade check-upgrade-first check-upgrade-protected
 FIRST      := f6a4215
 PROTECTING := 7f67843
@@ -200,13 +200,15 @@ released = $(shell git cat-file -e $(1) 2>/dev/null && echo $(BUILD)/released/$(
 upgrades = $(foreach check,$(2),$(if $(call released,$(1)),"env RELEASED=$(call released,$(1)) $(PYTHON) tests/net/check_$(check).py", \
     "echo NOT RUN $(check): this clone lacks the commit $(1)"))
 UPGRADE  = VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3
-.PHONY: check-upgrade-last check-upgrade-latest check-upgrade-stores
-check-upgrade: check-upgrade-stores check-upgrade-first check-upgrade-protected check-upgrade-last check-upgrade-latest
+.PHONY: check-upgrade-last check-upgrade-snapshots check-upgrade-latest check-upgrade-stores
+check-upgrade: $(addprefix check-upgrade-,stores first protected last snapshots latest)
 HOST_BY_HOST := protected_upgrade operations_upgrade site_upgrade changes_upgrade
 check-upgrade-last: need $(BUILD)/violin $(call released,0773e67)
 	$(Q)$(UPGRADE) upgrade-last $(call upgrades,0773e67,$(HOST_BY_HOST) verify_upgrade)
-check-upgrade-latest: need $(BUILD)/violin $(call released,441c426)
-	$(Q)$(UPGRADE) upgrade-latest $(call upgrades,441c426,$(HOST_BY_HOST) snapshots_upgrade)
+check-upgrade-snapshots: need $(BUILD)/violin $(call released,441c426)
+	$(Q)$(UPGRADE) upgrade-snapshots $(call upgrades,441c426,$(HOST_BY_HOST) snapshots_upgrade)
+check-upgrade-latest: need $(BUILD)/violin $(call released,bab61bb)
+	$(Q)$(UPGRADE) upgrade-latest $(call upgrades,bab61bb,$(HOST_BY_HOST) replicas_upgrade)
 STORES := $(FIRST) $(PROTECTING) 0773e67 441c426
 check-upgrade-stores: need $(BUILD)/faults/violin $(foreach commit,$(STORES),$(call released,$(commit)))
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3 upgrade-stores \

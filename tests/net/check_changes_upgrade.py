@@ -1,15 +1,18 @@
 #!/usr/bin/env python3
 """A host of an earlier release (RELEASED=PROGRAM) reads merged changes of an environment, and its own ones stand."""
 import os
+import re
 
 from harness import main, test
-from lab import Lab, wait_for
+from lab import Lab, run, wait_for
 from mortal import stays
 
 lab = Lab(hosts=3)
 old, h2, h3 = lab.hosts
 old.program = os.path.abspath(os.environ["RELEASED"])
 lab.form(invitation=["--operate"])
+# Since release 0.5 a host passes the records of changes on, so that nobody is left in doubt about one.
+PASSES_CHANGES_ON = not re.search(r" 0\.[234]\.", run(old.program, "--version").stdout)
 GUEST = "00000001-0000-4000-8000-000000000000"
 
 
@@ -66,7 +69,7 @@ def a_change_that_it_cannot_pass_on_stands():
     wait_for("it passes that on", lambda: limit(h3) == 2)
     stays("the second limit stands", lambda: limit(h3) == 2, 25)
     h3.violin("env", "allow", "shop", "mars")
-    assert "check its bandwidth limit" in str(h3.status())
+    assert ("check its bandwidth limit" in str(h3.status())) != PASSES_CHANGES_ON
     stays("it still stands", lambda: limit(h3) == 2, 4)
 
 
