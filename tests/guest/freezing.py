@@ -3,8 +3,10 @@ import contextlib
 import os
 import pty
 import sqlite3
+import signal
 import struct
 import subprocess
+import sys
 import threading
 import tty
 from pathlib import Path
@@ -16,15 +18,21 @@ REQUEST, ANSWER = "data/violin-freeze", "data/violin-frozen"
 DATA, CALLS = "/run/my data", Path("/run/calls")
 
 
+def agent_command(option, refused=None):
+    """`refused` is one of the words of refusing.py."""
+    launcher = [sys.executable, "-B", str(Path(__file__).with_name("refusing.py")), refused] if refused else []
+    return [*launcher, os.environ["AGENT"], option]
+
+
 class Agent:
-    def __init__(self, nodes=()):
+    def __init__(self, nodes=(), refused=None):
         self.nodes, self.number = dict(nodes), 0
         self.store, self.device = pty.openpty()
         tty.setraw(self.device)
         sh(f"ln -sf {os.ttyname(self.device)} /dev/xen/xenbus")
         CALLS.write_text("")
         with LOG.open("w") as log:
-            self.process = subprocess.Popen([os.environ["AGENT"], "--freeze"], stderr=log, start_new_session=True)
+            self.process = subprocess.Popen(agent_command("--freeze", refused), stderr=log, start_new_session=True)
         threading.Thread(target=self.serve, daemon=True).start()
         self.answers("ready")
 
@@ -46,11 +54,31 @@ class Agent:
     def answers(self, word):
         wait_for(f"it says {word}", lambda: self.nodes.get(ANSWER) == f"{word} {self.number}")
 
-    def ask(self, word, answer):
+    def tell(self, word):
         self.number += word == "freeze"
         self.nodes[REQUEST] = f"{word} {self.number}"
         self.send(XS_WATCH_EVENT, f"{REQUEST}\0freeze\0")
+
+    def ask(self, word, answer):
+        self.tell(word)
         self.answers(answer)
+
+    def children(self):
+        """During a freeze, these are the guard and then the keepers, in the order of their start."""
+        return [int(pid) for pid in sh(f"pgrep -P {self.process.pid}").split()]
+
+    def kill(self, *parties):
+        """Kills the `agent`, the `guard` or the `keepers`. None of them notices that another has ended."""
+        guard, *keepers = self.children()
+        pids = {"guard": [guard], "keepers": keepers, "agent": [self.process.pid]}
+        self.process.send_signal(signal.SIGSTOP)
+        for party in sorted(parties, key=list(pids).index):
+            for pid in pids[party]:
+                os.kill(pid, signal.SIGKILL)
+        if "agent" in parties:
+            self.process.wait()
+        else:
+            self.process.send_signal(signal.SIGCONT)
 
     def __enter__(self):
         return self

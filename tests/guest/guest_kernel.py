@@ -19,5 +19,10 @@ def wait_for(what, condition):
         time.sleep(0.02)
 
 
+def state_of(pid):
+    """`S` while the process waits for an event, and `D` while no signal can wake it."""
+    return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
+
+
 def sh(command):
     return subprocess.check_output(command, shell=True, text=True)

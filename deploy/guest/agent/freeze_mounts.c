@@ -1,102 +1,192 @@
-/* Freezes and thaws the file systems that are on the guest's disks. */
+/* Freezes and thaws the file systems that are on the guest's disks.
+ *
+ * Linux can't interrupt a freeze or a thaw, so each file system gets a process of its own, its
+ * keeper. The keeper freezes it through a descriptor, and thaws it through the same one when the
+ * agent says so, when the agent has ended, or when the time is up.
+ *
+ * If the keeper is killed or its thaw fails, the mark in the journal stays. Whoever calls
+ * mounts_thaw() next starts another process for that file system. */
+#include <assert.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <linux/fs.h>
-#include <mntent.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
-#include <sys/stat.h>
+#include <sys/socket.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "deploy/guest/agent/freeze.h"
 
-#define FLAGS (O_RDONLY | O_NONBLOCK | O_CLOEXEC)
+#define UNREACHABLE "no mount leads to it, and its disk can't be mounted"
 
-/* A loop device writes to another file system, so its freeze could wait for that one for ever. */
-static bool is_on_disk(const struct mntent *m)
-{
-    return !strncmp(m->mnt_fsname, "/dev/", strlen("/dev/")) &&
-           strncmp(m->mnt_fsname, "/dev/loop", strlen("/dev/loop")) != 0 &&
-           strncmp(m->mnt_type, "fuse", strlen("fuse")) != 0;
-}
+enum { THAWED, NOT_THAWED }; /* the exit status of a process that thaws */
 
-/* Bind mounts have their device in common, and the subvolumes of btrfs only their source. */
-static bool is_listed(const struct freeze_journal *j, dev_t device, dev_t source)
+/* What the agent has of each file system in the journal, from mounts_prepare() to mounts_thaw(). */
+static struct opened {
+    int fd;       /* -1: it was unmounted before it could be opened */
+    pid_t keeper; /* 0: it has none */
+    int channel;  /* to the keeper */
+} opened[FREEZE_MOUNTS];
+static unsigned n_opened;
+
+static bool is_readable_by(int fd, int64_t until)
 {
-    for (const struct freeze_mount *m = j->mount; m < j->mount + j->n_mounts; m++)
-        if (m->device == device || (source && m->source == source))
+    for (int64_t left; (left = until - freeze_now()) > 0;)
+        if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, (int)left) == 1)
             return true;
     return false;
 }
 
-/* Returns NULL, or what is wrong. */
-static const char *add(struct freeze_journal *j, const struct mntent *entry, int fd)
+/* ---- one file system, in a process of its own ---- */
+
+/* Another file system's descriptor would keep its disk busy, and another keeper's channel would
+ * hide the agent's end from that keeper. */
+static void close_all_but(unsigned own)
 {
-    struct stat root, node;
-
-    if (fd < 0 || fstat(fd, &root))
-        return strerror(errno);
-    dev_t source = stat(entry->mnt_fsname, &node) ? 0 : node.st_rdev;
-    if (is_listed(j, root.st_dev, source))
-        return NULL;
-    if (j->n_mounts == FREEZE_MOUNTS || strlen(entry->mnt_dir) >= sizeof j->mount->path)
-        return "there are too many file systems, or its path is too long";
-
-    struct freeze_mount *m = &j->mount[j->n_mounts++];
-    m->device = root.st_dev;
-    m->source = source;
-    strcpy(m->path, entry->mnt_dir);
-    (void)syncfs(fd);
-    return NULL;
+    for (unsigned i = 0; i < n_opened; i++) {
+        if (i != own && opened[i].fd >= 0)
+            close(opened[i].fd);
+        if (opened[i].keeper)
+            close(opened[i].channel);
+    }
 }
+
+/* Returns 0 or an errno. EBUSY means that somebody else has frozen it, so no mark stays. */
+static int freeze(struct freeze_journal *j, unsigned i)
+{
+    if (!freeze_lock_mount(i))
+        return errno;
+
+    snprintf(j->detail[i].problem, sizeof j->detail[i].problem, "its thaw was interrupted");
+    j->mount[i].frozen = true;
+    int error = ioctl(opened[i].fd, FIFREEZE, 0) ? errno : 0;
+    j->mount[i].frozen = !error;
+    freeze_unlock_mount(i);
+    return error;
+}
+
+/* Returns whether this call has thawed it. The mark stays unless it is known not to be frozen. */
+static bool thaw_marked(struct freeze_journal *j, unsigned i)
+{
+    bool is_opened = i < n_opened;
+    int fd = is_opened ? opened[i].fd : find_frozen(j, i);
+    const char *problem = fd == FIND_UNREACHABLE ? UNREACHABLE : NULL;
+    bool thawed = fd >= 0 && !ioctl(fd, FITHAW, 0);
+
+    if (fd >= 0 && !thawed && errno != EINVAL) /* EINVAL: somebody else has thawed it */
+        problem = strerror(errno);
+    if (problem)
+        snprintf(j->detail[i].problem, sizeof j->detail[i].problem, "%s", problem);
+    else
+        j->mount[i].frozen = false;
+
+    if (fd >= 0 && !is_opened)
+        close(fd);
+    return thawed;
+}
+
+/* Linux answers EINVAL also while a freeze is under way, so the lock is waited for. If there is no
+ * memory for a lock, a thaw is still better than none. */
+static bool thaw(struct freeze_journal *j, unsigned i)
+{
+    (void)freeze_lock_mount(i);
+    bool thawed = j->mount[i].frozen && thaw_marked(j, i);
+    freeze_unlock_mount(i);
+    return thawed;
+}
+
+/* It sends the result of the freeze, and takes a byte as the agent's request to thaw. */
+static _Noreturn void keep(struct freeze_journal *j, unsigned i, int channel, int64_t until)
+{
+    char byte;
+    int error = freeze_now() < until ? freeze(j, i) : ETIME;
+
+    (void)send(channel, &error, sizeof error, MSG_NOSIGNAL);
+    if (error)
+        _exit(NOT_THAWED);
+
+    bool is_asked = is_readable_by(channel, until) && read(channel, &byte, 1) == 1;
+    bool thawed = thaw(j, i);
+    _exit(thawed && is_asked ? THAWED : NOT_THAWED);
+}
+
+/* ---- freezing all ---- */
 
 bool mounts_prepare(struct freeze_journal *j)
 {
-    FILE *all = setmntent("/proc/self/mounts", "re");
-    const char *problem = NULL;
+    assert(!n_opened && !mounts_count_frozen(j));
 
-    j->n_mounts = 0;
-    for (const struct mntent *entry; all && !problem && (entry = getmntent(all));) {
-        if (!is_on_disk(entry))
-            continue;
-
-        int fd = open(entry->mnt_dir, FLAGS);
-        if ((problem = add(j, entry, fd)))
-            agent_log("%s can't be frozen: %s", entry->mnt_dir, problem);
-        if (fd >= 0)
-            close(fd);
+    const char *problem = find_all(j);
+    if (problem) {
+        agent_log("nothing is frozen, because %s", problem);
+        return false;
     }
-    if (all)
-        endmntent(all);
-    return !problem;
+
+    for (unsigned i = 0; i < j->n_mounts; i++) {
+        int fd = find_mounted(j, i);
+
+        if (fd == FIND_UNREACHABLE) {
+            agent_log("%s can't be frozen: " UNREACHABLE, j->mount[i].path);
+            return false;
+        }
+        opened[n_opened++] = (struct opened){.fd = fd == FIND_GONE ? -1 : fd};
+        if (fd >= 0)
+            (void)syncfs(fd);
+    }
+    return true;
 }
 
 /* Returns 0 or an errno. */
-static int control(const struct freeze_mount *m, unsigned long request)
+static int start_keeper(struct freeze_journal *j, unsigned i, int64_t until)
 {
-    int fd = open(m->path, FLAGS);
-    if (fd < 0)
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends))
         return errno;
 
-    int error = ioctl(fd, request, 0) ? errno : 0;
-    close(fd);
-    return error;
+    pid_t pid = freeze_fork();
+    int error = pid < 0 ? errno : 0;
+    if (pid == 0) {
+        close(ends[0]);
+        close_all_but(i);
+        keep(j, i, ends[1], until);
+    }
+
+    close(ends[1]);
+    if (error) {
+        close(ends[0]);
+        return error;
+    }
+    opened[i].keeper = pid;
+    opened[i].channel = ends[0];
+    return 0;
+}
+
+/* Returns 0 or an errno. After ETIME, the keeper may still be freezing. */
+static int freeze_by_keeper(struct freeze_journal *j, unsigned i, int64_t until)
+{
+    int error = start_keeper(j, i, until);
+    if (error)
+        return error;
+
+    if (!is_readable_by(opened[i].channel, until))
+        return ETIME;
+    return read(opened[i].channel, &error, sizeof error) == sizeof error ? error : ECANCELED;
 }
 
 /* The last mount comes first, because it may depend on earlier ones. FAT can't be frozen, and the
  * partition for UEFI must not spoil every snapshot. */
 bool mounts_freeze(struct freeze_journal *j, int64_t until)
 {
-    for (unsigned i = j->n_mounts; i-- > 0;) {
-        struct freeze_mount *m = &j->mount[i];
+    assert(n_opened == j->n_mounts);
 
-        m->frozen = true;
-        int error = freeze_now() < until ? control(m, FIFREEZE) : ETIME;
-        m->frozen = !error;
+    for (unsigned i = n_opened; i-- > 0;) {
+        int error = opened[i].fd >= 0 ? freeze_by_keeper(j, i, until) : 0;
+
         if (error && error != EOPNOTSUPP) {
             (void)mounts_thaw(j);
-            agent_log("%s can't be frozen: %s", m->path, strerror(error));
+            agent_log("%s can't be frozen: %s", j->mount[i].path, strerror(error));
             return false;
         }
     }
@@ -106,14 +196,50 @@ bool mounts_freeze(struct freeze_journal *j, int64_t until)
     return false;
 }
 
+/* ---- thawing all ---- */
+
+/* Returns the process that thaws it, 0 if there is nothing to do, or -1 if none can be started. */
+static pid_t begin_thaw(struct freeze_journal *j, unsigned i)
+{
+    pid_t keeper = i < n_opened ? opened[i].keeper : 0;
+
+    if (keeper && send(opened[i].channel, "", 1, MSG_NOSIGNAL) == 1)
+        return keeper;
+    if (keeper)
+        waitpid(keeper, NULL, 0); /* it has closed its channel, so it has ended */
+    if (!j->mount[i].frozen)
+        return 0;
+
+    pid_t pid = freeze_fork();
+    if (pid == 0) {
+        close_all_but(i);
+        _exit(thaw(j, i) ? THAWED : NOT_THAWED);
+    }
+    return pid;
+}
+
+static bool ends_with_thaw(pid_t pid)
+{
+    int status;
+
+    return waitpid(pid, &status, 0) == pid && WIFEXITED(status) && WEXITSTATUS(status) == THAWED;
+}
+
 unsigned mounts_thaw(struct freeze_journal *j)
 {
-    unsigned thawed = 0;
+    pid_t thawing[FREEZE_MOUNTS];
+    unsigned n = j->n_mounts, thawed = 0;
 
-    for (struct freeze_mount *m = j->mount; m < j->mount + j->n_mounts; m++) {
-        thawed += m->frozen && !control(m, FITHAW);
-        m->frozen = false;
-    }
+    assert(n <= FREEZE_MOUNTS);
+    for (unsigned i = 0; i < n; i++)
+        thawing[i] = begin_thaw(j, i);
+    for (unsigned i = 0; i < n; i++)
+        thawed += thawing[i] < 0 && thaw(j, i);
+    for (unsigned i = 0; i < n; i++)
+        thawed += thawing[i] > 0 && ends_with_thaw(thawing[i]);
+
+    close_all_but(FREEZE_MOUNTS);
+    n_opened = 0;
     return thawed;
 }
 
