@@ -226,7 +226,7 @@ def all_killed_after_a_change():
 def stuck_thaw():
     """a disk whose thaw is stuck holds up no other, whoever thaws them"""
     with Disk("xvdb") as first, Disk("xvdc") as second:
-        for killed in [], ["agent"], ["agent", "keepers"], EVERYBODY:
+        for killed in [], ["agent"], ["keepers"], ["agent", "keepers"], EVERYBODY:
             with Agent() as agent:
                 agent.ask("freeze", "frozen")
                 with first.stalled():

@@ -199,14 +199,8 @@ bool mounts_freeze(struct freeze_journal *j, int64_t until)
 /* ---- thawing all ---- */
 
 /* Returns the process that thaws it, 0 if there is nothing to do, or -1 if none can be started. */
-static pid_t begin_thaw(struct freeze_journal *j, unsigned i)
+static pid_t start_thaw(struct freeze_journal *j, unsigned i)
 {
-    pid_t keeper = i < n_opened ? opened[i].keeper : 0;
-
-    if (keeper && send(opened[i].channel, "", 1, MSG_NOSIGNAL) == 1)
-        return keeper;
-    if (keeper)
-        waitpid(keeper, NULL, 0); /* it has closed its channel, so it has ended */
     if (!j->mount[i].frozen)
         return 0;
 
@@ -218,25 +212,55 @@ static pid_t begin_thaw(struct freeze_journal *j, unsigned i)
     return pid;
 }
 
-static bool ends_with_thaw(pid_t pid)
+static pid_t keeper_of(unsigned i)
 {
+    return i < n_opened ? opened[i].keeper : 0;
+}
+
+static bool is_any_running(const pid_t *thawing, unsigned n)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (thawing[i] > 0)
+            return true;
+    return false;
+}
+
+/* Takes the processes in the order in which they end, so that a killed keeper is replaced at once.
+ * Returns how many have thawed their file systems. */
+static unsigned await_thaws(struct freeze_journal *j, pid_t *thawing, unsigned n)
+{
+    unsigned thawed = 0;
     int status;
 
-    return waitpid(pid, &status, 0) == pid && WIFEXITED(status) && WEXITSTATUS(status) == THAWED;
+    for (pid_t ended; is_any_running(thawing, n) && (ended = wait(&status)) > 0;) {
+        for (unsigned i = 0; i < n; i++) {
+            if (thawing[i] != ended)
+                continue;
+
+            bool is_killed_keeper = WIFSIGNALED(status) && ended == keeper_of(i);
+            thawing[i] = is_killed_keeper ? start_thaw(j, i) : 0;
+            thawed += WIFEXITED(status) && WEXITSTATUS(status) == THAWED;
+        }
+    }
+    return thawed;
 }
 
 unsigned mounts_thaw(struct freeze_journal *j)
 {
-    pid_t thawing[FREEZE_MOUNTS];
-    unsigned n = j->n_mounts, thawed = 0;
+    pid_t thawing[FREEZE_MOUNTS] = {0};
+    const unsigned n = j->n_mounts;
 
     assert(n <= FREEZE_MOUNTS);
+    for (unsigned i = 0; i < n; i++) {
+        if (keeper_of(i))
+            (void)send(opened[i].channel, "", 1, MSG_NOSIGNAL);
+        thawing[i] = keeper_of(i) ? keeper_of(i) : start_thaw(j, i);
+    }
+
+    unsigned thawed = await_thaws(j, thawing, n);
     for (unsigned i = 0; i < n; i++)
-        thawing[i] = begin_thaw(j, i);
-    for (unsigned i = 0; i < n; i++)
-        thawed += thawing[i] < 0 && thaw(j, i);
-    for (unsigned i = 0; i < n; i++)
-        thawed += thawing[i] > 0 && ends_with_thaw(thawing[i]);
+        if (thawing[i] < 0) /* without a process of its own, it must take its turn */
+            thawed += thaw(j, i);
 
     close_all_but(FREEZE_MOUNTS);
     n_opened = 0;
