@@ -1,4 +1,5 @@
 """seeds.py: the disks and the seed of a guest that Violin has made on simulated hosts."""
+import email
 import glob
 import json
 
@@ -22,3 +23,18 @@ def read_seed(file):
     names = [line.removeprefix("::/") for line in run("mdir", "-b", "-i", file).stdout.splitlines()]
     texts = {name: run("mtype", "-i", file, "::" + name).stdout for name in names}
     return {name: json.loads(text) if text.startswith("{") else text for name, text in texts.items()}
+
+
+def parts_of(data):
+    """The texts in the user data or vendor data of a copy."""
+    parts = [part for part in email.message_from_string(data).walk() if not part.is_multipart()]
+    return [part.get_payload(decode=True).decode() for part in parts]
+
+
+def first_interface(seed):
+    """Its MAC address, and its IP address or None for DHCP, from either version of the format."""
+    network = seed["network-config"]
+    if network["version"] == 1:
+        return network["config"][0]["mac_address"], network["config"][0]["subnets"][0].get("address")
+    ethernet = network["ethernets"]["eth0"]
+    return ethernet["match"]["macaddress"], None if ethernet.get("dhcp4") else ethernet["addresses"][0]

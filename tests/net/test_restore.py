@@ -10,7 +10,7 @@ import subprocess
 
 from harness import main, part, test
 from lab import ROOT, Lab, call, run, wait_for
-from seeds import read_seed
+from seeds import first_interface, parts_of, read_seed
 
 MIB = 1 << 20
 FILE = 'name = "wall"\n' + "# größer\n" * 200
@@ -166,9 +166,10 @@ def trial_copies():
         copy = restore(f"{source} --name {name}")
         order(f"guest start {name}")
         seed = read_seed(file_of(h1, f"{name}-xvdb"))
-        (card,) = seed["network-config"]["config"]
-        assert card["mac_address"] == h1.sim_guest(name)["mac"] and card["subnets"][0].get("address") == address
-        assert seed["meta-data"]["instance-id"] == copy["uuid"] and "initdb" not in seed["user-data"]
+        assert first_interface(seed) == (h1.sim_guest(name)["mac"], address)
+        hook, data, _ = parts_of(seed["user-data"])
+        assert seed["meta-data"]["instance-id"] == copy["uuid"] and "initdb" in data
+        assert f"ORIGINALS='{h1.sim_guest('web-1')['uuid']}'" in hook
 
 
 @test

@@ -303,8 +303,9 @@ const struct cli_command cli_guest_clone_commands[] = {
          "The clone is on the guest's host, and is off at first. It has its own UUID, MAC "
          "addresses and disks, and no snapshots. Its disks are of one instant, as after a power "
          "cut. If all are in `disk-pool`, no data is copied.\n"
-         "The clone of a cloud guest gets its own host name, and asks DHCP if it shares the "
-         "network. Any other system still has the original's IP addresses: use `--env`.\n"
+         "The clone of a cloud guest gets its own host name, machine id and SSH host keys, and "
+         "asks DHCP if it shares the network. Any other system still has the original's IP "
+         "addresses: use `--env`.\n"
          "A writable disk on shared storage must be left out with `--without`.",
      .options = options,
      .fails = "there is no clone",

@@ -174,7 +174,7 @@ static void test_only_seeds_are_rewritten(void **unused)
         assert_true(fat_write(disk, "CIDATA", files, 3) && reseed(disk, &copy) &&
                     fat_read(&seed, "CIDATA", disk));
         assert_true(strstr(seed.file[0].text, "\"a-b\"") && strstr(seed.file[2].text, copy.mac[0]));
-        assert_string_equal(seed.file[1].text, text); /* it has no keys */
+        assert_string_equal(seed.file[1].text, text); /* cloud-init wouldn't read it */
 
         disk[vi_rng_below(&rng, 4096)] ^= 0x80;
         memcpy(before, disk, FAT_BYTES);
