@@ -2,9 +2,11 @@
 """check_cloud.py [TEST…]: Debian's cloud image boots with the disks that Violin made, in plain QEMU.
 
 A simulated host converts the image and writes the seeds. QEMU then boots these two disks of a guest, with a network
-that reaches nothing but a port of loopback for ssh. What the guests print is in build/cloud/NAME.log."""
+that reaches nothing but a port of loopback for ssh, or a DHCP server in a namespace. What the guests print is in
+build/cloud/NAME.log."""
 import contextlib
 import os
+import shlex
 import subprocess
 import sys
 
@@ -12,9 +14,9 @@ import cloud_image
 from xenlab import die_with_parent, free_port
 
 sys.path.append(os.path.join(cloud_image.ROOT, "tests", "net"))
-from harness import main, test  # noqa: E402
+from harness import main, needs, test  # noqa: E402
 from lab import Lab, run, wait_for  # noqa: E402
-from seeds import disk_file, read_seed  # noqa: E402
+from seeds import disk_file, first_interface, read_seed  # noqa: E402
 
 BOOT_SECONDS = 3600
 # The guest's clock goes by its instructions, so that systemd gives nothing up because this machine is busy.
@@ -35,22 +37,22 @@ host.violin("env", "stop", "web", timeout=120)
 
 
 @contextlib.contextmanager
-def booted(number, *options):
-    """Gives a function that runs a command in the guest. Its host key must stay the same."""
-    name, port = f"web-{number}", free_port()
+def running(name, netdev, ssh_options, qemu_options=(), prefix=()):
+    """Gives a function that runs a command in the guest. Its host key must stay the same.
+
+    ssh_options() tells ssh where the guest is. prefix comes before the commands of QEMU and ssh."""
     root, seed = disk_file(lab, name + "-xvda"), disk_file(lab, name + "-xvdb")
-    mac = read_seed(seed)["network-config"]["config"][0]["mac_address"]
     qemu = subprocess.Popen(
-        ["qemu-system-x86_64", *EMULATION, "-m", "1024", "-nodefaults", "-display", "none",
+        [*prefix, "qemu-system-x86_64", *EMULATION, "-m", "1024", "-nodefaults", "-display", "none",
          "-serial", f"file:{os.path.dirname(image)}/{name}.log", "-device", "virtio-rng-pci",
          "-drive", f"file={root},format=raw,if=virtio,cache=unsafe", "-drive", f"file={seed},format=raw,if=virtio",
-         "-netdev", f"user,id=n,restrict=on,net=10.9.0.0/24,hostfwd=tcp:127.0.0.1:{port}-10.9.0.{10 + number}:22",
-         "-device", f"virtio-net-pci,netdev=n,mac={mac},romfile=", *options], preexec_fn=die_with_parent)
+         "-netdev", netdev, "-device", f"virtio-net-pci,netdev=n,mac={mac_of(name)},romfile=", *qemu_options],
+        preexec_fn=die_with_parent)
 
     def ssh(command, check=True):
-        return run("ssh", "-F", "none", "-i", key, "-p", str(port), "-o", "BatchMode=yes", "-o", "ConnectTimeout=60",
+        return run(*prefix, "ssh", "-F", "none", "-i", key, "-o", "BatchMode=yes", "-o", "ConnectTimeout=60",
                    "-o", f"UserKnownHostsFile={lab.dir}/{name}.known", "-o", f"HostKeyAlias={name}",
-                   "-o", "StrictHostKeyChecking=accept-new", "debian@127.0.0.1", command, check=check,
+                   "-o", "StrictHostKeyChecking=accept-new", "-l", "debian", *ssh_options(), command, check=check,
                    timeout=BOOT_SECONDS).stdout.strip()
 
     try:
@@ -61,6 +63,16 @@ def booted(number, *options):
     finally:
         qemu.terminate()
         qemu.wait()
+
+
+def mac_of(name):
+    return first_interface(read_seed(disk_file(lab, name + "-xvdb")))[0]
+
+
+def booted(number, *options):
+    port = free_port()
+    netdev = f"user,id=n,restrict=on,net=10.9.0.0/24,hostfwd=tcp:127.0.0.1:{port}-10.9.0.{10 + number}:22"
+    return running(f"web-{number}", netdev, lambda: ("-p", port, "127.0.0.1"), options)
 
 
 def is_guest(ssh, number):
@@ -93,6 +105,113 @@ def boots_by_uefi():
     with booted(2, "-bios", "/usr/share/ovmf/OVMF.fd") as ssh:
         ssh("test -d /sys/firmware/efi")
         is_guest(ssh, 2)
+
+
+# ---- clones ----
+
+# The operator changes what the image's defaults, the user data and the vendor data have set up.
+CHANGES = """sed -i /leaver/d /home/debian/.ssh/authorized_keys /root/.ssh/authorized_keys
+sed -i /^intern/d /etc/sudoers.d/90-cloud-init-users
+userdel --remove visitor
+echo debian:correct-horse | chpasswd
+sed -i 's/^PasswordAuthentication yes/PasswordAuthentication no/' /etc/ssh/sshd_config.d/50-cloud-init.conf
+echo edited >/etc/motd
+echo '10.9.1.7 printer' >>/etc/hosts
+ln -sf /usr/share/zoneinfo/Etc/UTC /etc/localtime
+systemctl disable --now violin-report"""
+MAIL_DATA = """#cloud-config
+hostname: mail
+ssh_genkeytypes: [ed25519]
+ssh_pwauth: true
+timezone: Europe/Berlin
+users: [default, {name: intern, sudo: "ALL=(ALL) NOPASSWD:ALL"}, {name: visitor}]
+write_files: [{path: /etc/motd, content: "Grüße"}]
+runcmd: ["echo once >>/var/tmp/first-boots"]
+bootcmd: ["echo boot >>/var/tmp/boots"]
+"""
+LIST_FILES = """find /etc /home /root /usr/local /var/tmp/first-boots -type f -exec md5sum {} + \
+    -o -type l -printf '%l  %p\\n'"""
+IDENTITY = {"/etc/hostname", "/etc/machine-id", "/etc/netplan/50-cloud-init.yaml", "/etc/ssh/ssh_host_ed25519_key",
+            "/etc/ssh/ssh_host_ed25519_key.pub"}
+lan, leases, dhcp_log = lab.prefix + "lan", lab.dir + "/leases", lab.dir + "/dhcp.log"
+
+
+def start_lan():
+    run("ip", "netns", "add", lan)
+    lab.namespaces.append(lan)
+    for words in "tuntap add tap0 mode tap", "address add 10.9.1.1/24 dev tap0", "link set tap0 up":
+        run("ip", "-n", lan, *words.split())
+    lab.spawn(lan, "dnsmasq", "--keep-in-foreground", "--conf-file=/dev/null", "--pid-file=", "--user=root", "--port=0",
+              "--dhcp-range=10.9.1.100,10.9.1.199,12h", "--dhcp-option=option:router", "--no-ping",
+              "--dhcp-leasefile=" + leases, "--log-facility=" + dhcp_log)
+
+
+def leased():
+    """The address for each MAC address."""
+    with open(leases) as f:
+        return {mac: address for _, mac, address, *_ in map(str.split, f)}
+
+
+def on_lan(name):
+    mac = mac_of(name)
+    return running(name, "tap,id=n,ifname=tap0,script=no,downscript=no", lambda: (leased()[mac],),
+                   prefix=("ip", "netns", "exec", lan))
+
+
+def as_root(ssh, script):
+    return ssh("sudo sh -ec " + shlex.quote(script))
+
+
+def files_of(ssh):
+    """A checksum for each file, and the target of each link."""
+    return {path: content for content, path in (line.split("  ", 1) for line in as_root(ssh, LIST_FILES).splitlines())}
+
+
+@test
+@needs()
+def a_clone_stays_as_its_original_was_left():
+    """only its name, machine id, host key and network differ, and DHCP never offers it the original's address"""
+    start_lan()
+    run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "leaver", "-f", lab.dir + "/leaver")
+    cloud_image.write(lab.dir + "/keys", run("cat", key + ".pub", lab.dir + "/leaver.pub").stdout)
+    cloud_image.write(lab.dir + "/mail.yaml", MAIL_DATA)
+    host.violin("env", "create", "office")
+    host.violin("guest", "create", "mail", "--cloud", "debian:2G", "--memory", "512", "--env", "office",
+                "--ssh-key", lab.dir + "/keys", "--user-data", lab.dir + "/mail.yaml", timeout=900)
+    host.violin("guest", "stop", "mail", timeout=120)
+    host.violin("guest", "clone", "mail", "early", timeout=900)
+
+    with on_lan("mail") as ssh:
+        assert "leaver" in ssh("cat .ssh/authorized_keys")
+        as_root(ssh, CHANGES)
+        before = files_of(ssh)
+    host.violin("guest", "clone", "mail", "template", timeout=900)
+    host.violin("guest", "clone", "template", "mail-test", timeout=900)
+
+    with on_lan("mail-test") as ssh:
+        after = files_of(ssh)
+        changed = {path for path in before.keys() | after.keys() if before.get(path) != after.get(path)}
+        assert changed == IDENTITY, changed ^ IDENTITY
+        assert ssh("hostname") == "mail-test"
+        assert ssh("cat /var/tmp/boots").split() == ["boot"] * 2
+        assert ssh("systemctl is-system-running --wait") == "running"
+        as_root(ssh, "logger in-the-clone; journalctl --sync; journalctl --boot --grep in-the-clone")
+
+    original, clone = leased()[mac_of("mail")], leased()[mac_of("mail-test")]
+    with open(dhcp_log) as f:
+        offered = {line.split()[-2] for line in f if "DHCPOFFER" in line and mac_of("mail-test") in line}
+    assert offered == {clone} and clone != original
+
+
+@test
+@needs(a_clone_stays_as_its_original_was_left)
+def a_clone_from_before_the_first_boot_is_set_up():
+    """it gets the keys, the user data and the agent, under its own name"""
+    with on_lan("early") as ssh:
+        assert ssh("hostname") == "early"
+        assert ssh("cat /etc/motd") == "Grüße"
+        assert ssh("cat /var/tmp/first-boots") == "once"
+        assert ssh("systemctl is-enabled violin-report") == "enabled"
 
 
 main()
