@@ -120,6 +120,9 @@ $(BUILD)/commit: always
 # The status page is put into this file.
 $(patsubst %,$(BUILD)/%/peer/web/files.o,obj faults/obj fuzz/obj): $(wildcard peer/web/page/*)
 
+# The script that gives a clone its identity is put into this one.
+$(patsubst %,$(BUILD)/%/peer/client/commands/backup/reseed_hook.o,obj faults/obj fuzz/obj): deploy/guest/clone-identity.sh
+
 # The guests' agent runs in any Linux, so it is static, and has no sanitizer.
 $(BUILD)/violin-report: $(AGENT) xen/report.c $(wildcard xen/memory_watch.[ch] xen/memory_hold.[ch] xen/offer.[ch] xen/quiesce.[ch]) \
     $(wildcard deploy/guest/agent/*.h) xen/hypervisor.h peer/base/pressure.h
