@@ -164,7 +164,7 @@ check-agent: need-disk-faults $(BUILD)/violin-report
 
 # The same for its freezes, beside a busy database.
 .PHONY: check-freeze
-check-freeze: $(BUILD)/violin-report
+check-freeze: need-disk-faults $(BUILD)/violin-report
 	$(Q)SUITE=freeze PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 900 freeze "$(PYTHON) tests/guest/check_agent.py $(BUILD) $(CASES)"
 
 # Debian's xenstore and `block` script, in user-mode Linux.
