@@ -70,7 +70,8 @@ help:
 	@echo 'make uninstall   remove what make install has put there; settings, keys and disks stay'
 	@echo 'make clean       remove $(BUILD)/'
 	@echo 'make help-tests  all other tests and the benchmarks'
-	@echo 'V=1 shows the commands, and WERROR=1 makes errors of warnings. Builds use all cores unless you give -jN.'
+	@echo 'V=1 shows the commands, and WERROR=1 makes errors of warnings'
+	@echo 'make, demo and check use all cores unless you give -jN.'
 help-tests:
 	@cat tests/help.txt
 

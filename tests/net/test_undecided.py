@@ -154,7 +154,7 @@ def they_outlive_the_environments_removal():
     wait_for("the environment goes with them", lambda: not receiver.json("env", "list"), 120)
 
 
-def one_domain():
+def recovered_by_a_member():
     lost_site.start(home, "earth")
     lost_site.create_shop(home)
     order(home, f"guest backup shop-1 {lab.dir}/shop-1.tar")
@@ -163,6 +163,10 @@ def one_domain():
     wait_for("host2 knows shop", lambda: receiver.json("env", "show", "shop")["hosts"])
     order(receiver, "env replicate shop --now")
     recover()
+
+
+def one_domain():
+    recovered_by_a_member()
     lost_site.come_back(home, receiver)
 
 
@@ -192,6 +196,28 @@ def the_receiver_goes_on_waiting_for_the_choice():
     for verb, running in ("stop", set()), ("start", GUESTS):
         order(receiver, f"env {verb} shop")
         assert running_on(receiver) == running
+    choose_and_remove()
+
+
+part("unseen", recovered_by_a_member)
+
+
+@test
+def the_originals_go_while_the_receiver_is_down():
+    """it never sees them, and still waits for the choice; test_claim.c shows that no time ends that"""
+    receiver.stop()
+    home.start()
+    wait_for("the originals run", lambda: running_on(home) == GUESTS, 120)
+    for guest in GUESTS:
+        order(home, f"guest stop {guest}")
+        order(home, f"guest remove {guest} --yes")
+
+    receiver.start()
+    wait_for("both warn", lambda: all(lost_site.warns(host, "recovery") for host in lab.hosts))
+    assert not is_joined(receiver)
+    wait_for("the home knows its hosts", lambda: len(home.json("env", "show", "shop")["hosts"]))
+    fails(home, "env remove shop --force --yes", SPARED)
+    assert are_untouched()
     choose_and_remove()
 
 

@@ -190,7 +190,7 @@ bool claim_is_settled(const struct claim *c, vi_time now)
     bool is_whole = c->at_home && c->is_whole;
 
     /* Removing the originals is no choice: the same command would next reach the recovered ones. */
-    if (c->is.consent == CONSENT_AWAITED)
+    if (claim_withholds(c))
         return false;
 
     for (const struct claim_peer *p = c->peer; p < c->peer + c->n_peers; p++) {

@@ -9,6 +9,7 @@
 #include "peer/base/text.h"
 #include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/ethernet/ethernet.h"
+#include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/host/witness.h"
 
 #define LOOK_EVERY VI_SEC
@@ -84,6 +85,11 @@ static const struct claim_peer *peer_that_is(const struct claim *c, enum claim_s
     return NULL;
 }
 
+static bool withholds_guests(const struct claim *c)
+{
+    return c->has_guests && claim_withholds(c);
+}
+
 static bool needs_operator(struct daemon *d, const struct claim *c, const struct env *e,
                            char out[WARNING_TEXT])
 {
@@ -119,11 +125,11 @@ static bool needs_operator(struct daemon *d, const struct claim *c, const struct
                        "has originals: upgrade its Violin",
                        name, net_member_name(d, &p->id));
 
-    bool lacks_choice = c->is.consent == CONSENT_AWAITED && !peer_that_is(c, STANDING_SETTLES);
-    if (lacks_choice && c->at_home && c->has_guests)
+    bool lacks_choice = withholds_guests(c) && !peer_that_is(c, STANDING_SETTLES);
+    if (lacks_choice && abroad_is_ours(d, e))
         return vi_fail(true, out, WARNING_TEXT,
-                       "%s was recovered here, and nobody has chosen since its originals turned "
-                       "up: " CHOOSE,
+                       "%s was recovered here, and only this host commands those guests until you "
+                       "choose: " CHOOSE,
                        name, name);
     return false;
 }
@@ -140,7 +146,7 @@ static const char *state_of(struct daemon *d, const struct claim *c, const struc
 
     for (const struct claim_peer *p = c->peer; p < c->peer + c->n_peers; p++)
         has_met_home |= p->is_foreign && !claim_keeps_apart(c, &p->id);
-    return has_met_home ? "joined" : "apart";
+    return has_met_home && !withholds_guests(c) ? "joined" : "apart";
 }
 
 void recovery_write_status(struct daemon *d, struct vi_writer *w)

@@ -271,7 +271,8 @@ static void the_rights_outlast_a_restart_but_no_further_original(void **state)
     assert_true(claim_withholds(&w.receiver));
 }
 
-static void a_member_waits_for_the_choice_once_it_has_seen_originals(void **state)
+/* `first`: what the originals' host has answered before it removed them. */
+static void member_waits_for_the_choice(enum claim_standing first)
 {
     struct claim c = {.is.is_own = true,
                       .at_home = true,
@@ -279,9 +280,8 @@ static void a_member_waits_for_the_choice_once_it_has_seen_originals(void **stat
                       .has_guests = true,
                       .is_whole = true,
                       .n_peers = 1,
-                      .peer = {{.is_of_home = true, .standing = STANDING_CONTESTS}}};
+                      .peer = {{.is_of_home = true, .standing = first}}};
 
-    (void)state;
     claim_tick(&c, 0);
     c.peer[0].standing = STANDING_UNDECIDED; /* it has removed them, and takes no part any more */
     claim_tick(&c, VI_HOUR);
@@ -292,6 +292,13 @@ static void a_member_waits_for_the_choice_once_it_has_seen_originals(void **stat
     assert_false(claim_withholds(&c));
     claim_tick(&c, 3 * VI_HOUR);
     assert_true(c.is.is_closed);
+}
+
+static void removing_the_originals_is_no_choice(void **state)
+{
+    (void)state;
+    member_waits_for_the_choice(STANDING_CONTESTS);
+    member_waits_for_the_choice(STANDING_UNKNOWN);
 }
 
 static void damaged_questions_stay_within_bounds(void **state)
@@ -326,7 +333,7 @@ int main(void)
         cmocka_unit_test(a_copy_in_a_third_domain_keeps_the_receiver_apart),
         cmocka_unit_test(only_a_choice_gives_the_home_its_rights),
         cmocka_unit_test(the_rights_outlast_a_restart_but_no_further_original),
-        cmocka_unit_test(a_member_waits_for_the_choice_once_it_has_seen_originals),
+        cmocka_unit_test(removing_the_originals_is_no_choice),
         cmocka_unit_test(damaged_questions_stay_within_bounds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
