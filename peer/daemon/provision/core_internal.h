@@ -55,7 +55,8 @@ struct provision_question {
     struct vi_id job, guest, env;
     unsigned number; /* LIST: tell of guests from this number on */
     bool head;       /* LIST: it is for a census, so guests count that have no record */
-    /* MAKE: the job is committed, so no lease is needed. LIST: the asker can read traits. */
+    /* MAKE: the job is committed, so no lease is needed. LIST: the asker can read traits, and a
+     * removal takes snapshots along. */
     bool committed;
     /* LIST: WANT_REMOVE if these guests are to be removed, and the asker heeds GUEST_WAIT.
      * WANT_RUN if it is to start, and the asker can read `start`. */
@@ -85,8 +86,9 @@ struct provision_listed {
     struct guest_start start;
 };
 
-/* The state of a list that leaves recovered guests out. Earlier releases overlook it. */
-#define LIST_WITHHOLDS GUEST_FAILED
+/* The states of a list: one of its guests has snapshots, or it leaves recovered guests out. */
+#define LIST_HAS_SNAPSHOTS GUEST_REFUSED
+#define LIST_WITHHOLDS     GUEST_FAILED
 
 struct provision_answer {
     enum provision_state state;

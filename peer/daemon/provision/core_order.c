@@ -239,7 +239,7 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
     }
     for (unsigned i = 0; i < a->n; i++)
         (j->seeks ? take_sought : take)(j, h, &a->listed[i], now);
-    h->has_snapshots |= a->state == GUEST_REFUSED;
+    h->has_snapshots |= a->state == LIST_HAS_SNAPSHOTS;
     if (a->state == LIST_WITHHOLDS)
         j->withholder = h->h.id;
     snprintf(h->unmade, sizeof h->unmade, "%.*s", (int)sizeof h->unmade - 1, a->why);
@@ -263,7 +263,7 @@ static void look(struct provision *m, vi_time now, struct provision_job *j,
                                    .job = j->id,
                                    .env = j->env,
                                    .number = h->after ? h->after : j->least,
-                                   .committed = j->fresh,
+                                   .committed = j->fresh || (prepares_removal(j) && j->force),
                                    .want = purpose_of_list(j)};
     struct provision_answer a;
     if (vi_id_equal(&h->h.id, &m->cfg.self)) {

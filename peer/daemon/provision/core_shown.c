@@ -213,11 +213,15 @@ static void list_given_away(const struct provision *m, const struct vi_id *env, 
     }
 }
 
-/* A list has one state. That of snapshots comes first, because it keeps them from being deleted. */
-static void note_withheld(struct provision_answer *a)
+/* A list has one state for two facts. Earlier releases overlook it, but would refuse a new field.
+ * Snapshots come first only if they may end the job, which then does nothing at all. */
+static void add_fact(const struct provision_question *q, struct provision_answer *a,
+                     enum provision_state fact)
 {
-    if (a->state == GUEST_NONE)
-        a->state = LIST_WITHHOLDS;
+    bool may_end_job = q->want == WANT_NOTHING || (q->want == WANT_REMOVE && !q->committed);
+
+    if (a->state == GUEST_NONE || fact == (may_end_job ? LIST_HAS_SNAPSHOTS : LIST_WITHHOLDS))
+        a->state = fact;
 }
 
 void provision_list(const struct provision *m, const struct vi_id *from,
@@ -239,11 +243,11 @@ void provision_list(const struct provision *m, const struct vi_id *from,
     unsigned most = q->committed ? PROVISION_COMPARED : PROVISION_LISTED;
     name_unmade(m, from, q, a->why);
     if (!q->number && provision_withholds(m, from, q, NULL)) /* they needn't be nodes */
-        note_withheld(a);
+        add_fact(q, a, LIST_WITHHOLDS);
 
     for (unsigned least = q->number; lowest(m, &q->env, least, &g); least = g.is->number + 1) {
         if (provision_withholds(m, from, q, &g.is->uuid)) {
-            note_withheld(a);
+            add_fact(q, a, LIST_WITHHOLDS);
             continue;
         }
 
@@ -251,9 +255,8 @@ void provision_list(const struct provision *m, const struct vi_id *from,
         if (a->more)
             return;
         a->listed[a->n++] = listed(m, &g, q);
-        /* Earlier releases overlook the state of a list, but would refuse a new field. */
         if (h->has_snapshots && h->has_snapshots(h->arg, &g.is->uuid))
-            a->state = GUEST_REFUSED;
+            add_fact(q, a, LIST_HAS_SNAPSHOTS);
     }
     if (q->want == WANT_NOTHING)
         return;

@@ -99,6 +99,7 @@ static struct {
     bool last_is_other;               /* the last host isn't known to take part */
     bool own_arbiters;                /* so the lock is worth nothing */
     bool has_snapshots, is_restoring; /* on every host */
+    struct vi_id recovered;           /* this guest is withheld */
     const struct provision_spec *spec;
     unsigned over;
     int over_err;
@@ -304,6 +305,12 @@ static bool has_snapshots(void *arg, const struct vi_id *guest)
     return w.has_snapshots;
 }
 
+static bool withholds(void *arg, const struct vi_id *env, const struct vi_id *guest)
+{
+    (void)env;
+    return guest ? vi_id_equal(guest, &w.recovered) : domain_of(arg, &w.recovered) != NULL;
+}
+
 static int admit_removal(void *arg, const struct vi_id *env, char *why, size_t cap)
 {
     (void)arg, (void)env;
@@ -398,6 +405,7 @@ static void open_core(struct host *h)
                                            .candidates = candidates,
                                            .newcomers = newcomers,
                                            .has_snapshots = has_snapshots,
+                                           .withholds = withholds,
                                            .admit_removal = admit_removal,
                                            .stop_is_unconfirmed = stop_is_unconfirmed,
                                            .present = present,
@@ -709,7 +717,7 @@ static void turn(void)
     never_twice();
 }
 
-static void run_for(vi_time t)
+static inline void run_for(vi_time t)
 {
     for (vi_time end = w.now + t; w.now < end;)
         turn();
