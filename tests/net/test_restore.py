@@ -169,7 +169,7 @@ def trial_copies():
         assert first_interface(seed) == (h1.sim_guest(name)["mac"], address)
         hook, data, _ = parts_of(seed["user-data"])
         assert seed["meta-data"]["instance-id"] == copy["uuid"] and "initdb" in data
-        assert f"ORIGINALS='{h1.sim_guest('web-1')['uuid']}'" in hook
+        assert f"ORIGINALS='{lab.where('web-1')[0].sim_guest('web-1')['uuid']}'" in hook
 
 
 @test
