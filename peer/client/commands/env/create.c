@@ -269,16 +269,6 @@ static void name_absent(struct cli_client *c, const char *env)
                     cli_text(h, "host"), env);
 }
 
-static bool awaits_choice(struct cli_client *c, const char *env)
-{
-    const msgpack_object *status = cli_peek(c, "status", NULL);
-
-    for (const msgpack_object *r = NULL; cli_each(cli_get(status, "recoveries"), &r);)
-        if (cli_text_is(r, "environment", env) && cli_text_is(r, "state", "undecided"))
-            return true;
-    return false;
-}
-
 static int confirm_removal(struct cli_client *c, const char *env)
 {
     const msgpack_object *r = cli_peek(c, "guests.all", CLI_PARAM("env", env));
@@ -296,9 +286,6 @@ static int confirm_removal(struct cli_client *c, const char *env)
         fprintf(stderr, "%s belongs to %s.\n", env, cli_text(r, "grant.owner"));
     fprintf(stderr, "This deletes the guests that Violin made for %s, with their disks.%s\n%s", env,
             names[0] ? " It has these guests:" : "", names);
-    if (awaits_choice(c, env))
-        fprintf(stderr, "Only the originals are deleted. The recovered guests stay, and so does "
-                        "the environment.\n");
     return cli_confirm_or_go_on();
 }
 
