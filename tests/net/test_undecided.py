@@ -205,6 +205,7 @@ part("unseen", recovered_by_a_member)
 @test
 def the_originals_go_while_the_receiver_is_down():
     """it never sees them, and still waits for the choice; test_claim.c shows that no time ends that"""
+    fails(receiver, "env protect shop --disks", "nobody has chosen")
     receiver.stop()
     home.start()
     wait_for("the originals run", lambda: running_on(home) == GUESTS, 120)

@@ -116,13 +116,10 @@ bool apart_withholds_any(const struct daemon *d, const struct vi_id *env)
 
 bool apart_awaits_choice(const struct daemon *d, const struct vi_id *env)
 {
-    for (const struct claim *c = NULL; (c = apart_next(d, c));) {
-        bool is_undecided = daemon_now() < c->undecided_until || c->is.consent == CONSENT_AWAITED;
-
-        if (vi_id_equal(&c->is.env, env) && !c->is.is_closed && is_undecided)
+    for (const struct claim *c = NULL; (c = apart_next(d, c));)
+        if (vi_id_equal(&c->is.env, env) && daemon_now() < c->undecided_until)
             return true;
-    }
-    return false;
+    return apart_withholds_any(d, env);
 }
 
 struct vi_id apart_former_host(const struct daemon *d, const struct vi_id *guest)

@@ -159,7 +159,7 @@ bool claim_bars_migration(const struct claim *c, vi_time now, const struct vi_id
 
 bool claim_withholds(const struct claim *c)
 {
-    return claim_asks(c) && c->in_its_domain && c->is.consent != CONSENT_GIVEN;
+    return claim_asks(c) && c->in_its_domain && !c->is.has_consent;
 }
 
 static bool home_has(const struct claim *c, enum claim_standing standing)
@@ -174,15 +174,15 @@ static bool home_has(const struct claim *c, enum claim_standing standing)
  * copies yield, a command could still mean either of them. */
 void claim_weigh_consent(struct claim *c)
 {
-    bool knows_itself = c->at_home && (c->is.choice != CHOICE_NONE || c->may_recover);
+    bool is_decided_here = c->at_home && (c->is.choice != CHOICE_NONE || c->may_recover);
     bool has_heard = home_has(c, STANDING_CLEAR) && !home_has(c, STANDING_UNDECIDED);
 
     if (!claim_asks(c) || !c->in_its_domain)
         return;
     if (home_has(c, STANDING_CONTESTS))
-        c->is.consent = CONSENT_AWAITED;
-    else if ((knows_itself || has_heard) && !home_has(c, STANDING_SETTLES))
-        c->is.consent = CONSENT_GIVEN;
+        c->is.has_consent = false;
+    else if ((is_decided_here || has_heard) && !home_has(c, STANDING_SETTLES))
+        c->is.has_consent = true;
 }
 
 bool claim_is_settled(const struct claim *c, vi_time now)
@@ -213,7 +213,7 @@ void claim_tick(struct claim *c, vi_time now)
 
     if (now - c->needed_at >= CLAIM_CALM || now - c->unsettled_at >= CLAIM_CALM) {
         c->is.is_closed = true;
-        c->is.consent = CONSENT_UNHEARD; /* it isn't for guests that reopen the claim */
+        c->is.has_consent = false; /* it isn't for guests that reopen the claim */
         c->n_peers = 0;
     }
 }

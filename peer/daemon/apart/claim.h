@@ -25,13 +25,6 @@ enum claim_choice {
     CHOICE_ORIGINAL
 };
 
-/* What a host with recovered guests knows of the home's choice. The numbers are stored. */
-enum claim_consent {
-    CONSENT_UNHEARD,
-    CONSENT_AWAITED, /* originals have turned up, and nobody has chosen since */
-    CONSENT_GIVEN    /* by a choice, or by a permission to recover */
-};
-
 /* STORE_RECOVERY */
 struct claim_record {
     struct vi_id env;
@@ -44,7 +37,8 @@ struct claim_record {
     struct claim_former {
         struct vi_id guest, host; /* of its original */
     } former[CLAIM_FORMERS];
-    enum claim_consent consent;
+    /* The home has chosen or has permitted the recovery, and no original has turned up since. */
+    bool has_consent;
 };
 
 /* CALL_RECOVERY */
@@ -138,7 +132,7 @@ bool claim_bars_migration(const struct claim *c, vi_time now, const struct vi_id
                           bool is_foreign);
 /* Must the home's commands leave this host's recovered guests alone? */
 bool claim_withholds(const struct claim *c);
-/* Brings c->is.consent up to date, after the facts or a peer's standing have changed. */
+/* Brings c->is.has_consent up to date, after the facts or a peer's standing have changed. */
 void claim_weigh_consent(struct claim *c);
 /* Have all hosts that could have a rival answered that they have none? */
 bool claim_is_settled(const struct claim *c, vi_time now);

@@ -12,7 +12,7 @@ const struct codec claim_record_codec = CODEC(claim_record, CLAIM_ROW_MAX, F_TUP
     F_BOOL(claim_record, is_closed),
     F_UINT(claim_record, choice, CHOICE_ORIGINAL),
     F_BIN(claim_record, former, n_formers),
-    F_OPTIONAL(F_UINT(claim_record, consent, CONSENT_GIVEN)),
+    F_OPTIONAL(F_BOOL(claim_record, has_consent)),
     F_LATER));
 
 const struct codec claim_question_codec = CODEC(claim_question, CODEC_UNBOUNDED, F_TUPLE(

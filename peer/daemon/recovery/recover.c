@@ -261,8 +261,7 @@ static bool make_claim(struct recovering *o)
 
     /* What other hosts have answered says nothing about these guests. */
     c->n_peers = 0;
-    if (c->is.consent == CONSENT_GIVEN)
-        c->is.consent = CONSENT_UNHEARD;
+    c->is.has_consent = false;
     recovery_read_facts(o->d, c, e);
     claim_weigh_consent(c);
     if (apart_store(o->d, c))
