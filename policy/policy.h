@@ -10,6 +10,8 @@
 #include "policy/handover/rounds.h"
 #include "policy/host/history.h"
 #include "policy/host/host.h"
+#include "policy/host/job/served.h"
+#include "policy/place.h"
 #include "policy/plan.h"
 #include "policy/sleep/sleep.h"
 #include "policy/waits.h"

@@ -24,7 +24,7 @@
 #include "peer/base/clock.h"
 #include "peer/base/id.h"
 #include "peer/base/rng.h"
-#include "policy/host/rules.h"
+#include "policy/host/host.h"
 
 /* Most guests of one move. The policy leaves an environment with more; after an order they follow
  * in another move. */
@@ -239,6 +239,7 @@ struct envmove_effect {
     enum envmove_effect_kind kind;
     struct vi_id id, env, guest, peer;
     bool shift, ordered, on;
+    struct policy_outlook outlook; /* NOTE: of the one with which the policy begins a move */
     char why[ENVMOVE_WHY];
     size_t len;
     uint8_t data[ENVMOVE_RECORD_MAX];

@@ -161,6 +161,8 @@ struct policy_snapshot {
     vi_time asked_at;     /* targets that were set since then may not show yet; 0: all do */
     uint32_t cpus, cores; /* each thread is a CPU; cores is 0 if it isn't known */
     uint32_t dom0_vcpus;  /* 0: not known */
+    uint32_t speed;       /* see struct policy_load */
+    uint64_t dom0_cpu_ns; /* the CPU time that dom0 has used until `at`; 0: not known */
     uint64_t total_kb, free_kb, dom0_kb;
     struct io_host io;
     uint64_t reserved_kb; /* promised to guests that are arriving */
@@ -216,6 +218,10 @@ struct policy_load {
      * (xen/cpu.h). The policy only passes them on. 0: not known, as of the previous release. */
     uint64_t cpu, tsc;
     uint32_t cores; /* 0: not known */
+    uint32_t speed; /* of each CPU, in MHz; 0: not known, so it counts as equal to any other */
+    /* CPU that isn't wanted yet, but may soon be: of idle vCPUs, and of guests that are arriving.
+     */
+    double dormant_pct;
 };
 
 struct policy_peer {
@@ -279,6 +285,12 @@ enum policy_decision_kind {
 };
 const char *policy_decision_text(enum policy_decision_kind k); /* "grow" … */
 
+/* The part of its CPU demand that the slowest guest of a job gets, 0 … 1: before a move, and as it
+ * is expected afterwards. A guest that doesn't talk is a job of its own. Zeros: not known. */
+struct policy_outlook {
+    double before, expected;
+};
+
 struct policy_decision {
     vi_time at;
     enum policy_decision_kind kind;
@@ -287,6 +299,7 @@ struct policy_decision {
     struct vi_id peer; /* MOVE: the destination */
     char name[64];
     char text[POLICY_TEXT];
+    struct policy_outlook outlook; /* MOVE */
     unsigned n;
     struct policy_number numbers[POLICY_NUMBERS];
 };

@@ -170,6 +170,7 @@ struct guest_state {
     uint64_t used_kb;
     bool report_good;   /* its report is recent and plausible */
     vi_time seen_at;    /* when it was first seen */
+    bool started_here;  /* it started then: it didn't migrate, and didn't run before this peer */
     bool resized;       /* since the last full evaluation */
     vi_time resized_at; /* when its memory was last seen to change */
     /* A bit for each evaluation, the latest in bit 0: was it above or below its range? */

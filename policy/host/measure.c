@@ -202,6 +202,7 @@ void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
         g->report_at = VI_NEVER;
         g->resized_at = VI_NEVER;
         g->grown_at = g->seen_at = now;
+        g->started_here = p->evaluated_at && !g->came_at;
         g->entitlement = 0;
         evidence_first_sight(p, now, g, in);
     } else {

@@ -11,6 +11,7 @@
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
 #include "policy/host/cores.h"
+#include "policy/host/job/capacity.h"
 
 /* an unchanged refusal or shortage is reported again after this time */
 #define SAY_AGAIN VI_MIN
@@ -307,9 +308,11 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
     p->load.cpu = s->cpu;
     p->load.tsc = s->tsc;
     p->load.cores = s->cores;
+    p->load.speed = s->speed;
     if (now < from) {
         take_newcomers(p, now, s);
         policy_count_room(p, now, s);
+        capacity_count_dormant(p, now, s);
         p->next = from;
         if (p->load.draining)
             policy_consider_drain(p, now);
@@ -334,6 +337,7 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
         policy_judge_host(p, now);
         policy_watch_shortages(p, now);
         cores_watch(p);
+        capacity_count_dormant(p, now, s);
     }
     if (p->load.draining)
         policy_consider_drain(p, now);

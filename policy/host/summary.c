@@ -14,9 +14,13 @@
 enum { OBSERVES = 1, DRAINING = 2, LASTING = 4, PACKS = 8, SPREAD_SHIFT = 4 };
 /* The field `more`. Earlier releases ignore its upper bits. */
 enum { PAUSED = 1, DRAINED = 2, CORES_SHIFT = 2, CORES_MASK = (1 << 14) - 1 };
-#define SPREAD_PARTS 40
-#define MOST_MIB     ((uint64_t)1 << 30) /* one pebibyte */
-#define MOST_PCT     ((uint64_t)100 * 65536)
+enum { SPEED_SHIFT = 16, DORMANT_SHIFT = 24, BYTE_MOST = 255 };
+#define CPU_SPEED_LEAST 32.0 /* MHz, on a logarithmic scale */
+#define CPU_SPEED_STEPS 24   /* for a factor of two */
+#define DORMANT_PARTS   64   /* of the capacity */
+#define SPREAD_PARTS    40
+#define MOST_MIB        ((uint64_t)1 << 30) /* one pebibyte */
+#define MOST_PCT        ((uint64_t)100 * 65536)
 
 /* The fields at the end are only there up to the last one that says something. */
 struct summary {
@@ -81,11 +85,29 @@ static void unpack_io(struct policy_io *io, uint32_t all)
     io->uplink_bytes_s = all ? 1000 * exp2((double)all / SPEED_STEPS) : 0;
 }
 
+static uint64_t pack_speed(uint32_t speed)
+{
+    double steps = speed ? round(CPU_SPEED_STEPS * log2(speed / CPU_SPEED_LEAST)) : 0;
+    return (uint64_t)fmin(fmax(steps, speed > 0), BYTE_MOST);
+}
+
+static uint32_t unpack_speed(uint64_t steps)
+{
+    return steps ? (uint32_t)lround(CPU_SPEED_LEAST * exp2((double)steps / CPU_SPEED_STEPS)) : 0;
+}
+
+static uint64_t pack_dormant(const struct policy_load *l)
+{
+    double parts = l->capacity_pct > 0 ? l->dormant_pct / l->capacity_pct * DORMANT_PARTS : 0;
+    return (uint64_t)fmin(fmax(round(parts), 0), BYTE_MOST);
+}
+
 int policy_summary_encode(const struct policy_load *l, uint8_t *out, size_t cap)
 {
     struct summary s = {.l = *l, .flags = flags_of(l), .io = l->io.known ? pack_io(&l->io) : 0};
     s.more = (l->paused ? PAUSED : 0U) | (l->drained ? DRAINED : 0U) |
-             (l->cores <= CORES_MASK ? l->cores << CORES_SHIFT : 0U);
+             (l->cores <= CORES_MASK ? l->cores << CORES_SHIFT : 0U) |
+             pack_speed(l->speed) << SPEED_SHIFT | pack_dormant(l) << DORMANT_SHIFT;
     s.has_more = l->io.known || s.more;
     s.has_cpu = s.has_tsc = s.has_more || l->cpu;
     if (l->lasting_known)
@@ -103,6 +125,9 @@ int policy_summary_decode(struct policy_load *l, const uint8_t *data, size_t len
     l->paused = s.more & PAUSED;
     l->drained = s.more & DRAINED;
     l->cores = s.more >> CORES_SHIFT & CORES_MASK;
+    l->speed = unpack_speed(s.more >> SPEED_SHIFT & BYTE_MOST);
+    l->dormant_pct =
+        (double)(s.more >> DORMANT_SHIFT & BYTE_MOST) * l->capacity_pct / DORMANT_PARTS;
     l->observes = s.flags & OBSERVES;
     l->draining = s.flags & DRAINING;
     l->packs = s.flags & PACKS;

@@ -1,0 +1,25 @@
+/* See served.h. */
+#include "policy/host/job/served.h"
+
+#include <math.h>
+
+/* Speeds that differ by less than this factor count as equal, since a clock rate is a rough guide.
+ */
+#define ALIKE 1.15
+
+double served_part(double capacity_pct, double demand_pct)
+{
+    return demand_pct > capacity_pct ? fmax(capacity_pct, 0) / demand_pct : 1;
+}
+
+double served_speed(uint32_t speed, uint32_t than)
+{
+    double ratio = speed && than ? (double)speed / than : 1;
+
+    return ratio > ALIKE || ratio < 1 / ALIKE ? ratio : 1;
+}
+
+double served_limit_pct(double capacity_pct)
+{
+    return fmax(100 * ceil(capacity_pct / 100), capacity_pct / SERVED_ENOUGH);
+}

@@ -1,0 +1,19 @@
+/* How well a host serves a busy guest. Everybody who compares hosts for their CPUs uses this. */
+#ifndef POLICY_HOST_JOB_SERVED_H
+#define POLICY_HOST_JOB_SERVED_H
+
+#include <stdint.h>
+
+/* A guest that gets this part of its demand isn't short. */
+#define SERVED_ENOUGH 0.95
+
+/* Returns the part of their demand that a host's guests get, 0 … 1. */
+double served_part(double capacity_pct, double demand_pct);
+/* Returns how many times as fast a CPU of one host is as one of the other. That is 1 if they differ
+ * little, or if one of them tells no speed. */
+double served_speed(uint32_t speed, uint32_t than);
+/* Returns the demand that still fits a host. What dom0 takes of the last CPU keeps no guest out,
+ * and neither does a lack that is too small to make one short. */
+double served_limit_pct(double capacity_pct);
+
+#endif
