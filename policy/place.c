@@ -2,6 +2,7 @@
 #include "policy/place.h"
 
 #include <math.h>
+#include <stdlib.h>
 
 #include "policy/host/job/served.h"
 
@@ -49,6 +50,18 @@ bool place_is_better(const struct place_guest *g, const struct place_host *a,
     if (used_a < used_b || used_a > used_b)
         return used_a < used_b;
     return a->planned < b->planned;
+}
+
+static int by_number(const void *a, const void *b)
+{
+    unsigned x = *(const unsigned *)a, y = *(const unsigned *)b;
+
+    return (x > y) - (x < y);
+}
+
+void place_in_blocks(unsigned *host, unsigned guests)
+{
+    qsort(host, guests, sizeof *host, by_number);
 }
 
 unsigned place_domain(const struct place_guest *g, unsigned guests,

@@ -26,6 +26,10 @@ struct place_host place_host_of(const struct policy_load *l);
 bool place_is_better(const struct place_guest *g, const struct place_host *a,
                      const struct place_host *b);
 
+/* Sorts the hosts of guests that are numbered one after another, so that neighbours share a host.
+ * These talk most in a parallel job. */
+void place_in_blocks(unsigned *host, unsigned guests);
+
 /* The sums over a domain's hosts. */
 struct place_domain {
     uint64_t free_kb;

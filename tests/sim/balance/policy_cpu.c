@@ -8,6 +8,7 @@
 #include <math.h>
 
 #include "policy/policy.h"
+#include "tests/sim/balance/policy_talk.h"
 
 #define TRIES  200
 #define ENOUGH 1e-9
@@ -28,13 +29,15 @@ static double want(const struct pw_world *w, unsigned guest)
         return 0;
     if (g->stalled)
         return g->hold;
+    if (w->s->env[g->env].spins)
+        return most;
     for (unsigned k = 0; k < w->s->env[g->env].guests; k++) {
         const struct pw_guest *other = &w->guest[e->first + k];
 
         if (other->stalled)
             return 0;
         if (other != g)
-            most = fmin(most, other->share);
+            most = fmin(most, other->share * pw_speed(w, other->host) / pw_speed(w, g->host));
     }
     return most;
 }
@@ -46,7 +49,7 @@ static double divide(struct pw_world *w, unsigned host)
            changed = 0, capacity, used = 0;
     unsigned n = h->n < POLICY_GUESTS ? h->n : POLICY_GUESTS;
 
-    capacity = w->s->domain[w->host[host].domain].cpus;
+    capacity = pw_capacity(w, host);
     for (unsigned k = 0; k < n; k++) {
         const struct pw_guest *g = &w->guest[h->guest[k]];
 
@@ -82,11 +85,23 @@ static void reach(struct pw_world *w, unsigned host, unsigned *n_hosts)
 static double rate_of(const struct pw_world *w, unsigned env)
 {
     const struct pw_env_state *e = &w->env[env];
-    double rate = INFINITY;
+    double rate = INFINITY, demand = pw_guest_demand(w, e->first);
+    unsigned at[PW_GUESTS];
 
-    for (unsigned k = 0; k < w->s->env[env].guests; k++)
-        rate = fmin(rate, w->guest[e->first + k].stalled ? 0 : w->guest[e->first + k].share);
-    return rate;
+    for (unsigned k = 0; k < w->s->env[env].guests; k++) {
+        const struct pw_guest *g = &w->guest[e->first + k];
+
+        at[k] = g->host;
+        rate = fmin(rate, g->stalled ? 0 : g->share * pw_speed(w, g->host));
+    }
+    return rate > 0 ? rate / (1 + pw_waiting_s(w, env, at) * rate / demand) : 0;
+}
+
+static double use_of(const struct pw_world *w, const struct pw_guest *g, double rate)
+{
+    if (w->s->env[g->env].spins)
+        return g->share;
+    return rate > 0 ? rate / pw_speed(w, g->host) : 0;
 }
 
 static void one_group(struct pw_world *w, unsigned start)
@@ -126,8 +141,11 @@ static void one_group(struct pw_world *w, unsigned start)
     for (unsigned i = 0; i < n_envs; i++) {
         double rate = w->env[envs[i]].state == PW_RUNS ? rate_of(w, envs[i]) : 0;
 
-        for (unsigned g = 0; g < w->s->env[envs[i]].guests; g++)
-            w->guest[w->env[envs[i]].first + g].use = rate;
+        for (unsigned k = 0; k < w->s->env[envs[i]].guests; k++) {
+            struct pw_guest *g = &w->guest[w->env[envs[i]].first + k];
+
+            g->use = use_of(w, g, rate);
+        }
         pw_rates_changed(w, envs[i], rate);
     }
 }

@@ -5,7 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "policy/place.h"
 #include "tests/sim/balance/policy_cpu.h"
+#include "tests/sim/balance/policy_talk.h"
 #include "tests/sim/engine/tools.h"
 
 #define LAST_ROUND_KB  200.0           /* so little left: the last round (libxl: 50 pages) */
@@ -41,7 +43,7 @@ static void begin_stay(struct pw_world *w, unsigned guest)
 
 /* ---- making ---- */
 
-struct pw_world *pw_new(const struct pw_scenario *s, bool is_static)
+struct pw_world *pw_new_empty(const struct pw_scenario *s, bool is_static)
 {
     struct pw_world *w = zeroed(1, sizeof *w);
 
@@ -66,6 +68,13 @@ struct pw_world *pw_new(const struct pw_scenario *s, bool is_static)
             w->guest[w->n_guests++] =
                 (struct pw_guest){.env = e, .index = k, .host = PW_NOWHERE, .weight = 256};
     }
+    return w;
+}
+
+struct pw_world *pw_new(const struct pw_scenario *s, bool is_static)
+{
+    struct pw_world *w = pw_new_empty(s, is_static);
+
     pw_create_due(w);
     return w;
 }
@@ -152,6 +161,25 @@ uint64_t pw_free_kb(const struct pw_world *w, unsigned host)
     return all > taken ? all - taken : 0;
 }
 
+double pw_speed(const struct pw_world *w, unsigned host)
+{
+    const struct pw_domain *d = &w->s->domain[w->host[host].domain];
+
+    return host + d->slow >= d->first + d->hosts ? d->slow_speed : 1;
+}
+
+double pw_capacity(const struct pw_world *w, unsigned host)
+{
+    return w->s->domain[w->host[host].domain].cpus - w->s->dom0_cpus;
+}
+
+double pw_link_kbps(const struct pw_world *w, unsigned from, unsigned to)
+{
+    bool is_far = w->host[from].domain != w->host[to].domain;
+
+    return is_far && w->s->wan_kbps > 0 ? w->s->wan_kbps : w->s->link_kbps;
+}
+
 /* ---- time ---- */
 
 void pw_settle_env(struct pw_world *w, unsigned env)
@@ -168,6 +196,7 @@ void pw_settle_env(struct pw_world *w, unsigned env)
         double want = pw_guest_demand(w, e->first + k);
 
         g->cpu_s += g->use * span;
+        g->exchanged_kb += 2 * pw_exchange_kbps(w, env) * span;
         /* it wants the CPU for as much of the time as its work takes at the share that it gets */
         if (g->share > 0 && want > g->share)
             g->steal_s += (want - g->share) * fmin(1, g->use / g->share) * span;
@@ -248,7 +277,7 @@ static void stream_rates(struct pw_world *w)
 
         if (g->stall)
             continue;
-        g->rate_kbps = w->s->link_kbps / sharing(w, g);
+        g->rate_kbps = pw_link_kbps(w, g->host, g->to) / sharing(w, g);
         g->until = w->now + (vi_time)ceil(g->left_kb / g->rate_kbps * 1e6) +
                    (g->stalled ? g->pause_left : 0);
     }
@@ -485,26 +514,39 @@ static unsigned best_host(const struct pw_world *w, unsigned domain, uint64_t kb
     return best;
 }
 
+/* Neighbours in a ring share hosts. */
+static bool place_by_demand(struct pw_world *w, unsigned env, unsigned at[PW_GUESTS])
+{
+    const struct pw_env *d = &w->s->env[env];
+    unsigned domain = w->is_static ? d->domain_static : d->domain, n = 0;
+    const struct pw_domain *in = &w->s->domain[domain];
+    double *more = zeroed(in->hosts, sizeof *more);
+
+    for (; n < d->guests; n++) {
+        unsigned k = best_host(w, domain, d->kb, more, d->each_host);
+
+        if (k == PW_NOWHERE)
+            break;
+        at[n] = in->first + k;
+        more[k] += d->stage[0].demand + 1e-6; /* more than nothing: it is taken */
+        w->host[at[n]].reserved_kb += d->kb;
+    }
+    for (unsigned k = 0; k < n; k++)
+        w->host[at[k]].reserved_kb -= d->kb;
+    free(more);
+    if (d->round_trips > 0)
+        place_in_blocks(at, n);
+    return n == d->guests;
+}
+
 /* All its guests or none. */
 static void create(struct pw_world *w, unsigned env)
 {
     const struct pw_env *d = &w->s->env[env];
     struct pw_env_state *e = &w->env[env];
-    unsigned domain = w->is_static ? d->domain_static : d->domain,
-             hosts = w->s->domain[domain].hosts, at[PW_GUESTS], n = 0;
-    double *more = zeroed(hosts, sizeof *more);
+    unsigned at[PW_GUESTS] = {0};
 
-    for (; n < d->guests; n++) {
-        at[n] = best_host(w, domain, d->kb, more, d->each_host);
-        if (at[n] == PW_NOWHERE)
-            break;
-        more[at[n]] += d->stage[0].demand + 1e-6; /* more than nothing: it is taken */
-        w->host[w->s->domain[domain].first + at[n]].reserved_kb += d->kb;
-    }
-    for (unsigned k = 0; k < n; k++)
-        w->host[w->s->domain[domain].first + at[k]].reserved_kb -= d->kb;
-    free(more);
-    if (n < d->guests) {
+    if (w->placer.place ? !w->placer.place(w->placer.arg, env, at) : !place_by_demand(w, env, at)) {
         if (!e->created) { /* refused; said once */
             e->created = -1;
             note(w, PW_REFUSED, env, PW_NOWHERE, PW_NOWHERE, PW_NOWHERE, 0);
@@ -514,10 +556,10 @@ static void create(struct pw_world *w, unsigned env)
     e->state = PW_RUNS;
     e->created = e->settled = w->now;
     e->stage_ends = VI_NEVER;
-    note(w, PW_CREATED, env, PW_NOWHERE, PW_NOWHERE, w->s->domain[domain].first + at[0], 0);
+    note(w, PW_CREATED, env, PW_NOWHERE, PW_NOWHERE, at[0], 0);
     for (unsigned k = 0; k < d->guests; k++) {
         w->guest[e->first + k].kb = d->kb;
-        put(w, e->first + k, w->s->domain[domain].first + at[k]);
+        put(w, e->first + k, at[k]);
     }
     check_memory(w, env);
 }

@@ -41,6 +41,8 @@ struct pw_domain {
     unsigned hosts, first; /* first: the number of its first host */
     unsigned cpus, cores;  /* cores: 0 unless the scenario says */
     uint64_t kb;           /* for guests, of each host */
+    unsigned slow;         /* so many of its last hosts compute at `slow_speed` */
+    double slow_speed;
 };
 
 struct pw_stage {
@@ -62,6 +64,11 @@ struct pw_env {
     unsigned vcpus;   /* of each guest; 0 stands for 1 */
     uint64_t disk_kb; /* the data on each guest's disks, which a move copies */
     unsigned priority;
+    bool spins; /* a guest that waits for the others stays busy */
+    /* For each second of work: round trips, and what each guest sends to each neighbour in a ring.
+     */
+    double round_trips, exchange_kb;
+    bool anywhere;  /* it may be created in any domain */
     bool each_host; /* one guest on each host of the domain, or none */
     unsigned n_stages, n_uses;
     struct pw_stage stage[PW_STAGES];
@@ -96,6 +103,9 @@ struct pw_scenario {
     double range_low, range_high;
     uint64_t floor_kb;
     double link_kbps;
+    double wan_kbps, wan_round_trip_s; /* between domains; 0: as within one */
+    double dom0_cpus;                  /* what each host's dom0 uses */
+    bool systems_place; /* Violin and the planner choose the hosts of new guests themselves */
     unsigned n_domains, n_hosts, n_envs, n_orders, n_quotes, n_rules, n_talks;
     struct pw_domain *domain;
     struct pw_env *env;
@@ -116,10 +126,12 @@ struct pw_guest {
     uint64_t kb;       /* its memory */
     double share, use; /* CPU offered and taken, at the moment */
     double cpu_s, steal_s;
-    bool streaming; /* a move's stream is under way */
-    bool stalled;   /* makes no progress: a fixed stall, or the last round */
-    bool streamed;  /* all is sent; it waits for pw_activate or pw_cancel */
-    double hold;    /* CPU that it keeps from others while it is stalled */
+    double exchanged_kb; /* sent, and as much received */
+    bool was_apart;      /* from the next guest of its ring, so that their traffic was seen */
+    bool streaming;      /* a move's stream is under way */
+    bool stalled;        /* makes no progress: a fixed stall, or the last round */
+    bool streamed;       /* all is sent; it waits for pw_activate or pw_cancel */
+    double hold;         /* CPU that it keeps from others while it is stalled */
     unsigned to, round;
     vi_time stall; /* 0: rounds */
     vi_time began, until;
@@ -174,8 +186,16 @@ struct pw_stay {
     bool stalled;
 };
 
+/* Chooses a host for each guest of a new environment. False: there is no room. */
+struct pw_placer {
+    bool (*place)(void *arg, unsigned env, unsigned host[PW_GUESTS]);
+    void *arg;
+};
+
 struct pw_world {
     const struct pw_scenario *s;
+    struct pw_placer
+        placer; /* if there is none: on the hosts of least demand that have the memory */
     vi_time now;
     unsigned n_guests, stamp;
     struct pw_host *host;
@@ -194,6 +214,8 @@ struct pw_world {
 
 /* s is borrowed. */
 struct pw_world *pw_new(const struct pw_scenario *s, bool is_static);
+/* Nothing is created yet, so that the caller can set `placer` first. */
+struct pw_world *pw_new_empty(const struct pw_scenario *s, bool is_static);
 void pw_free(struct pw_world *w);
 /* When something happens by itself next (VI_NEVER: nothing). */
 vi_time pw_next(struct pw_world *w);
@@ -203,7 +225,7 @@ void pw_advance(struct pw_world *w, vi_time t);
 void pw_settle_host(struct pw_world *w, unsigned host);
 void pw_settle_env(struct pw_world *w, unsigned env);
 
-/* Tries to create what waits and is due: on the hosts of least demand that have the memory. */
+/* Tries to create what waits and is due. */
 void pw_create_due(struct pw_world *w);
 double pw_demand(const struct pw_world *w,
                  unsigned host); /* what its guests would use, if they could */
@@ -211,6 +233,9 @@ double pw_demand(const struct pw_world *w,
 const char *pw_host_name(const struct pw_world *w, unsigned host, char out[PW_HOST_NAME]);
 double pw_guest_demand(const struct pw_world *w, unsigned guest);
 uint64_t pw_free_kb(const struct pw_world *w, unsigned host); /* reserved memory isn't free */
+double pw_speed(const struct pw_world *w, unsigned host);     /* 1 unless it is slow */
+double pw_capacity(const struct pw_world *w, unsigned host);  /* the CPUs that dom0 leaves */
+double pw_link_kbps(const struct pw_world *w, unsigned from, unsigned to);
 void pw_set_weight(struct pw_world *w, unsigned guest, uint32_t weight);
 void pw_set_memory(struct pw_world *w, unsigned guest, uint64_t kb); /* the host must have it */
 

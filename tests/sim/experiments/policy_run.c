@@ -7,7 +7,7 @@
 #include "tests/sim/peers/violin.h"
 
 const char *const pw_system_names[PW_SYSTEMS] = {"static", "reference", "violin-20s",
-                                                 "violin-modelled"};
+                                                 "violin-modelled", "planner"};
 
 static bool say;
 
@@ -39,14 +39,17 @@ static void play_violin(struct pw_run *r)
 struct pw_run *policy_run(const struct pw_scenario *s, enum pw_system system, uint64_t seed)
 {
     struct pw_run *r = zeroed(1, sizeof *r);
+    bool places = s->systems_place && system != PW_STATIC && system != PW_REFERENCE;
 
     r->system = system;
     r->seed = seed;
-    r->w = pw_new(s, system == PW_STATIC);
+    r->w = (places ? pw_new_empty : pw_new)(s, system == PW_STATIC);
     if (system == PW_STATIC)
         play_static(r->w);
     else if (system == PW_REFERENCE)
         policy_reference_play(r->w);
+    else if (system == PW_PLANNER)
+        policy_planner_play(r->w);
     else
         play_violin(r);
     for (unsigned e = 0; e < s->n_envs; e++)

@@ -9,6 +9,7 @@ enum pw_system {
     PW_REFERENCE,  /* a central view of everything, at once: policy_reference.c */
     PW_VIOLIN_20S, /* whole peers (violin.h); a guest that moves stalls for PW_STALL */
     PW_VIOLIN,     /* … stalls as its memory, its dirty rate and the link make it */
+    PW_PLANNER,    /* a central planner of whole jobs: policy_planner.c */
     PW_SYSTEMS
 };
 extern const char *const pw_system_names[PW_SYSTEMS];
@@ -36,5 +37,6 @@ double pw_overall_s(const struct pw_world *w); /* from the first start to the la
 /* ---- systems ---- */
 
 void policy_reference_play(struct pw_world *w);
+void policy_planner_play(struct pw_world *w);
 
 #endif

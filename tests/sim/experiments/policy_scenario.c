@@ -107,12 +107,17 @@ static void kw_domain(struct words *w, struct pw_scenario *s)
     d.hosts =
         words_whole(w, 1, PW_FILE_HOSTS - s->n_hosts, "1 to 1000 hosts, of all domains together");
     while (*words_peek(w)) {
-        if (words_take(w, "cores"))
+        if (words_take(w, "slow")) {
+            d.slow = words_whole(w, 1, d.hosts, "a number of its hosts");
+            d.slow_speed = words_share(w);
+            words_check(w, d.slow_speed >= 0.01, "a speed of at least 1%");
+        } else if (words_take(w, "cores")) {
             d.cores = words_whole(w, 1, d.cpus, "at most as many cores as CPUs");
-        else if (words_either(w, "memory", "cpus"))
+        } else if (words_either(w, "memory", "cpus")) {
             d.cpus = words_whole(w, 1, 1024, "1 to 1024 CPUs");
-        else
+        } else {
             d.kb = memory(w);
+        }
     }
 
     s->n_hosts += d.hosts;
@@ -133,7 +138,7 @@ static void of_env(struct words *w, struct pw_env *e)
 
         e->use[0].kb = (uint64_t)(MIB_OF_SIZE * z / e->guests * 1024);
         e->kb = (uint64_t)((double)e->use[0].kb / USED_OF_MEMORY);
-        add_stage(w, e, 1, WORK_OF_SIZE * z / e->guests);
+        add_stage(w, e, e->vcpus, e->vcpus * WORK_OF_SIZE * z / e->guests);
     } else if (words_take(w, "start")) {
         e->start = words_time(w);
     } else if (words_take(w, "memory")) {
@@ -150,13 +155,21 @@ static void of_env(struct words *w, struct pw_env *e)
         e->disk_kb = memory(w);
     } else if (words_take(w, "priority")) {
         e->priority = words_whole(w, 0, 100, "a priority from 0 to 100");
+    } else if (words_take(w, "spins")) {
+        e->spins = true;
+    } else if (words_take(w, "syncs")) {
+        e->round_trips = words_whole(w, 1, 1000000, "round trips for a second of work");
+    } else if (words_take(w, "exchange")) {
+        e->exchange_kb = rate(w);
+    } else if (words_take(w, "anywhere")) {
+        e->anywhere = true;
     } else if (words_take(w, "on")) {
         e->each_host = true;
         words_need(w, "each");
         words_need(w, "host");
     } else {
-        words_fail(
-            w, "size, start, memory, maximum, used, dirty, vcpus, data, priority or on each host");
+        words_fail(w, "size, start, memory, maximum, used, dirty, vcpus, data, priority, spins, "
+                      "syncs, exchange, anywhere or on each host");
     }
 }
 
@@ -289,6 +302,25 @@ static void kw_range(struct words *w, struct pw_scenario *s)
                 "0% < low < high < 100%");
 }
 
+static double bandwidth(struct words *w)
+{
+    return words_quantity(w, bandwidths, 1, 1e9, "a bandwidth such as 1Gb/s");
+}
+
+/* wan BANDWIDTH ROUND-TRIP */
+static void kw_wan(struct words *w, struct pw_scenario *s)
+{
+    s->wan_kbps = bandwidth(w);
+    s->wan_round_trip_s = in_seconds(words_time(w));
+}
+
+/* dom0 SHARE */
+static void kw_dom0(struct words *w, struct pw_scenario *s)
+{
+    s->dom0_cpus = words_share(w);
+    words_check(w, s->dom0_cpus < 1, "less than 100%");
+}
+
 /* paper METRIC VALUE */
 static void kw_paper(struct words *w, struct pw_scenario *s)
 {
@@ -327,7 +359,13 @@ static void statement(struct words *w, struct pw_scenario *s)
     else if (words_take(w, "at"))
         kw_at(w, s);
     else if (words_take(w, "link"))
-        s->link_kbps = words_quantity(w, bandwidths, 1, 1e9, "a bandwidth such as 1Gb/s");
+        s->link_kbps = bandwidth(w);
+    else if (words_take(w, "wan"))
+        kw_wan(w, s);
+    else if (words_take(w, "dom0"))
+        kw_dom0(w, s);
+    else if (words_take(w, "place"))
+        s->systems_place = true;
     else if (words_take(w, "evaluate"))
         kw_evaluate(w, s);
     else if (words_take(w, "range"))
@@ -337,8 +375,8 @@ static void statement(struct words *w, struct pw_scenario *s)
     else if (words_take(w, "run"))
         s->length = words_time(w);
     else
-        words_fail(w, "name, title, domain, environment, stage, use, rule, talk, at, link, "
-                      "evaluate, range, paper or run");
+        words_fail(w, "name, title, domain, environment, stage, use, rule, talk, at, link, wan, "
+                      "dom0, place, evaluate, range, paper or run");
 }
 
 bool pw_parse(struct pw_scenario *s, const char *text, size_t len, struct words_error *err)

@@ -327,6 +327,8 @@ static void go_on(struct violin *v, vi_time t, bool until_over)
     if (!v->begun) {
         world_run(v->site.w, v->begin);
         v->begun = true;
+        if (v->pw->s->systems_place)
+            pw_create_due(v->pw);
         vn_catch_up(v);
     }
     while (v->pw->now < t && !(until_over && pw_over(v->pw))) {
@@ -402,6 +404,8 @@ struct violin *violin_new(const struct violin_config *cfg, struct pw_world *pw)
     v->pw = pw;
     v->host = zeroed(pw->s->n_hosts, sizeof *v->host);
     v->pool = must_have(gossip_pool_new());
+    if (pw->s->systems_place)
+        pw->placer = (struct pw_placer){vn_place, v};
     make_ids(v);
     vn_rules_open(v);
     vn_mirror_open(v);

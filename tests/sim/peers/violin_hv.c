@@ -16,6 +16,8 @@ void vn_hv_created(struct violin *v, unsigned env)
         if (!h || simhost_copy(h->sim, g))
             continue;
         simhost_create(h->sim, g, COPY_RUNS);
+        if (v->pw->s->systems_place)
+            policy_hurry(h->policy, vn_now(h));
         vn_gossip_takes_part(h);
         vn_pump(h);
     }

@@ -112,6 +112,13 @@ bool vn_policy_pump(struct vn_host *h); /* did it do anything? */
 int vn_policy_probed(struct vn_host *h, const struct vi_id *from, const uint8_t *body, size_t len,
                      uint8_t *out);
 void vn_policy_domain_load(struct vn_host *h, struct federation_summary *out);
+/* As `h` knows it. False: it doesn't. */
+bool vn_policy_load_of(struct vn_host *h, const struct vi_id *host, struct policy_load *out);
+
+/* ---- violin_place.c ---- */
+
+/* For struct pw_placer, with the `struct violin` as `arg`. */
+bool vn_place(void *arg, unsigned env, unsigned host[PW_GUESTS]);
 
 /* ---- violin_moves.c ---- */
 

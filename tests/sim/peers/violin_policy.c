@@ -9,6 +9,7 @@
 
 #define STATE                                                                                      \
     (64u * 1024) /* of a core with some ten guests, from its beginning; a core is larger */
+#define USUAL_MHZ     3000
 #define REPORTS_EVERY (2 * VI_SEC) /* the guests' own reports */
 
 /* ---- in ---- */
@@ -37,6 +38,7 @@ static void one_guest(struct vn_host *h, struct policy_guest *p, const struct gu
     p->total_kb = g->kb;
     p->available_kb = g->kb > used ? g->kb - used : 0;
     p->steal_ms = (uint64_t)(g->steal_s * 1e3);
+    p->io_bytes[IO_SENT] = p->io_bytes[IO_RECEIVED] = (uint64_t)(g->exchanged_kb * 1024);
     p->running = c->is == COPY_RUNS;
     p->frozen =
         handover_has_guest(h->sim->handovers, &p->uuid) || envmove_holds(h->sim->moves, &p->uuid);
@@ -58,6 +60,15 @@ static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct polic
     struct gossip_summary s;
 
     return gossip_summary_get(h->m.gossip, now, id, &s) && one_peer(h, &s, out);
+}
+
+bool vn_policy_load_of(struct vn_host *h, const struct vi_id *host, struct policy_load *out)
+{
+    struct policy_peer other = {.load = *policy_own_load(h->policy)};
+    bool is_known = vi_id_equal(host, &h->sim->who->id) || peer_of(h, vn_now(h), host, &other);
+
+    *out = other.load;
+    return is_known;
 }
 
 static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
@@ -170,6 +181,9 @@ static void evaluate(struct vn_host *h)
     pw_settle_host(h->v->pw, h->m.n);
     s->cpus = d->cpus;
     s->cores = d->cores;
+    s->speed = (uint32_t)(USUAL_MHZ * pw_speed(h->v->pw, h->m.n));
+    s->dom0_cpu_ns = (uint64_t)(h->v->pw->s->dom0_cpus * 1000 * (double)vn_now(h));
+    s->io.uplink_bytes_s = (uint64_t)(h->v->pw->s->link_kbps * 1024);
     s->total_kb = d->kb;
     s->arrivals = handover_promised(h->sim->handovers, &s->reserved_kb, &s->reserved_pct);
     (void)envmove_leased(h->sim->moves, &leased_kb, &leased_pct);
@@ -301,7 +315,7 @@ const struct policy *violin_policy(struct violin *v, unsigned host)
 
 /* ---- opening ---- */
 
-/* What the scenario says; the rest are the program's defaults. dom0 and the reserve are taken off
+/* What the scenario says; the rest are the program's defaults. The reserve of memory is taken off
  * already: a scenario's hosts have so much for guests. */
 void vn_policy_open(struct vn_host *h)
 {
@@ -318,8 +332,6 @@ void vn_policy_open(struct vn_host *h)
     if (s->floor_kb)
         c.floor_kb = s->floor_kb;
     c.reserve_kb = 0;
-    c.dom0_pct = 0;
-    c.bandwidth_kbps = s->link_kbps;
     c.peers = peers_of;
     c.peer = peer_of;
     c.next_peer = next_peer;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "tests/sim/balance/policy_talk.h"
 #include "tests/sim/peers/violin_internal.h"
 
 void vn_rules_open(struct violin *v)
@@ -68,11 +69,29 @@ void vn_rules_snapshot(struct vn_host *h, struct policy_snapshot *s)
     }
 }
 
+static void ring_talks(struct vn_host *h, struct policy_talk *talks, unsigned *n)
+{
+    struct pw_world *w = h->v->pw;
+
+    for (unsigned a = 0; a < w->n_guests && *n < POLICY_TALKS; a++) {
+        struct pw_guest *g = &w->guest[a];
+        unsigned b = pw_next_in_ring(w, a);
+        double kbps = 2 * pw_exchange_kbps(w, g->env);
+
+        if (kbps <= 0)
+            continue;
+        g->was_apart |= g->host != w->guest[b].host;
+        if (g->was_apart && (g->host == h->m.n || w->guest[b].host == h->m.n))
+            talks[(*n)++] =
+                (struct policy_talk){numbered_id('g', a), numbered_id('g', b), kbps * 1024};
+    }
+}
+
 /* Whoever talks is counted where one of them is; what is known of two on one host is what was seen
  * before. */
 void vn_rules_talks(struct vn_host *h, struct policy_snapshot *s)
 {
-    static struct policy_talk talks[PW_TALKS];
+    static struct policy_talk talks[POLICY_TALKS];
     const struct pw_world *w = h->v->pw;
 
     s->talks = talks;
@@ -89,6 +108,7 @@ void vn_rules_talks(struct vn_host *h, struct policy_snapshot *s)
         to->bytes_s = t->kbps * 1024;
         s->n_talks++;
     }
+    ring_talks(h, talks, &s->n_talks);
 }
 
 const struct policy_rules *vn_rules_all(void *arg)

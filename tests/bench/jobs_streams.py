@@ -1,0 +1,71 @@
+"""jobs_streams.py: streams of parallel jobs for three sites, from a log in the Standard Workload Format or made up.
+
+Stream N gives each site the jobs of one working day of the log: days 3N to 3N + 2, from 10:00 on for four hours. Arrivals
+are four times as dense as in the log."""
+import gzip
+import math
+import random
+from typing import NamedTuple
+
+SITES, JOBS_OF_SITE = 3, 21
+DAY, HOUR = 86400, 3600
+WORKING_DAYS = [day for day in range(3, 80) if (day + 4) % 7 < 5]  # if the log begins on a Friday
+STREAMS = len(WORKING_DAYS) // SITES
+DENSER = 4
+SHORTEST, LONGEST = 120, 2 * HOUR
+# The sizes are those of a machine of 128 processors, of which a site has a quarter.
+FEWEST, MOST, PROCESSORS_OF_CPU = 8, 128, 4
+LOG_MOST = 256 << 20  # bytes, unpacked
+
+
+class Job(NamedTuple):
+    start: int
+    seconds: int
+    cpus: int
+
+
+Stream = list[list[Job]]
+
+
+def read_log(path: str) -> list[Job]:
+    """The jobs that a site could run. Raises ValueError with the cause."""
+    with open(path, "rb") as f:
+        packed = f.read(2) == b"\x1f\x8b"
+    with (gzip.open if packed else open)(path, "rb") as log:
+        data = log.read(LOG_MOST + 1)
+    if len(data) > LOG_MOST:
+        raise ValueError(f"it is larger than {LOG_MOST >> 20} MiB")
+
+    jobs = []
+    for number, line in enumerate(data.decode("utf-8-sig", "replace").splitlines(), 1):
+        fields = line.partition(";")[0].split()
+        if not fields:
+            continue
+        try:
+            start, seconds, processors = (int(float(fields[i])) for i in (1, 3, 4))
+        except (IndexError, ValueError, OverflowError):
+            raise ValueError(f"line {number} isn't a job of the Standard Workload Format") from None
+        if SHORTEST <= seconds <= LONGEST and FEWEST <= processors <= MOST:
+            jobs.append(Job(start, seconds, processors // PROCESSORS_OF_CPU))
+    return sorted(jobs, key=lambda job: job.start)
+
+
+def of_log(jobs: list[Job], number: int) -> Stream:
+    def of_day(day: int) -> list[Job]:
+        begin = day * DAY + 10 * HOUR
+        chosen = [job for job in jobs if begin <= job.start < begin + 4 * HOUR]
+        return [job._replace(start=(job.start - begin) // DENSER) for job in chosen[:JOBS_OF_SITE]]
+
+    return [of_day(day) for day in WORKING_DAYS[SITES * number:SITES * (number + 1)]]
+
+
+def made_up(seed: int, number: int) -> Stream:
+    """Sizes are powers of two, and short jobs are more frequent, as in logs."""
+    rng = random.Random(f"{seed} {number}")
+
+    def job() -> Job:
+        seconds = min(LONGEST, SHORTEST + rng.lognormvariate(math.log(250), 1.2))
+        cpus = rng.choices((2, 4, 8, 16, 32), weights=(3, 3, 6, 4, 1))[0]
+        return Job(rng.randrange(4 * HOUR // DENSER), round(seconds), cpus)
+
+    return [sorted(job() for _ in range(rng.randint(8, JOBS_OF_SITE))) for _ in range(SITES)]
