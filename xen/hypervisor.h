@@ -171,9 +171,11 @@ struct hv_host {
     char kind[16];        /* "libxl" or "simulated" */
     char version[32];
     uint32_t cpus, cores;       /* each thread of a core is a CPU; cores is 0 if it isn't known */
+    uint32_t cpu_mhz;           /* the nominal clock rate; 0: not known */
     uint64_t total_kb, free_kb; /* free_kb is given to no domain */
     uint64_t dom0_kb;
     uint32_t dom0_vcpus;                   /* 0: not known */
+    uint64_t dom0_cpu_ns;                  /* as cpu_time_ns of a guest */
     uint32_t dom0_weight, dom0_own_weight; /* as in struct hv_guest; 0: not known */
     /* Xen was started without `dom0_mem=`, so dom0 has all memory that no guest was given yet. */
     bool no_dom0_mem;

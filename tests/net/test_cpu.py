@@ -5,10 +5,10 @@ import os
 from harness import main, test
 from lab import Lab, wait_for
 
-HOSTS = ["xen=4.20 generation=2 tsc=2400",      # upgraded
-         "xen=4.20 generation=1 tsc=2600",      # upgraded, with an older CPU
-         "xen=4.17 generation=2 tsc=2400",      # not yet upgraded
-         "xen=4.20 dom0=2000 no-dom0-mem"]      # started without dom0_mem=
+HOSTS = ["xen=4.20 generation=2 tsc=2400",           # upgraded
+         "xen=4.20 generation=1 tsc=2600 mhz=1795",  # upgraded, with an older CPU
+         "xen=4.17 generation=2 tsc=2400",           # not yet upgraded
+         "xen=4.20 dom0=2000 no-dom0-mem"]           # started without dom0_mem=
 
 lab = Lab(hosts=4, settings={"settle-time": 1, "evaluation-period": 1, "cooldown": 1, "no-return": 1})
 for host, words in zip(lab.hosts, HOSTS):
@@ -102,6 +102,21 @@ def no_memory():
     assert any("dom0_mem=" in w and "GRUB_CMDLINE_XEN" in w for w in h4.status()["warnings"]), h4.status()
     assert any("dom0_mem=" in x for x in explain(h1, "new", h4)["there"])
     assert not any("dom0_mem=" in w for w in h1.status()["warnings"])
+
+
+@test
+def speeds():
+    """a host's speed is its clock rate, unless `cpu-speed` says otherwise; other hosts know it roughly"""
+    def has_speed(own, rounded):
+        wait_for("it knows its speed", lambda: h2.status()["load"].get("cpu_speed_mhz") == own)
+        wait_for("host1 knows it", lambda: h1.json("members", "host2")[0].get("cpu_speed_mhz") == rounded)
+
+    has_speed(1795, 1800)
+    assert "1795" in h2.violin("status").stdout and " 1800 " in h1.violin("members", "host2").stdout
+    with open(h2.conf, "a") as f:
+        f.write("cpu-speed = 3000\n")
+    h2.violin("config", "reload")
+    has_speed(3000, 3000)
 
 
 if __name__ == "__main__":

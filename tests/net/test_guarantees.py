@@ -7,8 +7,7 @@ from harness import main, part, test
 from lab import Lab, wait_for
 from mortal import kill
 
-SETTINGS = {"mode": "auto", "evaluation-period": 1, "shrink-window": 10, "moves-per-hour": 0, "dom0-cpu": 0,
-            "protect-tenure": 8}
+SETTINGS = {"mode": "auto", "evaluation-period": 1, "shrink-window": 10, "moves-per-hour": 0, "protect-tenure": 8}
 lab = Lab(hosts=3, cpus=1, conf=lambda n: {"memory": 512 if n == 3 else 8192}, settings=SETTINGS)
 h1, h2, witness = lab.hosts
 bridges = {}

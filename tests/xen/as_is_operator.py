@@ -11,7 +11,7 @@ from saved import each
 from xenlab import OBSERVE
 
 # Emulated hosts are small, and so slow that they would lose a tenure of the usual length.
-SETTINGS = {**OBSERVE, "memory-reserve": 16, "dom0-cpu": 0, "protect-tenure": 60}
+SETTINGS = {**OBSERVE, "memory-reserve": 16, "protect-tenure": 60}
 CONF = "/etc/violin/violin.conf"
 
 

@@ -177,12 +177,14 @@ void backend_step_host(struct backend_op *op)
              v->xen_version_minor, v->xen_version_extra ? v->xen_version_extra : "");
     host.cpus = p.nr_cpus;
     host.cores = p.threads_per_core ? p.nr_cpus / p.threads_per_core : 0;
+    host.cpu_mhz = (p.cpu_khz + 500) / 1000;
     host.total_kb = p.total_pages * kb_per_page;
     host.free_kb = (p.free_pages + p.scrub_pages) * kb_per_page;
     uint64_t promised = p.outstanding_pages * kb_per_page + backend_memory_awaited(lx, NULL, false);
     host.free_kb = host.free_kb > promised ? host.free_kb - promised : 0;
     host.dom0_kb = dom0.current_memkb;
     host.dom0_vcpus = dom0.vcpu_online;
+    host.dom0_cpu_ns = dom0.cpu_time;
     const struct own_value *weight = backend_dom0_weight(lx);
     host.dom0_weight = (uint32_t)weight->had;
     host.dom0_own_weight = (uint32_t)weight->own;

@@ -40,6 +40,40 @@ void sim_take_images(struct sim_guest_config *c, const struct hv_description *d)
     memcpy(c->ramdisk, d->ramdisk, sizeof c->ramdisk);
 }
 
+static bool vdev_taken(const struct sim_guest *g, const char *vdev)
+{
+    for (unsigned i = 0; i < g->cfg.n_disks; i++)
+        if (!strcmp(g->cfg.disks[i].vdev, vdev))
+            return true;
+    return false;
+}
+
+/* Images get the first device names that no disk uses. */
+unsigned sim_put_disks(const struct sim_guest *g, struct hv_disk *out)
+{
+    char letter = 'a';
+    unsigned n = 0;
+    for (unsigned i = 0; i < g->cfg.n_images; i++, n++) {
+        out[n].kind = HV_DISK_IMAGE;
+        out[n].readonly = true;
+        do
+            snprintf(out[n].vdev, sizeof out[n].vdev, "xvd%c", letter++);
+        while (vdev_taken(g, out[n].vdev));
+        memcpy(out[n].hash, g->cfg.images[i], HV_HASH_SIZE);
+    }
+    for (unsigned i = 0; i < g->cfg.n_disks; i++, n++) {
+        struct storage_id shared = {0};
+        strcpy(shared.target, g->cfg.disks[i].shared);
+        out[n].kind = shared.target[0] ? HV_DISK_SHARED : HV_DISK_MOVABLE;
+        if (shared.target[0])
+            storage_id_write(&shared, out[n].storage_id);
+        else
+            out[n].id = g->cfg.disks[i].id;
+        memcpy(out[n].vdev, g->cfg.disks[i].vdev, sizeof out[n].vdev);
+    }
+    return n;
+}
+
 void sim_card_bridge(const struct hv_description *d, unsigned card, char out[16])
 {
     if (d->vifs[card].bridge[0])

@@ -513,6 +513,9 @@ static void on_line(struct connection *c, char *line)
     } else if (!strcmp(line, "stall")) {
         sleep((unsigned)strtoul(rest, NULL, 10) % STALL_MOST);
         say(c, "ok");
+    } else if (!strcmp(line, "dom0-load")) {
+        sim_model_set_dom0_load(s->model, (uint32_t)strtoul(rest, NULL, 10));
+        say(c, "ok");
     } else if (!strcmp(line, "no-scan")) {
         s->scan_mib_s = 0;
         say(c, "ok");

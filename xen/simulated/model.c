@@ -16,6 +16,7 @@ struct sim_model {
     struct sim_host_config host;
     vi_time now;
     uint32_t next_domid, dom0_weight;
+    uint64_t dom0_cpu_ns;
     struct io_host io;
     unsigned n;
     struct sim_guest guests[HV_GUESTS_MAX];
@@ -51,6 +52,15 @@ static uint64_t free_kb(const struct sim_model *m)
 {
     uint64_t taken = taken_kb(m);
     return taken < m->host.total_kb ? m->host.total_kb - taken : 0;
+}
+
+static void share_cpus(struct sim_model *m, vi_time dt)
+{
+    uint64_t all_pct = 100 * (uint64_t)m->host.cpus;
+    uint64_t dom0_pct = vi_lesser(m->host.dom0_pct, all_pct);
+
+    m->dom0_cpu_ns += dom0_pct * (uint64_t)dt * 10;
+    sim_cpu_divide(m->guests, m->n, (double)(all_pct - dom0_pct));
 }
 
 static bool has_balloon(const struct sim_guest *g)
@@ -165,7 +175,7 @@ void sim_model_advance(struct sim_model *m, vi_time now)
         }
         vi_time dt = to - m->now;
         m->now = to;
-        sim_cpu_divide(m->guests, m->n, m->host.cpus);
+        share_cpus(m, dt);
         move_balloons(m, dt);
         for (unsigned k = 0; k < IO_KINDS; k++)
             count_io(m, k, dt);
@@ -234,6 +244,8 @@ void sim_model_host(const struct sim_model *m, struct hv_host *out)
     snprintf(out->kind, sizeof out->kind, "simulated");
     snprintf(out->version, sizeof out->version, "1");
     out->cpus = out->cores = m->host.cpus;
+    out->cpu_mhz = m->host.cpu_mhz;
+    out->dom0_cpu_ns = m->dom0_cpu_ns;
     out->total_kb = m->host.total_kb;
     out->free_kb = free_kb(m);
     out->dom0_kb = m->host.dom0_kb;
@@ -245,40 +257,6 @@ void sim_model_host(const struct sim_model *m, struct hv_host *out)
     out->io = m->io;
     out->io.at_us = (uint64_t)m->now;
     out->io.uplink_bytes_s = (uint64_t)io_speed(m, IO_SENT) << 20;
-}
-
-static bool vdev_taken(const struct sim_guest *g, const char *vdev)
-{
-    for (unsigned i = 0; i < g->cfg.n_disks; i++)
-        if (!strcmp(g->cfg.disks[i].vdev, vdev))
-            return true;
-    return false;
-}
-
-/* Images get the first device names that no disk uses. */
-static unsigned put_disks(const struct sim_guest *g, struct hv_disk *out)
-{
-    char letter = 'a';
-    unsigned n = 0;
-    for (unsigned i = 0; i < g->cfg.n_images; i++, n++) {
-        out[n].kind = HV_DISK_IMAGE;
-        out[n].readonly = true;
-        do
-            snprintf(out[n].vdev, sizeof out[n].vdev, "xvd%c", letter++);
-        while (vdev_taken(g, out[n].vdev));
-        memcpy(out[n].hash, g->cfg.images[i], HV_HASH_SIZE);
-    }
-    for (unsigned i = 0; i < g->cfg.n_disks; i++, n++) {
-        struct storage_id shared = {0};
-        strcpy(shared.target, g->cfg.disks[i].shared);
-        out[n].kind = shared.target[0] ? HV_DISK_SHARED : HV_DISK_MOVABLE;
-        if (shared.target[0])
-            storage_id_write(&shared, out[n].storage_id);
-        else
-            out[n].id = g->cfg.disks[i].id;
-        memcpy(out[n].vdev, g->cfg.disks[i].vdev, sizeof out[n].vdev);
-    }
-    return n;
 }
 
 static uint32_t own_weight(const struct sim_guest *g)
@@ -310,7 +288,7 @@ void sim_guest_view(const struct sim_guest *g, struct hv_guest *out)
     out->cap = g->cfg.cap;
     out->n_vifs = g->cfg.n_vifs;
     memcpy(out->vifs, g->cfg.vifs, sizeof out->vifs);
-    out->n_disks = put_disks(g, out->disks);
+    out->n_disks = sim_put_disks(g, out->disks);
     if (g->cfg.has_kernel)
         memcpy(out->boot[out->n_boot++], g->cfg.kernel, HV_HASH_SIZE);
     if (g->cfg.has_ramdisk)
@@ -621,6 +599,11 @@ int sim_model_set_sched(struct sim_model *m, struct sim_guest *g, uint32_t weigh
     return 0;
 }
 
+void sim_model_set_dom0_load(struct sim_model *m, uint32_t pct)
+{
+    m->host.dom0_pct = pct;
+}
+
 void sim_model_set_dom0_weight(struct sim_model *m, uint32_t weight)
 {
     m->dom0_weight = weight;
@@ -786,7 +769,7 @@ void sim_model_describe(const struct sim_model *m, const struct sim_guest *g,
     out->n_vifs = g->cfg.n_vifs;
     for (unsigned i = 0; i < g->cfg.n_vifs; i++)
         memcpy(out->vifs[i].mac, g->cfg.vifs[i].mac, 6);
-    out->n_disks = put_disks(g, out->disks);
+    out->n_disks = sim_put_disks(g, out->disks);
     sim_boot_describe(&g->cfg, out);
     out->has_kernel = g->cfg.has_kernel;
     memcpy(out->kernel, g->cfg.kernel, sizeof out->kernel);

@@ -4,7 +4,7 @@
  * CPU: every guest has a demand. The host's CPUs are divided by weight, as Xen's credit2 does: each
  * busy vCPU has its guest's whole weight, and a load keeps as few vCPUs busy as it can. No guest
  * gets more than its demand, its vcpus or its cap, and what it leaves is divided among the others.
- * What a guest wanted within its vcpus and didn't get counts as steal.
+ * What a guest wanted within its vcpus and didn't get counts as steal. dom0 is served first.
  *
  * Memory: a balloon moves towards its target at SIM_BALLOON_KB_S, and grows only into free memory.
  * As on Xen, the copy of a guest lacks the memory that the guest got while it was sent.
@@ -28,7 +28,9 @@
 #define SIM_DISKS_MAX    HV_MOVABLE_MAX /* writable disks of a guest, which migrate with it */
 
 struct sim_host_config {
-    uint32_t cpus; /* 1…1024 */
+    uint32_t cpus;     /* 1…1024 */
+    uint32_t cpu_mhz;  /* only told: it makes no guest faster */
+    uint32_t dom0_pct; /* of one CPU, which dom0 uses */
     uint64_t total_kb, dom0_kb;
     struct vi_id boot_id;
     bool no_dom0_mem;
@@ -135,10 +137,12 @@ struct sim_model;
 bool sim_share_disk(struct sim_guest_disk *k, const char *target);
 /* Gives a guest the images and disks of a description, as many as it can have. */
 void sim_take_images(struct sim_guest_config *c, const struct hv_description *d);
+/* The other way round. Returns how many there are. */
+unsigned sim_put_disks(const struct sim_guest *g, struct hv_disk *out);
 
 /* In scheduler.c: what a guest wants within its vcpus; sets `granted` of all. */
 double sim_cpu_wanted(const struct sim_guest *g);
-void sim_cpu_divide(struct sim_guest *guests, unsigned n, uint32_t cpus);
+void sim_cpu_divide(struct sim_guest *guests, unsigned n, double capacity_pct);
 
 /* In boot.c: a guest's boot loader and console, to and from its description. */
 void sim_boot_describe(const struct sim_guest_config *c, struct hv_description *d);
@@ -189,7 +193,8 @@ void sim_model_sent(struct sim_guest *g);
 /* Call it after g->offer was told something. Writes the node, which the agent reads at once. */
 void sim_guest_offer(struct sim_guest *g);
 int sim_model_set_sched(struct sim_model *m, struct sim_guest *g, uint32_t weight, uint32_t cap);
-/* dom0 takes no CPU time here, so its weight is only shown. */
+void sim_model_set_dom0_load(struct sim_model *m, uint32_t pct);
+/* dom0 always gets what it wants here, so its weight is only shown. */
 void sim_model_set_dom0_weight(struct sim_model *m, uint32_t weight);
 /* Unlike Xen, it can't give back vCPUs that it has taken from a running guest. */
 int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting what,

@@ -25,9 +25,9 @@ static double claim(const struct sim_guest *g)
 /* Divides the CPUs. In each round, every guest that would get more than it may use gets just that,
  * and the others share the rest. There are at most as many rounds as guests, because each round but
  * the last settles one. */
-void sim_cpu_divide(struct sim_guest *guests, unsigned n, uint32_t cpus)
+void sim_cpu_divide(struct sim_guest *guests, unsigned n, double capacity_pct)
 {
-    double left = 100.0 * cpus;
+    double left = capacity_pct;
     bool settled[HV_GUESTS_MAX] = {false};
     bool again = true;
     while (again) {

@@ -5,6 +5,8 @@
  * Its folder contains:
  *   host.conf              settings as key=value, in any order:
  *                            cpus=2 memory=2048 dom0=256   the host; memory and dom0 in MiB
+ *                            mhz=2400       the clock rate that it reports
+ *                            dom0-load=2    percent of one CPU that dom0 uses
  *                            stream=8       MiB of a guest's memory that a migration sends at most
  *                            xen=4.20       the Xen that the host resembles; 4.17 if not given
  *                            generation=N   of its CPU: 1 adds AVX2 for guests, 2 also AVX512F
@@ -52,6 +54,7 @@
  *   network-replug NAME BRIDGE   detaches that card, and attaches it to another bridge at once
  *   destroy NAME, shutdown NAME, reboot NAME, crash NAME, rename OLD NEW, reboot-host
  *   stall SECONDS: holds the event loop up, as libxl does while it builds a large guest
+ *   dom0-load PERCENT      of one CPU that dom0 uses, until the agent starts again
  *   no-scan                PV guests' memory can't be scanned any more
  *   late-lists MS          a list of guests is that old when it comes, as from a busy dom0
  *   late-domains MS        a new domain is in the list that long before its maker learns of it

@@ -65,6 +65,10 @@ static int read_host(const char *path, struct sim_store_host *out, char *why, si
                 out->host.total_kb = (uint64_t)n * 1024;
             else if (sscanf(w, "dom0=%u", &n) == 1)
                 out->host.dom0_kb = (uint64_t)n * 1024;
+            else if (sscanf(w, "dom0-load=%u", &n) == 1)
+                out->host.dom0_pct = n;
+            else if (sscanf(w, "mhz=%u", &n) == 1)
+                out->host.cpu_mhz = n;
             else if (sscanf(w, "stream=%u", &n) == 1 && n <= 65536)
                 out->stream_max_kb = (uint64_t)n * 1024;
             else if (sscanf(w, "xen=%u.%u", &n, &minor) == 2 && n < 256 && minor < 256)
@@ -111,6 +115,8 @@ int sim_store_open(const char *dir, struct sim_store_host *out, char *why, size_
     char path[PATH_SIZE];
     memset(out, 0, sizeof *out);
     out->host.cpus = 2;
+    out->host.cpu_mhz = 2400;
+    out->host.dom0_pct = 2;
     out->host.total_kb = 2048 * 1024;
     out->host.dom0_kb = 256 * 1024;
     out->stream_max_kb = 8 * 1024;

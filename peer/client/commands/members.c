@@ -27,6 +27,7 @@ static const struct cli_field member_fields[] = {
     {"mode", "MODE", CLI_TEXT},
     {"placement", "PLACEMENT", CLI_TEXT | CLI_SPARE},
     {"summary_age_s", "AGE", CLI_SECONDS | CLI_SPARE},
+    {"cpu_speed_mhz", "MHZ", CLI_COUNT | CLI_SPARE},
     {"reason", "WHY", CLI_TEXT},
     {"capabilities", "MAY", CLI_TEXT | CLI_SPARE},
     {"ordered", "ORDERED", CLI_TEXT},

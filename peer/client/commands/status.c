@@ -28,6 +28,7 @@ static const struct cli_field status_fields[] = {
     {"load.cpu_demand_pct", "CPU demand", CLI_PERCENT},
     {"load.cpu_entitled_pct", "  entitled", CLI_PERCENT},
     {"load.cpu_capacity_pct", "  of", CLI_PERCENT},
+    {"load.cpu_speed_mhz", "CPU speed in MHz", CLI_COUNT},
     {"load.memory_charged_mib", "memory of guests and dom0", CLI_MIB},
     {"load.memory_reclaimable_mib", "  idle in guests, counted as free", CLI_MIB},
     {"load.headroom_mib", "  headroom, counted as free", CLI_MIB},

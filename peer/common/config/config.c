@@ -211,7 +211,12 @@ static const struct key keys[] = {
             "Memory that Xen keeps free on this host. Guests get it only to have their configured "
             "memory. dom0's own memory isn't "
             "part of it."),
-    K_WHOLE("dom0-cpu", dom0_cpu, 25, 0, 3200, "percent of one CPU", "CPU that is kept for dom0."),
+    K_WHOLE("dom0-cpu", dom0_cpu, 0, 0, 3200, "percent of one CPU",
+            "The least CPU that is kept for dom0, as when it is pinned to CPUs of its own. Guests "
+            "share the rest. With 0, only what dom0 really uses counts."),
+    K_WHOLE("cpu-speed", cpu_speed, 0, 0, 50000, "MHz",
+            "How fast each CPU of this host is, compared with those of other hosts. Speeds within "
+            "15 % count as equal. With 0, it is the clock rate that Xen reports."),
     K_REAL("smt-yield", smt_yield, 0.25, 0, 1, NULL,
            "Part of a CPU that each further thread of a core adds. Busy guests that share cores "
            "migrate to idle ones. With 1, threads count as whole CPUs."),

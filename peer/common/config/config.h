@@ -71,6 +71,7 @@ struct config {
     char grow_into_failover[CONFIG_TEXT];
     long memory_reserve;    /* MiB */
     long dom0_cpu;          /* percent of one CPU */
+    long cpu_speed;         /* MHz, 0: the clock rate */
     long evaluation_period; /* s */
     long evaluations_needed, evaluations_of;
     double range_low, range_high;

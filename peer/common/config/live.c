@@ -21,7 +21,7 @@ static const char *const live[] = {
     "settle-time", "cooldown", "no-return", "moves-per-hour", "arrivals-max", "payoff-horizon",
     "forecast-after", "report-stale", "saturation", "uplink-speed", "disk-speed", "env-cooldown",
     "foreign-disk-size", "env-moves-at-once", "max-pause", "grow-into-failover", "smt-yield",
-    "departures-max"};
+    "departures-max", "cpu-speed"};
 
 bool config_is_live(const char *name)
 {

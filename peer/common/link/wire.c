@@ -82,7 +82,10 @@ const struct codec link_host = CODEC(hv_host, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(hv_host, dom0_weight, HV_WEIGHT_MAX),
     F_UINT(hv_host, dom0_own_weight, HV_WEIGHT_MAX),
     F_UINT(hv_host, cores, CPUS_MAX),
-    F_UINT(hv_host, dom0_vcpus, CPUS_MAX)));
+    F_UINT(hv_host, dom0_vcpus, CPUS_MAX),
+    F_ADDED(
+        F_ANY(hv_host, dom0_cpu_ns),
+        F_ANY(hv_host, cpu_mhz))));
 
 const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(hv_guest, domid),

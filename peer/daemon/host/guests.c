@@ -88,6 +88,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
     d->host->guests.known = true;
     d->host->guests.at = daemon_now();
     d->host->guests.asked = d->host->look;
+    d->host->guests.dom0_cpu_ns = d->host->dom0_cpu_ns;
     d->host->changes_listed = d->host->changes_asked;
     host_reboots_listed(d);
     d->host->hooks->listed(d);
@@ -127,8 +128,10 @@ static void on_looked_at_host(void *arg, int err, const struct hv_host *host)
     struct daemon *d = arg;
     uint64_t listed_kb = d->host->machine.free_kb;
 
-    if (--d->host->machine_asked == 0 && !err)
+    if (--d->host->machine_asked == 0 && !err) {
         d->host->machine_of = d->host->look;
+        d->host->dom0_cpu_ns = host->dom0_cpu_ns;
+    }
     on_host(arg, err, host);
     if (d->host->listing && d->host->guests.known)
         d->host->machine.free_kb = listed_kb;
@@ -237,6 +240,7 @@ void host_guests_turn(struct daemon *d, vi_time now)
         return;
     d->host->next_list = now + LIST_EVERY;
     d->host->look = now;
+    d->host->dom0_cpu_ns = 0;
     d->host->changes_asked = d->host->changes;
     /* Free memory is asked for first: a list may take long, and shows the guests at its start. */
     if (d->host->hv->ops->host(d->host->hv, on_looked_at_host, d) == 0)

@@ -20,9 +20,10 @@
 
 /* The hypervisor's latest list of guests. */
 struct host_guests {
-    bool known;    /* a list has come since this process began */
-    vi_time at;    /* when the list came */
-    vi_time asked; /* when it was asked for: it may lack whatever happened since */
+    bool known;           /* a list has come since this process began */
+    vi_time at;           /* when the list came */
+    vi_time asked;        /* when it was asked for: it may lack whatever happened since */
+    uint64_t dom0_cpu_ns; /* of the same look as the guests' counters; 0: not known */
     unsigned n;
     struct hv_guest guest[HV_GUESTS_MAX];
 };

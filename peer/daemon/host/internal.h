@@ -48,6 +48,7 @@ struct host {
     vi_time look, machine_of;
     unsigned machine_asked; /* answers that are on their way */
     uint64_t free_kb;       /* the latest figure; `machine` gets it with the list of its look */
+    uint64_t dom0_cpu_ns;   /* of the latest look, for its list; 0: not answered */
     struct host_disks *disks;
     struct host_copy copies[HOST_COPIES];
     bool recovered; /* the journal was read, and its migrations are resumed */

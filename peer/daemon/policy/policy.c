@@ -288,6 +288,8 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     s->cpus = host_machine(d)->cpus;
     s->cores = host_machine(d)->cores;
     s->dom0_vcpus = host_machine(d)->dom0_vcpus;
+    s->dom0_cpu_ns = host_guests(d)->dom0_cpu_ns;
+    s->speed = d->cfg.cpu_speed ? (uint32_t)d->cfg.cpu_speed : host_machine(d)->cpu_mhz;
     s->total_kb = host_machine(d)->total_kb;
     s->free_kb = host_machine(d)->free_kb;
     s->dom0_kb = host_machine(d)->dom0_kb;
@@ -667,6 +669,8 @@ void policy_write_load(struct daemon *d, struct vi_writer *w)
     put_number(w, "cpu_capacity_pct", l->capacity_pct);
     put_number(w, "cpu_demand_pct", l->demand_pct);
     put_number(w, "cpu_entitled_pct", l->entitled_pct);
+    if (l->speed)
+        put_uint(w, "cpu_speed_mhz", l->speed);
     put_number(w, "memory_total_mib", MIB(l->total_kb));
     put_number(w, "memory_charged_mib", MIB(l->charged_kb));
     put_number(w, "memory_free_mib", MIB(l->free_kb));
@@ -689,6 +693,16 @@ static bool summary_of(struct daemon *d, const struct vi_id *peer, struct policy
     return policy_summary_decode(l, s.bytes, s.len) == 0;
 }
 
+/* A summary's speed is no more exact than that. */
+static uint32_t two_digits(uint32_t n)
+{
+    uint32_t unit = 1;
+
+    while (n / unit >= 100)
+        unit *= 10;
+    return (n + unit / 2) / unit * unit;
+}
+
 void policy_write_summary(struct daemon *d, struct vi_writer *w, const struct vi_id *peer)
 {
     struct policy_load l;
@@ -698,6 +712,8 @@ void policy_write_summary(struct daemon *d, struct vi_writer *w, const struct vi
     put_number(w, "summary_age_s", (double)age / 1e6);
     put_number(w, "cpu_capacity_pct", l.capacity_pct);
     put_number(w, "cpu_demand_pct", l.demand_pct);
+    if (l.speed)
+        put_uint(w, "cpu_speed_mhz", two_digits(l.speed));
     put_number(w, "memory_total_mib", MIB(l.total_kb));
     put_number(w, "memory_free_mib", MIB(l.free_kb));
     put_uint(w, "guests", l.guests);

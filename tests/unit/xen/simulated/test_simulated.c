@@ -52,6 +52,28 @@ static void weights_divide_the_cpu(void **state)
     sim_model_free(m);
 }
 
+static void guests_share_what_dom0_leaves(void **state)
+{
+    (void)state;
+    struct sim_model *m = host(1, 2048);
+    struct sim_guest *g = guest(m, 1, 256, 100);
+    struct hv_host h;
+
+    sim_model_set_dom0_load(m, 30);
+    sim_model_advance(m, 1000 + 10 * VI_SEC);
+    sim_model_host(m, &h);
+    assert_int_equal(h.dom0_cpu_ns, 3000000000ull);
+    assert_int_equal(g->cpu_time_ns, 7000000000ull);
+    assert_int_equal(g->steal_ns, 3000000000ull);
+
+    sim_model_set_dom0_load(m, 250); /* more than the host has */
+    sim_model_advance(m, 1000 + 20 * VI_SEC);
+    sim_model_host(m, &h);
+    assert_int_equal(h.dom0_cpu_ns, 13000000000ull);
+    assert_int_equal(g->cpu_time_ns, 7000000000ull);
+    sim_model_free(m);
+}
+
 static void nobody_gets_more_than_it_wants(void **state)
 {
     (void)state;
@@ -314,6 +336,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(weights_divide_the_cpu),
+        cmocka_unit_test(guests_share_what_dom0_leaves),
         cmocka_unit_test(nobody_gets_more_than_it_wants),
         cmocka_unit_test(the_balloon_follows_its_target),
         cmocka_unit_test(reports_tell_what_the_guest_feels),
