@@ -12,7 +12,11 @@
       "It has left this host. Words: `from`, `to`, `environment`, `why`.") \
     X(ARRIVED, "arrived", "a guest", "It has come. Words as for `moved`.") \
     X(FAILED, "failed", "a guest", "It could not migrate. Words as for `moved`.") \
-    X(ENVMOVE, "envmove", "an environment", "Its move to another domain. Words: `domain`, `end`.")
+    X(ENVMOVE, "envmove", "an environment", "Its move to another domain. Words: `domain`, `end`.") \
+    X(GAIN, "gain", "an environment", \
+      "The CPU time that its slowest guest got before and after a move. Words: `state`, " \
+      "`domain`, `guest`, `host`. Numbers: `before_pct`, `expected_pct`, `measured_pct`, " \
+      "`span_s`.")
 
 /* Those of which the history may have records. */
 #define HISTORY_EVENTS(X) MIGRATION_EVENTS(X) \

@@ -100,6 +100,7 @@ enum store_kind {
     STORE_USAGE = 78,       /* of an environment on one day: peer/daemon/usage/wire.h */
     STORE_METER = 79,       /* up to where that is counted: peer/daemon/usage/meter.h */
     STORE_WHEREABOUTS = 80, /* where an environment was last sent: policy/envmove/whereabouts.c */
+    STORE_GAIN = 83,        /* what a move has gained: peer/daemon/gains/wire.h */
     STORE_USAGE_COPY = 101, /* another host's or domain's: peer/daemon/usage/copies.c */
     STORE_USAGE_MARK = 102, /* how far that is copied: peer/daemon/usage/pull.c */
     STORE_EXPIRED = 103,    /* a guest that an end date has stopped: peer/daemon/owners/restart.c */

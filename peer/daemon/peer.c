@@ -17,6 +17,7 @@
 #include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/base/log.h"
+#include "peer/daemon/gains/gains.h"
 #include "peer/daemon/host/quiesce.h"
 #include "peer/daemon/methods.h"
 #include "peer/daemon/operations/operations.h"
@@ -102,6 +103,7 @@ static void turn(struct daemon *d)
         policy_turn(d, now);
         power_turn(d, now);
         envmove_turn(d, now);
+        gains_turn(d, now);
         provision_turn(d, now);
         owners_turn(d, now);
         usage_turn(d, now);
@@ -282,6 +284,7 @@ static void load_all(struct daemon *d)
     federation_load(d);
     envs_load(d);
     places_rules_load(d);
+    gains_load(d);
     sleep_load(d);
     remote_mode_load(d);
     provision_use_await(d, remote_await_hosts); /* operations that resume may need it */
@@ -349,6 +352,7 @@ static void free_all(struct daemon *d)
     verify_free(d);
     host_disks_free(d);
     envmove_free(d);
+    free(d->gains);
     provision_end(d);
     policy_close(d); /* what is cancelled while the folders close still tells the policy */
     free(d->orders);

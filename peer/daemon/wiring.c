@@ -14,6 +14,7 @@
 #include "peer/daemon/core/audit.h"
 #include "peer/daemon/envmove/quota.h"
 #include "peer/daemon/envs/locks.h"
+#include "peer/daemon/gains/gains.h"
 #include "peer/daemon/methods.h"
 #include "peer/daemon/operations/operations.h"
 #include "peer/daemon/protect/protect.h"
@@ -98,6 +99,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_DISK_LACKS: return handover_disk_lacks(d, body, len, out);
     case CALL_DISK_COPY: return disks_copy_answer(d, body, len, out);
     case CALL_ENVMOVE: return envmove_answer_peer(d, from, body, len, out);
+    case CALL_GAIN: return gains_answer(d, from, body, len, out);
     case CALL_QUOTA: return quotas_answer(d, body, len, out);
     case CALL_ENVMAKE:
         return (net_is_member(d, from) ? provision_answer_peer
@@ -261,6 +263,7 @@ static void guests_listed(struct daemon *d)
     ethernet_guests(d);
     handover_guests(d);
     usage_count(d);
+    gains_count(d);
 }
 
 /* The beginning of a journal record says whether envmove/ or handover/ wrote it. */
@@ -450,6 +453,7 @@ static const struct handover_hooks handover_hooks = {
     .store = guests_store_off,
     .moved = policy_guest_moved,
     .came = envmove_came,
+    .progress = gains_migration,
 };
 
 int wire(struct daemon *d)
@@ -465,13 +469,14 @@ int wire(struct daemon *d)
     d->images = images_state_new(&images_hooks);
     d->streams = handover_streams_new(&handover_hooks);
     d->standby = standby_new();
+    d->gains = gains_new();
     d->orders = policy_orders_new();
     d->backups = backups_new();
     d->edits = edits_new();
     d->power = power_new(protect_may_leave);
     return d->services && d->net && d->authority && d->host && d->envs && d->ethernet &&
                    d->places && d->images && d->streams && d->standby && d->orders && d->backups &&
-                   d->edits && d->power
+                   d->edits && d->power && d->gains
                ? 0
                : VI_ENOMEM;
 }

@@ -3,7 +3,7 @@ import os
 
 # From the ground up: a folder may include those above it in its list, itself, and what USES names.
 DAEMON = ["peer/daemon/" + f for f in """core net authority host envs apart ethernet places images shared handover standby federation
-          envmove provision guests disks policy power protect sleep remote operations owners snapshots edits
+          gains envmove provision guests disks policy power protect sleep remote operations owners snapshots edits
           backup replicas recovery usage answers service""".split()]
 PEER = ["peer/base", "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
         "peer/common/operation", "peer/root/supervisor", "peer/root/agent",
@@ -42,6 +42,7 @@ PUBLIC = {
     "peer/daemon/ethernet": {"ethernet.h"}, "peer/daemon/places": {"places.h"}, "peer/daemon/images": {"images.h", "stored.h", "paths.h"}, "peer/daemon/handover": {"handover.h", "old_copies.h", "scans.h", "disk_line.h"},
     "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"convert.h", "edited.h", "failed.h", "jobs.h", "keeper.h", "manifest.h", "may_run.h", "order.h", "standalone.h", "record.h", "settings.h", "status.h"},
     "peer/daemon/edits": {"edits.h"}, "peer/daemon/guests": {"release.h", "standalone.h", "guests.h", "config.h", "meant.h"},
+    "peer/daemon/gains": {"gains.h"},
     "peer/daemon/federation": {"federation.h", "abroad.h", "visitors.h"},
     "peer/daemon/envmove": {"envmove.h", "quota.h", "recall.h"}, "peer/daemon/provision": {"provision.h", "input.h", "deleted.h", "hosts_wait.h", "seed.h", "single.h"},
     "peer/daemon/disks": {"disks.h", "verify.h"}, "peer/daemon/policy": {"policy.h", "drain_sent.h"}, "peer/daemon/power": {"power.h"}, "peer/daemon/answers": {"answers.h"}, "peer/daemon/service": {"service.h"},

@@ -10,7 +10,7 @@ from lab import ROOT, Lab, run, wait_for
 
 # Besides these, a member may send all that has a name.
 FEDERATED = {"FEDERATION", "ENVMOVE", "CALL", "CALL_REDIRECT", "CALL_RIGHTS", "CALL_ROSTER", "CALL_USAGE",
-             "CALL_RECOVERY"}
+             "CALL_RECOVERY", "CALL_GAIN"}
 READER = FEDERATED | {"CALL_REPLICA", "CALL_IMAGE_FIND", "CALL_IMAGE_SEND"}
 HOME = READER | {"CALL_REMOTE", "CALL_ENVMAKE"}
 PARTNER = HOME | {"SWITCH", "HANDOVER", "CALL_GUEST_FILE", "CALL_OFFERS"}

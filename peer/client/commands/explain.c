@@ -328,6 +328,10 @@ static void print_env(const msgpack_object *r)
     cli_table_below(r, "guests", fields);
     if (cli_length(cli_get(r, "silent")))
         names(r, "silent", "these hosts did not answer: ");
+    if (cli_length(cli_get(r, "gains")))
+        printf("\nWhat its latest moves have gained\n");
+    for (const msgpack_object *g = NULL; cli_each(cli_get(r, "gains"), &g);)
+        cli_line(12, "  %s  %s", cli_shown(g, "at", CLI_TIME), cli_text(g, "text"));
     printf("%s",
            cli_length(o) ? "\nLatest decisions here\n" : "\nNothing was decided about it here.\n");
     for (const msgpack_object *d = NULL; cli_each(o, &d);)
@@ -500,7 +504,8 @@ const struct cli_command cli_explain_commands[] = {
          "HOST\tWhat it carries, what it is short of, which guests it would take, and why nothing "
          "is done.\n"
          "ENV\tWhere its guests are, which domain could take all of it and why another can't, and "
-         "what was decided about it.\n"
+         "what was decided about it. For its last three moves, it shows the CPU time that its "
+         "slowest guest got before, was expected to get, and got afterwards.\n"
          "If several things have one name, say which is meant: `guest:NAME`, `env:NAME` or "
          "`host:NAME`.",
      .options = options,

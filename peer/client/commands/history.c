@@ -1,6 +1,8 @@
 /* `violin history`: what was decided and done on this host, or on all. Each peer keeps its own. */
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "peer/base/event_kinds.h"
 #include "peer/base/text.h"
@@ -141,7 +143,51 @@ static void say_left_out(double matching, size_t shown)
                 matching - (double)shown);
 }
 
-static int show_one_host(struct cli_client *c, struct args *a, const struct cli_param *p)
+static bool asks_for_gains(const struct args *a)
+{
+    const char *name = a->arg[0];
+    bool is_of_others = name && (!strncmp(name, "guest:", 6) || !strncmp(name, "host:", 5));
+    char kinds[200];
+
+    snprintf(kinds, sizeof kinds, ",%s,", a->kind ? a->kind : "gain");
+    return name && !is_of_others && (strstr(kinds, ",gain,") || strstr(kinds, ",move,"));
+}
+
+/* When the latest gain that this host shows was recorded; 0: it shows none. */
+static double latest_gain(const msgpack_object *records)
+{
+    double at = 0;
+
+    for (const msgpack_object *item = NULL; cli_each(records, &item);)
+        if (cli_text_is(item, "kind", "gain"))
+            at = cli_get_number(item, "at", 0);
+    return at;
+}
+
+/* One host of the domain records what a move has gained, and people needn't know which. Returns
+ * whether there was any after that time. */
+static bool print_later_gains(struct cli_client *c, const char *env, double after)
+{
+    char subject[300];
+    bool any = false;
+
+    snprintf(subject, sizeof subject, "%s%s", strncmp(env, "env:", 4) ? "env:" : "", env);
+    const msgpack_object *list =
+        cli_get(cli_peek(c, "explain", CLI_PARAM("guest", subject)), "gains");
+    for (uint32_t i = cli_length(list); i-- > 0;) {
+        const msgpack_object *g = &list->via.array.ptr[i];
+        if (cli_get_number(g, "at", 0) <= after)
+            continue;
+        if (!any)
+            printf("\nWhat its latest moves have gained\n");
+        any = true;
+        cli_line(19, "%s  %-8s %s", cli_shown(g, "at", CLI_TIME), "gain", cli_text(g, "text"));
+    }
+    return any;
+}
+
+static int show_one_host(struct cli_client *c, struct args *a, const struct cli_param *p,
+                         uint64_t since_s)
 {
     char summary[RECORD_TEXT];
     msgpack_object r;
@@ -160,7 +206,13 @@ static int show_one_host(struct cli_client *c, struct args *a, const struct cli_
 
     fflush(stdout);
     say_left_out(cli_get_number(&r, "summary.records", 0), cli_length(list));
-    if (!cli_length(list) && may_be_mistyped(a))
+
+    /* The next call ends the life of this answer. */
+    bool is_empty = !cli_length(list);
+    double after = fmax(latest_gain(list), since_s ? (double)time(NULL) - (double)since_s : 0);
+    if (asks_for_gains(a) && print_later_gains(c, a->arg[0], after))
+        return CLI_OK;
+    if (is_empty && may_be_mistyped(a))
         fprintf(stderr,
                 "violin: warning: nothing here is about `%s`: check the name, or ask all hosts "
                 "with `--all`\n",
@@ -265,7 +317,7 @@ static int do_history(struct cli_client *c, struct args *a)
 
     const struct cli_param *p = CLI_PARAMS(P_NUMBER("since_s", since), P_NUMBER("limit", limit),
                                            P_TEXT("subject", a->arg[0]), P_TEXT("kind", a->kind));
-    return a->all ? show_all_hosts(c, a, p, limit) : show_one_host(c, a, p);
+    return a->all ? show_all_hosts(c, a, p, limit) : show_one_host(c, a, p, since);
 }
 
 const struct cli_command cli_history_commands[] = {
@@ -283,10 +335,13 @@ const struct cli_command cli_history_commands[] = {
              "the guest left, with its figures, and as `arrived` where it came. An environment's "
              "move to another domain is in the history of the representative that led it, and its "
              "guests are in those of their hosts.\n"
+             "What a move has gained in CPU time is a record of the kind `gain`, in the history of "
+             "the representative of the environment's home. With the name of an environment, any "
+             "host of that domain adds the latest ones.\n"
              "Each change, console and refusal has a record of the kind `audit`, with its user, "
              "where the command was given and where it was carried out.\n"
              "Kinds are" HISTORY_EVENTS(
-                 EVENT_WORD) "; `move` stands for the first five.\n"
+                 EVENT_WORD) "; `move` stands for the first six.\n"
                              "If several things have one name, say which is meant: `guest:NAME`, "
                              "`env:NAME` or "
                              "`host:NAME`.\n"

@@ -7,6 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/gains/gains.h"
 #include "peer/daemon/host/witness.h"
 
 #define MIB(kb) ((double)(kb) / 1024.0)
@@ -17,6 +18,7 @@ struct question {
     struct rpc_call *call;
     struct vi_id id; /* of the environment */
     char name[DAEMON_NAME];
+    struct gain_list gains;
 };
 
 static bool takes_part(void *arg, struct daemon *d, const struct vi_id *id, const char *name)
@@ -27,21 +29,23 @@ static bool takes_part(void *arg, struct daemon *d, const struct vi_id *id, cons
     return e && envs_has_host(e, id);
 }
 
-/* Asks one host, or those that take part in the environment. */
-static void go(struct daemon *d, struct rpc_call *call, const char *name, const struct vi_id *env,
-               const struct vi_id *only, void (*done)(struct places_hosts *v))
+static void answer_if_failed(struct rpc_call *call, int err)
 {
-    struct question q = {.call = call};
-    if (env)
-        q.id = *env;
-    snprintf(q.name, sizeof q.name, "%s", name);
-
-    int err = only ? places_hosts_ask_one(d, only, done, &q, sizeof q)
-                   : places_hosts_ask(d, takes_part, done, &q, sizeof q);
     if (err == VI_EFULL)
         rpc_busy(call);
     else
         rpc_failed(call, err, "");
+}
+
+/* Asks one host, or all. */
+static void go(struct daemon *d, struct rpc_call *call, const char *name, const struct vi_id *only,
+               void (*done)(struct places_hosts *v))
+{
+    struct question q = {.call = call};
+    snprintf(q.name, sizeof q.name, "%s", name);
+
+    answer_if_failed(call, only ? places_hosts_ask_one(d, only, done, &q, sizeof q)
+                                : places_hosts_ask(d, NULL, done, &q, sizeof q));
 }
 
 /* ---- a host ---- */
@@ -199,7 +203,7 @@ void answers_explain_host(struct daemon *d, struct rpc_call *call, const char *n
 {
     struct vi_id id;
     if (!net_member_by_name(d, call, name, &id))
-        go(d, call, name, NULL, &id, explain_host);
+        go(d, call, name, &id, explain_host);
 }
 
 /* ---- an environment ---- */
@@ -301,6 +305,7 @@ static void explain_env(struct places_hosts *v)
     put_number(w, "moving_mib", MIB(kb));
     put_number(w, "moving_pct", pct);
     envmove_explain(d, w, e);
+    gains_write(w, &q->gains, e->def.name);
     write_env_guests(w, v, &e->def.id, n);
     write_domains(d, w, e, kb, pct);
     write_traffic(d, w, e);
@@ -308,9 +313,19 @@ static void explain_env(struct places_hosts *v)
     rpc_end(q->call);
 }
 
+static void on_gains(struct daemon *d, const struct gain_list *gains, void *arg)
+{
+    struct question *q = arg;
+
+    q->gains = *gains;
+    answer_if_failed(q->call, places_hosts_ask(d, takes_part, explain_env, q, sizeof *q));
+}
+
 void answers_explain_env(struct daemon *d, struct rpc_call *call, const struct env *e)
 {
-    go(d, call, e->def.name, &e->def.id, NULL, explain_env);
+    struct question q = {.call = call, .id = e->def.id};
+
+    answer_if_failed(call, gains_collect(d, e, on_gains, &q, sizeof q));
 }
 
 /* ---- a guest that isn't here ---- */
@@ -334,5 +349,5 @@ static void elsewhere(struct places_hosts *v)
 
 void answers_explain_elsewhere(struct daemon *d, struct rpc_call *call, const char *guest)
 {
-    go(d, call, guest, NULL, NULL, elsewhere);
+    go(d, call, guest, NULL, elsewhere);
 }

@@ -52,6 +52,7 @@ struct daemon {
     struct handover_streams *streams; /* handover/ */
     struct standby *standby;
     struct federation *federation;
+    struct gains *gains;
     struct envmove_daemon *envmove;
     struct provision_daemon *provision;
     struct guests *guests;

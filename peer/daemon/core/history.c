@@ -58,7 +58,8 @@ static bool word_is(const struct event *ev, const char *name, const char *who)
 
 static bool names(const struct event *ev, const char *who, unsigned what)
 {
-    bool subject = !strcmp(ev->subject, who), env = !strcmp(ev->kind, "envmove");
+    bool subject = !strcmp(ev->subject, who);
+    bool env = !strcmp(ev->kind, "envmove") || !strcmp(ev->kind, "gain");
     bool host = !strcmp(ev->kind, "drain") || !strcmp(ev->kind, "mode") ||
                 !strcmp(ev->kind, "sleep") || !strcmp(ev->kind, "started");
     bool is[] = {subject && !env && !host, (subject && env) || word_is(ev, "environment", who),

@@ -13,6 +13,7 @@
 #include "peer/daemon/envmove/recall.h"
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/gains/gains.h"
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/handover/scans.h"
 
@@ -557,6 +558,13 @@ static void note(struct daemon *d, const struct envmove_effect *fx)
         event_word(ev, "command", command);
     }
     daemon_history(d, ev);
+
+    const char *end = event_word_of(ev, "end");
+    bool is_begun_by_policy = fx->outlook.expected > 0 && vi_id_is_zero(&fx->peer);
+    if (is_begun_by_policy)
+        gains_announce(d, e, fx->outlook);
+    else if (end && !strcmp(end, envmove_phase_text(LEAD_REFUSED)))
+        gains_announce(d, e, (struct policy_outlook){0});
 }
 
 static void keep(struct daemon *d, const struct envmove_effect *fx)

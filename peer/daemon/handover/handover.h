@@ -10,6 +10,8 @@
 /* An answer of admit(), not an error: ask again in a moment. */
 #define HANDOVER_LOOKS 1
 
+enum migration_step { MIGRATION_BEGINS, MIGRATION_LEFT, MIGRATION_CAME };
+
 /* Functions that the callers of this folder (policy, provisioning) set: those that decide about a
  * migration, and those that are told how it went. */
 struct handover_hooks {
@@ -38,6 +40,9 @@ struct handover_hooks {
      * has said so already. */
     void (*moved)(struct daemon *d, const struct vi_id *guest, const struct vi_id *peer, int err,
                   const char *why, bool told);
+    /* A running guest begins to leave for that host, has left, or has come from it. */
+    void (*progress)(struct daemon *d, enum migration_step step, const struct handover_guest *g,
+                     const struct vi_id *peer, struct policy_outlook outlook);
 };
 
 /* How a guest is to migrate. */
@@ -50,6 +55,8 @@ struct handover_wish {
     bool live; /* it could migrate live when it was chosen; handover_start() sets this */
     bool has_limit;
     vi_time limit; /* of its pause, instead of `max-pause`; 0: none */
+
+    struct policy_outlook outlook; /* if the policy has decided it */
 };
 
 job_reporter handover_report_jobs;

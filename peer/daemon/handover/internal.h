@@ -142,6 +142,14 @@ void handover_reason(struct daemon *d, const struct vi_id *id, const char *reaso
 /* Bytes of the guest's memory stream that went over the network so far. */
 uint64_t handover_bytes(const struct daemon *d, const struct vi_id *id);
 
+/* tell.c */
+void handover_tell_progress(struct daemon *d, const struct handover_effect *fx,
+                            enum migration_step step);
+/* Writes the end of a migration into the history. Both hosts do so, but a failure is told by the
+ * source alone. t may be NULL. */
+void handover_record_over(struct daemon *d, const struct handover_effect *fx,
+                          const struct transit *t);
+
 /* rounds.c */
 /* Call it before the hypervisor sends the guest, with the stream's end of their socket pair. */
 void handover_rounds_begin(struct daemon *d, struct transit *t, const struct handover_effect *fx,

@@ -28,6 +28,7 @@ unsigned senders_of_call(unsigned method)
     case CALL_REDIRECT: return SENDER_FEDERATED;
 
     /* Another domain gets only its own guests: federation/visitors.c has the table. */
+    case CALL_GAIN:
     case CALL_RECOVERY:
     case CALL_USAGE:
     case CALL_ROSTER: return SENDER_MEMBER | SENDER_FEDERATED;

@@ -462,15 +462,27 @@ static void say(struct daemon *d, const struct policy_decision *dec)
     daemon_history(d, ev);
 }
 
-/* Returns the policy's latest reason to migrate the guest. */
-static const char *reason_of(struct daemon *d, const struct vi_id *guest)
+/* Returns the policy's latest decision to migrate the guest. */
+static const struct policy_decision *move_of(struct daemon *d, const struct vi_id *guest)
 {
+    static const struct policy_decision forgotten = {.text = "the policy's decision"};
     const struct policy_decision *dec;
     unsigned pos = 0;
     while (policy_decision_next(d->policy, guest, &pos, &dec))
         if (dec->kind == POLICY_MOVE)
-            return dec->text;
-    return "the policy's decision";
+            return dec;
+    return &forgotten;
+}
+
+static void migrate(struct daemon *d, const struct policy_effect *fx)
+{
+    const struct policy_decision *dec = move_of(d, &fx->guest);
+    struct handover_wish wish = {.ordered = host_draining(d), /* also for a shutdown */
+                                 .outlook = dec->outlook};
+    char why[HANDOVER_WHY] = "";
+
+    if (handover_start(d, &fx->guest, &fx->peer, dec->text, &wish, NULL, why, sizeof why))
+        policy_guest_moved(d, &fx->guest, &fx->peer, VI_EREFUSED, why, false);
 }
 
 /* The policy sets weights, and leaves the cap that a guest was given. */
@@ -482,8 +494,6 @@ static uint32_t cap_of(const struct daemon *d, const struct vi_id *guest)
 
 static void perform(struct daemon *d, vi_time now, const struct policy_effect *fx)
 {
-    struct handover_wish wish = {.ordered = host_draining(d)}; /* also for a shutdown */
-    char why[HANDOVER_WHY] = "";
     switch (fx->kind) {
     case POLICY_FX_MEMORY:
         (void)host_hypervisor(d)->ops->set_memory(host_hypervisor(d), fx->domid, &fx->guest, fx->kb,
@@ -505,11 +515,7 @@ static void perform(struct daemon *d, vi_time now, const struct policy_effect *f
         host_look_again(d);
         break;
     case POLICY_FX_PROBE: probe(d, now, fx); break;
-    case POLICY_FX_MOVE:
-        if (handover_start(d, &fx->guest, &fx->peer, reason_of(d, &fx->guest), &wish, NULL, why,
-                           sizeof why))
-            policy_guest_moved(d, &fx->guest, &fx->peer, VI_EREFUSED, why, false);
-        break;
+    case POLICY_FX_MOVE: migrate(d, fx); break;
     case POLICY_FX_SUMMARY:
         if (host_witness_only(d))
             net_gossip_summary(d, (const uint8_t *)HOST_WITNESS_SUMMARY,

@@ -44,7 +44,8 @@ static void test_history(void **unused)
     (void)unused;
     assert_int_equal(run("history web --since 24h --kind move,balloon --limit 5", always(history)),
                      CLI_OK);
-    assert_string_equal(asked, "history {since_s 86400 limit 5 subject web kind move,balloon}\n");
+    assert_string_equal(asked, "history {since_s 86400 limit 5 subject web kind move,balloon}\n"
+                               "explain {guest env:web}\n");
     says(out, "2001-09-09 01:46:40  balloon  web: memory 256 \xe2\x86\x92 512 MiB\n");
     says(out, "moved    web  north \xe2\x86\x92 south  256 MiB, 20 MiB sent in 1.2 s, pause 0.12 s "
               " (ordered by an operator)\n");
@@ -64,6 +65,28 @@ static void test_history(void **unused)
     assert_int_equal(run("history --since soon", always(history)), CLI_USAGE);
     assert_int_equal(run("history --limit 1001", always(history)), CLI_USAGE);
     assert_string_equal(asked, "");
+}
+
+/* One answer serves both calls. This host has recorded the earlier gain itself. */
+static const char with_gains[] =
+    "{'host': 'north',"
+    " 'records': [{'at': 1000000030, 'kind': 'gain', 'text': 'first'}],"
+    " 'gains': [{'at': 1000000100, 'text': 'second'},"
+    "           {'at': 1000000000, 'text': 'first'}]}";
+
+static void test_history_adds_gains_of_other_hosts(void **unused)
+{
+    (void)unused;
+    assert_int_equal(run("history env:job", always(with_gains)), CLI_OK);
+    says(asked, "explain {guest env:job}\n");
+    says(out, "have gained\n2001-09-09 01:48:20  gain     second\n");
+
+    assert_int_equal(run("history job --since 1h", always(with_gains)), CLI_OK);
+    assert_null(strstr(out, "second"));
+    assert_int_equal(run("history job --kind moved", always(with_gains)), CLI_OK);
+    assert_null(strstr(asked, "explain"));
+    assert_int_equal(run("history guest:job", always(with_gains)), CLI_OK);
+    assert_null(strstr(asked, "explain"));
 }
 
 static void a_move(struct vi_writer *w, const char *guest, bool makes_room)
@@ -290,9 +313,12 @@ static void test_drain_in_vain(void **unused)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_history), cmocka_unit_test(test_plan),
-        cmocka_unit_test(test_explain), cmocka_unit_test(test_todo),
-        cmocka_unit_test(test_drain),   cmocka_unit_test(test_drain_in_vain)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_history),
+                                       cmocka_unit_test(test_history_adds_gains_of_other_hosts),
+                                       cmocka_unit_test(test_plan),
+                                       cmocka_unit_test(test_explain),
+                                       cmocka_unit_test(test_todo),
+                                       cmocka_unit_test(test_drain),
+                                       cmocka_unit_test(test_drain_in_vain)};
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }

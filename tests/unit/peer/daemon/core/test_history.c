@@ -58,7 +58,7 @@ static void test_kinds(void **unused)
     char bad[8];
     (void)unused;
     assert_int_equal(history_kinds(&f, "move,balloon", bad, sizeof bad), 0);
-    assert_int_equal(f.n_kinds, 6);
+    assert_int_equal(f.n_kinds, 7);
     assert_true(history_match(&f, make("arrived", "web", NULL, NULL, NULL)));
     assert_true(history_match(&f, make("envmove", "shop", NULL, NULL, NULL)));
     assert_true(history_match(&f, make("balloon", "web", NULL, NULL, NULL)));
@@ -85,8 +85,10 @@ static void test_subjects(void **unused)
     strcpy(f.subject, "shop");
     assert_true(history_match(&f, ev));
     assert_true(history_match(&f, make("envmove", "shop", NULL, NULL, NULL)));
+    assert_true(history_match(&f, make("gain", "shop", NULL, NULL, NULL)));
     f.what = HISTORY_GUEST;
     assert_false(history_match(&f, make("envmove", "shop", NULL, NULL, NULL)));
+    assert_false(history_match(&f, make("gain", "shop", NULL, NULL, NULL)));
     ev = make("moved", "web", "shop", "north", "south");
     f.what = HISTORY_HOST;
     assert_false(history_match(&f, ev));
