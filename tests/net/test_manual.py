@@ -107,6 +107,7 @@ def questions_are_answered():
     """a peer accepts the lines that only ask, unless they name something that it doesn't have"""
     lab.form()
     lab.guest(host, "web-1", bridge=host.json("env", "create", "web")["bridge"])
+    host.violin("env", "create", "job")
     wait_for("the guest is known", lambda: host.json("explain", "web-1"))
     wrong = []
     for words, (whole, where) in commands().items():
@@ -150,7 +151,7 @@ DISK_STANDBYS_MAX DISK_MAKINGS
 (BULK_STREAMS_MAX-STREAMS_ELSE)//2 DISK_SETS_MAX HANDOVERS_MAX SURVIVE_REPLICAS SURVIVE_REGISTERS
 PACE_SAMPLES IMAGE_FILES_MAX
 TUNNELS_MOST OWNER_CONSOLES OWNER_CONSOLES_EACH INVITES_MAX PROVISION_JOBS
-HOOKS_MOST STORE_HISTORY_MAX RPC_CLIENTS_MAX CONFIG_LIST INVITE_USES_MAX PROVISION_GUESTS SWITCH_MACS
+HOOKS_MOST STORE_HISTORY_MAX TALLY_MOVES RPC_CLIENTS_MAX CONFIG_LIST INVITE_USES_MAX PROVISION_GUESTS SWITCH_MACS
 ENVMOVE_GUESTS ENV_RULES
 POLICY_RULE_GUESTS ENV_ALLOWED
 ENV_RECEIVERS REPLICATIONS_MAX REPLICAS_MAX POINTS_MAX RETENTION_MOST POINT_ROUNDS_MAX
