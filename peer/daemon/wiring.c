@@ -18,6 +18,7 @@
 #include "peer/daemon/methods.h"
 #include "peer/daemon/operations/operations.h"
 #include "peer/daemon/protect/protect.h"
+#include "peer/daemon/provision/place/loads.h"
 #include "peer/daemon/remote/remote.h"
 #include "peer/daemon/replicas/replicas.h"
 #include "peer/daemon/shared/shared.h"
@@ -104,6 +105,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_ENVMAKE:
         return (net_is_member(d, from) ? provision_answer_peer
                                        : provision_answer_home)(d, from, body, len, out);
+    case CALL_PLACE: return provision_load_answer(d, out);
     case CALL_TAKE_IN: return places_rules_ordered(d, from, body, len);
     case CALL_GUEST: return places_rules_named(d, body, len, out);
     case CALL_MOVES: return policy_moves(d, body, len, out);

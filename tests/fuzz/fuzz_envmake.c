@@ -80,24 +80,16 @@ static bool restarts(void *arg)
     return true;
 }
 
-static int can_take(void *arg, uint64_t kb, double pct, uint64_t promised_kb, double promised_pct,
-                    char *why, size_t cap)
+static int can_take(void *arg, uint64_t kb, uint64_t promised_kb, char *why, size_t cap)
 {
-    (void)arg;
-    (void)kb;
-    (void)pct;
-    (void)promised_kb;
-    (void)promised_pct;
-    (void)why;
-    (void)cap;
+    (void)arg, (void)kb, (void)promised_kb, (void)why, (void)cap;
     return 0;
 }
 
-static unsigned candidates(void *arg, struct provision_host *out, unsigned most)
+static int candidates(void *arg, const struct provision_search *s,
+                      struct provision_host out[PROVISION_HOSTS])
 {
-    (void)arg;
-    (void)out;
-    (void)most;
+    (void)arg, (void)s, (void)out;
     return 0;
 }
 

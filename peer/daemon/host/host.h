@@ -318,6 +318,9 @@ unsigned host_promised(const struct daemon *d, unsigned by, uint64_t *kb, double
  * Returns as policy_can_take(), or VI_EAGAIN without a hypervisor. */
 int host_can_take(struct daemon *d, unsigned by, uint64_t kb, double pct, uint64_t held_kb,
                   double held_pct, char *why, size_t cap);
+/* The same however busy its CPUs are. */
+int host_has_memory(struct daemon *d, unsigned by, uint64_t kb, uint64_t held_kb, char *why,
+                    size_t cap);
 /* The policy's free memory is that of its last snapshot, some seconds old, with so much promised;
  * then: how much more than that is promised by now, of kb in all. */
 void host_snapshot_taken(struct daemon *d, uint64_t promised_kb);

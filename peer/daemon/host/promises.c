@@ -77,10 +77,9 @@ bool host_is_moving(const struct daemon *d, const struct vi_id *guest)
     return host_has_job(d, guest, JOBS_MOVING);
 }
 
-int host_can_take(struct daemon *d, unsigned by, uint64_t kb, double pct, uint64_t held_kb,
-                  double held_pct, char *why, size_t cap)
+static int can_take(struct daemon *d, unsigned by, struct policy_needs needs, uint64_t held_kb,
+                    double held_pct, char *why, size_t cap)
 {
-    struct policy_needs needs = {.kb = kb, .pct = pct};
     uint64_t promised_kb;
     double promised_pct;
     if (!host_hypervisor_there(d) || !host_recovered(d))
@@ -89,4 +88,17 @@ int host_can_take(struct daemon *d, unsigned by, uint64_t kb, double pct, uint64
     (void)host_promised(d, by, &promised_kb, &promised_pct);
     return policy_can_take(d->policy, &needs, promised_kb + held_kb, promised_pct + held_pct, 0,
                            why, cap);
+}
+
+int host_can_take(struct daemon *d, unsigned by, uint64_t kb, double pct, uint64_t held_kb,
+                  double held_pct, char *why, size_t cap)
+{
+    return can_take(d, by, (struct policy_needs){.kb = kb, .pct = pct}, held_kb, held_pct, why,
+                    cap);
+}
+
+int host_has_memory(struct daemon *d, unsigned by, uint64_t kb, uint64_t held_kb, char *why,
+                    size_t cap)
+{
+    return can_take(d, by, (struct policy_needs){.kb = kb, .crowds = true}, held_kb, 0, why, cap);
 }

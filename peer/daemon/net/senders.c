@@ -76,6 +76,7 @@ unsigned senders_of_call(unsigned method)
     case CALL_PROTECTION:
     case CALL_PROOFS:
     case CALL_WRITERS:
+    case CALL_PLACE:
     case CALL_QUOTA: return SENDER_MEMBER;
     }
     return 0;

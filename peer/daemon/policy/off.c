@@ -1,5 +1,6 @@
 /* Finds another host for a guest that is off: for `violin migrate`, for a drain, and for `violin
- * guest start` if this host has no room. The policy core knows only guests that run.
+ * guest start` if this host has no room. The policy core knows only guests that run. A new guest
+ * also leaves for CPUs that aren't claimed, since that costs no pause yet.
  *
  *   WAITS until the guest is off → ASKS the hosts → OFFERS it to the one with the most free memory
  *
@@ -15,6 +16,7 @@
 #include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/daemon/federation/visitors.h"
+#include "peer/daemon/provision/place/loads.h"
 
 #define LOOK_AGAIN      (200 * VI_MSEC)
 #define ASK_AGAIN       (1 * VI_SEC)
@@ -155,10 +157,12 @@ static bool is_ruled_out(struct daemon *d, const struct kept_guest *g, const str
     return env && places_rules_against(d, env, &g->is.uuid, host, rule);
 }
 
-static uint64_t boot_kb_of(const struct kept_guest *g)
+static struct place_guest size_of(const struct kept_guest *g)
 {
     struct hv_description desc;
-    return guest_described(&g->is, &desc) ? desc.target_kb : 0;
+
+    return guest_described(&g->is, &desc) ? (struct place_guest){desc.target_kb, desc.vcpus}
+                                          : (struct place_guest){0};
 }
 
 static bool stays_off(const struct daemon *d, const struct errand *e)
@@ -177,7 +181,7 @@ static void on_hosts(struct places_hosts *v)
     if (!e || e->state != ERRAND_ASKS)
         return;
 
-    uint64_t needs_kb = g && e->kind == ERRAND_START ? boot_kb_of(g) : 0;
+    uint64_t needs_kb = g && e->kind == ERRAND_START ? size_of(g).kb : 0;
     for (const struct places_host *h = v->view; g && h < v->view + v->n; h++)
         if (h->known && !h->host.draining && h->host.free_kb >= needs_kb &&
             !vi_id_equal(&h->id, &d->me.id) && !has_failed(e, &h->id) &&
@@ -198,6 +202,82 @@ static void ask_hosts(struct daemon *d, struct errand *e)
 {
     e->state = ERRAND_ASKS;
     if (places_hosts_ask(d, NULL, on_hosts, &e->guest, sizeof e->guest))
+        wait_for(e, LOOK_AGAIN);
+}
+
+static bool fits_here(struct daemon *d, const struct kept_guest *g)
+{
+    struct policy_needs needs = {.kb = size_of(g).kb, .crowds = true};
+    char why[HANDOVER_WHY], rule[POLICY_RULE_TEXT];
+    uint64_t kb;
+    double pct;
+    if (policy_drain_ordered(d) || is_ruled_out(d, g, &d->me.id, rule))
+        return false;
+
+    (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
+    return policy_can_take(d->policy, &needs, kb, pct, 0, why, sizeof why) != VI_EFULL;
+}
+
+static struct place_domain as_domain(const struct place_host *h)
+{
+    return (struct place_domain){h->free_kb, served_limit_pct(h->capacity_pct), h->claimed_pct};
+}
+
+/* A guest stays where it was created as it would stay at home: unless it lacks CPUs there, and gets
+ * more elsewhere. */
+static bool is_worth_leaving(const struct place_guest *g, const struct place_host *here,
+                             const struct place_host *there)
+{
+    const struct place_domain both[] = {as_domain(here), as_domain(there)};
+    return place_domain(g, 1, both, ARRAY_SIZE(both)) != 0;
+}
+
+/* NULL: no host is better than this one. */
+static const struct provision_host *better_host(const struct provision_loads *l,
+                                                const struct errand *e, const struct kept_guest *g)
+{
+    const struct provision_host *best = NULL, *here = NULL;
+    struct place_guest size = size_of(g);
+    char rule[POLICY_RULE_TEXT];
+
+    for (const struct provision_host *h = l->host; h < l->host + l->n; h++)
+        if (vi_id_equal(&h->id, &l->d->me.id))
+            here = h;
+        else if (h->is.free_kb >= size.kb && !has_failed(e, &h->id) &&
+                 !is_ruled_out(l->d, g, &h->id, rule) &&
+                 (!best || place_is_better(&size, &h->is, &best->is)))
+            best = h;
+
+    bool may_stay = here && fits_here(l->d, g);
+    return best && may_stay && !is_worth_leaving(&size, &here->is, &best->is) ? NULL : best;
+}
+
+static void on_loads(const struct provision_loads *l)
+{
+    struct errand *e = errand_of(l->d, &l->subject);
+    struct kept_guest *g = keeper_find(l->d->keeper, &l->subject);
+    if (!e || e->state != ERRAND_ASKS)
+        return;
+
+    const struct provision_host *best = g && stays_off(l->d, e) ? better_host(l, e, g) : NULL;
+    if (best) {
+        g->watch.moves_off = true;
+        e->peer = best->id;
+        offer(l->d, e);
+    } else {
+        e->is_new = false; /* it starts as any other guest does */
+        wait_for(e, 0);
+    }
+}
+
+static void ask_loads(struct daemon *d, struct errand *e, const struct kept_guest *g)
+{
+    struct provision_loads l = {d, e->guest, .done = on_loads};
+    struct place_guest size = size_of(g);
+
+    l.n = provision_candidates(d, &size, l.host);
+    e->state = ERRAND_ASKS;
+    if (provision_ask_loads(&l))
         wait_for(e, LOOK_AGAIN);
 }
 
@@ -223,19 +303,6 @@ static void offer_to_named(struct daemon *d, struct errand *e, const struct kept
 
 /* ---- the turn ---- */
 
-static bool fits_here(struct daemon *d, const struct kept_guest *g)
-{
-    struct policy_needs needs = {.kb = boot_kb_of(g), .crowds = true};
-    char why[HANDOVER_WHY], rule[POLICY_RULE_TEXT];
-    uint64_t kb;
-    double pct;
-    if (policy_drain_ordered(d) || is_ruled_out(d, g, &d->me.id, rule))
-        return false;
-
-    (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
-    return policy_can_take(d->policy, &needs, kb, pct, 0, why, sizeof why) != VI_EFULL;
-}
-
 static void go_on(struct daemon *d, vi_time now, struct errand *e)
 {
     struct kept_guest *g = keeper_find(d->keeper, &e->guest);
@@ -247,6 +314,8 @@ static void go_on(struct daemon *d, vi_time now, struct errand *e)
         give_up(d, e, VI_EAGAIN, "it isn't off any more; try again");
     } else if (starts && now - e->began < FIGURES_MOST && !policy_is_younger(d, e->began)) {
         wait_for(e, LOOK_AGAIN);
+    } else if (e->is_new) {
+        ask_loads(d, e, g);
     } else if (starts && fits_here(d, g)) {
         start_here(d, e);
     } else if (!stays_off(d, e)) {
@@ -359,9 +428,9 @@ void policy_off_migrate(struct daemon *d, const struct policy_choosing *c, const
 void policy_do_guest_start(struct daemon *d, struct rpc_call *call)
 {
     char name[DAEMON_NAME];
-    uint64_t anywhere = 0;
+    uint64_t anywhere = 0, is_new = 0;
     if (!rpc_param_text(call, "guest", true, name, sizeof name) ||
-        !rpc_param_uint(call, "anywhere", 1, &anywhere))
+        !rpc_param_uint(call, "anywhere", 1, &anywhere) || !rpc_param_uint(call, "new", 1, &is_new))
         return;
 
     const struct kept_guest *g = anywhere ? guests_unlisted_named(d, name) : NULL;
@@ -373,8 +442,10 @@ void policy_do_guest_start(struct daemon *d, struct rpc_call *call)
     }
 
     struct errand *e = errand_for(d, call, &g->is.uuid);
-    if (e)
-        e->kind = ERRAND_START;
+    if (!e)
+        return;
+    e->kind = ERRAND_START;
+    e->is_new = is_new;
 }
 
 /* ---- a drain ---- */

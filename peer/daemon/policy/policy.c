@@ -16,6 +16,7 @@
 #include "peer/daemon/handover/old_copies.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/images/images.h"
+#include "peer/daemon/provision/place/loads.h"
 #include "policy/host/growth/standby.h"
 #include "xen/storage_id.h"
 #include "policy/survive/survive.h"
@@ -240,7 +241,8 @@ static void list_guests(struct daemon *d, struct policy_snapshot *s)
         const struct env *e = envs_of_guest(d, g);
         bool arrives = g->incoming || handover_brings(d->handovers, &g->uuid);
         double pct;
-        if (e && !arrives && g->state != HV_SHUTDOWN && !host_reboots(d, g))
+        if (e && !arrives && g->state != HV_SHUTDOWN && !host_reboots(d, g) &&
+            !provision_is_unstarted(d, g))
             one_guest(d, &guests[s->n_guests++], g, e);
         else
             s->dom0_kb += g->current_kb; /* as the host's own memory */
@@ -299,6 +301,7 @@ static void evaluate(struct daemon *d, vi_time now, enum policy_event_kind kind)
     s->cpu = places_cpu_digest(d);
     s->tsc = hv_tsc_pack(&host_machine(d)->tsc);
     envmove_snapshot(d);
+    provision_snapshot(d);
     s->arrivals = host_arrivals(d);
     (void)host_promised(d, HOST_BY_ANY, &s->reserved_kb, &s->reserved_pct);
     host_snapshot_taken(d, s->reserved_kb);

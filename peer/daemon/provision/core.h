@@ -38,7 +38,7 @@
 #define PROVISION_GUESTS   64
 #define PROVISION_JOBS     8   /* at one host, with those that have just ended; then VI_EFULL */
 #define PROVISION_HERE     128 /* guests that are being made or promised on one host at a time */
-#define PROVISION_HOSTS    64  /* that one job looks at: those with the most room */
+#define PROVISION_HOSTS    64  /* that one job looks at: those that suit its guests best */
 #define PROVISION_ARBITERS 5   /* hosts that grant one lock */
 #define PROVISION_CMDLINE  192 /* with NUL, before %n, %N, %a and %p are replaced */
 #define PROVISION_NAME     32  /* of an environment, with NUL */
@@ -154,11 +154,16 @@ enum provision_difference {
 
 /* ---- what the core asks of its owner ---- */
 
-/* A host that might get guests, by its summary. */
+/* A host that might get guests. */
 struct provision_host {
     struct vi_id id;
-    uint64_t free_kb, total_kb;
-    double free_pct, capacity_pct;
+    struct place_host is;
+};
+
+/* What a job seeks hosts for. */
+struct provision_search {
+    struct vi_id job;
+    struct place_guest guest;
 };
 
 enum provision_record { PROVISION_RECORD_GUEST = 1, PROVISION_RECORD_JOB = 2 };
@@ -172,13 +177,13 @@ struct provision_hooks {
     int (*forget)(void *arg, enum provision_record kind, const struct vi_id *key);
     /* Is the environment known here, with its bridge? */
     bool (*env_open)(void *arg, const struct vi_id *env);
-    /* Is there room for a guest beside the promised_* that the core has given away already? Returns
-     * 0 or an error with its reason. */
-    int (*can_take)(void *arg, uint64_t kb, double pct, uint64_t promised_kb, double promised_pct,
-                    char *why, size_t cap);
-    /* Living hosts of this domain that take guests, this one too, those with the most room first.
-     */
-    unsigned (*candidates)(void *arg, struct provision_host *out, unsigned most);
+    /* Is there memory for a guest beside what the core has given away already? Returns 0 or an
+     * error with its reason. */
+    int (*can_take)(void *arg, uint64_t kb, uint64_t promised_kb, char *why, size_t cap);
+    /* Living hosts of this domain that take guests, this one too, as they are now. Returns how
+     * many, or VI_EAGAIN while they are being asked. */
+    int (*candidates)(void *arg, const struct provision_search *s,
+                      struct provision_host out[PROVISION_HOSTS]);
     /* Has a host only just come, and not said yet how much room it has? May be NULL. */
     bool (*newcomers)(void *arg);
     /* Hosts of this domain that may have guests of the environment, this one too. */

@@ -123,7 +123,6 @@ bool provision_guest_measure(struct provision_guest *g)
 
     memcpy(g->is.name, d.name, sizeof g->is.name);
     g->kb = d.target_kb;
-    g->pct = PROVISION_PCT_VCPU * d.vcpus;
     return true;
 }
 
@@ -162,7 +161,7 @@ static void lease(struct provision *m, vi_time now, const struct vi_id *from,
         return;
     if (g->is.len == 0)
         remember(g, now, PHASE_REFUSED, "its description can't be read");
-    else if (m->cfg.hooks.can_take(m->cfg.hooks.arg, g->kb, g->pct, kb, pct, why, sizeof why))
+    else if (m->cfg.hooks.can_take(m->cfg.hooks.arg, g->kb, kb, why, sizeof why))
         remember(g, now, PHASE_REFUSED, why);
     else {
         g->phase = PHASE_CHECKING;

@@ -116,7 +116,6 @@ struct provision_guest {
     enum provision_phase phase;
     struct guest_record is;
     uint64_t kb;
-    double pct;
     vi_time until; /* when a lease ends, or why it was refused or failed is forgotten */
     vi_time heard; /* when its job has last asked for it */
     vi_time asked; /* when its job was last asked about it */
@@ -320,6 +319,14 @@ int provision_job_begin(struct provision *m, vi_time now, struct provision_job *
 const char *provision_host_name(const struct provision *m, const struct vi_id *host);
 /* Makes it a job that has just begun to look. */
 void provision_order_look(struct provision *m, vi_time now, struct provision_job *j);
+
+/* place/core_hosts.c */
+/* Gives each guest a host that has none. Returns 0, VI_EAGAIN while the hosts aren't known yet, or
+ * VI_EFULL with why. */
+int provision_place(struct provision *m, vi_time now, struct provision_job *j,
+                    char why[PROVISION_WHY]);
+/* The guest's host doesn't take it. */
+void provision_place_refused(struct provision_job *j, struct provision_item *t, const char *why);
 
 /* core_lock.c */
 /* Takes or renews the lock. False: the job must wait. */

@@ -181,122 +181,6 @@ int provision_begin(struct provision *m, vi_time now, const struct vi_id *id,
     return provision_job_begin(m, now, j, id, env, env_name, why, cap);
 }
 
-/* ---- placing: each guest gets the host that is least utilised with it ---- */
-
-static struct provision_job_host *host_of(struct provision_job *j, const struct vi_id *id)
-{
-    for (unsigned i = 0; i < j->n_hosts; i++)
-        if (vi_id_equal(&j->host[i].h.id, id))
-            return &j->host[i];
-    return NULL;
-}
-
-/* If a person has chosen the head's host, that one has less room for the other guests. */
-static void look_at_hosts(struct provision *m, struct provision_job *j)
-{
-    static struct provision_host h[PROVISION_HOSTS];
-    j->n_hosts = m->cfg.hooks.candidates(m->cfg.hooks.arg, h, PROVISION_HOSTS);
-    for (unsigned i = 0; i < j->n_hosts; i++)
-        j->host[i].h = h[i];
-    for (unsigned i = 0; i < j->n; i++) {
-        struct provision_job_host *at = j->item[i].placed ? host_of(j, &j->item[i].host) : NULL;
-        if (at)
-            at->planned++;
-    }
-}
-
-/* The utilisation of a host's memory or CPU, whichever is higher, with one more guest of this job.
- * 2 if the guest doesn't fit. */
-static double used_with(const struct provision_job *j, const struct provision_job_host *h)
-{
-    double kb = (double)(h->planned + 1) * (double)j->spec.kb,
-           pct = (h->planned + 1) * PROVISION_PCT_VCPU * j->spec.vcpus;
-    double memory, cpu;
-    if (h->h.total_kb == 0 || h->h.capacity_pct <= 0 || kb > (double)h->h.free_kb)
-        return 2;
-    memory = 1 - ((double)h->h.free_kb - kb) / (double)h->h.total_kb;
-    cpu = 1 - (h->h.free_pct - pct) / h->h.capacity_pct;
-    return memory > cpu ? memory : cpu;
-}
-
-/* Returns the rule that keeps the guest from that host, or NULL. Rules look at the places of this
- * job's guests first, and then at those of guests that exist. */
-static const struct policy_rule *ruled_out(const struct provision *m, const struct provision_job *j,
-                                           const struct provision_item *t, const struct vi_id *host)
-{
-    static struct policy_place at[POLICY_PLACES + PROVISION_GUESTS + 1];
-    const struct policy_rules *r =
-        m->cfg.hooks.rules ? m->cfg.hooks.rules(m->cfg.hooks.arg, &j->env) : NULL;
-    struct policy_rules v;
-    uint8_t tag[POLICY_RULE_TAG];
-    if (!r || r->n == 0)
-        return NULL;
-    v = (struct policy_rules){.rule = r->rule, .n = r->n, .place = at};
-    for (unsigned i = 0; i < j->n; i++)
-        if (j->item[i].placed && &j->item[i] != t) {
-            struct policy_place *p = &at[v.n_places++];
-            *p = (struct policy_place){
-                .env = j->env, .guest = j->item[i].uuid, .host = j->item[i].host};
-            policy_rule_tag(&p->guest, p->tag);
-        }
-    for (unsigned i = 0; i <= PROVISION_GUESTS; i++)
-        if (j->census.taken[i]) { /* a host without guests of it knows no places */
-            struct policy_place *p = &at[v.n_places++];
-            *p = (struct policy_place){
-                .env = j->env, .guest = j->census.by[i].uuid, .host = j->census.by[i].host};
-            policy_rule_tag(&p->guest, p->tag);
-        }
-    for (unsigned i = 0; i < r->n_places && i < POLICY_PLACES; i++)
-        at[v.n_places++] = r->place[i];
-    policy_rule_tag(&t->uuid, tag);
-    return policy_rule_against(&v, &j->env, tag, host);
-}
-
-/* Chooses a host for the guest. If there is none, returns false, and in `rule` the rule that keeps
- * it from a host with room, or "". */
-static bool place(const struct provision *m, struct provision_job *j, struct provision_item *t,
-                  char rule[POLICY_RULE_TEXT])
-{
-    struct provision_job_host *best = NULL;
-    rule[0] = '\0';
-    for (unsigned i = 0; i < j->n_hosts; i++) {
-        struct provision_job_host *h = &j->host[i];
-        const struct policy_rule *against;
-        if (h->refused || t->refused >> i & 1 || used_with(j, h) > 1)
-            continue;
-        against = ruled_out(m, j, t, &h->h.id);
-        if (against) {
-            policy_rule_text(against, rule);
-            continue;
-        }
-        if (!best || used_with(j, h) < used_with(j, best) ||
-            (used_with(j, h) <= used_with(j, best) && h->planned < best->planned))
-            best = h;
-    }
-    if (!best)
-        return false;
-    best->planned++;
-    t->host = best->h.id;
-    t->placed = true;
-    t->since = 0;
-    return true;
-}
-
-/* A host that has no room for one guest has none for the others, as all but the head are alike. */
-static void refused(struct provision_job *j, struct provision_item *t, const char *why)
-{
-    struct provision_job_host *h = host_of(j, &t->host);
-    provision_say(t->why, why);
-    t->state = GUEST_NONE;
-    t->placed = false;
-    if (!h)
-        return;
-    h->planned -= h->planned > 0;
-    t->refused |= UINT64_C(1) << (h - j->host);
-    if (!t->head)
-        h->refused = true;
-}
-
 /* ---- asking ---- */
 
 static void answered(struct provision *m, vi_time now, struct provision_job *j,
@@ -367,7 +251,7 @@ static void unanswered(struct provision *m, vi_time now, struct provision_job *j
     if (now - t->since < PROVISION_NO_ANSWER)
         return;
     if (j->phase == JOB_PLACING)
-        refused(j, t, "its host doesn't answer");
+        provision_place_refused(j, t, "its host doesn't answer");
     else if (j->phase == JOB_MAKING)
         give_up(j, now, "a host that is to make a guest doesn't answer any more");
 }
@@ -392,7 +276,7 @@ static void placing(struct provision_job *j, vi_time now, struct provision_item 
         t->again = now + RENEW;
         t->why[0] = '\0';
     } else if (a->state == GUEST_REFUSED || a->state == GUEST_FAILED || a->state == GUEST_NONE)
-        refused(j, t, a->why);
+        provision_place_refused(j, t, a->why);
     else if (a->state != GUEST_CHECKING && a->state != GUEST_FETCHING)
         fail(j, now, t, "its host has a guest with that UUID already");
 }
@@ -429,7 +313,7 @@ static void answered(struct provision *m, vi_time now, struct provision_job *j,
 
     t->token = 0;
     if (err == VI_EPROTO && j->phase == JOB_PLACING && j->spec.cloud) {
-        refused(j, t, "its host's Violin is too old for cloud images");
+        provision_place_refused(j, t, "its host's Violin is too old for cloud images");
         return;
     }
     /* A host that has just started refuses members that it doesn't know yet. */
@@ -495,73 +379,14 @@ void provision_job_what(struct provision *m, const struct provision_question *q,
 
 /* ---- phases ---- */
 
-/* Returns why a host has refused this guest or another one like it; "" if none was asked. */
-static const char *last_said(const struct provision_job *j, const struct provision_item *t)
-{
-    for (unsigned i = 0; i < j->n && !t->why[0]; i++)
-        if (j->item[i].why[0] && !j->item[i].head)
-            return j->item[i].why;
-    return t->why;
-}
-
-/* No summary shows enough room, so no host was asked: says what is missing. */
-static void no_room(const struct provision_job *j, char *why, size_t cap)
-{
-    uint64_t most_kb = 0;
-    for (unsigned i = 0; i < j->n_hosts; i++) {
-        uint64_t planned = j->host[i].planned * j->spec.kb, left = j->host[i].h.free_kb;
-        left -= planned < left ? planned : left;
-        most_kb = left > most_kb ? left : most_kb;
-    }
-    if (j->n_hosts == 0)
-        snprintf(
-            why, cap,
-            "no host has room for it: none has said yet how much it has; see `violin members`");
-    else if (most_kb < j->spec.kb)
-        snprintf(why, cap,
-                 "no host has room for it: it needs %llu MiB, the most that one has left is %llu "
-                 "MiB; see `violin members`",
-                 (unsigned long long)(j->spec.kb / 1024), (unsigned long long)(most_kb / 1024));
-    else
-        snprintf(why, cap,
-                 "no host has room for it: where its memory fits, its %u vCPUs don't; see `violin "
-                 "members`",
-                 (unsigned)j->spec.vcpus);
-}
-
-/* Hosts are looked at only once, so the guests would crowd the others, or find no room. */
-static bool awaits_newcomers(const struct provision *m, vi_time now, const struct provision_job *j)
-{
-    const struct provision_hooks *h = &m->cfg.hooks;
-
-    return j->n_hosts == 0 && now - j->since < PROVISION_NEWCOMER && h->newcomers &&
-           h->newcomers(h->arg);
-}
-
 static void find_places(struct provision *m, vi_time now, struct provision_job *j)
 {
-    if (awaits_newcomers(m, now, j))
-        return;
-    if (j->n_hosts == 0)
-        look_at_hosts(m, j);
-    for (unsigned i = 0; i < j->n; i++) {
-        struct provision_item *t = &j->item[i];
-        char why[PROVISION_WHY], rule[POLICY_RULE_TEXT] = "";
-        if (!t->placed && (t->fixed || !place(m, j, t, rule))) {
-            if (rule[0])
-                snprintf(why, sizeof why, "%s keeps it from the hosts where there is room", rule);
-            else if (!last_said(j, t)[0])
-                no_room(j, why, sizeof why);
-            else
-                snprintf(why, sizeof why, "%s%.100s",
-                         t->fixed ? "the host that you chose doesn't take it: "
-                                  : "no host takes it; the last one said: ",
-                         last_said(j, t));
-            fail(j, now, t, why);
-            return;
-        }
-    }
-    if (now - j->since > PROVISION_PLACING_MOST)
+    char why[PROVISION_WHY];
+    int err = provision_place(m, now, j, why);
+
+    if (err && err != VI_EAGAIN)
+        give_up(j, now, why);
+    else if (now - j->since > PROVISION_PLACING_MOST)
         give_up(j, now, "the hosts didn't say in time whether they have room");
 }
 

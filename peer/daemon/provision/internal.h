@@ -3,6 +3,7 @@
 #define PEER_PROVISION_INTERNAL_H
 
 #include "peer/daemon/provision/hosts_wait.h"
+#include "peer/daemon/provision/place/loads.h"
 #include "peer/daemon/provision/provision.h"
 #include "peer/daemon/provision/seed.h"
 #include "peer/daemon/provision/single.h"
@@ -26,8 +27,18 @@ struct left_disk {
     struct vi_id disk, env;
 };
 
+/* A job's search for hosts. */
+struct host_search {
+    struct vi_id job;
+    enum { SEARCH_NEW, SEARCH_ASKS, SEARCH_OVER } stage;
+    vi_time polled; /* when the job has last asked */
+    struct provision_loads loads;
+};
+
 struct provision_daemon {
     struct provision *core;
+    struct host_search search[PROVISION_JOBS];
+    double snapshot_pct;      /* the CPU that was promised when the policy last evaluated */
     struct making *reserving; /* the list of orders that wait for their names: rpc.c */
     unsigned next_closing;
     struct env_closing closing[PROVISION_JOBS];
@@ -41,9 +52,10 @@ struct provision_daemon {
 /* Returns the closing that a job has begun, or NULL. */
 const struct env_closing *provision_closing(const struct daemon *d, const struct vi_id *job);
 
-/* The hook `candidates` of core.h. */
+/* loads.c, search.c: the hooks `newcomers` and `candidates` of core.h */
 bool provision_newcomers(void *daemon);
-unsigned provision_candidates(void *daemon, struct provision_host *out, unsigned most);
+int provision_search(void *daemon, const struct provision_search *q,
+                     struct provision_host out[PROVISION_HOSTS]);
 
 /* existing.c, resize.c: more of its hooks */
 unsigned provision_arbiters(void *daemon, const struct vi_id *key,

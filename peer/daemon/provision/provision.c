@@ -60,78 +60,9 @@ bool provision_env_gone(struct daemon *d, const struct vi_id *id)
            !env_definition_decode(&def, r.bytes, r.len) && def.removed;
 }
 
-static int can_take(void *arg, uint64_t kb, double pct, uint64_t made_kb, double made_pct,
-                    char *why, size_t cap)
+static int can_take(void *arg, uint64_t kb, uint64_t made_kb, char *why, size_t cap)
 {
-    return host_can_take(arg, HOST_BY_HANDOVER | HOST_BY_LEASE, kb, pct, made_kb, made_pct, why,
-                         cap);
-}
-
-static struct provision_host of_load(const struct vi_id *id, const struct policy_load *l)
-{
-    struct provision_host h = {
-        .id = *id, .free_kb = l->free_kb, .total_kb = l->total_kb, .capacity_pct = l->capacity_pct};
-    h.free_pct =
-        l->capacity_pct - (l->demand_pct < l->capacity_pct ? l->demand_pct : l->capacity_pct);
-    if (policy_saturated(l))
-        h.free_pct = 0; /* so it is chosen last */
-    return h;
-}
-
-static int by_room(const void *a, const void *b)
-{
-    const struct provision_host *x = a, *y = b;
-    return x->free_kb < y->free_kb   ? 1
-           : x->free_kb > y->free_kb ? -1
-                                     : vi_id_compare(&x->id, &y->id);
-}
-
-unsigned provision_candidates(void *arg, struct provision_host *out, unsigned most)
-{
-    static struct provision_host all[POLICY_PEERS + 1];
-    struct daemon *d = arg;
-    struct gossip_summary s;
-    struct policy_load l;
-    unsigned n = 0;
-    struct gossip_round round;
-    vi_time now = daemon_now();
-    if (policy_own_load(d->policy)->total_kb && !host_draining(d))
-        all[n++] = of_load(&d->me.id, policy_own_load(d->policy));
-    gossip_round_fresh(d->gossip, 0, POLICY_FRESH, &round);
-    while (n < POLICY_PEERS && gossip_summary_drawn(d->gossip, now, &round, &s))
-        if (!vi_id_equal(&s.id, &d->me.id) && !policy_summary_decode(&l, s.bytes, s.len) &&
-            !l.draining && net_is_alive(d, &s.id))
-            all[n++] = of_load(&s.id, &l);
-    if (n > 0)
-        qsort(all, n, sizeof all[0], by_room);
-    n = n < most ? n : most;
-    memcpy(out, all, n * sizeof *out);
-    return n;
-}
-
-/* A witness's summary is no load, and says all that there is to say. */
-static bool has_said_load(const struct daemon *d, vi_time now, const struct vi_id *host)
-{
-    struct gossip_summary s;
-    struct policy_load l;
-
-    return gossip_summary_get(d->gossip, now, host, &s) && s.age <= POLICY_FRESH &&
-           (policy_summary_decode(&l, s.bytes, s.len) || l.total_kb);
-}
-
-bool provision_newcomers(void *daemon)
-{
-    struct daemon *d = daemon;
-    struct gossip_member m;
-    vi_time now = daemon_now();
-
-    if (gossip_alive(d->gossip) > PROVISION_HOSTS) /* a job looks only at some of them anyway */
-        return false;
-    for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
-        if (m.state == GOSSIP_ALIVE && now - m.since < PROVISION_NEWCOMER &&
-            !has_said_load(d, now, &m.id))
-            return true;
-    return false;
+    return host_has_memory(arg, HOST_BY_HANDOVER | HOST_BY_LEASE, kb, made_kb, why, cap);
 }
 
 static unsigned hosts_abroad(struct daemon *d, const struct env *e, bool given_up,
@@ -271,7 +202,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .forget = forget,
                                        .env_open = env_open,
                                        .can_take = can_take,
-                                       .candidates = provision_candidates,
+                                       .candidates = provision_search,
                                        .newcomers = provision_newcomers,
                                        .rules = places_rules_of,
                                        .hosts = hosts,

@@ -44,9 +44,15 @@ void cli_client_beside(struct cli_client *out, const struct cli_client *c, const
 
 /* ---- guest.c ---- */
 
+enum cli_start {
+    CLI_START_HERE,
+    CLI_START_ANYWHERE, /* it migrates first if its host lacks memory */
+    CLI_START_BEST      /* it is new, and does so for CPUs, too */
+};
+
 /* Starts a guest, and shows what it waits for. It returns as cli_await(). */
-int cli_start_guest(struct cli_client *c, const struct args *a, const char *name, bool anywhere,
-                    msgpack_object *r);
+int cli_start_guest(struct cli_client *c, const struct args *a, const char *name,
+                    enum cli_start where, msgpack_object *r);
 
 /* ---- ../env/create.c, ../disk.c ---- */
 

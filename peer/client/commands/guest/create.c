@@ -129,12 +129,18 @@ static int create_from_images(struct cli_client *c, const struct args *a, msgpac
 
 static int start(const struct cli_client *c, const struct args *a, const char *name)
 {
+    /* A file's disks may be large, and its guest an old one. */
+    enum cli_start where = c->other[0] ? CLI_START_HERE
+                           : a->file   ? CLI_START_ANYWHERE
+                                       : CLI_START_BEST;
     struct cli_client line;
     msgpack_object r;
 
     cli_client_beside(&line, c, c->other);
     line.quiet = true;
-    int err = cli_start_guest(&line, a, name, !c->other[0], &r);
+    int err = cli_start_guest(&line, a, name, where, &r);
+    if (err && where == CLI_START_BEST && line.code == VI_EINVAL) /* a peer of an earlier release */
+        err = cli_start_guest(&line, a, name, CLI_START_ANYWHERE, &r);
     if (err)
         cli_fail("%s is created, but doesn't run yet: %s", name, line.error);
     else if (!a->json)
@@ -211,7 +217,8 @@ const struct cli_command cli_guest_create_commands[] = {
          "For example: `violin guest create mail --cloud debian:20G --memory 4G --env office "
          "--ssh-key me.pub`. `violin image add` adds an image, and `violin env create office "
          "--bridge xenbr0` makes your LAN an environment.\n"
-         "The guest is created on this host, and migrates to start if that lacks memory. "
+         "The guest is created on this host, and migrates to start if that lacks memory. One from "
+         "an image also does if it lacks CPUs here, and another host has more. "
          "`violin --host HOST guest create` chooses its host. No other guest may have its "
          "name, UUID, MAC address or writable disk, even one that is off.\n"
          "The paths in a file mean this host. Kernels and discs become images, and disks are "

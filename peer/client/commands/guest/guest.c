@@ -48,15 +48,18 @@ static void show_starting(void *arg, const msgpack_object *r, const msgpack_obje
     fprintf(stderr, "%s waits: %s\n", cli_text(operation, "subject"), s->why);
 }
 
-static int begin_start(struct cli_client *c, const struct args *a, const char *name, bool anywhere,
-                       msgpack_object *r)
+static int begin_start(struct cli_client *c, const struct args *a, const char *name,
+                       enum cli_start where, msgpack_object *r)
 {
-    const struct cli_param *p =
-        CLI_PARAMS(P_TEXT("guest", name), P_FLAG("yes", a->yes), P_FLAG("anywhere", anywhere));
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", name), P_FLAG("yes", a->yes),
+                                           P_FLAG("anywhere", where != CLI_START_HERE),
+                                           P_FLAG("new", where == CLI_START_BEST));
     int err = cli_begin(c, "guest.start", p, r);
 
     if (!err && !a->json && cli_get(r, "handover"))
-        fprintf(stderr, "%s can't run on its host, so it migrates first\n", name);
+        fprintf(stderr, "%s %s, so it migrates first\n", name,
+                where == CLI_START_BEST ? "finds more capacity on another host"
+                                        : "can't run on its host");
     return err;
 }
 
@@ -67,10 +70,10 @@ static int await_start(struct cli_client *c, const struct args *a, msgpack_objec
     return cli_await(c, a->json ? NULL : show_starting, &shown, r);
 }
 
-int cli_start_guest(struct cli_client *c, const struct args *a, const char *name, bool anywhere,
-                    msgpack_object *r)
+int cli_start_guest(struct cli_client *c, const struct args *a, const char *name,
+                    enum cli_start where, msgpack_object *r)
 {
-    int err = begin_start(c, a, name, anywhere, r);
+    int err = begin_start(c, a, name, where, r);
 
     return err ? err : await_start(c, a, r);
 }
@@ -78,7 +81,7 @@ int cli_start_guest(struct cli_client *c, const struct args *a, const char *name
 static int do_start(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    int err = begin_start(c, a, a->arg[0], !a->here, &r);
+    int err = begin_start(c, a, a->arg[0], a->here ? CLI_START_HERE : CLI_START_ANYWHERE, &r);
     if (err)
         return err;
 

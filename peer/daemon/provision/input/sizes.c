@@ -16,11 +16,12 @@ void provision_check_size(struct daemon *d, const struct provision_size *s, bool
     unsigned long long kb = here->total_kb - (here->no_dom0_mem ? 0 : here->dom0_kb);
     double cpus = here->cpus;
 
-    for (unsigned i = provision_candidates(d, hosts, PROVISION_HOSTS); i--;) {
-        if (hosts[i].total_kb > kb && !vi_id_equal(&hosts[i].id, &d->me.id))
-            kb = hosts[i].total_kb;
-        if (hosts[i].capacity_pct / 100 > cpus)
-            cpus = hosts[i].capacity_pct / 100;
+    for (unsigned i = provision_candidates(d, &(struct place_guest){s->kb, s->vcpus}, hosts);
+         i--;) {
+        if (hosts[i].is.total_kb > kb && !vi_id_equal(&hosts[i].id, &d->me.id))
+            kb = hosts[i].is.total_kb;
+        if (hosts[i].is.capacity_pct / 100 > cpus)
+            cpus = hosts[i].is.capacity_pct / 100;
     }
 
     if (kb && s->kb > kb)

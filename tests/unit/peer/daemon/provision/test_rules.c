@@ -39,13 +39,14 @@ static int forget(void *arg, enum provision_record kind, const struct vi_id *key
     return 0;
 }
 
-static unsigned candidates(void *arg, struct provision_host *out, unsigned most)
+static int candidates(void *arg, const struct provision_search *s,
+                      struct provision_host out[PROVISION_HOSTS])
 {
-    (void)arg;
-    for (unsigned i = 0; i < HOSTS && i < most; i++) /* the first has by far the most room */
-        out[i] = (struct provision_host){t.host[i], i ? 256 * 1024 : 8 * 1024 * 1024,
-                                         i ? 256 * 1024 : 8 * 1024 * 1024, i ? 400 : 4000,
-                                         i ? 400 : 4000};
+    (void)arg, (void)s;
+    for (unsigned i = 0; i < HOSTS; i++) { /* the first has by far the most room */
+        uint64_t kb = i ? 256 * 1024 : 8 * 1024 * 1024;
+        out[i] = (struct provision_host){t.host[i], {kb, kb, .capacity_pct = i ? 400 : 4000}};
+    }
     return HOSTS;
 }
 

@@ -272,31 +272,30 @@ static uint64_t free_kb(const struct host *h)
     return kb;
 }
 
-static int can_take(void *arg, uint64_t kb, double pct, uint64_t promised_kb, double promised_pct,
-                    char *why, size_t cap)
+static int can_take(void *arg, uint64_t kb, uint64_t promised_kb, char *why, size_t cap)
 {
-    (void)pct;
-    (void)promised_pct;
     if (kb + promised_kb <= free_kb(arg))
         return 0;
     snprintf(why, cap, "not enough memory");
     return VI_EFULL;
 }
 
-static unsigned candidates(void *arg, struct provision_host *out, unsigned most)
+static int candidates(void *arg, const struct provision_search *s,
+                      struct provision_host out[PROVISION_HOSTS])
 {
-    unsigned n = 0;
-    (void)arg;
-    for (const struct host *h = w.host; h < w.host + HOSTS && n < most; h++)
+    int n = 0;
+    (void)arg, (void)s;
+    for (const struct host *h = w.host; h < w.host + HOSTS; h++)
         if (w.now >= h->load_at)
-            out[n++] = (struct provision_host){h->id, free_kb(h), 1024 * 1024, 400, 400};
+            out[n++] =
+                (struct provision_host){h->id, {1024 * 1024, free_kb(h), .capacity_pct = 400}};
     return n;
 }
 
 static bool newcomers(void *arg)
 {
-    struct provision_host known[HOSTS];
-    return candidates(arg, known, HOSTS) < HOSTS;
+    struct provision_host known[PROVISION_HOSTS];
+    return candidates(arg, NULL, known) < HOSTS;
 }
 
 static bool has_snapshots(void *arg, const struct vi_id *guest)

@@ -1,0 +1,223 @@
+/* Chooses a host for each guest of a job, as policy/place.h ranks them. Only memory and rules keep
+ * a guest from a host. Pure; see core.h. */
+#include "peer/daemon/provision/core_internal.h"
+
+#include <stdio.h>
+
+#include "peer/base/amount.h"
+#include "peer/base/fail.h"
+#include "peer/base/text.h"
+
+static struct provision_job_host *host_of(struct provision_job *j, const struct vi_id *id)
+{
+    for (unsigned i = 0; i < j->n_hosts; i++)
+        if (vi_id_equal(&j->host[i].h.id, id))
+            return &j->host[i];
+    return NULL;
+}
+
+static struct place_guest guest_of(const struct provision_job *j)
+{
+    return (struct place_guest){j->spec.kb, j->spec.vcpus};
+}
+
+static uint64_t left_kb(const struct provision_job *j, const struct provision_job_host *h)
+{
+    return vi_excess(h->h.is.free_kb, h->planned * j->spec.kb);
+}
+
+/* A head computes little. If it counted as a node, two nodes might share a host instead. */
+static struct place_host with_planned(const struct provision_job *j,
+                                      const struct provision_job_host *h)
+{
+    const struct provision_item *first = &j->item[0];
+    struct place_host is = h->h.is;
+
+    is.planned = h->planned;
+    if (first->head && first->placed && vi_id_equal(&first->host, &h->h.id)) {
+        is.planned--;
+        is.free_kb = vi_excess(is.free_kb, j->spec.kb);
+        is.claimed_pct += PROVISION_PCT_VCPU * j->spec.vcpus;
+    }
+    return is;
+}
+
+static bool is_better(const struct provision_job *j, const struct provision_job_host *h,
+                      const struct provision_job_host *than)
+{
+    struct place_host a = with_planned(j, h), b = with_planned(j, than);
+    struct place_guest g = guest_of(j);
+
+    return place_is_better(&g, &a, &b);
+}
+
+/* Returns the rule that keeps the guest from that host, or NULL. Rules look at the places of this
+ * job's guests first, and then at those of guests that exist. */
+static const struct policy_rule *ruled_out(const struct provision *m, const struct provision_job *j,
+                                           const struct provision_item *t, const struct vi_id *host)
+{
+    static struct policy_place at[POLICY_PLACES + PROVISION_GUESTS + 1];
+    const struct policy_rules *r =
+        m->cfg.hooks.rules ? m->cfg.hooks.rules(m->cfg.hooks.arg, &j->env) : NULL;
+    struct policy_rules v;
+    uint8_t tag[POLICY_RULE_TAG];
+    if (!r || r->n == 0)
+        return NULL;
+    v = (struct policy_rules){.rule = r->rule, .n = r->n, .place = at};
+    for (unsigned i = 0; i < j->n; i++)
+        if (j->item[i].placed && &j->item[i] != t) {
+            struct policy_place *p = &at[v.n_places++];
+            *p = (struct policy_place){
+                .env = j->env, .guest = j->item[i].uuid, .host = j->item[i].host};
+            policy_rule_tag(&p->guest, p->tag);
+        }
+    for (unsigned i = 0; i <= PROVISION_GUESTS; i++)
+        if (j->census.taken[i]) { /* a host without guests of it knows no places */
+            struct policy_place *p = &at[v.n_places++];
+            *p = (struct policy_place){
+                .env = j->env, .guest = j->census.by[i].uuid, .host = j->census.by[i].host};
+            policy_rule_tag(&p->guest, p->tag);
+        }
+    for (unsigned i = 0; i < r->n_places && i < POLICY_PLACES; i++)
+        at[v.n_places++] = r->place[i];
+    policy_rule_tag(&t->uuid, tag);
+    return policy_rule_against(&v, &j->env, tag, host);
+}
+
+/* Chooses a host for the guest. If there is none, returns false, and in `rule` the rule that keeps
+ * it from a host with room, or "". */
+static bool place(const struct provision *m, struct provision_job *j, struct provision_item *t,
+                  char rule[POLICY_RULE_TEXT])
+{
+    struct provision_job_host *best = NULL;
+    rule[0] = '\0';
+    for (unsigned i = 0; i < j->n_hosts; i++) {
+        struct provision_job_host *h = &j->host[i];
+        const struct policy_rule *against;
+        if (h->refused || t->refused >> i & 1 || left_kb(j, h) < j->spec.kb)
+            continue;
+        against = ruled_out(m, j, t, &h->h.id);
+        if (against) {
+            policy_rule_text(against, rule);
+            continue;
+        }
+        if (!best || is_better(j, h, best))
+            best = h;
+    }
+    if (!best)
+        return false;
+    best->planned++;
+    t->host = best->h.id;
+    t->placed = true;
+    t->since = 0;
+    return true;
+}
+
+/* A host that has no room for one guest has none for the others, as all but the head are alike. */
+void provision_place_refused(struct provision_job *j, struct provision_item *t, const char *why)
+{
+    struct provision_job_host *h = host_of(j, &t->host);
+    provision_say(t->why, why);
+    t->state = GUEST_NONE;
+    t->placed = false;
+    if (!h)
+        return;
+    h->planned -= h->planned > 0;
+    t->refused |= UINT64_C(1) << (h - j->host);
+    if (!t->head)
+        h->refused = true;
+}
+
+/* ---- why a guest has no host ---- */
+
+/* Returns why a host has refused this guest or another one like it; "" if none was asked. */
+static const char *last_said(const struct provision_job *j, const struct provision_item *t)
+{
+    for (unsigned i = 0; i < j->n && !t->why[0]; i++)
+        if (j->item[i].why[0] && !j->item[i].head)
+            return j->item[i].why;
+    return t->why;
+}
+
+/* No host has told of enough memory, so none was asked for a lease. */
+static void no_room(const struct provision_job *j, char *why, size_t cap)
+{
+    uint64_t most_kb = 0;
+
+    for (unsigned i = 0; i < j->n_hosts; i++)
+        most_kb = vi_greater(most_kb, left_kb(j, &j->host[i]));
+    if (j->n_hosts == 0)
+        snprintf(
+            why, cap,
+            "no host has room for it: none has said yet how much it has; see `violin members`");
+    else
+        snprintf(why, cap,
+                 "no host has room for it: it needs %llu MiB, the most that one has left is %llu "
+                 "MiB; see `violin members`",
+                 (unsigned long long)(j->spec.kb / 1024), (unsigned long long)(most_kb / 1024));
+}
+
+static int has_no_host(const struct provision_job *j, const struct provision_item *t,
+                       const char *rule, char out[PROVISION_WHY])
+{
+    char name[HV_NAME_MAX], why[PROVISION_WHY];
+
+    if (rule[0])
+        snprintf(why, sizeof why, "%s keeps it from the hosts where there is room", rule);
+    else if (!last_said(j, t)[0])
+        no_room(j, why, sizeof why);
+    else
+        snprintf(why, sizeof why, "%s%.100s",
+                 t->fixed ? "the host that you chose doesn't take it: "
+                          : "no host takes it; the last one said: ",
+                 last_said(j, t));
+
+    provision_guest_name(j->name, t->number, name);
+    out[0] = '\0';
+    vi_text_add(out, PROVISION_WHY, "%s: %s", name, why);
+    return VI_EFULL;
+}
+
+/* ---- all guests ---- */
+
+/* Hosts are looked at only once, so the guests would crowd the others, or find no room. */
+static bool awaits_newcomers(const struct provision *m, vi_time now, const struct provision_job *j)
+{
+    const struct provision_hooks *h = &m->cfg.hooks;
+
+    return now - j->since < PROVISION_NEWCOMER && h->newcomers && h->newcomers(h->arg);
+}
+
+/* If a person has chosen the head's host, that one has less room for the other guests. */
+static int look_at_hosts(struct provision *m, struct provision_job *j)
+{
+    static struct provision_host h[PROVISION_HOSTS];
+    const struct provision_search s = {j->id, guest_of(j)};
+    int n = m->cfg.hooks.candidates(m->cfg.hooks.arg, &s, h);
+    if (n < 0)
+        return n;
+
+    j->n_hosts = (unsigned)n;
+    for (unsigned i = 0; i < j->n_hosts; i++)
+        j->host[i] = (struct provision_job_host){.h = h[i]};
+    for (unsigned i = 0; i < j->n; i++) {
+        struct provision_job_host *at = j->item[i].placed ? host_of(j, &j->item[i].host) : NULL;
+        if (at)
+            at->planned++;
+    }
+    return 0;
+}
+
+int provision_place(struct provision *m, vi_time now, struct provision_job *j,
+                    char why[PROVISION_WHY])
+{
+    if (j->n_hosts == 0 && (awaits_newcomers(m, now, j) || look_at_hosts(m, j)))
+        return VI_EAGAIN;
+
+    for (struct provision_item *t = j->item; t < j->item + j->n; t++) {
+        char rule[POLICY_RULE_TEXT] = "";
+        if (!t->placed && (t->fixed || !place(m, j, t, rule)))
+            return has_no_host(j, t, rule, why);
+    }
+    return 0;
+}

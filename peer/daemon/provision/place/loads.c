@@ -1,0 +1,191 @@
+/* See loads.h. */
+#include "peer/daemon/provision/place/loads.h"
+
+#include <math.h>
+
+#include "peer/base/amount.h"
+#include "peer/base/err.h"
+#include "peer/daemon/provision/core_internal.h"
+#include "peer/daemon/provision/internal.h"
+
+/* ---- this host ---- */
+
+static double promised_pct(const struct daemon *d)
+{
+    uint64_t kb;
+    double pct;
+
+    provision_promised(d->provision->core, &kb, &pct);
+    return pct;
+}
+
+void provision_snapshot(struct daemon *d)
+{
+    d->provision->snapshot_pct = promised_pct(d);
+}
+
+static bool is_known_to_policy(const struct daemon *d, const struct hv_guest *g)
+{
+    struct policy_view v;
+    return policy_view(d->policy, daemon_now(), &g->uuid, &v);
+}
+
+bool provision_is_unstarted(struct daemon *d, const struct hv_guest *g)
+{
+    struct guest_status s = guest_status(d->keeper, &g->uuid);
+
+    return !s.view.running && (s.start_pending || provision_making(d->provision->core, &g->uuid)) &&
+           !is_known_to_policy(d, g);
+}
+
+/* The policy's figures, and the guests that were promised or made since. */
+static struct policy_load own_load(struct daemon *d)
+{
+    struct policy_load l = *policy_own_load(d->policy);
+    double vcpus = promised_pct(d) / PROVISION_PCT_VCPU, pct;
+    uint64_t kb;
+
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (envs_of_guest(d, g) && g->state != HV_SHUTDOWN && !is_known_to_policy(d, g))
+            vcpus += g->vcpus;
+    l.dormant_pct = fmax(l.dormant_pct - d->provision->snapshot_pct, 0) + 100 * vcpus;
+
+    (void)host_promised(d, HOST_BY_ANY, &kb, &pct);
+    l.free_kb = vi_excess(l.free_kb, host_promised_since(d, kb));
+    return l;
+}
+
+int provision_load_answer(struct daemon *d, uint8_t *out)
+{
+    struct policy_load l = own_load(d);
+
+    return l.total_kb ? policy_summary_encode(&l, out, CALL_BODY_MAX) : VI_EAGAIN;
+}
+
+/* ---- by their summaries ---- */
+
+/* A host whose disk or uplink is saturated counts as busy, so it is chosen late. */
+static struct provision_host of_load(const struct vi_id *id, const struct policy_load *l)
+{
+    struct provision_host h = {*id, place_host_of(l)};
+
+    if (policy_saturated(l))
+        h.is.claimed_pct += h.is.capacity_pct;
+    return h;
+}
+
+static bool goes_before(const struct place_guest *g, const struct provision_host *a,
+                        const struct provision_host *b)
+{
+    bool both_fit = a->is.free_kb >= g->kb && b->is.free_kb >= g->kb;
+
+    if (both_fit && place_is_better(g, &a->is, &b->is) != place_is_better(g, &b->is, &a->is))
+        return place_is_better(g, &a->is, &b->is);
+    if (a->is.free_kb != b->is.free_kb)
+        return a->is.free_kb > b->is.free_kb;
+    return vi_id_compare(&a->id, &b->id) < 0;
+}
+
+/* Returns the list's new length. Speeds that are nearly equal make no order for qsort(). */
+static unsigned insert(const struct place_guest *g, struct provision_host list[PROVISION_HOSTS],
+                       unsigned n, struct provision_host h)
+{
+    unsigned at = n;
+
+    for (; at > 0 && goes_before(g, &h, &list[at - 1]); at--)
+        if (at < PROVISION_HOSTS)
+            list[at] = list[at - 1];
+    if (at < PROVISION_HOSTS)
+        list[at] = h;
+    return n + (n < PROVISION_HOSTS);
+}
+
+unsigned provision_candidates(struct daemon *d, const struct place_guest *g,
+                              struct provision_host out[PROVISION_HOSTS])
+{
+    struct policy_load l = own_load(d);
+    struct gossip_summary s;
+    struct gossip_round round;
+    unsigned n = 0;
+
+    if (l.total_kb && !host_draining(d))
+        n = insert(g, out, n, of_load(&d->me.id, &l));
+
+    gossip_round_fresh(d->gossip, 0, POLICY_FRESH, &round);
+    for (unsigned i = 0;
+         i < POLICY_PEERS && gossip_summary_drawn(d->gossip, daemon_now(), &round, &s); i++)
+        if (!vi_id_equal(&s.id, &d->me.id) && !policy_summary_decode(&l, s.bytes, s.len) &&
+            !l.draining && net_is_alive(d, &s.id))
+            n = insert(g, out, n, of_load(&s.id, &l));
+    return n;
+}
+
+/* A witness's summary is no load, and says all that there is to say. */
+static bool has_said_load(const struct daemon *d, vi_time now, const struct vi_id *host)
+{
+    struct gossip_summary s;
+    struct policy_load l;
+
+    return gossip_summary_get(d->gossip, now, host, &s) && s.age <= POLICY_FRESH &&
+           (policy_summary_decode(&l, s.bytes, s.len) || l.total_kb);
+}
+
+bool provision_newcomers(void *daemon)
+{
+    struct daemon *d = daemon;
+    struct gossip_member m;
+    vi_time now = daemon_now();
+
+    if (gossip_alive(d->gossip) > PROVISION_HOSTS) /* a job looks only at some of them anyway */
+        return false;
+    for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
+        if (m.state == GOSSIP_ALIVE && now - m.since < PROVISION_NEWCOMER &&
+            !has_said_load(d, now, &m.id))
+            return true;
+    return false;
+}
+
+/* ---- by asking them ---- */
+
+static int question(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
+{
+    const struct provision_loads *l = state;
+
+    (void)out;
+    *to = l->host[host].id;
+    return vi_id_equal(to, &l->d->me.id) ? GATHER_SKIP : 0;
+}
+
+static bool answer(void *state, unsigned host, int err, const uint8_t *body, size_t len)
+{
+    struct provision_host *h = &((struct provision_loads *)state)->host[host];
+    struct policy_load load;
+
+    if (!err && !policy_summary_decode(&load, body, len))
+        *h = of_load(&h->id, &load);
+    return false;
+}
+
+static void done(void *state)
+{
+    const struct provision_loads *l = state;
+    l->done(l);
+}
+
+static const struct gather_kind asking = {.method = CALL_PLACE,
+                                          .at_once = 16,
+                                          .size = sizeof(struct provision_loads),
+                                          .question = question,
+                                          .answer = answer,
+                                          .done = done};
+
+int provision_ask_loads(const struct provision_loads *l)
+{
+    struct provision_loads *copy = gather_new(l->d->gathers, &asking);
+    if (!copy)
+        return VI_ENOMEM;
+
+    *copy = *l;
+    gather_begin(copy, l->n);
+    return 0;
+}

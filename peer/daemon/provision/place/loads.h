@@ -1,0 +1,32 @@
+/* How loaded the hosts are that might get new guests. A summary is some seconds old and lacks the
+ * guests of the command before, so each host is asked (CALL_PLACE). */
+#ifndef PEER_PROVISION_LOADS_H
+#define PEER_PROVISION_LOADS_H
+
+#include "peer/daemon/core/daemon.h"
+#include "peer/daemon/provision/core.h"
+
+struct provision_loads {
+    struct daemon *d;
+    struct vi_id subject; /* the asker's */
+    void (*done)(const struct provision_loads *l);
+    unsigned n;
+    struct provision_host host[PROVISION_HOSTS];
+};
+
+/* Lists the living hosts of this domain that take guests, by their summaries. The best ones for
+ * such a guest come first. */
+unsigned provision_candidates(struct daemon *d, const struct place_guest *g,
+                              struct provision_host out[PROVISION_HOSTS]);
+/* Brings a copy of l up to date, and calls its `done`, but never before this has returned. A host
+ * that is silent or runs an earlier release stays as it was. Returns 0 or VI_ENOMEM. */
+int provision_ask_loads(const struct provision_loads *l);
+int provision_load_answer(struct daemon *d, uint8_t *out);
+
+/* Before an evaluation of the policy: remembers what is promised, as the policy counts it. */
+void provision_snapshot(struct daemon *d);
+/* Is it paused until its first start, and unknown to the policy? The policy shall first see it
+ * running, since it would overlook the start until its next full evaluation. */
+bool provision_is_unstarted(struct daemon *d, const struct hv_guest *g);
+
+#endif
