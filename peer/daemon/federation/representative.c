@@ -595,14 +595,17 @@ static void domain_load(struct daemon *d, struct federation_summary *out)
     struct gossip_summary s;
     struct policy_load l;
     struct survey_total t = {0};
+    double claimed_pct = 0;
     size_t pos = 0;
     while (gossip_summary_next(d->gossip, daemon_now(), &pos, &s)) {
         if (!net_is_alive(d, &s.id) || policy_summary_decode(&l, s.bytes, s.len))
             continue; /* a dead host's room can't be used */
         survey_add(&t, &l);
+        claimed_pct += place_claimed_pct(&l);
     }
     out->cpu_pct = (uint32_t)t.capacity_pct;
     out->cpu_used_pct = (uint32_t)t.demand_pct;
+    out->cpu_claimed_pct = (uint32_t)claimed_pct;
     out->memory_mib = t.total_kb / 1024;
     out->memory_free_mib = t.free_kb / 1024;
 }
