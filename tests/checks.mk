@@ -20,6 +20,7 @@ NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup c
     grants retire snapshots_failover verdict vlans whole years)
 NET_SLOW += tests/net/test_examples.py
 NET_SLOW += tests/net/test_freeze.py
+NET_SLOW += tests/net/test_made_abroad.py
 NET_SLOW += tests/net/test_start_order.py tests/net/test_locks.py tests/net/test_release.py
 NET_SLOW += tests/net/test_verify.py
 NET_SLOW += tests/net/test_one_guest.py

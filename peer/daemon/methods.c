@@ -29,7 +29,7 @@
     "firmware ssh_keys user_data gateway dns "                                                     \
     "type max_mib vcpus weight ramdisk images disks cmdline network on_poweroff on_reboot "        \
     "on_crash "                                                                                    \
-    "check host"
+    "check host allow"
 
 const struct rpc_entry methods[] = {
     {"status", answers_do_status, RPC_READ, ""},
@@ -121,7 +121,7 @@ const struct rpc_entry methods[] = {
     {"absent", answers_do_absent, RPC_READ, ""},
     {"env.list", answers_do_env_list, RPC_READ, ""},
     {"env.show", answers_do_env_show, RPC_READ, "name"},
-    {"env.create", answers_do_env_create, RPC_ROOT, "name shares strict priority bridge"},
+    {"env.create", answers_do_env_create, RPC_ROOT, "name shares strict priority bridge allow"},
     {"env.remove", answers_do_env_remove, RPC_ROOT | RPC_ENVS | RPC_GUESTS, "name force"},
     {"env.make", provision_do_env_make, RPC_ROOT | RPC_ENVS | RPC_GUESTS, GUESTS},
     {"env.start", provision_do_env_start, RPC_ROOT | RPC_ENVS_KEPT | RPC_GUESTS, "name"},

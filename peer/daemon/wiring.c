@@ -105,7 +105,7 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
     case CALL_ENVMAKE:
         return (net_is_member(d, from) ? provision_answer_peer
                                        : provision_answer_home)(d, from, body, len, out);
-    case CALL_PLACE: return provision_load_answer(d, out);
+    case CALL_PLACE: return provision_load_answer(d, from, out);
     case CALL_TAKE_IN: return places_rules_ordered(d, from, body, len);
     case CALL_GUEST: return places_rules_named(d, body, len, out);
     case CALL_MOVES: return policy_moves(d, body, len, out);
@@ -393,10 +393,16 @@ static void env_opened(struct daemon *d, struct env *e, int tap, bool vnet)
     ethernet_lan_env_open(d, e);
 }
 
+static void env_known(struct daemon *d, struct env *e)
+{
+    places_rules_reload(d, e);
+    federation_env_changed(d, e);
+}
+
 static void env_changed(struct daemon *d, struct env *e)
 {
     ethernet_env_changed(d, e);
-    places_rules_reload(d, e);
+    env_known(d, e);
 }
 
 static void env_closing(struct daemon *d, struct env *e)
@@ -408,7 +414,7 @@ static void env_closing(struct daemon *d, struct env *e)
 
 static const struct envs_hooks envs_hooks = {
     .opened = env_opened,
-    .known = places_rules_reload,
+    .known = env_known,
     .changed = env_changed,
     .closing = env_closing,
     .participants = ethernet_participants,
@@ -427,7 +433,8 @@ static const struct envs_hooks envs_hooks = {
 static const struct images_hooks images_hooks = {.kept_guest = guests_next_description,
                                                  .protected_guest = protect_needs_image,
                                                  .point = replicas_need_image,
-                                                 .is_replicated = replicas_offer_image};
+                                                 .is_replicated = replicas_offer_image,
+                                                 .is_ordered = provision_offers_image};
 
 /* ---- handover/ ---- */
 

@@ -367,6 +367,15 @@ static int start(struct envmoves *s, vi_time now, const struct envmove_event *ev
     return envmove_lead_start(s, now, &ev->id, &ev->env, &ev->domain, 1, true);
 }
 
+static void made_abroad(struct envmoves *s, vi_time now, const struct envmove_event *ev)
+{
+    struct vi_id rep;
+
+    envmove_whereabouts_note(s, now, &ev->id, &ev->env, &ev->domain, true);
+    if (s->cfg.hooks.representative(s->cfg.hooks.arg, NULL, &rep))
+        envmove_whereabouts_tell(s, now, &ev->env, &rep);
+}
+
 static void message(struct envmoves *s, vi_time now, const struct vi_id *from, const uint8_t *data,
                     size_t len)
 {
@@ -391,6 +400,7 @@ static int step(struct envmoves *s, vi_time now, const struct envmove_event *ev)
     case ENVMOVE_EV_MOVED: envmove_grant_moved(s, now, ev); return 0;
     case ENVMOVE_EV_CAME: envmove_lease_came(s, now, &ev->guest); return 0;
     case ENVMOVE_EV_RECORD: return take_record(s, now, ev);
+    case ENVMOVE_EV_MADE_ABROAD: made_abroad(s, now, ev); return 0;
     case ENVMOVE_EV_RECORDS_END: return 0;
     case ENVMOVE_EV_KEPT: return envmove_whereabouts_load(s, now, ev->data, ev->len);
     }

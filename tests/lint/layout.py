@@ -43,7 +43,7 @@ PUBLIC = {
     "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"convert.h", "edited.h", "failed.h", "jobs.h", "keeper.h", "manifest.h", "may_run.h", "order.h", "standalone.h", "record.h", "settings.h", "status.h"},
     "peer/daemon/edits": {"edits.h"}, "peer/daemon/guests": {"release.h", "standalone.h", "guests.h", "config.h", "meant.h"},
     "peer/daemon/gains": {"gains.h"},
-    "peer/daemon/federation": {"federation.h", "abroad.h", "visitors.h"},
+    "peer/daemon/federation": {"federation.h", "abroad.h", "allow.h", "visitors.h"},
     "peer/daemon/envmove": {"envmove.h", "quota.h", "recall.h"},
     "peer/daemon/provision": {"provision.h", "input.h", "deleted.h", "hosts_wait.h", "loads.h", "seed.h", "single.h"},
     "peer/daemon/disks": {"disks.h", "verify.h"}, "peer/daemon/policy": {"policy.h", "drain_sent.h"}, "peer/daemon/power": {"power.h"}, "peer/daemon/answers": {"answers.h"}, "peer/daemon/service": {"service.h"},

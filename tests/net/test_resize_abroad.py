@@ -15,7 +15,7 @@ def running():
 
 @test
 def they_count():
-    """the cluster grows at home, and shrinks in both domains"""
+    """the cluster grows where its guests are, at home if that domain is full, and shrinks in both domains"""
     with open(FILE, "w") as f:
         f.write("name = job\nguests = 2\nkernel = vmlinuz\nmemory = 64\n")
     with open(kernel := lab.dir + "/vmlinuz", "w") as f:
@@ -27,14 +27,16 @@ def they_count():
     earth.violin("env", "apply", FILE)
     earth.violin("env", "allow", "job", "venus")
     for a, b in (earth, venus), (venus, earth):
-        a.violin("federate", b.json("federate", "--card")["card"], "--guests", "4", "--memory", "4096", "--cpu", "800")
+        a.violin("federate", b.json("federate", "--card")["card"], "--guests", "3", "--memory", "4096", "--cpu", "800")
     for h in lab.hosts:
         wait_for("federated", lambda: [d["state"] for d in h.json("domains")["domains"]] == ["federated"], 90)
     earth.violin("env", "move", "job", "venus", timeout=200)
 
     earth.violin("env", "resize", "job", "3", timeout=120)
-    assert running() == [["job-3"], ["job-1", "job-2"]]
-    assert [g.get("domain") for g in earth.json("env", "show", "job")["cluster"]["guests"]] == ["venus", "venus", None]
+    assert running() == [[], ["job-1", "job-2", "job-3"]]
+    assert "venus didn't take them" in earth.violin("env", "resize", "job", "4", timeout=120).stderr
+    assert running() == [["job-4"], ["job-1", "job-2", "job-3"]]
+    assert [g.get("domain") for g in earth.json("env", "show", "job")["cluster"]["guests"]] == ["venus"] * 3 + [None]
     earth.violin("env", "resize", "job", "1", "--yes", timeout=120)
     assert running() == [[], ["job-1"]]
 

@@ -4,7 +4,7 @@ from pathlib import Path
 from action import Action
 from disk_actions import ROOT_IMAGE
 from lab import call
-from model import DOMAINS, HOME, Bytes, Disk, Guest, require
+from model import AWAY, DOMAINS, HOME, Bytes, Disk, Guest, require
 from observe import rule_key
 
 DEFAULTS = {"protect": "no", "priority": 50, "limit": 0, "min-memory": 0, "max-pause": 0, "allowed": False}
@@ -18,12 +18,13 @@ def recipe(lane):
 
 
 def resize(state, env, size):
+    may_leave = state.settings.get("allowed") and not state.protected
     for number in SIZES:
         name = f"{env}-{number}"
         if number > size and name in state.guests:
             state.remove(name)
         elif number <= size and name not in state.guests:
-            state.guests[name] = Guest()
+            state.guests[name] = Guest(host=HOME + AWAY if may_leave else HOME)
             for device, data in ("xvda", ROOT_IMAGE), ("xvdb", Bytes()):
                 state.disks[f"new {name}-{device}"] = Disk(user=name, data=data, owned=True)
 
@@ -32,12 +33,12 @@ class Create(Action):
     kind, weight = "env create", 0  # Each environment begins with it.
 
     def choose(self, state):
-        self.size = self.pick([1, 2])
+        self.size, self.allowed = self.pick([1, 2]), self.pick([False, False, True])
         options = " ".join(f"--{key} {value}" for key, value in recipe(self.lane).items())
-        return f"env create {self.env} --guests {self.size} {options}"
+        return f"env create {self.env} --guests {self.size} {options}" + " --allow away" * self.allowed
 
     def apply(self, state):
-        state.settings = dict(DEFAULTS)
+        state.settings = dict(DEFAULTS, allowed=self.allowed)
         resize(state, self.env, self.size)
 
 

@@ -104,6 +104,8 @@ struct cli_env_params {
     struct cli_param param[32];
     char disks[ENVFILE_DISKS * (ENVFILE_TEXT + 24)];
 };
+/* The domains of all `--allow`, with commas between them. Returns how often it is given. */
+unsigned cli_env_allow_option(const struct args *a, char out[ENVFILE_ALLOW]);
 void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add, bool head,
                    unsigned first, unsigned guests, bool check);
 /* Reads the files that f names for a cloud image. A relative path begins in the folder of the file

@@ -36,6 +36,9 @@ static void on_job(struct operation *o, const struct operation_answer *a)
         op_cancels_by(o, "env.job.cancel", "id", o->work);
     op_counts(o, vi_field_number(a->is, "done"), vi_field_number(a->is, "total"));
 
+    if (vi_field_flag(a->is, "over") && vi_has_field(a->is, "note"))
+        vi_field_text(a->is, "note", o->note, sizeof o->note);
+
     if (!vi_field_flag(a->is, "over"))
         op_again(o, OP_SOON);
     else if (vi_field_flag(a->is, "failed") && o->interruptions &&

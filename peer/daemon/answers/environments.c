@@ -9,6 +9,7 @@
 #include "peer/daemon/envs/locks.h"
 #include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/federation/allow.h"
 #include "peer/daemon/owners/owners.h"
 #include "peer/daemon/remote/hosts_abroad.h"
 #include "peer/daemon/remote/remote.h"
@@ -68,6 +69,8 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
     put_text_if_any(w, "declared", e->def.bridge);
     put_uint(w, "shares", e->def.shares);
     put_text(w, "home", e->def.home);
+    if (e->def.n_allowed)
+        put_texts(w, "allowed", e->def.allowed, e->def.n_allowed);
     if (e->migration.max_pause_ms)
         put_number(w, "max_pause_s", e->migration.max_pause_ms / 1000.0);
     if (e->migration.min_mib)
@@ -119,16 +122,26 @@ void answers_do_env_create(struct daemon *d, struct rpc_call *call)
 {
     char name[128], bridge[64] = "", why[300] = "";
     uint64_t shares = 100, strict = 0, priority = ENV_PRIORITY;
+    struct allowed_domains allowed;
     int err;
     if (!rpc_param_text(call, "name", true, name, sizeof name) ||
         !rpc_param_text(call, "bridge", false, bridge, sizeof bridge) ||
         !rpc_param_uint(call, "shares", ENV_SHARES_MAX, &shares) ||
         !rpc_param_uint(call, "strict", 1, &strict) ||
-        !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority))
+        !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority) ||
+        !federation_param_allow(d, call, &allowed))
         return;
+    if (allowed.n && !strcmp(bridge, IFACE_NO_BRIDGE)) {
+        rpc_error(call, VI_EUNSUPPORTED,
+                  "guests without a network interface stay in their domain: leave out `allow`");
+        return;
+    }
+
     err = envs_create_alike(d, name, (unsigned)shares, strict == 1, bridge, why, sizeof why);
     if (!err && priority != ENV_PRIORITY)
         err = places_rules_priority(d, name, (unsigned)priority, why, sizeof why);
+    if (!err)
+        err = federation_allow_all(d, name, &allowed, why, sizeof why);
     if (!err && bridge[0])
         envs_count_guests(d); /* it has guests at once */
     if (err)

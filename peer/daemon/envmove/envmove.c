@@ -507,6 +507,15 @@ void envmove_came(struct daemon *d, const struct vi_id *guest_id)
     step(d, &ev);
 }
 
+void envmove_made_abroad(struct daemon *d, const struct vi_id *job, const struct vi_id *env_id,
+                         const char *domain)
+{
+    struct envmove_event ev = {.kind = ENVMOVE_EV_MADE_ABROAD, .id = *job, .env = *env_id};
+
+    federation_domain_key(&ev.domain, domain);
+    step(d, &ev);
+}
+
 static void expect(struct daemon *d, const struct envmove_effect *fx)
 {
     struct env *e = envs_by_id(d, &fx->env);

@@ -21,6 +21,8 @@
 #define OWN_BYTES    16
 #define KB_MOST      ((uint64_t)1 << 40)
 #define CLAIMS       64
+#define MAKING_MOST  8  /* claims of one domain for new guests; further ones wait */
+#define ALL_ASKED    64 /* members, up to which all are asked before a guest is made */
 #define CLAIM_LASTS  (2 * CALL_RETRY) /* after its verdict, for the repeated question */
 
 struct tenant {
@@ -31,14 +33,15 @@ struct tenant {
 
 enum claim_state { CLAIM_FREE, CLAIM_NEW, CLAIM_ASKING, CLAIM_GRANTED, CLAIM_FULL, CLAIM_UNSURE };
 
-/* A guest that its home wants started. Other hosts count it before they are asked, so of two
- * claims at once, at least one sees the other. */
+/* A guest that its home wants started or made. Other hosts count it before they are asked, so of
+ * two claims at once, at least one sees the other. */
 struct claim {
     enum claim_state state;
     struct vi_id uuid, home;
     vi_time decided;
-    uint64_t trust;       /* the version of the limits then */
-    unsigned guests, mib; /* of its domain, with it */
+    uint64_t trust;              /* the version of the limits then */
+    struct env_ordered adds;     /* a new guest; zeros for a start */
+    struct envmove_limits total; /* of its domain, with it */
 };
 
 struct holding {
@@ -60,8 +63,9 @@ struct round {
     char domain[CERT_NAME_MAX + 1];
     struct quota_use others;
     unsigned guests; /* of the others, if there are claims */
-    bool incomplete, claims;
+    bool incomplete, claims, makes;
     unsigned n;
+    unsigned known; /* so many of the hosts are known to take part, and must answer */
     struct vi_id hosts[HOSTS_MOST];
 };
 
@@ -107,6 +111,27 @@ static struct claim *claim_of(struct quotas *q, const struct vi_id *guest)
     return NULL;
 }
 
+static void add_size(struct envmove_limits *sum, const struct env_ordered *o)
+{
+    sum->guests += o->guests;
+    sum->kb += o->kb;
+    sum->pct += 100.0 * o->vcpus;
+}
+
+/* Adds the guests that are about to be made. */
+static void add_ordered(struct daemon *d, const struct vi_id *home, enum claim_state least,
+                        struct envmove_limits *sum)
+{
+    const struct claim *claims = d->envmove->quotas->claim;
+
+    for (const struct claim *c = claims; c < claims + CLAIMS; c++)
+        if (c->state >= least && c->state <= CLAIM_GRANTED && vi_id_equal(&c->home, home))
+            add_size(sum, &c->adds);
+    for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
+        if (e->ordered.guests && federation_is_key_of(home, e->def.home))
+            add_size(sum, &e->ordered);
+}
+
 /* Adds the guests that don't run yet, but are about to. `least` is the first state of a claim that
  * counts. */
 static void add_starting(struct daemon *d, const struct vi_id *home, enum claim_state least,
@@ -115,6 +140,7 @@ static void add_starting(struct daemon *d, const struct vi_id *home, enum claim_
     const struct kept_guest *g;
     struct hv_description desc;
 
+    add_ordered(d, home, least, sum);
     for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
         const struct env *e = visitor_env(d, &g->is.uuid);
         const struct hv_guest *listed = e ? host_guest(d, &g->is.uuid) : NULL;
@@ -146,9 +172,11 @@ static struct envmove_limits promised(struct daemon *d, const struct vi_id *home
 static struct holding held_here(struct daemon *d, const struct vi_id *home, enum claim_state least)
 {
     struct envmove_limits coming = promised(d, home, least);
-    struct holding held = {{.kb = coming.kb}, coming.guests};
+    struct envmove_limits ordered = {0};
     struct vi_id key;
 
+    add_ordered(d, home, least, &ordered);
+    struct holding held = {{coming.kb, (uint32_t)ordered.pct}, coming.guests};
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g)) {
         const struct federation_domain *f = lessee_of(d, g);
         const struct tenant *t = tenant_of(d->envmove->quotas, &g->uuid);
@@ -191,15 +219,52 @@ void quotas_add_granted(struct daemon *d, const struct vi_id *home, struct envmo
     add_starting(d, home, CLAIM_NEW, sum);
 }
 
-static void add_claim(struct quotas *q, const struct vi_id *guest, const char *home)
+static void add_claim(struct quotas *q, const struct claim *wanted)
 {
+    struct claim *place = NULL;
+    unsigned making = 0;
+
     for (struct claim *c = q->claim; c < q->claim + CLAIMS; c++)
-        if (c->state == CLAIM_FREE) {
-            *c = (struct claim){.state = CLAIM_NEW, .uuid = *guest};
-            federation_domain_key(&c->home, home);
-            q->next = 0;
-            return;
-        }
+        if (c->state == CLAIM_FREE)
+            place = c;
+        else
+            making += c->adds.guests && vi_id_equal(&c->home, &wanted->home);
+    if (!place || (wanted->adds.guests && making >= MAKING_MOST))
+        return;
+
+    *place = *wanted;
+    q->next = 0;
+}
+
+/* A verdict holds only for what was asked. */
+static bool is_same(const struct claim *a, const struct claim *b)
+{
+    return vi_id_equal(&a->home, &b->home) && a->adds.guests == b->adds.guests &&
+           a->adds.vcpus == b->adds.vcpus && a->adds.kb == b->adds.kb;
+}
+
+/* Returns the claim with its verdict once. Until then its state is below CLAIM_GRANTED. */
+static struct claim verdict_on(struct daemon *d, const struct vi_id *guest,
+                               const struct federation_trust *trust, struct env_ordered adds)
+{
+    struct claim wanted = {CLAIM_NEW, *guest, .adds = adds};
+    struct claim *c = claim_of(d->envmove->quotas, guest);
+
+    federation_domain_key(&wanted.home, trust->with.domain);
+    if (c && c->state >= CLAIM_GRANTED &&
+        (c->trust != trust->version || daemon_now() - c->decided > CLAIM_LASTS ||
+         !is_same(c, &wanted))) {
+        c->state = CLAIM_FREE;
+        c = NULL;
+    }
+    if (!c)
+        add_claim(d->envmove->quotas, &wanted);
+    if (!c || c->state < CLAIM_GRANTED)
+        return wanted;
+
+    wanted = *c;
+    c->state = CLAIM_FREE;
+    return wanted;
 }
 
 int quotas_may_start(struct daemon *d, const struct vi_id *guest, char *why, size_t cap)
@@ -207,25 +272,14 @@ int quotas_may_start(struct daemon *d, const struct vi_id *guest, char *why, siz
     const char *home = visitor_env(d, guest)->def.home;
     const struct federation_trust *trust = &federation_find(d, home)->trust;
     struct guest_status s = guest_status(d->keeper, guest);
-    struct claim *c = claim_of(d->envmove->quotas, guest);
 
     if (s.view.running || s.view.paused || s.start_pending)
         return 0; /* it counts already */
-    if (c && c->state >= CLAIM_GRANTED &&
-        (c->trust != trust->version || daemon_now() - c->decided > CLAIM_LASTS)) {
-        c->state = CLAIM_FREE;
-        c = NULL;
-    }
-    if (!c)
-        add_claim(d->envmove->quotas, guest, home);
-    if (!c || c->state < CLAIM_GRANTED)
-        return CALL_LATER;
 
-    enum claim_state verdict = c->state;
-    c->state = CLAIM_FREE;
-    if (verdict == CLAIM_GRANTED)
-        return 0;
-    if (verdict == CLAIM_UNSURE)
+    struct claim c = verdict_on(d, guest, trust, (struct env_ordered){0});
+    if (c.state <= CLAIM_GRANTED)
+        return c.state == CLAIM_GRANTED ? 0 : CALL_LATER;
+    if (c.state == CLAIM_UNSURE)
         return vi_fail(VI_ETIMEDOUT, why, cap,
                        "%s stays off: a host of %s is silent or runs an older release, so the "
                        "limits can't be checked",
@@ -234,7 +288,54 @@ int quotas_may_start(struct daemon *d, const struct vi_id *guest, char *why, siz
                    "%s stays off: %s allows %u guest(s) and %u MiB, and would have %u and %u. Stop "
                    "another guest, or recall this one",
                    s.kept->is.name, d->me.cert.domain, trust->limits.guests,
-                   trust->limits.memory_mib, c->guests, c->mib);
+                   trust->limits.memory_mib, c.total.guests, (unsigned)(c.total.kb / 1024));
+}
+
+/* Caps keep running guests within the limit for CPU. New ones would gain nothing by being capped.
+ */
+static bool exceeds(const struct federation_limits *l, const struct envmove_limits *total,
+                    bool is_new)
+{
+    return total->guests > l->guests || total->kb / 1024 > l->memory_mib ||
+           (is_new && served_part(l->cpu_pct, total->pct) < SERVED_ENOUGH);
+}
+
+static int refuse_making(const struct federation_limits *l, const struct envmove_limits *total,
+                         char *why, size_t cap)
+{
+    return vi_fail(
+        VI_EREFUSED, why, cap,
+        "it allows %u guest(s), %u MiB and %u %% of a CPU, and would have %u, %" PRIu64 " and %.0f",
+        l->guests, l->memory_mib, l->cpu_pct, total->guests, total->kb / 1024, total->pct);
+}
+
+int quotas_could_make(struct daemon *d, const struct env *e, const struct env_ordered *all,
+                      char *why, size_t cap)
+{
+    const struct federation_limits *l = &federation_find(d, e->def.home)->trust.limits;
+    struct envmove_limits total = {0};
+
+    add_size(&total, all);
+    return exceeds(l, &total, true) ? refuse_making(l, &total, why, cap) : 0;
+}
+
+int quotas_may_make(struct daemon *d, const struct vi_id *guest, const struct env *e,
+                    const struct env_ordered *size, char *why, size_t cap)
+{
+    const struct federation_trust *trust = &federation_find(d, e->def.home)->trust;
+    int err =
+        quotas_could_make(d, e, size, why, cap); /* others count the claim, so it is bounded */
+    if (err)
+        return err;
+
+    struct claim c = verdict_on(d, guest, trust, *size);
+    if (c.state <= CLAIM_GRANTED)
+        return c.state == CLAIM_GRANTED ? 0 : CALL_LATER;
+    if (c.state == CLAIM_UNSURE)
+        return vi_fail(
+            VI_ETIMEDOUT, why, cap,
+            "one of its hosts is silent or runs an older release, so the limits can't be checked");
+    return refuse_making(&trust->limits, &c.total, why, cap);
 }
 
 uint64_t quotas_max_kb(struct daemon *d, const struct hv_guest *g)
@@ -365,9 +466,8 @@ static bool answer(void *state, unsigned host, int err, const uint8_t *body, siz
     struct round *r = state;
     struct holding held;
 
-    (void)host;
     if (err || codec_decode(&use_codec, &held, body, len)) {
-        r->incomplete = true;
+        r->incomplete |= host < r->known;
         return false;
     }
     r->others.kb += held.use.kb;
@@ -402,11 +502,11 @@ static void decide_claims(const struct round *r, const struct federation_domain 
         c->decided = daemon_now();
         struct holding here = held_here(r->d, &r->home, CLAIM_GRANTED);
         c->trust = f ? f->trust.version : 0;
-        c->guests = here.guests + r->guests;
-        c->mib = (unsigned)((here.use.kb + r->others.kb) / 1024);
+        c->total = (struct envmove_limits){here.guests + r->guests, here.use.kb + r->others.kb,
+                                           (double)here.use.pct + r->others.pct};
         if (!f || r->incomplete)
             c->state = CLAIM_UNSURE;
-        else if (c->guests > f->trust.limits.guests || c->mib > f->trust.limits.memory_mib)
+        else if (exceeds(&f->trust.limits, &c->total, c->adds.guests > 0))
             c->state = CLAIM_FULL;
     }
 }
@@ -462,6 +562,16 @@ static void add_host(struct round *r, const struct vi_id *host)
         r->incomplete = true;
 }
 
+/* Another host may have been asked for a guest before the news came that it takes part. */
+static void add_unknown_hosts(struct round *r)
+{
+    struct gossip_member m;
+
+    for (size_t pos = 0;
+         gossip_alive(r->d->gossip) <= ALL_ASKED && gossip_member_next(r->d->gossip, &pos, &m);)
+        add_host(r, &m.id);
+}
+
 static void begin_round(struct daemon *d, const struct federation_domain *f)
 {
     struct round *r = gather_new(d->gathers, &asking);
@@ -476,11 +586,15 @@ static void begin_round(struct daemon *d, const struct federation_domain *f)
         if (c->state == CLAIM_NEW && vi_id_equal(&c->home, &r->home)) {
             c->state = CLAIM_ASKING;
             r->claims = true;
+            r->makes |= c->adds.guests > 0;
         }
 
     for (const struct env *e = envs_first(d); e; e = envs_next(d, e))
         for (unsigned k = 0; !strcmp(e->def.home, r->domain) && k < e->n_participants; k++)
             add_host(r, &e->participants[k]);
+    r->known = r->n;
+    if (r->makes)
+        add_unknown_hosts(r);
     d->envmove->quotas->asking++;
     gather_begin(r, r->n);
 }

@@ -6,6 +6,8 @@
 #include "peer/daemon/core/daemon.h"
 #include "xen/hypervisor.h"
 
+struct env;
+struct env_ordered;
 struct envmove_limits;
 struct quotas;
 struct quotas *quotas_new(void);
@@ -20,6 +22,13 @@ void quotas_add_granted(struct daemon *d, const struct vi_id *home, struct envmo
 /* May its home start this visitor? Returns 0, an error with why, or CALL_LATER while the other
  * hosts are asked. After 0, it counts against the limits. */
 int quotas_may_start(struct daemon *d, const struct vi_id *guest, char *why, size_t cap);
+/* The same for a new guest of e. Its vCPUs count as busy. After 0, the caller adds it to the
+ * environment's `ordered`. */
+int quotas_may_make(struct daemon *d, const struct vi_id *guest, const struct env *e,
+                    const struct env_ordered *size, char *why, size_t cap);
+/* Would such guests be within the limits if their domain had no others here? 0, or VI_EREFUSED. */
+int quotas_could_make(struct daemon *d, const struct env *e, const struct env_ordered *all,
+                      char *why, size_t cap);
 /* A guest leaves with the cap that it came with. */
 void quotas_describe(const struct daemon *d, const struct vi_id *guest, struct hv_description *out);
 /* Do disks of so many sectors fit beside those of the domain's other guests on this host? */

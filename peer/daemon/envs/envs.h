@@ -26,6 +26,12 @@ struct env_template {
     uint8_t bytes[ENV_TEMPLATE_MAX];
 };
 
+/* Guests that are promised or being made here, and that the hypervisor doesn't list yet. */
+struct env_ordered {
+    unsigned guests, vcpus;
+    uint64_t kb;
+};
+
 /* An environment as this host knows it. */
 struct env {
     bool used;          /* this place in the table is taken */
@@ -46,6 +52,8 @@ struct env {
      * still arrive for the guest. */
     vi_time lingers_until;
     vi_time recalls_until; /* it also takes part until then, to be offered a recalled guest */
+    vi_time invited_until; /* and until then, so that its home can make guests here */
+    struct env_ordered ordered;
     vi_time exposed_since; /* it is protected, but a guest here isn't; 0: that isn't so */
     struct env_grant grant;
     struct env_protection protection; /* what an operator has ordered; it may not hold yet */

@@ -163,7 +163,8 @@ static bool has_use_for(const struct env *e)
     /* Guests on a bridge that is another LAN need no frames. */
     unsigned guests = e->local_guests - (e->lan.proved ? 0 : e->lan.guests);
     return guests || e->kept || e->expecting || e->attached || e->lan.near ||
-           daemon_now() < e->lingers_until || daemon_now() < e->recalls_until;
+           daemon_now() < e->lingers_until || daemon_now() < e->recalls_until ||
+           daemon_now() < e->invited_until || e->ordered.guests;
 }
 
 bool envs_takes_part(const struct env *e)
@@ -341,7 +342,8 @@ void envs_publish(struct daemon *d)
 void envs_leave(struct daemon *d)
 {
     for (unsigned i = 0; i < envs_places(d); i++)
-        envs_at(d, i)->lingers_until = envs_at(d, i)->recalls_until = 0;
+        envs_at(d, i)->lingers_until = envs_at(d, i)->recalls_until = envs_at(d, i)->invited_until =
+            0;
     if (host_guests(d)->known)
         envs_publish(d);
 }

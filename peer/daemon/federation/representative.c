@@ -35,6 +35,12 @@ void federation_member_changed(struct daemon *d)
         d->federation->ranks_stale = true;
 }
 
+void federation_env_changed(struct daemon *d, const struct env *e)
+{
+    if (d->federation && e->def.n_allowed && !strcmp(e->def.home, d->me.cert.domain))
+        d->federation->publish_at = 0;
+}
+
 bool federation_is_representative(const struct gossip_member *m)
 {
     struct representative_meta meta;

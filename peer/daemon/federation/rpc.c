@@ -8,6 +8,7 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/receivers.h"
 #include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/federation/allow.h"
 
 /* If nothing was ever heard, the other domain may not trust this one yet. */
 static const char *state_of(const struct federation_domain *f, vi_time now)
@@ -163,6 +164,51 @@ static int end_replicas(struct daemon *d, struct env *e, const char *domain, boo
 
     bool stays_allowed = allow && env_allows(&e->def, domain);
     return stays_allowed ? 0 : envs_set_receiver(d, e, domain, RECEIVER_NOTHING, why, cap);
+}
+
+static bool is_listed(const struct allowed_domains *all, const char *domain)
+{
+    for (unsigned i = 0; i < all->n; i++)
+        if (!strcmp(all->name[i], domain))
+            return true;
+    return false;
+}
+
+bool federation_param_allow(struct daemon *d, struct rpc_call *call, struct allowed_domains *out)
+{
+    char text[sizeof out->name], *rest = NULL;
+
+    out->n = 0;
+    if (!rpc_param_text(call, "allow", false, text, sizeof text))
+        return false;
+
+    for (char *w = strtok_r(text, ", ", &rest); w; w = strtok_r(NULL, ", ", &rest)) {
+        if (!cert_name_ok(w) || !strcmp(w, d->me.cert.domain))
+            return rpc_refuse(
+                call, VI_EINVAL,
+                "`%.64s` is not the name of another domain: `violin domains` shows them", w);
+        if (is_listed(out, w))
+            continue;
+        if (out->n == ENV_ALLOWED)
+            return rpc_refuse(call, VI_EINVAL,
+                              "an environment can be allowed in at most %d other domains",
+                              ENV_ALLOWED);
+        snprintf(out->name[out->n++], sizeof out->name[0], "%s", w);
+    }
+    return true;
+}
+
+int federation_allow_all(struct daemon *d, const char *env, const struct allowed_domains *all,
+                         char *why, size_t cap)
+{
+    int err = 0;
+
+    for (unsigned i = 0; !err && i < all->n; i++) {
+        err = end_replicas(d, envs_by_name(d, env), all->name[i], true, why, cap);
+        if (!err)
+            err = envs_allow(d, env, all->name[i], true, why, cap);
+    }
+    return err;
 }
 
 void federation_do_env_allow(struct daemon *d, struct rpc_call *call)

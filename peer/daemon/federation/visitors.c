@@ -31,6 +31,7 @@ static const struct visit_rule rules[] = {
     {"env.move.show", VISIT_RECALL, RPC_READ, "id", "id"},
     {"env.move.cancel", VISIT_RECALL, RPC_OPERATE | RPC_ENVS, "id", "id"},
     {"env.look", VISIT_JOB, RPC_READ, "", ""},
+    {"env.make", VISIT_JOB, RPC_OPERATE | RPC_ENVS, "", ""},
     {"env.start", VISIT_JOB, RPC_OPERATE | RPC_ENVS, "", ""},
     {"env.stop", VISIT_JOB, RPC_OPERATE | RPC_ENVS, "", ""},
     {"env.remove", VISIT_JOB, RPC_OPERATE | RPC_ENVS, "", ""}};

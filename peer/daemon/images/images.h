@@ -19,6 +19,9 @@ struct images_hooks {
     /* Does that host need it for a replica which it may have? */
     bool (*is_replicated)(const struct daemon *d, const struct vi_id *to,
                           const uint8_t hash[IMAGE_HASH]);
+    /* The same for a guest that this host has asked it to make. */
+    bool (*is_ordered)(const struct daemon *d, const struct vi_id *to,
+                       const uint8_t hash[IMAGE_HASH]);
 };
 
 /* ---- what is here (images.c) ---- */

@@ -65,7 +65,8 @@ static bool is_of_its_guest(struct daemon *d, const struct vi_id *peer,
 static bool may_have(struct daemon *d, const struct vi_id *peer, const uint8_t hash[IMAGE_HASH])
 {
     uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
-    if (net_is_member(d, peer) || d->images->hooks->is_replicated(d, peer, hash))
+    if (net_is_member(d, peer) || d->images->hooks->is_replicated(d, peer, hash) ||
+        d->images->hooks->is_ordered(d, peer, hash))
         return true;
     for (unsigned i = 0; i < host_guests(d)->n; i++) {
         const struct env *e = envs_of_guest(d, &host_guests(d)->guest[i]);

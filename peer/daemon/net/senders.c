@@ -33,6 +33,7 @@ unsigned senders_of_call(unsigned method)
     case CALL_USAGE:
     case CALL_ROSTER: return SENDER_MEMBER | SENDER_FEDERATED;
     case CALL_ENVMAKE:
+    case CALL_PLACE:
     case CALL_REMOTE: return SENDER_MEMBER | SENDER_HOME;
 
     /* Their handlers judge which file or image. */
@@ -76,7 +77,6 @@ unsigned senders_of_call(unsigned method)
     case CALL_PROTECTION:
     case CALL_PROOFS:
     case CALL_WRITERS:
-    case CALL_PLACE:
     case CALL_QUOTA: return SENDER_MEMBER;
     }
     return 0;

@@ -99,8 +99,8 @@ int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, 
     struct provision_question q;
     struct provision_answer a;
     int err = provision_question_decode(&q, data, len);
-    if (err)
-        return err;
+    if (err || q.ask == PROVISION_ASK_INVITE)
+        return err ? err : VI_EPROTO;
     /* Without its records, the core would say that a job isn't known, which means: dropped. */
     if (!m->loaded && q.ask < PROVISION_ASK_LOCK)
         return VI_EAGAIN;

@@ -23,7 +23,11 @@
  * completed. A host that doesn't hear from a job any more asks it (WHAT); if the job is unknown, it
  * was dropped. If nobody answers for PROVISION_GIVEN_UP, the host drops its paused guest by itself,
  * and a committed job that finds it gone has it made there again. Since only the host that the job
- * wrote down ever makes a guest, there are never two of it. */
+ * wrote down ever makes a guest, there are never two of it.
+ *
+ * The hosts may be those of another domain that the environment is allowed in
+ * (place/core_domain.c). If the job fails there before COMMITTED, it drops all guests and begins
+ * anew without that domain, unless a host that may have made one is silent. */
 #ifndef PEER_ENVMAKE_H
 #define PEER_ENVMAKE_H
 
@@ -42,6 +46,8 @@
 #define PROVISION_ARBITERS 5   /* hosts that grant one lock */
 #define PROVISION_CMDLINE  192 /* with NUL, before %n, %N, %a and %p are replaced */
 #define PROVISION_NAME     32  /* of an environment, with NUL */
+#define PROVISION_DOMAIN   64  /* the name of a domain, with NUL */
+#define PROVISION_DOMAINS  8   /* that an environment is allowed in */
 
 /* Bytes. A question with a guest's description must fit into a datagram. */
 #define PROVISION_DESCRIPTION  GUEST_MADE_DESCRIPTION
@@ -113,6 +119,11 @@ size_t provision_question_plain(uint8_t *data, size_t len);
 /* Does an encoded question change nothing, so that any member may ask it? */
 bool provision_question_only_reads(const uint8_t *data, size_t len);
 
+/* The images that its guests are made from. Returns how many. */
+#define PROVISION_IMAGES (2 + GUEST_DISKS)
+unsigned provision_spec_images(const struct provision_spec *s,
+                               const uint8_t *out[PROVISION_IMAGES]);
+
 /* Returns 0, or VI_EINVAL with a sentence in why. */
 int provision_spec_check(const struct provision_spec *s, char *why, size_t cap);
 /* Describes one guest for its host. Its UUID follows from the job and the number. Returns VI_EINVAL
@@ -160,10 +171,18 @@ struct provision_host {
     struct place_host is;
 };
 
+/* Another domain that might, by its summary. */
+struct provision_domain {
+    char name[PROVISION_DOMAIN];
+    struct place_domain is;
+};
+
 /* What a job seeks hosts for. */
 struct provision_search {
-    struct vi_id job;
-    struct place_guest guest;
+    struct vi_id job, env;
+    const struct provision_spec *spec;
+    unsigned nodes;     /* its guests but for the head */
+    const char *domain; /* "": this one */
 };
 
 enum provision_record { PROVISION_RECORD_GUEST = 1, PROVISION_RECORD_JOB = 2 };
@@ -180,10 +199,19 @@ struct provision_hooks {
     /* Is there memory for a guest beside what the core has given away already? Returns 0 or an
      * error with its reason. */
     int (*can_take)(void *arg, uint64_t kb, uint64_t promised_kb, char *why, size_t cap);
-    /* Living hosts of this domain that take guests, this one too, as they are now. Returns how
-     * many, or VI_EAGAIN while they are being asked. */
+    /* Living hosts of that domain that take guests, as they are now. Returns how many, or VI_EAGAIN
+     * while they are being asked. Another domain may refuse: then it returns an error with why. */
     int (*candidates)(void *arg, const struct provision_search *s,
-                      struct provision_host out[PROVISION_HOSTS]);
+                      struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY]);
+    /* The other domains in which the environment may get new guests. The figures of a silent one
+     * are 0. Without this hook and the next two, all guests are made at home. */
+    unsigned (*domains)(void *arg, const struct vi_id *env,
+                        struct provision_domain out[PROVISION_DOMAINS]);
+    /* Is it a host of another domain? Then this fills in the domain's name. */
+    bool (*is_abroad)(void *arg, const struct vi_id *host, char domain[PROVISION_DOMAIN]);
+    /* The job is about to commit the environment's first nodes in that domain. */
+    void (*made_abroad)(void *arg, const struct vi_id *job, const struct vi_id *env,
+                        const char *domain);
     /* Has a host only just come, and not said yet how much room it has? May be NULL. */
     bool (*newcomers)(void *arg);
     /* Hosts of this domain that may have guests of the environment, this one too. */
@@ -191,8 +219,9 @@ struct provision_hooks {
     /* Further hosts, which a guest may have reached faster than the news of it. They are asked,
      * too, but need not answer. May be NULL. */
     unsigned (*others)(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most);
-    /* May it have guests where no job can ask? Then why says so. May be NULL. */
-    bool (*unsure)(void *arg, const struct vi_id *env, char *why, size_t cap);
+    /* May it have guests where no job can ask? Then why says so. A new one has none abroad.
+     * May be NULL. */
+    bool (*unsure)(void *arg, const struct vi_id *env, bool is_new, char *why, size_t cap);
     /* Fills in, by their numbers, its guests that run, migrate or are restored here, with or
      * without a record. False: one has just left for a host that others may not know to ask yet.
      * May be NULL. */
@@ -346,6 +375,19 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
  * with this sentence. */
 void provision_order_partial(struct provision *m, const struct vi_id *id, const char *why);
 
+/* In which domain a job makes its nodes, and why. */
+struct provision_site {
+    enum {
+        SITE_HOME,    /* there was no reason to look elsewhere */
+        SITE_CROWDED, /* at home, which lacks capacity: no other domain has more */
+        SITE_ROOMIER, /* in `domain`, since the home lacks capacity */
+        SITE_JOINED   /* in `domain`, where the other nodes are */
+    } kind;
+    char domain[PROVISION_DOMAIN];
+    char refuser[PROVISION_DOMAIN]; /* the last domain that was tried in vain; "": none */
+    char refusal[PROVISION_WHY];
+};
+
 struct provision_item_view {
     unsigned number;
     bool head, placed, done;
@@ -367,6 +409,7 @@ struct provision_job_view {
     struct vi_id surplus_id;               /* a hash of those guests' UUIDs */
     struct vi_id withholder;               /* has recovered guests that it left alone; zero: none */
     const struct provision_spec *template; /* what further guests should be made from, or NULL */
+    struct provision_site site;
     int err;
     unsigned n, done;
     struct provision_item_view item[PROVISION_GUESTS + 1];
@@ -377,6 +420,10 @@ bool provision_find_job(const struct provision *m, const struct vi_id *id,
 int provision_cancel(struct provision *m, vi_time now, const struct vi_id *id);
 bool provision_job_next(const struct provision *m, unsigned *pos, struct provision_job_view *out);
 
+/* Has a job asked that host to make a guest from this image? */
+bool provision_orders_image(const struct provision *m, const struct vi_id *host,
+                            const uint8_t hash[HV_HASH_SIZE]);
+
 /* ---- guests that are made or kept here ---- */
 
 /* The name of a guest that is being made here, or NULL. */
@@ -386,6 +433,9 @@ unsigned provision_kept_of(const struct provision *m, const struct vi_id *env);
 
 /* Room that is promised to guests which aren't in the hypervisor's list yet. */
 void provision_promised(const struct provision *m, uint64_t *kb, double *pct);
+/* The same without guests that are only to be started, for one environment. Returns how many. */
+unsigned provision_ordered_of(const struct provision *m, const struct vi_id *env, uint64_t *kb,
+                              unsigned *vcpus);
 /* Sectors that are promised to disks which aren't made yet, without those of `guest` (NULL: of
  * all). If two guests are checked at the same time, only one of them sees the other's disks, so
  * that they can't refuse each other. */

@@ -66,6 +66,11 @@ void provision_census_answered(struct provision *m, vi_time now, struct provisio
     v->token = 0;
     if (err == VI_EFULL)
         return;
+    /* Only this job has asked that domain for guests of a new environment, and they never run. */
+    if (err && j->fresh && provision_has_given_up(m, j, &c->host[v->host])) {
+        v->used = false;
+        return;
+    }
     /* VI_EAGAIN: its hypervisor hasn't answered since its start, so no guest has come lately. */
     if (err && (err != VI_EAGAIN || v->host < c->known)) {
         doubt(now, j, provision_host_name(m, &c->host[v->host]),
@@ -90,7 +95,8 @@ static void visit(struct provision *m, vi_time now, struct provision_job *j,
                   struct provision_visit *v)
 {
     const struct vi_id *host = &j->census.host[v->host];
-    struct provision_question q = {PROVISION_ASK_LIST, j->id, .env = j->env, .head = true};
+    struct provision_question q = {PROVISION_ASK_LIST, j->id, .env = j->env, .head = true,
+                                   .committed = j->fresh};
 
     while (v->used && vi_id_equal(host, &m->cfg.self)) {
         struct provision_answer a = {0};
@@ -134,7 +140,7 @@ int provision_census(struct provision *m, vi_time now, struct provision_job *j)
 
     if (c->again > now)
         return now - c->doubted > DOUBT_MOST ? VI_ETIMEDOUT : VI_EAGAIN;
-    if (!c->n && h->unsure && h->unsure(h->arg, &j->env, j->why, sizeof j->why)) {
+    if (!c->n && h->unsure && h->unsure(h->arg, &j->env, j->fresh, j->why, sizeof j->why)) {
         bool has_left_meanwhile = c->doubted || c->round || j->counted; /* it may be restarting */
 
         c->again = now + VI_SEC;

@@ -23,7 +23,10 @@ enum provision_ask {
     /* For these, `env` is a provision_lock_key(). The answer is GUEST_LEASED or GUEST_WAIT. */
     PROVISION_ASK_LOCK,
     PROVISION_ASK_RESERVE,
-    PROVISION_ASK_UNLOCK
+    PROVISION_ASK_UNLOCK,
+    /* To another domain's representative, and from that to its hosts: take part in `env`, since
+     * `number` guests of this description may come. visitors.c answers it, and not the core. */
+    PROVISION_ASK_INVITE
 };
 
 /* The state of a guest, as its host tells it. The numbers are sent to other hosts. */
@@ -56,7 +59,7 @@ struct provision_question {
     unsigned number; /* LIST: tell of guests from this number on */
     bool head;       /* LIST: it is for a census, so guests count that have no record */
     /* MAKE: the job is committed, so no lease is needed. LIST: the asker can read traits, and a
-     * removal takes snapshots along. */
+     * removal takes snapshots along; for a census: the environment is new. */
     bool committed;
     /* LIST: WANT_REMOVE if these guests are to be removed, and the asker heeds GUEST_WAIT.
      * WANT_RUN if it is to start, and the asker can read `start`. */
@@ -98,6 +101,7 @@ struct provision_answer {
     char why[PROVISION_WHY];
     unsigned n;
     struct provision_listed listed[PROVISION_LISTED];
+    unsigned hosts; /* INVITE: so many hosts of that domain take part, or soon will */
 };
 
 /* A guest at its host: core_guest.c has the order of the phases. */
@@ -218,6 +222,23 @@ enum provision_job_phase {
     JOB_OVER
 };
 
+/* A MAKE's dealings with other domains. */
+struct provision_away {
+    enum {
+        AWAY_UNDECIDED,
+        AWAY_NOT,
+        AWAY_CHOSEN, /* the head gets its host first */
+        AWAY_SOUGHT, /* from here on, a failure makes the job begin anew */
+        AWAY_FOUND   /* the job's hosts are that domain's */
+    } stage;
+    bool has_made; /* hosts there were asked to make guests, and not only for leases */
+    bool retries;  /* it is dropping its guests, and then begins anew */
+    struct provision_site site;
+    struct place_domain home;
+    unsigned n_tried;
+    char tried[PROVISION_DOMAINS][PROVISION_DOMAIN];
+};
+
 struct provision_job {
     bool used;
     enum provision_kind kind;
@@ -236,6 +257,7 @@ struct provision_job {
     struct vi_id withholder;            /* a host that has answered LIST_WITHHOLDS, or zero */
     struct provision_lock lock;
     struct provision_census census;
+    struct provision_away away;
     unsigned least;
     unsigned wave;         /* guests of one wave are told together, the lowest wave first */
     vi_time delayed_until; /* START: the next wave waits until then */
@@ -301,6 +323,8 @@ void provision_job_answered(struct provision *m, vi_time now, uint64_t token, in
                             const struct provision_answer *a);
 void provision_job_tick(struct provision *m, vi_time now);
 void provision_job_over(struct provision *m, struct provision_job *j, int err, const char *why);
+/* Drops the guests of a MAKE that isn't committed, whichever domain it is trying. */
+void provision_job_call_off(struct provision_job *j, vi_time now, const char *why);
 void provision_job_put(struct provision *m, vi_time now, struct provision_job *j,
                        struct provision_item *i, const struct provision_question *q);
 void provision_order_tick(struct provision *m, vi_time now, struct provision_job *j);
@@ -327,6 +351,19 @@ int provision_place(struct provision *m, vi_time now, struct provision_job *j,
                     char why[PROVISION_WHY]);
 /* The guest's host doesn't take it. */
 void provision_place_refused(struct provision_job *j, struct provision_item *t, const char *why);
+
+/* place/core_domain.c */
+/* Chooses the nodes' domain, once the job has its hosts at home. */
+void provision_choose_domain(struct provision *m, struct provision_job *j);
+/* Are the hosts of the chosen domain, which the job has by now, still the better ones? */
+bool provision_is_worth_leaving(const struct provision_job *j);
+/* The job has failed. Notes whether it begins anew after dropping its guests. */
+void provision_domain_failed(struct provision_job *j);
+bool provision_is_abroad(const struct provision *m, const struct vi_id *host);
+/* Is it a host of a domain that the job has tried in vain? */
+bool provision_has_given_up(const struct provision *m, const struct provision_job *j,
+                            const struct vi_id *host);
+unsigned provision_count_nodes(const struct provision_job *j);
 
 /* core_lock.c */
 /* Takes or renews the lock. False: the job must wait. */
@@ -372,7 +409,12 @@ int provision_answer_decode(struct provision_answer *a, const uint8_t *data, siz
 int provision_job_encode(const struct provision_job *j, uint8_t *out, size_t cap);
 int provision_job_decode(struct provision_job *j, const uint8_t *data, size_t len);
 
-/* core_spec.c: as provision_describe(), for a guest that is no node. net4 is its own address. */
+/* core_spec.c */
+/* Might provision_describe() have made this description, for a node of that job and environment?
+ * Another domain gets nothing else made. */
+bool provision_is_node(const struct hv_description *d, const struct provision_question *q,
+                       const char *env_name);
+/* As provision_describe(), for a guest that is no node. net4 is its own address. */
 int provision_describe_single(const struct provision_spec *s, const struct vi_id *job,
                               const struct vi_id *env, const char *name, struct hv_description *d);
 

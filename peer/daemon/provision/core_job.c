@@ -4,7 +4,8 @@
  *             again.
  *   MAKING    PLANNED is written. Every host makes its guest and leaves it paused.
  *   RUNNING   COMMITTED is written. Every host starts its guest, or makes it again if it is lost.
- *   DROPPING  Nothing was committed. Every host is told to forget its guest. */
+ *   DROPPING  Nothing was committed. Every host is told to forget its guest. If the job has
+ *             failed in another domain, PLACING follows again. */
 #include "peer/daemon/provision/core_internal.h"
 
 #include <stdio.h>
@@ -15,6 +16,7 @@
 #define SOON      (300 * VI_MSEC) /* until the next question to a host that is at work */
 #define LATER     (2 * VI_SEC)    /* the same, if it didn't answer or has a problem */
 #define RENEW     (15 * VI_SEC)   /* of a lease, while other guests wait for theirs */
+#define REMIND    (5 * VI_SEC)    /* a host abroad of a guest that is made: it can't ask the job */
 #define DROP_MOST (30 * VI_SEC)   /* then the other hosts find out by themselves */
 
 /* ---- jobs ---- */
@@ -72,6 +74,7 @@ void provision_job_over(struct provision *m, struct provision_job *j, int err, c
     forget(m, j);
     provision_fault(m, "envmake.job.over");
     j->phase = JOB_OVER;
+    j->away.retries = false;
     j->err = err;
     if (why != j->why)
         provision_say(j->why, why);
@@ -114,11 +117,21 @@ static void give_up(struct provision_job *j, vi_time now, const char *why)
     if (j->phase == JOB_DROPPING)
         return;
     provision_say(j->why, text);
+    provision_domain_failed(j);
     j->phase = JOB_DROPPING;
     j->since = now;
     ask_all_again(j, now);
     for (unsigned i = 0; i < j->n; i++)
         j->item[i].done = !j->item[i].placed;
+}
+
+void provision_job_call_off(struct provision_job *j, vi_time now, const char *why)
+{
+    if (j->away.retries)
+        provision_say(j->why, why);
+    j->away.stage = AWAY_NOT;
+    j->away.retries = false;
+    give_up(j, now, why);
 }
 
 int provision_job_begin(struct provision *m, vi_time now, struct provision_job *j,
@@ -240,10 +253,24 @@ static void ask(struct provision *m, vi_time now, struct provision_job *j, struc
 
 /* ---- answers ---- */
 
+/* A committed guest isn't made again abroad, where that would evade the limits. Nor does the job
+ * wait for ever for another domain. The other guests run, so the environment stays. */
+static void lose(struct provision_job *j, struct provision_item *t, const char *what)
+{
+    char name[HV_NAME_MAX];
+
+    provision_guest_name(j->name, t->number, name);
+    snprintf(j->why, sizeof j->why,
+             "%.40s: its host in another domain %.20s; `violin env resize` makes missing guests",
+             name, what);
+    j->err = VI_ESTATE;
+    j->fresh = false;
+    t->done = true;
+}
+
 static void unanswered(struct provision *m, vi_time now, struct provision_job *j,
                        struct provision_item *t)
 {
-    (void)m;
     t->since = t->since ? t->since : now;
     t->again = now + LATER;
     t->cleared = false;
@@ -254,6 +281,9 @@ static void unanswered(struct provision *m, vi_time now, struct provision_job *j
         provision_place_refused(j, t, "its host doesn't answer");
     else if (j->phase == JOB_MAKING)
         give_up(j, now, "a host that is to make a guest doesn't answer any more");
+    else if (j->phase == JOB_RUNNING && now - t->since > PROVISION_GIVEN_UP &&
+             provision_is_abroad(m, &t->host))
+        lose(j, t, "doesn't answer");
 }
 
 static void fail(struct provision_job *j, vi_time now, const struct provision_item *t,
@@ -284,18 +314,17 @@ static void placing(struct provision_job *j, vi_time now, struct provision_item 
 static void making(struct provision_job *j, vi_time now, struct provision_item *t,
                    const struct provision_answer *a)
 {
-    t->again = now + SOON;
     t->done = a->state == GUEST_MADE;
+    t->again = now + (t->done ? REMIND : SOON);
     if (a->state == GUEST_NONE)
         fail(j, now, t, "another command has removed it, or its host was restarted meanwhile");
     else if (a->state == GUEST_FAILED || a->state == GUEST_REFUSED)
         fail(j, now, t, a->why[0] ? a->why : "its host could not make it");
 }
 
-static void running(struct provision_job *j, vi_time now, struct provision_item *t,
-                    const struct provision_answer *a)
+static void running(struct provision *m, struct provision_job *j, vi_time now,
+                    struct provision_item *t, const struct provision_answer *a)
 {
-    (void)j;
     t->again = now + (a->why[0] ? LATER : SOON);
     /* If it has stopped or migrated since, it did run, and somebody else wanted the change. */
     t->done = a->state == GUEST_RUNNING || a->state == GUEST_STOPPING ||
@@ -303,6 +332,12 @@ static void running(struct provision_job *j, vi_time now, struct provision_item 
     t->remake = a->state == GUEST_NONE || a->state == GUEST_FAILED || a->state == GUEST_MAKING ||
                 a->state == GUEST_COPYING || a->state == GUEST_REFUSED;
     t->cleared = a->state == GUEST_MAKING || a->state == GUEST_COPYING;
+    if (!t->remake || !provision_is_abroad(m, &t->host))
+        return;
+
+    t->remake = false;
+    if (!t->cleared)
+        lose(j, t, "has lost it");
 }
 
 static void answered(struct provision *m, vi_time now, struct provision_job *j,
@@ -330,7 +365,7 @@ static void answered(struct provision *m, vi_time now, struct provision_job *j,
     switch (j->phase) {
     case JOB_PLACING: placing(j, now, t, a); break;
     case JOB_MAKING: making(j, now, t, a); break;
-    case JOB_RUNNING: running(j, now, t, a); break;
+    case JOB_RUNNING: running(m, j, now, t, a); break;
     case JOB_DROPPING:
         t->again = now + SOON;
         t->done = a->state == GUEST_NONE || a->state == GUEST_REFUSED || a->state == GUEST_FAILED;
@@ -398,6 +433,39 @@ static bool may_go_on(struct provision_job *j, vi_time now, int err)
     return !err;
 }
 
+static void begin_anew(struct provision *m, vi_time now, struct provision_job *j)
+{
+    for (struct provision_item *t = j->item; t < j->item + j->n; t++) {
+        struct provision_item anew = {.uuid = t->uuid, .number = t->number, .head = t->head};
+
+        anew.placed = anew.fixed = t->fixed;
+        if (t->fixed)
+            anew.host = t->host;
+        *t = anew;
+    }
+    j->phase = JOB_PLACING;
+    j->since = now;
+    j->n_hosts = 0;
+    j->counted = false; /* another job may have had the lock meanwhile */
+    provision_census_reset(j);
+    j->away.retries = false;
+    j->why[0] = '\0';
+    provision_fault(m, "envmake.job.anew");
+}
+
+/* A silent host may still have a paused guest, which must not be made a second time. */
+static void dropped(struct provision *m, vi_time now, struct provision_job *j)
+{
+    bool may_be_left = false;
+
+    for (unsigned i = 0; i < j->n; i++)
+        may_be_left |= j->away.has_made && !j->item[i].done;
+    if (j->away.retries && !may_be_left)
+        begin_anew(m, now, j);
+    else
+        provision_job_over(m, j, VI_EREFUSED, j->why);
+}
+
 static void next_phase(struct provision *m, vi_time now, struct provision_job *j)
 {
     for (unsigned i = 0; i < j->n; i++)
@@ -405,16 +473,18 @@ static void next_phase(struct provision *m, vi_time now, struct provision_job *j
             return;
     if (j->phase == JOB_RUNNING || (j->phase == JOB_PLACING && j->n == 0)) {
         forget(m, j);
-        if (!provision_trim(m, now, j))
-            provision_job_over(m, j, 0, "");
+        if (j->err || !provision_trim(m, now, j))
+            provision_job_over(m, j, j->err, j->err ? j->why : "");
         return;
     }
     if (j->phase == JOB_DROPPING) {
-        provision_job_over(m, j, VI_EREFUSED, j->why);
+        dropped(m, now, j);
         return;
     }
     if (j->phase == JOB_MAKING && !may_go_on(j, now, provision_may_commit(m, now, j)))
         return;
+    if (j->phase == JOB_MAKING && j->away.site.kind == SITE_ROOMIER)
+        m->cfg.hooks.made_abroad(m->cfg.hooks.arg, &j->id, &j->env, j->away.site.domain);
     provision_fault(m, j->phase == JOB_PLACING ? "envmake.job.leased" : "envmake.job.made");
     j->phase = j->phase == JOB_PLACING ? JOB_MAKING : JOB_RUNNING;
     if (write_down(m, j)) {
@@ -446,6 +516,12 @@ static vi_time drop_patience(const struct provision_job *j)
     return DROP_MOST;
 }
 
+/* Are guests that are done asked for again, so that their hosts keep them? */
+static bool renews(const struct provision_job *j)
+{
+    return j->phase == JOB_PLACING || (j->phase == JOB_MAKING && j->away.stage == AWAY_FOUND);
+}
+
 static void tick(struct provision *m, vi_time now, struct provision_job *j)
 {
     unsigned asking = 0;
@@ -457,7 +533,7 @@ static void tick(struct provision *m, vi_time now, struct provision_job *j)
     if (j->phase == JOB_RUNNING)
         provision_clear_remakes(m, now, j);
     if (j->phase == JOB_PLACING && has_lost_its_env(m, now, j))
-        give_up(j, now, "the environment was removed meanwhile");
+        provision_job_call_off(j, now, "the environment was removed meanwhile");
     if (j->phase == JOB_PLACING)
         find_places(m, now, j);
     if (j->phase == JOB_RUNNING && has_lost_its_env(m, now, j)) {
@@ -469,8 +545,7 @@ static void tick(struct provision *m, vi_time now, struct provision_job *j)
     for (unsigned i = 0; i < j->n && asking < PROVISION_AT_ONCE; i++) {
         struct provision_item *t = &j->item[i];
         enum provision_job_phase before = j->phase;
-        /* While placing, guests that are done are asked for again, to renew their leases. */
-        if ((t->done && j->phase != JOB_PLACING) || t->token || !t->placed || t->again > now)
+        if ((t->done && !renews(j)) || t->token || !t->placed || t->again > now)
             continue;
         ask(m, now, j, t);
         asking += t->token != 0;
@@ -478,7 +553,7 @@ static void tick(struct provision *m, vi_time now, struct provision_job *j)
             return;
     }
     if (j->phase == JOB_DROPPING && now - j->since > drop_patience(j))
-        provision_job_over(m, j, VI_EREFUSED, j->why);
+        dropped(m, now, j);
     else
         next_phase(m, now, j);
 }
@@ -544,6 +619,7 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
         out->surplus[i] = !vi_id_is_zero(&j->surplus[i]);
     out->surplus_id = j->surplus_id;
     out->withholder = j->withholder;
+    out->site = j->away.site;
     out->n = j->kind == PROVISION_MAKE && !j->counted ? 0 : j->n;
     for (unsigned i = 0; i < out->n; i++) {
         const struct provision_item *t = &j->item[i];
@@ -579,8 +655,8 @@ int provision_cancel(struct provision *m, vi_time now, const struct vi_id *id)
 {
     for (struct provision_job *j = m->job; j < m->job + PROVISION_JOBS; j++)
         if (j->used && vi_id_equal(&j->id, id) && j->kind == PROVISION_MAKE &&
-            (j->phase == JOB_PLACING || j->phase == JOB_MAKING)) {
-            give_up(j, now, "an operator has cancelled it");
+            (j->phase == JOB_PLACING || j->phase == JOB_MAKING || j->away.retries)) {
+            provision_job_call_off(j, now, "an operator has cancelled it");
             m->due = now;
             return 0;
         }

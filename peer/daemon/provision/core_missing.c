@@ -71,7 +71,8 @@ static int spread(struct provision *m, struct provision_job *j)
 
 int provision_find_missing(struct provision *m, vi_time now, struct provision_job *j)
 {
-    int err = j->fresh ? 0 : provision_census(m, now, j);
+    bool is_first = j->away.n_tried == 0;
+    int err = j->fresh && is_first ? 0 : provision_census(m, now, j);
     unsigned n = 0;
 
     if (!err && j->least && !(err = judge_growth(m, j)))
@@ -87,7 +88,7 @@ int provision_find_missing(struct provision *m, vi_time now, struct provision_jo
     j->n = n;
     j->counted = true;
     j->since = j->began = now;
-    return j->spec.spread && spread(m, j) ? VI_EREFUSED : 0;
+    return j->spec.spread && is_first && spread(m, j) ? VI_EREFUSED : 0;
 }
 
 /* A new environment has no other guests as long as its name's lock can't have lapsed. */

@@ -36,16 +36,7 @@ static bool gives_way(struct provision *m, vi_time now, struct provision_job *j)
         provision_job_over(m, j, VI_ECANCELED, "the environment is being removed");
         return true;
     }
-    if (j->phase != JOB_DROPPING) {
-        provision_say(j->why, "the environment is being removed");
-        j->phase = JOB_DROPPING;
-        j->since = now;
-        for (unsigned i = 0; i < j->n; i++) {
-            j->item[i].done = !j->item[i].placed;
-            j->item[i].token = 0;
-            j->item[i].again = now;
-        }
-    }
+    provision_job_call_off(j, now, "the environment is being removed");
     return true;
 }
 

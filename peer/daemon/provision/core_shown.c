@@ -147,7 +147,8 @@ static void list_for_census(const struct provision *m, const struct provision_qu
     /* This host may know of an absent one that the asker has never heard of. */
     if (h->present && !h->present(h->arg, &q->env, present))
         provision_say(a->why, "guests of it have only just migrated; try again in a moment");
-    if (a->why[0] || (h->unsure && h->unsure(h->arg, &q->env, a->why, sizeof a->why))) {
+    if (a->why[0] ||
+        (h->unsure && h->unsure(h->arg, &q->env, q->committed, a->why, sizeof a->why))) {
         a->state = GUEST_WAIT;
         return;
     }
@@ -300,17 +301,23 @@ unsigned provision_kept_of(const struct provision *m, const struct vi_id *env)
     return n;
 }
 
-static void promise(const struct provision *m, const struct guest_record *r, uint64_t *kb,
+static bool holds_room(const struct provision_guest *g)
+{
+    return g->used && g->phase != PHASE_REFUSED && g->phase != PHASE_FAILED;
+}
+
+static bool promise(const struct provision *m, const struct guest_record *r, uint64_t *kb,
                     double *pct)
 {
     struct hv_description d;
     struct guest_view v;
     keeper_view(m->cfg.keeper, &r->uuid, &v);
     if (v.here || v.failover || !guest_described(r, &d))
-        return; /* counted in the list, or by its protection */
+        return false; /* counted in the list, or by its protection */
 
     *kb += d.target_kb;
     *pct += PROVISION_PCT_VCPU * d.vcpus;
+    return true;
 }
 
 void provision_promised(const struct provision *m, uint64_t *kb, double *pct)
@@ -321,11 +328,25 @@ void provision_promised(const struct provision *m, uint64_t *kb, double *pct)
     *pct = 0;
     for (unsigned i = 0; i < PROVISION_HERE; i++) {
         const struct provision_guest *g = &m->guest[i];
-        if (g->used && g->phase != PHASE_REFUSED && g->phase != PHASE_FAILED)
+        if (holds_room(g))
             promise(m, &g->is, kb, pct);
     }
 
     while ((kept = keeper_next(m->cfg.keeper, &pos)))
         if (kept->is.origin == ORIGIN_MADE && kept->starting)
             promise(m, &kept->is, kb, pct);
+}
+
+unsigned provision_ordered_of(const struct provision *m, const struct vi_id *env, uint64_t *kb,
+                              unsigned *vcpus)
+{
+    unsigned n = 0;
+    double pct = 0;
+
+    *kb = 0;
+    for (const struct provision_guest *g = m->guest; g < m->guest + PROVISION_HERE; g++)
+        if (holds_room(g) && vi_id_equal(&g->is.env, env))
+            n += promise(m, &g->is, kb, &pct);
+    *vcpus = (unsigned)(pct / PROVISION_PCT_VCPU);
+    return n;
 }

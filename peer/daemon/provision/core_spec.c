@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/fail.h"
 #include "peer/daemon/provision/seed.h"
 
@@ -215,14 +216,23 @@ static void describe_pc(const struct provision_spec *s, struct hv_description *d
     (void)hv_options_add(d->options, DRIVE);
 }
 
+static struct vi_id uuid_of(const struct vi_id *job, unsigned number)
+{
+    uint8_t n8 = (uint8_t)number;
+    struct vi_id uuid;
+
+    vi_id_hash(&uuid, "violin guest", job->b, VI_ID_SIZE, &n8, 1);
+    return uuid;
+}
+
 static int describe(const struct provision_spec *s, const struct vi_id *job,
                     const struct vi_id *env, const char *name, unsigned number,
                     struct hv_description *d)
 {
-    uint8_t n8 = (uint8_t)number, encoded[HV_DESCRIPTION_MAX];
+    uint8_t encoded[HV_DESCRIPTION_MAX];
     int n, most = PROVISION_DESCRIPTION;
     memset(d, 0, sizeof *d);
-    vi_id_hash(&d->uuid, "violin guest", job->b, VI_ID_SIZE, &n8, 1);
+    d->uuid = uuid_of(job, number);
     snprintf(d->name, sizeof d->name, "%s", name);
     d->type = s->hvm ? HV_HVM : HV_PVH;
     d->vcpus = s->vcpus;
@@ -291,4 +301,70 @@ int provision_describe_single(const struct provision_spec *s, const struct vi_id
                               const struct vi_id *env, const char *name, struct hv_description *d)
 {
     return describe(s, job, env, name, SINGLE, d);
+}
+
+unsigned provision_spec_images(const struct provision_spec *s, const uint8_t *out[PROVISION_IMAGES])
+{
+    unsigned n = 0;
+
+    if (!s->no_kernel)
+        out[n++] = s->kernel;
+    if (s->has_ramdisk)
+        out[n++] = s->ramdisk;
+    for (unsigned i = 0; i < s->n_disks; i++)
+        if (!sodium_is_zero(s->disk[i], HV_HASH_SIZE))
+            out[n++] = s->disk[i];
+    return n;
+}
+
+/* ---- what another domain asks for ---- */
+
+/* Returns the length of the option that begins here, or 0 if no spec has it. */
+static size_t known_option(const char *at)
+{
+    static const char *const known[] = {GUEST_UEFI, SERIAL,           VIRIDIAN,
+                                        DRIVE,      GUEST_CRASH_ENDS, SEED_CLUSTER};
+    size_t n = strlen(GUEST_SOURCE);
+
+    for (unsigned i = 0; i < ARRAY_SIZE(known); i++)
+        if (!strncmp(at, known[i], strlen(known[i])))
+            return strlen(known[i]);
+    if (strncmp(at, GUEST_SOURCE, n) != 0)
+        return 0;
+
+    n += strspn(at + n, "0123456789");
+    return at[n] == '\n' ? n + 1 : 0;
+}
+
+static bool has_only_known_options(const struct hv_description *d)
+{
+    const char *at = d->options;
+
+    while (known_option(at))
+        at += known_option(at);
+    return !*at;
+}
+
+static bool has_only_own_disks(const struct hv_description *d)
+{
+    for (const struct hv_disk *k = d->disks; k < d->disks + d->n_disks; k++)
+        if (k->kind != HV_DISK_MOVABLE && !(k->kind == HV_DISK_IMAGE && k->readonly))
+            return false;
+    return d->n_disks <= GUEST_DISKS;
+}
+
+bool provision_is_node(const struct hv_description *d, const struct provision_question *q,
+                       const char *env_name)
+{
+    struct vi_id uuid = uuid_of(&q->job, q->number);
+    char name[HV_NAME_MAX];
+    uint8_t mac[6];
+
+    provision_guest_name(env_name, q->number, name);
+    provision_mac(&q->env, q->number, mac);
+    bool is_named = q->number && !q->head && vi_id_equal(&d->uuid, &uuid) && !strcmp(d->name, name);
+    bool stays_inside = d->n_vifs == 1 && !memcmp(d->vifs[0].mac, mac, sizeof mac);
+
+    return is_named && stays_inside && (d->type == HV_PVH || d->type == HV_HVM) &&
+           has_only_own_disks(d) && has_only_known_options(d);
 }

@@ -21,7 +21,7 @@ struct stored_job {
 static const struct codec question_codec = CODEC(provision_question, PROVISION_QUESTION_MAX,
     F_TUPLE(
         F_CONST(KIND_QUESTION),
-        F_RANGE(provision_question, ask, 1, PROVISION_ASK_UNLOCK),
+        F_RANGE(provision_question, ask, 1, PROVISION_ASK_INVITE),
         F_BYTES(provision_question, job),
         F_BYTES(provision_question, guest),
         F_BYTES(provision_question, env),
@@ -56,7 +56,8 @@ static const struct codec answer_codec = CODEC(provision_answer, PROVISION_ANSWE
             F_OPTIONAL(
                 F_UINT(provision_answer, listed[0].start.autostart, AUTOSTART_NO),
                 F_UINT(provision_answer, listed[0].start.order, GUEST_ORDER_MAX),
-                F_UINT(provision_answer, listed[0].start.delay_s, GUEST_DELAY_MAX)))))));
+                F_UINT(provision_answer, listed[0].start.delay_s, GUEST_DELAY_MAX))))),
+    F_OPTIONAL(F_CLAMPED(provision_answer, hosts, PROVISION_HOSTS))));
 
 static const struct codec job_codec = CODEC(stored_job, PROVISION_RECORD_MAX, F_TUPLE(
     F_CONST(KIND_JOB),

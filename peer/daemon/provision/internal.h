@@ -30,14 +30,26 @@ struct left_disk {
 /* A job's search for hosts. */
 struct host_search {
     struct vi_id job;
-    enum { SEARCH_NEW, SEARCH_ASKS, SEARCH_OVER } stage;
-    vi_time polled; /* when the job has last asked */
+    enum {
+        SEARCH_NEW,
+        SEARCH_FETCHES, /* the images, since another domain gets them only from this host */
+        SEARCH_INVITES, /* that domain's hosts, until they are known here */
+        SEARCH_ASKS,    /* for their loads */
+        SEARCH_OVER
+    } stage;
+    char domain[PROVISION_DOMAIN];
+    vi_time polled;       /* when the job has last asked */
+    vi_time since, again; /* of the stage; of the next invitation */
+    bool inviting;        /* one has no answer yet */
+    unsigned invited;     /* hosts, by the latest answer */
+    char refusal[PROVISION_WHY];
     struct provision_loads loads;
 };
 
 struct provision_daemon {
     struct provision *core;
     struct host_search search[PROVISION_JOBS];
+    vi_time invites_from;     /* this host passes no invitation on before */
     double snapshot_pct;      /* the CPU that was promised when the policy last evaluated */
     struct making *reserving; /* the list of orders that wait for their names: rpc.c */
     unsigned next_closing;
@@ -52,10 +64,27 @@ struct provision_daemon {
 /* Returns the closing that a job has begun, or NULL. */
 const struct env_closing *provision_closing(const struct daemon *d, const struct vi_id *job);
 
-/* loads.c, search.c: the hooks `newcomers` and `candidates` of core.h */
+/* place/loads.c, place/search.c: the hooks `newcomers`, `candidates`, `domains` and `is_abroad` of
+ * core.h */
 bool provision_newcomers(void *daemon);
 int provision_search(void *daemon, const struct provision_search *q,
-                     struct provision_host out[PROVISION_HOSTS]);
+                     struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY]);
+unsigned provision_domains(void *daemon, const struct vi_id *env,
+                           struct provision_domain out[PROVISION_DOMAINS]);
+bool provision_domain_of(void *daemon, const struct vi_id *host, char domain[PROVISION_DOMAIN]);
+
+/* visitors.c */
+/* Is it an invitation, which a member passes on? Then this host follows it. */
+bool provision_takes_invitation(struct daemon *d, const uint8_t *body, size_t len);
+/* May that host's domain make guests here, of an environment in which this host takes part? */
+bool provision_expects(struct daemon *d, const struct vi_id *host);
+/* Updates `ordered`, which counts against the limits for its home. */
+void provision_count_ordered(struct daemon *d, struct env *e);
+
+/* rpc_shown.c: tells people in which domain a job has made its nodes. Returns out, which is "" if
+ * that goes without saying. */
+#define PROVISION_NOTE 512
+const char *provision_note(const struct provision_job_view *v, char out[PROVISION_NOTE]);
 
 /* existing.c, resize.c: more of its hooks */
 unsigned provision_arbiters(void *daemon, const struct vi_id *key,

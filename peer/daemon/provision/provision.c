@@ -49,7 +49,7 @@ static bool env_open(void *arg, const struct vi_id *id)
 {
     struct daemon *d = arg;
     const struct env *e = envs_by_id(d, id);
-    return e && (e->open || host_witness_only(d)) && !strcmp(e->def.home, d->me.cert.domain);
+    return e && (e->open || host_witness_only(d)) && env_allows(&e->def, d->me.cert.domain);
 }
 
 bool provision_env_gone(struct daemon *d, const struct vi_id *id)
@@ -179,10 +179,10 @@ bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t c
     return abroad_say_silent(d, e, why, cap) || envs_say_absent(d, e, why, cap);
 }
 
-static bool unsure(void *arg, const struct vi_id *env, char *why, size_t cap)
+static bool unsure(void *arg, const struct vi_id *env, bool is_new, char *why, size_t cap)
 {
     const struct env *e = envs_by_id(arg, env);
-    return e && provision_unsure(arg, e, why, cap);
+    return e && (is_new ? envs_say_absent(arg, e, why, cap) : provision_unsure(arg, e, why, cap));
 }
 
 static int may_make(void *arg, const struct vi_id *env, const struct provision_spec *s,
@@ -190,6 +190,12 @@ static int may_make(void *arg, const struct vi_id *env, const struct provision_s
 {
     struct grant_size size = provision_size_of(s);
     return envs_check_grant(envs_by_id(arg, env), number, &size, why, cap);
+}
+
+static void made_abroad(void *arg, const struct vi_id *job, const struct vi_id *env,
+                        const char *domain)
+{
+    envmove_made_abroad(arg, job, env, domain);
 }
 
 /* ---- opening ---- */
@@ -204,6 +210,9 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .can_take = can_take,
                                        .candidates = provision_search,
                                        .newcomers = provision_newcomers,
+                                       .domains = provision_domains,
+                                       .is_abroad = provision_domain_of,
+                                       .made_abroad = made_abroad,
                                        .rules = places_rules_of,
                                        .hosts = hosts,
                                        .others = others,
@@ -478,6 +487,9 @@ static void over(struct daemon *d, const struct provision_effect *fx)
     const char *name = e ? e->def.name : "an environment";
     struct provision_job_view v;
     bool known = provision_find_job(d->provision->core, &fx->id, &v);
+    char note[PROVISION_NOTE];
+    if (known && !fx->err && provision_note(&v, note)[0])
+        daemon_record(d, EVENT_OF_ENV, name, "%s", note);
     if (e && known && v.template)
         provision_keep_template(d, e, v.template);
     if (fx->job != PROVISION_LOOK && fx->err) { /* its audit record only says that it has begun */
@@ -555,6 +567,8 @@ static void count_kept(struct daemon *d)
             n = count_visitors(d, e);
         changed |= (n > 0) != (e->kept > 0);
         e->kept = n;
+        if (!abroad_is_ours(d, e))
+            provision_count_ordered(d, e);
 
         bool was_sought = e->is_sought;
         e->is_sought = !e->removed && is_sought(d, e);
@@ -616,6 +630,8 @@ vi_time provision_next_turn(const struct daemon *d)
 int provision_answer_peer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
                           size_t len, uint8_t *out)
 {
+    if (provision_takes_invitation(d, body, len))
+        return 0;
     if (!net_may_run_envs(d, from) && !provision_question_only_reads(body, len))
         return VI_EREFUSED;
 
@@ -634,6 +650,12 @@ unsigned provision_room_promised(const struct daemon *d, uint64_t *kb, double *p
 uint64_t provision_sectors_promised(const struct daemon *d, const struct vi_id *but)
 {
     return provision_disks_promised(d->provision->core, but);
+}
+
+bool provision_offers_image(const struct daemon *d, const struct vi_id *to,
+                            const uint8_t hash[HV_HASH_SIZE])
+{
+    return provision_orders_image(d->provision->core, to, hash);
 }
 
 const struct hv_description *provision_next_description(const struct daemon *d, unsigned *pos)

@@ -36,6 +36,9 @@ uint64_t provision_sectors_promised(const struct daemon *d, const struct vi_id *
 /* Goes through the descriptions of the guests that Violin made or makes here: *pos begins at 0, and
  * NULL is the end. The pointer is valid until the next call. */
 const struct hv_description *provision_next_description(const struct daemon *d, unsigned *pos);
+/* Does that host need the image for a guest that this one has asked it to make? */
+bool provision_offers_image(const struct daemon *d, const struct vi_id *to,
+                            const uint8_t hash[HV_HASH_SIZE]);
 /* Has the environment's home domain removed it? */
 bool provision_env_gone(struct daemon *d, const struct vi_id *id);
 

@@ -8,6 +8,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/federation/allow.h"
 #include "peer/daemon/provision/input/hosts.h"
 #include "peer/daemon/provision/input/input.h"
 #include "xen/disks/image/inspect.h"
@@ -36,6 +37,7 @@ struct making {
     bool copy[GUEST_DISKS];
     unsigned at; /* the file that is being looked up */
     struct seed_template seed;
+    struct allowed_domains allowed;
     struct objections found;
 
     provision_single_done *single; /* NULL: the order is for an environment's guests */
@@ -254,6 +256,7 @@ static bool read_params(struct making *m)
         !rpc_param_uint(call, "spread", 1, &spread) ||
         !rpc_param_uint(call, "priority", ENV_PRIORITY_MAX, &priority) || !read_files(call, m) ||
         !read_boot(call, m) || !read_sizes(call, &m->spec) || !read_actions(call, &m->spec) ||
+        !federation_param_allow(m->d, call, &m->allowed) ||
         !provision_find_head_host(m->d, call, head_host, &m->head_host))
         return false;
     if (!env_name_valid(name))
@@ -338,6 +341,8 @@ static void begin(struct making *m)
 
     m->spec.on_lan = e && e->def.bridge[0];
     snprintf(m->spec.gateway, sizeof m->spec.gateway, "%.15s", m->seed.gateway);
+    if (!err && !m->look)
+        err = federation_allow_all(m->d, m->name, &m->allowed, why, sizeof why);
     if (!err)
         choose_seed(m, e);
 
@@ -576,6 +581,11 @@ static bool can_work(struct making *m)
     provision_check_size(m->d, &(struct provision_size){s->kb, s->max_kb, s->vcpus}, false, f);
     if (!m->single)
         provision_check_addresses(m->d, &w, &m->seed, f);
+    for (unsigned i = 0; i < m->allowed.n; i++)
+        if (!federation_knows(m->d, m->allowed.name[i]))
+            objections_warn(
+                f, "this domain isn't federated with `%s`: `violin domains` shows with which it is",
+                m->allowed.name[i]);
     if (m->seed.user_data[0])
         user_data_check(m->seed.user_data, m->seed.keys[0] != '\0', f);
 

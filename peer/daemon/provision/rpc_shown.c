@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "peer/base/err.h"
+#include "peer/base/text.h"
 #include "peer/daemon/core/rpc_fields.h"
 
 static const char *kind_word(enum provision_kind k)
@@ -108,9 +109,37 @@ static void write_unsure(struct daemon *d, struct vi_writer *w, const struct pro
     put_text_if_any(w, "unsure", why);
 }
 
+const char *provision_note(const struct provision_job_view *v, char out[PROVISION_NOTE])
+{
+    const struct provision_site *s = &v->site;
+    bool is_made = v->over && !v->err;
+
+    out[0] = '\0';
+    if (is_made && s->kind == SITE_ROOMIER)
+        vi_text_add(out, PROVISION_NOTE,
+                    "the nodes of %s are made in %s, since its home lacks the capacity",
+                    v->env_name, s->domain);
+    else if (is_made && s->kind == SITE_JOINED)
+        vi_text_add(out, PROVISION_NOTE, "the new nodes of %s are made in %s, where the others are",
+                    v->env_name, s->domain);
+    else if (is_made && s->refuser[0])
+        vi_text_add(out, PROVISION_NOTE, "the new nodes of %s are made at home", v->env_name);
+    else if (is_made && s->kind == SITE_CROWDED)
+        vi_text_add(
+            out, PROVISION_NOTE,
+            "the nodes of %s share the CPUs at home, since no allowed domain is known to have more",
+            v->env_name);
+
+    if (s->refuser[0])
+        vi_text_item(out, PROVISION_NOTE, "; ", "%s didn't take %s: %s", s->refuser,
+                     out[0] ? "them" : "the nodes", s->refusal);
+    return out;
+}
+
 static void write_job(struct daemon *d, struct vi_writer *w, const struct provision_job_view *v,
                       bool guests)
 {
+    char note[PROVISION_NOTE];
     const char *where;
     unsigned away = elsewhere(d, v, &where);
     const struct env_closing *c = provision_closing(d, &v->id);
@@ -127,6 +156,8 @@ static void write_job(struct daemon *d, struct vi_writer *w, const struct provis
     put_text(w, "why", v->err || !c ? v->why : c->why);
     put_uint(w, "done", v->done);
     put_uint(w, "total", v->n);
+    put_text_if_any(w, "domain", v->site.domain);
+    put_text_if_any(w, "note", provision_note(v, note));
     write_surplus(w, v);
     if (!vi_id_is_zero(&v->withholder))
         put_text(w, "recovered_on", net_member_name(d, &v->withholder));

@@ -26,6 +26,7 @@ struct plan {
     bool of_bridge, is_protected;
     unsigned apart;             /* guests in its largest rule `spread` */
     char head_on[ENVFILE_TEXT]; /* the head's host, if the file names another */
+    char allow[ENVFILE_ALLOW];  /* the file's domains that it isn't allowed in yet */
     double has_shares, has_priority;
     char unsure[200]; /* which host may have further guests, and can't be asked */
 };
@@ -88,14 +89,26 @@ static void look_at(struct plan *n, const msgpack_object *job, const struct envf
         n->missing += !n->there[i];
 }
 
-static bool wants_protection(const struct envfile *f)
+/* Lists those of the wanted domains that the environment isn't allowed in yet. env may be NULL. */
+static void find_unallowed(const msgpack_object *env, const char *wanted, char out[ENVFILE_ALLOW])
 {
-    return f->protect[0] && strcmp(f->protect, "no");
+    char all[ENVFILE_ALLOW], has[ENVFILE_ALLOW + 32] = "", one[ENVFILE_ALLOW + 4], *rest = NULL;
+
+    snprintf(all, sizeof all, "%s", wanted);
+    if (env && cli_get(env, "allowed"))
+        snprintf(has, sizeof has, ", %s, ", cli_text(env, "allowed"));
+
+    out[0] = '\0';
+    for (char *w = strtok_r(all, ", ", &rest); w; w = strtok_r(NULL, ", ", &rest)) {
+        snprintf(one, sizeof one, ", %s, ", w);
+        if (!strstr(has, one))
+            vi_text_item(out, ENVFILE_ALLOW, ",", "%s", w);
+    }
 }
 
 static bool protection_differs(const msgpack_object *env, const struct envfile *f)
 {
-    if (!wants_protection(f))
+    if (!envfile_protects(f))
         return f->protect[0] && cli_get(env, "witnesses");
     return !cli_text_is(env, "protect", f->protect) ||
            (f->witnesses[0] && !cli_text_is(env, "witnesses", f->witnesses));
@@ -121,6 +134,7 @@ static int look_at_env(struct cli_client *c, struct plan *n, const struct envfil
     n->protection = protection_differs(&r, f);
     n->migration = cli_migration_differs(&r, f);
     n->min_memory = cli_min_memory_differs(&r, f);
+    find_unallowed(&r, f->allow, n->allow);
     n->of_bridge = cli_get(&r, "lan");
     n->is_protected = cli_get(&r, "witnesses");
     for (const msgpack_object *rule = NULL; cli_each(cli_get(&r, "rules"), &rule);)
@@ -149,7 +163,7 @@ static bool stays_different(const struct plan *n)
 static bool changes(const struct plan *n)
 {
     return n->create || n->head || n->missing || n->extra || stays_different(n) || n->priority ||
-           n->protection || n->migration || n->min_memory;
+           n->protection || n->migration || n->min_memory || n->allow[0];
 }
 
 static void print_differences(const struct plan *n, const struct envfile *f)
@@ -184,14 +198,15 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
                "\"shares_differ\": %s, \"strict_differs\": %s, \"priority_differs\": %s, "
                "\"protection_differs\": %s, \"migration_differs\": %s, "
                "\"min_memory_differs\": %s, \"spread_differs\": %s, "
-               "\"head_differs\": %s, \"as_it_says\": %s, "
+               "\"head_differs\": %s, \"allow_differs\": %s, \"as_it_says\": %s, "
                "\"done\": %s}\n",
                n->create ? "true" : "false", n->head ? "true" : "false", n->missing, n->extra,
                n->differ, n->shares ? "true" : "false", n->strict ? "true" : "false",
                n->priority ? "true" : "false", n->protection ? "true" : "false",
                n->migration ? "true" : "false", n->min_memory ? "true" : "false",
                n->spread ? "true" : "false", n->more_head || n->head_on[0] ? "true" : "false",
-               changes(n) ? "false" : "true", did ? "true" : "false");
+               n->allow[0] ? "true" : "false", changes(n) ? "false" : "true",
+               did ? "true" : "false");
         return;
     }
     if (n->create)
@@ -217,9 +232,11 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
     if (n->priority)
         printf("%s: its priority %s %llu, it was %.0f\n", f->name, did ? "is" : "would be",
                (unsigned long long)f->priority, n->has_priority);
+    if (n->allow[0])
+        printf("%s: it %s allowed in %s\n", f->name, did ? "is" : "would be", n->allow);
     if (n->protection)
         printf("%s: its protection %s%s\n", f->name, would,
-               wants_protection(f) ? "ordered" : "ended");
+               envfile_protects(f) ? "ordered" : "ended");
     if (n->migration)
         printf("%s: its settings for migration %schanged\n", f->name, would);
     if (n->min_memory)
@@ -283,11 +300,24 @@ static int set_priority(struct cli_client *c, const struct envfile *f)
     return cli_call(c, "env.priority", p, &r);
 }
 
+static int set_allowed(struct cli_client *c, const struct envfile *f, const struct plan *n)
+{
+    char all[sizeof n->allow], *rest = NULL;
+    msgpack_object r;
+    int err = 0;
+
+    memcpy(all, n->allow, sizeof all);
+    for (char *w = strtok_r(all, ",", &rest); w && !err; w = strtok_r(NULL, ",", &rest))
+        err =
+            cli_call(c, "env.allow", CLI_PARAMS(P_TEXT("name", f->name), P_TEXT("domain", w)), &r);
+    return err;
+}
+
 static int set_protection(struct cli_client *c, const struct args *a, const struct envfile *f)
 {
     msgpack_object r;
     int err;
-    if (!wants_protection(f))
+    if (!envfile_protects(f))
         return cli_call(c, "env.unprotect", CLI_PARAM("name", f->name), &r);
     err = cli_order_protection(c, f->name, !strcmp(f->protect, "disks"),
                                f->witnesses[0] ? f->witnesses : NULL, &r);
@@ -351,9 +381,10 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
     if (err)
         return err;
     n.head = n.create && f->head;
-    n.protection = n.create && wants_protection(f);
+    n.protection = n.create && envfile_protects(f);
     n.migration = n.create && cli_migration_differs(NULL, f);
     n.min_memory = n.create && cli_min_memory_differs(NULL, f);
+    find_unallowed(NULL, f->allow, n.allow);
     n.missing = n.create ? (unsigned)f->guests : 0;
     if (!n.create) {
         err = look(c, a, f, &job);
@@ -386,6 +417,8 @@ static int apply_file(struct cli_client *c, const struct args *a, const struct e
         err = cli_set_min_memory(c, f, &job);
     if (!err && n.protection)
         err = set_protection(c, a, f);
+    if (!err)
+        err = set_allowed(c, f, &n);
     if (!err)
         print_plan(&n, f, a->json, true);
     return err ? err : stays_different(&n) ? CLI_FAILED : CLI_OK;
@@ -450,6 +483,12 @@ int cli_env_again(struct cli_client *c, const struct args *a, const struct envfi
         return cli_fail("%s. It has %.0f shares and priority %.0f, and is %sstrict", c->error,
                         cli_get_number(r, "shares", 0), cli_get_number(r, "priority", 0),
                         cli_is_true(r, "strict") ? "" : "not ");
+
+    char wanted[ENVFILE_ALLOW], unallowed[ENVFILE_ALLOW];
+    cli_env_allow_option(a, wanted);
+    find_unallowed(r, wanted, unallowed);
+    if (unallowed[0])
+        return cli_fail("%s. It isn't allowed in %s: use `violin env allow`", c->error, unallowed);
     if (!a->json)
         printf("%s exists already:\n", a->arg[0]);
     cli_env_print(a, r);
@@ -512,14 +551,17 @@ const struct cli_command cli_env_apply_commands[] = {
          "are the environment's shares, its head's host, and whether it is strict or spread. `-` "
          "is the standard input.\n"
          "The file has lines like `key = value`, with double quotes around a text that has blanks. "
-         "`#` begins a comment. `image`, `copy`, `disk`, `ssh-key` and `dns` may be lists, like "
+         "`#` begins a comment. `image`, `copy`, `disk`, `ssh-key`, `dns` and `allow` may be "
+         "lists, like "
          "`{\"a\", \"b\"}`; their order counts.\n"
          "The keys are `name`, `guests`, `head` (yes, no or a host), `type`, `kernel`, `ramdisk`, "
          "`image`, `copy`, `disk`, `cloud`, `ssh-key`, `user-data`, `gateway`, `dns`, `cdrom`, "
          "`firmware`, `memory`, `max-memory`, `vcpus`, `weight`, `command-line`, `network`, "
-         "`on-poweroff`, `on-reboot`, `on-crash`, `shares`, `priority`, `strict` and `spread` (yes "
+         "`on-poweroff`, `on-reboot`, `on-crash`, `allow`, `shares`, `priority`, `strict` and "
+         "`spread` (yes "
          "or no). They mean what the options of `violin env create` mean; `command-line` is "
-         "`--append`. Paths begin in the file's directory.\n"
+         "`--append`. Paths begin in the file's directory. `allow` only adds domains: `violin env "
+         "deny` takes one away.\n"
          "`protect` (no, yes or disks) and `witnesses` (3 or 5) do what `violin env protect` and "
          "`env unprotect` do. Without them the protection stays as it is. So it is with "
          "`max-pause`, `packing` and `sharing`, which do what `violin env migration` does, and "

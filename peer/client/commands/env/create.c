@@ -195,22 +195,38 @@ void cli_write_env(struct cli_env_params *out, const struct envfile *f, bool add
         P_TEXT_IF(f->user_data_text[0], "user_data", f->user_data_text),
         P_TEXT_IF(f->gateway[0], "gateway", f->gateway),
         P_TEXT_IF(f->dns[0], "dns", f->dns),
+        /* Guests that are to be protected must be made at home. */
+        P_TEXT_IF(f->allow[0] && !envfile_protects(f), "allow", f->allow),
         {.key = NULL}};
 
     memcpy(out->param, all, sizeof all);
 }
 
+unsigned cli_env_allow_option(const struct args *a, char out[ENVFILE_ALLOW])
+{
+    unsigned n = 0;
+
+    out[0] = '\0';
+    for (unsigned i = 0; i < a->n_listed; i++)
+        if (!strcmp(a->listed[i].key, "allow")) {
+            vi_text_item(out, ENVFILE_ALLOW, ",", "%s", a->listed[i].text);
+            n++;
+        }
+    return n;
+}
+
 /* An environment without guests, for those that `xl create` makes. */
-static int create_empty(struct cli_client *c, const struct args *a)
+static int create_empty(struct cli_client *c, const struct args *a, const char *allow)
 {
     uint64_t shares = 100, priority = 50;
     int err;
     if (!cli_number("`--shares`", a->shares, 1, 10000, &shares) ||
         !cli_number("`--priority`", a->priority, 0, 100, &priority))
         return CLI_USAGE;
-    const struct cli_param *p = CLI_PARAMS(
-        P_NUMBER_IF(a->priority, "priority", priority), P_TEXT("name", a->arg[0]),
-        P_NUMBER("shares", shares), P_FLAG("strict", a->strict), P_TEXT("bridge", a->bridge));
+    const struct cli_param *p =
+        CLI_PARAMS(P_NUMBER_IF(a->priority, "priority", priority), P_TEXT("name", a->arg[0]),
+                   P_NUMBER("shares", shares), P_FLAG("strict", a->strict),
+                   P_TEXT("bridge", a->bridge), P_TEXT_IF(allow[0], "allow", allow));
     err = cli_env_show(c, a, "env.create", p);
     return err == CLI_EXISTS ? cli_env_again(c, a, NULL) : err;
 }
@@ -219,14 +235,16 @@ static int do_create(struct cli_client *c, struct args *a)
 {
     struct envfile f;
     struct cli_env_params p;
+    char allow[ENVFILE_ALLOW];
+    bool has_other_lists = a->n_listed > cli_env_allow_option(a, allow);
     int err;
     if (a->bridge && !a->bridge[0])
         return cli_usage("`--bridge` needs the name of a bridge, like xenbr0");
     if (!a->guests && !a->head && !a->type && !a->kernel && !a->ramdisk && !a->n_disks &&
         !a->memory && !a->max_memory && !a->vcpus && !a->weight && !a->append && !a->network &&
         !a->on_poweroff && !a->on_reboot && !a->on_crash && !a->spread && !a->cloud &&
-        !a->n_listed && !a->user_data && !a->gateway && !a->cdrom && !a->firmware)
-        return create_empty(c, a);
+        !has_other_lists && !a->user_data && !a->gateway && !a->cdrom && !a->firmware)
+        return create_empty(c, a, allow);
     if (a->bridge)
         return cli_usage("`--bridge` takes guests that exist. For new ones, first use `violin env "
                          "create %s --bridge %s`, then this command without `--bridge`",
@@ -328,6 +346,9 @@ static const struct cli_option create_options[] = {
     CLI_VALUE("priority", 'p', "N", priority,
               "0 to 100; the default is 50. When a host is short, lower priorities give way."),
     CLI_FLAG("strict", 'x', strict, "Let guests send only with their own MAC and IP addresses."),
+    CLI_VALUE("allow", 0, "DOMAIN", listed,
+              "Allow it in this other domain, and make its guests there if this one lacks the "
+              "CPUs. It may be repeated."),
     CLI_VALUE("bridge", 0, "BRIDGE", bridge,
               "Take the guests on this existing bridge, like xenbr0; `none` takes those without a "
               "network interface."),
@@ -408,6 +429,10 @@ const struct cli_command cli_env_create_commands[] = {
          "if hosts or peers fail midway. They are called NAME-1 to NAME-N, and have MAC addresses "
          "that follow from the environment and their number. The command shows progress; the work "
          "goes on without it.\n"
+         "Their vCPUs count as busy, like those of other guests that have just started. If this "
+         "domain lacks the capacity and one of `--allow` has more, all but the head are made "
+         "there, within its limits. If that fails, they are made here. The command says so in both "
+         "cases.\n"
          "If the environment exists already and is as described here, the command says so and "
          "succeeds. `violin env apply` changes one.\n"
          "IMAGE\tA name that `violin image list` shows, the name of a file in this host's "

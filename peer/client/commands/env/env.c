@@ -14,6 +14,7 @@ static const struct cli_field env_show_fields[] = {
     {"name", "name", CLI_TEXT},
     {"id", "id", CLI_TEXT},
     {"home", "home", CLI_TEXT},
+    {"allowed", "also allowed in", CLI_TEXT},
     {"replicas_in", "replicas allowed in", CLI_TEXT},
     {"recovery_by", "recovery allowed by", CLI_TEXT},
     {"removed", "removed", CLI_YESNO},

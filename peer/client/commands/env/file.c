@@ -10,7 +10,21 @@
 #include "peer/base/text.h"
 #include "peer/common/config/config.h"
 
-enum kind { TEXT, WHOLE, MEMORY, YESNO, SWITCH, PAUSE, HEAD, DISK, WORD, CLOUD, KEY_FILE, SERVER };
+enum kind {
+    TEXT,
+    WHOLE,
+    MEMORY,
+    YESNO,
+    SWITCH,
+    PAUSE,
+    HEAD,
+    DISK,
+    WORD,
+    CLOUD,
+    KEY_FILE,
+    SERVER,
+    DOMAIN
+};
 
 #define SYSTEM_MEMORY 1024 /* MiB */
 #define ACTIONS       "destroy|restart|preserve"
@@ -55,6 +69,7 @@ static const struct key {
     {"priority", WHOLE, AT(priority), .least = 0, .most = 100},
     {"strict", YESNO, .at = AT(strict)},
     {"spread", YESNO, .at = AT(spread)},
+    {"allow", DOMAIN, .at = 0},
     {"protect", WORD, AT(protect), .words = "no|yes|disks"},
     {"witnesses", WORD, AT(witnesses), .words = "3|5"},
     {"max-pause", PAUSE, AT(max_pause_ms), .least = 0, .most = 86400},
@@ -224,6 +239,9 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
     case CLOUD: return envfile_copy(&f->cloud, value) ? 0 : VI_EINVAL;
     case KEY_FILE: return add_key_file(f, value);
     case SERVER: return add_server(f, value);
+    case DOMAIN:
+        return !value[0] || vi_text_item(f->allow, sizeof f->allow, ",", "%s", value) ? 0
+                                                                                      : VI_EINVAL;
     case DISK: return VI_EINVAL;
     }
     snprintf(at, ENVFILE_TEXT, "%s", value);
@@ -238,6 +256,7 @@ int envfile_set(struct envfile *f, const char *key, const char *value, char *why
                                           [HEAD] = "yes, no or the name of a host",
                                           [KEY_FILE] = "at most 16 files",
                                           [SERVER] = "up to 3 addresses",
+                                          [DOMAIN] = "up to 8 domains",
                                           [CLOUD] =
                                               "an image, or an image and a size like debian:20G"};
     const struct key *k = find_key(key, why, cap);
@@ -302,6 +321,11 @@ static const char *boot_fault(const struct envfile *f)
     return NULL;
 }
 
+bool envfile_protects(const struct envfile *f)
+{
+    return f->protect[0] && strcmp(f->protect, "no");
+}
+
 int envfile_check(const struct envfile *f, char *why, size_t cap)
 {
     const char *bad = NULL;
@@ -334,7 +358,7 @@ struct reading {
 static bool is_list(const char *key)
 {
     return !strcmp(key, "image") || !strcmp(key, "copy") || !strcmp(key, "disk") ||
-           !strcmp(key, "ssh-key") || !strcmp(key, "dns");
+           !strcmp(key, "ssh-key") || !strcmp(key, "dns") || !strcmp(key, "allow");
 }
 
 /* A name in another encoding would not be found, and nobody would see why. */
@@ -387,7 +411,8 @@ static int take_value(void *arg, const struct config_value *v, char *why, size_t
     if ((v->list || v->further) && !is_list(v->key))
         return vi_fail(
             VI_EINVAL, why, cap,
-            "`%.40s` is not a list: only `image`, `copy`, `disk`, `ssh-key` and `dns` are", v->key);
+            "`%.40s` is not a list: only `image`, `copy`, `disk`, `ssh-key`, `dns` and `allow` are",
+            v->key);
     if (v->plain && strchr(v->text, ' ') && needs_quotes(k))
         return vi_fail(VI_EINVAL, why, cap, "`%.60s` has blanks: put it between double quotes",
                        v->text);

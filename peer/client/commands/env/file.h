@@ -27,6 +27,7 @@
  *   priority = 50              0 to 100
  *   strict = no                yes or no
  *   spread = no                yes: no two of the guests run on one host; at most 16 guests
+ *   allow = {"venus"}          other domains in which it may be; those not named stay as they are
  *   protect = no               no, yes or disks; as it is if it is left out
  *   witnesses = 3              3 or 5
  *   min-memory = 128           MiB down to which guests lend; it stays if it is left out
@@ -52,6 +53,7 @@
 #define ENVFILE_KEYS      16384                /* bytes of the files that `ssh-key` names */
 #define ENVFILE_KEY_FILES 16
 #define ENVFILE_USER_DATA 32768
+#define ENVFILE_ALLOW     512 /* bytes of the domains' names, with commas between them */
 
 enum envfile_kind { ENVFILE_IMAGE, ENVFILE_COPY, ENVFILE_EMPTY };
 
@@ -68,7 +70,7 @@ struct envfile {
     uint64_t min_memory, max_pause_ms, packing, sharing;        /* the same */
     bool head, strict, spread, memory_said, spread_said;
     char protect[ENVFILE_TEXT], witnesses[ENVFILE_TEXT]; /* "": the file doesn't say it */
-    char head_host[ENVFILE_TEXT];
+    char head_host[ENVFILE_TEXT], allow[ENVFILE_ALLOW];
     char type[ENVFILE_TEXT], kernel[ENVFILE_TEXT], ramdisk[ENVFILE_TEXT];
     unsigned n_disks;
     struct envfile_disk disk[ENVFILE_DISKS];
@@ -91,10 +93,11 @@ bool envfile_size(const char *text, uint64_t *mib);
 /* What --copy, and copy in the file, say: IMAGE[:SIZE]. */
 bool envfile_copy(struct envfile_disk *d, const char *text);
 /* Sets one key to the text that stands in the file or was given to an option. image, copy, disk,
- * ssh-key and dns add one. Returns 0, or VI_ENOTFOUND (there is no such key) or VI_EINVAL with a
- * sentence in why.
+ * ssh-key, dns and allow add one. Returns 0, or VI_ENOTFOUND (there is no such key) or VI_EINVAL
+ * with a sentence in why.
  */
 int envfile_set(struct envfile *f, const char *key, const char *value, char *why, size_t cap);
+bool envfile_protects(const struct envfile *f);
 /* Is all there that an environment needs, and does it fit together? */
 int envfile_check(const struct envfile *f, char *why, size_t cap);
 /* Reads a whole file over the defaults. Errors call it by this name: VI_EINVAL, with "NAME:LINE:

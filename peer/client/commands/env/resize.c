@@ -53,7 +53,9 @@ const struct cli_command cli_env_resize_commands[] = {
      .text =
          "Makes those of the guests 1 to N that don't exist, like the ones that `env create` or "
          "`env apply` made last. Guests with higher numbers are destroyed and their disks "
-         "deleted, after a question. The head doesn't count, and stays.",
+         "deleted, after a question. The head doesn't count, and stays.\n"
+         "New guests are made in the domain that has most of the others, or at home if that "
+         "doesn't take them. Without others, the domain is chosen as by `env create`.",
      .options = options,
      .fails = "the deletion wasn't confirmed, the hosts lack capacity, or guests are out of reach",
      .ask = do_resize},

@@ -162,6 +162,10 @@ static int has_no_host(const struct provision_job *j, const struct provision_ite
 {
     char name[HV_NAME_MAX], why[PROVISION_WHY];
 
+    if (j->away.stage == AWAY_FOUND && !rule[0])
+        return vi_fail(VI_EFULL, out, PROVISION_WHY, "%s",
+                       last_said(j, t)[0] ? last_said(j, t) : "its hosts lack the memory");
+
     if (rule[0])
         snprintf(why, sizeof why, "%s keeps it from the hosts where there is room", rule);
     else if (!last_said(j, t)[0])
@@ -189,11 +193,12 @@ static bool awaits_newcomers(const struct provision *m, vi_time now, const struc
 }
 
 /* If a person has chosen the head's host, that one has less room for the other guests. */
-static int look_at_hosts(struct provision *m, struct provision_job *j)
+static int look_at_hosts(struct provision *m, struct provision_job *j, const char *domain,
+                         char why[PROVISION_WHY])
 {
     static struct provision_host h[PROVISION_HOSTS];
-    const struct provision_search s = {j->id, guest_of(j)};
-    int n = m->cfg.hooks.candidates(m->cfg.hooks.arg, &s, h);
+    const struct provision_search s = {j->id, j->env, &j->spec, provision_count_nodes(j), domain};
+    int n = m->cfg.hooks.candidates(m->cfg.hooks.arg, &s, h, why);
     if (n < 0)
         return n;
 
@@ -208,16 +213,48 @@ static int look_at_hosts(struct provision *m, struct provision_job *j)
     return 0;
 }
 
-int provision_place(struct provision *m, vi_time now, struct provision_job *j,
-                    char why[PROVISION_WHY])
+static int place_first(struct provision *m, struct provision_job *j, unsigned n,
+                       char why[PROVISION_WHY])
 {
-    if (j->n_hosts == 0 && (awaits_newcomers(m, now, j) || look_at_hosts(m, j)))
-        return VI_EAGAIN;
-
-    for (struct provision_item *t = j->item; t < j->item + j->n; t++) {
+    for (struct provision_item *t = j->item; t < j->item + n; t++) {
         char rule[POLICY_RULE_TEXT] = "";
-        if (!t->placed && (t->fixed || !place(m, j, t, rule)))
+        bool is_bound = t->fixed || (t->head && j->away.stage == AWAY_FOUND);
+
+        if (!t->placed && (is_bound || !place(m, j, t, rule)))
             return has_no_host(j, t, rule, why);
     }
     return 0;
+}
+
+/* The head stays at home, so it has its lease before the job's hosts become another domain's. */
+static int look_abroad(struct provision *m, vi_time now, struct provision_job *j,
+                       char why[PROVISION_WHY])
+{
+    if (j->away.stage == AWAY_CHOSEN && j->item[0].head && !j->item[0].done)
+        return place_first(m, j, 1, why) ? VI_EFULL : VI_EAGAIN;
+
+    j->away.stage = AWAY_SOUGHT;
+    j->since = now; /* the search has its own bounds */
+    int err = look_at_hosts(m, j, j->away.site.domain, why);
+    if (err)
+        return err;
+
+    j->away.stage = AWAY_FOUND;
+    if (provision_is_worth_leaving(j))
+        return 0;
+    return vi_fail(VI_EFULL, why, PROVISION_WHY, "its hosts have no more capacity than those here");
+}
+
+int provision_place(struct provision *m, vi_time now, struct provision_job *j,
+                    char why[PROVISION_WHY])
+{
+    if (j->away.stage == AWAY_UNDECIDED) {
+        if (awaits_newcomers(m, now, j) || look_at_hosts(m, j, "", why))
+            return VI_EAGAIN;
+        provision_choose_domain(m, j);
+    }
+
+    bool seeks = j->away.stage == AWAY_CHOSEN || j->away.stage == AWAY_SOUGHT;
+    int err = seeks ? look_abroad(m, now, j, why) : 0;
+    return err ? err : place_first(m, j, j->n, why);
 }

@@ -55,10 +55,12 @@ static struct policy_load own_load(struct daemon *d)
     return l;
 }
 
-int provision_load_answer(struct daemon *d, uint8_t *out)
+int provision_load_answer(struct daemon *d, const struct vi_id *from, uint8_t *out)
 {
-    struct policy_load l = own_load(d);
+    if (!net_is_member(d, from) && !provision_expects(d, from))
+        return VI_EAUTH;
 
+    struct policy_load l = own_load(d);
     return l.total_kb ? policy_summary_encode(&l, out, CALL_BODY_MAX) : VI_EAGAIN;
 }
 
@@ -69,6 +71,8 @@ static struct provision_host of_load(const struct vi_id *id, const struct policy
 {
     struct provision_host h = {*id, place_host_of(l)};
 
+    if (l->draining)
+        h.is = (struct place_host){0};
     if (policy_saturated(l))
         h.is.claimed_pct += h.is.capacity_pct;
     return h;

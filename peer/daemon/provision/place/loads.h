@@ -21,7 +21,8 @@ unsigned provision_candidates(struct daemon *d, const struct place_guest *g,
 /* Brings a copy of l up to date, and calls its `done`, but never before this has returned. A host
  * that is silent or runs an earlier release stays as it was. Returns 0 or VI_ENOMEM. */
 int provision_ask_loads(const struct provision_loads *l);
-int provision_load_answer(struct daemon *d, uint8_t *out);
+/* Another domain is answered only while this host takes part in one of its environments. */
+int provision_load_answer(struct daemon *d, const struct vi_id *from, uint8_t *out);
 
 /* Before an evaluation of the policy: remembers what is promised, as the policy counts it. */
 void provision_snapshot(struct daemon *d);

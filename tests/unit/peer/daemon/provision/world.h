@@ -105,6 +105,7 @@ static struct {
     int over_err;
     char over_text[PROVISION_WHY];
 } w;
+static void (*change_hooks)(struct provision_hooks *h); /* of each core; may be NULL */
 
 static const struct provision_spec spec = {.vcpus = 1,
                                            .kb = 64 * 1024,
@@ -281,21 +282,20 @@ static int can_take(void *arg, uint64_t kb, uint64_t promised_kb, char *why, siz
 }
 
 static int candidates(void *arg, const struct provision_search *s,
-                      struct provision_host out[PROVISION_HOSTS])
+                      struct provision_host out[PROVISION_HOSTS], char why[PROVISION_WHY])
 {
     int n = 0;
-    (void)arg, (void)s;
+    (void)arg, (void)s, (void)why;
     for (const struct host *h = w.host; h < w.host + HOSTS; h++)
         if (w.now >= h->load_at)
-            out[n++] =
-                (struct provision_host){h->id, {1024 * 1024, free_kb(h), .capacity_pct = 400}};
+            out[n++] = (struct provision_host){h->id, {1 << 20, free_kb(h), .capacity_pct = 400}};
     return n;
 }
 
 static bool newcomers(void *arg)
 {
     struct provision_host known[PROVISION_HOSTS];
-    return candidates(arg, NULL, known) < HOSTS;
+    return candidates(arg, NULL, known, NULL) < HOSTS;
 }
 
 static bool has_snapshots(void *arg, const struct vi_id *guest)
@@ -413,6 +413,8 @@ static void open_core(struct host *h)
                                            .arbiters = arbiters,
                                            .named = named,
                                            .fault = fault}};
+    if (change_hooks)
+        change_hooks(&c.hooks);
     h->keeper = c.keeper;
     h->core = provision_new(&c);
     assert_true(h->core && h->keeper);

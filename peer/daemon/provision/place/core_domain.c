@@ -1,0 +1,205 @@
+/* Chooses the domain in which a job makes its nodes. They talk to each other, so all go to one: to
+ * that of the nodes which exist, or else as place_domain() says. Pure; see core.h. */
+#include "peer/daemon/provision/core_internal.h"
+
+#include <string.h>
+
+unsigned provision_count_nodes(const struct provision_job *j)
+{
+    return j->n - (j->n && j->item[0].head);
+}
+
+static bool domain_of(const struct provision *m, const struct vi_id *host,
+                      char domain[PROVISION_DOMAIN])
+{
+    domain[0] = '\0';
+    return m->cfg.hooks.is_abroad && m->cfg.hooks.is_abroad(m->cfg.hooks.arg, host, domain);
+}
+
+bool provision_is_abroad(const struct provision *m, const struct vi_id *host)
+{
+    char domain[PROVISION_DOMAIN];
+    return domain_of(m, host, domain);
+}
+
+static bool was_tried(const struct provision_job *j, const char *domain)
+{
+    for (unsigned i = 0; i < j->away.n_tried; i++)
+        if (!strcmp(j->away.tried[i], domain))
+            return true;
+    return false;
+}
+
+bool provision_has_given_up(const struct provision *m, const struct provision_job *j,
+                            const struct vi_id *host)
+{
+    char domain[PROVISION_DOMAIN];
+    return domain_of(m, host, domain) && was_tried(j, domain);
+}
+
+/* ---- by the nodes that exist ---- */
+
+static unsigned count_existing(const struct provision *m, const struct provision_job *j,
+                               const char *domain)
+{
+    char its[PROVISION_DOMAIN];
+    unsigned n = 0;
+
+    for (unsigned i = 1; i <= PROVISION_GUESTS; i++) {
+        if (!j->census.taken[i] || !vi_id_is_zero(&j->surplus[i]))
+            continue;
+        (void)domain_of(m, &j->census.by[i].host, its);
+        n += !strcmp(its, domain);
+    }
+    return n;
+}
+
+/* Finds the domain that has most of them; NULL is the home. False: none has any. */
+static bool find_existing(const struct provision *m, const struct provision_job *j,
+                          const struct provision_domain *others, unsigned n,
+                          const struct provision_domain **best)
+{
+    unsigned most = count_existing(m, j, "");
+
+    *best = NULL;
+    for (const struct provision_domain *d = others; d < others + n; d++) {
+        unsigned there = count_existing(m, j, d->name);
+        if (there > most) {
+            most = there;
+            *best = d;
+        }
+    }
+    return most > 0;
+}
+
+/* ---- by capacity ---- */
+
+/* Hosts that lack the memory for all nodes have no CPU for them either. */
+static struct place_domain sum_of_hosts(const struct provision_job *j)
+{
+    struct place_domain sum = {0};
+
+    for (const struct provision_job_host *h = j->host; h < j->host + j->n_hosts; h++) {
+        sum.free_kb += h->h.is.free_kb - h->h.is.free_kb % j->spec.kb;
+        sum.capacity_pct += h->h.is.capacity_pct;
+        sum.claimed_pct += h->h.is.claimed_pct;
+    }
+    if (sum.free_kb < j->spec.kb * (j->away.stage == AWAY_FOUND ? provision_count_nodes(j) : j->n))
+        sum.capacity_pct = 0;
+    return sum;
+}
+
+static unsigned best_of(const struct provision_job *j, const struct place_domain *all, unsigned n)
+{
+    const struct place_guest g = {j->spec.kb, j->spec.vcpus};
+    return place_domain(&g, provision_count_nodes(j), all, n);
+}
+
+/* NULL: the home. */
+static const struct provision_domain *roomiest(const struct provision_job *j,
+                                               const struct provision_domain *others, unsigned n)
+{
+    struct place_domain all[1 + PROVISION_DOMAINS] = {j->away.home};
+
+    for (unsigned i = 0; i < n; i++)
+        if (!was_tried(j, others[i].name))
+            all[1 + i] = others[i].is;
+
+    unsigned best = best_of(j, all, 1 + n);
+    return best ? &others[best - 1] : NULL;
+}
+
+static bool is_home_crowded(const struct provision_job *j)
+{
+    double wanted_pct = 100.0 * j->spec.vcpus * provision_count_nodes(j);
+
+    return served_part(j->away.home.capacity_pct, j->away.home.claimed_pct + wanted_pct) <
+           SERVED_ENOUGH;
+}
+
+bool provision_is_worth_leaving(const struct provision_job *j)
+{
+    const struct place_domain both[] = {j->away.home, sum_of_hosts(j)};
+    return j->away.site.kind == SITE_JOINED || best_of(j, both, 2) != 0;
+}
+
+/* ---- the choice ---- */
+
+static bool may_leave(const struct provision *m, const struct provision_job *j)
+{
+    return m->cfg.hooks.domains && provision_count_nodes(j) && !j->item[j->n - 1].fixed &&
+           j->away.n_tried < PROVISION_DOMAINS;
+}
+
+void provision_choose_domain(struct provision *m, struct provision_job *j)
+{
+    struct provision_domain others[PROVISION_DOMAINS];
+    unsigned n = may_leave(m, j) ? m->cfg.hooks.domains(m->cfg.hooks.arg, &j->env, others) : 0;
+    struct provision_site *site = &j->away.site;
+    const struct provision_domain *best;
+
+    j->away.stage = AWAY_NOT;
+    if (n == 0)
+        return;
+
+    j->away.home = sum_of_hosts(j);
+    if (find_existing(m, j, others, n, &best)) {
+        best = best && !was_tried(j, best->name) ? best : NULL;
+        site->kind = best ? SITE_JOINED : SITE_HOME;
+    } else {
+        /* The machines of a LAN are at home, so only a move weighs the way to them. */
+        best = j->spec.on_lan ? NULL : roomiest(j, others, n);
+        site->kind = best                                    ? SITE_ROOMIER
+                     : is_home_crowded(j) && !j->spec.on_lan ? SITE_CROWDED
+                                                             : SITE_HOME;
+    }
+    if (!best)
+        return;
+
+    memcpy(site->domain, best->name, sizeof site->domain);
+    j->away.stage = AWAY_CHOSEN;
+}
+
+void provision_domain_failed(struct provision_job *j)
+{
+    struct provision_away *a = &j->away;
+    char domain[PROVISION_DOMAIN];
+
+    memcpy(domain, a->site.domain, sizeof domain);
+    a->retries = a->stage >= AWAY_SOUGHT;
+    a->has_made = j->phase == JOB_MAKING;
+    a->stage = AWAY_UNDECIDED;
+    a->site.kind = SITE_HOME;
+    a->site.domain[0] = '\0';
+    if (!a->retries)
+        return;
+
+    memcpy(a->tried[a->n_tried++], domain, sizeof domain);
+    memcpy(a->site.refuser, domain, sizeof domain);
+    provision_say(a->site.refusal, j->why);
+}
+
+/* ---- images ---- */
+
+static bool is_made_from(const struct provision_spec *s, const uint8_t hash[HV_HASH_SIZE])
+{
+    const uint8_t *images[PROVISION_IMAGES];
+
+    for (unsigned i = provision_spec_images(s, images); i--;)
+        if (!memcmp(images[i], hash, HV_HASH_SIZE))
+            return true;
+    return false;
+}
+
+bool provision_orders_image(const struct provision *m, const struct vi_id *host,
+                            const uint8_t hash[HV_HASH_SIZE])
+{
+    for (const struct provision_job *j = m->job; j < m->job + PROVISION_JOBS; j++) {
+        bool is_ordering = j->used && (j->phase == JOB_PLACING || j->phase == JOB_MAKING);
+
+        for (const struct provision_item *t = j->item; is_ordering && t < j->item + j->n; t++)
+            if (t->placed && vi_id_equal(&t->host, host) && is_made_from(&j->spec, hash))
+                return true;
+    }
+    return false;
+}
