@@ -10,7 +10,8 @@ from mortal import guests_of, kill, running_on
 from seeds import disk_file, read_seed
 
 SMALL = "--kernel vmlinuz --memory 64 --disk 4M"
-lab = Lab(hosts=3, settings={"settle-time": 0, "mode": "observe", "protect-tenure": 10})
+# With so many CPUs, a guest stays on the host where it is created.
+lab = Lab(hosts=3, cpus=32, settings={"settle-time": 0, "mode": "observe", "protect-tenure": 10})
 h1, h2, h3 = lab.hosts
 
 

@@ -98,8 +98,8 @@ def one_guest():
         return {nic["mac"] for nic in json.loads(host.sh(f"xl list -l {name}"))[0]["config"]["nics"]}
 
     h1.violin(f"guest stop {NAME} --force")
-    h1.violin("guest create mail --kernel vmlinux.gz --ramdisk domu.cpio --memory 96 --max-memory 96 --disk 2M "
-              f"--append '{CMDLINE} {SELDOM}'")
+    h1.violin("--host host1 guest create mail --kernel vmlinux.gz --ramdisk domu.cpio --memory 96 --max-memory 96 "
+              f"--disk 2M --append '{CMDLINE} {SELDOM}'")
     wait_for("it has booted", lambda: "DOMU-UP" in h1.guest_log("mail"), 900)
 
     h1.violin("guest edit mail --print >/tmp/mail.cfg")

@@ -76,6 +76,7 @@ static void test_typed(void **state)
               "alle.img\"\r\n"
               "image = [\"a\", 'b']\r\ndisk = 10 GiB\r\nmemory = 512 MB\r\nmemory = 512\r\n"
               "max-memory = 1,5 GiB\r\nstrict = true\r\nspread = No\r\nhead = on\r\n"
+              "allow = {venus, \"mars.example.org\"}\r\nallow = pluto\r\n"
               "command-line = 'root=/dev/xvda, ro'\r\n"))
         fail_msg("%s", why);
     assert_string_equal(f.name, "web");
@@ -88,6 +89,7 @@ static void test_typed(void **state)
     assert_int_equal(f.max_memory, 1536);
     assert_true(f.strict && !f.spread && f.head && !f.head_host[0]);
     assert_string_equal(f.cmdline, "root=/dev/xvda, ro");
+    assert_string_equal(f.allow, "venus,mars.example.org,pluto");
 }
 
 static void test_refused(void **state)
