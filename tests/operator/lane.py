@@ -258,7 +258,7 @@ class Lane:
 
     def look(self):
         """Returns the state, the copies of disks, and the complaints."""
-        may_change_them = env_actions.Setting, env_actions.Apply
+        may_change_them = env_actions.Setting, env_actions.Apply, env_actions.Create
         asks_domains = any(isinstance(action, may_change_them) for action in self.round)  # That asks all hosts.
         seen = Observation(self.world, self.surveyor, self.env, asks_domains)
         if seen.state.settings:
