@@ -425,11 +425,11 @@ static void find_places(struct provision *m, vi_time now, struct provision_job *
         give_up(j, now, "the hosts didn't say in time whether they have room");
 }
 
-/* Takes the outcome of a census. */
+/* Takes the outcome of a census. What it finds is no fault of the nodes' domain. */
 static bool may_go_on(struct provision_job *j, vi_time now, int err)
 {
     if (err && err != VI_EAGAIN)
-        give_up(j, now, j->why);
+        provision_job_call_off(j, now, j->why);
     return !err;
 }
 
@@ -488,8 +488,9 @@ static void next_phase(struct provision *m, vi_time now, struct provision_job *j
     provision_fault(m, j->phase == JOB_PLACING ? "envmake.job.leased" : "envmake.job.made");
     j->phase = j->phase == JOB_PLACING ? JOB_MAKING : JOB_RUNNING;
     if (write_down(m, j)) {
-        give_up(j, now,
-                "this host can't note in its state folder what is to be made: is the disk full?");
+        provision_job_call_off(
+            j, now,
+            "this host can't note in its state folder what is to be made: is the disk full?");
         return;
     }
     provision_fault(m, j->phase == JOB_MAKING ? "envmake.job.planned" : "envmake.job.committed");

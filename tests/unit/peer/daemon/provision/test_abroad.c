@@ -197,6 +197,18 @@ static void test_a_cancel_ends_it_everywhere(void **state)
     }
 }
 
+static void test_the_home_is_at_fault(void **state)
+{
+    (void)state;
+    two_domains(400);
+    begin(GUESTS, false);
+    w.host[0].disk_until = w.now + 10 * VI_SEC; /* it can't write its plan down */
+    assert_true(run_until_over(300 * VI_SEC));
+    assert_int_not_equal(w.over_err, 0);
+    assert_string_equal(job(1000)->site.refuser, "");
+    world_free();
+}
+
 /* Only a guest that is lost abroad after the commit is missing, and then the job says so. */
 static void one_fault(unsigned at, enum fault kind, int victim)
 {
@@ -291,6 +303,7 @@ int main(void)
                                        cmocka_unit_test(test_each_failure_abroad),
                                        cmocka_unit_test(test_new_nodes_join_the_others),
                                        cmocka_unit_test(test_a_cancel_ends_it_everywhere),
+                                       cmocka_unit_test(test_the_home_is_at_fault),
                                        cmocka_unit_test(test_a_fault_at_every_point),
                                        cmocka_unit_test(test_only_plain_nodes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
