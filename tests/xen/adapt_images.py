@@ -8,12 +8,12 @@ from images_debian import KEYS, NAMES, ROOT, Debian, sh
 from saved import SHARE
 
 LIB = "/usr/lib/x86_64-linux-gnu"
-MPI_PACKAGES = "openmpi-bin libtachyon-openmpi-0 tachyon-bin-nox tachyon-doc".split()
+MPI_PACKAGES = ["openmpi-bin", "lammps"]
 # Open MPI loads all plugins that it finds, which is slow under emulation. A job over TCP needs these.
 MPI_PLUGINS = """allocator_* bml_r2 btl_self btl_tcp coll_basic coll_libnbc errmgr_default_* ess_env ess_hnp
 ess_pmi filem_raw grpcomm_direct iof_hnp iof_orted odls_default oob_tcp plm_rsh pml_ob1 pmix_ext3x reachable_weighted
 regx_fwd rmaps_round_robin rml_oob routed_radix schizo_ompi schizo_orte shmem_mmap state_app state_hnp
-state_orted""".split()
+state_orted topo_basic""".split()
 RSH = '#!/bin/sh\nto=$1; shift; echo "$*; exit" | nc "$to" 514\n'
 
 DOM0_PACKAGES = """systemd-sysv dbus udev kmod procps iproute2 e2fsprogs zstd socat linux-image-amd64 xen-utils-{xen}
@@ -64,24 +64,24 @@ def bootstrap(images, name, variant, packages):
 
 
 def mpi_guest(images):
-    """The lab's guest with Open MPI, Tachyon and one of its scenes. Returns the image's name."""
+    """The lab's guest with Open MPI and LAMMPS. Returns the image's name."""
     debian = bootstrap(images, "mpi", "extract", MPI_PACKAGES)
     root, lib = debian.fresh("guest"), debian.pkgs + LIB
-    shutil.copy(lib + "/libtachyon-openmpi.so.0", lib + "/libtachyon.so.0")  # as update-alternatives would
-    for program in ("orterun", "orted", "tachyon-nox"):
+    for program in ("orterun", "orted", "lmp"):
         debian.copy_binary(root, f"{debian.pkgs}/usr/bin/{program}")
     for plugin in MPI_PLUGINS:
         for file in glob.glob(f"{lib}/openmpi/lib/openmpi3/mca_{plugin}.so"):
             debian.copy_binary(root, file)
     debian.copy_binary(root, lib + "/pmix2/lib/pmix/pmix_mca_pcompress_zlib.so")
     shutil.copytree(debian.pkgs + "/usr/share/openmpi", root + "/usr/share/openmpi", symlinks=True)  # its messages
-    shutil.copy(debian.pkgs + "/usr/share/doc/tachyon/examples/scenes/teapot.dat", root)
     images.script(root, "bin/rsh", RSH)
     images.busybox(root)
     images.copy_modules(root, ["xen-netfront"])
     images.guest_files(root)
-    images.pack(root, os.path.join(images.share, "images", "mpi.cpio"))
-    return "mpi.cpio"
+    images.pack(root, debian.path("mpi.cpio"))
+    # Packed, because a booting guest holds both the image and its files.
+    sh("zstd", "-qf", "-9", debian.path("mpi.cpio"), "-o", os.path.join(images.share, "images", "mpi.cpio.zst"))
+    return "mpi.cpio.zst"
 
 
 def package(images, name):

@@ -3,28 +3,49 @@
 JOB_SECONDS=60 makes the jobs shorter, to try the lab. Such jobs end before a migration can pay off."""
 import os
 import re
+import shlex
 import statistics
 import time
 
 import adapt_images
-from facts import Scenes, bridge, card, events, fact, federated, follows, running, wait_for
-from images import SELDOM
+from facts import Scenes, bridge, card, fact, federated, follows, running, wait_for
 from xenlab import JUMBO, TimedHost, XenLab
 
-JOB_SECONDS = int(os.environ.get("JOB_SECONDS", 600))
+JOB_SECONDS = int(os.environ.get("JOB_SECONDS", 500))  # of one job alone
+AIM_PCT = 35
+TRIAL_STEPS = 20  # so often LAMMPS finds each atom's neighbours anew
 NODES = {env: (env + "1", env + "2") for env in ("physics", "biology")}
-MEMORY, SETTLE_TIME = 144, 60
-DOM0_WEIGHT = 4096  # an emulated dom0 needs a minute of its host's only CPU to send two guests
-RENDER = ("HOME=/ orterun --allow-run-as-root --mca plm_rsh_agent rsh -H 10.9.0.1,10.9.0.2 "
-          "tachyon-nox /teapot.dat -res 256 256 -aasamples {samples} -o /tmp/picture")
+MEMORY, SETTLE_TIME = 176, 60
+# No agent, since memory isn't short. Unlike tmpfs, ramfs may fill more than half of the memory.
+GUEST_WORDS = "report=no rootfstype=ramfs"
+# The liquid of LAMMPS's own benchmark, which is chaotic: any damage to a rank shows in the result. It is a bar of
+# 16,384 atoms, because the halves of a cube exchange so much that an emulated network would take most of the time.
+MELT = """units lj
+lattice fcc 0.8442
+region box block 0 64 0 8 0 8
+create_box 1 box
+create_atoms 1 box
+mass 1 1.0
+velocity all create 1.44 87287 loop geom
+pair_style lj/cut 2.5
+pair_coeff 1 1 1.0 1.0 2.5
+neighbor 0.3 bin
+neigh_modify delay 0 every 20 check no
+fix 1 all nve
+run ${steps}
+print "RESULT $(step) $(temp:%.17g) $(pe:%.17g) $(press:%.17g)"
+"""
+SIMULATE = ("HOME=/ orterun --allow-run-as-root --mca plm_rsh_agent rsh -H 10.9.0.1,10.9.0.2 "
+            "lmp -in /tmp/melt -var steps {steps} -log none -nocite")
 lab = home = away = None
 
 
 class Host(TimedHost):
-    memory = 1280
+    memory = 1536
+    settings = {}
 
     def start_in(self, mode):
-        self.configure(**{"mode": mode, "report-stale": 180, "probe-interval": 3000})
+        self.configure(mode=mode)
         self.start()
 
 
@@ -42,39 +63,54 @@ def make_lab(program):
 class Job:
     """One rank in each guest of the environment. This machine's clock times it, so pauses count."""
 
-    def __init__(self, env, samples):
+    def __init__(self, env, steps):
         self.mark, self.first = f"job{time.monotonic_ns()}", NODES[env][0]
-        self.seconds = self.picture = None
-        home.type(self.first, f"rm -f /tmp/picture; {RENDER.format(samples=samples)} </dev/null >/tmp/said 2>&1; "
-                              f"s=$?; tail -n 20 /tmp/said; echo {self.mark} $s $(md5sum </tmp/picture)")
+        self.seconds = self.said = None
+        home.type(self.first, f"printf '%s\\n' {shlex.join(MELT.splitlines())} >/tmp/melt; "
+                              f"{SIMULATE.format(steps=steps)} </dev/null >/tmp/said 2>&1; "
+                              f"s=$?; tail -n 40 /tmp/said; echo {self.mark} $s")
         self.began = time.monotonic()
 
     def look(self, host):
         """Asking slows a host down, so it is done seldom. The age of the console's log tells when the job ended."""
         said = host.sh(f"f=$(grep -ls '^{self.mark}' /var/log/xen/console/guest-{self.first}*) && "
-                       "tail -n 21 $f && echo $((EPOCHSECONDS - $(stat -c %Y $f)))", check=False)
+                       "tail -n 41 $f && echo $((EPOCHSECONDS - $(stat -c %Y $f)))", check=False)
         if said.strip():
-            ended = re.search(rf"^{self.mark} 0 (\w+) -\s+(\d+)\Z", said.strip(), re.M)
+            ended = re.search(rf"^{self.mark} 0\s+(\d+)\Z", said.strip(), re.M)
             assert ended, said
-            self.picture, self.seconds = ended[1], round(time.monotonic() - self.began - int(ended[2]))
-        return self.picture
+            self.said, self.seconds = said, round(time.monotonic() - self.began - int(ended[1]))
+        return self.said
+
+    def last(self, pattern):
+        found = re.findall(pattern, self.said, re.M)
+        assert found, self.said
+        return found[-1]
+
+    def result(self):
+        """The last step, and its temperature, energy and pressure with all their digits."""
+        return self.last(r"^RESULT ([-+.\de ]+)")
+
+    def loop_seconds(self):
+        return float(self.last(r"^Loop time of (\S+) on 2 procs"))
+
+    def talking_pct(self):
+        """Of the time in which the ranks exchange atoms, or wait for each other."""
+        return float(self.last(r"^Comm .*\| *([\d.]+)"))
 
 
-def render(envs, samples, every=15):
-    jobs = [Job(env, samples) for env in envs]
+def simulate(envs, steps, every=15):
+    jobs = [Job(env, steps) for env in envs]
     for job in jobs:
         wait_for(f"{job.first} ends its job", lambda: any(map(job.look, lab.hosts)), 300 + 2 * JOB_SECONDS, every)
-    print(f"      {samples} samples a pixel: {[job.seconds for job in jobs]} s", flush=True)
+    print(f"      {steps} steps: {[job.seconds for job in jobs]} s", flush=True)
     return jobs
 
 
-def job_alone():
-    """Adds samples until a job takes JOB_SECONDS on this machine. Returns their number, and that job."""
-    render(["physics"], 1, 2)  # QEMU translates the programs
-    least, samples = render(["physics"], 1)[0].seconds, 25
-    while (job := render(["physics"], samples)[0]).seconds < 0.97 * JOB_SECONDS:
-        samples = round(samples * (1.02 * JOB_SECONDS - least) / (job.seconds - least))
-    return samples, job
+def steps_of_a_job():
+    """So many take JOB_SECONDS on this machine, as a short job alone suggests."""
+    trial, = simulate(["physics"], TRIAL_STEPS, 5)
+    start_s, step_s = trial.seconds - trial.loop_seconds(), trial.loop_seconds() / TRIAL_STEPS
+    return max(TRIAL_STEPS, round((JOB_SECONDS - start_s) / step_s))
 
 
 def places():
@@ -105,7 +141,7 @@ def clusters():
         wait_for("its bridge", lambda: all("bridge" in x for x in home.json("env list")))
         for n, name in enumerate(names, 1):
             home.create(name, bridge(home, env), f"00:16:3e:09:0{e}:0{n}", MEMORY, MEMORY,
-                        f"ip4=10.9.0.{n}/24 {SELDOM}", image=image)
+                        f"ip4=10.9.0.{n}/24 {GUEST_WORDS}", image=image)
             wait_for(f"{name} has booted", lambda: "DOMU-UP" in home.guest_log(name), 900)
             home.type(name, f"hostname {name}; HOME=/ nc -ll -p 514 -e sh &")
     resumed()
@@ -115,35 +151,40 @@ def anew(mode):
     """Each mode begins with the same saved hosts."""
     Scenes(lab, lambda: None).enter(mpi)
     for host in lab.hosts:
-        host.stop()
-        host.sh(f"xl sched-credit2 -d Domain-0 -w {DOM0_WEIGHT}")
-        host.start_in(mode)
+        host.violin("mode " + mode)
     resumed()
-    wait_for("the guests have settled", lambda: all(g["watched_s"] > SETTLE_TIME for g in home.json("guests")))
+    wait_for("the guests have settled",
+             lambda: all(g.get("watched_s", 0) > SETTLE_TIME for g in home.json("guests")))
+
+
+def story(began):
+    """What the home has told of moves, with the seconds since the jobs began."""
+    return [f"{round(e['at'] - began)} s: {e['text']}" for e in home.json("events --limit 1000")
+            if e["kind"] == "envmove" and e["at"] >= began]
 
 
 @fact
 @follows(clusters)
 def mpi():
-    """both run an MPI job; in mode auto one moves to the other domain, and the mean run time is a third shorter"""
-    samples, alone = job_alone()
+    """both run an MPI job; in mode auto one moves to the other domain, and they end 35 % sooner with the same result"""
+    steps = steps_of_a_job()
     anew("auto")
     began = int(home.sh("date +%s"))
-    auto, at = render(NODES, samples), places()
-    assert sorted(at.values()) == [[home.name] * 2, [away.name] * 2], at
-    moved = next(env for env in NODES if away.name in at[env])
-    steps = [round(e["at"] - began) for e in events(home, "envmove", moved)]
-    assert steps, "no event tells of the move"
+    auto, auto_at, told = simulate(NODES, steps), places(), story(began)
+    print("".join(f"      {line}\n" for line in told), end="", flush=True)
 
     anew("observe")
-    observe, at = render(NODES, samples), places()
-    assert list(at.values()) == [[home.name] * 2] * 2, at
-    assert all(job.picture == alone.picture for job in observe + auto), "the pictures differ"
-
+    observe, observe_at = simulate(NODES, steps), places()
     before, after = ([job.seconds for job in jobs] for jobs in (observe, auto))
-    shorter = 1 - statistics.mean(after) / statistics.mean(before)
-    figures = {"samples": samples, "picture_md5": alone.picture, "alone_s": alone.seconds, "observe_s": before,
-               "auto_s": after, "shorter_pct": round(100 * shorter, 1), "moved": moved, "decided_after_s": steps[0],
-               "moved_after_s": steps[-1]}
-    assert shorter >= 1 / 3, figures
+    sooner_pct = round(100 * (1 - statistics.mean(after) / statistics.mean(before)), 1)
+    print(f"      in mode auto the jobs end {sooner_pct} % sooner; the aim is {AIM_PCT} %", flush=True)
+
+    results = [job.result() for job in observe + auto]
+    figures = {"steps": steps, "result": results[0], "observe_s": before, "auto_s": after, "sooner_pct": sooner_pct,
+               "talking_pct": [job.talking_pct() for job in observe + auto], "story": told}
+    assert len(set(results)) == 1, f"the results differ: {results}"
+    assert list(observe_at.values()) == [[home.name] * 2] * 2, (observe_at, figures)
+    assert sorted(auto_at.values()) == [[home.name] * 2, [away.name] * 2], (auto_at, figures)
+    assert told, "no event tells of the move"
+    assert sooner_pct >= AIM_PCT, figures
     return figures
