@@ -9,7 +9,8 @@ from mortal import guests_of, running_on
 from seeds import KEYS, disk_file, read_seed
 
 NODES = ["mpi-1", "mpi-2"]
-lab = Lab(hosts=4, cpus=8, memory=4096, settings={"mode": "observe", "settle-time": 0, "evaluation-period": 1, "env-cooldown": 1},
+SETTINGS = {"mode": "observe", "settle-time": 0, "evaluation-period": 1, "env-cooldown": 1}
+lab = Lab(hosts=4, cpus=8, memory=4096, settings=SETTINGS,
           conf=lambda n: {"cpus": 2, "outside-bridge": "out0"} if n <= 2 else {})
 earth, venus = lab.hosts[:2], lab.hosts[2:]
 typing = earth[1]  # not the representative
@@ -25,11 +26,15 @@ def running(hosts):
     return sorted(name for h in hosts for name in running_on(h))
 
 
+def other_domain(host):
+    return next(iter(host.json("domains")["domains"]), {})
+
+
 def limit(guests):
     card = earth[0].json("federate", "--card")["card"]
     venus[0].violin("federate", card, "--guests", str(guests), "--memory", "2048", "--cpu", "1200")
     for h in venus:
-        wait_for("the limit is known", lambda: [d.get("limit_guests") for d in h.json("domains")["domains"]] == [guests])
+        wait_for("the limit is known", lambda: other_domain(h).get("limit_guests") == guests)
 
 
 def head_reaches(node, address):
@@ -61,15 +66,15 @@ def set_up():
     with open(raw := lab.dir + "/debian", "wb") as f:
         f.write(os.urandom(1 << 20))
     typing.violin("image", "add", raw)
-    wait_for("venus has told its CPUs", lambda: [d for d in typing.json("domains")["domains"] if d.get("cpu_pct", 0) > 1000], 90)
+    wait_for("venus has told its CPUs", lambda: other_domain(typing).get("cpu_pct", 0) > 1000, 90)
 
 
 @test
 def made_there():
     """the nodes get their image and seed, and only the head is ever at home"""
     set_up()
-    r = typing.violin("env", "create", "mpi", "--guests", "2", "--vcpus", "4", "--head", "--memory", "64", "--cloud", "debian:2M",
-                      "--ssh-key", file("key.pub", KEYS[0]), "--network", "10.9.0.0/24", "--allow", "venus", "--json", timeout=180)
+    options = "--guests 2 --vcpus 4 --head --memory 64 --cloud debian:2M --network 10.9.0.0/24 --allow venus --json"
+    r = typing.violin("env", "create", "mpi", *options.split(), "--ssh-key", file("key.pub", KEYS[0]), timeout=180)
     assert json.loads(r.stdout)["domain"] == "venus" and "are made in venus" in r.stderr, r
     assert running(earth) == ["mpi-head"] and [len(running_on(h)) for h in venus] == [1, 1]
     assert not [m for h in lab.hosts for m in h.json("handover", "list")]
@@ -115,7 +120,8 @@ def they_return():
 
     typing.order("env", "remove", "mpi", "--force")
     for h in venus:
-        wait_for("nothing is left", lambda: not (guests_of(h) or h.json("env", "list") or h.json("disk", "list")["disks"]))
+        wait_for("no environment is left", lambda: not h.json("env", "list"))
+        wait_for("no guest or disk is left", lambda: not guests_of(h) and not h.json("disk", "list")["disks"])
 
 
 with lab:

@@ -56,7 +56,7 @@ def busy_cpus_refuse_nothing():
     for h in lab.hosts:
         for name in running_on(h):
             h.sim(f"load {name} cpu=400")
-    wait_for("all are busy", lambda: all(m["cpu_demand_pct"] > 0.9 * m["cpu_capacity_pct"] for m in h1.json("members")), 60)
+    wait_for("all are busy", lambda: all(m["cpu_demand_pct"] > 0.9 * m["cpu_capacity_pct"] for m in h1.json("members")))
     h1.violin("env", "resize", "job-a", "3", timeout=120)
     assert sum(counts("job-a")) == 3
 

@@ -75,5 +75,6 @@ class LockEnv(Locking):
 @explains("use `violin env unlock")
 def the_other_domain_has_not_heard_of_the_unlocking(case):
     """Its hosts are asked, too, and representatives pass an environment's settings on every 10 s."""
-    was_allowed = any(action.kind == "env allow" or getattr(action, "allowed", False) for action in case.action.lane.history)
+    was_allowed = any(action.kind == "env allow" or getattr(action, "allowed", False)
+                      for action in case.action.lane.history)
     return case.is_a("env remove", "env resize", "env apply") and was_allowed and case.follows("env lock", 40)
