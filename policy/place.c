@@ -2,9 +2,11 @@
 #include "policy/place.h"
 
 #include <math.h>
-#include <stdlib.h>
 
 #include "policy/host/job/served.h"
+
+#define LEAST_ABROAD 0.65 /* of their demand */
+#define CLEARLY      1.2
 
 double place_claimed_pct(const struct policy_load *l)
 {
@@ -52,35 +54,70 @@ bool place_is_better(const struct place_guest *g, const struct place_host *a,
     return a->planned < b->planned;
 }
 
-static int by_number(const void *a, const void *b)
-{
-    unsigned x = *(const unsigned *)a, y = *(const unsigned *)b;
+/* ---- domains ---- */
 
-    return (x > y) - (x < y);
+/* The part of its demand that the slowest guest would get, at that speed; 0 if memory lacks. */
+static double slowest_on(const struct place_guest *g, unsigned guests, struct place_site site,
+                         uint32_t speed)
+{
+    double least = INFINITY;
+
+    for (unsigned k = 0; k < guests; k++) {
+        struct place_host *best = NULL;
+
+        for (struct place_host *h = site.host; h < site.host + site.n; h++)
+            if (h->free_kb >= (h->planned + 1) * g->kb && (!best || place_is_better(g, h, best)))
+                best = h;
+        if (!best)
+            return 0;
+        least = fmin(least, served_with(g, best) * served_speed(best->speed, speed));
+        best->planned++;
+    }
+    return least;
 }
 
-void place_in_blocks(unsigned *host, unsigned guests)
+struct place_home place_at_home(const struct place_guest *g, unsigned guests,
+                                const struct place_site *home)
 {
-    qsort(host, guests, sizeof *host, by_number);
+    uint32_t speed = 0;
+
+    for (const struct place_host *h = home->host; h < home->host + home->n; h++)
+        speed = h->speed > speed ? h->speed : speed;
+    return (struct place_home){slowest_on(g, guests, *home, speed), speed};
 }
 
-unsigned place_domain(const struct place_guest *g, unsigned guests,
-                      const struct place_domain *domains, unsigned n)
+/* Guests that don't quite fit there slow that domain's own jobs, so they must gain clearly. */
+static bool is_enough(double there, double at_home)
 {
-    double wanted_pct = 100.0 * g->vcpus * guests;
-    double most = served_part(domains[0].capacity_pct, domains[0].claimed_pct + wanted_pct);
-    unsigned best = 0;
+    if (at_home >= SERVED_ENOUGH || at_home <= 0)
+        return at_home <= 0 && there > 0;
+    if (there >= SERVED_ENOUGH)
+        return SERVED_ENOUGH * there > at_home;
+    return there >= LEAST_ABROAD && there > CLEARLY * at_home;
+}
 
-    if (most >= SERVED_ENOUGH)
-        return 0;
-    for (unsigned i = 1; i < n; i++) {
-        const struct place_domain *d = &domains[i];
-        double part = served_part(d->capacity_pct, d->claimed_pct + wanted_pct);
+unsigned place_domain(const struct place_guest *g, unsigned guests, struct place_home home,
+                      const struct place_domain *others, unsigned n)
+{
+    double most = 0;
+    unsigned best = n;
 
-        if (d->free_kb >= g->kb * guests && part > most) {
-            most = part;
+    for (unsigned i = 0; i < n; i++) {
+        const struct place_domain *d = &others[i];
+        double wanted_pct = d->claimed_pct + 100.0 * g->vcpus * guests;
+        double times = d->capacity_pct / SERVED_ENOUGH / wanted_pct;
+
+        if (d->free_kb >= g->kb * guests && times > most &&
+            is_enough(fmin(times, 1), home.slowest)) {
+            most = times;
             best = i;
         }
     }
     return best;
+}
+
+bool place_is_worth_leaving(const struct place_guest *g, unsigned guests, struct place_home home,
+                            const struct place_site *away)
+{
+    return is_enough(slowest_on(g, guests, *away, home.speed), home.slowest);
 }

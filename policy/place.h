@@ -4,6 +4,9 @@
 #define POLICY_PLACE_H
 
 #include "policy/host/host.h"
+#include "policy/host/job/blocks.h"
+
+#define PLACE_HOSTS 64
 
 struct place_guest {
     uint64_t kb;
@@ -26,19 +29,32 @@ struct place_host place_host_of(const struct policy_load *l);
 bool place_is_better(const struct place_guest *g, const struct place_host *a,
                      const struct place_host *b);
 
-/* Sorts the hosts of guests that are numbered one after another, so that neighbours share a host.
- * These talk most in a parallel job. */
-void place_in_blocks(unsigned *host, unsigned guests);
-
 /* The sums over a domain's hosts. */
 struct place_domain {
     uint64_t free_kb;
     double capacity_pct, claimed_pct;
 };
 
-/* Chooses the domain for `guests` such guests. domains[0] is their home, and the others are those
- * that would take them. Returns an index. */
-unsigned place_domain(const struct place_guest *g, unsigned guests,
-                      const struct place_domain *domains, unsigned n);
+/* The hosts of one domain, without planned guests. Further ones are left out. */
+struct place_site {
+    unsigned n;
+    struct place_host host[PLACE_HOSTS];
+};
+
+/* What `guests` such guests would get in their home domain. */
+struct place_home {
+    double slowest; /* the part of its demand that the slowest gets; 0: the memory lacks */
+    uint32_t speed; /* of its fastest host, against which that counts */
+};
+
+struct place_home place_at_home(const struct place_guest *g, unsigned guests,
+                                const struct place_site *home);
+/* Chooses the domain whose hosts are worth a look, of those that would take the guests. Returns its
+ * index, or n if they should be made at home. */
+unsigned place_domain(const struct place_guest *g, unsigned guests, struct place_home home,
+                      const struct place_domain *others, unsigned n);
+/* Would the slowest of them get so much more on those hosts that they should be made there? */
+bool place_is_worth_leaving(const struct place_guest *g, unsigned guests, struct place_home home,
+                            const struct place_site *away);
 
 #endif

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "policy/host/host.h"
+#include "policy/host/job/served.h"
 
 #define CENSUS_FOR  (2 * ENVMOVE_LOOK_FOR)
 #define SPLIT_AFTER 2 /* counts in a row, since one may straddle the end of a move */
@@ -28,20 +29,35 @@ static uint32_t seconds_since_move(const struct envmoves *s, vi_time now,
 
 /* ---- capacity at home ---- */
 
+/* Nodes that were made abroad may be idle only because their job hasn't begun. They need the CPUs
+ * that the home lacked then, for as long as a return would wait for that job. */
+static double wanted_pct(const struct envmoves *s, vi_time now, const struct envmove_tracked *t,
+                         const struct envmove_tally *abroad)
+{
+    bool is_new = envmove_wall(s, now) - t->is.at < s->cfg.return_wait;
+
+    return fmax(abroad->pct, is_new ? t->is.claims_pct : 0);
+}
+
 /* Without moving any other guest, and with each one in its range. */
 static bool fits(const struct envmoves *s, const struct envmove_look *k,
-                 const struct envmove_tally *need)
+                 const struct envmove_tally *need, double all_pct)
 {
     double kb = fmax((double)need->kb / need->guests, 1);
-    double pct = fmax(policy_level(need->pct / need->guests, s->cfg.range_high), 0.01);
+    double each_pct = fmin(all_pct / need->guests, envmove_largest_pct(k));
+    double pct =
+        fmax(fmin(policy_level(each_pct, s->cfg.range_high), envmove_largest_pct(k)), 0.01);
     double places = 0, free_kb = 0, free_pct = 0;
 
     for (const struct envmove_seen *h = k->seen; h < k->seen + k->n_hosts; h++) {
-        places += fmax(floor(fmin((double)h->free_kb / kb, h->free_pct / pct)), 0);
+        double room_pct = h->free_pct + served_limit_pct(h->capacity_pct) - h->capacity_pct;
+
+        places += fmax(floor(fmin((double)h->free_kb / kb, room_pct / pct)), 0);
         free_kb += (double)h->free_kb;
-        free_pct += h->free_pct;
+        free_pct += room_pct;
     }
-    return places >= need->guests && free_kb >= (double)need->kb && free_pct >= need->pct;
+    return places >= need->guests && free_kb >= (double)need->kb &&
+           free_pct >= each_pct * need->guests;
 }
 
 /* Capacity is expected to last for as long again, which must be longer than the copy takes. */
@@ -52,9 +68,50 @@ static bool has_lasted(const struct envmoves *s, vi_time now, const struct envmo
     return t->fits_since && (double)(now - t->fits_since) > fmax((double)s->cfg.cooldown, copy);
 }
 
+/* A job gains what its hosts abroad lack, and the time in which its traffic with what has stayed at
+ * home fills the link. Guests that don't compute lose next to nothing. */
+static bool return_pays(const struct envmoves *s, const struct envmove_tally *abroad,
+                        double traffic_at_home)
+{
+    const struct envmove_load job = {.guests = abroad->guests,
+                                     .memory_kb = abroad->kb,
+                                     .size_kb = abroad->size_kb,
+                                     .pct = abroad->pct,
+                                     .busy_pct = abroad->busy_pct,
+                                     .traffic = abroad->traffic,
+                                     .served = 1 - abroad->lacking};
+    struct envmove_price price = envmove_price(&s->cfg, &job);
+    double filled = fmin(abroad->traffic, traffic_at_home) / s->cfg.bandwidth_kbps;
+    double gaining_s = (double)s->cfg.horizon / VI_SEC - price.copy_s;
+
+    return abroad->busy_pct <= 0 ||
+           fmin(1, abroad->lacking + filled) * abroad->busy_pct / 100 * gaining_s > price.cost_s;
+}
+
+static bool may_return(const struct envmoves *s, vi_time now, const struct envmove_tally *abroad)
+{
+    const struct envmove_tracked *t = s->census.of;
+
+    return t->is.by_policy && !abroad->by_order && has_lasted(s, now, t, abroad) &&
+           (now - t->fits_since >= s->cfg.return_wait ||
+            return_pays(s, abroad, s->census.traffic_at_home));
+}
+
+/* The guests that never leave: a head, and those that are pinned. */
+static double traffic_of(const struct envmove_look *k)
+{
+    double sum = 0;
+
+    for (const struct envmove_seen *h = k->seen; h < k->seen + k->n_hosts; h++)
+        for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++)
+            sum += g->traffic;
+    return sum;
+}
+
 /* ---- acting ---- */
 
-static void gather_at(struct envmoves *s, vi_time now, unsigned target, const char *why)
+static void gather_at(struct envmoves *s, vi_time now, unsigned target, const char *why,
+                      struct policy_outlook outlook)
 {
     struct envmove_census *c = &s->census;
     struct envmove_tracked *t = c->of;
@@ -70,6 +127,7 @@ static void gather_at(struct envmoves *s, vi_time now, unsigned target, const ch
         if (t->is.by_policy)
             envmove_mark_by_policy(&m.move, &m.env);
         envmove_tell(s, &m.move, &m.env, "%s", why);
+        envmove_expect(s, outlook);
         if (i == HOME)
             envmove_lead_for_home(s, now, &m, seconds_since_move(s, now, t));
         else if (s->cfg.hooks.representative(s->cfg.hooks.arg, &c->domain[i], &rep))
@@ -101,6 +159,9 @@ static struct envmove_tally sum_abroad(const struct envmove_census *c, unsigned 
         sum.kb += x->kb;
         sum.size_kb += x->size_kb;
         sum.pct += x->pct;
+        sum.busy_pct += x->busy_pct;
+        sum.traffic += x->traffic;
+        sum.lacking = fmax(sum.lacking, x->lacking);
         sum.by_order |= x->by_order;
         sum.moving |= x->moving;
         *domains += x->guests > 0;
@@ -130,7 +191,7 @@ static void judge(struct envmoves *s, vi_time now, const struct envmove_look *ca
     t->whole = false;
     if (abroad.moving || c->tally[HOME].moving || envmove_lead_busy(s, &t->is.env))
         return;
-    if (abroad.guests && !fits(s, capacity, &abroad))
+    if (abroad.guests && !fits(s, capacity, &abroad, wanted_pct(s, now, t, &abroad)))
         t->fits_since = 0;
     else if (abroad.guests && !t->fits_since)
         t->fits_since = now;
@@ -146,9 +207,11 @@ static void judge(struct envmoves *s, vi_time now, const struct envmove_look *ca
     if (!s->cfg.automatic || now < t->retry_at || !abroad.guests)
         return;
     if (domains > 1 && t->splits >= SPLIT_AFTER)
-        gather_at(s, now, meeting_place(c), "it is split, and is being reunited");
-    else if (t->is.by_policy && !abroad.by_order && has_lasted(s, now, t, &abroad))
-        gather_at(s, now, HOME, "its home has capacity again, so it returns");
+        gather_at(s, now, meeting_place(c), "it is split, and is being reunited",
+                  (struct policy_outlook){0});
+    else if (may_return(s, now, &abroad))
+        gather_at(s, now, HOME, "its home has capacity again, so it returns",
+                  (struct policy_outlook){1 - abroad.lacking, 1});
 }
 
 /* ---- counting: first the guests here, then this domain's capacity; meanwhile other domains ----
@@ -212,6 +275,7 @@ static void go_on(struct envmoves *s, vi_time now, struct envmove_census *c)
         ask_domains(s, now, c);
     if (k->done && !(c->answered & 1U << HOME)) {
         c->tally[HOME] = envmove_count(s, k, seconds_since_move(s, now, c->of));
+        c->traffic_at_home = traffic_of(k);
         c->answered |= 1U << HOME;
         envmove_look_end(s, &c->look);
         if ((c->look = envmove_look_begin(s, now, NULL, NULL)) < 0)

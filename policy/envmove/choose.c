@@ -1,43 +1,45 @@
-/* Chooses which environment should leave an overloaded domain. What is missing is computed twice:
- * now, for each host, and after the environment has left, for the domain as a whole, because its
- * hosts then divide what is left among themselves. */
+/* Chooses which environment should leave an overloaded domain. It is credited with what its leaving
+ * frees on the hosts that are short, and with room on others that a guest of those can then use. */
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "policy/envmove/envmove.h"
+#include "policy/host/job/served.h"
 
 #define ENVS       64 /* of a domain; further ones aren't considered */
 #define LEAST_LIFE VI_MIN
 #define MOST_LIFE  VI_HOUR
+/* An environment stays that would end less than this part of one host's lack of CPU. */
+#define LEAST_PART 0.1
 
-struct sums {
-    double missing_pct; /* what guests should have, but their hosts can't give */
-    double missing_kb;
-    double pct, kb; /* what all guests should have */
-    double capacity_pct, total_kb;
+struct hosts {
+    const struct envmove_seen *of;
+    unsigned n;
 };
 
-static struct sums sum_up(const struct envmove_seen *h, unsigned n)
+static bool goes(const struct envmove_guest *g)
 {
-    struct sums s = {0};
-    for (unsigned i = 0; i < n; i++) {
-        s.capacity_pct += h[i].capacity_pct;
-        s.total_kb += (double)h[i].total_kb;
-        s.pct += h[i].capacity_pct - h[i].free_pct;
-        s.kb += (double)h[i].total_kb - (double)h[i].free_kb;
-        s.missing_pct += h[i].free_pct < 0 ? -h[i].free_pct : 0;
-        s.missing_kb += h[i].free_kb < 0 ? -(double)h[i].free_kb : 0;
-    }
-    return s;
+    return g->movable && g->running;
+}
+
+/* ---- the environments ---- */
+
+/* Returns n if it isn't among them. */
+static unsigned index_of(const struct envmove_choice *all, unsigned n, const struct vi_id *env)
+{
+    unsigned i = 0;
+    while (i < n && !vi_id_equal(&all[i].env, env))
+        i++;
+    return i;
 }
 
 static struct envmove_choice *entry(struct envmove_choice *all, unsigned *n,
                                     const struct vi_id *env)
 {
-    for (unsigned i = 0; i < *n; i++)
-        if (vi_id_equal(&all[i].env, env))
-            return &all[i];
+    unsigned known = index_of(all, *n, env);
+    if (known < *n)
+        return &all[known];
     if (*n == ENVS)
         return NULL;
     memset(&all[*n], 0, sizeof all[0]);
@@ -45,39 +47,49 @@ static struct envmove_choice *entry(struct envmove_choice *all, unsigned *n,
     return &all[(*n)++];
 }
 
-/* The part of its guests' demand for which a host has CPU time. */
-static double served(const struct envmove_seen *h)
+static void add(struct envmove_choice *c, const struct envmove_guest *g,
+                const struct envmove_seen *h)
 {
-    return h->free_pct < 0 ? h->capacity_pct / (h->capacity_pct - h->free_pct) : 1;
+    struct envmove_load *l = &c->load;
+
+    l->guests += 1 + g->others;
+    l->traffic += g->traffic;
+    l->memory_kb += g->kb;
+    l->size_kb += g->size_kb;
+    l->pct += g->pct;
+    l->busy_pct += g->busy_pct;
+    c->age = g->age > c->age ? g->age : c->age;
+    if (h->speed && (!c->speed || h->speed < c->speed))
+        c->speed = h->speed;
 }
 
-static unsigned gather(struct envmove_choice *all, const struct envmove_config *cfg,
-                       const struct envmove_seen *h, unsigned n_hosts)
+static unsigned gather(struct envmove_choice *all, struct hosts hosts)
 {
     unsigned n = 0;
-    for (unsigned i = 0; i < n_hosts; i++)
-        for (unsigned k = 0; k < h[i].n; k++) {
-            const struct envmove_guest *g = &h[i].guest[k];
-            bool goes = g->movable && g->running;
+    for (const struct envmove_seen *h = hosts.of; h < hosts.of + hosts.n; h++)
+        for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++) {
             struct envmove_choice *c =
-                goes || g->traffic_behind > 0 ? entry(all, &n, &g->env) : NULL;
+                goes(g) || g->traffic_behind > 0 ? entry(all, &n, &g->env) : NULL;
             if (c)
-                c->traffic_behind += g->traffic_behind;
-            if (!c || !goes)
-                continue;
-
-            unsigned guests = 1 + g->others;
-            c->guests += guests;
-            c->traffic += g->traffic;
-            c->kb += g->kb;
-            c->size_kb += g->size_kb;
-            c->pct += g->pct;
-            c->served_pct += g->pct * served(&h[i]);
-            c->age = g->age > c->age ? g->age : c->age;
-            c->cost_s += ((double)g->size_kb / guests / cfg->bandwidth_kbps / 2 + cfg->pause_s) *
-                         (g->pct + 5 * guests) / 100;
+                c->load.traffic_behind += g->traffic_behind;
+            if (c && goes(g))
+                add(c, g, h);
         }
     return n;
+}
+
+/* A job goes at the pace of its slowest guest. */
+static double served(const struct envmove_choice *c, struct hosts hosts)
+{
+    double served_pct = 0, slowest = 1;
+
+    for (const struct envmove_seen *h = hosts.of; h < hosts.of + hosts.n; h++)
+        for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++)
+            if (goes(g) && vi_id_equal(&g->env, &c->env)) {
+                served_pct += g->pct * envmove_served(h);
+                slowest = g->busy_pct > 0 ? fmin(slowest, envmove_served(h)) : slowest;
+            }
+    return c->load.busy_pct > 0 || c->load.pct <= 0 ? slowest : served_pct / c->load.pct;
 }
 
 /* Does any host know that this environment may not be moved automatically? */
@@ -90,31 +102,150 @@ static bool stays(const struct envmove_seen *h, unsigned n_hosts, const struct v
     return false;
 }
 
-/* Missing memory slows a guest down as much as the same missing part of an average host's CPU. */
-static void judge(struct envmove_choice *c, const struct envmove_config *cfg, const struct sums *s,
-                  unsigned n_hosts)
+/* ---- what its leaving frees ---- */
+
+enum resource { CPU, MEMORY };
+
+static double free_of(const struct envmove_seen *h, enum resource r)
 {
-    double over_pct = s->pct - c->pct - s->capacity_pct,
-           over_kb = s->kb - (double)c->kb - s->total_kb;
-    double after_pct = fmin(s->missing_pct, over_pct > 0 ? over_pct : 0);
-    double after_kb = fmin(s->missing_kb, over_kb > 0 ? over_kb : 0);
-    double memory = s->total_kb > 0 ? (s->missing_kb - after_kb) / s->total_kb * n_hosts : 0;
-    c->gain_s = ((s->missing_pct - after_pct) / 100 + memory) * (double)cfg->horizon / 1e6;
-    if ((double)c->size_kb / cfg->bandwidth_kbps > (double)cfg->horizon / 1e6)
-        c->gain_s = 0; /* the shortage would be over before the copy */
-    c->solves = after_pct < 1 && after_kb < 1;
+    return r == CPU ? h->free_pct : (double)h->free_kb;
+}
+
+/* A host that is just full lacks the little that dom0 uses. No move mends that. */
+static double lack_of(const struct envmove_seen *h, enum resource r, double freed)
+{
+    double lack = -free_of(h, r) - freed;
+
+    return lack > (r == CPU ? served_limit_pct(h->capacity_pct) - h->capacity_pct : 0) ? lack : 0;
+}
+
+static double use_of(const struct envmove_guest *g, enum resource r)
+{
+    return r == CPU ? g->pct : (double)g->kb;
+}
+
+static double freed_on(const struct envmove_seen *h, const struct vi_id *env, enum resource r)
+{
+    double sum = 0;
+    for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++)
+        sum += goes(g) && vi_id_equal(&g->env, env) ? use_of(g, r) : 0;
+    return sum;
+}
+
+/* Of the guests that stay on this host, and may migrate; each environment's count as alike. Those
+ * that can't end a noticeable part of the lack are left out. */
+static double smallest_other(const struct envmove_seen *h, const struct vi_id *env, enum resource r,
+                             double lack)
+{
+    double least = INFINITY;
+    for (const struct envmove_guest *g = h->guest; g < h->guest + h->n; g++)
+        if (goes(g) && !vi_id_equal(&g->env, env) && use_of(g, r) >= LEAST_PART * lack)
+            least = fmin(least, use_of(g, r) / (1 + g->others));
+    return least;
+}
+
+struct relief {
+    double before, after; /* what all hosts lack */
+    double least;         /* the smallest lack of a host */
+};
+
+static struct relief relief_of(struct hosts hosts, const struct vi_id *env, enum resource r)
+{
+    struct relief x = {.least = INFINITY};
+    double smallest = INFINITY, usable = 0;
+
+    for (const struct envmove_seen *h = hosts.of; h < hosts.of + hosts.n; h++) {
+        double lack = lack_of(h, r, 0), left = lack_of(h, r, freed_on(h, env, r));
+
+        if (lack <= 0)
+            continue;
+        x.before += lack;
+        x.after += left;
+        x.least = fmin(x.least, lack);
+        if (left > 0)
+            smallest = fmin(smallest, smallest_other(h, env, r, left));
+    }
+    for (const struct envmove_seen *h = hosts.of; h < hosts.of + hosts.n; h++) {
+        double freed = freed_on(h, env, r), room = free_of(h, r) + freed;
+
+        if (room >= SERVED_ENOUGH * smallest)
+            usable += free_of(h, r) < smallest ? room : freed;
+    }
+    x.after = fmax(0, x.after - usable);
+    return x;
+}
+
+/* Missing memory slows a guest down as much as the same missing part of an average host's CPU. */
+static double memory_gain(struct hosts hosts, struct relief kb)
+{
+    double total_kb = 0;
+    for (const struct envmove_seen *h = hosts.of; h < hosts.of + hosts.n; h++)
+        total_kb += (double)h->total_kb;
+    return total_kb > 0 ? (kb.before - kb.after) / total_kb * hosts.n : 0;
+}
+
+/* Guests that don't compute together gain one by one, as they arrive. */
+static double gaining_s(const struct envmove_config *cfg, const struct envmove_load *l,
+                        double copy_s)
+{
+    double horizon_s = (double)cfg->horizon / VI_SEC;
+
+    if (copy_s > horizon_s)
+        return 0; /* the shortage would be over before the copy */
+    return horizon_s - (l->busy_pct > 0 ? copy_s : 0);
+}
+
+/* How much faster all jobs go together if that environment leaves, and gets all that it wants. */
+static double jobs_sped_up(const struct envmove_choice *all, unsigned n, const struct vi_id *env,
+                           struct hosts hosts)
+{
+    double after[ENVS], sum = 0;
+
+    for (unsigned i = 0; i < n; i++)
+        after[i] = 1;
+    for (const struct envmove_seen *h = hosts.of; h < hosts.of + hosts.n; h++) {
+        double left_pct = h->capacity_pct - h->free_pct - freed_on(h, env, CPU);
+        double part = served_part(h->capacity_pct, left_pct);
+
+        for (const struct envmove_guest *g = h->guest; part < 1 && g < h->guest + h->n; g++) {
+            unsigned i =
+                g->busy_pct > 0 && !vi_id_equal(&g->env, env) ? index_of(all, n, &g->env) : n;
+            if (i < n)
+                after[i] = fmin(after[i], part);
+        }
+    }
+    for (unsigned i = 0; i < n; i++)
+        sum += all[i].load.busy_pct > 0 ? after[i] - all[i].load.served : 0;
+    return sum;
+}
+
+static void judge(struct envmove_choice *c, const struct envmove_config *cfg, struct hosts hosts)
+{
+    struct relief pct = relief_of(hosts, &c->env, CPU), kb = relief_of(hosts, &c->env, MEMORY);
+    double freed_pct = pct.before - pct.after;
+
+    c->solves = pct.after < 1 && kb.after < 1;
+    if (freed_pct < LEAST_PART * pct.least)
+        freed_pct = 0;
+
+    struct envmove_price price = envmove_price(cfg, &c->load);
+    c->cost_s = price.cost_s;
+    c->gain_s = (freed_pct / 100 + memory_gain(hosts, kb)) * gaining_s(cfg, &c->load, price.copy_s);
 }
 
 /* What would cross the link is at most the traffic of either side. The guests wait for it, for that
  * part of the time in which it fills the link. */
 static void count_traffic(struct envmove_choice *c, const struct envmove_config *cfg)
 {
-    double filled = fmin(c->traffic, c->traffic_behind) / cfg->bandwidth_kbps;
+    const struct envmove_load *l = &c->load;
+    double filled = fmin(l->traffic, l->traffic_behind) / cfg->bandwidth_kbps;
 
-    c->cost_s += filled * (c->pct + 5 * c->guests) / 100 * (double)cfg->horizon / 1e6;
+    c->cost_s += filled * (l->pct + 5 * l->guests) / 100 * (double)cfg->horizon / 1e6;
     if (filled >= 1)
         c->gain_s = 0;
 }
+
+/* ---- the choice ---- */
 
 /* What a move costs for each second in which it is expected to be useful. What has run for long is
  * expected to run on for as long again (Harchol-Balter and Downey, "Exploiting process lifetime
@@ -125,18 +256,39 @@ static double price(const struct envmove_choice *c)
     return c->cost_s / (double)(life < MOST_LIFE ? life : MOST_LIFE);
 }
 
+struct ranked {
+    const struct envmove_choice *is;
+    double sooner_s; /* by which all jobs together would end */
+};
+
+/* Each job counts alike, whatever its size. */
+static double sooner_s(const struct envmove_choice *all, unsigned n, const struct envmove_choice *c,
+                       const struct envmove_config *cfg, struct hosts hosts)
+{
+    double seconds = gaining_s(cfg, &c->load, envmove_price(cfg, &c->load).copy_s);
+    double lost_s = c->load.busy_pct > 0 ? c->cost_s / (c->load.pct / 100) : 0;
+
+    return jobs_sped_up(all, n, &c->env, hosts) * seconds - lost_s;
+}
+
+static int greater_first(double a, double b)
+{
+    return (a < b) - (a > b);
+}
+
 static int better(const void *x, const void *y)
 {
-    const struct envmove_choice *a = x, *b = y;
-    double p = price(a), q = price(b);
-    if (a->solves != b->solves)
-        return a->solves ? -1 : 1;
-    if (a->solves && (p < q || p > q))
-        return p < q ? -1 : 1;
-    if (!a->solves && (a->gain_s - a->cost_s < b->gain_s - b->cost_s ||
-                       a->gain_s - a->cost_s > b->gain_s - b->cost_s))
-        return a->gain_s - a->cost_s > b->gain_s - b->cost_s ? -1 : 1;
-    return vi_id_compare(&a->env, &b->env);
+    const struct ranked *p = x, *q = y;
+    const struct envmove_choice *a = p->is, *b = q->is;
+    int order = b->solves - a->solves;
+
+    if (!order && a->solves)
+        order = greater_first(price(b), price(a));
+    if (!order && !a->solves)
+        order = greater_first(p->sooner_s, q->sooner_s);
+    if (!order && !a->solves)
+        order = greater_first(a->gain_s - a->cost_s, b->gain_s - b->cost_s);
+    return order ? order : vi_id_compare(&a->env, &b->env);
 }
 
 unsigned envmove_choose(const struct envmove_config *cfg, const struct envmove_seen *hosts,
@@ -144,17 +296,23 @@ unsigned envmove_choose(const struct envmove_config *cfg, const struct envmove_s
                         void *arg, struct envmove_choice *out, unsigned most)
 {
     struct envmove_choice all[ENVS];
-    struct sums s = sum_up(hosts, n_hosts);
-    unsigned n = gather(all, cfg, hosts, n_hosts), kept = 0;
-    for (unsigned i = 0; i < n; i++) {
-        judge(&all[i], cfg, &s, n_hosts);
-        count_traffic(&all[i], cfg);
-        if (all[i].guests && all[i].guests <= ENVMOVE_GUESTS && all[i].gain_s > all[i].cost_s &&
-            !stays(hosts, n_hosts, &all[i].env) && may(arg, &all[i].env))
-            all[kept++] = all[i];
+    struct ranked paying[ENVS];
+    struct hosts seen = {hosts, n_hosts};
+    unsigned n = gather(all, seen), kept = 0;
+
+    for (unsigned i = 0; i < n; i++)
+        all[i].load.served = served(&all[i], seen);
+    for (struct envmove_choice *c = all; c < all + n; c++) {
+        judge(c, cfg, seen);
+        count_traffic(c, cfg);
+        if (c->load.guests && c->load.guests <= ENVMOVE_GUESTS && c->gain_s > c->cost_s &&
+            !stays(hosts, n_hosts, &c->env) && may(arg, &c->env))
+            paying[kept++] = (struct ranked){c, sooner_s(all, n, c, cfg, seen)};
     }
-    qsort(all, kept, sizeof all[0], better);
+
+    qsort(paying, kept, sizeof paying[0], better);
     kept = kept < most ? kept : most;
-    memcpy(out, all, kept * sizeof all[0]);
+    for (unsigned i = 0; i < kept; i++)
+        out[i] = *paying[i].is;
     return kept;
 }

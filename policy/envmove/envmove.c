@@ -60,6 +60,7 @@ void envmove_config_init(struct envmove_config *c)
     c->shifts_most = 8;
     c->shifts_hour = 16;
     c->cooldown = 10 * VI_MIN;
+    c->return_wait = 24 * VI_HOUR;
     c->horizon = 10 * VI_MIN;
     c->range_high = 0.75;
     c->bandwidth_kbps = 100000;
@@ -106,6 +107,13 @@ void envmove_would(struct envmoves *s, const struct vi_id *domain)
     struct envmove_effect *last = queue_last(&s->effects);
     if (last && last->kind == ENVMOVE_FX_NOTE)
         last->peer = *domain;
+}
+
+void envmove_expect(struct envmoves *s, struct policy_outlook outlook)
+{
+    struct envmove_effect *last = queue_last(&s->effects);
+    if (last && last->kind == ENVMOVE_FX_NOTE)
+        last->outlook = outlook;
 }
 
 uint64_t envmove_asking(struct envmove_asked *a, vi_time now)
@@ -371,7 +379,7 @@ static void made_abroad(struct envmoves *s, vi_time now, const struct envmove_ev
 {
     struct vi_id rep;
 
-    envmove_whereabouts_note(s, now, &ev->id, &ev->env, &ev->domain, true);
+    envmove_whereabouts_made(s, now, ev);
     if (s->cfg.hooks.representative(s->cfg.hooks.arg, NULL, &rep))
         envmove_whereabouts_tell(s, now, &ev->env, &rep);
 }

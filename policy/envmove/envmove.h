@@ -92,12 +92,14 @@ struct envmove_guest {
     unsigned others;
     /* The network traffic of those, and of whatever would stay behind, in KiB/s. */
     double traffic, traffic_behind;
+    double busy_pct; /* the part of `pct` that guests want which compute, as a job's ranks do */
 };
 
 /* What a host tells about itself. */
 struct envmove_seen {
     uint64_t total_kb; /* memory for guests */
     double capacity_pct;
+    uint32_t speed; /* isn't sent: who has asked takes it from the host's summary */
     /* What is left after all that its guests should have, and everything that is promised, leases
      * included. < 0: the host is short. */
     int64_t free_kb;
@@ -126,6 +128,8 @@ struct envmove_hooks {
      * those with the most room. */
     unsigned (*hosts)(void *arg, const struct vi_id *env, const struct vi_id *home,
                       struct vi_id *out, unsigned most);
+    /* The speed of a host of our domain, as in struct policy_load. NULL: all are alike. */
+    uint32_t (*speed)(void *arg, const struct vi_id *host);
     /* Lists domains where the environment may find this much room, the best ones first. */
     unsigned (*domains)(void *arg, const struct vi_id *env, uint64_t kb, double pct,
                         struct vi_id *out, unsigned most);
@@ -167,6 +171,7 @@ struct envmove_config {
      * that had a guest of the move remembers this, so that each later representative hears of
      * it. */
     vi_time cooldown;
+    vi_time return_wait;   /* the longest that a return waits for a job to end: 24 h */
     vi_time horizon;       /* how long a shortage is expected to last at least: 10 min */
     double range_high;     /* greatest wanted utilisation of a guest: 0.75 */
     double bandwidth_kbps; /* expected KiB/s between domains: 100 000 */
@@ -360,6 +365,7 @@ struct envmove_bin {
     struct vi_id id;
     uint64_t free_kb;
     double free_pct;
+    uint32_t speed;
     unsigned arrivals; /* how many more guests it can take at the same time */
     unsigned n;        /* guests that may be moved within the domain */
     struct envmove_guest guest[ENVMOVE_SEEN];
@@ -391,15 +397,31 @@ int envmove_plan(struct envmove_plan *out, struct envmove_bin *bins, unsigned n_
 
 /* ---- the choice (choose.c) ----------------------------------------------------------- */
 
+/* The guests that a move would take, as far as its price depends on them. */
+struct envmove_load {
+    unsigned guests;
+    uint64_t memory_kb, size_kb;    /* what they need there; what the migrations carry */
+    double pct, busy_pct;           /* as of a guest */
+    double traffic, traffic_behind; /* the same */
+    double served; /* the part of their demand that they get; of a job, its slowest guest's */
+};
+
+/* The part of their demand that a host's guests get. */
+double envmove_served(const struct envmove_seen *h);
+
+struct envmove_price {
+    double copy_s; /* until all have arrived */
+    double cost_s; /* the CPU seconds that they lose meanwhile */
+};
+struct envmove_price envmove_price(const struct envmove_config *cfg, const struct envmove_load *l);
+
 struct envmove_choice {
     struct vi_id env;
-    unsigned guests;
-    uint64_t kb, size_kb;           /* what it needs there, and what the migrations carry */
-    double pct, served_pct;         /* the CPU time that it wants, and about what it gets here */
-    double traffic, traffic_behind; /* as of a guest */
-    double gain_s, cost_s;          /* in CPU seconds */
-    vi_time age; /* how long the environment's first guest has been in this domain */
-    bool solves; /* nothing would be short any more */
+    struct envmove_load load;
+    uint32_t speed;        /* of the slowest host that it has here */
+    double gain_s, cost_s; /* in CPU seconds */
+    vi_time age;           /* how long the environment's first guest has been in this domain */
+    bool solves;           /* nothing would be short any more */
 };
 /* Lists the environments whose leaving helps the domain, the best first, and only those for which a
  * move pays. `hosts` describes the domain's hosts; guests of an environment on several hosts count

@@ -2,6 +2,7 @@
  * them where that home wants them. census.c asks. */
 #include "policy/envmove/internal.h"
 
+#include <math.h>
 #include <string.h>
 
 #define COUNT_GAP  (250 * VI_MSEC) /* between two looks, however often other domains ask */
@@ -21,6 +22,10 @@ struct envmove_tally envmove_count(const struct envmoves *s, const struct envmov
             t.kb += g->kb;
             t.size_kb += g->size_kb;
             t.pct += g->pct;
+            t.busy_pct += g->busy_pct;
+            t.traffic += g->traffic;
+            if (g->busy_pct > 0)
+                t.lacking = fmax(t.lacking, 1 - envmove_served(h));
             t.by_order |= g->by_order;
         }
     return t;

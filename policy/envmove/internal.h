@@ -21,9 +21,10 @@
 #define ENVMOVE_TRIES   3
 #define ENVMOVE_TRACKED 128 /* environments whose whereabouts a host remembers */
 
-#define ENVMOVE_WHOLE_MAX 6900 /* bytes of a message */
-#define ENVMOVE_PART      1150 /* of them in one datagram */
-#define ENVMOVE_PARTIALS  96   /* messages that lack parts; a new one replaces the oldest */
+#define ENVMOVE_VERSION_MOST 60000 /* of a plan */
+#define ENVMOVE_WHOLE_MAX    6900  /* bytes of a message */
+#define ENVMOVE_PART         1150  /* of them in one datagram */
+#define ENVMOVE_PARTIALS     96    /* messages that lack parts; a new one replaces the oldest */
 /* The round of an ASK that only an earlier release answers: it refuses. */
 #define ENVMOVE_PROBE 60000
 
@@ -108,6 +109,7 @@ struct envmove_whereabouts {
     struct vi_id env, move, domain;
     vi_time at; /* by the wall clock */
     bool by_policy;
+    double claims_pct; /* the vCPUs of its nodes, if they were made there; else 0 */
 };
 extern const struct codec envmove_whereabouts_codec;
 
@@ -115,7 +117,8 @@ extern const struct codec envmove_whereabouts_codec;
 struct envmove_tally {
     unsigned guests;
     uint64_t kb, size_kb;
-    double pct;
+    double pct, busy_pct, traffic;
+    double lacking; /* the part of its demand that the slowest busy guest doesn't get */
     bool by_order;
     bool moving; /* or a host is silent: the numbers can't be trusted */
 };
@@ -139,7 +142,9 @@ struct envmove_moving { /* one guest of a move */
 
 struct envmove_places {
     struct vi_id env, domain, lead;
-    unsigned version; /* counts how often places were assigned */
+    /* Counts how often places were assigned. In a ROOM it is the speed of the slowest of them
+     * instead, which released leads ignore and released rooms leave 0. */
+    unsigned version;
     unsigned n;
     struct envmove_moving g[ENVMOVE_GUESTS];
 };
@@ -199,6 +204,9 @@ struct envmove_lead {
     bool for_home;     /* it reunites the environment, or returns it */
     uint32_t placed_s; /* guests stay that were placed by hand within so many seconds */
     double cpu_part;   /* room is asked for this part of each guest's demand */
+    /* The move pays only on hosts that have `least_speed` times `speed`. */
+    uint32_t speed;
+    double least_speed;
     unsigned looks;
     enum envmove_phase phase, then; /* then: the phase after GIVING_BACK */
     struct vi_id id;
@@ -237,6 +245,7 @@ struct envmove_room {
     vi_time since, entered, next, heard, room_at;
     int look;
     unsigned tries, looks;
+    uint32_t speed; /* of the slowest host that gets a guest */
     /* Make a new plan when the shifts that are under way have ended. Until then they take up two
      * places each. */
     bool shift_failed;
@@ -328,6 +337,7 @@ struct envmove_census {
     unsigned n, answered; /* a bit for each domain */
     struct vi_id domain[1 + ENVMOVE_DOMAINS];
     struct envmove_tally tally[1 + ENVMOVE_DOMAINS];
+    double traffic_at_home;
 };
 
 struct envmove_counting { /* for another domain's census */
@@ -396,6 +406,8 @@ struct envmove_effect *envmove_push(struct envmoves *s, enum envmove_effect_kind
 void envmove_fault(struct envmoves *s, const char *name);
 void envmove_tell(struct envmoves *s, const struct vi_id *move, const struct vi_id *env,
                   const char *fmt, ...) __attribute__((format(printf, 4, 5)));
+/* Adds to the note just made what is expected of the move. */
+void envmove_expect(struct envmoves *s, struct policy_outlook outlook);
 /* Adds to the note just made to which domain the environment would move. */
 void envmove_would(struct envmoves *s, const struct vi_id *domain);
 /* Sends a message. If it is for this host itself, it is handled at the end of the step. */
@@ -421,6 +433,8 @@ bool envmove_may_be_abroad(const struct envmoves *s, const struct vi_id *env);
 /* A move takes the environment to that domain. Only its home notes that. */
 void envmove_whereabouts_note(struct envmoves *s, vi_time now, const struct vi_id *move,
                               const struct vi_id *env, const struct vi_id *domain, bool by_policy);
+/* The same for an ENVMOVE_EV_MADE_ABROAD. */
+void envmove_whereabouts_made(struct envmoves *s, vi_time now, const struct envmove_event *ev);
 void envmove_whereabouts_tell(struct envmoves *s, vi_time now, const struct vi_id *env,
                               const struct vi_id *to);
 void envmove_whereabouts_heard(struct envmoves *s, vi_time now,
@@ -452,6 +466,8 @@ int envmove_look_widely(struct envmoves *s, vi_time now, const struct vi_id *env
 void envmove_look_end(struct envmoves *s, int *look);
 /* Have all hosts answered, apart from the unlikely ones? */
 bool envmove_look_whole(const struct envmove_look *k);
+/* The CPU of the largest host. A guest that wants more gets a whole one. */
+double envmove_largest_pct(const struct envmove_look *k);
 void envmove_look_tick(struct envmoves *s, vi_time now);
 void envmove_look_message(struct envmoves *s, vi_time now, const struct vi_id *from,
                           const struct envmove_msg *m);

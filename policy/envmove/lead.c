@@ -12,6 +12,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/move_words.h"
+#include "policy/host/job/served.h"
 
 #define ATTEMPTS 6
 #define TOO_OLD  "a host runs an older release, which can't move so many guests together"
@@ -446,6 +447,10 @@ static void room(struct envmoves *s, vi_time now, struct envmove_lead *l,
     for (unsigned i = 0; i < l->plan.n; i++)
         if (!vi_id_equal(&m->plan.g[i].uuid, &l->plan.g[i].uuid) || vi_id_is_zero(&m->plan.g[i].to))
             return;
+    if (served_speed(m->plan.version, l->speed) < l->least_speed) {
+        next_domain(s, now, l, "the hosts that have room there are too slow for the move to pay");
+        return;
+    }
     if (!granted(l, now, ENVMOVE_MARGIN)) {
         l->renewed = now; /* grants and leases are renewed together */
         say_all(s, now, l, ENVMOVE_MSG_GRANT);

@@ -2,6 +2,7 @@
  * should leave an overloaded domain. */
 #include "policy/envmove/internal.h"
 
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -128,6 +129,14 @@ bool envmove_look_whole(const struct envmove_look *k)
     return true;
 }
 
+double envmove_largest_pct(const struct envmove_look *k)
+{
+    double most = 0;
+    for (unsigned i = 0; i < k->n_hosts; i++)
+        most = fmax(most, k->seen[i].capacity_pct);
+    return most > 0 ? most : INFINITY;
+}
+
 void envmove_look_tick(struct envmoves *s, vi_time now)
 {
     for (unsigned i = 0; i < ENVMOVE_LOOKS; i++) {
@@ -181,6 +190,8 @@ void envmove_look_message(struct envmoves *s, vi_time now, const struct vi_id *f
             if (vi_id_equal(&k->host[h], from) && !k->answered[h]) {
                 k->answered[h] = true;
                 k->seen[h] = m->seen;
+                k->seen[h].speed =
+                    s->cfg.hooks.speed ? s->cfg.hooks.speed(s->cfg.hooks.arg, from) : 0;
                 k->older |= !m->large && m->seen.n;
             }
             left += !k->answered[h];
@@ -287,7 +298,7 @@ static void put_off(struct envmoves *s, vi_time now)
 /* The least part of its CPU demand for which an environment's move still pays. */
 static double least_part(const struct envmove_choice *c)
 {
-    double part = c->pct > 0 ? WORTHWHILE * c->served_pct / c->pct : 1;
+    double part = c->load.pct > 0 ? WORTHWHILE * c->load.served : 1;
     return part < 1 && part * c->gain_s > c->cost_s ? part : 1;
 }
 
@@ -300,24 +311,29 @@ static void next_choice(struct envmoves *s, vi_time now)
         const struct envmove_choice *c = &s->choice[s->next_choice % s->n_choices];
         double part = s->next_choice++ < s->n_choices ? 1 : least_part(c);
         struct vi_id domains[ENVMOVE_DOMAINS], id;
-        unsigned n = s->cfg.hooks.domains(s->cfg.hooks.arg, &c->env, c->kb, c->pct * part, domains,
-                                          ENVMOVE_DOMAINS);
+        unsigned n = s->cfg.hooks.domains(s->cfg.hooks.arg, &c->env, c->load.memory_kb,
+                                          c->load.pct * part, domains, ENVMOVE_DOMAINS);
         vi_rng_id(s->rng, &id);
         if (n > 0 && !s->cfg.automatic) {
             envmove_tell(
                 s, &id, &c->env,
                 "would move to another domain: its %u guests would gain %.0f CPU seconds for %.0f",
-                c->guests, c->gain_s * part, c->cost_s);
+                c->load.guests, c->gain_s * part, c->cost_s);
             envmove_would(s, &domains[0]);
             asked = true;
             break;
         }
         if (n > 0 && envmove_lead_start(s, now, &id, &c->env, domains, n, false) == 0) {
-            envmove_lead_find(s, &id)->cpu_part = part;
+            struct envmove_lead *l = envmove_lead_find(s, &id);
+
+            l->cpu_part = part;
+            l->speed = c->speed;
+            l->least_speed = c->load.busy_pct > 0 ? fmin(1, WORTHWHILE * c->load.served / part) : 0;
             envmove_tell(
                 s, &id, &c->env,
                 "the domain is overloaded: its %u guests would gain %.0f CPU seconds for %.0f",
-                c->guests, c->gain_s * part, c->cost_s);
+                c->load.guests, c->gain_s * part, c->cost_s);
+            envmove_expect(s, (struct policy_outlook){c->load.served, part});
             s->choice_asked = true;
             return;
         }
@@ -343,7 +359,7 @@ void envmove_decide_ended(struct envmoves *s, vi_time now, const struct envmove_
         s->choice_asked = false;
         s->look_early = false;
         s->decide_wait = VI_MIN;
-        s->decide_at = now + VI_MIN;
+        s->decide_at = now + ENVMOVE_LOOK_EVERY;
     } else if (!l->by_operator && !l->for_home && s->represents)
         next_choice(s, now);
 }
@@ -354,10 +370,19 @@ static bool room_is_heard_of(struct envmoves *s)
 {
     struct vi_id domain;
     for (unsigned i = 0; i < s->n_choices; i++)
-        if (s->cfg.hooks.domains(s->cfg.hooks.arg, &s->choice[i].env, s->choice[i].kb,
-                                 s->choice[i].pct, &domain, 1) > 0)
+        if (s->cfg.hooks.domains(s->cfg.hooks.arg, &s->choice[i].env, s->choice[i].load.memory_kb,
+                                 s->choice[i].load.pct, &domain, 1) > 0)
             return true;
     return false;
+}
+
+/* After a refusal it waits longer each time, but not once the room has gone and come again. */
+static void watch_for_new_room(struct envmoves *s, vi_time now)
+{
+    bool is_put_off = s->n_choices && !s->look_early && now < s->decide_at;
+
+    if (s->represents && s->cfg.automatic && is_put_off && !envmove_lead_busy(s, NULL))
+        s->look_early = !room_is_heard_of(s);
 }
 
 void envmove_decide_tick(struct envmoves *s, vi_time now)
@@ -367,6 +392,7 @@ void envmove_decide_tick(struct envmoves *s, vi_time now)
     struct envmove_seen *seen;
     unsigned n = 0;
     if (s->deciding < 0) {
+        watch_for_new_room(s, now);
         if (s->represents && (now >= s->decide_at || s->look_early) &&
             !envmove_lead_busy(s, NULL) && overloaded(s, now) &&
             (now >= s->decide_at || room_is_heard_of(s)))

@@ -16,6 +16,7 @@
 
 #include "peer/base/fail.h"
 #include "policy/envmove/envmove.h"
+#include "policy/host/job/served.h"
 
 #define SLACK_PCT 0.01 /* allows for rounding in messages */
 
@@ -228,7 +229,8 @@ static bool clear(struct planner *p, unsigned b, const bool *taken, const struct
     return true;
 }
 
-/* Its former host needs only the changes of its disks. Otherwise more room is better. */
+/* Its former host needs only the changes of its disks. Otherwise a faster host is better, and then
+ * more room. */
 static bool is_better(const struct planner *p, const struct envmove_item *it, unsigned bin,
                       unsigned than)
 {
@@ -236,6 +238,10 @@ static bool is_better(const struct planner *p, const struct envmove_item *it, un
 
     if (!vi_id_is_zero(&it->former) && (is_former || vi_id_equal(&p->ids[than].id, &it->former)))
         return is_former;
+
+    double faster = served_speed(p->ids[bin].speed, p->ids[than].speed);
+    if (faster > 1 || faster < 1)
+        return faster > 1;
     return room_of(p, &p->bin[bin]) > room_of(p, &p->bin[than]);
 }
 

@@ -11,6 +11,7 @@
  * hour. A room that isn't used is taken back after ENVMOVE_ASK_FOR. */
 #include "policy/envmove/internal.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -18,6 +19,8 @@
 #include "peer/base/move_words.h"
 #include "peer/base/phrases.h"
 #include "policy/host/host.h"
+#include "policy/host/job/blocks.h"
+#include "policy/host/job/served.h"
 
 static struct envmove_room *find(struct envmoves *s, const struct vi_id *move)
 {
@@ -182,7 +185,8 @@ static unsigned bins_of(const struct envmoves *s, struct envmove_room *r,
         r->bins[n++] = k->host[i];
         b->id = k->host[i];
         b->free_kb = e->free_kb > 0 ? (uint64_t)e->free_kb : 0;
-        b->free_pct = e->free_pct;
+        b->free_pct = e->free_pct + served_limit_pct(e->capacity_pct) - e->capacity_pct;
+        b->speed = e->speed;
         b->arrivals = s->cfg.arrivals;
         b->n = e->n < ENVMOVE_SEEN ? e->n : ENVMOVE_SEEN;
         memcpy(b->guest, e->guest, b->n * sizeof e->guest[0]);
@@ -194,11 +198,42 @@ static unsigned bins_of(const struct envmoves *s, struct envmove_room *r,
     return n;
 }
 
+static bool are_alike(const struct envmove_item *a, const struct envmove_item *b)
+{
+    return a->kb == b->kb && vi_id_is_zero(&a->former) && a->pct >= SERVED_ENOUGH * b->pct &&
+           b->pct >= SERVED_ENOUGH * a->pct;
+}
+
+/* The guests are listed host by host. Those that shared a host talk most, and share one again. */
+static void keep_neighbours(struct envmove_plan *plan, const struct envmove_item *items, unsigned n,
+                            const struct policy_rules *rules)
+{
+    for (unsigned i = 0; rules && i < rules->n; i++)
+        if (vi_id_equal(&rules->rule[i].env, &items[0].env))
+            return;
+    for (unsigned i = 0; i < n; i++)
+        if (!are_alike(&items[i], &items[0]))
+            return;
+    place_in_blocks(plan->place, n);
+}
+
+static uint32_t slowest_place(const struct envmove_room *r, const struct envmove_bin *bins)
+{
+    uint32_t least = 0;
+    for (unsigned i = 0; i < r->plan.n; i++) {
+        uint32_t speed = bins[r->shifts.place[i]].speed;
+        least = speed && (!least || speed < least) ? speed : least;
+    }
+    return least < ENVMOVE_VERSION_MOST ? least : ENVMOVE_VERSION_MOST;
+}
+
 static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
 {
     static struct envmove_bin bins[ENVMOVE_HOSTS];
     const struct envmove_look *k = &s->looks[r->look];
     struct envmove_item items[ENVMOVE_GUESTS];
+    const struct policy_rules *rules =
+        s->cfg.hooks.rules ? s->cfg.hooks.rules(s->cfg.hooks.arg) : NULL;
     char why[ENVMOVE_WHY] = "";
     unsigned n = bins_of(s, r, k, bins), most = budget(s, now, &r->domain, 0);
     most = most < s->cfg.shifts_most ? most : s->cfg.shifts_most;
@@ -219,17 +254,18 @@ static void plan(struct envmoves *s, vi_time now, struct envmove_room *r)
                               ? s->cfg.hooks.former_host(s->cfg.hooks.arg, &items[i].guest)
                               : (struct vi_id){0};
         items[i].kb = r->plan.g[i].kb;
-        items[i].pct = policy_level(r->plan.g[i].pct, s->cfg.range_high);
+        items[i].pct =
+            fmin(policy_level(r->plan.g[i].pct, s->cfg.range_high), envmove_largest_pct(k));
     }
-    if (envmove_plan(&r->shifts, bins, n, items, r->plan.n, most,
-                     s->cfg.hooks.rules ? s->cfg.hooks.rules(s->cfg.hooks.arg) : NULL, why,
-                     sizeof why)) {
+    if (envmove_plan(&r->shifts, bins, n, items, r->plan.n, most, rules, why, sizeof why)) {
         refuse(s, now, r, why);
         return;
     }
+    keep_neighbours(&r->shifts, items, r->plan.n, rules);
     memset(r->place, 0, sizeof r->place);
     for (unsigned i = 0; i < r->plan.n; i++)
         r->place[i].host = r->bins[r->shifts.place[i]];
+    r->speed = slowest_place(r, bins);
     memset(r->shifted, 0, sizeof r->shifted);
     r->shift_failed = false;
     (void)budget(s, now, &r->domain, r->shifts.n_shifts);
@@ -491,6 +527,7 @@ static void say_room(struct envmoves *s, vi_time now, struct envmove_room *r,
                             .round = r->round,
                             .plan = r->plan};
     m.left = sure(r, now);
+    m.plan.version = r->speed;
     for (unsigned i = 0; i < r->plan.n; i++)
         m.plan.g[i].to = r->place[i].host;
     envmove_send(s, now, &r->lead, &m);

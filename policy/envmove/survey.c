@@ -10,6 +10,7 @@
 
 #include "peer/base/err.h"
 #include "policy/host/growth/standby.h"
+#include "policy/host/job/served.h"
 
 #define OBSERVERS_LAST 1000 /* more than any part of a host that is free or lacking */
 
@@ -65,7 +66,7 @@ unsigned survey_domains(struct survey_domain *all, unsigned n, uint64_t kb, doub
     struct ranked *r = n ? calloc(n, sizeof *r) : NULL;
     unsigned kept = 0;
     for (unsigned i = 0; r && i < n; i++) {
-        double free_pct = all[i].capacity_pct - all[i].demand_pct;
+        double free_pct = all[i].capacity_pct / SERVED_ENOUGH - all[i].demand_pct;
         if (all[i].free_kb < kb || free_pct < pct)
             continue;
         r[kept].d = &all[i];
@@ -112,7 +113,8 @@ static struct envmove_guest of_guest(const struct policy *p, vi_time now,
     out.kb = needs.kb > out.size_kb ? needs.kb : out.size_kb;
     out.pct = needs.pct;
     out.age = policy_age(p, now, &g->uuid);
-    out.stays = policy_moves_left(p, now, &g->env) == 0;
+    out.busy_pct = policy_is_busy(p, &g->uuid) ? out.pct : 0;
+    out.stays = policy_moves_left(p, now, &g->env) == 0 || policy_settles(p, now, &g->uuid);
     return out;
 }
 
@@ -156,6 +158,7 @@ static void sum_up(struct envmove_seen *out, const struct envmove_guest *g, stru
     sum->kb += g->kb;
     sum->size_kb += g->size_kb;
     sum->pct += g->pct;
+    sum->busy_pct += g->busy_pct;
     sum->age = g->age > sum->age ? g->age : sum->age;
     sum->traffic += t.all / 1024;
     if (on_lan)
@@ -198,6 +201,8 @@ void survey_look(const struct policy *p, vi_time now, uint64_t leased_kb, double
         /* Some moves leave the guests behind that an operator has placed here. */
         if (x.edited && vi_id_equal(env, &x.env) && (!out->edited_name[0] || !x.placed_s))
             snprintf(out->edited_name, sizeof out->edited_name, "%s", guests[i].edited);
+        if (vi_id_equal(env, &x.env))
+            x.traffic = policy_traffic(p, &x.uuid).all / 1024;
         if (vi_id_is_zero(env) && !for_room)
             sum_up(out, &x, policy_traffic(p, &x.uuid), guests[i].on_lan);
         else if (vi_id_is_zero(env) || vi_id_equal(env, &guests[i].env))

@@ -90,19 +90,31 @@ int envmove_whereabouts_load(struct envmoves *s, vi_time now, const uint8_t *dat
     return err;
 }
 
-void envmove_whereabouts_note(struct envmoves *s, vi_time now, const struct vi_id *move,
-                              const struct vi_id *env, const struct vi_id *domain, bool by_policy)
+static void note(struct envmoves *s, vi_time now, struct envmove_whereabouts w)
 {
-    const struct envmove_tracked *t = envmove_tracked(s, env);
-    struct envmove_whereabouts w = {*env, *move, *domain, envmove_wall(s, now), by_policy};
+    const struct envmove_tracked *t = envmove_tracked(s, &w.env);
     struct envmove_env e;
-    if (!s->cfg.hooks.env(s->cfg.hooks.arg, env, &e) || !e.at_home ||
-        (t && vi_id_equal(&t->is.move, move)))
+    if (!s->cfg.hooks.env(s->cfg.hooks.arg, &w.env, &e) || !e.at_home ||
+        (t && vi_id_equal(&t->is.move, &w.move)))
         return;
 
+    w.at = envmove_wall(s, now);
     if (t && w.at <= t->is.at)
         w.at = t->is.at + 1;
     envmove_whereabouts_heard(s, now, &w);
+}
+
+void envmove_whereabouts_note(struct envmoves *s, vi_time now, const struct vi_id *move,
+                              const struct vi_id *env, const struct vi_id *domain, bool by_policy)
+{
+    note(s, now, (struct envmove_whereabouts){*env, *move, *domain, .by_policy = by_policy});
+}
+
+void envmove_whereabouts_made(struct envmoves *s, vi_time now, const struct envmove_event *ev)
+{
+    note(s, now,
+         (struct envmove_whereabouts){ev->env, ev->id, ev->domain, .by_policy = true,
+                                      .claims_pct = ev->pct});
 }
 
 void envmove_whereabouts_tell(struct envmoves *s, vi_time now, const struct vi_id *env,

@@ -42,7 +42,7 @@ static const struct codec plan_fields = CODEC(packed_plan, CODEC_UNBOUNDED,
     F_BYTES(packed_plan, env),
     F_BYTES(packed_plan, domain),
     F_BYTES(packed_plan, lead),
-    F_UINT(packed_plan, version, 60000),
+    F_UINT(packed_plan, version, ENVMOVE_VERSION_MOST),
     F_BIN(packed_plan, host, n_hosts),
     F_LIST(packed_plan, guest, n,
         F_BYTES(packed_plan, guest[0].is.uuid),
@@ -182,7 +182,8 @@ static const struct codec further_fields = CODEC(further, CODEC_UNBOUNDED, F_TUP
     F_ROUNDED(further, g.traffic, 1, UINT32_MAX),
     F_ROUNDED(further, g.traffic_behind, 1, UINT32_MAX),
     F_OPTIONAL(F_BOOL(further, g.edited),
-        F_OPTIONAL(F_NAME(further, edited_name, vi_text_is_printable))),
+        F_OPTIONAL(F_NAME(further, edited_name, vi_text_is_printable),
+            F_OPTIONAL(F_ROUNDED(further, g.busy_pct, 1, PCT_MAX)))),
     F_LATER));
 
 static void write_further(struct vi_writer *w, const void *seen)
@@ -216,6 +217,7 @@ static void read_further(struct vi_reader *r, void *seen)
         g->traffic = x.g.traffic;
         g->traffic_behind = x.g.traffic_behind;
         g->edited = x.g.edited;
+        g->busy_pct = x.g.busy_pct < g->pct ? x.g.busy_pct : g->pct;
         if (x.edited_name[0])
             memcpy(s->edited_name, x.edited_name, sizeof s->edited_name);
     }
@@ -229,6 +231,7 @@ const struct codec envmove_whereabouts_codec = CODEC(envmove_whereabouts, CODEC_
     F_BYTES(envmove_whereabouts, domain),
     F_CLAMPED(envmove_whereabouts, at, INT64_MAX / 2),
     F_BOOL(envmove_whereabouts, by_policy),
+    F_OPTIONAL(F_ROUNDED(envmove_whereabouts, claims_pct, 1, PCT_MAX)),
     F_LATER));
 
 static const struct codec tally_codec = CODEC(envmove_tally, CODEC_UNBOUNDED, F_TUPLE(
@@ -238,6 +241,10 @@ static const struct codec tally_codec = CODEC(envmove_tally, CODEC_UNBOUNDED, F_
     F_PARTS(envmove_tally, pct, 100, 0, PCT_MAX),
     F_BOOL(envmove_tally, by_order),
     F_BOOL(envmove_tally, moving),
+    F_OPTIONAL(
+        F_ROUNDED(envmove_tally, busy_pct, 1, PCT_MAX),
+        F_ROUNDED(envmove_tally, traffic, 1, UINT32_MAX),
+        F_ROUNDED(envmove_tally, lacking, 100, 100)),
     F_LATER));
 
 /* ---- messages ---- */

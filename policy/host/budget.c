@@ -16,13 +16,18 @@
  *
  * The budget can be exceeded by migrations that take longer than half a turn, and by hosts that
  * have not seen any migration yet, by one each. */
+#include <math.h>
 #include <string.h>
 
 #include "peer/base/err.h"
 #include "policy/host/internal.h"
+#include "policy/host/job/job.h"
 #include "peer/base/epoch.h"
 
 #define TURN (4 * VI_MIN)
+/* A job gets `moves-per-hour` for each so many guests. By default all of them can then migrate
+ * within an hour, so that it isn't left halfway. */
+#define GUESTS_OF_BUDGET 8.0
 /* if two hosts saw migrations within this time, it may be the same one */
 #define SAME (30 * VI_SEC)
 
@@ -78,18 +83,19 @@ void policy_budget_spent(struct policy *p, vi_time now, const struct vi_id *env,
     m->at[k] = at;
 }
 
-static unsigned spent(const struct env_moves *m, vi_time now)
-{
-    unsigned n = 0;
-    for (unsigned i = 0; m && i < HOUR_SLOTS; i++)
-        n += in_hour(now, m->at[i]);
-    return n;
-}
-
+/* Only HOUR_SLOTS migrations are remembered. A larger budget allows so many in a part of the hour.
+ */
 unsigned policy_moves_left(const struct policy *p, vi_time now, const struct vi_id *env)
 {
-    unsigned used = spent(known_moves(p, env), now);
-    return used < p->cfg.moves_per_hour ? p->cfg.moves_per_hour - used : 0;
+    const struct env_moves *m = known_moves(p, env);
+    unsigned ranks = job_is_mostly_busy(p, env) ? policy_guests_of(p, env) : 0;
+    double budget = p->cfg.moves_per_hour * fmax(1, ranks / GUESTS_OF_BUDGET);
+    vi_time span = budget > HOUR_SLOTS ? (vi_time)(VI_HOUR * HOUR_SLOTS / budget) : VI_HOUR;
+    unsigned left = (unsigned)fmin(budget, HOUR_SLOTS);
+
+    for (unsigned i = 0; m && left && i < HOUR_SLOTS; i++)
+        left -= m->at[i] && now - m->at[i] < span;
+    return left;
 }
 
 void policy_budget_watch(struct policy *p, vi_time now, const struct policy_rules *seen)
@@ -139,11 +145,10 @@ static unsigned rank_of(const struct policy *p, const struct vi_id *env, unsigne
 const char *policy_budget_refuses(struct policy *p, vi_time now, const struct vi_id *env)
 {
     const struct env_moves *m = moves_of(p, now, env);
-    unsigned used = spent(m, now), left, hosts, rank, turn;
+    unsigned left = policy_moves_left(p, now, env), hosts, rank, turn;
     vi_time quiet = now - (last_of(m) ? last_of(m) : m->since);
-    if (used >= p->cfg.moves_per_hour)
+    if (!left)
         return "its environment has used up its moves of this hour";
-    left = p->cfg.moves_per_hour - used;
     rank = rank_of(p, env, &hosts);
     if (left >= hosts)
         return NULL;

@@ -3,6 +3,7 @@
 
 #include <math.h>
 
+#include "policy/host/job/served.h"
 #include "policy/host/payoff.h"
 
 #define PATIENCE   12 /* evaluations with shared cores before a guest leaves */
@@ -20,8 +21,8 @@ static double guests_cores(const struct policy_load *l)
     return ceil(cpus / threads_of_core);
 }
 
-/* The demand up to which no core is shared. A host that doesn't tell is taken to be like ours. */
-static double unshared_pct(const struct policy *p, const struct policy_load *l)
+/* A host that doesn't tell is taken to be like ours. */
+double cores_unshared_pct(const struct policy *p, const struct policy_load *l)
 {
     if (l->cores)
         return fmin(l->capacity_pct, 100 * guests_cores(l));
@@ -32,13 +33,14 @@ static double unshared_pct(const struct policy *p, const struct policy_load *l)
 
 double cores_throughput_pct(const struct policy *p, const struct policy_load *l)
 {
-    return l->capacity_pct - (1 - p->cfg.smt_yield) * (l->capacity_pct - unshared_pct(p, l));
+    return l->capacity_pct - (1 - p->cfg.smt_yield) * (l->capacity_pct - cores_unshared_pct(p, l));
 }
 
 /* The demand here that runs on further threads. */
 static double sharing_pct(const struct policy *p)
 {
-    return fmax(0, fmin(p->load.demand_pct, p->load.capacity_pct) - unshared_pct(p, &p->load));
+    return fmax(0,
+                fmin(p->load.demand_pct, p->load.capacity_pct) - cores_unshared_pct(p, &p->load));
 }
 
 void cores_watch(struct policy *p)
@@ -54,14 +56,15 @@ static double gain(const struct policy *p, const struct guest_state *g, const st
                    const struct policy_load *there)
 {
     double busy = fmax(there->demand_pct, there->lasting_known ? there->lasting_pct : 0);
-    double idle = fmax(0, unshared_pct(p, there) - busy);
+    double idle = fmax(0, cores_unshared_pct(p, there) - busy);
     double freed = fmin(g->demand_pct, sharing_pct(p)) - fmax(0, g->demand_pct - idle);
 
-    if (freed <= LEAST_PART * g->demand_pct)
+    if (freed <= LEAST_PART * g->demand_pct || served_speed(there->speed, p->load.speed) < 1)
         return 0;
 
     double seconds = (double)p->cores_shared_for / VI_SEC - payoff_seconds(p, g, host);
-    return (1 - p->cfg.smt_yield) * freed / 100 * seconds - payoff_clock_loss(p, g, host);
+    return (1 - p->cfg.smt_yield) * freed / 100 * seconds - payoff_clock_loss(p, g, host) -
+           payoff_parting_loss(p, g, host, fmax(0, seconds));
 }
 
 const char *cores_unfit(const struct policy *p, const struct guest_state *g,

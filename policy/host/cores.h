@@ -10,6 +10,8 @@
 
 /* A host's capacity, in which each further thread of a core counts by its yield. */
 double cores_throughput_pct(const struct policy *p, const struct policy_load *l);
+/* The demand up to which none of its cores is shared. */
+double cores_unshared_pct(const struct policy *p, const struct policy_load *l);
 /* Counts a full evaluation. */
 void cores_watch(struct policy *p);
 /* Asks for room for the guest that would gain most from another host's idle cores. */

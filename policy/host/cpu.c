@@ -4,11 +4,15 @@
 #include <string.h>
 
 #include "policy/host/internal.h"
+#include "policy/host/job/capacity.h"
+#include "policy/host/job/served.h"
 #include "policy/host/shares.h"
 
 #define WEIGHT_MOST 65535.0
 #define LEAST_PCT   5.0
-#define WEIGHT_STEP 0.05 /* a weight is only changed if it differs by more than this part */
+/* Weights divide what is contended, so even on a host of one CPU this gives dom0 most of it. */
+#define MIGRATION_CLAIM_PCT 800.0
+#define WEIGHT_STEP         0.05 /* a weight is only changed if it differs by more than this part */
 
 static double recent_peak(const struct guest_state *g)
 {
@@ -42,6 +46,16 @@ struct division {
     double more[POLICY_GUESTS]; /* than its share, to be in its range */
 };
 
+/* Another domain makes nodes here because CPUs are idle. That must cost this domain's next job
+ * little. Guests that have migrated here have paid for their place, and keep their shares. */
+static bool all_started_here(const struct policy *p, const struct vi_id *env)
+{
+    for (const struct guest_state *g = p->guests; g < p->guests + p->top; g++)
+        if (g->used && vi_id_equal(&g->in.env, env) && !g->started_here)
+            return false;
+    return true;
+}
+
 static struct share_env *env_of(const struct policy *p, struct shares *s, const struct vi_id *id)
 {
     struct share_env *e = s->env;
@@ -54,6 +68,8 @@ static struct share_env *env_of(const struct policy *p, struct shares *s, const 
     for (unsigned i = 0; i < p->n_envs; i++)
         if (vi_id_equal(&p->envs[i].id, id))
             e->is = p->envs[i];
+    if (e->is.foreign && all_started_here(p, id))
+        e->is.shares = (uint32_t)fmax(1, round(e->is.shares * p->cfg.foreign_part));
     return e;
 }
 
@@ -202,8 +218,15 @@ static void weigh_guests(struct policy *p, vi_time now, struct division *v)
     p->undoing = false;
 }
 
-/* While CPU is short, no managed guest's vCPU comes before one of dom0, and that gets `dom0-cpu`.
- */
+/* What each vCPU of dom0 may claim. A migration ends sooner the more it gets, and the guests wait
+ * for that end. */
+static double dom0_claim_pct(const struct policy *p)
+{
+    return p->dom0.migrating ? MIGRATION_CLAIM_PCT
+                             : fmin(100, fmax(p->cfg.dom0_pct, CAPACITY_DOM0_UPKEEP));
+}
+
+/* While CPU is short, no managed guest's vCPU comes before one of dom0, and that gets its claim. */
 static void weigh_dom0(struct policy *p, const struct policy_snapshot *s, double rate,
                        double heaviest)
 {
@@ -212,7 +235,7 @@ static void weigh_dom0(struct policy *p, const struct policy_snapshot *s, double
         return;
 
     if (p->cfg.automatic && rate > 0)
-        w = fmin(WEIGHT_MOST, fmax(fmax(w, heaviest), fmin(100, p->cfg.dom0_pct) / rate));
+        w = fmin(WEIGHT_MOST, fmax(fmax(w, heaviest), dom0_claim_pct(p) / rate));
     if (is_worth_it(s->dom0_weight, (uint32_t)lround(w), s->dom0_own_weight))
         ask_for_weight(p, NULL, (uint32_t)lround(w));
 }
@@ -241,11 +264,11 @@ void policy_plan_cpu(struct policy *p, vi_time now, const struct policy_snapshot
     struct division v;
 
     list_guests(p, &v);
-    shares_divide(&v.s, policy_capacity(p) - p->unmanaged_pct);
+    shares_divide(&v.s, capacity_obtainable(p) - p->unmanaged_pct);
     p->load.demand_pct = p->level_pct = p->unmanaged_pct;
     for (unsigned i = 0; i < v.s.managed; i++) {
         struct guest_state *g = v.of[i];
-        g->short_cpu = g->measured && v.s.got[i] < g->demand_pct * 0.95;
+        g->short_cpu = g->measured && v.s.got[i] < g->demand_pct * SERVED_ENOUGH;
         p->load.demand_pct += g->demand_pct;
         p->level_pct += policy_level(g->demand_pct, p->cfg.range_high);
     }

@@ -3,6 +3,7 @@
  * that must hold in k of n looks is noticed within seconds, and a short peak still migrates nobody.
  * Weights and memory only change in full evaluations. */
 #include "policy/host/internal.h"
+#include "policy/host/job/capacity.h"
 
 #define SHORT 0.02 /* a smaller part of the host's CPU counts as a measuring error */
 /* If more than this part is missing, several guests may leave at the same time, and the next one
@@ -19,7 +20,7 @@
 /* Returns how much CPU is missing, as a part of what the host has. */
 static double lacks(const struct policy *p, double leaving)
 {
-    double capacity = policy_capacity(p), wanted = p->load.demand_pct - leaving;
+    double capacity = capacity_obtainable(p), wanted = p->load.demand_pct - leaving;
     return capacity > 0 && wanted > capacity ? wanted / capacity - 1 : 0;
 }
 

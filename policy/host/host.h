@@ -50,8 +50,9 @@ struct policy_config {
     /* something counts as short if `needed` of the latest `of` evaluations say so (at most 20) */
     unsigned needed, of;
     uint64_t floor_kb, reserve_kb;
-    double dom0_pct;
-    double smt_yield; /* the part of a CPU that each further thread of a core adds */
+    double dom0_pct;     /* the least that is left out for dom0, which is measured */
+    double foreign_part; /* of their shares, that other domains' environments get */
+    double smt_yield;    /* the part of a CPU that each further thread of a core adds */
     /* a guest that has just started doesn't migrate for this long, because booting isn't its usual
      * load */
     vi_time settle;
@@ -234,7 +235,9 @@ struct policy_peer {
 struct policy_needs {
     uint64_t kb;
     double pct;
-    bool crowds; /* it also comes if no CPU time is left for it: an operator insists */
+    /* It also comes if no CPU time is left for it: an operator insists, or it has less where it is.
+     */
+    bool crowds;
 };
 
 enum policy_event_kind {
@@ -409,6 +412,8 @@ int policy_probe_answer(struct policy *p, vi_time now, const struct vi_id *from,
  * replaces it. */
 void policy_promised(struct policy *p, vi_time now, const struct vi_id *from, uint64_t *kb,
                      double *pct);
+/* Has that host just been told that its guest may come although it doesn't fit? */
+bool policy_may_crowd(const struct policy *p, vi_time now, const struct vi_id *from);
 /* Chooses a destination for an operator: the least utilised host whose summary has enough room.
  * Returns 0, or an error with a reason in `why`: VI_ENOTFOUND (no such guest), VI_EUNSUPPORTED (it
  * can't migrate), VI_EAGAIN (it is migrating, or has just come), VI_EFULL (no host has room). */
@@ -430,6 +435,9 @@ vi_time policy_age(const struct policy *p, vi_time now, const struct vi_id *gues
  * guest that has just started. Booting is no reason to migrate it, and so it is none to move its
  * environment to another domain. */
 bool policy_in_need(const struct policy *p, vi_time now, const struct vi_id *guest);
+/* Has it started within `settle-time`? Does it compute, as a rank of a job does? */
+bool policy_settles(const struct policy *p, vi_time now, const struct vi_id *guest);
+bool policy_is_busy(const struct policy *p, const struct vi_id *guest);
 /* Returns how much of a guest's disks its migration copies; 0 if it isn't known here. */
 uint64_t policy_disk_kb(const struct policy *p, const struct vi_id *guest);
 /* Bytes per second that a guest sends and receives, and how many of them are known to be exchanged

@@ -41,6 +41,15 @@ struct guest_io {
     double rate[IO_KINDS]; /* bytes per second, smoothed */
 };
 
+/* What job/job.c has found in the last full evaluation. */
+struct guest_job {
+    struct policy_traffic traffic;
+    double talk_here;
+    bool is_rank;
+    unsigned guests;
+    double leverage, slowest_elsewhere;
+};
+
 struct host_io {
     struct io_host was;
     bool migrated;                 /* a migration was under way since then */
@@ -48,6 +57,13 @@ struct host_io {
     uint32_t above[IO_KINDS];      /* a bit for each evaluation: it was used up to `saturation` */
     unsigned lasted[IO_KINDS];     /* evaluations in a row in which it counted as saturated */
     char reason[POLICY_RULE_TEXT]; /* of the latest choice that was made because of that */
+};
+
+struct dom0_use {
+    vi_time at; /* of the counter */
+    uint64_t cpu_ns;
+    bool migrating; /* a guest was leaving or arriving then */
+    double mean_pct, counted_pct;
 };
 
 /* Hosts that a guest remembers. The default cool-down allows six within the time of no return. */
@@ -150,6 +166,7 @@ struct guest_state {
     uint32_t apart;  /* a bit for each evaluation: it would talk less over the network elsewhere */
     struct policy_guest in;
     struct guest_io io;
+    struct guest_job job;
     struct guest_need need;
     struct evidence evidence;
     struct guest_rush rush;
@@ -163,6 +180,7 @@ struct guest_state {
     double runnable_pct;       /* its demand without regard to its cap */
     double recent_pct[RECENT]; /* CPU demand of recent evaluations, the latest first */
     unsigned n_recent;
+    vi_time saturated_for;           /* how long it has wanted all its vCPUs */
     double lasting_pct, lasting_var; /* its parts of the mean and variance of the host's forecast */
     struct guest_history history;
     /* Its demand since it became unusual, and its history until then. */
@@ -228,12 +246,17 @@ struct choosing {
     struct policy_needs needs;
     double gain, cost;
     bool precaution; /* nothing is short yet */
+    bool for_memory; /* memory is short */
+    bool asks_all;   /* no other host has room by its summary */
+    bool for_cpu;    /* CPU is short */
     /* The rule that this migration mends; "": there is another reason. */
     char mends[POLICY_RULE_TEXT];
     unsigned n;
     struct vi_id peer[PROBES];
     int state[PROBES]; /* 0: no answer yet, 1: there is room, -1: there isn't */
     double utilisation[PROBES];
+    double served[PROBES]; /* compare_there() */
+    struct policy_outlook outlook[PROBES];
     double talk[PROBES];         /* bytes per second that the guest exchanges with guests there */
     unsigned companions[PROBES]; /* guests there that it should be together with */
     /* some of the guest's images are missing there, or there is no old copy of a disk, or it would
@@ -283,6 +306,7 @@ struct said_yes { /* a host was told that there is room for its guest, so it may
     uint64_t kb;
     double pct;
     vi_time until;
+    vi_time crowds_until; /* its guest needn't fit, if it is offered by then */
 };
 
 struct policy {
@@ -298,9 +322,12 @@ struct policy {
     uint32_t cpu_short;
     /* When a migrating guest vanished from the list, as Xen began to free its memory; or 0. */
     vi_time dying_since;
-    double leaving_pct;   /* part of the demand that is about to leave */
-    double level_pct;     /* what all guests must be allocated so that each is in its range */
-    double unmanaged_pct; /* part of that and of the demand: see struct policy_snapshot */
+    double leaving_pct;       /* part of the demand that is about to leave */
+    double level_pct;         /* what all guests must be allocated so that each is in its range */
+    double unmanaged_pct;     /* part of that and of the demand: see struct policy_snapshot */
+    double used_pct;          /* what all guests got */
+    double most_unserved_pct; /* capacity_most_unserved() */
+    struct dom0_use dom0;
     struct said_yes said_yes[SAID_YES];
     unsigned next_yes;
     struct policy_load load;
@@ -346,6 +373,7 @@ struct policy {
     struct vi_id self;
     vi_time mended_at, gathered_at;
     vi_time cores_shared_for, cores_again; /* cores.c */
+    vi_time speed_again, gather_again;     /* job/speed.c, job/gather.c */
     char rule_text[POLICY_RULE_TEXT];
     unsigned n_rules, n_places;
     struct policy_rule rules[POLICY_RULES];
@@ -417,6 +445,7 @@ bool policy_would_return(const struct policy *p, vi_time now, const struct guest
  * saturated host; returns NULL, or why a host can't take the guest's traffic. `reason` is that of
  * the migration, as policy_probe() got it. */
 void policy_io_measure(struct policy *p, vi_time now, const struct policy_snapshot *s);
+bool policy_only_sends_much(const struct policy_load *l); /* nothing else is saturated */
 void policy_consider_io(struct policy *p, vi_time now);
 const char *policy_io_unfit(const struct policy *p, const struct guest_state *g,
                             const struct policy_load *there, const char *reason);
@@ -503,6 +532,8 @@ const char *policy_ruled_out(struct policy *p, const struct guest_state *g,
 const char *policy_ruled_here(struct policy *p, const struct guest_state *g);
 unsigned policy_companions(const struct policy *p, const struct guest_state *g,
                            const struct vi_id *host);
+/* Returns how many guests of the environment are known, on all hosts. */
+unsigned policy_guests_of(const struct policy *p, const struct vi_id *env);
 /* Returns where a guest is, or NULL if that isn't known. */
 const struct policy_place *policy_place_of(const struct policy *p, const struct vi_id *guest);
 /* mend.c: takes the rules of a snapshot, and finds a guest that should migrate because of a rule if
@@ -518,6 +549,7 @@ struct policy_candidate {
     double cost;
 };
 void policy_take_talks(struct policy *p, const struct policy_snapshot *s);
+struct policy_traffic policy_traffic_of(const struct policy *p, const struct guest_state *g);
 double policy_talk_with(const struct policy *p, const struct guest_state *g,
                         const struct vi_id *host);
 struct guest_state *policy_pick(const struct policy *p, const struct policy_candidate *of,
@@ -547,7 +579,7 @@ void policy_note_obstacle(struct policy *p, vi_time now, const struct guest_stat
 #define POLICY_NO_ROOM    "no other host has room for it"
 void policy_consider_move(struct policy *p, vi_time now);
 void policy_consider_drain(struct policy *p, vi_time now);
-/* move.c, for drain.c: what a guest needs on another host; notes why a host was taken or not;
+/* For drain.c: what a guest needs on another host; notes why a host was taken or not;
  * reports that a guest stays. */
 void policy_needs_of(const struct guest_state *g, struct policy_needs *n);
 /* For whynot.c: returns NULL, or why the guest doesn't go to that host. */
@@ -555,7 +587,7 @@ const char *policy_peer_unfit(struct policy *p, vi_time now, const struct guest_
                               const struct policy_peer *peer, const struct policy_needs *needs);
 void policy_note(struct guest_state *g, const struct vi_id *peer, const char *text);
 void policy_refuse(struct policy *p, vi_time now, struct guest_state *g, const char *why);
-/* move.c, for mend.c: returns NULL, or why the guest stays; asks hosts for room. `only`: just that
+/* For mend.c: returns NULL, or why the guest stays; asks hosts for room. `only`: just that
  * one, or NULL for any. `mends`: the rule that is the reason. */
 const char *policy_stays(struct policy *p, vi_time now, const struct guest_state *g);
 /* The same for a guest that no rule and no order sends away, so its migration must pay. */
@@ -571,6 +603,12 @@ double policy_order_rank(const struct guest_state *g, const struct policy_peer *
 bool policy_swaps(const struct guest_state *g, const struct vi_id *host);
 void policy_probe(struct policy *p, vi_time now, struct guest_state *g,
                   const struct guest_state *hungry, const struct vi_id *only, const char *mends);
+/* The same as a precaution. */
+void policy_probe_ahead(struct policy *p, vi_time now, struct guest_state *g);
+/* Chooses among the answers that have come. */
+void policy_decide_move(struct policy *p, vi_time now);
+struct guest_state *policy_hungriest(struct policy *p);
+#define POLICY_BACK_OFF (20 * VI_SEC)
 void policy_probed(struct policy *p, vi_time now, const struct policy_event *ev);
 void policy_moved(struct policy *p, vi_time now, const struct policy_event *ev);
 

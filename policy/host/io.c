@@ -21,6 +21,11 @@ const char *policy_saturated(const struct policy_load *l)
     return uplink ? "its uplink is saturated" : NULL;
 }
 
+bool policy_only_sends_much(const struct policy_load *l)
+{
+    return l->io.saturated[IO_SENT] && !l->io.saturated[IO_RECEIVED] && !l->io.saturated[IO_DISK];
+}
+
 /* ---- measuring ---- */
 
 static void measure_guest(struct guest_state *g, vi_time at)

@@ -51,6 +51,14 @@ const struct policy_place *policy_place_of(const struct policy *p, const struct 
                                                                              : NULL;
 }
 
+unsigned policy_guests_of(const struct policy *p, const struct vi_id *env)
+{
+    unsigned n = 0;
+    for (unsigned i = 0; i < p->n_places; i++)
+        n += vi_id_equal(&p->places[i].env, env);
+    return n;
+}
+
 void policy_take_rules(struct policy *p, vi_time now, const struct policy_snapshot *s)
 {
     struct policy_rules v;

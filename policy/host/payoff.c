@@ -20,6 +20,11 @@
 
 #include <math.h>
 
+#include "policy/host/job/capacity.h"
+#include "policy/host/job/compare.h"
+#include "policy/host/job/copy.h"
+#include "policy/host/job/job.h"
+
 #define PAUSE_S 1.0
 /* The part of its CPU that a guest loses whose time stamp counter is emulated. xen-tscmode(7) says
  * less than 0.3 % for 10,000 readings a second; some programs read it more often. */
@@ -124,8 +129,8 @@ static double momentary_gain(const struct policy *p, const struct guest_state *g
                              const struct guest_state *hungry)
 {
     double wanted = p->load.demand_pct - p->leaving_pct;
-    double before = unserved(wanted, policy_capacity(p));
-    double after = unserved(wanted - g->demand_pct, policy_capacity(p));
+    double before = unserved(wanted, capacity_obtainable(p));
+    double after = unserved(wanted - g->demand_pct, capacity_obtainable(p));
     double pct = memory_loss(p, hungry ? hungry : g);
     /* A guest that is almost out of memory may fail completely, so that is worth a whole CPU. So
      * are a guarantee, and the headroom that prevents such a failure. */
@@ -135,7 +140,7 @@ static double momentary_gain(const struct policy *p, const struct guest_state *g
         pct += 100;
     if (hungry)
         pct *= payoff_memory_relief(g, hungry);
-    return (before - after + pct) / 100.0 * policy_horizon_s(p);
+    return ((before - after) * job_leverage(g) + pct) / 100.0 * policy_horizon_s(p);
 }
 
 /* The same from the forecast (forecast.c): how much less this host will leave unserved without the
@@ -147,9 +152,10 @@ static double lasting_relief(const struct policy *p, const struct guest_state *g
     if (!p->load.lasting_known || g->history.demand.seen < p->cfg.forecast_after)
         return 0;
     left = sqrt(fmax(left, 0));
-    return (policy_unserved(mean, spread, policy_capacity(p)) -
-            policy_unserved(mean - g->lasting_pct, left, policy_capacity(p))) /
-           100.0;
+
+    double relief = policy_unserved(mean, spread, capacity_obtainable(p)) -
+                    policy_unserved(mean - g->lasting_pct, left, capacity_obtainable(p));
+    return fmin(relief, p->most_unserved_pct) / 100;
 }
 
 double payoff_lasting_loss(const struct policy_load *l, const struct guest_state *g)
@@ -193,14 +199,34 @@ static double lost_seconds(const struct policy *p, const struct guest_state *g,
                            const struct vi_id *host)
 {
     struct policy_pace pace = policy_pace(p, &g->in.uuid, host);
+    struct copy_cost again = copy_cost_slowed(job_is_busy(g) ? g->used_pct : 0, pace.memory_kb_s);
+    double memory_s = policy_pace_seconds(&pace, g->in.current_kb, 0);
+    double copy_s =
+        memory_s * again.times + policy_pace_seconds(&pace, 0, payoff_copied_kb(g, host));
+    double pause_s = pace.pause_s + (pace.pause_measured ? 0 : memory_s * again.paused);
 
-    return policy_pace_seconds(&pace, g->in.current_kb, payoff_copied_kb(g, host)) * 0.5 +
-           fmax(pace.pause_s, g->in.pause_s);
+    return copy_s * 0.5 + fmax(pause_s, g->in.pause_s);
 }
 
+/* The other ranks of its job wait for it, and lose what they would have got meanwhile. */
 static double cost_at(const struct policy *p, const struct guest_state *g, double pct)
 {
-    return lost_seconds(p, g, NULL) * (pct / 100.0 + 0.05);
+    double others_pct = (job_guests(g) - 1) * g->used_pct;
+
+    return lost_seconds(p, g, NULL) * ((pct + others_pct) / 100.0 + 0.05);
+}
+
+double payoff_parting_loss(const struct policy *p, const struct guest_state *g,
+                           const struct vi_id *host, double seconds)
+{
+    return job_parting_loss(p, g, host) * job_guests(g) * g->demand_pct / 100 * seconds;
+}
+
+double payoff_crowding_gain(const struct policy *p, const struct guest_state *g,
+                            const struct policy_load *there)
+{
+    return compare_gain(p, g, there) * job_leverage(g) * policy_horizon_s(p) *
+           gaining_part(p, g, policy_horizon_s(p));
 }
 
 double payoff_line_loss(const struct policy *p, const struct guest_state *g,
@@ -234,12 +260,13 @@ double payoff_precaution_cost(const struct policy *p, const struct guest_state *
 double payoff_relief(const struct policy *p, const struct guest_state *g)
 {
     double wanted = p->load.demand_pct - p->leaving_pct;
-    return unserved(wanted, policy_capacity(p)) -
-           unserved(wanted - g->demand_pct, policy_capacity(p));
+    return unserved(wanted, capacity_obtainable(p)) -
+           unserved(wanted - g->demand_pct, capacity_obtainable(p));
 }
 
 double payoff_at_stake(const struct policy *p)
 {
-    return policy_unserved(p->load.lasting_pct, p->load.spread_pct, policy_capacity(p)) / 100.0 *
-           precaution_seconds(p);
+    double pct = policy_unserved(p->load.lasting_pct, p->load.spread_pct, capacity_obtainable(p));
+
+    return fmin(pct, p->most_unserved_pct) / 100 * precaution_seconds(p);
 }

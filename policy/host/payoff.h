@@ -24,6 +24,12 @@ double payoff_memory_relief(const struct guest_state *g, const struct guest_stat
 double payoff_gain(const struct policy *p, const struct guest_state *g,
                    const struct guest_state *hungry);
 double payoff_cost(const struct policy *p, const struct guest_state *g);
+/* The gain when CPU is short, if it goes to a host that may not serve it completely. */
+double payoff_crowding_gain(const struct policy *p, const struct guest_state *g,
+                            const struct policy_load *there);
+/* What its job loses in that time if it leaves those that it talks with here. */
+double payoff_parting_loss(const struct policy *p, const struct guest_state *g,
+                           const struct vi_id *host, double seconds);
 /* Gain and cost when a shortage is only expected. */
 double payoff_precaution_gain(const struct policy *p, const struct guest_state *g);
 double payoff_precaution_cost(const struct policy *p, const struct guest_state *g);

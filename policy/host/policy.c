@@ -12,13 +12,18 @@
 #include "peer/base/fail.h"
 #include "policy/host/cores.h"
 #include "policy/host/job/capacity.h"
+#include "policy/host/job/job.h"
+#include "policy/host/job/served.h"
+#include "policy/host/job/speed.h"
 
 /* an unchanged refusal or shortage is reported again after this time */
 #define SAY_AGAIN VI_MIN
 /* percent of a CPU: if all guests together use less, a new guest counts as alone */
 #define ALONE        1
 #define PROMISED_FOR (1500 * VI_MSEC) /* how long an answer to a probe promises the room */
-#define AWAITED_FOR  VI_MIN /* by then a guest that came is in the snapshots, or has left again */
+/* The asker waits for other answers, and its offer may wait for new figures. */
+#define CROWDS_FOR  (15 * VI_SEC)
+#define AWAITED_FOR VI_MIN /* by then a guest that came is in the snapshots, or has left again */
 
 void policy_config_init(struct policy_config *c)
 {
@@ -30,7 +35,7 @@ void policy_config_init(struct policy_config *c)
     c->of = 5;
     c->floor_kb = 64 * 1024;
     c->reserve_kb = 128 * 1024;
-    c->dom0_pct = 25;
+    c->foreign_part = 0.5;
     c->smt_yield = 0.25;
     c->shrink_window = 10 * VI_MIN;
     c->settle = VI_MIN;
@@ -207,7 +212,7 @@ bool policy_k_of_n(const struct policy *p, uint32_t bits)
 
 double policy_capacity(const struct policy *p)
 {
-    double c = 100.0 * p->cpus - p->cfg.dom0_pct;
+    double c = 100.0 * p->cpus - fmax(p->cfg.dom0_pct, p->dom0.counted_pct);
     return c > 0 ? c : 0;
 }
 
@@ -325,6 +330,7 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
         policy_glance(p, now, s);
     else {
         take_snapshot(p, now, ev);
+        capacity_measure(p, now, s);
         p->evaluated_at = now;
         p->load.capacity_pct = policy_capacity(p);
         p->load.guests = s->n_guests;
@@ -332,11 +338,14 @@ static void evaluate(struct policy *p, vi_time now, const struct policy_event *e
         policy_take_rules(p, now, s);
         policy_io_measure(p, now, s);
         policy_plan_cpu(p, now, s);
+        job_measure(p);
         policy_forecast_host(p, now);
+        p->most_unserved_pct = capacity_most_unserved(p);
         policy_plan_memory(p, now, s);
         policy_judge_host(p, now);
         policy_watch_shortages(p, now);
         cores_watch(p);
+        speed_watch(p);
         capacity_count_dormant(p, now, s);
     }
     if (p->load.draining)
@@ -454,7 +463,8 @@ int policy_has_room(const struct policy *p, const struct policy_needs *needs, ui
     if (left < needs->kb)
         return vi_fail(VI_EFULL, why, cap, "it needs %.0f MiB, %.0f are free",
                        (double)needs->kb / 1024, (double)left / 1024);
-    if (cpu < needs->pct && !needs->crowds)
+    if (!needs->crowds &&
+        !served_fits(policy_capacity(p), p->load.demand_pct + reserved_pct, needs->pct))
         return vi_fail(VI_EFULL, why, cap, "it wants %.0f %% of a CPU, %.0f %% are free",
                        needs->pct, cpu > 0 ? cpu : 0);
     return 0;
@@ -480,13 +490,24 @@ void policy_promised(struct policy *p, vi_time now, const struct vi_id *from, ui
     policy_promised_others(p, now, from, kb, pct);
 }
 
+bool policy_may_crowd(const struct policy *p, vi_time now, const struct vi_id *from)
+{
+    for (const struct said_yes *y = p->said_yes; y < p->said_yes + SAID_YES; y++)
+        if (now < y->crowds_until && vi_id_equal(&y->to, from))
+            return true;
+    return false;
+}
+
 /* Remembers a promise. Many hosts ask at the same time, and each may send its guest. Until then it
  * counts like a guest that is arriving. */
 static void promise(struct policy *p, vi_time now, const struct vi_id *to,
                     const struct policy_needs *n)
 {
-    p->said_yes[p->next_yes] =
-        (struct said_yes){.to = *to, .kb = n->kb, .pct = n->pct, .until = now + PROMISED_FOR};
+    p->said_yes[p->next_yes] = (struct said_yes){.to = *to,
+                                                 .kb = n->kb,
+                                                 .pct = n->pct,
+                                                 .until = now + PROMISED_FOR,
+                                                 .crowds_until = n->crowds ? now + CROWDS_FOR : 0};
     p->next_yes = (p->next_yes + 1) % SAID_YES;
 }
 
@@ -501,7 +522,9 @@ bool policy_beyond_range(const struct policy *p, const struct policy_needs *n, d
                          char *why, size_t cap)
 {
     double level = filled(p, n, reserved_pct);
-    if (policy_saturated(&p->load)) {
+    /* A guest that crowds may come to a host that only sends much. Its host looks at its traffic.
+     */
+    if (policy_saturated(&p->load) && !(n->crowds && policy_only_sends_much(&p->load))) {
         snprintf(why, cap, "%s", policy_saturated(&p->load));
         return true;
     }
@@ -512,7 +535,7 @@ bool policy_beyond_range(const struct policy *p, const struct policy_needs *n, d
     }
     /* A host that is filled further would be the next one to be short. But a guest that wants
      * nearly a whole host may come to an empty one, because no host has more for it. */
-    if (level <= policy_capacity(p) * 1.005 || p->level_pct + reserved_pct < ALONE)
+    if (n->crowds || level <= policy_capacity(p) * 1.005 || p->level_pct + reserved_pct < ALONE)
         return false;
     snprintf(why, cap, "beyond its range: CPU %.0f %% of %.0f %%", level, policy_capacity(p));
     return true;
@@ -526,7 +549,9 @@ const struct codec policy_about_codec = CODEC(policy_about, CODEC_UNBOUNDED, F_T
 const struct codec policy_needs_codec = CODEC(policy_needs, CODEC_UNBOUNDED, F_TUPLE(
     F_CONST(1),
     F_UINT(policy_needs, kb, (uint64_t)1 << 40),
-    F_PARTS(policy_needs, pct, 100, 0, 1000000000)));
+    F_PARTS(policy_needs, pct, 100, 0, 1000000000),
+    /* Released hosts refuse this, so they only get guests that fit. */
+    F_OPTIONAL(F_BOOL(policy_needs, crowds))));
 
 const struct codec policy_room_codec = CODEC(policy_room, CODEC_UNBOUNDED, F_TUPLE(
     F_FLAGS(1, F_BOOL(policy_room, fits)),
@@ -550,7 +575,8 @@ int policy_probe_answer(struct policy *p, vi_time now, const struct vi_id *from,
     struct policy_needs needs = asked.needs;
     policy_promised(p, now, from, &reserved_kb, &reserved_pct);
     struct policy_needs all = {.kb = needs.kb + vi_excess(reserved_kb, p->snapshot_reserved_kb),
-                               .pct = needs.pct};
+                               .pct = needs.pct,
+                               .crowds = needs.crowds};
     room.fits = policy_can_take(p, &needs, reserved_kb, reserved_pct, arrivals, room.why,
                                 sizeof room.why) == 0 &&
                 !policy_beyond_range(p, &all, reserved_pct, room.why, sizeof room.why);
@@ -564,7 +590,7 @@ int policy_probe_answer(struct policy *p, vi_time now, const struct vi_id *from,
         l.free_kb -= l.free_kb < reserved_kb - p->snapshot_reserved_kb
                          ? l.free_kb
                          : reserved_kb - p->snapshot_reserved_kb;
-    l.demand_pct += reserved_pct;
+    l.demand_pct += reserved_pct + (needs.crowds ? job_held_back_pct(p) : 0);
     l.lasting_pct += reserved_pct;
     l.arrivals = arrivals;
     n = policy_summary_encode(&l, summary, sizeof summary);
@@ -624,6 +650,18 @@ vi_time policy_age(const struct policy *p, vi_time now, const struct vi_id *gues
 {
     const struct guest_state *g = policy_guest_find(p, guest);
     return g && !g->awaited ? now - g->seen_at : 0;
+}
+
+bool policy_settles(const struct policy *p, vi_time now, const struct vi_id *guest)
+{
+    const struct guest_state *g = policy_guest_find(p, guest);
+    return g && g->started_here && now - g->seen_at < p->cfg.settle;
+}
+
+bool policy_is_busy(const struct policy *p, const struct vi_id *guest)
+{
+    const struct guest_state *g = policy_guest_find(p, guest);
+    return g && !g->awaited && job_is_busy(g);
 }
 
 uint64_t policy_disk_kb(const struct policy *p, const struct vi_id *guest)

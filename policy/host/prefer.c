@@ -19,11 +19,12 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "policy/host/job/job.h"
+#include "policy/host/job/served.h"
 #include "policy/host/payoff.h"
 
-#define EQUAL_COST   1.5     /* costs up to this many times the least count as equal */
-#define BAND         0.10    /* utilisations that differ by less count as equal */
-#define TALKS        65536.0 /* bytes per second from which traffic counts */
+#define EQUAL_COST   1.5  /* costs up to this many times the least count as equal */
+#define BAND         0.10 /* utilisations that differ by less count as equal */
 #define SAVES        3.0
 #define GATHER_EVERY VI_MIN
 
@@ -41,18 +42,22 @@ static const struct vi_id *other_of(const struct policy_talk *t, const struct gu
     return vi_id_equal(&t->a, &g->in.uuid) ? &t->b : vi_id_equal(&t->b, &g->in.uuid) ? &t->a : NULL;
 }
 
-struct policy_traffic policy_traffic(const struct policy *p, const struct vi_id *guest)
+struct policy_traffic policy_traffic_of(const struct policy *p, const struct guest_state *g)
 {
-    const struct guest_state *g = policy_guest_find(p, guest);
     struct policy_traffic t = {0};
-    if (!g)
-        return t;
 
     for (unsigned i = 0; i < p->n_talks; i++)
         if (other_of(&p->talks[i], g))
             t.with_guests += p->talks[i].bytes_s;
     t.all = fmax(t.with_guests, g->io.rate[IO_SENT] + g->io.rate[IO_RECEIVED]);
     return t;
+}
+
+struct policy_traffic policy_traffic(const struct policy *p, const struct vi_id *guest)
+{
+    const struct guest_state *g = policy_guest_find(p, guest);
+
+    return g ? policy_traffic_of(p, g) : (struct policy_traffic){0};
 }
 
 double policy_talk_with(const struct policy *p, const struct guest_state *g,
@@ -79,12 +84,12 @@ static bool goes_before(const struct policy *p, const struct policy_candidate *a
 {
     uint32_t pa = policy_priority_of(p, a->g), pb = policy_priority_of(p, b->g);
     unsigned ca = policy_companions(p, a->g, &p->self), cb = policy_companions(p, b->g, &p->self);
-    double ta = policy_talk_with(p, a->g, &p->self), tb = policy_talk_with(p, b->g, &p->self);
+    double ta = job_talk_here(a->g), tb = job_talk_here(b->g);
     if (pa != pb)
         return pa < pb;
     if (ca != cb)
         return ca < cb;
-    if (fabs(ta - tb) > TALKS)
+    if (fabs(ta - tb) > JOB_TALKS)
         return ta < tb;
     return a->cost < b->cost;
 }
@@ -108,7 +113,7 @@ unsigned policy_ask_first(const struct policy *p, const struct guest_state *g, c
                           unsigned n)
 {
     unsigned best = n, companions = 0;
-    double talk = TALKS;
+    double talk = JOB_TALKS;
     for (unsigned i = 0; i < n; i++) {
         const struct vi_id *host = &p->peers[fit[i]].id;
         unsigned c = policy_companions(p, g, host);
@@ -117,19 +122,21 @@ unsigned policy_ask_first(const struct policy *p, const struct guest_state *g, c
             continue;
         best = i;
         companions = c;
-        talk = t > TALKS ? t : TALKS;
+        talk = t > JOB_TALKS ? t : JOB_TALKS;
     }
     return best;
 }
 
 struct wanted_place {
     unsigned companions; /* the greatest number on any of these hosts */
+    double served;       /* the most that it gets on one of those */
     bool ready;          /* one of these hosts lacks nothing: see struct choosing */
 };
 
 static bool fits(const struct choosing *c, unsigned i, const struct wanted_place *w)
 {
-    return c->state[i] == 1 && c->companions[i] == w->companions && !(w->ready && c->lacks[i]);
+    return c->state[i] == 1 && c->companions[i] == w->companions &&
+           c->served[i] >= SERVED_ENOUGH * w->served && !(w->ready && c->lacks[i]);
 }
 
 static struct wanted_place best_kind(const struct choosing *c)
@@ -139,7 +146,10 @@ static struct wanted_place best_kind(const struct choosing *c)
         if (c->state[i] == 1 && c->companions[i] > w.companions)
             w.companions = c->companions[i];
     for (unsigned i = 0; i < c->n; i++)
-        w.ready |= c->state[i] == 1 && c->companions[i] == w.companions && !c->lacks[i];
+        if (fits(c, i, &w))
+            w.served = fmax(w.served, c->served[i]);
+    for (unsigned i = 0; i < c->n; i++)
+        w.ready |= fits(c, i, &w) && !c->lacks[i];
     return w;
 }
 
@@ -154,20 +164,20 @@ int policy_best_place(const struct choosing *c, char why[POLICY_RULE_TEXT])
     for (unsigned i = 0; i < c->n; i++) {
         if (!fits(c, i, &w) || c->utilisation[i] > least + BAND)
             continue;
-        if (best < 0 || c->talk[i] > c->talk[best] + TALKS ||
-            (c->talk[i] + TALKS >= c->talk[best] && c->utilisation[i] < c->utilisation[best]))
+        if (best < 0 || c->talk[i] > c->talk[best] + JOB_TALKS ||
+            (c->talk[i] + JOB_TALKS >= c->talk[best] && c->utilisation[i] < c->utilisation[best]))
             best = (int)i;
     }
     if (best < 0)
         return -1;
     if (w.companions)
         snprintf(why, POLICY_RULE_TEXT, "chosen: others that it should be together with are there");
-    else if (c->talk[best] >= TALKS && c->utilisation[best] > least)
+    else if (c->talk[best] >= JOB_TALKS && c->utilisation[best] > least)
         snprintf(why, POLICY_RULE_TEXT, "chosen: the guest exchanges %.1f MB/s with guests there",
                  c->talk[best] / 1e6);
     else
         snprintf(why, POLICY_RULE_TEXT, "chosen: the least utilised of those asked%s",
-                 c->talk[best] >= TALKS ? ", and it talks with guests there" : "");
+                 c->talk[best] >= JOB_TALKS ? ", and it talks with guests there" : "");
     return best;
 }
 
@@ -194,8 +204,7 @@ static bool is_the_one(const struct policy *p, const struct guest_state *g,
 
 static double saved(const struct policy *p, const struct guest_state *g, const struct vi_id *host)
 {
-    return (policy_talk_with(p, g, host) - policy_talk_with(p, g, &p->self)) *
-           (double)p->cfg.horizon / 1e6;
+    return (policy_talk_with(p, g, host) - job_talk_here(g)) * (double)p->cfg.horizon / 1e6;
 }
 
 static bool no_worse_there(const struct policy *p, const struct guest_state *g,
@@ -204,7 +213,8 @@ static bool no_worse_there(const struct policy *p, const struct guest_state *g,
     static const struct policy_needs nothing;
     struct policy_needs needs;
     policy_needs_of(g, &needs);
-    return policy_utilisation(&q->load, &needs) <= policy_utilisation(&p->load, &nothing) + BAND;
+    return served_speed(q->load.speed, p->load.speed) >= 1 &&
+           policy_utilisation(&q->load, &needs) <= policy_utilisation(&p->load, &nothing) + BAND;
 }
 
 /* Returns the host with guests that it talks with where most traffic would be saved, or NULL if it

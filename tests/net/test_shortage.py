@@ -19,7 +19,7 @@ def warns_until_a_host_has_room() -> None:
         for name in "ab":
             with pathlib.Path(disks, name).open("w") as disk:
                 disk.truncate(2000 << 30)
-            lab.guest(full, name, bridge=bridge, cpu=100, disk=disk.name)
+            lab.guest(full, name, bridge=bridge, vcpus=2, cpu=150, disk=disk.name)
 
         text = wait_for("it warns", lambda: full.json("todo").get("shortage"), 120)
         assert "short of CPU" in text and "no other host can take it; add a host" in text, text

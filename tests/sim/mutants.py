@@ -52,7 +52,7 @@ HANDOVER = [
      "dest_decided(s, now, h, false, \"decided by an operator at the source\");"),
 ]
 ENVMOVE = [
-    ("an ordered move is undone", "policy/envmove/census.c", "t->is.by_policy && !abroad.by_order", "!abroad.by_order"),
+    ("an ordered move is undone", "policy/envmove/census.c", "t->is.by_policy && !abroad->by_order", "!abroad->by_order"),
     ("a moment of capacity is enough", "policy/envmove/census.c", "fmax((double)s->cfg.cooldown, copy)", "0 * copy"),
     ("the policy moves a part", "policy/envmove/lead.c", "all.guests > l->plan.n ?", "false ?"),
     ("leases are not counted against each other", "policy/envmove/lease.c",
@@ -75,7 +75,7 @@ HOSTILE = [
     ("who comes isn't counted, nor what is heard of", "policy/host/budget.c", "    while (k > 0)\n        policy_budget_spent(p, now, env, news[--k]);\n    return 0;",
      "    return 0;"),
     ("no turns: who sees moves left takes them", "policy/host/budget.c", "    if (left >= hosts)\n        return NULL;", "    if (left >= 1)\n        return NULL;"),
-    ("no budget at all", "policy/host/budget.c", "    if (used >= p->cfg.moves_per_hour)", "    if (used > 1000)"),
+    ("no budget at all", "policy/host/budget.c", "left -= m->at[i] && now - m->at[i] < span;", "(void)span;"),
     ("what is promised may be given away", "policy/host/memory.c", "(int64_t)(p->cfg.reserve_kb + s->reserved_kb);", "(int64_t)p->cfg.reserve_kb;"),
     ("shrunk by what it uses now, not by the window's peak", "policy/host/lend.c", "(double)policy_peak_kb(g) / middle", "(double)g->used_kb / middle"),
     ("all guests lend", "policy/host/lend.c", "idle_above(p, now, g, least_kb(p, g))", "idle_above(p, now, g, 0)"),

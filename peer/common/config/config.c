@@ -264,7 +264,8 @@ static const struct key keys[] = {
     K_WHOLE("no-return", no_return, 1800, 0, 604800, "s",
             "How long a migrated guest may not return to the host that it left."),
     K_WHOLE("moves-per-hour", moves_per_hour, 12, 0, 64, NULL,
-            "How many guests of one environment the policy may migrate within an hour."),
+            "How many guests of one environment the policy may migrate within an hour. A job, "
+            "whose guests are busy, gets this number for each eight of them."),
     K_WHOLE("arrivals-max", arrivals_max, 2, 1, 64, NULL,
             "How many guests may be migrating to this host at the same time."),
     K_WHOLE("departures-max", departures_max, 0, 0, 16, NULL,
@@ -315,6 +316,13 @@ static const struct key keys[] = {
         "env-cooldown", env_cooldown, 600, 0, 86400, "s",
         "How long an environment stays at least in the domain to which it moved, and how long its "
         "home must have capacity before it returns."),
+    K_WHOLE(
+        "env-return-wait", env_return_wait, 86400, 0, 2592000, "s",
+        "The longest time that an environment's return waits for its busy guests, from when its "
+        "home has capacity again. With 0 a return interrupts a job."),
+    K_WHOLE("foreign-shares", foreign_shares, 50, 1, 100, "percent",
+            "How much of its CPU shares another domain's environment gets, if its guests have "
+            "started on this host. Those that have migrated here get all."),
     K_WHOLE("foreign-disk-size", foreign_disk_size, 0, 0, 1 << 30, "MiB",
             "How much space the disks of one other domain's guests may take on this host. 0 means "
             "half of the space for disks."),

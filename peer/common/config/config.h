@@ -81,6 +81,8 @@ struct config {
     long shrink_window, settle_time, cooldown, no_return; /* s */
     long moves_per_hour, arrivals_max, departures_max;
     long env_cooldown;      /* s */
+    long env_return_wait;   /* s */
+    long foreign_shares;    /* percent */
     long foreign_disk_size; /* MiB */
     long env_moves_at_once;
     char pinned[CONFIG_LIST][CONFIG_TEXT];

@@ -20,8 +20,8 @@ static const char *const live[] = {
     "evaluations-of", "range-low", "range-high", "memory-floor", "min-memory", "shrink-window",
     "settle-time", "cooldown", "no-return", "moves-per-hour", "arrivals-max", "payoff-horizon",
     "forecast-after", "report-stale", "saturation", "uplink-speed", "disk-speed", "env-cooldown",
-    "foreign-disk-size", "env-moves-at-once", "max-pause", "grow-into-failover", "smt-yield",
-    "departures-max", "cpu-speed"};
+    "foreign-disk-size", "env-moves-at-once", "env-return-wait", "foreign-shares", "max-pause",
+    "grow-into-failover", "smt-yield", "departures-max", "cpu-speed"};
 
 bool config_is_live(const char *name)
 {

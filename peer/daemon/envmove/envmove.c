@@ -119,6 +119,20 @@ static unsigned hosts(void *arg, const struct vi_id *env_id, const struct vi_id 
     return k;
 }
 
+static uint32_t speed(void *arg, const struct vi_id *host)
+{
+    struct daemon *d = arg;
+    struct gossip_summary s;
+    struct policy_load load;
+
+    if (vi_id_equal(host, &d->me.id))
+        return policy_own_load(d->policy)->speed;
+    if (!gossip_summary_get(d->gossip, daemon_now(), host, &s) ||
+        policy_summary_decode(&load, s.bytes, s.len))
+        return 0;
+    return load.speed;
+}
+
 static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double pct,
                         struct vi_id *out, unsigned most)
 {
@@ -342,6 +356,7 @@ static void configured(struct daemon *d, struct envmove_config *to)
     c.self = d->me.id;
     c.automatic = !strcmp(d->cfg.mode, "auto");
     c.cooldown = d->cfg.env_cooldown * VI_SEC;
+    c.return_wait = d->cfg.env_return_wait * VI_SEC;
     c.horizon = d->cfg.payoff_horizon * VI_SEC;
     c.range_high = d->cfg.range_high;
     if (d->cfg.migration_bandwidth)
@@ -362,6 +377,7 @@ static void configured(struct daemon *d, struct envmove_config *to)
                                      .env = env,
                                      .allows = allows,
                                      .hosts = hosts,
+                                     .speed = speed,
                                      .domains = domains,
                                      .look = look,
                                      .guest = guest,
@@ -508,9 +524,10 @@ void envmove_came(struct daemon *d, const struct vi_id *guest_id)
 }
 
 void envmove_made_abroad(struct daemon *d, const struct vi_id *job, const struct vi_id *env_id,
-                         const char *domain)
+                         const char *domain, unsigned vcpus)
 {
-    struct envmove_event ev = {.kind = ENVMOVE_EV_MADE_ABROAD, .id = *job, .env = *env_id};
+    struct envmove_event ev = {
+        .kind = ENVMOVE_EV_MADE_ABROAD, .id = *job, .env = *env_id, .pct = 100.0 * vcpus};
 
     federation_domain_key(&ev.domain, domain);
     step(d, &ev);

@@ -26,7 +26,7 @@ void envmove_came(struct daemon *d, const struct vi_id *guest_id);
 /* At home: a job makes an environment's guests in that domain, from where they return as if the
  * policy had sent them. */
 void envmove_made_abroad(struct daemon *d, const struct vi_id *job, const struct vi_id *env_id,
-                         const char *domain);
+                         const char *domain, unsigned vcpus);
 /* The guests of an environment's move that this host has agreed to. */
 job_reporter envmove_report_jobs;
 /* May a guest come from that host? If this host has leased room to the guest, that is taken off its

@@ -319,6 +319,17 @@ int quotas_could_make(struct daemon *d, const struct env *e, const struct env_or
     return exceeds(l, &total, true) ? refuse_making(l, &total, why, cap) : 0;
 }
 
+/* Guests that are off count against no limit, but they must leave room for this domain's own. */
+static bool keeps_too_many_visitors(struct daemon *d)
+{
+    const struct kept_guest *g;
+    unsigned n = 0;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        n += visitor_env(d, &g->is.uuid) != NULL;
+    return n >= HV_GUESTS_MAX / 2;
+}
+
 int quotas_may_make(struct daemon *d, const struct vi_id *guest, const struct env *e,
                     const struct env_ordered *size, char *why, size_t cap)
 {
@@ -327,6 +338,9 @@ int quotas_may_make(struct daemon *d, const struct vi_id *guest, const struct en
         quotas_could_make(d, e, size, why, cap); /* others count the claim, so it is bounded */
     if (err)
         return err;
+    if (keeps_too_many_visitors(d))
+        return vi_fail(VI_EFULL, why, cap, "its host has %d guests of other domains already",
+                       HV_GUESTS_MAX / 2);
 
     struct claim c = verdict_on(d, guest, trust, *size);
     if (c.state <= CLAIM_GRANTED)

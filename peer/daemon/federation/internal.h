@@ -71,6 +71,7 @@ struct federation {
     struct gossip *gossip; /* the representatives' gossip; NULL: this host doesn't represent */
     struct vi_rng rng;
     vi_time publish_at, view_at; /* when the next summary and the next views are due */
+    vi_time look_at;             /* when the load is next looked at for news */
     struct vi_id redirect[FEDERATION_REDIRECTS]; /* a ring: a new one replaces the oldest */
     unsigned next_redirect;
     vi_time names_at; /* when the seeds' host names are looked up again */

@@ -1,10 +1,13 @@
 /* Ranks members for the choice of the representative, and makes summaries and views. */
 #include "peer/daemon/federation/represent.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "peer/base/err.h"
+
+#define NEWS_PART 0.2 /* of a domain's CPU */
 
 /* ---- who represents ---- */
 
@@ -89,6 +92,19 @@ uint64_t represent_version(const struct gossip *fed, const struct vi_id *key, ui
     if (gossip_record_get(fed, FEDERATION_RECORD_SUMMARY, key, &before) && before.version >= wall)
         return before.version + 1;
     return wall;
+}
+
+bool represent_is_news(const struct gossip *fed, const struct vi_id *key,
+                       const struct federation_summary *s)
+{
+    struct federation_summary before;
+    struct gossip_record r;
+    if (!gossip_record_get(fed, FEDERATION_RECORD_SUMMARY, key, &r) ||
+        decode_signed(federation_summary, &before, r.bytes, r.len))
+        return true;
+
+    double was = fmin(before.cpu_used_pct, before.cpu_pct), is = fmin(s->cpu_used_pct, s->cpu_pct);
+    return fabs(is - was) > NEWS_PART * s->cpu_pct;
 }
 
 void represent_view(const struct gossip *fed, const struct vi_id *key, const char *domain,

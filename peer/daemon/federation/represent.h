@@ -8,6 +8,8 @@
 #include "gossip/gossip.h"
 #include "peer/daemon/federation/record.h"
 
+#define REPRESENT_LOOK VI_SEC /* between two looks for news in the domain's load */
+
 /* Ranks all living members of the domain by what they say of themselves. id is this host, and own
  * is what it says. */
 void represent_rank(struct representative *r, vi_time now, const struct gossip *domain,
@@ -26,6 +28,10 @@ void represent_count(const struct gossip *domain, struct federation_summary *s);
 /* The version for the domain's next summary: wall, in µs since 1970, or the present version plus
  * one if the former representative's clock was ahead. */
 uint64_t represent_version(const struct gossip *fed, const struct vi_id *key, uint64_t wall);
+/* Is the domain's summary worth publishing before its time? Other domains may wait for CPU that has
+ * become free, or ask in vain for CPU that has been taken. */
+bool represent_is_news(const struct gossip *fed, const struct vi_id *key,
+                       const struct federation_summary *s);
 /* Makes a view of another domain from its latest summary, with a higher version than `before`. The
  * caller fills in the domain's representative. */
 void represent_view(const struct gossip *fed, const struct vi_id *key, const char *domain,

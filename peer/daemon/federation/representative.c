@@ -677,6 +677,20 @@ static void publish_views(struct daemon *d)
 
 /* ---- the turn ---- */
 
+/* The gossip's timers turn the loop often enough for these looks. */
+static bool has_news(struct daemon *d, vi_time now)
+{
+    struct federation_summary s;
+    struct vi_id key;
+    if (now < d->federation->look_at)
+        return false;
+
+    d->federation->look_at = now + REPRESENT_LOOK;
+    sum_up(d, &s);
+    federation_domain_key(&key, s.domain);
+    return represent_is_news(d->federation->gossip, &key, &s);
+}
+
 static void represent(struct daemon *d, vi_time now)
 {
     struct federation *f = d->federation;
@@ -684,7 +698,7 @@ static void represent(struct daemon *d, vi_time now)
     try_names(d, now);
     if (gossip_deadline(f->gossip) <= now)
         (void)gossip_step(f->gossip, now, &tick);
-    if (now >= f->publish_at) {
+    if (now >= f->publish_at || has_news(d, now)) {
         f->publish_at = now + FEDERATION_PUBLISH;
         publish_summary(d);
         carry_over(d);

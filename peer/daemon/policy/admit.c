@@ -146,6 +146,7 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
         needs.kb = desc->target_kb;
     (void)host_promised(d, HOST_BY_HANDOVER | HOST_BY_PROVISION, &kb, &pct);
     policy_promised(d->policy, daemon_now(), from, &kb, &pct);
+    needs.crowds |= policy_may_crowd(d->policy, daemon_now(), from);
     if (envmove_admit(d, &g->uuid, from, &needs, &kb, &pct, &leased) && !g->off)
         return vi_fail(VI_EREFUSED, why, HANDOVER_WHY,
                        "the guest is of another domain, which has not asked for room for it first");

@@ -218,18 +218,16 @@ static bool fits_here(struct daemon *d, const struct kept_guest *g)
     return policy_can_take(d->policy, &needs, kb, pct, 0, why, sizeof why) != VI_EFULL;
 }
 
-static struct place_domain as_domain(const struct place_host *h)
-{
-    return (struct place_domain){h->free_kb, served_limit_pct(h->capacity_pct), h->claimed_pct};
-}
-
 /* A guest stays where it was created as it would stay at home: unless it lacks CPUs there, and gets
  * more elsewhere. */
 static bool is_worth_leaving(const struct place_guest *g, const struct place_host *here,
                              const struct place_host *there)
 {
-    const struct place_domain both[] = {as_domain(here), as_domain(there)};
-    return place_domain(g, 1, both, ARRAY_SIZE(both)) != 0;
+    struct place_site site = {1, {*here}};
+    struct place_home home = place_at_home(g, 1, &site);
+
+    site.host[0] = *there;
+    return place_is_worth_leaving(g, 1, home, &site);
 }
 
 /* NULL: no host is better than this one. */

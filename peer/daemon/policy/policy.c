@@ -16,6 +16,7 @@
 #include "peer/daemon/handover/old_copies.h"
 #include "peer/daemon/host/witness.h"
 #include "peer/daemon/images/images.h"
+#include "peer/daemon/policy/peers.h"
 #include "peer/daemon/provision/place/loads.h"
 #include "policy/host/growth/standby.h"
 #include "xen/storage_id.h"
@@ -24,45 +25,7 @@
 
 #define MIB(kb) ((double)(kb) / 1024.0)
 
-/* ---- the other hosts ---- */
-
-static bool one_peer(const struct daemon *d, const struct gossip_summary *s,
-                     struct policy_peer *out)
-{
-    out->id = s->id;
-    out->age = s->age;
-    return !vi_id_equal(&s->id, &d->me.id) && !policy_summary_decode(&out->load, s->bytes, s->len);
-}
-
-static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct policy_peer *out)
-{
-    const struct daemon *d = arg;
-    struct gossip_summary s;
-    return gossip_summary_get(d->gossip, now, id, &s) && one_peer(d, &s, out);
-}
-
-static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
-{
-    const struct daemon *d = arg;
-    struct gossip_summary s;
-    while (gossip_summary_next(d->gossip, now, pos, &s))
-        if (one_peer(d, &s, out))
-            return true;
-    return false;
-}
-
-static unsigned peers_of(void *arg, vi_time now, struct policy_peer *peers, unsigned most)
-{
-    struct daemon *d = arg;
-    struct gossip_round r;
-    struct gossip_summary s;
-    unsigned n = 0;
-    gossip_round_fresh(d->gossip, most < gossip_alive(d->gossip) ? vi_rng_u64(&d->rng) : 0,
-                       POLICY_FRESH, &r);
-    while (n < most && gossip_summary_drawn(d->gossip, now, &r, &s))
-        n += one_peer(d, &s, &peers[n]);
-    return n;
-}
+/* ---- settings ---- */
 
 static void pace_of(void *d, const struct vi_id *guest, const struct vi_id *host,
                     struct policy_pace *pace)
@@ -93,6 +56,7 @@ static struct policy_config configured(struct daemon *d)
     p.floor_kb = (uint64_t)c->memory_floor * 1024;
     p.reserve_kb = (uint64_t)c->memory_reserve * 1024;
     p.dom0_pct = (double)c->dom0_cpu;
+    p.foreign_part = (double)c->foreign_shares / 100;
     p.smt_yield = c->smt_yield;
     p.shrink_window = c->shrink_window * VI_SEC;
     p.settle = c->settle_time * VI_SEC;
@@ -107,9 +71,7 @@ static struct policy_config configured(struct daemon *d)
     p.departures_max = (unsigned)c->departures_max;
     if (c->migration_bandwidth)
         p.bandwidth_kbps = p.bandwidth_limit_kbps = (double)c->migration_bandwidth * 1024;
-    p.peers = peers_of;
-    p.peer = peer_of;
-    p.next_peer = next_peer;
+    policy_peers_attach(&p);
     p.unsuited = places_unsuited;
     p.pace = pace_of;
     p.unsent = unsent_of;

@@ -211,7 +211,7 @@ struct provision_hooks {
     bool (*is_abroad)(void *arg, const struct vi_id *host, char domain[PROVISION_DOMAIN]);
     /* The job is about to commit the environment's first nodes in that domain. */
     void (*made_abroad)(void *arg, const struct vi_id *job, const struct vi_id *env,
-                        const char *domain);
+                        const char *domain, unsigned vcpus);
     /* Has a host only just come, and not said yet how much room it has? May be NULL. */
     bool (*newcomers)(void *arg);
     /* Hosts of this domain that may have guests of the environment, this one too. */

@@ -234,7 +234,7 @@ struct provision_away {
     bool has_made; /* hosts there were asked to make guests, and not only for leases */
     bool retries;  /* it is dropping its guests, and then begins anew */
     struct provision_site site;
-    struct place_domain home;
+    struct place_home home;
     unsigned n_tried;
     char tried[PROVISION_DOMAINS][PROVISION_DOMAIN];
 };

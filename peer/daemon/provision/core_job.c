@@ -484,7 +484,8 @@ static void next_phase(struct provision *m, vi_time now, struct provision_job *j
     if (j->phase == JOB_MAKING && !may_go_on(j, now, provision_may_commit(m, now, j)))
         return;
     if (j->phase == JOB_MAKING && j->away.site.kind == SITE_ROOMIER)
-        m->cfg.hooks.made_abroad(m->cfg.hooks.arg, &j->id, &j->env, j->away.site.domain);
+        m->cfg.hooks.made_abroad(m->cfg.hooks.arg, &j->id, &j->env, j->away.site.domain,
+                                 provision_count_nodes(j) * j->spec.vcpus);
     provision_fault(m, j->phase == JOB_PLACING ? "envmake.job.leased" : "envmake.job.made");
     j->phase = j->phase == JOB_PLACING ? JOB_MAKING : JOB_RUNNING;
     if (write_down(m, j)) {

@@ -193,9 +193,9 @@ static int may_make(void *arg, const struct vi_id *env, const struct provision_s
 }
 
 static void made_abroad(void *arg, const struct vi_id *job, const struct vi_id *env,
-                        const char *domain)
+                        const char *domain, unsigned vcpus)
 {
-    envmove_made_abroad(arg, job, env, domain);
+    envmove_made_abroad(arg, job, env, domain, vcpus);
 }
 
 /* ---- opening ---- */

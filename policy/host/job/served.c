@@ -23,3 +23,10 @@ double served_limit_pct(double capacity_pct)
 {
     return fmax(100 * ceil(capacity_pct / 100), capacity_pct / SERVED_ENOUGH);
 }
+
+bool served_fits(double capacity_pct, double demand_pct, double needs_pct)
+{
+    bool is_idle = capacity_pct > 0 && demand_pct <= (1 - SERVED_ENOUGH) * capacity_pct;
+
+    return is_idle || demand_pct + needs_pct <= served_limit_pct(capacity_pct);
+}

@@ -2,6 +2,7 @@
 #ifndef POLICY_HOST_JOB_SERVED_H
 #define POLICY_HOST_JOB_SERVED_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* A guest that gets this part of its demand isn't short. */
@@ -15,5 +16,7 @@ double served_speed(uint32_t speed, uint32_t than);
 /* Returns the demand that still fits a host. What dom0 takes of the last CPU keeps no guest out,
  * and neither does a lack that is too small to make one short. */
 double served_limit_pct(double capacity_pct);
+/* Does a guest fit beside that demand? An idle host takes any guest: none of its size has more. */
+bool served_fits(double capacity_pct, double demand_pct, double needs_pct);
 
 #endif

@@ -330,6 +330,15 @@ static void evaluate(struct hw *w, unsigned n)
 
 /* ---- moves ---- */
 
+/* A hostile environment can always pass for a job. */
+static unsigned budget_of(const struct hw *w, unsigned env)
+{
+    unsigned guests = 0;
+    for (const struct hw_guest *g = w->guest; g < w->guest + w->all.n_guests; g++)
+        guests += g->env == env;
+    return w->all.cfg.moves_per_hour * (guests > 8 ? guests : 8) / 8;
+}
+
 /* No environment moves more in any hour than its budget, whichever hosts its guests were on; but
  * who got a guest and was not told in that hour what had been seen elsewhere may make it one more.
  */
@@ -347,7 +356,7 @@ static void count_move(struct hw *w, const struct hw_guest *g, bool heard)
             more += !m->heard;
         }
     w->most_in_hour = n > w->most_in_hour ? n : w->most_in_hour;
-    if (n > w->all.cfg.moves_per_hour + more)
+    if (n > budget_of(w, g->env) + more)
         fail_once(w->failure, "environment %u has moved %u times in an hour", g->env, n);
 }
 

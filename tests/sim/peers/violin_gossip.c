@@ -123,6 +123,9 @@ static void publish_summary(struct vn_host *h)
     snprintf(s.domain, sizeof s.domain, "%s", h->v->pw->s->domain[h->m.domain].name);
     represent_count(h->m.gossip, &s);
     vn_policy_domain_load(h, &s);
+    if (vn_now(h) < h->publish_at && !represent_is_news(h->m.fed, key, &s))
+        return;
+    h->publish_at = vn_now(h) + FEDERATION_PUBLISH;
     put(h, h->m.fed, FEDERATION_RECORD_SUMMARY, key, s.version, b,
         encode_signed(federation_summary, &s, h->sim->who->sk, b, sizeof b));
 }
@@ -135,6 +138,7 @@ static void take_summary(struct vn_host *h, struct vn_view *v, const struct fede
     v->free_kb = s->memory_free_mib * 1024;
     v->capacity_pct = s->cpu_pct;
     v->demand_pct = s->cpu_used_pct;
+    v->claimed_pct = s->cpu_claimed_pct;
 }
 
 static void take_view(struct vn_host *h, const uint8_t *bytes, size_t len)
@@ -292,12 +296,12 @@ void vn_gossip_pump(struct vn_host *h)
     member_elect(&h->m, vn_now(h));
     h->m.ranks_stale |= represent_say(&h->m.rep, vn_now(h), h->m.gossip, &h->m.meta);
     if (member_represent(&h->m, h->m.rep.acting && h->v->pw->s->n_domains > 1, vn_now(h))) {
-        h->publish_at = h->view_at = 0;
+        h->look_at = h->publish_at = h->view_at = 0;
         seeds(h);
     }
 
-    if (h->m.fed && vn_now(h) >= h->publish_at) {
-        h->publish_at = vn_now(h) + FEDERATION_PUBLISH;
+    if (h->m.fed && vn_now(h) >= h->look_at) {
+        h->look_at = vn_now(h) + REPRESENT_LOOK;
         publish_summary(h);
     }
     if (h->m.fed && vn_now(h) >= h->view_at) {
@@ -309,7 +313,7 @@ void vn_gossip_pump(struct vn_host *h)
 
 vi_time vn_gossip_deadline(const struct vn_host *h)
 {
-    return sooner(member_deadline(&h->m), h->m.fed ? sooner(h->publish_at, h->view_at) : VI_NEVER);
+    return sooner(member_deadline(&h->m), h->m.fed ? sooner(h->look_at, h->view_at) : VI_NEVER);
 }
 
 void vn_gossip_open(struct vn_host *h)

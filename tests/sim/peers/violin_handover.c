@@ -32,6 +32,7 @@ int vn_handover_admit(struct simhost *sim, const struct handover_view *v,
 
     (void)answer;
     policy_promised(h->policy, vn_now(h), &v->peer, &kb, &pct);
+    needs.crowds = policy_may_crowd(h->policy, vn_now(h), &v->peer);
     if (from == PW_NOWHERE ||
         survey_admit(h->sim->moves, vn_now(h), &v->guest->uuid, &v->peer,
                      h->v->pw->host[from].domain != h->m.domain, &needs, &kb, &pct, &leased) ||

@@ -12,7 +12,7 @@
 
 struct vn_view { /* another domain, as this host knows it */
     uint64_t version, summary_version, free_kb;
-    double capacity_pct, demand_pct;
+    double capacity_pct, demand_pct, claimed_pct;
     struct vi_id rep;
     vi_time heard; /* 0: never */
 };
@@ -22,7 +22,7 @@ struct vn_host {
     struct simhost *sim;
     struct violin *v;
     bool represents;
-    vi_time publish_at, view_at;
+    vi_time look_at, publish_at, view_at;
     struct vn_view *view; /* of every domain */
     uint64_t published;   /* hash of the environments that it said it takes part in */
     struct policy *policy;

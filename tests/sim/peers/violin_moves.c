@@ -50,6 +50,7 @@ static bool env(void *arg, const struct vi_id *id, struct envmove_env *out)
     out->home = h->v->domain_id[h->v->pw->s->env[e].domain];
     out->at_home = h->v->pw->s->env[e].domain == h->m.domain;
     out->allowed = true;
+    out->only_here = h->v->pw->env[e].state == PW_ENDED; /* its hosts have ceased to take part */
     out->limits = (struct envmove_limits){.guests = 1000, .kb = UINT64_C(1) << 40, .pct = 1e6};
     return true;
 }
@@ -134,6 +135,13 @@ static unsigned domains(void *arg, const struct vi_id *id, uint64_t kb, double p
     return survey_domains(all, n, kb, pct, out, most);
 }
 
+static uint32_t speed(void *arg, const struct vi_id *host)
+{
+    struct policy_load load;
+
+    return vn_policy_load_of(vn_of(arg), host, &load) ? load.speed : 0;
+}
+
 /* ---- this host ---- */
 
 static bool arriving(void *arg, const struct vi_id *uuid)
@@ -198,12 +206,14 @@ void vn_moves_configure(struct simhost *sim, struct envmove_config *c)
     struct vn_host *h = vn_of(sim);
 
     c->range_high = h->v->pw->s->range_high;
-    c->bandwidth_kbps = h->v->pw->s->link_kbps;
+    /* As after a first move, which has measured the link. */
+    c->bandwidth_kbps = h->v->pw->s->wan_kbps > 0 ? h->v->pw->s->wan_kbps : h->v->pw->s->link_kbps;
     c->hooks = (struct envmove_hooks){.arg = sim,
                                       .kin = kin,
                                       .representative = representative,
                                       .env = env,
                                       .hosts = hosts,
+                                      .speed = speed,
                                       .domains = domains,
                                       .look = look,
                                       .guest = guest,

@@ -25,35 +25,47 @@ static struct place_host *hosts_of(struct violin *v, unsigned domain)
     return hosts;
 }
 
-static struct place_domain home_of(struct violin *v, unsigned domain)
+static const struct place_site *site_of(struct violin *v, unsigned domain, struct place_site *out)
 {
     struct place_host *hosts = hosts_of(v, domain);
-    struct place_domain sum = {0};
 
-    for (unsigned k = 0; k < v->pw->s->domain[domain].hosts; k++) {
-        sum.free_kb += hosts[k].free_kb;
-        sum.capacity_pct += hosts[k].capacity_pct;
-        sum.claimed_pct += hosts[k].claimed_pct;
-    }
+    for (out->n = 0; out->n < v->pw->s->domain[domain].hosts && out->n < PLACE_HOSTS; out->n++)
+        out->host[out->n] = hosts[out->n];
     free(hosts);
-    return sum;
+    return out;
 }
 
+/* The views tell which domain's hosts are looked at. If these disappoint, the next one's are. */
 static unsigned domain_for(struct violin *v, const struct pw_env *e, const struct place_guest *g)
 {
-    const struct vn_host *h = asked_in(v, e->domain);
-    struct place_domain domains[PW_FILE_DOMAINS] = {home_of(v, e->domain)};
-    unsigned number[PW_FILE_DOMAINS] = {e->domain}, n = 1;
+    const struct vn_view *view = asked_in(v, e->domain)->view;
+    struct place_site site;
+    struct place_home home = place_at_home(g, e->guests, site_of(v, e->domain, &site));
+    struct place_domain others[PW_FILE_DOMAINS] = {0};
+    unsigned n = v->pw->s->n_domains, best;
 
-    for (unsigned d = 0; e->anywhere && d < v->pw->s->n_domains; d++) {
-        const struct vn_view *view = &h->view[d];
+    for (unsigned d = 0; e->anywhere && d < n; d++)
+        if (d != e->domain && view[d].heard)
+            others[d] =
+                (struct place_domain){view[d].free_kb, view[d].capacity_pct, view[d].claimed_pct};
+    while ((best = place_domain(g, e->guests, home, others, n)) < n &&
+           !place_is_worth_leaving(g, e->guests, home, site_of(v, best, &site)))
+        others[best] = (struct place_domain){0};
+    return best < n ? best : e->domain;
+}
 
-        if (d == e->domain || !view->heard)
-            continue;
-        domains[n] = (struct place_domain){view->free_kb, view->capacity_pct, view->demand_pct};
-        number[n++] = d;
-    }
-    return number[place_domain(g, e->guests, domains, n)];
+/* From now on its home counts it, and brings it back in the end. */
+static void note_abroad(struct violin *v, unsigned env, unsigned domain)
+{
+    const struct pw_env *e = &v->pw->s->env[env];
+    struct vn_host *h = asked_in(v, e->domain);
+    struct envmove_event ev = {.kind = ENVMOVE_EV_MADE_ABROAD,
+                               .env = v->env_id[env],
+                               .domain = v->domain_id[domain],
+                               .pct = 100.0 * e->guests * e->vcpus};
+
+    vi_rng_id(&h->sim->who->rng, &ev.id);
+    (void)envmoves_step(h->sim->moves, vn_now(h), &ev);
 }
 
 static bool place_in(struct violin *v, const struct pw_env *e, const struct place_guest *g,
@@ -85,6 +97,10 @@ bool vn_place(void *arg, unsigned env, unsigned host[PW_GUESTS])
     struct violin *v = arg;
     const struct pw_env *e = &v->pw->s->env[env];
     const struct place_guest g = {e->kb, e->vcpus};
+    unsigned domain = domain_for(v, e, &g);
 
-    return place_in(v, e, &g, domain_for(v, e, &g), host) || place_in(v, e, &g, e->domain, host);
+    if (domain == e->domain || !place_in(v, e, &g, domain, host))
+        return place_in(v, e, &g, e->domain, host);
+    note_abroad(v, env, domain);
+    return true;
 }

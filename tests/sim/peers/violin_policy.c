@@ -100,15 +100,19 @@ static unsigned peers_of(void *arg, vi_time now, struct policy_peer *peers, unsi
 void vn_policy_domain_load(struct vn_host *h, struct federation_summary *out)
 {
     struct survey_total t = {0};
+    double claimed_pct = 0;
     struct gossip_summary s;
     struct policy_load l;
     size_t pos = 0;
 
     while (gossip_summary_next(h->m.gossip, vn_now(h), &pos, &s))
-        if (vn_alive(h, &s.id) && !policy_summary_decode(&l, s.bytes, s.len))
+        if (vn_alive(h, &s.id) && !policy_summary_decode(&l, s.bytes, s.len)) {
             survey_add(&t, &l);
+            claimed_pct += place_claimed_pct(&l);
+        }
     out->cpu_pct = (uint32_t)t.capacity_pct;
     out->cpu_used_pct = (uint32_t)t.demand_pct;
+    out->cpu_claimed_pct = (uint32_t)claimed_pct;
     out->memory_mib = t.total_kb / 1024;
     out->memory_free_mib = t.free_kb / 1024;
 }
@@ -149,6 +153,13 @@ static unsigned priority_of(const struct violin *v, const struct vi_id *env)
     unsigned e = vn_env_of(v, env);
 
     return e == PW_NOWHERE ? 50 : v->pw->s->env[e].priority;
+}
+
+static bool is_foreign(const struct vn_host *h, const struct vi_id *env)
+{
+    unsigned e = vn_env_of(h->v, env);
+
+    return e != PW_NOWHERE && h->v->pw->s->env[e].domain != h->m.domain;
 }
 
 /* An environment that waits for memory asks again and again, as by `violin env create`. Its room is
@@ -204,8 +215,10 @@ static void evaluate(struct vn_host *h)
         while (i < s->n_envs && !vi_id_equal(&envs[i].id, &guests[k].env))
             i++;
         if (i == s->n_envs && i < POLICY_ENVS) {
-            envs[i] = (struct policy_env){
-                .id = guests[k].env, .shares = 100, .priority = priority_of(h->v, &guests[k].env)};
+            envs[i] = (struct policy_env){.id = guests[k].env,
+                                          .shares = 100,
+                                          .foreign = is_foreign(h, &guests[k].env),
+                                          .priority = priority_of(h->v, &guests[k].env)};
             s->n_envs++;
         }
     }

@@ -74,53 +74,60 @@ static bool find_existing(const struct provision *m, const struct provision_job 
 
 /* ---- by capacity ---- */
 
-/* Hosts that lack the memory for all nodes have no CPU for them either. */
-static struct place_domain sum_of_hosts(const struct provision_job *j)
-{
-    struct place_domain sum = {0};
+_Static_assert(PROVISION_HOSTS <= PLACE_HOSTS, "a site has all hosts of a job");
 
-    for (const struct provision_job_host *h = j->host; h < j->host + j->n_hosts; h++) {
-        sum.free_kb += h->h.is.free_kb - h->h.is.free_kb % j->spec.kb;
-        sum.capacity_pct += h->h.is.capacity_pct;
-        sum.claimed_pct += h->h.is.claimed_pct;
-    }
-    if (sum.free_kb < j->spec.kb * (j->away.stage == AWAY_FOUND ? provision_count_nodes(j) : j->n))
-        sum.capacity_pct = 0;
-    return sum;
+static struct place_guest node_of(const struct provision_job *j)
+{
+    return (struct place_guest){j->spec.kb, j->spec.vcpus};
 }
 
-static unsigned best_of(const struct provision_job *j, const struct place_domain *all, unsigned n)
+static void take_hosts(const struct provision_job *j, struct place_site *site)
 {
-    const struct place_guest g = {j->spec.kb, j->spec.vcpus};
-    return place_domain(&g, provision_count_nodes(j), all, n);
+    for (site->n = 0; site->n < j->n_hosts; site->n++)
+        site->host[site->n] = j->host[site->n].h.is;
+}
+
+/* A home that has the memory for the nodes, but not for the head beside them, can't take them. */
+static struct place_home judge_home(const struct provision_job *j)
+{
+    const struct place_guest g = node_of(j);
+    struct place_site site;
+
+    take_hosts(j, &site);
+    struct place_home home = place_at_home(&g, provision_count_nodes(j), &site);
+    if (place_at_home(&g, j->n, &site).slowest <= 0)
+        home.slowest = 0;
+    return home;
 }
 
 /* NULL: the home. */
 static const struct provision_domain *roomiest(const struct provision_job *j,
                                                const struct provision_domain *others, unsigned n)
 {
-    struct place_domain all[1 + PROVISION_DOMAINS] = {j->away.home};
+    const struct place_guest g = node_of(j);
+    struct place_domain all[PROVISION_DOMAINS] = {0};
 
     for (unsigned i = 0; i < n; i++)
         if (!was_tried(j, others[i].name))
-            all[1 + i] = others[i].is;
+            all[i] = others[i].is;
 
-    unsigned best = best_of(j, all, 1 + n);
-    return best ? &others[best - 1] : NULL;
+    unsigned best = place_domain(&g, provision_count_nodes(j), j->away.home, all, n);
+    return best < n ? &others[best] : NULL;
 }
 
 static bool is_home_crowded(const struct provision_job *j)
 {
-    double wanted_pct = 100.0 * j->spec.vcpus * provision_count_nodes(j);
-
-    return served_part(j->away.home.capacity_pct, j->away.home.claimed_pct + wanted_pct) <
-           SERVED_ENOUGH;
+    return j->away.home.slowest < SERVED_ENOUGH;
 }
 
 bool provision_is_worth_leaving(const struct provision_job *j)
 {
-    const struct place_domain both[] = {j->away.home, sum_of_hosts(j)};
-    return j->away.site.kind == SITE_JOINED || best_of(j, both, 2) != 0;
+    const struct place_guest g = node_of(j);
+    struct place_site site;
+
+    take_hosts(j, &site);
+    return j->away.site.kind == SITE_JOINED ||
+           place_is_worth_leaving(&g, provision_count_nodes(j), j->away.home, &site);
 }
 
 /* ---- the choice ---- */
@@ -142,7 +149,7 @@ void provision_choose_domain(struct provision *m, struct provision_job *j)
     if (n == 0)
         return;
 
-    j->away.home = sum_of_hosts(j);
+    j->away.home = judge_home(j);
     if (find_existing(m, j, others, n, &best)) {
         best = best && !was_tried(j, best->name) ? best : NULL;
         site->kind = best ? SITE_JOINED : SITE_HOME;

@@ -226,6 +226,41 @@ static int place_first(struct provision *m, struct provision_job *j, unsigned n,
     return 0;
 }
 
+static bool has_placed_nodes(const struct provision_job *j)
+{
+    for (const struct provision_item *t = j->item; t < j->item + j->n; t++)
+        if (!t->head && (t->placed || t->refused))
+            return true;
+    return false;
+}
+
+/* The nodes are alike unless a rule names them, so they can exchange their hosts. */
+static void number_in_blocks(const struct provision *m, struct provision_job *j)
+{
+    const struct policy_rules *r =
+        m->cfg.hooks.rules ? m->cfg.hooks.rules(m->cfg.hooks.arg, &j->env) : NULL;
+    unsigned n = provision_count_nodes(j), host[PROVISION_GUESTS];
+    struct provision_item *node = j->item + j->n - n;
+    if (r && r->n)
+        return;
+
+    for (unsigned i = 0; i < n; i++)
+        host[i] = (unsigned)(host_of(j, &node[i].host) - j->host);
+    place_in_blocks(host, n);
+    for (unsigned i = 0; i < n; i++)
+        node[i].host = j->host[host[i]].h.id;
+}
+
+static int place_all(struct provision *m, struct provision_job *j, char why[PROVISION_WHY])
+{
+    bool is_first_try = !has_placed_nodes(j);
+    int err = place_first(m, j, j->n, why);
+
+    if (!err && is_first_try)
+        number_in_blocks(m, j);
+    return err;
+}
+
 /* The head stays at home, so it has its lease before the job's hosts become another domain's. */
 static int look_abroad(struct provision *m, vi_time now, struct provision_job *j,
                        char why[PROVISION_WHY])
@@ -256,5 +291,5 @@ int provision_place(struct provision *m, vi_time now, struct provision_job *j,
 
     bool seeks = j->away.stage == AWAY_CHOSEN || j->away.stage == AWAY_SOUGHT;
     int err = seeks ? look_abroad(m, now, j, why) : 0;
-    return err ? err : place_first(m, j, j->n, why);
+    return err ? err : place_all(m, j, why);
 }

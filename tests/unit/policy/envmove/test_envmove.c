@@ -272,7 +272,7 @@ static void test_first_scenario(void **state)
     n = envmove_choose(&cfg, hosts, 6, may, NULL, c, 4);
     assert_int_equal(n, 2);
     assert_int_equal(c[0].env.b[1], 1);
-    assert_int_equal(c[0].guests, 4);
+    assert_int_equal(c[0].load.guests, 4);
     assert_true(c[0].solves && c[0].gain_s > c[0].cost_s);
     n = envmove_choose(&cfg, hosts, 6, may, &not_this, c, 4);
     assert_int_equal(n, 1);
@@ -491,7 +491,7 @@ static void test_traffic_over_the_link_counts(void **state)
                                                .movable = true,
                                                .running = true};
     assert_int_equal(envmove_choose(&cfg, h, 2, anywhere, NULL, c, 2), 2);
-    assert_true(c[0].env.b[0] == 0 && c[0].guests == 4);
+    assert_true(c[0].env.b[0] == 0 && c[0].load.guests == 4);
 
     head->traffic_behind = cfg.bandwidth_kbps / 10;
     assert_int_equal(envmove_choose(&cfg, h, 2, anywhere, NULL, c, 2), 2);

@@ -95,7 +95,7 @@ static void test_this_host(void **unused)
     assert_int_equal(seen.more, 10);
     assert_int_equal(seen.of_home.guests, 15);
     assert_int_equal(seen.free_kb, (int64_t)(policy_own_load(h.p)->free_kb + 7 * PH_MIB));
-    assert_true(seen.free_pct > 375 - 50 - 300 - 1 && seen.free_pct < 375 - 50 - 300 + 1);
+    assert_true(seen.free_pct > 400 - 50 - 300 - 1 && seen.free_pct < 400 - 50 - 300 + 1);
     for (unsigned i = 0; i < seen.n; i++) {
         assert_int_equal(seen.guest[i].size_kb, (100 + i) * PH_MIB);
         assert_int_equal(seen.guest[i].movable, i != 4);

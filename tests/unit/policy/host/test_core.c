@@ -326,8 +326,8 @@ static void test_can_take(void **unused)
     assert_int_equal(policy_can_take(h.p, &n, 1000 * PH_MIB, 0, 1, why, sizeof why), 0);
     assert_int_equal(policy_can_take(h.p, &n, 1001 * PH_MIB, 0, 1, why, sizeof why), VI_EFULL);
     assert_int_equal(policy_can_take(h.p, &n, UINT64_MAX, 0, 1, why, sizeof why), VI_EFULL);
-    assert_int_equal(policy_can_take(h.p, &n, 0, 226, 1, why, sizeof why),
-                     VI_EFULL); /* 375 − 100 − 226 */
+    assert_int_equal(policy_can_take(h.p, &n, 0, 272, 1, why, sizeof why),
+                     VI_EFULL); /* 400 ÷ 0.95 − 100 − 272 */
     assert_non_null(strstr(why, "50 %"));
     h.s.reserved_kb = 600 * PH_MIB; /* once the snapshot has the promise it doesn't count twice */
     ph_evaluate(&h);
@@ -353,12 +353,12 @@ static void test_comings_and_goings_count_at_once(void **unused)
     assert_int_equal(policy_can_take(h.p, &n, 0, 0, 0, why, sizeof why), 0);
     policy_step(h.p, h.now, &came);
     assert_int_equal(policy_can_take(h.p, &n, 0, 0, 0, why, sizeof why),
-                     VI_EFULL); /* 375 − 100 − 200 */
+                     VI_EFULL); /* 400 − 100 − 200 */
     ph_moved(&h, g, 0, 0);
     n.kb = 1300 * PH_MIB; /* 1800 − 1000 + 512 */
     n.pct = 170;
     assert_int_equal(policy_can_take(h.p, &n, 0, 0, 0, why, sizeof why), 0);
-    n.pct = 180;
+    n.pct = 225;
     assert_int_equal(policy_can_take(h.p, &n, 0, 0, 0, why, sizeof why), VI_EFULL);
     h.s.n_guests = 1; /* it is in the next snapshot, and was not measured yet: what was said of it
                          still holds */
@@ -489,13 +489,13 @@ static void test_not_out_of_range(void **unused)
     unsigned g = ph_guest(&h, 512, 256, 512);
     (void)unused;
     h.guest[g].vcpus = 4;
-    h.pct[g] = 150; /* 200 to be in range, of 375; a hundredth less, which isn't measured */
+    h.pct[g] = 150; /* 200 to be in range, of 400; a hundredth less, which isn't measured */
     ph_open(&h);
     ph_run(&h, 3);
     assert_true(says_yes(&asker, h.now, 60));
     assert_true(says_yes(&asker, h.now, 100)); /* can't have more than the CPU */
-    assert_true(says_yes(&asker, h.now, 130));
-    assert_false(says_yes(&asker, h.now, 140));
+    assert_true(says_yes(&asker, h.now, 200));
+    assert_false(says_yes(&asker, h.now, 210));
 }
 
 /* One that wants nearly all of a host is in its range nowhere; it is taken where it would be alone.
@@ -506,7 +506,7 @@ static void test_room_of_its_own(void **unused)
     ph_open(&h);
     ph_run(&h, 3);
     assert_true(says_yes(&asker, h.now, 350));
-    assert_false(says_yes(&asker, h.now, 1000)); /* more than there is */
+    assert_true(says_yes(&asker, h.now, 1000)); /* no host of this size has more for it */
 }
 
 /* Many ask at once: a yes counts for a while, against others, until its guest comes or doesn't. */

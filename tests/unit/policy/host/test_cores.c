@@ -66,8 +66,8 @@ static void test_summaries_tell_cores_and_count_threads(void **unused)
     assert_int_equal(policy_summary_decode(&told, h.t.summary.data, h.t.summary.len), 0);
     assert_int_equal(told.cores, 4);
     assert_false(told.paused || told.drained);
-    assert_true(near(told.capacity_pct, 775));
-    assert_true(near(cores_throughput_pct(h.p, &told), 400 + 375.0 / 4));
+    assert_true(near(told.capacity_pct, 800));
+    assert_true(near(cores_throughput_pct(h.p, &told), 400 + 400.0 / 4));
 }
 
 static void test_cores_of_dom0_are_not_idle(void **unused)

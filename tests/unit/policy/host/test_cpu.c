@@ -100,8 +100,8 @@ static void test_three_to_one(void **unused)
     h.guest[b].env = h.env[1].id;
     ph_open(&h);
     contend(2, 6);
-    assert_true(near(ph_view(&h, a).entitlement_pct, 281.25));
-    assert_true(near(ph_view(&h, b).entitlement_pct, 93.75));
+    assert_true(near(ph_view(&h, a).entitlement_pct, 300));
+    assert_true(near(ph_view(&h, b).entitlement_pct, 100));
     assert_int_equal(h.guest[a].weight, 384);
     assert_int_equal(h.guest[b].weight, 128);
     memset(&h.t, 0, sizeof h.t);

@@ -12,7 +12,6 @@ static int set_up(void **unused)
     (void)unused;
     ph_init(&h);
     minute = 0;
-    h.cfg.dom0_pct = 0;
     for (unsigned i = 0; i < 16; i++)
         h.pct[ph_guest(&h, 256, 128, 256)] = 20;
     ph_open(&h);

@@ -4,7 +4,7 @@
 
 #define PERIOD (5 * VI_SEC)
 
-/* Ten guests that want a fifth of a CPU each, of 375 % that there are; and twelve idle hosts. */
+/* Ten guests that want a fifth of a CPU each, of 400 % that there are; and twelve idle hosts. */
 static int set_up(void **unused)
 {
     (void)unused;
@@ -93,7 +93,7 @@ static void test_a_flare_moves_nobody(void **unused)
 static void test_a_bit_short_takes_its_time(void **unused)
 {
     (void)unused;
-    want(10, 40); /* 400 of 375 */
+    want(10, 43); /* 430 of 400 */
     assert_int_equal(next_look(), PERIOD);
     assert_int_equal(next_look(), PERIOD);
     assert_int_equal(h.t.probes, 0);
@@ -148,7 +148,7 @@ static void test_the_next_follows(void **unused)
 {
     unsigned first = 10;
     (void)unused;
-    want(8, 90); /* 760 of 375 */
+    want(8, 95); /* 800 of 400 */
     for (unsigned i = 0; i < 2; i++)
         (void)next_look();
     for (unsigned i = 0; i < 3; i++) {

@@ -126,7 +126,9 @@ static void a_busy_host_is_no_destination(void **state)
     *there = (struct policy_io){0};
     assert_int_equal(leaves(30), -1);
     begin(IO_SENT, 0, 0, 0);
-    h.pct[0] = h.pct[1] = 200;
+    h.s.cpus = 3;
+    h.pct[0] = h.pct[1] = 150;
+    h.steal[0] = h.steal[1] = 50;
     there->saturated[IO_DISK] = true;
     assert_int_equal(leaves(30), -1);
     assert_string_equal(ph_choice(&h, 0, 0), "its disk is saturated");

@@ -629,7 +629,9 @@ static void decide(bool automatic, struct policy_decision first[3][POLICY_FAILED
     h.s.cpus = 1;
     ph_open(&h);
     h.pct[a] = 30;
-    h.pct[c] = 140;
+    h.steal[a] = 30;
+    h.pct[c] = 70;
+    h.steal[c] = 70;
     memset(first, 0, 3 * sizeof *first);
     for (unsigned i = 0; i < 60; i++) {
         ph_evaluate(&h);

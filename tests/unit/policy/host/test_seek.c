@@ -30,12 +30,12 @@ static void begin(vi_time age, bool drain)
     h.cfg.next_peer = next_peer;
     assert_true(policy_configure(h.p, &h.cfg));
     while (h.n_peers < PH_PEERS)
-        ph_peer(&h, 8192, 400);
+        ph_peer(&h, 8192, 420);
     h.peer[0].age = VI_HOUR; /* full and old: not worth a question */
     roomy->load.demand_pct = 0;
     roomy->age = age;
     for (unsigned k = 0; k < 3; k++)
-        h.pct[ph_guest(&h, 256, 150, 256)] = drain ? 10 : 140;
+        h.pct[ph_guest(&h, 256, 150, 256)] = drain ? 10 : 150;
     ph_run(&h, 2);
     policy_set_draining(h.p, h.now, drain);
     for (unsigned k = 0; k < 10 && !h.t.refreshes && !h.t.probes && !h.t.moves; k++)

@@ -7,7 +7,6 @@ static double wants[POLICY_GUESTS], other_gets;
 static int set_up(void **unused)
 {
     set_up_empty(unused);
-    h.cfg.dom0_pct = 0;
     h.s.total_kb = 512 * 1024 * PH_MIB;
     h.s.dom0_weight = h.s.dom0_own_weight = 256;
     h.s.unmanaged = &other;
@@ -121,12 +120,39 @@ static void another_domain_gains_nothing_by_its_weights(void **unused)
     assert_float_equal(h.pct[0], 200, 1);
 }
 
+static void nodes_made_by_another_domain_give_way(void **unused)
+{
+    (void)unused;
+    h.env[1].foreign = true;
+    busy(0, 4, 256);
+    run(1);
+    busy(1, 4, 256);
+    run(4);
+    assert_true(fabs(h.pct[0] - 2 * h.pct[1]) < 2);
+}
+
+static void busy_guests_do_not_starve_a_migration(void **unused)
+{
+    (void)unused;
+    h.s.cpus = 1;
+    for (unsigned i = 0; i < 4; i++)
+        busy(i % 2, 1, 256);
+    run(4);
+    assert_int_equal(h.s.dom0_weight, 256);
+
+    h.guest[0].frozen = true;
+    run(1);
+    assert_true(h.s.dom0_weight >= 4 * (4 * 256));
+    h.guest[0].frozen = false;
+    run(1);
+    assert_int_equal(h.s.dom0_weight, 256);
+}
+
 static void dom0_is_served_on_the_fullest_host(void **unused)
 {
     (void)unused;
     double claims = 0;
     h.s.cpus = 128;
-    h.cfg.dom0_pct = 25;
     for (unsigned i = 0; i < POLICY_GUESTS; i++)
         busy(i % 4 == 0, 4, 512);
     run(2);
@@ -169,6 +195,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(own_weights_keep_their_ratios, set_up, tear_down),
         cmocka_unit_test_setup_teardown(another_domain_gains_nothing_by_its_weights, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(nodes_made_by_another_domain_give_way, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(busy_guests_do_not_starve_a_migration, set_up, tear_down),
         cmocka_unit_test_setup_teardown(dom0_is_served_on_the_fullest_host, set_up, tear_down),
         cmocka_unit_test_setup_teardown(leaving_auto_restores_and_a_pause_does_not, set_up,
                                         tear_down),

@@ -26,7 +26,8 @@ static void test_there(void **unused)
     (void)unused;
     assert_int_equal(policy_take_reasons(h.p, &needs, 0, 0, 0, why, 8),
                      1); /* it knows nothing yet */
-    ph_evaluate(&h);
+    h.pct[0] = 50;       /* an idle host would take any demand */
+    ph_run(&h, 2);
     assert_int_equal(policy_take_reasons(h.p, &needs, 0, 0, 0, why, 8), 0);
     needs = (struct policy_needs){.kb = 9000 * PH_MIB, .pct = 1000};
     assert_int_equal(policy_take_reasons(h.p, &needs, 0, 0, 2, why, 8), 3);

@@ -45,8 +45,9 @@ static bool is_abroad(void *arg, const struct vi_id *host, char domain[PROVISION
 }
 
 static void made_abroad(void *arg, const struct vi_id *job, const struct vi_id *env,
-                        const char *domain)
+                        const char *domain, unsigned vcpus)
 {
+    assert_true(vcpus > 0);
     (void)arg, (void)job, (void)env;
     assert_string_equal(domain, "away");
     away.noted++;

@@ -1,0 +1,49 @@
+/* See peers.h. */
+#include "peer/daemon/policy/peers.h"
+
+#include "peer/daemon/policy/internal.h"
+
+static bool one_peer(const struct daemon *d, const struct gossip_summary *s,
+                     struct policy_peer *out)
+{
+    out->id = s->id;
+    out->age = s->age;
+    return !vi_id_equal(&s->id, &d->me.id) && !policy_summary_decode(&out->load, s->bytes, s->len);
+}
+
+static bool peer_of(void *arg, vi_time now, const struct vi_id *id, struct policy_peer *out)
+{
+    const struct daemon *d = arg;
+    struct gossip_summary s;
+    return gossip_summary_get(d->gossip, now, id, &s) && one_peer(d, &s, out);
+}
+
+static bool next_peer(void *arg, vi_time now, size_t *pos, struct policy_peer *out)
+{
+    const struct daemon *d = arg;
+    struct gossip_summary s;
+    while (gossip_summary_next(d->gossip, now, pos, &s))
+        if (one_peer(d, &s, out))
+            return true;
+    return false;
+}
+
+static unsigned peers_of(void *arg, vi_time now, struct policy_peer *peers, unsigned most)
+{
+    struct daemon *d = arg;
+    struct gossip_round r;
+    struct gossip_summary s;
+    unsigned n = 0;
+    gossip_round_fresh(d->gossip, most < gossip_alive(d->gossip) ? vi_rng_u64(&d->rng) : 0,
+                       POLICY_FRESH, &r);
+    while (n < most && gossip_summary_drawn(d->gossip, now, &r, &s))
+        n += one_peer(d, &s, &peers[n]);
+    return n;
+}
+
+void policy_peers_attach(struct policy_config *c)
+{
+    c->peers = peers_of;
+    c->peer = peer_of;
+    c->next_peer = next_peer;
+}

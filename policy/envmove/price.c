@@ -1,0 +1,36 @@
+/* What a move to another domain costs the guests that it takes. */
+#include <math.h>
+
+#include "policy/envmove/envmove.h"
+#include "policy/host/job/copy.h"
+#include "policy/host/job/served.h"
+
+#define UPKEEP_PCT 5.0  /* what the migration of an idle guest is worth */
+#define TALKS      64.0 /* KiB/s of each guest from which traffic counts */
+
+double envmove_served(const struct envmove_seen *h)
+{
+    return served_part(h->capacity_pct, h->capacity_pct - h->free_pct);
+}
+
+/* Each guest works at half speed while it is copied, and not at all in its pause. Guests that
+ * compute are taken for one job, which waits for every pause. If they talk, it also stands still
+ * while it is split: its messages then cross a link that the copies fill. */
+struct envmove_price envmove_price(const struct envmove_config *cfg, const struct envmove_load *l)
+{
+    double guests = fmax(l->guests, 1), at_once = fmin(guests, cfg->links);
+    double turns = ceil(guests / at_once), stream_kb_s = cfg->bandwidth_kbps / at_once;
+    struct copy_cost again = copy_cost(l->busy_pct / guests, stream_kb_s);
+    double once_s = (double)l->size_kb / guests / cfg->bandwidth_kbps;
+    double memory_s = (double)l->memory_kb / guests / cfg->bandwidth_kbps;
+    double each_s = once_s + memory_s * (again.times - 1);
+    double pause_s = cfg->pause_s + memory_s * at_once * again.paused;
+    struct envmove_price p = {.copy_s = each_s * guests};
+
+    double split_s = l->traffic / guests >= TALKS ? p.copy_s * (turns - 1) / turns : 0;
+    double own_s = each_s / 2 + pause_s, job_s = each_s / 2 + fmax(turns * pause_s, split_s);
+    p.cost_s =
+        (own_s * (l->pct - l->busy_pct + UPKEEP_PCT * guests) + job_s * l->busy_pct * l->served) /
+        100;
+    return p;
+}

@@ -1,0 +1,89 @@
+/* See compare.h. */
+#include "policy/host/job/compare.h"
+
+#include <math.h>
+
+#include "policy/host/job/capacity.h"
+#include "policy/host/job/job.h"
+#include "policy/host/job/served.h"
+
+/* A guest that crowds another host must get this many times as much there. Less may be noise. */
+#define WORTHWHILE 1.1
+/* With this many times as much it also goes to a host that is full. Evening out less than that made
+ * jobs end later in `make bench-jobs`. */
+#define UNEVEN 1.4
+
+static double staying_pct(const struct policy *p)
+{
+    return p->load.demand_pct - p->leaving_pct;
+}
+
+static double served_here(const struct policy *p)
+{
+    return served_part(capacity_obtainable(p), staying_pct(p));
+}
+
+/* A host that is quiet for a moment would be no gain for long. */
+static double demand_of(const struct policy_load *l)
+{
+    return fmax(l->demand_pct, l->lasting_known ? l->lasting_pct : 0);
+}
+
+static double capacity_with(const struct policy *p, const struct guest_state *g,
+                            const struct policy_load *there)
+{
+    return fmax(0, there->capacity_pct - capacity_brought_along(p, g));
+}
+
+double compare_there(const struct policy *p, const struct guest_state *g,
+                     const struct policy_load *there)
+{
+    return served_part(capacity_with(p, g, there), demand_of(there) + g->demand_pct) *
+           served_speed(there->speed, p->load.speed);
+}
+
+bool compare_may_crowd(const struct policy *p)
+{
+    return WORTHWHILE * served_here(p) <= 1;
+}
+
+double compare_gain(const struct policy *p, const struct guest_state *g,
+                    const struct policy_load *there)
+{
+    double here = capacity_obtainable(p), others = demand_of(there);
+    double lost_here = fmin(staying_pct(p), here) - fmin(staying_pct(p) - g->demand_pct, here);
+    double won_there = fmin(others + g->demand_pct, capacity_with(p, g, there)) -
+                       fmin(others, there->capacity_pct);
+
+    double times = compare_there(p, g, there) / served_here(p);
+    double together = won_there * served_speed(there->speed, p->load.speed) - lost_here;
+    double own = g->demand_pct * (compare_there(p, g, there) - served_here(p));
+    bool evens_out =
+        times >= UNEVEN && job_is_busy(g) && together >= -(1 - SERVED_ENOUGH) * g->demand_pct;
+
+    if (times < WORTHWHILE)
+        return 0;
+    return (evens_out ? fmax(together, own) : together) / 100;
+}
+
+static bool leaves_ranks_behind(const struct policy *p, const struct guest_state *g)
+{
+    for (const struct guest_state *o = p->guests; o < p->guests + p->top; o++)
+        if (o != g && o->used && o->in.running && !o->in.frozen &&
+            vi_id_equal(&o->in.env, &g->in.env))
+            return job_guests(g) > 1;
+    return false;
+}
+
+struct policy_outlook compare_outlook(const struct policy *p, const struct guest_state *g,
+                                      const struct policy_load *there)
+{
+    double others = job_slowest_elsewhere(g);
+    double before = fmin(others, served_part(capacity_obtainable(p), p->load.demand_pct));
+
+    if (leaves_ranks_behind(p, g))
+        others = fmin(others, served_part(capacity_obtainable(p), staying_pct(p) - g->demand_pct));
+    return (struct policy_outlook){
+        before,
+        fmin(others, served_part(capacity_with(p, g, there), there->demand_pct + g->demand_pct))};
+}

@@ -1,0 +1,21 @@
+/* Compares the CPU time that a guest gets here with what it would get on another host, which
+ * needn't have all that it wants. */
+#ifndef POLICY_HOST_JOB_COMPARE_H
+#define POLICY_HOST_JOB_COMPARE_H
+
+#include "policy/host/internal.h"
+
+/* The part of its demand that the guest would get there, at this host's speed. */
+double compare_there(const struct policy *p, const struct guest_state *g,
+                     const struct policy_load *there);
+/* Is this host so short that a guest may go where it doesn't fit? */
+bool compare_may_crowd(const struct policy *p);
+/* What all guests of both hosts gain together, in CPUs of this host; 0 if the guest itself would
+ * gain too little. If both are full and very uneven, it is what a busy guest gains: the others
+ * there then lose as much as those here gain, but they are better off. */
+double compare_gain(const struct policy *p, const struct guest_state *g,
+                    const struct policy_load *there);
+struct policy_outlook compare_outlook(const struct policy *p, const struct guest_state *g,
+                                      const struct policy_load *there);
+
+#endif

@@ -1,0 +1,85 @@
+/* Where new guests are made. */
+#include "policy/place.h"
+#include "tests/unit/unit.h"
+
+#define GIB ((uint64_t)1 << 20)
+
+static const struct place_guest node = {4 * GIB, 8};
+
+/* Hosts of 8 CPUs, of which the first `busy` are full. */
+static struct place_site site(unsigned hosts, unsigned busy, uint32_t speed)
+{
+    struct place_site s = {.n = hosts};
+
+    for (unsigned i = 0; i < hosts; i++)
+        s.host[i] = (struct place_host){64 * GIB, 32 * GIB, 790, i < busy ? 800 : 2, speed, 0};
+    return s;
+}
+
+static bool leaves(unsigned guests, struct place_site home, struct place_site away)
+{
+    return place_is_worth_leaving(&node, guests, place_at_home(&node, guests, &home), &away);
+}
+
+static void idle_cpus_count_before_free_memory(void **unused)
+{
+    struct place_site s = site(2, 1, 0);
+    (void)unused;
+
+    s.host[1].free_kb = 5 * GIB;
+    assert_true(place_is_better(&node, &s.host[1], &s.host[0]));
+}
+
+static void a_slow_host_comes_last_but_before_a_full_one(void **unused)
+{
+    struct place_site s = site(3, 1, 3000);
+    (void)unused;
+
+    s.host[1].speed = 1800;
+    assert_true(place_is_better(&node, &s.host[2], &s.host[1]));
+    assert_true(place_is_better(&node, &s.host[1], &s.host[0]));
+}
+
+static void nodes_leave_only_a_home_that_lacks_cpus(void **unused)
+{
+    (void)unused;
+    assert_false(leaves(4, site(4, 0, 2000), site(8, 0, 4000)));
+    assert_true(leaves(4, site(4, 1, 2000), site(4, 0, 2000)));
+    assert_true(leaves(4, site(4, 1, 2000), site(4, 0, 0)));
+    assert_false(leaves(4, site(4, 1, 2000), site(4, 1, 2000)));
+    assert_false(leaves(4, site(4, 1, 2000), site(4, 0, 1000)));
+    assert_false(leaves(4, site(1, 1, 2000), site(2, 2, 2000))); /* a third is too little */
+    assert_true(leaves(9, site(1, 0, 2000), site(2, 2, 2000)));  /* the home lacks the memory */
+}
+
+static void the_roomiest_domain_is_looked_at(void **unused)
+{
+    const struct place_domain others[] = {
+        {64 * GIB, 3160, 1600}, {GIB, 9000, 0}, {64 * GIB, 3160, 0}, {0}};
+    struct place_site full = site(4, 4, 0), empty = site(4, 0, 0);
+    (void)unused;
+
+    assert_int_equal(place_domain(&node, 2, place_at_home(&node, 2, &full), others, 4), 2);
+    assert_int_equal(place_domain(&node, 2, place_at_home(&node, 2, &empty), others, 4), 4);
+}
+
+static void neighbours_share_a_host(void **unused)
+{
+    unsigned host[] = {2, 0, 1, 2, 0, 1, 2}, blocks[] = {2, 2, 2, 0, 0, 1, 1};
+    (void)unused;
+
+    place_in_blocks(host, 7);
+    assert_memory_equal(host, blocks, sizeof host);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(idle_cpus_count_before_free_memory),
+        cmocka_unit_test(a_slow_host_comes_last_but_before_a_full_one),
+        cmocka_unit_test(nodes_leave_only_a_home_that_lacks_cpus),
+        cmocka_unit_test(the_roomiest_domain_is_looked_at),
+        cmocka_unit_test(neighbours_share_a_host),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,107 @@
+/* Whole peers decide for jobs: which environment leaves, and when it returns. */
+#include <string.h>
+
+#include "tests/sim/experiments/policy_run.h"
+#include "tests/unit/unit.h"
+
+#define SITES(more_of_away)                                                                        \
+    "name jobs\ndom0 2%\ndomain home hosts 2 cpus 8 memory 64GB\n"                                 \
+    "domain away hosts 2 cpus 8 memory 64GB " more_of_away "\n"
+/* Its disks keep it at home. */
+#define ANCHORED(guests, seconds)                                                                  \
+    "environment anchored in home guests " guests " vcpus 8 spins data 4000GB\n"                   \
+    "stage anchored for " seconds "\n"
+
+static struct pw_scenario scenario;
+static struct pw_run *run;
+
+static int tear_down(void **unused)
+{
+    (void)unused;
+    policy_run_free(run);
+    pw_scenario_free(&scenario);
+    return 0;
+}
+
+/* Returns how often guests of the first environment have migrated. */
+static unsigned play(const char *text)
+{
+    struct words_error err;
+
+    if (!pw_parse(&scenario, text, strlen(text), &err))
+        fail_msg("line %u: %s", err.line, err.text);
+    run = policy_run(&scenario, PW_VIOLIN, 1);
+    return run->w->env[0].moves;
+}
+
+static bool is_at_home(void)
+{
+    return run->w->host[run->w->guest[0].host].domain == 0;
+}
+
+static void an_idle_bystander_stays(void **unused)
+{
+    (void)unused;
+    assert_int_equal(play(SITES("") "run 400s\nenvironment shop in home guests 2\n"
+                                    "stage shop demand 2%\n" ANCHORED("3", "9000s")),
+                     0);
+}
+
+#define VISITOR                                                                                    \
+    "link 10Gb/s\nenvironment job in home guests 2 vcpus 8 spins syncs 10 exchange 1MB/s\n"
+
+static void a_return_waits_for_the_job(void **unused)
+{
+    (void)unused;
+    assert_int_equal(play(SITES("") "run 1200s\n" VISITOR "stage job\n" ANCHORED("2", "150s")), 2);
+    assert_false(is_at_home());
+}
+
+static void it_returns_when_the_job_has_ended(void **unused)
+{
+    (void)unused;
+    unsigned moves =
+        play(SITES("") "run 1200s\n" VISITOR
+                       "stage job for 900s\nstage job demand 1%\n" ANCHORED("2", "150s"));
+    assert_true(moves >= 4 && is_at_home());
+}
+
+static void a_job_does_not_leave_for_slower_hosts(void **unused)
+{
+    (void)unused;
+    assert_int_equal(
+        play(SITES("slow 2 50%") "run 400s\n" VISITOR "stage job\n" ANCHORED("2", "9000s")), 0);
+}
+
+static void a_job_does_not_leave_over_a_link_that_it_outwrites(void **unused)
+{
+    (void)unused;
+    assert_int_equal(play(SITES("") "run 600s\nlink 1Gb/s\n"
+                                    "environment job in home guests 2 vcpus 8 memory 8GB used 4GB\n"
+                                    "stage job\n" ANCHORED("2", "9000s")),
+                     0);
+}
+
+/* It stays there while its owner prepares the job. */
+static void a_job_is_made_where_the_cpus_are(void **unused)
+{
+    (void)unused;
+    assert_int_equal(play(SITES("") "run 900s\nplace\n"
+                                    "environment job in home guests 2 vcpus 8 start 60s anywhere\n"
+                                    "stage job demand 1%\n" ANCHORED("2", "9000s")),
+                     0);
+    assert_false(is_at_home());
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(an_idle_bystander_stays, tear_down),
+        cmocka_unit_test_teardown(a_return_waits_for_the_job, tear_down),
+        cmocka_unit_test_teardown(it_returns_when_the_job_has_ended, tear_down),
+        cmocka_unit_test_teardown(a_job_does_not_leave_for_slower_hosts, tear_down),
+        cmocka_unit_test_teardown(a_job_does_not_leave_over_a_link_that_it_outwrites, tear_down),
+        cmocka_unit_test_teardown(a_job_is_made_where_the_cpus_are, tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
