@@ -94,7 +94,8 @@ def add_rows(report: Report, case: str, system: str, parts: list[Played]) -> Non
     report.add(case, system, "later_pct", "%", [together.later_pct()])
     report.add(case, system, "migrations", "guests", [together.migrations])
     aim = f"   aim {AIMS[case]}: {'met' if sooner >= AIMS[case] else 'missed'}" if system == "violin" else ""
-    print(f"{case:13} {system:8} {sooner:10.1f} {together.later_pct():9.1f} {together.migrations:10.0f}{aim}", flush=True)
+    figures = f"{sooner:10.1f} {together.later_pct():9.1f} {together.migrations:10.0f}"
+    print(f"{case:13} {system:8} {figures}{aim}", flush=True)
 
 
 def main() -> None:

@@ -1,7 +1,7 @@
 """jobs_streams.py: streams of parallel jobs for three sites, from a log in the Standard Workload Format or made up.
 
-Stream N gives each site the jobs of one working day of the log: days 3N to 3N + 2, from 10:00 on for four hours. Arrivals
-are four times as dense as in the log."""
+Stream N gives each site the jobs of one working day of the log: days 3N to 3N + 2, from 10:00 on for four hours.
+Arrivals are four times as dense as in the log."""
 import gzip
 import math
 import random
