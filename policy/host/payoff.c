@@ -194,12 +194,14 @@ double payoff_gain(const struct policy *p, const struct guest_state *g,
     return gain * gaining_part(p, g, seconds);
 }
 
-/* Returns how many seconds of its work the guest loses. */
+/* Returns how many seconds of its work the guest loses. Only ranks are taken to change their memory
+ * fast. If a server that is busy for a moment were, an idle one would leave in its place. */
 static double lost_seconds(const struct policy *p, const struct guest_state *g,
                            const struct vi_id *host)
 {
     struct policy_pace pace = policy_pace(p, &g->in.uuid, host);
-    struct copy_cost again = copy_cost_slowed(job_is_busy(g) ? g->used_pct : 0, pace.memory_kb_s);
+    struct copy_cost again =
+        copy_cost_slowed(job_guests(g) > 1 ? g->used_pct : 0, pace.memory_kb_s);
     double memory_s = policy_pace_seconds(&pace, g->in.current_kb, 0);
     double copy_s =
         memory_s * again.times + policy_pace_seconds(&pace, 0, payoff_copied_kb(g, host));
