@@ -5,6 +5,7 @@ TRACE=FILE     a log in the Standard Workload Format, perhaps gzip'd; without it
 STREAMS="0 2"  which streams all cases play (jobs_streams.py); by default each case has its own four
 SEED=7001      of the peers, and of made-up streams
 CASES="small"  only these
+IMPATIENT=1    Violin has no `settle-time`, `cooldown`, `no-return` and `env-cooldown`, as the planner hasn't
 
 deploy/doc/performance.md has the method."""
 import concurrent.futures
@@ -24,6 +25,7 @@ SYSTEMS = {"violin": "violin-modelled", "planner": "planner"}
 AIMS = {"paper-1": 34, "paper-2": 38, "small": 24, "whole": 27, "whole-others": 22, "slow-link": 19, "chatty": 20,
         "speeds": 40, "large": 45}
 LATER = 1.1
+IMPATIENT = os.environ.get("IMPATIENT") == "1"
 DEFINITIONS = {
     "sooner_pct": "by how much the sum of the jobs' run times is less than in mode observe with each job at home; "
                   "for the paper's scenarios the least of hosts with 1, 2, 4, 8 and 64 CPUs",
@@ -46,7 +48,7 @@ class Played(NamedTuple):
 def play(lines: list[str], seed: int) -> dict[str, Played]:
     with tempfile.TemporaryDirectory() as folder:
         with open(f"{folder}/case.adapt", "w") as case:
-            case.write("\n".join(["name case", *lines, ""]))
+            case.write("\n".join(["name case", *(["impatient"] if IMPATIENT else []), *lines, ""]))
         subprocess.run([SIM, "adapt", case.name, "--systems", ",".join(SYSTEMS.values()), "--seed", str(seed),
                         "--json", f"{folder}/out.json"], check=True, stdout=subprocess.DEVNULL)
         with open(f"{folder}/out.json") as out:
@@ -108,7 +110,7 @@ def main() -> None:
 
     report = Report("jobs")
     report.notes = {"trace": os.path.basename(trace or ""), "made_up": not trace, "seed": seed,
-                    "streams": os.environ.get("STREAMS", ""), "definitions": DEFINITIONS}
+                    "streams": os.environ.get("STREAMS", ""), "impatient": IMPATIENT, "definitions": DEFINITIONS}
     print(f"jobs: {trace or 'made up; the aims are for a real log'}")
     print(f"{'case':13} {'system':8} sooner_pct later_pct migrations")
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:

@@ -106,6 +106,7 @@ struct pw_scenario {
     double wan_kbps, wan_round_trip_s; /* between domains; 0: as within one */
     double dom0_cpus;                  /* what each host's dom0 uses */
     bool systems_place; /* Violin and the planner choose the hosts of new guests themselves */
+    bool without_waits; /* `settle-time`, `cooldown`, `no-return` and `env-cooldown` are 0 */
     unsigned n_domains, n_hosts, n_envs, n_orders, n_quotes, n_rules, n_talks;
     struct pw_domain *domain;
     struct pw_env *env;

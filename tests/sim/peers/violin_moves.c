@@ -206,6 +206,8 @@ void vn_moves_configure(struct simhost *sim, struct envmove_config *c)
     struct vn_host *h = vn_of(sim);
 
     c->range_high = h->v->pw->s->range_high;
+    if (h->v->pw->s->without_waits)
+        c->cooldown = 0;
     /* As after a first move, which has measured the link. */
     c->bandwidth_kbps = h->v->pw->s->wan_kbps > 0 ? h->v->pw->s->wan_kbps : h->v->pw->s->link_kbps;
     c->hooks = (struct envmove_hooks){.arg = sim,

@@ -344,6 +344,8 @@ void vn_policy_open(struct vn_host *h)
     c.range_high = s->range_high;
     if (s->floor_kb)
         c.floor_kb = s->floor_kb;
+    if (s->without_waits)
+        c.settle = c.cooldown = c.no_return = 0;
     c.reserve_kb = 0;
     c.peers = peers_of;
     c.peer = peer_of;
