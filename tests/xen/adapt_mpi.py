@@ -55,7 +55,7 @@ class Lab(XenLab):
 
 def make_lab(program):
     global lab, home, away
-    lab = Lab(program, 2, "adapt-mpi", mtu=JUMBO)
+    lab = Lab(program, 2, "adapt-mpi", calm=False, mtu=JUMBO)  # so that dom0's weight counts
     home, away = lab.hosts
     return lab
 
