@@ -308,6 +308,9 @@ static void on_rebooting(struct operation *o, const struct operation_answer *a)
         o->until = a->now + GONE_MAX;
     if (vi_field_is(a->is, "state", "running") && !is_same_domain(op_read(&o->accepted), a->is))
         op_done(o);
+    else if (vi_field_flag(a->is, "stopped"))
+        op_fail(o, VI_ECANCELED, "%s hasn't come back, because it was stopped meanwhile",
+                o->subject);
     else if (a->now >= o->until || (is_overdue && vi_field_is(a->is, "state", "off")))
         op_fail(o, VI_ESTATE,
                 "%s hasn't come back on its host: see `violin guest show %s`, and its `on_reboot`",

@@ -92,6 +92,12 @@ static void put_domain(const struct daemon *d, struct vi_writer *w, uint32_t dom
     put_id(w, "boot_id", &host_machine(d)->boot_id);
 }
 
+/* Others than made guests also count as off while a boot loader runs for long. */
+static bool was_ordered_off(const struct kept_guest *g)
+{
+    return g->is.want != WANT_RUN && (g->is.origin == ORIGIN_MADE || g->watch.stopped);
+}
+
 static void write_fields(struct daemon *d, struct vi_writer *w, const struct meant *m)
 {
     const struct kept_guest *g = m->listed ? m->kept : m->record;
@@ -124,6 +130,7 @@ static void write_fields(struct daemon *d, struct vi_writer *w, const struct mea
     else if (e && envs_is_locked(e))
         put_text(w, "lock", "environment");
     put_flag(w, "starting", guest_status(d->keeper, uuid).start_pending);
+    put_flag(w, "stopped", g && !m->listed && was_ordered_off(g));
     put_flag(w, "unconfirmed", host_stop_is_unconfirmed(d, uuid));
     if (g && g->why[0])
         put_text(w, "why_off", g->why);
