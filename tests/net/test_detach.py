@@ -202,6 +202,39 @@ def a_stopped_guest_is_named_with_its_disk():
 
 @test
 @needs()
+def a_stopped_guest_keeps_its_disk():
+    """a node can't have it, and a borrower is warned"""
+    create_off("resting")
+    create_off("helper")
+    order(h1, "guest start helper")
+    order(h1, "env create crowd --guests 1 --kernel vmlinuz --memory 64")
+    h1.violin("migrate", "crowd-1", h1.name, check=False)  # It may have been made there.
+    wait_for("the node is beside the disk", lambda: "crowd-1" in running_on(h1))
+
+    assert "resting has resting-xvda already" in refusal(h1, "disk attach resting-xvda crowd-1")
+    assert "belongs to resting" in h1.order("disk", "attach", "resting-xvda", "helper").stderr
+
+
+def is_being_rebooted(guest):
+    ids = [o["id"] for o in call(h1.socket, "operation.list", {})
+           if (o["kind"], o["subject"]) == ("guest.reboot", guest)]
+    return ids and call(h1.socket, "operation.wait", {"id": ids[0], "after": 0}).get("step") == "guest.show"
+
+
+@test
+@needs(a_stopped_guest_keeps_its_disk)
+def a_reboot_ends_when_the_guest_is_stopped():
+    """for a node, and for any other guest"""
+    for guest in "crowd-1", "helper":
+        h1.sim(f"load {guest} deaf=yes")
+        reboot = begin(h1, f"guest reboot {guest}", stderr=subprocess.PIPE, text=True)
+        wait_for("it is asked", lambda: is_being_rebooted(guest))
+        order(h1, f"guest stop {guest} --force")
+        assert "it was stopped meanwhile" in reboot.communicate(timeout=120)[1] and reboot.returncode == 1
+
+
+@test
+@needs()
 def a_lock_holds_for_a_disk_that_is_lent():
     """also when the guest that has borrowed it is off, too"""
     create_off("rescue")

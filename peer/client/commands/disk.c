@@ -268,6 +268,12 @@ static void print_disk(const msgpack_object *r)
 /* What did not work, although the rest of an attachment or detachment did. */
 static void say_but(const msgpack_object *r)
 {
+    if (cli_get(r, "lender"))
+        fprintf(stderr,
+                "violin: warning: %s belongs to %s, which can't start until `violin disk detach "
+                "%s`. Do that before %s stops or migrates\n",
+                cli_text(r, "disk"), cli_text(r, "lender"), cli_text(r, "disk"),
+                cli_text(r, "guest"));
     if (or_empty(cli_text(r, "why"))[0])
         printf("but %s\n", cli_text(r, "why"));
     if (cli_is_true(r, "standby_renewed"))

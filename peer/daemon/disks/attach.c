@@ -33,6 +33,7 @@ struct disk_change {
     uint64_t change; /* of the guests, by an earlier command: the list must show it first */
     struct vi_id disk, guest;
     char name[DISK_NAME], guest_name[DAEMON_NAME], vdev[16];
+    char lender[HV_NAME_MAX]; /* the stopped guest whose disk it is; "": none */
     bool standby_renewed;
     struct guest_wait wait;
     uint32_t domid; /* of the domain that was asked last */
@@ -102,6 +103,7 @@ static void answer(void *arg, enum guest_spread how)
                    "see `violin env protection`");
     if (c->attaches)
         put_text(w, "vdev", c->vdev);
+    put_text_if_any(w, "lender", c->lender);
     put_bool(w, "standby_renewed", c->standby_renewed);
     rpc_end(c->call);
 }
@@ -228,7 +230,8 @@ static void wait_or_give_up(struct disk_change *c)
 
 /* ---- attach ---- */
 
-/* A running guest may borrow the disk of one that is off and no node, for example to repair it. */
+/* A running guest may borrow the disk of one that is off, for example to repair it. Neither may be
+ * a node, since those are migrated and removed by commands that don't name them. */
 static void name_user(struct daemon *d, const struct vi_id *disk, const struct hv_description *to,
                       char *out, size_t cap)
 {
@@ -236,7 +239,8 @@ static void name_user(struct daemon *d, const struct vi_id *disk, const struct h
 
     if (disks_user(d, disk, out, cap)[0] || !host_find_by_disk(d, disk, &off))
         return;
-    if (!found_is_left_to_xl(&off) && !host_guest(d, &to->uuid))
+    bool may_borrow = host_guest(d, &to->uuid) && !keeper_kept(d->keeper, &to->uuid, ORIGIN_MADE);
+    if (!found_is_left_to_xl(&off) && !may_borrow)
         snprintf(out, cap, "%s", off.name);
 }
 
@@ -351,6 +355,11 @@ static void attach(struct disk_change *c, const struct disk_info *k)
     if (!domain && must_wait(c, NULL)) {
         wait_or_give_up(c);
     } else if (may_attach(c->d, c->call, k, &g) && choose_vdev(c->call, &g, c->vdev)) {
+        struct found_guest lender;
+        bool borrows =
+            host_find_by_disk(c->d, &c->disk, &lender) && !vi_id_equal(&lender.uuid, &g.uuid);
+
+        snprintf(c->lender, sizeof c->lender, "%s", borrows ? lender.name : "");
         snprintf(c->guest_name, sizeof c->guest_name, "%s", g.name);
         carry_out(c, domain);
     }
