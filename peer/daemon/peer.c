@@ -24,7 +24,6 @@
 #include "peer/daemon/operations/selftests.h"
 #include "peer/daemon/owners/owners.h"
 #include "peer/daemon/protect/protect.h"
-#include "peer/daemon/remote/hosts_abroad.h"
 #include "peer/daemon/remote/remote.h"
 #include "peer/daemon/replicas/replicas.h"
 #include "peer/daemon/service/service.h"
@@ -287,7 +286,7 @@ static void load_all(struct daemon *d)
     gains_load(d);
     sleep_load(d);
     remote_mode_load(d);
-    provision_use_await(d, remote_await_hosts); /* operations that resume may need it */
+    provision_use_surveyor(d, remote_survey_for_job); /* operations that resume may need it */
     operations_load(d);
     selftests_load(d);
 }

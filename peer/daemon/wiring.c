@@ -87,6 +87,8 @@ static int question(void *arg, const struct vi_id *from, unsigned method, const 
                     size_t len, uint8_t *out)
 {
     struct daemon *d = arg;
+
+    remote_note_asker(d, from);
     switch (method) {
     case CALL_DECLARE: return federation_declared(d, from) ? 0 : VI_ENOTFOUND;
     case CALL_REDIRECT: federation_redirected(d, from, body, len); return 0;

@@ -159,6 +159,10 @@ static void feed(struct provision *m, struct keeper *k, const uint8_t *data, siz
             enum keeper_op op = fx->op;
             if (fx->kind == PROVISION_FX_ASK)
                 provision_answered(m, now, token, 0, data, size);
+            else if (fx->kind == PROVISION_FX_SURVEY)
+                provision_surveyed(
+                    m, now, token,
+                    &(struct provision_survey){.n_hosts = 1, .n_needed = 1, .host = {from}});
             else if (fx->kind == PROVISION_FX_HV)
                 provision_done(m, now, &guest, op, turn & 1 ? -1 : 0, "");
         }

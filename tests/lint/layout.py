@@ -45,9 +45,9 @@ PUBLIC = {
     "peer/daemon/gains": {"gains.h"},
     "peer/daemon/federation": {"federation.h", "abroad.h", "allow.h", "visitors.h"},
     "peer/daemon/envmove": {"envmove.h", "quota.h", "recall.h"},
-    "peer/daemon/provision": {"provision.h", "input.h", "deleted.h", "hosts_wait.h", "loads.h", "seed.h", "single.h"},
+    "peer/daemon/provision": {"provision.h", "input.h", "deleted.h", "loads.h", "seed.h", "single.h"},
     "peer/daemon/disks": {"disks.h", "verify.h"}, "peer/daemon/policy": {"policy.h", "drain_sent.h"}, "peer/daemon/power": {"power.h"}, "peer/daemon/answers": {"answers.h"}, "peer/daemon/service": {"service.h"},
-    "peer/daemon/protect": {"protect.h", "release.h"}, "peer/daemon/sleep": {"sleep.h"}, "peer/daemon/remote": {"remote.h", "hosts_abroad.h"}, "policy/sleep": set(),
+    "peer/daemon/protect": {"protect.h", "release.h"}, "peer/daemon/sleep": {"sleep.h"}, "peer/daemon/remote": {"remote.h"}, "policy/sleep": set(),
     "peer/daemon/snapshots": {"snapshots.h"}, "peer/daemon/backup": {"backup.h"}, "peer/daemon/usage": {"usage.h"},
     "peer/daemon/replicas": {"likeness.h", "replicas.h"}, "peer/daemon": {"peer.h"},
 }

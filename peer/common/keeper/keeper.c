@@ -373,6 +373,8 @@ int keeper_given(struct keeper *k, vi_time wall, const struct vi_id *guest, cons
         k->hooks.left(k->hooks.arg, &g->is);
 
     snprintf(gone.name, sizeof gone.name, "%s", name ? name : g->is.name);
+    gone.left = guest_has_left(&g->is) ? g->is.left
+                                       : (struct guest_left){g->is.env, was_made, g->is.number};
     replace(k, g, &gone);
     if (!was_made)
         return keeper_write(k, g);

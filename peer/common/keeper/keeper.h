@@ -114,11 +114,12 @@ struct kept_guest {
         bool describing;
         unsigned failures; /* to describe it, in a row */
         vi_time describe_again;
-        vi_time missing;    /* since when it is not in the hypervisor's list; 0: it is */
-        uint32_t shut_down; /* its latest domain that has ended by itself */
-        bool ends_at_crash; /* its domain is destroyed then, whatever was set since */
-        bool stopped;       /* a command has asked it to power off, and it was still listed */
-        bool moves_off;     /* its latest migration was one without a domain */
+        vi_time missing;       /* since when it is not in the hypervisor's list; 0: it is */
+        uint32_t shut_down;    /* its latest domain that has ended by itself */
+        bool ends_at_crash;    /* its domain is destroyed then, whatever was set since */
+        bool stopped;          /* a command has asked it to power off, and it was still listed */
+        bool moves_off;        /* its latest migration was one without a domain */
+        bool destination_seen; /* since it has left, to take part in its environment */
         /* Hashes of its domain: in the latest list, and as the record has it. */
         uint64_t listed, followed;
         char refusal[GUEST_WHY]; /* why it can't be described; "": it can, or waiting helps */

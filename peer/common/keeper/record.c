@@ -96,6 +96,23 @@ static const struct codec *const codec_of[GUEST_ROWS] = {[ROW_OWNER] = &owner_co
                                                          [ROW_MADE] = &made_codec,
                                                          [ROW_MIGRATED] = &migrated_codec};
 
+/* The row of a guest that has left has `left` in the places of a kept guest's facts, so that
+ * earlier releases can read it. */
+static void pack_left(struct guest_record *g)
+{
+    g->env = g->left.env;
+    g->number = g->left.number;
+    g->head = g->left.was_node;
+}
+
+static void unpack_left(struct guest_record *g)
+{
+    g->left = (struct guest_left){g->env, .was_node = g->head, .number = g->number};
+    g->env = (struct vi_id){0};
+    g->number = 0;
+    g->head = false;
+}
+
 int guest_row_encode(enum guest_row row, const struct guest_record *g, uint8_t *out, size_t cap)
 {
     struct row r = {*g, .kept = g->want != WANT_NOTHING, .off = g->want == WANT_STOP};
@@ -103,6 +120,8 @@ int guest_row_encode(enum guest_row row, const struct guest_record *g, uint8_t *
         r.is.want = WANT_STOP;
     if (g->origin == ORIGIN_MADE && g->begun) /* so the next process goes on with its start */
         r.is.boot = (struct vi_id){0};
+    if (guest_has_left(g))
+        pack_left(&r.is);
     return codec_encode(codec_of[row], &r, out, cap);
 }
 
@@ -134,6 +153,8 @@ static void finish_migrated(struct row *r)
 static bool finish_guest(struct row *r, const struct vi_id *key)
 {
     r->kept = guest_is_kept(&r->is);
+    if (guest_has_left(&r->is))
+        unpack_left(&r->is);
     if (r->is.origin == ORIGIN_MADE)
         return finish_made(r, key);
     return vi_id_equal(key, &r->is.uuid) && !(r->is.origin == ORIGIN_XL && r->kept);
@@ -176,6 +197,11 @@ int guest_describe(struct guest_record *g, const struct hv_description *d)
     if (has_environment(d))
         g->env = d->vifs[0].environment;
     return 0;
+}
+
+bool guest_has_left(const struct guest_record *g)
+{
+    return g->origin == ORIGIN_MIGRATED && g->want == WANT_NOTHING && !g->len;
 }
 
 bool guest_is_kept(const struct guest_record *g)

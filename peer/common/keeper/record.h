@@ -96,6 +96,12 @@ struct guest_record {
     /* It wasn't started after a reboot, because the host of this name had a guest of the same name.
      * "": that isn't so, or not any more. */
     char namesake_on[HV_NAME_MAX];
+    /* What it was here, if guest_has_left(). Zero if an earlier release has given it away. */
+    struct guest_left {
+        struct vi_id env;
+        bool was_node;
+        unsigned number;
+    } left;
 
     /* An encoded hv_description, with the memory that it boots with. Empty if that isn't known yet,
      * and for a guest that is elsewhere. */
@@ -126,6 +132,8 @@ bool guest_described(const struct guest_record *g, struct hv_description *out);
 
 /* Does this host start and stop it? */
 bool guest_is_kept(const struct guest_record *g);
+/* Has this host given it to another? */
+bool guest_has_left(const struct guest_record *g);
 /* Both return NULL if there is none. The first finds only disks of the kind HV_DISK_MOVABLE. */
 const struct hv_disk *guest_disk_by_id(const struct hv_disk *disks, unsigned n,
                                        const struct vi_id *id);

@@ -219,6 +219,26 @@ void op_recover_migration(struct operation *o, const struct operation_answer *a)
 
 /* ---- an environment ---- */
 
+/* A move takes the guests of the hosts that answer when it begins. */
+static void on_guests_behind(struct operation *o, const struct operation_answer *a)
+{
+    for (struct vi_items g = vi_field_items(a->is, "guests"); vi_items_next(&g);)
+        if (vi_field_flag(g.item, "moves_with_env") && !vi_has_field(g.item, "domain")) {
+            op_fail(o, VI_ESTATE,
+                    "not all guests of %s have moved: %s is still on %s, so repeat the command",
+                    o->subject, op_text(g.item, "name"), op_text(g.item, "host"));
+            return;
+        }
+
+    for (struct vi_items h = vi_field_items(a->is, "missing"); vi_items_next(&h);)
+        if (vi_field_flag(h.item, "takes_part") && !vi_has_field(h.item, "domain")) {
+            op_fail(o, VI_ETIMEDOUT, "not all guests of %s have moved: %s %s, and may have some",
+                    o->subject, op_text(h.item, "host"), op_text(h.item, "why"));
+            return;
+        }
+    op_done(o);
+}
+
 static void on_move(struct operation *o, const struct operation_answer *a)
 {
     bool is_orphaned = o->lost_since && a->now - o->lost_since >= TAKEOVER_MAX;
@@ -233,7 +253,7 @@ static void on_move(struct operation *o, const struct operation_answer *a)
     if (!vi_field_flag(a->is, "over"))
         op_again(o, OP_SOON);
     else if (vi_field_is(a->is, "phase", "moved"))
-        op_done(o);
+        op_ask(o, on_guests_behind, "guests.all", "env", o->subject);
     else if (vi_field_flag(a->is, "again") && !o->cancelled && a->now - o->began < NEWS_MAX)
         op_order(o, VI_SEC);
     else

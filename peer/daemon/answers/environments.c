@@ -11,7 +11,6 @@
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/federation/allow.h"
 #include "peer/daemon/owners/owners.h"
-#include "peer/daemon/remote/hosts_abroad.h"
 #include "peer/daemon/remote/remote.h"
 
 /* The bridge that a new guest on this host belongs on. Returns out. */
@@ -239,7 +238,6 @@ void answers_do_absent(struct daemon *d, struct rpc_call *call)
 struct removal {
     struct daemon *d;
     struct rpc_call *call;
-    struct hosts_wait wait;
     char name[128];
     bool force;
 };
@@ -320,6 +318,24 @@ static const struct roster_host *unknown_participant(const struct roster *r, con
     return NULL;
 }
 
+/* Hosts that aren't known here may have guests, or one is between two hosts. */
+static bool has_loose_end(const struct roster *r)
+{
+    for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
+        if (row->in_transit)
+            return true;
+    return roster_partly_known(r) != NULL;
+}
+
+/* A silent host to which a guest has migrated, or NULL. */
+static const struct roster_host *silent_destination(const struct roster *r)
+{
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
+        if (h->ends_trail)
+            return h;
+    return NULL;
+}
+
 static void on_roster(struct roster *r)
 {
     struct daemon *d = r->arg;
@@ -333,13 +349,18 @@ static void on_roster(struct roster *r)
         rpc_error(order->call, VI_EAGAIN,
                   "%s has only just told of its guests of %s: try again in a moment",
                   roster_host_name(r, h, host), order->name);
+    else if ((h = silent_destination(r)) && h->reply == ROSTER_ABSENT)
+        rpc_error(order->call, VI_ESTATE,
+                  "nothing of %s is removed: %s %s, and has got a guest of it", order->name,
+                  roster_host_name(r, h, host), roster_reply_text(h->reply));
+    else if (h || has_loose_end(r))
+        provision_remove(d, order->call, order->name, order->force);
     else
         remove_env(d, order);
 }
 
-static void ask_hosts(void *removal)
+static void ask_hosts(struct removal *order)
 {
-    struct removal *order = removal;
     struct daemon *d = order->d;
     const struct env *e = envs_by_name(d, order->name);
 
@@ -360,7 +381,6 @@ void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
     const struct env *e = envs_by_name(d, order->name);
     order->d = d;
     order->call = call;
-    order->wait = (struct hosts_wait){call, ask_hosts, .arg = order};
     order->force = force == 1;
 
     if (concerns_guests(d, e) && net_awaits_members(d))
@@ -368,5 +388,5 @@ void answers_do_env_remove(struct daemon *d, struct rpc_call *call)
                   "%s has only just started, and hasn't heard all hosts yet: try again",
                   d->me.name);
     else
-        remote_await_hosts(d, concerns_guests(d, e) ? e : NULL, &order->wait);
+        ask_hosts(order);
 }

@@ -8,7 +8,7 @@
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/daemon/apart/apart.h"
-#include "peer/daemon/remote/hosts_abroad.h"
+#include "peer/daemon/remote/remote.h"
 
 #define GUESTS_NAMED 2 /* in a refusal */
 
@@ -91,31 +91,33 @@ static void checked(const struct protection_survey *s)
     rpc_end(s->call);
 }
 
-/* An order, while other domains are asked. */
-struct protecting {
-    struct protection_survey plan;
-    struct hosts_wait wait;
-};
-
-static void check_guests(void *protecting)
+static void on_hosts_abroad(struct roster *r)
 {
-    const struct protecting *p = protecting;
-    const struct env *e = envs_by_id(p->plan.d, &p->plan.env);
+    const struct protection_survey *plan = r->call;
+    const struct env *e = envs_by_id(plan->d, &plan->env);
+    const struct roster_host *partly = roster_partly_known(r);
 
-    if (!e)
-        rpc_error(p->plan.call, VI_ENOTFOUND, "the environment was removed meanwhile");
-    else if (!refuse_foreign(p->plan.d, p->plan.call, e))
-        protection_survey(&p->plan);
+    if (plan->d->stopping)
+        rpc_error(plan->call, VI_ECANCELED, "the peer is stopping");
+    else if (!e)
+        rpc_error(plan->call, VI_ENOTFOUND, "the environment was removed meanwhile");
+    else if (partly && !e->protection.on)
+        rpc_error(plan->call, VI_EAGAIN, "%s %s, and may have guests of it: try again in a moment",
+                  partly->domain, roster_reply_text(partly->reply));
+    else if (!refuse_foreign(plan->d, plan->call, e))
+        protection_survey(plan);
 }
 
-static void await_hosts(const struct protection_survey *plan, const struct env *e)
+/* A guest reaches another domain's host before the news of that host comes home. */
+static void ask_abroad(const struct protection_survey *plan, const struct env *e)
 {
-    struct protecting *p = rpc_state(plan->call, sizeof *p);
-    if (!p)
+    struct protection_survey *kept = rpc_state(plan->call, sizeof *kept);
+    if (!kept)
         return;
 
-    *p = (struct protecting){*plan, {plan->call, check_guests, .arg = p}};
-    remote_await_hosts(plan->d, e, &p->wait);
+    *kept = *plan;
+    if (!remote_ask_abroad(plan->d, e, on_hosts_abroad, kept))
+        rpc_busy(plan->call);
 }
 
 void answers_do_env_protect(struct daemon *d, struct rpc_call *call)
@@ -137,7 +139,7 @@ void answers_do_env_protect(struct daemon *d, struct rpc_call *call)
     else if (envs_may_protect(d, e, why, sizeof why))
         rpc_error(call, VI_EAUTH, "%s", why);
     else if (!refuse_foreign(d, call, e) && !refuse_undecided(d, call, e))
-        await_hosts(&plan, e);
+        ask_abroad(&plan, e);
 }
 
 void answers_do_env_unprotect(struct daemon *d, struct rpc_call *call)

@@ -274,6 +274,35 @@ static bool is_tied(struct daemon *d, const struct env *e, const struct hv_guest
            places_rules_pinned(d, e, &g->uuid);
 }
 
+/* Of other guests, only a domain tells whether they can migrate. */
+static bool is_node_about_to_run(struct daemon *d, const struct vi_id *uuid)
+{
+    struct guest_status s = guest_status(d->keeper, uuid);
+    struct hv_disk disks[HV_DISKS_MAX];
+    struct found_guest g;
+
+    if (!(s.start_pending || s.state == STATUS_REBOOTING) || !host_find_by_id(d, uuid, &g) ||
+        !g.kept || g.kept->is.origin != ORIGIN_MADE || g.kept->is.head)
+        return false;
+
+    const struct env *e = envs_of_found(d, &g);
+    return e && !e->protection.on && !host_pinned(d, uuid, g.name) &&
+           !places_rules_pinned(d, e, uuid) &&
+           !host_has_snapshots(d, disks, found_disks(&g, disks));
+}
+
+bool envmove_would_take(struct daemon *d, const struct vi_id *uuid)
+{
+    const struct hv_guest *g = host_guest(d, uuid);
+    const struct env *e = g ? envs_of_guest(d, g) : NULL;
+
+    if (is_node_about_to_run(d, uuid))
+        return true;
+    return e && g->state == HV_RUNNING && g->movable && host_owns(d, uuid) &&
+           visitor_or_own_env(d, uuid) && !is_tied(d, e, g) && !is_edited(d, g) &&
+           !host_has_snapshots(d, g->disks, g->n_disks);
+}
+
 /* Guests that don't run at this instant, but will. A move would otherwise leave them behind. */
 static unsigned count_interrupted(struct daemon *d, const struct vi_id *env)
 {

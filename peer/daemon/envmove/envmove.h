@@ -27,6 +27,8 @@ void envmove_came(struct daemon *d, const struct vi_id *guest_id);
  * policy had sent them. */
 void envmove_made_abroad(struct daemon *d, const struct vi_id *job, const struct vi_id *env_id,
                          const char *domain, unsigned vcpus);
+/* Does it run or start here, and nothing keeps it from going along when its environment moves? */
+bool envmove_would_take(struct daemon *d, const struct vi_id *uuid);
 /* The guests of an environment's move that this host has agreed to. */
 job_reporter envmove_report_jobs;
 /* May a guest come from that host? If this host has leased room to the guest, that is taken off its

@@ -546,6 +546,14 @@ void ethernet_transferred(struct daemon *d, const struct vi_id *env, bool to_us,
         linger(d, env);
 }
 
+void ethernet_gave_stopped(struct daemon *d, const struct vi_id *env)
+{
+    const struct env *e = envs_by_id(d, env);
+
+    if (e && (e->def.n_allowed || gossip_is_large(d->gossip)))
+        linger(d, env);
+}
+
 static void state_here(struct daemon *d, enum switch_event_kind kind, const struct transfer *t)
 {
     struct switch_event ev = {.kind = kind,

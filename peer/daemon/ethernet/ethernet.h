@@ -24,6 +24,9 @@ void ethernet_withdraw_copy(struct daemon *d, const struct hv_guest *g);
  * otherwise this host gave it away. */
 void ethernet_transferred(struct daemon *d, const struct vi_id *env, bool to_us,
                           const uint8_t *data, size_t len);
+/* A guest that is off has left. Where a survey asks only hosts that take part, this one goes on
+ * doing so for a while, so that the guest's trail is found. */
+void ethernet_gave_stopped(struct daemon *d, const struct vi_id *env);
 /* The same for a guest's interfaces in another environment, for which this host has no signed
  * transfer: states their addresses. */
 void ethernet_came(struct daemon *d, const struct transfer *t);

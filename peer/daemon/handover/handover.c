@@ -399,6 +399,8 @@ static void transferred(struct daemon *d, const struct handover_effect *fx, bool
         ethernet_transferred(d, &fx->guest->env, to_us, fx->data, fx->len);
         handover_other_cards(d, fx, to_us);
         ethernet_turn(d, daemon_now()); /* stores the transfers */
+    } else if (!to_us) {
+        ethernet_gave_stopped(d, &fx->guest->env);
     }
     if (to_us)
         d->streams->hooks->arrived(d, fx->guest, &fx->peer);

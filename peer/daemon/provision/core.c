@@ -115,6 +115,35 @@ int provision_asked(struct provision *m, vi_time now, const struct vi_id *from, 
     return provision_answer_encode(&a, out, PROVISION_ANSWER_MAX);
 }
 
+void provision_survey(struct provision *m, vi_time now, struct provision_job *j)
+{
+    bool is_due = !j->search.token && now >= j->search.again;
+    struct provision_effect *fx = is_due ? provision_push(m, PROVISION_FX_SURVEY) : NULL;
+
+    if (fx) {
+        j->search.began = now;
+        fx->env = j->env;
+        fx->token = j->search.token = ++m->next_token;
+    }
+}
+
+void provision_surveyed(struct provision *m, vi_time now, uint64_t token,
+                        const struct provision_survey *s)
+{
+    m->due = now;
+    for (struct provision_job *j = m->job; j < m->job + PROVISION_JOBS; j++) {
+        if (!j->used || j->phase == JOB_OVER || j->search.token != token)
+            continue;
+
+        j->search.token = 0;
+        j->search.again = now + PROVISION_SOON;
+        if (s && (j->phase == JOB_LOOKING || j->phase == JOB_SETTING))
+            provision_order_surveyed(m, now, j, s);
+        else if (s && j->phase != JOB_DROPPING)
+            provision_census_surveyed(now, j, s);
+    }
+}
+
 void provision_answered(struct provision *m, vi_time now, uint64_t token, int err,
                         const uint8_t *data, size_t len)
 {

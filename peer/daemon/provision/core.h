@@ -39,15 +39,17 @@
 
 /* Guests of one environment have the numbers 1 to 64. It may also have a head, with the number 0: a
  * guest with a second network card that is outside of the environment. */
-#define PROVISION_GUESTS   64
-#define PROVISION_JOBS     8   /* at one host, with those that have just ended; then VI_EFULL */
-#define PROVISION_HERE     128 /* guests that are being made or promised on one host at a time */
-#define PROVISION_HOSTS    64  /* that one job looks at: those that suit its guests best */
-#define PROVISION_ARBITERS 5   /* hosts that grant one lock */
-#define PROVISION_CMDLINE  192 /* with NUL, before %n, %N, %a and %p are replaced */
-#define PROVISION_NAME     32  /* of an environment, with NUL */
-#define PROVISION_DOMAIN   64  /* the name of a domain, with NUL */
-#define PROVISION_DOMAINS  8   /* that an environment is allowed in */
+#define PROVISION_GUESTS    64
+#define PROVISION_JOBS      8   /* at one host, with those that have just ended; then VI_EFULL */
+#define PROVISION_HERE      128 /* guests that are being made or promised on one host at a time */
+#define PROVISION_HOSTS     64  /* that one job looks at: those that suit its guests best */
+#define PROVISION_LOOKED_AT 128 /* hosts that list one environment's nodes for a job */
+#define PROVISION_FOUND     128 /* guests of one survey */
+#define PROVISION_ARBITERS  5   /* hosts that grant one lock */
+#define PROVISION_CMDLINE   192 /* with NUL, before %n, %N, %a and %p are replaced */
+#define PROVISION_NAME      32  /* of an environment, with NUL */
+#define PROVISION_DOMAIN    64  /* the name of a domain, with NUL */
+#define PROVISION_DOMAINS   8   /* that an environment is allowed in */
 
 /* Bytes. A question with a guest's description must fit into a datagram. */
 #define PROVISION_DESCRIPTION  GUEST_MADE_DESCRIPTION
@@ -214,18 +216,16 @@ struct provision_hooks {
                         const char *domain, unsigned vcpus);
     /* Has a host only just come, and not said yet how much room it has? May be NULL. */
     bool (*newcomers)(void *arg);
-    /* Hosts of this domain that may have guests of the environment, this one too. */
+    /* For a census: hosts that may have guests of the environment, this one too. */
     unsigned (*hosts)(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most);
-    /* Further hosts, which a guest may have reached faster than the news of it. They are asked,
-     * too, but need not answer. May be NULL. */
+    /* Further hosts, on which another job may be making one. May be NULL. */
     unsigned (*others)(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most);
     /* May it have guests where no job can ask? Then why says so. A new one has none abroad.
      * May be NULL. */
     bool (*unsure)(void *arg, const struct vi_id *env, bool is_new, char *why, size_t cap);
     /* Fills in, by their numbers, its guests that run, migrate or are restored here, with or
-     * without a record. False: one has just left for a host that others may not know to ask yet.
-     * May be NULL. */
-    bool (*present)(void *arg, const struct vi_id *env, struct vi_id out[PROVISION_GUESTS + 1]);
+     * without a record. May be NULL. */
+    void (*present)(void *arg, const struct vi_id *env, struct vi_id out[PROVISION_GUESTS + 1]);
     /* The hosts that grant the lock with this provision_lock_key(): at least one, in an order that
      * is the same everywhere. Without this hook and the next, jobs take no lock. */
     unsigned (*arbiters)(void *arg, const struct vi_id *key, struct vi_id out[PROVISION_ARBITERS]);
@@ -275,7 +275,8 @@ enum provision_effect_kind {
      * CHECK may answer VI_EAGAIN with a sentence: images are being fetched. It comes again after a
      * second then. */
     PROVISION_FX_HV,
-    PROVISION_FX_OVER /* a job has ended: id, err, text */
+    PROVISION_FX_SURVEY, /* find env's guests; answer with provision_surveyed() and the token */
+    PROVISION_FX_OVER    /* a job has ended: id, err, text */
 };
 
 enum provision_kind {
@@ -302,6 +303,26 @@ struct provision_effect {
     uint8_t data[PROVISION_QUESTION_MAX];
 };
 
+/* Where an environment's guests are: peer/daemon/remote/roster.h. */
+struct provision_survey {
+    /* Hosts that have answered. The first n_needed may have guests. */
+    unsigned n_hosts, n_needed;
+    struct vi_id host[PROVISION_LOOKED_AT];
+    char missing[PROVISION_WHY]; /* names one that may have further guests; "": there is none */
+    char absent[PROVISION_WHY];  /* the same for one that is known to have nodes, and to be away */
+    bool lacks_trails;           /* a host of an earlier release has answered */
+
+    /* The nodes, and all guests of such hosts, which don't say what is a node. */
+    unsigned n_guests;
+    struct provision_found {
+        struct vi_id uuid, host;
+        uint64_t epoch;
+        bool is_node;
+        unsigned number;
+        bool in_transit; /* no host has it just now */
+    } guest[PROVISION_FOUND];
+};
+
 /* ---- the core's life ---- */
 
 struct provision;
@@ -322,6 +343,9 @@ vi_time provision_deadline(const struct provision *m);
 const struct provision_effect *provision_effect(struct provision *m);
 void provision_answered(struct provision *m, vi_time now, uint64_t token, int err,
                         const uint8_t *data, size_t len);
+/* s is NULL if the survey couldn't begin. */
+void provision_surveyed(struct provision *m, vi_time now, uint64_t token,
+                        const struct provision_survey *s);
 void provision_done(struct provision *m, vi_time now, const struct vi_id *guest, enum keeper_op op,
                     int err, const char *why);
 /* How far KEEPER_OP_DISKS is. */
@@ -371,9 +395,8 @@ int provision_order(struct provision *m, vi_time now, const struct vi_id *id,
                     const struct vi_id *env, const char *env_name, enum provision_kind kind,
                     bool force, unsigned least, const struct provision_spec *spec, char *why,
                     size_t cap);
-/* The START or STOP that has just begun can't reach all hosts. It does what it can, and then fails
- * with this sentence. */
-void provision_order_partial(struct provision *m, const struct vi_id *id, const char *why);
+/* The START that has just begun needn't fail for absent hosts: their guests have failed over. */
+void provision_order_ignore_absent(struct provision *m, const struct vi_id *id);
 
 /* In which domain a job makes its nodes, and why. */
 struct provision_site {

@@ -4,8 +4,8 @@
  * made again. Its guests are on their hosts' disks before the second one, so of two jobs that make
  * the same guest, at least one sees the other's.
  *
- * All hosts are asked twice, because a guest may migrate to one that has just answered. Any doubt
- * begins the census anew. */
+ * A survey finds the guests that exist, and then all hosts say which they are making. Where the
+ * survey lacks trails, they do so twice. Any doubt begins the census anew. */
 #include "peer/daemon/provision/core_internal.h"
 
 #include <stdio.h>
@@ -13,12 +13,12 @@
 
 #include "peer/base/err.h"
 
-#define ROUNDS     2
 #define DOUBT_MOST (30 * VI_SEC) /* by then the gossip says whether a silent host is dead */
 
 void provision_census_reset(struct provision_job *j)
 {
     memset(&j->census, 0, offsetof(struct provision_census, host));
+    j->search = (struct provision_search_state){0};
 }
 
 static void doubt(vi_time now, struct provision_job *j, const char *who, const char *what)
@@ -40,7 +40,7 @@ static bool is_own(const struct provision_job *j, const struct vi_id *uuid)
 }
 
 /* False: it isn't decided yet whether the guest stays. */
-static bool count(vi_time now, struct provision_job *j, unsigned host,
+static bool count(vi_time now, struct provision_job *j, const struct vi_id *host,
                   const struct provision_listed *l)
 {
     char name[HV_NAME_MAX];
@@ -49,13 +49,38 @@ static bool count(vi_time now, struct provision_job *j, unsigned host,
         return true;
     j->census.taken[l->number] = true;
     j->census.by[l->number].uuid = l->uuid;
-    j->census.by[l->number].host = j->census.host[host];
+    j->census.by[l->number].host = *host;
     if (l->state != GUEST_MAKING && l->state != GUEST_MADE && l->state != GUEST_DROPPING)
         return true;
 
     provision_guest_name(j->name, l->number, name);
     doubt(now, j, name, "is being made or removed by another command; try again later");
     return false;
+}
+
+void provision_census_surveyed(vi_time now, struct provision_job *j,
+                               const struct provision_survey *s)
+{
+    char name[HV_NAME_MAX];
+
+    if (s->missing[0]) {
+        doubt(now, j, "", s->missing);
+        return;
+    }
+
+    for (const struct provision_found *g = s->guest; g < s->guest + s->n_guests; g++) {
+        struct provision_listed l = {g->uuid, g->number, .state = GUEST_MOVING};
+
+        if (g->is_node && g->in_transit) { /* its destination may have removed it */
+            provision_guest_name(j->name, g->number, name);
+            doubt(now, j, name, "is migrating: see `violin handover list`");
+            return;
+        }
+        if (g->is_node)
+            (void)count(now, j, &g->host, &l);
+    }
+    j->census.surveyed = true;
+    j->census.rounds = s->lacks_trails ? 2 : 1;
 }
 
 void provision_census_answered(struct provision *m, vi_time now, struct provision_job *j,
@@ -84,7 +109,7 @@ void provision_census_answered(struct provision *m, vi_time now, struct provisio
     }
 
     for (unsigned i = 0; i < a->n; i++)
-        if (!count(now, j, v->host, &a->listed[i]))
+        if (!count(now, j, &c->host[v->host], &a->listed[i]))
             return;
     v->used = a->more && a->n && a->listed[a->n - 1].number >= v->from;
     if (v->used)
@@ -141,7 +166,8 @@ int provision_census(struct provision *m, vi_time now, struct provision_job *j)
     if (c->again > now)
         return now - c->doubted > DOUBT_MOST ? VI_ETIMEDOUT : VI_EAGAIN;
     if (!c->n && h->unsure && h->unsure(h->arg, &j->env, j->fresh, j->why, sizeof j->why)) {
-        bool has_left_meanwhile = c->doubted || c->round || j->counted; /* it may be restarting */
+        bool has_left_meanwhile =
+            c->doubted || c->surveyed || c->round || j->counted; /* it may be restarting */
 
         c->again = now + VI_SEC;
         if (!has_left_meanwhile)
@@ -150,7 +176,13 @@ int provision_census(struct provision *m, vi_time now, struct provision_job *j)
         return VI_EAGAIN;
     }
 
-    for (; c->round < ROUNDS; c->round++) {
+    /* No guest of a new environment has migrated. */
+    if (!j->fresh && !c->surveyed) {
+        provision_survey(m, now, j);
+        return VI_EAGAIN;
+    }
+
+    for (; c->round < (j->fresh ? 1 : c->rounds); c->round++) {
         if (!go_round(m, now, j))
             return VI_EAGAIN;
         c->n = c->next = 0;

@@ -5,10 +5,14 @@
 #include "peer/base/queue.h"
 #include "peer/daemon/provision/core.h"
 
-#define PROVISION_EFFECTS 256
-#define PROVISION_GRANTS  64   /* locks at one arbiter; further jobs wait */
-#define PROVISION_COUNTED 1100 /* hosts of a census: more than can take part */
-#define PROVISION_AT_ONCE 8    /* questions of one job that may wait for an answer */
+#define PROVISION_EFFECTS   256
+#define PROVISION_GRANTS    64              /* locks at one arbiter; further jobs wait */
+#define PROVISION_COUNTED   1100            /* hosts of a census: more than can take part */
+#define PROVISION_AT_ONCE   8               /* questions of one job that may wait for an answer */
+#define PROVISION_SOON      (300 * VI_MSEC) /* until a question or a survey is repeated */
+#define PROVISION_LOOK_MOST (8 * VI_SEC)    /* then a host counts as silent */
+#define PROVISION_SEEK_MOST (30 * VI_SEC)   /* for a guest that has left one host to be on another \
+                                             */
 /* Percent of one CPU that each vCPU of a guest is expected to use, until the guest was measured. */
 #define PROVISION_PCT_VCPU 20.0
 
@@ -168,8 +172,7 @@ struct provision_job_host {
     unsigned planned; /* guests of this job that are to run there */
     bool refused;     /* it has no room for another guest */
     /* JOB_LOOKING */
-    bool other;               /* it isn't known to take part */
-    bool was_silent;          /* a question to it has timed out */
+    bool other;               /* it has no guests by the survey, and needn't answer */
     bool listed;              /* it has told of all its guests */
     unsigned after;           /* else: the number from which it is to go on */
     bool has_snapshots;       /* of a guest that the job is for */
@@ -200,7 +203,19 @@ struct provision_visit {
     uint64_t token;
 };
 
+/* A job's surveys. */
+struct provision_search_state {
+    uint64_t token; /* of the one under way; 0: none */
+    vi_time began;  /* that one */
+    vi_time again;  /* the next may begin */
+    /* JOB_LOOKING */
+    bool is_done;     /* the hosts are listing their nodes */
+    bool lists_twice; /* the survey lacks trails, and this is their first list */
+};
+
 struct provision_census {
+    bool surveyed;
+    unsigned rounds;
     bool taken[PROVISION_GUESTS + 1];
     struct {
         struct vi_id uuid, host;
@@ -247,14 +262,15 @@ struct provision_job {
     char name[PROVISION_NAME];
     struct provision_spec spec;
     bool force;
-    bool seeks;   /* it is looking again, for guests that have migrated */
-    bool killing; /* guests that didn't stop in time are being destroyed */
-    bool fresh;   /* MAKE: the environment was created for this job; LOOK: there is a spec */
-    bool written; /* there is a record of the job */
-    bool counted; /* what had to wait for the lock or the first census has begun */
+    bool ignores_absent; /* hosts that are known to be away */
+    bool killing;        /* guests that didn't stop in time are being destroyed */
+    bool fresh;          /* MAKE: the environment was created for this job; LOOK: there is a spec */
+    bool written;        /* there is a record of the job */
+    bool counted;        /* what had to wait for the lock or the first census has begun */
     struct vi_id surplus[PROVISION_GUESTS + 1]; /* a resize has found these, from `least` on */
     struct vi_id surplus_id, confirmed; /* their hash, or zero; the one that was agreed to */
     struct vi_id withholder;            /* a host that has answered LIST_WITHHOLDS, or zero */
+    struct provision_search_state search;
     struct provision_lock lock;
     struct provision_census census;
     struct provision_away away;
@@ -267,7 +283,7 @@ struct provision_job {
     char why[PROVISION_WHY];
     unsigned n, n_hosts;
     struct provision_item item[PROVISION_GUESTS + 1];
-    struct provision_job_host host[PROVISION_HOSTS];
+    struct provision_job_host host[PROVISION_LOOKED_AT];
 };
 
 struct provision {
@@ -294,6 +310,9 @@ void provision_say(char out[PROVISION_WHY], const char *text);
 /* Asks a host. Returns false if that isn't possible now. */
 bool provision_ask(struct provision *m, const struct vi_id *peer, uint64_t token,
                    const struct provision_question *q);
+
+/* Begins a survey for the job, unless one is under way or it is too early for the next. */
+void provision_survey(struct provision *m, vi_time now, struct provision_job *j);
 
 /* core_guest.c */
 void provision_guest_asked(struct provision *m, vi_time now, const struct vi_id *from,
@@ -328,9 +347,8 @@ void provision_job_call_off(struct provision_job *j, vi_time now, const char *wh
 void provision_job_put(struct provision *m, vi_time now, struct provision_job *j,
                        struct provision_item *i, const struct provision_question *q);
 void provision_order_tick(struct provision *m, vi_time now, struct provision_job *j);
-void provision_order_listed(struct provision *m, vi_time now, struct provision_job *j,
-                            struct provision_job_host *h, int err,
-                            const struct provision_answer *a);
+void provision_order_surveyed(struct provision *m, vi_time now, struct provision_job *j,
+                              const struct provision_survey *s);
 void provision_order_answered(struct provision *m, vi_time now, struct provision_job *j,
                               struct provision_item *i, const struct provision_answer *a);
 struct provision_job *provision_job_place(struct provision *m, const struct vi_id *env, bool any,
@@ -341,8 +359,17 @@ int provision_job_begin(struct provision *m, vi_time now, struct provision_job *
                         const struct vi_id *id, const struct vi_id *env, const char *env_name,
                         char *why, size_t cap);
 const char *provision_host_name(const struct provision *m, const struct vi_id *host);
+void provision_order_conclude(struct provision *m, struct provision_job *j);
+
+/* core_look.c */
 /* Makes it a job that has just begun to look. */
-void provision_order_look(struct provision *m, vi_time now, struct provision_job *j);
+void provision_order_look(vi_time now, struct provision_job *j);
+void provision_look_tick(struct provision *m, vi_time now, struct provision_job *j);
+void provision_look_surveyed(struct provision *m, vi_time now, struct provision_job *j,
+                             const struct provision_survey *s);
+void provision_order_listed(struct provision *m, vi_time now, struct provision_job *j,
+                            struct provision_job_host *h, int err,
+                            const struct provision_answer *a);
 
 /* place/core_hosts.c */
 /* Gives each guest a host that has none. Returns 0, VI_EAGAIN while the hosts aren't known yet, or
@@ -379,6 +406,8 @@ void provision_reserve_tick(struct provision *m, vi_time now, struct provision_j
 /* Goes on with the census. 0: it is complete; VI_EAGAIN: not yet; else see the job's `why`. */
 int provision_census(struct provision *m, vi_time now, struct provision_job *j);
 void provision_census_reset(struct provision_job *j);
+void provision_census_surveyed(vi_time now, struct provision_job *j,
+                               const struct provision_survey *s);
 void provision_census_answered(struct provision *m, vi_time now, struct provision_job *j,
                                struct provision_visit *v, int err,
                                const struct provision_answer *a);
@@ -388,7 +417,7 @@ int provision_find_missing(struct provision *m, vi_time now, struct provision_jo
 int provision_may_commit(struct provision *m, vi_time now, struct provision_job *j);
 void provision_clear_remakes(struct provision *m, vi_time now, struct provision_job *j);
 /* Makes a REMOVE of a resize whose missing guests are made. False: there is nothing to remove. */
-bool provision_trim(struct provision *m, vi_time now, struct provision_job *j);
+bool provision_trim(vi_time now, struct provision_job *j);
 
 /* core_compare.c */
 struct provision_traits provision_traits_of(const struct hv_description *d);

@@ -473,7 +473,7 @@ static void next_phase(struct provision *m, vi_time now, struct provision_job *j
             return;
     if (j->phase == JOB_RUNNING || (j->phase == JOB_PLACING && j->n == 0)) {
         forget(m, j);
-        if (j->err || !provision_trim(m, now, j))
+        if (j->err || !provision_trim(now, j))
             provision_job_over(m, j, j->err, j->err ? j->why : "");
         return;
     }

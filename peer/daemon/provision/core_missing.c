@@ -142,12 +142,12 @@ int provision_resize(struct provision *m, vi_time now, const struct vi_id *id,
     return provision_job_begin(m, now, j, id, env, env_name, why, cap);
 }
 
-bool provision_trim(struct provision *m, vi_time now, struct provision_job *j)
+bool provision_trim(vi_time now, struct provision_job *j)
 {
     if (!count_surplus(j))
         return false;
 
     j->kind = PROVISION_REMOVE;
-    provision_order_look(m, now, j);
+    provision_order_look(now, j);
     return true;
 }

@@ -145,14 +145,13 @@ static void list_for_census(const struct provision *m, const struct provision_qu
     struct written g;
 
     /* This host may know of an absent one that the asker has never heard of. */
-    if (h->present && !h->present(h->arg, &q->env, present))
-        provision_say(a->why, "guests of it have only just migrated; try again in a moment");
-    if (a->why[0] ||
-        (h->unsure && h->unsure(h->arg, &q->env, q->committed, a->why, sizeof a->why))) {
+    if (h->unsure && h->unsure(h->arg, &q->env, q->committed, a->why, sizeof a->why)) {
         a->state = GUEST_WAIT;
         return;
     }
 
+    if (h->present)
+        h->present(h->arg, &q->env, present);
     for (unsigned n = 0; n <= PROVISION_GUESTS; n++)
         if (!vi_id_is_zero(&present[n]) && !has_made(m, &present[n]))
             all[n] = (struct provision_listed){present[n], n, .state = GUEST_MOVING};
@@ -190,28 +189,6 @@ static bool refuses_removal(const struct provision *m, const struct vi_id *from,
 
     bool ends_env = !q->number && !provision_withholds(m, from, q, NULL);
     return ends_env && h->admit_removal && h->admit_removal(h->arg, &q->env, why, cap);
-}
-
-/* Between a source's GO and the destination's record, no host has the guest. A restart prolongs
- * that, and a job must not take it for a guest that doesn't exist. */
-static void list_given_away(const struct provision *m, const struct vi_id *env, unsigned most,
-                            struct provision_answer *a)
-{
-    const struct provision_hooks *h = &m->cfg.hooks;
-    struct vi_id present[PROVISION_GUESTS + 1] = {0};
-    struct guest_view v;
-
-    if (h->present)
-        (void)h->present(h->arg, env, present);
-
-    for (unsigned n = 0; n <= PROVISION_GUESTS && a->n < most; n++) {
-        if (vi_id_is_zero(&present[n]) || keeper_owns(m->cfg.keeper, &present[n]))
-            continue;
-
-        keeper_view(m->cfg.keeper, &present[n], &v);
-        if (v.migrating)
-            a->listed[a->n++] = (struct provision_listed){present[n], n, .state = GUEST_UNKNOWN};
-    }
 }
 
 /* A list has one state for two facts. Earlier releases overlook it, but would refuse a new field.
@@ -259,11 +236,6 @@ void provision_list(const struct provision *m, const struct vi_id *from,
         if (h->has_snapshots && h->has_snapshots(h->arg, &g.is->uuid))
             add_fact(q, a, LIST_HAS_SNAPSHOTS);
     }
-    if (q->want == WANT_NOTHING)
-        return;
-
-    a->more = a->n == most; /* then the next page has only those that are given away */
-    list_given_away(m, &q->env, most, a);
 }
 
 bool provision_guest_next(const struct provision *m, unsigned *pos,

@@ -87,11 +87,10 @@ static void note_described(const struct hv_description *g, const struct vi_id *e
         out[number] = g->uuid;
 }
 
-bool provision_present(void *daemon, const struct vi_id *env,
+void provision_present(void *daemon, const struct vi_id *env,
                        struct vi_id out[PROVISION_GUESTS + 1])
 {
     struct daemon *d = daemon;
-    const struct env *e = envs_by_id(d, env);
     const struct hv_description *restored;
     struct hv_description moving;
     struct handover_view v;
@@ -112,7 +111,4 @@ bool provision_present(void *daemon, const struct vi_id *env,
     }
     for (unsigned pos = 0; (restored = host_next_restored(d, &pos));)
         note_described(restored, env, out);
-
-    return !e || daemon_now() >= e->lingers_until ||
-           (!e->def.n_allowed && gossip_alive(d->gossip) <= PROVISION_HOSTS);
 }

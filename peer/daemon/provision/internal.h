@@ -2,7 +2,6 @@
 #ifndef PEER_PROVISION_INTERNAL_H
 #define PEER_PROVISION_INTERNAL_H
 
-#include "peer/daemon/provision/hosts_wait.h"
 #include "peer/daemon/provision/place/loads.h"
 #include "peer/daemon/provision/provision.h"
 #include "peer/daemon/provision/seed.h"
@@ -57,7 +56,7 @@ struct provision_daemon {
     struct left_disk left[DISKS_MAX];
     unsigned sweeping; /* of `left`, disks that are being removed just now */
     vi_time next_sweep;
-    hosts_await *await_hosts;
+    provision_surveyor *survey;
 };
 
 /* provision.c */
@@ -90,7 +89,7 @@ const char *provision_note(const struct provision_job_view *v, char out[PROVISIO
 unsigned provision_arbiters(void *daemon, const struct vi_id *key,
                             struct vi_id out[PROVISION_ARBITERS]);
 bool provision_named(void *daemon, const struct vi_id *key);
-bool provision_present(void *daemon, const struct vi_id *env,
+void provision_present(void *daemon, const struct vi_id *env,
                        struct vi_id out[PROVISION_GUESTS + 1]);
 /* For an environment's first guests. silent: a member that seems alive and didn't answer, or zero.
  */

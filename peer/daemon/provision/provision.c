@@ -510,6 +510,10 @@ static void perform(struct daemon *d, const struct provision_effect *fx)
 {
     switch (fx->kind) {
     case PROVISION_FX_ASK: ask(d, fx); break;
+    case PROVISION_FX_SURVEY:
+        if (!d->provision->survey(d, &fx->env, fx->token))
+            provision_surveyed(d->provision->core, daemon_now(), fx->token, NULL);
+        break;
     case PROVISION_FX_HV: operate_made(d, fx); break;
     case PROVISION_FX_OVER:
         if (fx->job == PROVISION_RESERVE)
@@ -691,6 +695,11 @@ const struct env_closing *provision_closing(const struct daemon *d, const struct
         if (d->provision->closing[i].used && vi_id_equal(&d->provision->closing[i].job, job))
             return &d->provision->closing[i];
     return NULL;
+}
+
+void provision_use_surveyor(struct daemon *d, provision_surveyor *survey)
+{
+    d->provision->survey = survey;
 }
 
 struct provision *provision_core(const struct daemon *d)

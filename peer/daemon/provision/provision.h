@@ -17,6 +17,10 @@ vi_time provision_next_turn(const struct daemon *d);
 void provision_end(struct daemon *d);
 /* For questions of other folders, and for disks that an operator attaches or detaches. */
 struct provision *provision_core(const struct daemon *d);
+/* Begins the survey of PROVISION_FX_SURVEY. False: too many are under way. It is remote/ that
+ * surveys, which stands above this folder. */
+typedef bool provision_surveyor(struct daemon *d, const struct vi_id *env, uint64_t token);
+void provision_use_surveyor(struct daemon *d, provision_surveyor *survey);
 
 /* Answers a question about guests from another member (CALL_ENVMAKE). Returns the answer's length
  * or an error. */

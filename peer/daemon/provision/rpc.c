@@ -22,7 +22,6 @@
 struct making {
     struct daemon *d;
     struct rpc_call *call;
-    struct hosts_wait wait;
     bool look;  /* only compares the guests with the order */
     bool add;   /* the environment exists already; with `look`: the order is being applied */
     bool check; /* only checks the order */
@@ -652,11 +651,6 @@ static void next_file(struct making *m)
     rpc_error(m->call, err, "%s: %s", m->file[m->at], vi_strerror(err));
 }
 
-static void begin_files(void *making)
-{
-    next_file(making);
-}
-
 static void make_or_look(struct daemon *d, struct rpc_call *call, bool look)
 {
     struct making *m = rpc_state(call, sizeof *m);
@@ -665,9 +659,8 @@ static void make_or_look(struct daemon *d, struct rpc_call *call, bool look)
     m->d = d;
     m->call = call;
     m->look = look;
-    m->wait = (struct hosts_wait){call, begin_files, .arg = m};
     if (read_params(m))
-        d->provision->await_hosts(d, look ? envs_by_name(d, m->name) : NULL, &m->wait);
+        next_file(m);
 }
 
 static bool read_single(struct making *m)

@@ -7,19 +7,12 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/federation/abroad.h"
 
-void provision_use_await(struct daemon *d, hosts_await *await)
-{
-    d->provision->await_hosts = await;
-}
-
-/* missing: why some hosts can't be asked, or "". */
 static void order(struct daemon *d, struct rpc_call *call, const char *name,
-                  enum provision_kind kind, bool force, unsigned least, const char *missing)
+                  enum provision_kind kind, bool force, unsigned least)
 {
     const struct env *e = envs_by_name(d, name);
     char why[PROVISION_WHY] = "", absent[PROVISION_WHY];
     struct vi_id job;
-    bool partial;
     int err;
     if (!e) {
         rpc_error(call, VI_ENOTFOUND,
@@ -37,10 +30,9 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
         rpc_failed(call, envs_check_grant(e, 0, NULL, why, sizeof why), why))
         return;
 
-    /* Protected guests are started without their host. */
-    partial = !(kind == PROVISION_START && e->protection.on) &&
-              envs_say_absent(d, e, absent, sizeof absent);
-    if (kind == PROVISION_REMOVE && (partial || abroad_say_silent(d, e, absent, sizeof absent))) {
+    bool has_absent = envs_say_absent(d, e, absent, sizeof absent);
+    if (kind == PROVISION_REMOVE &&
+        (has_absent || abroad_say_silent(d, e, absent, sizeof absent))) {
         rpc_error(call, VI_ESTATE, "nothing of %s is removed: %s", e->def.name, absent);
         return;
     }
@@ -48,38 +40,20 @@ static void order(struct daemon *d, struct rpc_call *call, const char *name,
     vi_rng_id(&d->rng, &job);
     err = provision_order(d->provision->core, daemon_now(), &job, &e->def.id, e->def.name, kind,
                           force, least, NULL, why, sizeof why);
-    if (!err && (partial || missing[0]))
-        provision_order_partial(d->provision->core, &job, partial ? absent : missing);
+    if (!err && has_absent && kind == PROVISION_START && e->protection.on)
+        provision_order_ignore_absent(d->provision->core, &job);
     if (!rpc_failed(call, err, why))
         provision_answer_job(call, &job, NULL);
 }
 
-/* A start or stop, while other domains are asked. */
-struct switching {
-    struct daemon *d;
-    struct rpc_call *call;
-    struct hosts_wait wait;
-    enum provision_kind kind;
-    uint64_t force;
-    char name[128];
-};
-
-static void order_switching(void *arg)
-{
-    const struct switching *s = arg;
-    order(s->d, s->call, s->name, s->kind, s->force == 1, 0, s->wait.missing);
-}
-
 static void by_name(struct daemon *d, struct rpc_call *call, enum provision_kind kind)
 {
-    struct switching *s = rpc_state(call, sizeof *s);
-    if (!s)
-        return;
+    char name[128];
+    uint64_t force = 0;
 
-    *s = (struct switching){d, call, {call, order_switching, .arg = s}, .kind = kind};
-    if (rpc_param_text(call, "name", true, s->name, sizeof s->name) &&
-        rpc_param_uint(call, "force", 1, &s->force))
-        d->provision->await_hosts(d, envs_by_name(d, s->name), &s->wait);
+    if (rpc_param_text(call, "name", true, name, sizeof name) &&
+        rpc_param_uint(call, "force", 1, &force))
+        order(d, call, name, kind, force == 1, 0);
 }
 
 void provision_do_env_start(struct daemon *d, struct rpc_call *call)
@@ -111,10 +85,10 @@ void provision_do_env_shrink(struct daemon *d, struct rpc_call *call)
                   "raise `guests`, or use `--force` to delete them with their disks",
                   name, owner);
     else
-        order(d, call, name, PROVISION_REMOVE, force == 1, (unsigned)least, "");
+        order(d, call, name, PROVISION_REMOVE, force == 1, (unsigned)least);
 }
 
 void provision_remove(struct daemon *d, struct rpc_call *call, const char *name, bool force)
 {
-    order(d, call, name, PROVISION_REMOVE, force, 0, "");
+    order(d, call, name, PROVISION_REMOVE, force, 0);
 }

@@ -14,14 +14,6 @@ struct left_disk {
     vi_time until;
 };
 
-#define PARTLY_KNOWN 8 /* then the oldest makes way */
-
-/* An environment of which another domain has more hosts than are known here: hosts_abroad.c */
-struct partly_known {
-    struct vi_id env;
-    vi_time since, last;
-};
-
 struct remote {
     struct vi_id run; /* of this process */
     LIST_HEAD(, remote_call) calls;
@@ -32,7 +24,12 @@ struct remote {
     struct outcomes outcomes;
     struct left_disk left[4 * HV_DISKS_MAX]; /* a ring */
     unsigned next_left;
-    struct partly_known partly[PARTLY_KNOWN];
+    /* A ring of members that have asked something although the gossip holds them for dead. */
+    struct revenant {
+        struct vi_id id;
+        vi_time until;
+    } revenant[16];
+    unsigned next_revenant;
 };
 
 /* remote.c */
@@ -58,7 +55,16 @@ struct roster_host *roster_add_host(struct roster *r, const struct vi_id *id,
                                     enum roster_reply reply);
 /* roster_abroad.c */
 void roster_add_abroad(struct roster *r);
+bool roster_believes(const struct roster *r, unsigned host, const struct roster_entry *told);
 void roster_judge_abroad(struct roster *r);
+/* roster_tell.c. home: the host of another domain that asks. */
+bool roster_is_meant(const struct roster_question *q, const char *name, const struct vi_id *id);
+bool roster_is_asked_for(struct daemon *d, const struct vi_id *home,
+                         const struct roster_question *q, const struct env *e);
+/* roster_former.c. Call the first when the page has its guests; home is NULL for a member. */
+void roster_add_trails(struct daemon *d, const struct vi_id *home, const struct roster_question *q,
+                       struct roster_page *p);
+void roster_add_epoch(struct daemon *d, struct roster_entry *e);
 
 /* ask.c */
 /* As net_member_by_name(), but also for a host of another domain. */

@@ -3,6 +3,7 @@
 #ifndef PEER_REMOTE_REMOTE_H
 #define PEER_REMOTE_REMOTE_H
 
+#include "peer/daemon/provision/provision.h"
 #include "peer/daemon/remote/roster.h"
 #include "peer/daemon/sleep/sleep.h"
 
@@ -32,6 +33,8 @@ int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const st
 int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
                          size_t len, uint8_t *out);
 /* roster_ask.c */
+/* A host that asks something lives, whatever the gossip says so far. Surveys ask it, too. */
+void remote_note_asker(struct daemon *d, const struct vi_id *from);
 /* Asks all members, and other domains for this one's guests. `done` finds `call` in its roster.
  * False: too many questions are under way. */
 bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
@@ -41,6 +44,8 @@ bool remote_ask_abroad(struct daemon *d, const struct env *e, void (*done)(struc
                        void *call);
 /* A host or domain that may have guests beside the rows. NULL: all have answered. */
 const struct roster_host *roster_first_missing(const struct roster *r);
+/* A domain that has more hosts with guests than are known here yet, or NULL. */
+const struct roster_host *roster_partly_known(const struct roster *r);
 /* HOST, HOST.DOMAIN or DOMAIN. Returns out. */
 const char *roster_host_name(const struct roster *r, const struct roster_host *h,
                              char out[DAEMON_NAME]);
@@ -50,6 +55,9 @@ const char *roster_reply_text(enum roster_reply reply);
 void roster_write(struct vi_writer *w, const struct roster *r);
 void remote_do_guests_all(struct daemon *d, struct rpc_call *call);
 void remote_do_locate(struct daemon *d, struct rpc_call *call);
+
+/* roster_jobs.c */
+provision_surveyor remote_survey_for_job;
 
 /* recall.c */
 void remote_do_env_move(struct daemon *d, struct rpc_call *call);

@@ -1,5 +1,5 @@
-/* See roster.h. */
-#include "peer/daemon/remote/roster.h"
+/* Gathers the hosts' rosters, page by page, and leads a survey through its steps. See roster.h. */
+#include "peer/daemon/remote/roster_internal.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -8,17 +8,37 @@
 #include "peer/common/keeper/status.h"
 
 #define AT_ONCE      32
-#define OPEN_MOST    8
+#define OPEN_MOST    16
 #define FOREIGN_MOST 1024 /* rows of one host of another domain */
 
-static bool keep(struct roster *r, unsigned host, const struct roster_entry *e)
+int roster_find_host(const struct roster *r, const struct vi_id *id)
+{
+    for (unsigned i = 0; i < r->n_hosts; i++)
+        if (!r->host[i].whole_domain && vi_id_equal(&r->host[i].id, id))
+            return (int)i;
+    return -1;
+}
+
+bool roster_lacks_trails(const struct roster *r)
+{
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
+        if (!h->whole_domain && (h->leaves_no_trails || h->reply == ROSTER_OLDER))
+            return true;
+    return false;
+}
+
+/* ---- pages ---- */
+
+bool roster_keep(struct roster *r, unsigned host, const struct roster_entry *e)
 {
     if (!r->host[host].domain[0] && !vi_id_is_zero(&r->question.env) &&
         !vi_id_equal(&e->env, &r->question.env))
         return true;
     if (r->n_rows == ROSTER_ENTRIES_MOST ||
-        (r->host[host].domain[0] && r->host[host].n_rows++ == FOREIGN_MOST))
+        (r->host[host].n_rows++ >= FOREIGN_MOST && r->host[host].domain[0]))
         return false;
+    if (r->believes && !r->believes(r, host, e))
+        return true;
     if (r->n_rows == r->room) {
         unsigned room = 2 * r->room;
         struct roster_row *more = realloc(r->row, room * sizeof *more);
@@ -28,7 +48,7 @@ static bool keep(struct roster *r, unsigned host, const struct roster_entry *e)
         r->room = room;
     }
 
-    r->row[r->n_rows++] = (struct roster_row){host, *e};
+    r->row[r->n_rows++] = (struct roster_row){host, *e, .round = r->round};
     return true;
 }
 
@@ -38,6 +58,10 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
     struct roster_host *h = &r->host[host];
     struct roster_page p;
 
+    if (err == VI_EPROTO && r->question.trails && !h->leaves_no_trails) {
+        h->leaves_no_trails = true;
+        return true;
+    }
     if (err == VI_EPROTO && r->question.remembered && !h->remembers_none) {
         h->remembers_none = true;
         return true;
@@ -53,7 +77,7 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
     if (h->whole_domain)
         p = (struct roster_page){0};
     for (unsigned i = 0; i < p.n; i++) {
-        if (!keep(r, host, &p.entry[i]))
+        if (!roster_keep(r, host, &p.entry[i]))
             return false;
         h->after = p.entry[i].id;
     }
@@ -62,12 +86,20 @@ static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes,
     return p.more;
 }
 
+int roster_question_for(const struct roster_host *h, struct roster_question q,
+                        uint8_t out[CALL_BODY_MAX])
+{
+    q.trails &= !h->leaves_no_trails;
+    q.remembered &= !h->remembers_none;
+    return encode_as(roster_question, &q, out, CALL_BODY_MAX);
+}
+
 static int page_question(struct roster *r, unsigned host, uint8_t out[CALL_BODY_MAX])
 {
     struct roster_question q = r->question;
+
     q.after = r->host[host].after;
-    q.remembered &= !r->host[host].remembers_none;
-    return encode_as(roster_question, &q, out, CALL_BODY_MAX);
+    return roster_question_for(&r->host[host], q, out);
 }
 
 static void take_own_pages(struct roster *r, unsigned host)
@@ -82,13 +114,26 @@ static void take_own_pages(struct roster *r, unsigned host)
 static int ask_for_page(void *state, unsigned host, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
 {
     struct roster *r = state;
-    *to = r->host[host].id;
-    if (vi_id_equal(to, &r->self))
-        take_own_pages(r, host);
-    else if (r->host[host].reply != ROSTER_ABSENT)
+    struct roster_host *h = &r->host[host];
+    bool begins_again = r->round && h->round < r->round;
+
+    if (h->reply == ROSTER_ABSENT || (begins_again && h->reply != ROSTER_ANSWERS))
+        return GATHER_SKIP;
+    if (begins_again) {
+        h->round = r->round;
+        h->reply = ROSTER_SILENT;
+        h->after = (struct vi_id){0};
+        h->n_rows = 0;
+    }
+
+    *to = h->id;
+    if (!vi_id_equal(to, &r->self))
         return page_question(r, host, out);
+    take_own_pages(r, host);
     return GATHER_SKIP;
 }
+
+/* ---- the result ---- */
 
 static int by_name(const void *a, const void *b)
 {
@@ -117,6 +162,8 @@ static void drop_remembered(struct roster *r)
 static void finish(void *state)
 {
     struct roster *r = state;
+
+    roster_drop_trails(r);
     drop_remembered(r);
     if (r->judge)
         r->judge(r);
@@ -127,23 +174,83 @@ static void finish(void *state)
 static void release(void *state)
 {
     struct roster *r = state;
+
     free(r->host);
     free(r->row);
+    free(r->trail);
 }
 
-static const struct gather_kind gathering = {.method = CALL_ROSTER,
-                                             .at_once = AT_ONCE,
-                                             .open_max = OPEN_MOST,
-                                             .size = sizeof(struct roster),
-                                             .question = ask_for_page,
-                                             .answer = take_page,
-                                             .done = finish,
-                                             .release = release};
+/* ---- the steps: each is a gathering, which hands the roster on to the next ---- */
+
+static int ask_for_guest(void *state, unsigned trail, struct vi_id *to, uint8_t out[CALL_BODY_MAX])
+{
+    return roster_trail_question(state, trail, to, out);
+}
+
+static bool take_guest(void *state, unsigned trail, int err, const uint8_t *bytes, size_t len)
+{
+    return roster_trail_answered(state, trail, err, bytes, len);
+}
+
+static void after_pages(void *state);
+
+#define STEP(ask, take, then, most)                                                                \
+    {                                                                                              \
+        .method = CALL_ROSTER, .at_once = AT_ONCE, .open_max = (most),                             \
+        .size = sizeof(struct roster), .question = (ask), .answer = (take), .done = (then),        \
+        .release = release                                                                         \
+    }
+
+static const struct gather_kind first_round = STEP(ask_for_page, take_page, after_pages, OPEN_MOST);
+static const struct gather_kind second_round = STEP(ask_for_page, take_page, after_pages, 0);
+static const struct gather_kind following = STEP(ask_for_guest, take_guest, finish, 0);
+
+/* False: out of memory. */
+static bool hand_on(struct roster *r, const struct gather_kind *step, unsigned n)
+{
+    struct roster *next = gather_new(r->gathers, step);
+    if (!next)
+        return false;
+
+    *next = *r;
+    *r = (struct roster){0};
+    gather_begin(next, n);
+    return true;
+}
+
+/* Without memory for a step, the result must not pass for complete. */
+static void give_up(struct roster *r)
+{
+    for (struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
+        h->reply = h->reply == ROSTER_ANSWERS ? ROSTER_SILENT : h->reply;
+    finish(r);
+}
+
+/* A list of all guests is only shown, and would be twice as long. */
+static bool needs_second_round(const struct roster *r)
+{
+    bool is_narrow = r->question.name[0] || !vi_id_is_zero(&r->question.env);
+
+    return r->question.trails && is_narrow && r->round == 0 && roster_lacks_trails(r);
+}
+
+static void after_pages(void *state)
+{
+    struct roster *r = state;
+
+    if (needs_second_round(r)) {
+        r->round++;
+        if (!hand_on(r, &second_round, r->n_hosts))
+            give_up(r);
+    } else if (!roster_find_trails(r) || !hand_on(r, &following, r->n_trails)) {
+        give_up(r);
+    }
+}
 
 bool roster_begin(struct gathers *all, const struct roster *plan)
 {
     struct roster_row *rows = malloc(ROSTER_PAGE * sizeof *rows);
-    struct roster *r = rows ? gather_new(all, &gathering) : NULL;
+    struct roster *r = rows ? gather_new(all, &first_round) : NULL;
     if (!r) {
         free(rows);
         free(plan->host);
@@ -151,6 +258,7 @@ bool roster_begin(struct gathers *all, const struct roster *plan)
     }
 
     *r = *plan;
+    r->gathers = all;
     r->row = rows;
     r->room = ROSTER_PAGE;
     gather_begin(r, r->n_hosts);

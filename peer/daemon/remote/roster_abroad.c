@@ -61,25 +61,19 @@ static enum roster_reply reply_of_domain(const struct roster *r, const struct ro
     return !heard ? ROSTER_SILENT : told > known ? ROSTER_PARTLY : ROSTER_ANSWERS;
 }
 
-static bool is_believed(const struct roster *r, const struct roster_row *row)
+bool roster_believes(const struct roster *r, unsigned host, const struct roster_entry *told)
 {
-    const struct roster_host *h = &r->host[row->host];
+    const struct roster_host *h = &r->host[host];
     if (!h->domain[0])
         return true;
 
-    const struct env *e = envs_by_id(r->arg, &row->is.env);
+    const struct env *e = envs_by_id(r->arg, &told->env);
     return abroad_is_ours(r->arg, e) &&
            (env_allows(&e->def, h->domain) || abroad_has_host(r->arg, e, &h->id));
 }
 
 void roster_judge_abroad(struct roster *r)
 {
-    unsigned n = 0;
-    for (unsigned i = 0; i < r->n_rows; i++)
-        if (is_believed(r, &r->row[i]))
-            r->row[n++] = r->row[i];
-    r->n_rows = n;
-
     for (struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
         if (h->whole_domain)
             h->reply = reply_of_domain(r, h);

@@ -5,11 +5,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/remote/roster.h"
 
-#define HOSTS_MOST 2048
+#define HOSTS_MOST     2048
+#define REVIVED_WITHIN (30 * VI_SEC) /* then the gossip knows that a host lives after all */
 
 /* ---- the result ---- */
 
@@ -55,6 +57,7 @@ static void write_row(struct vi_writer *w, const struct roster *r, const struct 
         put_uint(w, "memory_mib", row->is.boot_mib);
         put_flag(w, "at_start", true);
     }
+    put_flag(w, "moves_with_env", row->is.moves_with_env && !vi_id_is_zero(&r->question.env));
     if (row->is.n_ips)
         write_addresses(w, &row->is);
     vi_close(w);
@@ -88,8 +91,17 @@ const struct roster_host *roster_first_missing(const struct roster *r)
     return NULL;
 }
 
+const struct roster_host *roster_partly_known(const struct roster *r)
+{
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
+        if (h->reply == ROSTER_PARTLY)
+            return h;
+    return NULL;
+}
+
 static void write_missing(struct vi_writer *w, const struct roster *r)
 {
+    const struct env *e = envs_by_id(r->arg, &r->question.env);
     char name[DAEMON_NAME];
 
     put_array(w, "missing");
@@ -100,6 +112,8 @@ static void write_missing(struct vi_writer *w, const struct roster *r)
         put_text(w, "host", roster_host_name(r, h, name));
         put_text_if_any(w, "domain", h->domain);
         put_text(w, "why", roster_reply_text(h->reply));
+        put_flag(w, "takes_part",
+                 e && (h->reply == ROSTER_ABSENT || h->ends_trail || envs_has_host(e, &h->id)));
         vi_close(w);
     }
     vi_close(w);
@@ -135,6 +149,37 @@ struct roster_host *roster_add_host(struct roster *r, const struct vi_id *id,
     return &r->host[r->n_hosts++];
 }
 
+static bool has_asked_lately(const struct daemon *d, const struct vi_id *member)
+{
+    const struct revenant *all = d->remote->revenant;
+
+    for (const struct revenant *r = all; r < all + ARRAY_SIZE(d->remote->revenant); r++)
+        if (vi_id_equal(&r->id, member) && daemon_now() < r->until)
+            return true;
+    return false;
+}
+
+void remote_note_asker(struct daemon *d, const struct vi_id *from)
+{
+    struct remote *r = d->remote;
+
+    if (net_is_listed(d, from) && !net_may_live(d, from) && !has_asked_lately(d, from))
+        r->revenant[r->next_revenant++ % ARRAY_SIZE(r->revenant)] =
+            (struct revenant){*from, daemon_now() + REVIVED_WITHIN};
+}
+
+static void add_member(struct roster *r, const struct env *e, const struct gossip_member *m)
+{
+    struct daemon *d = r->arg;
+    bool may_answer = member_may_live(m) || has_asked_lately(d, &m->id);
+
+    /* A new guest is on a host before the news that this takes part, and has left no trail. */
+    bool is_wanted = !e || envs_has_host(e, &m->id) || (may_answer && !gossip_is_large(d->gossip));
+
+    if (is_wanted && !m->self && !sleep_sleeps(d, &m->id) && !keyring_revoked(d->keyring, &m->id))
+        roster_add_host(r, &m->id, may_answer ? ROSTER_SILENT : ROSTER_ABSENT);
+}
+
 /* The gossip forgets a host that has been away for long. */
 static void add_forgotten(void *arg, const struct absent_host *h, const struct env *e)
 {
@@ -154,17 +199,44 @@ static int own_page(void *arg, const uint8_t *body, size_t len, uint8_t *out)
     return remote_roster_answer(d, &d->me.id, body, len, out);
 }
 
+/* A member may name any host. Another domain may name its own, and hosts here to which it has sent
+ * a guest home; but it makes nobody be asked who wasn't anyway. */
+static int lead(struct roster *r, unsigned teller, const struct vi_id *to)
+{
+    struct daemon *d = r->arg;
+    const char *tellers = r->host[teller].domain;
+    bool is_ours = vi_id_equal(to, &d->me.id) || net_is_listed(d, to);
+    int known = roster_find_host(r, to);
+
+    if (known >= 0)
+        return !tellers[0] || is_ours || !strcmp(tellers, r->host[known].domain) ? known
+                                                                                 : ROSTER_LEADS_FAR;
+    if (!is_ours)
+        return ROSTER_LEADS_FAR;
+    if (tellers[0] || sleep_sleeps(d, to) || keyring_revoked(d->keyring, to))
+        return ROSTER_LEADS_OUTSIDE;
+
+    /* In a large domain, only the hosts that are known to take part were asked. */
+    enum roster_reply so_far = net_may_live(d, to) ? ROSTER_ANSWERS : ROSTER_ABSENT;
+    return roster_add_host(r, to, so_far) ? (int)r->n_hosts - 1 : ROSTER_LEADS_FAR;
+}
+
 static struct roster plan(struct daemon *d, const struct roster_question *q,
                           void (*done)(struct roster *r), void *call)
 {
-    return (struct roster){.question = *q,
-                           .host = calloc(HOSTS_MOST, sizeof(struct roster_host)),
-                           .self = d->me.id,
-                           .own = own_page,
-                           .judge = roster_judge_abroad,
-                           .done = done,
-                           .arg = d,
-                           .call = call};
+    struct roster r = {.question = *q,
+                       .host = calloc(HOSTS_MOST, sizeof(struct roster_host)),
+                       .self = d->me.id,
+                       .own = own_page,
+                       .believes = roster_believes,
+                       .lead = lead,
+                       .judge = roster_judge_abroad,
+                       .done = done,
+                       .arg = d,
+                       .call = call};
+
+    r.question.trails = !q->disks;
+    return r;
 }
 
 bool remote_ask_abroad(struct daemon *d, const struct env *e, void (*done)(struct roster *r),
@@ -187,14 +259,9 @@ bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
     if (!r.host)
         return false;
 
-    /* A guest reaches a host before the news that this takes part. */
-    bool all_living = !gossip_is_large(d->gossip);
-
     roster_add_host(&r, &d->me.id, ROSTER_SILENT);
     for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
-        if (!m.self && !sleep_sleeps(d, &m.id) && !keyring_revoked(d->keyring, &m.id) &&
-            (!e || envs_has_host(e, &m.id) || (all_living && member_may_live(&m))))
-            roster_add_host(&r, &m.id, member_may_live(&m) ? ROSTER_SILENT : ROSTER_ABSENT);
+        add_member(&r, e, &m);
     (void)envs_absent(d, add_forgotten, &r);
     roster_add_abroad(&r);
     return roster_begin(d->gathers, &r);

@@ -18,14 +18,14 @@
 
 _Static_assert(ROSTER_IP_BYTES == IP_BYTES, "addresses are as the switch has them");
 
-static bool is_meant(const struct roster_question *q, const char *name, const struct vi_id *id)
+bool roster_is_meant(const struct roster_question *q, const char *name, const struct vi_id *id)
 {
     struct vi_id wanted;
     return !q->name[0] || !strcmp(q->name, name) ||
            (!vi_id_parse(&wanted, q->name) && vi_id_equal(&wanted, id));
 }
 
-static bool is_asked_for(struct daemon *d, const struct vi_id *home,
+bool roster_is_asked_for(struct daemon *d, const struct vi_id *home,
                          const struct roster_question *q, const struct env *e)
 {
     return visit_from_home(d, home, e) &&
@@ -36,15 +36,15 @@ static bool is_asked_for(struct daemon *d, const struct vi_id *home,
 static bool is_told(struct daemon *d, const struct vi_id *home, const struct roster_question *q,
                     const struct found_guest *g)
 {
-    bool matches = is_meant(q, g->name, &g->uuid) || guests_found_has_key(g, q->name);
+    bool matches = roster_is_meant(q, g->name, &g->uuid) || guests_found_has_key(g, q->name);
 
     if (!matches || (found_is_left_to_xl(g) && !q->remembered))
         return false;
-    if (!home || is_asked_for(d, home, q, visitor_env(d, &g->uuid)))
+    if (!home || roster_is_asked_for(d, home, q, visitor_env(d, &g->uuid)))
         return true;
 
     bool migrates = g->listed && handover_has_guest(d->handovers, &g->uuid);
-    return migrates && is_asked_for(d, home, q, envs_of_guest(d, g->listed));
+    return migrates && roster_is_asked_for(d, home, q, envs_of_guest(d, g->listed));
 }
 
 static void add_guests(struct daemon *d, const struct vi_id *home, const struct roster_question *q,
@@ -66,6 +66,9 @@ static void add_guests(struct daemon *d, const struct vi_id *home, const struct 
         } else {
             e.env = g.record->is.env;
         }
+        if (!vi_id_is_zero(&q->env) && !vi_id_equal(&q->env, &e.env))
+            continue;
+
         snprintf(e.name, sizeof e.name, "%s", g.name);
         roster_page_add(p, &q->after, &e);
     }
@@ -76,7 +79,7 @@ static void add_status(const struct daemon *d, struct roster_entry *e)
     struct guest_status s = guest_status(d->keeper, &e->id);
     vi_time ms = s.view.age / VI_MSEC;
 
-    if (!e->state[0]) /* else it is being restored, or is in transit */
+    if (!e->state[0]) /* else it is being restored */
         snprintf(e->state, sizeof e->state, "%s", guest_state_as(&s, AS_LOCATE));
     e->status = (uint8_t)s.state;
     e->reason = (uint8_t)s.reason;
@@ -139,37 +142,8 @@ static void add_restored(struct daemon *d, const struct roster_question *q, stru
         struct roster_entry e = {
             .id = g->uuid, .env = g->vifs[0].environment, .state = ROSTER_RESTORING};
         snprintf(e.name, sizeof e.name, "%s", g->name);
-        if (is_meant(q, g->name, &g->uuid) || guest_has_key(g, q->name))
+        if (roster_is_meant(q, g->name, &g->uuid) || guest_has_key(g, q->name))
             roster_page_add(p, &q->after, &e);
-    }
-}
-
-/* Until then its source has the guest's record, and a list needn't show it twice. */
-static bool is_about_to_arrive(const struct handover_view *v)
-{
-    return v->state == HANDOVER_DEST_COMPLETE || v->state == HANDOVER_DEST_CHECKING ||
-           v->state == HANDOVER_DEST_OWNED || v->state == HANDOVER_DEST_RUNNING;
-}
-
-/* Near the end of its migration, a guest that is off has neither a domain nor a record. */
-static void add_in_transit(struct daemon *d, const struct roster_question *q, struct roster_page *p)
-{
-    struct handover_view v;
-
-    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
-        struct roster_entry e = {.id = v.guest->uuid, .env = v.guest->env};
-        if (v.over || !v.guest->off || !host_is_moving(d, &e.id) ||
-            !is_meant(q, v.guest->name, &e.id))
-            continue;
-
-        /* An undecided one would hold up its environment's commands until somebody decides. */
-        bool passes_on = !v.undecided && (v.role == HANDOVER_SOURCE || is_about_to_arrive(&v));
-        if (!q->name[0] && !passes_on)
-            continue;
-
-        snprintf(e.name, sizeof e.name, "%s", v.guest->name);
-        strcpy(e.state, v.role == HANDOVER_SOURCE ? "migrating" : "arriving");
-        roster_page_add(p, &q->after, &e);
     }
 }
 
@@ -209,7 +183,7 @@ static void add_disks(struct daemon *d, const struct roster_question *q, struct 
         const struct disk_record *r = &host_disks(d)->disk[i].record;
         struct roster_entry e = {.id = r->id, .state = "true"};
         snprintf(e.name, sizeof e.name, "%s", r->name);
-        if (r->kind == DISK_TRUE && is_meant(q, r->name, &r->id))
+        if (r->kind == DISK_TRUE && roster_is_meant(q, r->name, &r->id))
             roster_page_add(p, &q->after, &e);
     }
 }
@@ -235,14 +209,14 @@ static void add_hosting(struct hosting *h, const struct vi_id *host)
 static void add_absent(void *arg, const struct absent_host *absent, const struct env *e)
 {
     struct hosting *h = arg;
-    if (absent->made && is_asked_for(h->d, h->home, h->q, e))
+    if (absent->made && roster_is_asked_for(h->d, h->home, h->q, e))
         add_hosting(h, &absent->id);
 }
 
 static void count_hosting(struct hosting *h, struct roster_page *p)
 {
     for (const struct env *e = envs_first(h->d); e; e = envs_next(h->d, e)) {
-        if (!is_asked_for(h->d, h->home, h->q, e))
+        if (!roster_is_asked_for(h->d, h->home, h->q, e))
             continue;
         p->takes_part |= envs_takes_part(e);
         for (unsigned i = 0; i < e->n_participants; i++)
@@ -251,6 +225,21 @@ static void count_hosting(struct hosting *h, struct roster_page *p)
     }
     (void)envs_absent(h->d, add_absent, h);
     p->hosting = h->n + p->takes_part;
+}
+
+static void add_details(struct daemon *d, const struct roster_question *q, bool is_foreign,
+                        struct roster_entry *e)
+{
+    add_status(d, e);
+    if (q->trails)
+        roster_add_epoch(d, e);
+    if (q->name[0] && !is_foreign)
+        add_job(d, e);
+    if (!q->name[0])
+        add_boot_size(d, e);
+    add_addresses(d, e);
+    if (envs_by_id(d, &e->env))
+        add_sizes(d, e);
 }
 
 int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body,
@@ -271,20 +260,15 @@ int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8
     } else if (!p.unknown) {
         add_guests(d, NULL, &q, &p);
         add_restored(d, &q, &p);
-        add_in_transit(d, &q, &p);
     }
+    if (q.trails && !q.disks && !p.unknown)
+        roster_add_trails(d, is_foreign ? from : NULL, &q, &p);
 
     const struct env *asked = is_foreign ? NULL : envs_by_id(d, &q.env);
     p.takes_part |= asked && envs_takes_part(asked);
-    for (unsigned i = 0; i < p.n && !q.disks; i++) {
-        add_status(d, &p.entry[i]);
-        if (q.name[0] && !is_foreign)
-            add_job(d, &p.entry[i]);
-        if (!q.name[0])
-            add_boot_size(d, &p.entry[i]);
-        add_addresses(d, &p.entry[i]);
-        if (envs_by_id(d, &p.entry[i].env))
-            add_sizes(d, &p.entry[i]);
-    }
+    p.takes_part |= asked && keeper_count_made(d->keeper, &q.env); /* also right after a start */
+    for (unsigned i = 0; i < p.n && !q.disks; i++)
+        if (vi_id_is_zero(&p.entry[i].gone_to))
+            add_details(d, &q, is_foreign, &p.entry[i]);
     return roster_page_encode(&p, out, CALL_BODY_MAX);
 }

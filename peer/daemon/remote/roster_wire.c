@@ -14,7 +14,8 @@ const struct codec roster_question_codec = CODEC(roster_question, CODEC_UNBOUNDE
     F_TEXT(roster_question, name),
     F_BYTES(roster_question, after),
     F_OPTIONAL(F_BYTES(roster_question, env),
-               F_OPTIONAL(F_BOOL(roster_question, remembered)))));
+               F_OPTIONAL(F_BOOL(roster_question, remembered),
+                          F_OPTIONAL(F_BOOL(roster_question, trails))))));
 
 static const struct codec entry_codec = CODEC(roster_entry, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(roster_entry, id),
@@ -28,7 +29,11 @@ static const struct codec entry_codec = CODEC(roster_entry, CODEC_UNBOUNDED, F_T
                F_ANY(roster_entry, age_ms), F_ANY(roster_entry, max_mib),
                F_ANY(roster_entry, max_vcpus), F_ANY(roster_entry, max_disk_mib),
                F_OPTIONAL(F_ANY(roster_entry, boot_vcpus), F_ANY(roster_entry, boot_mib),
-                          F_OPTIONAL(F_TEXT(roster_entry, job), F_TEXT(roster_entry, operation)))),
+                          F_OPTIONAL(F_TEXT(roster_entry, job), F_TEXT(roster_entry, operation),
+                                     F_OPTIONAL(F_ANY(roster_entry, epoch),
+                                                F_ANY(roster_entry, node),
+                                                F_BOOL(roster_entry, moves_with_env),
+                                                F_OPTIONAL(F_BYTES(roster_entry, gone_to)))))),
     F_LATER));
 
 static const struct codec page_codec = CODEC(roster_page, CODEC_UNBOUNDED, F_TUPLE(

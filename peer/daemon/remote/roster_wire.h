@@ -19,6 +19,7 @@ struct roster_question {
     struct vi_id after;
     struct vi_id env; /* only guests of this one; zero: all, and from other domains all of ours */
     bool remembered;  /* the asker also wants guests that are off and left to `xl` */
+    bool trails;      /* and those that have left, and the epochs of all: see roster.h */
 };
 
 struct roster_entry {
@@ -34,6 +35,15 @@ struct roster_entry {
     uint32_t boot_vcpus, boot_mib;             /* what it would start with, if it has no domain */
     /* Of host_job_of(). Only a member that asks for one guest is told. */
     char job[ROSTER_JOB], operation[ROSTER_JOB];
+
+    /* Only for a question with `trails`. */
+    uint64_t epoch;
+    uint8_t node;        /* its number + 1; 0: it is no node, or jobs must leave it alone */
+    bool moves_with_env; /* see envmove_would_take() */
+    /* Not zero: it went there with that epoch. It has no `state` unless its domain is still here,
+     * and a `status` until its migration has ended.
+     * The teller's own id says that the guest has ended there. */
+    struct vi_id gone_to;
 };
 
 struct roster_page {

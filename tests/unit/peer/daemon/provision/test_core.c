@@ -321,7 +321,6 @@ static void give_one_away(struct hv_description *made)
     assert_true(run_until_over(120 * VI_SEC));
 
     w.host[2].moving = a_guest_of(&w.host[2], made);
-    w.host[2].moving_number = made->vifs[0].mac[5];
     disown(&w.host[2], &made->uuid);
     assert_int_equal(keeper_given(w.host[2].keeper, w.now, &made->uuid, NULL), 0);
 }

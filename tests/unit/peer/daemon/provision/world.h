@@ -53,7 +53,6 @@ struct host {
     vi_time back, cut_until, disk_until, create_until;
     bool reboot, no_image, ignores_shutdown;
     struct vi_id moving;       /* the guest of an undecided handover */
-    unsigned moving_number;    /* of that guest, if the host knows it without a record; else 0 */
     vi_time unconfirmed_until; /* standbys don't know of its stops */
     bool no_restarts, shuts_down;
     char told[400]; /* by the keeper, last */
@@ -67,7 +66,7 @@ struct host {
     uint32_t next_domid;
 };
 
-enum what { W_QUESTION, W_ANSWER, W_HV };
+enum what { W_QUESTION, W_ANSWER, W_HV, W_SURVEY };
 
 struct waiting {
     bool used;
@@ -326,16 +325,6 @@ static bool stop_is_unconfirmed(void *arg, const struct vi_id *guest)
     return w.now < ((const struct host *)arg)->unconfirmed_until;
 }
 
-static bool present(void *arg, const struct vi_id *env, struct vi_id out[PROVISION_GUESTS + 1])
-{
-    const struct host *h = arg;
-
-    (void)env;
-    if (h->moving_number)
-        out[h->moving_number] = h->moving;
-    return true;
-}
-
 static unsigned hosts(void *arg, const struct vi_id *env, struct vi_id *out, unsigned most)
 {
     (void)arg;
@@ -407,7 +396,6 @@ static void open_core(struct host *h)
                                            .withholds = withholds,
                                            .admit_removal = admit_removal,
                                            .stop_is_unconfirmed = stop_is_unconfirmed,
-                                           .present = present,
                                            .hosts = hosts,
                                            .others = other_hosts,
                                            .arbiters = arbiters,
@@ -490,6 +478,8 @@ static bool reaches(const struct host *a, const struct host *b)
            w.now >= b->cut_until;
 }
 
+#include "tests/unit/peer/daemon/provision/world_survey.h"
+
 static struct waiting *operation(struct host *h, enum keeper_op op, const struct vi_id *guest,
                                  const struct guest_disks *disks)
 {
@@ -531,6 +521,11 @@ static void take_effects(struct host *h)
             memcpy(x->data, fx->data, fx->len);
             if (w.at_message && ++w.messages == w.target)
                 strike(w.victim < 0 ? &w.host[x->to] : h);
+            break;
+        case PROVISION_FX_SURVEY:
+            x = later(reaches_all(h) ? 40 * VI_MSEC : 2800 * VI_MSEC);
+            *x = (struct waiting){
+                true, x->at, W_SURVEY, .to = h->index, .token = fx->token, .to_core = h->core};
             break;
         case PROVISION_FX_HV:
             operation(h, fx->op, &fx->guest, &fx->disks);
@@ -659,6 +654,14 @@ static void deliver(struct waiting *x)
         back->err = !reaches(from, to) ? VI_ETIMEDOUT : n < 0 ? n : 0;
         back->len = n > 0 ? (size_t)n : 0;
         memcpy(back->data, out, back->len);
+        break;
+    case W_SURVEY:
+        if (to->core == y.to_core && !to->dying) {
+            struct provision_survey s = {0};
+
+            survey(to, &s);
+            provision_surveyed(to->core, w.now, y.token, &s);
+        }
         break;
     case W_ANSWER:
         if (to->core == y.to_core && !to->dying)

@@ -1,0 +1,129 @@
+/* A survey for a job on an environment's nodes, as peer/daemon/provision/core.h wants it. */
+#include "peer/daemon/remote/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "peer/daemon/federation/abroad.h"
+
+/* Its guests count as lost, or are another command's to fetch. */
+static bool is_given_up(struct daemon *d, const struct env *e, const struct roster_host *h)
+{
+    return h->domain[0] && (!env_allows(&e->def, h->domain) || !federation_knows(d, h->domain));
+}
+
+/* Absent members and silent domains are named by other means. */
+static bool may_have_guests(const struct roster *r, const struct env *e,
+                            const struct roster_host *h)
+{
+    if (is_given_up(r->arg, e, h))
+        return false;
+    if (h->whole_domain)
+        return h->reply == ROSTER_PARTLY && !e->protection.on;
+    if (h->ends_trail || h->takes_part || h->domain[0] || vi_id_equal(&h->id, &r->self))
+        return true;
+    return h->reply != ROSTER_ABSENT && envs_has_host(e, &h->id);
+}
+
+/* A release without rosters still lists its nodes. */
+static bool can_list(const struct roster_host *h)
+{
+    return !h->whole_domain && (h->reply == ROSTER_ANSWERS || h->reply == ROSTER_OLDER);
+}
+
+static bool has_rows(const struct roster *r, const struct roster_host *h)
+{
+    for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++)
+        if (&r->host[row->host] == h && vi_id_equal(&row->is.env, &r->question.env))
+            return true;
+    return false;
+}
+
+static void note_missing(const struct roster *r, const struct roster_host *h,
+                         struct provision_survey *s)
+{
+    char name[DAEMON_NAME];
+
+    snprintf(s->missing, sizeof s->missing, "%.40s may have guests of it and %s",
+             roster_host_name(r, h, name), roster_reply_text(h->reply));
+}
+
+/* Hosts that have guests come first, since a job asks only so many. */
+static void add_hosts(const struct roster *r, const struct env *e, struct provision_survey *s)
+{
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
+        bool counts = may_have_guests(r, e, h) || (h->n_rows && has_rows(r, h));
+
+        if (counts && can_list(h) && s->n_hosts < PROVISION_LOOKED_AT)
+            s->host[s->n_hosts++] = h->id;
+        else if (counts && !(h->reply == ROSTER_ABSENT && s->absent[0]))
+            note_missing(r, h, s);
+    }
+
+    s->n_needed = s->n_hosts;
+    for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++) {
+        bool counts = may_have_guests(r, e, h) || (h->n_rows && has_rows(r, h));
+
+        if (!counts && can_list(h) && s->n_hosts < PROVISION_LOOKED_AT)
+            s->host[s->n_hosts++] = h->id;
+    }
+}
+
+static struct provision_found *place_for(struct provision_survey *s, const struct vi_id *uuid)
+{
+    for (struct provision_found *g = s->guest; g < s->guest + s->n_guests; g++)
+        if (vi_id_equal(&g->uuid, uuid))
+            return g;
+    return s->n_guests < PROVISION_FOUND ? &s->guest[s->n_guests++] : NULL;
+}
+
+/* Of a guest that two hosts list, the one with the higher epoch has it. */
+static void add_guest(const struct roster *r, const struct roster_row *row,
+                      struct provision_survey *s)
+{
+    bool has_left = !vi_id_is_zero(&row->is.gone_to) && !row->in_transit;
+    struct provision_found *g = has_left ? NULL : place_for(s, &row->is.id);
+
+    if (g && row->is.epoch >= g->epoch)
+        *g = (struct provision_found){.uuid = row->is.id,
+                                      .host = r->host[row->host].id,
+                                      .epoch = row->is.epoch,
+                                      .is_node = row->is.node != 0,
+                                      .number = row->is.node ? row->is.node - 1U : 0,
+                                      .in_transit = row->in_transit};
+}
+
+static void add_guests(const struct roster *r, struct provision_survey *s)
+{
+    const struct roster_row *end = r->row + r->n_rows;
+
+    for (const struct roster_row *row = r->row; row < end; row++)
+        if (row->is.node && row->is.node <= PROVISION_GUESTS + 1 &&
+            vi_id_equal(&row->is.env, &r->question.env))
+            add_guest(r, row, s);
+    for (const struct roster_row *row = r->row; row < end; row++)
+        if (r->host[row->host].leaves_no_trails)
+            add_guest(r, row, s);
+}
+
+static void on_roster(struct roster *r)
+{
+    struct daemon *d = r->arg;
+    const struct env *e = envs_by_id(d, &r->question.env);
+    struct provision_survey s = {.lacks_trails = roster_lacks_trails(r)};
+    uint64_t token = (uint64_t)(uintptr_t)r->call;
+
+    if (e) {
+        (void)envs_say_absent(d, e, s.absent, sizeof s.absent);
+        add_hosts(r, e, &s);
+        add_guests(r, &s);
+    }
+    provision_surveyed(provision_core(d), daemon_now(), token, &s);
+}
+
+bool remote_survey_for_job(struct daemon *d, const struct vi_id *env, uint64_t token)
+{
+    struct roster_question q = {.env = *env};
+
+    return remote_ask_roster(d, &q, on_roster, (void *)(uintptr_t)token);
+}
