@@ -196,6 +196,14 @@ STAND_IN(int, bulk_server_dial, struct bulk_server *s, const struct mesh_addr *t
     return 0;
 }
 
+/* No host relays a stream. */
+STAND_IN(int, bulk_server_splice, struct bulk_server *s, const uint8_t token[BULK_TOKEN],
+         uint64_t bandwidth)
+{
+    (void)s, (void)token, (void)bandwidth;
+    return VI_EFULL;
+}
+
 STAND_IN(void, bulk_cancel, struct bulk *b)
 {
     b->cancelled = true;
