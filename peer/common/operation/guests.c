@@ -220,11 +220,16 @@ static bool was_started_again(const struct operation *o, struct vi_reader guest)
             vi_field_number(order, "domid") != vi_field_number(guest, "domid"));
 }
 
+static void look_elsewhere(struct operation *o)
+{
+    op_ask(o, on_located, "locate", "guest", o->work);
+    o->next.host[0] = '\0';
+}
+
 static void on_stopping(struct operation *o, const struct operation_answer *a)
 {
     if (has_left(a) && o->work[0]) {
-        op_ask(o, on_located, "locate", "guest", o->work);
-        o->next.host[0] = '\0';
+        look_elsewhere(o);
         return;
     }
     if (a->err != VI_ENOTFOUND && !op_shows(o, a))
@@ -233,6 +238,8 @@ static void on_stopping(struct operation *o, const struct operation_answer *a)
     vi_field_text(a->is, "uuid", o->work, sizeof o->work);
     if (!is_there(a->is) && vi_field_flag(a->is, "unconfirmed"))
         await_standby(o);
+    else if (!is_there(a->is) && o->has_missed_host && o->work[0])
+        look_elsewhere(o); /* a host that has just returned doesn't know of a failover yet */
     else if (!is_there(a->is))
         op_done(o);
     else if (was_started_again(o, a->is))

@@ -222,6 +222,9 @@ void op_recover_migration(struct operation *o, const struct operation_answer *a)
 /* A move takes the guests of the hosts that answer when it begins. */
 static void on_guests_behind(struct operation *o, const struct operation_answer *a)
 {
+    if (a->err != VI_ENOTFOUND && !op_sees(o, a)) /* a removed environment has no guests */
+        return;
+
     for (struct vi_items g = vi_field_items(a->is, "guests"); vi_items_next(&g);)
         if (vi_field_flag(g.item, "moves_with_env") && !vi_has_field(g.item, "domain")) {
             op_fail(o, VI_ESTATE,

@@ -68,6 +68,7 @@ struct operation {
     bool in_doubt;          /* it isn't known yet what has become of its order */
     bool abridged;          /* `params` lacks secrets, so the order can't be repeated */
     bool is_stale;          /* it is too late to repeat the order */
+    bool has_missed_host;   /* that was silent for a while, so a failover may have happened */
     unsigned interruptions; /* by restarts */
     unsigned milestones;    /* counts the changes that must be stored before its next call */
     vi_time look_until, repeat_until, refused_since, silent_since;

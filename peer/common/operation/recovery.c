@@ -204,6 +204,7 @@ static void await_host(struct operation *o, const struct operation_answer *a)
 {
     if (!o->silent_since)
         o->silent_since = a->now;
+    o->has_missed_host = true;
 
     snprintf(o->note, sizeof o->note, "%.200s; waiting for it", a->why);
     if (a->now - o->silent_since < OPERATION_OUTAGE_MAX)

@@ -1,6 +1,7 @@
 /* One person's rounds of commands, and the verdict on each. See orders.h. */
 #include <string.h>
 
+#include "peer/base/phrases.h"
 #include "peer/daemon/net/call.h"
 #include "tests/sim/orders/orders.h"
 
@@ -135,6 +136,14 @@ static void allow_failover(const struct lane *l, struct round *r, const struct o
         r->order.wanted[o->number] = NODE_RUNS;
 }
 
+/* A stop says so if a failover may undo it. */
+static void heed_warning(const struct lane *l, struct round *r)
+{
+    for (unsigned i = 1; i <= NODES && strstr(r->order.typed.said, PHRASE_STOP_UNCONFIRMED); i++)
+        if (r->before[i].state == NODE_RUNS && l->node[i].state == NODE_RUNS)
+            r->order.wanted[i] = NODE_RUNS;
+}
+
 static const char *fault_of(const struct lane *l, const struct round *r, bool had_cause)
 {
     if (!r->order.typed.status)
@@ -178,6 +187,7 @@ static bool play_round(struct lane *l, enum verb verb, bool has_move)
     give(l, &r, verb);
 
     bool had_cause = may_fail(l, &r), rests = await_rest(l, &r);
+    heed_warning(l, &r);
     allow_failover(l, &r, &r.order);
     if (r.has_move)
         allow_failover(l, &r, &r.move);

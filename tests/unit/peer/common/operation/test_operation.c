@@ -250,6 +250,29 @@ static void test_stop_waits_for_the_standby(void **unused)
     has_ended(VI_ESTATE, 0, 1);
 }
 
+static void test_move_that_leaves_a_guest_behind_fails(void **unused)
+{
+    static const struct {
+        const char *guests;
+        int err;
+    } endings[] = {
+        {"{'guests': [{'moves_with_env': true, 'domain': 'there'}, {'name': 'pinned'}]}", 0},
+        {"{'guests': [{'moves_with_env': true, 'name': 'g', 'host': 'host2'}]}", VI_ESTATE},
+        {"{'missing': [{'takes_part': true, 'host': 'host2'}]}", VI_ETIMEDOUT},
+        {"{'missing': [{'host': 'host2'}]}", 0},
+    };
+    (void)unused;
+
+    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
+        begin("env.move");
+        answer("env.move", "{'id': 'm'}");
+        answer("env.move.show", "{'over': true, 'phase': 'moved'}");
+        answer("guests.all", endings[i].guests);
+        assert_true(o.over);
+        assert_int_equal(o.err, endings[i].err);
+    }
+}
+
 static void test_start_returns_to_the_host_that_is_back(void **unused)
 {
     (void)unused;
@@ -558,6 +581,20 @@ static void test_silent_host_is_awaited(void **unused)
     has_ended(VI_ETIMEDOUT, 60, 61);
 }
 
+/* The host starts again with the guest off, and hasn't heard of the failover yet. */
+static void test_stop_looks_elsewhere_after_an_outage(void **unused)
+{
+    (void)unused;
+    begin("guest.stop");
+    strcpy(o.host, "host2");
+    answer("guest.stop", "{'uuid': 'u'}");
+    lose_answer(VI_ETIMEDOUT, PHRASE_SILENT);
+    answer("guest.show", "{'state': 'off', 'uuid': 'u'}");
+    answer("locate", "{'found': [{'state': 'running', 'host': 'host3'}]}");
+    assert_true(o.over);
+    assert_int_equal(o.err, VI_ESTATE);
+}
+
 static void test_secrets_are_not_stored(void **unused)
 {
     uint8_t b[1000];
@@ -637,6 +674,8 @@ int main(void)
         cmocka_unit_test(test_guest_that_arrives_off_is_stopped),
         cmocka_unit_test(test_stop_that_a_start_overtakes_says_so),
         cmocka_unit_test(test_stop_waits_for_the_standby),
+        cmocka_unit_test(test_stop_looks_elsewhere_after_an_outage),
+        cmocka_unit_test(test_move_that_leaves_a_guest_behind_fails),
         cmocka_unit_test(test_forgotten_rehearsal_ends),
         cmocka_unit_test(test_start_follows_a_failover),
         cmocka_unit_test(test_start_returns_to_the_host_that_is_back),
