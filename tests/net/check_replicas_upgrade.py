@@ -34,7 +34,8 @@ def points():
 
 def make_a_round():
     before = points()
-    wait_for("a round succeeds", lambda: order(receiver, "env replicate shop --now"), 120)
+    wait_for("a round succeeds",
+             lambda: not receiver.violin("env", "replicate", "shop", "--now", check=False, timeout=120).returncode, 120)
     assert all(before[guest] < after for guest, after in points().items())
 
 
