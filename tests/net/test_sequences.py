@@ -118,4 +118,14 @@ def a_guest_is_found_between_its_hosts():
     assert [(place["host"], place["state"]) for place in found] == [(source.name, "migrating")], found
 
 
+@test
+def a_former_name_finds_nothing():
+    """although the guest's former host remembers it by that"""
+    source, destination, third = create("renamed")
+    do(source, "guest create mail --env renamed --kernel vmlinuz --memory 64 --off")
+    do(source, f"migrate mail {destination.name}")
+    do(destination, "guest rename mail mx")
+    assert not call(third.socket, "locate", {"guest": "mail"})["found"]
+
+
 main()

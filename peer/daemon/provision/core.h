@@ -317,7 +317,7 @@ struct provision_survey {
     struct provision_found {
         struct vi_id uuid, host;
         uint64_t epoch;
-        bool is_node;
+        bool is_abroad, is_node;
         unsigned number;
         bool in_transit; /* no host has it just now */
     } guest[PROVISION_FOUND];

@@ -213,10 +213,19 @@ static bool any_has_snapshots(const struct provision_job *j)
     return false;
 }
 
+/* A split network may have made two nodes of one number. A host lists only one of them. */
+static bool is_hidden_by_twin(const struct provision_job *j, const struct provision_item *t)
+{
+    for (const struct provision_item *o = j->item; o < j->item + j->n; o++)
+        if (o->state != GUEST_UNKNOWN && o->number == t->number && vi_id_equal(&o->host, &t->host))
+            return true;
+    return false;
+}
+
 static bool any_is_between_hosts(const struct provision_job *j)
 {
     for (unsigned i = 0; i < j->n; i++)
-        if (j->item[i].state == GUEST_UNKNOWN)
+        if (j->item[i].state == GUEST_UNKNOWN && !is_hidden_by_twin(j, &j->item[i]))
             return true;
     return false;
 }

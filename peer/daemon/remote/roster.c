@@ -31,13 +31,12 @@ bool roster_lacks_trails(const struct roster *r)
 
 bool roster_keep(struct roster *r, unsigned host, const struct roster_entry *e)
 {
-    if (!r->host[host].domain[0] && !vi_id_is_zero(&r->question.env) &&
-        !vi_id_equal(&e->env, &r->question.env))
-        return true;
     if (r->n_rows == ROSTER_ENTRIES_MOST ||
         (r->host[host].n_rows++ >= FOREIGN_MOST && r->host[host].domain[0]))
         return false;
-    if (r->believes && !r->believes(r, host, e))
+
+    bool is_wanted = vi_id_is_zero(&r->question.env) || vi_id_equal(&e->env, &r->question.env);
+    if (!is_wanted || (r->believes && !r->believes(r, host, e)))
         return true;
     if (r->n_rows == r->room) {
         unsigned room = 2 * r->room;
@@ -52,23 +51,33 @@ bool roster_keep(struct roster *r, unsigned host, const struct roster_entry *e)
     return true;
 }
 
+bool roster_asks_in_older_words(const struct roster *r, struct roster_host *h, int err)
+{
+    if (err == VI_EPROTO && r->question.trails && !h->leaves_no_trails)
+        return h->leaves_no_trails = true;
+    if (err == VI_EPROTO && r->question.remembered && !h->remembers_none)
+        return h->remembers_none = true;
+    return false;
+}
+
+/* A release has no rosters, or none for other domains, or none of one environment. */
+enum roster_reply roster_reply_of(const struct roster_host *h, int err)
+{
+    bool is_older = err == VI_EPROTO || err == (h->domain[0] ? VI_EREFUSED : VI_EUNSUPPORTED);
+
+    return is_older ? ROSTER_OLDER : ROSTER_SILENT;
+}
+
 static bool take_page(void *state, unsigned host, int err, const uint8_t *bytes, size_t len)
 {
     struct roster *r = state;
     struct roster_host *h = &r->host[host];
     struct roster_page p;
 
-    if (err == VI_EPROTO && r->question.trails && !h->leaves_no_trails) {
-        h->leaves_no_trails = true;
+    if (roster_asks_in_older_words(r, h, err))
         return true;
-    }
-    if (err == VI_EPROTO && r->question.remembered && !h->remembers_none) {
-        h->remembers_none = true;
-        return true;
-    }
 
-    if (err == (h->domain[0] ? VI_EREFUSED : VI_EUNSUPPORTED))
-        h->reply = ROSTER_OLDER;
+    h->reply = roster_reply_of(h, err);
     if (err || roster_page_decode(&p, &h->after, bytes, len))
         return false;
 

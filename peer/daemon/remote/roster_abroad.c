@@ -69,7 +69,8 @@ bool roster_believes(const struct roster *r, unsigned host, const struct roster_
 
     const struct env *e = envs_by_id(r->arg, &told->env);
     return abroad_is_ours(r->arg, e) &&
-           (env_allows(&e->def, h->domain) || abroad_has_host(r->arg, e, &h->id));
+           (env_allows(&e->def, h->domain) ||
+            (vi_id_is_zero(&told->gone_to) && abroad_has_host(r->arg, e, &h->id)));
 }
 
 void roster_judge_abroad(struct roster *r)

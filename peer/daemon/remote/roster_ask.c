@@ -99,6 +99,12 @@ const struct roster_host *roster_partly_known(const struct roster *r)
     return NULL;
 }
 
+static bool is_silent_participant(const struct env *e, const struct roster_host *h)
+{
+    return h->reply != ROSTER_OLDER &&
+           (h->reply == ROSTER_ABSENT || h->ends_trail || envs_has_host(e, &h->id));
+}
+
 static void write_missing(struct vi_writer *w, const struct roster *r)
 {
     const struct env *e = envs_by_id(r->arg, &r->question.env);
@@ -112,8 +118,7 @@ static void write_missing(struct vi_writer *w, const struct roster *r)
         put_text(w, "host", roster_host_name(r, h, name));
         put_text_if_any(w, "domain", h->domain);
         put_text(w, "why", roster_reply_text(h->reply));
-        put_flag(w, "takes_part",
-                 e && (h->reply == ROSTER_ABSENT || h->ends_trail || envs_has_host(e, &h->id)));
+        put_flag(w, "takes_part", e && is_silent_participant(e, h));
         vi_close(w);
     }
     vi_close(w);

@@ -7,6 +7,7 @@
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envmove/envmove.h"
 #include "peer/daemon/federation/abroad.h"
+#include "peer/daemon/federation/visitors.h"
 
 /* By then all hosts know that the destination takes part, or that it is absent with guests. */
 #define TRAIL_LASTS (10 * VI_MIN)
@@ -66,13 +67,22 @@ static struct roster_entry trail_of(const struct kept_guest *g)
     return e;
 }
 
+/* The record of a guest that was removed here no longer has its environment. */
+static bool may_learn_outcome(struct daemon *d, const struct vi_id *home,
+                              const struct roster_question *q, const struct kept_guest *g)
+{
+    return visit_from_home(d, home, envs_by_id(d, &q->env)) &&
+           (g->is.origin == ORIGIN_UNKNOWN || vi_id_equal(&g->is.left.env, &q->env));
+}
+
 /* Who follows a trail asks for its guest's id. If the page has neither that guest nor a further
  * trail, all trails up to this epoch end here. */
-static void add_outcome(struct daemon *d, const struct roster_question *q, struct roster_page *p)
+static void add_outcome(struct daemon *d, const struct vi_id *home, const struct roster_question *q,
+                        struct roster_page *p)
 {
     struct vi_id id;
     const struct kept_guest *g = vi_id_parse(&id, q->name) ? NULL : keeper_find(d->keeper, &id);
-    if (!g || !g->is.owner.known)
+    if (!g || !g->is.owner.known || (home && !may_learn_outcome(d, home, q, g)))
         return;
 
     struct roster_entry e = {.id = id, .epoch = g->is.owner.epoch, .gone_to = d->me.id};
@@ -97,7 +107,7 @@ void roster_add_trails(struct daemon *d, const struct vi_id *home, const struct 
             roster_page_add(p, &q->after, &e);
         }
     }
-    add_outcome(d, q, p);
+    add_outcome(d, home, q, p);
 }
 
 void roster_add_epoch(struct daemon *d, struct roster_entry *e)

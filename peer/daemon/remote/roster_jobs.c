@@ -20,7 +20,7 @@ static bool may_have_guests(const struct roster *r, const struct env *e,
         return false;
     if (h->whole_domain)
         return h->reply == ROSTER_PARTLY && !e->protection.on;
-    if (h->ends_trail || h->takes_part || h->domain[0] || vi_id_equal(&h->id, &r->self))
+    if (h->ends_trail || h->takes_part || h->domain[0])
         return true;
     return h->reply != ROSTER_ABSENT && envs_has_host(e, &h->id);
 }
@@ -77,17 +77,21 @@ static struct provision_found *place_for(struct provision_survey *s, const struc
     return s->n_guests < PROVISION_FOUND ? &s->guest[s->n_guests++] : NULL;
 }
 
-/* Of a guest that two hosts list, the one with the higher epoch has it. */
+/* Of a guest that two hosts list, the one with the higher epoch has it. But another domain can't
+ * claim one that a member has. */
 static void add_guest(const struct roster *r, const struct roster_row *row,
                       struct provision_survey *s)
 {
     bool has_left = !vi_id_is_zero(&row->is.gone_to) && !row->in_transit;
     struct provision_found *g = has_left ? NULL : place_for(s, &row->is.id);
+    bool is_abroad = r->host[row->host].domain[0];
 
-    if (g && row->is.epoch >= g->epoch)
+    if (g && (vi_id_is_zero(&g->host) ||
+              (is_abroad == g->is_abroad ? row->is.epoch >= g->epoch : !is_abroad)))
         *g = (struct provision_found){.uuid = row->is.id,
                                       .host = r->host[row->host].id,
                                       .epoch = row->is.epoch,
+                                      .is_abroad = is_abroad,
                                       .is_node = row->is.node != 0,
                                       .number = row->is.node ? row->is.node - 1U : 0,
                                       .in_transit = row->in_transit};

@@ -52,14 +52,29 @@ static bool leads_on(const struct roster *r, const struct roster_row *row)
     return is_trail(&row->is) && !vi_id_equal(&row->is.gone_to, &r->host[row->host].id);
 }
 
+static bool is_foreign(const struct roster *r, const struct roster_row *row)
+{
+    return r->host[row->host].domain[0];
+}
+
+static bool is_with_member(const struct roster *r, const struct roster_row *rows, unsigned n)
+{
+    for (const struct roster_row *row = rows; row < rows + n; row++)
+        if (!is_foreign(r, row) && !is_only_trail(&row->is) && !is_trail(&row->is))
+            return true;
+    return false;
+}
+
 /* Of one guest's rows, the trail with the highest epoch if nobody has claimed it since; or NULL. */
 static const struct roster_row *open_trail(const struct roster *r, const struct roster_row *rows,
                                            unsigned n)
 {
     const struct roster_row *last = NULL;
+    bool is_ours = is_with_member(r, rows, n); /* then no other domain's word counts */
 
     for (const struct roster_row *row = rows; row < rows + n; row++)
-        if (leads_on(r, row) && (!last || row->is.epoch > last->is.epoch))
+        if (leads_on(r, row) && !(is_ours && is_foreign(r, row)) &&
+            (!last || row->is.epoch > last->is.epoch))
             last = row;
     for (const struct roster_row *row = rows; last && row < rows + n; row++)
         if (claims(r, row->host, &row->is, &last->is))
@@ -112,14 +127,20 @@ static void go_to_next_host(struct roster *r, struct roster_trail *t)
 }
 
 /* Returns how many rows from there on are of the same guest. Those of an earlier round are dropped
- * if there is one of a later round. */
+ * if a host has listed it in a later one. */
 static unsigned take_guest(struct roster *r, unsigned first)
 {
     unsigned end = first + 1;
 
-    for (; end < r->n_rows && vi_id_equal(&r->row[end].is.id, &r->row[first].is.id); end++)
-        if (r->row[end].round < r->row[first].round)
-            drop(&r->row[end]);
+    while (end < r->n_rows && vi_id_equal(&r->row[end].is.id, &r->row[first].is.id))
+        end++;
+
+    unsigned listed_in = 0;
+    for (struct roster_row *row = r->row + first; row < r->row + end; row++)
+        if (row->round < listed_in)
+            drop(row);
+        else if (!is_only_trail(&row->is))
+            listed_in = row->round;
     return end - first;
 }
 
@@ -157,6 +178,12 @@ static void end_at_its_host(struct roster *r, struct roster_trail *t, const stru
         if (row->host == t->at)
             drop(row);
 
+    /* A search for a name isn't for a guest that has got another since. */
+    struct vi_id id;
+    bool is_for_name = r->question.name[0] && vi_id_parse(&id, r->question.name) != 0;
+    if (is_for_name && strcmp(e->name, r->question.name) != 0)
+        return;
+
     if (!roster_keep(r, t->at, e))
         end_in_silence(r, t, ROSTER_SILENT);
 }
@@ -190,8 +217,10 @@ bool roster_trail_answered(struct roster *r, unsigned trail, int err, const uint
     struct roster_page p;
 
     VI_ASSERT(trail < r->n_trails && t->is_open);
+    if (roster_asks_in_older_words(r, &r->host[t->at], err))
+        return true;
     if (err || roster_page_decode(&p, &from_the_start, bytes, len)) {
-        end_in_silence(r, t, ROSTER_SILENT);
+        end_in_silence(r, t, roster_reply_of(&r->host[t->at], err));
         return false;
     }
     if (p.unknown) {
@@ -223,6 +252,8 @@ int roster_trail_question(struct roster *r, unsigned trail, struct vi_id *to,
         return GATHER_SKIP;
 
     *to = r->host[t->at].id;
+    if (r->host[t->at].domain[0])
+        q.env = t->is.env; /* it says what became of a guest only to that environment's home */
     return roster_question_for(&r->host[t->at], q, out);
 }
 

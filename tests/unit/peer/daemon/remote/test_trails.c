@@ -26,7 +26,7 @@ static struct {
     struct calls *asker, *others; /* `others` answers for all hosts */
     struct memory of[HOSTS][GUESTS];
     unsigned at[GUESTS]; /* NONE: it is between two hosts, or removed */
-    unsigned answering, silent, released, unknown;
+    unsigned answering, silent, released, unknown, foreign;
     unsigned n_sent;
     struct datagram {
         unsigned to;
@@ -179,6 +179,8 @@ static void survey(void (*meanwhile)(unsigned next_host))
     for (unsigned h = 0; h < HOSTS; h++)
         if (h != w.unknown)
             plan.host[plan.n_hosts++].id = host_id(h);
+    if (w.foreign != NONE)
+        strcpy(plan.host[w.foreign].domain, "away");
     assert_true(roster_begin(all, &plan));
 
     for (gathers_turn(all, w.now); !w.over && w.now < VI_MIN; gathers_turn(all, w.now)) {
@@ -202,7 +204,7 @@ static void world_new(unsigned seed)
 {
     memset(&w, 0, sizeof w);
     vi_rng_seed(&w.rng, seed);
-    w.silent = w.released = w.unknown = NONE;
+    w.silent = w.released = w.unknown = w.foreign = NONE;
     for (unsigned i = 0; i < GUESTS; i++) {
         w.at[i] = i % HOSTS;
         w.of[w.at[i]][i] = (struct memory){1, w.at[i], true};
@@ -283,11 +285,25 @@ static void test_a_failover_ends_the_trail_to_a_dead_host(void **unused)
     assert_true(w.rows[1] == 1 && w.found_on[1] == 3 && !w.ends_trail[2]);
 }
 
+/* Host 2 says that it has passed host 1's guest on. */
+static void test_another_domain_cannot_hide_a_members_guest(void **unused)
+{
+    (void)unused;
+    world_new(1);
+    w.foreign = 2;
+    w.unknown = 4;
+    w.of[2][1] = (struct memory){1000, 4, false};
+    survey(NULL);
+
+    assert_true(w.rows[1] == 1 && w.found_on[1] == 1 && !w.in_transit[1]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_no_guest_slips_through),
         cmocka_unit_test(test_a_guest_leaves_for_a_host_that_has_answered),
+        cmocka_unit_test(test_another_domain_cannot_hide_a_members_guest),
         cmocka_unit_test(test_how_trails_end),
         cmocka_unit_test(test_a_failover_ends_the_trail_to_a_dead_host)};
 
