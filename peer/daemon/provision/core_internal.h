@@ -11,8 +11,7 @@
 #define PROVISION_AT_ONCE   8               /* questions of one job that may wait for an answer */
 #define PROVISION_SOON      (300 * VI_MSEC) /* until a question or a survey is repeated */
 #define PROVISION_LOOK_MOST (8 * VI_SEC)    /* then a host counts as silent */
-#define PROVISION_SEEK_MOST (30 * VI_SEC)   /* for a guest that has left one host to be on another \
-                                             */
+#define PROVISION_SEEK_MOST (30 * VI_SEC)   /* for a guest that has left a host to reach another */
 /* Percent of one CPU that each vCPU of a guest is expected to use, until the guest was measured. */
 #define PROVISION_PCT_VCPU 20.0
 
