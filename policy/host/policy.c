@@ -363,6 +363,12 @@ static void reported(struct policy *p, vi_time now, const struct policy_snapshot
     policy_count_room(p, now, s);
 }
 
+static void take_demand_off(struct policy *p, const struct guest_state *g)
+{
+    p->load.demand_pct -= fmin(p->load.demand_pct, g->demand_pct);
+    p->level_pct -= fmin(p->level_pct, policy_level(g->demand_pct, p->cfg.range_high));
+}
+
 /* A guest has left. Until the next evaluation the latest figures are used, corrected by the guests
  * that left and came since. Otherwise a host that was just filled would still look empty, and one
  * that made room would still look full. */
@@ -373,9 +379,8 @@ static void left(struct policy *p, const struct vi_id *guest)
     if (!g || !g->in.running)
         return;
     g->in.running = false; /* so that nothing considers it any more */
-    p->load.demand_pct -= fmin(p->load.demand_pct, g->demand_pct);
+    take_demand_off(p, g);
     policy_forecast_sum(p);
-    p->level_pct -= fmin(p->level_pct, policy_level(g->demand_pct, p->cfg.range_high));
     p->load.charged_kb -= p->load.charged_kb < kb ? p->load.charged_kb : kb;
     p->load.free_kb += kb;
     if (p->load.free_kb > p->load.total_kb)
@@ -401,11 +406,16 @@ static void arrived(struct policy *p, vi_time now, const struct policy_event *ev
         return;
     if (!g->used) { /* it will be in the next snapshot */
         memset(g, 0, sizeof *g);
-        g->used = g->awaited = true;
+        g->used = true;
         g->report_at = VI_NEVER;
         g->in.uuid = ev->guest;
-        g->demand_pct = ev->needs.pct;
     }
+
+    /* A snapshot may have had it already, or it returns before its leaving was forgotten. */
+    if (g->in.running || g->awaited)
+        take_demand_off(p, g);
+    g->awaited |= !g->in.running;
+    g->demand_pct = ev->needs.pct;
     g->came_at = now;
     evidence_forget(g); /* if it was seen before, it seemed to boot */
     g->evidence.came_for_kb = ev->needs.kb;

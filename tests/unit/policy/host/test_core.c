@@ -336,6 +336,28 @@ static void test_can_take(void **unused)
     assert_int_equal(policy_can_take(h.p, &n, 600 * PH_MIB, 0, 1, why, sizeof why), VI_EFULL);
 }
 
+/* The hypervisor's list may have a guest before its migration has ended. */
+static void test_a_guest_that_was_listed_early_counts_once(void **unused)
+{
+    unsigned g = ph_guest(&h, 512, 256, 512);
+    struct policy_needs n = {.kb = PH_MIB, .pct = 200};
+    struct policy_event came = {.kind = POLICY_EV_ARRIVED,
+                                .guest = h.guest[g].uuid,
+                                .peer = ph_id('p', 0),
+                                .needs = {.kb = 512 * PH_MIB, .pct = 150}};
+    char why[120];
+    (void)unused;
+
+    h.pct[g] = 150;
+    ph_peer(&h, 8000, 0);
+    ph_open(&h);
+    ph_run(&h, 3);
+    policy_step(h.p, h.now, &came);
+    assert_int_equal(policy_can_take(h.p, &n, 0, 0, 0, why, sizeof why), 0);
+    n.pct = 275;
+    assert_int_equal(policy_can_take(h.p, &n, 0, 0, 0, why, sizeof why), VI_EFULL);
+}
+
 /* Between two evaluations: what came is counted at once, what left is not any more. */
 static void test_comings_and_goings_count_at_once(void **unused)
 {
@@ -573,6 +595,8 @@ int main(void)
         cmocka_unit_test(test_absurd_summaries),
         cmocka_unit_test(test_altered_summaries),
         cmocka_unit_test_setup_teardown(test_can_take, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_a_guest_that_was_listed_early_counts_once, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(test_comings_and_goings_count_at_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_promise_is_kept_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_bad_questions, set_up, tear_down),
