@@ -11,7 +11,7 @@ CHECK_JOBS := $(shell echo $$(($(CORES) + 1)))
 check: need
 	$(Q)$(MAKE) -k $(if $(has_jobs),,-j$(CHECK_JOBS)) BRIEF=$(if $(WHOLE),,1) check-net check-unit check-sim all
 # Each of these computes for up to a minute. `make check` leaves them to check-slow, but for the handover's single faults.
-SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/orders tests/federation tests/hostile tests/oom tests/trace tests/soak tests/survive \
+SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests/hostile tests/oom tests/trace tests/soak tests/survive \
     unit/sim/test_scale unit/sim/test_adapt unit/policy/handover/test_model)
 # These have many hosts, load the machine, or take minutes. It leaves them to check-net-slow.
 NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup copies detach disk_mishaps disks drain env_changes envcreate \
@@ -234,10 +234,6 @@ check-crowd: need $(BUILD)/violin $(BUILD)/tests/crowd
 .PHONY: check-jobs
 check-jobs: need $(BUILD)/violin
 	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 jobs "$(PYTHON) tests/net/check_jobs.py"
-# The random operator on virtual time. tests/sim/orders/README.md has its variables.
-.PHONY: check-orders
-check-orders: need $(BUILD)/tests/orders
-	$(Q)$(RUN) --show --timeout 86400 orders $(BUILD)/tests/orders
 # The random operator for the whole product. tests/operator/README.md has its variables; a shell would reset SECONDS.
 .PHONY: check-operator
 check-operator: need $(if $(VIOLIN),,$(BUILD)/violin)
@@ -257,9 +253,9 @@ check-long: need-all
 long-operator:
 	$(Q)$(MAKE) check-operator COMMANDS=20000 LABS=2 SEED=$$(date +%s)
 long-orders:
-	$(Q)$(MAKE) check-orders SEEDS=40 COMMANDS=625 SEED=$$(date +%s)
+	$(Q)$(MAKE) check-orders SEEDS=40 COMMANDS=625 LABS=$(CORES) SEED=$$(date +%s)
 long-sim:
-	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/orders %/survive %/twice,$(SIMS))"
+	$(Q)SEEDS=1000 PAIRS=all $(MAKE) check-sim RUN="$(RUN) --timeout 14400" SIMS="$(filter-out %/weeks %/survive %/twice,$(SIMS))"
 long-survive: need $(BUILD)/tests/survive
 	$(Q)$(RUN) --show --timeout 14400 survive "env SEEDS=10000 PAIRS=all $(BUILD)/tests/survive"
 long-twice: need $(BUILD)/tests/twice
@@ -325,8 +321,7 @@ check-tsan: need
 tsan-built: need
 	$(Q)$(MAKE) $(TSAN) all $(BUILD)/tsan/libsim.a
 # ASan's mlock(), which test_resident is about, does nothing. The others are long simulations of cores that shorter ones run, too.
-# The tasks of `orders` don't tell ASan of their stacks.
-NOT_ASAN  := %/test_resident %/tests/orders $(if $(WHOLE),,%/policy/handover/test_model %/sim/test_scale %/sim/test_scenario %/trace %/twice)
+NOT_ASAN  := %/test_resident $(if $(WHOLE),,%/policy/handover/test_model %/sim/test_scale %/sim/test_scenario %/trace %/twice)
 ASAN_UNIT := $(filter-out $(NOT_ASAN),$(UNIT))
 ASAN_SIMS := $(filter-out $(NOT_ASAN),$(SIMS))
 # The simulators play a few seeds, and no pairs of faults. The weeks begin with a seed that check-sim hasn't played.

@@ -2,7 +2,7 @@
 
 # CHECKED_BUILD=1 leaves out what `make check WERROR=1` has compiled.
 COMPILED  := $(SRC) peer/main.c $(filter-out %/violin_sim_main.c,$(SIMSRC)) $(UNITSRC)
-LINTED    := $(patsubst %.c,$(BUILD)/lint/%.ok,$(if $(CHECKED_BUILD),,$(COMPILED)) $(HOOK) $(AGENT) deploy/guest/selftest/init.c tests/sim/violin_sim_main.c $(wildcard tests/fuzz/*.c))
+LINTED    := $(patsubst %.c,$(BUILD)/lint/%.ok,$(if $(CHECKED_BUILD),,$(COMPILED)) $(HOOK) $(AGENT) $(ORDERSSRC) deploy/guest/selftest/init.c tests/sim/violin_sim_main.c $(wildcard tests/fuzz/*.c))
 ANALYSE   := cppcheck -q --std=c11 --enable=warning,portability --inline-suppr --error-exitcode=1 --cppcheck-build-dir=$(BUILD)/lint/analysis \
     --suppress=missingIncludeSystem --suppress=preprocessorErrorDirective -D_GNU_SOURCE '-DLIST_FOREACH(a,b,c)=for(;;)' -I.
 lint: need-analysis

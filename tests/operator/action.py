@@ -40,7 +40,7 @@ class Action:
 
     def user_of_new_disks(self, guest):
         """A guest gets its record after its disks, and its host may stop in between."""
-        is_cut_off = not self.command.ok and any(mishap.kind in ("power cut", "restart")
+        is_cut_off = not self.command.ok and any(mishap.is_a("power cut", "restart")
                                                  for mishap in self.lane.mishaps())
         return (guest, None) if is_cut_off else guest
 

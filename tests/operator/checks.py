@@ -2,13 +2,11 @@
 import collections
 import contextlib
 import os
-import re
-import time
 from pathlib import Path
 
-from lab import call, wait_for
 from model import HOME
 from observe import domains_on, env_of
+from stage import call, clock, wait_for
 
 Process = collections.namedtuple("Process", "host role supervisor pid")
 Sample = collections.namedtuple("Sample", "commands mib descriptors")
@@ -16,13 +14,6 @@ WARM_AFTER = 2500  # commands of its lab, within which a process's caches and bo
 MIB_MOST = 48
 TRIMS_WITHIN = 15  # seconds; until then, memory that a process has freed may still be resident
 WARM_MIB_AWAY = 16  # Few guests go abroad, so a peer there is still filling its tables; one at home has 26 to 30.
-LOSSES = re.compile(r"^(guest|disk) .*(is gone|is deleted|has data)|setting `|has lost writes|two primary copies")
-
-
-def passes(failures, tolerated):
-    """So many environments may have failed, if nothing was lost. Failures of hosts always count."""
-    is_grave = any(not re.fullmatch(r"[a-z]\d+", who) or LOSSES.search(text) for who, text in failures)
-    return not is_grave and len({who for who, _ in failures}) <= tolerated
 
 
 def running_twice(world):
@@ -74,7 +65,7 @@ class Processes:
 
     def sample(self, settles=False):
         if settles:
-            time.sleep(TRIMS_WITHIN)
+            clock.sleep(TRIMS_WITHIN)
         self.watch()
         for process in self.living():
             _, resident, of_files, *_ = map(int, Path(f"/proc/{process.pid}/statm").read_text().split())
@@ -102,7 +93,7 @@ class Processes:
 
 def leftovers(world, removed):
     for host in world.lab.hosts:
-        status = host.status()
+        status = call(host.socket, "status", {})
         if status["handovers"]["active"]:
             yield f"{host.name} has a migration"
         for operation in call(host.socket, "operation.list", {}):
@@ -114,7 +105,8 @@ def leftovers(world, removed):
                 yield f"{host.name} has replicas of {replicated['environment']}"
 
         copies = [copy for copy in call(host.socket, "disk.list", {})["disks"] if copy["kind"] != "old"]
-        for entry in copies + call(host.socket, "guests", {"off": 1, "unmanaged": 1}) + host.json("env", "list"):
+        guests = call(host.socket, "guests", {"off": 1, "unmanaged": 1})
+        for entry in copies + guests + call(host.socket, "env.list", {}):
             if env_of(entry["name"]) in removed:
                 yield f"{host.name} has {entry['name']} {entry.get('state', '')}"
 

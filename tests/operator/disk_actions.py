@@ -176,7 +176,7 @@ class OfEnv:
 
     def apply(self, state):
         """The news that an absent host has stopped guests may not have left it, unless they are nodes."""
-        absent = {mishap.host.name for mishap in self.lane.mishaps() if mishap.kind in ("power cut", "cut link")}
+        absent = {mishap.host.name for mishap in self.lane.mishaps() if mishap.is_a("power cut", "cut link")}
         without_them = state.copy()
         super().apply(state)
 

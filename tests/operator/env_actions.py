@@ -3,9 +3,9 @@ from pathlib import Path
 
 from action import Action
 from disk_actions import ROOT_IMAGE
-from lab import call
 from model import AWAY, DOMAINS, HOME, Bytes, Disk, Guest, require
 from observe import rule_key
+from stage import call
 
 DEFAULTS = {"protect": "no", "priority": 50, "limit": 0, "min-memory": 0, "max-pause": 0, "allowed": False}
 SIZES = 1, 2, 3

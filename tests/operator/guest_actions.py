@@ -1,13 +1,11 @@
 """Commands for one guest, and what is done to guests behind Violin's back."""
-import time
 import uuid
 from dataclasses import replace
 
 from action import Action
-from lab import call
 from model import ANY, HOME, Disk, Guest, require
 from observe import env_of
-from world import UNREACHABLE
+from stage import UNREACHABLE, call, clock
 
 GUESTS_MOST = 4
 
@@ -285,7 +283,7 @@ class XlCommand:
     hung, took = False, 0
 
     def __init__(self, host, line):
-        self.host, self.line, self.began = host, line, time.monotonic()
+        self.host, self.line, self.began = host, line, clock.monotonic()
         try:
             self.ok, self.said = True, host.sim(line)
         except UNREACHABLE as error:

@@ -5,9 +5,9 @@ an outage not everything can be seen, so the round goes on with further commands
 import contextlib
 import itertools
 import math
+import os
 import random
-import tempfile
-import time
+import shutil
 
 import disk_actions
 import edit_actions  # noqa: F401
@@ -18,12 +18,11 @@ import refusals
 import replica_actions
 import verify_actions  # noqa: F401; it registers itself
 from jobs import TABLE
-from lab import call
 from mishaps import FAILOVER
 from model import ANY, Impossible, State, distinct, outcomes, reconcile
 from observe import Observation, Restless, env_of
+from stage import UNREACHABLE, call, clock
 from undecided import give_back
-from world import UNREACHABLE
 
 ROUNDS = 60
 CHANGES = "guest.set", "guest.rollback", "guest.restore", "disk.detach", "disk.grow"  # of a guest that is off
@@ -53,17 +52,20 @@ class Lane:
 
     def run(self):
         while not self.world.ending.is_set():
-            with tempfile.TemporaryDirectory(dir=self.world.lab.dir) as self.folder:
-                try:
-                    self.live(f"{self.letter}{next(self.lives)}")
-                except Abandoned as why:
-                    self.world.fail(self.env, str(why))
+            env = f"{self.letter}{next(self.lives)}"
+            self.folder = f"{self.world.lab.dir}/{env}"
+            os.mkdir(self.folder)
+            try:
+                self.live(env)
+            except Abandoned as why:
+                self.world.fail(env, str(why))
+            shutil.rmtree(self.folder)
 
     def live(self, env):
         self.env, self.dice, self.numbers = env, random.Random(f"{self.world.seed} {env}"), itertools.count(1)
         self.has_discs, self.focus, self.history = self.dice.random() < 0.15, None, []
         self.abroad_at = -math.inf  # when a guest was last seen in the other domain
-        self.go_on_from(State(), [], time.monotonic())
+        self.go_on_from(State(), [], clock.monotonic())
 
         # Each environment has its own favourites, so that rare sequences are common somewhere.
         self.weights = [action.weight * self.dice.choice([0.3, 1, 1, 3]) * (8 if self.is_overdue(action) else 1)
@@ -143,7 +145,7 @@ class Lane:
         self.begin(first := self.choose())
         has_company = first and not first.solitary
         if self.dice.random() < 0.6 and has_company:
-            time.sleep(self.dice.choice(GAPS))
+            clock.sleep(self.dice.choice(GAPS))
             rival = self.dice.random() < 0.35 and self.choose(lambda kind: are_rivals(first, kind))
             self.begin(rival or self.choose())
         self.finish()
@@ -159,8 +161,8 @@ class Lane:
         if sum(bool(lane.invited) for lane in self.world.lanes) >= INVITERS_MOST:
             return
 
-        self.invited, until = host, time.monotonic() + INVITES_FOR
-        while time.monotonic() < until and not self.world.ending.wait(1):
+        self.invited, until = host, clock.monotonic() + INVITES_FOR
+        while clock.monotonic() < until and not self.world.ending.wait(1):
             if (outage := self.world.outage()) and outage.host.name == host:
                 break
         self.invited = None
@@ -171,7 +173,7 @@ class Lane:
         self.writer = self.focus
         with contextlib.suppress(*UNREACHABLE):
             self.world.hosts[self.state.guests[self.focus].host].sim(f"load {self.focus} writes=20")
-        time.sleep(0.15)
+        clock.sleep(0.15)
 
     def work_during(self, outage):
         """Gives one command early. Once the host counts as lost, an operator would start its guests elsewhere."""
@@ -179,7 +181,7 @@ class Lane:
             self.begin(self.choose())
             self.finish()
 
-        if not outage.over.wait(outage.began + FAILOVER + 2 - time.monotonic()):
+        if not outage.over.wait(outage.began + FAILOVER + 2 - clock.monotonic()):
             lost = [name for name, guest in self.state.guests.items() if guest.host == outage.host.name]
             if lost and self.focus not in lost:
                 self.focus = self.dice.choice(lost)
@@ -207,7 +209,7 @@ class Lane:
 
     def briefly_attached(self):
         """A guest may write to a new disk until a failover undoes the attachment."""
-        may_be_undone = any(mishap.kind in ("power cut", "cut link") for mishap in self.mishaps())
+        may_be_undone = any(mishap.is_a("power cut", "cut link") for mishap in self.mishaps())
         return [action.disk for action in self.round
                 if may_be_undone and isinstance(action, disk_actions.Attach) and action.guest == self.writer]
 
@@ -269,17 +271,17 @@ class Lane:
         return state, seen.copies, complaints
 
     def check(self, works_on=False):
-        began, differs_since = time.monotonic(), None
+        began, differs_since = clock.monotonic(), None
         while True:
             if outage := self.world.outage():
                 if works_on:
                     self.work_during(outage)
                 outage.over.wait()
                 if self.pending:
-                    time.sleep(max(0, outage.ended - time.monotonic()))
-                began, differs_since, works_on = time.monotonic(), None, False
+                    clock.sleep(max(0, outage.ended - clock.monotonic()))
+                began, differs_since, works_on = clock.monotonic(), None, False
 
-            now = time.monotonic()
+            now = clock.monotonic()
             try:
                 state, copies, complaints = self.look()
                 differs_since = differs_since or now
@@ -289,7 +291,7 @@ class Lane:
                 if now > began + REST_WITHIN:
                     raise Abandoned(f"no rest: {why}{self.story()}")
                 self.decide_migrations()
-            time.sleep(min(2, (now - began) / 4))
+            clock.sleep(min(2, (now - began) / 4))
 
         if complaints:
             self.world.fail(self.env, "; ".join(complaints) + self.story())
@@ -298,9 +300,9 @@ class Lane:
         self.go_on_from(state, copies, now)
 
     def decide_migrations(self):
-        if any(mishap.kind == "power cut" for mishap in self.mishaps()):
+        if any(mishap.is_a("power cut") for mishap in self.mishaps()):
             with contextlib.suppress(*UNREACHABLE):
-                for name in give_back(self.world.lab.hosts, lambda guest: env_of(guest) == self.env):
+                for name in give_back(self.world.lab.hosts, lambda guest: env_of(guest) == self.env, call):
                     self.world.log(self.env, f"-- the undecided migration of {name} is given up")
                     self.world.note("undecided migrations")
 
@@ -339,7 +341,7 @@ class Lane:
             attempts = attempts + 1 if self.state == before else 0
             if attempts == ATTEMPTS:
                 raise Abandoned(f"`{kind.kind}` keeps failing")
-            time.sleep(2 * attempts)
+            clock.sleep(2 * attempts)
 
         for _ in range(3):  # A mishap may cut one off.
             if replica_actions.is_replicated(self):

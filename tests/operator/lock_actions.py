@@ -3,10 +3,9 @@ import contextlib
 
 from action import Action
 from command import Command
-from lab import call, wait_for
 from model import require
 from refusals import explains
-from world import UNREACHABLE
+from stage import UNREACHABLE, call, wait_for
 
 
 class Ended(Command):

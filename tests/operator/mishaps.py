@@ -4,18 +4,17 @@ import glob
 import math
 import os
 import random
-import threading
-import time
 
 from command import Command
-from lab import call, wait_for
 from model import AWAY, HOME, allows
-from mortal import kill
 from observe import domains_on
-from world import TENURE, UNREACHABLE
+from plan import PLAN
+from stage import IS_VIRTUAL, UNREACHABLE, call, clock, wait_for
+from world import await_start, knows_all
 
 AFTERMATH = 10  # seconds for which a mishap still explains things after all hosts have seen its end
-FAILOVER = 1.85 * TENURE
+FAILOVER = 1.85 * PLAN.tenure
+BAD_LOSS = 0.25
 
 
 def is_invited(world, host):
@@ -23,29 +22,34 @@ def is_invited(world, host):
 
 
 class Mishap:
+    name = None
+    resembles = ()  # the names of others, all of whose effects it may have
     is_outage = False
 
     def __init__(self, world, dice, host):
         self.world, self.dice, self.host = world, dice, host
         self.domain = world.home if host in world.home else world.away
-        self.began, self.ended, self.over = time.monotonic(), math.inf, threading.Event()
+        self.began, self.ended, self.over = clock.monotonic(), math.inf, clock.Event()
 
     def happen(self):
         self.world.mishaps.append(self)
-        self.world.note(self.kind)
+        self.world.note(self.name)
         self.world.log("hosts", f"{self} begins")
         try:
             self.play()
         finally:
-            self.ended = time.monotonic() + AFTERMATH
+            self.ended = clock.monotonic() + AFTERMATH
             self.over.set()
             self.world.log("hosts", f"{self} is over")
+
+    def is_a(self, *names):
+        return any(name in names for name in (self.name, *self.resembles))
 
     def consequences(self, state):
         """Changes the state into the worst that may follow. Each guest may also be spared."""
 
     def __str__(self):
-        return f"{self.kind} of {self.host.name}"
+        return f"{self.name} of {self.host.name}"
 
 
 class Outage(Mishap):
@@ -60,11 +64,14 @@ class Outage(Mishap):
         self.world.ending.wait(FAILOVER + 8 if self.is_long else self.dice.uniform(1, 4))
 
     def await_return(self):
-        def knows_all(host):
-            known = [m for m in host.json("members") if m["state"] == "alive" and "memory_free_mib" in m]
-            return len(known) == len(self.domain)
+        """Another outage may keep the hosts from knowing each other, and then that one waits for it."""
+        def is_back():
+            others = [m for m in self.world.mishaps_since(self.began) if m.is_outage and m is not self]
+            is_followed = any(other.domain is self.domain and not other.over.is_set() for other in others)
+            return is_followed or all(knows_all(host, self.domain) for host in self.domain)
 
-        wait_for(f"{self.host.name} is back", lambda: all(map(knows_all, self.domain)), 120)
+        await_start(self.host)
+        wait_for(f"{self.host.name} is back", is_back, 120)
 
     def fail_over(self, state):
         for name, guest in state.guests.items():
@@ -75,7 +82,7 @@ class Outage(Mishap):
 
 
 class Restart(Outage):
-    kind = "restart"
+    name = "restart"
 
     def play(self):
         self.host.stop(seconds=90)
@@ -84,11 +91,11 @@ class Restart(Outage):
 
 
 class PowerCut(Outage):
-    kind = "power cut"
+    name = "power cut"
     victims = ()
 
     def play(self):
-        kill(self.host)
+        self.world.lab.cut_power(self.host)
         self.victims = [domain["name"] for domain in domains_on(self.host)]
         for pattern in "guests/*", "boot*", "watchdog", "disks/*.held":
             for path in glob.glob(f"{self.host.dir}/sim/{pattern}"):
@@ -106,7 +113,7 @@ class PowerCut(Outage):
 
 
 class CutLink(Outage):
-    kind = "cut link"
+    name = "cut link"
 
     def play(self):
         self.host.link(False)
@@ -117,6 +124,52 @@ class CutLink(Outage):
     def consequences(self, state):
         self.fail_over(state)
 
+
+# ---- only on virtual time
+
+class Crash(CutLink):
+    """The daemon is killed. Its agent and its guests go on."""
+    name, resembles = "crash", ("restart", "cut link")
+
+    def play(self):
+        self.host.kill_daemon()
+        clock.sleep(self.dice.uniform(0.1, 3))
+        self.host.start()
+        self.await_return()
+
+
+class Stall(CutLink):
+    name, resembles = "stall", ("cut link",)
+
+    def play(self):
+        self.host.stall(seconds := self.dice.uniform(0.1, 6))
+        clock.sleep(seconds)
+        self.await_return()
+
+
+class Deafness(CutLink):
+    """The host doesn't hear one other."""
+    name, resembles = "deafness", ("cut link",)
+
+    def play(self):
+        pairs = [(self.host, self.dice.choice([host for host in self.world.lab.hosts if host is not self.host]))]
+        self.world.lab.cut(pairs, True)
+        clock.sleep(self.dice.uniform(0.1, 6))
+        self.world.lab.cut(pairs, False)
+        self.await_return()
+
+
+class Loss(CutLink):
+    name, resembles = "loss", ("cut link",)
+
+    def play(self):
+        self.host.lose(BAD_LOSS)
+        clock.sleep(self.dice.uniform(1, 15))
+        self.host.lose(0)
+        self.await_return()
+
+
+# ---- no outages
 
 class Policy(Mishap):
     """Violin migrates guests by itself meanwhile."""
@@ -132,11 +185,11 @@ class Policy(Mishap):
             if command.ok:
                 return
             assert any(mishap.is_outage for mishap in self.world.mishaps_since(command.began)), str(command)
-            time.sleep(1)
+            clock.sleep(1)
 
 
 class Drain(Policy):
-    kind, commands = "drain", ("drain", "undrain")
+    name, commands = "drain", ("drain", "undrain")
     brings_back = False
 
     def play(self):
@@ -161,7 +214,7 @@ class Drain(Policy):
 
 class Overload(Policy):
     """In mode `auto`, the guests of one host want all their CPU time, and more memory."""
-    kind, commands = "overload", ("mode",)
+    name, commands = "overload", ("mode",)
 
     def load(self, busy_host):
         for host in self.world.lab.hosts:
@@ -186,18 +239,25 @@ class Overload(Policy):
             state.move(name, HOME + AWAY if state.settings.get("allowed") else HOME)
 
 
-OUTAGES, POLICIES = (Restart, PowerCut, CutLink), (Overload, Drain)
+OUTAGES = (Restart, PowerCut, CutLink) + (Crash, Stall, Deafness, Loss) * IS_VIRTUAL
+POLICIES = Overload, Drain
 
 
-def cause(world, kinds):
+def gap(world, dice):
+    """Seconds until the next mishap. On virtual time the lanes give more commands a second."""
+    return dice.uniform(10, 25) if IS_VIRTUAL or len(world.mishaps) < 5 else dice.uniform(25, 60)
+
+
+def cause(world, kinds, turn):
     """Plays these kinds in shuffled turns, so that a short run has all of them."""
-    dice = random.Random(f"{world.seed} {len(world.mishaps)} {[kind.kind for kind in kinds]}")
+    dice = random.Random(f"{world.seed} {len(world.mishaps)} {turn}")
 
     while kinds:
         for kind in dice.sample(kinds, len(kinds)):
-            if world.ending.wait(dice.uniform(10, 25) if len(world.mishaps) < 5 else dice.uniform(25, 60)):
+            if world.ending.wait(gap(world, dice)):
                 return
-            hosts = [host for host in world.home * 3 + world.away
-                     if kind not in (Restart, PowerCut) or host not in world.spared]
+            spared = [m.host for m in world.mishaps if m.is_outage and kind.is_outage and not m.over.is_set()]
+            spared += world.spared if kind in (Restart, PowerCut) else []
+            hosts = [host for host in world.home * 3 + world.away if host not in spared]
             invited = [host for host in hosts if kind.is_outage and is_invited(world, host)]
             kind(world, dice, dice.choice(invited or hosts)).happen()

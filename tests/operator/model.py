@@ -6,8 +6,11 @@ import collections
 import itertools
 from dataclasses import dataclass, field, replace
 
+from plan import PLAN
+
 ANY = "any"  # Violin may choose the value, or the model can't know it.
-HOME, AWAY = ("host1", "host2", "host3"), ("host4", "host5")
+HOSTS = tuple(f"host{n}" for n in range(1, PLAN.home + PLAN.away + 1))
+HOME, AWAY = HOSTS[:PLAN.home], HOSTS[PLAN.home:]
 DOMAINS = {"home": HOME, "away": AWAY}
 
 

@@ -1,17 +1,16 @@
 """Finds out what exists: from the peers' control sockets, the hypervisors' own files, and the disks' bytes."""
 import functools
 import os
-import threading
 import time
 import zlib
 from pathlib import Path
 
-from lab import call
 from model import ANY, Bytes, Disk, Guest, State
+from stage import call, clock
 
 BLOCK, MIB = 4096, 1 << 20
 ZEROS = bytes(BLOCK)
-SURVEY_EVERY = 0.4  # seconds
+SURVEY_EVERY = 1  # seconds
 
 
 class Restless(Exception):
@@ -63,15 +62,15 @@ class Surveyor:
     """Lists the guests and disks of all hosts. The lanes that are waiting share one survey."""
 
     def __init__(self, world):
-        self.world, self.lock, self.began, self.found = world, threading.Lock(), 0, {}
+        self.world, self.lock, self.began, self.found = world, clock.Lock(), 0, {}
 
     def fresh(self, env):
         """Pairs of a host and an entry: of the peers' guests, the hypervisors' guests, and all copies of disks."""
-        asked = time.monotonic()
+        asked = clock.monotonic()
         with self.lock:
             if self.began < asked:
-                time.sleep(max(0, self.began + SURVEY_EVERY - time.monotonic()))
-                self.began, self.found = time.monotonic(), self.survey()
+                clock.sleep(max(0, self.began + SURVEY_EVERY - clock.monotonic()))
+                self.began, self.found = clock.monotonic(), self.survey()
             return self.found.get(env, ([], [], []))
 
     def survey(self):

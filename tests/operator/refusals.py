@@ -1,10 +1,9 @@
 """Why a command may fail. An error is explained if it gives a reason that the model knows to be true."""
 import re
-import time
 
 from jobs import TABLE
-from lab import call
 from model import AWAY, allows
+from stage import call, clock
 
 REASONS = []
 PATIENCE = 20  # seconds for which a command waits for another job
@@ -57,7 +56,7 @@ class Case:
         return self.action.follows(kind, seconds)
 
     def during(self, *kinds):
-        return any(mishap.kind in kinds for mishap in self.mishaps)
+        return any(mishap.is_a(*kinds) for mishap in self.mishaps)
 
     def __str__(self):
         beside = [other.kind for other in self.others] + list(map(str, self.mishaps))
@@ -199,7 +198,7 @@ def its_host_has_dropped_it(case):
         listed = call(case.action.its_host.socket, "operation.list", {})
     except (OSError, RuntimeError):
         return False
-    began = time.time() - (time.monotonic() - case.command.began)
+    began = clock.time() - (clock.monotonic() - case.command.began)
     return all(operation["since"] > began for operation in listed if operation["id"] in case.action.words)
 
 
@@ -235,6 +234,11 @@ def a_start_has_overtaken_it(case):
           "guests have come or gone meanwhile", "it is being started, or migrating", "have only just migrated")
 def a_migration_has_overtaken_it(case):
     return "migrate" in jobs_beside(case) or a_failover_has_overtaken_it(case)
+
+
+@explains("hasn't come back, because it was stopped meanwhile")
+def a_stop_has_overtaken_the_reboot(case):
+    return case.beside("guest stop", "env stop", "xl shutdown", *REMOVALS)
 
 
 @explains("has migrated to .* meanwhile: stop it again")
@@ -365,7 +369,7 @@ def it_has_no_disk(case):
 @explains("has no writable disk", "has no snapshot `")
 def an_absent_host_was_passed_over(case):
     """The news that it has stopped guests may not have left it."""
-    absent = {mishap.host.name for mishap in case.mishaps if mishap.kind in ("power cut", "cut link")}
+    absent = {mishap.host.name for mishap in case.mishaps if mishap.is_a("power cut", "cut link")}
 
     def the_others_lack_it(state):
         rest = [name for name, guest in state.guests.items()
@@ -433,7 +437,7 @@ def another_command_has_the_environment(case):
 
 @explains("has migrated meanwhile, or was removed", "it is being removed", "has left its host", "isn't off",
           "lacks a disk's primary copy", "hasn't come back on its host", "has no `.*` of your domain",
-          "another command has removed it")
+          "another command has removed it", "was removed meanwhile")
 def a_guest_is_removed(case):
     """Its state is `removing` meanwhile, and not `off`."""
     return case.beside(*REMOVALS)
@@ -529,7 +533,7 @@ def a_move_has_left_a_lease(case):
     """The policy moves environments, too."""
     lane, since = case.action.lane, case.command.began - 70
     policy_may_have_tried = case.state(lambda state: state.settings.get("allowed")) and any(
-        mishap.kind == "overload" for mishap in lane.world.mishaps_since(since))
+        mishap.is_a("overload") for mishap in lane.world.mishaps_since(since))
     return case.follows("env move", 180) or lane.abroad_at > since or policy_may_have_tried
 
 
@@ -663,7 +667,7 @@ def its_destination_has_lost_power(case):
 
 @explains("no peer answers", "the peer closed the connection")
 def its_own_host_is_down(case):
-    return any(mishap.host is case.command.host for mishap in case.mishaps if mishap.kind in ("restart", "power cut"))
+    return any(mishap.host is case.command.host for mishap in case.mishaps if mishap.is_a("restart", "power cut"))
 
 
 @explains("Violin has made no guest of it")

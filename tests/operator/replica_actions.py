@@ -1,15 +1,13 @@
 """Commands for replicas. To the model a point is an archive named GUEST@POINT, so a restore proves its bytes."""
 import functools
-import time
 import zlib
 
 import guest_actions
 import refusals
 from action import Action
-from lab import call
 from lock_actions import Ended
 from model import ANY, HOME, require
-from world import UNREACHABLE
+from stage import UNREACHABLE, call, clock
 
 
 def receiver_of(lane):
@@ -53,7 +51,7 @@ class Round(OnReceiver):
 
     def choose(self, state):
         require(all((guest.runs or guest.kept) and not guest.abroad for guest in state.guests.values()))
-        self.guests, self.began = list(state.guests), time.time()
+        self.guests, self.began = list(state.guests), clock.time()
         return f"env replicate {self.env} --every 1h --keep 3 --now{self.maybe('--verify', 0.3)}"
 
     @functools.cached_property

@@ -11,7 +11,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "net"))
 import lane  # noqa: E402, F401; it registers all actions
 import refusals  # noqa: E402
 from action import ACTIONS  # noqa: E402
-from checks import Sample, growth, passes  # noqa: E402
+from checks import Sample, growth  # noqa: E402
 from excused import EXCUSED  # noqa: E402
 from harness import main, test  # noqa: E402
 from lab import ROOT, run  # noqa: E402
@@ -84,14 +84,6 @@ def a_refusal_needs_a_true_reason():
     assert not complaint("web is migrating", "migrate") and complaint("web is migrating")
     assert complaint("web is being backed up", "guest.backup"), "the table lets both run"
     assert complaint("host2 doesn't answer") and complaint("something new")
-
-
-@test
-def no_loss_is_tolerated():
-    odd = ("a1", "unexplained: something new")
-    assert passes([], 0) and not passes([odd], 0) and passes([odd], 1)
-    assert not passes([odd, ("b1", "never ends")], 1)
-    assert not passes([("a1", "disk data (id) is gone")], 1) and not passes([("hosts", "web runs twice")], 1)
 
 
 @test

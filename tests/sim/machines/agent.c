@@ -17,34 +17,14 @@
 
 struct agent_client {
     struct hypervisor hv;
-    struct disks disks;
     struct machine *m;
 };
-
-static struct agent_client *client_of(struct disks *s)
-{
-    return (struct agent_client *)((char *)s - offsetof(struct agent_client, disks));
-}
 
 /* An operation that is answered later. */
 struct job {
     struct machine *m;
     struct agent_client *c;
-    enum {
-        ONE,
-        HOST,
-        LIST,
-        DESCRIBE,
-        MADE,
-        ENV,
-        FACTS,
-        FENCE,
-        IMAGE,
-        OWN_FILE,
-        DISKS,
-        SNAPS,
-        POINTS
-    } kind;
+    enum { ONE, HOST, LIST, DESCRIBE, MADE, ENV, FACTS, FENCE, IMAGE, OWN_FILE } kind;
     union {
         hv_done *one;
         hv_host_done *host;
@@ -56,9 +36,6 @@ struct job {
         agent_fence_done *fence;
         hv_image_done *image;
         hv_file_done *file;
-        disks_list_done *disks;
-        disks_snaps_done *snaps;
-        disks_points_done *points;
     } done;
     void *arg;
     int err;
@@ -123,11 +100,6 @@ static void answer(void *arg, bool gone)
     case ENV: answer_env(j); break;
     case FACTS: answer_facts(j); break;
     case FENCE: j->done.fence(j->arg, j->err, &j->fence); break;
-    case DISKS:
-        j->done.disks(j->arg, j->err, "", &(struct disk_info){0}, 0, &(struct disk_space){0});
-        break;
-    case SNAPS: j->done.snaps(j->arg, j->err, "", &(struct disk_snap){0}, 0); break;
-    case POINTS: j->done.points(j->arg, j->err, "", NULL, 0); break;
     case OWN_FILE: j->done.file(j->arg, j->err, j->why, "memory = 64\n"); break;
     case IMAGE: j->done.image(j->arg, j->err, "", j->d.kernel); break; /* all have the same */
     }
@@ -277,29 +249,6 @@ static int op_destroy(struct hypervisor *h, uint32_t domid, const struct vi_id *
     return soon(j, g ? 0 : VI_ENOTFOUND, "");
 }
 
-static int ask_to_end(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
-                      void *arg, enum hv_reason reason)
-{
-    struct sim_guest *g;
-    struct job *j = on_guest(h, domid, uuid, done, arg, &g);
-
-    if (g)
-        machine_end_guest(j->m, g, reason);
-    return soon(j, g ? 0 : VI_ENOTFOUND, "");
-}
-
-static int op_shutdown(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid,
-                       hv_done *done, void *arg)
-{
-    return ask_to_end(h, domid, uuid, done, arg, HV_POWEROFF);
-}
-
-static int op_reboot(struct hypervisor *h, uint32_t domid, const struct vi_id *uuid, hv_done *done,
-                     void *arg)
-{
-    return ask_to_end(h, domid, uuid, done, arg, HV_REBOOT);
-}
-
 /* ---- a guest's stream: its state as bytes ---- */
 
 static void sent(void *arg, bool gone)
@@ -418,8 +367,7 @@ static const struct hypervisor_ops ops = {.host = op_host,
                                           .destroy = op_destroy,
                                           .create = op_create,
                                           .can_create = op_can_create,
-                                          .shutdown = op_shutdown,
-                                          .reboot = op_reboot,
+                                          .shutdown = op_destroy,
                                           .image = op_image,
                                           .file = op_file,
                                           .close = op_close};
@@ -433,7 +381,6 @@ STAND_IN(struct agent_client *, agent_client_open, uv_loop_t *loop, int fd, agen
     (void)loop, (void)fd, (void)on_lost, (void)arg;
     c->hv.ops = &ops;
     c->m = process_here()->m;
-    process_here()->hypervisor = &c->hv;
     return c;
 }
 
@@ -442,35 +389,10 @@ STAND_IN(struct hypervisor *, agent_client_hypervisor, struct agent_client *c)
     return &c->hv;
 }
 
-/* A store that has nothing, and can make nothing. */
-static int list_disks(struct disks *s, disks_list_done *done, void *arg)
-{
-    struct job *j = job(client_of(s), DISKS, arg);
-    j->done.disks = done;
-    return soon(j, 0, "");
-}
-
-static int list_snaps(struct disks *s, disks_snaps_done *done, void *arg)
-{
-    struct job *j = job(client_of(s), SNAPS, arg);
-    j->done.snaps = done;
-    return soon(j, 0, "");
-}
-
-static int list_points(struct disks *s, disks_points_done *done, void *arg)
-{
-    struct job *j = job(client_of(s), POINTS, arg);
-    j->done.points = done;
-    return soon(j, 0, "");
-}
-
 STAND_IN(struct disks *, agent_client_disks, struct agent_client *c)
 {
-    static const struct disks_ops empty = {
-        .list = list_disks, .snapshots = list_snaps, .points = list_points};
-
-    c->disks.ops = &empty;
-    return machines_now->has_disk_store ? &c->disks : NULL;
+    (void)c;
+    return NULL;
 }
 
 STAND_IN(const char *, agent_client_trouble, const struct agent_client *c)
@@ -488,7 +410,6 @@ STAND_IN(void, agent_client_close, struct agent_client *c)
 {
     if (c)
         process_drop(process_here(), c);
-    process_here()->hypervisor = NULL;
     free(c);
 }
 

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tests/sim/machines/terminal.h"
+#include "tests/sim/machines/machine.h"
 
 #define WORK_TAKES   (5 * VI_MSEC)
 #define SERVER_FAILS (2 * VI_SEC)
@@ -183,7 +183,6 @@ STAND_IN(void, uv_close, uv_handle_t *h, uv_close_cb cb)
     w->active = false;
     w->closing = true;
     w->closed = cb;
-    control_daemon_closes(h);
 }
 
 STAND_IN(int, uv_is_closing, const uv_handle_t *h)

@@ -123,13 +123,8 @@ static void configure(const struct machine *m, struct config *c)
     snprintf(c->run_dir, sizeof c->run_dir, "%s", m->dir);
     snprintf(c->socket, sizeof c->socket, "%s/sock", m->dir);
     c->port = MACHINE_PORT;
-    c->overlay_threads = 1;
-    if (m->all->configure) {
-        m->all->configure(m->all->arg, c);
-        return;
-    }
-
     c->probe_interval = 10000;
+    c->overlay_threads = 1;
     c->events_kept = 50;
     snprintf(c->mode, sizeof c->mode, "auto");
 }
@@ -246,7 +241,7 @@ static void tick(void *node, vi_time now)
 
 static void wake_soon(struct machine *m)
 {
-    m->p->wake = sooner(m->p->wake, machine_boottime(m) + sooner(READ_SOON, m->all->tick));
+    m->p->wake = sooner(m->p->wake, machine_boottime(m) + READ_SOON);
 }
 
 void machine_wake(struct machine *m)
@@ -255,16 +250,6 @@ void machine_wake(struct machine *m)
         return;
     wake_soon(m);
     world_touch(m->all->w, m->n);
-}
-
-void machine_later(struct machine *m, vi_time delay, later_fn *fn, void *arg)
-{
-    struct machine *here = m->all->here;
-
-    m->all->here = m;
-    process_later(delay, fn, arg, NULL);
-    m->all->here = here;
-    machine_wake(m);
 }
 
 static void deliver(void *node, vi_time now, unsigned from, const uint8_t *data, size_t len)
@@ -410,8 +395,6 @@ static void log_line(void *arg, enum vi_level level, const char *area, const cha
 {
     const struct machines *all = arg;
     const struct machine *m = all->here;
-    if (all->on_log && m)
-        all->on_log(all->arg, m, text);
     if (all->say)
         printf("%12.3f %-4s %u %s: %s\n", (double)world_now(all->w) / 1e6, m ? m->name : "", level,
                area, text);

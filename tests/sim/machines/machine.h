@@ -6,10 +6,9 @@
  *   network.c   UDP sockets, addresses, interfaces, name servers
  *   agent.c     the agent and its hypervisor, on the model of xen/simulated/model.h
  *   fence.c     the agent's fence
- *   endings.c   guests that power off or reboot
- *   streams.c   bulk streams, and a data path that carries nothing
- *   records.c   the journal's thread, calls of methods, and what a dead process may still write
- *   control.c   connections to the control socket, for the commands of terminal.h
+ *   streams.c   bulk streams
+ *   datapath.c  a data path that carries nothing
+ *   records.c   the journal's thread, the control socket, and what a dead process may still write
  *   curve.c     the key exchange of handshakes
  *
  * Real are the store (SQLite in the machine's folder), certificates, signatures and ciphers. */
@@ -106,7 +105,6 @@ struct process {
     const struct rpc_entry *methods;
     void *methods_arg;
     struct bulk_server *bulk;
-    struct hypervisor *hypervisor; /* NULL: it has no agent */
 };
 
 /* What isn't lost with the process. */
@@ -143,12 +141,6 @@ struct machines {
      * turn of the daemon. Datagrams wait for 50 ms at most. */
     vi_time tick;
     bool say;
-    vi_time ending_most; /* that a guest takes to power off or to reboot */
-    bool has_disk_store; /* an empty one, which can make nothing */
-    /* Changes the defaults. NULL: they suit weeks in which little happens. */
-    void (*configure)(void *arg, struct config *c);
-    /* Hears each line that a daemon logs. May be NULL. */
-    void (*on_log)(void *arg, const struct machine *m, const char *text);
     /* Hears that a daemon starts a guest. May be NULL. */
     void (*on_start)(void *arg, const struct machine *m, const struct hv_description *guest);
     void *arg;
@@ -178,8 +170,6 @@ vi_time machine_boottime(const struct machine *m);
 vi_time machine_wall(const struct machine *m);
 /* Something has come in from outside its network: its daemon takes a turn. */
 void machine_wake(struct machine *m);
-/* The same, and fn runs in its process after a while. The daemon must run. */
-void machine_later(struct machine *m, vi_time delay, later_fn *fn, void *arg);
 struct machine *machine_at(const struct machines *all, const struct mesh_addr *a);
 /* Can datagrams and streams pass from one to the other? */
 bool machine_hears(const struct machine *m, const struct machine *from);
@@ -195,11 +185,6 @@ void process_later(vi_time delay, later_fn *fn, void *arg, const void *owner);
 void process_drop(struct process *p, const void *owner);
 bool process_run_later(struct process *p);
 vi_time process_next_later(const struct process *p);
-
-/* ---- endings.c ---- */
-
-/* The guest powers off or reboots in a while, if it still runs here then. */
-void machine_end_guest(struct machine *m, const struct sim_guest *g, enum hv_reason reason);
 
 /* ---- fence.c ---- */
 

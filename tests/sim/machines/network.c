@@ -10,7 +10,7 @@
 #include "overlay/datapath/uplink.h"
 #include "peer/base/err.h"
 #include "peer/daemon/net/interfaces.h"
-#include "tests/sim/machines/terminal.h"
+#include "tests/sim/machines/machine.h"
 
 #define SOCKET_ROUTE (SOCKET_FIRST + 9) /* which source address would packets have? */
 
@@ -165,10 +165,6 @@ STAND_IN(int, socket, int family, int type, int protocol)
 
 STAND_IN(int, connect, int fd, const struct sockaddr *to, socklen_t size)
 {
-    int result;
-
-    if (control_connects(fd, to, &result))
-        return result;
     if (fd != SOCKET_ROUTE)
         return __real_connect(fd, to, size);
     errno = ENETUNREACH;
@@ -187,7 +183,6 @@ STAND_IN(int, getsockname, int fd, struct sockaddr *out, socklen_t *size)
 
 STAND_IN(int, close, int fd)
 {
-    control_client_closes(fd);
     return fd >= SOCKET_FIRST ? 0 : __real_close(fd);
 }
 

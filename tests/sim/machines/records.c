@@ -145,9 +145,10 @@ STAND_IN(struct stall *, stall_open, const char *dir)
 STAND_IN(struct rpc *, rpc_open, uv_loop_t *loop, const char *path, const char *group,
          const struct rpc_entry *table, struct daemon *d, char *why, size_t why_cap)
 {
+    (void)loop, (void)path, (void)group, (void)why, (void)why_cap;
     process_here()->methods = table;
     process_here()->methods_arg = d;
-    return __real_rpc_open(loop, path, group, table, d, why, why_cap);
+    return (struct rpc *)process_here();
 }
 
 STAND_IN(struct rpc *, rpc_open_guarded, uv_loop_t *loop, const char *path,
@@ -160,10 +161,7 @@ STAND_IN(struct rpc *, rpc_open_guarded, uv_loop_t *loop, const char *path,
 
 STAND_IN(void, rpc_close, struct rpc *r)
 {
-    bool is_owners_socket = r == (struct rpc *)process_here();
-
-    if (!is_owners_socket)
-        __real_rpc_close(r);
+    (void)r;
     process_here()->methods = NULL;
 }
 

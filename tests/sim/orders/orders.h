@@ -1,143 +1,192 @@
-/* A random operator on virtual time, who types commands at whole daemons in two domains.
- * README.md says what it plays, and what fails it. */
+/* Whole hosts on virtual time: the program's own daemons, agents and commands, with libuv, SQLite
+ * and the simulated hypervisor, all in one thread. Each of their threads is a coroutine here. The
+ * linker leads the calls by which they would wait, read a clock or reach a network to these files
+ * (each has a STAND_IN). README.md has the design. */
 #ifndef TESTS_SIM_ORDERS_H
 #define TESTS_SIM_ORDERS_H
 
-#include "tests/sim/machines/terminal.h"
+#include <setjmp.h>
+#include <sys/queue.h>
+#include <sys/socket.h>
+#include <uv.h>
 
-#define NODES      3 /* of an environment, at most */
-#define LANES_MOST 26
-#define ENV_TEXT   16
-#define NODE_TEXT  24
+#include "overlay/overlay.h"
+#include "peer/common/keys/keys.h"
+#include "tests/sim/engine/world.h"
 
-enum domain { HOME, AWAY };
-extern const char *const domain_names[2];
+#define HOSTS_MOST       48
+#define HOST_PATH        200
+#define HOST_PORT        7411
+#define DESCRIPTORS_MOST 16384
 
-/* What a seed draws. */
-struct plan {
-    unsigned hosts[2]; /* by domain */
-    unsigned delay_ms, loss_pct;
-    unsigned ending_s;      /* that a guest takes to power off or reboot, at most */
-    unsigned mishaps;       /* at the same time, at most */
-    unsigned protected_pct; /* of the environments, if the home has three hosts or more */
-    bool has_own_config;    /* short waits, and many arrivals at once; else the defaults */
+struct sqlite3;
+struct datagram;
+
+/* ---- what exists ---- */
+
+enum role { ROLE_LAB, ROLE_AGENT, ROLE_DAEMON, ROLE_COMMAND };
+
+/* It is never freed, so a pointer to it always says whether it has ended. */
+struct process {
+    enum role role;
+    struct host *host; /* NULL for ROLE_LAB */
+    LIST_HEAD(, task) tasks;
+    struct task *main, *awaited_by;
+    bool has_ended;
+    int status;
+    vi_time stalled_until;
+
+    struct sqlite3 **databases; /* that are open */
+    unsigned n_databases;
+
+    /* Of a daemon: SIGTERM comes through this. */
+    uv_async_t *terminator;
+
+    /* Of a command. */
+    FILE *output;
+    char **variables; /* "NAME=VALUE", up to NULL */
+    void *statics;    /* its copy of the client's static variables */
 };
 
-enum verb {
-    ENV_CREATE,
-    ENV_START,
-    ENV_STOP,
-    ENV_RESIZE,
-    ENV_MOVE,
-    ENV_REMOVE,
-    GUEST_START,
-    GUEST_STOP,
-    GUEST_REBOOT,
-    MIGRATE,
-    GUESTS_ALL,
-    ENV_PROTECT,
-    VERBS
-};
-extern const char *const verb_names[VERBS];
+struct host {
+    unsigned n;
+    char name[CERT_NAME_MAX + 1], dir[HOST_PATH];
+    struct mesh_addr at;
+    struct seed seed; /* by which other hosts first find it */
 
-struct counts {
-    unsigned given[VERBS], succeeded[VERBS];
+    bool has_power;
+    unsigned boots;
+    vi_time booted;
+    struct process *agent, *daemon; /* NULL: it doesn't run */
+    int to_agent;                   /* the supervisor's end of the control channel */
+
+    bool is_deaf_to[HOSTS_MOST];
+    double loss; /* of its datagrams, beside that of the network */
+    int inbox;   /* is readable while datagrams wait; -1: no socket is open */
+    STAILQ_HEAD(, datagram) datagrams;
+    unsigned n_datagrams;
 };
 
 struct lab {
-    unsigned seed;
-    struct plan plan;
-    struct machines *all;
-    struct vi_rng dice;
-    bool shows;               /* every command and mishap */
-    struct vi_id transcript;  /* a hash of all that was logged and printed */
-    unsigned commands, quota; /* lanes begin no round when that many were given */
-    struct counts counts;
-    unsigned failures;
-
-    unsigned mishaps;             /* that last */
-    bool is_struck[MACHINES_MAX]; /* by one of them */
-    vi_time troubled_at;          /* when lab_is_calm() was last false */
-    vi_time two_moves_at;         /* when truth_has_two_moves() was last true */
-    vi_time crowded_at;           /* the same for truth_is_full() of any host */
+    struct world *world;
+    struct process self;
+    struct host host[HOSTS_MOST];
+    unsigned n_hosts;
+    vi_time longest_delay; /* of the network */
+    double loss;
 };
 
-/* ---- lab.c ---- */
+extern struct lab lab;
 
-/* Draws the plan, and forms the two domains. */
-void lab_open(struct lab *lab, unsigned seed, const char *dir);
-void lab_close(struct lab *lab);
-vi_time lab_now(const struct lab *lab);
-enum domain lab_domain_of(const struct lab *lab, const struct machine *m);
-struct machine *lab_any_host(const struct lab *lab, enum domain in, struct vi_rng *dice);
-/* No mishap lasts, and every daemon knows that all is well. */
-bool lab_is_calm(const struct lab *lab);
-/* Waits for its end, and adds it to the transcript. True: it has succeeded. */
-bool lab_end_command(struct lab *lab, struct typed *c);
-void lab_print_command(const struct typed *c);
-void lab_say(struct lab *lab, const char *format, ...) __attribute__((format(printf, 2, 3)));
-void lab_fail(struct lab *lab, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static inline vi_time lab_now(void)
+{
+    return world_now(lab.world);
+}
 
-/* ---- truth.c: what the hypervisors and the daemons' memories have ---- */
+/* ---- tasks.c: the threads of all processes ---- */
 
-enum node_state { NODE_GONE, NODE_OFF, NODE_RUNS, NODE_RESTLESS, NODE_UNSEEN, NODE_TWICE };
-extern const char *const node_state_words[];
-
-struct node {
-    enum node_state state; /* UNSEEN: no daemon that runs has it, but one doesn't run */
-    struct machine *on;    /* OFF and RUNS */
-    uint32_t domid;        /* RUNS */
+struct task {
+    struct process *process;
+    LIST_ENTRY(task) link;
+    void *(*run)(void *arg);
+    void *arg, *result, *stack;
+    jmp_buf place;
+    uint64_t turn; /* rises whenever it goes on, so that other calls to wake it lapse */
+    bool has_begun, has_ended;
+    struct task *joiner;
+    struct task *next_waiter; /* at a mutex or a condition */
+    unsigned busy_turns;      /* of its event loop, since it last had to wait */
 };
 
-void node_name(const char *env, unsigned number, char out[NODE_TEXT]);
-struct node truth_of_node(const struct lab *lab, const char *env, unsigned number);
-/* Has any daemon a job, an operation or a migration for the environment or a guest of it? */
-bool truth_has_work(const struct lab *lab, const char *env);
-/* Are two environments being moved between the domains? Each domain takes in one at a time. */
-bool truth_has_two_moves(const struct lab *lab);
-/* Has it `arrivals-max` arrivals, or all the jobs that it can have? */
-bool truth_is_full(const struct machine *m);
-/* On how many hosts is it defined? */
-unsigned truth_definitions(const struct lab *lab, const char *env);
-/* Decides migrations whose destination has lost power, as deploy/doc/troubleshooting.md says. */
-void truth_decide_lost_migrations(struct lab *lab, const char *env);
+/* NULL between two turns. */
+struct task *task_here(void);
+struct process *process_here(void);
 
-/* ---- lane.c, order.c ---- */
+/* It begins in a moment. */
+struct task *task_begin(struct process *p, void *(*run)(void *arg), void *arg);
+void *task_join(struct task *t);
+/* Ends the present wait of that task in a moment, whose length the seed draws. */
+void task_wake(struct task *t);
+/* Waits until somebody wakes it, or until that time, which may be VI_NEVER. */
+void task_wait(vi_time until);
+void task_sleep(vi_time span);
+/* Ends it where it stands. If it is task_here(), that goes on until task_leave(). */
+void task_kill(struct task *t);
+_Noreturn void task_leave(void);
 
-/* One person, who works with one environment after the other. */
-struct lane {
-    struct lab *lab;
-    struct vi_rng dice;
-    char letter, env[ENV_TEXT];
-    unsigned envs;               /* that it has made */
-    bool is_protected;           /* and then it stays at home */
-    struct node node[NODES + 1]; /* by number, at the last rest */
+/* ---- processes.c ---- */
+
+/* `main` ends with process_exit(). */
+struct process *process_begin(enum role role, struct host *h, void *(*main)(void *arg), void *arg);
+/* As SIGKILL: its threads end where they stand, and its descriptors are closed. */
+void process_kill(struct process *p, int status);
+_Noreturn void process_exit(int status);
+/* False: it still runs at that time. */
+bool process_await(struct process *p, vi_time until);
+/* For tasks.c: one of its tasks takes a turn now. */
+void process_enter(struct process *p);
+/* Is this the child of a real fork(), which may only call exec? */
+bool process_is_forked(void);
+
+/* ---- clocks.c ---- */
+
+/* The lab's time at which this clock of the present process shows that. */
+vi_time clock_to_lab(clockid_t clock, const struct timespec *t);
+
+/* ---- descriptors.c: whose they are ---- */
+
+enum descriptor_kind {
+    DESCRIPTOR_OTHER,
+    DESCRIPTOR_SOCKET,
+    DESCRIPTOR_TCP,  /* a Unix socket that passes for one */
+    DESCRIPTOR_UDP,  /* only sends */
+    DESCRIPTOR_INBOX /* a host's UDP socket */
 };
 
-/* A command, and what its success means. */
-struct order {
-    enum verb verb;
-    unsigned number;  /* of a node, or of nodes */
-    enum domain to;   /* ENV_MOVE */
-    bool is_possible; /* in the state of the last rest */
-    enum node_state wanted[NODES + 1];
-    struct typed typed;
-};
+/* Gives it to the present process, unless it is -1, and returns it. */
+int descriptor_opened(int fd, enum descriptor_kind kind);
+enum descriptor_kind descriptor_kind(int fd);
+void descriptor_give(int fd, struct process *p);
+void descriptors_close_all(const struct process *p);
 
-void lane_play(void *lane);
+/* ---- blocking.c: waiting for descriptors ---- */
 
-/* One that only moves guests, or any. */
-enum verb order_draw_move(struct lane *l);
-enum verb order_draw(struct lane *l);
-void order_begin(struct lane *l, struct order *o, enum verb verb);
-/* What the lane's nodes show that the command has left undone though it has succeeded, or NULL.
- * `before` is the rest before it. is_alone: no other command has moved them. */
-const char *order_left_undone(const struct lane *l, const struct order *o,
-                              const struct node *before, bool is_alone);
+void blocking_forget(int fd);
+/* Wakes the tasks whose descriptors have become ready in the last turn. */
+void blocking_look(void);
 
-/* ---- mishaps.c ---- */
+/* ---- datagrams.c, connections.c: the network ---- */
 
-/* A task that causes one after the other, until the quota is reached. */
-void mishaps_cause(void *lab);
+struct host *host_at(const struct sockaddr *address, socklen_t size);
+bool host_hears(const struct host *h, const struct host *from);
+vi_time network_delay(void);
+/* For descriptors.c: its socket is closed. */
+void datagrams_drop(struct host *h);
+
+/* ---- hosts.c: what `violin init`, `violin join` and the supervisor do ---- */
+
+struct host *host_add(const char *name, const char *dir);
+/* `founder` is the first host of that domain, and may be h. */
+void host_enrol(struct host *h, const char *domain, const struct host *founder);
+/* Powers it on if need be, and starts those of its processes that don't run. */
+void host_start(struct host *h);
+/* As `systemctl stop`. False: Violin doesn't end, and was killed. */
+bool host_stop(struct host *h);
+void host_kill_daemon(struct host *h);
+void host_power_off(struct host *h);
+
+/* ---- commands.c ---- */
+
+/* Runs `violin WORDS` to its end, and returns its exit status, or COMMAND_HANGS. The lists end with
+ * NULL, and *output is from malloc(). */
+#define COMMAND_HANGS (-1)
+int command_run(struct host *h, char **words, char **variables, vi_time longest, char **output);
+/* For descriptors.c: the present process gets SIGIO when that socket has input. */
+void command_wants_sigio(int fd);
+
+/* ---- orders_main.c ---- */
+
+/* Tells the operator that a process of that host has ended by itself. */
+void lab_tell_end(const struct host *h, const char *role, int status);
 
 #endif

@@ -1,169 +1,234 @@
-/* The random operator on virtual time. README.md has its variables. */
-#include <ftw.h>
+/* Carries out the requests of the operator (tests/operator/virtual_time.py), in lockstep with it.
+ *
+ * The operator writes [until, [request…]] to standard input, in msgpack. A request is
+ * [number, name, argument…]. The hosts then run until a request has ended, or until that time.
+ * Standard output gets [time, [[number, result]…], [[time, host, line of its log]…]].
+ * Times are in microseconds. The number 0 says that a process has ended by itself. */
+#include <errno.h>
+#include <execinfo.h>
+#include <fcntl.h>
+#include <malloc.h>
+#include <msgpack.h>
+#include <sched.h>
 #include <signal.h>
+#include <sodium.h>
 #include <stdlib.h>
-#include <string.h>
-#include <time.h>
+#include <sys/resource.h>
+#include <sys/un.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
+#include "peer/base/err.h"
+#include "peer/base/file.h"
 #include "peer/base/log.h"
 #include "tests/sim/engine/invariants.h"
-#include "tests/sim/engine/seeds.h"
-#include "tests/sim/orders/orders.h"
+#include "tests/sim/orders/requests.h"
 
-#define WATCH_EVERY  (100 * VI_MSEC)
-#define STUCK_AFTER  (30 * VI_MIN) /* without a new command */
-#define MISHAPS_MOST 4
+#define READ_AT_ONCE 65536
 
-static char dir[] = "/dev/shm/violin-orders-XXXXXX";
-static struct counts all_seeds;
-static unsigned last_counted; /* a seed that is played twice counts once */
+struct lab lab;
 
-static char replay[100]; /* the line that plays the present seed again */
+/* A list whose length is known only at its end. */
+struct list {
+    msgpack_sbuffer items;
+    unsigned n;
+};
 
-/* An assertion of the product or of the models has failed. */
+static int answers; /* the pipe to the operator */
+static struct list results, lines;
+static struct vi_rng keys; /* libsodium's random numbers */
+
+/* ---- what the operator is told ---- */
+
+static msgpack_packer add_item(struct list *l, size_t fields)
+{
+    msgpack_packer p;
+
+    l->n++;
+    msgpack_packer_init(&p, &l->items, msgpack_sbuffer_write);
+    msgpack_pack_array(&p, fields);
+    return p;
+}
+
+msgpack_packer lab_answer(uint64_t number)
+{
+    msgpack_packer p = add_item(&results, 2);
+
+    msgpack_pack_uint64(&p, number);
+    return p;
+}
+
+void lab_tell_end(const struct host *h, const char *role, int status)
+{
+    msgpack_packer p = lab_answer(0);
+
+    msgpack_pack_array(&p, 3);
+    msgpack_pack_uint32(&p, h->n);
+    msgpack_pack_str_with_body(&p, role, strlen(role));
+    msgpack_pack_int(&p, status);
+}
+
+static void on_log(void *unused, enum vi_level level, const char *area, const char *text)
+{
+    const struct host *h = process_here()->host;
+
+    (void)unused, (void)level, (void)area;
+    if (!h)
+        return;
+
+    msgpack_packer p = add_item(&lines, 3);
+    msgpack_pack_int64(&p, lab_now());
+    msgpack_pack_uint32(&p, h->n);
+    msgpack_pack_bin_with_body(&p, text, strlen(text));
+}
+
+static void move_list(msgpack_packer *to, struct list *l)
+{
+    msgpack_pack_array(to, l->n);
+    if (l->n)
+        (void)msgpack_sbuffer_write(to->data, l->items.data, l->items.size);
+    msgpack_sbuffer_clear(&l->items);
+    l->n = 0;
+}
+
+static bool tell(void)
+{
+    static msgpack_sbuffer message;
+    msgpack_packer p;
+
+    msgpack_sbuffer_clear(&message);
+    msgpack_packer_init(&p, &message, msgpack_sbuffer_write);
+    msgpack_pack_array(&p, 3);
+    msgpack_pack_int64(&p, lab_now());
+    move_list(&p, &results);
+    move_list(&p, &lines);
+    return file_write_all(answers, message.data, message.size);
+}
+
+/* ---- the lockstep ---- */
+
+static void play(const msgpack_object *step)
+{
+    vi_time until = (vi_time)step->via.array.ptr[0].via.u64;
+    const msgpack_object_array *requests = &step->via.array.ptr[1].via.array;
+
+    for (unsigned i = 0; i < requests->size; i++)
+        request_begin(&requests->ptr[i].via.array);
+    while (!results.n && world_step(lab.world, until))
+        ;
+    if (!results.n)
+        world_run(lab.world, until);
+}
+
+static bool serve(int from)
+{
+    msgpack_unpacker in;
+    msgpack_unpacked step;
+
+    msgpack_unpacked_init(&step);
+    if (!msgpack_unpacker_init(&in, READ_AT_ONCE))
+        return false;
+
+    while (msgpack_unpacker_reserve_buffer(&in, READ_AT_ONCE)) {
+        ssize_t n = read(from, msgpack_unpacker_buffer(&in), READ_AT_ONCE);
+        if (n <= 0)
+            return n == 0;
+
+        msgpack_unpacker_buffer_consumed(&in, (size_t)n);
+        while (msgpack_unpacker_next(&in, &step) == MSGPACK_UNPACK_SUCCESS) {
+            play(&step.data);
+            if (!tell())
+                return false;
+        }
+    }
+    return false;
+}
+
+/* ---- setting up ---- */
+
+static void random_bytes(void *out, const size_t len)
+{
+    vi_rng_bytes(&keys, out, len);
+}
+
+static uint32_t random_number(void)
+{
+    return (uint32_t)vi_rng_u64(&keys);
+}
+
+static const char *random_name(void)
+{
+    return "seeded";
+}
+
+static void sow(uint64_t seed)
+{
+    static struct randombytes_implementation seeded = {
+        .implementation_name = random_name, .random = random_number, .buf = random_bytes};
+
+    vi_rng_seed(&keys, ~seed);
+    if (randombytes_set_implementation(&seeded) || sodium_init() < 0)
+        abort();
+    lab.world = world_new(&(struct world_config){.seed = seed, .nodes = 1});
+}
+
+/* The operator still gets the last lines of the logs. */
 static void on_crash(int number)
 {
-    if (write(STDOUT_FILENO, replay, strlen(replay)) < 0 || write(STDOUT_FILENO, "\n", 1) < 0)
-        _exit(1);
-    signal(number, SIG_DFL);
+    const struct process *p = process_here();
+    void *frames[24];
+
+    dprintf(STDERR_FILENO, "signal %d on %s; `addr2line -fie` reads these:\n", number,
+            p->host ? p->host->name : "no host");
+    backtrace_symbols_fd(frames, backtrace(frames, ARRAY_SIZE(frames)), STDERR_FILENO);
+    (void)tell();
     raise(number);
 }
 
-static int remove_within(const char *path, const struct stat *st, int type, struct FTW *at)
+static void explain_crashes(void)
 {
-    (void)st, (void)type;
-    return at->level ? remove(path) : 0;
+    static const int crashes[] = {SIGABRT, SIGSEGV, SIGBUS, SIGFPE};
+    const struct sigaction once = {.sa_handler = on_crash, .sa_flags = (int)SA_RESETHAND};
+
+    for (unsigned i = 0; i < ARRAY_SIZE(crashes); i++)
+        (void)sigaction(crashes[i], &once, NULL);
 }
 
-static unsigned sum(const unsigned by_verb[VERBS])
+/* libuv makes a pipe for all loops with its first one, which must not end with that process. */
+static void prepare_libuv(void)
 {
-    unsigned n = 0;
+    static uv_loop_t first;
 
-    for (unsigned i = 0; i < VERBS; i++)
-        n += by_verb[i];
-    return n;
+    if (uv_loop_init(&first))
+        abort();
 }
 
-static void watch(struct lab *lab)
+int main(int argc, char **argv)
 {
-    world_run_for(lab->all->w, WATCH_EVERY);
-    if (!lab_is_calm(lab))
-        lab->troubled_at = lab_now(lab);
-    if (truth_has_two_moves(lab))
-        lab->two_moves_at = lab_now(lab);
+    const struct rlimit descriptors = {DESCRIPTORS_MOST, DESCRIPTORS_MOST};
+    int from = dup(STDIN_FILENO);
 
-    for (struct machine *m = lab->all->m; m < lab->all->m + lab->all->n; m++)
-        if (m->ended_with) {
-            lab_fail(lab, "the daemon of %s has ended with %d", m->name, m->ended_with);
-            m->ended_with = 0;
-        }
-}
-
-/* False: a command hangs, so its task can't be freed. */
-static bool await_tasks(struct lab *lab, struct task **tasks, unsigned n)
-{
-    vi_time progress_at = lab_now(lab);
-
-    for (unsigned ended = 0, commands = 0; ended < n; watch(lab)) {
-        while (ended < n && task_has_ended(tasks[ended]))
-            task_join(tasks[ended++]);
-        if (lab->commands > commands)
-            progress_at = lab_now(lab);
-        commands = lab->commands;
-        if (lab_now(lab) - progress_at > STUCK_AFTER)
-            return false;
+    answers = dup(STDOUT_FILENO);
+    if (argc != 2) {
+        fprintf(stderr, "usage: orders SEED; `make check-orders` runs it\n");
+        return 2;
     }
-    return true;
-}
-
-static bool play(struct lab *lab)
-{
-    struct lane lanes[LANES_MOST];
-    struct task *tasks[LANES_MOST + MISHAPS_MOST];
-    unsigned n = 0;
-
-    for (; n < setting("LANES", 12) && n < LANES_MOST; n++) {
-        lanes[n] = (struct lane){lab, .letter = (char)('a' + n)};
-        vi_rng_seed(&lanes[n].dice, vi_rng_u64(&lab->dice));
-        tasks[n] = task_begin(lane_play, &lanes[n]);
-    }
-    for (unsigned i = 0; i < lab->plan.mishaps && i < MISHAPS_MOST; i++)
-        tasks[n++] = task_begin(mishaps_cause, lab);
-    return await_tasks(lab, tasks, n);
-}
-
-static void report(const struct lab *lab, clock_t cpu)
-{
-    const struct plan *p = &lab->plan;
-
-    printf("seed %u: %u and %u hosts, %u ms, %u %% lost, %u mishaps at once, %s settings: "
-           "%u commands, %u succeeded, %.0f s in %.1f s of CPU\n",
-           lab->seed, p->hosts[HOME], p->hosts[AWAY], p->delay_ms, p->loss_pct, p->mishaps,
-           p->has_own_config ? "own" : "default", sum(lab->counts.given),
-           sum(lab->counts.succeeded), in_seconds(lab_now(lab)), (double)cpu / CLOCKS_PER_SEC);
-
-    for (unsigned i = 0; lab->seed != last_counted && i < VERBS; i++) {
-        all_seeds.given[i] += lab->counts.given[i];
-        all_seeds.succeeded[i] += lab->counts.succeeded[i];
-    }
-    last_counted = lab->seed;
-}
-
-static uint64_t play_seed(unsigned seed)
-{
-    clock_t began = clock();
-    struct lab lab;
-    uint64_t transcript;
-    unsigned quota = setting("COMMANDS", 300);
-
-    snprintf(replay, sizeof replay, "replay it with: make check-orders SEED=%u COMMANDS=%u SHOW=1",
-             seed, quota);
-    lab_open(&lab, seed, dir);
-    lab.quota = quota;
-    bool has_ended = play(&lab);
-    if (!has_ended)
-        lab_fail(&lab, "a command doesn't end");
-    report(&lab, clock() - began);
-    tally(!lab.failures, "%s", replay);
-
-    memcpy(&transcript, lab.transcript.b, sizeof transcript);
-    transcript ^= world_hash(lab.all->w);
-    lab_close(&lab);
-    (void)nftw(dir, remove_within, 16, FTW_DEPTH | FTW_PHYS);
-    if (has_ended)
-        return transcript;
-
-    (void)remove(dir);
-    exit(tally_end("orders"));
-}
-
-/* Else a command that always fails for some cause would pass. */
-static void judge_counts(void)
-{
-    unsigned given = sum(all_seeds.given);
-
-    for (unsigned i = 0; i < VERBS; i++) {
-        printf("%-14s %6u given %6u succeeded\n", verb_names[i], all_seeds.given[i],
-               all_seeds.succeeded[i]);
-        tally(all_seeds.succeeded[i] || !all_seeds.given[i], "no `%s` has succeeded",
-              verb_names[i]);
-    }
-    tally(2 * sum(all_seeds.succeeded) > given, "most commands have failed");
-}
-
-int main(void)
-{
-    if (!mkdtemp(dir) || !freopen("/dev/null", "r", stdin))
+    /* With a network namespace of its own, no real interface or socket is in reach. */
+    if (unshare(CLONE_NEWNET) || setrlimit(RLIMIT_NOFILE, &descriptors) ||
+        !freopen("/dev/null", "r", stdin) || dup2(STDERR_FILENO, STDOUT_FILENO) < 0) {
+        fprintf(stderr, "orders: %s; it needs root\n", strerror(errno));
         return 1;
+    }
 
-    signal(SIGABRT, on_crash);
-    signal(SIGSEGV, on_crash);
-    setvbuf(stdout, NULL, _IOLBF, 0);
-    vi_log_level(getenv("TRACE") ? "debug" : "info");
+    mallopt(M_MMAP_THRESHOLD, 128 << 10); /* as in a daemon, whose large tables are nearly empty */
+    mallopt(M_TRIM_THRESHOLD, 1 << 30);
+    signal(SIGPIPE, SIG_IGN);
+    explain_crashes();
+    sow(strtoull(argv[1], NULL, 10));
+    prepare_libuv();
+
+    vi_log_sink(on_log, NULL);
+    (void)vi_log_level(getenv("TRACE") ? "debug" : "info");
     invariants_every = 31;
-    (void)play_seeds(3, setting("TWICE", getenv("SEED") ? 0 : 1), play_seed);
-    judge_counts();
-    (void)remove(dir);
-    return tally_end("orders");
+    return serve(from) ? 0 : 1;
 }
