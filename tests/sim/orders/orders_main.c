@@ -91,9 +91,10 @@ static void move_list(msgpack_packer *to, struct list *l)
     l->n = 0;
 }
 
+static msgpack_sbuffer message;
+
 static bool tell(void)
 {
-    static msgpack_sbuffer message;
     msgpack_packer p;
 
     msgpack_sbuffer_clear(&message);
@@ -161,11 +162,11 @@ static const char *random_name(void)
     return "seeded";
 }
 
+static struct randombytes_implementation seeded = {
+    .implementation_name = random_name, .random = random_number, .buf = random_bytes};
+
 static void sow(uint64_t seed)
 {
-    static struct randombytes_implementation seeded = {
-        .implementation_name = random_name, .random = random_number, .buf = random_bytes};
-
     vi_rng_seed(&keys, ~seed);
     if (randombytes_set_implementation(&seeded) || sodium_init() < 0)
         abort();
@@ -194,12 +195,12 @@ static void explain_crashes(void)
         (void)sigaction(crashes[i], &once, NULL);
 }
 
+static uv_loop_t first_loop;
+
 /* libuv makes a pipe for all loops with its first one, which must not end with that process. */
 static void prepare_libuv(void)
 {
-    static uv_loop_t first;
-
-    if (uv_loop_init(&first))
+    if (uv_loop_init(&first_loop))
         abort();
 }
 

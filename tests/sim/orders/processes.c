@@ -29,10 +29,10 @@ static void take_statics(struct process *p)
     owner_of_statics = p;
 }
 
+static FILE *own_stdout, *own_stderr;
+
 void process_enter(struct process *p)
 {
-    static FILE *own_stdout, *own_stderr;
-
     if (!own_stdout) {
         own_stdout = stdout;
         own_stderr = stderr;
@@ -145,6 +145,8 @@ STAND_IN(int, sqlite3_close_v2, sqlite3 *db)
 
 /* ---- its environment ---- */
 
+static char no[] = "0";
+
 STAND_IN(char *, getenv, const char *name)
 {
     size_t len = strlen(name);
@@ -156,7 +158,6 @@ STAND_IN(char *, getenv, const char *name)
             return *v + len + 1;
 
     /* From its release 1.45 on, libuv would go past the stand-ins of epoll. */
-    static char no[] = "0";
     return strcmp(name, "UV_USE_IO_URING") ? NULL : no;
 }
 
