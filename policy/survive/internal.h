@@ -122,6 +122,7 @@ struct replica {
     vi_time stands_since, next_probe; /* see is_stranded() */
     vi_time seen_at;                  /* the guest was here */
     vi_time off_since;
+    bool moves_off; /* the guest migrates, and is off on both hosts */
     vi_time resigns_until, next_voters, next_invitation;
     vi_time next_exchange; /* of a slow standby */
     bool resigned, released;
@@ -314,6 +315,8 @@ bool owner_parks(const struct survive *s, const struct replica *r);
 
 /* off.c */
 void off_look(struct survive *s, struct replica *r);
+/* Are the standbys to leave the guest off? */
+bool off_is_told(const struct replica *r);
 /* Is the guest off, and whole on standbys that know it? Then it needs nobody to stay. */
 bool off_rests(const struct replica *r);
 /* Does this host shut down, and wait for the guest to rest? */

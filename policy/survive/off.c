@@ -8,14 +8,25 @@
 
 /* ---- at the owner ---- */
 
+static bool stays_off(const struct survive *s, const struct vi_id *handover)
+{
+    struct handover_view v;
+
+    return !vi_id_is_zero(handover) && handover_find(s->cfg.handovers, handover, &v) &&
+           v.guest->off == HANDOVER_STAYS_OFF;
+}
+
 /* A guest that reboots is gone for a moment, too. */
 void off_look(struct survive *s, struct replica *r)
 {
     const struct survive_facts *f = &r->facts;
-    bool ended = r->note.off || (f->kept && (f->ended || s->now - r->seen_at > s->cfg.tenure));
+    bool ended = r->note.off ||
+                 (f->kept && (f->ended || r->moves_off || s->now - r->seen_at > s->cfg.tenure));
     bool off =
         ended && r->note.role == SURVIVE_OWNER && !f->here && !f->starting && !migration_is_open(r);
 
+    if (f->known || migration_is_open(r))
+        r->moves_off = stays_off(s, &r->note.target.id) || stays_off(s, &r->note.incoming);
     if (!f->known || off == r->note.off)
         return;
 
@@ -23,6 +34,11 @@ void off_look(struct survive *s, struct replica *r)
     r->note.boot = s->boot; /* if it starts now, that is in this boot */
     r->off_since = s->now;
     r->dirty = true;
+}
+
+bool off_is_told(const struct replica *r)
+{
+    return r->note.off || r->moves_off;
 }
 
 bool off_rests(const struct replica *r)

@@ -265,7 +265,7 @@ static enum survive_lack lack_of(const struct survive *s, const struct replica *
         return SURVIVE_LACKS_MIGRATES;
     if (!best || best->doomed)
         return SURVIVE_LACKS_STANDBY;
-    if (!best->listed || best->fitness == SURVIVE_GETTING_READY || best->off != r->note.off)
+    if (!best->listed || best->fitness == SURVIVE_GETTING_READY || best->off != off_is_told(r))
         return SURVIVE_LACKS_WHOLE_COPY;
     if (best->fitness != SURVIVE_FIT && !best->drained)
         return SURVIVE_LACKS_ROOM;

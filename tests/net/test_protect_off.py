@@ -208,6 +208,49 @@ def a_stop_without_the_standby_warns():
     assert "warning" not in standby.violin("guest", "stop", "shop-1", timeout=180).stderr
 
 
+part("removal", protect)
+
+
+@test
+def a_removal_needs_the_witnesses():
+    """else it would succeed on a host that is cut off, and the standby would start the guest again"""
+    owner, standby, _ = roles()
+    owner.link(False)
+    call(owner.socket, "guest.stop", {"guest": "shop-1", "force": 1})
+    wait_for("it is off", lambda: owner not in where())
+    wait_for("its removal is ordered", lambda: call(owner.socket, "guest.remove", {"guest": "shop-1"}))
+
+    wait_for("the standby has started it", lambda: where() == [standby], 120)
+    assert call(owner.socket, "guest.show", {"guest": "shop-1"})["status"]["state"] == "removing" and bytes_of(owner)
+    owner.link(True)
+    assert roles()[0] is standby
+
+    standby.violin("env", "resize", "shop", "0", "--yes", timeout=180)
+    assert not where()
+
+
+part("migration", protect)
+
+
+@test
+def it_stays_off_if_its_host_dies_while_it_migrates():
+    """its standbys would take it for a guest that runs"""
+    create("calm")
+    h1.violin("env", "protect", "calm", "--wait", timeout=180)
+    h1.violin("env", "stop", "calm", timeout=180)
+    owner, there, third = roles("calm")
+    owner.stop(seconds=60)
+    owner.start({"VIOLIN_FAULT": "handover.offer.sent:stop"})
+    roles("calm")
+    call(owner.socket, "migrate", {"guest": "calm-1", "host": there.name})
+    wait_for("its host stands still", lambda: os.path.exists(f"{owner.dir}/state/fault-done"))
+    power_cut(owner)
+
+    wait_for("a standby knows that it is off", lambda: any("calm-1 is off" in warnings(h) for h in living()) or where("calm-1"), 120)
+    assert not where("calm-1")
+    owner.start()
+
+
 part("site", protect)
 
 

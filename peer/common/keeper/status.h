@@ -63,6 +63,7 @@ struct guest_view {
 
     bool standby, failover; /* this host stands by for it, or is taking it over */
     bool fenced;            /* this host has no tenure for it */
+    bool may_be_taken;      /* by a standby, as far as its witnesses have confirmed */
 };
 
 struct guest_status {

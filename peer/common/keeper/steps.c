@@ -348,10 +348,14 @@ static void forgetting_ended(const struct step *s, int err)
     keeper_say(s->g, REASON_FAILED, "its record can't be removed from the disk");
 }
 
-/* The guest is gone for good: removes its disks, and then its record. */
+/* The guest is gone for good: removes its disks, and then its record. While that is there, no
+ * command counts the guest as removed. */
 static void vanish(const struct step *s)
 {
-    if (!settle_edit(s))
+    if (s->view.may_be_taken)
+        keeper_say(s->g, REASON_NO_QUORUM,
+                   "its witnesses haven't confirmed the end of its protection");
+    else if (!settle_edit(s))
         forgetting_ended(s, VI_EIO);
     else if (guest_has_disks(&s->g->is.disks) && !s->g->wiped)
         operate(s, KEEPER_OP_WIPE);

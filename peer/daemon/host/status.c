@@ -43,6 +43,7 @@ static void view_protection(const struct daemon *d, const struct vi_id *guest,
     out->standby = v.role == SURVIVE_STANDBY;
     out->failover = v.ordered || v.claiming || v.role == SURVIVE_TAKING;
     out->fenced = v.role == SURVIVE_EVICTED || (!v.free && v.until <= out->now);
+    out->may_be_taken = v.role == SURVIVE_OWNER && !v.free;
 }
 
 void host_view(void *daemon, const struct vi_id *guest, struct guest_view *out)
