@@ -327,7 +327,9 @@ def only_an_older_copy_is_left():
     standby.stop(seconds=60)
     standby.start()
     assert advice(standby, "may lack all later writes") == words
-    third.violin("env", "start", "shop", check=False, timeout=180)
+    wait_for("the third host knows that it is absent", lambda: call(third.socket, "absent", {}))
+    start = third.violin("env", "start", "shop", check=False, timeout=180)
+    assert start.returncode == 1 and "no standby has taken shop-1 over" in start.stderr, start
     assert "add `--yes`" in standby.violin(*words[:-1], check=False).stderr
     assert not where() and bytes_of(standby) == copy
     standby.violin(*words, timeout=180)

@@ -65,8 +65,7 @@ class Apply(Resize):
         return f"env apply {path} --force"
 
     def has_effect(self):
-        has_seen_all = "is absent" not in self.command.error  # For a protected environment, that is only a warning.
-        return has_seen_all and (self.command.ok or "differ from the file" in self.command.error)
+        return self.command.ok or "differ from the file" in self.command.error
 
     def apply(self, state):
         state.settings = state.settings or dict(DEFAULTS)

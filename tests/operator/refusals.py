@@ -82,7 +82,7 @@ def is_open(case):
     """May it have taken effect or not, whatever its status?"""
     if case.is_a("xl "):
         return outage(case) or policy(case)
-    passes_a_host_over = a_start_passes_an_absent_host_over(case) or case.is_a("env move") and outage(case)
+    passes_a_host_over = case.is_a("env move") and outage(case)
     may_be_undone = re.search(UNCONFIRMED, case.command.said) and outage(case)
     return passes_a_host_over or may_be_undone or bool(re.search(UNSURE, case.command.said))
 
@@ -668,12 +668,6 @@ def its_destination_has_lost_power(case):
 @explains("no peer answers", "the peer closed the connection")
 def its_own_host_is_down(case):
     return any(mishap.host is case.command.host for mishap in case.mishaps if mishap.is_a("restart", "power cut"))
-
-
-@explains("Violin has made no guest of it")
-def a_start_passes_an_absent_host_over(case):
-    """A protected environment starts without that host, and so without those of its guests that lack a standby."""
-    return case.is_a("env start") and it_is_protected(case) and outage(case)
 
 
 @explains("Make sure that its host is off")

@@ -60,6 +60,7 @@ static void go_through(const struct search *s, const struct env_takes_part *t)
         h.guests = !has_tag(t, none);
         envs_tag_exposed(e, none);
         h.exposed = e->protection.on ? has_tag(t, none) : h.guests;
+        h.nodes = envs_tagged_nodes(e, t);
         s->each(s->arg, &h, e);
     }
 }
@@ -92,6 +93,40 @@ int envs_absent(struct daemon *d, envs_absent_each *each, void *arg)
 int envs_absent_with_stopped(struct daemon *d, envs_absent_each *each, void *arg)
 {
     return search((struct search){d, each, arg, .only_stopped = true});
+}
+
+/* ---- their nodes ---- */
+
+struct sought_node {
+    const struct env *env;
+    const struct env_nodes *found;
+    unsigned number;
+    struct vi_id host; /* zero: there is none */
+};
+
+static void seek_node(void *arg, const struct absent_host *h, const struct env *e)
+{
+    struct sought_node *s = arg;
+
+    for (unsigned i = 0; e == s->env && i < ENV_NODE_WORDS && vi_id_is_zero(&s->host); i++) {
+        uint32_t unfound = h->nodes.word[i] & ~s->found->word[i];
+
+        if (unfound) {
+            s->number = i * 32 + (unsigned)__builtin_ctz(unfound);
+            s->host = h->id;
+        }
+    }
+}
+
+bool envs_find_absent_node(struct daemon *d, const struct env *e, const struct env_nodes *found,
+                           unsigned *number, struct vi_id *host)
+{
+    struct sought_node s = {.env = e, .found = found};
+
+    daemon_store_check(d, envs_absent(d, seek_node, &s));
+    *number = s.number;
+    *host = s.host;
+    return !vi_id_is_zero(host);
 }
 
 /* ---- in a sentence ---- */

@@ -21,6 +21,18 @@ struct env_lan {
     bool others_have; /* another host takes part, and isn't known to lack the LAN */
 };
 
+/* A set of an environment's nodes, by their numbers. The head has 0. */
+#define ENV_NODE_WORDS 3
+struct env_nodes {
+    uint32_t word[ENV_NODE_WORDS];
+};
+
+static inline void env_nodes_add(struct env_nodes *set, unsigned number)
+{
+    if (number < ENV_NODE_WORDS * 32)
+        set->word[number / 32] |= 1U << number % 32;
+}
+
 struct env_template {
     size_t len; /* 0: there is none */
     uint8_t bytes[ENV_TEMPLATE_MAX];
@@ -38,14 +50,15 @@ struct env {
     bool open, opening; /* its bridge is there; the agent is creating it */
     bool removed;       /* from the domain, but it stays here while this host has guests of it */
     struct env_definition def;
-    vi_time known_since;   /* to this process; its other records may still be on their way */
-    vi_time retry_at;      /* when to try again to create the bridge */
-    char problem[120];     /* why it can't be created; "": it can */
-    unsigned local_guests; /* guests that are on this host now */
-    unsigned kept;         /* guests that Violin made and this host keeps, running or not */
-    bool is_sought;        /* another domain replicates it, and has a stopped guest to find here */
-    unsigned expecting;    /* migrations that bring a guest to this host */
-    bool attached;         /* a LAN is connected to it on this host */
+    vi_time known_since;    /* to this process; its other records may still be on their way */
+    vi_time retry_at;       /* when to try again to create the bridge */
+    char problem[120];      /* why it can't be created; "": it can */
+    unsigned local_guests;  /* guests that are on this host now */
+    unsigned kept;          /* guests that Violin made and this host keeps, running or not */
+    struct env_nodes nodes; /* their numbers, while the environment is protected */
+    bool is_sought;         /* another domain replicates it, and has a stopped guest to find here */
+    unsigned expecting;     /* migrations that bring a guest to this host */
+    bool attached;          /* a LAN is connected to it on this host */
     struct env_lan lan;
     struct env_template template;
     /* After its last guest has left, this host takes part until then, and passes on frames that
@@ -218,9 +231,10 @@ void envs_leave(struct daemon *d);
 struct absent_host {
     struct vi_id id;
     char name[CERT_NAME_MAX + 1];
-    bool guests;  /* it may have guests of the environment, */
-    bool exposed; /* such that no other host starts, */
-    bool made;    /* and such that Violin made */
+    bool guests;            /* it may have guests of the environment, */
+    bool exposed;           /* such that no other host starts, */
+    bool made;              /* and such that Violin made */
+    struct env_nodes nodes; /* as in struct env; released hosts tell none */
 };
 /* As net_member_name(), but also for a host that this process has never heard. */
 void envs_absent_name(struct daemon *d, const struct vi_id *host, char out[CERT_NAME_MAX + 1]);
@@ -230,6 +244,10 @@ typedef void envs_absent_each(void *arg, const struct absent_host *h, const stru
 int envs_absent(struct daemon *d, envs_absent_each *each, void *arg);
 /* May such a host have guests of e that Violin made? Then why names it, and what to do. */
 bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t cap);
+/* Has an absent host had a node of that protected environment which no other host has taken over?
+ */
+bool envs_find_absent_node(struct daemon *d, const struct env *e, const struct env_nodes *found,
+                           unsigned *number, struct vi_id *host);
 /* Warns of an absent host that may have guests which no other host starts. */
 void envs_warn_of_absent(struct daemon *d, vi_time now,
                          bool (*sleeps)(const struct daemon *d, const struct vi_id *host));

@@ -131,6 +131,8 @@ void envs_tag_only_lan(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 void envs_tag_exposed(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 /* This one may stand alone: the host keeps guests of it, of which none runs or is a node. */
 void envs_tag_only_stopped(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
+/* Further tags have one word each of a protected environment's `nodes`. */
+struct env_nodes envs_tagged_nodes(const struct env *e, const struct env_takes_part *t);
 
 /* participants.c: the hosts that keep an environment from being removed, with this one. Those that
  * take part only so that a receiver finds their stopped guests don't count. */

@@ -4,6 +4,7 @@
 #include "peer/daemon/envs/internal.h"
 
 #include <stdlib.h>
+#include <endian.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -202,6 +203,32 @@ void envs_tag_only_stopped(const struct env *e, uint8_t out[ENV_TAG_SIZE])
     out[3] = e->def.id.b[3];
 }
 
+#define NODES_PREFIX (ENV_TAG_SIZE - sizeof(uint32_t))
+
+static void tag_nodes(const struct env *e, unsigned word, uint8_t out[ENV_TAG_SIZE])
+{
+    uint32_t bits = htole32(e->nodes.word[word]);
+
+    for (unsigned i = 0; i < NODES_PREFIX; i++)
+        out[i] = (uint8_t)(e->def.id.b[i] ^ (1 + word));
+    memcpy(out + NODES_PREFIX, &bits, sizeof bits);
+}
+
+struct env_nodes envs_tagged_nodes(const struct env *e, const struct env_takes_part *t)
+{
+    struct env_nodes nodes = {0};
+    uint8_t own[ENV_TAG_SIZE];
+
+    for (unsigned word = 0; word < ENV_NODE_WORDS; word++) {
+        tag_nodes(e, word, own);
+        for (unsigned i = 0; i < t->n; i++)
+            if (!memcmp(t->envs[i], own, NODES_PREFIX))
+                memcpy(&nodes.word[word], t->envs[i] + NODES_PREFIX, sizeof *nodes.word);
+        nodes.word[word] = le32toh(nodes.word[word]);
+    }
+    return nodes;
+}
+
 unsigned envs_count_users(struct daemon *d, const struct env *e)
 {
     uint8_t tag[ENV_TAG_SIZE];
@@ -293,6 +320,18 @@ static void add_exposed(struct daemon *d, unsigned list, struct env_takes_part *
     }
 }
 
+/* So that others can tell after a failover whether they have all its nodes. */
+static void add_nodes(struct daemon *d, unsigned list, struct env_takes_part *t)
+{
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS; i++) {
+        const struct env *e = envs_at(d, i);
+
+        for (unsigned word = 0; e->used && word < ENV_NODE_WORDS && t->n < ENV_TAGS; word++)
+            if (e->nodes.word[word])
+                tag_nodes(e, word, t->envs[t->n++]);
+    }
+}
+
 static void publish_list(struct daemon *d, unsigned list)
 {
     unsigned kind = list ? ENV_RECORD_ALSO_TAKES_PART : ENV_RECORD_TAKES_PART;
@@ -313,6 +352,7 @@ static void publish_list(struct daemon *d, unsigned list)
     add_exposed(d, list, &t);
     add_only_sought(d, list, &t);
     add_only_stopped(d, list, &t);
+    add_nodes(d, list, &t);
     if (d->envs->published[list].told && t.n == last->n &&
         !memcmp(t.envs, last->envs, sizeof t.envs))
         return;

@@ -310,7 +310,8 @@ struct provision_survey {
     struct vi_id host[PROVISION_LOOKED_AT];
     char missing[PROVISION_WHY]; /* names one that may have further guests; "": there is none */
     char absent[PROVISION_WHY];  /* the same for one that is known to have nodes, and to be away */
-    bool lacks_trails;           /* a host of an earlier release has answered */
+    char absent_node[PROVISION_WHY]; /* names one that no failover has brought from such a host */
+    bool lacks_trails;               /* a host of an earlier release has answered */
 
     /* The nodes, and all guests of such hosts, which don't say what is a node. */
     unsigned n_guests;
@@ -431,6 +432,7 @@ struct provision_job_view {
     bool surplus[PROVISION_GUESTS + 1];    /* by number: a resize has failed for want of `force` */
     struct vi_id surplus_id;               /* a hash of those guests' UUIDs */
     struct vi_id withholder;               /* has recovered guests that it left alone; zero: none */
+    bool misses_node;                      /* see provision_survey.absent_node */
     const struct provision_spec *template; /* what further guests should be made from, or NULL */
     struct provision_site site;
     int err;

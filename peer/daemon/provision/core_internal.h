@@ -262,6 +262,7 @@ struct provision_job {
     struct provision_spec spec;
     bool force;
     bool ignores_absent; /* hosts that are known to be away */
+    bool misses_node;    /* such a host has one that no other has taken over */
     bool killing;        /* guests that didn't stop in time are being destroyed */
     bool fresh;          /* MAKE: the environment was created for this job; LOOK: there is a spec */
     bool written;        /* there is a record of the job */

@@ -621,6 +621,7 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
         out->surplus[i] = !vi_id_is_zero(&j->surplus[i]);
     out->surplus_id = j->surplus_id;
     out->withholder = j->withholder;
+    out->misses_node = j->misses_node;
     out->site = j->away.site;
     out->n = j->kind == PROVISION_MAKE && !j->counted ? 0 : j->n;
     for (unsigned i = 0; i < out->n; i++) {

@@ -316,6 +316,10 @@ void provision_look_surveyed(struct provision *m, vi_time now, struct provision_
 {
     if (s->absent[0] && !j->ignores_absent && !fall_short(m, j, s->absent))
         return;
+
+    j->misses_node = s->absent_node[0];
+    if (j->misses_node && j->kind == PROVISION_START)
+        (void)fall_short(m, j, s->absent_node);
     if (s->missing[0] &&
         (now - j->since <= PROVISION_LOOK_MOST || !go_on_without(m, j, s->missing)))
         return;

@@ -562,6 +562,18 @@ static bool is_sought(struct daemon *d, const struct env *e)
     return false;
 }
 
+static struct env_nodes nodes_of(struct daemon *d, const struct env *e)
+{
+    struct env_nodes nodes = {0};
+    const struct kept_guest *g;
+
+    _Static_assert(PROVISION_GUESTS < ENV_NODE_WORDS * 32, "each number has a bit");
+    for (unsigned pos = 0; e->kept && e->protection.on && (g = keeper_next(d->keeper, &pos));)
+        if (g->is.origin == ORIGIN_MADE && vi_id_equal(&g->is.env, &e->def.id))
+            env_nodes_add(&nodes, g->is.number);
+    return nodes;
+}
+
 static void count_kept(struct daemon *d)
 {
     bool changed = false;
@@ -573,6 +585,10 @@ static void count_kept(struct daemon *d)
         e->kept = n;
         if (!abroad_is_ours(d, e))
             provision_count_ordered(d, e);
+
+        const struct env_nodes had = e->nodes;
+        e->nodes = nodes_of(d, e);
+        changed |= memcmp(&had, &e->nodes, sizeof had) != 0;
 
         bool was_sought = e->is_sought;
         e->is_sought = !e->removed && is_sought(d, e);

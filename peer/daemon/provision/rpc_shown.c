@@ -107,6 +107,7 @@ static void write_unsure(struct daemon *d, struct vi_writer *w, const struct pro
                  "%.50s has recovered guests of it, and nobody has chosen yet: see `violin status`",
                  net_member_name(d, &v->withholder));
     put_text_if_any(w, "unsure", why);
+    put_flag(w, "misses_node", v->misses_node);
 }
 
 const char *provision_note(const struct provision_job_view *v, char out[PROVISION_NOTE])

@@ -110,6 +110,48 @@ static void add_guests(const struct roster *r, struct provision_survey *s)
             add_guest(r, row, s);
 }
 
+/* Its host may have died before it could tell the others of it. */
+static bool has_gone_to_absent(const struct roster *r, const struct env_nodes *found,
+                               unsigned *number, struct vi_id *host)
+{
+    for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++) {
+        int there = roster_find_host(r, &row->is.gone_to);
+        struct env_nodes with_it = *found;
+        if (!row->is.node || there < 0 || r->host[there].reply != ROSTER_ABSENT)
+            continue;
+
+        *number = row->is.node - 1U;
+        *host = row->is.gone_to;
+        env_nodes_add(&with_it, *number);
+        if (memcmp(&with_it, found, sizeof with_it) != 0)
+            return true;
+    }
+    return false;
+}
+
+/* Released hosts don't say which of their guests are nodes, and may have taken any over. */
+static void note_absent_node(const struct roster *r, const struct env *e,
+                             struct provision_survey *s)
+{
+    char node[HV_NAME_MAX], name[CERT_NAME_MAX + 1];
+    struct env_nodes found = {0};
+    struct vi_id host;
+    unsigned number;
+
+    for (const struct provision_found *g = s->guest; g < s->guest + s->n_guests; g++)
+        if (g->is_node)
+            env_nodes_add(&found, g->number);
+    if (s->lacks_trails || !(envs_find_absent_node(r->arg, e, &found, &number, &host) ||
+                             has_gone_to_absent(r, &found, &number, &host)))
+        return;
+
+    provision_guest_name(e->def.name, number, node);
+    envs_absent_name(r->arg, &host, name);
+    snprintf(s->absent_node, sizeof s->absent_node,
+             "%.32s is absent, and no standby has taken %.63s over: see `violin status`", name,
+             node);
+}
+
 static void on_roster(struct roster *r)
 {
     struct daemon *d = r->arg;
@@ -121,6 +163,8 @@ static void on_roster(struct roster *r)
         (void)envs_say_absent(d, e, s.absent, sizeof s.absent);
         add_hosts(r, e, &s);
         add_guests(r, &s);
+        if (s.absent[0] && e->protection.on)
+            note_absent_node(r, e, &s);
     }
     provision_surveyed(provision_core(d), daemon_now(), token, &s);
 }

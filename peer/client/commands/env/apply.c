@@ -29,6 +29,7 @@ struct plan {
     char allow[ENVFILE_ALLOW];  /* the file's domains that it isn't allowed in yet */
     double has_shares, has_priority;
     char unsure[200]; /* which host may have further guests, and can't be asked */
+    bool misses_node; /* it is known to have one that hasn't failed over */
 };
 
 static bool is_running(const msgpack_object *guest)
@@ -77,6 +78,7 @@ static void look_at(struct plan *n, const msgpack_object *job, const struct envf
     bool head = false;
     if (!cli_get_text(job, "unsure", n->unsure, sizeof n->unsure))
         n->unsure[0] = 0;
+    n->misses_node = cli_is_true(job, "misses_node");
     for (uint32_t i = 0; i < all; i++)
         head |= cli_is_true(&guests->via.array.ptr[i], "head");
     for (unsigned number = 0; number <= GUESTS_MOST; number++) /* the answer has no order */
@@ -354,7 +356,7 @@ static bool too_unsure(const struct plan *n, const struct envfile *f, bool remov
         return false;
     if (n->missing || n->head)
         refusal = "nothing was done, since guests might be made twice: ";
-    else if (removes_extra && !n->is_protected)
+    else if (removes_extra && (!n->is_protected || n->misses_node))
         refusal = "nothing was done, since it may have more guests than the file says: ";
 
     fprintf(stderr, "violin: %s: %s%s\n", f->name, refusal, n->unsure);
