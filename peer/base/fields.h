@@ -5,6 +5,8 @@
 
 #include "peer/base/wire.h"
 
+/* A reader at the field's value, or a failed one. */
+struct vi_reader vi_field(struct vi_reader map, const char *key);
 bool vi_has_field(struct vi_reader map, const char *key);
 /* Returns out. What doesn't fit is cut. */
 char *vi_field_text(struct vi_reader map, const char *key, char *out, size_t cap);
@@ -23,7 +25,5 @@ bool vi_items_next(struct vi_items *items);
 
 /* Appends whole values that are encoded already. */
 void vi_write_encoded(struct vi_writer *w, const void *bytes, size_t len);
-/* The error of an operation or a command: a map of `code`, `name` and `message`. */
-void vi_write_error(struct vi_writer *w, int code, const char *message);
 
 #endif

@@ -1,6 +1,6 @@
 /* Phrases that are part of the protocols or of the stored history, and so must never be reworded.
- * Released hosts give some reasons only as sentences, and look for them in ours. Each is looked for
- * in one place. */
+ * Released hosts give some reasons only as sentences, and look for them in ours. failure.c makes
+ * reasons of those in errors; each of the others is looked for in one place. */
 #ifndef PEER_BASE_PHRASES_H
 #define PEER_BASE_PHRASES_H
 

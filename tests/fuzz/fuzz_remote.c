@@ -2,6 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/err.h"
+#include "peer/common/failure/failure.h"
 #include "peer/daemon/net/call.h"
 #include "peer/daemon/remote/mode_record.h"
 #include "peer/daemon/remote/roster_wire.h"
@@ -47,12 +49,24 @@ static void rosters(const uint8_t *data, size_t size)
     }
 }
 
+static void failures(const uint8_t *data, size_t size)
+{
+    struct vi_failure f, again;
+    char out[VI_FAILURE_PACKED];
+
+    vi_failure_unpack(&f, VI_ENOTFOUND, data, size);
+    vi_failure_unpack(&again, f.code, out, vi_failure_pack(&f, out));
+    if (again.reason != f.reason || strcmp(again.sentence, f.sentence) != 0)
+        abort();
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct mode_record r;
     calls(data, size);
     rosters(data, size);
+    failures(data, size);
     (void)mode_record_read(&r, data, size);
     return 0;
 }

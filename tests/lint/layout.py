@@ -5,7 +5,7 @@ import os
 DAEMON = ["peer/daemon/" + f for f in """core net authority host envs apart ethernet places images shared handover standby federation
           gains envmove provision guests disks policy power protect sleep remote operations owners snapshots edits
           backup replicas recovery usage answers service""".split()]
-PEER = ["peer/base", "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
+PEER = ["peer/base", "peer/common/failure", "peer/common/keys", "peer/common/config", "peer/common/link", "peer/common/keeper", "peer/common/doctor",
         "peer/common/operation", "peer/root/supervisor", "peer/root/agent",
         "peer/client/setup", "peer/client/cli", "peer/client/watch", "peer/web", "peer/client/commands", *DAEMON,
         "peer/daemon"]  # peer.c gets its links from the supervisor
@@ -37,7 +37,7 @@ PUBLIC = {
     "peer/root/supervisor": {"supervisor.h", "notify.h"}, "peer/root/agent": {"agent.h"}, "peer/client/setup": {"setup.h"},
     "peer/client/cli": {"cli.h", "client.h", "command.h", "operation.h", "print.h", "stored.h", "terminal.h"}, "peer/client/commands": set(),
     "peer/common/doctor": {"doctor.h", "hooks.h"}, "peer/client/watch": {"watch.h"}, "peer/web": {"web.h"},
-    "peer/daemon/core": {"daemon.h", "rpc.h", "rpc_check.h", "rpc_fields.h", "rpc_params.h", "events.h", "history.h", "audit.h"},
+    "peer/daemon/core": {"daemon.h", "rpc.h", "rpc_check.h", "rpc_fields.h", "rpc_params.h", "rpc_request.h", "events.h", "history.h", "audit.h"},
     "peer/daemon/net": {"net.h"}, "peer/daemon/authority": {"authority.h"}, "peer/daemon/host": {"host.h", "gone.h", "quiesce.h", "stopped.h", "witness.h"}, "peer/daemon/envs": {"envs.h", "locks.h", "stored.h", "lookup.h", "named.h", "receivers.h", "record.h"},
     "peer/daemon/ethernet": {"ethernet.h"}, "peer/daemon/places": {"places.h"}, "peer/daemon/images": {"images.h", "stored.h", "paths.h"}, "peer/daemon/handover": {"handover.h", "old_copies.h", "scans.h", "disk_line.h"},
     "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"convert.h", "edited.h", "failed.h", "jobs.h", "keeper.h", "manifest.h", "may_run.h", "order.h", "standalone.h", "record.h", "settings.h", "status.h"},

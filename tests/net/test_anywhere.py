@@ -127,6 +127,53 @@ def guests_and_disks_are_found():
     assert lab.where("web") == [h1]
 
 
+class Program:
+    """It knows nothing but the control socket of one host."""
+
+    def __init__(self, h):
+        self.socket, self.messages, self.notified = socket.socket(socket.AF_UNIX), msgpack.Unpacker(), []
+        self.socket.settimeout(120)
+        self.socket.connect(h.socket)
+
+    def ask(self, method, /, **params):
+        """Returns the error or the result."""
+        self.socket.sendall(msgpack.packb([0, 1, method, [params]]))
+        while data := self.socket.recv(65536):
+            self.messages.feed(data)
+            for message in self.messages:
+                if message[0] == 1:
+                    return message[2] or message[3]
+                self.notified.append(message[1:])
+        raise ConnectionError(method)
+
+    def finish(self, method, **params):
+        operation = self.ask("operation.start", method=method, params=params)["operation"]
+        while (now := self.ask("operation.wait", id=operation))["state"] == "running":
+            pass
+        assert now["state"] == "done", now
+
+
+@test
+def a_program_needs_no_search():
+    """the peer leads its calls to the guest, unless it has chosen a host; errors have a reason"""
+    program = Program(h3)
+    for there in h2, h1:
+        assert program.ask("guest.show", guest="web")["name"] == "web"
+        program.finish("migrate", guest="web", host=there.name)
+        assert lab.where("web") == [there]
+    assert program.ask("status")["host"] == "host3" and not program.notified
+    assert program.ask("guest.show", guest="nothing")["reason"] == "guest_not_here"
+    assert program.ask("guest.show")["reason"] == "invalid"
+
+    program.ask("host.use", host="host2")
+    assert program.ask("guest.show", guest="web")["reason"] == "guest_not_here"
+
+    program.socket.sendall(msgpack.packb([2, "follow", {"guest": "web"}]))
+    assert program.ask("explain", guest="web")["guest"] == "web"
+    assert [(method, route["host"]) for method, route in program.notified] == [("followed", "host1")]
+    assert program.ask("status")["host"] == "host1"
+
+
 @test
 def one_guest_stops_and_starts():
     """of those that Violin made; one that `xl` made is gone then, and one in no environment is left alone"""

@@ -392,7 +392,6 @@ static int run_command(const struct cli_context *x, struct args *a)
     snprintf(client.other, sizeof client.other, "%s", x->host ? x->host : "");
     client.finds = a->n ? a->command->finds : NULL;
     client.name = a->arg[0];
-    client.disk = client.finds && !strcmp(client.finds, "disk") ? client.name : NULL;
     if (!x->socket) {
         find_socket(x, &c, &client);
         host = (struct cli_host){

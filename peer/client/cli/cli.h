@@ -5,6 +5,8 @@
 
 #include <stdio.h>
 
+#include "peer/common/failure/failure.h"
+
 enum cli_exit {
     CLI_OK = 0,
     CLI_FAILED = 1,        /* the command was refused, or could not be carried out */
@@ -19,6 +21,7 @@ int cli_error(int status, const char *fmt, ...) __attribute__((format(printf, 2,
 #define cli_usage(...) cli_error(CLI_USAGE, __VA_ARGS__)
 /* As cli_fail(), for an error that has a code of peer/base/err.h. */
 int cli_fail_with(int code, const char *text);
+int cli_fail_for(enum vi_reason reason, int code, const char *text);
 /* Repeats the latest error, if there was one, as a line of JSON on standard error. */
 void cli_error_as_json(void);
 

@@ -95,6 +95,22 @@ static void name_caller(const struct cli_client *c)
         (void)send(c->fd, b, w.len, MSG_NOSIGNAL); /* the first call finds a failure */
 }
 
+/* Has the peer lead the next call to the guest or disk. Without one, it says that no call is to be
+ * led anywhere unasked. */
+static void name_subject(const struct cli_client *c, const char *kind)
+{
+    uint8_t b[512];
+    struct vi_writer w;
+
+    vi_writer_init(&w, b, sizeof b);
+    vi_write_array(&w, 3);
+    vi_write_uint(&w, 2);
+    vi_write_str(&w, "follow");
+    cli_write_params(&w, kind ? CLI_PARAM(kind, c->name) : NULL);
+    if (!w.err)
+        (void)send(c->fd, b, w.len, MSG_NOSIGNAL); /* the next call finds a failure */
+}
+
 /* A peer that has only just been started is waited for. 0, or an exit status with the reason
  * printed. */
 static int open_connection(struct cli_client *c)
@@ -119,6 +135,7 @@ static int open_connection(struct cli_client *c)
         poll(NULL, 0, WAIT_EVERY_MS);
     }
     name_caller(c);
+    name_subject(c, NULL);
     return 0;
 }
 
@@ -152,6 +169,7 @@ bool cli_is_overdue(const struct cli_client *c)
 int cli_time_out(struct cli_client *c)
 {
     c->code = VI_ETIMEDOUT;
+    c->reason = VI_BY_CODE;
     snprintf(c->error, sizeof c->error, "the time of `--timeout` is over");
     if (c->operation[0])
         vi_text_add(c->error, sizeof c->error,
@@ -226,15 +244,38 @@ static int next_message(struct cli_client *c)
 
 int cli_print_error(const struct cli_client *c)
 {
-    return cli_fail_with(c->code, c->error);
+    return cli_fail_for(c->reason, c->code, c->error);
+}
+
+void cli_keep_error(struct cli_client *c, const msgpack_object *error)
+{
+    char reason[VI_REASON_TEXT];
+
+    c->code = (int)cli_get_number(error, "code", 0);
+    if (!cli_get_text(error, "message", c->error, sizeof c->error))
+        snprintf(c->error, sizeof c->error, "refused");
+
+    c->is_older = !cli_get_text(error, "reason", reason, sizeof reason);
+    c->reason = c->is_older ? vi_reason_of_words(c->code, c->error) : vi_reason_named(reason);
 }
 
 static int keep_error(struct cli_client *c, const msgpack_object *e)
 {
-    c->code = (int)cli_get_number(e, "code", 0);
-    if (!cli_get_text(e, "message", c->error, sizeof c->error))
-        snprintf(c->error, sizeof c->error, "refused");
+    cli_keep_error(c, e);
     return c->quiet || c->silent ? CLI_FAILED : cli_print_error(c);
+}
+
+/* Returns its parameters, or NULL if the latest message is no notification of that method. */
+static const msgpack_object *notification_of(const struct cli_client *c, const char *method)
+{
+    const msgpack_object *o = &c->answer.data;
+    if (o->type != MSGPACK_OBJECT_ARRAY || o->via.array.size != 3)
+        return NULL;
+
+    const msgpack_object *name = &o->via.array.ptr[1];
+    bool is_it = name->type == MSGPACK_OBJECT_STR && name->via.str.size == strlen(method) &&
+                 !memcmp(name->via.str.ptr, method, strlen(method));
+    return is_it ? &o->via.array.ptr[2] : NULL;
 }
 
 void cli_write_params(struct vi_writer *w, const struct cli_param *p)
@@ -286,6 +327,8 @@ int cli_exchange(struct cli_client *c, const char *method, const struct cli_para
         if (err)
             return err;
     }
+    if (c->followed && !strcmp(method, c->followed))
+        name_subject(c, c->follows);
     vi_writer_init(&w, head, sizeof head);
     vi_write_array(&w, 4);
     vi_write_uint(&w, 0);
@@ -315,6 +358,8 @@ int cli_exchange(struct cli_client *c, const char *method, const struct cli_para
                 return 0;
             }
         }
+        if (notification_of(c, "followed"))
+            cli_take_route(c, notification_of(c, "followed"));
         err = next_message(c);
         if (err)
             return err;
@@ -346,9 +391,11 @@ const msgpack_object *cli_peek(struct cli_client *c, const char *method,
     char error[sizeof c->error];
     memcpy(error, c->error, sizeof error);
     bool impatient = c->impatient;
+    enum vi_reason reason = c->reason;
     c->impatient = true;
     int err = cli_try(c, method, params, &c->peeked);
     c->impatient = impatient;
+    c->reason = reason;
     memcpy(c->error, error, sizeof error);
     return err ? NULL : &c->peeked;
 }
@@ -356,17 +403,11 @@ const msgpack_object *cli_peek(struct cli_client *c, const char *method,
 int cli_notification(struct cli_client *c, const char *method, msgpack_object *params)
 {
     for (;;) {
-        const msgpack_object *o;
         int err = next_message(c);
         if (err)
             return err;
-        o = &c->answer.data;
-        if (o->type != MSGPACK_OBJECT_ARRAY || o->via.array.size != 3 ||
-            o->via.array.ptr[1].type != MSGPACK_OBJECT_STR)
-            continue;
-        if (o->via.array.ptr[1].via.str.size == strlen(method) &&
-            !memcmp(o->via.array.ptr[1].via.str.ptr, method, strlen(method))) {
-            *params = o->via.array.ptr[2];
+        if (notification_of(c, method)) {
+            *params = *notification_of(c, method);
             return 0;
         }
     }

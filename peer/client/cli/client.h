@@ -4,7 +4,7 @@
 
 #include <msgpack.h>
 
-#include "peer/base/wire.h"
+#include "peer/common/failure/failure.h"
 
 #define CLI_STOPPED    (-1)       /* no exit status: stop_fd became readable during a wait */
 #define CLI_EXISTS     (-2)       /* no exit status: what should be made exists already */
@@ -33,15 +33,17 @@ struct cli_client {
     bool was_late;       /* that has happened */
     bool denied;         /* the caller may not use the socket */
     int code;            /* of the latest error in an answer, as in peer/base/err.h */
-    char error[1024];    /* why the socket can't be used, or the latest error in an answer; for
-                            cli_print_error() */
+    enum vi_reason reason; /* of that error; it counts only with its code */
+    bool is_older;         /* the peer has given it no reason, so it follows no guest either */
+    char error[1024];      /* why the socket can't be used, or the latest error in an answer; for
+                              cli_print_error() */
     const struct cli_host *host; /* for what is said when nobody answers; NULL: it isn't known */
     char other[80];              /* the member that gets the calls; "": this peer does */
     bool found;                  /* the command itself has chosen that one */
     bool uses_other;             /* the connection knows that */
     const char *finds, *name;    /* as in struct cli_command, until that was tried */
     const char *follows;         /* `finds` from then on */
-    const char *disk;            /* the one that the command names */
+    const char *followed;        /* the method whose calls the peer is to lead to `name`, or NULL */
     msgpack_unpacked answer;     /* the last message */
     bool has_answer;
     msgpack_object peeked; /* what cli_peek() has returned */
@@ -103,6 +105,10 @@ bool cli_is_overdue(const struct cli_client *c);
 int cli_time_out(struct cli_client *c);
 /* Says on standard error which hosts lack in an answer of `guests.all` or `locate`. */
 void cli_print_lacking(const msgpack_object *roster, const char *consequence);
+/* Keeps the error of an answer or of an operation, which is a map, as the latest one. */
+void cli_keep_error(struct cli_client *c, const msgpack_object *error);
+/* For client.c: the peer has led a call to another host, with the notification `followed`. */
+void cli_take_route(struct cli_client *c, const msgpack_object *route);
 /* Prints the latest error. Returns CLI_FAILED. */
 int cli_print_error(const struct cli_client *c);
 /* As cli_call(), for a caller that looks at the error first: it isn't printed, and c->code has it,

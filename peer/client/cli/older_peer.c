@@ -1,6 +1,6 @@
-/* Does in the command what a peer of release 0.3 or earlier doesn't: it repeats calls, and runs
- * operations (see operation.h). Without this, a host that shuts down between an upgrade and its
- * peer's restart could not be cleared of its guests. */
+/* Does in the command what an earlier peer doesn't: it finds a guest's host, and for release 0.3
+ * repeats calls and runs operations (see operation.h). Without this, a host that shuts down between
+ * an upgrade and its peer's restart could not be cleared of its guests. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,6 +23,24 @@ int cli_own_retry(struct cli_client *c, const char *method, const struct cli_par
         err = cli_call_plain(c, method, params, result);
     } while (c->code == VI_EAGAIN && cli_seconds_now() < until);
     return err;
+}
+
+bool cli_own_search(struct cli_client *c)
+{
+    int code = c->code;
+    bool quiet = c->quiet;
+
+    if (code != VI_ENOTFOUND && code != VI_ESTATE)
+        return false;
+
+    const msgpack_object *found =
+        cli_get(cli_peek(c, "locate", CLI_PARAM(c->follows, c->name)), "found");
+    c->code = code;
+    c->quiet = quiet;
+    if (cli_length(found) == 1)
+        cli_take_route(c, found->via.array.ptr);
+    c->uses_other = false; /* nothing has told that peer yet */
+    return c->found;
 }
 
 struct cli_own {

@@ -155,8 +155,12 @@ int cli_await(struct cli_client *c, cli_progress *show, void *arg, msgpack_objec
 
     if (cli_get(&r, "progress"))
         *last = *cli_get(&r, "progress");
-    c->code = (int)cli_get_number(&r, "error.code", 0);
-    return cli_get_text(&r, "error.message", c->error, sizeof c->error) ? CLI_FAILED : CLI_OK;
+    c->code = 0;
+    if (!cli_get(&r, "error"))
+        return CLI_OK;
+
+    cli_keep_error(c, cli_get(&r, "error"));
+    return CLI_FAILED;
 }
 
 bool cli_await_guest(const struct cli_client *c, const char *guest)

@@ -26,6 +26,8 @@ bool cli_is_over(const msgpack_object *operation);
  * command runs its own. These stand for `retry`, `operation.start` and `operation.wait`. */
 int cli_own_retry(struct cli_client *c, const char *method, const struct cli_param *params,
                   msgpack_object *result);
+/* After an error. True: one other host has the guest or disk, and gets the further calls. */
+bool cli_own_search(struct cli_client *c);
 int cli_own_start(struct cli_client *c, const char *method, const struct cli_param *params,
                   msgpack_object *result);
 int cli_own_wait(struct cli_client *c, msgpack_object *operation);

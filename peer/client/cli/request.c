@@ -14,6 +14,7 @@
 
 static struct {
     int code;
+    enum vi_reason reason;
     char text[8192];
 } latest_error;
 
@@ -25,6 +26,7 @@ int cli_error(int status, const char *fmt, ...)
     va_end(ap);
     fprintf(stderr, "violin: %s\n", latest_error.text);
 
+    latest_error.reason = VI_BY_CODE;
     switch (status) {
     case CLI_FAILED: latest_error.code = VI_ESTATE; break;
     case CLI_NO_PEER: latest_error.code = VI_EIO; break;
@@ -33,12 +35,19 @@ int cli_error(int status, const char *fmt, ...)
     return status;
 }
 
-int cli_fail_with(int code, const char *text)
+int cli_fail_for(enum vi_reason reason, int code, const char *text)
 {
     cli_fail("%s", text);
-    if (code)
+    if (code) {
         latest_error.code = code;
+        latest_error.reason = reason;
+    }
     return CLI_FAILED;
+}
+
+int cli_fail_with(int code, const char *text)
+{
+    return cli_fail_for(VI_BY_CODE, code, text);
 }
 
 int cli_latest_error(char *text, size_t cap)
@@ -49,14 +58,14 @@ int cli_latest_error(char *text, size_t cap)
 
 void cli_error_as_json(void)
 {
-    char bytes[sizeof latest_error + 64];
+    char bytes[sizeof latest_error + 128];
     struct vi_writer w;
     msgpack_unpacked u;
 
     vi_writer_init(&w, bytes, sizeof bytes);
     vi_write_map(&w, 1);
     vi_write_str(&w, "error");
-    vi_write_error(&w, latest_error.code, latest_error.text);
+    vi_write_error(&w, latest_error.code, latest_error.reason, latest_error.text);
     msgpack_unpacked_init(&u);
     if (latest_error.code &&
         msgpack_unpack_next(&u, bytes, w.len, NULL) == MSGPACK_UNPACK_SUCCESS) {

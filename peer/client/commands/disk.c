@@ -322,11 +322,10 @@ static int do_attach(struct cli_client *c, struct args *a)
                                            P_TEXT("vdev", a->arg[2]));
     c->finds = "guest";
     c->name = a->arg[1];
-    c->disk = a->arg[0];
 
     c->quiet = true;
     int err = plug(c, a, "disk.attach", p, &r);
-    if (err && c->code == VI_ENOTFOUND && strstr(c->error, "there is no guest"))
+    if (err && c->code == VI_ENOTFOUND && c->reason == VI_GUEST_NOT_HERE)
         name_host_of_guest(c, a);
     c->quiet = false;
 

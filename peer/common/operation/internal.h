@@ -13,6 +13,7 @@
 struct operation_answer {
     vi_time now;
     int err;
+    enum vi_reason reason;
     const char *why;
     struct vi_reader is; /* without fields after an error */
 };

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "peer/base/move_words.h"
-#include "peer/base/phrases.h"
 
 /* A short migration's end is seen soon, and a long one costs few questions. */
 #define LOOK_MIN     (10 * VI_MSEC)
@@ -299,7 +298,7 @@ static void conclude_move(struct operation *o, unsigned moved)
 /* The first order may have been a recall, and have brought them all home. */
 static void on_move_repeated(struct operation *o, const struct operation_answer *a)
 {
-    if (a->err == VI_EINVAL && strstr(a->why, PHRASE_NONE_ABROAD))
+    if (a->reason == VI_NONE_ABROAD)
         conclude_move(o, 0);
     else
         op_on_ordered(o, a);

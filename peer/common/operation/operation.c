@@ -166,6 +166,7 @@ static void fail_with(struct operation *o, const struct operation_answer *a)
 {
     drop(&o->progress);
     op_fail(o, a->err, "%s", a->why);
+    o->reason = a->reason;
 }
 
 void op_on_ordered(struct operation *o, const struct operation_answer *a)
@@ -260,11 +261,11 @@ void operation_begin(struct operation *o, vi_time now, const struct operation_ki
 
 void operation_answered(struct operation *o, vi_time now, int err, const void *bytes, size_t len)
 {
-    char why[OPERATION_TEXT] = "";
-    struct operation_answer a = {.now = now, .err = err, .why = why};
+    struct vi_failure failure;
 
-    if (err)
-        memcpy(why, bytes, len < sizeof why ? len : sizeof why - 1);
+    vi_failure_unpack(&failure, err, bytes, err ? len : 0);
+    struct operation_answer a = {
+        .now = now, .err = err, .reason = failure.reason, .why = failure.sentence};
     vi_reader_init(&a.is, bytes, err ? 0 : len);
     o->answered = now;
     o->version++;
@@ -338,7 +339,8 @@ void operation_write(const struct operation *o, struct vi_writer *w, bool with_p
     }
     if (o->err) {
         vi_write_str(w, "error");
-        vi_write_error(w, o->cancelled ? VI_ECANCELED : o->err, o->why);
+        vi_write_error(w, o->cancelled ? VI_ECANCELED : o->err,
+                       o->cancelled ? VI_BY_CODE : o->reason, o->why);
     }
     if (with_progress && o->progress.bytes) {
         write_text(w, "step", o->shown);

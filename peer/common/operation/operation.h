@@ -7,6 +7,7 @@
 #define PEER_OPERATION_OPERATION_H
 
 #include "peer/base/clock.h"
+#include "peer/common/failure/failure.h"
 #include "peer/base/wire.h"
 
 #define OPERATION_ID     17 /* 8 digits of its host's id, and 8 of its own */
@@ -78,6 +79,7 @@ struct operation {
 
     bool over;
     int err;
+    enum vi_reason reason;
     char why[OPERATION_TEXT], note[OPERATION_TEXT];
 };
 
@@ -95,7 +97,7 @@ void operation_free(struct operation *o);
 
 const uint8_t *operation_params(const struct operation *o, const struct operation_call *c,
                                 size_t *len);
-/* bytes: the result of `next`, or the sentence of err. */
+/* bytes: the result of `next`, or those of vi_failure_pack(). */
 void operation_answered(struct operation *o, vi_time now, int err, const void *bytes, size_t len);
 /* Between two calls. Cancels it if it only waits to give its order, and returns whether it did. */
 bool operation_withdraw(struct operation *o, vi_time now);

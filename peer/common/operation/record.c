@@ -14,6 +14,7 @@
 struct record {
     char method[OPERATION_METHOD];
     unsigned code;
+    char reason[VI_REASON_TEXT];
     struct operation is;
 };
 
@@ -42,6 +43,7 @@ static const struct codec record_codec = CODEC(record, CODEC_UNBOUNDED, F_TUPLE(
     F_BOOL(record, is.over),
     F_UINT(record, code, CODE_MOST),
     F_TEXT(record, is.why),
+    F_OPTIONAL(F_TEXT(record, reason), F_BOOL(record, is.has_missed_host)),
     F_LATER));
 /* clang-format on */
 
@@ -85,6 +87,7 @@ void operation_encode(const struct operation *o, struct vi_writer *w)
     struct vi_writer params;
 
     strcpy(r.method, o->kind->method);
+    strcpy(r.reason, vi_reason_name(o->reason));
     vi_writer_init(&params, bytes, sizeof bytes);
     if (o->params.bytes && !o->over)
         r.is.abridged |= copy_without_secrets(&params, op_read(&o->params));
@@ -121,6 +124,7 @@ int operation_decode(struct operation *o, const uint8_t *data, size_t len)
     *o = r.is;
     o->params = o->accepted = o->kept = o->progress = (struct operation_value){0};
     o->err = -(int)r.code;
+    o->reason = vi_reason_named(r.reason);
     o->part = -1;
     o->in_doubt |= !r.is.accepted.len;
     if (!(o->kind = operation_kind_of(r.method)) && !(o->kind = operation_attached_kind(r.method)))

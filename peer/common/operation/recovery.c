@@ -16,7 +16,6 @@
 #include <string.h>
 
 #include "peer/base/assert.h"
-#include "peer/base/phrases.h"
 
 #define INTERRUPTIONS_MAX 3             /* the order itself may be what crashes the peer */
 #define SETTLING_MAX      (10 * VI_SEC) /* until hosts know each other again */
@@ -188,7 +187,7 @@ static bool bears_refusal(struct operation *o, const struct operation_answer *a)
     if (!o->kind->recover)
         return false;
 
-    if (strstr(a->why, PHRASE_IN_DOUBT)) {
+    if (a->reason == VI_IN_DOUBT) {
         note_interruption(o, true);
         recover(o);
         return true;
@@ -204,22 +203,25 @@ static void await_host(struct operation *o, const struct operation_answer *a)
 {
     if (!o->silent_since)
         o->silent_since = a->now;
+    o->milestones += !o->has_missed_host;
     o->has_missed_host = true;
 
     snprintf(o->note, sizeof o->note, "%.200s; waiting for it", a->why);
-    if (a->now - o->silent_since < OPERATION_OUTAGE_MAX)
+    if (a->now - o->silent_since < OPERATION_OUTAGE_MAX) {
         op_again(o, VI_SEC);
-    else
-        op_fail(o, a->err, "%.200s, so it isn't known how this has ended: see `violin members`",
-                a->why);
+        return;
+    }
+
+    op_fail(o, a->err, "%.200s, so it isn't known how this has ended: see `violin members`",
+            a->why);
+    o->reason = VI_IN_DOUBT;
 }
 
 bool op_bears(struct operation *o, const struct operation_answer *a)
 {
     bool asks_its_host = o->host[0] && !strcmp(o->next.host, o->host);
     bool has_ordered = o->accepted.bytes || o->interruptions;
-    bool is_unanswered = (a->err == VI_ETIMEDOUT && strstr(a->why, PHRASE_SILENT)) ||
-                         strstr(a->why, PHRASE_IN_DOUBT);
+    bool is_unanswered = a->reason == VI_HOST_SILENT || a->reason == VI_IN_DOUBT;
 
     if (o->next.is_order)
         return a->err && bears_refusal(o, a);
@@ -249,6 +251,7 @@ void operation_resume(struct operation *o, vi_time now, bool may_repeat)
         recover(o);
     } else {
         o->next.method = o->kind->method;
-        o->kind->accepted(o, &(struct operation_answer){now, 0, "", op_read(&o->accepted)});
+        o->kind->accepted(
+            o, &(struct operation_answer){.now = now, .why = "", .is = op_read(&o->accepted)});
     }
 }

@@ -336,8 +336,8 @@ static void elsewhere(struct places_hosts *v)
     for (unsigned i = 0; i < v->n; i++)
         for (unsigned k = 0; v->view[i].known && k < v->view[i].n; k++)
             if (!strcmp(v->view[i].guest[k].name, q->name)) {
-                rpc_error(q->call, VI_ENOTFOUND, "%s is on %s: use the command there", q->name,
-                          v->view[i].name);
+                rpc_error_for(q->call, VI_GUEST_NOT_HERE, VI_ENOTFOUND,
+                              "%s is on %s: use the command there", q->name, v->view[i].name);
                 return;
             }
     rpc_error(q->call, VI_ENOTFOUND,

@@ -137,7 +137,7 @@ static struct backup_job *job_of(struct daemon *d, struct rpc_call *call)
         return NULL;
 
     if (!(j = backup_job_find(d, JOB_RESTORES, &stream)))
-        rpc_error(call, VI_ENOTFOUND, "%s " PHRASE_RESTORE_LOST, d->me.name);
+        rpc_error_for(call, VI_RESTORE_LOST, VI_ENOTFOUND, "%s " PHRASE_RESTORE_LOST, d->me.name);
     else if (j->call)
         rpc_error(call, VI_ESTATE, "another call about this restore isn't answered yet");
     else

@@ -360,9 +360,9 @@ static void begin(struct daemon *d, struct rpc_call *call, enum job_kind kind)
         return;
     }
     if (!n || (!g.listed && (n > 1 || !guests_is_unlisted(d, g.kept)))) {
-        rpc_error(call, VI_ENOTFOUND,
-                  "%s has no guest `%s`, or several: `violin guests --all` shows all guests",
-                  d->me.name, name);
+        rpc_error_for(call, VI_GUEST_NOT_HERE, VI_ENOTFOUND,
+                      "%s has no guest `%s`, or several: `violin guests --all` shows all guests",
+                      d->me.name, name);
         return;
     }
 

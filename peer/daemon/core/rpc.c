@@ -6,13 +6,10 @@
 #include "peer/daemon/core/rpc_server.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <grp.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -29,7 +26,6 @@
 
 #define CALLS_PER_CLIENT 64
 #define REQUEST_VALUES   4096
-#define ANSWER_MAX       (RPC_RESULT_MAX + 16)
 #define WARN_EVERY       VI_MIN /* a client may repeat its mistake every second */
 
 struct outgoing {
@@ -55,7 +51,7 @@ static void client_closed(uv_handle_t *h)
     maybe_free(r);
 }
 
-static void client_close(struct client *c)
+void rpc_client_close(struct client *c)
 {
     struct rpc_call *call;
     if (c->closing)
@@ -65,7 +61,7 @@ static void client_close(struct client *c)
         LIST_REMOVE(call, link);
         call->client = NULL;
     }
-    rpc_retries_drop(c);
+    rpc_requests_drop(c);
     TAILQ_REMOVE(&c->rpc->clients, c, link);
     c->rpc->n_clients--;
     if (c->follows)
@@ -78,272 +74,35 @@ static void on_written(uv_write_t *req, int status)
     struct client *c = req->handle->data;
     free(req);
     if (status < 0)
-        client_close(c);
+        rpc_client_close(c);
 }
 
-/* Sends a copy of the bytes, or closes the connection. */
-static void client_send(struct client *c, const uint8_t *bytes, size_t len)
+void rpc_client_send(struct client *c, const uint8_t *bytes, size_t len)
 {
     uv_stream_t *stream = (uv_stream_t *)&c->pipe;
     bool has_room = !c->closing && uv_stream_get_write_queue_size(stream) <= RPC_BACKLOG_MAX;
     struct outgoing *o = has_room ? malloc(sizeof *o + len) : NULL;
     if (!o) {
-        client_close(c);
+        rpc_client_close(c);
         return;
     }
 
     uv_buf_t buf = uv_buf_init(memcpy(o->bytes, bytes, len), (unsigned)len);
     if (uv_write(&o->req, stream, &buf, 1, on_written) < 0) {
         free(o);
-        client_close(c);
+        rpc_client_close(c);
     }
-}
-
-/* ---- answering ---- */
-
-static void call_free(struct rpc_call *call)
-{
-    if (call->client) {
-        LIST_REMOVE(call, link);
-        call->client->n_calls--;
-    }
-    if (call->w.data)
-        munmap(call->w.data, ANSWER_MAX);
-    free(call->own_params);
-    free(call->state);
-    free(call->retry);
-    free(call);
-}
-
-struct vi_reader rpc_params(const struct rpc_call *call)
-{
-    return call->params;
-}
-
-void *rpc_state(struct rpc_call *call, size_t size)
-{
-    VI_ASSERT(!call->state);
-    void *state = call->state = calloc(1, size);
-    if (!state)
-        rpc_error(call, VI_ENOMEM, "out of memory");
-    return state;
-}
-
-struct vi_writer *rpc_begin(struct rpc_call *call)
-{
-    void *bytes =
-        mmap(NULL, ANSWER_MAX, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (bytes == MAP_FAILED)
-        call->w.err = VI_ENOMEM;
-    else
-        vi_writer_init(&call->w, bytes, ANSWER_MAX);
-
-    vi_write_array(&call->w, 4);
-    vi_write_uint(&call->w, 1);
-    vi_write_uint(&call->w, call->id);
-    vi_write_nil(&call->w);
-    call->result_at = call->w.len;
-    return &call->w;
-}
-
-struct vi_writer *rpc_begin_map(struct rpc_call *call)
-{
-    vi_open_map(rpc_begin(call));
-    return &call->w;
-}
-
-struct vi_writer *rpc_begin_array(struct rpc_call *call)
-{
-    vi_open_array(rpc_begin(call));
-    return &call->w;
-}
-
-void rpc_end(struct rpc_call *call)
-{
-    struct vi_writer *w = &call->w;
-    if (w->depth)
-        vi_close(w);
-    if (!w->data) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
-        return;
-    }
-    if (w->err || w->depth) {
-        rpc_error(call, VI_EFULL, "the answer is too large to be sent");
-        return;
-    }
-
-    if (call->done)
-        call->done(call->done_arg, 0, w->data + call->result_at, w->len - call->result_at);
-    if (call->client)
-        client_send(call->client, w->data, w->len);
-    audit_end(call->audit, 0, "");
-    call_free(call);
-}
-
-int rpc_end_and_take(struct rpc_call *call)
-{
-    struct client *c = call->client;
-    uv_os_fd_t fd;
-    int taken = -1;
-
-    rpc_end(call);
-    if (!c || c->closing)
-        return -1;
-    if (!uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe) &&
-        !uv_fileno((uv_handle_t *)&c->pipe, &fd))
-        taken = fcntl(fd, F_DUPFD_CLOEXEC, 0);
-    client_close(c);
-    return taken;
-}
-
-static void send_error(struct client *c, uint32_t id, int code, const char *text)
-{
-    uint8_t bytes[1024];
-    struct vi_writer w;
-    vi_writer_init(&w, bytes, sizeof bytes);
-    vi_write_array(&w, 4);
-    vi_write_uint(&w, 1);
-    vi_write_uint(&w, id);
-    vi_open_map(&w);
-    vi_write_str(&w, "code");
-    vi_write_int(&w, code);
-    vi_write_str(&w, "message");
-    vi_write_str(&w, text);
-    vi_close(&w);
-    vi_write_nil(&w);
-    client_send(c, bytes, w.len);
-}
-
-void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
-{
-    char text[800];
-    va_list ap;
-    va_start(ap, fmt);
-    vsnprintf(text, sizeof text, fmt, ap);
-    va_end(ap);
-    if (call->done)
-        call->done(call->done_arg, code < 0 ? code : VI_EIO, text, strlen(text));
-    if (call->client && rpc_retries_later(call, code))
-        code = VI_EAGAIN; /* the audit log limits such repetitions */
-    else if (call->client)
-        send_error(call->client, call->id, code, text);
-    audit_end(call->audit, code, text);
-    call_free(call);
-}
-
-void rpc_pass(struct rpc_call *call, const void *result, size_t len)
-{
-    vi_write_encoded(rpc_begin(call), result, len);
-    rpc_end(call);
-}
-
-bool rpc_is_awaited(const struct rpc_call *call)
-{
-    return call->client || call->done;
-}
-
-void rpc_use(struct rpc_call *call, const struct vi_id *host, rpc_forward *forward)
-{
-    if (!call->client)
-        return;
-
-    call->client->host = *host;
-    call->client->forward = forward;
-}
-
-const struct vi_id *rpc_used_host(const struct rpc_call *call)
-{
-    return call->client && call->client->forward ? &call->client->host : NULL;
-}
-
-bool rpc_may_change(const struct rpc_call *call)
-{
-    return call->client && call->client->may_change;
-}
-
-const struct rpc_caller *rpc_caller(const struct rpc_call *call)
-{
-    return call->caller.user[0] || call->caller.host[0] ? &call->caller : NULL;
-}
-
-struct rpc_caller rpc_hand_caller_on(struct rpc_call *call)
-{
-    free(call->audit);
-    call->audit = NULL;
-    return call->caller;
-}
-
-void rpc_set_subject(struct rpc_call *call, const char *subject)
-{
-    audit_set_subject(call->audit, subject);
-}
-
-void rpc_attribute(struct rpc_call *call, struct daemon *d, const struct rpc_caller *by,
-                   const struct rpc_entry *e, struct vi_reader params, const struct vi_id *target)
-{
-    if (by) {
-        call->caller = *by;
-        call->audit = audit_begin(d, by, e, params, target);
-    }
-}
-
-void *rpc_session(const struct rpc_call *call)
-{
-    return call->client->session;
-}
-
-const struct rpc_entry *rpc_entry_of(const struct rpc_call *call)
-{
-    return call->entry;
-}
-
-void rpc_identify(struct rpc_call *call, const struct rpc_caller *by)
-{
-    call->client->caller = *by;
-    audit_end(call->audit, 0, "");
-    rpc_attribute(call, call->client->rpc->d, by, call->entry, call->params, NULL);
-}
-
-void rpc_follow(struct rpc_call *call)
-{
-    if (call->client && !call->client->follows) {
-        call->client->follows = true;
-        call->client->rpc->n_followers++;
-    }
-}
-
-bool rpc_has_followers(const struct rpc *r)
-{
-    return r->n_followers > 0;
-}
-
-unsigned rpc_clients(const struct rpc *r)
-{
-    return r->n_clients;
-}
-
-void rpc_notify(struct rpc *r, const char *method, const void *params, size_t len)
-{
-    uint8_t *bytes = malloc(len + 64);
-    struct vi_writer w;
-    if (!bytes)
-        return;
-
-    vi_writer_init(&w, bytes, 64);
-    vi_write_array(&w, 3);
-    vi_write_uint(&w, 2);
-    vi_write_str(&w, method);
-    memcpy(bytes + w.len, params, len);
-
-    for (struct client *c = TAILQ_FIRST(&r->clients), *next; c; c = next) {
-        next = TAILQ_NEXT(c, link);
-        if (c->follows)
-            client_send(c, bytes, w.len + len);
-    }
-    free(bytes);
 }
 
 /* ---- requests ---- */
+
+static void send_error(struct client *c, uint32_t id, int code, const char *text)
+{
+    struct vi_failure f = {.code = code};
+
+    snprintf(f.sentence, sizeof f.sentence, "%s", text);
+    rpc_send_error(c, id, &f);
+}
 
 const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name, size_t len)
 {
@@ -452,7 +211,7 @@ static bool find_params(struct client *c, const struct rpc_entry *e, uint32_t id
 }
 
 void rpc_dispatch(struct client *c, const char *method, size_t mlen, uint32_t id,
-                  struct vi_reader *params, vi_time retry_until)
+                  struct vi_reader *params, const struct rpc_course *course)
 {
     const struct rpc_entry *e = rpc_find(c->rpc->table, method, mlen);
     const struct vi_reader whole = *params;
@@ -494,12 +253,14 @@ void rpc_dispatch(struct client *c, const char *method, size_t mlen, uint32_t id
     call->params = *params;
     LIST_INSERT_HEAD(&c->calls, call, link);
     c->n_calls++;
-    rpc_keep_for_retry(call, e->name, whole, retry_until);
+    call->route = course->is_led ? course->route : c->route;
+    rpc_keep_request(call, e->name, whole, course);
 
-    bool routed = c->forward && !(e->access & RPC_UNROUTED);
-    rpc_attribute(call, c->rpc->d, &c->caller, e, *params, routed ? &c->host : NULL);
+    const struct rpc_route route = call->route;
+    bool routed = route.forward && !(e->access & RPC_UNROUTED);
+    rpc_attribute(call, c->rpc->d, &c->caller, e, *params, routed ? &route.host : NULL);
     if (routed)
-        c->forward(c->rpc->d, call, &c->host, e, whole.p, (size_t)(whole.end - whole.p));
+        route.forward(c->rpc->d, call, &route.host, e, whole.p, (size_t)(whole.end - whole.p));
     else
         begin(call, e, c->rpc->d);
 }
@@ -527,9 +288,11 @@ static int take_message(struct client *c, const uint8_t *data, size_t len)
     if (r.err)
         return VI_EPROTO;
     if (kind == 0) {
-        vi_time retry_until = c->retry_until;
-        c->retry_until = 0;
-        rpc_dispatch(c, method, mlen, (uint32_t)id, &r, retry_until);
+        const struct rpc_course course = c->next;
+        c->next = (struct rpc_course){0};
+        rpc_dispatch(c, method, mlen, (uint32_t)id, &r, &course);
+    } else if (mlen == 6 && !memcmp(method, "follow", mlen)) {
+        rpc_take_subject(c, r);
     } else if (c->may_change && mlen == 6 && !memcmp(method, "caller", mlen)) {
         audit_take_login(&c->caller, r);
     }
@@ -554,7 +317,7 @@ static void take_bytes(struct client *c)
             uv_read_stop((uv_stream_t *)&c->pipe);
             c->in_len = 0;
             if (!c->closing)
-                client_close(c);
+                rpc_client_close(c);
             return;
         }
         at += used;
@@ -592,7 +355,7 @@ static void on_read(uv_stream_t *s, ssize_t n, const uv_buf_t *buf)
     struct client *c = s->data;
     (void)buf;
     if (n < 0) {
-        client_close(c);
+        rpc_client_close(c);
         return;
     }
     if (n == 0)
@@ -628,11 +391,11 @@ static void make_room(struct rpc *r)
         return;
     TAILQ_FOREACH (c, &r->clients, link) {
         if (c->n_calls == 0 && !c->follows) {
-            client_close(c);
+            rpc_client_close(c);
             return;
         }
     }
-    client_close(TAILQ_FIRST(&r->clients));
+    rpc_client_close(TAILQ_FIRST(&r->clients));
 }
 
 static void on_connection(uv_stream_t *s, int status)
@@ -655,7 +418,7 @@ static void on_connection(uv_stream_t *s, int status)
     TAILQ_INSERT_TAIL(&r->clients, c, link);
     r->n_clients++;
     if (uv_accept(s, (uv_stream_t *)&c->pipe) < 0 || uv_fileno((uv_handle_t *)&c->pipe, &fd) < 0) {
-        client_close(c);
+        rpc_client_close(c);
         return;
     }
     may = rights(r, fd);
@@ -663,13 +426,13 @@ static void on_connection(uv_stream_t *s, int status)
         send_error(c, 0, VI_EAUTH,
                    r->guard ? "you are neither root nor `owner-user`"
                             : "you are neither root nor in the peer's group");
-        client_close(c);
+        rpc_client_close(c);
         return;
     }
     c->may_change = may == 2;
     c->caller = audit_identify(fd);
     if (uv_read_start((uv_stream_t *)&c->pipe, on_alloc, on_read) < 0)
-        client_close(c);
+        rpc_client_close(c);
 }
 
 /* ---- opening and closing ---- */
@@ -727,6 +490,7 @@ struct rpc *rpc_open(uv_loop_t *loop, const char *path, const char *group,
         return NULL;
     }
     TAILQ_INIT(&r->retries);
+    TAILQ_INIT(&r->set_aside);
     uv_timer_init(loop, &r->retry_timer);
     r->retry_timer.data = r;
     r->open_handles++;
@@ -755,7 +519,7 @@ void rpc_close(struct rpc *r)
         return;
     r->closing = true;
     while ((c = TAILQ_FIRST(&r->clients)))
-        client_close(c);
+        rpc_client_close(c);
     unlink(r->path);
     uv_close((uv_handle_t *)&r->retry_timer, handle_closed);
     uv_close((uv_handle_t *)&r->listener, handle_closed);

@@ -19,6 +19,7 @@
 #include <uv.h>
 
 #include "peer/base/clock.h"
+#include "peer/common/failure/failure.h"
 #include "peer/base/id.h"
 #include "peer/base/wire.h"
 
@@ -110,6 +111,11 @@ int rpc_end_and_take(struct rpc_call *call);
 /* Answers the call with an error. */
 void rpc_error(struct rpc_call *call, int code, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+/* The same with a reason that a program may act on. */
+void rpc_error_for(struct rpc_call *call, enum vi_reason reason, int code, const char *fmt, ...)
+    __attribute__((format(printf, 4, 5)));
+/* The same with what an rpc_done has got. */
+void rpc_pass_error(struct rpc_call *call, int code, const void *bytes, size_t len);
 /* For a call that has done nothing, since too many of its kind are under way. A client's call is
  * repeated for a while. Otherwise, and afterwards, it fails with VI_EFULL. */
 void rpc_busy(struct rpc_call *call);
@@ -134,7 +140,8 @@ void rpc_retry_next(struct rpc_call *call, vi_time span);
 
 /* NULL: the table has no such method. */
 const struct rpc_entry *rpc_find(const struct rpc_entry *table, const char *name, size_t len);
-/* Calls a method without a client. `done` gets the encoded result, or an error and its sentence. */
+/* Calls a method without a client. `done` gets the encoded result, or an error and the bytes of
+ * vi_failure_pack(). */
 typedef void rpc_done(void *arg, int err, const void *bytes, size_t len);
 void rpc_run(const struct rpc_entry *e, struct daemon *d, const uint8_t *params, size_t len,
              rpc_done *done, void *done_arg);

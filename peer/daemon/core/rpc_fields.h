@@ -62,7 +62,8 @@ bool rpc_param_name(struct rpc_call *call, const char *key, char *out, size_t ca
 bool rpc_param_uint(struct rpc_call *call, const char *key, uint64_t most, uint64_t *value);
 
 /* Answers the call as rpc_error() does, and is false. */
-#define rpc_refuse(...) (rpc_error(__VA_ARGS__), false)
+#define rpc_refuse(...)     (rpc_error(__VA_ARGS__), false)
+#define rpc_refuse_for(...) (rpc_error_for(__VA_ARGS__), false)
 /* If err isn't 0, answers the call with it and its sentence, which may be "", and returns true. */
 bool rpc_failed(struct rpc_call *call, int err, const char *why);
 /* Answers the call with an empty map. */

@@ -1,10 +1,10 @@
-/* The control socket's server, as rpc.c and rpc_retry.c share it. */
+/* The control socket's server, as rpc.c, rpc_call.c and rpc_request.c share it. */
 #ifndef PEER_RPC_SERVER_H
 #define PEER_RPC_SERVER_H
 
 #include <sys/queue.h>
 
-#include "peer/daemon/core/rpc.h"
+#include "peer/daemon/core/rpc_request.h"
 
 struct client {
     uv_pipe_t pipe;
@@ -15,9 +15,10 @@ struct client {
     uint8_t *in;
     size_t in_len, in_cap;
     bool may_change, follows, closing;
-    rpc_forward *forward; /* NULL: its calls are for this host */
-    struct vi_id host;
-    vi_time retry_until; /* for its next request */
+    struct rpc_route route;  /* of its calls */
+    struct rpc_course next;  /* of its next request */
+    bool chooses_hosts;      /* so a call is only followed if it asks for that */
+    struct rpc_route latest; /* where a call of it was last led */
     struct rpc_caller caller;
     max_align_t session[]; /* with a guard */
 };
@@ -36,7 +37,8 @@ struct rpc_call {
     void *done_arg;
     struct rpc_caller caller;
     struct audit *audit;
-    struct retry *retry;
+    struct rpc_route route;
+    struct rpc_request *request;
 };
 
 TAILQ_HEAD(client_list, client);
@@ -49,7 +51,8 @@ struct rpc {
     vi_time warn_at;               /* before then, no other ignored parameter is logged */
     struct daemon *d;
     struct client_list clients;
-    TAILQ_HEAD(, retry) retries; /* each counts as a call of its client */
+    /* Each counts as a call of its client. */
+    TAILQ_HEAD(rpc_requests, rpc_request) retries, set_aside;
     uv_timer_t retry_timer;
     unsigned n_clients, n_followers, open_handles;
     bool closing;
@@ -58,16 +61,27 @@ struct rpc {
     char path[108];
 };
 
-/* rpc.c. retry_until: 0 if the call isn't repeated. */
+/* rpc.c */
+/* Sends a copy of the bytes, or closes the connection. */
+void rpc_client_send(struct client *c, const uint8_t *bytes, size_t len);
+void rpc_client_close(struct client *c);
 void rpc_dispatch(struct client *c, const char *method, size_t mlen, uint32_t id,
-                  struct vi_reader *params, vi_time retry_until);
+                  struct vi_reader *params, const struct rpc_course *course);
 
-/* rpc_retry.c */
+/* rpc_call.c */
+void rpc_send_error(struct client *c, uint32_t id, const struct vi_failure *f);
+void rpc_send_notification(struct client *c, const char *method, const void *params, size_t len);
+
+/* rpc_request.c */
 /* Without memory, the call just isn't repeated. */
-void rpc_keep_for_retry(struct rpc_call *call, const char *method, struct vi_reader params,
-                        vi_time until);
-/* For a call that has failed, and still has its client. True: the client hears nothing yet. */
+void rpc_keep_request(struct rpc_call *call, const char *method, struct vi_reader params,
+                      const struct rpc_course *course);
+/* These two are for a call that has failed, and still has its client. True: the client hears
+ * nothing yet. */
 bool rpc_retries_later(struct rpc_call *call, int code);
-void rpc_retries_drop(const struct client *c);
+bool rpc_is_followed(struct rpc_call *call, const struct vi_failure *f);
+/* The notification `follow`. */
+void rpc_take_subject(struct client *c, struct vi_reader params);
+void rpc_requests_drop(const struct client *c);
 
 #endif

@@ -315,9 +315,9 @@ static void say_unlisted(struct daemon *d, struct rpc_call *call, const char *gu
     else if (host_find_by_name(d, guest, &g) && found_is_left_to_xl(&g))
         rpc_error(call, VI_ENOTFOUND, GUEST_LEFT_TO_XL, g.name, d->me.name);
     else
-        rpc_error(call, VI_ENOTFOUND,
-                  "there is no guest `%.64s` on this host: `violin guests` shows those that are",
-                  guest);
+        rpc_error_for(
+            call, VI_GUEST_NOT_HERE, VI_ENOTFOUND,
+            "there is no guest `%.64s` on this host: `violin guests` shows those that are", guest);
 }
 
 /* An edit may have taken further names for the next start. */
@@ -411,14 +411,14 @@ static void detach(struct disk_change *c)
     struct found_guest user;
 
     if (host_find_by_disk(c->d, &c->disk, &user) && found_is_left_to_xl(&user))
-        rpc_error(c->call, VI_ENOTFOUND,
-                  PHRASE_NO_USER ": %s is off, and `xl` starts it, so take the "
-                                 "disk out of its file",
-                  user.name);
+        rpc_error_for(c->call, VI_DISK_NOT_HERE, VI_ENOTFOUND,
+                      PHRASE_NO_USER ": %s is off, and `xl` starts it, so take the "
+                                     "disk out of its file",
+                      user.name);
     else if (!find_user(c) && handover_has_disk(c->d->handovers, &c->disk))
         rpc_error(c->call, VI_ESTATE, "%s is migrating: see `violin handover list`", c->name);
     else if (!find_user(c))
-        rpc_error(c->call, VI_ENOTFOUND, PHRASE_NO_USER);
+        rpc_error_for(c->call, VI_DISK_NOT_HERE, VI_ENOTFOUND, PHRASE_NO_USER);
     else if (!is_admitted(c))
         return;
     else if (!listed && !must_wait(c, NULL) && second_user(c))

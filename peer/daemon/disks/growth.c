@@ -125,7 +125,10 @@ static void fail(struct daemon *d, int err, const char *why)
     const struct disk_growth *g = d->disk_orders->growth;
 
     if (g->call) {
-        rpc_error(g->call, err, "%s", why);
+        const struct disk_info *k = host_disk(d, &g->id);
+        bool is_elsewhere = !k || k->record.kind != DISK_TRUE;
+
+        rpc_error_for(g->call, is_elsewhere ? VI_DISK_NOT_HERE : VI_BY_CODE, err, "%s", why);
     } else if (err != VI_ECANCELED) {
         daemon_tell(d, EVENT_OF_DISK, g->name, "disk %s can't take its new size yet: %s", g->name,
                     why);

@@ -62,9 +62,9 @@ static bool may_move(struct daemon *d, struct rpc_call *call, const struct disk_
     if (!d->cfg.disk_pool[0])
         return rpc_refuse(call, VI_ESTATE, DISK_NO_POOL);
     if (k->record.kind != DISK_TRUE)
-        return rpc_refuse(call, VI_ESTATE,
-                          PHRASE_NOT_PRIMARY " %s can move: `violin disk show %s` says where it is",
-                          name, name);
+        return rpc_refuse_for(
+            call, VI_DISK_NOT_HERE, VI_ESTATE,
+            PHRASE_NOT_PRIMARY " %s can move: `violin disk show %s` says where it is", name, name);
     if (k->hold != DISK_FREE)
         return rpc_refuse(call, VI_ESTATE,
                           "%s has a standby copy: use `violin env unprotect` for the move", name);

@@ -35,10 +35,11 @@ const struct disk_info *disks_named(struct daemon *d, struct rpc_call *call, con
     else if (!all->known)
         rpc_error(call, VI_EAGAIN, "%s", NOT_YET);
     else if (!k)
-        rpc_error(call, VI_ENOTFOUND,
-                  "there is " PHRASE_NO_DISK "%.64s` on this host: `violin disk list` shows those "
-                  "that are. A guest's are named like GUEST-xvda",
-                  text);
+        rpc_error_for(call, VI_DISK_NOT_HERE, VI_ENOTFOUND,
+                      "there is " PHRASE_NO_DISK
+                      "%.64s` on this host: `violin disk list` shows those "
+                      "that are. A guest's are named like GUEST-xvda",
+                      text);
     return k;
 }
 

@@ -41,10 +41,10 @@ static bool find_named(struct daemon *d, struct rpc_call *call, const char *name
             "--off` shows",
             n, name);
     else
-        rpc_error(call, VI_ENOTFOUND,
-                  "this host has no guest `%s`: `violin guests` shows its guests, and `violin "
-                  "explain %s` where that one is",
-                  name, name);
+        rpc_error_for(call, VI_GUEST_NOT_HERE, VI_ENOTFOUND,
+                      "this host has no guest `%s`: `violin guests` shows its guests, and `violin "
+                      "explain %s` where that one is",
+                      name, name);
     return false;
 }
 

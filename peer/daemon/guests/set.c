@@ -249,8 +249,8 @@ void guests_take_in(struct daemon *d, struct rpc_call *call, const struct meant 
 {
     const struct hv_guest *g = m->listed;
     if (g && !host_owns(d, &g->uuid)) { /* after a failover, its former domain lingers */
-        rpc_error(call, VI_ENOTFOUND, "%s belongs to %s: " PHRASE_USE_THERE, m->name,
-                  net_member_name(d, &host_owner_find(d, &g->uuid)->host));
+        rpc_error_for(call, VI_GUEST_NOT_HERE, VI_ENOTFOUND, "%s belongs to %s: " PHRASE_USE_THERE,
+                      m->name, net_member_name(d, &host_owner_find(d, &g->uuid)->host));
         return;
     }
     if (g && guest_is_ending(&m->status)) {

@@ -58,7 +58,7 @@ void operations_tell(struct running *r, vi_time now)
         if (r->op.accepted.bytes)
             answer_starter(r);
         else
-            rpc_error(r->starter, r->op.err, "%s", r->op.why);
+            rpc_error_for(r->starter, r->op.reason, r->op.err, "%s", r->op.why);
         r->starter = NULL;
     }
 
@@ -321,7 +321,7 @@ static void on_cancelled(void *arg, int err, const void *bytes, size_t len)
     struct running *r = arg;
 
     if (err)
-        rpc_error(r->canceller, err, "%.*s", (int)len, (const char *)bytes);
+        rpc_pass_error(r->canceller, err, bytes, len);
     else
         rpc_answer_nothing(r->canceller);
     r->op.cancelled |= !err;

@@ -326,7 +326,8 @@ static void on_waited(void *arg, int err, const void *bytes, size_t len)
     }
     if (code) {
         vi_write_str(w, "error");
-        vi_write_error(w, code, sentence_for(vi_field_text(op, "kind", text, sizeof text), code));
+        vi_write_error(w, code, VI_BY_CODE,
+                       sentence_for(vi_field_text(op, "kind", text, sizeof text), code));
     }
     rpc_end(q->call);
 }

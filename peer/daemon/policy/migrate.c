@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/base/phrases.h"
 
 struct ordering {
     struct daemon *d;
@@ -174,9 +175,9 @@ struct missing {
 
 static void say_missing(struct rpc_call *call, const char *guest)
 {
-    rpc_error(call, VI_ENOTFOUND,
-              "there is no guest `%s` of an environment on this host; `violin guests` shows them",
-              guest);
+    rpc_error_for(
+        call, VI_GUEST_NOT_HERE, VI_ENOTFOUND,
+        "there is no guest `%s` of an environment on this host; `violin guests` shows them", guest);
 }
 
 static void on_found(struct places_hosts *v)
@@ -185,10 +186,11 @@ static void on_found(struct places_hosts *v)
     for (unsigned i = 0; i < v->n; i++)
         for (unsigned k = 0; v->view[i].known && k < v->view[i].n; k++)
             if (!strcmp(v->view[i].guest[k].name, m->guest)) {
-                rpc_error(m->call, VI_ENOTFOUND,
-                          strcmp(v->view[i].name, m->to) ? "%s is on %s: use the command there"
-                                                         : "%s is on %s already",
-                          m->guest, v->view[i].name);
+                bool is_there = !strcmp(v->view[i].name, m->to);
+
+                rpc_error_for(m->call, is_there ? VI_BY_CODE : VI_GUEST_NOT_HERE, VI_ENOTFOUND,
+                              is_there ? "%s is on %s already" : "%s is on %s: " PHRASE_USE_THERE,
+                              m->guest, v->view[i].name);
                 return;
             }
     say_missing(m->call, m->guest);

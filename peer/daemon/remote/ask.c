@@ -44,8 +44,12 @@ static void end(struct remote_call *r)
 static void give_up(struct remote_call *r, int err, const char *what)
 {
     bool may_be_done = r->changes && !vi_id_is_zero(&r->q.run);
-    rpc_error(r->call, err, "%s %s%s", net_member_name(r->d, &r->host), what,
-              may_be_done ? "; " PHRASE_IN_DOUBT : "");
+    enum vi_reason reason = may_be_done           ? VI_IN_DOUBT
+                            : err == VI_ETIMEDOUT ? VI_HOST_SILENT
+                                                  : VI_BY_CODE;
+
+    rpc_error_for(r->call, reason, err, "%s %s%s", net_member_name(r->d, &r->host), what,
+                  may_be_done ? "; " PHRASE_IN_DOUBT : "");
     end(r);
 }
 
@@ -53,8 +57,7 @@ static void pass_on(struct remote_call *r, const struct remote_answer *a)
 {
     size_t used;
     if (a->state == REMOTE_FAILED)
-        rpc_error(r->call, -(int)a->code, "%.*s", (int)r->total,
-                  r->total ? (const char *)r->result : "");
+        rpc_pass_error(r->call, -(int)a->code, r->result, r->total);
     else if (vi_wire_walk(r->result, r->total, VI_WIRE_DEPTH, UINT32_MAX, &used) ||
              used != r->total)
         rpc_error(r->call, VI_EPROTO, "the answer of %s can't be read",
@@ -198,7 +201,7 @@ vi_time remote_deadline(const struct daemon *d)
     LIST_FOREACH (r, &d->remote->calls, link)
         if (r->due < first && !d->stopping)
             first = r->due;
-    return first;
+    return remote_follow_is_due(d) ? 0 : first;
 }
 
 void remote_end_calls(struct daemon *d)

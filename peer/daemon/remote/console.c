@@ -43,7 +43,8 @@ static const struct hv_guest *guest_to_view(struct daemon *d, struct rpc_call *c
     if (host_guests_unknown(d))
         rpc_error(call, VI_ESTATE, "%s", host_guests_unknown(d));
     else if (!g)
-        rpc_error(call, VI_ENOTFOUND, "no guest `%s` runs on %s", name, d->me.name);
+        rpc_error_for(call, VI_GUEST_NOT_HERE, VI_ENOTFOUND, "no guest `%s` runs on %s", name,
+                      d->me.name);
     else if (g->incoming)
         rpc_error(call, VI_EAGAIN, "%s is still arriving on %s", g->name, d->me.name);
     else if (guests_is_being_built(d, g))

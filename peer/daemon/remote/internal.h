@@ -4,6 +4,7 @@
 
 #include <sys/queue.h>
 
+#include "peer/daemon/core/rpc_request.h"
 #include "peer/daemon/remote/outcomes.h"
 #include "peer/daemon/remote/remote.h"
 #include "peer/daemon/remote/wire.h"
@@ -18,6 +19,8 @@ struct remote {
     struct vi_id run; /* of this process */
     LIST_HEAD(, remote_call) calls;
     unsigned n_calls;
+    TAILQ_HEAD(, rpc_request) followed;
+    bool has_news_to_follow;
     LIST_HEAD(, tunnel) tunnels;
     uint64_t mode_version; /* of the domain's mode that is in force */
     vi_time next_sweep;
@@ -75,6 +78,13 @@ void remote_calls_turn(struct daemon *d, vi_time now);
 /* withheld.c: for a call that changes something. Returns 0, or an error with why. */
 int remote_judge_withheld(struct daemon *d, const struct vi_id *from,
                           const struct remote_question *q, char *why, size_t cap);
+
+/* follow.c */
+rpc_follower remote_follow;
+void remote_follow_turn(struct daemon *d);
+bool remote_follow_is_due(const struct daemon *d);
+/* Call it when no survey can end any more. */
+void remote_follow_end(struct daemon *d);
 
 /* namesake.c */
 rpc_gate remote_check_namesake;

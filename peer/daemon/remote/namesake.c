@@ -29,10 +29,10 @@ static void on_roster(struct roster *r)
         return;
     }
 
-    rpc_error(r->call, VI_ENOTFOUND,
-              "%s is on %s. For the guest of that name that %s remembers, use its UUID: %s", g.name,
-              net_member_name(d, &r->host[r->row[0].host].id), d->me.name,
-              vi_uuid_format(&g.uuid, uuid));
+    rpc_error_for(r->call, VI_GUEST_NOT_HERE, VI_ENOTFOUND,
+                  "%s is on %s. For the guest of that name that %s remembers, use its UUID: %s",
+                  g.name, net_member_name(d, &r->host[r->row[0].host].id), d->me.name,
+                  vi_uuid_format(&g.uuid, uuid));
 }
 
 bool remote_check_namesake(struct daemon *d, struct rpc_call *call, const struct rpc_entry *e)

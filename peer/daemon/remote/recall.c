@@ -184,8 +184,9 @@ static void on_roster(struct roster *r)
                   roster_host_name(r, missing, name), roster_reply_text(missing->reply),
                   e->def.name, e->def.name, e->def.home, e->def.home);
     else
-        rpc_error(c->call, VI_EINVAL, "%s is this domain, and no guest of %s " PHRASE_NONE_ABROAD,
-                  e->def.home, e->def.name);
+        rpc_error_for(c->call, VI_NONE_ABROAD, VI_EINVAL,
+                      "%s is this domain, and no guest of %s " PHRASE_NONE_ABROAD, e->def.home,
+                      e->def.name);
 }
 
 void remote_do_env_move(struct daemon *d, struct rpc_call *call)

@@ -26,12 +26,14 @@ void remote_say_no_right(const char *host, char *out, size_t cap)
 int remote_open(struct daemon *d, char *why, size_t cap)
 {
     rpc_calls_are_checked_by(remote_check_namesake);
+    rpc_requests_are_followed_by(remote_follow);
 
     d->remote = calloc(1, sizeof *d->remote);
     if (!d->remote)
         return vi_fail(VI_ENOMEM, why, cap, "out of memory");
 
     vi_rng_id(&d->rng, &d->remote->run);
+    TAILQ_INIT(&d->remote->followed);
     return 0;
 }
 
@@ -40,6 +42,7 @@ void remote_free(struct daemon *d)
     if (!d->remote)
         return;
 
+    remote_follow_end(d);
     remote_tunnels_free(d);
     outcomes_sweep(&d->remote->outcomes, VI_NEVER);
     free(d->remote);
@@ -47,6 +50,7 @@ void remote_free(struct daemon *d)
 
 void remote_turn(struct daemon *d, vi_time now)
 {
+    remote_follow_turn(d);
     remote_calls_turn(d, now);
     remote_tunnels_turn(d, now);
     if (now < d->remote->next_sweep)

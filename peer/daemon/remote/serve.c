@@ -10,6 +10,7 @@
 #include "peer/daemon/remote/wire.h"
 
 _Static_assert(REMOTE_RESULT_MAX >= RPC_RESULT_MAX, "every result can be fetched");
+_Static_assert(REMOTE_PIECE >= VI_FAILURE_PACKED, "a refusal is one piece");
 
 static void on_result(void *arg, int err, const void *bytes, size_t len)
 {
@@ -18,9 +19,13 @@ static void on_result(void *arg, int err, const void *bytes, size_t len)
 
 static void refuse(struct remote_answer *a, int err)
 {
+    /* Only remote_narrow() looks for something, and that is a visitor. */
+    struct vi_failure f = {err, err == VI_ENOTFOUND ? VI_GUEST_NOT_HERE : VI_BY_CODE, ""};
+
+    snprintf(f.sentence, sizeof f.sentence, "%.799s", (char *)a->piece);
     a->state = REMOTE_FAILED;
     a->code = (unsigned)-err;
-    a->total = a->n = (unsigned)strlen((char *)a->piece);
+    a->total = a->n = (unsigned)vi_failure_pack(&f, (char *)a->piece);
 }
 
 bool remote_member_operates(const struct daemon *d, const struct vi_id *member)

@@ -26,7 +26,7 @@ enum remote_state {
     REMOTE_OTHER_RUN, /* nothing was done for this question */
     REMOTE_WORKS,
     REMOTE_DONE,   /* the pieces are the result, in msgpack */
-    REMOTE_FAILED, /* they are a sentence */
+    REMOTE_FAILED, /* they are those of vi_failure_pack() */
     REMOTE_FORGOTTEN
 };
 

@@ -200,10 +200,11 @@ static bool find_named(struct part *p)
     if (is_between_hosts(p->d, p->guest))
         return rpc_refuse(p->call, VI_EAGAIN, "%s is migrating: see `violin handover list`",
                           p->guest);
-    return rpc_refuse(p->call, VI_ENOTFOUND,
-                      "%s has no guest `%s`, or several: see `violin guests --all`. Name a disk "
-                      "without a guest as `" OF_DISK "NAME`",
-                      p->d->me.name, p->guest);
+    return rpc_refuse_for(
+        p->call, VI_GUEST_NOT_HERE, VI_ENOTFOUND,
+        "%s has no guest `%s`, or several: see `violin guests --all`. Name a disk "
+        "without a guest as `" OF_DISK "NAME`",
+        p->d->me.name, p->guest);
 }
 
 /* A guest of `xl` may have ended for good, so it must not make its environment's snapshots fail. */

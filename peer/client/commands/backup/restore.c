@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
-#include "peer/base/phrases.h"
 #include "peer/client/commands/backup/internal.h"
 #include "peer/client/commands/backup/reseed.h"
 
@@ -348,7 +347,7 @@ static void go_to_original(struct restoring *s)
 
 int restore_doubt_end(const struct cli_client *c, int err)
 {
-    if (c->code == VI_EAGAIN || strstr(c->error, PHRASE_RESTORE_LOST))
+    if (c->code == VI_EAGAIN || c->reason == VI_RESTORE_LOST)
         fprintf(stderr,
                 "violin: the host may have finished first, so it isn't known how this has ended: "
                 "see `violin guests --all` and `violin disk list`\n");

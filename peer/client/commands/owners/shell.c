@@ -100,9 +100,12 @@ static int operate(struct shell *s, const char *method, const struct cli_param *
         return err;
     }
 
-    c->code = (int)cli_get_number(&s->answer, "error.code", 0);
-    return cli_get_text(&s->answer, "error.message", c->error, sizeof c->error) ? CLI_FAILED
-                                                                                : CLI_OK;
+    c->code = 0;
+    if (!cli_get(&s->answer, "error"))
+        return CLI_OK;
+
+    cli_keep_error(c, cli_get(&s->answer, "error"));
+    return CLI_FAILED;
 }
 
 static int conclude(struct shell *s, int err, const char *outcome)

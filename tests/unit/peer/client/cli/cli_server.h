@@ -82,7 +82,7 @@ static inline void knows_no_operations(const char *method, uint64_t id, struct v
     vi_write_array(w, 4);
     vi_write_uint(w, 1);
     vi_write_uint(w, id);
-    vi_write_error(w, VI_ENOTFOUND, method);
+    vi_write_error(w, VI_ENOTFOUND, VI_BY_CODE, method);
     vi_write_nil(w);
 }
 

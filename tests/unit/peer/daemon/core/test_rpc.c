@@ -180,7 +180,7 @@ static int64_t answer(int fd, uint64_t *value)
     assert_int_equal(vi_read_uint(&r, 1), 1);
     vi_read_uint(&r, UINT32_MAX);
     if (vi_read_peek(&r) == VI_WIRE_MAP) {
-        vi_read_map(&r, 2);
+        vi_read_map(&r, 4);
         assert_true(vi_read_key(&r, "code"));
         return vi_read_int(&r, -100, 0);
     }
