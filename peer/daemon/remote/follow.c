@@ -87,13 +87,14 @@ static bool lacks_subject(const struct rpc_request *q)
 }
 
 /* A host that nobody has chosen for the call may have a stale copy or a namesake, and refuse in any
- * words. So may one where the call has waited for a migration. */
+ * words. So may one where the call has waited for a migration. And whatever a host doesn't find may
+ * have left with the guest. */
 static bool may_be_elsewhere(const struct rpc_request *q)
 {
     bool was_chosen = (q->tried.forward || q->course.is_led) && !q->course.has_waited;
 
-    return lacks_subject(q) ||
-           (!was_chosen && (q->failure.code == VI_ENOTFOUND || q->failure.code == VI_ESTATE));
+    return lacks_subject(q) || q->failure.code == VI_ENOTFOUND ||
+           (!was_chosen && q->failure.code == VI_ESTATE);
 }
 
 /* ---- what a survey has found ---- */
@@ -232,6 +233,15 @@ static void after_contradiction(struct rpc_request *q)
         rpc_request_fail(q);
 }
 
+/* A whole migration may lie between two hosts' answers. */
+static void after_several(struct rpc_request *q, const struct places *p)
+{
+    if (q->course.misses++ < MISSES_MOST)
+        rpc_request_repeat(q);
+    else
+        fail_as_ambiguous(q, p);
+}
+
 static void on_survey(struct roster *r)
 {
     struct rpc_request *q = r->call;
@@ -248,7 +258,7 @@ static void on_survey(struct roster *r)
     else if (p.has_self)
         lead(r->arg, q, &r->self);
     else if (p.n)
-        fail_as_ambiguous(q, &p);
+        after_several(q, &p);
     else
         after_nothing(q, r);
 }

@@ -25,8 +25,9 @@ struct order {
     uint64_t force, check;
     uint64_t frozen; /* guests whose file systems were */
     char subject[DAEMON_NAME], name[DAEMON_NAME];
-    char why[WHY];     /* of the round's error */
-    char lacking[WHY]; /* why some guests can't be reached */
+    char why[WHY];         /* of the round's error */
+    enum vi_reason reason; /* the same, for one guest */
+    char lacking[WHY];     /* why some guests can't be reached */
     struct tally_row snapshot;
     struct tally tally, answer;
     struct round round;
@@ -122,7 +123,7 @@ static void conclude(struct order *o)
                   "you start them",
                   o->why);
     else if (o->round.err)
-        rpc_error(o->call, o->round.err, "%s", o->why);
+        rpc_error_for(o->call, o->reason, o->round.err, "%s", o->why);
     else if (o->lacking[0])
         rpc_error(o->call, VI_ETIMEDOUT, "`%s` is removed on the other hosts, but %s", o->name,
                   o->lacking);
@@ -206,7 +207,7 @@ static bool begin_steps(struct order *o)
     unsigned others = o->of_env ? keep_those_of_env(&o->tally) : 0, n = 0;
 
     if (o->round.err && (!o->of_env || (o->round.err == VI_EAGAIN && o->verb != LISTS)))
-        return rpc_refuse(o->call, o->round.err, "%s", o->why);
+        return rpc_refuse_for(o->call, o->reason, o->round.err, "%s", o->why);
     if (o->round.err)
         memcpy(o->lacking, o->why, WHY);
     if (o->verb == LISTS) {
@@ -272,10 +273,13 @@ static void on_answer(void *arg, int err, const void *bytes, size_t len)
 {
     struct order_host *h = arg;
     struct order *o = h->order;
-    char why[WHY] = "";
+    struct vi_failure failure;
+    char *why = failure.sentence;
 
+    _Static_assert(WHY <= sizeof failure.sentence, "it also takes this host's own sentences");
+    vi_failure_unpack(&failure, err, bytes, err ? len : 0);
     if (err)
-        memcpy(why, bytes, len < WHY ? len : WHY - 1);
+        o->reason = o->of_env ? VI_BY_CODE : failure.reason;
     else if (!o->tallied)
         err = take_tally(h, bytes, len, why);
     else if (has_lost_snapshot(h, bytes, len))
