@@ -222,6 +222,7 @@ static const struct net_hooks net_hooks = {
                 .any = federation_any,
                 .name = federation_name,
                 .key_of = federation_key_of,
+                .is_revoked = federation_gone,
                 .introduce = federation_introduce,
                 .has_ways = federation_has_ways,
                 .own_word = federation_meta,

@@ -440,6 +440,19 @@ static bool awaits_word(const struct handover *h)
             h->state == HANDOVER_DEST_COMPLETE);
 }
 
+static void end_unconfirmed(struct handovers *s, vi_time now, struct handover *h)
+{
+    if (h->over || h->wait != WAIT_NONE)
+        return;
+
+    if (h->state == HANDOVER_SOURCE_ABORTED || h->state == HANDOVER_DEST_ABORTED) {
+        handover_over(s, now, h, h->err ? h->err : VI_ECANCELED);
+    } else if (h->state == HANDOVER_DEST_RUNNING) {
+        handover_enter(s, now, h, HANDOVER_DEST_DONE, "");
+        handover_over(s, now, h, 0);
+    }
+}
+
 /* keep-here: this host's copy is the true one. give-up: the other host's is. */
 static int resolve(struct handovers *s, vi_time now, struct handover *h, bool keep, bool absent)
 {
@@ -509,6 +522,7 @@ static int on_handover(struct handovers *s, vi_time now, struct handover *h,
     case HANDOVER_EV_PROGRESS: source_progress(now, h, ev->done, ev->compared); break;
     case HANDOVER_EV_STREAM: stream_ended(s, now, h, ev->err, ev->why); break;
     case HANDOVER_EV_RESOLVE: return resolve(s, now, h, ev->keep, ev->absent);
+    case HANDOVER_EV_REVOKED: end_unconfirmed(s, now, h); break;
     case HANDOVER_EV_ALLOWED:
         if (h->held && h->next > now)
             h->next = now;

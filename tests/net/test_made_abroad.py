@@ -3,9 +3,9 @@
 import json
 import os
 
-from harness import main, test
+from harness import main, part, test
 from lab import Lab, run, wait_for
-from mortal import guests_of, running_on
+from mortal import guests_of, kill, running_on
 from seeds import KEYS, disk_file, read_seed
 
 NODES = ["mpi-1", "mpi-2"]
@@ -69,6 +69,9 @@ def set_up():
     wait_for("venus has told its CPUs", lambda: other_domain(typing).get("cpu_pct", 0) > 1000, 90)
 
 
+part("there")
+
+
 @test
 def made_there():
     """the nodes get their image and seed, and only the head is ever at home"""
@@ -122,6 +125,21 @@ def they_return():
     for h in venus:
         wait_for("no environment is left", lambda: not h.json("env", "list"))
         wait_for("no guest or disk is left", lambda: not guests_of(h) and not h.json("disk", "list")["disks"])
+
+
+part("lost", made_there)
+
+
+@test
+def a_revoked_host_is_no_longer_missed():
+    """also not by this domain's representative, which still has its last word"""
+    kill(venus[1])
+    venus[0].violin("revoke", venus[1].name, "--yes")
+    for h in earth:
+        wait_for(f"{h.name} misses no host", lambda h=h: not h.json("guests", "--all")["missing"], 120)
+    for h in earth:
+        h.order("env", "stop", "mpi")
+    typing.order("env", "remove", "mpi", "--force")
 
 
 with lab:

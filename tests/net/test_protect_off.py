@@ -240,7 +240,7 @@ def it_stays_off_if_its_host_dies_while_it_migrates():
     h1.violin("env", "stop", "calm", timeout=180)
     owner, there, third = roles("calm")
     owner.stop(seconds=60)
-    owner.start({"VIOLIN_FAULT": "handover.offer.sent:stop"})
+    owner.start({"VIOLIN_FAULT": "handover.streaming.journalled:stop"})
     roles("calm")
     call(owner.socket, "migrate", {"guest": "calm-1", "host": there.name})
     wait_for("its host stands still", lambda: os.path.exists(f"{owner.dir}/state/fault-done"))

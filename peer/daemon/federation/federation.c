@@ -43,7 +43,7 @@ bool federation_any(const struct daemon *d)
 
 bool federation_gone(const struct daemon *d, const struct vi_id *peer)
 {
-    for (unsigned i = 0; i < d->federation->n_gone; i++)
+    for (unsigned i = 0; d->federation && i < d->federation->n_gone; i++)
         if (vi_id_equal(&d->federation->gone[i].id, peer))
             return true;
     return false;

@@ -47,6 +47,8 @@ bool federation_refuses(void *arg, const struct vi_id *peer, const struct cert *
 /* As net_foreign.sender. */
 unsigned federation_sender(struct daemon *d, const struct vi_id *peer, const struct cert *c,
                            unsigned asked);
+/* Was this host of another domain revoked? */
+bool federation_gone(const struct daemon *d, const struct vi_id *peer);
 /* May this host relay for this peer? */
 bool federation_has_ways(struct daemon *d, const struct vi_id *peer);
 

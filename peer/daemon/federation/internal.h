@@ -84,8 +84,6 @@ struct federation {
 };
 
 /* federation.c */
-/* Was this host of another domain revoked? */
-bool federation_gone(const struct daemon *d, const struct vi_id *peer);
 /* NULL if no such host is known. */
 struct federation_host *federation_host_of(const struct daemon *d, const struct vi_id *peer);
 /* How the host with this certificate is reached. */

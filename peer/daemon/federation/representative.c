@@ -526,7 +526,8 @@ static bool comes_in(struct daemon *d, const struct gossip_record *r)
     if (r->kind == ENV_RECORD_RULES || r->kind == ENV_RECORD_MIGRATION ||
         r->kind == ENV_RECORD_GRANT)
         return rules_of(d, r, false);
-    if (r->kind != FEDERATION_RECORD_PRESENCE ||
+    /* The representatives' gossip keeps the presence of a host that has been revoked since. */
+    if (r->kind != FEDERATION_RECORD_PRESENCE || federation_gone(d, &r->key) ||
         decode_signed(federation_presence, &p, r->bytes, r->len) ||
         cert_decode(&c, p.cert, p.cert_len) || !strcmp(c.domain, d->me.cert.domain))
         return false;

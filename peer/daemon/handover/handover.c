@@ -540,6 +540,16 @@ static void perform(struct daemon *d, const struct handover_effect *fx)
     }
 }
 
+/* Otherwise these would keep their environments on this host for ever. */
+static void end_with_revoked_hosts(struct daemon *d)
+{
+    struct handover_view v;
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
+        if (!v.over && net_is_revoked(d, &v.peer))
+            step(d, &(struct handover_event){.kind = HANDOVER_EV_REVOKED, .id = v.id});
+}
+
 void handover_turn(struct daemon *d, vi_time now)
 {
     static struct handover_effect copy;
@@ -548,6 +558,7 @@ void handover_turn(struct daemon *d, vi_time now)
     if (handovers_deadline(d->handovers) <= now) {
         struct handover_event tick = {.kind = HANDOVER_EV_TICK};
         step(d, &tick);
+        end_with_revoked_hosts(d);
     }
     handover_admit_turn(d, now);
     handover_rounds_turn(d, now);

@@ -339,6 +339,11 @@ bool net_may_live(const struct daemon *d, const struct vi_id *peer)
     return gossip_member_find(d->gossip, peer, &m) && member_may_live(&m);
 }
 
+bool net_is_revoked(const struct daemon *d, const struct vi_id *peer)
+{
+    return keyring_revoked(d->keyring, peer) || d->net->hooks->foreign.is_revoked(d, peer);
+}
+
 bool net_is_foreign(const struct daemon *d, const struct vi_id *peer)
 {
     return d->net->hooks->foreign.name(d, peer) != NULL;

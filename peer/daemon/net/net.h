@@ -29,6 +29,8 @@ struct net_foreign {
     /* "host.domain", or NULL if no host of another domain is known by that id. */
     const char *(*name)(const struct daemon *d, const struct vi_id *peer);
     bool (*key_of)(const struct daemon *d, const struct vi_id *peer, uint8_t pk[32]);
+    /* Has its domain revoked it? */
+    bool (*is_revoked)(const struct daemon *d, const struct vi_id *peer);
     /* Tells the mesh the host's key and address. */
     bool (*introduce)(struct daemon *d, const struct vi_id *peer);
     /* May this host relay for it? */
@@ -132,6 +134,8 @@ static inline bool member_may_live(const struct gossip_member *m)
 }
 /* Is it a known host of another domain, with or without a session? */
 bool net_is_foreign(const struct daemon *d, const struct vi_id *peer);
+/* By this domain, or by the other one to which it has belonged. */
+bool net_is_revoked(const struct daemon *d, const struct vi_id *peer);
 /* What the store has of a member of an earlier run (STORE_PEER). */
 struct known_peer {
     struct mesh_addr at; /* family 0: it can't be read */

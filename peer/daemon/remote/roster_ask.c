@@ -213,12 +213,14 @@ static int lead(struct roster *r, unsigned teller, const struct vi_id *to)
     bool is_ours = vi_id_equal(to, &d->me.id) || net_is_listed(d, to);
     int known = roster_find_host(r, to);
 
+    if (net_is_revoked(d, to))
+        return ROSTER_LEADS_OUTSIDE;
     if (known >= 0)
         return !tellers[0] || is_ours || !strcmp(tellers, r->host[known].domain) ? known
                                                                                  : ROSTER_LEADS_FAR;
     if (!is_ours)
         return ROSTER_LEADS_FAR;
-    if (tellers[0] || sleep_sleeps(d, to) || keyring_revoked(d->keyring, to))
+    if (tellers[0] || sleep_sleeps(d, to))
         return ROSTER_LEADS_OUTSIDE;
 
     /* In a large domain, only the hosts that are known to take part were asked. */

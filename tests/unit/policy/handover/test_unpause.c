@@ -63,6 +63,22 @@ static void it_is_tried_until_it_runs(void **state)
     assert_int_equal(state_of(0, 1), HANDOVER_SOURCE_DESTROYING);
 }
 
+/* Its revocation stands for the source's last word, but decides nothing before that. */
+static void the_source_is_revoked(void **state)
+{
+    (void)state;
+    to_the_unpause();
+    tell(1, HANDOVER_EV_REVOKED, 0);
+    assert_int_equal(state_of(1, 1), HANDOVER_DEST_OWNED);
+
+    tell(1, HANDOVER_EV_HV, 0);
+    domain(1, COPY, true, false, false);
+    tell(1, HANDOVER_EV_PERSISTED, 0);
+    assert_false(seen().over);
+    tell(1, HANDOVER_EV_REVOKED, 0);
+    assert_true(seen().over);
+}
+
 /* The intervals grow, so that a hanging device model isn't asked all the time. */
 static void it_waits_longer(void **state)
 {
@@ -167,6 +183,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(it_is_tried_until_it_runs, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_source_is_revoked, set_up, tear_down),
         cmocka_unit_test_setup_teardown(it_waits_longer, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_operator_keeps_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_operator_gives_it_back, set_up, tear_down),
