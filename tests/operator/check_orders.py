@@ -16,7 +16,7 @@ from world import World, journal_of
 Result = collections.namedtuple("Result", "given succeeded happened cpu failures")
 COMMANDS = number("COMMANDS", 600)  # of each seed
 EVERY_KIND_FROM = 1800
-VARIABLES = "HOME_HOSTS AWAY_HOSTS HASTY DELAY LOSS LATE OUTAGES LANES ACTIONS MISHAPS".split()
+VARIABLES = "HOME_HOSTS AWAY_HOSTS HASTY DELAY LOSS LATE OUTAGES FOR_GOOD LANES ACTIONS MISHAPS".split()
 
 
 def operate(world):

@@ -9,6 +9,7 @@ import os
 import random
 import shutil
 
+import disaster
 import disk_actions
 import edit_actions  # noqa: F401
 import env_actions
@@ -20,7 +21,7 @@ import verify_actions  # noqa: F401; it registers itself
 from jobs import TABLE
 from mishaps import FAILOVER
 from model import ANY, Impossible, State, distinct, outcomes, reconcile
-from observe import Observation, Restless, env_of
+from observe import Observation, Restless, env_of, insist
 from stage import UNREACHABLE, call, clock
 from undecided import give_back
 
@@ -258,15 +259,21 @@ class Lane:
         return any(action.kind == "xl shutdown" and mishap.is_outage and mishap.host.name == action.on
                    for action in self.round for mishap in self.mishaps())
 
+    def news_may_be_lost(self):
+        """A host that never returns may not have told the others of a change."""
+        return any(action.command.host in self.world.lost for action in self.round)
+
     def look(self):
         """Returns the state, the copies of disks, and the complaints."""
         may_change_them = env_actions.Setting, env_actions.Apply, env_actions.Create
         asks_domains = any(isinstance(action, may_change_them) for action in self.round)  # That asks all hosts.
         seen = Observation(self.world, self.surveyor, self.env, asks_domains)
+        insist(not any(mishap.host in self.world.lost and not mishap.over.is_set() for mishap in self.mishaps()),
+               "a host has been lost meanwhile")
         if seen.state.settings:
             seen.state.settings.setdefault("allowed", self.state.settings.get("allowed", False))
 
-        possible = self.possible + self.passed * self.shutdown_may_be_undone()
+        possible = self.possible + self.passed * (self.shutdown_may_be_undone() or self.news_may_be_lost())
         state, complaints = reconcile(outcomes(possible, [], [], self.meanwhile), seen.state)
         return state, seen.copies, complaints
 
@@ -299,10 +306,15 @@ class Lane:
         self.log_state(state, now - began)
         self.go_on_from(state, copies, now)
 
+    def is_own(self, name):
+        return env_of(name) == self.env
+
     def decide_migrations(self):
         if any(mishap.is_a("power cut") for mishap in self.mishaps()):
             with contextlib.suppress(*UNREACHABLE):
-                for name in give_back(self.world.lab.hosts, lambda guest: env_of(guest) == self.env, call):
+                for name in disaster.decide_for_the_living(self.world, self.is_own):
+                    self.world.log(self.env, f"-- {name} was migrating from or to a lost host, and is decided")
+                for name in give_back(self.world.lab.hosts, self.is_own, call):
                     self.world.log(self.env, f"-- the undecided migration of {name} is given up")
                     self.world.note("undecided migrations")
 

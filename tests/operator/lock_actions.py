@@ -49,7 +49,7 @@ class Locking(Action):
                     world.fail(self.env, f"a lock hasn't held: {attempt}")
 
         def is_unlocked():
-            undo = Ended(host, self.words.replace(" lock ", " unlock "))
+            undo = Ended(world.home[0] if host in world.lost else host, self.words.replace(" lock ", " unlock "))
             is_lost = "no guest `" in undo.said and "It may be on away" not in undo.said
             return not world.outage() and (undo.ok and "hasn't confirmed" not in undo.said or is_lost)
         wait_for("it is unlocked", is_unlocked, 600)

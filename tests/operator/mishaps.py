@@ -94,13 +94,15 @@ class PowerCut(Outage):
     name = "power cut"
     victims = ()
 
-    def play(self):
+    def cut_power(self):
         self.world.lab.cut_power(self.host)
         self.victims = [domain["name"] for domain in domains_on(self.host)]
         for pattern in "guests/*", "boot*", "watchdog", "disks/*.held":
             for path in glob.glob(f"{self.host.dir}/sim/{pattern}"):
                 os.unlink(path)
 
+    def play(self):
+        self.cut_power()
         self.last()
         self.host.start()
         self.await_return()

@@ -25,6 +25,7 @@ class Plan:
     loss_pct: int = 0
     late_ms: int = 0  # of the hypervisors' answers
     outages_at_once: int = 1
+    lost_for_good: int = 0  # hosts, at the end
 
     @property
     def settings(self):
@@ -36,7 +37,8 @@ class Plan:
 
     def __str__(self):
         return (f"{self.home} and {self.away} hosts, {self.delay_ms} ms, {self.loss_pct} % lost, {self.late_ms} ms late, "
-                f"{self.outages_at_once} outages at once, {'hasty' if self.is_hasty else 'default'} settings")
+                f"{self.outages_at_once} outages at once, {self.lost_for_good} lost for good, "
+                f"{'hasty' if self.is_hasty else 'default'} settings")
 
 
 def draw(seed):
@@ -48,7 +50,8 @@ def draw(seed):
     home, away = drawn("HOME_HOSTS", 3, 3, 4, 5), drawn("AWAY_HOSTS", 1, 2, 2, 3)
     return Plan(home, away, is_hasty=bool(drawn("HASTY", 0, 1, 1)), delay_ms=drawn("DELAY", 1, 2, 20, 100),
                 loss_pct=drawn("LOSS", 0, 1), late_ms=drawn("LATE", 0, 0, 0, 100),
-                outages_at_once=drawn("OUTAGES", 1, 1, 2), sizes=tuple(dice.choice(SIZES) for _ in range(home + away)))
+                outages_at_once=drawn("OUTAGES", 1, 1, 2), sizes=tuple(dice.choice(SIZES) for _ in range(home + away)),
+                lost_for_good=drawn("FOR_GOOD", 0, 1, 2))
 
 
 SEED = number("SEED", 1)

@@ -633,6 +633,11 @@ def its_witnesses_or_its_host_are_away(case):
     return (it_is_protected(case) or case.follows("env unprotect", 20)) and outage(case)
 
 
+@explains("protection waits for 3 hosts that can be witnesses")
+def too_few_hosts_are_left(case):
+    return len(case.action.lane.world.home) < 3
+
+
 @explains("the peer (is stopping|is ending|has stopped)", "the guests of .* were not made")
 def a_peer_has_ended_meanwhile(case):
     return case.during("restart", "power cut")
@@ -679,6 +684,15 @@ def only_a_standby_copy_is_in_reach(case):
 @explains("(is|are) being drained", "no other host may take it")
 def a_host_is_drained(case):
     return case.during("drain")
+
+
+@explains(r"\d+ guests are arriving already")
+def its_destination_has_the_most_arrivals(case):
+    """Each lane moves its own guests, and the default of `arrivals-max` is 2."""
+    ended = case.command.began + case.command.took
+    others = [action for lane in case.action.lane.world.lanes for action in lane.history if action is not case.action]
+    return policy(case) or any(other.job in ("migrate", "env.move") and other.command.began < ended
+                               and other.command.began + other.command.took > case.command.began for other in others)
 
 
 @explains("of a CPU, .* are free")

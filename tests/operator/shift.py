@@ -7,6 +7,7 @@ import sys
 import traceback
 
 import checks
+import disaster
 import mishaps
 from action import ACTIONS
 from lane import Lane
@@ -61,7 +62,9 @@ def work(world, seconds, up_to_commands, each_second=lambda: None):
             twice.add(name)
             world.fail("hosts", f"{name} runs twice")
         each_second()
-        if clock.monotonic() > end or world.given.total() >= up_to_commands:
+        is_over = clock.monotonic() > end or world.given.total() >= up_to_commands
+        if is_over and not world.ending.is_set():
+            threads += [start(world, loss.happen) for loss in disaster.losses(world)]
             world.ending.set()
         clock.sleep(1)
 

@@ -105,15 +105,16 @@ class Lab:
         self.dir, self.plan, self.log, self.fail = FOLDER, plan, log, fail
         self.hosts = [Host(self, n, f"cpus={cpus} memory={mib} dom0=256 late={plan.late_ms}", plan.settings)
                       for n, (cpus, mib) in enumerate(plan.sizes)]
+        self.names = [host.name for host in self.hosts]  # by number; a lost host leaves the other list
         self.cuts = []  # pairs of a host and one that it doesn't hear; two mishaps may have one in common
         clock.engine.on_log, clock.engine.on_end = self.on_log, self.on_end
 
     def on_log(self, at, host, text):
-        self.log(f"{self.hosts[host].name} logs", text, clock.stamp(at))
+        self.log(f"{self.names[host]} logs", text, clock.stamp(at))
 
     def on_end(self, what):
         host, role, status = what
-        self.fail(self.hosts[host].name, f"its {role} has ended by itself, with {status}")
+        self.fail(self.names[host], f"its {role} has ended by itself, with {status}")
 
     def found(self, domain, hosts, await_start):
         for host in hosts:

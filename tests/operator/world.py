@@ -37,6 +37,7 @@ class World:
         self.hosts = {host.name: host for host in self.lab.hosts}
         self.home, self.away = ([self.hosts[name] for name in names] for names in (HOME, AWAY))
         self.lanes, self.mishaps, self.failures, self.spared = [], [], [], []
+        self.lost = []  # hosts that never return, and that are in no other list
         self.moves = []  # all `env move`, because a lane's history ends with its environment
         self.given, self.succeeded, self.happened = (collections.Counter() for _ in range(3))
         self.ending, self.lock = clock.Event(), clock.Lock()
@@ -93,6 +94,7 @@ class World:
     def mishaps_since(self, moment):
         return [mishap for mishap in self.mishaps if mishap.ended > moment]
 
-    def outage(self):
+    def outage(self, besides=None):
         """A mishap that keeps a host away just now, or None."""
-        return next((m for m in self.mishaps_since(clock.monotonic()) if m.is_outage and not m.over.is_set()), None)
+        return next((m for m in self.mishaps_since(clock.monotonic())
+                     if m.is_outage and not m.over.is_set() and m is not besides), None)
