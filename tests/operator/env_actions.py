@@ -128,13 +128,9 @@ class Move(Action):
         self.lane.world.moves.append(command)
         return command
 
-    def hosts_may_disagree_on_protection(self):
-        """A protected guest stays, and each host goes by what it has heard."""
-        return self.follows("env protect", 20) or self.follows("env unprotect", 20)
-
     def apply(self, state):
         for name, guest in state.guests.items():
-            may_stay = state.snapshots_of(name) or state.rules or self.hosts_may_disagree_on_protection()
+            may_stay = state.snapshots_of(name) or state.rules
             if self.to == "away" and may_stay:
                 state.move(name, HOME + DOMAINS["away"])
             elif (guest.runs or self.to == "home") and guest.host not in DOMAINS[self.to]:

@@ -566,8 +566,9 @@ def it_is_not_allowed_there(case):
 
 @explains("not all guests of .* have (moved|come home)")
 def a_guest_has_dropped_out_of_the_move(case):
-    return policy(case) or case.beside("guest stop", "env stop", "guest snapshot", "env snapshot", "env protect",
-                                       "migrate", "guest reboot", *REMOVALS)
+    hosts_may_disagree_on_protection = it_is_protected(case) or case.follows("env unprotect", 20)
+    return policy(case) or hosts_may_disagree_on_protection or case.beside(
+        "guest stop", "env stop", "guest snapshot", "env snapshot", "env protect", "migrate", "guest reboot", *REMOVALS)
 
 
 @explains("it is moving already")

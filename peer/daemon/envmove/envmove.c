@@ -268,10 +268,15 @@ static void offer_nothing(struct envmove_seen *out)
         out->guest[i].movable = false; /* the space that it would leave is of no use either */
 }
 
+static bool is_meant_to_stay(struct daemon *d, const struct env *e, const struct hv_guest *g)
+{
+    return host_pinned(d, &g->uuid, g->name) || envs_joined_by(d, g) ||
+           places_rules_pinned(d, e, &g->uuid);
+}
+
 static bool is_tied(struct daemon *d, const struct env *e, const struct hv_guest *g)
 {
-    return host_pinned(d, &g->uuid, g->name) || e->protection.on || envs_joined_by(d, g) ||
-           places_rules_pinned(d, e, &g->uuid);
+    return e->protection.on || is_meant_to_stay(d, e, g);
 }
 
 /* Of other guests, only a domain tells whether they can migrate. */
@@ -286,11 +291,12 @@ static bool is_node_about_to_run(struct daemon *d, const struct vi_id *uuid)
         return false;
 
     const struct env *e = envs_of_found(d, &g);
-    return e && !e->protection.on && !host_pinned(d, uuid, g.name) &&
-           !places_rules_pinned(d, e, uuid) &&
+    return e && !host_pinned(d, uuid, g.name) && !places_rules_pinned(d, e, uuid) &&
            !host_has_snapshots(d, disks, found_disks(&g, disks));
 }
 
+/* Protection refuses a whole move. So it is no reason for one guest to stay behind, although this
+ * host may be the first or the last to know of it. */
 bool envmove_would_take(struct daemon *d, const struct vi_id *uuid)
 {
     const struct hv_guest *g = host_guest(d, uuid);
@@ -299,7 +305,7 @@ bool envmove_would_take(struct daemon *d, const struct vi_id *uuid)
     if (is_node_about_to_run(d, uuid))
         return true;
     return e && g->state == HV_RUNNING && g->movable && host_owns(d, uuid) &&
-           visitor_or_own_env(d, uuid) && !is_tied(d, e, g) && !is_edited(d, g) &&
+           visitor_or_own_env(d, uuid) && !is_meant_to_stay(d, e, g) && !is_edited(d, g) &&
            !host_has_snapshots(d, g->disks, g->n_disks);
 }
 
