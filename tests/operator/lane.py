@@ -229,7 +229,8 @@ class Lane:
         anything = outcomes(self.possible, [], [action.apply for action in actions], self.meanwhile)
         certain, uncertain = [], []
         for action in actions:
-            beside = [other.apply for other in actions if other is not action]
+            end = action.command.began + action.command.took
+            beside = [other.apply for other in actions if other is not action and other.command.began <= end]
             met = self.passed + outcomes(self.possible, [], beside, self.meanwhile)
             case = refusals.Case(action, [other for other in self.round if other is not action], met, self.mishaps())
             if complaint := refusals.complaint(case):

@@ -30,6 +30,12 @@ class Case:
         self.action, self.others, self.states, self.mishaps = action, others, states, mishaps
         self.command = action.command
 
+    def until_its_end(self):
+        """What has begun after a command's end can't have made it fail."""
+        end = self.command.began + self.command.took
+        return Case(self.action, [other for other in self.others if other.command.began <= end], self.states,
+                    [mishap for mishap in self.mishaps if mishap.began <= end])
+
     def state(self, condition):
         return any(map(condition, self.states))
 
@@ -71,6 +77,7 @@ def complaint(case):
     if command.hung:
         return "never ends"
 
+    case = case.until_its_end()
     is_unsure = re.search(UNSURE, command.error) and " partial" not in command.error
     if case.is_a(*OPERATIONS) and is_unsure and not rightly_gives_up(case) and not case.during("power cut", "cut link"):
         return "doesn't know its outcome"

@@ -74,14 +74,15 @@ def restored_disks_are_told_apart():
 
 @test
 def a_refusal_needs_a_true_reason():
-    def complaint(error, *jobs):
-        command = SimpleNamespace(ok=False, hung=False, took=1, error=error)
+    def complaint(error, *jobs, they_began=0):
+        command = SimpleNamespace(ok=False, hung=False, began=0, took=1, error=error)
         action = SimpleNamespace(kind="guest remove", job="guest.remove", guest="web", disk=None, command=command)
-        others = [SimpleNamespace(kind=job, job=job) for job in jobs]
+        others = [SimpleNamespace(kind=job, job=job, command=SimpleNamespace(began=they_began)) for job in jobs]
         return refusals.complaint(refusals.Case(action, others, [shop()], []))
 
     assert not complaint("web isn't off") and complaint("web is off")
     assert not complaint("web is migrating", "migrate") and complaint("web is migrating")
+    assert complaint("web is migrating", "migrate", they_began=2), "a cause comes first"
     assert complaint("web is being backed up", "guest.backup"), "the table lets both run"
     assert complaint("host2 doesn't answer") and complaint("something new")
 
