@@ -149,10 +149,12 @@ bool hv_cpu_suits(const struct hv_cpu *guest, const struct hv_cpu *most, char *w
 /* ---- the time stamp counter ---- */
 
 /* tsc_set_info() in Xen's xen/arch/x86/time.c decides this. It wants exactly the same frequency,
- * and two equal machines rarely measure that. */
-bool hv_tsc_is_slow(const struct hv_tsc *host, uint32_t guest_khz)
+ * and two equal machines rarely measure that. A CPU scales the counter only for PVH and HVM. */
+bool hv_tsc_is_slow(const struct hv_tsc *host, uint32_t guest_khz, bool is_pv)
 {
-    return host->khz && guest_khz && !(host->steady && (host->scales || host->khz == guest_khz));
+    bool has_its_frequency = host->khz == guest_khz || (host->scales && !is_pv);
+
+    return host->khz && guest_khz && !(host->steady && has_its_frequency);
 }
 
 uint64_t hv_tsc_pack(const struct hv_tsc *t)

@@ -53,7 +53,7 @@ bool hv_cpu_suits(const struct hv_cpu *guest, const struct hv_cpu *most, char *w
 
 /* Must Xen emulate the counter on this host for a guest whose own has that frequency? Reading it is
  * 15 to 20 times as slow then (xen-tscmode(7)). guest_khz 0: never. */
-bool hv_tsc_is_slow(const struct hv_tsc *host, uint32_t guest_khz);
+bool hv_tsc_is_slow(const struct hv_tsc *host, uint32_t guest_khz, bool is_pv);
 /* The counter as one number, for summaries; 0: not known. */
 #define HV_TSC_PACKED_MOST (((uint64_t)1 << 34) - 1)
 uint64_t hv_tsc_pack(const struct hv_tsc *t);

@@ -174,7 +174,10 @@ static bool suits(const struct hv_cpu *guest, const struct other *o, char *why, 
 static bool slower_there(const struct hv_host *here, const struct hv_guest *g, uint64_t tsc)
 {
     struct hv_tsc there = hv_tsc_unpack(tsc);
-    return hv_tsc_is_slow(&there, g->tsc_khz) && !hv_tsc_is_slow(&here->tsc, g->tsc_khz);
+    bool is_pv = g->type == HV_PV;
+
+    return hv_tsc_is_slow(&there, g->tsc_khz, is_pv) &&
+           !hv_tsc_is_slow(&here->tsc, g->tsc_khz, is_pv);
 }
 
 void places_refused(struct daemon *d, const struct vi_id *guest, const struct vi_id *host,

@@ -189,12 +189,14 @@ static void test_clock(void **unused)
                         unsteady = {.khz = 2400000, .scales = true}, unknown = {0};
     const struct hv_tsc *all[] = {&fixed, &scaling, &unsteady, &unknown};
     (void)unused;
-    assert_false(hv_tsc_is_slow(&fixed, 2400000));
-    assert_true(hv_tsc_is_slow(&fixed, 2400001)); /* Xen wants exactly the same */
-    assert_false(hv_tsc_is_slow(&scaling, 2600000));
-    assert_true(hv_tsc_is_slow(&unsteady, 2400000));
-    assert_false(hv_tsc_is_slow(&unknown, 2400000));
-    assert_false(hv_tsc_is_slow(&fixed, 0));
+    assert_false(hv_tsc_is_slow(&fixed, 2400000, false));
+    assert_true(hv_tsc_is_slow(&fixed, 2400001, false)); /* Xen wants exactly the same */
+    assert_false(hv_tsc_is_slow(&scaling, 2600000, false));
+    assert_true(hv_tsc_is_slow(&scaling, 2600000, true));
+    assert_false(hv_tsc_is_slow(&scaling, 2400000, true));
+    assert_true(hv_tsc_is_slow(&unsteady, 2400000, false));
+    assert_false(hv_tsc_is_slow(&unknown, 2400000, false));
+    assert_false(hv_tsc_is_slow(&fixed, 0, false));
     for (unsigned i = 0; i < 4; i++) {
         uint64_t packed = hv_tsc_pack(all[i]);
         struct hv_tsc t = hv_tsc_unpack(packed);
