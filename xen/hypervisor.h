@@ -184,6 +184,15 @@ struct hv_host {
     struct io_host io;
 };
 
+/* Without `dom0_mem=`, Xen keeps at most a sixteenth of the memory from dom0, and a 512th more for
+ * an IOMMU. `xl` then shrinks dom0 for each guest, so it keeps nearly all that no guest has. */
+static inline bool hv_dom0_has_nearly_all(const struct hv_host *h)
+{
+    uint64_t whole_kb = h->no_dom0_mem ? h->dom0_kb + h->free_kb : h->total_kb;
+
+    return h->dom0_kb > whole_kb - whole_kb / 8;
+}
+
 /* What the source of a migration tells the destination about the guest. It is small and bounded,
  * and never a libxl configuration. Kernel, ramdisk and disks are named by the hash of their
  * contents, never by a path. */
@@ -280,7 +289,8 @@ enum hv_setting {
     /* KiB: only tells the guest's agent how far its total may grow (xen/offer_keeper.h) */
     HV_SET_LIMIT,
     HV_SET_NO_DISC, /* 0: empties its CD-ROM drives; VI_EEXIST if none has a disc */
-    /* The number of a request to the guest's agent. The result is that of quiesce_judge(). */
+    /* The number of a request to the guest's agent, perhaps with QUIESCE_ONLY_PREPARES. The result
+     * is that of quiesce_judge(), and the detail of VI_EIO says why. */
     HV_SET_FREEZE,
     HV_SET_THAW,
     HV_SET_LEAVING /* 0: it migrates, for HV_LEAVING_LASTS (xen/offer_keeper.h) */

@@ -98,7 +98,7 @@ def own_features():
 
 @test
 def no_memory():
-    """a host whose dom0 has all memory says so, with the line to add; so does explain"""
+    """a host whose dom0 has nearly all memory says so, with the line to add; so does explain"""
     assert any("dom0_mem=" in w and "GRUB_CMDLINE_XEN" in w for w in h4.status()["warnings"]), h4.status()
     assert any("dom0_mem=" in x for x in explain(h1, "new", h4)["there"])
     assert not any("dom0_mem=" in w for w in h1.status()["warnings"])

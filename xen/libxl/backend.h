@@ -51,9 +51,8 @@ bool hypervisor_libxl_follow_rebinds(struct hypervisor *h);
 void hypervisor_libxl_end_reboots(struct hypervisor *h,
                                   bool (*is_lost)(void *arg, const struct vi_id *guest), void *arg);
 
-/* Was Xen started without `dom0_mem=`, and has dom0 so much memory that less than least_kb is free?
- * Any root process may ask. False if Xen doesn't answer. */
-bool hypervisor_libxl_dom0_has_all(uint64_t least_kb);
+/* As hv_dom0_has_nearly_all(). Any root process may ask. False if Xen doesn't answer. */
+bool hypervisor_libxl_dom0_has_all(void);
 
 /* The child process `violin soft-reset DOMID`. It resets an HVM guest that has asked for that, and
  * leaves it paused. Returns the exit status. */

@@ -8,17 +8,24 @@
 
 #include "xen/libxl/backend.h"
 
-bool hypervisor_libxl_dom0_has_all(uint64_t least_kb)
-{
-    xc_interface *xc = xc_interface_open(NULL, NULL, 0);
-    xen_commandline_t line = "";
-    xc_physinfo_t info = {0};
-    bool all = false;
+#define PAGE_KB (XC_PAGE_SIZE / 1024)
 
-    if (xc && xc_version(xc, XENVER_commandline, &line) >= 0 && xc_physinfo(xc, &info) == 0)
-        all = !strstr(line, "dom0_mem=") &&
-              (info.free_pages + info.scrub_pages) * (XC_PAGE_SIZE / 1024) < least_kb;
-    if (xc)
-        xc_interface_close(xc);
-    return all;
+bool hypervisor_libxl_dom0_has_all(void)
+{
+    xen_commandline_t line = "";
+    xc_physinfo_t machine = {0};
+    xc_domaininfo_t dom0 = {0};
+    xc_interface *xc = xc_interface_open(NULL, NULL, 0);
+    if (!xc)
+        return false;
+
+    bool answers = xc_version(xc, XENVER_commandline, &line) >= 0 && !xc_physinfo(xc, &machine) &&
+                   xc_domain_getinfolist(xc, 0, 1, &dom0) == 1;
+    xc_interface_close(xc);
+
+    const struct hv_host host = {.total_kb = machine.total_pages * PAGE_KB,
+                                 .free_kb = (machine.free_pages + machine.scrub_pages) * PAGE_KB,
+                                 .dom0_kb = dom0.tot_pages * PAGE_KB,
+                                 .no_dom0_mem = !strstr(line, "dom0_mem=")};
+    return answers && hv_dom0_has_nearly_all(&host);
 }

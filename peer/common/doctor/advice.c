@@ -143,7 +143,7 @@ static const struct advice all[] = {
      NULL},
     {"other", false, "Guests may suffer: the warning says how.",
      "`man violin-troubleshooting` explains the warnings.", NULL},
-    {"dom0", false, "No guest can come.", DOCTOR_DOM0_REMEDY, DOCTOR_DOM0},
+    {"dom0", false, "Few guests or none can come.", DOCTOR_DOM0_REMEDY, DOCTOR_DOM0},
 };
 
 const struct advice *doctor_advice(const char *check)

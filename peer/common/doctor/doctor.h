@@ -42,9 +42,10 @@ struct advice {
 const struct advice *doctor_advice(const char *check);
 
 /* The peer's warning is made of these, too. */
-#define DOCTOR_DOM0 "dom0 has all memory of this host"
+#define DOCTOR_DOM0 "dom0 has nearly all memory of this host"
 #define DOCTOR_DOM0_REMEDY                                                                         \
-    "add GRUB_CMDLINE_XEN=\"dom0_mem=4G,max:4G\" to /etc/default/grub, run update-grub and reboot"
+    "run `echo 'GRUB_CMDLINE_XEN=\"$GRUB_CMDLINE_XEN dom0_mem=4G,max:4G\"' "                       \
+    ">/etc/default/grub.d/dom0.cfg && update-grub`, and reboot; write 1G on a host below 16 GiB"
 
 #define DOCTOR_QEMU                                                                                \
     "QEMU runs as root for an HVM guest with an emulated disk, as for a default cloud guest"
@@ -120,7 +121,7 @@ struct doctor_facts {
     /* the host */
     enum answer modules[DOCTOR_MODULES];
     enum answer xen;           /* does this run in dom0 of Xen? */
-    enum answer dom0_all;      /* has dom0 all memory? */
+    enum answer dom0_all;      /* has dom0 nearly all memory? */
     enum answer xendomains;    /* does it start with the host, and see Violin's guests? */
     char xendomains_save[200]; /* where it saves guests; "": it doesn't */
     bool xendomains_restore;   /* it restores them at boot */

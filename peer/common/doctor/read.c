@@ -187,12 +187,11 @@ static void read_xendomains(struct doctor_facts *f, const char *root)
         f->saved = entries(root, f->xendomains_save, "", "", f->saved_name, sizeof f->saved_name);
 }
 
-static void read_xen(struct doctor_facts *f, const struct config *c, const char *root)
+static void read_xen(struct doctor_facts *f, const char *root)
 {
     f->xen = has_word(root, "/proc/xen/capabilities", "control_d") ? ANSWER_YES : ANSWER_NO;
     if (f->xen == ANSWER_YES && !root[0] && geteuid() == 0)
-        f->dom0_all = hypervisor_libxl_dom0_has_all((uint64_t)c->memory_floor * 1024) ? ANSWER_YES
-                                                                                      : ANSWER_NO;
+        f->dom0_all = hypervisor_libxl_dom0_has_all() ? ANSWER_YES : ANSWER_NO;
 }
 
 /* ---- this host's own ---- */
@@ -365,5 +364,5 @@ void doctor_read(struct doctor_facts *f, const struct config *c, const char *roo
         return;
     read_port(f, c);
     if (!f->simulated)
-        read_xen(f, c, root);
+        read_xen(f, root);
 }

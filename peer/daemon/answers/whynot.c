@@ -105,9 +105,8 @@ static void policy_says(struct daemon *d, const struct vi_id *from, const struct
     n = policy_take_reasons(d->policy, &needs, kb, pct, host_arrivals(d), reasons, WHYNOT_REASONS);
     for (unsigned i = 0; i < n; i++)
         add(a, reasons[i]);
-    if (host_dom0_has_all(d))
-        add(a, "its dom0 has all memory: add dom0_mem=4G,max:4G to GRUB_CMDLINE_XEN there, run "
-               "update-grub and reboot it");
+    if (n && host_dom0_has_all(d))
+        add(a, "its dom0 has nearly all memory: `violin doctor` there says how to set dom0_mem=");
     if (n == 0)
         (void)policy_take_beyond(d->policy, &needs, pct, beyond);
     len = policy_summary_encode(policy_own_load(d->policy), a->summary, sizeof a->summary);

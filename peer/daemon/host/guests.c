@@ -97,8 +97,7 @@ static void on_list(void *arg, int err, const struct hv_guest *guests, unsigned 
 
 bool host_dom0_has_all(const struct daemon *d)
 {
-    const struct hv_host *h = &d->host->machine;
-    return h->no_dom0_mem && h->free_kb < (uint64_t)d->cfg.memory_floor * 1024;
+    return hv_dom0_has_nearly_all(&d->host->machine);
 }
 
 static void on_host(void *arg, int err, const struct hv_host *host)
@@ -109,7 +108,7 @@ static void on_host(void *arg, int err, const struct hv_host *host)
     d->host->machine = *host;
     d->host->free_kb = host->free_kb;
     if (host_dom0_has_all(d))
-        daemon_warn(d, WARN_DOM0, DOCTOR_DOM0 ", so no guest can come: " DOCTOR_DOM0_REMEDY);
+        daemon_warn(d, WARN_DOM0, DOCTOR_DOM0 ", so few guests or none fit: " DOCTOR_DOM0_REMEDY);
     else
         daemon_warn(d, WARN_DOM0, NULL);
     if (!d->host->hv_there) {

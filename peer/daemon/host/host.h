@@ -162,8 +162,7 @@ bool host_hypervisor_there(const struct daemon *d);
 const char *host_guests_unknown(const struct daemon *d);
 /* The machine's memory and CPUs; all zero until the hypervisor has told them. */
 const struct hv_host *host_machine(const struct daemon *d);
-/* Has the host no memory for guests, because Xen was started without `dom0_mem=` and gave all to
- * dom0? */
+/* Has dom0 nearly all memory, as when Xen was started without `dom0_mem=`? */
 bool host_dom0_has_all(const struct daemon *d);
 struct agent_client *host_agent(const struct daemon *d);
 /* Has the daemon read its journal, and resumed the migrations in it? Until then nobody knows which

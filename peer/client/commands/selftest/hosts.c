@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "peer/client/commands/selftest/internal.h"
+#include "peer/common/doctor/doctor.h"
 
 static bool is_true(const json_t *object, const char *key)
 {
@@ -58,6 +59,20 @@ static bool choose(struct selftest *t, unsigned *left_out)
     return t->n_hosts || selftest_fail(t, "no host takes guests: see `violin members`");
 }
 
+/* Earlier releases word this warning otherwise. */
+static bool dom0_has_all(const json_t *status)
+{
+    const json_t *warnings = json_object_get(status, "warnings");
+
+    for (size_t i = 0; i < json_array_size(warnings); i++) {
+        const char *warning = json_string_value(json_array_get(warnings, i));
+
+        if (warning && strstr(warning, "dom0_mem="))
+            return true;
+    }
+    return false;
+}
+
 /* Memory that other guests would have to give up doesn't count. */
 static bool can_take_guest(struct selftest *t, const char *host, const json_t *status)
 {
@@ -70,6 +85,11 @@ static bool can_take_guest(struct selftest *t, const char *host, const json_t *s
                              host);
     if (json_object_get(status, "draining"))
         return selftest_fail(t, "%s takes no guests: use `violin undrain %s` first", host, host);
+    if (unused_mib < t->mib && dom0_has_all(status))
+        return selftest_fail(t,
+                             "the dom0 of %s has nearly all memory, and leaves %.0f MiB to guests. "
+                             "On that host, " DOCTOR_DOM0_REMEDY,
+                             host, unused_mib);
     if (unused_mib < t->mib)
         return selftest_fail(
             t, "%s has %.0f MiB of unused memory, and the guest needs %u MiB: name other hosts",
@@ -95,6 +115,7 @@ static bool examine(struct selftest *t, unsigned n)
     for (unsigned i = 0; i < n; i++)
         if (!strcmp(t->host[i], host))
             return selftest_fail(t, "%s is named twice: name each host once", host);
+    t->lacks_dom0_mem[n] = dom0_has_all(t->answer);
     return can_take_guest(t, host, t->answer);
 }
 
@@ -112,6 +133,20 @@ static bool may_operate(struct selftest *t)
                          "%s may not operate other hosts: use the command on the domain's first "
                          "host, or `violin delegate %s operate` there",
                          self, self);
+}
+
+/* What Xen keeps from dom0 on a large host may be enough for the test's guest. */
+static void tell_of_dom0(struct selftest *t)
+{
+    bool any = false;
+
+    for (unsigned i = 0; i < t->n_hosts; i++) {
+        if (t->lacks_dom0_mem[i])
+            selftest_say(t, "%s%s", any ? ", " : "; dom0 has nearly all memory of ", t->host[i]);
+        any |= t->lacks_dom0_mem[i];
+    }
+    if (any)
+        selftest_say(t, ", so few other guests fit. There, " DOCTOR_DOM0_REMEDY);
 }
 
 bool selftest_find_hosts(struct selftest *t)
@@ -132,5 +167,6 @@ bool selftest_find_hosts(struct selftest *t)
         selftest_say(t, " (simulated)");
     if (left_out)
         selftest_say(t, "; %u other member(s) are left out", left_out);
+    tell_of_dom0(t);
     return true;
 }

@@ -33,6 +33,7 @@ struct selftest {
     struct workload_plan plan;
 
     char host[CLI_ARGS_MAX][SELFTEST_TEXT];
+    bool lacks_dom0_mem[CLI_ARGS_MAX];
     unsigned n_hosts;
     bool simulated; /* so the guest runs no program */
 

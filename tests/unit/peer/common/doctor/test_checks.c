@@ -101,7 +101,7 @@ static void test_host(void **unused)
     f.xen = ANSWER_NO;
     one("hypervisor", "isn't dom0", "xen-system-amd64");
     f.dom0_all = ANSWER_YES;
-    one("dom0", "dom0 has all memory", "dom0_mem=4G,max:4G");
+    one("dom0", "dom0 has nearly all memory", "dom0_mem=4G,max:4G");
     f.folder[0].free_mib = 3;
     one("disk", "only 3 MiB", "state-dir");
     f.folder[0].free_files = 3;
