@@ -5,11 +5,12 @@ import pty
 import signal
 import struct
 import subprocess
+import sys
 import threading
 import tty
 from pathlib import Path
 
-from guest_kernel import HEAD, LOG, XS_READ, sh, wait_for
+from guest_kernel import HEAD, LOG, XS_READ, sh, state_of, wait_for
 from harness import main, test
 
 CGROUPS = Path("/sys/fs/cgroup")
@@ -17,6 +18,18 @@ OVERCOMMIT, THROTTLE = Path("/proc/sys/vm/overcommit_memory"), Path("/proc/sys/k
 OFFER = str(2 << 20)
 # Page faults are dear in this kernel, but filling a file in memory isn't.
 GROW = "for i in $(seq {steps}); do fallocate -l 8M /run/fill/$$.$i; sleep .03; done; exec sleep 600"
+FILLS = """import mmap, time
+array = mmap.mmap(-1, 64 << 30, mmap.MAP_PRIVATE)
+while True: array.write(bytes(128 << 10)), time.sleep(0.01)
+"""
+# Linux grants each of these arrays, and merges them. They are filled a little when /run/go exists.
+SPARSE = """import mmap, os, time
+arrays = [mmap.mmap(-1, 300 << 20, mmap.MAP_PRIVATE) for _ in range(16)]
+open("/run/allocated", "w").close()
+while not os.path.exists("/run/go"): time.sleep(0.05)
+for array in arrays: array.write(bytes(2 << 20))
+open("/run/filled", "w").close(), time.sleep(600)
+"""
 
 
 def value(path):
@@ -170,6 +183,36 @@ def own_values_stay():
 
 
 @test
+def values_of_containers_stay():
+    """so does one that is written through a container's /proc; a 0 also outlasts the agent"""
+    def container_sets(setting):
+        sh(f"unshare --mount --pid --fork --mount-proc sysctl -w {setting}")
+
+    for setting, expected in ("vm.overcommit_ratio=50", "0"), ("vm.overcommit_memory=1", "1"):
+        with Agent() as agent:
+            container_sets(setting)
+            agent.offers("0")
+            assert value(OVERCOMMIT) == expected, setting
+    OVERCOMMIT.write_text("0")
+
+    with Agent():
+        container_sets("vm.overcommit_memory=0")
+    with Agent():
+        assert value(OVERCOMMIT) == "0"
+    os.unlink("/run/violin-report/overcommit-is-chosen")
+
+
+@test
+def real_time_only_on_request():
+    """the agent has the highest ordinary priority, so that the cpu controller can be enabled"""
+    with Agent() as agent:
+        assert os.sched_getscheduler(agent.process.pid) == os.SCHED_OTHER
+        assert os.getpriority(os.PRIO_PROCESS, agent.process.pid) == -20
+    with Agent("--hold=guest") as agent:
+        assert os.sched_getscheduler(agent.process.pid) == os.SCHED_RR
+
+
+@test
 def oversized_allocations():
     """an allocation up to the maximum works, and one beyond it is only watched while it isn't filled"""
     def allocates(size):
@@ -189,14 +232,47 @@ def oversized_allocations():
 
 @test
 def mistake_is_killed():
-    """a process that fills such an allocation is killed before the kernel would thrash"""
-    with Agent("--hold=none") as agent, growing("service", leaves_mib=60):
-        wait_for("the service has its memory", lambda: available_mib() < 80)
-        with running("job", "exec dd if=/dev/zero of=/dev/null bs=64G") as job:
+    """a process that fills such an allocation is killed before the kernel would thrash, or as the kernel's choice"""
+    def is_killed(command):
+        with running("job", f"exec {command}") as job:
             assert job.wait() == -signal.SIGKILL
         agent.offers(OFFER)
+        assert f"/{job.pid}/oom_score_adj from 0 to 1000" in LOG.read_text()
+        return job
+
+    Path("/run/fill.py").write_text(FILLS)
+    with Agent("--hold=none") as agent, growing("service", leaves_mib=60):
+        wait_for("the service has its memory", lambda: available_mib() < 80)
+        job = is_killed(f"{sys.executable} /run/fill.py")
         assert f"killed process {job.pid}" in LOG.read_text() and agent.report["kills"] == 1
-        assert f"/{job.pid}/oom_score_adj from 0 to 1000" in LOG.read_text() and "oom_kill 0" in value("/proc/vmstat")
+        assert "oom_kill 0" in value("/proc/vmstat")
+
+        is_killed("dd if=/dev/zero of=/dev/null bs=64G")  # it may take the last memory between two looks
+        assert value("service/cgroup.procs") and "oom_kill 0" in value("service/memory.events")
+
+
+@test
+def bystander_lives():
+    """a job whose sparse arrays look like one such allocation isn't blamed when another takes the memory"""
+    Path("/run/sparse.py").write_text("import os, signal; os.kill(os.getpid(), signal.SIGSTOP)\n" + SPARSE)
+    with Agent("--hold=none") as agent, running("job", f"exec {sys.executable} /run/sparse.py") as job:
+        wait_for("the job is about to allocate", lambda: state_of(job.pid) == "T")
+        agent.process.send_signal(signal.SIGSTOP)  # so that it sees one leap
+        job.send_signal(signal.SIGCONT)
+        wait_for("it has allocated", Path("/run/allocated").exists)
+        agent.process.send_signal(signal.SIGCONT)
+        wait_for("it is watched", lambda: f"process {job.pid} has allocated" in LOG.read_text())
+
+        Path("/run/go").touch()
+        wait_for("it has filled a little", Path("/run/filled").exists)
+        with growing("other", leaves_mib=60):
+            wait_for("the other has most", lambda: available_mib() < 80)
+            agent.offers(OFFER)
+            with open("/run/fill/rest", "ab", buffering=0) as rest:
+                while available_mib() > 5:
+                    rest.write(bytes(256 << 10))
+            agent.offers(OFFER)
+        assert job.poll() is None and "oom_score_adj" not in LOG.read_text()
 
 
 @test

@@ -2,6 +2,7 @@
 #ifndef DEPLOY_GUEST_AGENT_AGENT_H
 #define DEPLOY_GUEST_AGENT_AGENT_H
 
+#include "deploy/guest/agent/filling.h"
 #include "xen/hypervisor.h"
 #include "xen/memory_hold.h"
 #include "xen/memory_watch.h"
@@ -9,6 +10,7 @@
 
 /* ---- main.c */
 
+void agent_set_oom_score(int score);
 void agent_escape_oom_killer(void);
 
 /* ---- options.c */
@@ -72,6 +74,8 @@ bool store_listen(struct store *s);
  *
  * A setting is a file of the kernel with one word in it, or NICE_OF and a thread's number. */
 
+#define CHANGES_DIRECTORY "/run/violin-report"
+
 #define SETTING_MAX 440
 #define VALUE_MAX   24
 #define NICE_OF     "the nice value of thread "
@@ -125,10 +129,9 @@ void slow_end(struct cgroups *all);
 
 /* ---- stop.c: holds the whole guest, and sets priorities */
 
-/* Lets this thread run before all ordinary programs. False: it may not. */
-bool stop_raise_agent(void);
+void stop_favour_agent(void);
 void stop_favour_balloon(void);
-/* False: the guest can't be stopped here. */
+/* Makes this thread a real-time one. False: the guest can't be stopped here. */
 bool stop_open(void);
 void stop_prepare(unsigned cpus);
 /* Call it at every look. */
@@ -136,17 +139,30 @@ void stop_programs(bool on, vi_time now);
 /* Lowers the kernel's threads if any agent has left them raised. */
 void stop_undo(void);
 
+/* ---- sysctl_writes.c */
+
+struct sysctl_writes {
+    int inotify, counter; /* -1: there is none */
+    uint64_t counted;
+};
+
+/* False: writes through another mount of /proc won't be seen. */
+bool sysctl_writes_open(struct sysctl_writes *w);
+/* Whether there was any since the last call. */
+bool sysctl_writes_take(struct sysctl_writes *w);
+
 /* ---- overcommit.c */
 
 struct overcommit {
-    int writes; /* inotify */
+    struct sysctl_writes writes;
     bool wanted, is_ours, is_administrators;
     uint64_t most_kb; /* the highest offer while it was wanted */
     vi_time offered_at;
 };
 
 void overcommit_open(struct overcommit *o);
-/* Notices if somebody else has written the setting. Call it when `writes` is readable. */
+/* Notices if somebody else has written the setting. Call it in each period, and when
+ * `writes.inotify` is readable. */
 void overcommit_listen(struct overcommit *o);
 void overcommit_follow(struct overcommit *o, const struct memory_watch *w,
                        const struct memory_offer *offer);
@@ -159,22 +175,29 @@ void overcommit_undo(void);
 struct allocation {
     int pid;
     uint64_t kb;
-    uint64_t filled_kb, earlier_kb; /* by its process: at `measured_at`, and the time before */
+    struct filling filling;
     bool is_victim, is_killed;
 };
 
 struct oversized {
-    /* Committed_AS: without such allocations, and at the last search. */
-    uint64_t calm_kb, searched_kb;
+    /* Committed_AS: without such allocations, and at the last look. */
+    uint64_t calm_kb, seen_kb;
     vi_time checked_at, measured_at, alert_until;
     unsigned n, kills;
     struct allocation marked[OVERSIZED_MOST];
 };
 
+struct oversized_look {
+    vi_time at;
+    uint64_t committed_kb;
+    uint64_t used_kb, swap_free_kb; /* the first is of programs, and includes swap */
+};
+
 /* Call it at every look. `reach_kb` is the largest allocation that could be served; 0: Linux
  * refuses larger ones by itself. */
-void oversized_watch(struct oversized *o, vi_time now, uint64_t committed_kb, uint64_t reach_kb);
+void oversized_watch(struct oversized *o, const struct oversized_look *l, uint64_t reach_kb);
 /* Call it next. It keeps those that fill the memory from costing other programs their lives. */
-void oversized_defend(struct oversized *o, const struct memory_watch *w, uint64_t swap_free_kb);
+void oversized_defend(struct oversized *o, const struct oversized_look *l,
+                      const struct memory_watch *w);
 
 #endif

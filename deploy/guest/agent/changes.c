@@ -21,10 +21,9 @@
 
 #include "deploy/guest/agent/agent.h"
 
-#define DIRECTORY "/run/violin-report"
 /* Another layout needs other names. The second is for guests without /run, and for the systemd
  * unit of earlier releases, under which /run is read-only. */
-#define JOURNAL       DIRECTORY "/changes.1"
+#define JOURNAL       CHANGES_DIRECTORY "/changes.1"
 #define OTHER_JOURNAL "/dev/.violin-report.1"
 #define CHANGES_MOST  1024
 #define WRITE_US      5000
@@ -122,10 +121,10 @@ static const char *map_journal(int fd)
     if (!lock(fd))
         return "another violin-report is running";
     if (posix_fallocate(fd, 0, sizeof *journal))
-        return "there is no space in " DIRECTORY;
+        return "there is no space in " CHANGES_DIRECTORY;
     journal = mmap(NULL, sizeof *journal, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
     if (journal == MAP_FAILED)
-        return "the journal in " DIRECTORY " can't be mapped";
+        return "the journal in " CHANGES_DIRECTORY " can't be mapped";
 
     (void)figures_file("/proc/sys/kernel/random/boot_id", boot_id, sizeof boot_id);
     if (memcmp(journal->boot_id, boot_id, sizeof boot_id) != 0) {
@@ -139,12 +138,12 @@ const char *changes_open(void)
 {
     int flags = O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC;
 
-    (void)mkdir(DIRECTORY, 0700);
+    (void)mkdir(CHANGES_DIRECTORY, 0700);
     int fd = open(JOURNAL, flags, 0600);
     if (fd < 0)
         fd = open(OTHER_JOURNAL, flags, 0600);
     if (fd < 0)
-        return DIRECTORY " can't be written";
+        return CHANGES_DIRECTORY " can't be written";
 
     const char *failure = map_journal(fd);
     close(fd); /* the mapping keeps the file open, and so locked */

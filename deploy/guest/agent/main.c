@@ -1,6 +1,7 @@
 /* violin-report, the agent inside a guest: watches its memory, and tells the host. See
  * ../README.md.
  */
+#include <linux/oom.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -101,13 +102,18 @@ static void hold(struct agent *a, vi_time now)
 static void allow_large_allocations(struct agent *a, const struct memory_look *look)
 {
     const char *meminfo = a->figures.memory;
+    const uint64_t swap_kb = figures_number(meminfo, "SwapTotal:");
+    const uint64_t swap_free_kb = figures_number(meminfo, "SwapFree:");
+    const struct oversized_look l = {.at = look->at,
+                                     .committed_kb = figures_number(meminfo, "Committed_AS:"),
+                                     .used_kb = look->total_kb - look->available_kb +
+                                                vi_excess(swap_kb, swap_free_kb),
+                                     .swap_free_kb = swap_free_kb};
 
     overcommit_follow(&a->overcommit, &a->watch, &a->store.offer);
-    uint64_t reach_kb =
-        vi_greater(a->overcommit.most_kb, look->total_kb) + figures_number(meminfo, "SwapTotal:");
-    oversized_watch(&a->oversized, look->at, figures_number(meminfo, "Committed_AS:"),
-                    a->overcommit.is_ours ? reach_kb : 0);
-    oversized_defend(&a->oversized, &a->watch, figures_number(meminfo, "SwapFree:"));
+    uint64_t reach_kb = vi_greater(a->overcommit.most_kb, look->total_kb) + swap_kb;
+    oversized_watch(&a->oversized, &l, a->overcommit.is_ours ? reach_kb : 0);
+    oversized_defend(&a->oversized, &l, &a->watch);
 }
 
 /* A larger guest wouldn't help a cgroup that is at its own limit, so its rereads are told apart. */
@@ -164,6 +170,7 @@ static void begin_period(struct agent *a, vi_time now)
     a->looks = 0;
     a->due = now + a->may.period;
     a->cpus = (unsigned)get_nprocs();
+    overcommit_listen(&a->overcommit);
     if (a->may.hold == HOLD_GUEST)
         stop_prepare(a->cpus);
     if (a->may.hold == HOLD_CGROUPS && !a->in_hold)
@@ -175,7 +182,7 @@ static bool rest(struct agent *a)
 {
     enum { ANSWERS, WRITES };
     struct pollfd events[] = {[ANSWERS] = {.fd = a->store.fd, .events = POLLIN},
-                              [WRITES] = {.fd = a->overcommit.writes, .events = POLLIN}};
+                              [WRITES] = {.fd = a->overcommit.writes.inotify, .events = POLLIN}};
     vi_time longest = memory_watch_rest(&a->watch, a->cpus, a->look_cost);
 
     (void)poll(events, ARRAY_SIZE(events), (int)(longest / VI_MSEC));
@@ -218,14 +225,19 @@ static bool enable_hotplug(bool may_change)
            changes_make(AUTO_ONLINE, "online", "the guest can grow beyond its first maximum");
 }
 
-void agent_escape_oom_killer(void)
+void agent_set_oom_score(int score)
 {
     FILE *f = fopen("/proc/self/oom_score_adj", "r+e");
 
     if (f) {
-        fputs("-1000", f);
+        fprintf(f, "%d", score);
         fclose(f);
     }
+}
+
+void agent_escape_oom_killer(void)
+{
+    agent_set_oom_score(OOM_SCORE_ADJ_MIN);
 }
 
 static void prepare(struct agent *a)
@@ -238,11 +250,12 @@ static void prepare(struct agent *a)
     a->hotplug = enable_hotplug(may->hotplug);
     if (may->overcommit)
         overcommit_open(&a->overcommit);
-    if (may->priority)
+    if (may->priority) {
         stop_favour_balloon();
+        stop_favour_agent();
+    }
 
-    bool is_real_time = may->priority && stop_raise_agent();
-    if (may->hold == HOLD_GUEST && !(is_real_time && stop_open())) {
+    if (may->hold == HOLD_GUEST && !stop_open()) {
         agent_log("--hold=guest needs real-time priority and CONFIG_PROC_CHILDREN, so only "
                   "cgroups are held");
         may->hold = HOLD_CGROUPS;
@@ -270,7 +283,7 @@ static int fail(const char *why)
 
 int main(int argc, char **argv)
 {
-    struct agent a = {.may = options_parse(argc, argv), .overcommit = {.writes = -1}};
+    struct agent a = {.may = options_parse(argc, argv), .overcommit.writes = {-1, -1, 0}};
 
     if (a.may.only_thaws)
         return freeze_undo();

@@ -6,7 +6,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/inotify.h>
 #include <unistd.h>
 
 #include "deploy/guest/agent/agent.h"
@@ -16,6 +15,8 @@
 /* A program with a large allocation couldn't even fork without the setting. So it outlasts a
  * migration and a restart of Violin, but not its removal. */
 #define OUTLASTS_OFFER VI_HOUR
+/* A 0 that was written looks like the default, so this file tells later agents. */
+#define ZERO_IS_CHOSEN CHANGES_DIRECTORY "/overcommit-is-chosen"
 
 static bool file_sets(const char *path, char value)
 {
@@ -53,31 +54,43 @@ static bool directory_sets(const char *directory, char value)
 static bool is_configured(char value)
 {
     static const char *const directories[] = {"/etc/sysctl.d", "/run/sysctl.d",
-                                              "/usr/local/lib/sysctl.d", "/usr/lib/sysctl.d"};
+                                              "/usr/local/lib/sysctl.d", "/usr/lib/sysctl.d",
+                                              "/lib/sysctl.d"};
 
     for (size_t i = 0; i < ARRAY_SIZE(directories); i++)
         if (directory_sets(directories[i], value))
             return true;
-    return file_sets("/etc/sysctl.conf", value) ||
-           figures_booted_with("sysctl.vm.overcommit_memory=");
+    return file_sets("/etc/sysctl.conf", value) || figures_booted_with("overcommit_memory=") ||
+           figures_booted_with("overcommit-memory=");
 }
 
-/* Since the last call. */
-static bool was_written(const struct overcommit *o)
+static char present_value(void)
 {
-    char events[4096];
-    return read(o->writes, events, sizeof events) > 0;
+    char text[4];
+    return figures_file(OVERCOMMIT, text, sizeof text)[0];
 }
 
 void overcommit_open(struct overcommit *o)
 {
-    o->writes = inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
-    (void)inotify_add_watch(o->writes, OVERCOMMIT, IN_MODIFY);
+    if (!sysctl_writes_open(&o->writes))
+        agent_log("this guest has no BPF for cgroups, so if a container sets vm.overcommit_memory "
+                  "to 1, put that into /etc/sysctl.d, too");
 }
 
 void overcommit_listen(struct overcommit *o)
 {
-    if (!was_written(o) || o->is_administrators)
+    bool was_written = sysctl_writes_take(&o->writes);
+    if (!was_written && !o->is_ours)
+        return;
+
+    char value = present_value(); /* it can't be read while memory is very short */
+    if (!was_written && (!value || value == '1'))
+        return;
+
+    FILE *mark = value == '0' ? fopen(ZERO_IS_CHOSEN, "we") : NULL;
+    if (mark)
+        fclose(mark);
+    if (o->is_administrators)
         return;
 
     changes_forget(OVERCOMMIT);
@@ -95,11 +108,9 @@ void overcommit_undo(void)
 
 static bool turn_on(void)
 {
-    char text[4];
-
-    if (figures_file(OVERCOMMIT, text, sizeof text)[0] != '0')
+    if (present_value() != '0')
         return false;
-    if (is_configured('0')) {
+    if (is_configured('0') || !access(ZERO_IS_CHOSEN, F_OK)) {
         agent_log("vm.overcommit_memory is configured as 0, so Linux refuses an allocation that "
                   "is larger than the present memory");
         return false;
@@ -126,5 +137,5 @@ void overcommit_follow(struct overcommit *o, const struct memory_watch *w,
     if (o->is_ours)
         overcommit_undo();
     o->is_ours = wanted && !o->is_administrators && turn_on();
-    (void)was_written(o); /* by us */
+    (void)sysctl_writes_take(&o->writes); /* by us */
 }

@@ -109,10 +109,17 @@ void stop_favour_balloon(void)
         each_thread(favour_balloon);
 }
 
-bool stop_raise_agent(void)
+/* It doesn't become real-time: with CONFIG_RT_GROUP_SCHED, that keeps cgroup v2's cpu controller
+ * from being enabled. Without that controller, Linux may divide the CPU among sessions first. */
+void stop_favour_agent(void)
 {
+    FILE *session = getsid(0) == getpid() ? fopen("/proc/self/autogroup", "r+e") : NULL;
+
     (void)setpriority(PRIO_PROCESS, 0, PRIO_MIN);
-    return schedule(0, WATCHER);
+    if (session) {
+        fprintf(session, "%d", PRIO_MIN);
+        fclose(session);
+    }
 }
 
 bool stop_open(void)
@@ -122,7 +129,7 @@ bool stop_open(void)
     /* Linux gives ordinary programs 50 ms of each second, in which they could take what is left.
      * Since 6.12 its fair server does that, whatever THROTTLE is. */
     hold.lifts_throttle = !uname(&u) && strverscmp(u.release, "6.12") < 0;
-    return sees_threads() && !sem_init(&hold.start, 0, 0);
+    return sees_threads() && !sem_init(&hold.start, 0, 0) && schedule(0, WATCHER);
 }
 
 /* The spinners' own clock, so that a hold ends even if the watching thread is blocked. */
