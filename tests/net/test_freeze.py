@@ -3,6 +3,7 @@
 import json
 import tarfile
 
+from frozen_site import both_freeze, waits_for_hooks
 from harness import main, test
 from lab import Lab
 
@@ -27,10 +28,27 @@ def only_a_freeze_that_has_held_counts():
     for how in "no", "fails", "briefly", "yes":
         h1.sim(f"load shop-1 freezes={how}")
         assert backup() == ("frozen" if how == "yes" else "crash-consistent"), how
-        assert h1.json("guest", "snapshot", "shop-1", how).get("frozen", 0) == (how == "yes"), how
+        snapshot = h1.json("guest", "snapshot", "shop-1", how)
+        assert snapshot.get("frozen", 0) == (how == "yes"), how
+        assert ("a simulated failure" in str(snapshot.get("not_frozen"))) == (how in ("fails", "briefly")), snapshot
     history = " ".join(h1.violin("history", "shop-1").stdout.split())
     assert history.count("hasn't frozen") == history.count("hasn't stayed frozen") == 2, history
-    assert "1 of 2 guest(s) had frozen" in h1.violin("env", "snapshot", "shop").stdout
+    assert history.count("a simulated failure") == 4, history
+
+    h1.sim("load shop-2 freezes=fails")
+    said = h1.violin("env", "snapshot", "shop").stdout
+    assert "1 of 2 guest(s) had frozen" in said and "shop-2 hasn't frozen its file systems" in said, said
+
+
+@test
+def none_freezes_before_all_hooks_have_ended():
+    waits_for_hooks(h1, h1, h1)
+
+
+@test
+def a_released_agent_freezes_without_preparing():
+    h1.sim("load shop-2 freezes=at-once")
+    both_freeze(h1, "mixed")
 
 
 @test

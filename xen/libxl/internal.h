@@ -348,6 +348,10 @@ void backend_offers_inherit(
 void backend_offers_peer(struct hypervisor *h, enum hv_peer peer);
 void backend_quiesce(struct backend_op *op);      /* quiesce.c: HV_SET_FREEZE and HV_SET_THAW */
 void backend_offer_change(struct backend_op *op); /* HV_SET_LIMIT and HV_SET_LEAVING */
+/* What backend_quiesce() does in xenstore. Returns as quiesce_judge(). */
+struct quiesce_node;
+int backend_quiesce_ask(struct backend *lx, uint32_t domid, const struct quiesce_node *request,
+                        char *why, size_t cap);
 void backend_offer_renew(struct backend *lx, struct backend_dom *dom, const struct hv_report *r);
 void backend_offer_sending(struct backend *lx, uint32_t domid, bool sending);
 

@@ -1,22 +1,31 @@
 /* See freezer.h. */
 #include "xen/simulated/freezer.h"
 
+#include "xen/quiesce.h"
+
 /* The guest needs a moment, so it doesn't answer the first time. */
-int sim_freeze(struct sim_guest *g, uint64_t number)
+int sim_freeze(struct sim_guest *g, uint64_t request)
 {
-    if (g->cfg.load.freezer == SIM_NEVER_FREEZES)
+    const enum sim_freezer how = g->cfg.load.freezer;
+    bool only_prepares = request & QUIESCE_ONLY_PREPARES;
+
+    if (how == SIM_NEVER_FREEZES || (how == SIM_CANNOT_PREPARE && only_prepares))
         return VI_EUNSUPPORTED;
-    if (g->cfg.load.freezer == SIM_FAILS_TO_FREEZE)
+    if (how == SIM_FAILS_TO_FREEZE)
         return VI_EIO;
 
-    bool is_new = g->freeze != number;
-    g->freeze = number;
-    return is_new ? VI_EAGAIN : 0;
+    bool is_new = g->noticed != (uint32_t)request;
+    g->noticed = (uint32_t)request;
+    g->polled = how == SIM_STAYS_IN_HOOKS ? g->polled + 1 : 0;
+    if (is_new || g->polled)
+        return VI_EAGAIN;
+    g->freeze = only_prepares ? 0 : g->noticed;
+    return 0;
 }
 
 int sim_thaw(struct sim_guest *g, uint64_t number)
 {
-    bool held = g->freeze == number && g->cfg.load.freezer == SIM_FREEZES;
+    bool held = g->freeze == number && g->cfg.load.freezer != SIM_THAWS_EARLY;
 
     g->freeze = 0;
     return held ? 0 : VI_EIO;

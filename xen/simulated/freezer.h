@@ -4,7 +4,9 @@
 
 #include "xen/simulated/model.h"
 
-int sim_freeze(struct sim_guest *g, uint64_t number);
+#define SIM_FREEZE_FAILS "its agent says \"a simulated failure\""
+
+int sim_freeze(struct sim_guest *g, uint64_t request);
 int sim_thaw(struct sim_guest *g, uint64_t number);
 
 #endif

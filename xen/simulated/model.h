@@ -49,7 +49,14 @@ enum sim_reporter {
 };
 
 /* How its agent answers a request to freeze. */
-enum sim_freezer { SIM_NEVER_FREEZES, SIM_FREEZES, SIM_FAILS_TO_FREEZE, SIM_THAWS_EARLY };
+enum sim_freezer {
+    SIM_NEVER_FREEZES,
+    SIM_FREEZES,
+    SIM_FAILS_TO_FREEZE,
+    SIM_THAWS_EARLY,
+    SIM_STAYS_IN_HOOKS,
+    SIM_CANNOT_PREPARE
+};
 
 struct sim_load {
     enum sim_reporter reporter;
@@ -128,7 +135,9 @@ struct sim_guest {
     struct hv_report report;
     struct sim_kernel kernel;
     struct offer_keeper offer;
-    uint64_t freeze; /* the number of the request that it is frozen for; 0: none */
+    uint32_t polled;          /* how often it was asked in its present hooks */
+    uint32_t noticed, freeze; /* the numbers of the latest request, and of the one that it is frozen
+                                 for; 0: none */
 };
 
 struct sim_model;

@@ -14,6 +14,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "xen/simulated/freezer.h"
 #include "xen/simulated/memory.h"
 
 #define TICK_MS    1000
@@ -264,6 +265,10 @@ static int op_change(struct hypervisor *h, uint32_t domid, const struct vi_id *u
     if (!j || !g)
         return j ? 0 : VI_ENOMEM;
     int err = sim_model_change(j->sim->model, g, what, value);
+    if ((err == VI_EIO || err == VI_EAGAIN) && (what == HV_SET_FREEZE || what == HV_SET_THAW)) {
+        sim_save(j->sim, g); /* its agent has noticed the request */
+        return sim_job_finish(j, err, err == VI_EIO ? SIM_FREEZE_FAILS : "");
+    }
     return changed(j, g, err,
                    err == VI_EFULL ? "the host has too little free memory" : "it doesn't run");
 }

@@ -30,7 +30,7 @@ static const char *const states[] = {"running", "paused", "suspended", "shutdown
 static const char *const reasons[] = {"none",  "poweroff", "reboot", "suspend",
                                       "crash", "watchdog", NULL};
 static const char *const reporters[] = {"violin", "tools", "none", "agent", "outside", NULL};
-static const char *const freezers[] = {"no", "yes", "fails", "briefly", NULL};
+static const char *const freezers[] = {"no", "yes", "fails", "briefly", "later", "at-once", NULL};
 static const char *const types[] = {"pvh", "hvm", "pv", NULL};
 
 /* A key whose value is one member of the guest. */
@@ -87,6 +87,8 @@ static const struct key keys[] = {
     {"own_kb", NUMBER, AT(own_kb), .optional = true, .most = KB_MAX},
     {"own_weight", NUMBER, AT(own_weight), .optional = true, .most = HV_WEIGHT_MAX},
     {"generation", NUMBER, AT(cfg.generation), .optional = true, .most = 2},
+    {"frozen-for", NUMBER, AT(freeze), .optional = true, .most = UINT32_MAX},
+    {"polled", NUMBER, AT(polled), .optional = true, .most = UINT32_MAX},
     {"tsc_khz", NUMBER, AT(cfg.tsc_khz), .optional = true, .most = UINT32_MAX},
     {"cpu_ns", NUMBER, AT(cpu_time_ns), .most = UINT64_MAX / 2},
     {"steal_ns", NUMBER, AT(steal_ns), .most = UINT64_MAX / 2},

@@ -1,14 +1,18 @@
 /* See quiesce.h. Each request is repeated until the guest has answered, or its time is up. */
 #include "peer/daemon/host/quiesce.h"
 
+#include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "peer/daemon/host/internal.h"
 
 #define ASK_AGAIN   (50 * VI_MSEC)
 #define NOTICE_MOST (5 * VI_SEC) /* an agent that was killed leaves its node behind */
-#define FREEZE_MOST ((QUIESCE_HOOKS_S + QUIESCE_FROZEN_S) * VI_SEC)
-#define THAW_MOST   (SNAP_WAIT_MOST_S * VI_SEC) /* a thaw writes, so it waits for the snapshot */
+#define FREEZE_MOST (QUIESCE_PREPARING_S * VI_SEC)
+#define SECOND_MOST                                                                                \
+    ((QUIESCE_LAST_S + QUIESCE_FROZEN_S) * VI_SEC) /* for a guest that has prepared */
+#define THAW_MOST (SNAP_WAIT_MOST_S * VI_SEC)      /* a thaw writes, so it waits for the snapshot */
 
 struct quiesce {
     LIST_ENTRY(quiesce) link;
@@ -16,7 +20,8 @@ struct quiesce {
     struct vi_id guest;
     uint32_t domid, number;
 
-    enum { QUEUED, FREEZING, WAITING, THAWING } phase;
+    enum { QUEUED, PREPARING, PREPARED, FREEZING, WAITING, THAWING } phase;
+    bool prepares; /* until quiesce_freeze() */
     vi_time until, notice_until, next;
     bool must_thaw; /* the guest's nodes have this request */
     enum consistency is;
@@ -24,6 +29,7 @@ struct quiesce {
     bool asks;
     enum hv_setting asked;
     int answer; /* the latest in this phase, as of quiesce_judge() */
+    char detail[QUIESCE_DETAIL], failure[QUIESCE_FAILURE];
 
     void (*ready)(void *arg);
     void (*done)(void *arg, enum consistency is);
@@ -46,6 +52,35 @@ struct quiesce *quiesce_begin(struct daemon *d, const struct vi_id *guest, void 
                           .arg = arg};
     LIST_INSERT_HEAD(&d->host->quiesces, q, link);
     return q;
+}
+
+struct quiesce *quiesce_prepare(struct daemon *d, const struct vi_id *guest,
+                                void (*ready)(void *arg), void *arg)
+{
+    struct quiesce *q = quiesce_begin(d, guest, ready, arg);
+
+    if (q)
+        q->prepares = true;
+    return q;
+}
+
+/* A guest that hasn't taken up `prepare` is asked from the beginning. One that has and then
+ * doesn't know the request any more has lost its agent. */
+void quiesce_freeze(struct quiesce *q)
+{
+    assert(q->phase == PREPARED);
+    bool has_prepared = q->must_thaw && !q->answer;
+
+    q->prepares = false;
+    q->phase = has_prepared ? FREEZING : QUEUED;
+    q->until = daemon_now() + (has_prepared ? SECOND_MOST : FREEZE_MOST);
+    q->next = q->notice_until = 0;
+    q->answer = VI_EAGAIN;
+}
+
+const char *quiesce_failure(const struct quiesce *q)
+{
+    return q->failure;
 }
 
 enum consistency quiesce_expected(const struct quiesce *q)
@@ -83,42 +118,43 @@ static void on_answer(void *arg, int err, const char *detail)
 {
     struct quiesce *q = arg;
 
-    (void)detail;
     q->asks = false;
     if (q->phase == THAWING && q->asked == HV_SET_FREEZE)
         return;
     q->answer = err;
+    snprintf(q->detail, sizeof q->detail, "%s", err ? detail : "");
     q->next = is_unanswered(q) ? daemon_now() + ASK_AGAIN : 0;
 }
 
 static void ask(struct quiesce *q, enum hv_setting what)
 {
     struct hypervisor *h = host_hypervisor(q->d);
+    uint64_t request = q->number | (q->phase == PREPARING ? QUIESCE_ONLY_PREPARES : 0);
 
     q->asks = true;
     q->asked = what;
-    if (h->ops->change(h, q->domid, &q->guest, what, q->number, on_answer, q))
-        on_answer(q, VI_EIO, "");
+    if (h->ops->change(h, q->domid, &q->guest, what, request, on_answer, q))
+        on_answer(q, VI_EIO, "the host's agent can't be reached");
 }
 
 /* ---- the phases ---- */
 
-static void tell_failure(const struct quiesce *q, const char *what)
+static void tell_failure(struct quiesce *q, const char *what)
 {
     const struct hv_guest *g = host_guest(q->d, &q->guest);
+    if (!g)
+        return;
 
-    if (g)
-        daemon_record(q->d, EVENT_OF_GUEST, g->name,
-                      "%s %s, so its snapshot is crash-consistent: see `journalctl -u "
-                      "violin-freeze` in the guest",
-                      g->name, what);
+    snprintf(q->failure, sizeof q->failure, "%s %s, so its snapshot is crash-consistent: %s",
+             g->name, what, is_unanswered(q) ? "its agent hasn't answered in time" : q->detail);
+    daemon_record(q->d, EVENT_OF_GUEST, g->name, "%s", q->failure);
 }
 
 static void become_ready(struct quiesce *q, enum consistency is)
 {
-    q->phase = WAITING;
+    q->phase = q->prepares ? PREPARED : WAITING;
     q->next = VI_NEVER;
-    q->is = is;
+    q->is = q->prepares ? CONSISTENCY_CRASH : is;
     q->ready(q->arg);
 }
 
@@ -127,7 +163,7 @@ static bool has_other_request(const struct quiesce *q)
     const struct quiesce *other;
 
     LIST_FOREACH (other, &q->d->host->quiesces, link)
-        if (other->must_thaw && vi_id_equal(&other->guest, &q->guest))
+        if (other != q && other->must_thaw && vi_id_equal(&other->guest, &q->guest))
             return true;
     return false;
 }
@@ -136,12 +172,12 @@ static void step_queued(struct quiesce *q, vi_time now)
 {
     const struct hv_guest *g = host_guest(q->d, &q->guest);
 
-    if (!g || g->state != HV_RUNNING || now >= q->until) {
+    if (!g || g->state != HV_RUNNING || now >= q->until || q->failure[0]) {
         become_ready(q, is_off(q) ? CONSISTENCY_OFF : CONSISTENCY_CRASH);
     } else if (has_other_request(q)) {
         q->next = now + ASK_AGAIN;
     } else {
-        q->phase = FREEZING;
+        q->phase = q->prepares ? PREPARING : FREEZING;
         q->domid = g->domid;
         q->must_thaw = true;
         q->notice_until = now + NOTICE_MOST;
@@ -157,7 +193,10 @@ static void step_freezing(struct quiesce *q, vi_time now)
         ask(q, HV_SET_FREEZE);
         return;
     }
-    if (is_unanswered(q) || q->answer == VI_EIO)
+
+    /* The agent of an earlier release may have found its successor's note. */
+    bool gets_another_try = is_ignored && q->phase == PREPARING;
+    if ((is_unanswered(q) && !gets_another_try) || q->answer == VI_EIO)
         tell_failure(q, "hasn't frozen its file systems");
     q->must_thaw = !q->answer || is_unanswered(q);
     become_ready(q, q->answer ? CONSISTENCY_CRASH : CONSISTENCY_FROZEN);
@@ -191,7 +230,9 @@ void quiesce_turn(struct daemon *d, vi_time now)
 
         switch (q->phase) {
         case QUEUED: step_queued(q, now); break;
+        case PREPARING:
         case FREEZING: step_freezing(q, now); break;
+        case PREPARED:
         case WAITING: break;
         case THAWING: step_thawing(q, now); break;
         }

@@ -1,7 +1,12 @@
 /* Has this host's guests of one snapshot freeze their file systems: from the end of SNAP_PREPARE
- * until SNAP_FREEZE has stopped their disks. The answer to SNAP_COMMIT says how many did. */
+ * until SNAP_FREEZE has stopped their disks. The answer to SNAP_COMMIT says how many did, and why
+ * others didn't.
+ *
+ * A guest stays frozen for a few seconds only, so none freezes before the hooks of all have ended.
+ */
 #include "peer/daemon/snapshots/internal.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "peer/daemon/host/quiesce.h"
@@ -11,9 +16,14 @@ struct frozen_guests {
     struct vi_id snapshot;
     vi_time until;
     struct rpc_call *call; /* is answered when no guest is awaited any more; may be NULL */
-    bool thaws;
-    unsigned awaited, frozen, n;
-    struct quiesce *guest[];
+    enum { PREPARES, FREEZES, THAWS } phase;
+    bool awaits_leader; /* which knows when the hooks on the other hosts have ended */
+    unsigned awaited, frozen, n_failures, n;
+    char failure[FAILURES_TOLD][QUIESCE_FAILURE];
+    struct frozen_guest {
+        struct frozen_guests *all;
+        struct quiesce *quiesce;
+    } guest[];
 };
 
 static struct frozen_guests *find(const struct daemon *d, const struct vi_id *snapshot)
@@ -33,29 +43,56 @@ static void answer(struct frozen_guests *f)
     f->call = NULL;
     if (!call)
         return;
-    put_uint(rpc_begin_map(call), "frozen", f->frozen);
+
+    struct vi_writer *w = rpc_begin_map(call);
+    put_uint(w, "frozen", f->frozen);
+    put_array(w, "not_frozen");
+    for (unsigned i = 0; i < f->n_failures; i++)
+        vi_write_str(w, f->failure[i]);
+    vi_close(w);
     rpc_end(call);
+}
+
+static void freeze(struct frozen_guests *f)
+{
+    f->phase = FREEZES;
+    f->awaited = f->n;
+    for (unsigned i = 0; i < f->n; i++)
+        quiesce_freeze(f->guest[i].quiesce);
+}
+
+static void go_on(struct frozen_guests *f)
+{
+    if (!f->awaited && f->phase == PREPARES && !f->awaits_leader)
+        freeze(f);
+    if (!f->awaited)
+        answer(f);
 }
 
 static void on_ready(void *arg)
 {
-    struct frozen_guests *f = arg;
+    const struct frozen_guest *g = arg;
 
-    if (!--f->awaited)
-        answer(f);
+    g->all->awaited--;
+    go_on(g->all);
 }
 
 static void on_thawed(void *arg, enum consistency is)
 {
-    struct frozen_guests *f = arg;
+    struct frozen_guest *g = arg;
+    struct frozen_guests *f = g->all;
+    const char *failure = quiesce_failure(g->quiesce);
 
     f->frozen += is == CONSISTENCY_FROZEN;
-    on_ready(f);
+    if (failure[0] && f->n_failures < FAILURES_TOLD)
+        snprintf(f->failure[f->n_failures++], QUIESCE_FAILURE, "%s", failure);
+    on_ready(g);
 }
 
-void snapshots_freeze_guests(struct daemon *d, const struct snap_order *o, struct rpc_call *call)
+void snapshots_prepare_guests(struct daemon *d, const struct snap_order *o, bool only_hooks,
+                              struct rpc_call *call)
 {
-    struct frozen_guests *f = calloc(1, sizeof *f + o->n * sizeof(struct quiesce *));
+    struct frozen_guests *f = calloc(1, sizeof *f + o->n * sizeof(struct frozen_guest));
     if (!f) {
         rpc_answer_nothing(call);
         return;
@@ -64,26 +101,42 @@ void snapshots_freeze_guests(struct daemon *d, const struct snap_order *o, struc
     f->snapshot = o->id;
     f->until = daemon_now() + SNAP_SESSION_S * VI_SEC;
     f->call = call;
+    f->awaits_leader = only_hooks;
     LIST_INSERT_HEAD(&d->snapshots->frozen, f, link);
 
     for (const struct snap_part *k = o->part; k < o->part + o->n; k++) {
         bool is_first_disk = k == o->part || !vi_id_equal(&k->guest, &k[-1].guest);
-        if (is_first_disk && (f->guest[f->n] = quiesce_begin(d, &k->guest, on_ready, f)))
+        struct frozen_guest *g = &f->guest[f->n];
+
+        g->all = f;
+        if (is_first_disk && (g->quiesce = quiesce_prepare(d, &k->guest, on_ready, g)))
             f->awaited = ++f->n;
     }
-    if (!f->awaited)
-        answer(f);
+    go_on(f);
+}
+
+void snapshots_freeze_guests(struct daemon *d, const struct vi_id *snapshot, struct rpc_call *call)
+{
+    struct frozen_guests *f = find(d, snapshot);
+    if (!f || f->call) {
+        rpc_answer_nothing(call);
+        return;
+    }
+
+    f->call = call;
+    f->awaits_leader = false;
+    go_on(f);
 }
 
 static void thaw(struct frozen_guests *f)
 {
-    if (!f || f->thaws)
+    if (!f || f->phase == THAWS)
         return;
 
-    f->thaws = true;
+    f->phase = THAWS;
     f->awaited = f->n;
     for (unsigned i = 0; i < f->n; i++)
-        quiesce_end(f->guest[i], on_thawed, f);
+        quiesce_end(f->guest[i].quiesce, on_thawed, &f->guest[i]);
 }
 
 void snapshots_thaw_guests(struct daemon *d, const struct vi_id *snapshot)

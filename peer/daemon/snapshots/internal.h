@@ -8,6 +8,7 @@
 #include "peer/daemon/snapshots/tally.h"
 
 #define PUT_OFF_REMOVALS 16
+#define FAILURES_TOLD    8 /* of guests that haven't frozen; the history has all */
 
 struct snapshots {
     const struct rpc_entry *methods;
@@ -32,8 +33,15 @@ struct snapshots {
 /* The values of the parameter `step`. */
 extern const char *const snapshots_steps[SNAP_ROLL_BACK + 1];
 
+/* Those for the two halves of SNAP_PREPARE (round.h). */
+#define SNAPSHOTS_FIRST_HALF  "hooks"
+#define SNAPSHOTS_SECOND_HALF "quiesce"
+
 /* frozen.c. Those with a call answer it when the guests have answered. */
-void snapshots_freeze_guests(struct daemon *d, const struct snap_order *o, struct rpc_call *call);
+/* With `only_hooks`, the guests freeze only at snapshots_freeze_guests(). */
+void snapshots_prepare_guests(struct daemon *d, const struct snap_order *o, bool only_hooks,
+                              struct rpc_call *call);
+void snapshots_freeze_guests(struct daemon *d, const struct vi_id *snapshot, struct rpc_call *call);
 void snapshots_thaw_guests(struct daemon *d, const struct vi_id *snapshot);
 void snapshots_answer_commit(struct daemon *d, const struct vi_id *snapshot, struct rpc_call *call);
 /* With VI_NEVER, a daemon that is stopping forgets all. */

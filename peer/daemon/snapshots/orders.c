@@ -9,7 +9,9 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/fields.h"
+#include "peer/base/text.h"
 #include "peer/daemon/envs/lookup.h"
+#include "peer/daemon/host/quiesce.h"
 #include "peer/daemon/snapshots/round.h"
 
 #define WHY          500
@@ -24,6 +26,8 @@ struct order {
     bool of_env, tallied, pumps;
     uint64_t force, check;
     uint64_t frozen; /* guests whose file systems were */
+    unsigned n_failures;
+    char failure[FAILURES_TOLD][QUIESCE_FAILURE]; /* why others weren't */
     char subject[DAEMON_NAME], name[DAEMON_NAME];
     char why[WHY];         /* of the round's error */
     enum vi_reason reason; /* the same, for one guest */
@@ -36,7 +40,7 @@ struct order {
         struct vi_id id;
         uint32_t guests;
         bool remembers; /* one of them is off, and left to `xl` */
-        bool answers, has_nothing_to_remove, has_disks_to_roll_back;
+        bool answers, has_halves, has_nothing_to_remove, has_disks_to_roll_back;
     } host[ROUND_HOSTS];
 };
 
@@ -56,6 +60,19 @@ static void write_row(struct vi_writer *w, const struct order *o, const struct t
     if (row->sectors)
         put_uint(w, "size", row->sectors * DISK_SECTOR);
     put_text_if_any(w, "partial", tally_gap(&o->tally, row, o->of_env));
+}
+
+static void write_freezes(struct vi_writer *w, const struct order *o)
+{
+    if (o->frozen)
+        put_uint(w, "frozen", o->frozen);
+    if (!o->n_failures)
+        return;
+
+    put_array(w, "not_frozen");
+    for (unsigned i = 0; i < o->n_failures; i++)
+        vi_write_str(w, o->failure[i]);
+    vi_close(w);
 }
 
 static void answer(struct order *o, unsigned of_guests)
@@ -78,8 +95,7 @@ static void answer(struct order *o, unsigned of_guests)
     } else {
         write_row(w, o, &o->snapshot);
     }
-    if (o->frozen)
-        put_uint(w, "frozen", o->frozen);
+    write_freezes(w, o);
     put_flag(w, "protected", o->tally.protected);
     put_text_if_any(w, "missing", o->lacking);
     rpc_end(o->call);
@@ -221,6 +237,8 @@ static bool begin_steps(struct order *o)
         if (o->host[i].answers && !o->host[i].has_nothing_to_remove)
             o->host[n++] = o->host[i];
     o->round = (struct round){.n = n, .step = steps[o->verb][0], .last = steps[o->verb][!o->check]};
+    for (unsigned i = 0; i < n; i++) /* a single host knows by itself when the hooks have ended */
+        o->round.host[i].awaits_hooks = o->verb == TAKES && n > 1 && o->host[i].has_halves;
     o->tallied = true;
     return true;
 }
@@ -241,6 +259,7 @@ static int take_tally(struct order_host *h, const void *bytes, size_t len, char 
 
     tally_merge(&o->tally, &o->answer);
     h->answers = true;
+    h->has_halves = o->answer.has_halves;
 
     /* If such a host made the command wait, its repetition would miss what others have removed. */
     const struct tally_row *row;
@@ -261,12 +280,25 @@ static bool has_lost_snapshot(const struct order_host *h, const void *bytes, siz
            vi_field_number(r, "rolled_back") < 1;
 }
 
-static unsigned count_frozen(const struct order_host *h, const void *bytes, size_t len)
+static void take_freezes(const struct order_host *h, const void *bytes, size_t len)
 {
+    struct order *o = h->order;
     struct vi_reader r;
 
     vi_reader_init(&r, bytes, len);
-    return (unsigned)fmin(fmax(vi_field_number(r, "frozen"), 0), h->guests);
+    o->frozen += (unsigned)fmin(fmax(vi_field_number(r, "frozen"), 0), h->guests);
+
+    struct vi_items failures = vi_field_items(r, "not_frozen");
+    while (o->n_failures < FAILURES_TOLD && vi_items_next(&failures)) {
+        size_t n;
+        const char *text = vi_read_str(&failures.item, QUIESCE_FAILURE - 1, &n);
+        if (failures.item.err)
+            continue;
+
+        char *failure = o->failure[o->n_failures++];
+        snprintf(failure, QUIESCE_FAILURE, "%.*s", (int)n, text);
+        vi_text_make_printable(failure);
+    }
 }
 
 static void on_answer(void *arg, int err, const void *bytes, size_t len)
@@ -285,7 +317,7 @@ static void on_answer(void *arg, int err, const void *bytes, size_t len)
     else if (has_lost_snapshot(h, bytes, len))
         err = vi_fail(VI_ESTATE, why, WHY, "%s has no snapshot `%s` any more", o->subject, o->name);
     else
-        o->frozen += count_frozen(h, bytes, len);
+        take_freezes(h, bytes, len);
 
     if (err && !o->round.err) {
         const char *host = o->of_env && !o->d->stopping ? net_member_name(o->d, &h->id) : "";
@@ -296,17 +328,28 @@ static void on_answer(void *arg, int err, const void *bytes, size_t len)
     pump(o);
 }
 
+/* Returns the half of SNAP_PREPARE that the host is asked for; NULL: it takes the whole. */
+static const char *half_of(const struct order_host *h)
+{
+    const struct round *r = &h->order->round;
+
+    if (r->hooks_have_ended)
+        return SNAPSHOTS_SECOND_HALF;
+    return r->host[h - h->order->host].awaits_hooks ? SNAPSHOTS_FIRST_HALF : NULL;
+}
+
 /* Returns the method. */
 static const char *write_params(struct vi_writer *w, const struct order_host *h,
                                 enum snap_step step)
 {
     const struct order *o = h->order;
+    const char *half = o->tallied && step == SNAP_PREPARE ? half_of(h) : NULL;
 
     if (o->tallied) {
-        put_text(w, "step", snapshots_steps[step]);
+        put_text(w, "step", half ? half : snapshots_steps[step]);
         put_id(w, "snapshot_id", &o->snapshot.id);
     }
-    if (snap_step_follows(step))
+    if (snap_step_follows(step) || (half && o->round.hooks_have_ended))
         return "snapshot.step";
 
     put_text(w, o->of_env ? "env" : "guest", o->subject);

@@ -25,6 +25,7 @@ struct part {
     struct rpc_call *call;
     char guest[DAEMON_NAME], env[DAEMON_NAME];
     bool of_disk; /* `guest` names a disk, whose id stands for a guest that has only this disk */
+    bool is_half; /* of SNAP_PREPARE */
     uint64_t expected;   /* guests, as in this host's tally */
     uint64_t remembered; /* the leader has counted guests that are off and left to `xl` */
     unsigned n, n_skipped;
@@ -328,6 +329,7 @@ static void answer_tally(void *arg, int err, const char *detail, const struct di
                 tally_add(t, &g.uuid, s, has_disk(&g, &s->disk));
     }
     t->guests += p->n_skipped;
+    t->has_halves = true;
     t->wait_ms = t->disks * host_disks(p->d)->pool.snapshot_ms;
     codec_write(rpc_begin(p->call), &tally_codec, t);
     rpc_end(p->call);
@@ -358,7 +360,7 @@ static void answer_step(void *arg, int err)
 
     (void)err;
     if (p->order.step == SNAP_PREPARE && !p->d->stopping) {
-        snapshots_freeze_guests(p->d, &p->order, p->call);
+        snapshots_prepare_guests(p->d, &p->order, p->is_half, p->call);
     } else if (p->order.step == SNAP_COMMIT) {
         snapshots_answer_commit(p->d, &p->order.id, p->call);
     } else if (p->order.step == SNAP_ROLL_BACK) {
@@ -587,6 +589,11 @@ static bool read_step(struct part *p, bool follows)
     if (vi_id_parse(&p->order.id, id))
         return rpc_refuse(p->call, VI_EINVAL, "`%s` is not a snapshot's id", id);
 
+    p->is_half = !strcmp(step, follows ? SNAPSHOTS_SECOND_HALF : SNAPSHOTS_FIRST_HALF);
+    if (p->is_half) {
+        p->order.step = SNAP_PREPARE;
+        return true;
+    }
     for (p->order.step = 0; p->order.step <= SNAP_ROLL_BACK; p->order.step++)
         if (!strcmp(step, snapshots_steps[p->order.step]) &&
             snap_step_follows(p->order.step) == follows)
@@ -618,9 +625,13 @@ void snapshots_do_step(struct daemon *d, struct rpc_call *call)
 
     if (!p || !read_step(p, true))
         return;
-    if (renew_pins(d->snapshots, &p->order.id, VI_NEVER) || p->order.step == SNAP_UNDO)
-        tell_agent(p);
-    else
+
+    vi_time until = p->is_half ? daemon_now() + SNAP_SESSION_S * VI_SEC : VI_NEVER;
+    if (!renew_pins(d->snapshots, &p->order.id, until) && p->order.step != SNAP_UNDO)
         rpc_error(call, VI_ETIMEDOUT,
                   "it has given the snapshot up, or Violin was restarted there");
+    else if (p->is_half)
+        snapshots_freeze_guests(d, &p->order.id, call);
+    else
+        tell_agent(p);
 }

@@ -3,7 +3,11 @@
 
 static bool is_due(const struct round *r, const struct round_host *h)
 {
-    return h->begun ? !h->waits && h->step != r->step : r->step != SNAP_UNDO;
+    bool lacks_second_half = r->step == SNAP_PREPARE && r->hooks_have_ended && h->awaits_hooks;
+
+    if (!h->begun)
+        return r->step != SNAP_UNDO;
+    return !h->waits && (h->step != r->step || lacks_second_half);
 }
 
 static unsigned first_due(const struct round *r)
@@ -22,7 +26,10 @@ bool round_next(struct round *r, unsigned *host, enum snap_step *step)
     if (*host == r->n || r->waiting == ROUND_AT_ONCE)
         return false;
 
-    r->host[*host] = (struct round_host){.begun = true, .waits = true, .step = r->step};
+    struct round_host *h = &r->host[*host];
+    h->awaits_hooks &= !r->hooks_have_ended;
+    h->begun = h->waits = true;
+    h->step = r->step;
     r->waiting++;
     return true;
 }
@@ -36,7 +43,11 @@ void round_answered(struct round *r, unsigned host, int err)
 
     if (r->err && r->last == SNAP_COMMIT)
         r->step = SNAP_UNDO;
-    else if (!r->err && !r->waiting && first_due(r) == r->n && r->step < r->last)
+    if (r->err || r->waiting || first_due(r) < r->n)
+        return;
+
+    r->hooks_have_ended = true;
+    if (first_due(r) == r->n && r->step < r->last)
         r->step++;
 }
 

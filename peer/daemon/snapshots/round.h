@@ -15,9 +15,13 @@ struct round {
     unsigned n;
     enum snap_step step, last;
 
+    bool hooks_have_ended; /* the first half of SNAP_PREPARE is over */
     unsigned waiting;
     int err; /* the first */
     struct round_host {
+        /* From the caller: it takes SNAP_PREPARE in two halves. Its guests run their hooks in the
+         * first, and freeze in the second. This is cleared when it is asked for that. */
+        bool awaits_hooks;
         bool begun, waits;
         enum snap_step step;
     } host[ROUND_HOSTS];

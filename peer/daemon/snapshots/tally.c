@@ -21,7 +21,7 @@ const struct codec tally_codec = CODEC(tally, CODEC_UNBOUNDED, F_TUPLE(
     F_ANY(tally, disks),
     F_ANY(tally, protected),
     F_LIST(tally, row, n, F_STRUCT(tally, row[0], row_codec)),
-    F_OPTIONAL(F_ANY(tally, covered), F_ANY(tally, wait_ms)),
+    F_ADDED(F_ANY(tally, covered), F_ANY(tally, wait_ms), F_ADDED(F_BOOL(tally, has_halves))),
     F_LATER));
 /* clang-format on */
 

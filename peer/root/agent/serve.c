@@ -17,6 +17,7 @@
 #include "overlay/overlay.h"
 #include "peer/base/log.h"
 #include "peer/common/link/wire.h"
+#include "xen/quiesce.h"
 
 #define PAGE_FULL  (LINK_MESSAGE_MAX - 16384) /* the rest is room for one more guest */
 #define PAGE_ITEMS 48                         /* the link also bounds the values of a message */
@@ -280,7 +281,7 @@ static bool can_have(const struct agent_guest *g, enum hv_setting what, uint64_t
     if (what == HV_SET_LIMIT || what == HV_SET_LEAVING || what == HV_SET_NO_DISC)
         return true;
     if (what == HV_SET_FREEZE || what == HV_SET_THAW)
-        return value <= UINT32_MAX;
+        return (value & ~QUIESCE_ONLY_PREPARES) <= UINT32_MAX;
     if (what == HV_SET_OWN_WEIGHT)
         return value <= HV_WEIGHT_MAX;
     if (what == HV_SET_MAX_MEMORY)

@@ -110,6 +110,8 @@ static int do_snapshot(struct cli_client *c, struct args *a)
     if (cli_get(&r, "frozen"))
         printf("%s of %s guest(s) had frozen their file systems\n",
                cli_shown(&r, "frozen", CLI_COUNT), cli_shown(&r, "guests", CLI_COUNT));
+    for (const msgpack_object *why = NULL; cli_each(cli_get(&r, "not_frozen"), &why);)
+        printf("%s\n", cli_text_of(why));
     if (!a->remove && cli_is_true(&r, "protected"))
         warn_of_failover(
             cli_peek(c, method_of(a, "snapshots", method), CLI_PARAM(family_of(a), a->arg[0])),

@@ -11,6 +11,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/rng.h"
+#include "peer/base/text.h"
 #include "peer/daemon/snapshots/round.h"
 #include "peer/daemon/snapshots/tally.h"
 
@@ -114,6 +115,8 @@ static void no_disk_has_the_effect_of_a_write_that_another_lacks(void **state)
         struct world w = {.round = {.n = 1 + seed % HOSTS, .last = SNAP_COMMIT}};
 
         vi_rng_seed(&w.rng, seed);
+        for (unsigned i = 0; i < w.round.n; i++)
+            w.round.host[i].awaits_hooks = seed % 2 && vi_rng_below(&w.rng, 4);
         w.faults = vi_rng_below(&w.rng, 4) * 5 * w.round.n;
         unsigned leader_dies = seed % 7 ? UINT32_MAX : vi_rng_below(&w.rng, 40);
         for (;; tick(&w)) {
@@ -141,6 +144,24 @@ static void no_host_rolls_back_unless_all_can(void **state)
         round_answered(&r, host, host == 1 ? VI_ESTATE : 0);
     }
     assert_true(round_is_over(&r) && r.err == VI_ESTATE);
+}
+
+static void only_hosts_that_wait_for_hooks_prepare_twice(void **state)
+{
+    struct round r = {
+        .n = 3, .last = SNAP_COMMIT, .host = {[0].awaits_hooks = true, [2].awaits_hooks = true}};
+    char asked[64] = "";
+    enum snap_step step;
+
+    (void)state;
+    for (unsigned host; round_next(&r, &host, &step) && step <= SNAP_FREEZE;) {
+        bool is_half = r.hooks_have_ended || r.host[host].awaits_hooks;
+        char what = step == SNAP_FREEZE ? 'f' : !is_half ? 'p' : r.hooks_have_ended ? 'q' : 'h';
+
+        vi_text_add(asked, sizeof asked, "%c%u ", what, host);
+        round_answered(&r, host, 0);
+    }
+    assert_string_equal(asked, "h0 p1 h2 q0 q2 f0 f1 f2 ");
 }
 
 static void damaged_tallies_stay_within_bounds(void **state)
@@ -186,6 +207,7 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(no_disk_has_the_effect_of_a_write_that_another_lacks),
         cmocka_unit_test(no_host_rolls_back_unless_all_can),
+        cmocka_unit_test(only_hosts_that_wait_for_hooks_prepare_twice),
         cmocka_unit_test(the_slowest_host_decides_the_wait),
         cmocka_unit_test(damaged_tallies_stay_within_bounds),
     };
