@@ -1,5 +1,6 @@
 """`violin-report --freeze` in a real kernel, beside a busy SQLite database on ext4. check_agent.py runs this. The test
 is the host: it asks as xen/quiesce.h says, and its snapshot is a copy of the disk while that is suspended."""
+import contextlib
 import fcntl
 import os
 import signal
@@ -8,8 +9,9 @@ import struct
 import subprocess
 from pathlib import Path
 
-from freezing import (ANSWER, CALLS, DATA, REQUEST, XS_WATCH_EVENT, Agent, Bank, agent_command, bank_is_whole,
-                      needs_replay)
+import freeze_random
+from freezing import (ANSWER, CALLS, DATA, NOTE, REQUEST, XS_WATCH_EVENT, Agent, Bank, agent_command,
+                      bank_is_whole, needs_replay)
 from guest_disk import Disk
 from guest_kernel import LOG, sh, state_of, wait_for
 from harness import main, test
@@ -28,8 +30,8 @@ CHANGES = {
 }
 
 
-def control(request):
-    directory = os.open(DATA, os.O_RDONLY)
+def control(request, path=DATA):
+    directory = os.open(path, os.O_RDONLY)
     try:
         fcntl.ioctl(directory, request)
     finally:
@@ -69,6 +71,16 @@ def hook(name, rest=""):
     (HOOKS / name).chmod(0o755)
 
 
+@contextlib.contextmanager
+def special_hook(command):
+    """The second hook runs this before a freeze."""
+    hook("2-second", f'[ "$1" = thaw ] || {{ {command}; }}')
+    try:
+        yield
+    finally:
+        hook("2-second")
+
+
 def prepare():
     """The disk is mounted twice, and has a file system in a file."""
     sh(f"""set -e; truncate -s 24M /run/disk; mkfs.ext4 -q /run/disk; mkdir '{DATA}' /run/again /run/inner /run/restored
@@ -92,7 +104,7 @@ def busy_database():
             Path(DATA, "unsynced").write_text(turn)
             committed = bank.commits
             agent.ask("freeze", "frozen")
-            assert not snapshot_needs_replay()
+            assert not snapshot_needs_replay() and not needs_replay("/run/again/inner")
             agent.ask("thaw", "held")
             bank.goes_on()
 
@@ -104,7 +116,7 @@ def busy_database():
     bank.ends = True
     bank.join()
     assert CALLS.read_text() == "1-first freeze\n2-second freeze\n2-second thaw\n1-first thaw\n" * 3
-    assert "froze 1 file system(s)" in LOG.read_text()
+    assert "froze 2 file system(s)" in LOG.read_text()
 
 
 @test
@@ -113,7 +125,7 @@ def silent_host():
     with Agent() as agent:
         agent.ask("freeze", "frozen")
         is_thawed()
-        agent.ask("thaw", "failed")
+        agent.fails("thaw", "within 9 s")
 
 
 @test
@@ -124,6 +136,7 @@ def killed_or_hanging():
             agent.ask("freeze", "frozen")
             os.killpg(agent.process.pid, how)
             is_thawed()
+    CALLS.write_text("")
     with Agent(agent.nodes) as successor:
         successor.number = agent.number
         successor.ask("freeze", "frozen")
@@ -158,7 +171,7 @@ def others_interfere():
     """a failing hook, and somebody else's thaw or freeze, make the request fail; that freeze stays"""
     with Agent() as agent:
         hook("2-second", "exit 1")
-        agent.ask("freeze", "failed")
+        agent.fails("freeze", "2-second freeze` has failed")
         is_thawed()
         hook("2-second")
 
@@ -166,9 +179,15 @@ def others_interfere():
         control(FITHAW)
         agent.ask("thaw", "failed")
 
-        control(FIFREEZE)
-        agent.ask("freeze", "failed")
-        control(FITHAW)
+        control(FIFREEZE, "/run/inner")
+        agent.fails("freeze", "somebody else has frozen /run/inner")
+        is_thawed()
+        control(FITHAW, "/run/inner")
+
+        agent.ask("prepare", "prepared")
+        sh("$AGENT --thaw")
+        agent.ask("freeze", "frozen")
+        agent.fails("thaw", "the hooks have got their `thaw` too early")
 
 
 @test
@@ -224,7 +243,7 @@ def all_killed_after_a_change():
 
 @test
 def stuck_thaw():
-    """a disk whose thaw is stuck holds up no other, whoever thaws them"""
+    """a disk whose thaw is stuck holds up no other and no hook, whoever thaws them"""
     with Disk("xvdb") as first, Disk("xvdc") as second:
         for killed in [], ["agent"], ["keepers"], ["agent", "keepers"], EVERYBODY:
             with Agent() as agent:
@@ -234,17 +253,17 @@ def stuck_thaw():
                     agent.tell("thaw")
                     command = subprocess.Popen(agent_command("--thaw")) if killed == EVERYBODY else None
                     second.takes_writes()
+                    is_thawed()
                     assert first.is_frozen()
                 assert not command or command.wait() == 0
                 first.takes_writes()
-                is_thawed()
 
 
 @test
 def stuck_freeze():
-    """a freeze that outlasts the limit, or all processes, holds up no other disk, and is undone when it ends"""
+    """a freeze that outlasts the limit, or all processes, holds up no other disk or hook, and is undone when it ends"""
     def second_keeper_waits():
-        return [state_of(pid) for pid in agent.children()] == ["S", "S", "D"]
+        return [state_of(pid) for pid in agent.children()] == ["S", "S", "S", "D"]
 
     with Disk("xvdb") as first, Disk("xvdc") as second:
         for killed in [], EVERYBODY:
@@ -256,12 +275,11 @@ def stuck_freeze():
                     agent.kill(*killed)
                     command = subprocess.Popen(agent_command("--thaw")) if killed else None
                     second.takes_writes()
-                if command:
-                    assert command.wait() == 0
-                else:
-                    agent.answers("failed")
+                    is_thawed()
+                    if not killed:
+                        agent.answers("failed")
+                assert not command or command.wait() == 0
                 first.takes_writes()
-                is_thawed()
 
 
 @test
@@ -343,6 +361,135 @@ def odd_mounts():
 
 
 @test
+def waits_for_other_guests():
+    """after `prepare`, the hooks have run and nothing is frozen; they are undone if the host gives up or is silent"""
+    with Agent() as agent:
+        agent.ask("prepare", "prepared")
+        assert CALLS.read_text() == "1-first freeze\n2-second freeze\n" and snapshot_needs_replay()
+        agent.ask("freeze", "frozen")
+        assert not snapshot_needs_replay()
+        agent.ask("thaw", "held")
+        is_thawed()
+        assert CALLS.read_text().count("1-first freeze") == 1
+
+        agent.ask("prepare", "prepared")
+        agent.fails("thaw", "withdrawn")
+        is_thawed()
+
+        agent.ask("prepare", "prepared")
+        is_thawed()
+        agent.fails("freeze", "hasn't asked for the freeze in time")
+
+
+@test
+def slow_cache():
+    """no hook and no freeze begins while a cache can't be written out; a disk that stalls later holds up no hook"""
+    with Disk("xvdb") as disk, Agent() as agent:
+        Path(disk.path, "dirty").write_text("data")
+        with disk.stalled():
+            agent.fails("freeze", f"{disk.path} takes too long to write out its cache")
+            agent.ask("freeze", "busy")
+            agent.fails("thaw", "withdrawn")
+            wait_for("only one process waits for the disk", lambda: len(agent.children()) == 1)
+            assert not CALLS.read_text() and snapshot_needs_replay()
+
+        with special_hook(f"echo more >>{disk.path}/dirty; dmsetup suspend --nolockfs {disk.name}; touch /run/stalls"):
+            agent.tell("freeze")
+            wait_for("the disk stalls", Path("/run/stalls").exists)
+            agent.fails("thaw", "withdrawn")
+            is_thawed()
+            sh(f"dmsetup resume {disk.name}")
+        agent.ask("freeze", "frozen")
+        agent.ask("thaw", "held")
+        is_thawed()
+
+
+@test
+def endless_hook():
+    """a hook is killed before its `thaw` if its time is up, or if its agent or all processes have ended"""
+    def hook_runs():
+        return sh("pgrep -r S,R,D -f '^sleep 601' || true")
+
+    with special_hook("sleep 601"):
+        for killed in [], ["agent"], ["agent", "guard"]:
+            with Agent() as agent:
+                agent.tell("freeze")
+                wait_for("the hook runs", hook_runs)
+                agent.kill(*killed)
+                if "guard" in killed:
+                    assert thaw_by_command().returncode == 0
+                is_thawed()
+                wait_for("the hook has ended", lambda: not hook_runs())
+                assert killed or "2-second freeze` took too long" in agent.nodes[NOTE]
+
+
+@test
+def hidden_mounts():
+    """a disk is frozen although only a container has it, even on an old kernel, or no process sees a mount of it"""
+    def is_frozen_in_snapshot(**kernel):
+        with Agent(**kernel) as agent:
+            agent.ask("freeze", "frozen")
+            assert disk.is_frozen()
+            agent.ask("thaw", "held")
+            assert disk.is_in_use() and not disk.is_frozen()
+            is_thawed()
+
+    with Disk("xvdb") as disk:
+        with subprocess.Popen(["unshare", "--mount", "sh", "-c", "echo; exec cat"], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE) as container:
+            container.stdout.readline()
+            disk.unmount_all()
+            is_frozen_in_snapshot()
+            is_frozen_in_snapshot(refused="new-mounts")
+
+        disk.mount()
+        with open(f"{disk.path}/file", "w"):
+            disk.unmount_all()
+            is_frozen_in_snapshot()
+            with Agent(refused="new-mounts") as agent:
+                agent.fails("freeze", "can't be frozen: no mount leads to it")
+
+
+@test
+def mounted_during_a_freeze():
+    """the snapshot isn't called frozen then, even if the disk is unmounted again before the thaw"""
+    with Disk("xvdb") as disk, Agent() as agent:
+        for is_brief in False, True:
+            disk.unmount_all()
+            agent.ask("freeze", "frozen")
+            disk.mount()
+            if is_brief:
+                disk.unmount_all()
+            agent.fails("thaw", "was mounted or written during the freeze")
+            is_thawed()
+
+
+@test
+def others_are_named():
+    """a file system that Linux can't freeze is named, and its writes and those to swap don't change the verdict"""
+    sh("""set -e; cd /run; truncate -s 1M efi.img raw.img; mkfs.minix efi.img; mkdir efi; mount -o loop efi.img efi""")
+    raw = sh("losetup --find --show /run/raw.img").strip()
+    with Agent() as agent:
+        agent.ask("freeze", "frozen")
+        sh(f"echo data >/run/efi/file; sync /run/efi/file; mkswap {raw}")
+        agent.ask("thaw", "held")
+        wait_for("it is named", lambda: "; Linux can't freeze /run/efi (minix)\n" in LOG.read_text())
+    sh(f"umount /run/efi; losetup -d {raw}")
+
+
+@test
+def random_freezes():
+    """in 200 freezes amid random mounts, stalls and kills, nothing stays frozen or is wrongly called frozen"""
+    seed = int(os.environ["SEED"])
+    print(f"SEED={seed}", flush=True)
+    with Disk("xvdb") as first, Disk("xvdc") as second, Disk("xvdd") as third:
+        outcomes = freeze_random.play(seed, 200, [first, second, third])
+    print(f"SEED={seed}: {dict(outcomes)}")
+    assert outcomes["frozen"] >= 50 and outcomes["killed"] and outcomes["refused rightly"], outcomes
+    subprocess.run(["touch", f"{DATA}/sign", "/run/inner/sign"], check=True, timeout=60)
+
+
+@test
 def earlier_journal():
     """--thaw undoes what an agent of the first layout has left"""
     device = os.stat(DATA).st_dev
@@ -362,6 +509,7 @@ def migration():
         agent.nodes.clear()
         agent.send(XS_WATCH_EVENT, f"{REQUEST}\0freeze\0")
         agent.answers("ready")
+        assert agent.nodes[NOTE] == "0 "
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ from pathlib import Path
 from guest_kernel import HEAD, LOG, XS_READ, sh, wait_for
 
 XS_WRITE, XS_WATCH_EVENT, XS_ERROR = 11, 15, 16
-REQUEST, ANSWER = "data/violin-freeze", "data/violin-frozen"
+REQUEST, ANSWER, NOTE = "data/violin-freeze", "data/violin-frozen", "data/violin-freeze-note"
 DATA, CALLS = "/run/my data", Path("/run/calls")
 
 
@@ -30,7 +30,8 @@ class Agent:
         self.store, self.device = pty.openpty()
         tty.setraw(self.device)
         sh(f"ln -sf {os.ttyname(self.device)} /dev/xen/xenbus")
-        CALLS.write_text("")
+        if not nodes:
+            CALLS.write_text("")
         with LOG.open("w") as log:
             self.process = subprocess.Popen(agent_command("--freeze", refused), stderr=log, start_new_session=True)
         threading.Thread(target=self.serve, daemon=True).start()
@@ -55,7 +56,7 @@ class Agent:
         wait_for(f"it says {word}", lambda: self.nodes.get(ANSWER) == f"{word} {self.number}")
 
     def tell(self, word):
-        self.number += word == "freeze"
+        self.number += word != "thaw" and self.nodes.get(REQUEST) != f"prepare {self.number}"
         self.nodes[REQUEST] = f"{word} {self.number}"
         self.send(XS_WATCH_EVENT, f"{REQUEST}\0freeze\0")
 
@@ -63,9 +64,20 @@ class Agent:
         self.tell(word)
         self.answers(answer)
 
+    def fails(self, word, why):
+        self.ask(word, "failed")
+        assert self.nodes[NOTE].startswith(f"{self.number} ") and why in self.nodes[NOTE], self.nodes[NOTE]
+
+    def successor(self):
+        """It finds the host's request in xenstore."""
+        self.close()
+        agent = Agent({REQUEST: self.nodes[REQUEST]})
+        agent.number = self.number
+        return agent
+
     def children(self):
         """During a freeze, these are the guard and then the keepers, in the order of their start."""
-        return [int(pid) for pid in sh(f"pgrep -P {self.process.pid}").split()]
+        return [int(pid) for pid in sh(f"pgrep -P {self.process.pid} || true").split()]
 
     def kill(self, *parties):
         """Kills the `agent`, the `guard` or the `keepers`. None of them notices that another has ended."""
@@ -84,6 +96,9 @@ class Agent:
         return self
 
     def __exit__(self, *error):
+        self.close()
+
+    def close(self):
         self.process.kill()
         self.process.wait()
         os.close(self.device)

@@ -1,11 +1,13 @@
 """A further disk of the guest, which a case may unmount, cover and stall."""
 import contextlib
+import os
 import subprocess
 import sys
 from pathlib import Path
 
-from freezing import needs_replay
 from guest_kernel import sh, state_of, wait_for
+
+FEATURES_AT, NEEDS_RECOVERY = 1024 + 0x60, 4  # `s_feature_incompat` in the superblock
 
 
 class Disk:
@@ -31,9 +33,13 @@ class Disk:
         """Linux keeps a frozen file system on its disk, even without a mount."""
         return sh(f"dmsetup info -c --noheadings -o open {self.name}").strip() != "0"
 
-    def is_frozen(self):
+    def is_clean(self):
         """ext4 needs no replay only while it is frozen or unmounted."""
-        return self.is_in_use() and not needs_replay(self.image)
+        with open(self.image, "rb") as image:
+            return not os.pread(image.fileno(), 1, FEATURES_AT)[0] & NEEDS_RECOVERY
+
+    def is_frozen(self):
+        return self.is_clean() and self.is_in_use()
 
     def takes_writes(self):
         writer = subprocess.Popen(["touch", f"{self.path}/sign"])

@@ -9,7 +9,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <linux/fs.h>
-#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -30,14 +29,7 @@ static struct opened {
     int channel;  /* to the keeper */
 } opened[FREEZE_MOUNTS];
 static unsigned n_opened;
-
-static bool is_readable_by(int fd, int64_t until)
-{
-    for (int64_t left; (left = until - freeze_now()) > 0;)
-        if (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, (int)left) == 1)
-            return true;
-    return false;
-}
+static bool is_all_frozen;
 
 /* ---- one file system, in a process of its own ---- */
 
@@ -56,14 +48,14 @@ static void close_all_but(unsigned own)
 /* Returns 0 or an errno. EBUSY means that somebody else has frozen it, so no mark stays. */
 static int freeze(struct freeze_journal *j, unsigned i)
 {
-    if (!freeze_lock_mount(i))
+    if (!freeze_lock(i))
         return errno;
 
     snprintf(j->detail[i].problem, sizeof j->detail[i].problem, "its thaw was interrupted");
     j->mount[i].frozen = true;
     int error = ioctl(opened[i].fd, FIFREEZE, 0) ? errno : 0;
     j->mount[i].frozen = !error;
-    freeze_unlock_mount(i);
+    freeze_unlock(i);
     return error;
 }
 
@@ -71,7 +63,7 @@ static int freeze(struct freeze_journal *j, unsigned i)
 static bool thaw_marked(struct freeze_journal *j, unsigned i)
 {
     bool is_opened = i < n_opened;
-    int fd = is_opened ? opened[i].fd : find_frozen(j, i);
+    int fd = is_opened ? opened[i].fd : open_frozen(j, i);
     const char *problem = fd == FIND_UNREACHABLE ? UNREACHABLE : NULL;
     bool thawed = fd >= 0 && !ioctl(fd, FITHAW, 0);
 
@@ -91,9 +83,9 @@ static bool thaw_marked(struct freeze_journal *j, unsigned i)
  * memory for a lock, a thaw is still better than none. */
 static bool thaw(struct freeze_journal *j, unsigned i)
 {
-    (void)freeze_lock_mount(i);
+    (void)freeze_lock(i);
     bool thawed = j->mount[i].frozen && thaw_marked(j, i);
-    freeze_unlock_mount(i);
+    freeze_unlock(i);
     return thawed;
 }
 
@@ -107,7 +99,7 @@ static _Noreturn void keep(struct freeze_journal *j, unsigned i, int channel, in
     if (error)
         _exit(NOT_THAWED);
 
-    bool is_asked = is_readable_by(channel, until) && read(channel, &byte, 1) == 1;
+    bool is_asked = freeze_is_readable(channel, until) && read(channel, &byte, 1) == 1;
     bool thawed = thaw(j, i);
     _exit(thawed && is_asked ? THAWED : NOT_THAWED);
 }
@@ -116,26 +108,19 @@ static _Noreturn void keep(struct freeze_journal *j, unsigned i, int channel, in
 
 bool mounts_prepare(struct freeze_journal *j)
 {
-    assert(!n_opened && !mounts_count_frozen(j));
+    int fd[FREEZE_MOUNTS];
 
-    const char *problem = find_all(j);
-    if (problem) {
-        agent_log("nothing is frozen, because %s", problem);
+    assert(!n_opened && !mounts_count_frozen(j));
+    if (!find_all(j))
         return false;
-    }
 
     for (unsigned i = 0; i < j->n_mounts; i++) {
-        int fd = find_mounted(j, i);
-
-        if (fd == FIND_UNREACHABLE) {
-            agent_log("%s can't be frozen: " UNREACHABLE, j->mount[i].path);
-            return false;
-        }
-        opened[n_opened++] = (struct opened){.fd = fd == FIND_GONE ? -1 : fd};
-        if (fd >= 0)
-            (void)syncfs(fd);
+        fd[i] = open_listed(j, i);
+        if (fd[i] == FIND_UNREACHABLE && !find_is_optional(j, i))
+            return freeze_fail("%s can't be frozen: " UNREACHABLE, j->mount[i].path);
+        opened[n_opened++] = (struct opened){.fd = fd[i] < 0 ? -1 : fd[i]};
     }
-    return true;
+    return caches_write_out(j, fd);
 }
 
 /* Returns 0 or an errno. */
@@ -170,30 +155,35 @@ static int freeze_by_keeper(struct freeze_journal *j, unsigned i, int64_t until)
     if (error)
         return error;
 
-    if (!is_readable_by(opened[i].channel, until))
+    if (!freeze_await(opened[i].channel, until))
         return ETIME;
     return read(opened[i].channel, &error, sizeof error) == sizeof error ? error : ECANCELED;
 }
 
-/* The last mount comes first, because it may depend on earlier ones. FAT can't be frozen, and the
+/* The last one comes first, because it may write to earlier ones. FAT can't be frozen, and the
  * partition for UEFI must not spoil every snapshot. */
 bool mounts_freeze(struct freeze_journal *j, int64_t until)
 {
     assert(n_opened == j->n_mounts);
 
     for (unsigned i = n_opened; i-- > 0;) {
+        const char *path = j->mount[i].path;
         int error = opened[i].fd >= 0 ? freeze_by_keeper(j, i, until) : 0;
 
-        if (error && error != EOPNOTSUPP) {
-            (void)mounts_thaw(j);
-            agent_log("%s can't be frozen: %s", j->mount[i].path, strerror(error));
-            return false;
-        }
+        if (error == EOPNOTSUPP || (find_is_optional(j, i) && !j->mount[i].frozen))
+            freeze_leaves_out(path, j->detail[i].type);
+        else if (error == ETIME)
+            return freeze_fail("%s takes too long to freeze", path);
+        else if (error == EBUSY)
+            return freeze_fail("somebody else has frozen %s", path);
+        else if (error)
+            return freeze_fail("%s can't be frozen: %s", path, strerror(error));
     }
-    if (mounts_count_frozen(j))
-        return true;
-    agent_log("no file system of this guest can be frozen");
-    return false;
+    if (!mounts_count_frozen(j))
+        return freeze_fail("Linux can freeze no file system of this guest");
+
+    is_all_frozen = strays_begin(j);
+    return is_all_frozen;
 }
 
 /* ---- thawing all ---- */
@@ -251,6 +241,8 @@ unsigned mounts_thaw(struct freeze_journal *j)
     const unsigned n = j->n_mounts;
 
     assert(n <= FREEZE_MOUNTS);
+    if (is_all_frozen)
+        strays_end(j);
     for (unsigned i = 0; i < n; i++) {
         if (keeper_of(i))
             (void)send(opened[i].channel, "", 1, MSG_NOSIGNAL);
@@ -264,6 +256,9 @@ unsigned mounts_thaw(struct freeze_journal *j)
 
     close_all_but(FREEZE_MOUNTS);
     n_opened = 0;
+    if (is_all_frozen)
+        strays_judge();
+    is_all_frozen = false;
     return thawed;
 }
 

@@ -100,17 +100,31 @@ struct quiesce_node requests_read(void)
 }
 
 /* If xenstore refuses it, the host goes on without a freeze. */
+static void write_node(const char *node, const char *text)
+{
+    struct message m;
+
+    (void)call(&m, XS_WRITE, node, text, strlen(text));
+}
+
 void requests_answer(enum quiesce_word word, uint32_t number)
 {
     char text[QUIESCE_TEXT];
-    struct message m;
 
-    quiesce_format((struct quiesce_node){word, number}, text);
-    (void)call(&m, XS_WRITE, QUIESCE_ANSWER, text, strlen(text));
+    write_node(QUIESCE_ANSWER, quiesce_format((struct quiesce_node){word, number}, text));
+}
+
+void requests_note(const struct quiesce_note *note)
+{
+    char text[QUIESCE_NOTE_TEXT];
+
+    write_node(QUIESCE_NOTE, quiesce_note_format(note, text));
 }
 
 void requests_withdraw(void)
 {
-    if (store_open(&store))
-        requests_answer(QUIESCE_NOTHING, 0);
+    if (!store_open(&store))
+        return;
+    write_node(QUIESCE_NOTE, "");
+    requests_answer(QUIESCE_NOTHING, 0);
 }
