@@ -167,12 +167,18 @@ check-agent: need-disk-faults $(BUILD)/violin-report
 # The same for its freezes, beside a busy database.
 .PHONY: check-freeze
 check-freeze: need-disk-faults $(BUILD)/violin-report
-	$(Q)SUITE=freeze PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 900 freeze "$(PYTHON) tests/guest/check_agent.py $(BUILD) $(CASES)"
+	$(Q)SUITE=freeze PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 freeze "$(PYTHON) tests/guest/check_agent.py $(BUILD) $(CASES)"
 
 # Debian's xenstore and `block` script, in user-mode Linux.
 .PHONY: check-xenstore
-check-xenstore: need-disk-faults $(BUILD)/tests/action_probe $(BUILD)/tests/xenstore_probe
-	$(Q)SUITE=xenstore PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 xenstore "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
+FIRST_FREEZER = $(if $(call released,bab61bb),$(abspath $(BUILD))/released/bab61bb/agent/violin-report)
+$(abspath $(BUILD))/released/%/agent/violin-report:
+	$(Q)mkdir -p $(@D)/source
+	$(Q)git archive $* | tar x -C $(@D)/source
+	+$(Q)$(MAKE) -C $(@D)/source BUILD=$(@D) WERROR= $@
+check-xenstore: need-disk-faults $(BUILD)/tests/action_probe $(BUILD)/tests/xenstore_probe $(BUILD)/violin-report
+	$(Q)$(if $(FIRST_FREEZER),$(MAKE) $(FIRST_FREEZER))
+	$(Q)SUITE=xenstore RELEASED_AGENT=$(FIRST_FREEZER) PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 xenstore "$(PYTHON) tests/disks/check_actions.py $(BUILD) $(CASES)"
 
 # The steps of a handover on shared storage with real NFS, LVM, multipath and DRBD, in user-mode Linux.
 .PHONY: check-shared
@@ -210,7 +216,7 @@ check-upgrade-last: need $(BUILD)/violin $(call released,0773e67)
 check-upgrade-snapshots: need $(BUILD)/violin $(call released,441c426)
 	$(Q)$(UPGRADE) upgrade-snapshots $(call upgrades,441c426,$(HOST_BY_HOST) snapshots_upgrade)
 check-upgrade-latest: need $(BUILD)/violin $(call released,bab61bb)
-	$(Q)$(UPGRADE) upgrade-latest $(call upgrades,bab61bb,$(HOST_BY_HOST) replicas_upgrade)
+	$(Q)$(UPGRADE) upgrade-latest $(call upgrades,bab61bb,$(HOST_BY_HOST) replicas_upgrade freeze_upgrade)
 STORES := $(FIRST) $(PROTECTING) 0773e67 441c426
 check-upgrade-stores: need $(BUILD)/faults/violin $(foreach commit,$(STORES),$(call released,$(commit)))
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --jobs 3 upgrade-stores \

@@ -4,6 +4,7 @@ import os
 import subprocess
 
 from action_cases import FILE, VOLUME, ask, copy_on, main, on_file, on_volume, sh, test, wait_for
+from guest_agent import DATA, guest_agent
 from pool_cases import pool
 
 XEN = os.environ["XEN_TOOLS"]
@@ -149,6 +150,86 @@ def a_lost_connection_is_no_answer():
     store.kill()
     store.wait()
     assert agent.communicate("\n")[0] == "" and agent.returncode == 1
+
+
+# ---- the guests' agent
+
+def node(name):
+    return subprocess.run(["xenstore-read", f"{DATA}/{name}"], capture_output=True, text=True).stdout.strip()
+
+
+def host_of_a_guest():
+    """Returns a function that asks the guest's agent as the host does. The guest gets a disk."""
+    def ask(request):
+        print(request, file=host.stdin)
+        return host.stdout.readline().strip()
+
+    sh("""set -e; truncate -s 4M /media/guest.img; mkfs.ext4 -q /media/guest.img
+       dmsetup create xvda --table "0 8192 linear $(losetup --find --show /media/guest.img) 0"
+       mount /dev/mapper/xvda /media/mnt""")
+    host = probe("quiesce")
+    assert ask("freeze 1") == "unsupported"
+    return ask
+
+
+def is_frozen():
+    return not sh("dumpe2fs -h /media/guest.img 2>&1 | grep -q needs_recovery", check=False)
+
+
+def freezes(ask, number):
+    assert ask(f"freeze {number}") == "done" and is_frozen()
+    assert ask(f"thaw {number}") == "done" and not is_frozen()
+
+
+def serves_the_guests_agent(program):
+    start_store(program)
+    with guest_agent("0.2"):
+        wait_for("it reports", lambda: "total_kb=" in node("violin"))
+        sh(f"xenstore-write {DATA}/violin-limit 4194304")
+        wait_for("it has read the offer", lambda: "limit_kb=4194304" in node("violin"))
+
+    ask = host_of_a_guest()
+    with guest_agent("--freeze"):
+        wait_for("it is ready", lambda: node("violin-frozen") == "ready 0")
+        freezes(ask, 2)  # as a released host asks
+        assert ask("prepare 3") == "done" and not is_frozen()
+        freezes(ask, 3)
+
+        sh("fsfreeze --freeze /media/mnt")
+        assert ask("freeze 4") == 'its agent says "somebody else has frozen /media/mnt"'
+        sh("fsfreeze --unfreeze /media/mnt")
+
+        sh(f"xenstore-rm {DATA}")  # as a migration does
+        wait_for("it is ready again", lambda: node("violin-frozen") == "ready 0")
+        assert ask("prepare 5") == "done"
+        freezes(ask, 5)
+
+    with guest_agent("--thaw") as command:
+        assert command.wait() == 0
+    assert ask("prepare 6") == ask("freeze 6") == "unsupported"
+
+
+@test
+def oxenstored_serves_the_guests_agent():
+    serves_the_guests_agent("oxenstored")
+
+
+@test
+def xenstored_serves_the_guests_agent():
+    serves_the_guests_agent("xenstored")
+
+
+@test
+def a_released_agent_freezes():
+    """it isn't asked to prepare. A clone without the history has only today's agent, whose note is removed then"""
+    start_store()
+    ask, released = host_of_a_guest(), os.environ["RELEASED_AGENT"]
+    with guest_agent("--freeze", program=released or os.environ["AGENT"]):
+        wait_for("it is ready", lambda: node("violin-frozen") == "ready 0")
+        if not released:
+            sh(f"xenstore-rm {DATA}/violin-freeze-note")
+        assert ask("prepare 2") == "unsupported" and not node("violin-freeze")
+        freezes(ask, 2)
 
 
 if __name__ == "__main__":

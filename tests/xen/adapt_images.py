@@ -37,7 +37,7 @@ exec socat TCP-LISTEN:22,reuseaddr,fork EXEC:/bin/bash,stderr
 HEARTBEAT = os.path.join(ROOT, "tests", "bench", "heartbeat")
 UNITS = "/etc/systemd/system"
 GUEST_UNITS = {"default.target": "[Unit]\nAllowIsolate=yes\n"
-                                 "Wants=violin-report.service heartbeat.service lab.service\n",
+                                 "Wants=violin-report.service violin-freeze.service heartbeat.service lab.service\n",
                "sysinit.target": "[Unit]\n",
                "lab.service": "[Service]\nExecStart=/bin/lab\nIgnoreSIGPIPE=no\nOOMPolicy=continue\n"}
 GUEST_SHELL = """#!/bin/sh
@@ -111,14 +111,15 @@ def packaged_guest(images):
     """A guest whose systemd runs the package violin-guest, a heartbeat, and a shell. Returns the image's name."""
     root = images.fresh("adapt/guest")
     images.busybox(root)
-    images.copy_modules(root, ["xen-netfront", "xen-blkfront"])
+    images.copy_modules(root, ["xen-netfront", "xen-blkfront", "crc32c_generic", "ext4"])
     add_systemd(images, root)
     images.script(root, "bin/lab", GUEST_SHELL)
 
     sh("dpkg-deb", "-x", package(images, "violin-guest"), root + "/package")
     shutil.move(root + "/package/usr/lib/violin-guest", root + "/usr/lib")
-    unit, = glob.glob(root + "/package/**/violin-report.service", recursive=True)
-    shutil.copy(unit, root + UNITS)
+    for name in "violin-report", "violin-freeze":
+        unit, = glob.glob(f"{root}/package/**/{name}.service", recursive=True)
+        shutil.copy(unit, root + UNITS)
     os.makedirs(root + "/usr/bin", exist_ok=True)
     sh("cc", "-O2", "-static", "-o", root + "/usr/bin/heartbeat", HEARTBEAT + ".c")
     shutil.copy(HEARTBEAT + ".service", root + UNITS)

@@ -1,4 +1,4 @@
-/* xenstore_probe aliases|crowd|mark: the agent's use of a real xenstore, for
+/* xenstore_probe aliases|crowd|mark|quiesce: the agent's use of a real xenstore, for
  * tests/disks/xenstore_cases.py. */
 #include <signal.h>
 #include <sodium.h>
@@ -11,8 +11,10 @@
 #include "xen/disks/aliases/aliases.h"
 #include "xen/disks/kernel/backends.h"
 #include "xen/libxl/internal.h"
+#include "xen/quiesce.h"
 
-#define FIRST_DOMID 20000 /* five digits make the longest lists */
+#define FIRST_DOMID  20000 /* five digits make the longest lists */
+#define ASK_AGAIN_US 20000
 
 static struct backend lx;
 
@@ -79,6 +81,23 @@ static void tell_mark(void)
     }
 }
 
+/* Passes each line of its input to the agent of domain 0, and prints what comes of it. */
+static void quiesce(void)
+{
+    char line[QUIESCE_TEXT], why[QUIESCE_DETAIL];
+
+    while (fgets(line, sizeof line, stdin)) {
+        const struct quiesce_node request = quiesce_parse(line, strcspn(line, "\n"));
+        int err;
+
+        while ((err = backend_quiesce_ask(&lx, 0, &request, why, sizeof why)) == VI_EAGAIN ||
+               err == VI_ETIMEDOUT)
+            usleep(ASK_AGAIN_US);
+        puts(err == VI_EUNSUPPORTED ? "unsupported" : err ? why : "done");
+        fflush(stdout);
+    }
+}
+
 int main(int argc, char **argv)
 {
     if (argc != 2 || access("/proc/exitcode", F_OK)) {
@@ -93,6 +112,8 @@ int main(int argc, char **argv)
         keep_aliases();
     else if (!strcmp(argv[1], "crowd"))
         crowd();
+    else if (!strcmp(argv[1], "quiesce"))
+        quiesce();
     else
         tell_mark();
     return 0;
