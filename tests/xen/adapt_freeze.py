@@ -4,7 +4,7 @@ import re
 import sys
 
 import adapt_images
-from facts import bridge, fact, follows, found, guest, settled, wait_for
+from facts import bridge, fact, follows, found, guest, know_each_other, settled, wait_for
 from images_debian import sh
 from saved import each
 from xenlab import JUMBO, OBSERVE, XenHost, XenLab
@@ -44,6 +44,10 @@ def make_lab(program: str) -> XenLab:
     return lab
 
 
+def resumed() -> None:
+    know_each_other(lab.hosts)
+
+
 def share_lvm() -> None:
     root, tools = lab.images.fresh("share/lvm"), uml.unpack(lab.images.path("lvm"), PACKAGES)
     for libraries in "lib", "usr/lib":
@@ -68,10 +72,19 @@ def offers_to_freeze(host: XenHost) -> None:
     wait_for("its agent is ready", lambda: host.sh(f"xenstore-read {node}") == "ready 0", every=4)
 
 
+def snapshot_of(host: XenHost, name: str) -> dict:
+    """An emulated LVM hardly keeps a snapshot's time limits, so the host comes before other work meanwhile."""
+    host.set_nice(-15)
+    try:
+        return wait_for("the snapshot is taken", lambda: host.json(f"guest snapshot shop {name}"), 120)
+    finally:
+        host.set_nice(0)
+
+
 def takes_frozen_snapshot(host: XenHost, name: str) -> None:
     """The guest has written a file with that name, and not synced it."""
     inside(host, f"echo {name} >/data/{name}")
-    snapshot = host.json(f"guest snapshot shop {name}")
+    snapshot = snapshot_of(host, name)
     assert snapshot.get("frozen") == 1, snapshot
     inside(host, "touch /data/thawed; sync")
     assert hook_calls(host)[-2:] == ["freeze", "thaw"]
@@ -112,6 +125,7 @@ def freezer_runs() -> None:
 @follows(freezer_runs)
 def freezes() -> dict:
     """its snapshots are frozen before and after a migration, and one whose hook fails says so"""
+    inside(h1, "killall -STOP heartbeat")  # it would take half of its emulated host
     wait_for("it may migrate", lambda: (guest(h1, "shop") or {}).get("movable"))
     takes_frozen_snapshot(h1, "before")
 
@@ -121,7 +135,7 @@ def freezes() -> dict:
     takes_frozen_snapshot(h2, "after")
 
     inside(h2, "touch /refuses")
-    (why,) = h2.json("guest snapshot shop refused")["not_frozen"]
+    (why,) = snapshot_of(h2, "refused")["not_frozen"]
     assert "hook freeze` has failed" in why, why
 
     h2.type("shop", "poweroff -f")
