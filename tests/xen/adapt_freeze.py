@@ -7,7 +7,7 @@ import adapt_images
 from facts import bridge, fact, follows, found, guest, know_each_other, settled, wait_for
 from images_debian import sh
 from saved import each
-from xenlab import JUMBO, OBSERVE, XenHost, XenLab
+from xenlab import JUMBO, OBSERVE, TimedHost, XenHost, XenLab
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "../disks"))
 import uml  # noqa: E402
@@ -29,7 +29,7 @@ chmod +x /etc/violin-freeze.d/hook"""
 lab = h1 = h2 = None
 
 
-class Host(XenHost):
+class Host(TimedHost):
     dom0_mem = 512
 
 
@@ -73,12 +73,8 @@ def offers_to_freeze(host: XenHost) -> None:
 
 
 def snapshot_of(host: XenHost, name: str) -> dict:
-    """An emulated LVM hardly keeps a snapshot's time limits, so the host comes before other work meanwhile."""
-    host.set_nice(-15)
-    try:
-        return wait_for("the snapshot is taken", lambda: host.json(f"guest snapshot shop {name}"), 120)
-    finally:
-        host.set_nice(0)
+    """An emulated LVM may miss a snapshot's time limits, and the command then says to try again."""
+    return wait_for("the snapshot is taken", lambda: host.json(f"guest snapshot shop {name}"), 120)
 
 
 def takes_frozen_snapshot(host: XenHost, name: str) -> None:
