@@ -641,6 +641,17 @@ def its_witnesses_or_its_host_are_away(case):
     return (it_is_protected(case) or case.follows("env unprotect", 20)) and outage(case)
 
 
+@explains("no other host has restarted", r"violin: \S+ is suspended$")
+def it_needs_a_host_that_is_lost(case):
+    """That was a standby, or the destination of a migration which now waits for a decision."""
+    return case.is_a("env rehearse", "guest start") and case.during("loss for good")
+
+
+@explains("this host is just reading its guests")
+def its_host_has_just_started(case):
+    return case.during("power cut", "restart")
+
+
 @explains("protection waits for 3 hosts that can be witnesses")
 def too_few_hosts_are_left(case):
     return len(case.action.lane.world.home) < 3
