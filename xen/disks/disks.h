@@ -117,7 +117,10 @@ struct disk_loan {
 #define DISK_LOAN_MAX (1U << 20)
 
 struct disk_point;
+struct point_note;
 struct point_order;
+/* The note is NULL after an error. */
+typedef void disks_note_done(void *arg, int err, const char *detail, const struct point_note *note);
 typedef void disks_points_done(void *arg, int err, const char *detail,
                                const struct disk_point *points, unsigned n);
 
@@ -192,6 +195,11 @@ struct disks_ops {
     int (*point)(struct disks *s, const struct point_order *order, const struct disk_set *set,
                  int fd, disks_progress *progress, hv_done *done, void *arg);
     int (*points)(struct disks *s, disks_points_done *done, void *arg);
+    /* An earlier release answers the next three with VI_EUNSUPPORTED. */
+    int (*points_of)(struct disks *s, const struct vi_id *replica, disks_points_done *done,
+                     void *arg);
+    int (*write_note)(struct disks *s, const struct point_note *note, hv_done *done, void *arg);
+    int (*read_note)(struct disks *s, const struct vi_id *point, disks_note_done *done, void *arg);
 
     /* ---- the source of a handover */
 

@@ -24,7 +24,13 @@ const struct codec disk_point_codec = CODEC(disk_point, POINT_RECORD_MAX, F_TUPL
         F_UINT(disk_point, disk[0].used, INT64_MAX / DISK_SECTOR),
         F_BOOL(disk_point, disk[0].is_estimate),
         F_UINT(disk_point, disk[0].verified_to, DISK_SECTORS_MAX))),
+    F_OPTIONAL(F_ANY(disk_point, note_revision)),
     F_LATER));
+
+const struct codec point_note_codec = CODEC(point_note, CODEC_UNBOUNDED, F_TUPLE(
+    F_BYTES(point_note, point),
+    F_RANGE(point_note, revision, 1, UINT32_MAX),
+    F_BIN(point_note, bytes, len)));
 
 const struct codec point_order_codec = CODEC(point_order, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(point_order, verb, POINT_REMOVE),

@@ -7,6 +7,7 @@
 
 #define POINTS_MAX       2048 /* on one host */
 #define POINT_RECORD_MAX 2048
+#define POINT_NOTE_MAX   36000
 #define POINT_ROUNDS_MAX 4 /* that a host receives at once, and that it sends */
 
 /* How a round has found what to send. All but the first read all data. These numbers are sent and
@@ -49,6 +50,15 @@ struct disk_point {
     struct point_figures figures;
     unsigned n;
     struct point_disk disk[BACKUP_DISKS_MAX];
+    uint32_t note_revision; /* only in a list; 0: the pool has no note of it */
+};
+
+/* What the daemon knows of a whole point. The agent keeps it in the pool, and doesn't read it. */
+struct point_note {
+    struct vi_id point;
+    uint32_t revision; /* from 1 */
+    unsigned len;
+    uint8_t bytes[POINT_NOTE_MAX];
 };
 
 enum point_verb {
@@ -76,7 +86,7 @@ enum point_stage {
     POINT_DETACHED /* they are volumes of their own, so anything may happen to the disks */
 };
 
-extern const struct codec disk_point_codec, point_order_codec;
+extern const struct codec disk_point_codec, point_note_codec, point_order_codec;
 
 uint64_t point_used(const struct disk_point *p);
 /* NULL: it hasn't that disk. */

@@ -49,6 +49,7 @@ static void call_back(const struct call *k, int err, const char *text, const uni
     case R_SNAPS: k->cb.snaps(k->arg, err, text, listed, n); break;
     case R_VERIFIED: k->cb.verified(k->arg, err, text, &v->verified); break;
     case R_POINTS: k->cb.points(k->arg, err, text, listed, n); break;
+    case R_NOTE: k->cb.note(k->arg, err || n ? err : VI_EPROTO, text, n ? listed : NULL); break;
     case R_DESCRIBE: k->cb.describe(k->arg, err, text, &v->description); break;
     case R_RESTORE: k->cb.restore(k->arg, err, text, v->built.domid, v->built.kb); break;
     case R_QUEUE: k->cb.queue(k->arg, err, text, &k->env, fd); break;
@@ -178,6 +179,8 @@ static void take_notification(struct agent_client *c, const char *method, struct
         take_page(c, r, R_SNAPS, &link_snap, SNAPS_MAX);
     else if (!strcmp(method, "point.page"))
         take_page(c, r, R_POINTS, &disk_point_codec, POINTS_MAX);
+    else if (!strcmp(method, "note.page"))
+        take_page(c, r, R_NOTE, &point_note_codec, 1);
     else if (!strcmp(method, "disk.progress"))
         take_progress(c, r);
     else if (!strcmp(method, "disk.lost"))

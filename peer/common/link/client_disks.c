@@ -146,6 +146,31 @@ static int op_points(struct disks *s, disks_points_done *done, void *arg)
                       -1);
 }
 
+static int op_points_of(struct disks *s, const struct vi_id *replica, disks_points_done *done,
+                        void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_POINTS_OF, .point.replica = *replica};
+    return agent_call(client_of(s), &q, &(struct call){R_POINTS, .cb.points = done, .arg = arg},
+                      -1);
+}
+
+static int op_write_note(struct disks *s, const struct point_note *note, hv_done *done, void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_NOTE_WRITE,
+                              .point.id = note->point,
+                              .note_revision = note->revision,
+                              .note_len = note->len,
+                              .note = note->bytes};
+    return agent_call(client_of(s), &q, DONE_CALL(done, arg), -1);
+}
+
+static int op_read_note(struct disks *s, const struct vi_id *point, disks_note_done *done,
+                        void *arg)
+{
+    struct agent_request q = {.method = AGENT_DISK_NOTE_READ, .point.id = *point};
+    return agent_call(client_of(s), &q, &(struct call){R_NOTE, .cb.note = done, .arg = arg}, -1);
+}
+
 /* The second descriptor goes first, in a message of its own. If the agent can't take it, the answer
  * to the copy's request says so. */
 static int copy(struct disks *s, struct agent_request *q, int fd, int hashes,
@@ -331,6 +356,9 @@ const struct disks_ops agent_disks_ops = {
     .restore = op_restore,
     .point = op_point,
     .points = op_points,
+    .points_of = op_points_of,
+    .write_note = op_write_note,
+    .read_note = op_read_note,
     .mirror = op_mirror,
     .salvage = op_salvage,
     .finish = op_finish,

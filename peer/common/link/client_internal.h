@@ -28,6 +28,7 @@ enum result {
     R_SNAPS,
     R_VERIFIED,
     R_POINTS,
+    R_NOTE,
     R_IGNORED
 };
 
@@ -53,6 +54,7 @@ struct call {
         disks_snaps_done *snaps;
         disks_verified *verified;
         disks_points_done *points;
+        disks_note_done *note;
     } cb;
     void *arg;
     struct vi_id env; /* R_QUEUE */

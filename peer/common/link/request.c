@@ -203,6 +203,12 @@ static const struct method methods[AGENT_COUNT] = {
     [AGENT_DISK_ROUND] = {"disk.round", ON_SET | HAS_STREAM, PARAMS(POINT, SET)},
     [AGENT_DISK_POINT] = {"disk.point", ON_SET, PARAMS(POINT)},
     [AGENT_DISK_POINTS] = {"disk.points", ON_SET, NO_PARAMS},
+    [AGENT_DISK_POINTS_OF] = {"disk.points.of", ON_SET,
+        PARAMS(F_BYTES(agent_request, point.replica))},
+    [AGENT_DISK_NOTE_WRITE] = {"disk.note.write", ON_SET, PARAMS(F_BYTES(agent_request, point.id),
+        F_RANGE(agent_request, note_revision, 1, UINT32_MAX),
+        F_VIEW(agent_request, note, note_len, POINT_NOTE_MAX))},
+    [AGENT_DISK_NOTE_READ] = {"disk.note.read", ON_SET, PARAMS(F_BYTES(agent_request, point.id))},
 
     [AGENT_DISK_HASHES] = {"disk.hashes", STEP | HAS_STREAM, PARAMS(DISK_OF)},
     [AGENT_DISK_MIRROR] = COPY("disk.mirror"),

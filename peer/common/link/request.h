@@ -68,6 +68,9 @@ enum agent_method {
     AGENT_DISK_ROUND,
     AGENT_DISK_POINT,
     AGENT_DISK_POINTS,
+    AGENT_DISK_POINTS_OF,
+    AGENT_DISK_NOTE_WRITE,
+    AGENT_DISK_NOTE_READ,
     AGENT_DISK_HASHES,
     AGENT_DISK_MIRROR,
     AGENT_DISK_SALVAGE,
@@ -120,6 +123,10 @@ struct agent_request {
     struct snap_order snap;
     struct verify_order verify;
     struct point_order point;
+    /* NOTE_WRITE, of point.id. After decoding, `note` points into the message. */
+    uint32_t note_revision;
+    size_t note_len;
+    const uint8_t *note;
     uint8_t hash[HV_HASH_SIZE];
     struct hv_description description;
     /* FENCE: `list` is written. After decoding, `tenures` reads so many valid ones, as long as the

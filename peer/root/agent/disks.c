@@ -128,6 +128,12 @@ static void on_points(void *arg, int err, const char *detail, const struct disk_
     agent_answer(arg, err, detail);
 }
 
+static void on_note(void *arg, int err, const char *detail, const struct point_note *note)
+{
+    agent_send_pages(arg, "note.page", &point_note_codec, note, note != NULL);
+    agent_answer(arg, err, detail);
+}
+
 static void on_rebound(void *arg, int err, const char *detail)
 {
     struct agent_job *j = arg;
@@ -181,6 +187,16 @@ static int lend(struct agent_job *j, struct disks *d)
     return d->ops->lend(d, fd, agent_done, j);
 }
 
+static int write_note(struct agent_job *j, struct disks *d)
+{
+    struct point_note note = {j->q.point.id, j->q.note_revision, .len = (unsigned)j->q.note_len};
+
+    if (!note.len)
+        return VI_EINVAL;
+    memcpy(note.bytes, j->q.note, note.len);
+    return d->ops->write_note(d, &note, agent_done, j);
+}
+
 static int carry_out(struct agent_job *j, struct disks *d, const char **why)
 {
     const struct disks_ops *o = d->ops;
@@ -200,6 +216,9 @@ static int carry_out(struct agent_job *j, struct disks *d, const char **why)
     case AGENT_DISK_SNAPSHOTS: return o->snapshots(d, on_snapshots, j);
     case AGENT_DISK_POINT: return o->point(d, &q->point, NULL, -1, NULL, agent_done, j);
     case AGENT_DISK_POINTS: return o->points(d, on_points, j);
+    case AGENT_DISK_POINTS_OF: return o->points_of(d, &q->point.replica, on_points, j);
+    case AGENT_DISK_NOTE_WRITE: return write_note(j, d);
+    case AGENT_DISK_NOTE_READ: return o->read_note(d, &q->point.id, on_note, j);
     case AGENT_DISK_REBIND: return o->rebind(d, &q->disk, on_rebound, j);
     case AGENT_DISK_REVIVE: return o->revive(d, &q->disk, agent_done, j);
     case AGENT_DISK_WORTH: return o->set_worth(d, &q->disk, q->worth, agent_done, j);

@@ -10,7 +10,8 @@
 static bool is_about_points(const struct agent_request *q)
 {
     return q->method == AGENT_DISK_LIST || q->method == AGENT_DISK_POINTS ||
-           q->method == AGENT_DISK_POINT ||
+           q->method == AGENT_DISK_POINT || q->method == AGENT_DISK_POINTS_OF ||
+           q->method == AGENT_DISK_NOTE_WRITE || q->method == AGENT_DISK_NOTE_READ ||
            (q->method == AGENT_DISK_ROUND && q->point.verb == POINT_RECEIVE) ||
            (q->method == AGENT_DISK_BACKUP && !vi_id_is_zero(&q->set.point));
 }

@@ -14,6 +14,7 @@
 #define WARN_PERCENT     80
 #define TIGHT_PERCENT    90
 #define SECTORS_MIB      2048
+#define AREA_A_VOLUME    384 /* bytes of its metadata area, as measured with LVM 2.03.16 */
 #define AREA_LEAST       6 /* sectors of its metadata area that a group needs for one more volume */
 
 /* LVM gets it as an argument, so it must not look like an option. */
@@ -96,6 +97,33 @@ uint64_t pool_room_for_points(const struct pool_budget *b)
     uint64_t unused = warns_at - MIN(warns_at, b->used);
 
     return pool_takes_points(b) ? MIN(pool_room(b, 0), MAX(unreserved, unused)) : 0;
+}
+
+int pool_refuse_point(const struct pool_budget *b, char *why, size_t cap)
+{
+    if (percent(b->group.area_used, b->group.area_size) >= WARN_PERCENT)
+        return vi_fail(
+            VI_EFULL, why, cap,
+            "the metadata area of the receiver's group %.*s takes no further point: keep "
+            "fewer points, or see `man violin-pool` for a larger area",
+            group_length(b), b->name);
+    if (percent(b->metadata_used, b->metadata_size) >= WARN_PERCENT)
+        return vi_fail(
+            VI_EFULL, why, cap,
+            "the metadata of the receiver's `disk-pool` have no space for another point: "
+            "use `lvextend --poolmetadatasize`, or keep fewer points");
+    return vi_fail(VI_EFULL, why, cap,
+                   "the receiver's `disk-pool` has no space for another point: extend it, or keep "
+                   "fewer points");
+}
+
+uint64_t pool_volumes_for_points(const struct pool_budget *b)
+{
+    uint64_t most = b->group.area_size * WARN_PERCENT / 100;
+
+    if (!b->group.area_size)
+        return UINT64_MAX;
+    return (most - MIN(most, b->group.area_used)) * DISK_SECTOR / AREA_A_VOLUME;
 }
 
 const char *pool_state_name(const struct pool_budget *b)

@@ -67,6 +67,10 @@ uint64_t pool_room(const struct pool_budget *b, uint64_t yielding);
  * pool's data, its metadata or its group beyond the level of a warning. */
 bool pool_takes_points(const struct pool_budget *b);
 uint64_t pool_room_for_points(const struct pool_budget *b);
+/* Says which of these keeps it from taking a point, and what helps. Returns VI_EFULL. */
+int pool_refuse_point(const struct pool_budget *b, char *why, size_t cap);
+/* How many further volumes of points the group's metadata area takes. UINT64_MAX: it has none. */
+uint64_t pool_volumes_for_points(const struct pool_budget *b);
 /* Must Violin remove what it can do without? */
 bool pool_is_tight(const struct pool_budget *b);
 /* One word, for programs. */

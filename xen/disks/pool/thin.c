@@ -20,6 +20,7 @@
 #include "xen/disks/pool/lvm.h"
 
 #define OUR_FORM            "/dev/*/violin.*.disk"
+#define CATALOG             "violin.points.catalog."
 #define WHY                 160
 #define REPORT              (1 << 20)
 #define LABEL               24
@@ -205,6 +206,35 @@ void thin_new_path(const char *beside, const char *label, char out[DISK_PATH])
         plain[i] = isalnum((unsigned char)label[i]) ? label[i] : '-';
     snprintf(out, DISK_PATH, "/dev/%.*s/violin.%s.%08x%04x.disk", POOL_NAME_PART,
              split(beside).group, plain, randombytes_random(), randombytes_uniform(1 << 16));
+}
+
+void thin_path_in_group(const struct thin_pool *p, const char *name, char out[DISK_PATH])
+{
+    snprintf(out, DISK_PATH, "/dev/%.*s/%.*s", POOL_NAME_PART, split(p->setting.name).group,
+             DISK_NAME, name);
+}
+
+void thin_new_catalog_path(const struct thin_pool *p, char out[DISK_PATH])
+{
+    char name[DISK_NAME];
+
+    snprintf(name, sizeof name, CATALOG "%08x.disk", randombytes_random());
+    thin_path_in_group(p, name, out);
+}
+
+bool thin_find_catalog(const struct thin_pool *p, char out[DISK_PATH])
+{
+    char pattern[DISK_PATH];
+    glob_t found = {0};
+
+    out[0] = '\0';
+    thin_path_in_group(p, CATALOG "????????.disk", pattern);
+    (void)glob(pattern, 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc && !out[0]; i++)
+        if (thin_sectors(p, found.gl_pathv[i]))
+            snprintf(out, DISK_PATH, "%s", found.gl_pathv[i]);
+    globfree(&found);
+    return out[0];
 }
 
 bool thin_has_our_form(const char *path)

@@ -32,6 +32,11 @@ uint64_t thin_round_up(const struct thin_pool *p, uint64_t sectors);
  * knows its form. */
 void thin_new_path(const char *beside, const char *label, char out[DISK_PATH]);
 bool thin_has_our_form(const char *path);
+void thin_path_in_group(const struct thin_pool *p, const char *name, char out[DISK_PATH]);
+/* The catalog of the points has a name that no label gives, so no guest's disk is taken for it. */
+void thin_new_catalog_path(const struct thin_pool *p, char out[DISK_PATH]);
+/* False: the pool that was looked at has no active one. */
+bool thin_find_catalog(const struct thin_pool *p, char out[DISK_PATH]);
 
 /* The volume reads as zeros, or as `origin` followed by zeros. origin may be NULL. */
 int thin_create(struct thin_pool *p, const char *volume, const char *origin, uint64_t sectors,

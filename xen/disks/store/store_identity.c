@@ -65,6 +65,15 @@ bool store_record_identity(const struct disk_store *s, const struct disk_record 
     return identity_of(disk_store_outside(s, r).path, &p.object) && write_proof(s, r, &p);
 }
 
+bool store_record_volume(const struct disk_store *s, const char *volume)
+{
+    struct proof p = {0};
+
+    return identity_of(volume, &p.object) &&
+           !file_replace_at(s->fd, file_of_volume(volume, IDENTITY).name, &p, sizeof p,
+                            FILE_DURABLE);
+}
+
 void store_record_contents(const struct disk_store *s, const struct disk_record *r)
 {
     struct proof p;

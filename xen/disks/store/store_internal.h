@@ -34,6 +34,7 @@ struct disk_store {
     bool rolls_back;     /* a rollback isn't settled */
     struct vi_id clears; /* see disk_store_extend_volume() */
     struct store_point *points;
+    struct catalog *catalog; /* NULL: none has been read */
     unsigned n, n_snaps, n_points;
     struct disk_record disks[DISKS_MAX];
     struct store_snap snaps[SNAPS_MAX];
@@ -130,6 +131,20 @@ struct points_space {
     uint64_t size, used;
 };
 struct points_space points_space(const struct disk_store *s);
+struct file points_link_of(const struct vi_id *key, unsigned place);
+struct disk_point;
+/* Gives a point of the catalog its record, but no links yet. NULL: that isn't possible. */
+struct store_point *points_take_in(struct disk_store *s, const struct vi_id *key,
+                                   const struct disk_point *is);
+
+/* ---- store_catalog.c */
+
+/* Call the first before a point is removed, and the second afterwards. */
+int catalog_erase(struct disk_store *s, struct store_point *p, char *why, size_t cap);
+void catalog_drop_if_empty(struct disk_store *s);
+/* The next review reads it anew. */
+void catalog_forget(struct disk_store *s);
+struct points_space catalog_space(const struct disk_store *s);
 
 /* ---- store_rollback.c */
 
@@ -146,6 +161,7 @@ enum copy_identity store_identify(const struct disk_store *s, const struct disk_
 enum copy_identity store_identify_volume(const struct disk_store *s, const char *volume);
 /* What is at its path is the copy from now on. False: that can't be stored. */
 bool store_record_identity(const struct disk_store *s, const struct disk_record *r);
+bool store_record_volume(const struct disk_store *s, const char *volume);
 /* Call it when r has become an old copy. */
 void store_record_contents(const struct disk_store *s, const struct disk_record *r);
 /* A guest is started on this true copy, so what is at its path is the disk. */

@@ -17,6 +17,10 @@ struct store_point {
     struct disk_point is;
     struct vi_id key; /* names its files */
     unsigned pins;    /* it isn't removed while it has any */
+
+    /* Of store_catalog.c. */
+    uint32_t note_revision; /* 0: it has no slot */
+    unsigned slot;
 };
 
 /* One disk of a point. */

@@ -2,8 +2,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/fail.h"
 #include "xen/disks/host/points/points.h"
 #include "xen/disks/store/store_bases.h"
+#include "xen/disks/store/store_catalog.h"
 
 /* ---- measuring */
 
@@ -104,7 +106,7 @@ struct listing {
     disks_points_done *done;
     void *arg;
     unsigned n;
-    struct disk_point points[POINTS_MAX];
+    struct disk_point *points;
 };
 
 static bool is_damaged(const struct disk_store *s, struct store_point *p)
@@ -115,13 +117,33 @@ static bool is_damaged(const struct disk_store *s, struct store_point *p)
     return false;
 }
 
+/* The job's id is that of a replica, or zero for all. */
+static bool is_listed(const struct disk_job *j, const struct store_point *p)
+{
+    return vi_id_is_zero(&j->id) || vi_id_equal(&j->id, &p->is.replica);
+}
+
 static void list_points(struct disk_job *j)
 {
+    struct disk_store *s = j->host->store;
     struct listing *l = j->arg;
+    unsigned n = 0;
 
-    for (struct store_point *p = disk_points(j->host->store); p; p = p->next) {
+    if (vi_id_is_zero(&j->id))
+        disk_catalog_review(s);
+    for (const struct store_point *p = disk_points(s); p; p = p->next)
+        n += is_listed(j, p);
+    if (!(l->points = calloc(n + 1, sizeof *l->points))) {
+        j->err = vi_fail(VI_ENOMEM, j->why, DISK_WHY, "out of memory");
+        return;
+    }
+
+    for (struct store_point *p = disk_points(s); p; p = p->next) {
+        if (!is_listed(j, p))
+            continue;
         l->points[l->n] = p->is;
-        l->points[l->n++].is_damaged = is_damaged(j->host->store, p);
+        l->points[l->n].note_revision = disk_catalog_revision(s, p);
+        l->points[l->n++].is_damaged = is_damaged(s, p);
     }
 }
 
@@ -130,10 +152,12 @@ static void on_listed(void *listing, int err, const char *detail)
     struct listing *l = listing;
 
     l->done(l->arg, err, detail, l->points, l->n);
+    free(l->points);
     free(l);
 }
 
-int disk_point_list(struct disks *s, disks_points_done *done, void *arg)
+int disk_point_list_of(struct disks *s, const struct vi_id *replica, disks_points_done *done,
+                       void *arg)
 {
     int err = VI_ENOMEM;
     struct listing *l = malloc(sizeof *l);
@@ -144,9 +168,13 @@ int disk_point_list(struct disks *s, disks_points_done *done, void *arg)
         return err;
     }
 
-    l->done = done;
-    l->arg = arg;
-    l->n = 0;
+    *l = (struct listing){.done = done, .arg = arg};
+    j->id = *replica;
     disk_job_submit(j, list_points, NULL);
     return 0;
+}
+
+int disk_point_list(struct disks *s, disks_points_done *done, void *arg)
+{
+    return disk_point_list_of(s, &(struct vi_id){0}, done, arg);
 }

@@ -13,6 +13,12 @@
 int disk_point_order(struct disks *s, const struct point_order *o, const struct disk_set *set,
                      int fd, disks_progress *progress, hv_done *done, void *arg);
 int disk_point_list(struct disks *s, disks_points_done *done, void *arg);
+int disk_point_list_of(struct disks *s, const struct vi_id *replica, disks_points_done *done,
+                       void *arg);
+/* notes.c */
+int disk_point_write_note(struct disks *s, const struct point_note *note, hv_done *done, void *arg);
+int disk_point_read_note(struct disks *s, const struct vi_id *point, disks_note_done *done,
+                         void *arg);
 /* Replaces the estimates of what a replica's points use. Call it without store_lock. */
 void points_measure(struct disk_host *h, const struct vi_id *replica);
 

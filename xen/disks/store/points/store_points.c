@@ -96,12 +96,17 @@ struct point_volume disk_point_before(struct point_volume v)
 
 /* ---- files */
 
-static struct file link_of(struct point_volume v)
+struct file points_link_of(const struct vi_id *key, unsigned place)
 {
     char ending[sizeof POINT_BYTES + 10];
 
-    snprintf(ending, sizeof ending, POINT_BYTES "%u", v.place);
-    return file_of(&v.point->key, ending);
+    snprintf(ending, sizeof ending, POINT_BYTES "%u", place);
+    return file_of(key, ending);
+}
+
+static struct file link_of(struct point_volume v)
+{
+    return points_link_of(&v.point->key, v.place);
 }
 
 struct disk_file disk_point_path(const struct disk_store *s, struct point_volume v)
@@ -141,6 +146,27 @@ static void load(struct disk_store *s, const struct vi_id *key)
     insert(s, p);
 }
 
+/* Its predecessors may have been pruned since its use was noted. */
+struct store_point *points_take_in(struct disk_store *s, const struct vi_id *key,
+                                   const struct disk_point *is)
+{
+    bool has_place = s->n_points < POINTS_MAX && store_lacks(s, file_of(key, RECORD).name);
+    struct store_point *p = has_place ? calloc(1, sizeof *p) : NULL;
+
+    if (!p)
+        return NULL;
+
+    *p = (struct store_point){.is = *is, .key = *key};
+    for (unsigned i = 0; i < p->is.n; i++)
+        p->is.disk[i].is_estimate = true;
+    if (!disk_point_save(s, p)) {
+        free(p);
+        return NULL;
+    }
+    insert(s, p);
+    return p;
+}
+
 void points_read_file(struct disk_store *s, const struct vi_id *key, const char *ending)
 {
     bool is_bytes = !strncmp(ending, POINT_BYTES, strlen(POINT_BYTES));
@@ -162,6 +188,7 @@ bool points_are_pinned(const struct disk_store *s)
 
 void points_free(struct disk_store *s)
 {
+    catalog_forget(s);
     for (struct store_point *p; (p = s->points); free(p))
         take_out(s, p);
 }
@@ -213,7 +240,7 @@ static uint64_t size_in_pool(const struct disk_store *s, struct point_volume v)
 
 struct points_space points_space(const struct disk_store *s)
 {
-    struct points_space sum = {0};
+    struct points_space sum = catalog_space(s);
 
     for (struct store_point *p = s->points; p; p = p->next)
         for (struct point_volume v = {p, 0}; v.place < p->is.n; v.place++) {
@@ -233,13 +260,6 @@ static uint64_t left_of_quota(const struct disk_store *s, const struct vi_id *en
     return quota;
 }
 
-static int say_pool_is_full(char *why, size_t cap)
-{
-    return vi_fail(VI_EFULL, why, cap,
-                   "the receiver's `disk-pool` has no space for another point: extend it, or keep "
-                   "fewer points");
-}
-
 int disk_point_charge(struct disk_store *s, struct point_volume v, uint64_t quota,
                       uint64_t *sectors, char *why, size_t cap)
 {
@@ -257,7 +277,7 @@ int disk_point_charge(struct disk_store *s, struct point_volume v, uint64_t quot
     const struct pool_budget b = disk_store_pool(s);
     allowed = MIN(allowed, pool_room_for_points(&b));
     if (allowed < *sectors)
-        return say_pool_is_full(why, cap);
+        return pool_refuse_point(&b, why, cap);
 
     /* Near the limit, other rounds and guests must find what this one doesn't need. */
     *sectors = MAX(*sectors, MIN(CREDIT, allowed / POINT_ROUNDS_MAX / POINT_ROUNDS_MAX));
@@ -269,6 +289,10 @@ int disk_point_charge(struct disk_store *s, struct point_volume v, uint64_t quot
 
 static int drop(struct disk_store *s, struct store_point *p, char *why, size_t cap)
 {
+    int err = catalog_erase(s, p, why, cap);
+
+    if (err)
+        return err;
     if ((unlinkat(s->fd, file_of(&p->key, RECORD).name, 0) && errno != ENOENT) || fsync(s->fd))
         return vi_fail(VI_EIO, why, cap, FOLDER_FAILS);
 
@@ -276,6 +300,7 @@ static int drop(struct disk_store *s, struct store_point *p, char *why, size_t c
     for (struct point_volume v = {p, 0}; v.place < p->is.n; v.place++)
         pool_unlink(s, link_of(v).name);
     free(p);
+    catalog_drop_if_empty(s);
     return 0;
 }
 
@@ -412,7 +437,7 @@ static int admit(struct disk_store *s, const struct point_order *o, const struct
 
     int err = pool_check(s, &(struct disk_record){.name = "of the receiver"}, why, cap);
     const struct pool_budget b = disk_store_pool(s);
-    return err || pool_takes_points(&b) ? err : say_pool_is_full(why, cap);
+    return err || pool_takes_points(&b) ? err : pool_refuse_point(&b, why, cap);
 }
 
 static int find_unfinished(struct disk_store *s, const struct point_order *o,

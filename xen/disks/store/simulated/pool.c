@@ -17,8 +17,10 @@
 
 #include "peer/base/fail.h"
 #include "xen/disks/store/store_internal.h"
+#include "xen/disks/store/store_points.h"
 
 #define VOLUME_MODE   (S_ISVTX | 0600)
+#define OF_A_POINT    ".point"                   /* in the names of its record and its volumes */
 #define CHUNK         ((64 << 10) / DISK_SECTOR) /* as the manual advises for a real pool */
 #define METADATA_PART 1000                       /* of its size, which is about LVM's choice */
 
@@ -40,7 +42,7 @@ static bool add_volumes(const struct disk_store *s, struct pool_budget *b)
     for (int i = 0; i < n; i++) {
         struct stat st;
 
-        if (!strstr(all[i]->d_name, POINT_BYTES) && is_volume(s, all[i]->d_name, &st)) {
+        if (!strstr(all[i]->d_name, OF_A_POINT) && is_volume(s, all[i]->d_name, &st)) {
             b->reserved += (uint64_t)st.st_size / DISK_SECTOR;
             b->used += (uint64_t)MIN(st.st_blocks, st.st_size / DISK_SECTOR);
         }
@@ -48,6 +50,16 @@ static bool add_volumes(const struct disk_store *s, struct pool_budget *b)
     }
     free(all);
     return true;
+}
+
+/* As if they shared their chunks. */
+static uint64_t used_by_points(const struct disk_store *s)
+{
+    uint64_t sum = catalog_space(s).used;
+
+    for (const struct store_point *p = s->points; p; p = p->next)
+        sum += point_used(&p->is);
+    return sum;
 }
 
 static struct pool_budget look(const struct disk_store *s)
@@ -60,7 +72,7 @@ static struct pool_budget look(const struct disk_store *s)
         return (struct pool_budget){0};
     memcpy(b.name, setting->name, sizeof b.name);
 
-    b.reserved = b.used = points_space(s).used; /* as if they shared their chunks */
+    b.reserved = b.used = used_by_points(s);
     bool listed = add_volumes(s, &b);
     b.used = MIN(b.used, b.size);
     if (!listed)
