@@ -8,6 +8,7 @@
 
 #include "peer/root/agent/beacons.h"
 #include "peer/root/agent/lan.h"
+#include "peer/root/agent/uplink.h"
 #include "peer/root/agent/firewall.h"
 #include "peer/root/agent/tap_check.h"
 #include "peer/base/fail.h"
@@ -124,8 +125,10 @@ int agent_env_end(struct agent *a, const struct vi_id *id, bool remove_bridge, c
     struct agent_env *e = agent_env_find(a, id);
     if (!e && !slot_for(a, id, &err) && err == VI_EEXIST)
         return 0; /* the bridge of this name belongs to another environment */
-    if (remove_bridge)
+    if (remove_bridge) {
         agent_declared_end(a, id, e);
+        agent_uplink_remove(id);
+    }
     if (e) {
         if (remove_bridge && e->lan[0])
             (void)agent_iface_part(e->lan, e->bridge, why,
@@ -139,17 +142,21 @@ int agent_env_end(struct agent *a, const struct vi_id *id, bool remove_bridge, c
     return remove_bridge ? agent_bridge_remove(bridge, why, why_size) : 0;
 }
 
-/* Each environment can have one interface of the host. */
+/* Each environment can have one interface of the host. `iface` gets the one that is to join it. */
 static int may_attach(struct agent *a, const struct agent_request *q, struct agent_env **env,
-                      char *why, size_t why_size)
+                      char iface[AGENT_IFNAME], char *why, size_t why_size)
 {
     struct agent_env *e = *env = agent_env_find(a, &q->uuid);
     if (!e)
         return vi_fail(VI_ENOTFOUND, why, why_size,
                        "this host doesn't take part in the environment");
-    if (e->lan[0] && strcmp(e->lan, q->iface) != 0)
+
+    agent_uplink_name(&e->id, q->iface, iface);
+    if (e->lan[0] && strcmp(e->lan, iface) != 0)
         return vi_fail(VI_EEXIST, why, why_size, "%s is attached already", e->lan);
-    return agent_iface_check(q->iface, why, why_size);
+
+    int err = agent_uplink_open(a, &e->id, q->iface, why, why_size);
+    return err ? err : agent_iface_check(iface, why, why_size);
 }
 
 int agent_lan_listen(struct agent *a, const struct agent_request *q, char *why, size_t why_size)
@@ -159,24 +166,25 @@ int agent_lan_listen(struct agent *a, const struct agent_request *q, char *why, 
         return heads < 0 ? heads : agent_beacons_open(heads, "", NULL);
     }
 
-    char port[AGENT_IFNAME], end[AGENT_IFNAME];
+    char port[AGENT_IFNAME], iface[AGENT_IFNAME];
     struct agent_env *e = agent_env_find(a, &q->uuid);
-    iface_pair_names(&q->uuid, port, end);
-    bool declared = e && e->declared.name[0] && !strcmp(q->iface, end);
-    int err = declared ? 0 : may_attach(a, q, &e, why, why_size);
-    int fd = err ? err : agent_iface_listen(q->iface, why, why_size);
-    return fd < 0 ? fd : agent_beacons_open(fd, q->iface, declared ? NULL : e->bridge);
+    iface_pair_names(&q->uuid, port, iface);
+    bool declared = e && e->declared.name[0] && !strcmp(q->iface, iface);
+    int err = declared ? 0 : may_attach(a, q, &e, iface, why, why_size);
+    int fd = err ? err : agent_iface_listen(iface, why, why_size);
+    return fd < 0 ? fd : agent_beacons_open(fd, iface, declared ? NULL : e->bridge);
 }
 
 int agent_lan_attach(struct agent *a, const struct agent_request *q, char *why, size_t why_size)
 {
+    char iface[AGENT_IFNAME];
     struct agent_env *e;
-    int err = may_attach(a, q, &e, why, why_size);
+    int err = may_attach(a, q, &e, iface, why, why_size);
     if (!err)
-        err = agent_iface_join(q->iface, e->bridge, why, why_size);
+        err = agent_iface_join(iface, e->bridge, why, why_size);
     if (err)
         return err;
-    snprintf(e->lan, sizeof e->lan, "%s", q->iface);
+    snprintf(e->lan, sizeof e->lan, "%s", iface);
     e->lan_index = (int)if_nametoindex(e->lan);
     return 0;
 }
@@ -186,16 +194,18 @@ int agent_lan_attach(struct agent *a, const struct agent_request *q, char *why, 
 int agent_lan_detach(struct agent *a, const struct agent_request *q, char *why, size_t why_size)
 {
     struct agent_env *e = agent_env_find(a, &q->uuid);
+    char iface[AGENT_IFNAME];
     int err;
     if (!e)
         return VI_ENOTFOUND;
-    err = strcmp(e->lan, q->iface) ? agent_iface_check(q->iface, why, why_size) : 0;
+    agent_uplink_name(&e->id, q->iface, iface);
+    err = strcmp(e->lan, iface) ? agent_iface_check(iface, why, why_size) : 0;
     e->lan[0] =
         '\0'; /* even if it can't be taken out now: the agent doesn't put it back any more */
     if (err == VI_ENOTFOUND) /* the interface no longer exists, so there is nothing to do */
         err = 0;
     else if (!err)
-        err = agent_iface_part(q->iface, e->bridge, why, why_size);
+        err = agent_iface_part(iface, e->bridge, why, why_size);
     return err;
 }
 
