@@ -196,6 +196,7 @@ const struct rpc_entry methods[] = {
     {"disk.move", disks_do_disk_move, RPC_OPERATE, "disk force"},
     {"disk.cancel", disks_do_disk_cancel, RPC_OPERATE, "id"},
     {"disk.verify", verify_do_begin, RPC_OPERATE, "disk repair offset length"},
+    {"disk.verify.accept", verify_do_accept, RPC_OPERATE | RPC_GUESTS, "disk"},
     {"disk.verify.show", verify_do_show, RPC_READ, "id"},
     {"disk.verify.cancel", verify_do_cancel, RPC_OPERATE, "id"},
     {"disk.revive", disks_do_disk_revive, RPC_OPERATE, "disk check force"},

@@ -40,7 +40,7 @@ PUBLIC = {
     "peer/daemon/core": {"daemon.h", "rpc.h", "rpc_check.h", "rpc_fields.h", "rpc_params.h", "rpc_request.h", "events.h", "history.h", "audit.h"},
     "peer/daemon/net": {"net.h"}, "peer/daemon/authority": {"authority.h"}, "peer/daemon/host": {"host.h", "gone.h", "quiesce.h", "stopped.h", "witness.h"}, "peer/daemon/envs": {"envs.h", "locks.h", "stored.h", "lookup.h", "named.h", "receivers.h", "record.h"},
     "peer/daemon/ethernet": {"ethernet.h"}, "peer/daemon/places": {"places.h"}, "peer/daemon/images": {"images.h", "stored.h", "paths.h"}, "peer/daemon/handover": {"handover.h", "old_copies.h", "scans.h", "disk_line.h"},
-    "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"convert.h", "edited.h", "failed.h", "jobs.h", "keeper.h", "manifest.h", "may_run.h", "order.h", "standalone.h", "record.h", "settings.h", "status.h"},
+    "peer/daemon/standby": {"standby.h"}, "peer/common/keeper": {"convert.h", "doubt.h", "edited.h", "failed.h", "jobs.h", "keeper.h", "manifest.h", "may_run.h", "order.h", "standalone.h", "record.h", "settings.h", "status.h"},
     "peer/daemon/edits": {"edits.h"}, "peer/daemon/guests": {"release.h", "standalone.h", "guests.h", "config.h", "meant.h"},
     "peer/daemon/gains": {"gains.h"},
     "peer/daemon/federation": {"federation.h", "abroad.h", "allow.h", "visitors.h"},

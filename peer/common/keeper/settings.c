@@ -3,6 +3,8 @@
  * follow it. */
 #include "peer/common/keeper/settings.h"
 
+#include "peer/common/keeper/doubt.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -141,6 +143,7 @@ void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from)
         guest_set_hosts_own(to, true);
     if (guest_settings_read(&s, from))
         (void)guest_settings_write(&s, to);
+    guest_doubts_copy(to, from);
 }
 
 /* A guest whose vCPUs are pinned has a list for each of them, so none of them can go. */

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/daemon/disks/verify/verify.h"
 
 static enum survive_fitness say(char why[SURVIVE_WHY], enum survive_fitness is, const char *text)
 {
@@ -78,6 +79,18 @@ static enum survive_fitness under_way(const struct protected_guest *pg, char why
                pg->why[0] ? pg->why : doing);
 }
 
+/* The standby copy would be built on it. */
+static bool has_differing_copy(const struct daemon *d, const struct standby_disks *disks)
+{
+    for (unsigned i = 0; i < disks->n; i++) {
+        const struct disk_info *k = host_disk(d, &disks->disk[i].id);
+
+        if (k && k->record.kind != DISK_STANDBY && verify_differs(d, &k->record.id))
+            return true;
+    }
+    return false;
+}
+
 /* A copy is made only by the process that has named it. One that is missing after a restart may be
  * listed as whole by now, and must not be made again under its name. */
 static enum survive_fitness has_disks(struct protected_guest *pg, bool listed,
@@ -86,6 +99,8 @@ static enum survive_fitness has_disks(struct protected_guest *pg, bool listed,
     struct standby_disks disks = protected_disks(pg);
 
     if (!listed && !pg->inherited) {
+        if (has_differing_copy(pg->d, &disks))
+            return say(why, SURVIVE_GETTING_READY, "it sets its former copy of the disks aside");
         if (!pg->prepared && may_step(pg) && !protected_shares_disk(pg))
             protected_prepare(pg);
         if (!pg->prepared || !standby_has(pg->d, &disks, &pg->copy))

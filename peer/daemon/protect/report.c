@@ -6,6 +6,7 @@
 
 #include "peer/base/phrases.h"
 #include "peer/base/text.h"
+#include "peer/daemon/disks/verify/verify.h"
 
 static void say_copy(struct daemon *d, const struct survive_view *v, char out[PROTECT_WHY])
 {
@@ -131,7 +132,14 @@ static void report_replica(struct daemon *d, const struct survive_view *v,
                  v->why);
     else
         say_lack(d, v, out->missing);
-    if (out->holds && pg && !out->missing[0])
+    if (out->holds && verify_guest_differs(d, &e->guest))
+        snprintf(
+            out->missing, PROTECT_WHY,
+            "its standby copy differs, so a failover gives it other data: see `violin status`");
+    else if (out->holds && verify_guest_is_doubtful(d, &e->guest))
+        snprintf(out->missing, PROTECT_WHY,
+                 "both copies of a disk come from one that may be wrong: see `violin status`");
+    else if (out->holds && pg && !out->missing[0])
         protected_say_loss(pg, &e->standby[0], out->missing);
 }
 

@@ -4,12 +4,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void print_range(const msgpack_object *range)
+static void print_bytes(const msgpack_object *range)
 {
     const double offset = cli_get_number(range, "offset", 0);
 
     printf("bytes %.0f-%.0f (%s)", offset, offset + cli_get_number(range, "length", 0) - 1,
            cli_shown(range, "length", CLI_BYTES));
+}
+
+static void print_range(const msgpack_object *range)
+{
+    print_bytes(range);
     if (cli_get(range, "repaired"))
         printf(" were repaired (%s)", cli_text(range, "repaired"));
     else
@@ -31,6 +36,10 @@ static void print_ranges(const msgpack_object *ranges)
 void cli_print_differences(const msgpack_object *r)
 {
     print_ranges(cli_get(r, "differences"));
+    for (const msgpack_object *range = NULL; cli_each(cli_get(r, "doubts"), &range);) {
+        print_bytes(range);
+        printf(" may be wrong, because its former copies differed\n");
+    }
 }
 
 static void print_outcome(const struct args *a, const msgpack_object *r, bool is_equal)
@@ -72,11 +81,24 @@ static int confirm_repair(const struct args *a)
     return cli_confirm_or_give_up();
 }
 
+static int accept_disk(struct cli_client *c, const struct args *a)
+{
+    if (a->repair || a->range)
+        return cli_usage("`--accept` is for the whole disk, and takes no other option");
+
+    int err = cli_order(c, a, "disk.verify.accept", CLI_PARAM("disk", a->arg[0]), NULL);
+    if (!err && !a->json)
+        printf("disk %s counts as right from now on\n", a->arg[0]);
+    return err;
+}
+
 static int do_verify(struct cli_client *c, struct args *a)
 {
     uint64_t offset = 0, length = 0;
     msgpack_object r;
 
+    if (a->force)
+        return accept_disk(c, a);
     if (a->range && !read_range(a->range, &offset, &length))
         return cli_usage("`%s` is not a range: give its first and last byte, like 4096-8191",
                          a->range);
@@ -104,6 +126,8 @@ static const struct cli_option options[] = {
                "primary standby"),
     CLI_VALUE("range", 0, "FIRST-LAST", range,
               "Compare and repair only these bytes, like 4096-8191."),
+    CLI_FLAG("accept", 0, force,
+             "Compare nothing, and end the warning that a failover to a differing copy has left."),
     CLI_YES,
     {0}};
 

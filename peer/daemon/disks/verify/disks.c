@@ -5,13 +5,15 @@
 #include <stdlib.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/log.h"
 #include "peer/base/text.h"
 #include "peer/daemon/envs/envs.h"
 #include "peer/daemon/envs/lookup.h"
 #include "policy/survive/survive.h"
 
 /* Each new text of a warning is an event, and a pass may find more ranges all the time. */
-#define REWORDED_AFTER VI_MIN
+#define REWORDED_AFTER  VI_MIN
+#define SET_ASIDE_AGAIN (5 * VI_SEC)
 
 struct verified_disk *verify_find(const struct daemon *d, const struct vi_id *disk)
 {
@@ -156,18 +158,70 @@ static void warn(struct daemon *d, vi_time now)
 {
     const struct verified_disk *v;
     char text[WARNING_TEXT] = "";
-    unsigned n = 0;
+    unsigned n = doubts_describe(d, text);
 
     LIST_FOREACH (v, &d->verifying->disks, link)
         if (v->ledger.differences.n && !n++)
             verify_describe(host_disk(d, &v->id)->record.name, &v->ledger.differences, text);
     if (n > 1)
         vi_text_add(text, sizeof text, " (%u disks differ: see `violin disk list`)", n);
-    if (n && now < d->verifying->next_warning)
+    if (n == d->verifying->n_warned && n && now < d->verifying->next_warning)
         return;
 
+    d->verifying->n_warned = n;
     d->verifying->next_warning = n ? now + REWORDED_AFTER : 0;
     daemon_warn(d, WARN_DIFFERS, "%s", text);
+}
+
+/* Its guest has failed over, so this may be the only right copy. */
+static bool is_former_primary(const struct daemon *d, const struct verified_disk *v,
+                              const struct disk_info *k)
+{
+    struct handover_view migration;
+
+    if (!k || !v->ledger.differences.n || vi_id_is_zero(&v->ledger.guest))
+        return false;
+    if (k->record.kind == DISK_OLD)
+        return !handover_find(d->handovers, &k->record.by, &migration);
+    return k->record.kind == DISK_TRUE && !host_owns(d, &v->ledger.guest);
+}
+
+static void on_set_aside(void *daemon, int err, const char *detail)
+{
+    if (err && err != VI_ECANCELED)
+        vi_log(VI_LOG_WARN, "disk", "a former primary copy can't be set aside yet: %s", detail);
+    if (err != VI_ECANCELED)
+        host_disks_changed(daemon);
+}
+
+/* With an id of its own it neither gives way, nor does a new standby copy overwrite it. */
+static void set_aside(struct daemon *d, struct verified_disk *v, const struct disk_info *k,
+                      vi_time now)
+{
+    struct disks *agent = host_disks(d)->ops;
+
+    if (k->record.kind != DISK_OLD || now < v->retry_at)
+        return;
+
+    if (!v->is_set_aside)
+        daemon_record(d, EVENT_OF_DISK, k->record.name,
+                      "the former primary copy of disk %s differs from the present one, and stays "
+                      "as a stale copy: see `violin disk list`",
+                      k->record.name);
+    v->is_set_aside = true;
+    v->retry_at = now + SET_ASIDE_AGAIN;
+    (void)agent->ops->set_worth(agent, &v->id, DISK_IS_ORPHAN, on_set_aside, d);
+}
+
+static void note_guest(const struct daemon *d, struct verified_disk *v, vi_time now)
+{
+    struct found_guest user;
+
+    if (!v->ledger.differences.n || !host_find_by_disk(d, &v->id, &user) ||
+        vi_id_equal(&v->ledger.guest, &user.uuid))
+        return;
+    v->ledger.guest = user.uuid;
+    v->store_at = now;
 }
 
 void verify_review(struct daemon *d, vi_time now)
@@ -176,11 +230,15 @@ void verify_review(struct daemon *d, vi_time now)
         const struct disk_info *k = host_disk(d, &v->id);
 
         next = LIST_NEXT(v, link);
-        if (!verify_is_protected(d, k) || k->record.generation != v->ledger.generation)
+        note_guest(d, v, now);
+        if (is_former_primary(d, v, k))
+            set_aside(d, v, k, now);
+        else if (!verify_is_protected(d, k) || k->record.generation != v->ledger.generation)
             forget(d, v, k);
         else if (v->store_at && now >= v->store_at)
             store(d, v, now);
     }
     add_new(d, now);
+    doubts_publish(d);
     warn(d, now);
 }

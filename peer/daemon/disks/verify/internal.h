@@ -15,7 +15,8 @@ struct verified_disk {
     struct vi_id id;
     struct verify_ledger ledger;
     vi_time store_at; /* 0: the store has the ledger */
-    vi_time retry_at; /* after a periodic pass that has failed */
+    vi_time retry_at; /* after a periodic pass that has failed, or the order to set it aside */
+    bool is_set_aside;
 };
 
 struct verify_pass {
@@ -40,6 +41,7 @@ struct verifying {
     LIST_HEAD(, verified_disk) disks;
     struct verify_pass ordered[VERIFY_PASSES], periodic;
     vi_time next_review, next_warning;
+    unsigned n_warned; /* disks */
 };
 
 /* disks.c */
@@ -50,6 +52,16 @@ bool verify_is_protected(struct daemon *d, const struct disk_info *k);
 /* Follows the host's list of disks, stores ledgers that are due, and warns. */
 void verify_review(struct daemon *d, vi_time now);
 void verify_describe(const char *disk, const struct verify_ranges *r, char out[WARNING_TEXT]);
+
+/* doubts.c */
+/* Gives the guests' descriptions what the ledgers say. */
+void doubts_publish(struct daemon *d);
+/* Returns how many disks are doubtful, and describes the first one. */
+unsigned doubts_describe(const struct daemon *d, char out[WARNING_TEXT]);
+/* False: the disk isn't doubtful. */
+bool doubts_of_disk(const struct daemon *d, const struct vi_id *disk, struct verify_ranges *out);
+/* Ends the doubts about it. Returns the keeper's error. */
+int doubts_accept(struct daemon *d, const struct found_guest *user, const struct vi_id *disk);
 
 /* passes.c */
 /* A pass over the whole disk, which begins in the next turn. */

@@ -24,6 +24,7 @@ const struct codec verify_ledger_codec = CODEC(verify_ledger, VERIFY_RECORD_MAX,
         F_UINT(verify_ledger, differences.at[0].range.first, DISK_SECTORS_MAX),
         F_RANGE(verify_ledger, differences.at[0].range.sectors, 1, DISK_SECTORS_MAX),
         F_UINT(verify_ledger, differences.at[0].unreadable, VERIFY_BOTH))),
+    F_OPTIONAL(F_BYTES(verify_ledger, guest)),
     F_LATER));
 /* clang-format on */
 
@@ -77,6 +78,12 @@ void verify_ranges_add(struct verify_ranges *r, struct verify_finding f)
     r->at[r->n++] = f;
 }
 
+void verify_ranges_limit(struct verify_ranges *r, unsigned most)
+{
+    while (r->n > MAX(most, 1))
+        join_nearest(r);
+}
+
 void verify_ranges_text(const struct verify_ranges *r, char *out, size_t cap)
 {
     const unsigned named = MIN(r->n, RANGES_IN_TEXT), more = r->n - named;
@@ -98,6 +105,16 @@ static void add_between(struct verify_ranges *to, const struct verify_ranges *fr
             verify_ranges_add(to, (struct verify_finding){.range = {its_first, its_end - its_first},
                                                           .unreadable = f->unreadable});
     }
+}
+
+void verify_ranges_unite(struct verify_ranges *r, struct disk_range range)
+{
+    const struct verify_ranges before = *r;
+
+    r->n = 0;
+    add_between(r, &before, 0, range.first);
+    verify_ranges_add(r, (struct verify_finding){.range = range});
+    add_between(r, &before, range.first + range.sectors, DISK_SECTORS_MAX);
 }
 
 /* ---- the ledger */

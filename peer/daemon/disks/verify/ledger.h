@@ -18,6 +18,10 @@ struct verify_ranges {
 
 /* The finding lies behind all that are there. */
 void verify_ranges_add(struct verify_ranges *r, struct verify_finding f);
+/* The range may lie anywhere. */
+void verify_ranges_unite(struct verify_ranges *r, struct disk_range range);
+/* Joins the nearest ones until there are no more than so many. */
+void verify_ranges_limit(struct verify_ranges *r, unsigned most);
 /* Appends "bytes 4096-8191, 65536-69631 and 3 more ranges". */
 void verify_ranges_text(const struct verify_ranges *r, char *out, size_t cap);
 
@@ -28,6 +32,7 @@ struct verify_ledger {
     vi_time passed_at;   /* the end of the latest pass over all of it; 0: there was none */
     uint64_t position;   /* the sector at which the periodic pass goes on; 0: it hasn't begun */
     struct verify_ranges differences;
+    struct vi_id guest; /* that has the disk; only known with differences */
 };
 
 extern const struct codec verify_ledger_codec;

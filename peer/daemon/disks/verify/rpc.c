@@ -9,6 +9,7 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/disks/internal.h"
 #include "peer/daemon/envs/lookup.h"
+#include "peer/daemon/guests/guests.h"
 
 static const char *const side_names[] = {[VERIFY_NEITHER] = "",
                                          [VERIFY_PRIMARY] = "primary",
@@ -194,10 +195,60 @@ void verify_do_cancel(struct daemon *d, struct rpc_call *call)
     }
 }
 
+struct accepting {
+    struct rpc_call *call;
+    struct guest_wait wait;
+};
+
+static void on_accepted(void *accepting, enum guest_spread how)
+{
+    const struct accepting *a = accepting;
+
+    if (how == SPREAD_DONE)
+        rpc_answer_nothing(a->call);
+    else
+        rpc_error(a->call, VI_ESTATE, GUEST_UNCONFIRMED);
+}
+
+void verify_do_accept(struct daemon *d, struct rpc_call *call)
+{
+    const struct disk_info *k = read_disk(d, call);
+    struct verify_ranges ranges;
+    struct found_guest user;
+    char text[WARNING_TEXT] = "";
+
+    if (!k)
+        return;
+    if (!doubts_of_disk(d, &k->record.id, &ranges) || !host_find_by_disk(d, &k->record.id, &user)) {
+        rpc_error(call, VI_ESTATE, "there is no doubt about %s to end%s", k->record.name,
+                  verify_differs(d, &k->record.id) ? ": it has both copies, so use `--repair`"
+                                                   : "");
+        return;
+    }
+    if (host_is_moving(d, &user.uuid)) {
+        rpc_error(call, VI_EAGAIN, "%s is migrating: try again later", user.name);
+        return;
+    }
+
+    struct accepting *a = rpc_state(call, sizeof *a);
+    if (!a || rpc_failed(call, doubts_accept(d, &user, &k->record.id), "that can't be stored"))
+        return;
+
+    verify_ranges_text(&ranges, text, sizeof text);
+    daemon_record(d, EVENT_OF_DISK, k->record.name, "an operator has accepted %s of disk %s", text,
+                  k->record.name);
+    verify_review(d, daemon_now());
+    *a = (struct accepting){call, {.guest = user.uuid, .done = on_accepted, .arg = a}};
+    guests_await_standby(d, &a->wait);
+}
+
 void verify_write_disk(const struct daemon *d, struct vi_writer *w, const struct vi_id *disk)
 {
     const struct verified_disk *v = verify_find(d, disk);
+    struct verify_ranges doubts;
 
+    if (doubts_of_disk(d, disk, &doubts))
+        put_ranges(w, "doubts", &doubts);
     if (v && v->ledger.passed_at)
         put_number(w, "verified", (double)v->ledger.passed_at / VI_SEC);
     if (v && v->ledger.differences.n)

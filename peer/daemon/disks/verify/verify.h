@@ -9,9 +9,12 @@
 void verify_do_begin(struct daemon *d, struct rpc_call *call);
 void verify_do_show(struct daemon *d, struct rpc_call *call);
 void verify_do_cancel(struct daemon *d, struct rpc_call *call);
+void verify_do_accept(struct daemon *d, struct rpc_call *call);
 /* Is the disk known to differ from its standby copy? */
 bool verify_differs(const struct daemon *d, const struct vi_id *disk);
 bool verify_guest_differs(const struct daemon *d, const struct vi_id *guest);
+/* Has it got another primary copy since one was known to differ, and has nobody accepted that? */
+bool verify_guest_is_doubtful(const struct daemon *d, const struct vi_id *guest);
 /* Adds what is known of the disk to an open map. */
 void verify_write_disk(const struct daemon *d, struct vi_writer *w, const struct vi_id *disk);
 
