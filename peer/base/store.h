@@ -117,6 +117,7 @@ enum store_kind {
     STORE_IMAGE = 24,        /* an image on this host, by its path: peer/daemon/images/images.c */
     STORE_REPLICATION = 110, /* a schedule of this receiver: peer/daemon/replicas/wire.h */
     STORE_POINT = 111,       /* the description of a restore point: the same */
+    STORE_READER = 112,      /* a receiver that this source expects: the same */
     /* a statement about keys: a byte with its kind, then peer/common/keys/statements.h */
     STORE_STATEMENT = 10
 };

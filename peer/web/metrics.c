@@ -315,10 +315,17 @@ static void write_replicas(FILE *out, const msgpack_object *status)
         {"violin_replica_interval_seconds", "Time between its rounds.", "every_s", 1},
         {"violin_replica_late", "Whether it has missed a round.", "late", 1},
         {"violin_replica_full_copy", "Whether its latest round has unexpectedly read all data.",
-         "full_copy", 1}};
-    unsigned undecided = 0;
+         "full_copy", 1},
+        {"violin_replica_recoverable", "Whether its recovery on this host would work.",
+         "recoverable", 1}};
+    unsigned undecided = 0, unsent = 0;
 
     write_figures(out, cli_get(status, "replicas"), all, ARRAY_SIZE(all), labels);
+    for (const msgpack_object *g = NULL; cli_each(cli_get(status, "sent"), &g);)
+        unsent += cli_is_true(g, "late");
+    head(out, "violin_replicas_unsent", "gauge", "Guests of this host without a fresh point.");
+    fprintf(out, "violin_replicas_unsent %u\n", unsent);
+
     for (const msgpack_object *r = NULL; cli_each(cli_get(status, "recoveries"), &r);)
         undecided += cli_text_is(r, "state", "undecided");
     head(out, "violin_recoveries_undecided", "gauge", "Recoveries that a person must decide.");

@@ -1,8 +1,12 @@
 /* Operations that wait for a round of an environment's replicas, and for their removal. */
+#include <sys/param.h>
+
 #include "peer/base/text.h"
 #include "peer/common/operation/internal.h"
 
-#define LOOK_EVERY (200 * VI_MSEC)
+#define LOOK_EVERY     (200 * VI_MSEC)
+#define REST_PER_GUEST (20 * VI_MSEC)
+#define REST_MOST      (2 * VI_SEC)
 
 static void ask(struct operation *o, const struct operation_answer *a, operation_step *then)
 {
@@ -18,6 +22,16 @@ static void count_bytes(struct operation *o, struct vi_reader env)
         of += vi_field_number(g.item, "of_bytes");
     }
     op_counts(o, done, of);
+}
+
+/* The answer lists every guest, so many guests make it costly. */
+static vi_time rest_after(struct vi_reader env)
+{
+    vi_time rest = 0;
+
+    for (struct vi_items g = vi_field_items(env, "guests"); vi_items_next(&g);)
+        rest += REST_PER_GUEST;
+    return MAX(LOOK_EVERY, MIN(rest, REST_MOST));
 }
 
 static void conclude(struct operation *o, struct vi_reader env)
@@ -51,7 +65,7 @@ static void on_replicating(struct operation *o, const struct operation_answer *a
         op_fail(o, VI_ENOTFOUND, "the replicas of %s were removed", o->subject);
     } else if (vi_field_flag(envs.item, "busy")) {
         count_bytes(o, envs.item);
-        op_again(o, LOOK_EVERY);
+        op_again(o, rest_after(envs.item));
     } else {
         conclude(o, envs.item);
     }

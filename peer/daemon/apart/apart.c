@@ -70,6 +70,17 @@ bool apart_is_recovering(const struct daemon *d, const struct vi_id *env, const 
     return false;
 }
 
+uint64_t apart_recovered_epoch(const struct daemon *d, const struct vi_id *env)
+{
+    uint64_t least = 0;
+
+    /* The latest comes first. */
+    for (const struct claim *c = NULL; (c = apart_next(d, c));)
+        if (vi_id_equal(&c->is.env, env) && claim_asks(c) && c->in_its_domain)
+            least = c->is.epoch;
+    return least;
+}
+
 bool apart_is_unsettled(const struct daemon *d, const struct vi_id *env, const struct vi_id *guest)
 {
     for (const struct claim *c = NULL; (c = apart_next(d, c));)

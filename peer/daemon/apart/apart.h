@@ -16,6 +16,9 @@ bool apart_bars_migration(const struct daemon *d, const struct vi_id *env, const
 /* Was the guest recovered here, and may it still have an original? NULL: any of its guests. */
 bool apart_is_recovering(const struct daemon *d, const struct vi_id *env,
                          const struct vi_id *guest);
+/* The least epoch of the environment's recovered guests, while this domain has some whose recovery
+ * hasn't ended. Otherwise 0. */
+uint64_t apart_recovered_epoch(const struct daemon *d, const struct vi_id *env);
 /* Is it a recovered guest of this host whose rivals are still searched for? They are only found
  * while it stays in its environment. */
 bool apart_is_unsettled(const struct daemon *d, const struct vi_id *env, const struct vi_id *guest);

@@ -47,7 +47,19 @@ struct point_restore {
     const char *env; /* as `--env`; may be NULL */
     bool recovers;   /* it keeps all its disks' ids, and silent hosts don't stop it */
     uint64_t epoch;  /* the least that its owner gets */
+    /* No claim keeps it apart from a copy on another member, so such a copy refuses it. */
+    bool minds_members;
 };
+
+/* What the guests of a recovery take together. */
+struct restore_needs {
+    uint64_t sectors, kb;
+};
+
+/* restore_rehearsal.c: plans that restore beside `needs`, and the guest's start if it `ran`. It
+ * asks no other host, and changes nothing but `needs`. Returns 0, or an error with why. */
+int backup_rehearse_point(struct daemon *d, const struct point_restore *order, bool ran,
+                          struct restore_needs *needs, char *why, size_t cap);
 
 /* Takes all steps of a restore from a point, and answers as `guest.restore.end` does. */
 void backup_restore_point(struct daemon *d, struct rpc_call *call,

@@ -45,7 +45,8 @@ struct backup_job {
 
     /* RESTORES */
     enum restore_phase phase;
-    bool has_no_command, recovers; /* see backup_restore_point() */
+    bool has_no_command, recovers, minds_members; /* see backup_restore_point() */
+    uint64_t sectors_before;                      /* that a rehearsal has given to other guests */
     uint64_t least_epoch;
     char text[MANIFEST_MAX];
     size_t len;
@@ -85,6 +86,8 @@ struct guest_job backup_as_job(const struct backup_job *j);
 
 /* restore.c: has the agent make the disks of a planned restore from fd, which it takes. */
 void backup_restore_from(struct backup_job *j, int fd);
+/* Begins the plan of a restore from a point. */
+void backup_take_point(struct backup_job *j, const struct point_restore *order);
 /* Asks for this host's disks and all hosts' guests, and then answers the job's call. */
 void backup_restore_ask(struct backup_job *j);
 

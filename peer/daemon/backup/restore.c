@@ -304,6 +304,21 @@ void backup_do_restore(struct daemon *d, struct rpc_call *call)
     judge(j);
 }
 
+void backup_take_point(struct backup_job *j, const struct point_restore *order)
+{
+    j->has_no_command = true;
+    j->recovers = order->recovers;
+    j->minds_members = order->minds_members;
+    j->least_epoch = order->epoch;
+    j->len = strnlen(order->manifest, sizeof j->text);
+    memcpy(j->text, order->manifest, j->len);
+    snprintf(j->file, sizeof j->file, "%s", order->file);
+    snprintf(j->env, sizeof j->env, "%s", order->env ? order->env : "");
+
+    restore_identify(j, "");
+    j->m.disks.point = order->point;
+}
+
 void backup_restore_point(struct daemon *d, struct rpc_call *call,
                           const struct point_restore *order)
 {
@@ -315,16 +330,7 @@ void backup_restore_point(struct daemon *d, struct rpc_call *call,
         return;
 
     j->call = call;
-    j->has_no_command = true;
-    j->recovers = order->recovers;
-    j->least_epoch = order->epoch;
-    j->len = strnlen(order->manifest, sizeof j->text);
-    memcpy(j->text, order->manifest, j->len);
-    snprintf(j->file, sizeof j->file, "%s", order->file);
-    snprintf(j->env, sizeof j->env, "%s", order->env ? order->env : "");
-
-    restore_identify(j, "");
-    j->m.disks.point = order->point;
+    backup_take_point(j, order);
     judge(j);
 }
 

@@ -178,8 +178,8 @@ static void judge_copy(struct backup_job *j, const struct disk_info *copy)
                          disk_kind_name(copy->record.kind));
     else if (!j->m.disks.replaces && !backup_uses_disk(&j->original, &copy->record.id))
         restore_obstacle(j, VI_EEXIST,
-                         "%s still has the guest's disks: `--replace` sets them aside",
-                         j->d->me.name);
+                         "%s still has the guest's disks: `%s--replace` sets them aside",
+                         j->d->me.name, j->recovers ? "violin guest restore GUEST@POINT " : "");
     else if (j->m.disks.replaces && copy->snapshots && j->m.disks.storage[0])
         restore_obstacle(j, VI_ESTATE,
                          "the %u snapshot(s) of %s keep it in `disk-pool`: leave out `--storage`, "
@@ -187,22 +187,31 @@ static void judge_copy(struct backup_job *j, const struct disk_info *copy)
                          copy->snapshots, copy->record.name);
 }
 
-/* Only the agent knows the space of other places than its folder. */
+static const char *advice_for_room(const struct backup_job *j)
+{
+    if (vi_id_is_zero(&j->m.disks.point))
+        return "name another place with `--storage`";
+    return "a point's clones reserve their full size, so extend `disk-pool`, or raise "
+           "`disk-overcommit`";
+}
+
+/* Only the agent knows the space of other places than its folder. A point is cloned in the pool,
+ * wherever its disks were. */
 static void judge_room(struct backup_job *j)
 {
     const struct disk_set *set = &j->m.disks;
-    uint64_t room = host_disks(j->d)->room, promised = host_disk_room_promised(j->d, NULL),
-             needed = 0;
+    uint64_t room = host_disks(j->d)->room, needed = 0,
+             promised = host_disk_room_promised(j->d, NULL) + j->sectors_before;
 
     for (unsigned i = 0; i < set->n && !set->storage[0]; i++)
-        needed += *disk_demand_read(set->disk[i].wish, NULL) ? 0 : set->disk[i].sectors;
+        if (!vi_id_is_zero(&set->point) || !*disk_demand_read(set->disk[i].wish, NULL))
+            needed += set->disk[i].sectors;
     room = room > promised ? room - promised : 0;
     if (needed > room)
-        restore_obstacle(j, VI_EFULL,
-                         "its disks need %llu MiB, and %s has room for %llu MiB: name another "
-                         "place with `--storage`",
+        restore_obstacle(j, VI_EFULL, "its disks need %llu MiB, and %s has room for %llu MiB%s: %s",
                          (unsigned long long)(needed * DISK_SECTOR >> 20), j->d->me.name,
-                         (unsigned long long)(room * DISK_SECTOR >> 20));
+                         (unsigned long long)(room * DISK_SECTOR >> 20),
+                         j->sectors_before ? " beside the other guests" : "", advice_for_room(j));
 }
 
 void restore_plan_disks(struct backup_job *j)

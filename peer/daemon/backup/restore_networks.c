@@ -19,7 +19,9 @@ static const struct env *living(const struct env *e)
 /* An environment that was created anew has the name, but another id. */
 static const struct env *own_env(const struct backup_job *j, unsigned card)
 {
-    const struct env *e = living(envs_by_id(j->d, &j->m.guest.vifs[card].environment));
+    const struct vi_id *id = &j->m.guest.vifs[card].environment;
+    const struct env *adopted = envs_successor(j->d, id);
+    const struct env *e = adopted ? adopted : living(envs_by_id(j->d, id));
     const char *name = j->m.network[card].name;
     return e || !name[0] ? e : living(envs_by_name(j->d, name));
 }
@@ -37,7 +39,18 @@ static void miss(struct backup_job *j, unsigned card, const char *wanted)
     if (!wanted[0] && n->strict)
         vi_text_add(options, sizeof options, " --strict");
 
-    if (name[0])
+    if (name[0] && j->recovers)
+        restore_obstacle(j, VI_ENOTFOUND,
+                         "its network `%s` is unknown here: use `violin env allow %s %s` in that "
+                         "one's home, or `violin env create %s` here",
+                         name, name, j->d->me.cert.domain, name);
+    else if (j->recovers)
+        restore_obstacle(
+            j, VI_ENOTFOUND,
+            "its point doesn't name the environment of interface %u: use `violin guest "
+            "restore %s@latest --env LIST`",
+            card + 1, j->m.guest.name);
+    else if (name[0])
         restore_obstacle(
             j, VI_ENOTFOUND,
             "there is no environment `%s`: use `violin env create %s%s`, or another with `--env`",

@@ -136,6 +136,12 @@ static void judge_row(struct backup_job *j, const struct roster_entry *e, const 
 
     if (!strcmp(e->state, ROSTER_RESTORING))
         restore_obstacle(j, VI_EEXIST, "%s is restoring `%s` already", host, e->name);
+    else if (j->recovers && vi_id_equal(&e->id, &j->m.guest.uuid))
+        restore_obstacle(j, VI_EEXIST, "%s has it already (%s)", host, e->state);
+    else if (j->recovers)
+        restore_obstacle(j, VI_EEXIST,
+                         "%s has another guest `%s` (%s): use `violin guest rename` for that one",
+                         host, e->name, e->state);
     else if (j->is_new)
         restore_obstacle(j, VI_EEXIST, "%s has a guest `%s` (%s): use another %s", host, e->name,
                          e->state, j->is_clone ? "name" : "`--name`");
@@ -192,7 +198,8 @@ static bool judge_guests(struct backup_job *j, const struct roster *r)
             continue;
         if (claim && order == 0 && !has_become_a_guest(j, &row->is))
             continue;
-        if (j->recovers && !claim && order != 0) /* the recovery deals with its originals */
+        /* The recovery deals with its originals. */
+        if (j->recovers && !j->minds_members && !claim && order != 0)
             continue;
         if (claim && may_wait && order < 0)
             decided = false;
@@ -380,10 +387,9 @@ static void judge_environments(struct backup_job *j)
 {
     for (unsigned i = 0; i < manifest_networks(&j->m); i++)
         if (provision_env_gone(j->d, &j->m.guest.vifs[i].environment))
-            restore_obstacle(j, VI_ENOTFOUND,
-                             "the environment `%s` was removed meanwhile: create it again, or "
-                             "name another with `--env`",
-                             j->m.network[i].name);
+            restore_obstacle(
+                j, VI_ENOTFOUND, "the environment `%s` was removed meanwhile: create it again%s",
+                j->m.network[i].name, j->recovers ? "" : ", or name another with `--env`");
 }
 
 bool restore_judge(struct backup_job *j, const struct roster *r)

@@ -492,7 +492,7 @@ static int check_new(struct daemon *d, const char *name, unsigned shares, char *
 }
 
 static int create(struct daemon *d, const char *name, unsigned shares, bool strict,
-                  const char *bridge, bool apart, char *why, size_t cap)
+                  const char *bridge, const struct vi_id *nonce, char *why, size_t cap)
 {
     static struct env_definition def;
     int err = check_new(d, name, shares, why, cap);
@@ -512,8 +512,8 @@ static int create(struct daemon *d, const char *name, unsigned shares, bool stri
     def.shares = shares;
     def.strict = strict;
     def.version = ENV_CHANGE_COUNTS - (uint64_t)(vi_clock_wall() / VI_MSEC);
-    if (apart) {
-        vi_rng_id(&d->rng, &def.nonce);
+    if (nonce) {
+        def.nonce = *nonce;
         env_definition_identify(&def);
     } else {
         envs_number(d, &def);
@@ -524,13 +524,43 @@ static int create(struct daemon *d, const char *name, unsigned shares, bool stri
 int envs_create_alike(struct daemon *d, const char *name, unsigned shares, bool strict,
                       const char *bridge, char *why, size_t cap)
 {
-    return create(d, name, shares, strict, bridge, false, why, cap);
+    return create(d, name, shares, strict, bridge, NULL, why, cap);
 }
 
 int envs_create(struct daemon *d, const char *name, unsigned shares, bool strict, char *why,
                 size_t cap)
 {
-    return create(d, name, shares, strict, "", true, why, cap);
+    struct vi_id nonce;
+
+    vi_rng_id(&d->rng, &nonce);
+    return create(d, name, shares, strict, "", &nonce, why, cap);
+}
+
+static struct vi_id nonce_of_successor(const struct vi_id *former)
+{
+    struct vi_id nonce;
+
+    vi_id_hash(&nonce, "violin adopted environment", former->b, VI_ID_SIZE, NULL, 0);
+    return nonce;
+}
+
+int envs_create_successor(struct daemon *d, const struct env_definition *former, const char *name,
+                          char *why, size_t cap)
+{
+    const struct vi_id nonce = nonce_of_successor(&former->id);
+
+    return create(d, name, former->shares, former->strict, "", &nonce, why, cap);
+}
+
+struct env *envs_successor(const struct daemon *d, const struct vi_id *former)
+{
+    const struct vi_id nonce = nonce_of_successor(former);
+
+    for (struct env *e = envs_first(d); e; e = envs_next(d, e))
+        if (vi_id_equal(&e->def.nonce, &nonce) && !e->removed &&
+            !strcmp(e->def.home, d->me.cert.domain))
+            return e;
+    return NULL;
 }
 
 static int set_allowed(struct daemon *d, const struct env *e, const char *domain, bool allow,

@@ -156,6 +156,12 @@ int envs_create(struct daemon *d, const char *name, unsigned shares, bool strict
  * bridge: the existing one that it is, or "". */
 int envs_create_alike(struct daemon *d, const char *name, unsigned shares, bool strict,
                       const char *bridge, char *why, size_t cap);
+/* Creates the environment of this domain that takes over the guests of another domain's. Its nonce
+ * follows from that one's id, so its signed definition tells every member of the adoption. */
+int envs_create_successor(struct daemon *d, const struct env_definition *former, const char *name,
+                          char *why, size_t cap);
+/* NULL: this domain hasn't adopted that environment. */
+struct env *envs_successor(const struct daemon *d, const struct vi_id *former);
 /* If several environments share the name, the last one that nobody uses is removed. */
 int envs_remove(struct daemon *d, const char *name, char *why, size_t cap);
 /* Allows or denies the environment's guests another domain. */

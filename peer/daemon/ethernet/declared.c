@@ -225,7 +225,10 @@ bool ethernet_declared_message(struct daemon *d, const struct vi_id *from, const
 
     b = declared_of(d, &m.env);
     e = envs_by_id(d, &m.env);
-    if (b && e && may_say(d, e, from, &m) && carry_heard(&b->carry, daemon_now(), from, &m))
+    /* With a LAN in its place, this host would join the two, and they may be cabled together. */
+    bool shuns_carriers = e && e->attached && m.kind == CARRY_HAVE;
+    if (b && e && !shuns_carriers && may_say(d, e, from, &m) &&
+        carry_heard(&b->carry, daemon_now(), from, &m))
         say(b, from);
     return true;
 }

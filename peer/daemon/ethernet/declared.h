@@ -57,4 +57,8 @@ void proof_close(struct declared *b);
 /* Has this host looked long enough for the LAN to say that its bridge is another one? */
 bool proof_has_failed(const struct declared *b, vi_time now);
 
+/* declared_orders.c: is it another domain's LAN that recovered guests here have lost? Then a LAN of
+ * this site may be attached in its place, as to any environment. */
+bool declared_needs_stand_in(struct daemon *d, const struct env *e);
+
 #endif

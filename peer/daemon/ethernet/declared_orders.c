@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/fail.h"
+#include "peer/daemon/apart/apart.h"
 #include "peer/daemon/core/rpc_fields.h"
 
 static const char *state_of(const struct declared *b, const struct env *e)
@@ -41,11 +42,48 @@ void ethernet_declared_write_env(struct daemon *d, struct vi_writer *w, const st
     vi_close(w);
 }
 
-static bool trouble(struct declared *b, const struct env *e, vi_time now, char *out, size_t cap)
+static bool has_carrier(struct declared *b, vi_time now)
 {
     const struct carry_host *carrier = carry_find(&b->carry, &b->carry.carrier);
+
+    return carrier && now - carrier->heard < CARRY_SILENT;
+}
+
+/* A recovered guest may have its first interface in another environment. */
+static bool has_recovered_guests(struct daemon *d, const struct env *e)
+{
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (envs_has_guest(d, e, g) && apart_withholds(d, &g->uuid))
+            return true;
+    return apart_recovered_epoch(d, &e->def.id);
+}
+
+bool declared_needs_stand_in(struct daemon *d, const struct env *e)
+{
+    struct declared *b = declared_of(d, &e->def.id);
+
+    return env_is_lan(&e->def) && strcmp(e->def.home, d->me.cert.domain) != 0 &&
+           !envs_successor(d, &e->def.id) && has_recovered_guests(d, e) &&
+           !(b && has_carrier(b, daemon_now()));
+}
+
+/* Stations that are no guests show that another host has attached a LAN. */
+static bool has_stand_in(struct daemon *d, const struct env *e)
+{
+    struct switch_place at;
+
+    if (e->attached || !declared_needs_stand_in(d, e))
+        return e->attached;
+    for (unsigned pos = 0; switch_place_next(d->vswitch, &e->def.id, &pos, &at);)
+        if (at.learned)
+            return true;
+    return false;
+}
+
+static bool trouble(struct declared *b, const struct env *e, vi_time now, char *out, size_t cap)
+{
     bool needs = b->carry.place == CARRY_FAR && e->local_guests > e->lan.guests;
-    if (!needs || (carrier && now - carrier->heard < CARRY_SILENT))
+    if (!needs || has_carrier(b, now) || has_stand_in(b->d, e))
         b->served_at = now;
 
     if (b->err && b->err != VI_EREFUSED && (b->err != VI_ENOTFOUND || e->lan.proved))
@@ -53,6 +91,10 @@ static bool trouble(struct declared *b, const struct env *e, vi_time now, char *
                  "the bridge %s of %s can't be used: %s. If this host no longer has it, use "
                  "`violin env detach %s`",
                  b->is.name, e->def.name, b->problem, e->def.name);
+    else if (now - b->served_at >= 2 * CARRY_SILENT && declared_needs_stand_in(b->d, e))
+        snprintf(out, cap,
+                 "the recovered guests of %s reach no LAN: use `violin env attach %s BRIDGE`",
+                 e->def.name, e->def.name);
     else if (now - b->served_at >= 2 * CARRY_SILENT)
         snprintf(out, cap,
                  "the guests of %s on this host don't reach their LAN, because no host that has it "

@@ -27,6 +27,7 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/envs/named.h"
 #include "peer/daemon/ethernet/beacons.h"
+#include "peer/daemon/ethernet/declared.h"
 #include "peer/daemon/host/witness.h"
 
 #define RETRY (10 * VI_SEC) /* until an interface that failed is tried again */
@@ -392,6 +393,36 @@ void ethernet_lan_env_close(struct daemon *d, const struct env *e)
         refuse(l, VI_ENOTFOUND, "the environment was removed");
 }
 
+/* Frees l. */
+static void detach(struct lan *l)
+{
+    const char *name = env_name(l->d, &l->env);
+
+    (void)store_delete(l->d->store, STORE_ATTACHED, &l->env);
+    (void)part(l);
+    daemon_tell(l->d, EVENT_OF_ATTACH, name, "%s is no longer attached to %s", l->iface, name);
+    end_lan(l);
+}
+
+/* The LAN follows the guests of an adopted environment. If it stayed, the originals at a former
+ * home that returns would reach it, too. */
+static void follow_adoption(struct lan *l)
+{
+    struct daemon *d = l->d;
+    const struct env *successor = envs_successor(d, &l->env);
+
+    if (!successor || l->call || l->asked)
+        return;
+
+    struct lan *next =
+        lan_of(d, &successor->def.id) ? NULL : begin(d, &successor->def.id, l->iface, l->rank);
+    if (next) {
+        next->spare = l->spare;
+        keep(next);
+    }
+    detach(l);
+}
+
 void ethernet_lan_turn(struct daemon *d, vi_time now)
 {
     /* what the agent says of the bridges is the cause of most else */
@@ -400,6 +431,9 @@ void ethernet_lan_turn(struct daemon *d, vi_time now)
     char declared[400];
     if (ethernet_declared_trouble(d, now, declared, sizeof declared) && !agents)
         trouble = declared;
+    for (unsigned i = 0; i < d->ethernet->lan_places; i++)
+        if (d->ethernet->lans[i])
+            follow_adoption(d->ethernet->lans[i]);
     for (unsigned i = 0; i < d->ethernet->lan_places; i++) {
         struct lan *l = d->ethernet->lans[i];
         const struct env *e = l ? envs_by_id(d, &l->env) : NULL;
@@ -454,7 +488,10 @@ void ethernet_do_env_attach(struct daemon *d, struct rpc_call *call)
         !rpc_param_uint(call, "spare", 1, &spare) || !(e = envs_named(d, call)))
         return;
     l = lan_of(d, &e->def.id);
-    if (e->def.bridge[0] && iface[0]) {
+    if (envs_successor(d, &e->def.id)) {
+        rpc_error(call, VI_ESTATE, "this domain has adopted it: attach `%s` instead",
+                  envs_successor(d, &e->def.id)->def.name);
+    } else if (e->def.bridge[0] && iface[0] && !declared_needs_stand_in(d, e)) {
         ethernet_declared_order(d, call, e, iface);
     } else if (l) {
         rpc_error(call, VI_EEXIST,
@@ -504,11 +541,7 @@ void ethernet_do_env_detach(struct daemon *d, struct rpc_call *call)
     put_text(w, "environment", e->def.name);
     put_text(w, "interface", l->iface);
     rpc_end(call);
-    (void)store_delete(d->store, STORE_ATTACHED, &e->def.id);
-    (void)part(l);
-    daemon_tell(d, EVENT_OF_ATTACH, e->def.name, "%s is no longer attached to %s", l->iface,
-                e->def.name);
-    end_lan(l);
+    detach(l);
 }
 
 void ethernet_lan_write_env(struct daemon *d, struct vi_writer *w, const struct env *e)

@@ -140,6 +140,9 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
     if (apart_withholds(d, &g->uuid))
         return vi_fail(VI_EREFUSED, why, HANDOVER_WHY,
                        "it was recovered here, and nobody has chosen yet: see `violin status`");
+    if (!net_is_member(d, from) && envs_successor(d, &g->env))
+        return vi_fail(VI_EREFUSED, why, HANDOVER_WHY,
+                       "this domain has adopted its environment, and may have a copy of it");
     if (against)
         return vi_fail(VI_EREFUSED, why, HANDOVER_WHY, "%s", against);
     if (needs.kb < desc->target_kb) /* what it will really take */

@@ -140,7 +140,8 @@ int recovery_answer(struct daemon *d, const struct vi_id *from, const uint8_t *b
     if (decode_as(claim_question, &q, body, len))
         return VI_EPROTO;
     struct env *e = envs_by_id(d, &q.env);
-    if (!may_ask(d, e, from, &q))
+    bool is_former_home = e && envs_successor(d, &q.env) && !net_is_member(d, from);
+    if (is_former_home || !may_ask(d, e, from, &q))
         return VI_EAUTH;
     if (!recovery_knows_guests(d))
         return VI_EAGAIN;

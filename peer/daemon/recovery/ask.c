@@ -41,7 +41,7 @@ static uint16_t take_page(struct daemon *d, struct claim *c, const struct vi_id 
         here |= bit;
         if (a->yields & bit)
             claim_set_former(&c->is, &g.uuid, host);
-        else if (a->insists & bit && speaks_for_home(d, c, host))
+        else if (a->insists & bit && speaks_for_home(d, c, host) && !envs_successor(d, &c->is.env))
             recovery_yield(d, c, &g.uuid, host);
     }
     return here;
@@ -95,16 +95,20 @@ static void on_done(struct rival_survey *s)
 /* ---- questions ---- */
 
 /* A guest may migrate to these, or they plan its way home. */
-static void add_destinations(struct rival_survey *s, const struct claim *c, const struct env *e)
+static void add_home(struct rival_survey *s, const struct claim *c, const struct env *e)
 {
     const struct federation_domain *home = federation_find(s->d, e->def.home);
     struct vi_id representative;
-    struct gossip_member m;
 
     if (abroad_representative(s->d, e->def.home, &representative))
         rivals_add_host(s, &representative);
     for (unsigned i = 0; home && i < c->is.n_formers; i++)
         rivals_add_host(s, &c->is.former[i].host);
+}
+
+static void add_members(struct rival_survey *s)
+{
+    struct gossip_member m;
 
     for (size_t pos = 0; gossip_member_next(s->d->gossip, &pos, &m);)
         if (member_may_live(&m))
@@ -135,7 +139,10 @@ void recovery_ask(struct daemon *d, struct claim *c, struct env *e)
     if (!s)
         return;
 
-    rivals_add_participants(s, e, c->in_its_domain);
+    /* After an adoption, the former home is neither asked nor joined. */
+    bool asks_abroad = !envs_successor(d, &c->is.env);
+
+    rivals_add_participants(s, e, c->in_its_domain && asks_abroad);
     s->question.epoch = c->is.epoch;
     s->question.is_accepted = claim_is_accepted(c);
     strcpy(s->question.domain, c->is.domain);
@@ -146,8 +153,10 @@ void recovery_ask(struct daemon *d, struct claim *c, struct env *e)
         if (recovery_is_recovered(d, c, &g))
             rivals_add_guest(s, (struct claim_guest){g.uuid, likenesses_of(d, &g).of[0],
                                                      claim_former_of(&c->is, &g.uuid)});
+    if (s->n_guests && asks_abroad)
+        add_home(s, c, e);
     if (s->n_guests)
-        add_destinations(s, c, e);
+        add_members(s);
 
     renew_peers(c, s, e);
     c->next_survey = VI_NEVER;

@@ -7,13 +7,16 @@
 #include "peer/daemon/recovery/recovery.h"
 #include "peer/daemon/replicas/likeness.h"
 
+#define PLAN_LIST 512 /* bytes of names, with commas between them */
+
 struct recovery {
     const struct rpc_entry *methods;
-    vi_time next_look, next_ages;
+    vi_time next_look, next_ages, next_check;
     LIST_HEAD(, recovering) orders;
     LIST_HEAD(, yielding) yields;
     LIST_HEAD(, watched) watched;
     LIST_HEAD(, search) searches;
+    LIST_HEAD(, adoptee) adoptees;
 };
 
 /* ---- recovery.c ---- */
@@ -74,6 +77,42 @@ void recovery_yield(struct daemon *d, const struct claim *c, const struct vi_id 
 const char *recovery_yield_problem(const struct daemon *d);
 void recovery_yields_turn(struct daemon *d, vi_time now);
 void recovery_yields_free(struct daemon *d);
+
+/* ---- plan.c: what a recovery does with each guest ---- */
+
+struct planned_guest {
+    struct vi_id replica, uuid;
+    char name[HV_NAME_MAX];
+    struct vi_id point; /* zero: it is here already, is left out, or has `why` */
+    struct point_label label;
+    const char *point_state;
+    vi_time age;
+    bool starts;
+    const char *left_out;  /* why it isn't meant to come back; NULL: it is */
+    char why[REPLICA_WHY]; /* it doesn't come back, although it is meant to */
+};
+
+struct plan {
+    /* From the caller. */
+    char only[DAEMON_NAME], without[PLAN_LIST];
+    uint64_t before; /* seconds since 1970; 0: now */
+    bool is_drill;   /* as if all other hosts were lost */
+
+    unsigned n;
+    struct planned_guest guest[REPLICAS_MAX];
+};
+
+void plan_choose(struct plan *p, struct daemon *d, const struct replication *of);
+/* The name in `without` that no guest has, in out; false: there is none. */
+bool plan_misses_name(const struct plan *p, char out[PLAN_LIST]);
+/* Gives each guest whose restore or start would fail its `why`. */
+void plan_rehearse(struct plan *p, struct daemon *d);
+
+/* ---- adopt.c ---- */
+
+/* Moves this host's guests of adopted environments. Returns a sentence about one that is late. */
+const char *recovery_adoptions_turn(struct daemon *d, vi_time now);
+void recovery_adoptions_free(struct daemon *d);
 
 /* ---- recover.c ---- */
 

@@ -15,37 +15,28 @@
 #include "peer/base/text.h"
 #include "peer/common/keeper/order.h"
 #include "peer/daemon/ethernet/ethernet.h"
+#include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/guests/guests.h"
 #include "peer/daemon/host/witness.h"
 #include "xen/quiesce.h"
 
 #define START_MOST (10 * VI_MIN)
 
-struct recovered {
-    struct vi_id uuid;
-    char name[HV_NAME_MAX];
-    struct vi_id point; /* zero: it is here already, or has `why` */
-    struct point_label label;
-    const char *point_state;
-    vi_time age;
-    bool starts;
-    char why[REPLICA_WHY];
-};
-
 struct recovering {
     LIST_ENTRY(recovering) link;
     struct daemon *d;
     struct rpc_call *call;
     struct vi_id env;
-    char name[DAEMON_NAME], only[DAEMON_NAME];
-    uint64_t force, check, before;
+    char name[DAEMON_NAME];
+    uint64_t force, check;
+    bool is_adopted; /* its guests go into its successor, which is apart without a claim */
 
     enum { ASKS, RESTORES, STARTS } phase;
     bool awaits;
     uint64_t epoch; /* of its claim; 0: it needs none */
     char running[REPLICA_WHY];
-    unsigned n, next;
-    struct recovered guest[HV_GUESTS_MAX];
+    unsigned next;
+    struct plan plan;
     struct point_description description;
 };
 
@@ -56,7 +47,8 @@ static struct claim *claim_of(const struct recovering *o)
 
 /* ---- the answer ---- */
 
-static void write_guest(struct vi_writer *w, const struct recovering *o, const struct recovered *g)
+static void write_guest(struct vi_writer *w, const struct recovering *o,
+                        const struct planned_guest *g)
 {
     const struct guest_status s = guest_status(o->d->keeper, &g->uuid);
     bool is_hindered = o->phase == STARTS && g->starts && s.kept && !s.view.running;
@@ -77,112 +69,85 @@ static void write_guest(struct vi_writer *w, const struct recovering *o, const s
     vi_close(w);
 }
 
+static void write_left_out(struct vi_writer *w, const struct plan *p)
+{
+    put_array(w, "left_out");
+    for (const struct planned_guest *g = p->guest; g < p->guest + p->n; g++) {
+        if (!g->left_out)
+            continue;
+        vi_open_map(w);
+        put_text(w, "guest", g->name);
+        put_text(w, "why", g->left_out);
+        vi_close(w);
+    }
+    vi_close(w);
+}
+
+static bool has_interface_in(struct recovering *o, const struct planned_guest *g,
+                             const struct env *e)
+{
+    struct manifest m;
+
+    if (vi_id_is_zero(&g->point) ||
+        point_describe(o->d, &(struct point){.is.id = g->point}, &o->description) ||
+        manifest_decode(&m, o->description.manifest, strlen(o->description.manifest)))
+        return false;
+    for (unsigned i = 0; i < m.guest.n_vifs; i++)
+        if (vi_id_equal(&m.guest.vifs[i].environment, &e->def.id))
+            return true;
+    return false;
+}
+
+/* The guests' networks that are LANs of another domain, and that no client here reaches yet. */
+static void write_lans(struct vi_writer *w, struct recovering *o)
+{
+    put_array(w, "unattached");
+    for (const struct env *e = envs_first(o->d); e; e = envs_next(o->d, e)) {
+        bool is_used = false;
+
+        if (!env_is_lan(&e->def) || abroad_is_ours(o->d, e) || e->attached || o->is_adopted)
+            continue;
+        for (unsigned i = 0; !is_used && i < o->plan.n; i++)
+            is_used = has_interface_in(o, &o->plan.guest[i], e);
+        if (is_used)
+            vi_write_str(w, e->def.name);
+    }
+    vi_close(w);
+}
+
 static void answer(struct recovering *o)
 {
     struct vi_writer *w = rpc_begin_map(o->call);
 
     put_text(w, "host", o->d->me.name);
     put_text_if_any(w, "running", o->running);
-    put_array_of(w, "guests", o->n);
-    for (unsigned i = 0; i < o->n; i++)
-        write_guest(w, o, &o->guest[i]);
+    put_array(w, "guests");
+    for (unsigned i = 0; i < o->plan.n; i++)
+        if (!o->plan.guest[i].left_out)
+            write_guest(w, o, &o->plan.guest[i]);
+    vi_close(w);
+    write_left_out(w, &o->plan);
+    write_lans(w, o);
     LIST_REMOVE(o, link);
     rpc_end(o->call);
 }
 
-/* ---- choosing the points. After false the call has its error. ---- */
-
-static const struct point *choose_point(const struct recovering *o, const struct replica *r)
-{
-    const struct point *p;
-
-    for (unsigned pos = 0; (p = replica_next_point(o->d, r, &pos));) {
-        bool is_too_new = o->before && vi_clock_wall() - point_age(p) > (vi_time)o->before * VI_SEC;
-        if (!p->is.is_damaged && !is_too_new)
-            break;
-    }
-    return p;
-}
-
-/* Was its guest recovered here since that point, and has it gone on to another member? A second
- * copy would be just as recovered, so neither would ever yield. */
-static bool has_migrated_since(const struct recovering *o, const struct point *p)
-{
-    const struct guest_owner *owner = host_owner_find(o->d, &p->label.guest.uuid);
-
-    if (!owner || vi_id_equal(&owner->host, &o->d->me.id) || !net_is_listed(o->d, &owner->host))
-        return false;
-    for (const struct claim *c = NULL; (c = apart_next(o->d, c));) {
-        bool is_between = p->label.guest.epoch < c->is.epoch && c->is.epoch <= owner->epoch;
-        if (c->is.is_own && vi_id_equal(&c->is.env, &o->env) && is_between)
-            return true;
-    }
-    return false;
-}
-
-/* A guest that its home has removed comes back only by its name, or from a time when it existed. */
-static bool is_meant(const struct recovering *o, const struct replica *r)
-{
-    struct vi_id uuid;
-
-    if (o->only[0])
-        return vi_id_parse(&uuid, o->only) ? !strcmp(r->name, o->only)
-                                           : vi_id_equal(&uuid, &r->guest);
-    return !r->gone_since || (o->before && (vi_time)o->before * VI_SEC < r->gone_since);
-}
-
-/* Of the guests that have had one name, only that with the latest point can get it. */
-static bool has_later_namesake(const struct recovering *o, const struct replica *r)
-{
-    const struct point *own = choose_point(o, r);
-    const struct replica *other;
-
-    LIST_FOREACH (other, &r->of->replicas, link) {
-        bool is_namesake = other != r && !strcmp(other->name, r->name) && is_meant(o, other);
-        const struct point *its = is_namesake ? choose_point(o, other) : NULL;
-
-        if (its && (!own || its->is.taken > own->is.taken))
-            return true;
-    }
-    return false;
-}
-
-static void add_guest(struct recovering *o, const struct replica *r)
-{
-    const struct point *p = choose_point(o, r);
-    struct recovered *g = &o->guest[o->n++];
-    struct found_guest here;
-
-    g->uuid = p ? p->label.guest.uuid : r->guest;
-    strcpy(g->name, p ? p->label.guest.name : r->name);
-    g->starts = p && p->label.guest.runs;
-    if (host_find_by_id(o->d, &g->uuid, &here)) {
-        g->starts &= apart_is_recovering(o->d, &o->env, &g->uuid);
-    } else if (!p) {
-        snprintf(g->why, sizeof g->why, "it has no such point: see `violin guest points %s`",
-                 r->name);
-    } else if (!o->only[0] && has_migrated_since(o, p)) {
-        snprintf(g->why, sizeof g->why,
-                 "it was recovered already, and has migrated: if it is lost again, use `--only %s`",
-                 r->name);
-    } else {
-        g->point = p->is.id;
-        g->label = p->label;
-        g->point_state = point_state(o->d, p);
-        g->age = point_age(p);
-    }
-}
+/* ---- may it? After false the call has its error. ---- */
 
 static bool choose_guests(struct recovering *o, const struct replication *all)
 {
-    const struct replica *sorted[REPLICAS_MAX];
+    char unknown[PLAN_LIST];
+    unsigned meant = 0;
 
-    for (unsigned i = 0, n = replicas_sorted(all, sorted); i < n; i++) {
-        const struct replica *r = sorted[i];
-        if (is_meant(o, r) && !has_later_namesake(o, r) && o->n < HV_GUESTS_MAX)
-            add_guest(o, r);
-    }
-    return o->n ||
+    plan_choose(&o->plan, o->d, all);
+    for (unsigned i = 0; i < o->plan.n; i++)
+        meant += !o->plan.guest[i].left_out;
+
+    if (plan_misses_name(&o->plan, unknown))
+        return rpc_refuse(o->call, VI_ENOTFOUND,
+                          "%s has no guest `%s`: see `violin env replicas %s`", o->name, unknown,
+                          o->name);
+    return meant ||
            rpc_refuse(o->call, VI_ESTATE,
                       "there is no such guest to recover: see `violin env replicas %s`, and "
                       "name one that its home has removed with `--only`",
@@ -199,11 +164,12 @@ static bool may_recover(const struct recovering *o, const struct env *e)
                           "GUEST@latest FILE`, and restore them on a host that has one",
                           o->d->me.name);
     if (!e || e->removed)
-        return rpc_refuse(o->call, VI_ESTATE,
-                          "%s was removed: create an environment, and use `violin guest restore "
-                          "GUEST@POINT --env ENV`",
-                          o->name);
-    if (e->protection.on)
+        return rpc_refuse(
+            o->call, VI_ESTATE,
+            "%s was removed, or this host doesn't know it: use `violin env recover %s "
+            "--adopt` first, which creates it in this domain",
+            o->name, o->name);
+    if (e->protection.on && !o->is_adopted)
         return rpc_refuse(o->call, VI_ESTATE,
                           "%s is protected, so its witnesses decide where it runs: use `violin env "
                           "unprotect %s --force` first",
@@ -223,7 +189,7 @@ static uint64_t least_epoch(const struct recovering *o)
 {
     uint64_t least = 0;
 
-    for (const struct recovered *g = o->guest; g < o->guest + o->n; g++)
+    for (const struct planned_guest *g = o->plan.guest; g < o->plan.guest + o->plan.n; g++)
         if (!vi_id_is_zero(&g->point))
             least = MAX(least, MIN(g->label.guest.epoch, INT64_MAX - 1) + 1);
     return least;
@@ -256,8 +222,9 @@ static bool make_claim(struct recovering *o)
         return false;
 
     c->is.is_own = true;
-    for (const struct recovered *g = o->guest; g < o->guest + o->n; g++)
-        claim_set_former(&c->is, &g->uuid, &g->label.source);
+    for (const struct planned_guest *g = o->plan.guest; g < o->plan.guest + o->plan.n; g++)
+        if (!g->left_out)
+            claim_set_former(&c->is, &g->uuid, &g->label.source);
 
     /* What other hosts have answered says nothing about these guests. */
     c->n_peers = 0;
@@ -281,7 +248,7 @@ static void on_heard(struct rival_survey *s, unsigned host, int err, const struc
     struct recovering *o = s->arg;
 
     for (unsigned i = 0; !err && i < n; i++)
-        for (const struct recovered *g = o->guest; g < o->guest + o->n; g++)
+        for (const struct planned_guest *g = o->plan.guest; g < o->plan.guest + o->plan.n; g++)
             if (a->running & 1U << i && vi_id_equal(&g->uuid, &guests[i].uuid))
                 vi_text_item(o->running, sizeof o->running, ", ", "%s runs on %s", g->name,
                              net_member_name(o->d, &s->host[host].id));
@@ -298,8 +265,9 @@ static void on_asked(struct rival_survey *s)
                   "with `--only`, or add `--force`",
                   o->running);
     } else if (o->check) {
+        plan_rehearse(&o->plan, o->d);
         answer(o);
-    } else if (least_epoch(o) && !make_claim(o)) {
+    } else if (least_epoch(o) && !o->is_adopted && !make_claim(o)) {
         LIST_REMOVE(o, link);
         rpc_error(o->call, VI_EIO, "the recovery can't be written down: see `violin status`");
     } else {
@@ -316,12 +284,13 @@ static void ask_for_originals(struct recovering *o, const struct env *e)
     }
 
     rivals_add_participants(s, e, true);
-    for (const struct recovered *g = o->guest; g < o->guest + o->n; g++) {
+    for (const struct planned_guest *g = o->plan.guest; g < o->plan.guest + o->plan.n; g++) {
         if (vi_id_is_zero(&g->point))
             continue;
         rivals_add_guest(s,
                          (struct claim_guest){g->uuid, g->label.guest.likeness, g->label.source});
-        rivals_add_host(s, &g->label.source);
+        if (!o->is_adopted)
+            rivals_add_host(s, &g->label.source);
     }
     s->heard = on_heard;
     s->done = on_asked;
@@ -335,21 +304,22 @@ void recovery_do_recover(struct daemon *d, struct rpc_call *call)
     struct recovering *o = rpc_state(call, sizeof *o);
 
     if (!o || !rpc_param_text(call, "name", true, o->name, sizeof o->name) ||
-        !rpc_param_name(call, "guest", o->only, sizeof o->only) ||
-        !rpc_param_uint(call, "before", UINT32_MAX, &o->before) ||
+        !rpc_param_name(call, "guest", o->plan.only, sizeof o->plan.only) ||
+        !rpc_param_name(call, "without", o->plan.without, sizeof o->plan.without) ||
+        !rpc_param_uint(call, "before", UINT32_MAX, &o->plan.before) ||
         !rpc_param_uint(call, "force", 1, &o->force) ||
         !rpc_param_uint(call, "check", 1, &o->check))
         return;
 
     const struct replication *all = replicas_by_name(d, o->name);
-    if (!all) {
+    if (!all && replicas_are_known(d)) {
         rpc_error(
             call, VI_ENOTFOUND,
             "%s has no replicas of `%s`: use the host on which `violin env replicas` shows them",
             d->me.name, o->name);
         return;
     }
-    if (!replicas_are_known(d)) {
+    if (!all || !replicas_are_known(d)) {
         rpc_error(call, VI_EAGAIN, "%s is reading its points: try again in a moment", d->me.name);
         return;
     }
@@ -357,7 +327,9 @@ void recovery_do_recover(struct daemon *d, struct rpc_call *call)
     o->d = d;
     o->call = call;
     o->env = all->is.env;
-    const struct env *e = envs_by_id(d, &o->env);
+    const struct env *successor = envs_successor(d, &o->env);
+    const struct env *e = successor ? successor : envs_by_id(d, &o->env);
+    o->is_adopted = successor != NULL;
     if (may_recover(o, e) && choose_guests(o, all))
         ask_for_originals(o, e);
 }
@@ -366,7 +338,7 @@ void recovery_do_recover(struct daemon *d, struct rpc_call *call)
 
 static void note_failure(void *guest, int err, const void *bytes, size_t len)
 {
-    struct recovered *g = guest;
+    struct planned_guest *g = guest;
 
     if (err)
         snprintf(g->why, sizeof g->why, "%.*s", (int)len, (const char *)bytes);
@@ -375,7 +347,7 @@ static void note_failure(void *guest, int err, const void *bytes, size_t len)
 static void on_restored(void *arg, int err, const void *bytes, size_t len)
 {
     struct recovering *o = arg;
-    struct recovered *g = &o->guest[o->next++];
+    struct planned_guest *g = &o->plan.guest[o->next++];
 
     o->awaits = false;
     note_failure(g, err, bytes, len);
@@ -384,13 +356,14 @@ static void on_restored(void *arg, int err, const void *bytes, size_t len)
                       g->name, g->label.name);
 }
 
-static void restore(struct recovering *o, struct recovered *g)
+static void restore(struct recovering *o, struct planned_guest *g)
 {
     const struct point_restore order = {.point = g->point,
                                         .manifest = o->description.manifest,
                                         .file = o->description.file,
                                         .epoch = o->epoch,
-                                        .recovers = true};
+                                        .recovers = true,
+                                        .minds_members = o->is_adopted};
 
     o->awaits = true;
     struct rpc_call *call = rpc_call_new(on_restored, o);
@@ -402,7 +375,7 @@ static void restore(struct recovering *o, struct recovered *g)
 
 static void start_all(struct recovering *o)
 {
-    for (struct recovered *g = o->guest; g < o->guest + o->n; g++) {
+    for (struct planned_guest *g = o->plan.guest; g < o->plan.guest + o->plan.n; g++) {
         struct kept_guest *kept = keeper_find(o->d->keeper, &g->uuid);
 
         g->starts &= kept && !g->why[0] && kept->settings.start.autostart != AUTOSTART_NO;
@@ -416,12 +389,13 @@ static void start_all(struct recovering *o)
 
 static void restore_next(struct recovering *o)
 {
+    struct replication *replicas = replicas_of_env(o->d, &o->env);
     struct claim *c = claim_of(o);
 
-    while (o->next < o->n && vi_id_is_zero(&o->guest[o->next].point))
+    while (o->next < o->plan.n && vi_id_is_zero(&o->plan.guest[o->next].point))
         o->next++;
-    if (o->next < o->n) {
-        restore(o, &o->guest[o->next]);
+    if (o->next < o->plan.n) {
+        restore(o, &o->plan.guest[o->next]);
         return;
     }
     if (host_hypervisor_there(o->d) && !host_guests_are_current(o->d))
@@ -429,6 +403,8 @@ static void restore_next(struct recovering *o)
 
     start_all(o);
     o->phase = STARTS;
+    if (replicas) /* its guests have a host again */
+        replication_reschedule(o->d, replicas);
     if (c) {
         c->restores = false;
         c->has_guests = true;
@@ -449,7 +425,7 @@ static bool is_starting(const struct recovering *o, vi_time now)
     bool has_queue =
         host_hypervisor_there(o->d) && keeper_front(o->d->keeper, now) != START_RANK_NONE;
 
-    for (const struct recovered *g = o->guest; g < o->guest + o->n; g++) {
+    for (const struct planned_guest *g = o->plan.guest; g < o->plan.guest + o->plan.n; g++) {
         const struct guest_status s = guest_status(o->d->keeper, &g->uuid);
 
         if (g->starts && s.start_pending && (has_queue || is_under_way(s.kept, now)))

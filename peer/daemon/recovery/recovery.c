@@ -33,6 +33,7 @@ void recovery_free(struct daemon *d)
     recovery_yields_free(d);
     recovery_searches_free(d);
     recovery_ages_free(d);
+    recovery_adoptions_free(d);
     free(d->recovery);
 }
 
@@ -96,6 +97,8 @@ static bool needs_operator(struct daemon *d, const struct claim *c, const struct
     const char *name = e->def.name;
     const struct claim_peer *p;
 
+    if (envs_successor(d, &e->def.id))
+        return false;
     if (daemon_now() < c->undecided_until && c->at_home)
         return vi_fail(true, out, WARNING_TEXT,
                        "%s was recovered in %s, and is kept apart from the guests here: " CHOOSE,
@@ -139,6 +142,8 @@ static const char *state_of(struct daemon *d, const struct claim *c, const struc
     char unused[WARNING_TEXT];
     bool has_met_home = c->at_home;
 
+    if (envs_successor(d, &e->def.id))
+        return "adopted";
     if (needs_operator(d, c, e, unused))
         return "undecided";
     if (peer_that_is(c, STANDING_SETTLES) || !LIST_EMPTY(&d->recovery->yields))
@@ -152,6 +157,7 @@ static const char *state_of(struct daemon *d, const struct claim *c, const struc
 void recovery_write_status(struct daemon *d, struct vi_writer *w)
 {
     recovery_write_ages(d, w);
+    replicas_write_served(d, w);
     put_array(w, "recoveries");
     for (const struct claim *c = NULL; (c = apart_next(d, c));) {
         const struct env *e = envs_by_id(d, &c->is.env);
@@ -181,7 +187,8 @@ static void tend(struct daemon *d, struct claim *c, struct env *e, vi_time now)
 
 static void look_at_claims(struct daemon *d, vi_time now)
 {
-    const char *warning = recovery_yield_problem(d);
+    const char *late = recovery_adoptions_turn(d, now);
+    const char *warning = late ? late : recovery_yield_problem(d);
     char text[WARNING_TEXT];
 
     for (struct claim *c = apart_next(d, NULL), *next; c; c = next) {

@@ -14,9 +14,9 @@ void recovery_free(struct daemon *d);
 int recovery_answer(struct daemon *d, const struct vi_id *from, const uint8_t *body, size_t len,
                     uint8_t *out);
 
-/* The fields `replicas` and `recoveries` of `status`. */
+/* The fields `replicas`, `sent` and `recoveries` of `status`. */
 void recovery_write_status(struct daemon *d, struct vi_writer *w);
 
-rpc_method recovery_do_recover, recovery_do_choose;
+rpc_method recovery_do_recover, recovery_do_choose, recovery_do_adopt;
 
 #endif

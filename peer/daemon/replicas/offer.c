@@ -77,6 +77,7 @@ __attribute__((format(printf, 3, 4))) static bool give_up(struct replica_offer *
     vsnprintf(o->why, sizeof o->why, fmt, words);
     va_end(words);
 
+    readers_round_ended(o->d, &o->line.peer, &o->q, o->why);
     o->has_disks &= o->phase == SENDS; /* until the agent has answered */
     o->phase = IS_OVER;
     let_go(o);
@@ -231,8 +232,10 @@ static void on_sent(void *offer, int err, const char *detail)
     o->has_disks = false;
     if (err)
         give_up(o, err, "%s: %s", o->d->me.name, detail[0] ? detail : vi_strerror(err));
+    else
+        readers_round_ended(o->d, &o->line.peer, &o->q, NULL);
     o->phase = IS_OVER;
-    host_disks_changed(o->d);
+    o->d->replicas->have_disks_changed = true;
 }
 
 static bool has_described_disks(const struct replica_offer *o)
@@ -423,6 +426,18 @@ void offers_withdraw(struct daemon *d, const struct vi_id *from, const struct vi
     LIST_FOREACH (o, &d->replicas->offers, link)
         if (vi_id_equal(&o->line.peer, from) && vi_id_equal(&o->q.env, env))
             give_up(o, VI_ECANCELED, "the replication has ended");
+}
+
+bool offers_are_sending(const struct daemon *d, const struct vi_id *receiver,
+                        const struct vi_id *guest)
+{
+    const struct replica_offer *o;
+
+    LIST_FOREACH (o, &d->replicas->offers, link)
+        if (o->phase == SENDS && vi_id_equal(&o->line.peer, receiver) &&
+            vi_id_equal(&o->q.guest, guest))
+            return true;
+    return false;
 }
 
 struct disk_line *offer_awaiting(struct daemon *d, const struct vi_id *from, const struct vi_id *id)

@@ -59,6 +59,9 @@ static bool find_record(struct daemon *d, struct rpc_call *call, struct replicat
                           name, d->me.cert.domain);
     if (!r)
         return begin_record(d, call, e, is);
+    if (envs_successor(d, &r->is.env))
+        return rpc_refuse(call, VI_ESTATE, "this domain has adopted %s: replicate `%s` instead",
+                          name, envs_successor(d, &r->is.env)->def.name);
 
     *is = r->is;
     return !is->is_removed ||
@@ -68,10 +71,12 @@ static bool find_record(struct daemon *d, struct rpc_call *call, struct replicat
 static bool read_settings(struct rpc_call *call, struct replication_record *is)
 {
     uint64_t every_s = is->every_s, quota = is->quota * DISK_SECTOR;
+    uint64_t checks = !is->skips_check;
     char keep[DAEMON_NAME];
 
     if (!rpc_param_uint(call, "every_s", (uint64_t)SCHEDULE_MOST_DAYS * 24 * 3600, &every_s) ||
         !rpc_param_uint(call, "quota", INT64_MAX, &quota) ||
+        !rpc_param_uint(call, "checks", 1, &checks) ||
         !rpc_param_name(call, "keep", keep, sizeof keep))
         return false;
     if (every_s < SCHEDULE_LEAST_S)
@@ -85,6 +90,7 @@ static bool read_settings(struct rpc_call *call, struct replication_record *is)
 
     is->every_s = (uint32_t)every_s;
     is->quota = quota / DISK_SECTOR;
+    is->skips_check = !checks;
     return true;
 }
 
@@ -116,18 +122,19 @@ static void answer_check(struct daemon *d, struct rpc_call *call,
 void replicas_do_replicate(struct daemon *d, struct rpc_call *call)
 {
     struct replication_record is;
-    uint64_t check = 0, now = 0, verify = 0, force = 0;
+    uint64_t check = 0, now = 0, verify = 0, force = 0, hold = 0;
 
     if (!rpc_param_uint(call, "check", 1, &check) || !rpc_param_uint(call, "now", 1, &now) ||
         !rpc_param_uint(call, "verify", 1, &verify) || !rpc_param_uint(call, "force", 1, &force) ||
-        !is_ready(d, call) || !find_record(d, call, &is) || !read_settings(call, &is))
+        !rpc_param_uint(call, "hold", 1, &hold) || !is_ready(d, call) ||
+        !find_record(d, call, &is) || !read_settings(call, &is))
         return;
     if (check) {
         answer_check(d, call, &is);
         return;
     }
 
-    is.is_stopped = false;
+    is.is_stopped = is.is_found = false;
     struct replication *r = replication_put(d, &is);
     if (!r) {
         refuse_for_store(d, call);
@@ -137,31 +144,82 @@ void replicas_do_replicate(struct daemon *d, struct rpc_call *call)
     replication_reschedule(d, r);
     if (now) {
         r->verifies_all = verify || (r->verifies_all && replication_is_awaited(r));
+        r->holds = hold || (r->holds && replication_is_awaited(r));
         r->accepts_older = force;
         schedule_ask(&r->schedule, daemon_now());
     }
-    answer(d, call, r);
+
+    /* Only a survey shows how many guests there are, and so whether `--keep` passes a limit. */
+    replication_answer(d, r);
+    r->call = call;
+    if (!LIST_EMPTY(&r->replicas))
+        replication_answer(d, r);
 }
 
 /* ---- ending ---- */
 
+/* A source whose receiver is gone for good stops waiting for it. True: the call is answered. */
+static bool stop_expecting(struct daemon *d, struct rpc_call *call)
+{
+    char name[DAEMON_NAME];
+
+    if (!rpc_param_text(call, "env", true, name, sizeof name))
+        return true;
+
+    const struct env *e = envs_by_name(d, name);
+    unsigned n = e ? readers_forget_silent(d, &e->def.id) : 0;
+    if (!n)
+        return false;
+
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "environment", e->def.name);
+    put_uint(w, "forgotten_receivers", n);
+    rpc_end(call);
+    return true;
+}
+
 /* The sources keep their bases, so that the rounds can go on with only the changes. */
 void replicas_do_stop(struct daemon *d, struct rpc_call *call)
 {
-    struct replication *r = replication_of_call(d, call);
+    if (stop_expecting(d, call))
+        return;
 
+    struct replication *r = replication_of_call(d, call);
     if (r && replicas_set_stopped(d, r, true))
         refuse_for_store(d, call);
     else if (r)
         answer(d, call, r);
 }
 
+/* False: the call has its error. */
+static bool is_unheld(struct rpc_call *call, const struct point *p)
+{
+    return !p->label.is_held ||
+           rpc_refuse(call, VI_ESTATE,
+                      "%s@%s is held: use `violin guest points %s --release %s` first",
+                      p->label.guest.name, p->label.name, p->label.guest.name, p->label.name);
+}
+
+static bool holds_none(const struct daemon *d, struct rpc_call *call, const struct replica *r)
+{
+    const struct point *p;
+
+    for (unsigned pos = 0; (p = replica_next_point(d, r, &pos));)
+        if (!is_unheld(call, p))
+            return false;
+    return true;
+}
+
 void replicas_do_remove(struct daemon *d, struct rpc_call *call)
 {
     struct replication *r = replication_of_call(d, call);
+    const struct replica *guest;
 
     if (!r)
         return;
+    LIST_FOREACH (guest, &r->replicas, link)
+        if (!holds_none(d, call, guest))
+            return;
 
     struct replication_record next = r->is;
     next.is_stopped = next.is_removed = true;
@@ -169,7 +227,7 @@ void replicas_do_remove(struct daemon *d, struct rpc_call *call)
         refuse_for_store(d, call);
         return;
     }
-    survey_take_leave(d, &r->is.env);
+    survey_take_leave(d, r, true);
     answer(d, call, r);
 }
 
@@ -179,6 +237,75 @@ void replicas_do_point_remove(struct daemon *d, struct rpc_call *call)
 
     if (p && !vi_id_is_zero(&d->replicas->removal.point))
         rpc_error(call, VI_EAGAIN, "another point is being removed: try again");
-    else if (p)
+    else if (p && is_unheld(call, p))
         prune_remove(d, p, call);
+}
+
+void replicas_do_purge(struct daemon *d, struct rpc_call *call)
+{
+    char guest[DAEMON_NAME];
+    unsigned n = 0;
+
+    if (!rpc_param_text(call, "guest", true, guest, sizeof guest) || !is_ready(d, call))
+        return;
+    if (d->replicas->purge) {
+        rpc_error(call, VI_EAGAIN, "another guest's points are being removed: try again");
+        return;
+    }
+
+    for (const struct replica *r = NULL; (r = replica_next_meant(d, r, guest));) {
+        if (r->gone_since && !holds_none(d, call, r))
+            return;
+        n += r->gone_since != 0;
+    }
+    if (!n) {
+        rpc_error(call, VI_ESTATE,
+                  "`violin env replicas` shows no guest `%s` as `gone`: only a removed guest's "
+                  "points go all at once",
+                  guest);
+        return;
+    }
+
+    for (struct replica *r = NULL; (r = replica_next_meant(d, r, guest));)
+        r->is_purged = r->gone_since != 0;
+    d->replicas->purge = call;
+    prune_consider(d, NULL);
+}
+
+/* ---- holding ---- */
+
+static int set_held(struct daemon *d, const struct vi_id *point, bool is_held)
+{
+    struct point_row row;
+    int err = points_read_row(d, point, &row);
+
+    if (err || row.label.is_held == is_held)
+        return err;
+
+    row.label.is_held = is_held;
+    row.label.edits++;
+    d->replicas->notes.may_be_due = true;
+    prune_consider(d, NULL);
+    return points_store_row(d, point, &row);
+}
+
+void replicas_do_point_hold(struct daemon *d, struct rpc_call *call)
+{
+    uint64_t holds = 1;
+    const struct point *p = rpc_param_uint(call, "hold", 1, &holds) ? point_of_call(d, call) : NULL;
+
+    if (!p)
+        return;
+    if (vi_id_equal(&d->replicas->removal.point, &p->is.id) ||
+        replicas_of_env(d, &p->is.env)->is.is_removed) {
+        rpc_error(call, VI_ENOTFOUND, "the point %s is being removed", p->label.name);
+        return;
+    }
+    if (rpc_failed(call, set_held(d, &p->is.id, holds), "its description can't be stored"))
+        return;
+
+    struct vi_writer *w = rpc_begin_map(call);
+    put_text(w, "name", p->label.name);
+    put_bool(w, "held", p->label.is_held);
+    rpc_end(call);
 }

@@ -1,13 +1,14 @@
 /* The list of this host's points. The agent says which exist, and the store has their descriptions.
  *
  * A description is stored before its round begins, and deleted after its point. So a crash can
- * leave one without a point, but no point without one. */
+ * leave one without a point, but no point without one. notes.c keeps a copy in the pool. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <time.h>
 
+#include "peer/common/keeper/doubt.h"
 #include "peer/daemon/replicas/internal.h"
 
 #define LIST_EVERY   VI_MIN
@@ -120,7 +121,7 @@ void points_name(const struct daemon *d, const struct replica *r, struct point_l
         snprintf(label->name, sizeof label->name, "%s.%hu", date, ++number);
 }
 
-static int read_row(struct daemon *d, const struct vi_id *id, struct point_row *row)
+int points_read_row(struct daemon *d, const struct vi_id *id, struct point_row *row)
 {
     uint8_t bytes[STORE_RECORD_MAX];
     size_t len;
@@ -144,7 +145,7 @@ int points_store_row(struct daemon *d, const struct vi_id *id, const struct poin
 int point_describe(struct daemon *d, const struct point *p, struct point_description *out)
 {
     struct point_row row;
-    int err = read_row(d, &p->is.id, &row);
+    int err = points_read_row(d, &p->is.id, &row);
 
     if (!err)
         *out = row.description;
@@ -156,11 +157,12 @@ static void load_label(struct daemon *d, struct point *p)
     struct point_row row;
     struct manifest m;
 
-    if (read_row(d, &p->is.id, &row) ||
+    if (points_read_row(d, &p->is.id, &row) ||
         manifest_decode(&m, row.description.manifest, strlen(row.description.manifest)))
         return;
 
     p->label = row.label;
+    p->is_doubtful = guest_has_doubt(m.guest.options);
     p->n_images = m.n_images;
     for (unsigned i = 0; i < m.n_images; i++)
         memcpy(p->image[i], m.image[i].hash, HV_HASH_SIZE);
@@ -189,7 +191,7 @@ static void note_replica(struct daemon *d, const struct point *p)
     struct replication *of = replicas_of_env(d, &p->is.env);
     struct replica *r = of ? replica_get(of, &p->is.replica) : NULL;
 
-    if (!r || r->name[0] || !p->label.name[0])
+    if (!r || !vi_id_is_zero(&r->guest) || !p->label.name[0])
         return;
     memcpy(r->name, p->label.guest.name, sizeof r->name);
     r->guest = p->label.guest.uuid;
@@ -197,38 +199,84 @@ static void note_replica(struct daemon *d, const struct point *p)
     r->source = p->label.source;
 }
 
-static int take_list(struct daemon *d, const struct disk_point *listed, unsigned n)
+void points_reload(struct daemon *d, struct point *p)
+{
+    load_label(d, p);
+    note_replica(d, p);
+}
+
+static bool lists(const struct disk_point *listed, unsigned n, const struct vi_id *id)
+{
+    for (unsigned i = 0; i < n; i++)
+        if (vi_id_equal(&listed[i].id, id))
+            return true;
+    return false;
+}
+
+static bool is_covered(const struct point *p, const struct vi_id *replica)
+{
+    return vi_id_is_zero(replica) || vi_id_equal(&p->is.replica, replica);
+}
+
+/* Takes the points out that a list replaces. A round that goes on with an unfinished point gives it
+ * another id. */
+static void drop_covered(struct daemon *d, const struct vi_id *replica,
+                         const struct disk_point *listed, unsigned n)
 {
     struct replicas *all = d->replicas;
-    struct point *next = calloc(n + 1, sizeof *next), *former = all->points;
-    unsigned n_former = all->n_points;
+    unsigned kept = 0;
 
-    if (!next)
+    for (unsigned i = 0; i < all->n_points; i++) {
+        const struct point *p = &all->points[i];
+
+        if (!is_covered(p, replica) && kept++ != i)
+            all->points[kept - 1] = *p;
+        else if (is_covered(p, replica) && !p->is.is_whole && !lists(listed, n, &p->is.id))
+            (void)daemon_store_delete(d, STORE_POINT, &p->is.id);
+    }
+    all->n_points = kept;
+}
+
+/* replica: whose points the list has; zero: it has all. */
+static int take_list(struct daemon *d, const struct vi_id *replica, const struct disk_point *listed,
+                     unsigned n)
+{
+    struct replicas *all = d->replicas;
+    size_t stay = vi_id_is_zero(replica) ? 0 : all->n_points;
+    struct point *fresh = calloc(n + 1, sizeof *fresh);
+    struct point *larger =
+        fresh ? reallocarray(all->points, MAX(all->n_points, stay + n) + 1, sizeof *larger) : NULL;
+
+    if (!larger) {
+        free(fresh);
         return VI_ENOMEM;
+    }
+    all->points = larger;
 
     for (unsigned i = 0; i < n; i++) {
         const struct point *known = points_find(d, &listed[i].id);
 
         if (known)
-            next[i] = *known;
-        next[i].is = listed[i];
-        if (listed[i].is_whole && !next[i].label.name[0])
-            load_label(d, &next[i]);
-        note_replica(d, &next[i]);
+            fresh[i] = *known;
+        fresh[i].is = listed[i];
+        if (listed[i].is_whole && !fresh[i].label.name[0])
+            load_label(d, &fresh[i]);
+        note_replica(d, &fresh[i]);
     }
-    all->points = next;
-    all->n_points = n;
 
-    /* A round that goes on with an unfinished point gives it another id. */
-    for (unsigned i = 0; i < n_former; i++)
-        if (!former[i].is.is_whole && !points_find(d, &former[i].is.id))
-            (void)daemon_store_delete(d, STORE_POINT, &former[i].is.id);
-    free(former);
+    drop_covered(d, replica, listed, n);
+    n = MIN(n, POINTS_MAX - all->n_points); /* others may have been removed, and not listed yet */
+    memcpy(all->points + all->n_points, fresh, n * sizeof *fresh);
+    all->n_points += n;
+    free(fresh);
     return 0;
 }
 
-static void take_first_list(struct daemon *d)
+void points_settle(struct daemon *d)
 {
+    if (d->replicas->are_listed || !d->replicas->has_list || notes_are_unread(d))
+        return;
+
     d->replicas->are_listed = true;
     delete_stray_rows(d);
     for (struct replication *r = NULL; (r = replicas_next(d, r));)
@@ -237,6 +285,7 @@ static void take_first_list(struct daemon *d)
 
 struct listing {
     struct daemon *d;
+    struct vi_id replica; /* zero: all */
     points_listed *then;
     void *arg;
 };
@@ -246,24 +295,37 @@ static void on_list(void *listing, int err, const char *detail, const struct dis
 {
     const struct listing l = *(struct listing *)listing;
     struct replicas *all = l.d->replicas;
+    bool is_whole = vi_id_is_zero(&l.replica);
     (void)detail;
 
     free(listing);
-    if (!err)
-        err = take_list(l.d, points, n);
-    if (!err && !all->are_listed)
-        take_first_list(l.d);
+    if (err == VI_EUNSUPPORTED && !is_whole) {
+        points_list(l.d, l.then, l.arg);
+        return;
+    }
 
-    all->may_prune = !err;
-    all->list_at = daemon_now() + (err ? LIST_RETRY : LIST_EVERY);
+    if (!err)
+        err = take_list(l.d, &l.replica, points, n);
+    if (!err) {
+        all->has_list |= is_whole;
+        all->notes.may_be_due = true;
+        all->notes.agent_is_older = false;
+        points_settle(l.d);
+        prune_consider(l.d, is_whole ? NULL : &l.replica);
+    }
+
+    all->may_prune &= !err;
+    if (err || is_whole)
+        all->list_at = daemon_now() + (err ? LIST_RETRY : LIST_EVERY);
     if (l.then)
         l.then(l.d, l.arg, err);
 }
 
-void points_list(struct daemon *d, points_listed *then, void *arg)
+void points_list_of(struct daemon *d, const struct vi_id *replica, points_listed *then, void *arg)
 {
     struct disks *agent = host_disks(d)->ops;
     struct listing *l = malloc(sizeof *l);
+    bool is_whole = vi_id_is_zero(replica);
 
     if (!l) {
         if (then)
@@ -271,9 +333,16 @@ void points_list(struct daemon *d, points_listed *then, void *arg)
         return;
     }
 
-    *l = (struct listing){d, then, arg};
-    d->replicas->list_at = VI_NEVER;
-    int err = agent->ops->points(agent, on_list, l);
+    *l = (struct listing){d, *replica, then, arg};
+    if (is_whole)
+        d->replicas->list_at = VI_NEVER;
+    int err = is_whole ? agent->ops->points(agent, on_list, l)
+                       : agent->ops->points_of(agent, replica, on_list, l);
     if (err)
         on_list(l, err, "", NULL, 0);
+}
+
+void points_list(struct daemon *d, points_listed *then, void *arg)
+{
+    points_list_of(d, &(struct vi_id){0}, then, arg);
 }

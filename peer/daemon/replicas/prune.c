@@ -2,9 +2,38 @@
  * operator names. Nothing else removes one. */
 #include "peer/base/assert.h"
 #include "peer/base/log.h"
+#include "peer/daemon/apart/apart.h"
 #include "peer/daemon/replicas/internal.h"
 
 #define SPARED (30 * VI_SEC)
+
+/* ---- all points of removed guests ---- */
+
+/* id: NULL for any. */
+static bool replica_is_purged(const struct daemon *d, const struct vi_id *id)
+{
+    const struct replica *r;
+
+    for (const struct replication *of = NULL; (of = replicas_next(d, of));)
+        LIST_FOREACH (r, &of->replicas, link)
+            if (r->is_purged && (!id || vi_id_equal(&r->id, id)))
+                return true;
+    return false;
+}
+
+static void end_purge(struct daemon *d, int err, const char *why)
+{
+    struct rpc_call *call = d->replicas->purge;
+    struct replica *r;
+
+    for (const struct replication *of = NULL; (of = replicas_next(d, of));)
+        LIST_FOREACH (r, &of->replicas, link)
+            r->is_purged = false;
+
+    d->replicas->purge = NULL;
+    if (call && !rpc_failed(call, err, why))
+        rpc_answer_nothing(call);
+}
 
 /* ---- removing ---- */
 
@@ -26,8 +55,8 @@ static void on_removed(void *daemon, int err, const char *detail)
     if (!err) {
         daemon_fault(d, "replica.pruned");
         (void)daemon_store_delete(d, STORE_POINT, &r->point);
-        host_disks_changed(d);
-        points_list(d, end_removal, NULL);
+        d->replicas->have_disks_changed = true;
+        points_list_of(d, &r->replica, end_removal, NULL);
         return;
     }
 
@@ -36,6 +65,8 @@ static void on_removed(void *daemon, int err, const char *detail)
         p->spared_until = daemon_now() + SPARED;
     if (r->call)
         (void)rpc_failed(r->call, err, detail);
+    if (replica_is_purged(d, &r->replica))
+        end_purge(d, err, detail);
     *r = (struct point_removal){0};
 }
 
@@ -71,6 +102,24 @@ static void keep_latest_repair(const struct point *const *whole, struct retained
         verdict[repair].stays |= verdict[earlier].stays;
 }
 
+static bool has_recovered_point(const struct daemon *d, const struct point *p)
+{
+    const uint64_t epoch = apart_recovered_epoch(d, &p->is.env);
+
+    for (const struct point *later = d->replicas->points; later < p; later++)
+        if (vi_id_equal(&later->is.replica, &p->is.replica) && later->label.guest.epoch >= epoch)
+            return true;
+    return false;
+}
+
+/* Until somebody has chosen, the points of a recovered guest must not displace its original's. */
+static bool is_exempt(const struct daemon *d, const struct point *p)
+{
+    return p->label.is_held || notes_know_more(p) ||
+           (p->label.name[0] && p->label.guest.epoch < apart_recovered_epoch(d, &p->is.env) &&
+            has_recovered_point(d, p));
+}
+
 static void find_surplus(const struct daemon *d, const struct replica *r,
                          const struct retention *keep, struct surplus *s)
 {
@@ -85,9 +134,10 @@ static void find_surplus(const struct daemon *d, const struct replica *r,
             continue;
 
         s->stays++;
-        if (r->of->is.is_removed || (!p->is.is_whole && schedule_is_gone(&r->schedule))) {
+        if (r->of->is.is_removed || r->is_purged ||
+            (!p->is.is_whole && schedule_is_gone(&r->schedule))) {
             s->point[s->n++] = p;
-        } else if (p->is.is_whole) {
+        } else if (p->is.is_whole && !r->of->is.is_found && !is_exempt(d, p)) {
             verdict[n] = (struct retained){.taken = (vi_time)p->is.taken,
                                            .is_damaged = p->is.is_damaged || !p->label.name[0]};
             whole[n++] = p;
@@ -115,16 +165,17 @@ static bool prune_replica(struct daemon *d, struct replica *r, vi_time now)
 {
     struct surplus s;
 
-    if (r->round)
+    if (r->round || !r->may_have_surplus)
         return false;
 
     find_surplus(d, r, &r->of->is.keep, &s);
     for (unsigned i = 0; i < s.n; i++)
-        if (now >= s.point[i]->spared_until) {
+        if (now >= s.point[i]->spared_until || r->is_purged) {
             prune_remove(d, s.point[i], NULL);
             return true;
         }
 
+    r->may_have_surplus = false;
     if (!s.stays && !s.n && (r->of->is.is_removed || schedule_is_gone(&r->schedule)))
         replica_free(r);
     return false;
@@ -145,6 +196,16 @@ static bool prune_replication(struct daemon *d, struct replication *of, vi_time 
     return false;
 }
 
+void prune_consider(struct daemon *d, const struct vi_id *replica)
+{
+    struct replica *r;
+
+    d->replicas->may_prune = true;
+    for (const struct replication *of = NULL; (of = replicas_next(d, of));)
+        LIST_FOREACH (r, &of->replicas, link)
+            r->may_have_surplus |= !replica || vi_id_equal(&r->id, replica);
+}
+
 void prune_turn(struct daemon *d, vi_time now)
 {
     struct replicas *all = d->replicas;
@@ -159,4 +220,8 @@ void prune_turn(struct daemon *d, vi_time now)
             return;
     }
     all->may_prune = false;
+    if (all->purge && replica_is_purged(d, NULL))
+        end_purge(d, VI_EAGAIN, "a round is using the points: try again");
+    else if (all->purge)
+        end_purge(d, 0, "");
 }

@@ -8,6 +8,8 @@
 #include "peer/base/log.h"
 #include "peer/daemon/replicas/internal.h"
 
+#define REST_PER_VOLUME (20 * VI_MSEC)
+
 /* ---- environments ---- */
 
 struct replication *replicas_next(const struct daemon *d, const struct replication *after)
@@ -56,6 +58,15 @@ static struct replication *add(struct daemon *d, const struct replication_record
         return NULL;
     r->is = *is;
     LIST_INSERT_HEAD(&d->replicas->all, r, link);
+
+    for (const struct lacking_guest *g = is->lacking; g < is->lacking + is->n_lacking; g++) {
+        struct replica *guest = replica_get(r, &g->replica);
+
+        if (guest) {
+            memcpy(guest->name, g->name, sizeof guest->name);
+            guest->omission = g->omission;
+        }
+    }
     replication_reschedule(d, r);
     return r;
 }
@@ -69,35 +80,83 @@ struct replication *replication_put(struct daemon *d, const struct replication_r
     if (daemon_store_put(d, STORE_REPLICATION, &is->env, bytes, len))
         return NULL;
 
-    d->replicas->may_prune = true;
+    prune_consider(d, NULL);
     if (!r)
         return add(d, is);
     r->is = *is;
     return r;
 }
 
-/* An empty list of points may only mean that `disk-folder` isn't mounted. After a failure, the next
- * survey tries again. */
-void replication_store_gone(struct daemon *d, const struct replication *r)
+static bool has_replica(const struct replication *of, const struct vi_id *id)
 {
-    struct replication_record next = r->is;
+    const struct replica *r;
+
+    LIST_FOREACH (r, &of->replicas, link)
+        if (vi_id_equal(&r->id, id))
+            return true;
+    return false;
+}
+
+static void list_guests(const struct daemon *d, const struct replication *r,
+                        struct replication_record *out)
+{
     const struct replica *guest;
 
-    next.n_gone = 0;
-    LIST_FOREACH (guest, &r->replicas, link)
-        if (guest->gone_since)
-            next.gone[next.n_gone++] = (struct gone_guest){guest->id, (uint64_t)guest->gone_since};
+    out->n_gone = out->n_lacking = 0;
+    LIST_FOREACH (guest, &r->replicas, link) {
+        if (guest->gone_since) {
+            out->gone[out->n_gone++] = (struct gone_guest){guest->id, (uint64_t)guest->gone_since};
+        } else if (guest->name[0] && (guest->omission || !replica_newest(d, guest))) {
+            struct lacking_guest *g = &out->lacking[out->n_lacking++];
 
-    bool is_same = next.n_gone == r->is.n_gone &&
-                   !memcmp(next.gone, r->is.gone, next.n_gone * sizeof *next.gone);
-    if (!is_same && d->replicas->n_points)
+            *g = (struct lacking_guest){guest->id, .omission = guest->omission};
+            memcpy(g->name, guest->name, sizeof g->name);
+        }
+    }
+
+    /* An empty list of points may only mean that `disk-folder` isn't mounted. */
+    for (unsigned i = 0; !d->replicas->n_points && i < r->is.n_gone; i++)
+        if (out->n_gone + out->n_lacking < REPLICAS_MAX && !has_replica(r, &r->is.gone[i].replica))
+            out->gone[out->n_gone++] = r->is.gone[i];
+}
+
+static struct vi_id hash_of(const struct replication_record *is)
+{
+    uint8_t bytes[REPLICATION_RECORD_MAX];
+    struct vi_id hash;
+
+    vi_id_hash(&hash, "violin row", bytes,
+               codec_encode_fitting(&replication_record_codec, is, bytes, sizeof bytes), NULL, 0);
+    return hash;
+}
+
+/* After a failure, the next survey tries again. */
+void replication_store_guests(struct daemon *d, const struct replication *r)
+{
+    struct replication_record next = r->is;
+
+    list_guests(d, r, &next);
+    const struct vi_id was = hash_of(&r->is), is = hash_of(&next);
+    if (!vi_id_equal(&was, &is))
         (void)replication_put(d, &next);
+}
+
+void replication_answer(struct daemon *d, struct replication *r)
+{
+    struct rpc_call *call = r->call;
+
+    r->call = NULL;
+    if (!call)
+        return;
+    replication_write(rpc_begin_map(call), d, r);
+    rpc_end(call);
 }
 
 static void replication_free(struct replication *r)
 {
     struct replica *next;
 
+    VI_ASSERT(!r->call);
     for (struct replica *guest = LIST_FIRST(&r->replicas); guest; guest = next) {
         next = LIST_NEXT(guest, link);
         replica_free(guest);
@@ -134,6 +193,7 @@ int replicas_set_stopped(struct daemon *d, struct replication *r, bool stopped)
     struct replica *guest;
 
     next.is_stopped = stopped;
+    next.is_found = false;
     if (!replication_put(d, &next))
         return VI_EIO;
 
@@ -142,6 +202,9 @@ int replicas_set_stopped(struct daemon *d, struct replication *r, bool stopped)
     LIST_FOREACH (guest, &r->replicas, link)
         if (stopped && guest->round)
             round_cancel(guest->round);
+    replication_answer(d, r);
+    if (stopped)
+        survey_take_leave(d, r, false);
     return 0;
 }
 
@@ -192,7 +255,7 @@ struct replica_health replica_health(const struct daemon *d, const struct replic
                                .age = p ? point_age(p) : 0,
                                .is_gone = schedule_is_gone(&r->schedule)};
 
-    if (r->of->is.is_stopped || h.is_gone)
+    if (r->of->is.is_stopped || h.is_gone || omission_is_neighbour(r->omission))
         return h;
 
     h.has_missed = schedule_has_missed(&r->of->schedule, &r->schedule, daemon_now(), age_of(d, r));
@@ -206,7 +269,9 @@ struct replica_health replica_health(const struct daemon *d, const struct replic
 
 bool replicas_are_known(const struct daemon *d)
 {
-    return d->replicas->are_listed || LIST_EMPTY(&d->replicas->all);
+    bool may_have_points = !LIST_EMPTY(&d->replicas->all) || host_disks(d)->pool.name[0];
+
+    return d->replicas->are_listed || !may_have_points;
 }
 
 static bool keeps_schedule(const struct daemon *d, const struct replication *r)
@@ -243,14 +308,52 @@ static struct replica *next_for_round(const struct daemon *d)
     return next;
 }
 
+/* The guests of an adopted environment go on getting points, as those of its successor. */
+static void follow_adoptions(struct daemon *d)
+{
+    for (struct replication *r = NULL; (r = replicas_next(d, r));) {
+        const struct env *e = r->is.is_stopped ? NULL : envs_successor(d, &r->is.env);
+        if (!e)
+            continue;
+
+        struct replication_record next = {.env = e->def.id,
+                                          .every_s = r->is.every_s,
+                                          .keep = r->is.keep,
+                                          .quota = r->is.quota,
+                                          .skips_check = r->is.skips_check};
+        memcpy(next.name, e->def.name, sizeof next.name);
+        memcpy(next.home, e->def.home, sizeof next.home);
+        if (replicas_of_env(d, &next.env) || replication_put(d, &next))
+            (void)replicas_set_stopped(d, r, true);
+    }
+}
+
+/* A host without a schedule looks for points only when its pool has changed. */
+static bool must_list(struct daemon *d, vi_time now)
+{
+    const struct pool_budget *pool = &host_disks(d)->pool;
+    struct replicas *all = d->replicas;
+    const unsigned state[] = {pool->health, pool->group.inactive};
+    struct vi_id is;
+
+    if (!LIST_EMPTY(&all->all) || all->n_points || (pool->name[0] && !all->has_list))
+        return now >= all->list_at;
+    if (!pool->name[0] || all->list_at == VI_NEVER)
+        return false;
+
+    vi_id_hash(&is, pool->name, state, sizeof state, NULL, 0);
+    bool has_changed = !vi_id_equal(&is, &all->listed_pool);
+    all->listed_pool = is;
+    return has_changed;
+}
+
 static void receiver_turn(struct daemon *d, vi_time now)
 {
     struct replication *r;
     struct replica *guest;
 
-    if (now >= d->replicas->list_at)
-        points_list(d, NULL, NULL);
     prune_turn(d, now);
+    follow_adoptions(d);
 
     LIST_FOREACH (r, &d->replicas->all, link)
         if (keeps_schedule(d, r))
@@ -259,12 +362,31 @@ static void receiver_turn(struct daemon *d, vi_time now)
         round_begin(d, guest);
 }
 
+/* A list of the disks costs as much as there are disks and points. With one after each guest's
+ * round, a round of all would cost the square of that. */
+static void tell_host(struct daemon *d, vi_time now)
+{
+    struct replicas *all = d->replicas;
+
+    if (!all->have_disks_changed || now < all->tell_host_at)
+        return;
+    all->have_disks_changed = false;
+    all->tell_host_at = now + (vi_time)(host_disks(d)->n + all->n_points) * REST_PER_VOLUME;
+    host_disks_changed(d);
+}
+
 void replicas_turn(struct daemon *d, vi_time now)
 {
     replica_rounds_turn(d, now);
     offers_turn(d, now);
+    readers_turn(d, now);
+    if (must_list(d, now))
+        points_list(d, NULL, NULL);
+    notes_turn(d, now);
+    points_settle(d);
     if (!LIST_EMPTY(&d->replicas->all))
         receiver_turn(d, now);
+    tell_host(d, now);
 }
 
 vi_time replicas_deadline(const struct daemon *d)
@@ -275,6 +397,8 @@ vi_time replicas_deadline(const struct daemon *d)
     LIST_FOREACH (r, &d->replicas->all, link)
         if (keeps_schedule(d, r))
             first = MIN(first, schedule_deadline(&r->schedule));
+    if (d->replicas->have_disks_changed)
+        first = MIN(first, d->replicas->tell_host_at);
     return d->stopping ? VI_NEVER : first;
 }
 
@@ -298,6 +422,7 @@ int replicas_open(struct daemon *d, const struct rpc_entry *methods)
     if (!(d->replicas = calloc(1, sizeof *d->replicas)))
         return VI_ENOMEM;
     d->replicas->methods = methods;
+    readers_open(d);
 
     for (struct store_rows r = store_rows(d->store, STORE_REPLICATION); store_next(&r);) {
         if (decode_as(replication_record, &is, r.value, r.len))
@@ -312,6 +437,11 @@ void replicas_close(struct daemon *d)
 {
     if (!d->replicas)
         return;
+    for (struct replication *r = NULL; (r = replicas_next(d, r));)
+        replication_answer(d, r);
+    if (d->replicas->purge)
+        rpc_error(d->replicas->purge, VI_ECANCELED, "the peer has stopped");
+    d->replicas->purge = NULL;
     replica_rounds_close(d);
     offers_close(d);
 }
@@ -325,6 +455,7 @@ void replicas_free(struct daemon *d)
 
     replica_rounds_free(d);
     offers_free(d);
+    readers_free(d);
     for (struct replication *r = replicas_next(d, NULL); r; r = next) {
         next = replicas_next(d, r);
         replication_free(r);

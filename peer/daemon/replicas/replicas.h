@@ -15,10 +15,13 @@ struct point {
     struct point_label label;
     unsigned n_images;
     uint8_t image[MANIFEST_IMAGES][HV_HASH_SIZE];
+    bool is_doubtful;     /* a disk was known to differ from its other copy */
     vi_time spared_until; /* it was in use when it was to be pruned */
+    vi_time note_again;   /* after its note couldn't be written or read */
 };
 
-/* One guest of a replicated environment. Only its points and `gone_since` are stored. */
+/* One guest of a replicated environment. What its points don't say is in the environment's record.
+ */
 struct replica {
     LIST_ENTRY(replica) link;
     struct replication *of;
@@ -26,6 +29,9 @@ struct replica {
     char name[HV_NAME_MAX];
     struct vi_id source;       /* the host that has it, or may have it */
     char problem[REPLICA_WHY]; /* of its latest round; "": none */
+    enum replica_omission omission;
+    unsigned n_disks;
+    bool may_have_surplus, is_purged; /* the second: an operator wants all of its points removed */
     struct replica_schedule schedule;
     vi_time gone_since;          /* by the wall clock; 0: a host may have the guest */
     struct replica_round *round; /* NULL: none is under way */
@@ -39,7 +45,8 @@ struct replication {
     LIST_HEAD(, replica) replicas;
     char problem[REPLICA_WHY]; /* why guests may be missing among them; "": none */
     struct schedule schedule;
-    bool verifies_all, accepts_older; /* in the rounds that an operator has asked for */
+    bool verifies_all, accepts_older, holds; /* in the rounds that an operator has asked for */
+    struct rpc_call *call;                   /* is answered after the next survey; may be NULL */
 };
 
 /* ---- looking ---- */
@@ -75,8 +82,28 @@ struct replica_health {
 };
 struct replica_health replica_health(const struct daemon *d, const struct replica *r);
 
+/* Why the points wouldn't outlive this host's system disk, or NULL. */
+const char *replicas_note_problem(const struct daemon *d);
+
+/* ---- as a source ---- */
+
+struct served_guest {
+    const char *name; /* NULL: this is about the whole environment */
+    const char *env, *receiver;
+    unsigned every_s;
+    const char *why; /* it has no fresh point; NULL: it has one, or isn't late yet */
+};
+typedef void served_visitor(void *arg, const struct served_guest *g);
+
+/* Visits this host's guests once for each other host that replicates them. */
+void replicas_each_served(const struct daemon *d, served_visitor *visit, void *arg);
+/* The same as the field `sent` of an open map. */
+void replicas_write_served(const struct daemon *d, struct vi_writer *w);
+
 /* ---- changing ---- */
 
+/* Begins its schedule anew, from the ages of its points. */
+void replication_reschedule(struct daemon *d, struct replication *r);
 /* Ends its rounds, also after a restart, or lets them go on. Returns the store's error. */
 int replicas_set_stopped(struct daemon *d, struct replication *r, bool stopped);
 
@@ -108,6 +135,7 @@ int replicas_stream(struct daemon *d, const struct vi_id *from, const uint8_t *p
                     bulk_done **done, void **done_arg);
 
 rpc_method replicas_do_receiver, replicas_do_replicate, replicas_do_stop, replicas_do_remove,
-    replicas_do_list, replicas_do_points, replicas_do_point_remove, replicas_do_point_read;
+    replicas_do_list, replicas_do_points, replicas_do_point_remove, replicas_do_point_hold,
+    replicas_do_purge, replicas_do_point_read;
 
 #endif

@@ -41,10 +41,22 @@ static bool parse_item(struct retention *r, const char *item, size_t len)
     return false;
 }
 
-bool retention_parse(struct retention *r, const char *text)
+unsigned retention_total(const struct retention *r)
 {
     unsigned sum = 0;
 
+    for (unsigned i = 0; i < KEEP_PERIODS; i++)
+        sum += r->count[i];
+    return sum;
+}
+
+bool retention_is_valid(const struct retention *r)
+{
+    return r->count[KEEP_NEWEST] && retention_total(r) <= RETENTION_MOST;
+}
+
+bool retention_parse(struct retention *r, const char *text)
+{
     *r = (struct retention){0};
     do {
         size_t len = strcspn(text, ",");
@@ -56,9 +68,7 @@ bool retention_parse(struct retention *r, const char *text)
 
     if (!r->count[KEEP_NEWEST])
         r->count[KEEP_NEWEST] = 1;
-    for (unsigned i = 0; i < KEEP_PERIODS; i++)
-        sum += r->count[i];
-    return sum <= RETENTION_MOST;
+    return retention_is_valid(r);
 }
 
 const char *retention_format(const struct retention *r, char out[RETENTION_TEXT])

@@ -23,6 +23,9 @@ struct retention {
 
 /* Takes a list like "4,7d,4w". The newest point stays in any case. */
 bool retention_parse(struct retention *r, const char *text);
+bool retention_is_valid(const struct retention *r);
+/* The most points of one guest that it keeps. */
+unsigned retention_total(const struct retention *r);
 /* Returns out. */
 const char *retention_format(const struct retention *r, char out[RETENTION_TEXT]);
 /* The name of a period that it asks for, but that is shorter than the interval; or NULL. */

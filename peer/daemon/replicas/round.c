@@ -12,8 +12,9 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "peer/daemon/replicas/internal.h"
+#include "peer/base/text.h"
 #include "peer/daemon/apart/apart.h"
+#include "peer/daemon/replicas/internal.h"
 
 #define ASK_SOON     (50 * VI_MSEC)
 #define ASK_EVERY    VI_SEC
@@ -90,13 +91,30 @@ static bool is_the_guest(struct replica_round *r)
            vi_id_equal(&g->vifs[0].environment, &r->q.env);
 }
 
+/* A recovered guest of this host has yielded to its original. No migration gives the epoch 1. */
+static bool was_chosen(const struct replica_round *r)
+{
+    const struct guest_owner *owner = host_owner_find(r->d, &r->q.guest);
+
+    return owner && owner->epoch == 1 && vi_id_equal(&owner->host, &r->line.peer) &&
+           !vi_id_equal(&owner->host, &r->d->me.id);
+}
+
+/* Points of the copy that is going to yield must not displace any. */
+static bool is_original_of_recovered(const struct replica_round *r)
+{
+    return apart_is_recovering(r->d, &r->q.env, &r->q.guest) && !was_chosen(r) &&
+           r->row.description.guest.epoch < apart_recovered_epoch(r->d, &r->q.env);
+}
+
 /* A host that comes back may have a guest which has run elsewhere since. */
 static bool is_outdated(const struct replica_round *r)
 {
     const struct point *newest = replica_next_point(r->d, r->replica, &(unsigned){0});
     bool is_forced = r->replica->schedule.round_is_asked && r->replica->of->accepts_older;
 
-    return newest && !is_forced && vi_id_equal(&newest->label.guest.uuid, &r->q.guest) &&
+    return newest && !is_forced && !was_chosen(r) &&
+           vi_id_equal(&newest->label.guest.uuid, &r->q.guest) &&
            r->row.description.guest.epoch < newest->label.guest.epoch;
 }
 
@@ -126,9 +144,19 @@ static uint64_t images_with(const struct replica_round *r)
 
 static void say_over_quota(const struct replica_round *r, char why[REPLICA_WHY])
 {
+    const struct replica *other;
+
     snprintf(why, REPLICA_WHY, OVER_QUOTA,
              (unsigned long long)(quota_of(r->d, r->replica->of) * DISK_SECTOR >> 20),
              (unsigned long long)(images_with(r) * DISK_SECTOR >> 20));
+
+    LIST_FOREACH (other, &r->replica->of->replicas, link)
+        if (other->gone_since && points_used(r->d, other->of, other)) {
+            vi_text_add(why, REPLICA_WHY,
+                        ". `violin guest points %s --remove all` deletes those of a removed guest",
+                        other->name);
+            break;
+        }
 }
 
 /* An image's size is only known once it is here. The cache evicts those that no point keeps. */
@@ -152,6 +180,7 @@ static void store_description(struct replica_round *r)
         return;
 
     r->row.label.guest = r->row.description.guest;
+    r->row.label.is_held = r->replica->schedule.round_is_asked && r->replica->of->holds;
     points_name(r->d, r->replica, &r->row.label);
 
     int err = points_store_row(r->d, &r->q.round, &r->row);
@@ -167,6 +196,8 @@ static void take_description(struct replica_round *r)
 {
     if (!is_the_guest(r))
         give_up(r, ROUND_HAS_FAILED, "its description from %s can't be read", source_of(r));
+    else if (is_original_of_recovered(r))
+        give_up(r, ROUND_HAS_FAILED, "it was recovered, and only its original answers");
     else if (is_outdated(r))
         give_up(r, ROUND_HAS_FAILED,
                 "%s has an older copy of the guest than the newest point: if that is right, use "
@@ -380,7 +411,7 @@ static void on_listed(struct daemon *d, void *round, int err)
     guest->round = NULL;
     r->replica = NULL;
     enter(r, IS_OVER);
-    host_disks_changed(d);
+    d->replicas->have_disks_changed = true;
 }
 
 /* After a whole round the streams end by themselves, so that the source reads the last record. */
@@ -395,7 +426,7 @@ static void end(struct replica_round *r)
         return;
 
     enter(r, LISTS);
-    points_list(r->d, on_listed, r);
+    points_list_of(r->d, &r->replica->id, on_listed, r);
 }
 
 static void round_free(struct replica_round *r)
@@ -481,10 +512,6 @@ void round_begin(struct daemon *d, struct replica *guest)
     replica_line_init(&r->line, d, &guest->source, &r->q.round, &r->refs);
     enter(r, DESCRIBES);
     LIST_INSERT_HEAD(&d->replicas->rounds, r, link);
-
-    /* Points of the copy that is going to yield must not displace any. */
-    if (apart_is_recovering(d, &r->q.env, &guest->guest))
-        give_up(r, ROUND_HAS_FAILED, "it was recovered, and its original may still exist");
 }
 
 void round_cancel(struct replica_round *r)

@@ -7,8 +7,9 @@
 
 #define RETRY_FIRST   (500 * VI_MSEC)
 #define RETRY_MOST    VI_MIN
-#define RETRY_AWAITED (2 * VI_SEC) /* at most, while an operator waits */
-/* Hosts don't answer at one instant, so a single survey can miss a guest that migrates. */
+#define RETRY_AWAITED (2 * VI_SEC)  /* at most, while an operator waits */
+#define SOURCE_SLACK  (30 * VI_SEC) /* for a receiver that restarts */
+/* Without trails, a single survey can miss a guest that migrates. */
 #define ABSENCES_GONE 3
 #define VERIFY_WITHIN (7 * 24 * VI_HOUR)
 #define PARTS_LEAST   16
@@ -125,16 +126,41 @@ void schedule_found(struct replica_schedule *r)
     r->absences = 0;
 }
 
+void schedule_omitted(struct schedule *s, struct replica_schedule *r, vi_time now, bool is_amiss)
+{
+    r->absences = 0;
+    r->is_found = r->is_asked = false;
+    r->has_failed = is_amiss && (r->has_failed || r->is_due);
+    if (is_amiss)
+        retry(s, now, false);
+}
+
+void schedule_found_busy(struct schedule *s, struct replica_schedule *r, vi_time now)
+{
+    r->absences = 0;
+    r->is_found = false;
+    if (!r->is_due)
+        return;
+
+    r->busy_since = r->busy_since ? r->busy_since : now;
+    r->is_asked &= now - r->busy_since < SCHEDULE_PATIENCE;
+    retry(s, now, r->is_asked);
+}
+
 bool schedule_is_gone(const struct replica_schedule *r)
 {
     return r->absences == ABSENCES_GONE;
 }
 
 void schedule_not_found(struct schedule *s, struct replica_schedule *r, vi_time now,
-                        bool is_certain)
+                        enum absence absence)
 {
+    bool is_certain = absence != ABSENCE_DOUBTFUL;
+
     r->is_found = false;
-    if (!schedule_is_gone(r))
+    if (absence == ABSENCE_PROVEN)
+        r->absences = ABSENCES_GONE;
+    else if (!schedule_is_gone(r))
         r->absences = is_certain ? r->absences + 1 : 0;
 
     if (schedule_is_gone(r)) {
@@ -191,4 +217,11 @@ bool schedule_has_missed(const struct schedule *s, const struct replica_schedule
     if (age == VI_NEVER)
         return !r->runs && r->busy_since && now - r->busy_since >= s->every;
     return age >= 2 * s->every;
+}
+
+/* ---- a source */
+
+vi_time schedule_source_patience(vi_time every)
+{
+    return 2 * every + SOURCE_SLACK;
 }

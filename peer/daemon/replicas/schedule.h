@@ -68,9 +68,18 @@ void schedule_recall(struct schedule *s, struct replica_schedule *r, vi_time now
 void schedule_recall_gone(struct replica_schedule *r);
 void schedule_make_due(const struct schedule *s, struct replica_schedule *r);
 void schedule_found(struct replica_schedule *r);
-/* is_certain: all hosts that could have it have answered. */
+/* A host has it, and offers no round. is_amiss: nobody else makes points of it either. */
+void schedule_omitted(struct schedule *s, struct replica_schedule *r, vi_time now, bool is_amiss);
+/* A host has it, and can't offer it just now. */
+void schedule_found_busy(struct schedule *s, struct replica_schedule *r, vi_time now);
+
+enum absence {
+    ABSENCE_DOUBTFUL, /* a host that could have it is silent */
+    ABSENCE_LIKELY,   /* all have answered, but it may have migrated in between */
+    ABSENCE_PROVEN    /* no trail leads to it either */
+};
 void schedule_not_found(struct schedule *s, struct replica_schedule *r, vi_time now,
-                        bool is_certain);
+                        enum absence absence);
 bool schedule_may_begin(const struct replica_schedule *r);
 void schedule_round_began(struct replica_schedule *r);
 void schedule_round_ended(struct schedule *s, struct replica_schedule *r, vi_time now,
@@ -79,5 +88,10 @@ void schedule_round_ended(struct schedule *s, struct replica_schedule *r, vi_tim
 bool schedule_is_gone(const struct replica_schedule *r);
 bool schedule_has_missed(const struct schedule *s, const struct replica_schedule *r, vi_time now,
                          vi_time age);
+
+/* ---- a source */
+
+/* After so long without a question or a round, it warns. */
+vi_time schedule_source_patience(vi_time every);
 
 #endif

@@ -7,8 +7,8 @@
 
 #define LATEST "latest"
 #define NO_POINTS                                                                                  \
-    "%s has no point of a guest `%s`: use the command on the host that replicates it, where "      \
-    "`violin env replicas` lists the guests"
+    "%s has no point of a guest `%s`: use the command on its receiver, which `violin env "         \
+    "replicas` names on the guest's host"
 
 /* ---- finding ---- */
 
@@ -47,12 +47,11 @@ static bool is_meant(const struct daemon *d, const struct replica *r, const char
     return r->name[0] && !strcmp(r->name, name_or_uuid);
 }
 
-/* `after` is NULL at first. */
-static const struct replica *next_meant(const struct daemon *d, const struct replica *after,
-                                        const char *guest)
+struct replica *replica_next_meant(const struct daemon *d, const struct replica *after,
+                                   const char *guest)
 {
     const struct replication *of = after ? after->of : NULL;
-    const struct replica *r = after ? LIST_NEXT(after, link) : NULL;
+    struct replica *r = after ? LIST_NEXT(after, link) : NULL;
 
     for (;; r = LIST_FIRST(&of->replicas)) {
         for (; r; r = LIST_NEXT(r, link))
@@ -102,14 +101,21 @@ const struct point *point_of_call(struct daemon *d, struct rpc_call *call)
         !rpc_param_text(call, "point", true, name, sizeof name) || !are_known(d, call))
         return NULL;
 
-    for (const struct replica *r = NULL; (r = next_meant(d, r, guest));) {
+    for (const struct replica *r = NULL; (r = replica_next_meant(d, r, guest));) {
         if (!strcmp(name, LATEST) && is_superseded(d, r, guest))
             continue;
-        if ((p = point_named(d, r, name)) && !n++)
+        if (!(p = point_named(d, r, name)))
+            continue;
+
+        /* After an adoption, one guest has points in two environments. */
+        bool is_same_guest = found && !strcmp(name, LATEST) &&
+                             vi_id_equal(&p->label.guest.uuid, &found->label.guest.uuid);
+        n += !is_same_guest;
+        if (!found || (is_same_guest && p->is.taken > found->is.taken))
             found = p;
     }
 
-    if (!next_meant(d, NULL, guest))
+    if (!replica_next_meant(d, NULL, guest))
         rpc_error(call, VI_ENOTFOUND, NO_POINTS, d->me.name, guest);
     else if (!n)
         rpc_error(call, VI_ENOTFOUND, "%s has no point `%s`: see `violin guest points %s`", guest,
@@ -154,7 +160,9 @@ const char *point_state(struct daemon *d, const struct point *p)
     for (const struct point *later = d->replicas->points; later < p; later++)
         if (later->is.figures.repaired && vi_id_equal(&later->is.replica, &p->is.replica))
             return "suspect";
-    return has_images(d, p) ? "whole" : "lacks-image";
+    if (!has_images(d, p))
+        return "lacks-image";
+    return p->is_doubtful ? "doubtful" : "whole";
 }
 
 static void write_point(struct vi_writer *w, struct daemon *d, const struct replica *r,
@@ -168,6 +176,8 @@ static void write_point(struct vi_writer *w, struct daemon *d, const struct repl
     put_bool(w, "superseded", is_of_earlier_guest);
     put_text(w, "environment", r->of->is.name);
     put_text(w, "state", point_state(d, p));
+    put_bool(w, "held", p->label.is_held);
+    put_bool(w, "removed_guest", r->gone_since != 0);
     put_uint(w, "disks", p->is.n);
     put_uint(w, "used", point_used(&p->is) * DISK_SECTOR);
     write_round(w, p);
@@ -183,7 +193,7 @@ static void write_points(struct vi_writer *w, struct daemon *d, const char *gues
 {
     const struct point *p;
 
-    for (const struct replica *r = NULL; (r = next_meant(d, r, guest));) {
+    for (const struct replica *r = NULL; (r = replica_next_meant(d, r, guest));) {
         if (is_superseded(d, r, guest) != superseded)
             continue;
         for (unsigned pos = 0; (p = replica_next_point(d, r, &pos));)
@@ -197,7 +207,9 @@ static void answer_points(struct daemon *d, void *asking, int err)
 
     if (rpc_failed(a->call, err, "this host's agent doesn't list its points"))
         return;
-    if (!next_meant(d, NULL, a->guest)) {
+    if (!are_known(d, a->call))
+        return;
+    if (!replica_next_meant(d, NULL, a->guest)) {
         rpc_error(a->call, VI_ENOTFOUND, NO_POINTS, d->me.name, a->guest);
         return;
     }
@@ -234,6 +246,8 @@ static const char *state_of(const struct daemon *d, const struct replica *r)
         return "gone";
     if (h.has_missed)
         return "missed";
+    if (omission_is_neighbour(r->omission))
+        return "elsewhere";
     return r->schedule.is_due ? "due" : "ok";
 }
 
@@ -259,6 +273,8 @@ static void write_replica(struct vi_writer *w, const struct daemon *d, const str
     /* A round that was under way may still fail after its guest has counted as gone. */
     if (!r->of->is.is_stopped && !schedule_is_gone(&r->schedule))
         put_text_if_any(w, "problem", r->problem);
+    if (omission_is_neighbour(r->omission) && !r->gone_since)
+        put_text(w, "note", omission_text(r->omission));
     if (newest) {
         put_text(w, "point", newest->label.name);
         write_round(w, newest);
@@ -315,18 +331,25 @@ bool replication_is_awaited(const struct replication *of)
     return is && !of->is.is_stopped;
 }
 
-static void write_doubts(struct vi_writer *w, const struct replication *r)
+static void write_doubts(struct vi_writer *w, const struct daemon *d, const struct replication *r)
 {
     const char *period = retention_unmet(&r->is.keep, r->schedule.every);
-    char text[REPLICA_WHY] = "";
+    char unmet[REPLICA_WHY] = "", limit[REPLICA_WHY];
+    bool passes_limit = limits_foresee(d, r, limit, sizeof limit);
 
-    if (!period)
+    if (!period && !passes_limit)
         return;
-    vi_text_add(text, sizeof text,
-                "the rounds of %s are too far apart for a point of each %s: shorten `--every`",
-                r->is.name, period);
-    put_array_of(w, "warnings", 1);
-    vi_write_str(w, text);
+
+    put_array(w, "warnings");
+    if (period) {
+        vi_text_add(unmet, sizeof unmet,
+                    "the rounds of %s are too far apart for a point of each %s: shorten `--every`",
+                    r->is.name, period);
+        vi_write_str(w, unmet);
+    }
+    if (passes_limit)
+        vi_write_str(w, limit);
+    vi_close(w);
 }
 
 void replication_write(struct vi_writer *w, struct daemon *d, const struct replication *r)
@@ -342,9 +365,11 @@ void replication_write(struct vi_writer *w, struct daemon *d, const struct repli
     put_uint(w, "quota", quota_of(d, r) * DISK_SECTOR);
     put_uint(w, "used", quota_used(d, r) * DISK_SECTOR);
     put_uint(w, "verify_rounds", schedule_verify_parts(r->schedule.every));
-    put_bool(w, "busy", replication_is_awaited(r) || d->replicas->may_prune);
+    put_bool(w, "busy", replication_is_awaited(r) || d->replicas->may_prune || notes_are_due(d));
     put_text_if_any(w, "problem", r->is.is_stopped ? NULL : r->problem);
-    write_doubts(w, r);
+    put_bool(w, "checks", !r->is.skips_check);
+    put_uint(w, "keeps_newest", r->is.keep.count[KEEP_NEWEST]);
+    write_doubts(w, d, r);
     write_replicas(w, d, r);
 }
 
@@ -367,5 +392,7 @@ void replicas_do_list(struct daemon *d, struct rpc_call *call)
         vi_close(w);
     }
     vi_close(w);
+    if (!only)
+        replicas_write_served(d, w);
     rpc_end(call);
 }

@@ -88,6 +88,28 @@ static unsigned count_hosts(struct daemon *d, const struct vi_id *receiver, cons
 
 /* ---- guests ---- */
 
+static struct replica_guest describe(struct daemon *d, const struct found_guest *g)
+{
+    struct replica_guest out = {.uuid = g->uuid,
+                                .likeness = likenesses_of(d, g).of[0],
+                                .epoch = host_guest_epoch(d, &g->uuid),
+                                .runs = g->listed != NULL};
+
+    snprintf(out.name, sizeof out.name, "%s", g->name);
+    vi_text_make_printable(out.name);
+    return out;
+}
+
+static unsigned count_disks(const struct found_guest *g)
+{
+    struct hv_disk disks[HV_DISKS_MAX];
+    unsigned n = 0;
+
+    for (unsigned i = found_disks(g, disks); i-- > 0;)
+        n += disks[i].kind == HV_DISK_MOVABLE;
+    return n;
+}
+
 /* A guest that a hosting domain has added to the environment isn't the home's to give away. */
 bool source_find_guest(struct daemon *d, const struct vi_id *env, const struct vi_id *uuid,
                        struct replica_guest *out)
@@ -100,13 +122,59 @@ bool source_find_guest(struct daemon *d, const struct vi_id *env, const struct v
     if (g.listed ? g.listed->incoming : !g.kept || !guests_is_unlisted(d, g.kept))
         return false;
 
-    *out = (struct replica_guest){.uuid = *uuid,
-                                  .likeness = likenesses_of(d, &g).of[0],
-                                  .epoch = host_guest_epoch(d, uuid),
-                                  .runs = g.listed != NULL};
-    snprintf(out->name, sizeof out->name, "%s", g.name);
-    vi_text_make_printable(out->name);
+    *out = describe(d, &g);
     return true;
+}
+
+static bool has_further_interface(struct daemon *d, const struct env *e,
+                                  const struct found_guest *g)
+{
+    struct hv_description desc;
+
+    if (g->listed)
+        return !g->listed->incoming && envs_has_guest(d, e, g->listed);
+    if (!guest_described(&g->record->is, &desc))
+        return false;
+    for (unsigned i = 1; i < desc.n_vifs; i++)
+        if (vi_id_equal(&desc.vifs[i].environment, &e->def.id))
+            return true;
+    return false;
+}
+
+/* In another domain's environment, only its visitors are the home's business. */
+bool source_next_guest(struct daemon *d, const struct env *e, unsigned *pos,
+                       struct found_guest *found, enum replica_omission *omission)
+{
+    while (host_find_next(d, pos, found)) {
+        const struct env *its = envs_of_found(d, found);
+
+        if (!host_owns(d, &found->uuid) || (its != e && !has_further_interface(d, e, found)))
+            continue;
+        if (!abroad_is_ours(d, e)) {
+            const struct env *visits = visitor_env(d, &found->uuid);
+
+            if (!visits || strcmp(visits->def.home, e->def.home) != 0)
+                continue;
+        }
+
+        if (its == e)
+            *omission = found_is_left_to_xl(found) ? OMITS_LEFT_TO_XL : OMITS_NOTHING;
+        else if (its && readers_cover(d, &its->def.id))
+            *omission = OMITS_COVERED_NEIGHBOUR;
+        else
+            *omission = OMITS_NEIGHBOUR;
+        return true;
+    }
+    return false;
+}
+
+static bool fits_page(const struct replica_answer *a, const struct vi_id *after,
+                      const struct vi_id *uuid)
+{
+    bool is_full = a->n_guests == REPLICA_PAGE;
+
+    return vi_id_compare(uuid, after) > 0 &&
+           (!is_full || vi_id_compare(uuid, &a->guest[REPLICA_PAGE - 1].uuid) < 0);
 }
 
 /* The page keeps those with the lowest UUIDs. */
@@ -125,18 +193,30 @@ static void add_to_page(struct replica_answer *a, const struct replica_guest *g)
 }
 
 static int list_guests(struct daemon *d, const struct vi_id *receiver, const struct env *e,
-                       const struct vi_id *after, struct replica_answer *a)
+                       const struct replica_question *q, struct replica_answer *a)
 {
+    const struct vi_id *after = &q->guest;
+    enum replica_omission omission;
     struct replica_guest guest;
     struct found_guest g;
 
+    readers_hear(d, receiver, q);
     if (!host_witness_only(d) && (host_guests_unknown(d) || !host_recovered(d)))
         return vi_fail(VI_EAGAIN, a->why, sizeof a->why, "%s can't reach its hypervisor",
                        d->me.name);
 
-    for (unsigned pos = 0; envs_find_guest(d, e, &pos, &g);)
-        if (vi_id_compare(&g.uuid, after) > 0 && source_find_guest(d, &e->def.id, &g.uuid, &guest))
-            add_to_page(a, &guest);
+    for (unsigned pos = 0; source_next_guest(d, e, &pos, &g, &omission);) {
+        if (!fits_page(a, after, &g.uuid))
+            continue;
+        if (omission && q->every_s)
+            guest = describe(d, &g);
+        else if (omission || !source_find_guest(d, &e->def.id, &g.uuid, &guest))
+            continue;
+
+        guest.omission = omission;
+        guest.n_disks = count_disks(&g);
+        add_to_page(a, &guest);
+    }
 
     a->is_from_home = abroad_is_ours(d, e);
     if (a->is_from_home && vi_id_is_zero(after))
@@ -152,7 +232,7 @@ static void on_forgotten(void *daemon, int err, const char *detail)
     (void)err, (void)detail;
 
     d->replicas->forgets--;
-    host_disks_changed(d);
+    d->replicas->have_disks_changed = true;
 }
 
 /* However often a receiver asks, it must not fill the agent's queue. Bases that stay expire. */
@@ -183,13 +263,15 @@ static int carry_out(struct daemon *d, const struct vi_id *from, const struct re
     const struct env *e = envs_by_id(d, &q->env);
     int err = source_judge_reader(d, from, e, a->why, sizeof a->why);
 
+    if (q->has_stopped)
+        readers_forget(d, &q->env, from);
     if (err == VI_EAUTH)
         offers_withdraw(d, from, &q->env);
     if (err)
         return err;
 
     switch (q->verb) {
-    case REPLICA_GUESTS: return list_guests(d, from, e, &q->guest, a);
+    case REPLICA_GUESTS: return list_guests(d, from, e, q, a);
     case REPLICA_FORGET: return forget_bases(d, from, e);
     default: return offer_answer(d, from, q, a);
     }

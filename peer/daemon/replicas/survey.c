@@ -1,26 +1,35 @@
-/* Asks an environment's hosts for its guests, and tells each guest's schedule what was found. */
+/* Finds an environment's guests, and tells each guest's schedule what was found.
+ *
+ * In the environment's home, the roster says which guests there are and where, also while they
+ * migrate. Their hosts are then asked what they offer. No host tells another domain its roster, so
+ * a receiver abroad has only those answers, and counts whether it has asked all hosts. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #include "peer/base/fail.h"
+#include "peer/base/text.h"
+#include "peer/daemon/apart/apart.h"
+#include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/federation/abroad.h"
 #include "peer/daemon/replicas/internal.h"
 
-#define MEMBERS_MOST 256 /* that are asked although they take no part */
-/* With this one, and a representative. */
-#define HOSTS_MOST (2 + ENV_PARTICIPANTS + REPLICAS_MAX + MEMBERS_MOST)
+#define MEMBERS_MOST 256 /* of a large domain, that are asked although they take no part */
+/* With this one, a representative, and each guest's present and former host. */
+#define HOSTS_MOST (2 + ENV_PARTICIPANTS + 2 * REPLICAS_MAX + MEMBERS_MOST)
 
 struct asked_host {
     struct vi_id id, after;
-    bool takes_part;    /* otherwise its silence is no problem by itself */
-    bool is_any_member; /* nothing else suggests that it has guests */
+    bool takes_part; /* otherwise its silence is no problem by itself */
+    bool is_extra;   /* the home doesn't count it among the environment's hosts */
     bool has_answered, has_refused;
 };
 
 struct sighting {
     struct replica_guest guest;
     struct vi_id host;
+    bool is_offered; /* otherwise only the roster has it */
     struct replica *replica;
 };
 
@@ -30,7 +39,11 @@ struct survey {
     char problem[REPLICA_WHY];
     char refusal[REPLICA_WHY]; /* of a host that takes no part any more, but has had a guest */
     struct vi_id doubtful;     /* a host that may have any guest that wasn't seen; zero: none */
+    uint32_t every_s;
     bool is_at_home, has_heard_home;
+    bool has_trails;   /* a guest that the roster lacks can't be on its way */
+    bool lacks_domain; /* the roster knows of further hosts abroad */
+    bool is_recovered; /* in this domain, so the home is expected to be silent */
     unsigned n_wanted; /* the most hosts that the home has said there are */
     unsigned n_hosts, n_seen;
     struct asked_host host[HOSTS_MOST];
@@ -44,6 +57,9 @@ int replication_obstacle(struct daemon *d, const struct env *e, char *why, size_
     if (!e || e->removed)
         return vi_fail(VI_ENOTFOUND, why, cap,
                        "the environment was removed, or is no longer allowed in this domain");
+    if (envs_successor(d, &e->def.id))
+        return vi_fail(VI_ESTATE, why, cap, "this domain has adopted it: replicate `%s` instead",
+                       envs_successor(d, &e->def.id)->def.name);
     return source_judge_reader(d, &d->me.id, e, why, cap);
 }
 
@@ -59,7 +75,7 @@ static struct asked_host *find_host(struct survey *s, const struct vi_id *id)
 
 static void add_host(struct survey *s, const struct vi_id *id, bool takes_part)
 {
-    if (!vi_id_is_zero(id) && !find_host(s, id))
+    if (!vi_id_is_zero(id) && !find_host(s, id) && s->n_hosts < HOSTS_MOST)
         s->host[s->n_hosts++] = (struct asked_host){.id = *id, .takes_part = takes_part};
 }
 
@@ -75,6 +91,16 @@ static void note_absent(void *survey, const struct absent_host *h, const struct 
         snprintf(s->problem, sizeof s->problem, "%s doesn't answer", h->name);
 }
 
+static void note_absent_with_stopped(void *survey, const struct absent_host *h, const struct env *e)
+{
+    struct survey *s = survey;
+
+    if (!vi_id_equal(&e->def.id, &s->env) || sleep_sleeps(s->d, &h->id))
+        return;
+    s->doubtful = h->id;
+    snprintf(s->problem, sizeof s->problem, "%s doesn't answer", h->name);
+}
+
 /* It knows how many hosts there are, even if this host has heard of none. */
 static void add_representative(struct survey *s, const struct env *e)
 {
@@ -85,19 +111,6 @@ static void add_representative(struct survey *s, const struct env *e)
         add_host(s, ours, false);
     else if (abroad_representative(s->d, e->def.home, &theirs))
         add_host(s, &theirs, false);
-}
-
-/* A host takes no part if it has only stopped guests that aren't the environment's nodes. */
-static void add_members(struct survey *s)
-{
-    struct gossip_member m;
-    unsigned n = 0;
-
-    for (size_t pos = 0; n < MEMBERS_MOST && gossip_member_next(s->d->gossip, &pos, &m);)
-        if (!m.self && m.state == GOSSIP_ALIVE && !find_host(s, &m.id)) {
-            s->host[s->n_hosts++] = (struct asked_host){.id = m.id, .is_any_member = true};
-            n++;
-        }
 }
 
 /* A point may name a host of another domain that has no guests any more. Nobody can reach that, and
@@ -123,12 +136,16 @@ static void add_hosts(struct survey *s, const struct replication *r, const struc
         if (!schedule_is_gone(&guest->schedule) && may_still_have(s, e, &guest->source))
             add_host(s, &guest->source, false);
     add_representative(s, e);
-    if (s->is_at_home)
-        add_members(s);
     (void)envs_absent(s->d, note_absent, s);
+    (void)envs_absent_with_stopped(s->d, note_absent_with_stopped, s);
 }
 
 /* ---- the answers ---- */
+
+static bool is_in_domain(const struct survey *s, const struct vi_id *host)
+{
+    return vi_id_equal(host, &s->d->me.id) || net_is_listed(s->d, host);
+}
 
 static void say_too_many(struct survey *s)
 {
@@ -138,7 +155,8 @@ static void say_too_many(struct survey *s)
 }
 
 /* Of two hosts that claim a guest, the later owner counts. False: there are too many. */
-static bool note_guest(struct survey *s, const struct vi_id *host, const struct replica_guest *g)
+static bool note_guest(struct survey *s, const struct vi_id *host, const struct replica_guest *g,
+                       bool is_offered)
 {
     struct sighting *seen = s->seen;
 
@@ -152,7 +170,7 @@ static bool note_guest(struct survey *s, const struct vi_id *host, const struct 
     if (seen == s->seen + s->n_seen)
         s->n_seen++;
     if (seen->guest.epoch <= g->epoch)
-        *seen = (struct sighting){.guest = *g, .host = *host};
+        *seen = (struct sighting){.guest = *g, .host = *host, .is_offered = is_offered};
     return true;
 }
 
@@ -163,10 +181,10 @@ static bool take_page(void *survey, unsigned host, int err, const uint8_t *body,
     struct replica_answer a;
 
     replica_read_answer(s->d, &h->id, err, body, len, &a);
-    if (a.code && h->takes_part) {
+    if (a.code && h->takes_part && !(s->is_recovered && !is_in_domain(s, &h->id))) {
         memcpy(s->problem, a.why, sizeof s->problem);
         s->doubtful = h->id;
-    } else if (a.code && !err && !h->is_any_member) {
+    } else if (a.code && !err) {
         memcpy(s->refusal, a.why, sizeof s->refusal);
         h->has_refused = true;
     }
@@ -176,7 +194,7 @@ static bool take_page(void *survey, unsigned host, int err, const uint8_t *body,
     s->has_heard_home |= a.is_from_home;
     s->n_wanted = MAX(s->n_wanted, a.n_hosts);
     for (const struct replica_guest *g = a.guest; g < a.guest + a.n_guests; g++) {
-        if (vi_id_compare(&g->uuid, &h->after) <= 0 || !note_guest(s, &h->id, g))
+        if (vi_id_compare(&g->uuid, &h->after) <= 0 || !note_guest(s, &h->id, g, true))
             return false;
         h->after = g->uuid;
     }
@@ -187,7 +205,7 @@ static bool take_page(void *survey, unsigned host, int err, const uint8_t *body,
 static int write_question(const struct survey *s, unsigned host, uint8_t out[CALL_BODY_MAX])
 {
     const struct replica_question q = {
-        .verb = REPLICA_GUESTS, .env = s->env, .guest = s->host[host].after};
+        .verb = REPLICA_GUESTS, .env = s->env, .guest = s->host[host].after, .every_s = s->every_s};
 
     return encode_as(replica_question, &q, out, CALL_BODY_MAX);
 }
@@ -261,14 +279,50 @@ static void add_replica(struct survey *s, struct replication *of, struct sightin
         say_too_many(s);
 }
 
-static void take_sighting(struct replica *r, const struct sighting *seen)
+/* Its host refuses this one, has just fallen silent, or has the guest between two states. */
+static void take_unoffered(struct survey *s, struct replica *r)
 {
+    const struct asked_host *its = find_host(s, &r->source);
+
+    if (its && !its->has_answered)
+        schedule_not_found(&r->of->schedule, &r->schedule, daemon_now(), ABSENCE_DOUBTFUL);
+    else
+        schedule_found_busy(&r->of->schedule, &r->schedule, daemon_now());
+    if (!r->schedule.is_due)
+        return;
+
+    if (its && !its->has_answered && (its->has_refused || s->problem[0]))
+        memcpy(r->problem, its->has_refused ? s->refusal : s->problem, sizeof r->problem);
+    else
+        snprintf(r->problem, sizeof r->problem,
+                 "%s has it, but offers no round of it: see `violin guest show %s`",
+                 net_member_name(s->d, &r->source), r->name);
+}
+
+static void take_sighting(struct survey *s, struct replica *r, const struct sighting *seen)
+{
+    struct schedule *schedule = &r->of->schedule;
+    const enum replica_omission omission = seen->guest.omission;
+
     memcpy(r->name, seen->guest.name, sizeof r->name);
     r->guest = seen->guest.uuid;
-    r->likeness = seen->guest.likeness;
     r->source = seen->host;
     r->gone_since = 0;
+    r->is_purged = false;
     schedule_found(&r->schedule);
+    if (!seen->is_offered) {
+        take_unoffered(s, r);
+        return;
+    }
+
+    if (r->omission || omission)
+        snprintf(r->problem, sizeof r->problem, "%s",
+                 omission == OMITS_LEFT_TO_XL && r->schedule.is_due ? omission_text(omission) : "");
+    r->omission = omission;
+    r->likeness = seen->guest.likeness;
+    r->n_disks = seen->guest.n_disks;
+    if (omission)
+        schedule_omitted(schedule, &r->schedule, daemon_now(), omission != OMITS_COVERED_NEIGHBOUR);
 }
 
 /* A silent host is remembered as its source. Otherwise the guest would count as removed once the
@@ -277,13 +331,17 @@ static void take_absence(struct survey *s, struct replica *r, bool awaits_hosts)
 {
     const struct asked_host *last = find_host(s, &r->source);
     bool was_gone = schedule_is_gone(&r->schedule), has_left = !last || last->has_answered;
-    bool is_certain = has_left && vi_id_is_zero(&s->doubtful) && !s->problem[0];
+    bool may_be_at_home = s->is_recovered && !is_in_domain(s, &r->source);
+    bool is_certain = has_left && vi_id_is_zero(&s->doubtful) && !s->problem[0] && !may_be_at_home;
 
     if (has_left && awaits_hosts) /* it may be on one of those */
         return;
     if (has_left && !vi_id_is_zero(&s->doubtful))
         r->source = s->doubtful;
-    schedule_not_found(&r->of->schedule, &r->schedule, daemon_now(), is_certain);
+    schedule_not_found(&r->of->schedule, &r->schedule, daemon_now(),
+                       !is_certain     ? ABSENCE_DOUBTFUL
+                       : s->has_trails ? ABSENCE_PROVEN
+                                       : ABSENCE_LIKELY);
 
     if (schedule_is_gone(&r->schedule))
         r->problem[0] = '\0';
@@ -309,12 +367,13 @@ static bool lacks_hosts(const struct survey *s)
     unsigned n = 0;
 
     for (const struct asked_host *h = s->host; h < s->host + s->n_hosts; h++) {
-        bool is_ours = vi_id_equal(&h->id, &s->d->me.id) || net_is_listed(s->d, &h->id);
-        bool has_guests = !vi_id_is_zero(&h->after) && !h->is_any_member;
+        bool has_guests = !vi_id_is_zero(&h->after) && !h->is_extra;
 
-        n += (h->takes_part || has_guests) && (s->is_at_home || !is_ours);
+        n += (h->takes_part || has_guests) && (s->is_at_home || !is_in_domain(s, &h->id));
     }
-    return n < s->n_wanted || !(s->is_at_home || s->has_heard_home);
+    if (s->is_recovered)
+        return false;
+    return s->lacks_domain || n < s->n_wanted || !(s->is_at_home || s->has_heard_home);
 }
 
 /* True: the hosts that are lacking may still be heard of. */
@@ -331,6 +390,15 @@ static bool judge_hosts(struct survey *s, struct replication *of)
     return awaits;
 }
 
+/* One that isn't may be a known guest with a new UUID. */
+static bool are_all_offered(const struct survey *s)
+{
+    for (unsigned i = 0; i < s->n_seen; i++)
+        if (!s->seen[i].is_offered)
+            return false;
+    return true;
+}
+
 static void conclude(void *survey)
 {
     struct survey *s = survey;
@@ -340,6 +408,7 @@ static void conclude(void *survey)
     if (!of)
         return;
 
+    s->has_trails &= are_all_offered(s);
     bool awaits_hosts = judge_hosts(s, of);
     match(s, of, false);
     match(s, of, true);
@@ -351,16 +420,19 @@ static void conclude(void *survey)
         const struct sighting *seen = sighting_of(s, r);
 
         if (seen)
-            take_sighting(r, seen);
+            take_sighting(s, r, seen);
         else
             take_absence(s, r, awaits_hosts);
     }
-    replication_store_gone(s->d, of);
+    replication_store_guests(s->d, of);
 
     /* If nothing was seen, its first guests may be about to be made. */
     memcpy(of->problem, s->problem, sizeof of->problem);
     schedule_surveyed(&of->schedule, daemon_now(), !s->problem[0] && s->n_seen);
-    s->d->replicas->may_prune = true;
+    prune_consider(s->d, NULL);
+    replication_answer(s->d, of);
+    if (of->is.is_stopped) /* its questions may have come after the news of that */
+        survey_take_leave(s->d, of, false);
 }
 
 static const struct gather_kind surveying = {.method = CALL_REPLICA,
@@ -386,32 +458,125 @@ static void keep_definition(struct daemon *d, const struct replication *r)
     (void)replication_put(d, &next);
 }
 
-void survey_begin(struct daemon *d, struct replication *r)
+/* A silent domain has no hosts that are known to have guests, or the roster would list them. */
+static void take_silence(struct survey *s, const struct roster *roster, const struct roster_host *h)
+{
+    char name[DAEMON_NAME];
+
+    s->lacks_domain |= h->reply == ROSTER_PARTLY;
+    if (h->reply == ROSTER_ANSWERS || h->whole_domain)
+        return;
+
+    s->has_trails = false;
+    if (!h->ends_trail)
+        return;
+    s->doubtful = h->id;
+    snprintf(s->problem, sizeof s->problem, "%s %s", roster_host_name(roster, h, name),
+             roster_reply_text(h->reply == ROSTER_ABSENT ? ROSTER_SILENT : h->reply));
+}
+
+static void add_extra_host(struct survey *s, const struct vi_id *id)
+{
+    if (!find_host(s, id) && s->n_hosts < HOSTS_MOST)
+        s->host[s->n_hosts++] = (struct asked_host){.id = *id, .is_extra = true};
+}
+
+/* In a large domain, the roster passes over hosts whose only guests are off and no nodes. */
+static void add_members(struct survey *s)
+{
+    const unsigned most = s->n_hosts + MEMBERS_MOST;
+    struct gossip_member m;
+
+    for (size_t pos = 0; s->n_hosts < most && gossip_member_next(s->d->gossip, &pos, &m);)
+        if (m.state == GOSSIP_ALIVE)
+            add_extra_host(s, &m.id);
+    s->has_trails = false;
+}
+
+static void take_roster(struct survey *s, const struct roster *roster)
+{
+    s->has_trails = !roster_lacks_trails(roster) && !roster->unasked;
+    for (const struct roster_host *h = roster->host; h < roster->host + roster->n_hosts; h++)
+        take_silence(s, roster, h);
+
+    for (const struct roster_row *row = roster->row; row < roster->row + roster->n_rows; row++) {
+        const struct vi_id *host = &roster->host[row->host].id;
+        struct replica_guest guest = {.uuid = row->is.id};
+
+        if (!vi_id_equal(&row->is.env, &s->env) || !strcmp(row->is.state, ROSTER_RESTORING))
+            continue;
+        snprintf(guest.name, sizeof guest.name, "%s", row->is.name);
+        vi_text_make_printable(guest.name);
+        if (note_guest(s, host, &guest, false))
+            add_extra_host(s, host);
+    }
+    if (gossip_is_large(s->d->gossip))
+        add_members(s);
+}
+
+/* roster: NULL abroad. */
+static void ask_hosts(struct daemon *d, struct replication *r, const struct roster *roster)
 {
     const struct env *e = envs_by_id(d, &r->is.env);
     struct survey *s = gather_new(d->gathers, &surveying);
 
     if (!s) {
         schedule_surveyed(&r->schedule, daemon_now(), false);
+        replication_answer(d, r);
         return;
     }
 
     s->d = d;
     s->env = r->is.env;
+    s->every_s = r->is.is_stopped ? 0 : r->is.every_s;
     s->is_at_home = abroad_is_ours(d, e);
+    s->is_recovered = !s->is_at_home && apart_recovered_epoch(d, &s->env);
     if (!replication_obstacle(d, e, s->problem, sizeof s->problem)) {
         keep_definition(d, r);
         add_hosts(s, r, e);
+        if (roster)
+            take_roster(s, roster);
     }
     gather_begin(s, s->n_hosts);
 }
 
-void survey_take_leave(struct daemon *d, const struct vi_id *env)
+static void on_roster(struct roster *roster)
 {
-    const struct replica_question q = {.verb = REPLICA_FORGET, .env = *env};
-    const struct env *e = envs_by_id(d, env);
+    struct daemon *d = roster->call;
+    struct replication *r = d->stopping ? NULL : replicas_of_env(d, &roster->question.env);
 
-    (void)replica_ask(d, &d->me.id, &q, NULL, NULL);
-    for (unsigned i = 0; e && i < e->n_participants; i++)
-        (void)replica_ask(d, &e->participants[i], &q, NULL, NULL);
+    if (r)
+        ask_hosts(d, r, roster);
+}
+
+void survey_begin(struct daemon *d, struct replication *r)
+{
+    const struct roster_question q = {.env = r->is.env, .remembered = true};
+
+    if (!abroad_is_ours(d, envs_by_id(d, &r->is.env))) {
+        ask_hosts(d, r, NULL);
+    } else if (!remote_ask_roster(d, &q, on_roster, d)) {
+        schedule_surveyed(&r->schedule, daemon_now(), false);
+        replication_answer(d, r);
+    }
+}
+
+void survey_take_leave(struct daemon *d, const struct replication *r, bool drops_bases)
+{
+    const struct replica_question q = {.verb = drops_bases ? REPLICA_FORGET : REPLICA_GUESTS,
+                                       .env = r->is.env,
+                                       .has_stopped = true};
+    const struct env *e = envs_by_id(d, &r->is.env);
+    struct survey *s = e ? calloc(1, sizeof *s) : NULL;
+
+    if (!s)
+        return;
+
+    s->d = d;
+    s->env = r->is.env;
+    s->is_at_home = abroad_is_ours(d, e);
+    add_hosts(s, r, e);
+    for (unsigned i = 0; i < s->n_hosts; i++)
+        (void)replica_ask(d, &s->host[i].id, &q, NULL, NULL);
+    free(s);
 }

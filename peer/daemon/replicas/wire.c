@@ -1,6 +1,8 @@
 /* See wire.h. */
 #include "peer/daemon/replicas/wire.h"
 
+#include <string.h>
+
 #include "peer/base/store.h"
 #include "peer/base/text.h"
 #include "peer/daemon/net/net.h"
@@ -16,6 +18,8 @@ static const struct codec guest_codec = CODEC(replica_guest, CODEC_UNBOUNDED, F_
     F_NAME(replica_guest, name, vi_text_is_printable),
     F_ANY(replica_guest, epoch),
     F_BOOL(replica_guest, runs),
+    F_OPTIONAL(F_UINT(replica_guest, n_disks, HV_DISKS_MAX),
+        F_UINT(replica_guest, omission, OMITS_COVERED_NEIGHBOUR)),
     F_LATER));
 
 const struct codec replica_question_codec = CODEC(replica_question, CALL_BODY_MAX, F_TUPLE(
@@ -25,6 +29,8 @@ const struct codec replica_question_codec = CODEC(replica_question, CALL_BODY_MA
     F_BYTES(replica_question, round),
     F_UINT(replica_question, offset, POINT_DESCRIPTION_MAX),
     F_ANY(replica_question, bandwidth),
+    F_OPTIONAL(F_UINT(replica_question, every_s, EVERY_MOST_S),
+        F_BOOL(replica_question, has_stopped)),
     F_LATER));
 
 const struct codec replica_answer_codec = CODEC(replica_answer, CALL_BODY_MAX, F_TUPLE(
@@ -54,6 +60,7 @@ const struct codec point_row_codec = CODEC(point_row, STORE_RECORD_MAX, F_TUPLE(
     F_BYTES(point_row, label.source),
     F_TEXT(point_row, label.source_name),
     F_STRUCT(point_row, description, point_description_codec),
+    F_OPTIONAL(F_BOOL(point_row, label.is_held), F_UINT(point_row, label.edits, UINT32_MAX - 1)),
     F_LATER));
 
 const struct codec replication_record_codec =
@@ -72,5 +79,69 @@ const struct codec replication_record_codec =
         F_LIST(replication_record, gone, n_gone, F_TUPLE(
             F_BYTES(replication_record, gone[0].replica),
             F_RANGE(replication_record, gone[0].since, 1, INT64_MAX))),
+        F_OPTIONAL(
+            F_BOOL(replication_record, is_found),
+            F_BOOL(replication_record, skips_check),
+            F_LIST(replication_record, lacking, n_lacking, F_TUPLE(
+                F_BYTES(replication_record, lacking[0].replica),
+                F_NAME(replication_record, lacking[0].name, vi_text_is_printable),
+                F_UINT(replication_record, lacking[0].omission, OMITS_COVERED_NEIGHBOUR)))),
         F_LATER));
+
+const struct codec noted_point_codec = CODEC(noted_point, POINT_NOTE_MAX, F_TUPLE(
+    F_VERSION(1),
+    F_STRUCT(noted_point, row, point_row_codec),
+    F_STRUCT(noted_point, of, replication_record_codec),
+    F_LATER));
+
+const struct codec reader_record_codec = CODEC(reader_record, READER_RECORD_MAX, F_TUPLE(
+    F_VERSION(1),
+    F_BYTES(reader_record, env),
+    F_BYTES(reader_record, receiver),
+    F_TEXT(reader_record, name),
+    F_TEXT(reader_record, domain),
+    F_RANGE(reader_record, every_s, 1, EVERY_MOST_S),
+    F_UINT(reader_record, heard, INT64_MAX),
+    F_LATER));
 /* clang-format on */
+
+_Static_assert(REPLICATION_RECORD_MAX <= STORE_RECORD_MAX, "the store takes it");
+_Static_assert(STORE_RECORD_MAX + 2 * ENV_RECORD_MAX < POINT_NOTE_MAX, "a note takes any row");
+
+static bool is_name_of_point(const char *name)
+{
+    return name[0] && !name[strspn(name, "0123456789-.")];
+}
+
+int noted_point_decode(struct noted_point *n, const struct vi_id *env, const uint8_t *data,
+                       size_t len)
+{
+    const struct point_label *label = &n->row.label;
+    int err = decode_as(noted_point, n, data, len);
+    if (err)
+        return err;
+
+    bool has_names = is_name_of_point(label->name) && label->guest.name[0] &&
+                     vi_text_is_printable(label->source_name) && env_name_valid(n->of.name) &&
+                     cert_name_ok(n->of.home);
+    bool is_of_one_guest = vi_id_equal(&label->guest.uuid, &n->row.description.guest.uuid);
+    bool is_bare = !n->of.n_gone && !n->of.n_lacking && !n->of.is_removed;
+
+    if (has_names && is_of_one_guest && is_bare && retention_is_valid(&n->of.keep) &&
+        vi_id_equal(&n->of.env, env))
+        return 0;
+    return codec_refuse(&noted_point_codec, n, VI_EPROTO);
+}
+
+const char *omission_text(enum replica_omission o)
+{
+    static const char *const text[] = {
+        [OMITS_LEFT_TO_XL] = "it is off, and only `xl` knows it: start it, or use `violin guest "
+                             "forget` if it is gone",
+        [OMITS_NEIGHBOUR] = "its first network interface is in another environment, which has no "
+                            "replicas: replicate that one, too",
+        [OMITS_COVERED_NEIGHBOUR] = "its first network interface is in another environment, and it "
+                                    "is replicated and recovered with that one"};
+
+    return text[o];
+}

@@ -28,13 +28,36 @@ struct replica_question {
     struct vi_id env, guest, round;
     uint32_t offset;
     uint32_t bandwidth; /* KiB/s that the receiver allows; 0: any */
+    /* GUESTS. An earlier release sends neither, and is told of no omissions. */
+    uint32_t every_s; /* the source is to expect rounds so often */
+    bool has_stopped; /* it is to expect none */
 };
+
+/* Why a source offers no round of a guest in the environment. These are sent and stored. */
+enum replica_omission {
+    OMITS_NOTHING,
+    OMITS_LEFT_TO_XL, /* it is off, and only `xl` knows how to start it */
+    /* Its first interface is in another environment, which nobody replicates, or somebody does. */
+    OMITS_NEIGHBOUR,
+    OMITS_COVERED_NEIGHBOUR
+};
+
+static inline bool omission_is_neighbour(enum replica_omission o)
+{
+    return o >= OMITS_NEIGHBOUR;
+}
+
+/* As a clause about "it". NULL for OMITS_NOTHING. */
+const char *omission_text(enum replica_omission o);
 
 struct replica_guest {
     struct vi_id uuid, likeness; /* see likeness.h */
     char name[HV_NAME_MAX];
     uint64_t epoch; /* of its owner */
     bool runs;
+    /* Only in the answer to GUESTS. */
+    unsigned n_disks;
+    enum replica_omission omission;
 };
 
 struct replica_answer {
@@ -71,6 +94,8 @@ struct point_label {
     enum consistency consistency;
     struct vi_id source;
     char source_name[2 * ENV_DOMAIN_MAX];
+    bool is_held;   /* against pruning */
+    uint32_t edits; /* how often that has changed */
 };
 
 /* STORE_POINT, by the point's id. */
@@ -80,7 +105,7 @@ struct point_row {
 };
 
 /* STORE_REPLICATION, by the environment's id. */
-#define REPLICATION_RECORD_MAX (2 * ENV_RECORD_MAX + REPLICAS_MAX * 32)
+#define REPLICATION_RECORD_MAX (2 * ENV_RECORD_MAX + REPLICAS_MAX * 96)
 struct replication_record {
     struct vi_id env;
     char name[ENV_NAME_MAX], home[ENV_DOMAIN_MAX];
@@ -98,9 +123,37 @@ struct replication_record {
         struct vi_id replica;
         uint64_t since; /* microseconds since 1970, by this host's clock */
     } gone[REPLICAS_MAX];
+    /* The guests that have no point or get none, for the same reason. None of them is gone. */
+    unsigned n_lacking;
+    struct lacking_guest {
+        struct vi_id replica;
+        char name[HV_NAME_MAX];
+        enum replica_omission omission;
+    } lacking[REPLICAS_MAX];
+    bool is_found;    /* it comes from the pool's notes, and no operator has seen to it yet */
+    bool skips_check; /* nobody means to recover the environment on this host */
+};
+
+/* The bytes of a struct point_note. Its schedule lists no guests. */
+struct noted_point {
+    struct point_row row;
+    struct replication_record of;
+};
+
+/* Also checks what it means, since the pool may have been another host's. */
+int noted_point_decode(struct noted_point *n, const struct vi_id *env, const uint8_t *data,
+                       size_t len);
+
+/* STORE_READER, at a source: a receiver whose rounds it expects. */
+#define READER_RECORD_MAX 320
+struct reader_record {
+    struct vi_id env, receiver;
+    char name[2 * ENV_DOMAIN_MAX], domain[ENV_DOMAIN_MAX];
+    uint32_t every_s;
+    uint64_t heard; /* microseconds since 1970; it may have asked a little later, too */
 };
 
 extern const struct codec replica_question_codec, replica_answer_codec, point_description_codec,
-    point_row_codec, replication_record_codec;
+    point_row_codec, replication_record_codec, noted_point_codec, reader_record_codec;
 
 #endif

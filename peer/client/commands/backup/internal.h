@@ -44,6 +44,11 @@ int point_look_up(struct cli_client *c, struct named_point *p, char manifest[MAN
 int point_read_disk(struct cli_client *c, const struct named_point *p, const struct manifest *m,
                     unsigned i, uint8_t *disk);
 
+/* Passes the records of a backup of the point on, but for the last one. */
+typedef int point_sink(void *arg, struct backup_record record, const void *bytes);
+int point_send(struct cli_client *c, const struct named_point *p, const struct manifest *m,
+               point_sink *sink, void *arg);
+
 /* attached.c. `host` is read at each report. A cancellation ends the process. */
 void attached_begin(const struct cli_client *c, const struct args *a, const char *method,
                     const char *subject, const char *host);

@@ -1,5 +1,6 @@
 /* A restore point in the place of a guest or of an archive: GUEST@POINT. */
 #include <fcntl.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "peer/base/file.h"
@@ -39,6 +40,9 @@ int point_look_up(struct cli_client *c, struct named_point *p, char manifest[MAN
         fprintf(stderr,
                 "warning: a later round has found damage in the replica, which %s may have, too\n",
                 cli_text(&r, "name"));
+    if (cli_text_is(&r, "state", "doubtful"))
+        fprintf(stderr, "warning: a disk in %s was known to differ from its other copy\n",
+                cli_text(&r, "name"));
     (void)cli_get_text(&r, "id", p->point, sizeof p->point);
     p->taken_at = (time_t)cli_get_number(&r, "at", 0);
     copy_text(&r, "text", p->file, sizeof p->file);
@@ -46,6 +50,55 @@ int point_look_up(struct cli_client *c, struct named_point *p, char manifest[MAN
     if (manifest_decode(m, manifest, strlen(manifest)))
         return cli_fail("the point's description can't be read: upgrade Violin here");
     return 0;
+}
+
+static int pass_records(int fd, const struct manifest *m, uint8_t *data, point_sink *sink,
+                        void *arg)
+{
+    uint64_t sectors[BACKUP_DISKS_MAX] = {0};
+    uint8_t head[BACKUP_HEAD];
+    struct backup_record r;
+    int err = 0;
+
+    for (unsigned i = 0; i < m->disks.n; i++)
+        sectors[i] = m->disks.disk[i].sectors;
+    while (!err) {
+        if (!file_read_all(fd, head, sizeof head) ||
+            backup_record_decode(&r, head, sectors, m->disks.n) ||
+            !file_read_all(fd, data, backup_record_bytes(&r)) || r.kind == BACKUP_FAILED)
+            return cli_fail("the point's disks can't be read: see `violin guest points %s`",
+                            m->guest.name);
+        if (r.kind == BACKUP_DONE)
+            break;
+        err = sink(arg, r, data);
+    }
+    return err;
+}
+
+int point_send(struct cli_client *c, const struct named_point *p, const struct manifest *m,
+               point_sink *sink, void *arg)
+{
+    char stream[VI_ID_TEXT], own[VI_ID_TEXT] = "";
+    uint8_t *data = malloc(BACKUP_DATA_MAX);
+    struct cli_client line;
+    msgpack_object r;
+
+    if (!data)
+        return cli_fail("out of memory");
+
+    backup_new_stream(stream);
+    int err = backup_open_stream(c, &line, stream, NULL, own);
+    if (!err)
+        err = cli_call(c, "point.read",
+                       CLI_PARAMS(P_TEXT("guest", p->guest), P_TEXT("point", p->point),
+                                  P_TEXT("stream", stream), P_TEXT("to", own)),
+                       &r);
+    if (!err)
+        err = fcntl(line.fd, F_SETFL, 0) ? cli_fail("the stream can't be used")
+                                         : pass_records(line.fd, m, data, sink, arg);
+    cli_disconnect(&line);
+    free(data);
+    return err;
 }
 
 static bool read_stream(int fd, uint64_t sectors, uint8_t *disk)

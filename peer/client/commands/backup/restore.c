@@ -18,6 +18,8 @@ struct restoring {
     struct input in;
     bool is_point; /* in the place of `in` */
     struct named_point point;
+    struct cli_client of_point; /* leads to the host that has the point */
+    bool sends_point; /* the guest that it replaces is on another host, so its disks are sent */
 
     char text[MANIFEST_MAX + 1], end[MANIFEST_MAX + 1], file[HV_FILE_MAX + 1]; /* members */
     struct manifest m;
@@ -41,7 +43,7 @@ static int ask(struct restoring *s, const char *method, msgpack_object *r)
         CLI_PARAMS(P_TEXT("stream", s->stream), P_TEXT_IF(plans, "name", a->name),
                    P_TEXT_IF(plans, "env", a->env), P_TEXT_IF(plans, "storage", a->storage),
                    P_TEXT_IF(plans, "without", a->without), P_FLAG("replace", plans && a->replace),
-                   P_TEXT_IF(plans && s->is_point, "point", s->point.point));
+                   P_TEXT_IF(plans && s->is_point && !s->sends_point, "point", s->point.point));
     return cli_call(s->c, method, p, r);
 }
 
@@ -311,6 +313,15 @@ static int reseed_clone(struct restoring *s, unsigned i)
     return err;
 }
 
+static int pass_on(void *restoring, struct backup_record record, const void *bytes)
+{
+    struct restoring *s = restoring;
+
+    if (record.kind == BACKUP_DATA)
+        attached_progress(&s->m.disks, record.disk, record.offset);
+    return send_record(s, record, bytes);
+}
+
 /* Its host clones the disks. The stream carries only a copy's new seed. */
 static int take_point(struct restoring *s)
 {
@@ -321,6 +332,8 @@ static int take_point(struct restoring *s)
         err = fetch_image(s, i);
     if (!err)
         err = need_stream(s);
+    if (!err && s->sends_point)
+        return s->m.disks.n ? point_send(&s->of_point, &s->point, &s->m, pass_on, s) : 0;
     for (unsigned i = 0; !err && i < s->m.disks.n; i++)
         err = may_need_new_seed(s, i) ? reseed_clone(s, i) : 0;
     return err;
@@ -345,6 +358,42 @@ static void go_to_original(struct restoring *s)
         (void)cli_get_text(there, "host_id", s->c->other, sizeof s->c->other);
 }
 
+static void reach_host(struct restoring *s, const char *host)
+{
+    cli_disconnect(&s->of_point);
+    cli_client_init(&s->of_point, s->c->path);
+    s->of_point.host = s->c->host;
+    snprintf(s->of_point.other, sizeof s->of_point.other, "%s", host);
+}
+
+/* With `--replace`, the host that is named may be the point's or the guest's. */
+static int find_point(struct restoring *s)
+{
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("guest", s->point.guest), P_TEXT("point", s->point.point));
+    msgpack_object r;
+
+    reach_host(s, s->c->other);
+    if (s->a->replace && s->c->other[0] && cli_try(&s->of_point, "point.read", p, &r) &&
+        s->of_point.code == VI_ENOTFOUND)
+        reach_host(s, "");
+    return point_look_up(&s->of_point, &s->point, s->text, &s->m);
+}
+
+/* Another domain's host takes no restore, so only this domain's guests are followed. */
+static void follow_guest_of_point(struct restoring *s)
+{
+    char uuid[VI_UUID_TEXT];
+    const msgpack_object *r = cli_peek(&s->of_point, "locate",
+                                       CLI_PARAM("guest", vi_uuid_format(&s->m.guest.uuid, uuid)));
+    const msgpack_object *there = NULL;
+
+    if (cli_length(cli_get(r, "found")) == 1 && cli_each(cli_get(r, "found"), &there) &&
+        !cli_is_true(there, "here") && !cli_get(there, "domain"))
+        (void)cli_get_text(there, "host_id", s->c->other, sizeof s->c->other);
+    s->sends_point = strcmp(s->c->other, s->of_point.other) != 0;
+}
+
 int restore_doubt_end(const struct cli_client *c, int err)
 {
     if (c->code == VI_EAGAIN || c->reason == VI_RESTORE_LOST)
@@ -360,7 +409,9 @@ static int restore(struct restoring *s)
 
     attached_begin(s->c, s->a, "guest.restore", s->a->name ? s->a->name : s->m.guest.name,
                    s->c->other);
-    if (s->a->replace && !s->c->other[0] && !s->is_point)
+    if (s->a->replace && s->is_point)
+        follow_guest_of_point(s);
+    else if (s->a->replace && !s->c->other[0])
         go_to_original(s);
     int err = offer(s);
     if (!err)
@@ -427,12 +478,14 @@ static int do_restore(struct cli_client *c, struct args *a)
     if (a->n > 1)
         snprintf(c->other, sizeof c->other, "%s", a->arg[1]);
     cli_client_init(&s.line, NULL);
-    int err = s.is_point ? point_look_up(c, &s.point, s.text, &s.m) : read_manifest(&s);
+    cli_client_init(&s.of_point, NULL);
+    int err = s.is_point ? find_point(&s) : read_manifest(&s);
     if (!err)
         err = confirm_replacing(&s);
     if (!err)
         err = a->check ? only_check(&s) : attached_end(restore(&s));
     input_close(&s.in);
+    cli_disconnect(&s.of_point);
     return err;
 }
 
@@ -466,7 +519,7 @@ const struct cli_command cli_restore_commands[] = {
              "The guest never comes back beside its original. Either it replaces that, or all "
              "hosts must answer that they don't have it. For a trial, use `--name` and `--env`.\n"
              "FILE may be GUEST@POINT, a restore point on that host. Its disks are cloned, so no "
-             "data is copied.",
+             "data is copied. With `--replace`, they are sent to the guest's host instead.",
      .options = options,
      .fails = "the guest isn't restored",
      .ask = do_restore},

@@ -1,8 +1,13 @@
 /* See recover.h. */
 #include "peer/client/commands/env/recover.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
+#include <unistd.h>
+
+#define ADOPTION_MOST_S 180
+#define LOOK_EVERY_US   500000
 
 void cli_print_replica_ages(const msgpack_object *status)
 {
@@ -26,7 +31,7 @@ static int choose(struct cli_client *c, const struct args *a)
 
     if (!keeps_originals && strcmp(a->kind, "recovered") != 0)
         return cli_usage("`%s` is not a choice: use `recovered` or `original`", a->kind);
-    if (a->force || a->check || a->guest || a->since)
+    if (a->force || a->check || a->guest || a->since || a->without || a->recover || a->name)
         return cli_usage("`--choose` decides for a whole recovery, and takes no other option");
 
     int err = cli_order(c, a, "env.recover.choose",
@@ -34,6 +39,125 @@ static int choose(struct cli_client *c, const struct args *a)
     if (!err && !a->json)
         printf("the %s guests of %s go on; the %s ones are being stopped, and their disks stay\n",
                a->kind, a->arg[0], keeps_originals ? "recovered" : "original");
+    return err;
+}
+
+static int confirm_adoption(const struct args *a)
+{
+    if (a->yes)
+        return CLI_OK;
+    if (!cli_may_ask(a))
+        return cli_fail("this restarts the guests of %s, and they never go home again: add `--yes`",
+                        a->arg[0]);
+
+    fprintf(stderr,
+            "This restarts the guests of %s in this domain, and they never go home again.\n",
+            a->arg[0]);
+    return cli_confirm_or_give_up();
+}
+
+/* The guests that ran before an adoption. */
+struct runners {
+    char (*uuid)[VI_UUID_TEXT];
+    size_t n;
+};
+
+static bool runs(const msgpack_object *guest)
+{
+    return !strcmp(cli_text(guest, "state"), "running");
+}
+
+static int list_runners(struct cli_client *c, struct runners *out)
+{
+    msgpack_object r;
+    int err = cli_call(c, "guests.all", NULL, &r);
+    if (err)
+        return err;
+
+    out->uuid = calloc(cli_length(cli_get(&r, "guests")) + 1, sizeof *out->uuid);
+    if (!out->uuid)
+        return cli_fail("out of memory");
+    for (const msgpack_object *g = NULL; cli_each(cli_get(&r, "guests"), &g);)
+        out->n += runs(g) && cli_get_text(g, "uuid", out->uuid[out->n], sizeof *out->uuid);
+    return CLI_OK;
+}
+
+/* ran: NULL for the former environment, which is to have no guests at all. */
+static bool is_awaited(const msgpack_object *guest, const struct runners *ran)
+{
+    if (!ran)
+        return true;
+    for (size_t i = 0; i < ran->n; i++)
+        if (!strcmp(ran->uuid[i], cli_text(guest, "uuid")))
+            return !runs(guest);
+    return false;
+}
+
+static bool has_awaited(const msgpack_object *guests, const struct runners *ran)
+{
+    for (const msgpack_object *g = NULL; cli_each(guests, &g);)
+        if (is_awaited(g, ran))
+            return true;
+    return false;
+}
+
+static int await_adoptees(struct cli_client *c, const char *env, const struct runners *ran)
+{
+    const double until = cli_seconds_now() + ADOPTION_MOST_S;
+    msgpack_object r;
+    int err;
+
+    while (!(err = cli_call(c, "guests.all", CLI_PARAM("env", env), &r)) &&
+           has_awaited(cli_get(&r, "guests"), ran) && cli_seconds_now() < until)
+        usleep(LOOK_EVERY_US);
+    if (err)
+        return err;
+
+    for (const msgpack_object *h = NULL; !ran && cli_each(cli_get(&r, "missing"), &h);)
+        fprintf(stderr, "warning: %s %s, and its guests are adopted when it is back\n",
+                cli_text(h, "host"), cli_text(h, "why"));
+    for (const msgpack_object *g = NULL; cli_each(cli_get(&r, "guests"), &g);)
+        if (is_awaited(g, ran))
+            err = cli_fail("%s on %s %s: see `violin status` there", cli_text(g, "name"),
+                           cli_text(g, "host"),
+                           ran ? "doesn't run again" : "is still on the former Ethernet");
+    return err;
+}
+
+static int order_adoption(struct cli_client *c, const struct args *a, const struct runners *ran)
+{
+    char former[32], successor[32];
+    msgpack_object r;
+    int err = cli_order(c, a, "env.recover.adopt",
+                        CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("as", a->name)), &r);
+    if (err)
+        return err;
+
+    if (!a->json)
+        printf("%s is the home of %s now, and %s has no part in it\n", cli_text(&r, "home"),
+               cli_text(&r, "environment"), cli_text(&r, "former_home"));
+    fflush(stdout);
+
+    if (!cli_get_text(&r, "former_bridge", former, sizeof former) ||
+        !cli_get_text(&r, "bridge", successor, sizeof successor))
+        return CLI_OK;
+    err = await_adoptees(c, former, NULL);
+    return err ? err : await_adoptees(c, successor, ran);
+}
+
+static int adopt(struct cli_client *c, const struct args *a)
+{
+    struct runners ran = {0};
+
+    if (a->force || a->check || a->guest || a->since || a->without)
+        return cli_usage("`--adopt` takes no other options than `--name` and `--yes`");
+
+    int err = confirm_adoption(a);
+    if (!err)
+        err = list_runners(c, &ran);
+    if (!err)
+        err = order_adoption(c, a, &ran);
+    free(ran.uuid);
     return err;
 }
 
@@ -73,6 +197,8 @@ static int conclude(const struct args *a, const msgpack_object *r)
 
     if (a->json)
         cli_json(r, true);
+    for (const msgpack_object *g = NULL; cli_each(cli_get(r, "left_out"), &g);)
+        fprintf(stderr, "%s is left out: %s\n", cli_text(g, "guest"), cli_text(g, "why"));
     for (const msgpack_object *g = NULL; cli_each(guests, &g);) {
         if (cli_get(g, "why")) {
             fprintf(stderr, "violin: %s: %s\n", cli_text(g, "guest"), cli_text(g, "why"));
@@ -82,15 +208,20 @@ static int conclude(const struct args *a, const msgpack_object *r)
                    cli_text(r, "host"));
         }
     }
+
+    for (const msgpack_object *e = NULL; !a->json && cli_each(cli_get(r, "unattached"), &e);)
+        printf("%.*s is a LAN of its home. Connect this site's with `violin env attach %.*s "
+               "BRIDGE`.\n",
+               (int)e->via.str.size, e->via.str.ptr, (int)e->via.str.size, e->via.str.ptr);
     return status;
 }
 
 static int order(struct cli_client *c, const struct args *a, uint64_t before, bool check,
                  msgpack_object *r)
 {
-    const struct cli_param *p = CLI_PARAMS(P_TEXT("name", a->arg[0]), P_TEXT("guest", a->guest),
-                                           P_NUMBER_IF(before, "before", before),
-                                           P_FLAG("force", a->force), P_FLAG("check", check));
+    const struct cli_param *p = CLI_PARAMS(
+        P_TEXT("name", a->arg[0]), P_TEXT("guest", a->guest), P_TEXT("without", a->without),
+        P_NUMBER_IF(before, "before", before), P_FLAG("force", a->force), P_FLAG("check", check));
 
     return check ? cli_call(c, "env.recover", p, r) : cli_begin(c, "env.recover", p, r);
 }
@@ -103,6 +234,10 @@ static int do_recover(struct cli_client *c, struct args *a)
 
     if (a->kind)
         return choose(c, a);
+    if (a->recover)
+        return adopt(c, a);
+    if (a->name)
+        return cli_usage("`--name` is for `--adopt`");
     if (!cli_since("--before", a->since, &ago))
         return CLI_USAGE;
     if (ago >= now)
@@ -122,8 +257,11 @@ static int do_recover(struct cli_client *c, struct args *a)
 }
 
 static const struct cli_option options[] = {
-    CLI_FLAG("check", 0, check, "Only show the points that would be used."),
+    CLI_FLAG("check", 0, check,
+             "Change nothing, and fail if a guest would lack a point, space, memory, an image or a "
+             "network."),
     CLI_VALUE("only", 0, "GUEST", guest, "Recover only the guest with this name or UUID."),
+    CLI_VALUE("without", 0, "GUESTS", without, "Leave these guests out, like `test,build`."),
     CLI_VALUE("before", 0, "TIME", since,
               "Use each guest's newest point from before this time, such as `09:30` or `2h`."),
     CLI_FLAG("force", 'F', force, "Recover guests even if their originals are known to run."),
@@ -131,6 +269,11 @@ static const struct cli_option options[] = {
                "In the environment's home, after a recovery: let the `recovered` or the `original` "
                "guests go on, and stop the others.",
                "recovered original"),
+    CLI_FLAG("adopt", 0, recover,
+             "After a recovery, if the home is gone for good: make this domain the guests' home. "
+             "Those that run are restarted."),
+    CLI_VALUE("name", 0, "NAME", name, "With `--adopt`, give the environment this name."),
+    CLI_YES,
     {0}};
 
 const struct cli_command cli_env_recover_commands[] = {
@@ -144,6 +287,7 @@ const struct cli_command cli_env_recover_commands[] = {
              "Their Ethernet stays apart from that of the originals until one copy of each guest "
              "has yielded. The disks of both stay. See violin-recovery(7).",
      .options = options,
-     .fails = "an original is known to run, or a guest can't be restored or started",
+     .fails = "an original is known to run, or a guest that you haven't left out can't be restored "
+              "or started",
      .ask = do_recover},
     {.name = NULL}};

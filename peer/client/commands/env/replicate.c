@@ -40,8 +40,11 @@ static void print_guests(const msgpack_object *env)
         {NULL, NULL, CLI_TEXT}};
 
     cli_table(cli_get(env, "guests"), fields, "no guests were found yet");
-    for (const msgpack_object *g = NULL; cli_each(cli_get(env, "guests"), &g);)
+    for (const msgpack_object *g = NULL; cli_each(cli_get(env, "guests"), &g);) {
         print_notes(cli_text(g, "name"), g);
+        if (cli_get(g, "note"))
+            cli_line(2, "%s gets no point here: %s", cli_text(g, "name"), cli_text(g, "note"));
+    }
 }
 
 static void print_problems(const msgpack_object *env)
@@ -52,6 +55,21 @@ static void print_problems(const msgpack_object *env)
         if (cli_get(g, "problem") && !cli_text_is(g, "problem", cli_text(env, "problem")))
             cli_line(2, "%s: %s", cli_text(g, "name"), cli_text(g, "problem"));
     cli_print_doubts(env);
+}
+
+static void print_sent(const msgpack_object *guests)
+{
+    static const struct cli_field fields[] = {
+        {"guest", "GUEST", CLI_TEXT},       {"environment", "ENVIRONMENT", CLI_TEXT},
+        {"receiver", "RECEIVER", CLI_TEXT}, {"every_s", "EVERY", CLI_SECONDS},
+        {"state", "STATE", CLI_TEXT},       {NULL, NULL, CLI_TEXT}};
+
+    printf("Other hosts replicate these guests of this host:\n");
+    cli_table(guests, fields, "");
+    for (const msgpack_object *g = NULL; cli_each(guests, &g);)
+        if (cli_get(g, "problem"))
+            cli_line(2, "%s: %s", cli_text(g, cli_get(g, "guest") ? "guest" : "environment"),
+                     cli_text(g, "problem"));
 }
 
 static void print_replicas(const msgpack_object *r)
@@ -66,6 +84,10 @@ static void print_replicas(const msgpack_object *r)
         print_schedule(env);
         print_guests(env);
         print_problems(env);
+    }
+    if (cli_length(cli_get(r, "sent"))) {
+        putchar('\n');
+        print_sent(cli_get(r, "sent"));
     }
 }
 
@@ -100,9 +122,14 @@ static int stop(struct cli_client *c, const struct args *a)
     msgpack_object r;
     int err = cli_order(c, a, "env.replicate.stop", CLI_PARAM("env", a->arg[0]), &r);
 
-    if (!err && !a->json)
+    if (err || a->json)
+        return err;
+
+    if (cli_get(&r, "forgotten_receivers"))
+        printf("this host no longer waits for the silent receivers of %s\n", a->arg[0]);
+    else
         print_schedule(&r);
-    return err;
+    return CLI_OK;
 }
 
 static int remove_all(struct cli_client *c, const struct args *a)
@@ -137,6 +164,17 @@ static void show_rounds(void *bar, const msgpack_object *r, const msgpack_object
         cli_bar_show(bar, done, of);
 }
 
+/* A peer of an earlier release doesn't say how many it keeps. */
+static void print_fate(const struct args *a, const msgpack_object *env)
+{
+    if (a->wait)
+        printf(
+            "These points are held until you use `violin guest points GUEST --release POINT`.\n");
+    else if (cli_get(env, "keeps_newest"))
+        printf("These points may be pruned after %.0f further round(s): `--hold` prevents that.\n",
+               cli_get_number(env, "keeps_newest", 0));
+}
+
 static int await_rounds(struct cli_client *c, const struct args *a)
 {
     struct cli_bar bar = cli_bar_new(a, "copying");
@@ -149,6 +187,8 @@ static int await_rounds(struct cli_client *c, const struct args *a)
         cli_json(env, true);
     else if (env)
         print_guests(env);
+    if (env && !err && !a->json)
+        print_fate(a, env);
     return cli_ended(c, err);
 }
 
@@ -165,8 +205,11 @@ static int confirm_retention(struct cli_client *c, const struct args *a)
 static int set_schedule(struct cli_client *c, const struct args *a)
 {
     uint64_t every_s = 0, quota_mib = 0;
+    const bool checks = a->state && !strcmp(a->state, "on");
     msgpack_object r;
 
+    if (a->state && !checks && strcmp(a->state, "off") != 0)
+        return cli_usage("`%s` is not a setting of `--checks`: use `on` or `off`", a->state);
     if (!cli_duration("`--every`", a->every, EVERY_MOST_DAYS, &every_s) ||
         !cli_amount("`--quota`", a->quota, "MiB", 0, QUOTA_MOST_MIB, &quota_mib))
         return CLI_USAGE;
@@ -174,7 +217,8 @@ static int set_schedule(struct cli_client *c, const struct args *a)
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("env", a->arg[0]), P_NUMBER_IF(a->every != NULL, "every_s", every_s),
                    P_TEXT("keep", a->keep), P_NUMBER_IF(a->quota != NULL, "quota", quota_mib << 20),
-                   P_FLAG("now", a->now), P_FLAG("verify", a->verify), P_FLAG("force", a->force));
+                   P_FLAG("now", a->now), P_FLAG("verify", a->verify), P_FLAG("force", a->force),
+                   P_FLAG("hold", a->wait), P_NUMBER_IF(a->state != NULL, "checks", checks));
     int err = a->keep ? confirm_retention(c, a) : 0;
     if (!err)
         err =
@@ -192,12 +236,12 @@ static int set_schedule(struct cli_client *c, const struct args *a)
 
 static int do_replicate(struct cli_client *c, struct args *a)
 {
-    bool sets = a->every || a->keep || a->quota || a->now;
+    bool sets = a->every || a->keep || a->quota || a->now || a->state;
 
     if (a->stop + a->removes + sets > 1)
         return cli_usage("`--stop` and `--delete` take no other option than `--yes`");
-    if ((a->verify || a->force) && !a->now)
-        return cli_usage("`--verify` and `--force` are for one round: add `--now`");
+    if ((a->verify || a->force || a->wait) && !a->now)
+        return cli_usage("`--verify`, `--force` and `--hold` are for one round: add `--now`");
     if (a->stop)
         return stop(c, a);
     return a->removes ? remove_all(c, a) : set_schedule(c, a);
@@ -216,8 +260,42 @@ static int confirm_point(const struct args *a)
     return cli_confirm_or_give_up();
 }
 
+static int remove_all_points(struct cli_client *c, const struct args *a)
+{
+    int err = CLI_OK;
+
+    if (!a->yes && !cli_may_ask(a))
+        return cli_fail("this deletes all points of the removed guest %s: add `--yes`", a->arg[0]);
+    if (!a->yes) {
+        fprintf(stderr, "This deletes all points of the removed guest %s.\n", a->arg[0]);
+        err = cli_confirm_or_give_up();
+    }
+
+    if (!err)
+        err = cli_order(c, a, "guest.points.remove", CLI_PARAM("guest", a->arg[0]), NULL);
+    if (!err && !a->json)
+        printf("the points of %s are removed\n", a->arg[0]);
+    return err;
+}
+
+static int hold_point(struct cli_client *c, const struct args *a, const char *point, bool holds)
+{
+    msgpack_object r;
+    int err = cli_order(
+        c, a, "point.hold",
+        CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_TEXT("point", point), P_NUMBER("hold", holds)),
+        &r);
+
+    if (!err && !a->json)
+        printf("the point %s of %s %s\n", cli_text(&r, "name"), a->arg[0],
+               holds ? "is held against pruning" : "may be pruned again");
+    return err;
+}
+
 static int remove_point(struct cli_client *c, const struct args *a)
 {
+    if (!strcmp(a->remove, "all"))
+        return remove_all_points(c, a);
     if (!strcmp(a->remove, "latest"))
         return cli_usage("a round may replace `latest` at any moment: give the point's name");
 
@@ -253,8 +331,12 @@ static int do_points(struct cli_client *c, struct args *a)
     const msgpack_object *newest = NULL;
     msgpack_object r;
 
+    if (!!a->remove + !!a->keep + !!a->to > 1)
+        return cli_usage("use only one of `--remove`, `--hold` and `--release`");
     if (a->remove)
         return remove_point(c, a);
+    if (a->keep || a->to)
+        return hold_point(c, a, a->keep ? a->keep : a->to, a->keep != NULL);
 
     int err = cli_order(c, a, "guest.points", CLI_PARAM("guest", a->arg[0]), &r);
     if (err || a->json)
@@ -264,6 +346,9 @@ static int do_points(struct cli_client *c, struct args *a)
     if (cli_each(cli_get(&r, "points"), &newest))
         print_notes(a->arg[0], newest);
     print_superseded(cli_get(&r, "points"));
+    for (const msgpack_object *p = NULL; cli_each(cli_get(&r, "points"), &p);)
+        if (cli_is_true(p, "held"))
+            cli_line(2, "%s is held", cli_text(p, "name"));
     return CLI_OK;
 }
 
@@ -276,17 +361,26 @@ static const struct cli_option replicate_options[] = {
     CLI_VALUE(
         "quota", 0, "SIZE", quota,
         "Let its points use this much, with their images. The default, 0, is half of `disk-pool`."),
+    CLI_CHOICE("checks", 0, "on|off", state,
+               "Warn if a recovery on this host would fail. The default is `on`.", "on off"),
     CLI_FLAG("now", 0, now, "Make a point of each guest now, and wait for them."),
+    CLI_FLAG("hold", 0, wait, "With `--now`, hold the new points against pruning."),
     CLI_FLAG("verify", 0, verify, "With `--now`, compare all data with the source."),
     CLI_FLAG("force", 'F', force,
              "With `--now`, accept a guest that seems to be an older copy than its newest point."),
-    CLI_FLAG("stop", 0, stop, "Make no further points, and keep those that exist."),
+    CLI_FLAG("stop", 0, stop,
+             "Make no further points, and keep those that exist. On a guest's host, stop warning "
+             "of a receiver that has fallen silent."),
     CLI_FLAG("delete", 0, removes, "Make no further points, and delete all that exist."),
     CLI_YES,
     {0}};
 
 static const struct cli_option points_options[] = {
-    CLI_VALUE("remove", 'r', "POINT", remove, "Delete this point instead."), CLI_YES, {0}};
+    CLI_VALUE("hold", 0, "POINT", keep, "Keep this point from being pruned or deleted."),
+    CLI_VALUE("release", 0, "POINT", to, "Let this point be pruned again."),
+    CLI_VALUE("remove", 'r', "POINT", remove, "Delete this point, or `all` of a removed guest."),
+    CLI_YES,
+    {0}};
 
 const struct cli_command cli_env_replica_commands[] = {
     {.name = "env replicate",
@@ -304,14 +398,14 @@ const struct cli_command cli_env_replica_commands[] = {
      .ask = do_replicate},
     {.name = "env replicas",
      .args = "[ENV]",
-     .what = "Show the replicas on this host, and how old they are.",
+     .what = "Show the replicas on this host and of its guests, and how old they are.",
      .call = {"env.replicas", "env", print_replicas}},
     {.name = NULL}};
 
 const struct cli_command cli_guest_point_commands[] = {
     {.name = "guest points",
      .args = "GUEST",
-     .what = "List a guest's restore points on this host, or delete one.",
+     .what = "List a guest's restore points on this host, or hold or delete one.",
      .text = "A point is named after its time in UTC. `violin guest restore` and `violin guest "
              "backup` take GUEST@POINT, or GUEST@latest.",
      .options = points_options,
