@@ -8,7 +8,7 @@
 
 #include "peer/root/agent/beacons.h"
 #include "peer/root/agent/lan.h"
-#include "peer/root/agent/uplink.h"
+#include "peer/root/agent/bridges/uplink.h"
 #include "peer/root/agent/firewall.h"
 #include "peer/root/agent/tap_check.h"
 #include "peer/base/fail.h"

@@ -1,5 +1,5 @@
 /* See uplink.h. */
-#include "peer/root/agent/uplink.h"
+#include "peer/root/agent/bridges/uplink.h"
 
 #include <net/if.h>
 #include <stdio.h>
