@@ -1,4 +1,5 @@
-/* A round's records and calls, what a receiver stores, and `--keep`. */
+/* A round's records and calls, what a receiver stores and finds in its pool, a guest's doubts, and
+ * `--keep`. */
 #include <stdlib.h>
 
 #include "tests/unit/peer/daemon/replicas/parsers.h"

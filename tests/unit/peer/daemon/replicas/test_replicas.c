@@ -129,7 +129,8 @@ static void survey(struct receiver *r, bool finds, bool is_certain)
     if (finds)
         schedule_found(&r->guest);
     else
-        schedule_not_found(&r->env, &r->guest, r->now, is_certain);
+        schedule_not_found(&r->env, &r->guest, r->now,
+                           is_certain ? ABSENCE_LIKELY : ABSENCE_DOUBTFUL);
     schedule_surveyed(&r->env, r->now, is_certain);
 }
 
@@ -228,6 +229,30 @@ static void test_silence_is_no_removal(void **state)
     assert_false(schedule_is_gone(&r.guest));
 }
 
+static void test_a_trail_proves_a_removal_at_once(void **state)
+{
+    struct receiver r = started(EVERY);
+    (void)state;
+
+    schedule_not_found(&r.env, &r.guest, r.now, ABSENCE_PROVEN);
+    assert_true(schedule_is_gone(&r.guest));
+}
+
+static void test_an_omitted_guest_is_missed_and_never_gone(void **state)
+{
+    struct receiver r = started(EVERY);
+    (void)state;
+
+    for (int i = 0; i < 20; i++) {
+        survey(&r, false, true);
+        schedule_omitted(&r.env, &r.guest, r.now, true);
+        assert_false(schedule_is_gone(&r.guest) || schedule_may_begin(&r.guest));
+    }
+    assert_true(has_missed(&r, EVERY));
+    next_round(&r, ROUND_MADE_POINT);
+    assert_false(has_missed(&r, 0));
+}
+
 /* ---- parsers */
 
 static void mutate(uint8_t *bytes, int len)
@@ -268,6 +293,75 @@ static void test_the_largest_messages_fit_and_bear_damage(void **state)
     mutate(bytes, encode_as(disk_point, &point, bytes, sizeof bytes));
     round_record_encode(bytes, &(struct round_record){.kind = ROUND_HASHES, .length = ROUND_PIECE});
     mutate(bytes, ROUND_HEAD);
+}
+
+static void test_slots_bear_damage_and_name_only_points(void **state)
+{
+    struct catalog_entry read, e = {.point = {.id = {{1}},
+                                              .is_whole = true,
+                                              .n = 1,
+                                              .disk = {{.sectors = 8, .sector_size = DISK_SECTOR}}},
+                                    .n_volumes = 1,
+                                    .volume = {{.name = "violin.point-web.01234567.disk"}},
+                                    .note = {.point = {{1}}, .revision = 1, .len = 3}};
+    uint8_t slot[CATALOG_SLOT];
+    int len = catalog_slot_encode(&e, slot);
+    (void)state;
+
+    assert_true(len > 0);
+    assert_int_equal(catalog_slot_decode(&read, slot, (size_t)len), 0);
+    assert_string_equal(read.volume[0].name, e.volume[0].name);
+    mutate(slot + CATALOG_HEAD, len - CATALOG_HEAD);
+
+    for (int torn = 0; torn < len; torn++) {
+        slot[torn] ^= 1;
+        assert_int_not_equal(catalog_slot_decode(&read, slot, (size_t)len), 0);
+        slot[torn] ^= 1;
+    }
+
+    strcpy(e.volume[0].name, "root");
+    len = catalog_slot_encode(&e, slot);
+    assert_true(len < 0 || catalog_slot_decode(&read, slot, (size_t)len));
+
+    strcpy(e.volume[0].name, "violin.point-web");
+    e.note.len = POINT_NOTE_MAX;
+    assert_true(catalog_slot_encode(&e, slot) > 0);
+}
+
+static void test_notes_and_doubts_bear_damage(void **state)
+{
+    struct noted_point read,
+        n = {.row.label = {.name = "20270104-120000", .guest.name = "web", .source_name = "host1"},
+             .row.description.guest.name = "web",
+             .of = {.env = {{1}}, .name = "shop", .home = "earth", .every_s = SCHEDULE_DEFAULT_S}};
+    const struct guest_doubt doubt = {"xvda", 7, 2, {{0, 8}, {2048, DISK_SECTORS_MAX}}};
+    char options[HV_OPTIONS_MAX] = "";
+    uint8_t bytes[1024];
+    (void)state;
+
+    assert_true(retention_parse(&n.of.keep, "4,7d"));
+    int len = encode_as(noted_point, &n, bytes, sizeof bytes);
+    assert_int_equal(noted_point_decode(&read, &n.of.env, bytes, (size_t)len), 0);
+    assert_int_not_equal(noted_point_decode(&read, &(struct vi_id){{2}}, bytes, (size_t)len), 0);
+    mutate(bytes, len);
+
+    const struct reader_record reader = {.name = "host2.venus", .domain = "venus", .every_s = 5};
+    mutate(bytes, encode_as(reader_record, &reader, bytes, sizeof bytes));
+
+    assert_true(guest_doubt_add(options, &doubt) && guest_has_doubt(options));
+    mutate((uint8_t *)options, (int)strlen(options));
+}
+
+static void test_all_guests_can_lack_points(void **state)
+{
+    struct replication_record full = {
+        .every_s = SCHEDULE_DEFAULT_S, .definition_len = ENV_RECORD_MAX, .n_lacking = REPLICAS_MAX};
+    uint8_t bytes[REPLICATION_RECORD_MAX];
+    (void)state;
+
+    for (unsigned i = 0; i < full.n_lacking; i++)
+        memset(full.lacking[i].name, 'a', HV_NAME_MAX - 1);
+    assert_true(encode_as(replication_record, &full, bytes, sizeof bytes) > 0);
 }
 
 static void test_all_guests_can_be_gone(void **state)
@@ -318,7 +412,12 @@ int main(void)
         cmocka_unit_test(test_an_operator_waits_for_a_busy_guest),
         cmocka_unit_test(test_an_operator_waits_for_unknown_hosts),
         cmocka_unit_test(test_silence_is_no_removal),
+        cmocka_unit_test(test_a_trail_proves_a_removal_at_once),
+        cmocka_unit_test(test_an_omitted_guest_is_missed_and_never_gone),
         cmocka_unit_test(test_the_largest_messages_fit_and_bear_damage),
+        cmocka_unit_test(test_slots_bear_damage_and_name_only_points),
+        cmocka_unit_test(test_notes_and_doubts_bear_damage),
+        cmocka_unit_test(test_all_guests_can_lack_points),
         cmocka_unit_test(test_all_guests_can_be_gone),
         cmocka_unit_test(test_all_receivers_fit_into_their_record),
     };

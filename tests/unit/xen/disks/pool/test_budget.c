@@ -43,6 +43,24 @@ static void only_a_pool_that_can_fill_up_warns(void **unused)
     assert_false(pool_is_tight(&b));
 }
 
+/* LVM's usual area is 1 MiB, and has to hold two copies of the metadata. */
+static void the_metadata_area_bounds_the_points(void **unused)
+{
+    struct pool_budget b = {"vg/p", .size = GIB, .metadata_size = GIB,
+                            .group = {.area_size = 1020}};
+    char text[256];
+
+    (void)unused;
+    pool_set_limit(&b, GIB, 128, 0);
+    assert_true(pool_takes_points(&b));
+    assert_in_range(pool_volumes_for_points(&b), 1050, 1100);
+
+    b.group.area_used = 900;
+    assert_false(pool_takes_points(&b));
+    assert_int_equal(pool_volumes_for_points(&b), 0);
+    assert_true(pool_refuse_point(&b, text, sizeof text) && strstr(text, "metadata area"));
+}
+
 static void expect(const struct pool_budget *b, const char *state, const char *advice)
 {
     char text[256];
@@ -108,6 +126,7 @@ int main(void)
     static const struct CMUnitTest tests[] = {
         cmocka_unit_test(metadata_bound_what_is_promised),
         cmocka_unit_test(only_a_pool_that_can_fill_up_warns),
+        cmocka_unit_test(the_metadata_area_bounds_the_points),
         cmocka_unit_test(the_most_pressing_state_is_named),
         cmocka_unit_test(no_name_is_an_option_or_another_path),
     };

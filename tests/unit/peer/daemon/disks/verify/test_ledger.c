@@ -74,10 +74,37 @@ static void passes_are_due_and_paced(void **unused)
     assert_true(verify_rest(&(struct verify_result){.sectors = 8, .stopped = true}, 0) > 0);
 }
 
+static void united_and_limited_ranges_lose_nothing(void **unused)
+{
+    struct vi_rng rng;
+
+    (void)unused;
+    vi_rng_seed(&rng, 1);
+    for (int round = 0; round < 200; round++) {
+        struct verify_ranges r = {0};
+        bool differs[SECTORS_MOST] = {false};
+
+        for (int i = 0; i < 20; i++) {
+            const struct disk_range range = {vi_rng_below(&rng, SECTORS_MOST - 30),
+                                             1 + vi_rng_below(&rng, 30)};
+
+            for (uint64_t at = 0; at < range.sectors; at++)
+                differs[range.first + at] = true;
+            verify_ranges_unite(&r, range);
+        }
+
+        verify_ranges_limit(&r, 6);
+        assert_in_range(r.n, 1, 6);
+        for (unsigned at = 0; at < SECTORS_MOST; at++)
+            assert_in_range(ranges_with(&r, at), differs[at], 1);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(few_ranges_are_exact_and_many_lose_nothing),
+        cmocka_unit_test(united_and_limited_ranges_lose_nothing),
         cmocka_unit_test(passes_are_due_and_paced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
