@@ -44,6 +44,7 @@ struct survey {
     bool has_trails;   /* a guest that the roster lacks can't be on its way */
     bool lacks_domain; /* the roster knows of further hosts abroad */
     bool is_recovered; /* in this domain, so the home is expected to be silent */
+    bool lacks_home;   /* some of it is, indeed */
     unsigned n_wanted; /* the most hosts that the home has said there are */
     unsigned n_hosts, n_seen;
     struct asked_host host[HOSTS_MOST];
@@ -181,7 +182,10 @@ static bool take_page(void *survey, unsigned host, int err, const uint8_t *body,
     struct replica_answer a;
 
     replica_read_answer(s->d, &h->id, err, body, len, &a);
-    if (a.code && h->takes_part && !(s->is_recovered && !is_in_domain(s, &h->id))) {
+
+    bool is_excused = s->is_recovered && !is_in_domain(s, &h->id);
+    s->lacks_home |= a.code && h->takes_part && is_excused;
+    if (a.code && h->takes_part && !is_excused) {
         memcpy(s->problem, a.why, sizeof s->problem);
         s->doubtful = h->id;
     } else if (a.code && !err) {
@@ -331,7 +335,7 @@ static void take_absence(struct survey *s, struct replica *r, bool awaits_hosts)
 {
     const struct asked_host *last = find_host(s, &r->source);
     bool was_gone = schedule_is_gone(&r->schedule), has_left = !last || last->has_answered;
-    bool may_be_at_home = s->is_recovered && !is_in_domain(s, &r->source);
+    bool may_be_at_home = s->lacks_home && !is_in_domain(s, &r->source);
     bool is_certain = has_left && vi_id_is_zero(&s->doubtful) && !s->problem[0] && !may_be_at_home;
 
     if (has_left && awaits_hosts) /* it may be on one of those */
@@ -371,15 +375,15 @@ static bool lacks_hosts(const struct survey *s)
 
         n += (h->takes_part || has_guests) && (s->is_at_home || !is_in_domain(s, &h->id));
     }
-    if (s->is_recovered)
-        return false;
     return s->lacks_domain || n < s->n_wanted || !(s->is_at_home || s->has_heard_home);
 }
 
 /* True: the hosts that are lacking may still be heard of. */
 static bool judge_hosts(struct survey *s, struct replication *of)
 {
-    bool lacks = !s->problem[0] && lacks_hosts(s);
+    s->lacks_home |= s->is_recovered && lacks_hosts(s);
+
+    bool lacks = !s->problem[0] && !s->is_recovered && lacks_hosts(s);
     bool awaits = schedule_awaits_hosts(&of->schedule, daemon_now(), lacks);
 
     if (lacks && !awaits)
