@@ -195,19 +195,23 @@ class Peer:
         return r.stderr if r.returncode else r.stdout
 
     def start(self):
-        subprocess.Popen(self.program + ["peer"])
+        self.process = subprocess.Popen(self.program + ["peer"])
         wait_for("the peer answers", lambda: "alive" in self("members", False))
 
+    def lose_system_disk(self):
+        self.process.terminate()
+        self.process.wait()
+        sh(f"cd {self.dir}; rm -rf state agent run disks; test -z \"$(find . -name '*.point*')\"")
 
-@test
-def a_receiver_needs_no_hypervisor():
-    """it keeps a simulated guest's points in a real pool, and makes an archive of one"""
+
+def home_and_vault():
+    """The third is the file of the guest's disk. The vault has no pool yet."""
     sh("modprobe -d /run/kernel -a tun bridge; ip link set lo up; mkdir /media/sim; echo a kernel >/media/vmlinuz")
     sh("ip link add lan up type bridge; ip address add 192.0.2.1/24 dev lan")
     sh("echo cpus=2 memory=1024 dom0=256 >/media/sim/host.conf")
     home = Peer("one", 7411, {"hypervisor": "simulated", "simulated-dir": "/media/sim", "settle-time": 0,
                               "disk-pool": "simulated/violin"})
-    vault = Peer("two", 7421, {"hypervisor": "none"})
+    vault = Peer("two", 7421, {"hypervisor": "none", "disk-folder": "/media/two/disks"})
     home("init --domain earth --host home")
     home.start()
     vault("join --host vault " + json.loads(home("invite --operate --json"))["token"])
@@ -216,17 +220,33 @@ def a_receiver_needs_no_hypervisor():
     home("env create shop --guests 1 --kernel vmlinuz --memory 64 --disk 8M")
     disk, = glob.glob("/media/sim/disks/*.img")
     put(disk, "january", kib=2048)
-    wait_for("it asks for a pool", lambda: "disk-pool" in vault("env replicate shop", False))
+    return home, vault, disk
 
+
+def give_pool(vault):
     group("b")
     sh("lvcreate -T b/the-pool -L 48M --poolmetadataspare n")
     vault.configure({"disk-pool": "b/the-pool"})
     vault("config reload")
     wait_for("it has a pool", lambda: "is replicated" in vault("env replicate shop --keep 1", False))
+
+
+def catalog():
+    volume, = glob.glob("/dev/b/violin.points.catalog.*")
+    return volume
+
+
+@test
+def a_receiver_needs_no_hypervisor():
+    """it keeps a simulated guest's points in a real pool, and makes an archive of one"""
+    home, vault, disk = home_and_vault()
+    wait_for("it asks for a pool", lambda: "disk-pool" in vault("env replicate shop", False))
+    give_pool(vault)
     vault("env replicate shop --now")
     put(disk, "october", kib=4)
     guest, = json.loads(vault("env replicate shop --now --json"))["guests"]
-    assert (guest["compared"], guest["points"], guest["used"]) == (CHUNK, 1, 1024 * pool_kib()), guest
+    of_points = pool_kib() - mapped_kib(catalog())
+    assert (guest["compared"], guest["points"], guest["used"]) == (CHUNK, 1, 1024 * of_points), guest
 
     vault("guest backup shop-1@latest /media/shop.tar")
     with tarfile.open("/media/shop.tar") as tar:
@@ -234,6 +254,44 @@ def a_receiver_needs_no_hypervisor():
     assert "hypervisor" in vault("guest restore shop-1@latest --name test", False)
     assert "witness" in vault("disk create data 8M", False)
     home("guest restore /media/shop.tar --name test")
+    vault("env replicate shop --delete --yes")
+    assert pool_kib() == 0
+
+
+@test
+def points_outlive_the_system_disk():
+    """a reinstalled receiver finds them in its pool, and a guest comes back from each"""
+    def listed():
+        return [(p["id"], p["state"], p["held"]) for p in json.loads(vault("guest points shop-1 --json"))["points"]]
+
+    home, vault, disk = home_and_vault()
+    give_pool(vault)
+    vault("env replicate shop --now --hold")
+    january = content(disk)
+    put(disk, "october", at=512, kib=128)
+    vault("env replicate shop --now")
+    october, before = content(disk), listed()
+    assert [held for _, _, held in before] == [False, True], before
+
+    vault.lose_system_disk()
+    sh("vgchange -an b; vgchange -ay b")
+    home("revoke vault --yes")
+    home("guest stop shop-1")
+    home("guest remove shop-1 --disks --yes")
+    vault("join --host vault2 " + json.loads(home("invite --operate --json"))["token"])
+    vault.start()
+    wait_for("it has found them", lambda: "were found" in vault("status"))
+    assert listed() == [(point, "lacks-image", held) for point, _, held in before], listed()
+    vault("image add /media/vmlinuz")
+    assert listed() == before
+
+    for (point, _, _), wanted in zip(before, (october, january)):
+        vault(f"guest restore shop-1@{point} home --replace --yes")
+        disk = json.loads(home("disk show shop-1-xvda --json"))["id"]
+        assert content(f"/media/sim/disks/{disk}.img") == wanted
+    home("guest start shop-1")
+
+    vault(f"guest points shop-1 --release {before[1][0]}")
     vault("env replicate shop --delete --yes")
     assert pool_kib() == 0
 
