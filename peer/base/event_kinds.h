@@ -42,10 +42,10 @@
     X(PROTECT, "protect", "a guest",\
       "Its protection has changed, or a guest was stopped, taken over or started again.") \
     X(REPLICA, "replica", "a guest", \
-      "The word `change` is `point` (a new one), `late` or `full` (it was copied whole). Word: " \
-      "`environment`. Numbers: `age_s`, `every_s`.") \
+      "The word `change` is `point` (a new one), `late`, `full` (it was copied whole), " \
+      "`unrecoverable` or `recoverable`. Word: `environment`. Numbers: `age_s`, `every_s`.") \
     X(RECOVERY, "recovery", "an environment", \
-      "It is recovered from its replicas, or one copy of a guest has yielded to the other.") \
+      "It is recovered from its replicas or adopted, or a guest has yielded to its other copy.") \
     X(GUEST, "guest", "a guest", \
       "It is on this host now, has gone, or reboots because its soft reset can't be done.") \
     X(ENV, "env", "an environment", \

@@ -88,7 +88,8 @@ def a_guest_of_xl_that_is_off_is_not_gone():
     violin(home, "guest remove test --disks --yes")
 
     refused(vault, "env replicate shop --now", "ledger has no new point: it is off, and only `xl` knows it")
-    wait_for("only one is gone", lambda: states(vault) == {"db": "ok", "late": "missed", "ledger": "missed", "test": "gone"})
+    expected = {"db": "ok", "late": "missed", "ledger": "missed", "test": "gone"}
+    wait_for("only one is gone", lambda: states(vault) == expected)
     warns(vault, "only `xl` knows it")
 
 
@@ -99,19 +100,20 @@ def a_guest_of_another_environment_is_named():
     create("audit", "--disk 1M --off", env="admin")
     add_interface("audit", "shop")
     wait_for("it is named", lambda: "which has no replicas" in replica(vault, "audit")["note"])
-    refused(vault, "env recover shop --check --force --without late", "audit: its first network interface is in another")
+    refused(vault, "env recover shop --check --force --without late", "audit: its first network interface is in")
 
     allow("admin")
     violin(vault, "env replicate admin --now")
-    wait_for("it is covered", lambda: "audit gets no point here: its first network interface is in another environment, and it is "
-             "replicated" in violin(vault, "env replicas shop"))
+    wait_for("it is covered", lambda: "audit gets no point here: its first network interface is in another "
+             "environment, and it is replicated" in violin(vault, "env replicas shop"))
     assert "audit is left out" in violin(vault, "env recover shop --check --force --without late")
 
 
 @test
 def the_source_names_them_too():
     warns(home, "has no fresh point on host2.venus: it is off")
-    wait_for("it names both", lambda: {g["guest"] for g in home.status()["sent"] if g["late"]} == {"late", "ledger"}, 120)
+    both = {"late", "ledger"}
+    wait_for("it names both", lambda: {g["guest"] for g in home.status()["sent"] if g["late"]} == both, 120)
 
 
 @test
@@ -122,7 +124,8 @@ def a_recovery_names_all_that_it_skips():
     vault.start()
     wait_for("it knows its points", lambda: points(vault, "db"))
     done = vault.order("env", "recover", "shop", check=False)
-    assert done.returncode == 1 and "late: it has no point" in done.stderr and "test is left out: it was removed" in done.stderr, done
+    assert done.returncode == 1 and "late: it has no point" in done.stderr, done
+    assert "test is left out: it was removed" in done.stderr, done
     assert running_on(vault) == {"db", "ledger"}
 
     refused(vault, "env recover shop --without lat", "shop has no guest `lat`")
@@ -157,7 +160,8 @@ def foresees(guest, text):
     warns(vault, f"a recovery of {guest} would fail")
     refused(vault, "env recover shop --check --force", text)
     assert [r["guest"] for r in vault.status()["replicas"] if r.get("recoverable") is False] == [guest]
-    assert any(e.get("subject") == guest and e.get("words", {}).get("change") == "unrecoverable" for e in vault.json("events"))
+    changes = [e["words"]["change"] for e in vault.json("events") if e["kind"] == "replica" and e["subject"] == guest]
+    assert "unrecoverable" in changes
 
 
 @test

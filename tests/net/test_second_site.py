@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Life goes on at the second site: the drill of deploy/doc/recovery.md, and the adoption. Then the home returns after all."""
+"""Life goes on at the second site: the drill of deploy/doc/recovery.md, the adoption, and a late return."""
 import os
 from pathlib import Path
 
@@ -21,7 +21,8 @@ written = {}
 
 def shell(name, command):
     host = next(h for h in lab.hosts if h.name == name)
-    done = run("sh", "-c", f"{host.program} -c {host.conf} {command.removeprefix('violin ')} 2>&1", check=False, timeout=300)
+    line = f"{host.program} -c {host.conf} {command.removeprefix('violin ')} 2>&1"
+    done = run("sh", "-c", line, check=False, timeout=300)
     return done.returncode, done.stdout
 
 
@@ -41,7 +42,8 @@ def namespace(name):
 def plug_in(name, host, address):
     """A machine on that host's LAN."""
     ns = namespace(name)
-    run("ip", "-n", host.ns, "link", "add", name, "up", "master", "xenbr0", "type", "veth", "peer", "name", "eth0", "netns", ns)
+    run("ip", "-n", host.ns, "link", "add", name, "up", "master", "xenbr0", "type", "veth",
+        "peer", "name", "eth0", "netns", ns)
     configure(name, address)
 
 
@@ -52,11 +54,16 @@ def configure(name, address):
 
 def is_served(name):
     ask = f"import socket; print(socket.create_connection(('{MAIL}', 25), 1).recv(99))"
-    return "220 mail" in run("ip", "netns", "exec", lab.prefix + name, "/usr/bin/python3", "-c", ask, check=False).stdout
+    done = run("ip", "netns", "exec", lab.prefix + name, "/usr/bin/python3", "-c", ask, check=False)
+    return "220 mail" in done.stdout
 
 
 def pings(name, address):
     return not run("ip", "netns", "exec", lab.prefix + name, "ping", "-c1", "-W1", address, check=False).returncode
+
+
+def schedules(host):
+    return {e["home"]: e["state"] for e in host.json("env", "replicas")["environments"]}
 
 
 def two_sites():
@@ -141,12 +148,11 @@ def the_second_site_becomes_the_home():
     assert not vault.json("env", "show", "office@earth")["attached"]
     vault.order(*"env recover office --adopt --yes".split())
 
-    wait_for("the schedule has followed", lambda: {(e["home"], e["state"]) for e in second.json("env", "replicas")["environments"]}
-             == {("earth", "stopped"), ("venus", "active")})
+    wait_for("the schedule has followed", lambda: schedules(second) == {"earth": "stopped", "venus": "active"})
     second.order("env", "replicate", "office", "--now")
     assert archived(second, guest="mail")["xvda.img"] == written["mail"]
-    for words in "env protect office --disks --wait", "env unprotect office", "env snapshot office before", "env lock office":
-        vault.order(*words.split())
+    for words in "protect office --disks --wait", "unprotect office", "snapshot office before", "lock office":
+        vault.order("env", *words.split())
     assert "mail is running on host3" in vault.order("env", "recover", "office@earth").stdout
 
 
@@ -156,7 +162,7 @@ def a_former_home_that_returns_loses_nothing():
     original = Path(next(Path(home.dir, "sim/disks").glob("*.img"))).read_bytes()
     home.start()
     wait_for("the original runs", lambda: running_on(home) == {"mail"})
-    wait_for("the sites have met", lambda: "host1.earth" in str(vault.json("env", "show", "office@earth")["hosts"]), 120)
+    wait_for("they have met", lambda: "host1.earth" in str(vault.json("env", "show", "office@earth")["hosts"]), 120)
     stays("both copies run, and apart", lambda: running_on(home) == running_on(vault) == {"mail"}
           and not pings("desk", MAIL) and not pings("client", DESK), 5)
     assert disk(home, "mail-xvda").read_bytes() == original

@@ -20,7 +20,16 @@ tests:
       - {series: 'violin_replica_late{instance="a", guest="web", environment="shop"}', values: "1x60"}
       - {series: 'violin_replica_age_seconds{instance="a", guest="db", environment="shop"}', values: "60x60"}
       - {series: 'violin_replica_late{instance="a", guest="db", environment="shop"}', values: "0x60"}
+      - {series: 'violin_replica_recoverable{instance="a", guest="db", environment="shop"}', values: "0x60"}
+      - {series: 'violin_replica_recoverable{instance="a", guest="web", environment="shop"}', values: "1x60"}
     alert_rule_test:
+      - alertname: ViolinReplicaUnrecoverable
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, guest: db, environment: shop}
+            exp_annotations:
+              summary: A recovery of db would fail.
+              description: "`violin env recover shop --check` on a says why."
       - alertname: ViolinDown
         eval_time: 10m
         exp_alerts:

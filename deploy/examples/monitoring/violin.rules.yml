@@ -74,6 +74,23 @@ groups:
           summary: "The replica of {{ $labels.guest }} has missed a round, and is {{ $value | humanizeDuration }} old."
           description: "`violin env replicas {{ $labels.environment }}` on {{ $labels.instance }} says why."
 
+      - alert: ViolinReplicaUnrecoverable
+        expr: violin_replica_recoverable == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A recovery of {{ $labels.guest }} would fail."
+          description: "`violin env recover {{ $labels.environment }} --check` on {{ $labels.instance }} says why."
+
+      - alert: ViolinReplicasUnsent
+        expr: violin_replicas_unsent > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Guests of {{ $labels.instance }} have no fresh restore point."
+          description: "`violin status` on that host says why."
+
       - alert: ViolinReplicaFullCopy
         expr: violin_replica_full_copy == 1
         labels:
