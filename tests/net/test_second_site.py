@@ -162,13 +162,14 @@ def a_former_home_that_returns_loses_nothing():
     original = Path(next(Path(home.dir, "sim/disks").glob("*.img"))).read_bytes()
     home.start()
     wait_for("the original runs", lambda: running_on(home) == {"mail"})
-    wait_for("they have met", lambda: "host1.earth" in str(vault.json("env", "show", "office@earth")["hosts"]), 120)
+    home.federated("venus")
+    vault.federated("earth")
     stays("both copies run, and apart", lambda: running_on(home) == running_on(vault) == {"mail"}
-          and not pings("desk", MAIL) and not pings("client", DESK), 5)
+          and not pings("desk", MAIL) and not pings("client", DESK), 2)
     assert disk(home, "mail-xvda").read_bytes() == original
 
     fails(home, "env recover office --choose original", "no host has heard")
-    assert home.order("env", "move", "office", "venus", check=False).returncode
+    assert home.order("env", "move", "office", "venus", check=False).returncode == 1
     home.order("guest", "stop", "mail")
     home.order("guest", "remove", "mail", "--disks", "--yes")
     assert home.order("guest", "stop", "mail", check=False).returncode
