@@ -19,7 +19,8 @@ static const struct {
             "on-crash on-poweroff on-reboot priority ramdisk remove shares spread strict vcpus "
             "weight | disks type wait witnesses yes | bridge cdrom cloud dns firmware gateway "
             "max-pause packing sharing spare ssh-key user-data | lost max-disk max-guests "
-            "max-vcpus min-memory owner until"},
+            "max-vcpus min-memory owner until | add-ssh-key before choose delete every include "
+            "keep max-snapshots now only quota rebuild recover replicas stop timeout verify"},
     {"events", "after follow limit | since"},
     {"explain", "host on"},
     {"federate", "card cpu guests memory | by-name"},
