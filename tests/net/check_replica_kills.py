@@ -99,7 +99,8 @@ def every_listed_point_is_right():
 @test
 def nothing_has_leaked():
     assert wait_for("a last round", lambda: round_now(vault))["round"] == "changes"
-    assert len(files(vault, "*")) == 2 * 2 and descriptions() == 2, (files(vault, "*"), descriptions())
+    assert len(files(vault, "catalog.*")) == 1
+    assert len(files(vault, "*")) == 2 * 2 + 1 and descriptions() == 2, (files(vault, "*"), descriptions())
     wait_for("one base is left", lambda: len(files(home, "*.frozen")) == len(files(home, "*.img")) == 1)
 
     violin(vault, "env replicate shop --delete --yes")
