@@ -27,6 +27,7 @@ NET_SLOW += tests/net/test_one_guest.py
 NET_SLOW += tests/net/test_replicas.py
 NET_SLOW += tests/net/test_cut_short.py
 NET_SLOW += tests/net/test_recovery.py tests/net/test_undecided.py
+NET_SLOW += tests/net/test_omissions.py tests/net/test_second_site.py tests/net/test_doubts.py
 NET_SLOW += tests/net/test_selftest.py
 NET_SLOW += tests/net/test_gains.py
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
