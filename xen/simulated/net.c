@@ -206,6 +206,24 @@ int sim_net_attach(struct sim_net *n, const struct sim_guest *g, sim_net_done *d
     return 0;
 }
 
+/* A guest that is stopped must not go on answering until a command has started. If this fails, the
+ * command does the same. */
+static void set_down_at_once(const char *veth)
+{
+    struct ifreq r;
+    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return;
+
+    memset(&r, 0, sizeof r);
+    snprintf(r.ifr_name, sizeof r.ifr_name, "%.15s", veth);
+    if (ioctl(fd, SIOCGIFFLAGS, &r) == 0) {
+        r.ifr_flags &= ~IFF_UP;
+        (void)ioctl(fd, SIOCSIFFLAGS, &r);
+    }
+    close(fd);
+}
+
 int sim_net_cut(struct sim_net *n, const struct sim_guest *g, bool to_limbo, sim_net_done *done,
                 void *arg)
 {
@@ -215,6 +233,7 @@ int sim_net_cut(struct sim_net *n, const struct sim_guest *g, bool to_limbo, sim
         return VI_ENOMEM;
     veth_name(g, veth);
     if (has_net(g) && if_nametoindex(veth)) {
+        set_down_at_once(veth);
         WORDS(command(c), "ip", "link", "set", veth, "nomaster", "down");
         if (to_limbo && n->limbo[0])
             WORDS(command(c), "ip", "link", "set", veth, "netns", n->limbo);
