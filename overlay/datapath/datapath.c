@@ -5,7 +5,9 @@
 #include "overlay/datapath/datapath.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <sched.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -14,6 +16,7 @@
 #include <unistd.h>
 
 #include "overlay/datapath/internal.h"
+#include "overlay/datapath/udp.h"
 
 /* a value in epoll's data: lower ones are TAPs, and this and higher ones are the lanes' sockets */
 #define SOCKET SWITCH_ENVS
@@ -79,6 +82,8 @@ void datapath_set_table(struct datapath *d, struct switch_table *t)
     if (t)
         datapath_retire(d, table_end, t);
     pthread_mutex_unlock(&d->owner);
+    if (atomic_load(&d->holds.filter)) /* held frames may follow their guest now */
+        datapath_poke(d->worker[0]);
 }
 
 /* ---- a thread ---- */
@@ -105,56 +110,86 @@ static void judge_gro(struct worker *w)
     w->gro_bad = bad;
 }
 
-static int timeout_of(struct worker *w)
+#define EVENTS 16
+
+static int wait_for_work(struct worker *w, struct epoll_event ev[EVENTS])
 {
-    vi_time now;
-    if (backlog_first(&w->backlog))
-        return 0;
-    if (w->next_tick == VI_NEVER)
-        return -1;
-    now = vi_clock_boottime();
-    return w->next_tick <= now ? 0 : (int)((w->next_tick - now + VI_MSEC - 1) / VI_MSEC);
+    vi_time next = w->next_tick < w->next_hold ? w->next_tick : w->next_hold;
+    int ms;
+
+    if (fair_has_turn(&w->out) || fair_has_turn(&w->in)) {
+        ms = 0;
+    } else if (!fair_is_empty(&w->out)) {
+        /* Flows wait for their link, and for less than the milliseconds that epoll knows. */
+        struct pollfd any = {.fd = w->epoll, .events = POLLIN};
+        vi_time left = w->unpark_at - vi_clock_boottime();
+        (void)ppoll(&any, 1, &(struct timespec){.tv_nsec = left > 0 ? left * 1000 : 0}, NULL);
+        ms = 0;
+    } else if (next == VI_NEVER) {
+        ms = -1;
+    } else {
+        /* w->now is a turn old, which is precise enough and saves reading the clock */
+        ms = next <= w->now ? 0 : (int)((next - w->now + VI_MSEC - 1) / VI_MSEC);
+    }
+    return epoll_wait(w->epoll, ev, EVENTS, ms);
+}
+
+static bool has_event(const struct epoll_event *ev, int n, uint32_t what)
+{
+    for (int i = 0; i < n; i++)
+        if (ev[i].data.u32 == what)
+            return true;
+    return false;
+}
+
+/* What may be light comes first, and each step that is long comes after all short ones. */
+static void carry(struct worker *w, const struct epoll_event *ev, int n)
+{
+    if (has_event(ev, n, SOCKET + LIGHT))
+        rx_socket(w, LIGHT);
+    for (int i = 0; i < n; i++)
+        if (ev[i].data.u32 < SOCKET)
+            out_read(w, ev[i].data.u32);
+    in_turn(w);
+    out_turn(w);
+    if (has_event(ev, n, SOCKET + HEAVY))
+        rx_socket(w, HEAVY);
 }
 
 static void batch(struct worker *w, const struct epoll_event *ev, int n)
 {
-    bool poked = false;
     uint64_t value;
+    /* This is read before the tables, because a poke may be about a new one. */
+    bool poked = has_event(ev, n, POKE) && read(w->event, &value, sizeof value) > 0;
+    bool is_first = w->index == 0;
+
     w->table = atomic_load(&w->d->table);
     w->keyring = atomic_load(&w->d->keyring);
     w->taps = atomic_load(&w->d->taps);
-    for (int i = 0; i < n; i++)
-        if (ev[i].data.u32 == SOCKET + LIGHT)
-            rx_socket(w, LIGHT);
-    for (int i = 0; i < n; i++) {
-        uint32_t what = ev[i].data.u32;
-        if (what == SOCKET + HEAVY)
-            rx_socket(w, HEAVY);
-        else if (what == SOCKET + LIGHT)
-            continue;
-        else if (what == POKE)
-            poked = read(w->event, &value, sizeof value) > 0;
-        else
-            tap_read(w, what);
-    }
-    tap_turn(w);
+    carry(w, ev, n);
     if (poked)
         via_receive(w);
-    if (w->now >= w->next_tick || (poked && w->index == 0)) {
-        w->next_tick = w->index == 0 ? path_tick(w) : VI_NEVER;
+    if (is_first && (poked || w->now >= w->next_hold))
+        w->next_hold = hold_turn(w);
+
+    if (w->now >= w->next_tick || (poked && is_first)) {
+        w->next_tick = is_first ? path_tick(w) : VI_NEVER;
         judge_gro(w);
     }
     if (n > 0 && w->next_tick > w->now + VI_SEC)
         /* there is traffic: look again in a second; after a quiet second, don't */
         w->next_tick = w->now + VI_SEC;
+    if (w->next_tick == VI_NEVER)
+        parcels_trim(&w->parcels);
 }
 
 static void *run(void *arg)
 {
     struct worker *w = arg;
-    struct epoll_event ev[16];
+    struct epoll_event ev[EVENTS];
+    atomic_store(&w->tid, gettid());
     while (!atomic_load(&w->d->ending)) {
-        int n = epoll_wait(w->epoll, ev, 16, timeout_of(w));
+        int n = wait_for_work(w, ev);
         w->now = vi_clock_boottime();
         atomic_store(&w->epoch, atomic_load(&w->d->epoch));
         batch(w, ev, n < 0 ? 0 : n);
@@ -169,15 +204,6 @@ static bool watch(struct worker *w, int fd, uint32_t what)
     return epoll_ctl(w->epoll, EPOLL_CTL_ADD, fd, &ev) == 0;
 }
 
-/* The network must never fragment our datagrams. Probes find out what a path carries. */
-static void never_cut(int fd)
-{
-    int v4 = IP_PMTUDISC_PROBE, v6 = IPV6_PMTUDISC_PROBE;
-    (void)setsockopt(fd, IPPROTO_IP, IP_MTU_DISCOVER, &v4, sizeof v4);
-    /* fails harmlessly for an IPv4 socket */
-    (void)setsockopt(fd, IPPROTO_IPV6, IPV6_MTU_DISCOVER, &v6, sizeof v6);
-}
-
 static struct worker *worker_make(struct datapath *d, unsigned index)
 {
     struct worker *w = calloc(1, sizeof *w);
@@ -185,35 +211,45 @@ static struct worker *worker_make(struct datapath *d, unsigned index)
         return NULL;
     w->d = d;
     w->index = index;
-    w->next_tick = VI_NEVER;
+    w->next_tick = w->next_hold = VI_NEVER;
+    fair_init(&w->out, &w->parcels);
+    fair_init(&w->in, &w->parcels);
+    w->reading = parcel_new(&w->parcels, PARCEL_MOST);
     w->epoll = epoll_create1(EPOLL_CLOEXEC);
     w->event = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     d->worker[index] = w;
-    if (w->epoll < 0 || w->event < 0 || !watch(w, w->event, POKE))
+    if (!w->reading || w->epoll < 0 || w->event < 0 || !watch(w, w->event, POKE))
         return NULL;
     for (unsigned lane = 0; lane < d->lanes; lane++) {
-        w->send[lane].lane = lane;
         w->udp_fd[lane] = d->cfg.udp_fd[index * d->lanes + lane];
         if (!watch(w, w->udp_fd[lane], SOCKET + lane))
             return NULL;
-        never_cut(w->udp_fd[lane]);
+        udp_never_fragment(w->udp_fd[lane]);
     }
     rx_gro(w, d->offload.gro);
     return w;
+}
+
+static void worker_join(struct worker *w)
+{
+    if (!w || !w->running)
+        return;
+    datapath_poke(w);
+    pthread_join(w->thread, NULL);
 }
 
 static void worker_end(struct worker *w)
 {
     if (!w)
         return;
-    if (w->running) {
-        datapath_poke(w);
-        pthread_join(w->thread, NULL);
-    }
     if (w->epoll >= 0)
         close(w->epoll);
     if (w->event >= 0)
         close(w->event);
+    fair_clear(&w->out);
+    fair_clear(&w->in);
+    parcels_trim(&w->parcels);
+    free(w->reading);
     free(w->injected);
     free(w);
 }
@@ -232,7 +268,8 @@ struct datapath *datapath_start(const struct datapath_config *cfg)
         d->threads = DATAPATH_THREADS;
     d->lanes = cfg->lanes == DATAPATH_LANES ? DATAPATH_LANES : 1;
     d->limits = cfg->limits.all > 0 ? cfg->limits : forward_defaults;
-    d->limits.bytes = cfg->limits.bytes / d->threads;
+    d->limits.bytes = cfg->limits.bytes;
+    randombytes_buf(&d->seed, sizeof d->seed);
     if (cfg->path_bytes)
         d->cfg.path_bytes = cfg->path_bytes < PMTU_MIN    ? PMTU_MIN
                             : cfg->path_bytes > PATH_MOST ? PATH_MOST
@@ -240,6 +277,10 @@ struct datapath *datapath_start(const struct datapath_config *cfg)
     atomic_init(&d->epoch, 1);
     pthread_mutex_init(&d->owner, NULL);
     pthread_mutex_init(&d->mail, NULL);
+    pthread_mutex_init(&d->holds.lock, NULL);
+    for (unsigned i = 0; i < SWITCH_ENVS; i++)
+        pthread_mutex_init(&d->rates_lock[i], NULL);
+    outlets_open(d);
     if (!cfg->no_gso)
         datapath_selftest(&d->offload);
     for (unsigned i = 0; i < d->threads; i++)
@@ -258,6 +299,8 @@ void datapath_stop(struct datapath *d)
     if (!d)
         return;
     atomic_store(&d->ending, true);
+    for (unsigned i = 0; i < d->threads; i++) /* all of them first, because they poke each other */
+        worker_join(d->worker[i]);
     for (unsigned i = 0; i < d->threads; i++) {
         worker_end(d->worker[i]);
         d->worker[i] = NULL;
@@ -265,10 +308,15 @@ void datapath_stop(struct datapath *d)
     reclaim(d);
     taps_free(d);
     via_free(d);
+    holds_free(d);
+    outlets_close(d);
     keys_free(d);
     switch_table_free(atomic_load(&d->table));
     pthread_mutex_destroy(&d->owner);
     pthread_mutex_destroy(&d->mail);
+    pthread_mutex_destroy(&d->holds.lock);
+    for (unsigned i = 0; i < SWITCH_ENVS; i++)
+        pthread_mutex_destroy(&d->rates_lock[i]);
     free(d);
 }
 

@@ -8,6 +8,11 @@
  *
  * Number 0 is for the data path's own packets: kind 1 byte (probe or answer), id 4. An answer also
  * has the session's receiver index 4, packets received 8, and packets that weren't authentic 8.
+ * The answer to a source port's probe (spread.h) has instead the port 2 and the address 16 from
+ * which the probe came.
+ *
+ * A packet with the flag SPREAD has left from a further source port, and says nothing about where
+ * its sender can be reached.
  *
  * A frame with the flag PARTIAL has only the pseudo-header's sum in its TCP or UDP checksum field.
  * The AEAD protects it on its way, and the receiver tells its TAP that the checksum is unfinished.
@@ -37,23 +42,20 @@
  * again. */
 #define DATAPATH_CLAIMS 64
 #define DATAPATH_LANES  2
+#define DATAPATH_PORTS  16  /* further source ports */
+#define DATAPATH_HOLDS  128 /* MAC addresses whose frames are held at once; others' are lost */
 
+/* clang-format off */
 #define DATAPATH_COUNTERS(X)                                                                       \
-    X(tx_frames)                                                                                   \
-    X(tx_bytes)                                                                                    \
-    X(tx_packets)                                                                                  \
-    X(rx_frames)                                                                                   \
-    X(rx_bytes)                                                                                    \
-    X(rx_packets)                                                                                  \
-    X(tx_no_session)                                                                               \
-    X(tx_no_number)                                                                                \
-    X(tx_errors)                                                                                   \
-    X(tx_busy) X(tx_too_big) X(tx_superframes) X(tx_gso) X(tx_gso_refused) X(rx_short)             \
-        X(rx_unknown) X(rx_replay) X(rx_auth) X(rx_number) X(rx_old) X(rx_stray) X(rx_moved)       \
-            X(rx_gro) X(rx_superframes) X(rx_fragments) X(rx_incomplete) X(tap_errors)             \
-                X(tap_refused) X(tap_header) X(too_long) X(tx_asked) X(probes) X(black_holes)      \
-                    X(gso_off) X(gro_off) X(tx_relayed) X(rx_relayed) X(tx_relay_full)             \
-                        X(rx_relay_full) X(tx_light) X(tx_backlog)
+    X(tx_frames) X(tx_bytes) X(tx_packets) X(rx_frames) X(rx_bytes) X(rx_packets)                  \
+    X(tx_no_session) X(tx_no_number) X(tx_errors) X(tx_busy) X(tx_too_big) X(tx_superframes)       \
+    X(tx_gso) X(tx_gso_refused) X(rx_short) X(rx_unknown) X(rx_replay) X(rx_auth) X(rx_number)     \
+    X(rx_old) X(rx_stray) X(rx_moved) X(rx_gro) X(rx_superframes) X(rx_fragments)                  \
+    X(rx_incomplete) X(tap_errors) X(tap_refused) X(tap_header) X(too_long) X(tx_asked) X(probes)  \
+    X(black_holes) X(gso_off) X(gro_off) X(tx_relayed) X(rx_relayed) X(tx_relay_full)              \
+    X(rx_relay_full) X(tx_light) X(tx_backlog) X(rx_backlog) X(tx_spread) X(tx_waits) X(held)      \
+    X(held_lost)
+/* clang-format on */
 struct datapath_counters {
 #define X(name) uint64_t name;
     DATAPATH_COUNTERS(X)
@@ -84,14 +86,15 @@ struct datapath_config {
     /* 0 means 1. With 2, flows that carry little (flows.h) have a queue and a socket of their own,
      * which are served first. */
     unsigned lanes;
-    bool no_gso;  /* never use UDP_SEGMENT and UDP_GRO, even if datapath_selftest() allows it */
-    bool no_vnet; /* use no superframes and no unfinished checksums at the TAPs */
+    unsigned ports; /* further source ports, up to DATAPATH_PORTS; they need two lanes */
+    bool no_gso;    /* never use UDP_SEGMENT and UDP_GRO, even if datapath_selftest() allows it */
+    bool no_vnet;   /* use no superframes and no unfinished checksums at the TAPs */
     /* The UDP payload of a datagram over IPv4, from 548 to 9251 bytes; over IPv6 it is 20 less. 0:
      * each path's size is found by probes (pmtu.h). */
     unsigned path_bytes;
     bool no_learn; /* don't report MAC addresses that nobody states (datapath_collect_claims) */
-    /* Limits for each environment. The threads share `bytes` among them. If `all` is 0,
-     * forward_defaults is used. */
+    /* Limits for each environment, in all threads together. If `all` is 0, forward_defaults is
+     * used. */
     struct forward_limits limits;
     void *arg;
     /* Called in a thread of the data path when there is something to collect. It must do nothing
@@ -125,6 +128,21 @@ void datapath_show(struct datapath *d, const struct vi_id *env, const uint8_t ma
 /* Adds a queue to the same TAP, for the next thread that has none, and takes ownership of `fd`. A
  * queue that no thread needs is closed. */
 void datapath_add_queue(struct datapath *d, const struct vi_id *env, int fd);
+
+/* What becomes of the frames for a guest that migrates. held.h has the bounds. */
+enum datapath_hold {
+    /* It is suspended here. They are held, and follow it when the table has it on another host. */
+    DATAPATH_LEAVES,
+    /* It will run here. They are held until a frame comes from it. */
+    DATAPATH_ARRIVES,
+    /* The same for a guest that was to leave, but only if its frames are being held. */
+    DATAPATH_RESUMES,
+    /* They are delivered to where the table has it, and no further ones are held. */
+    DATAPATH_RELEASE
+};
+void datapath_hold(struct datapath *d, const struct vi_id *env, const uint8_t mac[6],
+                   enum datapath_hold what);
+
 void datapath_counters(struct datapath *d, struct datapath_counters *out);
 /* Counted since the environment was opened here. Returns false if it isn't open. */
 bool datapath_env_counters(struct datapath *d, const struct vi_id *env,
@@ -135,6 +153,7 @@ struct datapath_path {
     unsigned bytes; /* UDP payload of a datagram */
     /* gso: segmentation offload is used; found: the search for the size has ended */
     bool gso, found;
+    unsigned ports; /* further source ports that reach the peer */
     enum noise_cipher cipher;
 };
 /* Returns false if there is no session with this peer. */
@@ -149,6 +168,13 @@ struct datapath_state {
     unsigned taps, taps_vnet; /* all TAPs, and those that accept superframes */
 };
 void datapath_state(struct datapath *d, struct datapath_state *out);
+
+/* How long each thread has run since its start, and how long it has waited for a CPU. */
+struct datapath_load {
+    unsigned threads;
+    vi_time ran[DATAPATH_THREADS], waited[DATAPATH_THREADS];
+};
+void datapath_load(struct datapath *d, struct datapath_load *out);
 
 /* Hands over what the mesh needs to know: how much each session has carried since the last call
  * (`sent` counts its busiest queue), and datagrams for the mesh. Either function may be
@@ -172,7 +198,7 @@ void datapath_inject(struct datapath *d, const uint8_t *data, size_t len);
 /* Something that a guest here has shown: by ARP or neighbour discovery, that it has this IP
  * address; or, without an IP address, that there is a MAC address which nobody states. The same
  * claim is reported at most once a minute, unless the table has the address elsewhere. At most
- * DATAPATH_LEARN_PER_S MAC addresses are reported per second and thread. wake() tells when there
+ * DATAPATH_LEARN_PER_S MAC addresses are reported per second. wake() tells when there
  * are new claims. */
 struct datapath_claim {
     struct vi_id env;

@@ -1,39 +1,65 @@
-/* Tells light flows from heavy ones. Light ones carry little: a ping, a DNS query, keystrokes of a
- * session, the acknowledgements of a stream. Pure.
+/* Tells light flows from heavy ones. Pure.
  *
- * Frames of light flows go first (datapath.h), as RFC 8290 §4.2 does with sparse flows. Here a flow
- * keeps its lane for as long as its frames may still be under way, so that none overtakes an
- * earlier one of its own flow.
+ * A flow is light while it has little under way, whatever its rate: a ping, a database's queries,
+ * the small messages of a parallel job, the acknowledgements of a stream. Its frames take a lane of
+ * their own (datapath.h), so that they wait behind no stream in the kernel's queues either.
  *
- * Each flow has a bucket of FLOW_BURST bytes, refilled by a byte per µs (8 Mb/s). When the bucket
- * is empty, the flow is heavy until it has been silent for FLOW_REST. Flows that share a place in
- * the table count as one. */
+ * A flow's *burst* is what it has sent since it last had nothing under way. For TCP that is when
+ * all its bytes had been acknowledged. Other flows begin a new burst when a frame comes back, and
+ * their burst shrinks by a byte per µs (8 Mb/s).
+ *
+ * No frame may overtake an earlier one of its flow. So a flow becomes light again, or takes another
+ * source port, only when it is *drained*: all is acknowledged, or it has been silent for
+ * FLOW_REST. */
 #ifndef OVERLAY_FLOWS_H
 #define OVERLAY_FLOWS_H
 
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-
+#include "overlay/datapath/vnet.h"
 #include "peer/base/clock.h"
 
-#define FLOWS      4096
-#define FLOW_BURST 16384
-#define FLOW_REST  (250 * VI_MSEC) /* longer than the contents of the receiver's buffer take */
+#define FLOW_SETS      1024
+#define FLOW_WAYS      4
+#define FLOW_BURST     (32u << 10)
+#define FLOW_BURST_TCP (68u << 10)     /* Open MPI sends up to 64 KiB at once, and a header */
+#define FLOW_REST      (250 * VI_MSEC) /* longer than the contents of the receiver's buffer take */
 
-struct flows { /* set it to zero before use */
-    struct {
-        vi_time at; /* 0: never used */
-        uint32_t left;
-        bool heavy;
-    } flow[FLOWS];
+struct flow {
+    uint64_t key;
+    vi_time sent_at;  /* 0: it has sent nothing */
+    vi_time heavy_at; /* when its burst was last too large */
+    uint32_t burst;
+    uint32_t awaited; /* TCP: the acknowledgement that covers all it has sent */
+    bool heavy;
+    bool is_acknowledged; /* it is TCP, and its acknowledgements come through this thread */
+    /* The rest is the owner's, and zero for a new flow. */
+    uint8_t port;
+    int socket;
+    uint32_t allowed;
+    vi_time dropped_at;
 };
 
-/* Identifies a frame's flow in environment `env`: by its addresses, its protocol, and its ports if
- * l4, the offset of the TCP or UDP header, isn't 0. */
-uint64_t flows_key(unsigned env, const uint8_t *frame, size_t len, size_t l4);
-/* Counts a frame of `len` bytes, and returns whether its flow is light. `now` must be > 0 and never
- * go back. */
-bool flows_light(struct flows *f, vi_time now, uint64_t key, size_t len);
+struct flows { /* set it to zero before use */
+    struct flow_set {
+        struct flow flow[FLOW_WAYS];
+        vi_time crowded_at; /* when a flow was last forgotten before it was drained */
+    } set[FLOW_SETS];
+};
+
+/* Identifies a frame's flow, the same for both directions: by its MAC and IP addresses, its
+ * protocol and its ports. `seed` must be secret, so that no guest can choose whose place it shares.
+ */
+uint64_t flows_key(uint64_t seed, const uint8_t *frame, size_t len, const struct vnet_frame *f);
+/* Returns the flow, which may replace another. `now` must be > 0 and never go back. */
+struct flow *flows_get(struct flows *all, vi_time now, uint64_t key);
+/* This frame has come from another host. */
+void flows_hear(struct flows *all, uint64_t key, const uint8_t *frame, const struct vnet_frame *f);
+
+bool flow_is_drained(const struct flow *x, vi_time now);
+/* Would the flow be heavy if it sent this frame now? `queued` counts the bytes of its frames that
+ * wait here, with this one. */
+bool flow_is_heavy(const struct flow *x, vi_time now, const struct vnet_frame *f, size_t queued);
+/* Counts the frame, and sets x->heavy to what flow_is_heavy() says. */
+void flow_sends(struct flow *x, vi_time now, const uint8_t *frame, size_t len,
+                const struct vnet_frame *f, size_t queued);
 
 #endif

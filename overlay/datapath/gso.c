@@ -33,8 +33,9 @@ static void set_ip(const struct vnet_frame *f, uint8_t *frame, size_t len, uint1
 void gso_split_begin(struct gso_split *s, const uint8_t *frame, size_t len,
                      const struct vnet_frame *f, size_t most)
 {
-    memset(s, 0, sizeof *s);
+    s->at = s->index = 0;
     s->frame = frame;
+    memcpy(s->head, frame, f->payload);
     s->len = len;
     s->f = *f;
     s->size = f->gso_size;
@@ -50,15 +51,14 @@ size_t gso_split_size(const struct gso_split *s)
     return left == 0 ? 0 : s->f.payload + (left < s->size ? left : s->size);
 }
 
-void gso_split_next(struct gso_split *s, uint8_t *out)
+static void write_headers(struct gso_split *s, uint8_t *out)
 {
     const struct vnet_frame *f = &s->f;
     size_t len = gso_split_size(s), n = len - f->payload, l4_len = len - f->l4;
     uint8_t *l4 = out + f->l4;
     bool last = s->at + n == s->len - f->payload;
-    memcpy(out, s->frame, f->payload);
-    memcpy(out + f->payload, s->frame + f->payload + s->at, n);
-    set_ip(f, out, len, f->v6 ? 0 : (uint16_t)(get_be16(s->frame + f->l3 + 4) + s->index));
+    memcpy(out, s->head, f->payload);
+    set_ip(f, out, len, f->v6 ? 0 : (uint16_t)(get_be16(s->head + f->l3 + 4) + s->index));
     if (f->proto == TCP) {
         put_be(l4 + 4, 4, get_be32(l4 + 4) + (uint32_t)s->at);
         if (!last)
@@ -70,6 +70,20 @@ void gso_split_next(struct gso_split *s, uint8_t *out)
     put_be(out + vnet_csum_at(f), 2, vnet_fold((uint32_t)s->pseudo + (uint32_t)l4_len));
     s->at += n;
     s->index++;
+}
+
+void gso_split_next(struct gso_split *s, uint8_t *out)
+{
+    size_t headers = s->f.payload;
+    memcpy(out + headers, s->frame + headers + s->at, gso_split_size(s) - headers);
+    write_headers(s, out);
+}
+
+uint8_t *gso_split_in_place(struct gso_split *s, uint8_t *frame)
+{
+    uint8_t *out = frame + s->at;
+    write_headers(s, out);
+    return out;
 }
 
 /* ---- joining ---- */
@@ -161,25 +175,18 @@ bool gso_run_add(struct gso_run *r, uint8_t *frame, size_t len, bool partial, bo
 
 unsigned gso_run_finish(struct gso_run *r)
 {
-    const struct vnet_frame *f = &r->f;
-    struct vnet_header h = {0};
+    struct vnet_frame *f = &r->f;
     uint8_t *head = r->head + VNET_HDR;
     const struct gso_part *last = &r->frame[r->n - 1];
-    if (r->partial) {
-        h.flags = VNET_NEEDS_CSUM;
-        h.csum_start = f->l4;
-        h.csum_offset = (uint16_t)(vnet_csum_at(f) - f->l4);
-    }
+    f->partial = r->partial;
+    if (r->n > 1)
+        f->gso = f->proto == UDP ? VNET_GSO_UDP_L4 : f->v6 ? VNET_GSO_TCPV6 : VNET_GSO_TCPV4;
+    vnet_describe(r->head, f);
     if (r->n == 1) {
-        vnet_write(r->head, &h);
         r->out[0] = (struct gso_part){r->head, VNET_HDR};
         r->out[1] = r->frame[0];
         return 2;
     }
-    h.gso_type = f->proto == UDP ? VNET_GSO_UDP_L4 : f->v6 ? VNET_GSO_TCPV6 : VNET_GSO_TCPV4;
-    h.gso_size = f->gso_size;
-    h.hdr_len = f->payload;
-    vnet_write(r->head, &h);
     memcpy(head, r->frame[0].p, f->payload);
     set_ip(f, head, r->len, f->v6 ? 0 : get_be16(head + f->l3 + 4));
     if (f->proto == TCP)

@@ -10,7 +10,8 @@
 
 struct gso_split {
     const uint8_t *frame;
-    size_t len, at; /* at: payload bytes that were handed out already */
+    uint8_t head[VNET_HEADERS]; /* a copy of its headers */
+    size_t len, at;             /* at: payload bytes that were handed out already */
     struct vnet_frame f;
     unsigned size, index;
     uint16_t pseudo; /* the pseudo-header's sum without the length */
@@ -26,6 +27,9 @@ void gso_split_begin(struct gso_split *s, const uint8_t *frame, size_t len,
 size_t gso_split_size(const struct gso_split *s);
 /* Writes the next frame, gso_split_size() bytes, with an unfinished checksum. */
 void gso_split_next(struct gso_split *s, uint8_t *out);
+/* The same without copying the payload: writes the headers before it, over what the earlier frames
+ * were, and returns where they begin. `frame` is the one that is being split. */
+uint8_t *gso_split_in_place(struct gso_split *s, uint8_t *frame);
 
 /* ---- frames → superframes -------------------------------------------------------------------- */
 
@@ -54,7 +58,8 @@ struct gso_run {
  * empty run accepts any frame. `partial`: its TCP or UDP checksum is unfinished. `udp`: join UDP
  * frames too. The frame isn't changed, and must stay valid until the run is emptied (n = 0). */
 bool gso_run_add(struct gso_run *r, uint8_t *frame, size_t len, bool partial, bool udp);
-/* Prepares the run for one write to the TAP, header first: out[0 … returned value - 1]. */
+/* Prepares the run for one write to the TAP, header first: out[0 … returned value - 1]. r->f
+ * then describes the whole. */
 unsigned gso_run_finish(struct gso_run *r);
 
 #endif

@@ -15,24 +15,31 @@
 #include <sys/uio.h>
 
 #include "overlay/session/aead.h"
-#include "overlay/datapath/backlog.h"
 #include "overlay/datapath/datapath.h"
+#include "overlay/datapath/fair.h"
 #include "overlay/datapath/flows.h"
 #include "overlay/datapath/gso.h"
 #include "overlay/datapath/health.h"
+#include "overlay/datapath/held.h"
 #include "overlay/switch/matrix.h"
 #include "overlay/datapath/pmtu.h"
 #include "overlay/datapath/reassembly.h"
+#include "overlay/datapath/shares.h"
+#include "overlay/datapath/spread.h"
 #include "overlay/datapath/uplink.h"
 
-#define INNER         3 /* environment's number 2 bytes, flags 1 */
-#define FRAGMENT      6 /* id 2 bytes, offset 2, total length 2 */
-#define FLAG_FRAGMENT 1
-#define FLAG_AGAIN    4
-#define FLAG_PARTIAL  8
-#define KIND_PROBE    1
-#define KIND_ANSWER   2
-#define ANSWER        (3 + 4 + 4 + 8 + 8)
+#define INNER            3 /* environment's number 2 bytes, flags 1 */
+#define FRAGMENT         6 /* id 2 bytes, offset 2, total length 2 */
+#define FLAG_FRAGMENT    1
+#define FLAG_AGAIN       4
+#define FLAG_PARTIAL     8
+#define FLAG_SPREAD      16
+#define KIND_PROBE       1
+#define KIND_ANSWER      2
+#define KIND_PORT_PROBE  (3 | FLAG_SPREAD)
+#define KIND_PORT_ANSWER 4
+#define ANSWER           (3 + 4 + 4 + 8 + 8)
+#define PORT_ANSWER      (3 + 4 + 2 + 16)
 
 #define HEAVY     0 /* the two lanes */
 #define LIGHT     1
@@ -44,14 +51,19 @@
 #define OTHER_BYTES   2048 /* more than any control datagram has */
 #define SEND_BYTES    65000
 #define SEND_SEGMENTS 64 /* UDP_MAX_SEGMENTS of kernels before 6.9 */
-#define TAP_BYTES     (DATAPATH_VNET_HDR + 65536 + 64)
-#define TURN_FRAMES   64           /* frames from one descriptor before it is the others' turn */
-#define TURN_BYTES    (256u << 10) /* the same limit in bytes */
-/* Read from a TAP at a time. It is more than is sent, so that light frames behind heavy ones are
- * found. */
-#define READ_BYTES (512u << 10)
-#define RETIRED    256
-#define PATH_IDLE  (5 * VI_SEC)
+#define TAP_BYTES     (VNET_HDR + PARCEL_MOST)
+/* A turn sends frames of so much cost (fair.h), and writes as much to the TAPs. A conversation
+ * waits for a whole turn at each of its hops, so beside one a turn has a single superframe.
+ * Otherwise turns are longer, which saves system calls and wake-ups. */
+#define TURN_SHORT (64u << 10)
+#define TURN_LONG  (256u << 10)
+#define TALK_LASTS (250 * VI_MSEC)
+/* A descriptor is read further than a turn passes on, so that frames wait in the fair queues and
+ * not in the kernel's. */
+#define READ_FRAMES 64
+#define READ_AHEAD  (192u << 10) /* at a TAP */
+#define RETIRED     256
+#define PATH_IDLE   (5 * VI_SEC)
 /* With the relay's headers around it, such a datagram still fits an Ethernet frame. */
 #define VIA_MOST (MESH_INNER_MAX - MESH_VIA_OVERHEAD)
 
@@ -77,9 +89,14 @@ struct path {
     _Atomic bool gso;       /* segmentation offload may be used */
     _Atomic bool resting;   /* nobody uses the path, so it isn't probed */
     _Atomic vi_time used_at;
+    /* Sets of source ports: those that reach the peer, and those that frames have left from since
+     * the first thread last looked. */
+    _Atomic uint32_t ports, used_ports;
+    struct recent sent; /* of heavy flows; protected by outlets.lock */
     /* protects the following fields; taken only for probes and their answers */
     pthread_mutex_t lock;
     struct pmtu pmtu;
+    struct spread spread;
     struct health health;
     uint32_t counted; /* the peer's index of the session that these counts are of */
     uint64_t counted_good, counted_bad;
@@ -95,6 +112,7 @@ struct rx_queue {
     struct aead_key key;
     struct mesh_window window; /* only for its thread */
     _Atomic uint64_t received, failed;
+    _Atomic uint64_t direct; /* of those received: they came from the peer's main port */
 };
 
 struct session {
@@ -167,11 +185,19 @@ static inline void count(_Atomic uint64_t *c, uint64_t n)
                           memory_order_relaxed);
 }
 
+/* How a packet leaves. */
+struct way {
+    unsigned lane;
+    int socket; /* of a further source port; 0: the thread's own for that lane */
+    /* The frame isn't needed afterwards, and INNER bytes before it are free. That saves a copy. */
+    bool may_spoil;
+};
+
 /* Datagrams to one peer that one sendmsg can send. All have the same size, except that the last may
  * be smaller. */
 struct send_batch {
     const struct route *to;
-    unsigned lane;
+    struct way way;
     size_t size, bytes;
     unsigned n;
     bool closed;
@@ -179,6 +205,7 @@ struct send_batch {
 };
 
 struct receive_batch {
+    bool is_bulky; /* the latest messages were large */
     struct mmsghdr msg[RECV_MSGS];
     struct iovec iov[RECV_MSGS];
     struct origin from[RECV_MSGS];
@@ -200,11 +227,23 @@ struct seen_claim {
     vi_time at; /* 0: there is none */
 };
 
+/* What was decided about the latest frame from a peer, in this batch. The segments of a superframe
+ * all have the same Ethernet header, so they need no further look into the table. */
+struct latest_frame {
+    const struct switch_env_table *table; /* NULL: there is none */
+    const struct session *session;
+    bool again;
+    uint8_t header[14];
+    struct forward_decision decision;
+    uint64_t frames, bytes; /* that have gone to the TAP, and aren't counted yet */
+};
+
 struct worker {
     struct datapath *d;
     unsigned index;
     pthread_t thread;
-    bool running; /* the owner's */
+    bool running;      /* the owner's */
+    _Atomic pid_t tid; /* 0: it hasn't begun yet */
     int epoll, event, udp_fd[DATAPATH_LANES];
     _Atomic uint64_t epoch; /* 0: not in a batch */
     struct counters n;
@@ -212,38 +251,98 @@ struct worker {
     struct via_packet *injected;
     /* Only the thread itself uses this and the following fields. */
     vi_time now, next_tick;
+    vi_time next_hold;          /* when the first thread looks after the held frames again */
     struct switch_table *table; /* the table of the present batch */
     struct keyring *keyring;
     struct taps *taps;
     /* where an environment was found last in the table and in taps, by its id */
     uint16_t env_at[SWITCH_ENVS], tap_at[SWITCH_ENVS];
-    struct forward_rates rates[SWITCH_ENVS];
-    struct forward_rate learn;
+    vi_time learns_at; /* no MAC address may be reported before */
     struct seen_claim claims[SEEN_CLAIMS];
     uint16_t fragment;
-    unsigned lane; /* the lane of the packet that is being handled */
+    struct way way; /* of the frame that is being sent */
     bool gro;
     struct health gro_health, tap_health;
     uint64_t gro_good, gro_bad; /* as last reported */
     vi_time judge_at;
+    struct latest_frame latest;
     const struct tap *run_tap;
     struct gso_run run;
     struct send_batch send[DATAPATH_LANES];
     struct flows flows;
-    struct backlog backlog; /* frames of heavy flows */
-    struct receive_batch receive;
+    struct parcels parcels;
+    struct parcel *reading; /* the next frame from a TAP is read into this */
+    struct fair out, in;
+    vi_time unpark_at, parked_for; /* when the flows that wait for their link try again */
+    vi_time talked_at;             /* when a light frame last carried something */
+    unsigned in_lane;              /* of the socket whose messages are being handled */
+    bool is_behind;                /* more may wait in the socket than what is being handled */
+    uint64_t last_flow;            /* of the latest frame that came in */
+    struct receive_batch receive[DATAPATH_LANES];
     struct reassembly parts;
     struct matrix matrix;                 /* other threads read it */
     struct env_counters env[SWITCH_ENVS]; /* other threads read these too */
-    /* Used when the backlog is full. */
-    _Alignas(struct backlog_item) uint8_t tap_in[sizeof(struct backlog_item) + TAP_BYTES];
     uint8_t segment[TAP_BYTES], probe[PATH_MOST];
 };
+
+static inline size_t turn_of(const struct worker *w)
+{
+    return w->now - w->talked_at < TALK_LASTS ? TURN_SHORT : TURN_LONG;
+}
+
+/* Notes a light frame. The acknowledgements of streams are no conversation. */
+static inline void turn_sees(struct worker *w, const struct vnet_frame *f, size_t len)
+{
+    if (f->proto != IPPROTO_TCP || len > f->payload)
+        w->talked_at = w->now;
+}
 
 struct unknown {
     struct mesh_addr from;
     size_t len;
     uint8_t bytes[OTHER_BYTES];
+};
+
+/* The limits of an environment, which all threads share. */
+struct env_rates {
+    vi_time now; /* the latest that a thread has brought */
+    struct forward_rates rates;
+};
+
+/* The sockets of the further source ports. Light flows share one for each port. Heavy flows have
+ * one for each port and peer, so that it shows what the kernel has still to send there. */
+#define OUTLET_PEERS 4 /* for each port; flows to further ones share */
+struct outlets {
+    unsigned n;
+    struct source_port {
+        uint16_t number;
+        int light;
+        struct outlet {
+            int socket; /* 0: not opened yet; it stays open until the data path stops */
+            struct vi_id peer;
+            size_t most, unsent;
+            vi_time looked_at, used_at;
+        } heavy[OUTLET_PEERS];
+    } port[DATAPATH_PORTS + 1]; /* by the numbers of spread.h */
+    pthread_mutex_t lock;       /* protects each `heavy`, and what follows */
+    struct shares shares;
+};
+
+struct holds {
+    /* One bit for each held address, by its last byte. So other frames need no lock. */
+    _Atomic uint64_t filter;
+    pthread_mutex_t lock; /* protects what follows */
+    size_t bytes;
+    unsigned n;
+    struct hold {
+        struct vi_id env;
+        uint8_t mac[6];
+        enum datapath_hold state;
+        bool flows;       /* its frames are being delivered */
+        size_t came;      /* bytes that have come since the last delivery */
+        vi_time paced_at; /* none of the older ones leaves before */
+        struct held frames;
+    } hold[DATAPATH_HOLDS];
 };
 
 struct datapath {
@@ -256,7 +355,12 @@ struct datapath {
     struct switch_table *_Atomic table;
     struct keyring *_Atomic keyring;
     struct taps *_Atomic taps;
-    struct forward_limits limits; /* one thread's share of the limits */
+    uint64_t seed; /* of the flows' keys */
+    struct forward_limits limits;
+    struct env_rates rates[SWITCH_ENVS];
+    pthread_mutex_t rates_lock[SWITCH_ENVS]; /* apart, so that unused rates take no memory */
+    struct outlets outlets;
+    struct holds holds;
     /* protects what the owner writes against other callers; our own threads never take it */
     pthread_mutex_t owner;
     struct path *paths;
@@ -272,6 +376,7 @@ struct datapath {
     pthread_mutex_t mail; /* protects what threads leave for the owner */
     unsigned n_unknown;
     struct unknown unknown[DATAPATH_UNKNOWN];
+    struct forward_rate learn;
     unsigned n_claims;
     struct datapath_claim claims[DATAPATH_CLAIMS];
     unsigned n_relayed;
@@ -287,24 +392,64 @@ void datapath_poke(struct worker *w);
 /* keys.c */
 const struct route *route_find(const struct keyring *k, uint32_t local);
 const struct route *route_to(const struct keyring *k, const struct vi_id *peer, vi_time now);
+/* Returns the set of further source ports that frames may take. */
+uint32_t route_ports(const struct route *r);
 void keys_free(struct datapath *d);
 
 /* tap.c */
-/* sends light frames, and puts the others into the backlog */
-void tap_read(struct worker *w, unsigned slot);
-/* sends frames from the backlog, up to the limits of a turn */
-void tap_turn(struct worker *w);
-void tap_write(struct worker *w, const struct tap *t, uint8_t *frame, size_t len, bool partial);
-void tap_flush(struct worker *w); /* writes what tap_write() has collected */
+int tap_queue(const struct worker *w, const struct tap *t);
+/* These return NULL if the environment isn't there (yet). */
+const struct tap *tap_of(struct worker *w, const struct vi_id *env);
+const struct switch_env_table *tap_table(struct worker *w, const struct vi_id *env);
+uint64_t tap_flow(const struct worker *w, const struct tap *t, const uint8_t *frame, size_t len,
+                  const struct vnet_frame *f);
 void taps_free(struct datapath *d);
 
+/* out.c */
+/* Reads what waits at a TAP into the fair queues. */
+void out_read(struct worker *w, unsigned slot);
+/* Sends from them, up to the limit of a turn. */
+void out_turn(struct worker *w);
+
+/* in.c */
+/* Collects a frame for a TAP. It must stay valid until in_flush(). */
+void in_frame(struct worker *w, const struct tap *t, uint8_t *frame, size_t len, bool partial);
+/* Writes what was collected, or puts it into the fair queues. */
+void in_flush(struct worker *w);
+/* Writes from them, up to the limit of a turn. */
+void in_turn(struct worker *w);
+/* Writes a frame or a superframe at once. It may be changed. */
+void in_write(struct worker *w, const struct tap *t, uint8_t *frame, size_t len,
+              const struct vnet_frame *f);
+
+/* outlets.c */
+void outlets_open(struct datapath *d);
+void outlets_close(struct datapath *d);
+/* Returns the socket on which the environment of this TAP may now send so many bytes of a heavy
+ * flow. -1: they must wait for the link. */
+int outlets_admit(struct worker *w, unsigned slot, struct path *p, unsigned port, size_t bytes);
+
+/* hold.c */
+/* Looks at a frame that came from a TAP (`f` describes it), or from a peer (with these flags).
+ * Returns true if it is held, so that it must not go where it was decided to. */
+bool hold_from_tap(struct worker *w, const struct switch_env_table *t,
+                   const struct forward_decision *to, const uint8_t *frame, size_t len,
+                   const struct vnet_frame *f);
+bool hold_from_peer(struct worker *w, const struct switch_env_table *t,
+                    const struct forward_decision *to, const uint8_t *frame, size_t len,
+                    uint8_t flags);
+/* Delivers what may go on. Only for the first thread. Returns when to call it again. */
+vi_time hold_turn(struct worker *w);
+void holds_free(struct datapath *d);
+
 /* tx.c */
-void tx_frame(struct worker *w, const struct switch_env_table *t, unsigned peer, uint8_t flags,
-              const uint8_t *frame, size_t len, const struct vnet_frame *super);
+void tx_frame(struct worker *w, const struct switch_env_table *t, unsigned peer, struct way way,
+              uint8_t flags, uint8_t *frame, size_t len, const struct vnet_frame *super);
 void tx_flush(struct worker *w);
+void tx_flush_light(struct worker *w);
 /* Sends a packet of the data path's own at once. `len` is the plaintext's length. Returns 0 or an
  * errno. */
-int tx_own(struct worker *w, const struct route *r, uint8_t *datagram, size_t len);
+int tx_own(struct worker *w, const struct route *r, unsigned port, uint8_t *datagram, size_t len);
 
 /* seen.c */
 void seen_claim(struct worker *w, const struct vi_id *env, const uint8_t *frame, size_t len);
@@ -318,10 +463,12 @@ void seen_traffic(struct worker *w, const struct vi_id *env, const struct forwar
 /* rx.c */
 void rx_socket(struct worker *w, unsigned lane);
 void rx_gro(struct worker *w, bool on);
+void rx_address(struct mesh_addr *a, const struct origin *o);
 
 /* Handles one datagram in place, without a source address. Frames in it must stay valid until
- * tap_flush(). */
+ * rx_flush(). */
 void rx_packet(struct worker *w, uint8_t *p, size_t len);
+void rx_flush(struct worker *w);
 
 /* via.c */
 /* Returns 0 or an errno. */
@@ -341,7 +488,8 @@ void path_used(struct worker *w, struct path *p);
 bool path_wake(struct path *p, vi_time now);
 void path_refused(struct worker *w, struct path *p, size_t size);
 void path_gso_failed(struct worker *w, struct path *p);
-void path_packet(struct worker *w, const struct route *r, const uint8_t *plain, size_t len);
+void path_packet(struct worker *w, const struct route *r, const struct origin *from,
+                 const uint8_t *plain, size_t len);
 /* Probes all paths in use. Returns when to call it again. */
 vi_time path_tick(struct worker *w);
 

@@ -40,6 +40,13 @@ const struct route *route_to(const struct keyring *k, const struct vi_id *peer, 
                                                                           : NULL;
 }
 
+uint32_t route_ports(const struct route *r)
+{
+    if (!r->s->keys.extended || r->addr.family == MESH_VIA)
+        return 0;
+    return atomic_load_explicit(&r->s->path->ports, memory_order_relaxed);
+}
+
 static struct keyring *make_keyring(const struct datapath *d)
 {
     unsigned slots = 16;
@@ -89,6 +96,7 @@ static struct path *path_of(struct datapath *d, const struct mesh_keys *k)
         atomic_init(&p->resting, true);
         pthread_mutex_init(&p->lock, NULL);
         pmtu_init(&p->pmtu, PATH_MOST, vi_clock_boottime());
+        spread_reset(&p->spread, d->outlets.n);
         p->next = d->paths;
         d->paths = p;
     }
@@ -123,6 +131,8 @@ static void path_moved(struct datapath *d, struct path *p, const struct mesh_add
     pthread_mutex_lock(&p->lock);
     pmtu_init(&p->pmtu, PATH_MOST, vi_clock_boottime());
     atomic_store(&p->bytes, path_start_bytes(d, addr));
+    spread_reset(&p->spread, d->outlets.n);
+    atomic_store(&p->ports, 0);
     pthread_mutex_unlock(&p->lock);
     datapath_poke(d->worker[0]);
 }
@@ -295,6 +305,7 @@ bool datapath_path(struct datapath *d, const struct vi_id *peer, struct datapath
         out->gso = atomic_load(&p->gso) && r->addr.family != MESH_VIA;
         if (r->addr.family == MESH_VIA && out->bytes > VIA_MOST)
             out->bytes = VIA_MOST; /* each datagram goes alone inside one to the relay */
+        out->ports = (unsigned)__builtin_popcount(route_ports(r));
         out->cipher = r->s->keys.cipher;
         pthread_mutex_lock(&p->lock);
         out->found =
@@ -324,7 +335,8 @@ unsigned datapath_measure(struct datapath *d, const struct vi_id *peer)
     return sure;
 }
 
-/* Reads what a session has carried since this was last called. */
+/* Reads what a session has carried since this was last called. What came from further source ports
+ * doesn't count, because the mesh would conclude that its own path works. */
 static void take_used(struct datapath *d, struct session *s, uint64_t *sent, uint64_t *received,
                       struct mesh_addr *from)
 {
@@ -338,7 +350,7 @@ static void take_used(struct datapath *d, struct session *s, uint64_t *sent, uin
     }
     for (unsigned q = 1; q < MESH_QUEUES; q++) {
         struct rx_queue *r = atomic_load(&s->rx[q]);
-        all += r ? atomic_load(&r->received) : 0;
+        all += r ? atomic_load(&r->direct) : 0;
     }
     *received = all - s->said_received;
     s->said_received = all;

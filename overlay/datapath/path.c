@@ -1,5 +1,6 @@
-/* Finds out how large a path's datagrams may be, and whether segmentation offload works on it. The
- * first thread probes the paths in use; answers may come in at any thread. */
+/* Finds out how large a path's datagrams may be, whether segmentation offload works on it, and
+ * which source ports reach its peer. The first thread probes the paths in use; answers may come in
+ * at any thread. */
 #include <errno.h>
 #include <string.h>
 
@@ -65,14 +66,15 @@ void path_gso_failed(struct worker *w, struct path *p)
 
 /* ---- packets of our own ---- */
 
-static int send_probe(struct worker *w, const struct route *r, unsigned size, uint32_t id)
+static int send_probe(struct worker *w, const struct route *r, unsigned port, unsigned size,
+                      uint32_t id)
 {
     uint8_t *plain = w->probe + MESH_HEADER;
     memset(plain, 0, size - MESH_OVERHEAD);
-    plain[2] = KIND_PROBE;
+    plain[2] = port == SPREAD_MAIN ? KIND_PROBE : KIND_PORT_PROBE;
     put_be(plain + 3, 4, id);
     count(&w->n.probes, 1);
-    return tx_own(w, r, w->probe, size - MESH_OVERHEAD);
+    return tx_own(w, r, port, w->probe, size - MESH_OVERHEAD);
 }
 
 static void answer(struct worker *w, const struct route *asked, uint32_t id)
@@ -93,7 +95,8 @@ static void answer(struct worker *w, const struct route *asked, uint32_t id)
     put_be(plain + 7, 4, s->keys.local);
     put_be(plain + 11, 8, good);
     put_be(plain + 19, 8, bad);
-    (void)tx_own(w, r, datagram, ANSWER); /* if the answer is lost, the probe counts as lost */
+    (void)tx_own(w, r, SPREAD_MAIN, datagram,
+                 ANSWER); /* if the answer is lost, the probe counts as lost */
 }
 
 /* Compares what we sent with what the peer received, to see whether segmentation offload spoils
@@ -110,10 +113,56 @@ static void judge(struct worker *w, struct path *p, uint32_t session, uint64_t g
     p->counted_bad = bad;
 }
 
-void path_packet(struct worker *w, const struct route *r, const uint8_t *plain, size_t len)
+/* Packets that another thread or a relay has handed over have no addresses. A source port's probe
+ * or its answer counts as lost then. */
+static void answer_port(struct worker *w, const struct route *asked, const struct origin *from,
+                        uint32_t id)
+{
+    const struct route *r = route_to(w->keyring, &asked->s->keys.peer, w->now);
+    uint8_t datagram[PORT_ANSWER + MESH_OVERHEAD] = {0}, *plain = datagram + MESH_HEADER;
+    struct mesh_addr seen;
+
+    rx_address(&seen, from);
+    if (!r || !seen.family)
+        return;
+    plain[2] = KIND_PORT_ANSWER;
+    put_be(plain + 3, 4, id);
+    put_be(plain + 7, 2, seen.port);
+    memcpy(plain + 9, seen.ip, sizeof seen.ip);
+    (void)tx_own(w, r, SPREAD_MAIN, datagram, PORT_ANSWER);
+}
+
+/* Without a NAT, the answer comes to the address that the peer has seen. */
+static void port_answered(struct worker *w, struct path *p, const struct origin *from,
+                          const uint8_t *plain)
+{
+    if (!from->from.s.sa_family)
+        return;
+
+    pthread_mutex_lock(&p->lock);
+    unsigned port = spread_asker(&p->spread, get_be32(plain + 3));
+    if (port != SPREAD_MAIN) {
+        bool unchanged = get_be16(plain + 7) == w->d->outlets.port[port].number &&
+                         !memcmp(plain + 9, from->at, sizeof from->at);
+        spread_answered(&p->spread, w->now, port, unchanged);
+        atomic_store(&p->ports, p->spread.working);
+    }
+    pthread_mutex_unlock(&p->lock);
+}
+
+void path_packet(struct worker *w, const struct route *r, const struct origin *from,
+                 const uint8_t *plain, size_t len)
 {
     struct path *p = r->s->path;
     uint64_t holes;
+    if (plain[2] == KIND_PORT_PROBE && len >= 7) {
+        answer_port(w, r, from, get_be32(plain + 3));
+        return;
+    }
+    if (plain[2] == KIND_PORT_ANSWER && len >= PORT_ANSWER) {
+        port_answered(w, p, from, plain);
+        return;
+    }
     if (plain[2] == KIND_PROBE && len >= 7) {
         answer(w, r, get_be32(plain + 3));
         return;
@@ -133,29 +182,59 @@ void path_packet(struct worker *w, const struct route *r, const uint8_t *plain, 
 
 /* ---- time ---- */
 
-static vi_time look_after(struct worker *w, const struct route *r)
+/* The caller holds p->lock, for this and the next. Both return when to call them again. */
+static vi_time probe_size(struct worker *w, const struct route *r)
 {
     struct path *p = r->s->path;
-    vi_time next = w->now + VI_SEC;
-    uint64_t holes;
+    uint64_t holes = p->pmtu.holes;
     unsigned size;
     uint32_t id;
-    if (w->d->cfg.path_bytes || w->now - atomic_load(&p->used_at) > PATH_IDLE) {
-        /* the size is configured, or nobody uses the path: there is nothing to find out */
-        atomic_store(&p->resting, true);
+    if (w->d->cfg.path_bytes)
         return VI_NEVER;
-    }
-    pthread_mutex_lock(&p->lock);
-    holes = p->pmtu.holes;
+
     for (unsigned i = 0; i < PROBES_AT_ONCE && pmtu_poll(&p->pmtu, w->now, &size, &id); i++) {
-        if (send_probe(w, r, size, id) == EMSGSIZE)
+        if (send_probe(w, r, SPREAD_MAIN, size, id) == EMSGSIZE)
             pmtu_refused(&p->pmtu, w->now, size);
     }
     take_size(w, p, holes);
     if (w->d->offload.gso && health_ok(&p->health, w->now))
         atomic_store(&p->gso, true);
-    if (pmtu_deadline(&p->pmtu, w->now) < next)
-        next = pmtu_deadline(&p->pmtu, w->now);
+    return pmtu_deadline(&p->pmtu, w->now);
+}
+
+/* The probes are as large as the frames' datagrams, because a port's path may carry less. */
+static vi_time probe_ports(struct worker *w, const struct route *r)
+{
+    struct path *p = r->s->path;
+    unsigned port;
+    uint32_t id;
+    if (!r->s->keys.extended || r->addr.family == MESH_VIA)
+        return VI_NEVER;
+
+    spread_used(&p->spread, atomic_exchange(&p->used_ports, 0));
+    while (spread_poll(&p->spread, w->now, &port, &id))
+        (void)send_probe(w, r, port, atomic_load(&p->bytes), id);
+    atomic_store(&p->ports, p->spread.working);
+    return spread_deadline(&p->spread, w->now);
+}
+
+static vi_time earlier(vi_time a, vi_time b)
+{
+    return a < b ? a : b;
+}
+
+static vi_time look_after(struct worker *w, const struct route *r)
+{
+    struct path *p = r->s->path;
+    vi_time next = w->now + VI_SEC;
+    if (w->now - atomic_load(&p->used_at) > PATH_IDLE) {
+        atomic_store(&p->resting, true);
+        return VI_NEVER;
+    }
+
+    pthread_mutex_lock(&p->lock);
+    next = earlier(next, probe_size(w, r));
+    next = earlier(next, probe_ports(w, r));
     pthread_mutex_unlock(&p->lock);
     return next;
 }

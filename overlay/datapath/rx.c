@@ -10,7 +10,7 @@
 #include "overlay/datapath/internal.h"
 #include "peer/base/bytes.h"
 
-static void from_sockaddr(struct mesh_addr *a, const struct origin *o)
+void rx_address(struct mesh_addr *a, const struct origin *o)
 {
     const union udp_addr *u = &o->from;
     memset(a, 0, sizeof *a);
@@ -35,7 +35,7 @@ static void keep_other(struct worker *w, const struct origin *from, const uint8_
     pthread_mutex_lock(&d->mail);
     if (d->n_unknown < DATAPATH_UNKNOWN) {
         struct unknown *u = &d->unknown[d->n_unknown++];
-        from_sockaddr(&u->from, from);
+        rx_address(&u->from, from);
         /* a longer datagram is cut, and its header shows that */
         u->len = len < sizeof u->bytes ? len : sizeof u->bytes;
         memcpy(u->bytes, p, u->len);
@@ -53,7 +53,7 @@ static void seen_at(struct worker *w, struct session *s, const struct origin *fr
         return;
     s->seen[w->index] = *from;
     pthread_mutex_lock(&w->d->mail);
-    from_sockaddr(&s->from, from);
+    rx_address(&s->from, from);
     pthread_mutex_unlock(&w->d->mail);
 }
 
@@ -88,35 +88,64 @@ static struct rx_queue *queue_of(struct worker *w, struct session *s, uint16_t q
 
 /* ---- frames ---- */
 
-static const struct tap *tap_of(struct worker *w, const struct vi_id *env)
+static void count_latest(struct worker *w)
 {
-    uint16_t *at = &w->tap_at[env_bucket(env)];
-    const struct tap *t = w->taps ? &w->taps->tap[*at] : NULL;
-    if (t && t->n && vi_id_equal(&t->env, env))
-        return t;
-    for (unsigned i = 0; w->taps && i < SWITCH_ENVS; i++)
-        if (w->taps->tap[i].n && vi_id_equal(&w->taps->tap[i].env, env)) {
-            *at = (uint16_t)i;
-            return &w->taps->tap[i];
-        }
-    return NULL;
+    struct latest_frame *l = &w->latest;
+    if (!l->frames)
+        return;
+
+    struct env_counters *counts = seen_counters(w, l->table);
+    seen_traffic(w, &l->table->env, &l->decision, l->header, l->frames, l->bytes);
+    count(&counts->rx_frames, l->frames);
+    count(&counts->rx_bytes, l->bytes);
+    l->frames = l->bytes = 0;
 }
 
-static void frame_in(struct worker *w, const struct session *s, unsigned number, uint8_t flags,
-                     uint8_t *frame, size_t len)
+void rx_flush(struct worker *w)
+{
+    count_latest(w);
+    w->latest.table = NULL;
+    in_flush(w);
+}
+
+/* Only a beacon's fate depends on more than its header. */
+static const struct forward_decision *decide(struct worker *w, const struct switch_env_table *t,
+                                             const struct session *s, bool again,
+                                             const uint8_t *frame, size_t len)
+{
+    struct latest_frame *l = &w->latest;
+    bool has_header = len >= sizeof l->header;
+    if (has_header && l->table == t && l->session == s && l->again == again &&
+        !memcmp(l->header, frame, sizeof l->header) && get_be16(frame + 12) != FORWARD_BEACON_TYPE)
+        return &l->decision;
+
+    count_latest(w);
+    l->table = has_header ? t : NULL;
+    l->session = s;
+    l->again = again;
+    if (has_header)
+        memcpy(l->header, frame, sizeof l->header);
+    l->decision = forward_from_peer(t, &s->keys.peer, again, frame, len);
+    return &l->decision;
+}
+
+static void frame_in(struct worker *w, const struct session *s, uint16_t queue, unsigned number,
+                     uint8_t flags, uint8_t *frame, size_t len)
 {
     const struct switch_env_table *t =
         w->table && number >= 1 && number <= SWITCH_ENVS ? w->table->envs[number - 1] : NULL;
     const struct tap *tap;
-    struct env_counters *counts;
     struct forward_decision f;
     if (!t) {
         count(&w->n.rx_number, 1);
         return;
     }
-    f = forward_from_peer(t, &s->keys.peer, flags & FLAG_AGAIN, frame, len);
+    f = *decide(w, t, s, flags & FLAG_AGAIN, frame, len);
+    if (hold_from_peer(w, t, &f, frame, len, flags))
+        return;
     if (f.to == FORWARD_PEER) {
-        tx_frame(w, t, f.peer, FLAG_AGAIN | (flags & FLAG_PARTIAL), frame, len, NULL);
+        struct way same_lane = {.lane = (queue - 1u) % w->d->lanes};
+        tx_frame(w, t, f.peer, same_lane, FLAG_AGAIN | (flags & FLAG_PARTIAL), frame, len, NULL);
         return;
     }
     tap = f.to == FORWARD_LOCAL ? tap_of(w, &t->env) : NULL;
@@ -124,11 +153,9 @@ static void frame_in(struct worker *w, const struct session *s, unsigned number,
         seen_drop(w, t, f.to == FORWARD_LOCAL ? FORWARD_NO_TAP : f.why);
         return;
     }
-    seen_traffic(w, &t->env, &f, frame, 1, len);
-    counts = seen_counters(w, t);
-    count(&counts->rx_frames, 1);
-    count(&counts->rx_bytes, len);
-    tap_write(w, tap, frame, len, flags & FLAG_PARTIAL);
+    w->latest.frames++;
+    w->latest.bytes += len;
+    in_frame(w, tap, frame, len, flags & FLAG_PARTIAL);
 }
 
 static void part_in(struct worker *w, const struct session *s, uint16_t queue, const uint8_t *plain,
@@ -147,8 +174,8 @@ static void part_in(struct worker *w, const struct session *s, uint16_t queue, c
     count(&w->n.rx_incomplete, w->parts.incomplete - before);
     if (!frame)
         return;
-    frame_in(w, s, get_be16(plain), plain[2], frame, whole);
-    tap_flush(w); /* the next frame is joined in the same memory */
+    frame_in(w, s, queue, get_be16(plain), plain[2], frame, whole);
+    in_flush(w); /* the next frame is joined in the same memory */
 }
 
 static void packet_in(struct worker *w, uint8_t *p, size_t len, const struct origin *from)
@@ -195,17 +222,19 @@ static void packet_in(struct worker *w, uint8_t *p, size_t len, const struct ori
         return;
     }
     mesh_window_mark(&q->window, h.counter);
-    w->lane = (h.queue - 1u) % w->d->lanes; /* if the packet is passed on, it stays in its lane */
-    seen_at(w, s, from);
+    if (!(plain[2] & FLAG_SPREAD)) {
+        seen_at(w, s, from);
+        count(&q->direct, 1);
+    }
     count(&q->received, 1);
     count(&w->n.rx_packets, 1);
     len -= MESH_OVERHEAD;
     if (get_be16(plain) == 0)
-        path_packet(w, r, plain, len);
+        path_packet(w, r, from, plain, len);
     else if (plain[2] & FLAG_FRAGMENT)
         part_in(w, s, h.queue, plain, len);
     else
-        frame_in(w, s, get_be16(plain), plain[2], plain + INNER, len - INNER);
+        frame_in(w, s, h.queue, get_be16(plain), plain[2], plain + INNER, len - INNER);
 }
 
 void rx_packet(struct worker *w, uint8_t *p, size_t len)
@@ -235,10 +264,12 @@ size_t datapath_joined_size(struct msghdr *m, size_t len)
     return len;
 }
 
-static int receive(struct worker *w, unsigned lane)
+/* Returns how many messages have come. A short turn takes two large ones: one superframe. */
+static int receive(struct worker *w, unsigned lane, bool *may_be_more)
 {
-    struct receive_batch *b = &w->receive;
-    for (unsigned i = 0; i < RECV_MSGS; i++) {
+    struct receive_batch *b = &w->receive[lane];
+    unsigned wanted = b->is_bulky && turn_of(w) == TURN_SHORT ? 2 : RECV_MSGS;
+    for (unsigned i = 0; i < wanted; i++) {
         memset(&b->from[i], 0, sizeof b->from[i]);
         b->iov[i] = (struct iovec){b->buf[i], RECV_BYTES};
         b->msg[i].msg_hdr = (struct msghdr){.msg_name = &b->from[i].from,
@@ -248,37 +279,65 @@ static int receive(struct worker *w, unsigned lane)
                                             .msg_control = b->control[i],
                                             .msg_controllen = sizeof b->control[i]};
     }
-    return recvmmsg(w->udp_fd[lane], b->msg, RECV_MSGS, MSG_DONTWAIT, NULL);
+
+    int n = recvmmsg(w->udp_fd[lane], b->msg, wanted, MSG_DONTWAIT, NULL);
+    /* the ICMP error of an earlier packet */
+    bool was_error = n < 0 && (errno == ECONNREFUSED || errno == EHOSTUNREACH);
+
+    *may_be_more = was_error || n == (int)wanted;
+    return n < 0 ? 0 : n;
+}
+
+/* Returns how many bytes the messages had. */
+static size_t open_messages(struct worker *w, unsigned lane, int n, bool may_be_more)
+{
+    struct receive_batch *b = &w->receive[lane];
+    size_t bytes = 0;
+
+    w->in_lane = lane;
+    w->is_behind = may_be_more;
+    for (int i = 0; i < n; i++) {
+        size_t len = b->msg[i].msg_len, size = datapath_joined_size(&b->msg[i].msg_hdr, len);
+        uplink_arrived(&b->msg[i].msg_hdr, b->from[i].at);
+        if (size < len)
+            count(&w->n.rx_gro, 1);
+        if (len == 0)
+            count(&w->n.rx_short, 1);
+        for (size_t at = 0; at < len; at += size)
+            packet_in(w, b->buf[i] + at, len - at < size ? len - at : size, &b->from[i]);
+        bytes += len;
+    }
+    rx_flush(w); /* the buffers are about to be reused */
+    w->is_behind = false;
+    b->is_bulky = bytes > RECV_BYTES / 2;
+    return bytes;
+}
+
+/* A flow that has become heavy may have sent light packets just before, which must not be
+ * overtaken. The bound is for a peer that floods that lane. */
+static void drain_light(struct worker *w)
+{
+    bool may_be_more = w->d->lanes > 1;
+
+    for (unsigned calls = 0; may_be_more && calls < READ_FRAMES; calls++) {
+        int n = receive(w, LIGHT, &may_be_more);
+        (void)open_messages(w, LIGHT, n, may_be_more);
+    }
 }
 
 void rx_socket(struct worker *w, unsigned lane)
 {
-    struct receive_batch *b = &w->receive;
+    bool may_be_more = true;
     size_t bytes = 0;
-    for (unsigned packets = 0; packets < TURN_FRAMES && bytes < TURN_BYTES;) {
-        int n = receive(w, lane);
-        if (n < 0 && (errno == ECONNREFUSED || errno == EHOSTUNREACH)) {
-            packets++;
-            continue; /* the ICMP error of an earlier packet */
-        }
-        if (n <= 0)
+
+    for (unsigned calls = 0; may_be_more && calls < READ_FRAMES / RECV_MSGS; calls++) {
+        if (bytes >= (fair_is_empty(&w->in) ? 1 : 2) * turn_of(w))
             break;
-        for (int i = 0; i < n; i++) {
-            size_t len = b->msg[i].msg_len, size = datapath_joined_size(&b->msg[i].msg_hdr, len);
-            uplink_arrived(&b->msg[i].msg_hdr, b->from[i].at);
-            if (size < len)
-                count(&w->n.rx_gro, 1);
-            if (len == 0)
-                count(&w->n.rx_short, 1);
-            for (size_t at = 0; at < len; at += size, packets++)
-                packet_in(w, b->buf[i] + at, len - at < size ? len - at : size, &b->from[i]);
-            bytes += len;
-            packets++;
-        }
-        tap_flush(w); /* the buffers are about to be reused */
-        if (n < RECV_MSGS)
-            break;
+
+        int n = receive(w, lane, &may_be_more);
+        if (n && lane == HEAVY)
+            drain_light(w);
+        bytes += open_messages(w, lane, n, may_be_more);
     }
-    tap_flush(w);
     tx_flush(w); /* sends what was passed on */
 }

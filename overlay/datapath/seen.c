@@ -7,24 +7,25 @@
 
 #define AGAIN (60 * VI_SEC) /* time before the same IP address is reported again */
 
-static bool told(struct worker *w, const struct datapath_claim *c, vi_time again)
+static struct seen_claim *place_of(struct worker *w, const struct datapath_claim *c)
 {
-    struct seen_claim *s;
     uint8_t key[6 + IP_BYTES];
     memcpy(key, c->mac, 6);
     memcpy(key + 6, c->ip, IP_BYTES);
-    s = &w->claims[vi_bucket(key, sizeof key) % SEEN_CLAIMS];
-    if (s->at && w->now - s->at < again && !memcmp(&s->claim, c, sizeof *c))
-        return true;
-    s->claim = *c;
-    s->at = w->now;
-    return false;
+    return &w->claims[vi_bucket(key, sizeof key) % SEEN_CLAIMS];
+}
+
+static bool is_told(struct worker *w, const struct datapath_claim *c, vi_time again)
+{
+    const struct seen_claim *s = place_of(w, c);
+    return s->at && w->now - s->at < again && !memcmp(&s->claim, c, sizeof *c);
 }
 
 static void leave(struct worker *w, const struct datapath_claim *c)
 {
     struct datapath *d = w->d;
     bool kept = false;
+    *place_of(w, c) = (struct seen_claim){*c, w->now};
     pthread_mutex_lock(&d->mail);
     if (d->n_claims < DATAPATH_CLAIMS) {
         d->claims[d->n_claims++] = *c;
@@ -48,11 +49,30 @@ void seen_claim(struct worker *w, const struct vi_id *env, const uint8_t *frame,
     c.env = *env;
     memcpy(c.mac, frame + 6, 6);
     memcpy(c.ip, says.ip, IP_BYTES);
-    if (!told(w, &c, AGAIN))
+    if (!is_told(w, &c, AGAIN))
         leave(w, &c);
 }
 
 /* Anybody can invent MAC addresses, so the number reported per second is limited. */
+static bool may_learn(struct worker *w, const struct datapath_claim *c, vi_time again)
+{
+    struct datapath *d = w->d;
+    bool may;
+    if (is_told(w, c, again) || w->now < w->learns_at)
+        return false;
+
+    pthread_mutex_lock(&d->mail);
+    if (d->learn.at + VI_SEC <= w->now)
+        d->learn = (struct forward_rate){.tokens = DATAPATH_LEARN_PER_S, .at = w->now};
+    may = d->learn.tokens >= 1;
+    if (may)
+        d->learn.tokens -= 1;
+    else
+        w->learns_at = d->learn.at + VI_SEC;
+    pthread_mutex_unlock(&d->mail);
+    return may;
+}
+
 void seen_stranger(struct worker *w, const struct vi_id *env, const uint8_t *frame, vi_time again)
 {
     struct datapath_claim c;
@@ -61,12 +81,8 @@ void seen_stranger(struct worker *w, const struct vi_id *env, const uint8_t *fra
     memset(&c, 0, sizeof c);
     c.env = *env;
     memcpy(c.mac, frame + 6, 6);
-    if (w->learn.at + VI_SEC <= w->now)
-        w->learn = (struct forward_rate){.tokens = DATAPATH_LEARN_PER_S, .at = w->now};
-    if (w->learn.tokens < 1 || told(w, &c, again))
-        return;
-    w->learn.tokens -= 1;
-    leave(w, &c);
+    if (may_learn(w, &c, again))
+        leave(w, &c);
 }
 
 void datapath_collect_claims(struct datapath *d,

@@ -18,9 +18,13 @@ static bool no_room(int e)
     return e == EAGAIN || e == EWOULDBLOCK || e == ENOBUFS;
 }
 
-static ssize_t send_once(struct worker *w, unsigned lane, const struct msghdr *m)
+static int socket_of(const struct worker *w, struct way way)
 {
-    int fd = w->udp_fd[lane];
+    return way.socket ? way.socket : w->udp_fd[way.lane];
+}
+
+static ssize_t send_once(int fd, const struct msghdr *m)
+{
     ssize_t n = sendmsg(fd, m, MSG_DONTWAIT);
     if (n < 0 && no_room(errno)) {
         struct pollfd p = {.fd = fd, .events = POLLOUT};
@@ -35,12 +39,12 @@ static ssize_t send_once(struct worker *w, unsigned lane, const struct msghdr *m
 
 /* The same for a single datagram, which also leaves if we have lost the address that it should
  * leave from. */
-static ssize_t send_one(struct worker *w, unsigned lane, struct msghdr *m)
+static ssize_t send_one(int fd, struct msghdr *m)
 {
-    ssize_t n = send_once(w, lane, m);
+    ssize_t n = send_once(fd, m);
     if (n < 0 && uplink_gone(errno) && m->msg_controllen) {
         m->msg_controllen = 0;
-        n = send_once(w, lane, m);
+        n = send_once(fd, m);
     }
     return n;
 }
@@ -72,7 +76,7 @@ static void send_singly(struct worker *w, const struct send_batch *b)
         size_t at = i * b->size, len = i + 1 < b->n ? b->size : b->bytes - at;
         struct iovec iov = {(void *)(uintptr_t)(b->buf + at), len};
         struct msghdr m = message_to(b->to, &iov);
-        if (send_one(w, b->lane, &m) < 0) {
+        if (send_one(socket_of(w, b->way), &m) < 0) {
             not_sent(w, b->to->s->path, 1, len, errno);
             if (no_room(errno)) {
                 count(&w->n.tx_busy, b->n - i - 1);
@@ -93,13 +97,13 @@ static void send_many(struct worker *w, const struct send_batch *b)
                                 i + 1 < b->n ? b->size : b->bytes - at};
         m[i] = (struct mmsghdr){.msg_hdr = message_to(b->to, &iov[i])};
     }
-    int n = sendmmsg(w->udp_fd[b->lane], m, b->n, MSG_DONTWAIT);
+    int n = sendmmsg(socket_of(w, b->way), m, b->n, MSG_DONTWAIT);
     if (n == (int)b->n)
         return;
     unsigned sent = n > 0 ? (unsigned)n : 0;
     for (unsigned i = sent; i < b->n; i++) { /* send each one separately, to see which one fails */
         struct msghdr one = message_to(b->to, &iov[i]);
-        if (send_one(w, b->lane, &one) >= 0)
+        if (send_one(socket_of(w, b->way), &one) >= 0)
             continue;
         not_sent(w, b->to->s->path, 1, iov[i].iov_len, errno);
         if (no_room(errno)) {
@@ -124,7 +128,7 @@ static void send_segments(struct worker *w, const struct send_batch *b)
     c->cmsg_type = UDP_SEGMENT;
     c->cmsg_len = CMSG_LEN(sizeof size);
     memcpy(CMSG_DATA(c), &size, sizeof size);
-    if (send_once(w, b->lane, &m) >= 0) {
+    if (send_once(socket_of(w, b->way), &m) >= 0) {
         count(&w->n.tx_gso, 1);
         return;
     }
@@ -133,9 +137,10 @@ static void send_segments(struct worker *w, const struct send_batch *b)
         return;
     }
     /* The datagrams are too large for the path (older kernels say EINVAL), this host has lost the
-     * address that they leave from, or this device can't segment. Sending them one by one tells
-     * which. */
-    if (errno != EMSGSIZE && errno != EINVAL && errno != ENETUNREACH && errno != EHOSTUNREACH) {
+     * address that they leave from, its firewall forbids them, or this device can't segment.
+     * Sending them one by one tells which. */
+    if (errno != EMSGSIZE && errno != EINVAL && errno != ENETUNREACH && errno != EHOSTUNREACH &&
+        errno != EPERM) {
         count(&w->n.tx_gso_refused, 1);
         path_gso_failed(w, b->to->s->path);
     }
@@ -158,6 +163,7 @@ static void flush(struct worker *w, struct send_batch *b)
     if (b->n == 0)
         return;
     count(&w->n.tx_packets, b->n);
+    count(&w->n.tx_spread, b->way.socket ? b->n : 0);
     if (b->to->addr.family == MESH_VIA)
         send_via(w, b);
     else if (b->n == 1)
@@ -172,9 +178,14 @@ static void flush(struct worker *w, struct send_batch *b)
     b->closed = false;
 }
 
+void tx_flush_light(struct worker *w)
+{
+    flush(w, &w->send[LIGHT]);
+}
+
 void tx_flush(struct worker *w)
 {
-    flush(w, &w->send[LIGHT]); /* light frames go first, even if only the other batch is full */
+    tx_flush_light(w); /* light frames go first, even if only the other batch is full */
     flush(w, &w->send[HEAVY]);
 }
 
@@ -195,8 +206,8 @@ static bool may_seal(const struct tx_queue *t, enum noise_cipher c)
     return t && (c != NOISE_AESGCM || t->counter < AES_MESSAGES);
 }
 
-static bool seal(struct worker *w, const struct route *r, unsigned lane, uint8_t *datagram,
-                 size_t len)
+static bool seal(struct worker *w, const struct route *r, unsigned lane, const uint8_t *plain,
+                 uint8_t *datagram, size_t len)
 {
     struct tx_queue *t = queue_of(w, r->s, lane);
     struct mesh_header h = {.type = MESH_DATA,
@@ -204,7 +215,8 @@ static bool seal(struct worker *w, const struct route *r, unsigned lane, uint8_t
                             .receiver = r->s->keys.remote,
                             .counter = t->counter++};
     mesh_header_write(datagram, &h);
-    if (aead_seal(&t->key, h.counter, datagram, MESH_HEADER, datagram + MESH_HEADER, len)) {
+    if (aead_seal_from(&t->key, h.counter, datagram, MESH_HEADER, plain, datagram + MESH_HEADER,
+                       len)) {
         count(&w->n.tx_errors, 1);
         return false;
     }
@@ -212,26 +224,27 @@ static bool seal(struct worker *w, const struct route *r, unsigned lane, uint8_t
     return true;
 }
 
-/* Returns where to write the plaintext, `len` bytes, of the next datagram to r. Then call
- * tx_add(). */
+/* Makes room for the next datagram to r, and returns where its plaintext of `len` bytes may be
+ * written. Then call add() with that place, or with another that has it. */
 static uint8_t *room(struct worker *w, const struct route *r, size_t len)
 {
-    struct send_batch *b = &w->send[w->lane];
+    struct send_batch *b = &w->send[w->way.lane];
     size_t size = len + MESH_OVERHEAD;
-    if (b->n && (b->to != r || b->closed || size > b->size || b->n == SEND_SEGMENTS ||
-                 b->bytes + size > SEND_BYTES))
+    if (b->n && (b->to != r || b->way.socket != w->way.socket || b->closed || size > b->size ||
+                 b->n == SEND_SEGMENTS || b->bytes + size > SEND_BYTES))
         tx_flush(w);
     return b->buf + b->bytes + MESH_HEADER;
 }
 
-static void add(struct worker *w, const struct route *r, size_t len)
+static void add(struct worker *w, const struct route *r, const uint8_t *plain, size_t len)
 {
-    struct send_batch *b = &w->send[w->lane];
+    struct send_batch *b = &w->send[w->way.lane];
     size_t size = len + MESH_OVERHEAD;
-    if (!seal(w, r, b->lane, b->buf + b->bytes, len))
+    if (!seal(w, r, w->way.lane, plain, b->buf + b->bytes, len))
         return;
     if (b->n == 0) {
         b->to = r;
+        b->way = w->way;
         b->size = size;
     }
     b->closed = size < b->size;
@@ -239,18 +252,22 @@ static void add(struct worker *w, const struct route *r, size_t len)
     b->n++;
 }
 
-int tx_own(struct worker *w, const struct route *r, uint8_t *datagram, size_t len)
+int tx_own(struct worker *w, const struct route *r, unsigned port, uint8_t *datagram, size_t len)
 {
     struct iovec iov = {datagram, len + MESH_OVERHEAD};
     struct msghdr m = message_to(r, &iov);
     unsigned lane = lane_of(w, r->s, LIGHT);
     if (!may_seal(queue_of(w, r->s, lane), r->s->keys.cipher))
         return EKEYEXPIRED;
-    if (!seal(w, r, lane, datagram, len))
+    if (!seal(w, r, lane, datagram + MESH_HEADER, datagram, len))
         return EIO;
     if (r->addr.family == MESH_VIA)
         return via_send(w, r, datagram, len + MESH_OVERHEAD);
-    return send_one(w, lane, &m) < 0 ? errno : 0;
+    return send_one(
+               socket_of(w, (struct way){.lane = lane, .socket = w->d->outlets.port[port].light}),
+               &m) < 0
+               ? errno
+               : 0;
 }
 
 /* ---- frames ---- */
@@ -274,7 +291,7 @@ static void fragments(struct worker *w, const struct route *r, uint16_t number, 
         put_be(p + 5, 2, at);
         put_be(p + 7, 2, len);
         memcpy(p + INNER + FRAGMENT, frame + at, n);
-        add(w, r, INNER + FRAGMENT + n);
+        add(w, r, p, INNER + FRAGMENT + n);
     }
 }
 
@@ -290,12 +307,11 @@ static void whole_frame(struct worker *w, const struct route *r, uint16_t number
     put_be(p, 2, number);
     p[2] = flags;
     memcpy(p + INNER, frame, len);
-    add(w, r, INNER + len);
+    add(w, r, p, INNER + len);
 }
 
 static void superframe(struct worker *w, const struct route *r, uint16_t number, uint8_t flags,
-                       const uint8_t *frame, size_t len, const struct vnet_frame *f,
-                       size_t datagram)
+                       uint8_t *frame, size_t len, const struct vnet_frame *f, size_t datagram)
 {
     struct gso_split s;
     size_t n, fit = datagram - DATAPATH_OVERHEAD;
@@ -309,21 +325,25 @@ static void superframe(struct worker *w, const struct route *r, uint16_t number,
             continue;
         }
         p = room(w, r, INNER + n);
+        if (w->way.may_spoil)
+            p = gso_split_in_place(&s, frame) - INNER;
+        else
+            gso_split_next(&s, p + INNER);
         put_be(p, 2, number);
         p[2] = flags;
-        gso_split_next(&s, p + INNER);
-        add(w, r, INNER + n);
+        add(w, r, p, INNER + n);
     }
 }
 
-void tx_frame(struct worker *w, const struct switch_env_table *t, unsigned peer, uint8_t flags,
-              const uint8_t *frame, size_t len, const struct vnet_frame *super)
+void tx_frame(struct worker *w, const struct switch_env_table *t, unsigned peer, struct way way,
+              uint8_t flags, uint8_t *frame, size_t len, const struct vnet_frame *super)
 {
     const struct route *r = route_to(w->keyring, &t->peers[peer], w->now);
     size_t datagram;
+    w->way = way;
     if (r)
-        w->lane = lane_of(w, r->s, w->lane);
-    if (!r || !may_seal(queue_of(w, r->s, w->lane), r->s->keys.cipher)) {
+        w->way.lane = lane_of(w, r->s, way.lane);
+    if (!r || !may_seal(queue_of(w, r->s, w->way.lane), r->s->keys.cipher)) {
         count(&w->n.tx_no_session, 1);
         count(&seen_counters(w, t)->tx_no_session, 1);
         return;
@@ -336,6 +356,8 @@ void tx_frame(struct worker *w, const struct switch_env_table *t, unsigned peer,
     datagram = atomic_load_explicit(&r->s->path->bytes, memory_order_relaxed);
     if (r->addr.family == MESH_VIA && datagram > VIA_MOST)
         datagram = VIA_MOST;
+    if (way.socket)
+        flags |= FLAG_SPREAD;
     if (super)
         superframe(w, r, t->number[peer], flags, frame, len, super, datagram);
     else

@@ -6,17 +6,20 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <linux/filter.h>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "peer/base/array.h"
 #include "peer/base/fail.h"
 
-#define BUFFER       (4 << 20)
-#define BUFFER_FIRST (256 << 10)
+#define BUFFER        (4 << 20)
+#define BUFFER_FIRST  (256 << 10)
+#define BUFFER_SENDER (256 << 10) /* the kernel doubles it; more frames wait in the fair queues */
 /* TC_PRIO_INTERACTIVE, the highest priority that needs no privilege. It selects the first band of
  * pfifo_fast (tc-prio(8)). */
 #define PRIORITY 6
@@ -181,4 +184,99 @@ void udp_close(struct udp_sockets *s)
     while (s->n > 0)
         close(s->data[--s->n]);
     s->control = s->first = -1;
+}
+
+void udp_never_fragment(int fd)
+{
+    int v4 = IP_PMTUDISC_PROBE, v6 = IPV6_PMTUDISC_PROBE;
+    (void)setsockopt(fd, IPPROTO_IP, IP_MTU_DISCOVER, &v4, sizeof v4);
+    /* fails harmlessly for an IPv4 socket */
+    (void)setsockopt(fd, IPPROTO_IPV6, IPV6_MTU_DISCOVER, &v6, sizeof v6);
+}
+
+size_t udp_unsent(int fd)
+{
+    int bytes = 0;
+    return ioctl(fd, SIOCOUTQ, &bytes) == 0 && bytes > 0 ? (size_t)bytes : 0;
+}
+
+/* ---- sockets that only send ---- */
+
+struct bound {
+    struct sockaddr_storage address;
+    socklen_t len;
+};
+
+static bool address_of_socket(int fd, struct bound *b)
+{
+    memset(b, 0, sizeof *b);
+    b->len = sizeof b->address;
+    return getsockname(fd, (struct sockaddr *)&b->address, &b->len) == 0;
+}
+
+static in_port_t *port_in(struct bound *b)
+{
+    return b->address.ss_family == AF_INET6 ? &((struct sockaddr_in6 *)&b->address)->sin6_port
+                                            : &((struct sockaddr_in *)&b->address)->sin_port;
+}
+
+static bool bind_to(int fd, const struct bound *b)
+{
+    return bind(fd, (const struct sockaddr *)&b->address, b->len) == 0;
+}
+
+static bool share_port(int fd)
+{
+    int one = 1;
+    return setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &one, sizeof one) == 0;
+}
+
+/* Its filter drops whatever is sent to it. */
+static int new_sender(const struct bound *b)
+{
+    struct sock_filter nothing = BPF_STMT(BPF_RET | BPF_K, 0);
+    struct sock_fprog filter = {.len = 1, .filter = &nothing};
+    int zero = 0, buffer = BUFFER_SENDER;
+    int fd = socket(b->address.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    if (fd < 0)
+        return -1;
+
+    if (b->address.ss_family == AF_INET6)
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &zero, sizeof zero);
+    (void)setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter);
+    (void)setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &buffer, sizeof buffer);
+    udp_never_fragment(fd);
+    return fd;
+}
+
+/* The port is shared only after it is bound, so that it isn't one of another program. */
+int udp_open_sender(int like, uint16_t *port)
+{
+    struct bound b;
+    int fd = address_of_socket(like, &b) ? new_sender(&b) : -1;
+    if (fd < 0)
+        return -1;
+
+    take_own_flow(fd);
+    *port_in(&b) = htons(*port);
+    bool is_bound = bind_to(fd, &b);
+    *port_in(&b) = 0;
+    if (!(is_bound || bind_to(fd, &b)) || !share_port(fd) || !address_of_socket(fd, &b)) {
+        close(fd);
+        return -1;
+    }
+    *port = ntohs(*port_in(&b));
+    return fd;
+}
+
+int udp_open_twin(int sender)
+{
+    struct bound b;
+    int fd = address_of_socket(sender, &b) ? new_sender(&b) : -1;
+
+    if (fd >= 0 && !(share_port(fd) && bind_to(fd, &b))) {
+        close(fd);
+        return -1;
+    }
+    return fd;
 }

@@ -31,4 +31,15 @@ int udp_open(struct udp_sockets *s, const char *listen, uint16_t port, unsigned 
              size_t cap);
 void udp_close(struct udp_sockets *s);
 
+/* Opens a non-blocking socket that only sends, at the address of the socket `like`. It takes *port,
+ * or any free one if that is 0 or in use, and sets *port. Its datagrams have a queue of their own
+ * in fq_codel. Returns -1 if it can't. */
+int udp_open_sender(int like, uint16_t *port);
+/* Opens a further one at the address and port of such a socket, or returns -1. */
+int udp_open_twin(int sender);
+/* The network must never fragment this socket's datagrams. Probes find out what a path carries. */
+void udp_never_fragment(int fd);
+/* Bytes of this socket that the kernel hasn't put on the link yet, with the kernel's overhead. */
+size_t udp_unsent(int fd);
+
 #endif

@@ -71,7 +71,7 @@ static unsigned thread_of(const struct datapath *d, unsigned queue)
 
 bool via_is_others(const struct worker *w, unsigned queue)
 {
-    return queue && thread_of(w->d, queue) != w->index;
+    return w->d->threads > 1 && queue && thread_of(w->d, queue) != w->index;
 }
 
 bool via_hand_over(struct datapath *d, const uint8_t *data, size_t len)
@@ -122,7 +122,7 @@ void via_receive(struct worker *w)
         return;
     for (unsigned i = 0; i < n; i++)
         rx_packet(w, list[i].bytes, list[i].len);
-    tap_flush(w); /* frames point into the list until they are written */
+    rx_flush(w); /* frames point into the list until they are written */
     tx_flush(w);
     free(list);
 }

@@ -127,6 +127,27 @@ int vnet_check(struct vnet_frame *f, const uint8_t hdr[VNET_HDR], const uint8_t 
     return whole_superframe(f, type, frame, len) ? 0 : VI_EPROTO;
 }
 
+void vnet_describe(uint8_t hdr[VNET_HDR], const struct vnet_frame *f)
+{
+    struct vnet_header h = {0};
+    if (f->partial) {
+        h.flags = VNET_NEEDS_CSUM;
+        h.csum_start = f->l4;
+        h.csum_offset = (uint16_t)(vnet_csum_at(f) - f->l4);
+    }
+    if (f->gso) {
+        h.gso_type = f->gso;
+        h.gso_size = f->gso_size;
+        h.hdr_len = f->payload;
+    }
+    vnet_write(hdr, &h);
+}
+
+size_t vnet_frames(const struct vnet_frame *f, size_t len)
+{
+    return f->gso ? (len - f->payload + f->gso_size - 1) / f->gso_size : 1;
+}
+
 uint32_t vnet_sum(uint32_t sum, const uint8_t *p, size_t len)
 {
     uint64_t s = sum;

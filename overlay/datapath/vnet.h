@@ -56,6 +56,11 @@ void vnet_layers(struct vnet_frame *f, const uint8_t *frame, size_t len);
  * frame, a kind that was never offered, or a superframe whose headers are different. */
 int vnet_check(struct vnet_frame *f, const uint8_t hdr[VNET_HDR], const uint8_t *frame, size_t len);
 
+/* Writes the header for a frame: the reverse of vnet_check(). */
+void vnet_describe(uint8_t hdr[VNET_HDR], const struct vnet_frame *f);
+/* Returns for how many frames this one of `len` bytes stands. */
+size_t vnet_frames(const struct vnet_frame *f, size_t len);
+
 /* Adds `len` bytes to a checksum (RFC 1071). The result isn't inverted. */
 uint32_t vnet_sum(uint32_t sum, const uint8_t *p, size_t len);
 uint16_t vnet_fold(uint32_t sum);

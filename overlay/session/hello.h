@@ -5,6 +5,10 @@
 
 #include "overlay/session/mesh.h"
 
+/* In `ciphers`: see mesh_keys.extended. Released hosts refuse a further field, but ignore a cipher
+ * that they don't know. */
+#define HELLO_EXTENDED (1U << 6)
+
 struct mesh_hello {
     uint64_t counter;        /* set by the initiator */
     unsigned oldest, newest; /* wire versions; in a response both are the chosen one */

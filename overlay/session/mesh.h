@@ -111,6 +111,9 @@ struct mesh_keys {
     uint64_t generation;
     enum noise_cipher cipher;
     uint16_t tx_queues, rx_queues; /* number of our queues and of the peer's, queue 0 included */
+    /* The peer's data path accepts packets from further source ports, and holds the frames of a
+     * guest that migrates to it. Those up to release 0.5 do neither. */
+    bool extended;
     /* the peer is known to have this session too, so packets may be sent with it */
     bool send;
     bool withdrawn; /* forget this session; only peer, local and generation are valid then */

@@ -218,12 +218,14 @@ static enum forward_why sender(const struct switch_env_table *t, const uint8_t *
     return t->strict ? honest(t, frame, len) : FORWARD_OK;
 }
 
+/* `rates` may be NULL unless forward_needs_rates(). */
 struct forward_decision forward_from_tap(const struct switch_env_table *t,
                                          struct forward_rates *rates, vi_time now,
                                          const uint8_t *frame, size_t len)
 {
     struct forward_decision d = {.to = FORWARD_ALL, .why = FORWARD_OK};
-    const struct forward_limits *limits = rates->limits ? rates->limits : &forward_defaults;
+    const struct forward_limits *limits =
+        rates && rates->limits ? rates->limits : &forward_defaults;
     const struct switch_mac *dst;
     if (len < 14)
         return drop(FORWARD_SHORT);
@@ -257,6 +259,14 @@ struct forward_decision forward_from_tap(const struct switch_env_table *t,
     if (d.why == FORWARD_OK && !within_bandwidth(rates, t, limits, now, len))
         d.why = FORWARD_ENV_RATE;
     return d.why == FORWARD_OK ? d : drop(d.why);
+}
+
+bool forward_needs_rates(const struct switch_env_table *t, const struct forward_limits *limits,
+                         const uint8_t *frame, size_t len)
+{
+    if (t->bandwidth > 0 || limits->bytes > 0)
+        return true;
+    return len >= 14 && (to_many(frame) || !(t->has_carrier || switch_table_find(t, frame)));
 }
 
 static int index_of(const struct switch_env_table *t, const struct vi_id *peer)

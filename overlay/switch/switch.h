@@ -75,7 +75,7 @@ struct switch_env_table {
     struct vi_id env;
     bool used, strict;
     bool attached; /* this host has attached a LAN, so a frame could come round again */
-    /* Bytes per second that one thread may send to other hosts. 0: only forward_limits counts. */
+    /* Bytes per second that may be sent to other hosts. 0: only forward_limits counts. */
     double bandwidth;
     /* This host takes no part in the environment (any more). It neither sends nor accepts frames,
      * but still passes on those for guests that have left. */
@@ -167,7 +167,7 @@ struct forward_limits {
 };
 extern const struct forward_limits forward_defaults, forward_least;
 
-/* The state of these limits for one environment in one thread. */
+/* The state of these limits for one environment. */
 struct forward_rates {
     const struct forward_limits *limits; /* NULL: forward_defaults */
     struct forward_rate all, unknown, bytes;
@@ -201,6 +201,9 @@ struct forward_decision {
 struct forward_decision forward_from_tap(const struct switch_env_table *t,
                                          struct forward_rates *rates, vi_time now,
                                          const uint8_t *frame, size_t len);
+/* Might forward_from_tap() use its rates for this frame? Most frames need none, and so no lock. */
+bool forward_needs_rates(const struct switch_env_table *t, const struct forward_limits *limits,
+                         const uint8_t *frame, size_t len);
 /* Decides about a frame that came from a peer. `again`: a host that its guest has left has passed
  * it on. */
 struct forward_decision forward_from_peer(const struct switch_env_table *t,
@@ -257,7 +260,7 @@ struct switch_event {
     bool attached;    /* ENV: this host has attached a LAN to it (attachment.h) */
     bool lan;         /* ENV: it is an existing bridge; no frame passes before SWITCH_EV_LAN */
     bool takeovers;   /* ENV: it is protected, and our domain is its home */
-    double bandwidth; /* ENV: bytes per second that one thread may send; 0: no limit of its own */
+    double bandwidth; /* ENV: bytes per second that this host may send; 0: no limit of its own */
     bool pinned;      /* LOCAL: the guest can't migrate */
     bool left;        /* PEER_GONE: it was revoked, so it won't come back */
     uint8_t mac[6], ip[IP_BYTES]; /* ADDRESS, LEARNED; mac: PROVE */

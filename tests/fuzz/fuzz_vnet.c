@@ -73,6 +73,16 @@ static void split_and_join(const uint8_t *frame, size_t len, const struct vnet_f
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+static struct flows flows;
+
+static void follow_flow(const uint8_t *frame, size_t len, const struct vnet_frame *f, uint8_t seed)
+{
+    uint64_t key = flows_key(seed, frame, len, f);
+
+    flow_sends(flows_get(&flows, VI_SEC, key), VI_SEC, frame, len, f, len);
+    flows_hear(&flows, key, frame, f);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct gso_run run;
@@ -84,7 +94,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     len = size - 1 - VNET_HDR;
     frame = copy(data + 1 + VNET_HDR, len);
     if (vnet_check(&f, data + 1, frame, len) == 0) {
-        (void)flows_key(data[0], frame, len, f.l4);
+        follow_flow(frame, len, &f, data[0]);
         if (f.gso)
             split_and_join(frame, len, &f, data[0]);
         else if (f.csum_at)

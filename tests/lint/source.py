@@ -11,7 +11,9 @@ PURE_FORBIDDEN = re.compile(
 SYSTEM = ["overlay/session/netaddr", "overlay/datapath/", "overlay/bulk/", "overlay/pack/library", "overlay/pack/spares", "xen/images", "xen/disks/", "xen/libxl/", "xen/simulated/",
           "xen/stream/check_main", "xen/xl_file_find", "xen/shared/", "xen/anchors", "xen/walk", "xen/consoles",
           "xen/xenstore_list"]
-PURE = ["overlay/datapath/gso", "overlay/datapath/vnet", "overlay/datapath/pmtu", "overlay/datapath/flows", "overlay/datapath/backlog",
+PURE = ["overlay/datapath/gso", "overlay/datapath/vnet", "overlay/datapath/pmtu", "overlay/datapath/flows", "overlay/datapath/fair",
+        "overlay/datapath/parcel", "overlay/datapath/spread", "overlay/datapath/shares", "overlay/datapath/held",
+        "peer/daemon/ethernet/bottleneck",
         "overlay/datapath/reassembly", "overlay/datapath/health", "overlay/bulk/stream", "overlay/bulk/outbox", "xen/disks/host/blocks",
         "xen/simulated/model", "xen/disks/store/record", "xen/disks/pool/delta_parse", "xen/disks/pool/lvm_parse",
         "xen/shared/mark", "xen/disks/copy/wire", "xen/disks/copy/damage", "xen/libxl/guest_memory", "xen/libxl/kept_disks",

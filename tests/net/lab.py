@@ -286,6 +286,8 @@ class Lab:
         self.settings = dict(settings or {})
         self.crashed = []  # hosts with a process that did
         self.settings.setdefault("simulated-limbo", self.limbo)
+        if "THREADS" in os.environ:  # of the data paths, as on a large host
+            self.settings.setdefault("overlay-threads", int(os.environ["THREADS"]))
         self.closed = self.interrupted = False
         harness.labs.append(self)
         self.made = []  # all hosts; a test may take some out of `hosts`

@@ -324,6 +324,9 @@ static void print_env(const msgpack_object *r)
     if (cli_get_number(r, "bandwidth_mib_s", 0) > 0)
         printf(", at most %.0f MiB a second", cli_get_number(r, "bandwidth_mib_s", 0));
     printf("\n");
+    if (cli_get(r, "datapath"))
+        cli_line(4, "  this host's data path is the bottleneck: %s. %s", cli_text(r, "datapath"),
+                 cli_text(r, "datapath_remedy"));
     print_domains(r);
     cli_table_below(r, "guests", fields);
     if (cli_length(cli_get(r, "silent")))

@@ -93,6 +93,9 @@ static const struct key keys[] = {
     K_WHOLE(
         "overlay-threads", overlay_threads, 0, 0, 8, NULL,
         "Threads that carry the guests' frames. 0 uses a quarter of the CPUs, and at least one."),
+    K_WHOLE("overlay-source-ports", overlay_source_ports, 16, 0, 16, NULL,
+            "Further UDP ports from which guests' frames leave, so that bonds, ECMP and receive "
+            "queues share their flows. With 0, all leave from `port`."),
     K_WORD("overlay-gso", overlay_gso, "auto", "auto|off",
            "Whether one system call sends or receives many datagrams (UDP_SEGMENT, UDP_GRO). "
            "`auto` does so where it works."),

@@ -29,6 +29,7 @@ void answers_datapath_write_env(struct daemon *d, struct vi_writer *w, const str
         put_uint(w, "datagram", p.bytes);
         put_bool(w, "found", p.found);
         put_bool(w, "gso", p.gso);
+        put_uint(w, "source_ports", p.ports);
         vi_close(w);
     }
     vi_close(w);

@@ -7,6 +7,7 @@
 
 #include "peer/base/err.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/gains/gains.h"
 #include "peer/daemon/host/witness.h"
 
@@ -93,6 +94,7 @@ static unsigned whys_of(struct daemon *d, const struct places_host *v, char out[
     bool own = vi_id_equal(&v->id, &d->me.id);
     struct policy_load load = policy_load_of(d, &v->id);
     const char *saturated = policy_saturated(&load);
+    const char *bottleneck = own ? ethernet_bottleneck(d) : NULL;
     unsigned n = 0, short_of = 0;
     if (saturated)
         snprintf(out[n++], WHY, "%s: if that lasts, guests with much traffic should leave",
@@ -101,6 +103,9 @@ static unsigned whys_of(struct daemon *d, const struct places_host *v, char out[
         snprintf(out[0], WHY, "it " HOST_WITNESS_ONLY);
         return 1;
     }
+    if (bottleneck)
+        snprintf(out[n++], WHY, "the data path is the bottleneck: %s. %s", bottleneck,
+                 ethernet_bottleneck_remedy(d));
     if (h->draining)
         snprintf(out[n++], WHY,
                  h->drained ? "it is drained: none of its guests is left, and it takes none"
@@ -121,7 +126,7 @@ static unsigned whys_of(struct daemon *d, const struct places_host *v, char out[
         if (word && n < WHYS - 1)
             snprintf(out[n++], WHY, "%s", word);
     }
-    if (short_of == 0 && !saturated)
+    if (short_of == 0 && !saturated && !bottleneck)
         snprintf(out[n++], WHY,
                  "nothing is short on this host, but a guest may be too small: see `violin explain "
                  "GUEST`");
@@ -284,6 +289,10 @@ static void write_traffic(struct daemon *d, struct vi_writer *w, const struct en
     put_uint(w, "traffic_frames", frames);
     put_uint(w, "bandwidth_mib_s", (uint64_t)(!own || (host && host < own) ? host : own));
     put_uint(w, "shares", e->def.shares);
+    if (!e->local_guests)
+        return;
+    put_text_if_any(w, "datapath", ethernet_bottleneck(d));
+    put_text_if_any(w, "datapath_remedy", ethernet_bottleneck_remedy(d));
 }
 
 static void explain_env(struct places_hosts *v)

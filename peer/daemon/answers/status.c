@@ -50,6 +50,8 @@ static void write_findings(struct daemon *d, struct vi_writer *w, unsigned n)
         const struct advice *a = doctor_advice(daemon_warning_name(i));
         if (!daemon_warning(d, i)[0])
             continue;
+        if (!a)
+            a = doctor_advice("other");
         vi_open_map(w);
         put_text(w, "check", a->check);
         put_text(w, "what", a->what ? a->what : daemon_warning(d, i));

@@ -225,6 +225,7 @@ const char *daemon_warning_name(unsigned which)
                                                [WARN_CONFLICT] = "conflict",
                                                [WARN_ATTACH] = "devices",
                                                [WARN_LIMIT] = "limit",
+                                               [WARN_DATAPATH] = "datapath",
                                                [WARN_DRAIN] = "drain",
                                                [WARN_PLACEMENT] = "placement",
                                                [WARN_SLEEP] = "sleep",

@@ -118,6 +118,7 @@ enum warning {
     WARN_CONFLICT,   /* two hosts claim the same MAC */
     WARN_ATTACH,     /* a LAN can't be joined to its environment */
     WARN_LIMIT,      /* guests' frames are dropped, because they exceed a limit */
+    WARN_DATAPATH,   /* the threads that carry guests' frames can't keep up */
     WARN_DRAIN,      /* the time to empty this host is nearly over, or over */
     WARN_PLACEMENT,  /* other members have another `placement` */
     WARN_SLEEP,      /* a host did not wake, or this one did not go to sleep */

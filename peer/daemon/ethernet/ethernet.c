@@ -91,14 +91,14 @@ int ethernet_open(struct daemon *d, char *why, size_t cap)
     struct switch_config c = {.self = d->me.id, .arg = d, .key_of = net_key_of, .at_home = at_home};
     struct datapath_config p = {.threads = config_overlay_threads(&d->cfg),
                                 .lanes = DATAPATH_LANES,
+                                .ports = (unsigned)d->cfg.overlay_source_ports,
                                 .no_gso = !strcmp(d->cfg.overlay_gso, "off"),
                                 .no_vnet = !strcmp(d->cfg.overlay_vnet_hdr, "off"),
                                 .arg = d,
                                 .wake = on_wake};
     struct datapath_state state;
     memcpy(p.udp_fd, net_sockets(d)->data, sizeof net_sockets(d)->data);
-    /* Only the first lane's: light flows fill no buffer. */
-    for (unsigned i = 0; i < net_sockets(d)->n; i += DATAPATH_LANES)
+    for (unsigned i = 0; i < net_sockets(d)->n; i++)
         (void)agent_udp_buffers(host_agent(d), net_sockets(d)->data[i], on_buffers, d);
     p.no_learn = !strcmp(d->cfg.overlay_learn, "off");
     p.limits = (struct forward_limits){.all = (double)d->cfg.overlay_broadcast_rate,
@@ -140,8 +140,11 @@ void ethernet_close(struct daemon *d)
 
 vi_time ethernet_deadline(const struct daemon *d)
 {
+    const struct ethernet *s = d->ethernet;
     vi_time t = switch_deadline(d->vswitch);
-    return t < d->ethernet->next_used ? t : d->ethernet->next_used;
+    if (s->n_releases && s->next_release < t)
+        t = s->next_release;
+    return t < s->next_used ? t : s->next_used;
 }
 
 static void said_conflict(struct daemon *d, const struct switch_effect *fx)
@@ -234,8 +237,7 @@ static void on_queue(void *arg, int err, const char *detail, const struct vi_id 
         datapath_add_queue(d->datapath, env, fd);
 }
 
-/* Each thread has a socket for each lane, and an equal share of the environment's bandwidth. */
-static struct switch_event env_event(const struct daemon *d, const struct env *e)
+static struct switch_event env_event(const struct env *e)
 {
     struct switch_event ev = {.kind = SWITCH_EV_ENV,
                               .env = e->def.id,
@@ -244,14 +246,13 @@ static struct switch_event env_event(const struct daemon *d, const struct env *e
                               .attached = e->attached,
                               .lan = e->def.bridge[0] != '\0',
                               .takeovers = e->protection.on};
-    unsigned threads = net_sockets(d)->n / DATAPATH_LANES;
-    ev.bandwidth = (double)e->def.bandwidth * 1048576 / (threads ? threads : 1);
+    ev.bandwidth = (double)e->def.bandwidth * 1048576;
     return ev;
 }
 
 void ethernet_env_changed(struct daemon *d, const struct env *e)
 {
-    struct switch_event ev = env_event(d, e);
+    struct switch_event ev = env_event(e);
     if (e->open)
         switch_step(d->vswitch, daemon_now(), &ev);
 }
@@ -343,6 +344,7 @@ void ethernet_turn(struct daemon *d, vi_time now)
 {
     const struct switch_effect *fx;
     ethernet_declared_turn(d, now);
+    ethernet_holds_turn(d, now);
     if (switch_deadline(d->vswitch) <= now) {
         struct switch_event tick = {.kind = SWITCH_EV_TICK};
         switch_step(d->vswitch, now, &tick);
@@ -352,6 +354,7 @@ void ethernet_turn(struct daemon *d, vi_time now)
         datapath_collect(d->datapath, on_used, NULL, d);
         look_at_conflicts(d);
         ethernet_limits_turn(d, now);
+        ethernet_load_turn(d, now);
         fetch_taps(d);
         ethernet_outside_turn(d, now);
     }
@@ -408,7 +411,7 @@ void ethernet_keys(void *arg, const struct mesh_keys *keys)
 
 void ethernet_env_open(struct daemon *d, struct env *e, int tap_fd, bool vnet)
 {
-    struct switch_event ev = env_event(d, e);
+    struct switch_event ev = env_event(e);
     switch_step(d->vswitch, daemon_now(), &ev);
     take_tap(d, &e->def.id, tap_fd, vnet);
     for (struct store_rows r = store_rows(d->store, STORE_TRANSFERS); store_next(&r);)

@@ -63,6 +63,26 @@ vi_time ethernet_deadline(const struct daemon *d);
 void ethernet_close(struct daemon *d);
 void ethernet_free(struct daemon *d);
 
+/* ---- holds.c: frames for a guest that migrates ---- */
+enum ethernet_pause {
+    ETHERNET_STOPS,     /* it is about to be suspended here */
+    ETHERNET_SUSPENDED, /* it has been */
+    ETHERNET_GOES_ON,   /* it hasn't been suspended as soon as expected */
+    ETHERNET_RESUMES,   /* its migration was given up */
+    ETHERNET_RESUMED,
+    ETHERNET_ARRIVES,
+    ETHERNET_ARRIVED, /* it runs here now */
+    ETHERNET_GONE     /* it runs on the other host, or nowhere */
+};
+/* Call it for each of the guest's MAC addresses. */
+void ethernet_pause(struct daemon *d, const struct vi_id *env, const uint8_t mac[6],
+                    enum ethernet_pause step);
+
+/* ---- load.c: whether the data path keeps up ---- */
+/* If it doesn't, these return what is short and what helps, as sentences. Otherwise NULL. */
+const char *ethernet_bottleneck(const struct daemon *d);
+const char *ethernet_bottleneck_remedy(const struct daemon *d);
+
 /* ---- lan.c: LANs of this host that are connected to an environment ---- */
 void ethernet_do_env_attach(struct daemon *d, struct rpc_call *call);
 void ethernet_do_env_detach(struct daemon *d, struct rpc_call *call);

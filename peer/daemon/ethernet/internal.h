@@ -2,6 +2,7 @@
 #ifndef PEER_ETHERNET_INTERNAL_H
 #define PEER_ETHERNET_INTERNAL_H
 
+#include "peer/daemon/ethernet/bottleneck.h"
 #include "peer/daemon/ethernet/ethernet.h"
 
 struct lan;      /* lan.c */
@@ -18,6 +19,14 @@ struct outside {
     } head[ENV_MAX];
 };
 
+/* A guest runs again, and its held frames wait until its bridge can deliver them: holds.c. */
+struct release {
+    struct vi_id env;
+    uint8_t mac[6];
+    bool awaits_agent; /* the bridge still takes the guest for one behind the TAP */
+    vi_time until;
+};
+
 struct ethernet {
     uv_async_t datapath_wake; /* the data path's threads have something for the event loop */
     vi_time next_used;        /* when to ask them next which sessions were used */
@@ -32,9 +41,16 @@ struct ethernet {
     } dropped[ENV_MAX];
     vi_time next_limits;
     struct outside outside;
+    struct release releases[DATAPATH_HOLDS];
+    unsigned n_releases;
+    vi_time next_release;
+    struct bottleneck bottleneck;
+    uint64_t packets; /* sent and received, when the threads' load was last read */
 };
 
 void ethernet_limits_turn(struct daemon *d, vi_time now);
+void ethernet_load_turn(struct daemon *d, vi_time now);
+void ethernet_holds_turn(struct daemon *d, vi_time now);
 
 /* outside.c */
 void ethernet_outside_turn(struct daemon *d, vi_time now);

@@ -1,4 +1,5 @@
-/* Guests with network interfaces in several environments.
+/* Tells the environments' Ethernet of a migrating guest's network interfaces: where their addresses
+ * are, and when their frames are to be held.
  *
  * A handover has one signed transfer of MAC addresses, which is for the environment of the guest's
  * first interface. In its other environments the source signs a transfer for the hosts there, and
@@ -8,6 +9,8 @@
 #include <string.h>
 
 #include "peer/daemon/ethernet/ethernet.h"
+
+/* ---- addresses in further environments ---- */
 
 /* Fills in what the guest has in the environment of interface i. False: an earlier interface is in
  * the same one, or it is the guest's first. */
@@ -72,4 +75,109 @@ void handover_expect(struct daemon *d, const struct handover_effect *fx, bool on
             if (cards_in(fx, &desc, i, &t))
                 expect(d, &t.env, on);
     envs_publish(d);
+}
+
+/* ---- frames while it is suspended ---- */
+
+/* The suspend is reported late, so the frames are held from its order on. But not for long: a guest
+ * may need its network to get that far, for example with its root on iSCSI. */
+#define SUSPEND_TAKES (50 * VI_MSEC)
+
+static void tell(struct daemon *d, const struct handover_guest *g, enum ethernet_pause step)
+{
+    struct hv_description desc;
+    if (g->off)
+        return;
+
+    for (unsigned i = 0; i < g->n_macs; i++)
+        ethernet_pause(d, &g->env, g->macs[i], step);
+    if (hv_description_decode(&desc, g->description, g->description_len))
+        return;
+    for (unsigned i = 0; i < desc.n_vifs; i++) {
+        const struct vi_id *env = &desc.vifs[i].environment;
+        if (!vi_id_is_zero(env) && !vi_id_equal(env, &g->env))
+            ethernet_pause(d, env, desc.vifs[i].mac, step);
+    }
+}
+
+/* The hypervisor's events may come when the handover has gone on, or has been given up. */
+static void tell_in(struct daemon *d, const struct vi_id *id, enum handover_state state,
+                    enum ethernet_pause step)
+{
+    struct handover_view v;
+
+    if (handover_find(d->handovers, id, &v) && !v.over && v.state == state)
+        tell(d, v.guest, step);
+}
+
+void handover_frames_stop(struct daemon *d, struct transit *t)
+{
+    t->copying.suspend_due = daemon_now() + SUSPEND_TAKES;
+    tell_in(d, &t->id, HANDOVER_SOURCE_STREAMING, ETHERNET_STOPS);
+}
+
+void handover_frames_turn(struct daemon *d, struct transit *t, vi_time now)
+{
+    struct handover_view v;
+    if (!t->copying.suspend_due || now < t->copying.suspend_due)
+        return;
+
+    t->copying.suspend_due = 0;
+    if (handover_find(d->handovers, &t->id, &v))
+        tell(d, v.guest, ETHERNET_GOES_ON);
+}
+
+void handover_frames_suspended(struct daemon *d, struct transit *t)
+{
+    t->copying.suspend_due = 0;
+    tell_in(d, &t->id, HANDOVER_SOURCE_STREAMING, ETHERNET_SUSPENDED);
+    tell_in(d, &t->id, HANDOVER_SOURCE_ABORTING, ETHERNET_SUSPENDED);
+}
+
+void handover_frames_unpaused(struct daemon *d, const struct vi_id *id)
+{
+    tell_in(d, id, HANDOVER_DEST_OWNED, ETHERNET_ARRIVED);
+}
+
+static bool may_hold(enum handover_state s)
+{
+    return (s >= HANDOVER_SOURCE_STREAMING && s <= HANDOVER_SOURCE_GO) ||
+           s == HANDOVER_SOURCE_SYNCING || s == HANDOVER_SOURCE_SYNCED ||
+           (s >= HANDOVER_DEST_RESTORING && s <= HANDOVER_DEST_OWNED) ||
+           s == HANDOVER_DEST_COMPLETING || s == HANDOVER_DEST_COMPLETE;
+}
+
+/* A handover may end after the guest's next one has begun. The frames belong to that one then. */
+static void tell_if_latest(struct daemon *d, const struct handover_effect *fx,
+                           enum ethernet_pause step)
+{
+    struct handover_view v;
+    unsigned pos = 0;
+
+    while (handover_next(d->handovers, &pos, &v))
+        if (!v.over && may_hold(v.state) && !vi_id_equal(&v.id, &fx->id) &&
+            vi_id_equal(&v.guest->uuid, &fx->guest->uuid))
+            return;
+    tell(d, fx->guest, step);
+}
+
+void handover_frames_follow(struct daemon *d, const struct handover_effect *fx)
+{
+    if (fx->kind == HANDOVER_FX_OVER) {
+        /* Whatever way it has taken, no hold stays. */
+        bool runs_here = (fx->role == HANDOVER_SOURCE) == (fx->err != 0);
+
+        tell_if_latest(d, fx, runs_here ? ETHERNET_ARRIVED : ETHERNET_GONE);
+        return;
+    }
+
+    switch (fx->state) {
+    case HANDOVER_SOURCE_RESUMING: tell_if_latest(d, fx, ETHERNET_RESUMES); break;
+    case HANDOVER_SOURCE_ABORTED: tell_if_latest(d, fx, ETHERNET_RESUMED); break;
+    case HANDOVER_DEST_RESTORING: tell(d, fx->guest, ETHERNET_ARRIVES); break;
+    case HANDOVER_DEST_RUNNING: tell_if_latest(d, fx, ETHERNET_ARRIVED); break;
+    case HANDOVER_SOURCE_DESTROYING:
+    case HANDOVER_DEST_ABORTING: tell_if_latest(d, fx, ETHERNET_GONE); break;
+    default: break;
+    }
 }

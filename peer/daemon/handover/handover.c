@@ -164,6 +164,8 @@ static void on_unpaused(void *arg, int err, const char *detail)
     struct transit *t = handover_transit(w->d, &w->id);
     if (t)
         t->quiet_until = daemon_now();
+    if (!err)
+        handover_frames_unpaused(w->d, &w->id);
     hv_ended(w, err, detail);
 }
 
@@ -287,6 +289,8 @@ static void on_suspended(void *arg, int err, const char *detail)
     struct transit *t = transit_of(w->d, &w->id, false);
     if (t)
         handover_rounds_written(t, err);
+    if (t && !err)
+        handover_frames_suspended(w->d, t);
     hv_ended(w, err, err && t && t->unopened[0] ? t->unopened : detail);
 }
 
@@ -533,9 +537,13 @@ static void perform(struct daemon *d, const struct handover_effect *fx)
     case HANDOVER_FX_STATE:
         if (fx->role == HANDOVER_SOURCE && fx->state == HANDOVER_SOURCE_RESUMING)
             taken_back(d, fx);
+        handover_frames_follow(d, fx);
         said_state(d, fx);
         break;
-    case HANDOVER_FX_OVER: over(d, fx); break;
+    case HANDOVER_FX_OVER:
+        handover_frames_follow(d, fx);
+        over(d, fx);
+        break;
     case HANDOVER_FX_FORGET: daemon_journal_forget(d, &fx->id); break;
     }
 }

@@ -20,6 +20,7 @@ struct copying {
     uint64_t cpu_time_ns;
     vi_time disks_began, disks_took; /* 0: not yet */
     uint64_t disks_kb;               /* the data on them when they were copied */
+    vi_time suspend_due; /* until when its frames are held although it isn't suspended; 0: not */
 };
 
 /* Why a protected guest's disks are without their second copy in its migration. */
@@ -205,6 +206,13 @@ bool handover_uses_disk(const struct hv_guest *listed, const struct handover_gue
 void handover_off_watch(struct daemon *d);
 
 /* environments.c */
+/* Tells the Ethernet what the handover's new state, or its end, means for the guest's frames. */
+void handover_frames_follow(struct daemon *d, const struct handover_effect *fx);
+/* The guest is about to be suspended here, has been, or has been unpaused at its destination. */
+void handover_frames_stop(struct daemon *d, struct transit *t);
+void handover_frames_suspended(struct daemon *d, struct transit *t);
+void handover_frames_unpaused(struct daemon *d, const struct vi_id *id);
+void handover_frames_turn(struct daemon *d, struct transit *t, vi_time now);
 /* This host takes part, or no longer has to, in the environments of a guest that comes. */
 void handover_expect(struct daemon *d, const struct handover_effect *fx, bool on);
 /* The guest was transferred: its MAC addresses outside the environment of its first interface are

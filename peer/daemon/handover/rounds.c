@@ -103,6 +103,7 @@ static void carry_out(struct daemon *d, struct transit *t, enum rounds_order ord
     case ROUNDS_COUNT: steer(d, t, HV_STEP_COUNT); break;
     case ROUNDS_GO_ON: go_on(d, t, name, seconds(o.pause)); break;
     case ROUNDS_STOP:
+        handover_frames_stop(d, t);
         steer(d, t, HV_STEP_STOP);
         handover_downtime_begins(t);
         if (r->copy + rounds_scan_time(r) >= LONG_PAUSE)
@@ -196,6 +197,7 @@ static void turn_of(struct daemon *d, struct transit *t, vi_time now)
     }
     if (c->again_at && now >= c->again_at)
         steer(d, t, c->step);
+    handover_frames_turn(d, t, now);
 
     read_cpu(d, c);
     read_line(t, &line);
@@ -220,6 +222,8 @@ vi_time handover_rounds_deadline(const struct daemon *d)
         vi_time at =
             t->copying.again_at ? t->copying.again_at : rounds_deadline(&t->copying.rounds);
 
+        if (t->copying.suspend_due && t->copying.suspend_due < at)
+            at = t->copying.suspend_due;
         if (is_copied(t) && at < first)
             first = at;
     }
@@ -233,10 +237,12 @@ void handover_copied(struct daemon *d, const struct hv_event *ev)
             continue;
         if (ev->scan_us)
             rounds_scanned(&t->copying.rounds, (vi_time)ev->scan_us, ev->tables_kb * 1024);
-        if (ev->kind == HV_EV_ROUND)
+        if (ev->kind == HV_EV_ROUND) {
             rounds_counted(&t->copying.rounds, daemon_now(), ev->changed_kb * 1024);
-        else
-            rounds_suspended(&t->copying.rounds, daemon_now());
+            continue;
+        }
+        rounds_suspended(&t->copying.rounds, daemon_now());
+        handover_frames_suspended(d, t);
     }
 }
 

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "peer/base/assert.h"
+#include "peer/daemon/ethernet/ethernet.h"
 
 static struct waiting_guest *find(struct daemon *d, const struct vi_id *uuid)
 {
@@ -122,6 +123,8 @@ void policy_write_conditions(struct daemon *d, struct vi_writer *w, const struct
     put_flag(w, "alone", gossip_alive(d->gossip) == 1);
     if (e)
         write_bandwidth(d, w, e);
+    put_text_if_any(w, "datapath", ethernet_bottleneck(d));
+    put_text_if_any(w, "datapath_remedy", ethernet_bottleneck_remedy(d));
 
     if (policy_view(d->policy, daemon_now(), &g->uuid, &v)) {
         put_flag(w, "short_of_memory", v.short_of_memory);

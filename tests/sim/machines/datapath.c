@@ -36,6 +36,12 @@ STAND_IN(void, datapath_show, struct datapath *d, const struct vi_id *env, const
     (void)d, (void)env, (void)mac;
 }
 
+STAND_IN(void, datapath_hold, struct datapath *d, const struct vi_id *env, const uint8_t mac[6],
+         enum datapath_hold what)
+{
+    (void)d, (void)env, (void)mac, (void)what;
+}
+
 STAND_IN(void, datapath_inject, struct datapath *d, const uint8_t *data, size_t len)
 {
     (void)d, (void)data, (void)len;

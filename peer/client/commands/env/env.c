@@ -74,13 +74,11 @@ static const struct cli_field traffic_fields[] = {{"from", "FROM", CLI_TEXT},
                                                   {"bytes", "BYTES", CLI_COUNT},
                                                   {NULL, NULL, CLI_TEXT}};
 
-static const struct cli_field path_fields[] = {{"host", "PATH TO", CLI_TEXT},
-                                               {"way", "WAY", CLI_TEXT},
-                                               {"cipher", "CIPHER", CLI_TEXT},
-                                               {"datagram", "DATAGRAM", CLI_COUNT},
-                                               {"whole", "UNSPLIT UP TO", CLI_COUNT},
-                                               {"gso", "GSO", CLI_YESNO},
-                                               {NULL, NULL, CLI_TEXT}};
+static const struct cli_field path_fields[] = {
+    {"host", "PATH TO", CLI_TEXT},         {"way", "WAY", CLI_TEXT},
+    {"cipher", "CIPHER", CLI_TEXT},        {"datagram", "DATAGRAM", CLI_COUNT},
+    {"whole", "UNSPLIT UP TO", CLI_COUNT}, {"gso", "GSO", CLI_YESNO},
+    {"source_ports", "PORTS", CLI_COUNT},  {NULL, NULL, CLI_TEXT}};
 
 int cli_env_show(struct cli_client *c, const struct args *a, const char *method,
                  const struct cli_param *p)

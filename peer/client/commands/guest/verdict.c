@@ -240,6 +240,14 @@ static void judge_network(const struct verdict_facts *f, struct guest_verdict *v
         if (!at_hosts_limit)
             SAY(x->command, "violin %senv limit %s %.0f", f->host_option, f->environment,
                 2 * limit);
+    } else if (n->datapath[0] && n->sent_mib_s + n->received_mib_s >= TRAFFIC_MIB_S) {
+        /* Nor is this certain, because traffic within the host doesn't pass the data path. */
+        struct verdict_finding *x = find(v, CAUSE_NETWORK);
+
+        SAY(x->text,
+            "The network probably holds %s back: its host's data path is the bottleneck, and %s.",
+            f->guest, n->datapath);
+        SAY(x->remedy, "%s.", n->datapath_remedy);
     }
 }
 

@@ -37,6 +37,7 @@ struct verdict_facts {
         bool watched, saturated;
         double sent_mib_s, received_mib_s;
         double environment_mib_s, environment_limit_mib_s, host_limit_mib_s; /* sent */
+        char datapath[VERDICT_NAME], datapath_remedy[VERDICT_TEXT / 2]; /* if it can't keep up */
     } network;
 };
 

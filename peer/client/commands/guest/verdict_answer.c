@@ -98,6 +98,8 @@ static void read_conditions(struct verdict_facts *f, const msgpack_object *is)
     f->network.environment_mib_s = number(is, "environment_sent_mib_s");
     f->network.environment_limit_mib_s = number(is, "environment_limit_mib_s");
     f->network.host_limit_mib_s = number(is, "host_limit_mib_s");
+    READ_TEXT(f->network.datapath, is, "datapath");
+    READ_TEXT(f->network.datapath_remedy, is, "datapath_remedy");
 }
 
 /* Hosts up to 441c426 have most of the conditions in other answers. */

@@ -260,17 +260,21 @@ static unsigned runs_of_many;
 static void split_all(const struct super *s, size_t most, struct list *out)
 {
     struct vnet_frame f;
-    struct gso_split split;
+    struct gso_split split, in_place;
+    uint8_t spoilt[ROOM];
     size_t n;
     assert_int_equal(vnet_check(&f, s->hdr, s->frame, s->len), 0);
     if (!f.gso) {
         list_add(out, s->frame, s->len);
         return;
     }
+    memcpy(spoilt, s->frame, s->len);
     gso_split_begin(&split, s->frame, s->len, &f, most);
+    gso_split_begin(&in_place, spoilt, s->len, &f, most);
     while ((n = gso_split_size(&split))) {
         uint8_t seg[ROOM];
         gso_split_next(&split, seg);
+        assert_int_equal(memcmp(gso_split_in_place(&in_place, spoilt), seg, n), 0);
         list_add(out, seg, n);
     }
 }

@@ -455,7 +455,7 @@ static void light_frames_go_first(void **state)
             before = heavy;
         }
     }
-    assert_in_range(light, 2, FLOW_BURST / 1400 + 2); /* the heavy flow's first ones, too */
+    assert_int_equal(light, 2); /* the heavy flow's first one, too: it left before more was read */
     assert_int_equal(before, 0);
     datapath_stop(a.d);
     close(second);

@@ -50,7 +50,8 @@ static struct forward_decision tap(const uint8_t dst[6], const uint8_t src[6], s
     struct forward_rates r = {0};
     uint8_t f[64];
     frame(f, dst, src);
-    return forward_from_tap(t, &r, VI_SEC, f, len);
+    bool needs_rates = forward_needs_rates(t, &forward_defaults, f, len);
+    return forward_from_tap(t, needs_rates ? &r : NULL, VI_SEC, f, len);
 }
 
 static struct forward_decision net(unsigned from, bool again, const uint8_t dst[6], size_t len)

@@ -1,0 +1,191 @@
+/* Which source ports are used, and how a full link is shared: on virtual time. */
+#include <string.h>
+
+#include "overlay/datapath/shares.h"
+#include "overlay/datapath/spread.h"
+#include "peer/base/rng.h"
+#include "tests/unit/unit.h"
+
+#define ALL UINT32_C(0x1fffe)
+#define ODD UINT32_C(0x0aaaa)
+
+static struct spread s;
+static vi_time now;
+
+static int begin(void **state)
+{
+    (void)state;
+    now = VI_SEC;
+    spread_reset(&s, DATAPATH_PORTS);
+    return 0;
+}
+
+/* The probes of the ports `arrive` are answered at once. Returns how many were sent. */
+static unsigned play(vi_time lasts, uint32_t used, uint32_t arrive, bool unchanged)
+{
+    unsigned probes = 0, port;
+    uint32_t id;
+
+    for (vi_time end = now + lasts; now < end;) {
+        spread_used(&s, used & s.working);
+        for (; spread_poll(&s, now, &port, &id); probes++) {
+            assert_int_equal(spread_asker(&s, id), port);
+            if (arrive & spread_bit(port))
+                spread_answered(&s, now, port, unchanged);
+        }
+        vi_time next = spread_deadline(&s, now);
+        assert_true(next > now);
+        now = next < end ? next : end;
+    }
+    return probes;
+}
+
+static void only_used_ports_are_probed_again(void **state)
+{
+    (void)state;
+    assert_int_equal(spread_choose(s.working, s.n, 1), SPREAD_MAIN);
+    assert_int_equal(play(VI_MIN, 0, ALL, true), DATAPATH_PORTS);
+    assert_int_equal(s.working, ALL);
+    assert_int_equal(play(VI_MIN, spread_bit(3), ALL, true), VI_MIN / SPREAD_CONFIRM);
+}
+
+/* The flow on port 1 must not have to find out about each of the others. */
+static void a_dead_link_loses_all_its_ports_and_gets_them_back(void **state)
+{
+    (void)state;
+    play(VI_SEC, 0, ALL, true);
+    play(SPREAD_CONFIRM + (SPREAD_TRIES + 1) * SPREAD_TIMEOUT, spread_bit(1), ~ODD, true);
+    assert_int_equal(s.working, ALL & ~ODD);
+
+    play(VI_HOUR, 0, ~ODD, true);
+    play(SPREAD_RARELY + VI_SEC, 0, ALL, true);
+    assert_int_equal(s.working, ALL);
+}
+
+static void some_lost_probes_change_nothing(void **state)
+{
+    (void)state;
+    play(VI_SEC, ALL, ALL, true);
+    for (int i = 0; i < 100; i++) {
+        play((SPREAD_TRIES - 1) * SPREAD_TIMEOUT, ALL, 0, true);
+        assert_int_equal(s.working, ALL);
+        play(SPREAD_CONFIRM, ALL, ALL, true);
+    }
+}
+
+static void behind_a_nat_or_a_firewall_none_is_used(void **state)
+{
+    const unsigned rarely = DATAPATH_PORTS * (VI_HOUR / SPREAD_RARELY + 6);
+
+    assert_true(play(VI_HOUR, ALL, ALL, false) <= rarely);
+    assert_int_equal(s.working, 0);
+    begin(state);
+    assert_true(play(VI_HOUR, ALL, 0, true) <= rarely * SPREAD_TRIES);
+    assert_int_equal(s.working, 0);
+}
+
+static void an_answer_from_the_former_path_counts_for_nothing(void **state)
+{
+    unsigned port;
+    uint32_t id;
+
+    assert_true(spread_poll(&s, now, &port, &id));
+    begin(state);
+    play(1, 0, 0, true);
+    assert_int_equal(spread_asker(&s, id), SPREAD_MAIN);
+    assert_int_equal(spread_asker(&s, 0), SPREAD_MAIN);
+}
+
+static void only_the_flows_of_a_dead_port_move(void **state)
+{
+    unsigned flows[DATAPATH_PORTS + 1] = {0};
+    struct vi_rng rng;
+    (void)state;
+
+    vi_rng_seed(&rng, 1);
+    for (int i = 0; i < 8000; i++) {
+        uint64_t flow = vi_rng_u64(&rng);
+        unsigned before = spread_choose(ALL, DATAPATH_PORTS, flow);
+        unsigned after = spread_choose(ODD, DATAPATH_PORTS, flow);
+
+        assert_true(after == before || !(ODD & spread_bit(before)));
+        assert_int_equal(spread_choose(spread_bit(5), DATAPATH_PORTS, flow), 5);
+        assert_in_range(spread_choose(0xe, 3, flow), 1, 3);
+        flows[after]++;
+    }
+    for (unsigned port = 0; port <= DATAPATH_PORTS; port++)
+        assert_in_range(flows[port], port % 2 * 850, port % 2 * 1150);
+}
+
+/* ---- shares ---- */
+
+#define BATCH   65536
+#define SENDERS 3
+
+/* A link of 1 Gb/s whose queue is first in, first out. Each environment has `window` batches under
+ * way if it may. */
+static void share_link(const unsigned window[SENDERS], unsigned sent[SENDERS])
+{
+    unsigned queue[1024], head = 0, tail = 0, queued[SENDERS] = {0};
+    struct shares shares = {0};
+    struct recent path = {0};
+
+    memset(sent, 0, SENDERS * sizeof *sent);
+    for (unsigned tick = 0; tick < 10000; tick++, now += BATCH / 125) {
+        for (unsigned env = SENDERS; env-- > 0;)
+            while (queued[env] < window[env]) {
+                bool may = (tail - head) * BATCH <= shares_allowance(&shares, now, env, &path);
+
+                shares_count(&shares, now, env, may ? BATCH : 0);
+                if (!may)
+                    break;
+                recent_add(&path, now, BATCH);
+                queue[tail++ % 1024] = env;
+                queued[env]++;
+            }
+
+        assert_true(tail > head); /* the link is never idle */
+        queued[queue[head % 1024]]--;
+        sent[queue[head++ % 1024]]++;
+    }
+}
+
+static void a_full_link_is_shared_equally(void **state)
+{
+    unsigned sent[SENDERS];
+    (void)state;
+
+    share_link((unsigned[]){5, 0, 80}, sent);
+    assert_in_range(sent[0], 4500, 5500);
+    share_link((unsigned[]){5, 20, 80}, sent);
+    for (unsigned env = 0; env < SENDERS; env++)
+        assert_in_range(sent[env], 2800, 3900);
+}
+
+static void a_lone_environment_never_waits(void **state)
+{
+    struct shares shares = {0};
+    struct recent path = {0};
+    (void)state;
+
+    for (unsigned env = 1; env < 3 * SHARES_ENVS; env++)
+        shares_count(&shares, now++, env, 100);
+    shares_count(&shares, now, 0, BATCH);
+    assert_int_equal(shares_allowance(&shares, now, 0, &path), SHARES_LEAST);
+    assert_true(shares_allowance(&shares, now + SHARES_ACTIVE, 0, &path) == SHARES_ANY);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup(only_used_ports_are_probed_again, begin),
+        cmocka_unit_test_setup(a_dead_link_loses_all_its_ports_and_gets_them_back, begin),
+        cmocka_unit_test_setup(some_lost_probes_change_nothing, begin),
+        cmocka_unit_test_setup(behind_a_nat_or_a_firewall_none_is_used, begin),
+        cmocka_unit_test_setup(an_answer_from_the_former_path_counts_for_nothing, begin),
+        cmocka_unit_test_setup(only_the_flows_of_a_dead_port_move, begin),
+        cmocka_unit_test_setup(a_full_link_is_shared_equally, begin),
+        cmocka_unit_test_setup(a_lone_environment_never_waits, begin),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
