@@ -3,7 +3,7 @@
 BENCHES := $(patsubst tests/bench/bench_%.py,bench-%,$(wildcard tests/bench/bench_*.py))
 .PHONY: bench $(BENCHES)
 bench: $(BENCHES)
-$(filter-out bench-pool bench-replica bench-migrate bench-adapt bench-downtime bench-tunnels,$(BENCHES)): $(BUILD)/violin-sim
+$(filter-out bench-pool bench-replica bench-migrate bench-adapt bench-downtime bench-tunnels bench-mpi,$(BENCHES)): $(BUILD)/violin-sim
 $(BENCHES): bench-%: need $(BUILD)/violin
 	$(Q)PYTHONDONTWRITEBYTECODE=1 $(PYTHON) tests/bench/bench_$*.py
 bench-standby: need-xen $(BUILD)/tests/standby_cost
@@ -24,7 +24,7 @@ SAMPLES      ?= $(BUILD)/samples
 bench-migrate: need-migrate $(LAST_RELEASE) $(BUILD)/tests/line_relay $(BUILD)/tests/xl_stream
 bench-migrate: export LAST_RELEASE := $(abspath $(LAST_RELEASE))
 bench-migrate: export SAMPLES := $(SAMPLES)
-bench-migrate bench-adapt bench-downtime bench-tunnels: export VIOLIN := $(abspath $(BUILD)/violin)
+bench-migrate bench-adapt bench-downtime bench-tunnels bench-mpi: export VIOLIN := $(abspath $(BUILD)/violin)
 bench-adapt: need-migrate
 # The build of check-upgrade isn't optimised, and would be too easy to beat.
 $(BUILD)/optimised/%/violin: | need-upgrade

@@ -4,11 +4,13 @@
 A guest pinged every 5 ms moves round three hosts; with announcement it sends gratuitous ARP as soon as it runs again,
 without it says nothing until it is spoken to. dark_ms is defined in tests/net/moving.py. A system that doesn't
 find a silent guest within the bound is counted with the bound; the guest then speaks, and it goes on.
+In the case `tcp`, a client asks every 10 ms while Violin's guest pauses for 0.2 to 2 s.
 INSTALL=0 doesn't install fastd and tinc. MOVES, SYSTEMS=violin,… choose less; QUICK=1 or --quick: six moves."""
 import os, shutil, statistics, subprocess, sys, time
 
 here = os.path.dirname(os.path.abspath(__file__))
 sys.path[:0] = [here, os.path.join(os.path.dirname(here), "net")]
+from conversation import Conversation, serve
 from lab import Lab, wait_for
 from move_systems import SYSTEMS
 from moving import Moving
@@ -21,7 +23,8 @@ WANTED = [s for s in os.environ.get("SYSTEMS", "").split(",") if s] or [s.name f
 BOUND = 2 if QUICK else 10    # seconds that a silent guest is waited for
 LOST_MOST = 2 if QUICK else 6  # and how often, then the case ends
 CASES = {"announced": True, "silent": False}
-AIM_MEDIAN, AIM_MAX = 15, 100
+AIM_MEDIAN, AIM_MAX, AIM_TCP = 15, 100, 50
+LATE_MS = (150, 450, 900, 1300, 1900)  # most lie between two of TCP's tries
 
 
 def look():
@@ -73,6 +76,26 @@ def goes_on(system, moving):
     return answered(moving)
 
 
+def tcp_case(lab, system, moving, report):
+    """Returns how it compares with its aim."""
+    serve(lab, system.guests[1])
+    moving.start(announce=True)
+    pauses, waits = [], []
+    for late in LATE_MS * (1 if QUICK else 3):
+        to = (system.at + 1) % 3
+        lab.hosts[to].sim(f"late-domains {late}")
+        client = Conversation(lab, system.guests[0], system.ip, 1, pause=0.01)
+        pauses.append(moving.move(lambda: system.move(to))["pause_ms"])
+        time.sleep(pauses[-1] / 1000 + 0.3)  # TCP would have tried again by now
+        waits.append(1000 * max(client.waits()))
+    moving.stop()
+
+    beyond = [wait - pause for wait, pause in zip(waits, pauses)]
+    for metric, values in (("pause_ms", pauses), ("wait_ms", waits), ("beyond_ms", beyond)):
+        report.add("tcp", system.name, metric, "ms", values)
+    return {"case": "tcp", "what": "max beyond_ms", "value": round(max(beyond), 1), "aim": AIM_TCP, "reached": max(beyond) <= AIM_TCP}
+
+
 def summary(case, system, moves):
     dark = [m["dark_ms"] for m in moves]
     lost = sum(not m["found"] for m in moves)
@@ -104,12 +127,15 @@ def main():
                     dark = [m["dark_ms"] for m in moves]
                     aims += [{"case": case, "what": w, "value": round(v, 1), "aim": a, "reached": v <= a}
                              for w, v, a in (("median dark_ms", statistics.median(dark), AIM_MEDIAN), ("max dark_ms", max(dark), AIM_MAX))]
+            if kind.name == "violin":
+                aims.append(tcp_case(lab, system, moving, report))
     for a in aims:
         print(f"{a['case']:10} {a['what']:16} {a['value']:8.1f}  aim ≤ {a['aim']:3}  {'reached' if a['reached'] else 'MISSED'}")
     print("entries after each move: " + ("; ".join(wrong) if wrong else "one on every host, the right one"))
     report.notes = {"left_out": left_out, "bound_s": BOUND, "aims": aims, "wrong_entries": wrong,
                     "definitions": {"dark_ms": "the longest time between two answers round the move, less the time from the "
                                                "guest's link gone to its link back (pause_ms)",
+                                    "beyond_ms": "a TCP client's longest wait (wait_ms), less the guest's pause",
                                     "not_found": "moves after which no answer came within bound_s: counted with that as dark_ms"},
                     "seconds": round(time.monotonic() - began)}
     report.write()

@@ -146,7 +146,10 @@ def aims(values, rates):
             if r[by] is not None:
                 out.append((r["case"], r["system"], f"{r['metric']} {by}", r[by], how, aim))
         fastd = median(r["case"], "fastd", r["metric"])
-        if r["metric"].startswith("rtt") and fastd:
+        if r["metric"] == "rtt_4k_loaded_us":
+            out.append((r["case"], r["system"], "rtt_4k_loaded_us by_idle",
+                        median(r["case"], r["system"], r["metric"]) / median(r["case"], r["system"], "rtt_4k_us"), "≤", 6))
+        elif r["metric"].startswith(("rtt_idle", "rtt_loaded")) and fastd:
             out.append((r["case"], r["system"], f"{r['metric']} by_fastd", median(r["case"], r["system"], r["metric"]) / fastd, "≤", 1))
     rows = [{"case": c, "system": s, "what": w, "value": round(x, 3), "aim": f"{how} {aim:.3g}",
              "reached": x >= aim if how == "≥" else x <= aim} for c, s, w, x, how, aim in out]

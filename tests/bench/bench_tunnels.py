@@ -7,7 +7,9 @@ of 1500, and carries single packets, which the receiver joins (GRO).
 stream: instructions for each byte of a TCP stream.
 small: instructions for a round trip of 64 bytes on an idle link.
 full-link: the time of that round trip while another connection fills 100 Mbit/s under fq_codel.
-full-link-ipv6: the same between hosts that have only IPv6, for Violin alone."""
+full-link-ipv6: the same between hosts that have only IPv6, for Violin alone.
+medium, full-link-medium: as small and full-link, with requests of 4 KiB.
+bond: what 16 TCP streams get of a bond of two links of 50 Mbit/s, which is hashed by ports; for Violin alone."""
 import os
 import re
 import signal
@@ -20,15 +22,19 @@ from packages import install
 from report import ROOT, Report
 
 sys.path.insert(0, f"{ROOT}/tests/net")
+from guest_traffic import Streams  # noqa: E402
 from lab import Lab, wait_for  # noqa: E402
 from lans import reaches  # noqa: E402
 
 RUNS = int(os.environ.get("RUNS") or 3)
-MODULES = "vxlan wireguard gcm sha512_generic drbg seqiv xfrm_user esp4 esp4_offload sch_tbf sch_fq_codel".split()
+MODULES = """vxlan wireguard gcm sha512_generic drbg seqiv xfrm_user esp4 esp4_offload sch_tbf sch_fq_codel
+             bonding""".split()
 OFFLOADS = "tso tx-udp-segmentation tx-udp_tnl-segmentation tx-udp_tnl-csum-segmentation tx-gso-list".split()
 SERVER, BLOCK = "10.81.0.2", 128 << 10
+BOND_LINK_MBIT = 50
 # Violin's case, the case and the system that it is compared with, and the highest ratio that is wanted.
 AIMS = [("full-link", "full-link", "wireguard", 1.2), ("full-link-ipv6", "full-link", "wireguard", 1.2),
+        ("full-link-medium", "full-link-medium", "wireguard", 1),
         ("small", "small", "wireguard", 1.05), ("stream", "stream", "ipsec", 0.91)]
 
 
@@ -120,8 +126,33 @@ def full_link(lab: Lab, report: Report, case: str, system: str) -> None:
 
     before, began = sent(), time.monotonic()
     report.add(case, system, "round_trip_ms", "ms", [ns / 1e6 for ns, _ in measure(lab, 64, 1, 100)])
+    report.add(f"{case}-medium", system, "round_trip_ms", "ms", [ns / 1e6 for ns, _ in measure(lab, 4096, 1, 60)])
     report.add(case, system, "link_rate", "Mbit/s", [(sent() - before) * 8e-6 / (time.monotonic() - began)])
     os.killpg(stream.pid, signal.SIGKILL)
+
+
+def bond(lab: Lab, report: Report) -> None:
+    first, second = lab.hosts
+    for h in lab.hosts:
+        ip(h.ns, "link del eth0", "link add eth0 type bond mode balance-xor xmit_hash_policy layer3+4")
+    for link in ("link0", "link1"):
+        ip(first.ns, f"link add {link} type veth peer name {link} netns {second.ns}")
+        for h in lab.hosts:
+            ip(h.ns, f"link set {link} master eth0")
+        sh(f"tc -n {first.ns} qdisc add dev {link} root tbf rate {BOND_LINK_MBIT}mbit burst 70k latency 50ms")
+    for h in lab.hosts:
+        ip(h.ns, f"addr add dev eth0 {h.ip}/24", "link set eth0 up")
+    violin(lab)
+    wait_for("the other guest answers", lambda: reaches(f"{lab.prefix}g-host1", SERVER))
+
+    rates = []
+    for run in range(RUNS):  # each has other flows, and so other ports
+        with Streams(lab, "host1", "host2", SERVER, 16, 5100 + run) as streams:
+            time.sleep(0.5)
+            before, began = streams.arrived(), time.monotonic()
+            time.sleep(2)
+            rates.append((streams.arrived() - before) * 8e-6 / (time.monotonic() - began))
+    report.add("bond", "violin", "rate", "links", [rate / BOND_LINK_MBIT for rate in rates])
 
 
 def aims(report: Report) -> list[dict]:
@@ -139,6 +170,7 @@ def inside(systems: list[str]) -> None:
             connect(lab, system, "10.77.0.{}/24")
             report.add("stream", system, "instructions", "a byte", [n / BLOCK for _, n in measure(lab, BLOCK, 64, 2)])
             report.add("small", system, "instructions", "a round trip", [n for _, n in measure(lab, 64, 1, 600)])
+            report.add("medium", system, "instructions", "a round trip", [n for _, n in measure(lab, 4096, 1, 200)])
             full_link(lab, report, "full-link", system)
         report.write(show=False)  # so that a later failure loses nothing
 
@@ -147,6 +179,9 @@ def inside(systems: list[str]) -> None:
         with Lab(conf=lambda n: {"listen": "::", "advertise": f"[fd77::{n}]:7411"}) as lab:
             connect(lab, "violin", "fd77::{}/64 nodad")
             full_link(lab, report, "full-link-ipv6", "violin")
+        print("measuring violin over a bond")
+        with Lab() as lab:
+            bond(lab, report)
 
     report.notes = {"definitions": __doc__, "kernel": os.uname().release, "aims": aims(report)}
     report.write()

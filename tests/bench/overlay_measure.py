@@ -1,9 +1,12 @@
 """overlay_measure.py: the figures of one system in one round."""
 import json, os, subprocess, time
 
+from conversation import Conversation, serve
+
 TICK = os.sysconf("SC_CLK_TCK")
 UNITS = {"tcp1_gbps": "Gb/s", "tcp4_gbps": "Gb/s", "udp64_kpps": "1000/s", "rtt_idle_us_p50": "µs",
-         "rtt_idle_us_p99": "µs", "rtt_loaded_us": "µs", "rtt_loaded_us_p99": "µs", "cpu_s_per_gb": "s/GB"}
+         "rtt_idle_us_p99": "µs", "rtt_loaded_us": "µs", "rtt_loaded_us_p99": "µs", "cpu_s_per_gb": "s/GB",
+         "rtt_4k_us": "µs", "rtt_4k_loaded_us": "µs"}
 MORE_IS_BETTER = ("tcp1_gbps", "tcp4_gbps", "udp64_kpps")
 DEFINITIONS = {
     "tcp1_gbps": "iperf3, one TCP stream, 1 s, bytes received; both ends, the system and the load on this machine",
@@ -13,6 +16,8 @@ DEFINITIONS = {
     "rtt_idle_us_p99": "the same",
     "rtt_loaded_us": "the same, one each 5 ms, beside tcp4's streams, median; what is lost isn't counted",
     "rtt_loaded_us_p99": "the same",
+    "rtt_4k_us": "4 KiB there and back over TCP, one message after the other, nothing else being sent; median",
+    "rtt_4k_loaded_us": "the same beside four TCP streams of the same two guests",
     "cpu_s_per_gb": "during tcp1: user and system time of both ends' processes of the system and of both iperf3 (in whose "
                     "name the kernel does much of its work), and the whole machine's hard and soft interrupt time, by "
                     "10^9 bytes received",
@@ -44,6 +49,7 @@ class Meter:
         self.near, self.far = ends
         self.iperf = None
         self.serve_iperf()
+        serve(lab, self.far.ns)
         lab.spawn(self.far.ns, probe, "serve", stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def serve_iperf(self):
@@ -86,7 +92,7 @@ class Meter:
     def round(self):
         """All figures, by metric; what failed is None."""
         got = dict.fromkeys(UNITS)
-        for step in (self.idle, self.tcp1, self.tcp4, self.udp):
+        for step in (self.idle, self.tcp1, self.tcp4, self.udp, self.talk):
             try:
                 step(got)
             except (Failed, KeyError, ValueError) as e:
@@ -114,6 +120,20 @@ class Meter:
             got["tcp4_gbps"], _ = self.end_tcp(load, 4)
         finally:
             got["rtt_loaded_us"], got["rtt_loaded_us_p99"] = self.rtt(probe, self.seconds)
+
+    def converse(self, seconds):
+        conversation = Conversation(self.lab, self.near.ns, self.far.ip, 4096)
+        time.sleep(seconds)
+        return conversation.median_us()
+
+    def talk(self, got):
+        got["rtt_4k_us"] = self.converse(0.3)
+        load = self.start_tcp(4)
+        time.sleep(0.25)
+        try:
+            got["rtt_4k_loaded_us"] = self.converse(self.seconds - 0.5)
+        finally:
+            self.end_tcp(load, 4)
 
     def udp(self, got):
         received, ns, _ = map(int, self.finish(self.start(self.probe, "flood", self.far.ip, 0.3), 1, "udp64").split())
