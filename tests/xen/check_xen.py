@@ -268,6 +268,41 @@ def moves():
     return figures
 
 
+@fact
+@follows(joins)
+def waits_only_its_pause():
+    """a client of a migrating guest waits at most a tenth longer than that has no network, as it comes to the client's host and leaves it"""
+    for h in (h1, h2):
+        h.violin("mode observe")
+    # The mover's own datagrams say how long it had no network. An emulated host has time for only a few messages.
+    every_ms = 400
+    h1.create("server", bridge("web"), "00:16:3e:09:00:01", 96, 96, f"report=no ip4={SERVER}/24 serve=7000 talk={MOVER}:7001:{every_ms}")
+    h2.create("mover", bridge("web"), "00:16:3e:09:00:02", 96, 96, f"report=no ip4={MOVER}/24 serve=7001 talk={SERVER}:7000:{every_ms}")
+
+    def answers():
+        return [tuple(map(int, m)) for m in re.findall(r"7001: back (\d+) (\d+)\s", h1.guest_log("server"))]
+
+    def is_answered():
+        had = len(answers())
+        wait_for("the client gets answers", lambda: len({n for n, _ in answers()[had:]}) > 3, 600)
+
+    def migrate(source, target):
+        source.violin(f"migrate mover {target.name} --force --max-pause 0")
+
+    wait_for("they talk", lambda: messages() > 10, 600, every=5)
+    figures = {}
+    for way, source, target in (("in", h2, h1), ("out", h1, h2)):
+        wait_for("no handover is under way", settled)
+        is_answered()
+        before = len(answers())
+        pause = measure(lambda: migrate(source, target), lambda: running("mover") == [target.name])["pause_s"]
+        is_answered()
+        figures |= {f"pause_{way}_s": pause, f"wait_{way}_s": max(ms for _, ms in answers()[before:]) / 1000}
+
+    assert all(figures[f"wait_{way}_s"] <= 1.1 * figures[f"pause_{way}_s"] + every_ms / 1000 for way in ("in", "out")), figures
+    return figures
+
+
 # ---- memory -------------------------------------------------------------------------------------
 
 SMALL, CONFIGURED, WANTED, MOST = 128, 256, 288, 512  # MiB
