@@ -30,6 +30,7 @@ NET_SLOW += tests/net/test_recovery.py tests/net/test_undecided.py
 NET_SLOW += tests/net/test_omissions.py tests/net/test_second_site.py tests/net/test_doubts.py
 NET_SLOW += tests/net/test_selftest.py
 NET_SLOW += tests/net/test_gains.py
+NET_SLOW += tests/net/test_spread.py tests/net/test_rates.py
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)
@@ -250,7 +251,7 @@ check-operator: need $(if $(VIOLIN),,$(BUILD)/violin)
 .PHONY: check-restarts
 check-restarts: need $(BUILD)/violin
 	$(Q)VIOLIN=$(BUILD)/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 3600 restarts "$(PYTHON) tests/net/check_restarts.py"
-LONG := $(addprefix long-,operator orders sim survive twice weeks net late faults fuzz xen-memory xen-guests xen-pause xen-adapt xen)
+LONG := $(addprefix long-,operator orders sim survive twice weeks net threads late faults fuzz xen-memory xen-guests xen-pause xen-adapt xen)
 .PHONY: $(LONG)
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
@@ -275,6 +276,9 @@ long-net: faults
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 7200 long-net \
 	    "env CUT=300 $(PYTHON) tests/net/test_federation.py" "env BYTES=1e9 $(PYTHON) tests/net/test_transfer.py" \
 	    "env SIZE=300 $(PYTHON) tests/net/test_images.py" "env LONG=1 $(PYTHON) tests/net/test_standby.py"
+long-threads: faults
+	$(Q)THREADS=8 VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --timeout 3600 long-threads \
+	    $(patsubst %,"$(PYTHON) tests/net/test_%.py",attach bridges datapath ether fair held isolation move nat spread)
 long-faults:
 	$(Q)for seed in 1 2 3 4 5; do SEED=$$seed $(MAKE) check-disk-faults || exit 1; done
 	$(Q)for part in 1 2 3 4; do $(MAKE) check-disk-faults POOL=$$part/4 || exit 1; done

@@ -127,6 +127,8 @@ static const struct advice all[] = {
      "Raise the limit in the configuration and use `systemctl restart violin`, or find out which "
      "guest sends so much.",
      NULL},
+    {"datapath", false, "Guests' traffic with other hosts is slower than it could be.",
+     "Do what the warning says; `man violin-slow-guests` has more.", NULL},
     {"drain", false, "The guests that are left would stop with the host.",
      "`violin drain` says for each why it is still here.", NULL},
     {"placement", false, "Guests may migrate back and forth.",
