@@ -75,7 +75,7 @@ static void test_settings(void **unused)
         (void)has(at, roff(s.standard));
         assert_true(s.what[strlen(s.what) - 1] == '.' && s.what[0] >= 'A' && s.what[0] <= 'Z');
     }
-    assert_int_equal(n, 107);
+    assert_int_equal(n, 108);
 }
 
 /* Each command has a line, or several, with all of its options behind its name. */
