@@ -58,11 +58,13 @@ SHOWS = {("status",): ("status", None), ("members",): ("members", None), ("guest
 shown = set()  # of these, what the program has been asked for by this test
 
 
-def call(path, method, params):
-    """A question at a peer's control socket."""
+def call(path, method, params, follows=True):
+    """A question at a peer's control socket. The peer leads it to the host of its guest or disk, if it follows."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as s:
         s.settimeout(60)
         s.connect(path)
+        if not follows:
+            s.sendall(msgpack.packb([2, "follow", [{}]]))
         s.sendall(msgpack.packb([0, 1, method, params]))
         answers = msgpack.Unpacker(raw=False, max_buffer_size=64 << 20)
         while data := s.recv(1 << 18):

@@ -51,7 +51,7 @@ def refused(h, *words, says, status=1):
 def refusal(h, name):
     """What this very host says to an order that changes nothing."""
     try:
-        call(h.socket, "disk.grow", {"disk": name, "size": disk(h, name).get("size", MIB)})
+        call(h.socket, "disk.grow", {"disk": name, "size": disk(h, name).get("size", MIB)}, follows=False)
     except RuntimeError as e:
         return str(e)
     return ""
