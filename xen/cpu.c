@@ -128,7 +128,7 @@ bool hv_cpu_suits(const struct hv_cpu *guest, const struct hv_cpu *most, char *w
         return true;
     if (guest->xen > most->xen)
         return vi_fail(false, why, cap,
-                       "Xen there is %u.%u, which can't take over guests of the newer %u.%u",
+                       "Xen there is %u.%u, which can't take guests of the newer %u.%u",
                        most->xen >> 8, most->xen & 255, guest->xen >> 8, guest->xen & 255);
     if (!has_features(guest) || !has_features(most))
         return true;

@@ -40,7 +40,7 @@
       "It was made or removed. Of a salvage, the subject is the guest and the word `disk` " \
       "names the disk.") \
     X(PROTECT, "protect", "a guest",\
-      "Its protection has changed, or a guest was stopped, taken over or started again.") \
+      "Its protection has changed, or a guest was stopped, failed over or started again.") \
     X(REPLICA, "replica", "a guest", \
       "The word `change` is `point` (a new one), `late`, `full` (it was copied whole), " \
       "`unrecoverable` or `recoverable`. Word: `environment`. Numbers: `age_s`, `every_s`.") \

@@ -246,7 +246,7 @@ static void renewed(struct handovers *s, vi_time now, struct handover *h)
         handover_send(s, h, MSG_ABORTED);
 }
 
-/* The source has no record of this handover. */
+/* The source has no record of this migration. */
 static void unknown_there(struct handovers *s, vi_time now, struct handover *h)
 {
     if (h->state == HANDOVER_DEST_RESTORED || h->state == HANDOVER_DEST_COMPLETE) {
@@ -257,12 +257,12 @@ static void unknown_there(struct handovers *s, vi_time now, struct handover *h)
     } else if (h->state == HANDOVER_DEST_ABORTED)
         handover_over(s, now, h, VI_ECANCELED);
     else if (h->state == HANDOVER_DEST_LOST && !h->guest.n_disks)
-        let_go(s, now, h, "the source has no record of this handover");
+        let_go(s, now, h, "the source has no record of this migration");
     else if (h->state == HANDOVER_DEST_LOST)
         /* The disks are here, and perhaps also at the source. So they are neither removed nor
          * used. */
         snprintf(h->why, sizeof h->why,
-                 "the source has no record of this handover: check whether it has the guest, then "
+                 "the source has no record of this migration: check whether it has the guest, then "
                  "use `violin handover resolve`");
     else if (h->state == HANDOVER_DEST_RUNNING) {
         /* the source has forgotten it because it is done */
@@ -562,7 +562,7 @@ static void looked(struct handovers *s, vi_time now, struct handover *h,
         else if (d->there && d->paused)
             h->wait = WAIT_NONE; /* it is rebooting, and being built; the tick looks again */
         else { /* the guest is ours, and it ended: the source's copy must not be resumed */
-            snprintf(h->why, sizeof h->why, "the guest ended here after it was taken over");
+            snprintf(h->why, sizeof h->why, "the guest ended here after it had arrived");
             handover_persist(s, h, HANDOVER_DEST_RUNNING);
         }
         break;

@@ -341,7 +341,7 @@ void source_message(struct handovers *s, vi_time now, struct handover *h, const 
             h->recovered = true;
             handover_over(s, now, h, h->err ? h->err : VI_ECANCELED);
         } else
-            source_abort(s, now, h, "the destination has no record of this handover");
+            source_abort(s, now, h, "the destination has no record of this migration");
         break;
     case MSG_LOST:
         /* The guest may have run there for a while. Only a person can say which copy is the true

@@ -309,7 +309,7 @@ void handover_reply(struct handovers *s, const struct vi_id *to, const struct vi
         return;
 
     if (m == MSG_REFUSE)
-        strcpy(reply.why, "the guest, or all room for handovers, is in another one");
+        strcpy(reply.why, "the guest, or all room for migrations, is in another one");
     fx->peer = *to;
     fx->id = *id;
     fx->len = codec_encode_fitting(&message_codec, &reply, fx->data, HANDOVER_MESSAGE_MAX);

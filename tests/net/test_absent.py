@@ -96,7 +96,7 @@ def revoke_names_what_is_lost():
     assert f"{name}: a guest of an environment" in asked()
     h1.violin("env", "stop", "web")
     text = asked()
-    assert f"{name}: a guest that is off" in text and "the true copy of a disk" in text, text
+    assert f"{name}: a guest that is off" in text and "the primary copy of a disk" in text, text
     h1.violin("env", "start", "web")
 
 

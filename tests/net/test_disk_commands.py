@@ -66,7 +66,7 @@ def made_and_removed():
     r = json.loads(h1.violin("disk", "create", "root", "--copy", "root.img", "--json").stdout)
     assert r["over"] and not r["why"] and r["size"] == (3 * MIB + 1000 + 4095) // 4096 * 4096, r
     text = h1.violin("disk", "list").stdout
-    assert "true copy" in text and "room for more:" in text, text
+    assert "primary copy" in text and "room for more:" in text, text
     copy = [p for p in files(h1) if p.endswith(".img")]
     assert len(copy) == 2, copy
     taken = sum(os.stat(p).st_blocks for p in paths(h1) if p.endswith(".img")) * 512
@@ -79,7 +79,7 @@ def made_and_removed():
     refused(h1, "disk", "create", "x", "--copy", "nosuch.img", says="violin image add")
     refused(h1, "disk", "create", "x", "--copy", "root.img:1M", says="more than the disk")
     refused(h1, "disk", "show", "nosuch", says="violin disk list")
-    refused(h1, "disk", "remove", "data", says=("true copy", "--force"))
+    refused(h1, "disk", "remove", "data", says=("primary copy", "--force"))
     assert "data" in disks(h1)
     for name in ("data", "root"):
         h1.violin("disk", "remove", name, "--force")
@@ -144,12 +144,12 @@ def moved():
     assert [c["state"] for c in h1.json("disk", "show", "data")["copies"]] == ["true copy"]
     lab.guest(h1, "thief", bridge=h1.json("env", "show", "lab")["bridge"], memory=64, maxmem=64)
     wait_for("it is listed", lambda: [g for g in h1.json("guests") if g["name"] == "thief"], 30)
-    refused(h1, "disk", "attach", "data", "thief", says=("old copy", "violin disk show data"))
+    refused(h1, "disk", "attach", "data", "thief", says=("stale copy", "violin disk show data"))
     h1.sim("destroy thief")
     assert "data is taken from g; it stays here" in h2.violin("disk", "detach", "data").stdout
     wait_for("nobody has it", lambda: "guest" not in disks(h2)["data"], 30)
     out = h2.violin("disk", "remove", "data", "--force").stdout
-    assert f"old copies stay on host1: to remove them, use `violin disk remove {d['id']}` there\n" == out, out
+    assert f"stale copies stay on host1: to remove them, use `violin disk remove {d['id']}` there\n" == out, out
     h1.violin("disk", "remove", d["id"])  # an old copy: nothing is lost
     h2.sim("destroy g")
     wait_for("they are gone from the lists", lambda: not disks(h1) and not disks(h2), 30)

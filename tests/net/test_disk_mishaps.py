@@ -58,7 +58,7 @@ def the_last_copy_stays_and_is_revived():
     h1.stop()
     h1.start()
     wait_for("host2 confirms both", lambda: disks(h1)["web"].get("spare") and disks(h1)["db"].get("spare"), 120)
-    assert "host2 has its true copy" in refused(h1, "disk", "revive", "web", "--yes", "--force")
+    assert "host2 has its primary copy" in refused(h1, "disk", "revive", "web", "--yes", "--force")
     file = Path(disks(h2)["db"]["device"])
     file.rename(lab.dir + "/away")
     wait_for("host2 misses its file", lambda: disks(h2)["db"].get("missing"))

@@ -48,7 +48,7 @@ def check(where=None):
     try:
         other(h).sim("create name=thief uuid=00000000-0000-4000-8000-000000000001 memory=64 maxmem=64 vcpus=1 disk=root")
     except RuntimeError as e:
-        assert kind(other(h)) is None or "old copy" in str(e), e
+        assert kind(other(h)) is None or "stale copy" in str(e), e
     else:
         raise AssertionError(f"a guest was started from the copy on {other(h).name}")
     return h

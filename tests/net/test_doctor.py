@@ -69,6 +69,19 @@ def sound():
 
 
 @test
+def fits_the_terminal():
+    """only a command may be longer than a line, because it must stay whole"""
+    conf = other_conf("wordy.conf", f'state-dir = "{lab.dir}/missing"')
+    typed = shlex.join([h1.program, "-c", conf, "doctor"])
+    whole = run("sh", "-c", typed, check=False, env=RIGHT).stdout
+    lines = run("script", "-qec", f"stty cols 50; {typed}", "/dev/null", check=False, env=RIGHT, input="").stdout.splitlines()
+
+    assert max(map(len, whole.splitlines())) > 50 and " ".join(lines).split() == whole.split(), (whole, lines)
+    assert all(len(line) <= 50 or "`" in line for line in lines), lines
+    assert all(line.count("`") % 2 == 0 for line in lines), lines
+
+
+@test
 def may_not_ask():
     """who may not use the control socket hears that, and not that the peer is down"""
     def powerless(*words):

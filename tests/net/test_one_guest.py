@@ -98,7 +98,7 @@ def a_cloud_guest_and_its_clones():
 
     assert "for a clone of mail" in said("history", on=h2) and "backup of mail" not in said("history", on=h2)
     assert "for thin as a step of `guest clone`" in said("history", on=h2) and "without=" not in said("history", on=h2)
-    assert not re.search(r"(synced|go|destroying) .* 0 MiB of", said("migrate thin host3"))
+    assert not re.search(r"(synced|switching|finishing) .* 0 MiB of", said("migrate thin host3"))
     said("guest start thin")
     assert "has a guest `copied`" in said("guest clone mail copied", 1)
     said("guest remove copied --disks --yes")

@@ -336,7 +336,7 @@ def only_an_older_copy_is_left():
     assert where() == [standby]
 
     owner.start()
-    wait_for("the former host gives way", lambda: any("shop-1 was taken over" in line for line in events(owner)), 120)
+    wait_for("the former host gives way", lambda: any("shop-1 has failed over" in line for line in events(owner)), 120)
     assert roles()[0] is standby and where() == [standby]
 
 

@@ -122,7 +122,7 @@ def a_host_hangs():
     reach_each_other()
     kill(victim)
     victim.start()
-    wait_for("it learns of the takeover", lambda: any("web-head was taken over" in line for line in events(victim)), 120)
+    wait_for("it learns of the takeover", lambda: any("web-head has failed over" in line for line in events(victim)), 120)
     all_is_well()
     assert not guests_of(victim)
     reach_each_other()

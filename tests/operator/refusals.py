@@ -189,7 +189,7 @@ def there_is_nothing_to_cancel(case):
     return case.is_a("handover cancel", "operation cancel")
 
 
-@explains("there is no such move", "there is no handover", "there is no job", "has run lately", "was created lately")
+@explains("there is no such move", "there is no migration", "there is no job", "has run lately", "was created lately")
 def its_work_has_just_ended(case):
     """An operation learns of that at its next question, and passes a cancellation on until then."""
     ended = case.command.began + case.command.took
@@ -328,7 +328,7 @@ def another_attachment_has_brought_a_standby_copy(case):
     return case.is_a("disk attach") and it_is_protected(case) and the_disk_is_attached(case)
 
 
-@explains("this host has no old copy of that disk")
+@explains("this host has no stale copy of that disk")
 def it_was_swept_away(case):
     """A stale copy goes up to a minute after a disk that was made with its guest."""
     return case.is_a("disk revive") and there_is_no_such_disk(case)
@@ -350,7 +350,7 @@ def it_has_several_stale_copies(case):
     return sum(copy["id"] == case.action.disk for _, copy in case.action.lane.copies) > 1
 
 
-@explains("have just changed", "it has just grown", "hasn't the true copy of one of its disks")
+@explains("have just changed", "it has just grown", "hasn't the primary copy of one of its disks")
 def disks_have_changed_since_the_archive_was_begun(case):
     return case.is_a("guest backup") and case.beside("disk attach", "disk detach", "disk grow", "guest restore",
                                                      *REMOVALS)
@@ -388,7 +388,7 @@ def an_absent_host_was_passed_over(case):
     return case.is_a("env snapshot", "env rollback") and case.state(the_others_lack_it)
 
 
-@explains("no disk `", "no such disk", "is the true copy", "has it: use", "standby copy of a protected guest",
+@explains("no disk `", "no such disk", "is the primary copy", "has it: use", "standby copy of a protected guest",
           "no longer has the disk", "this copy is removed by itself", "it is being copied",
           "no host of this domain confirms")
 def the_stale_copy_has_changed(case):
@@ -635,7 +635,7 @@ def its_host_has_fenced_it(case):
 
 
 @explains("standby copy can't be given up", "the standby of .* hasn't started it",
-          "is just being taken over", "witnesses haven't confirmed (that .* is still|the end of)",
+          "is just failing over", "witnesses haven't confirmed (that .* is still|the end of)",
           "the original's witnesses don't answer")
 def its_witnesses_or_its_host_are_away(case):
     return (it_is_protected(case) or case.follows("env unprotect", 20)) and outage(case)
@@ -678,7 +678,7 @@ def the_domains_have_lost_touch(case):
     return any(mishap.is_outage for mishap in case.action.lane.world.mishaps_since(case.command.began - 60))
 
 
-@explains("there is no handover", "there is no such move", "was (stopped or )?restarted")
+@explains("there is no migration", "there is no such move", "was (stopped or )?restarted")
 def a_host_has_lost_its_memory(case):
     return case.during("power cut", "restart")
 

@@ -103,7 +103,7 @@ def takeovers():
     """they are in the timeline, in what needs attention, and in the short list although ten migrations are later"""
     open_page(1280, 900)
     for t in domain.takeovers:
-        assert f"{t['guest']} was taken over from node07 by {t['to']}" in text_of("#past"), text_of("#past")
+        assert f"{t['guest']} failed over from node07 to {t['to']}" in text_of("#past"), text_of("#past")
     assert count("#past li") == 10 and count("#timeline .takeover") == 2
     assert "node07 fell silent in the past day, and other hosts took over 2 guests" in text_of("#issues"), text_of("#issues")
 
@@ -145,7 +145,7 @@ def details_of_a_guest():
     facts = dict(browser.run("return [...document.querySelectorAll('#facts div')].map((e) => [...e.children].map((c) => c.textContent))"))
     assert facts["Host"] == guest["host"] and facts["Addresses"].startswith("10.9.") and facts["Uptime"].startswith("19 h "), facts
     assert facts["Memory in use"].endswith("iB") and facts["More"] == f"violin explain {guest['name']} on {guest['host']}", facts
-    assert "was taken over from node07" in text_of("#guest-past")
+    assert "failed over from node07" in text_of("#guest-past")
     guest["running"] = False
     try:
         browser.until("return document.getElementById('facts').innerText.includes(\"doesn't run\")")

@@ -49,7 +49,7 @@ def drains(name, address, devices, shared=False):
     began = time.monotonic()
     said = operator.types(h1, "violin drain host1 --wait")
     took = time.monotonic() - began
-    assert "host1 is drained" in said and "true copy" not in said, said
+    assert "host1 is drained" in said and "primary copy" not in said, said
     assert facts.running(lab.hosts, name) == [h2.name]
     wait_for(f"host1 has nothing of {name}", lambda: facts.copies(lab.hosts, name) == [h2.name], 120)
     assert not any(blocks.begun(h2, name, d) for d in devices), "it has booted"

@@ -225,7 +225,7 @@ def stale_copy():
     if where("plain") is not stale:
         host.sh(order("plain", stale), timeout=900)
     refused = stale.violin(f"disk attach {DISK} plain", check=False)
-    assert "old copy" in refused and "xvdb" not in str(guest(stale, "plain")), refused
+    assert "stale copy" in refused and "xvdb" not in str(guest(stale, "plain")), refused
     h = sound()
     return {"xl_create": said.strip().splitlines()[0][:160], "violin": refused.strip()[:160], "runs_on": h.name}
 

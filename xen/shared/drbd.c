@@ -68,7 +68,7 @@ static int check_settings(struct shared_work *w, const char *resource)
         return shared_fail(w, VI_EUNSUPPORTED, "needs DRBD's `allow-two-primaries` to migrate");
     if (w->step == SHARED_STAND_BY && !is_set(settings, "fencing", "dont-care") &&
         !is_set(settings, "quorum", "off"))
-        return shared_fail(w, VI_EUNSUPPORTED, "needs DRBD's `fencing` or `quorum` for a takeover");
+        return shared_fail(w, VI_EUNSUPPORTED, "needs DRBD's `fencing` or `quorum` for a failover");
     return 0;
 }
 

@@ -1,6 +1,7 @@
 /* Prints answers as tables and lists. See print.h. */
 #include "peer/client/cli/print.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <math.h>
 #include <stdarg.h>
@@ -8,6 +9,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "peer/base/array.h"
 #include "peer/base/text.h"
 #include "peer/client/cli/command.h"
 #include "peer/client/cli/terminal.h"
@@ -149,12 +151,40 @@ static void format_text(const msgpack_object *v, char *out, size_t cap)
     }
 }
 
+/* Programs compare a state with its released value, so it is reworded only for people. Details may
+ * follow it. */
+static void format_state(const msgpack_object *v, char *out, size_t cap)
+{
+    static const struct {
+        const char *released, *usual;
+    } words[] = {{"true copy", "primary copy"},
+                 {"old copy", "stale copy"},
+                 {"go", "switching"},
+                 {"destroying", "finishing"}};
+    char state[CELL];
+
+    format_text(v, state, sizeof state);
+    for (size_t i = 0; i < ARRAY_SIZE(words); i++) {
+        size_t len = strlen(words[i].released);
+
+        if (!strncmp(state, words[i].released, len) && !isalpha((unsigned char)state[len])) {
+            snprintf(out, cap, "%s%s", words[i].usual, state + len);
+            return;
+        }
+    }
+    format_text(v, out, cap);
+}
+
 char *cli_format_value(const msgpack_object *v, enum cli_format f, char *out, size_t cap)
 {
     double d;
     f &= ~(unsigned)CLI_SPARE;
     if (!v || v->type == MSGPACK_OBJECT_NIL) {
         snprintf(out, cap, "-");
+        return out;
+    }
+    if (f == CLI_STATE) {
+        format_state(v, out, cap);
         return out;
     }
     if (f == CLI_TEXT || f == CLI_SHORT_ID || !as_number(v, &d)) {
@@ -198,8 +228,27 @@ void cli_cut(char *s, int width)
             strcpy(s - 1, "…");
 }
 
+/* A command between backquotes is there to be copied, so no line ends within it. Returns the last
+ * blank before it, or else the first after it. */
+static size_t beside_command(const char *s, size_t cut)
+{
+    size_t before = 0;
+    bool is_within = false;
+
+    for (size_t at = 0; at < cut; at++) {
+        is_within ^= s[at] == '`';
+        if (!is_within && at > 0 && s[at] == ' ' && s[at - 1] != ' ')
+            before = at;
+    }
+
+    const char *end = is_within ? strchr(s + cut, '`') : NULL;
+    if (!end)
+        return cut;
+    return before ? before : (size_t)(end - s) + strcspn(end, " ");
+}
+
 /* The first line has `width` characters, and the rest goes on below its beginning. */
-static void print_wrapped(const char *s, int width, int indent, int next_width)
+static void print_wrapped(const char *s, int width, int indent, int next_width, bool has_commands)
 {
     while (cli_width(s) > width) {
         size_t at = 0, cut = 0; /* bytes that fit, and those before the last blank of them */
@@ -209,6 +258,9 @@ static void print_wrapped(const char *s, int width, int indent, int next_width)
             cut = s[at] == ' ' ? at : cut;
         }
         cut = cut ? cut : at;
+        cut = has_commands ? beside_command(s, cut) : cut;
+        if (!s[cut])
+            break;
         while (cut > 1 && s[cut - 1] == ' ')
             cut--;
         printf("%.*s\n%*s", (int)cut, s, indent, "");
@@ -228,7 +280,7 @@ void cli_line(int indent, const char *fmt, ...)
     va_end(ap);
 
     if (width > indent + WORD_LEAST)
-        print_wrapped(line, width, indent, width - indent);
+        print_wrapped(line, width, indent, width - indent, true);
     else
         printf("%s\n", line);
 }
@@ -243,7 +295,9 @@ static char *cell_of(const msgpack_object *row, const struct cli_field *f, char 
 
 static bool is_words(const struct cli_field *f)
 {
-    return (f->format & ~(unsigned)CLI_SPARE) == CLI_TEXT;
+    unsigned format = f->format & ~(unsigned)CLI_SPARE;
+
+    return format == CLI_TEXT || format == CLI_STATE;
 }
 
 struct table {
@@ -344,7 +398,7 @@ static void print_row(const struct table *t, const msgpack_object *row)
         else
             snprintf(cell, sizeof cell, "%s", f->heading);
         if (c == last && is_words(f) && t->width[c] >= LAST_LEAST) {
-            print_wrapped(cell, t->width[c], at, t->width[c]);
+            print_wrapped(cell, t->width[c], at, t->width[c], false);
             return;
         }
         print_cell(t, c, cell,

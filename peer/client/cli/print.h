@@ -20,6 +20,7 @@ enum cli_format {
     CLI_SHORT_ID, /* the first eight digits */
     CLI_BYTES,
     CLI_DECIMAL,   /* with two places */
+    CLI_STATE,     /* of a disk's copy or a migration, in the manual's words */
     CLI_SPARE = 64 /* added to one of them: a narrow terminal's table does without the column */
 };
 
@@ -49,7 +50,7 @@ int cli_width(const char *s);
 /* Cuts a text that is longer than width in place, and puts an ellipsis at its end. */
 void cli_cut(char *s, int width);
 /* Prints a line. What is too long for the terminal goes on in further lines, after `indent` blanks.
- */
+ * A command between backquotes stays whole. */
 void cli_line(int indent, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 /* Prints an array of maps as a table, or `none` if it is empty. fields ends with a NULL key. In a
  * file or a pipe every line is whole. On a terminal the table fits its width: columns without any

@@ -14,12 +14,12 @@
 static const struct cli_field list_fields[] = {{"name", "NAME", CLI_TEXT},
                                                {"size", "SIZE", CLI_BYTES},
                                                {"guest", "GUEST", CLI_TEXT},
-                                               {"state", "STATE", CLI_TEXT},
+                                               {"state", "STATE", CLI_STATE},
                                                {NULL, NULL, CLI_TEXT}};
 static const struct cli_field show_fields[] = {{"name", "name", CLI_TEXT},
                                                {"id", "id", CLI_TEXT},
                                                {"size", "size", CLI_BYTES},
-                                               {"state", "state", CLI_TEXT},
+                                               {"state", "state", CLI_STATE},
                                                {"guest", "guest", CLI_TEXT},
                                                {"device", "device", CLI_TEXT},
                                                {"adopted", "adopted", CLI_TEXT},
@@ -31,7 +31,7 @@ static const struct cli_field show_fields[] = {{"name", "name", CLI_TEXT},
                                                {"properties", "properties", CLI_TEXT},
                                                {NULL, NULL, CLI_TEXT}};
 static const struct cli_field copy_fields[] = {{"host", "COPY ON", CLI_TEXT},
-                                               {"state", "STATE", CLI_TEXT},
+                                               {"state", "STATE", CLI_STATE},
                                                {"generation", "GENERATION", CLI_COUNT},
                                                {NULL, NULL, CLI_TEXT}};
 
@@ -212,7 +212,7 @@ static int do_move(struct cli_client *c, struct args *a)
     if (!err && !a->json)
         printf("disk %s is in the pool\n", cli_text(&r, "name"));
     if (!err && !a->json && former[0])
-        printf("%s is an old copy now, and stays until you remove it: see `violin disk list`\n"
+        printf("%s is a stale copy now, and stays until you remove it: see `violin disk list`\n"
                "your backup jobs and guests' files must name %s instead\n",
                former, cli_text(&r, "device"));
     return cli_conclude(c, a, err, &r);
@@ -249,7 +249,7 @@ static const char *no_copies(const msgpack_object *r)
 {
     return !cli_text_is(r, "kind", "old")
                ? "no other host of this domain has a copy of it"
-               : "no other host of this domain has a copy of it; the true copy is "
+               : "no other host of this domain has a copy of it; the primary copy is "
                  "where its guest went (violin history)";
 }
 
@@ -365,7 +365,7 @@ static int do_detach(struct cli_client *c, struct args *a)
     return CLI_OK;
 }
 
-/* Lists the hosts that have an old copy: "host1, host2, ..." */
+/* Lists the hosts that have a stale copy: "host1, host2, ..." */
 static void copy_hosts(const msgpack_object *r, char *out, size_t cap)
 {
     out[0] = '\0';
@@ -425,12 +425,12 @@ static int do_remove(struct cli_client *c, struct args *a)
     }
     err = remove_it(c, a);
     if (!err && hosts[0] && lost)
-        printf("old copies stay on %s, and may be the last ones: `violin disk revive %s` there "
+        printf("stale copies stay on %s, and may be the last ones: `violin disk revive %s` there "
                "uses one again\n",
                hosts, id);
     else if (!err && hosts[0])
-        printf("old copies stay on %s: to remove them, use `violin disk remove %s` there\n", hosts,
-               id);
+        printf("stale copies stay on %s: to remove them, use `violin disk remove %s` there\n",
+               hosts, id);
     return err;
 }
 
@@ -464,11 +464,10 @@ static int confirm_revival(struct cli_client *c, const struct args *a)
         return err;
     describe_age(cli_get_number(&r, "since", 0), age, sizeof age);
     fprintf(stderr, "This copy of %s lacks all writes since %s.\n", cli_text(&r, "name"), age);
-    fprintf(
-        stderr,
-        "The true copy may still be in use on a host that doesn't answer, or in another domain.\n");
+    fprintf(stderr, "The primary copy may still be in use on a host that doesn't answer, or in "
+                    "another domain.\n");
     if (!isatty(STDIN_FILENO))
-        return cli_usage("add `--yes` if the true copy is lost for good");
+        return cli_usage("add `--yes` if the primary copy is lost for good");
     fprintf(stderr, "Is it lost for good?");
     return cli_confirm();
 }
@@ -486,7 +485,8 @@ static int do_revive(struct cli_client *c, struct args *a)
         return err;
 
     describe_age(cli_get_number(&r, "stale_since", 0), age, sizeof age);
-    printf("%s is the true copy again, without the writes since %s\n", cli_text(&r, "name"), age);
+    printf("%s is the primary copy again, without the writes since %s\n", cli_text(&r, "name"),
+           age);
     if (cli_get(&r, "storage"))
         printf("for a guest's configuration:  disk = [ '%s,%s,xvda,w' ]\n", cli_text(&r, "adopted"),
                cli_text_is(&r, "storage", "qcow2") ? "qcow2" : "raw");
@@ -522,9 +522,9 @@ const struct cli_command cli_disk_commands[] = {
          "The hosts need no shared storage. While a disk is copied to another host the guest runs "
          "on, and its writes go to both hosts. The primary copy changes hosts at the same moment "
          "as the guest; if anything fails before that, the guest goes on where it was.\n"
-         "true copy\tThe primary copy, on which the guest runs, or from which it is started.\n"
+         "primary copy\tThe copy on which the guest runs, or from which it is started.\n"
          "arriving\tA copy that is not complete yet.\n"
-         "old copy\tA stale copy: what a disk was when its guest migrated away. Violin starts no "
+         "stale copy\tWhat a disk was when its guest migrated away. Violin starts no "
          "guest from it. A migration back copies only what has changed since; when space is "
          "needed, the oldest is removed first, but only while another host has the primary copy. "
          "As long as the host remembers the migration, `violin disk list` says where the disk "

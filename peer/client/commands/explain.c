@@ -352,7 +352,7 @@ static void print_why_it_left(struct cli_client *c, const char *guest)
 
     cli_disconnect(c);
     c->other[0] = '\0';
-    cli_print_moves(c, guest, "Migrations and takeovers, as this host has seen them");
+    cli_print_moves(c, guest, "Migrations and failovers, as this host has seen them");
 }
 
 static int explain_guest(struct cli_client *c, const struct args *a, const msgpack_object *answer)
@@ -370,7 +370,7 @@ static int explain_guest(struct cli_client *c, const struct args *a, const msgpa
         print_guest(r);
         cli_print_obstacles(r, 1, "guest");
         cli_print_guest_protection(cli_get(r, "protection"));
-        cli_print_moves(c, a->arg[0], "Migrations and takeovers");
+        cli_print_moves(c, a->arg[0], "Migrations and failovers");
         print_why_it_left(c, a->arg[0]);
     }
     cli_judged_free(&judged);
@@ -426,7 +426,7 @@ static int do_explain(struct cli_client *c, struct args *a)
         cli_explain_protection(c, a->arg[0]);
         cli_print_moves(
             c, a->arg[0],
-            "Migrations and takeovers"); /* it may have been here, and people ask why it left */
+            "Migrations and failovers"); /* it may have been here, and people ask why it left */
     }
     if (err)
         return err;

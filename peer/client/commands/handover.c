@@ -8,7 +8,7 @@ static const struct cli_field handover_fields[] = {{"id", "ID", CLI_SHORT_ID},
                                                    {"role", "ROLE", CLI_TEXT},
                                                    {"from", "FROM", CLI_TEXT},
                                                    {"to", "TO", CLI_TEXT},
-                                                   {"state", "STATE", CLI_TEXT},
+                                                   {"state", "STATE", CLI_STATE},
                                                    {"since_s", "SINCE", CLI_SECONDS},
                                                    {"bytes", "SENT", CLI_BYTES},
                                                    {"disk_bytes", "DISKS", CLI_BYTES},
@@ -18,7 +18,7 @@ static const struct cli_field handover_fields[] = {{"id", "ID", CLI_SHORT_ID},
 
 static int do_list(struct cli_client *c, struct args *a)
 {
-    return cli_ask(c, a, "handover.list", NULL, handover_fields, "no handovers");
+    return cli_ask(c, a, "handover.list", NULL, handover_fields, "no migrations");
 }
 
 static int do_cancel(struct cli_client *c, struct args *a)
@@ -41,7 +41,7 @@ static int do_resolve(struct cli_client *c, struct args *a)
                          "or `give-up`",
                          a->arg[1]);
     if (!strcmp(a->arg[1], "give-up") && cli_may_ask(a)) {
-        fprintf(stderr, "This destroys this host's copy of the guest in the handover %s.\n",
+        fprintf(stderr, "This destroys this host's copy of the guest in the migration %s.\n",
                 a->arg[0]);
         if (cli_confirm_or_go_on())
             return CLI_FAILED;
@@ -57,13 +57,13 @@ const struct cli_command cli_handover_commands[] = {
     {.name = "handover",
      .args = "COMMAND",
      .what = "Inspect migrations, and decide undecided ones.",
-     .text = "A handover is the migration of one guest: it passes the guest from one host to the "
+     .text = "A migration hands a guest from one host over to the "
              "other so that two copies of it never run. If a link or a host fails at the wrong "
              "moment, a copy may stay suspended until a person decides.\n"
              "To list or cancel migrations like any other work, use `violin operation`."},
     {.name = "handover list",
      .args = "",
-     .what = "Show handovers that are under way or undecided.",
+     .what = "Show migrations that are under way or undecided.",
      .ask = do_list},
     {.name = "handover cancel",
      .waits = true,
@@ -77,7 +77,7 @@ const struct cli_command cli_handover_commands[] = {
     {.name = "handover resolve",
      .deletes = true,
      .args = "ID keep-here|give-up",
-     .what = "Decide a handover that only a person can decide.",
+     .what = "Decide a migration that only a person can decide.",
      .text = "keep-here\tRun the copy on this host.\n"
              "give-up\tDestroy the copy on this host.\n"
              "Make sure first that the other host's copy is gone if you keep this one, and that it "

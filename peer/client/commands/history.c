@@ -120,7 +120,7 @@ static void format_summary(char line[RECORD_TEXT], const msgpack_object *r)
     vi_text_add(line, RECORD_TEXT, "%s, %.0f arrived, %.0f failed", sent || pause >= 0 ? ")" : "",
                 cli_get_number(s, "arrived", 0), cli_get_number(s, "failed", 0));
     if (cli_get_number(s, "takeovers", 0) > 0)
-        vi_text_add(line, RECORD_TEXT, ", %.0f taken over", cli_get_number(s, "takeovers", 0));
+        vi_text_add(line, RECORD_TEXT, ", %.0f failed over", cli_get_number(s, "takeovers", 0));
     if (cli_get_number(s, "environments", 0) > 0)
         vi_text_add(line, RECORD_TEXT, ", %.0f environments moved to other domains",
                     cli_get_number(s, "environments", 0));

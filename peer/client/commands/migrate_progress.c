@@ -107,7 +107,7 @@ void cli_migration_show(struct cli_migration *m, const msgpack_object *h)
     char state[sizeof m->stage], line[LINE];
 
     say_news(m, h);
-    cli_get_text(h, "state", state, sizeof state);
+    cli_format_value(cli_get(h, "state"), CLI_STATE, state, sizeof state);
     if (round > 1 && !strcmp(state, "streaming"))
         snprintf(state, sizeof state, "round %.0f", round);
     snprintf(line, sizeof line, "%6.1f s  %-12s", now - m->began, state);

@@ -40,7 +40,7 @@ static const struct cli_field status_fields[] = {
     {"load.disk_busy_pct", "disk busy", CLI_PERCENT},
     {"load.saturated", "saturated", CLI_TEXT},
     {"standing.local_health", "local health (0 is good)", CLI_COUNT},
-    {"handovers.active", "handovers under way", CLI_COUNT},
+    {"handovers.active", "migrations under way", CLI_COUNT},
     {"handovers.undecided", "  undecided", CLI_COUNT},
     {NULL, NULL, CLI_TEXT}};
 static const struct cli_field env_moves_fields[] = {

@@ -9,6 +9,7 @@
 #include "peer/common/doctor/doctor.h"
 #include "peer/client/watch/watch.h"
 
+#define INDENT     4
 #define PATIENCE_S 15 /* for an answer of the running peer, which asks others within 3 s */
 
 /* ---- the running peer ---- */
@@ -175,13 +176,15 @@ static void print(const struct findings *found)
 {
     for (unsigned i = 0; i < found->n; i++) {
         const struct finding *f = &found->finding[i];
-        printf("%s%s: %s\n    %s\n    Remedy: %s\n\n", f->critical ? "CRITICAL " : "", f->check,
-               f->what, f->effect, f->remedy);
+        cli_line(INDENT, "%s%s: %s", f->critical ? "CRITICAL " : "", f->check, f->what);
+        cli_line(INDENT, "%*s%s", INDENT, "", f->effect);
+        cli_line(INDENT, "%*sRemedy: %s", INDENT, "", f->remedy);
+        putchar('\n');
     }
     for (unsigned i = 0; i < found->n_unchecked; i++)
-        printf("not checked: %s\n", found->unchecked[i]);
+        cli_line(INDENT, "not checked: %s", found->unchecked[i]);
     for (unsigned i = 0; i < found->n_notes; i++)
-        printf("note: %s\n", found->note[i]);
+        cli_line(INDENT, "note: %s", found->note[i]);
     if (found->n)
         printf("%u thing(s) found\n", found->n);
     else

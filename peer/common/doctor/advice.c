@@ -86,7 +86,7 @@ static const struct advice all[] = {
      "Do what the warning says. `violin explain GUEST` shows why the guest stays, and why each "
      "host doesn't take it. A higher `payoff-horizon` starts long copies earlier.",
      NULL},
-    {"room", false, "Guests can't come here, nor be taken over by this host.",
+    {"room", false, "Guests can't come here, nor fail over to this host.",
      "Make room on that file system. `violin image list` and `violin disk list` show what Violin "
      "has there.",
      NULL},

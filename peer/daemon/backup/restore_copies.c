@@ -59,7 +59,7 @@ static bool take(void *state, unsigned n, int err, const uint8_t *body, size_t l
                          "sets them aside",
                          host);
     } else if (c.kind != DISK_OLD) {
-        restore_obstacle(j, VI_EEXIST, BACKUP_NEWER_COPIES, host, disk_kind_name(c.kind));
+        restore_obstacle(j, VI_EEXIST, BACKUP_NEWER_COPIES, host, disk_kind_word(c.kind));
     } else if (c.since >= j->stale_since) {
         j->stale_host = *id;
         j->stale_since = c.since;

@@ -175,7 +175,7 @@ static void judge_copy(struct backup_job *j, const struct disk_info *copy)
         return;
     if (copy->record.kind != DISK_TRUE)
         restore_obstacle(j, VI_EEXIST, BACKUP_NEWER_COPIES, j->d->me.name,
-                         disk_kind_name(copy->record.kind));
+                         disk_kind_word(copy->record.kind));
     else if (!j->m.disks.replaces && !backup_uses_disk(&j->original, &copy->record.id))
         restore_obstacle(j, VI_EEXIST,
                          "%s still has the guest's disks: `%s--replace` sets them aside",

@@ -113,9 +113,10 @@ static bool list_disks(struct backup_job *j)
         struct disk_of_set *k = &m->disks.disk[i];
         const struct disk_info *copy = host_disk(j->d, &k->id);
         if (!copy || copy->record.kind != DISK_TRUE)
-            return refuse(j, VI_EIO,
-                          "%s hasn't the true copy of its disk %s: `--without %s` leaves that out",
-                          j->d->me.name, manifest_vdev(m, i), manifest_vdev(m, i));
+            return refuse(
+                j, VI_EIO,
+                "%s hasn't the primary copy of its disk %s: `--without %s` leaves that out",
+                j->d->me.name, manifest_vdev(m, i), manifest_vdev(m, i));
         memcpy(k->name, copy->record.name, sizeof k->name);
         note_storage(k, copy);
         k->sectors = copy->record.sectors;

@@ -255,15 +255,16 @@ static bool may_attach(struct daemon *d, struct rpc_call *call, const struct dis
         writable += g->disks[i].kind == HV_DISK_MOVABLE;
     name_user(d, &k->record.id, g, user, sizeof user);
     if (k->record.kind == DISK_OLD)
-        rpc_error(call, VI_ESTATE,
-                  "%s is an old copy on this host, since its guest has migrated: `violin disk show "
-                  "%s` says where the true copy is",
-                  name, name);
-    else if (k->record.kind == DISK_STANDBY)
         rpc_error(
             call, VI_ESTATE,
-            "%s is a standby copy on this host: `violin disk show %s` says where the true copy is",
+            "%s is a stale copy on this host, since its guest has migrated: `violin disk show "
+            "%s` says where the primary copy is",
             name, name);
+    else if (k->record.kind == DISK_STANDBY)
+        rpc_error(call, VI_ESTATE,
+                  "%s is a standby copy on this host: `violin disk show %s` says where the primary "
+                  "copy is",
+                  name, name);
     else if (k->record.kind == DISK_ARRIVING)
         rpc_error(call, VI_ESTATE,
                   "%s isn't complete yet: it is migrating here (see `violin handover list`)", name);

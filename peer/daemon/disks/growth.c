@@ -38,7 +38,7 @@ static int check_state(const struct disk_info *k, char why[WHY])
                  PHRASE_NOT_PRIMARY " %s can grow: `violin disk show %s` says where it is", name,
                  name);
     else if (k->hold == DISK_OWN_FAILED)
-        snprintf(why, WHY, "%s has failed on this host: wait until its standby has taken over",
+        snprintf(why, WHY, "%s has failed on this host: wait until its guest has failed over",
                  name);
     else
         return 0;

@@ -71,7 +71,7 @@ static bool new_name(struct daemon *d, struct rpc_call *call, const char *name)
                   name, DISK_NAME - 17);
     else if (k && k->record.kind == DISK_OLD)
         rpc_error(call, VI_EEXIST,
-                  "this host has an old copy of a disk %s already: use another name, or %s", name,
+                  "this host has a stale copy of a disk %s already: use another name, or %s", name,
                   disk_old_advice(&k->record, advice));
     else if (k)
         rpc_error(call, VI_EEXIST,
@@ -439,7 +439,7 @@ static bool may_remove(struct daemon *d, struct rpc_call *call, const struct dis
     else if (k->record.kind == DISK_TRUE && !k->record.below[0] && !force)
         rpc_error(
             call, VI_ESTATE,
-            "%s is the true copy: its data%s would be lost, and a guest that isn't running may "
+            "%s is the primary copy: its data%s would be lost, and a guest that isn't running may "
             "need it. To remove it all the same, use --force",
             name, k->snapshots ? " and snapshots" : "");
     else

@@ -22,7 +22,7 @@ static void on_listed(void *arg, int err)
                   "the disk is revived, but not listed yet: see `violin disk list`");
         return;
     }
-    daemon_record(r->d, EVENT_OF_DISK, k->record.name, "disk %s is revived from its old copy",
+    daemon_record(r->d, EVENT_OF_DISK, k->record.name, "disk %s is revived from its stale copy",
                   k->record.name);
 
     struct vi_writer *w = rpc_begin_map(r->call);
@@ -68,7 +68,7 @@ static bool is_best_copy(const struct disk_copies *q, const struct disk_info *k,
     for (unsigned i = 0; i < q->roll.n; i++)
         if (q->copy[i].here && disk_kind_has_device(q->copy[i].kind))
             return rpc_refuse(q->call, VI_EEXIST, "%s isn't lost: %s has its %s copy", name,
-                              q->roll.host[i].name, disk_kind_name(q->copy[i].kind));
+                              q->roll.host[i].name, disk_kind_word(q->copy[i].kind));
 
     for (unsigned i = 0; i < q->roll.n && !force; i++)
         if (q->copy[i].here && !q->copy[i].partial && may_be_newer(&q->copy[i], k))
@@ -98,8 +98,8 @@ static void on_copies(struct disk_copies *q, const struct disk_info *k)
     struct revival *r;
 
     if (k->record.kind != DISK_OLD) {
-        rpc_error(q->call, VI_ESTATE, "%s is no old copy: this host has its %s copy",
-                  k->record.name, disk_kind_name(k->record.kind));
+        rpc_error(q->call, VI_ESTATE, "%s is no stale copy: this host has its %s copy",
+                  k->record.name, disk_kind_word(k->record.kind));
         return;
     }
     /* Like a removal, it changes which copies there are. */

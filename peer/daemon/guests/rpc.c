@@ -167,7 +167,7 @@ bool guests_may_begin(struct daemon *d, struct rpc_call *call, const struct mean
     if (!host_job_may_begin(d, call, job_for_guest(job, guest)))
         return false;
     if (m->status.reason == REASON_FAILOVER && m->status.view.failover)
-        return rpc_refuse(call, VI_EAGAIN, "%s is just being taken over: try again in a moment",
+        return rpc_refuse(call, VI_EAGAIN, "%s is just failing over: try again in a moment",
                           m->name);
     return true;
 }

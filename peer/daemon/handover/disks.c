@@ -29,7 +29,7 @@ static int offer_one(struct daemon *d, const struct hv_disk *disk, struct handov
     }
     if (!here || here->record.kind != DISK_TRUE) {
         snprintf(why, cap, "its disk %s %s", disk->vdev,
-                 here ? "has no true copy here; `violin disk list` shows the copies"
+                 here ? "has no primary copy here; `violin disk list` shows the copies"
                       : "is not known to this host yet; try again in a few seconds");
         return here ? VI_ESTATE : VI_EAGAIN;
     }
@@ -153,8 +153,8 @@ static int admit_one(struct daemon *d, const struct vi_id *peer, const struct ha
     bool adopted = here && here->record.below[0];
     if (here && disk_kind_has_device(here->record.kind)) {
         snprintf(why, cap,
-                 here->record.kind == DISK_TRUE ? "the true copy of its disk %s is here already"
-                                                : "another handover is bringing its disk %s here",
+                 here->record.kind == DISK_TRUE ? "the primary copy of its disk %s is here already"
+                                                : "another migration is bringing its disk %s here",
                  here->record.name);
         return VI_EEXIST;
     }
@@ -167,7 +167,7 @@ static int admit_one(struct daemon *d, const struct vi_id *peer, const struct ha
                          (here->record.sectors < k->sectors && net_is_member(d, peer)));
     if (adopted && !fits) {
         snprintf(why, cap,
-                 "the old copy of its disk there has another size: `violin disk remove %s`",
+                 "the stale copy of its disk there has another size: `violin disk remove %s`",
                  here->record.name);
         return VI_EUNSUPPORTED;
     }

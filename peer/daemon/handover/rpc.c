@@ -220,7 +220,7 @@ void handover_do_show(struct daemon *d, struct rpc_call *call)
         return;
     if (!find_one(d, id, &v)) {
         rpc_error(call, VI_ENOTFOUND,
-                  "there is no handover `%s`; `violin handover list` shows them", id);
+                  "there is no migration `%s`; `violin handover list` shows them", id);
         return;
     }
 
@@ -286,7 +286,7 @@ void handover_do_resolve(struct daemon *d, struct rpc_call *call)
     }
     if (!find_one(d, id, &v)) {
         rpc_error(call, VI_ENOTFOUND,
-                  "there is no handover `%s`; `violin handover list` shows them", id);
+                  "there is no migration `%s`; `violin handover list` shows them", id);
         return;
     }
     ev.absent = handover_peer_is_absent(d, &v);
@@ -301,7 +301,7 @@ void handover_do_resolve(struct daemon *d, struct rpc_call *call)
     ev.id = v.id;
     ev.keep = !strcmp(action, "keep-here");
     if (handovers_step(d->handovers, daemon_now(), &ev)) {
-        rpc_error(call, VI_ESTATE, "handover `%s` needs no decision: it is %s%s", id,
+        rpc_error(call, VI_ESTATE, "migration `%s` needs no decision: it is %s%s", id,
                   handover_state_text(v.state),
                   v.over || ev.absent ? "" : ", and the other host isn't absent");
         return;

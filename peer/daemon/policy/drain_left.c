@@ -48,5 +48,5 @@ void policy_drain_left(struct daemon *d, struct drainword *w)
 
     for (unsigned i = 0; i < disks->n; i++)
         if (disks->disk[i].record.kind == DISK_TRUE)
-            policy_drain_add(w, disks->disk[i].record.name, "the true copy of a disk");
+            policy_drain_add(w, disks->disk[i].record.name, "the primary copy of a disk");
 }

@@ -48,7 +48,7 @@ static const char *device_against(struct daemon *d, const struct hv_guest *g, bo
                    "`violin migrate` it once";
         if (storage_id_of(&g->disks[i], &shared) && shared.qcow2 && !g->disks[i].readonly)
             return "it has a shared qcow2 file, whose tables QEMU could still write after a "
-                   "takeover: convert it to raw";
+                   "failover: convert it to raw";
         writable += g->disks[i].kind == HV_DISK_MOVABLE;
     }
     if (writable > HANDOVER_DISKS)

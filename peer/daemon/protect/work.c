@@ -253,7 +253,7 @@ static void evict(struct protected_guest *pg)
     if (host_owns(d, &pg->guest)) {
         struct event *ev =
             daemon_event(d, EVENT_OF_PROTECT, name,
-                         "%s was taken over by %s: what is left of it here is removed", name,
+                         "%s has failed over to %s: what is left of it here is removed", name,
                          net_member_name(d, &pg->peer));
         event_word(ev, "from", d->me.name);
         event_word(ev, "to", net_member_name(d, &pg->peer));
@@ -263,7 +263,7 @@ static void evict(struct protected_guest *pg)
     }
 
     /* A migration that still waits for the witnesses would keep the guest from coming back here. */
-    handover_call_off(d, &pg->guest, true, "its standby has taken it over");
+    handover_call_off(d, &pg->guest, true, "it has failed over to its standby");
 
     pg->said_holds = pg->ends = false;
     with_disks(pg, standby_unmirror, on_unmirrored);

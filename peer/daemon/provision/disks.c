@@ -131,7 +131,7 @@ static void make(struct envdisks *t, const struct disk_info *all, unsigned n)
         snprintf(why, sizeof why,
                  "its disk %s is on the host already, as %s; see `violin disk list`",
                  k ? k->record.name : name,
-                 k && k->record.kind == DISK_OLD       ? "an old copy"
+                 k && k->record.kind == DISK_OLD       ? "a stale copy"
                  : k && k->record.kind == DISK_STANDBY ? "a standby copy"
                                                        : "one that is arriving");
         err = k ? VI_ESTATE : create(t, i, &id, name, why);
@@ -197,7 +197,7 @@ static void there(struct envdisks *t, const struct disk_info *all, unsigned n)
             snprintf(why, sizeof why,
                      "its disk %s (%s) is %s on this host, so the guest isn't started", k->vdev,
                      has->record.name,
-                     has->record.kind == DISK_OLD       ? "an old copy"
+                     has->record.kind == DISK_OLD       ? "a stale copy"
                      : has->record.kind == DISK_STANDBY ? "a standby copy"
                                                         : "not complete");
         else
@@ -362,7 +362,7 @@ void provision_disk_left(struct daemon *d, const struct vi_id *env, const struct
         l = left_place(d->provision, &id);
         if (!l || store_put(d->store, STORE_LEFT_DISK, &id, env->b, VI_ID_SIZE)) {
             vi_log(VI_LOG_WARN, "disk",
-                   "an old copy of a disk can't be noted in the store: it stays until its room is "
+                   "a stale copy of a disk can't be noted in the store: it stays until its room is "
                    "needed");
             continue;
         }

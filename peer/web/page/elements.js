@@ -81,6 +81,6 @@ export function pastRow(x) {
   when.dateTime = new Date(x.at * 1000).toISOString();
   when.title = date(x.at);
   return make(`li.${x.kind}`, when,
-    make("p", make("bdi.name", x.guest), taken ? " was taken over from " : VERBS[x.kind] ?? " from ", make("bdi", x.from), taken ? " by " : " to ", make("bdi", x.to)),
+    make("p", make("bdi.name", x.guest), taken ? " failed over from " : VERBS[x.kind] ?? " from ", make("bdi", x.from), " to ", make("bdi", x.to)),
     make("p.note", ...prose([x.why, took].filter(Boolean).join("; "))));
 }

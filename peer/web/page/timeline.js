@@ -63,7 +63,7 @@ export function drawTimeline(parent, model, open) {
   if (parent.dataset.drawn === drawn) return;  // a new picture would close the tooltip that is being read
   parent.dataset.drawn = drawn;
   parent.replaceChildren();
-  const svg = shape(parent, "svg", { width, height, role: "img", "aria-label": "When guests migrated or were taken over between which hosts. The list below says the same." });
+  const svg = shape(parent, "svg", { width, height, role: "img", "aria-label": "When guests migrated or failed over between which hosts. The list below says the same." });
   for (const [name, at] of y) {
     const text = shape(svg, "text", { x: 0, y: at + 4, class: "host-name" }, name);
     if (name.length * 7.2 > left) text.setAttribute("textLength", left - 4), text.setAttribute("lengthAdjust", "spacingAndGlyphs");

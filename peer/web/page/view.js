@@ -191,7 +191,7 @@ function showPast(m) {
     row?.animate?.([{ background: "var(--mark)" }, {}], 1500);
   });
   keep($("past"), fold("past", m.past, (x) => (x.kind === "takeover" ? 0 : 1)), (x) => x.key, pastRow);
-  if (!m.past.length) keep($("past"), [""], () => "empty", () => make("li.empty", "No guest has migrated or was taken over."));
+  if (!m.past.length) keep($("past"), [""], () => "empty", () => make("li.empty", "No guest has migrated or failed over."));
 }
 
 // ---- guests ----

@@ -114,7 +114,8 @@ static bool look_up(struct disk_set_work *w, unsigned i)
     enum disk_hold hold;
 
     if (!r || r->kind != DISK_TRUE)
-        return disk_set_fail(w, VI_ENOTFOUND, "this host hasn't the true copy of one of its disks");
+        return disk_set_fail(w, VI_ENOTFOUND,
+                             "this host hasn't the primary copy of one of its disks");
     memcpy(k->name, r->name, sizeof k->name);
     if (r->sectors != w->set.disk[i].sectors)
         return fail_disk(w, i, VI_EAGAIN, "it has just grown: try again");

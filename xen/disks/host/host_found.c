@@ -87,7 +87,7 @@ static bool judge_known(const struct disk_record *known, const struct disk_home 
         snprintf(remedy, sizeof remedy, "if it is another disk by now, `violin disk remove %s`",
                  known->name);
     if (known->kind != DISK_TRUE)
-        obstacles_add(o, remedy, "disk %s is on %s, which isn't the true copy of %s", vdev,
+        obstacles_add(o, remedy, "disk %s is on %s, which isn't the primary copy of %s", vdev,
                       home->path, known->name);
     else if (!known->below[0])
         obstacles_add(o, "start the guest on the device that `violin disk show` names",

@@ -30,7 +30,7 @@ int disk_host_device(struct disks *s, const struct vi_id *id, bool arriving, cha
                  err == VI_EIO ? "has no device here; the agent's log says why"
                  : d->record.kind == DISK_STANDBY
                      ? "is a standby copy here: its guest is on another host"
-                 : d->record.kind == DISK_OLD ? "is an old copy here: its guest has migrated"
+                 : d->record.kind == DISK_OLD ? "is a stale copy here: its guest has migrated"
                                               : "is still being copied to this host");
     pthread_mutex_unlock(&h->lock);
     return err;

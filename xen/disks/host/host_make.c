@@ -557,7 +557,7 @@ static int refuse_old_copy(struct disk_job *j, const struct disk_record *r)
 {
     char advice[DISK_OLD_ADVICE];
 
-    snprintf(j->why, sizeof j->why, "that is the old copy of %s: %s", r->name,
+    snprintf(j->why, sizeof j->why, "that is the stale copy of %s: %s", r->name,
              disk_old_advice(r, advice));
     return VI_EEXIST;
 }

@@ -19,6 +19,11 @@ const char *disk_kind_name(enum disk_kind kind)
     return kinds[kind];
 }
 
+const char *disk_kind_word(enum disk_kind kind)
+{
+    return kind == DISK_TRUE ? "primary" : kind == DISK_OLD ? "stale" : kinds[kind];
+}
+
 bool disk_kind_has_device(enum disk_kind kind)
 {
     return kind == DISK_TRUE || kind == DISK_ARRIVING;

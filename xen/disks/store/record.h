@@ -65,6 +65,8 @@ int disk_record_decode(struct disk_record *r, const char *text, size_t len);
 bool disk_name_ok(const char *name);
 /* "true", "arriving", "old" or "standby" */
 const char *disk_kind_name(enum disk_kind kind);
+/* The same in a sentence for people: "primary" and "stale" for the first and third. */
+const char *disk_kind_word(enum disk_kind kind);
 bool disk_kind_has_device(enum disk_kind kind);
 /* The device mapper's name for the disk's device, as disk_copy_begin() wants it. */
 void disk_device_name(const char *name, char out[DISK_NAME]);

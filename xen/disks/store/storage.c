@@ -158,7 +158,7 @@ bool storage_drop_spare(struct disk_store *s, const struct storage *in)
         }
     }
     if (oldest) {
-        vi_log(VI_LOG_INFO, "disk", "the old copy of %s is removed: its room is needed",
+        vi_log(VI_LOG_INFO, "disk", "the stale copy of %s is removed: its room is needed",
                oldest->name);
         store_forget(s, oldest);
     }

@@ -32,7 +32,7 @@ static int check_there(struct disk_store *s, const struct disk_record *there,
         return store_said(why, cap, VI_ESTATE, there, "another migration is bringing it here");
     if ((base || (there && there->below[0])) && (!there || there->sectors > as->sectors))
         return store_said(why, cap, VI_EINVAL, there ? there : as,
-                          "the old copy here is gone, or larger than the disk");
+                          "the stale copy here is gone, or larger than the disk");
 
     if (there && as->kind == DISK_ARRIVING && store_home_is_taken(there))
         return store_said(why, cap, VI_EEXIST, there, NAME_IS_TAKEN);
@@ -76,7 +76,7 @@ static int check_reuse(const struct disk_store *s, const struct disk_record *the
     if (err != VI_ENOTFOUND && at.path[0] && disk_store_is_missing(s, there) &&
         store_identify(s, there) != COPY_REPLACED)
         return vi_fail(VI_ESTATE, why, cap,
-                       "its old copy %s isn't active there: use `lvchange -ay`", at.path);
+                       "its stale copy %s isn't active there: use `lvchange -ay`", at.path);
     if (err == VI_ENOTFOUND)
         return disk_is_at_home(there) ? 0 : VI_EREFUSED;
     return err ? err : check_zeros(at.path, why, cap);
@@ -184,7 +184,8 @@ static void keep_former(const struct disk_store *s, const struct disk_record *th
     store_remove_file(s, r, FORMER);
     if (builds_on_it &&
         linkat(s->fd, file_of(&r->id, ".disk").name, s->fd, file_of(&r->id, FORMER).name, 0))
-        vi_log(VI_LOG_WARN, "disk", "the old copy of %s is lost if this migration fails", r->name);
+        vi_log(VI_LOG_WARN, "disk", "the stale copy of %s is lost if this migration fails",
+               r->name);
 }
 
 int store_expect_snapshots(const struct disk_store *s, const struct disk_record *r,
@@ -285,7 +286,7 @@ int disk_store_set_sector_size(struct disk_store *s, const struct vi_id *by, con
     if (!disk_store_in_file(s, there) && !disk_store_in_pool(s, there))
         return store_said(
             why, cap, VI_EUNSUPPORTED, there,
-            "its old copy there has sectors of another size: `violin disk remove` it");
+            "its stale copy there has sectors of another size: `violin disk remove` it");
 
     if (disk_store_in_pool(s, there) && disk_store_writes_through(s, id))
         return store_said(why, cap, VI_EUNSUPPORTED, there, POOL_NOT_THROUGH);

@@ -137,7 +137,7 @@ int disk_store_device(struct disk_store *s, const struct vi_id *id, char path[DI
         return store_said(why, cap, VI_ESTATE, r, "this host has only a standby copy");
     if (!r || r->kind == DISK_OLD) {
         snprintf(why, cap,
-                 r ? "disk %s is an old copy here: its guest has migrated"
+                 r ? "disk %s is a stale copy here: its guest has migrated"
                    : "this host has no such disk",
                  r ? r->name : "");
         return r ? VI_ESTATE : VI_ENOTFOUND;

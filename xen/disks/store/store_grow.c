@@ -108,7 +108,7 @@ static int check_growth(struct disk_store *s, const struct disk_record *r, uint6
     enum disk_hold hold;
 
     if (r->kind != DISK_TRUE)
-        return store_said(why, cap, VI_ESTATE, r, "this host doesn't have its true copy");
+        return store_said(why, cap, VI_ESTATE, r, "this host doesn't have its primary copy");
     if (sectors < r->sectors)
         return store_said(why, cap, VI_EINVAL, r, "it is larger already, and never shrinks");
     if (sectors > DISK_SECTORS_MAX || !disk_sector_size_ok(disk_store_sector_size(s, r), sectors))
@@ -310,7 +310,7 @@ int store_outgrow(const struct disk_store *s, const struct disk_record *r, uint6
     if (disk_is_at_home(r) && !home_exists(r->home.kind, r->below))
         return 0;
 
-    snprintf(text, sizeof text, "its old copy there is too small: %s",
+    snprintf(text, sizeof text, "its stale copy there is too small: %s",
              disk_growth_advice(r, sectors, advice));
     return store_said(why, cap, VI_EUNSUPPORTED, r, text);
 }

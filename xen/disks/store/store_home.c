@@ -120,7 +120,7 @@ void disk_store_tidy(struct disk_store *s)
     for (unsigned i = 0; i < s->n; i++)
         if (disk_is_misnamed(&s->disks[i]) && rename_one(s, &s->disks[i], why, sizeof why)) {
             vi_log(VI_LOG_ERROR, "disk", "the %s copy of %s can't be renamed: %s",
-                   disk_kind_name(s->disks[i].kind), s->disks[i].name, why);
+                   disk_kind_word(s->disks[i].kind), s->disks[i].name, why);
             s->tidy_again = vi_clock_boottime() + TIDY_AGAIN;
         }
 }
@@ -134,7 +134,7 @@ int disk_store_note(struct disk_store *s, const struct disk_record *found, char 
     uint64_t used;
 
     if (r.kind != DISK_TRUE)
-        return store_said(why, cap, VI_ESTATE, &r, "this host has only an old copy");
+        return store_said(why, cap, VI_ESTATE, &r, "this host has only a stale copy");
     if (r.home.kind != HOME_NONE) /* the guest's configuration says its format */
         r.home.kind = found->home.kind;
     if (home_measure(found->home.kind, r.below, &r.sectors, &used))
@@ -208,7 +208,7 @@ bool store_home_reuse(const struct disk_store *s, struct disk_record *r)
 
     char why[WHY];
     if (r->made && store_destroy(s, r, why, sizeof why))
-        vi_log(VI_LOG_WARN, "disk", "the old copy of %s stays: %s", r->name, why);
+        vi_log(VI_LOG_WARN, "disk", "the stale copy of %s stays: %s", r->name, why);
     r->below[0] = '\0';
     r->made = false;
     return false;

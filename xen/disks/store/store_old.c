@@ -21,7 +21,7 @@ bool disk_is_deleted_by_remove(const struct disk_record *r)
 
 const char *disk_old_advice(const struct disk_record *r, char out[DISK_OLD_ADVICE])
 {
-    snprintf(out, DISK_OLD_ADVICE, "if its true copy is lost, use `violin disk revive %.47s`%s",
+    snprintf(out, DISK_OLD_ADVICE, "if its primary copy is lost, use `violin disk revive %.47s`%s",
              r->name,
              disk_is_deleted_by_remove(r) ? "" : "; if it is another disk by now, `disk remove`");
     return out;
@@ -89,7 +89,7 @@ static const struct disk_record *old_copy(const struct disk_store *s, const stru
 
     return r && r->kind == DISK_OLD
                ? r
-               : vi_fail(NULL, why, cap, "this host has no old copy of that disk");
+               : vi_fail(NULL, why, cap, "this host has no stale copy of that disk");
 }
 
 int disk_store_set_worth(struct disk_store *s, const struct vi_id *id, enum disk_worth worth,

@@ -136,14 +136,14 @@ int store_admit(const struct disk_store *s, const struct disk_record *r, bool ba
         return store_said(
             why, cap, VI_EREFUSED, r,
             storage_for(s, 0) == s->pooled
-                ? "its snapshots need the pool: `violin disk remove` its old copy there"
+                ? "its snapshots need the pool: `violin disk remove` its stale copy there"
                 : "its snapshots need a `disk-pool` there, or use `--drop-snapshots`");
     if (!exists && !is_raw_file(s, r) && !disk_is_qcow2(r))
         return 0;
     if (!has_space(r, &need.is))
         return store_said(
             why, cap, VI_EFULL, r,
-            "the thin pool or file system of its old copy there has no room for what is new");
+            "the thin pool or file system of its stale copy there has no room for what is new");
 
     unsigned lost = need.is.demand.needs &
                     ~(is_new ? in->properties(s) : disk_store_properties(s, r)) &

@@ -54,8 +54,9 @@ static void print_disks(const msgpack_object *r)
                "%s\n",
                list);
     if (cli_get(r, "stale_copies_on"))
-        printf("Old copies of its disks on %s may have newer data: see `violin disk list` there.\n",
-               cli_text(r, "stale_copies_on"));
+        printf(
+            "Stale copies of its disks on %s may have newer data: see `violin disk list` there.\n",
+            cli_text(r, "stale_copies_on"));
 }
 
 void restore_report_owner(const msgpack_object *r)

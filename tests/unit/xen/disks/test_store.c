@@ -227,7 +227,7 @@ static void an_old_copy_is_not_started_from(void **state)
     assert_int_equal(disk_store_create(s, &a, "web", 2048, why, sizeof why), 0);
     assert_int_equal(disk_store_retire(s, &out, &a, 1, why, sizeof why), 0);
     assert_int_equal(disk_store_device(s, &a, path, below, why, sizeof why), VI_ESTATE);
-    assert_non_null(strstr(why, "old copy"));
+    assert_non_null(strstr(why, "stale copy"));
     assert_int_equal(disk_store_device(s, &b, path, below, why, sizeof why), VI_ENOTFOUND);
 }
 

@@ -106,7 +106,7 @@ static void test_list(void **unused)
     says(out, "10 GiB");
     says(out, "web-1");
     says(out, "arriving from host2, 41 %");
-    says(out, "old copy, of 10:12, kept as a base until its room is needed");
+    says(out, "stale copy, of 10:12, kept as a base until its room is needed");
     says(out, "room for more: 512 MiB\n");
     assert_int_equal(run("disk list --json", disk_list), CLI_OK);
     says(out, "\"room\":536870912");
@@ -120,7 +120,7 @@ static void test_show(void **unused)
     assert_int_equal(run("disk show data", always(disk_show)), CLI_OK);
     assert_string_equal(asked, "disk.show {disk data}\n");
     says(out, "host2");
-    says(out, "old copy, of 10:12");
+    says(out, "stale copy, of 10:12");
     says(out, "host3 did not answer whether it has a copy\n");
     says(out, "2 more hosts were not asked\n");
 }
@@ -140,7 +140,7 @@ static void test_show_moved_out(void **unused)
     assert_int_equal(run("disk show data", always(moved_out)), CLI_OK);
     says(out, "it went to host3.venus.example.org\n");
     says(out,
-         "no other host of this domain has a copy of it; the true copy is where its guest went "
+         "no other host of this domain has a copy of it; the primary copy is where its guest went "
          "(violin history)\n");
 }
 
@@ -221,7 +221,7 @@ static void test_others(void **unused)
                         "(violin disk remove data)\n");
     assert_int_equal(run("disk detach data", refuse), CLI_FAILED);
     assert_int_equal(run("disk remove data --force", always(disk_show)), CLI_OK);
-    says(out, "old copies stay on host2: to remove them, use `violin disk remove 0123` there\n");
+    says(out, "stale copies stay on host2: to remove them, use `violin disk remove 0123` there\n");
     assert_int_equal(run("disk remove data --force", always(lost_disk)), CLI_OK);
     says(out, "`violin disk revive 0123`");
     assert_null(strstr(out, "remove"));
