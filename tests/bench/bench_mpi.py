@@ -108,6 +108,8 @@ def of_kernel(lab: Lab, kind: type, net: int, mtu: int) -> System:
 
 
 def favour(pid: int, cpu: int) -> None:
+    with contextlib.suppress(FileNotFoundError), open(f"/proc/{pid}/autogroup", "w") as group:
+        group.write("-20")  # With autogroups, a thread's priority counts only within its session.
     for thread in map(int, os.listdir(f"/proc/{pid}/task")):
         os.sched_setaffinity(thread, {cpu})
         attributes = struct.pack("IIQiIQQQ", 48, os.SCHED_OTHER, 0, -20, 0, SLICE_NS, 0, 0)
