@@ -10,19 +10,23 @@ from concurrent.futures import ThreadPoolExecutor
 
 import shift
 from plan import PLAN, SEED, number
+from site_loss import lose_sites
 from stage import clock
 from world import World, journal_of
 
 Result = collections.namedtuple("Result", "given succeeded happened cpu failures")
 COMMANDS = number("COMMANDS", 600)  # of each seed
+SITES = number("SITES", 1)  # losses of the home, after those
 EVERY_KIND_FROM = 1800
-VARIABLES = "HOME_HOSTS AWAY_HOSTS HASTY DELAY LOSS LATE OUTAGES FOR_GOOD LANES ACTIONS MISHAPS".split()
+VARIABLES = "HOME_HOSTS AWAY_HOSTS HASTY DELAY LOSS LATE OUTAGES FOR_GOOD LANES ACTIONS MISHAPS SITES".split()
 
 
 def operate(world):
     world.form()
     shift.add_lanes(world)
-    shift.work(world, math.inf, COMMANDS)
+    if COMMANDS:
+        shift.work(world, math.inf, COMMANDS)
+    lose_sites(world, SITES)
 
 
 def play(results):

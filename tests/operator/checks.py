@@ -106,7 +106,8 @@ def leftovers(world, removed):
 
         copies = [copy for copy in call(host.socket, "disk.list", {})["disks"] if copy["kind"] != "old"]
         guests = call(host.socket, "guests", {"off": 1, "unmanaged": 1})
-        for entry in copies + guests + call(host.socket, "env.list", {}):
+        removable = [env for env in call(host.socket, "env.list", {}) if world.home or env["home"] != "home"]
+        for entry in copies + guests + removable:
             if env_of(entry["name"]) in removed:
                 yield f"{host.name} has {entry['name']} {entry.get('state', '')}"
 

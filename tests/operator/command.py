@@ -18,10 +18,10 @@ class Command:
         self.program = Program(host, words.split(), variables, LONGEST)
 
     def end(self):
-        self.status, output, ended = self.program.end()
+        self.status, self.output, ended = self.program.end()
         self.hung, self.ok, self.took = self.status is None, self.status == 0, ended - self.began
 
-        lines = output.strip().splitlines()
+        lines = self.output.strip().splitlines()
         self.said = " | ".join(line for line in lines if line.startswith("violin: ") or line in lines[-2:])[-900:]
         errors = [line for line in lines if line.startswith("violin: ") and not REMARKS.search(line)]
         self.error = " | ".join(errors or lines[-3:])

@@ -2,6 +2,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "peer/client/cli/cli.h"
 #include "peer/daemon/guests/standalone.h"
@@ -16,9 +17,12 @@ static void *run_command(void *line)
     while (words[n])
         n++;
 
+    /* peer/main.c reads this option in the real program. */
+    int skipped = n > 2 && !strcmp(words[0], "--host") ? 2 : 0;
     const struct cli_context context = {.config_file = settings,
+                                        .host = skipped ? words[1] : NULL,
                                         .stored_files = standalone_of_store};
-    process_exit(cli_run(&context, n, words));
+    process_exit(cli_run(&context, n - skipped, words + skipped));
 }
 
 int command_run(struct host *h, char **words, char **variables, vi_time longest, char **output)
