@@ -278,10 +278,29 @@ static void on_disks(void *arg, int err)
         freeze(j);
 }
 
+/* Only Violin changes a pool's volumes, and then it asks for a new list. */
+static bool has_its_disks_listed(const struct backup_job *j)
+{
+    const struct host_disks *all = host_disks(j->d);
+    const struct hv_description *g = &j->m.guest;
+
+    for (const struct hv_disk *k = g->disks; k < g->disks + g->n_disks; k++) {
+        const struct disk_info *copy = host_disk(j->d, &k->id);
+        bool is_pooled = copy && copy->record.kind == DISK_TRUE && copy->volume[0];
+
+        if (k->kind == HV_DISK_MOVABLE && !is_pooled)
+            return false;
+    }
+    return all->known && !all->again && !all->looking;
+}
+
+/* A list of all disks for each guest would make the rounds' cost grow with the square of them. */
 static void ask_for_disks(struct backup_job *j)
 {
     j->awaits++;
-    if (host_disks_ask(j->d, on_disks, j))
+    if (j->kind == JOB_REPLICATE && has_its_disks_listed(j))
+        on_disks(j, 0);
+    else if (host_disks_ask(j->d, on_disks, j))
         on_disks(j, VI_EIO);
 }
 

@@ -142,16 +142,31 @@ static void forget(struct daemon *d, struct verified_disk *v, const struct disk_
 }
 
 /* A disk that has just arrived is stored later, so that its guest waits for no sync. */
+static void add_if_new(struct daemon *d, const struct disk_info *k, vi_time now)
+{
+    if (k && !verify_find(d, &k->record.id) && verify_is_protected(d, k))
+        add(d, (struct verified_disk){
+                   .id = k->record.id,
+                   .ledger = {.generation = k->record.generation, .since = vi_clock_wall()},
+                   .store_at = now + VI_MIN});
+}
+
+/* Finding a disk's guest reads the descriptions of all guests that are off, so this goes from the
+ * guests to their disks. */
 static void add_new(struct daemon *d, vi_time now)
 {
     const struct host_disks *all = host_disks(d);
+    struct hv_disk disks[HV_DISKS_MAX];
+    struct found_guest g;
 
     for (const struct disk_info *k = all->disk; k < all->disk + all->n; k++)
-        if (!verify_find(d, &k->record.id) && verify_is_protected(d, k))
-            add(d, (struct verified_disk){
-                       .id = k->record.id,
-                       .ledger = {.generation = k->record.generation, .since = vi_clock_wall()},
-                       .store_at = now + VI_MIN});
+        if (k->hold != DISK_FREE)
+            add_if_new(d, k, now);
+
+    for (unsigned pos = 0; host_find_next(d, &pos, &g);)
+        for (unsigned n = is_to_be_protected(d, &g) ? found_disks(&g, disks) : 0; n--;)
+            if (disks[n].kind == HV_DISK_MOVABLE)
+                add_if_new(d, host_disk(d, &disks[n].id), now);
 }
 
 static void warn(struct daemon *d, vi_time now)
