@@ -118,6 +118,7 @@ struct kept_guest {
         uint32_t shut_down;    /* its latest domain that has ended by itself */
         bool ends_at_crash;    /* its domain is destroyed then, whatever was set since */
         bool stopped;          /* a command has asked it to power off, and it was still listed */
+        bool stays_stopped;    /* it has done so, and hasn't been seen to run since */
         bool moves_off;        /* its latest migration was one without a domain */
         bool destination_seen; /* since it has left, to take part in its environment */
         /* Hashes of its domain: in the latest list, and as the record has it. */

@@ -82,7 +82,7 @@ static void seen(struct daemon *d, const struct hv_guest *have)
     if (g->watch.stopped && guest_status(d->keeper, &have->uuid).view.stops)
         return; /* it is wanted to run again only if it ignores the request */
 
-    g->watch.stopped = false;
+    g->watch.stopped = g->watch.stays_stopped = false;
     if (!g->starting)
         (void)keeper_seen_running(d->keeper, g);
 }
@@ -136,6 +136,7 @@ static void look_at_made(struct daemon *d, vi_time now, struct kept_guest *g)
 static void ended(struct daemon *d, struct kept_guest *g)
 {
     g->watch.missing = 0;
+    g->watch.stays_stopped = g->watch.stopped;
     g->watch.stopped = false;
     (void)keeper_off(d->keeper, g);
     if (guests_is_let_go(d, g))

@@ -95,7 +95,8 @@ static void put_domain(const struct daemon *d, struct vi_writer *w, uint32_t dom
 /* Others than made guests also count as off while a boot loader runs for long. */
 static bool was_ordered_off(const struct kept_guest *g)
 {
-    return g->is.want != WANT_RUN && (g->is.origin == ORIGIN_MADE || g->watch.stopped);
+    return g->is.want != WANT_RUN &&
+           (g->is.origin == ORIGIN_MADE || g->watch.stopped || g->watch.stays_stopped);
 }
 
 static void write_fields(struct daemon *d, struct vi_writer *w, const struct meant *m)
