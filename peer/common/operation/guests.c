@@ -104,7 +104,7 @@ static bool is_down_for_migration(struct vi_reader guest)
 }
 
 /* A protected guest's former host stands by for it, and so still answers. */
-static bool has_left(const struct operation_answer *a)
+bool op_guest_has_left(const struct operation_answer *a)
 {
     return a->err == VI_ENOTFOUND || vi_field_is(a->is, "state", "elsewhere");
 }
@@ -112,7 +112,7 @@ static bool has_left(const struct operation_answer *a)
 static void on_starting(struct operation *o, const struct operation_answer *a)
 {
     const char *uuid = op_text(op_read(&o->progress), "uuid");
-    if (has_left(a) && uuid[0]) {
+    if (op_guest_has_left(a) && uuid[0]) {
         op_ask(o, on_started_elsewhere, "locate", "guest", uuid);
         o->next.host[0] = '\0';
         return;
@@ -228,7 +228,7 @@ static void look_elsewhere(struct operation *o)
 
 static void on_stopping(struct operation *o, const struct operation_answer *a)
 {
-    if (has_left(a) && o->work[0]) {
+    if (op_guest_has_left(a) && o->work[0]) {
         look_elsewhere(o);
         return;
     }
@@ -304,7 +304,7 @@ static void on_rebooting(struct operation *o, const struct operation_answer *a)
 
     /* By its UUID, since another host may have a guest of the same name. */
     const char *uuid = op_text(op_read(&o->kept), "uuid");
-    if (has_left(a) && uuid[0] && a->now < o->until) {
+    if (op_guest_has_left(a) && uuid[0] && a->now < o->until) {
         op_ask(o, on_rebooted_elsewhere, "locate", "guest", uuid);
         o->next.host[0] = '\0';
         return;

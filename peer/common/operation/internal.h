@@ -56,6 +56,9 @@ bool op_sees(struct operation *o, const struct operation_answer *a);
 operation_step op_look_again, op_repeat, op_abandon;
 /* Whether it waits for its host, and may then repeat an order that deletes. */
 bool op_may_delete_again(const struct operation *o);
+/* Does this answer of `guest.show` say that the host no longer has the guest? */
+bool op_guest_has_left(const struct operation_answer *a);
+
 bool op_is_forced(const struct operation *o);
 /* Makes up for a lost answer, which is also the order's if that has none. False: as op_keep(). */
 bool op_reconstruct(struct operation *o, const char *method, struct vi_reader answer);

@@ -160,6 +160,11 @@ static void on_listed_for_plugging(struct operation *o, const struct operation_a
 
 void op_recover_attach(struct operation *o, const struct operation_answer *a)
 {
+    /* It may have taken the disk along, and its next host would refuse to attach that again. */
+    if (op_guest_has_left(a)) {
+        op_abandon(o, a);
+        return;
+    }
     if (!op_sees(o, a))
         return;
 

@@ -464,6 +464,11 @@ static void test_nothing_is_done_twice(void **unused)
     answer("guest.show", "{'name': 'g'}");
     answer("disk.list", "{'disks': [{'name': 'k', 'kind': 'true', 'guest': 'g'}]}");
     has_ended(0, 1, 1);
+
+    begin("disk.attach"); /* the guest may have migrated with the disk */
+    restart(true);
+    answer("guest.show", "{'name': 'g', 'state': 'elsewhere'}");
+    assert_true(o.over && o.err == VI_EIO);
 }
 
 static void interrupt(const char *method, const char *params, const char *guest)
