@@ -405,6 +405,7 @@ static void env_known(struct daemon *d, struct env *e)
 static void env_changed(struct daemon *d, struct env *e)
 {
     ethernet_env_changed(d, e);
+    provision_env_changed(d);
     env_known(d, e);
 }
 

@@ -139,7 +139,7 @@ def a_failover_ends_a_migration_that_waits():
     owner, standby, third = roles()
     call(owner.socket, "env.rehearse", {"name": "shop"})
     migration = owner.violin("migrate", "shop-1", third.name, check=False, timeout=180)
-    assert "its standby has taken it over" in migration.stderr, migration
+    assert "it has failed over to its standby" in migration.stderr, migration
     assert roles()[0] is standby
 
 
@@ -329,7 +329,7 @@ def only_an_older_copy_is_left():
     assert advice(standby, "may lack all later writes") == words
     wait_for("the third host knows that it is absent", lambda: call(third.socket, "absent", {}))
     start = third.violin("env", "start", "shop", check=False, timeout=180)
-    assert start.returncode == 1 and "no standby has taken shop-1 over" in start.stderr, start
+    assert start.returncode == 1 and "shop-1 hasn't failed over" in start.stderr, start
     assert "add `--yes`" in standby.violin(*words[:-1], check=False).stderr
     assert not where() and bytes_of(standby) == copy
     standby.violin(*words, timeout=180)

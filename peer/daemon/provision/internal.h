@@ -51,6 +51,7 @@ struct provision_daemon {
     vi_time invites_from;     /* this host passes no invitation on before */
     double snapshot_pct;      /* the CPU that was promised when the policy last evaluated */
     struct making *reserving; /* the list of orders that wait for their names: rpc.c */
+    bool counts_again;        /* an environment has changed since its guests were counted */
     unsigned next_closing;
     struct env_closing closing[PROVISION_JOBS];
     struct left_disk left[DISKS_MAX];

@@ -613,8 +613,15 @@ static void warn(struct daemon *d)
 
 void provision_guests_changed(struct daemon *d)
 {
+    d->provision->counts_again = false;
     warn(d);
     count_kept(d);
+}
+
+void provision_env_changed(struct daemon *d)
+{
+    if (d->provision) /* stored environments are loaded first */
+        d->provision->counts_again = true;
 }
 
 void provision_turn(struct daemon *d, vi_time now)
@@ -627,6 +634,8 @@ void provision_turn(struct daemon *d, vi_time now)
         provision_tick(d->provision->core, now);
         provision_guests_changed(d);
     }
+    if (d->provision->counts_again)
+        provision_guests_changed(d);
     while ((fx = provision_effect(d->provision->core))) {
         copy = *fx;
         perform(d, &copy);

@@ -48,6 +48,8 @@ bool provision_env_gone(struct daemon *d, const struct vi_id *id);
 
 /* Updates the warnings, and which environments have guests here, after a tick of the keeper. */
 void provision_guests_changed(struct daemon *d);
+/* Does that in the next turn, because hosts tell their nodes as soon as those are protected. */
+void provision_env_changed(struct daemon *d);
 /* Does what the keeper asks for, and tells it of the end. */
 void provision_operate_kept(struct daemon *d, const struct keeper_effect *fx);
 

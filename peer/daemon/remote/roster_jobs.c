@@ -148,8 +148,7 @@ static void note_absent_node(const struct roster *r, const struct env *e,
     provision_guest_name(e->def.name, number, node);
     envs_absent_name(r->arg, &host, name);
     snprintf(s->absent_node, sizeof s->absent_node,
-             "%.32s is absent, and no standby has taken %.63s over: see `violin status`", name,
-             node);
+             "%.32s is absent, and %.63s hasn't failed over: see `violin status`", name, node);
 }
 
 static void on_roster(struct roster *r)
