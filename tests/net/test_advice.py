@@ -17,6 +17,7 @@ ELSEWHERE = {
     "conflict": "net/test_isolation.py no warning any more",
     "copy": "net/test_copies.py join --new",
     "crashed": "net/test_protect_off.py def crashes",
+    "datapath": "net/test_rates.py the warning ends",
     "devices": "net/test_meddling.py no warning after what it says is done",
     "drain": "net/test_drain.py no warning",
     "grant": "net/test_owners.py the warning ends",

@@ -69,9 +69,6 @@ def set_up():
     wait_for("venus has told its CPUs", lambda: other_domain(typing).get("cpu_pct", 0) > 1000, 90)
 
 
-part("there")
-
-
 @test
 def made_there():
     """the nodes get their image and seed, and only the head is ever at home"""

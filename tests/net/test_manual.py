@@ -145,8 +145,8 @@ def on_one_machine():
 
 LIMITS = """
 HV_VIFS_MAX HV_DISKS_MAX HV_MOVABLE_MAX GUEST_DISKS HV_FILE_MAX SEED_KEYS SEED_USER_DATA SEED_DNS
-ENV_WITNESSES_MAX CONSOLE_KEPT>>10 SCREEN_VIEWERS_MOST ROUNDS_MAX DISK_SECTORS_MAX>>31 SNAPS_A_DISK
-IMAGE_CHUNKS_MAX>>10 HV_GUESTS_MAX SWITCH_LOCAL_MACS KEEPER_MADE DISKS_MAX SNAPS_MAX SNAP_PARTS
+ENV_WITNESSES_MAX CONSOLE_KEPT>>10 SCREEN_VIEWERS_MOST ROUNDS_MAX HELD_BYTES>>20 HELD_AGE DISK_SECTORS_MAX>>31 SNAPS_A_DISK
+IMAGE_CHUNKS_MAX>>10 HV_GUESTS_MAX HELD_HOST_BYTES>>20 SWITCH_LOCAL_MACS KEEPER_MADE DISKS_MAX SNAPS_MAX SNAP_PARTS
 DISK_STANDBYS_MAX DISK_MAKINGS
 (BULK_STREAMS_MAX-STREAMS_ELSE)//2 DISK_SETS_MAX HANDOVERS_MAX SURVIVE_REPLICAS SURVIVE_REGISTERS
 PACE_SAMPLES IMAGE_FILES_MAX
@@ -160,7 +160,7 @@ FEDERATION_DOMAINS ENVMOVE_LEADS ENVMOVE_ROOMS FEDERATION_HOSTS_EACH FEDERATION_
 FEDERATION_GONE_EACH FEDERATION_REPRESENT_EACH FEDERATION_AUTHORITIES FEDERATION_HOSTS FEDERATION_ENVS
 FEDERATION_GONE
 """.split()
-DEFINE = re.compile(r"^#define (\w+) +(?:(\d+)\b|\(\(uint64_t\)1 << (\d+)\))", re.M)
+DEFINE = re.compile(r"^#define (\w+) +\(*(?:uint64_t\))?(\d+)u?\b(?: << (\d+))?", re.M)
 
 
 @test
@@ -171,7 +171,7 @@ def limits():
     for folder in ("peer", "policy", "xen", "gossip", "overlay"):
         for name in glob.glob(os.path.join(ROOT, folder, "**/*.[ch]"), recursive=True):
             for word, number, shift in DEFINE.findall(page(name)):
-                constants[word] = int(number) if number else 1 << int(shift)
+                constants[word] = int(number) << int(shift or 0)
     rows = re.findall(r"^\| (.*) \| ([\d,]+) \|$", page("deploy/doc/limits.md"), re.M)
     assert len(rows) == len(LIMITS), (len(rows), len(LIMITS))
     for (what, value), limit in zip(rows, LIMITS):

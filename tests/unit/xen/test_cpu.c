@@ -92,7 +92,7 @@ static void test_other_reasons(void **unused)
     (void)unused;
     guest.xen = 0x0414;
     assert_false(suits(&guest, &most));
-    assert_string_equal(why, "Xen there is 4.17, which can't take over guests of the newer 4.20");
+    assert_string_equal(why, "Xen there is 4.17, which can't take guests of the newer 4.20");
     memset(guest.vendor, 0, sizeof guest.vendor); /* of a PV guest only that is known */
     assert_false(suits(&guest, &most));
     guest.xen = 0x0411;
