@@ -2,7 +2,7 @@
 import contextlib
 import random
 
-from mishaps import PowerCut
+from mishaps import FAILOVER, PowerCut
 from model import ANY, HOSTS, allows
 from plan import PLAN
 from stage import call, clock, wait_for
@@ -28,6 +28,7 @@ class LossForGood(PowerCut):
         wait_for(f"{self.host.name} is revoked", lambda: authority.violin("revoke", self.host.name, "--yes"), 180, 5)
         wait_for("the others agree", lambda: all(knows_all(host, self.domain) for host in self.domain), 180)
         wait_for("no host looks for guests there", lambda: not any(map(self.is_missed_by, world.lab.hosts)), 180)
+        clock.sleep(max(0, self.began + FAILOVER + 5 - clock.monotonic()))  # No host lists a revoked one's guests.
         with contextlib.suppress(AssertionError):  # Those that were off wait for an order.
             wait_for("its protected guests have failed over", lambda: not self.protected_guests(authority), 90, 2)
 

@@ -29,6 +29,16 @@ def resize(state, env, size):
                 state.disks[f"new {name}-{device}"] = Disk(user=name, data=data, owned=True)
 
 
+def resize_or_remake(state, env, size):
+    """Returns the other outcome, in which nodes that may have been lost with their host are made anew."""
+    remade, lost = state.copy(), [name for name in state.made() if state.guests[name].optional]
+    for name in lost:
+        remade.remove(name)
+    for outcome in state, remade:
+        resize(outcome, env, size)
+    return remade if lost else None
+
+
 class Create(Action):
     kind, weight = "env create", 0  # Each environment begins with it.
 
@@ -51,7 +61,7 @@ class Resize(Action):
 
     def apply(self, state):
         require(state.settings)
-        resize(state, self.env, self.size)
+        return resize_or_remake(state, self.env, self.size)
 
 
 class Apply(Resize):
@@ -70,7 +80,7 @@ class Apply(Resize):
     def apply(self, state):
         state.settings = state.settings or dict(DEFAULTS)
         state.change_setting("priority", self.priority)
-        resize(state, self.env, self.size)
+        return resize_or_remake(state, self.env, self.size)
 
 
 class Remove(Action):

@@ -198,7 +198,8 @@ class Drain(Policy):
         self.order(f"drain {self.host.name} --within-domain")
         self.world.ending.wait(self.dice.uniform(3, 10))
         self.order(f"undrain {self.host.name}")
-        self.brings_back = self.host in self.world.home and self.dice.random() < 0.5
+        is_overdue = not self.world.succeeded["undrain --bring-back"]
+        self.brings_back = self.host in self.world.home and (self.dice.random() < 0.5 or is_overdue)
         if self.brings_back:  # The lanes' commands may rightly keep any guest from returning.
             command = Command(self.host, "undrain --bring-back --timeout 60").end()
             self.world.log("hosts", command)

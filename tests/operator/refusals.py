@@ -672,6 +672,11 @@ def the_rehearsing_host_was_emptied(case):
     return case.is_a("env rehearse") and (policy(case) or a_failover_has_overtaken_it(case))
 
 
+@explains("its host was revoked")
+def the_host_of_a_new_node_is_lost(case):
+    return case.during("loss for good")
+
+
 @explains("the domain .* is silent", "away (is absent|doesn't answer)")
 def the_domains_have_lost_touch(case):
     """Members hear of the other domain every 30 s, and only once both have a representative again."""

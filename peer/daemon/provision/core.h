@@ -214,6 +214,8 @@ struct provision_hooks {
     /* The job is about to commit the environment's first nodes in that domain. */
     void (*made_abroad)(void *arg, const struct vi_id *job, const struct vi_id *env,
                         const char *domain, unsigned vcpus);
+    /* Will it never answer again? May be NULL. */
+    bool (*is_revoked)(void *arg, const struct vi_id *host);
     /* Has a host only just come, and not said yet how much room it has? May be NULL. */
     bool (*newcomers)(void *arg);
     /* For a census: hosts that may have guests of the environment, this one too. */

@@ -254,18 +254,23 @@ static void ask(struct provision *m, vi_time now, struct provision_job *j, struc
 /* ---- answers ---- */
 
 /* A committed guest isn't made again abroad, where that would evade the limits. Nor does the job
- * wait for ever for another domain. The other guests run, so the environment stays. */
+ * wait for ever for another domain, or for a revoked host. The other guests run, so the environment
+ * stays. */
 static void lose(struct provision_job *j, struct provision_item *t, const char *what)
 {
     char name[HV_NAME_MAX];
 
     provision_guest_name(j->name, t->number, name);
     snprintf(j->why, sizeof j->why,
-             "%.40s: its host in another domain %.20s; `violin env resize` makes missing guests",
-             name, what);
+             "%.40s: its host %.40s; `violin env resize` makes missing guests", name, what);
     j->err = VI_ESTATE;
     j->fresh = false;
     t->done = true;
+}
+
+static bool is_revoked(const struct provision *m, const struct vi_id *host)
+{
+    return m->cfg.hooks.is_revoked && m->cfg.hooks.is_revoked(m->cfg.hooks.arg, host);
 }
 
 static void unanswered(struct provision *m, vi_time now, struct provision_job *j,
@@ -283,7 +288,9 @@ static void unanswered(struct provision *m, vi_time now, struct provision_job *j
         give_up(j, now, "a host that is to make a guest doesn't answer any more");
     else if (j->phase == JOB_RUNNING && now - t->since > PROVISION_GIVEN_UP &&
              provision_is_abroad(m, &t->host))
-        lose(j, t, "doesn't answer");
+        lose(j, t, "in another domain doesn't answer");
+    else if (j->phase == JOB_RUNNING && is_revoked(m, &t->host))
+        lose(j, t, "was revoked");
 }
 
 static void fail(struct provision_job *j, vi_time now, const struct provision_item *t,
@@ -337,7 +344,7 @@ static void running(struct provision *m, struct provision_job *j, vi_time now,
 
     t->remake = false;
     if (!t->cleared)
-        lose(j, t, "has lost it");
+        lose(j, t, "in another domain has lost it");
 }
 
 static void answered(struct provision *m, vi_time now, struct provision_job *j,

@@ -123,6 +123,13 @@ static const char *host_name(void *arg, const struct vi_id *host)
     return net_member_name(arg, host);
 }
 
+static bool is_revoked(void *arg, const struct vi_id *host)
+{
+    const struct daemon *d = arg;
+
+    return keyring_revoked(d->keyring, host);
+}
+
 static int admit_want(void *arg, const struct vi_id *guest, enum guest_want want, char *why,
                       size_t cap)
 {
@@ -209,6 +216,7 @@ int provision_open(struct daemon *d, char *why, size_t cap)
                                        .env_open = env_open,
                                        .can_take = can_take,
                                        .candidates = provision_search,
+                                       .is_revoked = is_revoked,
                                        .newcomers = provision_newcomers,
                                        .domains = provision_domains,
                                        .is_abroad = provision_domain_of,

@@ -9,6 +9,7 @@
 static struct away {
     double claimed_pct[2]; /* of each host at home, and abroad; the summary of `away` says 0 */
     bool refuses;
+    bool revokes;   /* the second host at home */
     unsigned noted; /* how often the nodes were said to be made there */
 } away;
 
@@ -53,12 +54,19 @@ static void made_abroad(void *arg, const struct vi_id *job, const struct vi_id *
     away.noted++;
 }
 
+static bool is_revoked(void *arg, const struct vi_id *host)
+{
+    (void)arg;
+    return away.revokes && vi_id_equal(host, &w.host[1].id);
+}
+
 static void add_domain(struct provision_hooks *h)
 {
     h->candidates = hosts_of_domain;
     h->domains = other_domains;
     h->is_abroad = is_abroad;
     h->made_abroad = made_abroad;
+    h->is_revoked = is_revoked;
 }
 
 static void two_domains(double claimed_at_home_pct)
@@ -107,6 +115,23 @@ static void test_the_home_has_the_cpus(void **state)
     (void)state;
     two_domains(0);
     assert_int_equal(make_all(0)->kind, SITE_HOME);
+    world_free();
+}
+
+static void test_a_host_at_home_is_awaited_until_it_is_revoked(void **state)
+{
+    (void)state;
+    two_domains(0);
+    begin(GUESTS, true);
+    while (!job(1000)->committed)
+        run_for(10 * VI_MSEC);
+    w.host[1].cut_until = VI_NEVER;
+    assert_false(run_until_over(600 * VI_SEC));
+
+    away.revokes = true;
+    assert_true(run_until_over(60 * VI_SEC));
+    assert_int_equal(w.over_err, VI_ESTATE);
+    assert_non_null(strstr(w.over_text, "its host was revoked"));
     world_free();
 }
 
@@ -299,13 +324,15 @@ static void test_only_plain_nodes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_the_home_has_the_cpus),
-                                       cmocka_unit_test(test_the_head_stays),
-                                       cmocka_unit_test(test_each_failure_abroad),
-                                       cmocka_unit_test(test_new_nodes_join_the_others),
-                                       cmocka_unit_test(test_a_cancel_ends_it_everywhere),
-                                       cmocka_unit_test(test_the_home_is_at_fault),
-                                       cmocka_unit_test(test_a_fault_at_every_point),
-                                       cmocka_unit_test(test_only_plain_nodes)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_the_home_has_the_cpus),
+        cmocka_unit_test(test_a_host_at_home_is_awaited_until_it_is_revoked),
+        cmocka_unit_test(test_the_head_stays),
+        cmocka_unit_test(test_each_failure_abroad),
+        cmocka_unit_test(test_new_nodes_join_the_others),
+        cmocka_unit_test(test_a_cancel_ends_it_everywhere),
+        cmocka_unit_test(test_the_home_is_at_fault),
+        cmocka_unit_test(test_a_fault_at_every_point),
+        cmocka_unit_test(test_only_plain_nodes)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
