@@ -127,6 +127,21 @@ void provision_survey(struct provision *m, vi_time now, struct provision_job *j)
     }
 }
 
+void provision_node_name(const struct provision_job *j, unsigned number, char out[HV_NAME_MAX])
+{
+    if (j->found_name[number][0])
+        memcpy(out, j->found_name[number], HV_NAME_MAX);
+    else
+        provision_guest_name(j->name, number, out);
+}
+
+static void note_names(struct provision_job *j, const struct provision_survey *s)
+{
+    for (const struct provision_found *g = s->guest; g < s->guest + s->n_guests; g++)
+        if (g->is_node && g->name[0])
+            memcpy(j->found_name[g->number], g->name, HV_NAME_MAX);
+}
+
 void provision_surveyed(struct provision *m, vi_time now, uint64_t token,
                         const struct provision_survey *s)
 {
@@ -137,6 +152,8 @@ void provision_surveyed(struct provision *m, vi_time now, uint64_t token,
 
         j->search.token = 0;
         j->search.again = now + PROVISION_SOON;
+        if (s)
+            note_names(j, s);
         if (s && (j->phase == JOB_LOOKING || j->phase == JOB_SETTING))
             provision_order_surveyed(m, now, j, s);
         else if (s && j->phase != JOB_DROPPING)

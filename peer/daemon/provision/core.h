@@ -322,7 +322,8 @@ struct provision_survey {
         uint64_t epoch;
         bool is_abroad, is_node;
         unsigned number;
-        bool in_transit; /* no host has it just now */
+        bool in_transit;        /* no host has it just now */
+        char name[HV_NAME_MAX]; /* "": it isn't known */
     } guest[PROVISION_FOUND];
 };
 
@@ -440,6 +441,7 @@ struct provision_job_view {
     int err;
     unsigned n, done;
     struct provision_item_view item[PROVISION_GUESTS + 1];
+    char node_name[PROVISION_GUESTS + 1][HV_NAME_MAX]; /* by number; a node may be renamed */
 };
 bool provision_find_job(const struct provision *m, const struct vi_id *id,
                         struct provision_job_view *out);

@@ -53,7 +53,7 @@ static bool count(vi_time now, struct provision_job *j, const struct vi_id *host
     if (l->state != GUEST_MAKING && l->state != GUEST_MADE && l->state != GUEST_DROPPING)
         return true;
 
-    provision_guest_name(j->name, l->number, name);
+    provision_node_name(j, l->number, name);
     doubt(now, j, name, "is being made or removed by another command; try again later");
     return false;
 }
@@ -72,7 +72,7 @@ void provision_census_surveyed(vi_time now, struct provision_job *j,
         struct provision_listed l = {g->uuid, g->number, .state = GUEST_MOVING};
 
         if (g->is_node && g->in_transit) { /* its destination may have removed it */
-            provision_guest_name(j->name, g->number, name);
+            provision_node_name(j, g->number, name);
             doubt(now, j, name, "is migrating: see `violin handover list`");
             return;
         }

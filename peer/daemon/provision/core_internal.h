@@ -65,7 +65,7 @@ struct provision_question {
      * removal takes snapshots along; for a census: the environment is new. */
     bool committed;
     /* LIST: WANT_REMOVE if these guests are to be removed, and the asker heeds GUEST_WAIT.
-     * WANT_RUN if it is to start, and the asker can read `start`. */
+     * WANT_RUN if they are to start or stop, and the asker can read `start`. */
     enum guest_want want;
     size_t len; /* of the description, which belongs to the caller */
     const uint8_t *description;
@@ -270,6 +270,7 @@ struct provision_job {
     struct vi_id surplus[PROVISION_GUESTS + 1]; /* a resize has found these, from `least` on */
     struct vi_id surplus_id, confirmed; /* their hash, or zero; the one that was agreed to */
     struct vi_id withholder;            /* a host that has answered LIST_WITHHOLDS, or zero */
+    char found_name[PROVISION_GUESTS + 1][HV_NAME_MAX]; /* by number; "": no survey has told it */
     struct provision_search_state search;
     struct provision_lock lock;
     struct provision_census census;
@@ -311,6 +312,8 @@ void provision_say(char out[PROVISION_WHY], const char *text);
 bool provision_ask(struct provision *m, const struct vi_id *peer, uint64_t token,
                    const struct provision_question *q);
 
+/* The present name of the job's node with that number. */
+void provision_node_name(const struct provision_job *j, unsigned number, char out[HV_NAME_MAX]);
 /* Begins a survey for the job, unless one is under way or it is too early for the next. */
 void provision_survey(struct provision *m, vi_time now, struct provision_job *j);
 

@@ -626,6 +626,8 @@ static void show(const struct provision_job *j, struct provision_job_view *out)
     out->template = spec_holds(j) ? &j->spec : NULL;
     for (unsigned i = 0; !j->force && i <= PROVISION_GUESTS; i++)
         out->surplus[i] = !vi_id_is_zero(&j->surplus[i]);
+    for (unsigned i = 0; i <= PROVISION_GUESTS; i++)
+        provision_node_name(j, i, out->node_name[i]);
     out->surplus_id = j->surplus_id;
     out->withholder = j->withholder;
     out->misses_node = j->misses_node;

@@ -72,6 +72,8 @@ static void take(struct provision_job *j, const struct vi_id *host,
     t->again = now;
     if (j->kind == PROVISION_START)
         plan_start(t, &l->start);
+    else if (j->kind == PROVISION_STOP)
+        t->start.order = l->start.order;
 }
 
 void provision_order_listed(struct provision *m, vi_time now, struct provision_job *j,
@@ -99,12 +101,13 @@ void provision_order_listed(struct provision *m, vi_time now, struct provision_j
         h->after = a->listed[a->n - 1].number + 1;
 }
 
-/* With any want, earlier releases also list the guests that are between two hosts. */
+/* With any want, earlier releases also list the guests that are between two hosts. Only WANT_RUN
+ * brings the start order, which a stop needs, too. */
 static enum guest_want purpose_of_list(const struct provision_job *j)
 {
     if (j->kind == PROVISION_REMOVE)
         return WANT_REMOVE;
-    return j->kind == PROVISION_START ? WANT_RUN : WANT_STOP;
+    return j->kind == PROVISION_START || j->kind == PROVISION_STOP ? WANT_RUN : WANT_STOP;
 }
 
 static void look(struct provision *m, vi_time now, struct provision_job *j,
@@ -166,7 +169,7 @@ static void they_run(struct provision *m, struct provision_job *j)
     for (const struct provision_item *t = next_running(j, NULL); t; t = next_running(j, t)) {
         if (n++ >= NAMED)
             continue;
-        provision_guest_name(j->name, t->number, name);
+        provision_node_name(j, t->number, name);
         vi_text_add(why, sizeof why, "%s%.24s", n > 1 ? ", " : "", name);
     }
     if (n > NAMED)

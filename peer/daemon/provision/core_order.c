@@ -1,9 +1,8 @@
 /* The job part of the core (core.h), for jobs that list, start, stop or remove guests.
  *
  *   LOOKING  The job finds the nodes: core_look.c.
- *   SETTING  Each guest's host is told what is wanted, until it is so. The head comes before the
- *            other guests when they start, and after them when they stop. Guests with a start
- *            order start before both.
+ *   SETTING  Each guest's host is told what is wanted, until it is so. Guests with a start order
+ *            start first, then the head, and then the others. They stop in the reverse order.
  *
  * If a guest migrates meanwhile, a survey finds its new host, and the job goes on there. No host
  * lists a recovered guest until somebody has chosen, so the job then deals with the originals. */
@@ -124,7 +123,10 @@ static bool is_done(const struct provision_job *j, enum provision_state s)
 
 static unsigned wave_of(const struct provision_job *j, const struct provision_item *t)
 {
-    return j->kind == PROVISION_START ? guest_start_rank(&t->start, 0, t->head) : t->head;
+    const unsigned rank = guest_start_rank(&t->start, 0, t->head);
+    const unsigned last = guest_start_rank(&(struct guest_start){0}, 0, false);
+
+    return j->kind == PROVISION_START ? rank : last - rank;
 }
 
 static void next_wave(struct provision *m, vi_time now, struct provision_job *j)
@@ -155,7 +157,7 @@ static void await_standby(vi_time now, struct provision_job *j, struct provision
     if (!t->done || j->err)
         return;
 
-    provision_guest_name(j->name, t->number, name);
+    provision_node_name(j, t->number, name);
     snprintf(j->why, sizeof j->why,
              "%.40s is off, but " PHRASE_STOP_UNCONFIRMED ", so a failover may start it", name);
 }
@@ -197,7 +199,7 @@ static void lose(struct provision_job *j, struct provision_item *t, const char *
 {
     char name[HV_NAME_MAX];
 
-    provision_guest_name(j->name, t->number, name);
+    provision_node_name(j, t->number, name);
     snprintf(t->why, sizeof t->why, "it %s", how);
     snprintf(j->why, sizeof j->why, "%.63s %s", name, how);
     j->err = VI_EAGAIN;
@@ -270,7 +272,7 @@ static void too_late(struct provision *m, vi_time now, struct provision_job *j,
         j->wave_since = now;
         return;
     }
-    provision_guest_name(j->name, t->number, name);
+    provision_node_name(j, t->number, name);
     snprintf(why, sizeof why, "%.63s is %s%s%.100s%s", name, provision_state_word(t->state),
              t->why[0] ? ": " : "", t->why,
              j->kind == PROVISION_STOP && !j->force ? "; `--force` destroys it" : "");

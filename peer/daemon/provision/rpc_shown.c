@@ -33,10 +33,8 @@ static void write_differences(struct vi_writer *w, unsigned bits)
 static void write_item(struct daemon *d, struct vi_writer *w, const struct provision_job_view *v,
                        const struct provision_item_view *i)
 {
-    char name[HV_NAME_MAX];
-    provision_guest_name(v->env_name, i->number, name);
     vi_open_map(w);
-    put_text(w, "name", name);
+    put_text(w, "name", v->node_name[i->number]);
     put_uint(w, "number", i->number);
     put_bool(w, "head", i->head);
     put_text(w, "state", i->state);
@@ -90,7 +88,7 @@ static void write_surplus(struct vi_writer *w, const struct provision_job_view *
 
     for (unsigned i = 1; i <= PROVISION_GUESTS; i++)
         if (v->surplus[i])
-            provision_guest_name(v->env_name, i, names[n++]);
+            memcpy(names[n++], v->node_name[i], HV_NAME_MAX);
     if (n) {
         put_texts(w, "surplus", names, n);
         put_id(w, "surplus_id", &v->surplus_id);

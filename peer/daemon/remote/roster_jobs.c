@@ -86,15 +86,19 @@ static void add_guest(const struct roster *r, const struct roster_row *row,
     struct provision_found *g = has_left ? NULL : place_for(s, &row->is.id);
     bool is_abroad = r->host[row->host].domain[0];
 
-    if (g && (vi_id_is_zero(&g->host) ||
-              (is_abroad == g->is_abroad ? row->is.epoch >= g->epoch : !is_abroad)))
-        *g = (struct provision_found){.uuid = row->is.id,
-                                      .host = r->host[row->host].id,
-                                      .epoch = row->is.epoch,
-                                      .is_abroad = is_abroad,
-                                      .is_node = row->is.node != 0,
-                                      .number = row->is.node ? row->is.node - 1U : 0,
-                                      .in_transit = row->in_transit};
+    if (!g || !(vi_id_is_zero(&g->host) ||
+                (is_abroad == g->is_abroad ? row->is.epoch >= g->epoch : !is_abroad)))
+        return;
+
+    *g = (struct provision_found){.uuid = row->is.id,
+                                  .host = r->host[row->host].id,
+                                  .epoch = row->is.epoch,
+                                  .is_abroad = is_abroad,
+                                  .is_node = row->is.node != 0,
+                                  .number = row->is.node ? row->is.node - 1U : 0,
+                                  .in_transit = row->in_transit};
+    if (!row->in_transit) /* a trail may have its first name */
+        snprintf(g->name, sizeof g->name, "%s", row->is.name);
 }
 
 static void add_guests(const struct roster *r, struct provision_survey *s)

@@ -9,6 +9,7 @@
 #include "peer/client/commands/internal.h"
 
 #define GUESTS_MOST 64
+#define NAME_SIZE   64
 
 /* What must be done so that the environment is as the file says, and what stays different. */
 struct plan {
@@ -17,11 +18,12 @@ struct plan {
     bool there[GUESTS_MOST + 1];     /* by the guest's number */
     unsigned differ, missing, extra; /* guests; extra ones have higher numbers than wanted */
     char differing[4096];            /* names, each with its differences */
-    char running[160];               /* names of extra ones that only --force removes */
-    bool needs_force;                /* one of those surely runs; one that migrates may be off */
-    bool other, disc;                /* some guest has this difference */
-    bool shares, strict, priority;   /* the environment's own differ from the file's */
-    bool protection, migration;      /* so do its protection and its settings for migration */
+    char name_of[GUESTS_MOST + 1][NAME_SIZE];
+    char running[160];             /* names of extra ones that only --force removes */
+    bool needs_force;              /* one of those surely runs; one that migrates may be off */
+    bool other, disc;              /* some guest has this difference */
+    bool shares, strict, priority; /* the environment's own differ from the file's */
+    bool protection, migration;    /* so do its protection and its settings for migration */
     bool min_memory, spread;
     bool of_bridge, is_protected;
     unsigned apart;             /* guests in its largest rule `spread` */
@@ -54,6 +56,7 @@ static void look_at_guest(struct plan *n, const msgpack_object *g, unsigned numb
                 name);
 
     n->there[number] = true;
+    (void)cli_get_text(g, "name", n->name_of[number], NAME_SIZE);
     n->extra += number > f->guests;
     if (cli_is_true(g, "differs") && number <= f->guests) {
         n->differ++;
@@ -282,7 +285,7 @@ static int confirm_extra(const struct args *a, const struct envfile *f, const st
     fprintf(stderr, "The file has fewer guests, so this deletes these with their disks:\n");
     for (unsigned number = (unsigned)f->guests + 1; number <= GUESTS_MOST; number++)
         if (n->there[number])
-            fprintf(stderr, "  %s-%u\n", f->name, number);
+            fprintf(stderr, "  %s\n", n->name_of[number]);
     return cli_confirm_or_go_on();
 }
 

@@ -478,9 +478,9 @@ const struct cli_command cli_env_create_commands[] = {
      .waits = true,
      .args = "ENV",
      .what = "Stop the guests that violin made for an environment.",
-     .text =
-         "Asks them to power off, the head last. A guest that has not done so after 60 s stays, "
-         "unless `--force` is given.",
+     .text = "Asks them to power off, in the reverse of their start order. A guest that has not "
+             "done so after 60 s stays, "
+             "unless `--force` is given.",
      .options = stop_options,
      .fails = "guests are out of reach, or still run",
      .ask = do_stop},
