@@ -56,7 +56,20 @@ static const char *const ignored[] = {"vnclisten",
                                       "xauthority",
                                       "backendtype",
                                       "bootloader_restrict",
-                                      "bootloader_user"};
+                                      "bootloader_user",
+                                      "spice",
+                                      "spicehost",
+                                      "spiceport",
+                                      "spicetls_port",
+                                      "spicedisable_ticketing",
+                                      "spiceagent_mouse",
+                                      "spice_image_compression",
+                                      "spice_streaming_video"};
+
+/* xm knew these, and xen-tools still writes some of them. xl passes over them. */
+static const char *const obsolete[] = {"dhcp",       "ip",       "netmask",
+                                       "gateway",    "hostname", "interface",
+                                       "nfs_server", "nfs_root", "device_model"};
 
 bool cfg_is_in_mib(const char *name)
 {
@@ -130,10 +143,10 @@ static bool judge_uncarried(struct cfg_reading *r, struct cfg_device of, const c
                       name, o->why);
 }
 
-static bool is_ignored(const char *name)
+static bool is_among(const char *name, const char *const *names, size_t n)
 {
-    for (size_t i = 0; i < ARRAY_SIZE(ignored); i++)
-        if (!strcmp(name, ignored[i]))
+    for (size_t i = 0; i < n; i++)
+        if (!strcmp(name, names[i]))
             return true;
     return false;
 }
@@ -169,7 +182,11 @@ bool cfg_add_option(struct cfg_reading *r, struct cfg_device of, const char *nam
     enum hv_type type = r->guest->is.type;
     char text[CFG_VALUE];
 
-    if (is_ignored(name)) {
+    if (!of.list && is_among(name, obsolete, ARRAY_SIZE(obsolete))) {
+        objections_warn(r->found, "line %u: `%s` is ignored, as in xl", of.line, name);
+        return true;
+    }
+    if (is_among(name, ignored, ARRAY_SIZE(ignored))) {
         objections_warn(r->found, "line %u: `%s` is ignored, since each host decides about that",
                         of.line, name);
         return true;
@@ -312,6 +329,14 @@ static bool read_words(struct cfg_reading *r, const struct cfg_setting *s)
     return cfg_add_option(r, (struct cfg_device){.line = s->line}, name, words);
 }
 
+static bool has_setting(const struct cfg_reading *r, const char *key)
+{
+    for (const struct cfg_setting *s = r->setting; s < r->setting + r->n; s++)
+        if (!strcmp(s->key, key))
+            return true;
+    return false;
+}
+
 bool cfg_read_option(struct cfg_reading *r, const struct cfg_setting *s)
 {
     const struct cfg_device guest = {.line = s->line};
@@ -322,5 +347,8 @@ bool cfg_read_option(struct cfg_reading *r, const struct cfg_setting *s)
         return strcmp(s->key, "viridian") ? read_words(r, s) : read_viridian(r, s);
     if (!strcmp(s->key, "stdvga"))
         return !strcmp(s->item[0].text, "0") || cfg_add_option(r, guest, "vga", "std");
+    if (!strcmp(s->key, "spicepasswd")) /* the screen is shown by VNC, and must not be open */
+        return has_setting(r, "vncpasswd") ||
+               cfg_add_option(r, guest, "vncpasswd", s->item[0].text);
     return cfg_add_option(r, guest, s->key, s->item[0].text);
 }

@@ -193,8 +193,10 @@ static void add_options(char *out, const char *options)
     for (struct line l; next_line(&options, &l);) {
         const struct option *o = valid_option(NULL, l.name, l.value);
         bool is_written = !strcmp(l.name, "vcpus") || begins_with(l.name, "viridian");
+        /* It is the default, and `xl create` warns of any mention. */
+        bool is_needless = !strcmp(l.name, "msr_relaxed") && !strcmp(l.value, "0");
 
-        if (o && !is_written && !is_unshown(l.name))
+        if (o && !is_written && !is_needless && !is_unshown(l.name))
             add_option(out, o, l.value);
     }
 }

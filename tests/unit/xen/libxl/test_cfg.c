@@ -31,6 +31,7 @@ static const struct {
     {"on_crash = 'coredump-restart'", "on_crash=coredump_restart\n"},
     {"vncpasswd = 'a\"\\\\#'", "vncpasswd=a\"\\#\n"},
     {"pci = []; device_model_version = 'qemu-xen'; sdl = 0", ""},
+    {"dhcp = 'dhcp'; hostname = 'a'; spice = 1; spicepasswd = 'b'", "vncpasswd=b\n"},
     {"vif = ['" MAC ", type=ioemu, rate=8Mb/s']",
      "vif0.type=vif_ioemu\nvif0.rate=50000\nvif0.rate_interval=50000\n"},
     {"disk = ['phy:/dev/vg/a,xvda,w', ',hdc:cdrom,r']", "disk1.cdrom=1\ndisk1.removable=1\n"},
