@@ -7,6 +7,7 @@
 #include "peer/base/version.h"
 #include "peer/base/wire.h"
 #include "peer/common/doctor/doctor.h"
+#include "peer/client/watch/seeds.h"
 #include "peer/client/watch/watch.h"
 
 #define INDENT     4
@@ -119,6 +120,7 @@ static void ask_peer(struct doctor_facts *f, const char *path)
                      "the running peer is of an earlier version, or another doctor asks it");
         else
             read_members(f, &r);
+        watch_read_seeds(f, &c);
     }
     cli_disconnect(&c);
 }
@@ -231,7 +233,8 @@ const struct cli_command watch_doctor_commands[] = {
      .args = "",
      .what = "Check this host for problems, and say what to do.",
      .text = "It looks at the settings, the clock, Xen and dom0's memory, `xendomains`, kernel "
-             "modules, free disk, names, MTUs, hooks and the packet filter, and has other members "
+             "modules, free disk, names, MTUs, hooks, cloud guests' seeds and the packet filter, "
+             "and has other members "
              "try this host's port and compare clocks and versions.\n"
              "It works without a running peer, too, and then says what it could not check. Run it "
              "as root, since others may not read everything.\n"

@@ -461,6 +461,16 @@ static void check_qemu(const struct doctor_facts *f, struct findings *out)
         out->note[out->n_notes++] = DOCTOR_QEMU ". " DOCTOR_QEMU_REMEDY;
 }
 
+/* A seed never changes, so a finding would stay when the guest is mended. */
+static void check_seeds(const struct doctor_facts *f, struct findings *out)
+{
+    for (enum seed_fault i = 0; i < SEED_FAULTS; i++)
+        if (f->wrong_seeds[i][0]) {
+            doctor_seed_note(i, f->wrong_seeds[i], out->seed_note[i]);
+            out->note[out->n_notes++] = out->seed_note[i];
+        }
+}
+
 void doctor_check(const struct doctor_facts *f, struct findings *out)
 {
     memset(out, 0, sizeof *out);
@@ -481,4 +491,5 @@ void doctor_check(const struct doctor_facts *f, struct findings *out)
     check_mtu(f, out);
     check_members(f, out);
     check_hooks(f, out);
+    check_seeds(f, out);
 }

@@ -7,6 +7,7 @@
 #define PEER_DOCTOR_H
 
 #include "peer/common/config/config.h"
+#include "peer/common/doctor/seeds.h"
 
 /* ---- findings ---- */
 
@@ -26,7 +27,8 @@ struct findings {
     struct finding finding[FINDINGS_MAX];
     char unchecked[UNCHECKED_MAX][240]; /* what could not be looked at, and why */
     unsigned n_notes;
-    const char *note[2]; /* worth knowing, but no fault */
+    const char *note[2 + SEED_FAULTS]; /* worth knowing, but no fault of this host */
+    char seed_note[SEED_FAULTS][SEED_NOTE];
 };
 
 /* ---- what to say of each kind of warning ---- */
@@ -135,6 +137,7 @@ struct doctor_facts {
     char name[DOCTOR_LINES][300];
     unsigned n_hooks; /* files that aren't run as hooks, and why */
     char hook[DOCTOR_LINES][400];
+    char wrong_seeds[SEED_FAULTS][400]; /* names of guests */
 
     /* the way to the others */
     char interface[16]; /* through which others reach this host */

@@ -140,7 +140,7 @@ char *seed_vendor_data(const struct hv_description *d)
         write_cluster(out, d, &s);
     } else {
         fputs("#!/bin/sh -e\n", out);
-        if (has_network)
+        if (has_network && d->kept) /* a single guest has no nodes beside it */
             write_names(out, d, &s);
         fputs(seed_agent_script, out);
     }
