@@ -278,7 +278,8 @@ void hv_options_drop_passwords(char options[HV_OPTIONS_MAX])
         char *next = line + strcspn(line, "\n") + 1;
         size_t device = strcspn(line, ".=\n"); /* as in vfb0.vncpasswd */
         const char *name = line[device] == '.' ? line + device + 1 : line;
-        if (strncmp(name, "vncpasswd=", strlen("vncpasswd=")) == 0)
+        bool may_hide_one = strncmp(line, HV_OPTION_STARTED, strlen(HV_OPTION_STARTED)) == 0;
+        if (may_hide_one || strncmp(name, "vncpasswd=", strlen("vncpasswd=")) == 0)
             memmove(line, next, strlen(next) + 1);
         else
             line = next;

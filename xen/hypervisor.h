@@ -269,6 +269,8 @@ bool hv_options_add(char options[HV_OPTIONS_MAX], const char *lines);
 /* The line of a migrating guest whose next start differs (peer/common/keeper/edited.h). It tells
  * the hypervisor nothing. Earlier releases refuse such a guest, and so can't lose its edit. */
 #define HV_OPTION_EDIT "edit="
+/* The line with a guest's description before its edit (peer/common/keeper/started.h). */
+#define HV_OPTION_STARTED "~started="
 /* The line that brings a migrating guest's own_kb to `restore`. Earlier releases send none. */
 #define HV_OPTION_OWN_KB "~own_kb="
 /* The number in the first line that begins with `name`; 0: there is none, or it is above `most`. */
@@ -314,6 +316,8 @@ enum hv_event_kind {
     /* A round of the guest's copy has ended, and the next waits for `steer`. */
     HV_EV_ROUND,
     HV_EV_REPORT, /* an urgent one */
+    /* The guest reboots without the text that `xl config-update` has stored. */
+    HV_EV_UPDATE_IGNORED,
 };
 
 struct hv_event {
@@ -422,8 +426,8 @@ struct hypervisor_ops {
     /* Builds a new guest from d, without a stream. It is paused, and has d's name and d's memory
      * target; unpause starts it. d->cpu_features is ignored. VI_EEXIST: a guest here has its
      * UUID, name or a MAC of it. VI_ENOTFOUND: this host lacks an image. VI_EUNSUPPORTED: the
-     * guest wants an interface to the outside, and this host has no bridge for that. After a
-     * failure nothing of it remains. */
+     * guest wants an interface to the outside, and this host has no bridge for that. VI_EREFUSED:
+     * libxl has failed, and the detail has its reason. After a failure nothing of it remains. */
     int (*create)(struct hypervisor *h, const struct hv_description *d, hv_restore_done *done,
                   void *arg);
     /* Could create(d) succeed here? This doesn't look at the free memory. */

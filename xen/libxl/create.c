@@ -73,13 +73,13 @@ static void unmarked_destroyed(struct backend_op *op)
 static void created(struct backend_op *op)
 {
     struct backend *lx = op->lx;
+    char why[ERROR_TEXT];
 
     op->exclusive = false;
     if (op->rc) {
+        backend_errors_first(&lx->errors, op->errors_mark, op->domid, op->rc, why);
         backend_scan(lx, false);
-        backend_finish(op, VI_EIO,
-                       "libxl could not make it (error %d); the agent's log has the reason",
-                       op->rc);
+        backend_finish(op, VI_EREFUSED, "libxl: %s", why);
         return;
     }
     if (backend_mark_set(lx, op->domid, BACKEND_MARK_OWNED)) {
@@ -104,6 +104,7 @@ void backend_make_then(struct backend_op *op, backend_step *then)
     op->domid = INVALID_DOMID_VALUE;
     backend_boot_lend_disk(op->lx, &op->config);
     backend_choose_nodes(op);
+    op->errors_mark = backend_errors_mark(&op->lx->errors);
     /* libxl may store a failure in op->rc during the call, and then returns 0. */
     rc = libxl_domain_create_new(op->lx->ctx, &op->config, &op->domid, backend_how(op, then), NULL);
     if (rc) {

@@ -16,6 +16,7 @@
 #include <xenstore.h>
 
 #include "xen/disks/host/host.h"
+#include "xen/libxl/errors.h"
 #include "xen/libxl/guest_memory.h"
 #include "xen/libxl/guest_own.h"
 #include "xen/libxl/steal.h"
@@ -142,8 +143,9 @@ struct backend_op {
 
     bool noted; /* xenstore has a note of its work (unfinished.c) */
     libxl_asyncop_how how;
-    bool ao; /* libxl is working on it */
-    int rc;  /* its result */
+    bool ao;              /* libxl is working on it */
+    int rc;               /* its result */
+    uint64_t errors_mark; /* from before libxl began to build its domain */
 
     uv_work_t work;
     backend_step *in_thread;
@@ -218,6 +220,7 @@ struct backend {
     uv_loop_t *loop;
     libxl_ctx *ctx;
     xentoollog_logger logger;
+    struct backend_errors errors;
     struct meter meter;
     struct xs_handle *xs;
     struct aliases_watch *aliases;

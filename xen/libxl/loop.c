@@ -273,11 +273,12 @@ static void logger_message(xentoollog_logger *logger, xentoollog_level level, in
     enum vi_level l = level >= XTL_ERROR  ? VI_LOG_ERROR
                       : level >= XTL_WARN ? VI_LOG_WARN
                                           : VI_LOG_DEBUG;
-    (void)errnoval;
     if (level < XTL_NOTICE)
         return;
     vsnprintf(text, sizeof text, format, args);
     backend_late_log(lx, text);
+    if (level >= XTL_ERROR)
+        backend_errors_add(&lx->errors, text, errnoval);
     vi_log(l, "libxl", "%s%s%s", context ? context : "", context ? ": " : "", text);
 }
 

@@ -345,7 +345,9 @@ static void restore_failed(struct backend_op *op)
     else if (status == STREAM_CHECK_CUT)
         backend_finish(op, VI_EIO, "the stream ended too early");
     else if (op->rc)
-        backend_finish(op, VI_EIO, "libxl could not restore it (error %d)", op->rc);
+        backend_finish(op, VI_EIO, "libxl could not restore it: %s",
+                       backend_errors_first(&op->lx->errors, op->errors_mark, op->domid, op->rc,
+                                            (char[ERROR_TEXT]){0}));
     else if (status == 0 && op->child_signal == 0)
         backend_finish(op, VI_EIO,
                        "it was copied, but xenstore or /var/lib/xen here could not be written");
@@ -461,6 +463,7 @@ static void read_stream(struct backend_op *op)
     params.stream_version = 2;
     backend_choose_nodes(op);
     backend_will_build(op);
+    op->errors_mark = backend_errors_mark(&lx->errors);
     rc = libxl_domain_create_restore(lx->ctx, &op->config, &op->domid, op->pipe, -1, &params,
                                      backend_how(op, restore_ended), NULL);
     libxl_domain_restore_params_dispose(&params);

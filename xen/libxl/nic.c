@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "xen/libxl/internal.h"
+#include "xen/start_rules.h"
 
 #define DEFAULT_BRIDGE "xenbr0" /* libxl's, for a card that names none */
 #define SCRIPT_LINUX   "vif-bridge"
@@ -74,7 +75,7 @@ int backend_nics_build(struct backend *lx, const struct hv_description *d, libxl
             return VI_ENOMEM;
 
         if (nic->devid < 0)
-            nic->devid = (int)i;
+            nic->devid = (int)start_devid_of(d, i);
         /* libxl also emulates the cards of a new HVM guest, which may lack drivers for Xen. If a
          * guest comes from another host, its options say which ones are emulated. */
         if (nic->nictype == LIBXL_NIC_TYPE_UNKNOWN &&

@@ -142,10 +142,12 @@ static void created(struct backend_op *op)
         return;
     }
     if (++op->refused >= ATTEMPTS) {
-        vi_log(VI_LOG_ERROR, "xen",
-               "%s could not be started again (libxl error %d), and stays down; start it with `xl "
-               "create`",
-               op->config.c_info.name, op->rc);
+        vi_log(
+            VI_LOG_ERROR, "xen",
+            "%s could not be started again, and stays down; start it with `xl create`. libxl: %s",
+            op->config.c_info.name,
+            backend_errors_first(&op->lx->errors, op->errors_mark, op->domid, op->rc,
+                                 (char[ERROR_TEXT]){0}));
         backend_reboot_forget(op); /* the operator may start it on another host */
         backend_finish(op, VI_EIO, "canceled");
         return;
@@ -336,6 +338,19 @@ static libxl_action_on_shutdown wanted(const libxl_domain_config *c, enum hv_rea
     }
 }
 
+/* Only `xl` reads the text that its `config-update` stores, and that goes with the domain. */
+static void tell_of_ignored_update(struct backend *lx, const struct backend_dom *dom)
+{
+    const struct hv_event ev = {HV_EV_UPDATE_IGNORED, dom->domid, .uuid = dom->uuid};
+    uint8_t *text = NULL;
+    int len = 0;
+
+    if (!libxl_userdata_retrieve(lx->ctx, dom->domid, "xl", &text, &len) && len > 0 &&
+        lx->base.on_event && !lx->closing)
+        lx->base.on_event(lx->base.event_arg, &ev);
+    free(text);
+}
+
 void backend_act(struct backend *lx, struct backend_dom *dom)
 {
     struct backend_op *op = backend_op_new(lx, begin);
@@ -380,6 +395,8 @@ void backend_act(struct backend *lx, struct backend_dom *dom)
            : action == HV_ACT_DESTROY ? "destroyed"
                                       : "kept as it is");
     op->restart = action == HV_ACT_RESTART;
+    if (op->restart)
+        tell_of_ignored_update(lx, dom);
     if (action == HV_ACT_PRESERVE)
         backend_finish(op, 0, "%s", "");
 }

@@ -119,6 +119,17 @@ static const struct advice all[] = {
      "Start it with `xl create`, and give one of them another name for the next reboot. If they "
      "are the same guest, do nothing: the warning ends after a day.",
      NULL},
+    {"edit", false, "The guest runs as it did before its edit, and `violin guest start` may fail.",
+     "`violin history GUEST` has libxl's reason. Correct the edit with `violin guest edit GUEST`, "
+     "or add `--undo` to discard it.",
+     NULL},
+    {"xl", false, "The guest lacks that change, now or from its next start on.",
+     "Repeat the change with `violin guest edit GUEST`. The warning ends after ten minutes, and "
+     "`violin history GUEST` keeps it.",
+     NULL},
+    {"rule", false, "Guests may run where the rule was meant to keep them from.",
+     "Start the rule's guests. If they are gone for good, use `violin env rule ENV --remove N`.",
+     NULL},
     {"conflict", true, "One of the two guests isn't reached.",
      "End one of them if both are the same guest; else give one another `mac=`.", NULL},
     {"devices", true, "Guests of an environment here may not reach each other, or the LAN.",

@@ -136,7 +136,7 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_BOOL(hv_guest, awaits_scan)));
 
 const struct codec link_event = CODEC(hv_event, CODEC_UNBOUNDED, F_TUPLE(
-    F_UINT(hv_event, kind, HV_EV_REPORT),
+    F_UINT(hv_event, kind, HV_EV_UPDATE_IGNORED),
     F_ANY(hv_event, domid),
     F_BYTES(hv_event, uuid),
     F_UINT(hv_event, reason, HV_WATCHDOG),

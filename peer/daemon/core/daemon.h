@@ -144,6 +144,9 @@ enum warning {
     WARN_GRANT,      /* an owner's grant ends soon, or has ended */
     WARN_REPLICA,    /* a replica has missed a round, or was copied whole */
     WARN_RECOVERY,   /* recovered guests are kept apart from their originals */
+    WARN_EDIT,       /* a guest was started without its edit, because libxl has refused that */
+    WARN_LOST,       /* an edit and `xl` have changed a guest, and one of the changes is lost */
+    WARN_RULE,       /* a rule has no effect, because its guests are gone */
     WARN_CONFIG,     /* the configuration may mean something else than it was read as */
     WARN_RESTART,    /* changed settings wait for a restart */
     WARNINGS

@@ -10,6 +10,7 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/federation/visitors.h"
 #include "peer/common/keeper/edited.h"
+#include "xen/start_rules.h"
 
 #define LETTERS   16            /* xvda to xvdp */
 #define WAIT_MOST (20 * VI_SEC) /* for the guest */
@@ -292,7 +293,7 @@ static bool choose_vdev(struct rpc_call *call, const struct hv_description *g, c
     /* A device model emulates xvda to xvdd, or to xvdf with AHCI, from the guest's next start. It
      * can't be restricted then, or the guest couldn't migrate. */
     unsigned first = g->type == HV_HVM ? 6 : 0;
-    if (given && !hv_vdev_ok(vdev))
+    if (given && !start_vdev_is_known(vdev))
         return rpc_refuse(call, VI_EINVAL,
                           "`%s` is no name for a disk in a guest: use one like `xvdb`", vdev);
     for (unsigned i = first;

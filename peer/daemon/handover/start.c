@@ -596,6 +596,9 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
     if (guest_is_ending(&s))
         return vi_fail(call ? VI_EAGAIN : VI_ESTATE, why, cap, "%s is %s: try again in a moment",
                        g->name, guest_state_name(s.state));
+    if (s.state == STATUS_PAUSED && !host_copy(d, guest)) /* libxl says so only after the disks */
+        return vi_fail(VI_ESTATE, why, cap, "%s is paused: use `xl unpause %s` first", g->name,
+                       g->name);
     if (!g->movable) {
         snprintf(why, cap, "%s can't migrate: %s", g->name[0] ? g->name : "the guest",
                  g->why_not[0] ? g->why_not

@@ -153,6 +153,20 @@ static void no_soft_reset(struct daemon *d, const struct vi_id *uuid)
                                          : "it failed, and the agent's log has the reason");
 }
 
+static void update_ignored(struct daemon *d, const struct vi_id *uuid)
+{
+    const struct hv_guest *g = host_guest(d, uuid);
+    char text[VI_UUID_TEXT];
+    const char *name = g ? g->name : vi_uuid_format(uuid, text);
+
+    daemon_warn(d, WARN_LOST,
+                "%s reboots without the text of `xl config-update`, since `xl` hasn't started it: "
+                "use `violin guest edit`",
+                name);
+    daemon_warning_lapses(d, WARN_LOST);
+    daemon_record(d, EVENT_OF_GUEST, name, "%s", daemon_warning(d, WARN_LOST));
+}
+
 /* It can't wait for a new list, which takes long on a host with many guests. */
 static void take_report(struct daemon *d, const struct hv_event *ev)
 {
@@ -174,6 +188,7 @@ static void on_hv_event(void *arg, const struct hv_event *ev)
         break;
     case HV_EV_BACK: (void)d->host->hv->ops->host(d->host->hv, on_host, d); break;
     case HV_EV_NO_SOFT_RESET: no_soft_reset(d, &ev->uuid); break;
+    case HV_EV_UPDATE_IGNORED: update_ignored(d, &ev->uuid); break;
     case HV_EV_ROUND: d->host->hooks->copied(d, ev); return;
     case HV_EV_REPORT: take_report(d, ev); return;
     case HV_EV_CHANGED:
