@@ -5,6 +5,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/text.h"
+#include "xen/start_rules.h"
+
 bool sim_share_disk(struct sim_guest_disk *k, const char *target)
 {
     if (!storage_target_ok(target) || !storage_target_is_file(target) || strpbrk(target, " :") ||
@@ -74,6 +77,32 @@ unsigned sim_put_disks(const struct sim_guest *g, struct hv_disk *out)
     return n;
 }
 
+unsigned sim_devid(const struct sim_guest_config *c, unsigned i)
+{
+    return (uint8_t)(i + c->vif_gap[i]);
+}
+
+void sim_set_devid(struct sim_guest_config *c, unsigned i, unsigned devid)
+{
+    c->vif_gap[i] = (uint8_t)(devid - i);
+}
+
+void sim_describe_devices(const struct sim_guest *g, struct hv_description *d)
+{
+    const unsigned online = g->cfg.vcpus > g->offline_vcpus ? g->cfg.vcpus - g->offline_vcpus : 1;
+
+    memcpy(d->cmdline, g->cfg.cmdline, sizeof g->cfg.cmdline);
+    if (online < g->cfg.vcpus)
+        vi_text_add(d->options, sizeof d->options, online > 1 ? "vcpus=0-%u\n" : "vcpus=%u\n",
+                    online - 1);
+    for (unsigned i = 0; g->cfg.type == HV_HVM && i < g->cfg.n_images; i++) /* they are discs */
+        vi_text_add(d->options, sizeof d->options, "disk%u.cdrom=1\n", i);
+    for (unsigned i = 0; i < g->cfg.n_vifs; i++)
+        if (sim_devid(&g->cfg, i) != i)
+            vi_text_add(d->options, sizeof d->options, "vif%u.devid=%u\n", i,
+                        sim_devid(&g->cfg, i));
+}
+
 void sim_card_bridge(const struct hv_description *d, unsigned card, char out[16])
 {
     if (d->vifs[card].bridge[0])
@@ -105,6 +134,7 @@ static int fill(struct sim_guest_config *c, const struct hv_description *d, cons
     for (unsigned i = 0; i < d->n_vifs && i < HV_VIFS_MAX; i++) {
         bool out = vi_id_is_zero(&d->vifs[i].environment);
         memcpy(c->vifs[i].mac, d->vifs[i].mac, 6);
+        sim_set_devid(c, i, start_devid_of(d, i));
         if (out && !outside) {
             *why = "it wants a network card to the outside, and this host's configuration has no "
                    "outside-bridge";

@@ -18,6 +18,7 @@
 #include "peer/base/array.h"
 #include "peer/base/text.h"
 #include "xen/simulated/memory.h"
+#include "xen/start_rules.h"
 
 #define CONNECTIONS_MAX 16
 #define LIST_ITEM       496
@@ -198,26 +199,16 @@ static bool name_disks(struct sim *s, const char *line, char *out, size_t cap, c
     return good;
 }
 
-static void do_create(struct sim *s, struct connection *c, const char *rest)
+static void build(struct sim *s, struct connection *c, struct sim_guest g)
 {
-    struct sim_guest g;
-    char why[SIM_DETAIL] = "the line is too long", line[SIM_TEXT_MAX];
-    sim_text_defaults(&g);
-    if (!name_disks(s, rest, line, sizeof line, why, sizeof why) ||
-        sim_text_read(&g, line, why, sizeof why)) {
-        say(c, "error %s", why);
-        return;
-    }
-    if (!g.cfg.max_kb)
-        g.cfg.max_kb = g.cfg.memory_kb;
-    if (vi_id_is_zero(&g.cfg.uuid)) /* as xl does */
-        vi_rng_id(&s->rng, &g.cfg.uuid);
+    char why[SIM_DETAIL];
     int err = sim_model_create(s->model, &g.cfg, &c->domid);
     if (err) {
         say_result(c, err, g.cfg.name[0] ? g.cfg.name : "create");
         return;
     }
     c->uuid = g.cfg.uuid;
+    sim_model_find(s->model, c->domid, &c->uuid)->is_of_xl = true;
     err = sim_memory_create(s, &g, why, sizeof why);
     if (!err)
         err = sim_disks_open(s, &g, false, NULL, why, sizeof why);
@@ -232,6 +223,34 @@ static void do_create(struct sim *s, struct connection *c, const char *rest)
     err = sim_net_create(&s->net, &g, created, c);
     if (err)
         created(c, err, "out of memory");
+}
+
+static void do_create(struct sim *s, struct connection *c, const char *rest)
+{
+    struct sim_guest g;
+    char why[SIM_DETAIL] = "the line is too long", line[SIM_TEXT_MAX];
+    sim_text_defaults(&g);
+    if (!name_disks(s, rest, line, sizeof line, why, sizeof why) ||
+        sim_text_read(&g, line, why, sizeof why)) {
+        say(c, "error %s", why);
+        return;
+    }
+    if (!g.cfg.max_kb)
+        g.cfg.max_kb = g.cfg.memory_kb;
+    if (vi_id_is_zero(&g.cfg.uuid)) /* as xl does */
+        vi_rng_id(&s->rng, &g.cfg.uuid);
+    build(s, c, g);
+}
+
+static void do_restore(struct sim *s, struct connection *c, const char *name)
+{
+    struct sim_guest g;
+    int err = sim_xl_take_saved(s, name, &g);
+
+    if (err)
+        say_result(c, err, "restore");
+    else
+        build(s, c, g);
 }
 
 static void do_reserve(struct sim *s, struct connection *c, const char *rest)
@@ -384,7 +403,7 @@ static int plug_disk(struct sim *s, const struct sim_guest *g, bool attaches, co
     unsigned had = g->cfg.n_disks;
     struct vi_id id;
 
-    if (sscanf(words, "%127s %15s", name, vdev) < 1 || attaches != hv_vdev_ok(vdev))
+    if (sscanf(words, "%127s %15s", name, vdev) < 1 || attaches != start_vdev_is_known(vdev))
         return VI_EINVAL;
     if (!s->disks || !find_disk(s, name, &id, why, sizeof why))
         return VI_ENOTFOUND;
@@ -396,31 +415,6 @@ static int plug_disk(struct sim *s, const struct sim_guest *g, bool attaches, co
     if (!err && attaches && name[0] == '/')
         (void)disk_host_meet(s->disks, name, false, vdev, &id, &(struct obstacles){0});
     return !err && g->cfg.n_disks == had ? VI_ESTATE : err;
-}
-
-/* The new card is on the bridge of the first one. */
-static int add_card(struct sim *s, struct sim_guest *g)
-{
-    if (!g->cfg.n_vifs || g->cfg.n_vifs == HV_VIFS_MAX || g->cfg.netns[0])
-        return VI_EUNSUPPORTED;
-
-    g->cfg.vifs[g->cfg.n_vifs] = g->cfg.vifs[0];
-    g->cfg.vifs[g->cfg.n_vifs].mac[1] ^= (uint8_t)g->cfg.n_vifs;
-    g->cfg.n_vifs++;
-    sim_save(s, g);
-    return 0;
-}
-
-static int replug_card(struct sim *s, struct sim_guest *g, const char *bridge)
-{
-    if (g->cfg.n_vifs < 2 || g->cfg.netns[0])
-        return VI_EUNSUPPORTED;
-    if (!bridge[0] || strlen(bridge) >= sizeof g->cfg.vifs[0].bridge)
-        return VI_EINVAL;
-
-    strcpy(g->cfg.vifs[g->cfg.n_vifs - 1].bridge, bridge);
-    sim_save(s, g);
-    return 0;
 }
 
 /* Commands whose first argument is a guest's name. */
@@ -462,10 +456,8 @@ static void on_guest(struct sim *s, struct connection *c, const char *what, stru
         sim_disks_fail(s, &g->cfg.uuid);
     } else if (!strcmp(what, "block-attach") || !strcmp(what, "block-detach")) {
         err = plug_disk(s, g, !strcmp(what, "block-attach"), rest);
-    } else if (!strcmp(what, "network-attach")) {
-        err = add_card(s, g);
-    } else if (!strcmp(what, "network-replug")) {
-        err = replug_card(s, g, rest);
+    } else if (sim_xl_knows(what)) {
+        err = sim_xl(s, what, g, rest);
     } else if (!strcmp(what, "rename")) {
         err = sim_name_ok(rest) ? sim_model_rename(s->model, g, rest) : VI_EINVAL;
         if (!err) {
@@ -491,12 +483,21 @@ static void do_late(struct connection *c, vi_time *late, const char *ms)
     say(c, "ok");
 }
 
+static bool takes_guest(const char *command)
+{
+    static const char *const with_guest[] = {"load",    "destroy",      "shutdown",    "reboot",
+                                             "crash",   "rename",       "verify",      "mem-set",
+                                             "unpause", "fail-disks",   "weight",      "outside",
+                                             "offer",   "block-attach", "block-detach"};
+
+    for (size_t i = 0; i < ARRAY_SIZE(with_guest); i++)
+        if (!strcmp(command, with_guest[i]))
+            return true;
+    return sim_xl_knows(command);
+}
+
 static void on_line(struct connection *c, char *line)
 {
-    static const char *const with_guest[] = {
-        "load",   "destroy",      "shutdown",     "reboot",         "crash",         "rename",
-        "verify", "mem-set",      "unpause",      "fail-disks",     "weight",        "outside",
-        "offer",  "block-attach", "block-detach", "network-attach", "network-replug"};
     struct sim *s = c->control->sim;
     char *rest = line + strcspn(line, " ");
     if (*rest)
@@ -504,6 +505,8 @@ static void on_line(struct connection *c, char *line)
     sim_now(s);
     if (!strcmp(line, "create")) {
         do_create(s, c, rest);
+    } else if (!strcmp(line, "restore")) {
+        do_restore(s, c, rest);
     } else if (!strcmp(line, "reserve")) {
         do_reserve(s, c, rest);
     } else if (!strcmp(line, "list")) {
@@ -523,20 +526,16 @@ static void on_line(struct connection *c, char *line)
         do_late(c, &s->late_list, rest);
     } else if (!strcmp(line, "late-domains")) {
         do_late(c, &s->late_domain, rest);
+    } else if (takes_guest(line)) {
+        char *more = rest + strcspn(rest, " ");
+        if (*more)
+            *more++ = '\0';
+        struct sim_guest *g = sim_model_by_name(s->model, rest);
+        if (g)
+            on_guest(s, c, line, g, more);
+        else
+            say(c, "error no guest is called %.64s", rest);
     } else {
-        for (size_t i = 0; i < ARRAY_SIZE(with_guest); i++) {
-            if (strcmp(line, with_guest[i]))
-                continue;
-            char *more = rest + strcspn(rest, " ");
-            if (*more)
-                *more++ = '\0';
-            struct sim_guest *g = sim_model_by_name(s->model, rest);
-            if (g)
-                on_guest(s, c, line, g, more);
-            else
-                say(c, "error no guest is called %.64s", rest);
-            return;
-        }
         say(c, "error unknown command %.32s", line);
     }
 }

@@ -1,7 +1,11 @@
 /* New simulated guests from images: create, can_create, image. */
 #include <stdio.h>
+#include <string.h>
 
+#include "peer/base/fail.h"
+#include "peer/base/file.h"
 #include "xen/simulated/internal.h"
+#include "xen/start_rules.h"
 
 /* Hashes new images in the loop's thread, since images are small where this hypervisor is used. A
  * host that receives a guest needs its images, too, or it couldn't start the guest again. */
@@ -52,6 +56,27 @@ int sim_op_can_create(struct hypervisor *h, const struct hv_description *d, hv_d
     return sim_job_finish(j, err, why);
 }
 
+/* As libxl, which judges a description only when it builds the domain. */
+static int judge_as_libxl(const struct sim *s, const struct hv_description *d, char *why,
+                          size_t cap)
+{
+    char path[sizeof s->dir + sizeof "/create.fault"], line[64];
+    struct hv_description judged = *d;
+    struct start_fault fault;
+
+    /* The images of an HVM guest count as discs here. */
+    for (unsigned i = 0; d->type == HV_HVM && i < d->n_disks; i++)
+        judged.disks[i].readonly &= d->disks[i].kind != HV_DISK_IMAGE;
+    if (!start_rules_hold(&judged, &fault))
+        return vi_fail(VI_EREFUSED, why, cap, "libxl: %.150s", fault.text);
+
+    snprintf(path, sizeof path, "%s/create.fault", s->dir);
+    if (file_read_line(path, line, sizeof line) &&
+        (!strcmp(line, "all") || strstr(d->options, line)))
+        return vi_fail(VI_EREFUSED, why, cap, "libxl: create.fault has `%s`", line);
+    return 0;
+}
+
 /* The guest's network interface has been made. If that failed, the guest is removed. */
 static void linked(void *arg, int err, const char *detail)
 {
@@ -78,7 +103,7 @@ int sim_op_create(struct hypervisor *h, const struct hv_description *d, hv_resto
     if (!j)
         return VI_ENOMEM;
     int err = sim_disks_there(s, d, false, j->detail, sizeof j->detail);
-    if (err)
+    if (err || (err = judge_as_libxl(s, d, j->detail, sizeof j->detail)))
         return sim_job_finish(j, err, j->detail);
     err = build(s, d, true, &j->domid, &why);
     if (err)

@@ -255,6 +255,14 @@ void sim_shared_judge(struct sim *s, struct hv_guest *g);
 void sim_watchdog_open(struct sim *s);
 void sim_watchdog_close(struct sim *s);
 
+/* xl.c: the commands of `xl` that change a guest at once. `words` follow its name. */
+int sim_xl(struct sim *s, const char *command, struct sim_guest *g, const char *words);
+bool sim_xl_knows(const char *command);
+/* Takes the guest that `save` has written under this name. */
+int sim_xl_take_saved(struct sim *s, const char *name, struct sim_guest *out);
+/* The guest is about to reboot. */
+void sim_xl_reboots(struct sim *s, struct sim_guest *g);
+
 /* control.c: the control socket */
 struct sim_control *sim_control_open(struct sim *s, char *why, size_t why_size);
 void sim_control_close(struct sim_control *c);

@@ -771,6 +771,7 @@ void sim_model_describe(const struct sim_model *m, const struct sim_guest *g,
         memcpy(out->vifs[i].mac, g->cfg.vifs[i].mac, 6);
     out->n_disks = sim_put_disks(g, out->disks);
     sim_boot_describe(&g->cfg, out);
+    sim_describe_devices(g, out);
     out->has_kernel = g->cfg.has_kernel;
     memcpy(out->kernel, g->cfg.kernel, sizeof out->kernel);
     out->has_ramdisk = g->cfg.has_ramdisk;

@@ -23,6 +23,7 @@
 #define SIM_REPORT_EVERY (5 * VI_SEC)
 #define SIM_GUEST_MIN_KB (16 * 1024)
 #define SIM_IMAGES_MAX   4
+#define SIM_DEVID_MAX    63
 #define SIM_IO_MIB_S     120
 #define SIM_IO_MOST      100000         /* MiB/s */
 #define SIM_DISKS_MAX    HV_MOVABLE_MAX /* writable disks of a guest, which migrate with it */
@@ -93,6 +94,7 @@ struct sim_guest_config {
     uint32_t weight, cap; /* weight 0 means 256 */
     unsigned n_vifs;
     struct hv_vif vifs[HV_VIFS_MAX];
+    uint8_t vif_gap[HV_VIFS_MAX]; /* its `devid` minus its index, modulo 256 */
     bool movable;
     bool unread; /* it is listed without its devices */
     enum hv_action on_poweroff, on_reboot, on_crash;
@@ -108,7 +110,8 @@ struct sim_guest_config {
     char kernel_file[128]; /* from which `kernel` is read; "": it is an image already */
     bool pygrub;
     char vncpasswd[16];
-    char dumps[32]; /* from which it has real memory (memory.h); "": it has none */
+    char cmdline[32]; /* only one that `xl` has given it */
+    char dumps[32];   /* from which it has real memory (memory.h); "": it has none */
 };
 
 struct sim_guest {
@@ -135,6 +138,9 @@ struct sim_guest {
     struct hv_report report;
     struct sim_kernel kernel;
     struct offer_keeper offer;
+    bool is_of_xl;        /* `xl` has built it while this agent ran, and reboots it */
+    uint32_t updated_mib; /* the maximum that `xl config-update` has stored; 0: none */
+    uint32_t offline_vcpus;
     uint32_t polled;          /* how often it was asked in its present hooks */
     uint32_t noticed, freeze; /* the numbers of the latest request, and of the one that it is frozen
                                  for; 0: none */
@@ -148,6 +154,12 @@ bool sim_share_disk(struct sim_guest_disk *k, const char *target);
 void sim_take_images(struct sim_guest_config *c, const struct hv_description *d);
 /* The other way round. Returns how many there are. */
 unsigned sim_put_disks(const struct sim_guest *g, struct hv_disk *out);
+
+/* In build.c: the `devid` of a guest's i-th interface. */
+unsigned sim_devid(const struct sim_guest_config *c, unsigned i);
+void sim_set_devid(struct sim_guest_config *c, unsigned i, unsigned devid);
+/* In build.c: adds the options of its vCPUs, discs and interfaces, and its command line. */
+void sim_describe_devices(const struct sim_guest *g, struct hv_description *d);
 
 /* In scheduler.c: what a guest wants within its vcpus; sets `granted` of all. */
 double sim_cpu_wanted(const struct sim_guest *g);

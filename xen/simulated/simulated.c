@@ -102,9 +102,13 @@ void sim_guest_shutdown(struct sim *s, struct sim_guest *g, enum hv_reason reaso
     g = sim_model_find(s->model, domid, &uuid);
     if (!g)
         return;
+    const bool is_of_xl = g->is_of_xl;
+    if (action == HV_ACT_RESTART)
+        sim_xl_reboots(s, g);
     if (action == HV_ACT_DESTROY) {
         sim_drop(s, g);
     } else if (action == HV_ACT_RESTART && !sim_model_restart(s->model, g, &again)) {
+        sim_model_find(s->model, again, &uuid)->is_of_xl = is_of_xl;
         sim_save(s, sim_model_find(s->model, again, &uuid));
         sim_emit(s, HV_EV_GONE, domid, &uuid, HV_REASON_NONE);
         sim_emit(s, HV_EV_APPEARED, again, &uuid, HV_REASON_NONE);

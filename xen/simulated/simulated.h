@@ -28,6 +28,8 @@
  *   storage/               stands for / in the paths of shared disks; hosts share it by a link
  *   storage.fault          `STEP fails` or `STEP hangs`, for a step of shared.c; once that has
  *                          happened, storage.met exists
+ *   create.fault           libxl refuses new domains with this option, as `nx=0`, or `all`
+ *   NAME.save              a guest that `save` has written
  *   watchdog               exists while the host's watchdog is armed (fencing.c)
  *   xenconsole.DOMID       whoever locks it stands for `xl console` (view.c)
  *   sim.sock               the control socket: a command per line; answers `ok …` or `error …`
@@ -48,9 +50,11 @@
  *   reserve uuid=U memory=MIB   allocates the memory of a guest with dumps before it arrives
  *   mem-set NAME MIB       sets the guest's memory target, as `xl mem-set` does
  *   weight NAME N          sets its weight, as `xl sched-credit2` does
- *   unpause NAME           lets a paused guest run, as `xl unpause` does
+ *   pause NAME, unpause NAME, vcpu-set NAME N, save NAME, restore NAME   as `xl` does
+ *   config-update NAME MIB   stores a text with that `maxmem`, for a reboot by `xl`
  *   block-attach NAME DISK VDEV, block-detach NAME DISK   as `xl` does; the first also takes a path
  *   network-attach NAME    gives a guest without a namespace one more card
+ *   network-detach NAME DEVID   takes a card away; the others keep their `devid`
  *   network-replug NAME BRIDGE   detaches that card, and attaches it to another bridge at once
  *   destroy NAME, shutdown NAME, reboot NAME, crash NAME, rename OLD NEW, reboot-host
  *   stall SECONDS: holds the event loop up, as libxl does while it builds a large guest
@@ -65,7 +69,7 @@
  *   image=HASH… kernel=HASH ramdisk=HASH   files in the image folders; the guest can migrate
  *                          only to hosts that have them, too
  *   kernel-file=PATH       a kernel outside the image folders
- *   type=pvh|hvm|pv bootloader=pygrub vncpasswd=WORD   as in xl.cfg(5)
+ *   type=pvh|hvm|pv bootloader=pygrub vncpasswd=WORD cmdline=WORD   as in xl.cfg(5)
  *   disk=NAME|ID[:VDEV]…   this host's disks
  *   disk=/PATH[:VDEV]…     raw files below `disk-adopt`
  *   shared=/PATH[:VDEV]…   raw files on shared storage

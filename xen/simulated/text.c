@@ -58,6 +58,7 @@ static const struct key keys[] = {
     {"ifname", NAME, AT(cfg.ifname), .optional = true},
     {"dumps", NAME, AT(cfg.dumps), .optional = true},
     {"vncpasswd", NAME, AT(cfg.vncpasswd), .optional = true},
+    {"cmdline", NAME, AT(cfg.cmdline), .optional = true},
     {"unread", YESNO, AT(cfg.unread), .optional = true},
     {"movable", YESNO, AT(cfg.movable)},
     {"on_poweroff", CHOICE, AT(cfg.on_poweroff), .words = actions},
@@ -88,6 +89,8 @@ static const struct key keys[] = {
     {"own_weight", NUMBER, AT(own_weight), .optional = true, .most = HV_WEIGHT_MAX},
     {"generation", NUMBER, AT(cfg.generation), .optional = true, .most = 2},
     {"frozen-for", NUMBER, AT(freeze), .optional = true, .most = UINT32_MAX},
+    {"updated", NUMBER, AT(updated_mib), .optional = true, .most = UINT32_MAX},
+    {"offline", NUMBER, AT(offline_vcpus), .optional = true, .most = 127},
     {"polled", NUMBER, AT(polled), .optional = true, .most = UINT32_MAX},
     {"tsc_khz", NUMBER, AT(cfg.tsc_khz), .optional = true, .most = UINT32_MAX},
     {"cpu_ns", NUMBER, AT(cpu_time_ns), .most = UINT64_MAX / 2},
@@ -153,6 +156,16 @@ static int read_mac(const char *v, struct sim_guest_config *c)
         return VI_EFULL;
     memset(&c->vifs[c->n_vifs], 0, sizeof c->vifs[0]);
     memcpy(c->vifs[c->n_vifs++].mac, m, 6);
+    return 0;
+}
+
+static int read_devid(const char *v, struct sim_guest_config *c)
+{
+    uint64_t devid;
+    if (!c->n_vifs || read_number(v, SIM_DEVID_MAX, &devid))
+        return VI_EINVAL;
+
+    sim_set_devid(c, c->n_vifs - 1, (unsigned)devid);
     return 0;
 }
 
@@ -243,6 +256,8 @@ static int read_other(struct sim_guest *g, const char *k, const char *v)
         return read_mac(v, c);
     if (!strcmp(k, "bridge"))
         return c->n_vifs ? read_name(v, c->vifs[c->n_vifs - 1].bridge, 16) : VI_EINVAL;
+    if (!strcmp(k, "devid"))
+        return read_devid(v, c);
     if (!strcmp(k, "image"))
         return read_image(v, c);
     if (!strcmp(k, "disk"))
@@ -379,6 +394,8 @@ int sim_text_write(const struct sim_guest *g, char *out, size_t cap)
                     m[5]);
         if (c->vifs[i].bridge[0])
             vi_text_add(out, cap, " bridge=%s", c->vifs[i].bridge);
+        if (sim_devid(c, i) != i)
+            vi_text_add(out, cap, " devid=%u", sim_devid(c, i));
     }
     add_keys(g, &next, "ifname", out, cap);
     for (unsigned i = 0; i < c->n_images; i++)
