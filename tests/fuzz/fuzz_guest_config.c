@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "peer/common/keeper/edited.h"
+#include "peer/common/keeper/started.h"
 #include "xen/libxl/cfg/cfg.h"
+#include "xen/start_rules.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -25,6 +27,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     g.is.options[is_good ? HV_OPTIONS_MAX - 1 : 0] = '\0';
     (void)hv_options_add(g.is.options, text);
     (void)guest_edit_unpack(&g.is, &edited);
+    (void)guest_fallback(&g.is, &edited);
+    (void)start_rules_hold(&g.is, &(struct start_fault){.disk = 0});
+    for (unsigned i = 0; i < g.is.n_vifs; i++)
+        if (start_devid_of(&g.is, i) > 63)
+            abort();
     (void)cfg_write(&g, text);
     return 0;
 }

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/common/keeper/started.h"
 #include "xen/storage_id.h"
 
 /* ---- drives ---- */
@@ -72,6 +73,16 @@ static int apply_plug(struct hv_description *d, const struct guest_plug *p)
     return 0;
 }
 
+/* Undoing an edit must not undo this, too. */
+static int plug_both(struct hv_description *d, const struct guest_plug *p)
+{
+    struct hv_description started;
+
+    if (guest_started(d, &started) && !apply_plug(&started, p))
+        (void)guest_note_started(d, &started);
+    return apply_plug(d, p);
+}
+
 /* ---- the record ---- */
 
 static int edit(const struct guest_record *g, const struct guest_change *c,
@@ -87,8 +98,8 @@ static int edit(const struct guest_record *g, const struct guest_change *c,
     case GUEST_SET: return guest_settings_write(&c->settings, d->options) ? 0 : VI_EFULL;
     case GUEST_WEIGH: d->weight = c->weight; break;
     case GUEST_PLUG:
-    case GUEST_INTEND: return apply_plug(d, &c->plug);
-    case GUEST_CONFIRM: return apply_plug(d, &g->intent);
+    case GUEST_INTEND: return plug_both(d, &c->plug);
+    case GUEST_CONFIRM: return plug_both(d, &g->intent);
     case GUEST_WITHDRAW:
     case GUEST_GIVE_UP: break;
     }

@@ -1,28 +1,17 @@
-/* See edited.h. The line of a migration has the encoded description, deflated and in Base64. */
+/* See edited.h. */
 #include "peer/common/keeper/edited.h"
 
-#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
-#include <zlib.h>
 
 #include "peer/base/array.h"
+#include "peer/common/keeper/packed.h"
 #include "peer/common/keeper/settings.h"
+#include "peer/common/keeper/started.h"
 #include "xen/storage_id.h"
 
-#define LEAVING     "~disk%u.leaving=1\n"
-#define DRIVE       "disk%u.cdrom=1\n"
-#define BASE64      sodium_base64_VARIANT_ORIGINAL_NO_PADDING
-#define PACKED_MOST (HV_OPTIONS_MAX / 4 * 3 - 16)
-
-/* The line that begins with the first `len` bytes of `name`, or NULL. */
-static const char *line_with(const char *options, const char *name, size_t len)
-{
-    for (const char *line = options, *end; (end = strchr(line, '\n')); line = end + 1)
-        if (!strncmp(line, name, len))
-            return line;
-    return NULL;
-}
+#define LEAVING "~disk%u.leaving=1\n"
+#define DRIVE   "disk%u.cdrom=1\n"
 
 /* Every tick asks this, so most records aren't decoded. */
 bool guest_edit_is_pending(const struct guest_record *g)
@@ -30,7 +19,8 @@ bool guest_edit_is_pending(const struct guest_record *g)
     struct hv_description d;
 
     return memmem(g->description, g->len, GUEST_PENDING, strlen(GUEST_PENDING)) &&
-           guest_described(g, &d) && line_with(d.options, GUEST_PENDING, strlen(GUEST_PENDING));
+           guest_described(g, &d) &&
+           guest_line_with(d.options, GUEST_PENDING, strlen(GUEST_PENDING));
 }
 
 /* ---- disks ---- */
@@ -69,7 +59,7 @@ static bool is_leaving(const struct hv_description *d, unsigned i)
     char line[32];
 
     snprintf(line, sizeof line, LEAVING, i);
-    return line_with(d->options, line, strlen(line)) != NULL;
+    return guest_line_with(d->options, line, strlen(line)) != NULL;
 }
 
 void guest_edit_settle(struct hv_description *d)
@@ -84,23 +74,16 @@ void guest_edit_settle(struct hv_description *d)
 
 bool guest_edit_pack(char options[HV_OPTIONS_MAX], const struct hv_description *edited)
 {
-    uint8_t plain[HV_DESCRIPTION_MAX], packed[PACKED_MOST];
-    char line[HV_OPTIONS_MAX] = HV_OPTION_EDIT;
-    uLongf size = sizeof packed;
+    struct hv_description smaller = *edited;
 
-    guest_drop_option(options, HV_OPTION_EDIT);
-    int len = hv_description_encode(edited, plain, sizeof plain);
-    if (len < 0 || compress(packed, &size, plain, (uLong)len) != Z_OK)
-        return false;
-
-    sodium_bin2base64(line + strlen(line), sizeof line - sizeof HV_OPTION_EDIT, packed, size,
-                      BASE64);
-    return hv_options_add(options, strcat(line, "\n"));
+    guest_forget_started(&smaller); /* it shall rather lose that than stay on its host */
+    return guest_pack(options, HV_OPTION_EDIT, edited) ||
+           guest_pack(options, HV_OPTION_EDIT, &smaller);
 }
 
 bool guest_carries_edit(const struct hv_description *running)
 {
-    return line_with(running->options, HV_OPTION_EDIT, strlen(HV_OPTION_EDIT)) != NULL;
+    return guest_line_with(running->options, HV_OPTION_EDIT, strlen(HV_OPTION_EDIT)) != NULL;
 }
 
 /* Only the running guest's disks were admitted. */
@@ -119,17 +102,7 @@ static bool take_admitted_disks(struct hv_description *edited, const struct hv_d
 
 bool guest_edit_unpack(const struct hv_description *running, struct hv_description *edited)
 {
-    const char *text = line_with(running->options, HV_OPTION_EDIT, strlen(HV_OPTION_EDIT));
-    uint8_t plain[HV_DESCRIPTION_MAX], packed[PACKED_MOST];
-    uLongf len = sizeof plain;
-    size_t size;
-    if (!text)
-        return false;
-
-    text += strlen(HV_OPTION_EDIT);
-    if (sodium_base642bin(packed, sizeof packed, text, strcspn(text, "\n"), NULL, &size, NULL,
-                          BASE64) ||
-        uncompress(plain, &len, packed, size) != Z_OK || hv_description_decode(edited, plain, len))
+    if (!guest_unpack(running->options, HV_OPTION_EDIT, edited))
         return false;
 
     memcpy(edited->name, running->name, sizeof edited->name);
@@ -188,7 +161,7 @@ void guest_keep_authored(struct hv_description *described, const struct hv_descr
 
         bool device_stays = strncmp(line, "vif", 3) || has_same_interfaces(described, authored);
         bool holds = !strcmp(copy, GUEST_AUTHORED) || (device_stays && !may_have_ended(line));
-        if (holds && !line_with(described->options, line, strcspn(line, "=") + 1))
+        if (holds && !guest_line_with(described->options, line, strcspn(line, "=") + 1))
             (void)hv_options_add(described->options, copy);
     }
 }

@@ -5,6 +5,8 @@
  * stay as the domain has them, for the sake of snapshots and standbys. One that the edit removes is
  * marked as leaving.
  *
+ * started.h has the description that it had before.
+ *
  * A live migration describes the domain, and carries the record along in HV_OPTION_EDIT. */
 #ifndef PEER_KEEPER_EDITED_H
 #define PEER_KEEPER_EDITED_H

@@ -45,7 +45,8 @@ void keeper_new_start(struct kept_guest *g)
 
     g->starts++;
     g->turn.queued = false;
-    g->cleared = false;
+    g->cleared = g->attended = false;
+    g->edit_refusal[0] = '\0';
     g->alone = 0;
     if (!keeper_fails_over(g))
         g->failover = FAILOVER_NONE;
@@ -336,7 +337,7 @@ int keeper_arrived_off(struct keeper *k, vi_time wall, const struct guest_record
         return VI_EFULL;
 
     g->is.want = start ? WANT_RUN : WANT_STOP;
-    g->starting = start;
+    g->starting = g->attended = start;
     g->ordered = start && come->origin == ORIGIN_MIGRATED;
     g->watch.moves_off = true;
     return keeper_write(k, g);
@@ -472,7 +473,7 @@ int keeper_seen_running(struct keeper *k, struct kept_guest *g)
     if (was_off)
         g->is.want = WANT_RUN;
     g->is.boot = k->boot;
-    g->is.begun = g->starting = g->ordered = false;
+    g->is.begun = g->starting = g->ordered = g->attended = false;
     keeper_say(g, REASON_NONE, "");
     return write_or_undo(k, g, &before);
 }
@@ -494,7 +495,8 @@ int keeper_order_start(struct keeper *k, struct kept_guest *g)
     g->is.want = WANT_RUN;
     g->is.boot = (struct vi_id){0}; /* so the next process goes on with it */
     keeper_new_start(g);
-    g->starting = g->ordered = true;
+    g->starting = g->ordered = g->attended = true;
+    g->edit_refusal[0] = '\0';
     g->turn.queued = false;
     keeper_say(g, REASON_NONE, "");
     g->again = k->due = 0;
@@ -506,6 +508,7 @@ void keeper_fail_over(struct keeper *k, struct kept_guest *g)
     g->failover = FAILOVER_BUILDS;
     g->starting = g->is.want == WANT_RUN;
     g->cleared = true;
+    g->attended = false;
     keeper_queue_start(g); /* its protection has awaited its turn, but others wait for it */
     g->again = k->due = 0;
 }
@@ -535,6 +538,7 @@ void keeper_want(struct keeper *k, struct kept_guest *g, enum guest_want want)
     g->is.want = want;
     keeper_new_start(g);
     g->starting = want == WANT_RUN && (must_start || g->starting);
+    g->attended = g->starting;
     g->turn.queued = false;
     keeper_say(g, REASON_NONE, "");
     g->again = k->due = 0;

@@ -29,6 +29,8 @@ enum keeper_failover {
     FAILOVER_FAILED /* see its `why` */
 };
 
+enum watched_domain { DOMAIN_UNKNOWN = 0, DOMAIN_OURS = -1, DOMAIN_NONE = -2 };
+
 /* Who else has a guest. */
 struct guest_found {
     bool same; /* the guest itself, and not only one of its name */
@@ -84,6 +86,7 @@ struct keeper_effect {
     struct vi_id guest;
     enum keeper_op op;
     uint32_t domid;
+    bool falls_back; /* KEEPER_OP_CREATE: from guest_fallback(), and not from its record */
     char name[HV_NAME_MAX];
     char text[2 * HV_NAME_MAX + GUEST_WHY];
 };
@@ -123,6 +126,8 @@ struct kept_guest {
         bool destination_seen; /* since it has left, to take part in its environment */
         /* Hashes of its domain: in the latest list, and as the record has it. */
         uint64_t listed, followed;
+        /* Its latest domain, to notice one that `xl` builds: a domid or a watched_domain. */
+        int domain;
         char refusal[GUEST_WHY]; /* why it can't be described; "": it can, or waiting helps */
     } watch;
 
@@ -142,6 +147,9 @@ struct kept_guest {
     bool unsaved, owner_unsaved; /* the store is behind, and the tick tries again */
     bool busy, wiped;
     bool ordered;  /* an operator waits for this start of a migrated guest */
+    bool attended; /* a command has asked for this start, and is told if it fails */
+    /* Why libxl has just refused its edit, so that it is built without; "": it hasn't. */
+    char edit_refusal[GUEST_WHY];
     vi_time again; /* the next operation may begin */
     vi_time alone; /* when no other host had it, if its shared disks are asked for since; else 0 */
 };

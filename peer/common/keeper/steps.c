@@ -9,6 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/common/keeper/order.h"
 #include "peer/common/keeper/edited.h"
+#include "peer/common/keeper/started.h"
 
 #define AGAIN         (1 * VI_SEC)    /* between two operations */
 #define AGAIN_LATE    (10 * VI_SEC)   /* after a failure */
@@ -58,6 +59,7 @@ static void operate(const struct step *s, enum keeper_op op)
         return; /* the next tick tries again */
 
     fx->op = op;
+    fx->falls_back = op == KEEPER_OP_CREATE && s->g->edit_refusal[0];
     s->g->busy = true;
 }
 
@@ -93,6 +95,41 @@ static void build(const struct step *s)
 {
     (void)settle_edit(s); /* else it starts as edited, but with its leaving disks */
     operate(s, KEEPER_OP_CREATE);
+}
+
+/* Returns whether the guest is to be built once more, without its edit. The record keeps the edit,
+ * because the failure may have another cause. */
+static bool falls_back(struct kept_guest *g, int err, const char *why)
+{
+    struct hv_description edited, fallback;
+    bool is_refusal = err == VI_EREFUSED || err == VI_EUNSUPPORTED;
+
+    if (!is_refusal || g->attended || g->edit_refusal[0] || !guest_described(&g->is, &edited) ||
+        !guest_fallback(&edited, &fallback))
+        return false;
+
+    snprintf(g->edit_refusal, sizeof g->edit_refusal, "%s", why[0] ? why : vi_strerror(err));
+    return true;
+}
+
+/* If this can't be stored, the edit counts as waiting, which loses nothing. */
+static void was_built(const struct step *s)
+{
+    struct kept_guest *g = s->g;
+    struct hv_description d;
+
+    g->watch.domain = DOMAIN_OURS;
+    if (!guest_awaits_start(&g->is) || !guest_described(&g->is, &d))
+        return;
+
+    if (!g->edit_refusal[0]) {
+        guest_forget_started(&d);
+    } else {
+        tell(s, "%s starts without its edit, which was refused: %s", g->is.name, g->edit_refusal);
+        if (!guest_has_fallen_back(&g->is))
+            (void)hv_options_add(d.options, GUEST_FELL_BACK);
+    }
+    (void)keeper_change(s->k, g, &(struct guest_change){GUEST_DESCRIBE, .description = &d});
 }
 
 /* ---- starting ---- */
@@ -481,6 +518,14 @@ void keeper_done(struct keeper *k, vi_time now, const struct vi_id *guest, enum 
     k->due = now;
     if (g->is.want == WANT_NOTHING)
         return;
+
+    if (op == KEEPER_OP_CREATE && falls_back(g, err, why)) {
+        g->again = now;
+        return;
+    }
+    if (op == KEEPER_OP_CREATE && !err)
+        was_built(&(struct step){k, g, .now = now});
+    g->edit_refusal[0] = '\0';
 
     if (keeper_fails_over(g)) {
         failover_step_done(g, now, op, err, why);

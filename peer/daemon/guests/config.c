@@ -219,3 +219,13 @@ void guests_write_details(struct daemon *d, struct vi_writer *w, const struct hv
         vi_close(w);
     }
 }
+
+void guests_take_sizes(const struct daemon *d, struct hv_description *g,
+                       const struct hv_guest *domain)
+{
+    g->max_kb = domain->max_kb;
+    g->target_kb = g->target_kb < g->max_kb ? g->target_kb : g->max_kb;
+    g->vcpus = domain->vcpus;
+    if (host_recalled(d))
+        g->weight = domain->own_weight;
+}

@@ -23,6 +23,10 @@ void guests_write_disk(struct daemon *d, struct vi_writer *w, const struct hv_di
 void guests_write_details(struct daemon *d, struct vi_writer *w, const struct hv_guest *domain,
                           const struct kept_guest *record);
 
+/* Gives a description the maximum, the vCPUs and the weight that the list shows. */
+void guests_take_sizes(const struct daemon *d, struct hv_description *g,
+                       const struct hv_guest *domain);
+
 /* ---- rpc.c ---- */
 
 void guests_do_details(struct daemon *d, struct rpc_call *call);

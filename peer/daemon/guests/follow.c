@@ -2,7 +2,8 @@
  *
  * The list has the name, the weight and Violin's disks, also of a guest that can't be described.
  * For the rest the hypervisor is asked. A guest of `xl` is described after each change, because a
- * new domain may come from another file. One that Violin made is only if its devices differ. */
+ * new domain may come from another file. One that Violin made is only if its devices differ.
+ * While an edit waits, the changes are merged into that. */
 #include "peer/daemon/guests/internal.h"
 
 #include <stdio.h>
@@ -12,6 +13,8 @@
 #include "peer/base/log.h"
 #include "peer/common/keeper/failed.h"
 #include "peer/common/keeper/edited.h"
+#include "peer/common/keeper/started.h"
+#include "peer/daemon/guests/config.h"
 #include "xen/storage_id.h"
 
 #define DESCRIBED_A_LIST 16 /* the agent refuses large bursts */
@@ -86,11 +89,31 @@ static uint64_t boot_kb_of(const struct kept_guest *g, const struct hv_descripti
     return was.target_kb < desc->max_kb ? was.target_kb : desc->max_kb;
 }
 
+/* `now` gets its sizes from the list, where an edit has taken them from, too. */
+static int merge(struct daemon *d, struct kept_guest *g, const struct hv_guest *domain,
+                 struct hv_description *now)
+{
+    struct objections lost = {.n = 0};
+    struct hv_description edited;
+    if (!guest_described(&g->is, &edited))
+        return VI_ENOTFOUND;
+
+    guests_take_sizes(d, now, domain);
+    guest_edit_merge(&edited, now, &lost);
+    int err =
+        keeper_change(d->keeper, g, &(struct guest_change){GUEST_DESCRIBE, .description = &edited});
+
+    for (unsigned i = 0; !err && i < lost.n; i++)
+        guests_tell_conflict(d, g, lost.warning[i]);
+    return err;
+}
+
 /* After an error, what was known before still counts. */
 static int take(struct daemon *d, struct kept_guest *g, const struct hv_description *desc,
                 const char **why)
 {
     const struct hv_guest *domain = host_guest(d, &g->is.uuid);
+    const bool is_pending = guest_edit_is_pending(&g->is);
     struct hv_description full = *desc;
 
     *why = "it has changed meanwhile";
@@ -113,6 +136,8 @@ static int take(struct daemon *d, struct kept_guest *g, const struct hv_descript
         return VI_EUNSUPPORTED;
 
     *why = "its description can't be stored";
+    if (is_pending)
+        return merge(d, g, domain, &full);
     return keeper_change(d->keeper, g,
                          &(struct guest_change){GUEST_DESCRIBE, .description = &full});
 }
@@ -179,6 +204,42 @@ static bool describe(struct daemon *d, vi_time now, struct kept_guest *g,
     return g->watch.describing;
 }
 
+struct describing_domain {
+    struct daemon *d;
+    hv_describe_done *done;
+    void *arg;
+};
+
+static void on_domain_described(void *arg, int err, const char *detail,
+                                const struct hv_description *desc)
+{
+    struct describing_domain q = *(struct describing_domain *)arg;
+    struct hv_description full;
+
+    free(arg);
+    if (!err) {
+        full = *desc;
+        full.target_kb = desc->boot_kb ? desc->boot_kb : desc->target_kb;
+        err = handover_complete(q.d, &full, &detail);
+    }
+    q.done(q.arg, err, err ? detail : "", err ? NULL : &full);
+}
+
+int guests_describe_domain(struct daemon *d, const struct hv_guest *domain, hv_describe_done *done,
+                           void *arg)
+{
+    struct hypervisor *h = host_hypervisor(d);
+    struct describing_domain *q = malloc(sizeof *q);
+    if (!q)
+        return VI_ENOMEM;
+
+    *q = (struct describing_domain){d, done, arg};
+    int err = h->ops->describe(h, domain->domid, &domain->uuid, on_domain_described, q);
+    if (err)
+        free(q);
+    return err;
+}
+
 /* ---- what the list shows. After false, the next list tries again. ---- */
 
 static bool change(struct daemon *d, struct kept_guest *g, struct guest_change c)
@@ -195,6 +256,22 @@ static bool plug(struct daemon *d, struct kept_guest *g, enum guest_plug_kind ki
     return change(d, g, c);
 }
 
+/* `lost` is the record's disk that goes with this change, or NULL. */
+static bool plug_over(struct daemon *d, struct kept_guest *g, enum guest_plug_kind kind,
+                      const struct hv_disk *k, const struct hv_description *was,
+                      const struct hv_disk *lost)
+{
+    char what[sizeof "the edit's disk " + sizeof k->vdev];
+    if (!plug(d, g, kind, k))
+        return false;
+
+    if (lost && guest_edit_has_added(was, lost)) {
+        snprintf(what, sizeof what, "the edit's disk %s", lost->vdev);
+        guests_tell_conflict(d, g, what);
+    }
+    return true;
+}
+
 /* is_steady: the list before has shown the same. */
 static bool follow_disks(struct daemon *d, struct kept_guest *g, const struct hv_description *was,
                          const struct hv_guest *domain, bool is_steady)
@@ -207,14 +284,14 @@ static bool follow_disks(struct daemon *d, struct kept_guest *g, const struct hv
             continue;
 
         const struct disk_info *copy = host_disk(d, &k->id);
-        done &= copy && !copy->direct && plug(d, g, PLUG_ATTACH, k);
+        done &= copy && !copy->direct && plug_over(d, g, PLUG_ATTACH, k, was, had);
     }
 
     /* A domain that is destroyed while the list is made may lack any disk. */
     for (const struct hv_disk *k = was->disks; k < was->disks + was->n_disks; k++)
         if (k->kind == HV_DISK_MOVABLE && !guest_disk_may_have_failed(domain, k) &&
             !guest_disk_by_id(domain->disks, domain->n_disks, &k->id))
-            done &= is_steady && plug(d, g, PLUG_DETACH, k);
+            done &= is_steady && plug_over(d, g, PLUG_DETACH, k, was, k);
     return done;
 }
 
@@ -271,6 +348,30 @@ static bool runs_as_authored(struct daemon *d, const struct kept_guest *g,
            !storage_count(desc.disks, desc.n_disks);
 }
 
+/* A domain that Violin hasn't built, as after `xl save` and `xl restore`, lacks the edit. */
+static bool resume_edit(struct daemon *d, struct kept_guest *g, const struct hv_guest *domain)
+{
+    struct hv_description edited;
+    if (!guest_awaits_start(&g->is) || guest_edit_is_pending(&g->is) ||
+        !guest_described(&g->is, &edited) || !guest_edit_resume(&edited, domain))
+        return true;
+
+    return change(d, g, (struct guest_change){GUEST_DESCRIBE, .description = &edited});
+}
+
+/* The record of an edit by an earlier release doesn't tell what the domain had then. */
+static bool runs_as_before_edit(struct daemon *d, const struct kept_guest *g,
+                                const struct hv_guest *domain)
+{
+    struct hv_description edited, started;
+    if (!guest_described(&g->is, &edited) || !guest_started(&edited, &started))
+        return true;
+
+    bool has_its_weight = !host_recalled(d) || started.weight == domain->own_weight;
+    return has_its_weight && started.max_kb == domain->max_kb && started.vcpus == domain->vcpus &&
+           guest_has_devices_of(&started, domain) && has_networks_of(d, &started, domain);
+}
+
 /* Returns whether the hypervisor must describe it, too. */
 static bool follow_kept(struct daemon *d, struct kept_guest *g, const struct hv_guest *listed)
 {
@@ -285,10 +386,14 @@ static bool follow_kept(struct daemon *d, struct kept_guest *g, const struct hv_
     if (g->watch.followed == print && !guests_is_let_go(d, g))
         return false;
 
+    if (!resume_edit(d, g, domain))
+        return false;
+
     bool done = follow_list(d, g, domain, is_steady);
     if (guest_edit_is_pending(&g->is)) {
-        if (done)
-            has_followed(g, print);
+        if (!done || !runs_as_before_edit(d, g, domain))
+            return is_steady;
+        has_followed(g, print);
         return false;
     }
     if (done && runs_as_authored(d, g, domain)) {
@@ -340,9 +445,13 @@ void guests_follow(struct daemon *d, vi_time now)
             continue;
         if (g.record && g.record->is.intent.kind)
             settle(d, &g);
+        if (g.kept && !g.listed && g.kept->watch.domain != DOMAIN_OURS)
+            g.kept->watch.domain = DOMAIN_NONE;
         if (!may_follow(d, &g))
             continue;
 
+        if (g.kept)
+            guests_compare_boot(d, g.kept, g.listed);
         if (!g.kept)
             guests_remember(d, g.listed);
         else if (follow_kept(d, g.kept, g.listed) && envs_of_guest(d, g.listed) &&

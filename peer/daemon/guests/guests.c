@@ -212,6 +212,8 @@ static void warn(struct daemon *d)
 
 static void perform(struct daemon *d, struct keeper_effect fx)
 {
+    if (fx.kind == KEEPER_FX_OPERATE && (fx.op == KEEPER_OP_SHUTDOWN || fx.op == KEEPER_OP_DESTROY))
+        guests_tell_dropped(d, &fx.guest);
     if (fx.kind == KEEPER_FX_OPERATE)
         provision_operate_kept(d, &fx);
     else
@@ -246,6 +248,7 @@ void guests_turn(struct daemon *d, vi_time now)
     guests_look(d, now);
     warn(d);
     guests_warn_of_crashes(d, now);
+    guests_warn_of_fallbacks(d);
     guests_tell(d);
 }
 

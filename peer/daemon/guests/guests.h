@@ -66,6 +66,11 @@ void guests_waits_close(struct daemon *d);
 bool guests_has_followed(const struct daemon *d, const struct kept_guest *g,
                          const struct hv_guest *domain);
 
+/* Describes a running guest of `xl` as its record would, and stores nothing. Returns 0 and calls
+ * `done` once, or returns a vi_err. */
+int guests_describe_domain(struct daemon *d, const struct hv_guest *domain, hv_describe_done *done,
+                           void *arg);
+
 /* ---- moves.c: a guest's record goes with it ---- */
 
 /* Completes a guest's description for its next host: by what was set, and what it was made from. */

@@ -72,6 +72,17 @@ struct guests {
 /* follow.c: brings the records up to each new list. */
 void guests_follow(struct daemon *d, vi_time now);
 
+/* lost.c: tells of changes that can't take effect. */
+/* what: a phrase such as "the edit's disk xvdb". */
+void guests_tell_conflict(struct daemon *d, const struct kept_guest *g, const char *what);
+/* Warns if `xl` has built this domain with another kernel or command line than the record has. */
+void guests_compare_boot(struct daemon *d, struct kept_guest *g, const struct hv_guest *domain);
+/* Adds a warning for all that its domain has from `xl`, and that its next start will lack. */
+void guests_find_dropped(struct daemon *d, const struct vi_id *guest, struct objections *out);
+/* Tells of the same, since the guest is being stopped. */
+void guests_tell_dropped(struct daemon *d, const struct vi_id *guest);
+void guests_warn_of_fallbacks(struct daemon *d);
+
 /* remembered.c: guests that stay `xl`'s. */
 void guests_remember(struct daemon *d, const struct hv_guest *domain);
 void guests_review_remembered(struct daemon *d);

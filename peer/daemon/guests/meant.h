@@ -27,6 +27,8 @@ bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct m
 /* Of a guest in the list. */
 bool guests_may_be_asked(struct daemon *d, struct rpc_call *call, const struct meant *m,
                          enum job_kind job, const char *xl_command);
+/* Of one without a description. */
+bool guests_may_take_in(struct daemon *d, struct rpc_call *call, const struct meant *m);
 /* For one without a description: it becomes Violin's if it can. The call gets an error in any case,
  * which is VI_EAGAIN if it is worth repeating. */
 void guests_take_in(struct daemon *d, struct rpc_call *call, const struct meant *m);

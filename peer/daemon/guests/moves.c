@@ -7,6 +7,7 @@
 #include "peer/base/err.h"
 #include "xen/storage_id.h"
 #include "peer/common/keeper/edited.h"
+#include "peer/common/keeper/started.h"
 
 struct guest_record guests_made_record(const struct hv_description *desc,
                                        const struct handover_disk *disks, unsigned n)
@@ -138,6 +139,11 @@ static void keep_migrated(struct daemon *d, const struct handover_guest *offered
 static void keep_as(struct daemon *d, const struct handover_guest *offered,
                     struct hv_description *desc, bool came)
 {
+    const struct env *e = envs_by_id(d, &offered->env);
+
+    /* No limit of another domain's guests was checked for that description. */
+    if (e && strcmp(e->def.home, d->me.cert.domain) != 0)
+        guest_forget_started(desc);
     guest_detached_copy(desc->options, offered->options);
     if (!desc->kept || keep_made(d, offered, desc, came) == VI_EFULL)
         keep_migrated(d, offered, desc, came);

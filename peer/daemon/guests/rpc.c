@@ -210,6 +210,19 @@ static bool is_made(const struct meant *m)
     return m->kept && m->kept->is.origin == ORIGIN_MADE;
 }
 
+static void answer_want(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    struct vi_writer *w = rpc_begin_map(call);
+    struct objections dropped = {.n = 0};
+
+    write_fields(d, w, m);
+    if (m->kept->is.want != WANT_RUN)
+        guests_find_dropped(d, &m->kept->is.uuid, &dropped);
+    if (dropped.n)
+        put_texts(w, "warnings", dropped.warning, dropped.n);
+    rpc_end(call);
+}
+
 /* As `violin env start` and `env stop` do it, for one guest. */
 static void want_of_made(struct daemon *d, struct rpc_call *call, const struct meant *m,
                          enum guest_want want)
@@ -226,7 +239,7 @@ static void want_of_made(struct daemon *d, struct rpc_call *call, const struct m
         rpc_error(call, VI_EIO, "%s stays as it is: %s", m->name,
                   m->kept->is.want == WANT_REMOVE ? "it is being removed" : m->kept->why);
     else
-        answer(d, call, m);
+        answer_want(d, call, m);
 }
 
 struct stopping {
@@ -236,6 +249,7 @@ struct stopping {
     uint32_t domid;
     bool undecided;
     struct vi_id guest;
+    struct objections dropped;
 };
 
 static void on_stopped(void *arg, int err, const char *detail)
@@ -252,6 +266,8 @@ static void on_stopped(void *arg, int err, const char *detail)
         put_uint(w, "domid", s->domid);
         put_bool(w, "forgotten", !s->kept && !s->undecided);
         put_flag(w, "undecided", s->undecided);
+        if (s->dropped.n)
+            put_texts(w, "warnings", s->dropped.warning, s->dropped.n);
         rpc_end(s->call);
     }
 }
@@ -269,6 +285,8 @@ static void stop_listed(struct daemon *d, struct rpc_call *call, const struct me
                            m->listed->domid,
                            handover_is_undecided(d, &m->listed->uuid),
                            .guest = m->listed->uuid};
+    guests_find_dropped(d, &s->guest, &s->dropped);
+    guests_tell_dropped(d, &s->guest);
     host_ending_note(d, m->listed, false);
     /* So it stays off if this host fails now. A full disk must not keep it from being stopped. */
     if (m->kept && (force || m->status.view.running)) {

@@ -245,27 +245,31 @@ static bool read_settings(struct rpc_call *call, struct guest_settings *to)
     return false;
 }
 
-void guests_take_in(struct daemon *d, struct rpc_call *call, const struct meant *m)
+bool guests_may_take_in(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
     const struct hv_guest *g = m->listed;
     if (g && !host_owns(d, &g->uuid)) { /* after a failover, its former domain lingers */
         rpc_error_for(call, VI_GUEST_NOT_HERE, VI_ENOTFOUND, "%s belongs to %s: " PHRASE_USE_THERE,
                       m->name, net_member_name(d, &host_owner_find(d, &g->uuid)->host));
-        return;
+        return false;
     }
-    if (g && guest_is_ending(&m->status)) {
-        rpc_error(call, VI_EAGAIN, "%s is %s: try again in a moment", m->name,
-                  guest_state_name(m->status.state));
-        return;
-    }
-    if (!g || g->state != HV_RUNNING || !g->movable) {
-        rpc_error(call, g && obstacles_transient(&g->obstacles) ? VI_EAGAIN : VI_ESTATE,
-                  "Violin can't start %s, so change it with `xl` and in its file: %s", m->name,
-                  g && !g->movable ? g->why_not : "it doesn't know what it is made of");
-        return;
-    }
+    if (g && guest_is_ending(&m->status))
+        return rpc_refuse(call, VI_EAGAIN, "%s is %s: try again in a moment", m->name,
+                          guest_state_name(m->status.state));
+    if (!g || g->state != HV_RUNNING || !g->movable)
+        return rpc_refuse(call, g && obstacles_transient(&g->obstacles) ? VI_EAGAIN : VI_ESTATE,
+                          "Violin can't start %s, so change it with `xl` and in its file: %s",
+                          m->name,
+                          g && !g->movable ? g->why_not : "it doesn't know what it is made of");
+    return true;
+}
 
-    guests_keep(d, g);
+void guests_take_in(struct daemon *d, struct rpc_call *call, const struct meant *m)
+{
+    if (!guests_may_take_in(d, call, m))
+        return;
+
+    guests_keep(d, m->listed);
     rpc_error(call, VI_EAGAIN, "%s is just being described: try again in a moment", m->name);
 }
 

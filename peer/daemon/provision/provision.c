@@ -8,6 +8,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/base/log.h"
+#include "peer/common/keeper/started.h"
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envs/locks.h"
 #include "peer/daemon/envs/receivers.h"
@@ -455,13 +456,17 @@ void provision_operate_kept(struct daemon *d, const struct keeper_effect *fx)
 {
     const struct kept_guest *g = keeper_find(d->keeper, &fx->guest);
     struct operation o = {d, fx->guest, .kept = true, .op = fx->op, .domid = fx->domid};
+    struct hv_description edited;
     if (!g || g->is.want == WANT_NOTHING) {
         answer(&o, VI_ECANCELED, "");
         return;
     }
 
     o.disks = g->is.disks;
-    operate(&o, g->is.description, g->is.len);
+    if (fx->falls_back && guest_described(&g->is, &edited) && guest_fallback(&edited, &o.desc))
+        operate(&o, NULL, 0);
+    else
+        operate(&o, g->is.description, g->is.len);
 }
 
 /* The environment's guests are gone or were never made, so its definition is removed, too. */

@@ -99,6 +99,8 @@ static int do_stop(struct cli_client *c, struct args *a)
     const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_NUMBER("force", a->force));
     if ((err = cli_begin(c, "guest.stop", p, &r)))
         return err;
+    cli_print_doubts(&r);
+
     bool forgotten = cli_is_true(&r, "forgotten"), undecided = cli_is_true(&r, "undecided");
     if ((err = cli_await(c, NULL, NULL, &r)))
         return cli_ended(c, err);
