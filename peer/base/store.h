@@ -89,6 +89,7 @@ enum store_kind {
     STORE_MOVED = 33,       /* in format 1, a guest that Violin has migrated */
     STORE_GUEST = 36,       /* a guest's record: peer/common/keeper/record.h */
     STORE_GUEST_FILE = 37,  /* a guest's own file: peer/daemon/guests/file.c */
+    STORE_RULED = 38,       /* the name of a guest in a rule: peer/daemon/edits/rules.c */
     STORE_REGISTER = 40,    /* that this host witnesses: policy/survive/wire.h */
     STORE_REPLICA = 41,     /* this host's part in a protected guest: the same */
     STORE_RECIPE = 42,      /* what that guest is started from: peer/daemon/protect/recipe.h */

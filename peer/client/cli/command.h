@@ -30,7 +30,7 @@ struct args {
     const char *timeout;
     bool csv;
     const char *file, *address;
-    bool print;
+    bool print, undo;
     const char *autostart, *start_order, *start_delay;
     bool bring_back, standalone;
     const char *cdrom, *cloud, *firmware, *gateway, *min_memory, *user_data;

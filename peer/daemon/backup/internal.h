@@ -97,7 +97,7 @@ void backup_restore_ask(struct backup_job *j);
 __attribute__((format(printf, 3, 4))) void restore_obstacle(struct backup_job *j, int err,
                                                             const char *fmt, ...);
 /* Reads the job's manifest, and gives the guest its identity. name may be "". */
-void restore_identify(struct backup_job *j, const char *name);
+void restore_identify(struct backup_job *j, const char *name, bool replaces);
 /* The guest's environment if its grant will cover the guest; otherwise NULL. */
 const struct env *restore_granted_env(const struct backup_job *j);
 /* Could it be beside its original, or beside a guest of its name? False: ask again. */

@@ -270,7 +270,7 @@ static bool read_order(struct backup_job *j, struct rpc_call *call)
         !backup_param_id(call, "point", false, &point))
         return false;
 
-    restore_identify(j, name);
+    restore_identify(j, name, replace);
     j->is_clone = clone;
     if (clone && !j->is_new)
         restore_obstacle(j, VI_EEXIST, "a clone needs a name of its own");
@@ -315,7 +315,7 @@ void backup_take_point(struct backup_job *j, const struct point_restore *order)
     snprintf(j->file, sizeof j->file, "%s", order->file);
     snprintf(j->env, sizeof j->env, "%s", order->env ? order->env : "");
 
-    restore_identify(j, "");
+    restore_identify(j, "", false);
     j->m.disks.point = order->point;
 }
 

@@ -5,7 +5,6 @@
 #include "peer/base/fat.h"
 #include "peer/base/text.h"
 #include "peer/common/keeper/edited.h"
-#include "peer/daemon/edits/edits.h"
 #include "peer/daemon/provision/seed.h"
 
 /* The command rewrites a cloud guest's seed on its way. The guest never writes to that, so it need
@@ -32,10 +31,6 @@ static bool is_in_pool(const struct backup_job *j)
 void restore_plan_clone(struct backup_job *j)
 {
     struct manifest *m = &j->m;
-    const struct env *e = envs_by_id(j->d, &m->guest.vifs[0].environment);
-
-    if (!j->err && edits_is_name_of_node(e, m->guest.name))
-        restore_obstacle(j, VI_EEXIST, EDITS_NAME_OF_NODE, m->guest.name, e->def.name);
 
     guest_drop_option(m->guest.options, &GUEST_AUTHORED[1]);
     (void)hv_options_add(m->guest.options, GUEST_AUTHORED);

@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "peer/base/text.h"
+#include "peer/daemon/edits/edits.h"
 #include "peer/daemon/envs/locks.h"
 #include "peer/daemon/guests/guests.h"
 #include "peer/daemon/host/witness.h"
@@ -85,7 +86,19 @@ static const struct kept_guest *original_here(const struct backup_job *j)
     return g && g->is.want != WANT_NOTHING ? g : NULL;
 }
 
-void restore_identify(struct backup_job *j, const char *name)
+/* The guest may have been renamed since its backup, and another one have got the former name. */
+static void keep_present_name(struct backup_job *j)
+{
+    const struct kept_guest *original = original_here(j);
+    struct hv_description *g = &j->m.guest;
+    if (!original || !strcmp(original->is.name, g->name))
+        return;
+
+    guest_note_first_name(g->options, g->name);
+    memcpy(g->name, original->is.name, sizeof g->name);
+}
+
+void restore_identify(struct backup_job *j, const char *name, bool replaces)
 {
     struct manifest *m = &j->m;
     int err = manifest_decode(m, j->text, j->len);
@@ -98,6 +111,8 @@ void restore_identify(struct backup_job *j, const char *name)
     if (j->err)
         return;
 
+    if (replaces)
+        keep_present_name(j);
     j->is_new = name[0] && strcmp(name, m->guest.name) != 0;
     if (j->is_new)
         make_new(j->d, &m->guest, name);
@@ -312,6 +327,16 @@ static void judge_grant(struct backup_job *j)
         restore_obstacle(j, VI_EAUTH, "%s", why);
 }
 
+static void judge_new_name(struct backup_job *j)
+{
+    const struct hv_description *g = &j->m.guest;
+    const struct env *own = envs_by_id(j->d, &g->vifs[0].environment);
+    const struct env *reserver = edits_reserver_of(j->d, own, g->name);
+
+    if (j->is_new && reserver && !j->err)
+        restore_obstacle(j, VI_EEXIST, EDITS_NAME_OF_NODE, g->name, reserver->def.name);
+}
+
 /* Is the guest that comes back the one that the grant means by its name? */
 static bool is_owners(const struct backup_job *j, const struct env *e)
 {
@@ -404,6 +429,7 @@ bool restore_judge(struct backup_job *j, const struct roster *r)
     else
         judge_environments(j);
     judge_owner(j);
+    judge_new_name(j);
     j->has_original = original_stays_known(j, r);
     if (!j->is_new && !j->has_original && !j->recovers)
         judge_silence(j, r);

@@ -124,13 +124,32 @@ void rpc_calls_are_checked_by(rpc_gate *check)
     the_check = check;
 }
 
-void rpc_checked(struct rpc_call *call, struct daemon *d)
+bool rpc_keep_params(struct rpc_call *call)
+{
+    size_t len = (size_t)(call->params.end - call->params.p);
+    if (!(call->own_params = malloc(len + 1))) {
+        rpc_error(call, VI_ENOMEM, "out of memory");
+        return false;
+    }
+
+    call->params.p = memcpy(call->own_params, call->params.p, len);
+    call->params.end = call->params.p + len;
+    return true;
+}
+
+void rpc_pass_to(struct rpc_call *call, struct daemon *d,
+                 void (*method)(struct daemon *d, struct rpc_call *call))
 {
     uint8_t *params = call->own_params; /* the method may read them after its answer */
 
     call->own_params = NULL;
-    call->entry->method(d, call);
+    method(d, call);
     free(params);
+}
+
+void rpc_checked(struct rpc_call *call, struct daemon *d)
+{
+    rpc_pass_to(call, d, call->entry->method);
 }
 
 void rpc_go_on(struct rpc_call *call, struct daemon *d)
@@ -141,16 +160,10 @@ void rpc_go_on(struct rpc_call *call, struct daemon *d)
 
 static void begin(struct rpc_call *call, const struct rpc_entry *e, struct daemon *d)
 {
-    size_t len = (size_t)(call->params.end - call->params.p);
-
     call->entry = e;
-    if (!(call->own_params = malloc(len + 1))) {
-        rpc_error(call, VI_ENOMEM, "out of memory");
+    if (!rpc_keep_params(call))
         return;
-    }
 
-    call->params.p = memcpy(call->own_params, call->params.p, len);
-    call->params.end = call->params.p + len;
     const struct rpc_guard *guard = call->client ? call->client->rpc->guard : NULL;
     if (guard ? guard->allows(d, call, e) : !the_gate || !the_gate(d, call, e))
         rpc_go_on(call, d);

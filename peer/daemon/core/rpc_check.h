@@ -9,4 +9,10 @@
 void rpc_calls_are_checked_by(rpc_gate *check);
 void rpc_checked(struct rpc_call *call, struct daemon *d);
 
+/* For a method that checks something first: its parameters stay valid until it passes the call to
+ * another one. False: the call has its error. */
+bool rpc_keep_params(struct rpc_call *call);
+void rpc_pass_to(struct rpc_call *call, struct daemon *d,
+                 void (*method)(struct daemon *d, struct rpc_call *call));
+
 #endif

@@ -1,5 +1,5 @@
-/* Checks a draft: against its environment's grant, against all other guests, and last by the agent,
- * which judges it as a guest from another host. */
+/* Checks a draft: against libxl's rules, against its environment's grant, against all other guests,
+ * and last by the agent, which judges it as a guest from another host. */
 #include "peer/daemon/edits/internal.h"
 
 #include <stdio.h>
@@ -9,12 +9,8 @@
 #include "peer/daemon/apart/apart.h"
 #include "peer/daemon/envs/locks.h"
 #include "peer/daemon/envs/lookup.h"
+#include "xen/start_rules.h"
 #include "xen/storage_id.h"
-
-bool edits_is_name_of_node(const struct env *e, const char *name)
-{
-    return e && (e->template.len || envs_owner(e)[0]) && grant_node_number(e->def.name, name) >= 0;
-}
 
 static struct grant_size size_of(const struct draft *t)
 {
@@ -46,6 +42,7 @@ static bool suits_environment(struct draft *t)
 {
     struct hv_description *g = &t->next.is;
     const struct env *e = envs_by_id(t->d, &g->vifs[0].environment);
+    const struct env *reserver = edits_reserver_of(t->d, e, g->name);
     const struct grant_size size = size_of(t);
     bool joins = !vi_id_equal(&g->vifs[0].environment, &t->was.vifs[0].environment);
     char why[OBJECTION_TEXT];
@@ -54,9 +51,9 @@ static bool suits_environment(struct draft *t)
         return draft_refuse(t, VI_ESTATE, 0, "the environment of %s was removed", g->name);
     if (joins && apart_is_unsettled(t->d, &t->was.vifs[0].environment, &g->uuid))
         return draft_refuse(t, VI_ESTATE, 0, EDITS_UNSETTLED, g->name, "environment");
-    if (joins && edits_is_name_of_node(e, g->name))
+    if (reserver && (t->is_new || (joins && reserver == e)))
         return draft_refuse(t, VI_EEXIST, t->next.name_line, EDITS_NAME_OF_NODE, g->name,
-                            e->def.name);
+                            reserver->def.name);
     if (joins)
         guest_set_hosts_own(g->options, strcmp(e->def.home, t->d->me.cert.domain) != 0);
     if (guest_is_hosts_own(g->options) || !envs_if_granted(e, g->name))
@@ -79,6 +76,32 @@ static void warn_of_lost_lock(struct draft *t)
     if (leaves && envs_is_locked(former))
         objections_warn(&t->found, "%s leaves %s and its lock: see `violin guest lock`",
                         t->was.name, former->def.name);
+}
+
+static unsigned line_of(const struct draft *t, const struct start_fault *f)
+{
+    const char *text = t->text;
+    unsigned line = 0;
+
+    if (f->disk >= 0 || f->vif >= 0)
+        return f->disk >= 0 ? t->next.disk[f->disk].line : t->next.bridge[f->vif].line;
+
+    for (struct xl_statement s; xl_file_next(&text, &s);) {
+        if (!xl_piece_is(s.key, f->setting))
+            continue;
+        line = 1;
+        for (const char *c = t->text; c < s.key.at; c++)
+            line += *c == '\n';
+    }
+    return line;
+}
+
+static bool suits_libxl(struct draft *t)
+{
+    struct start_fault fault;
+
+    return start_rules_hold(&t->next.is, &fault) ||
+           draft_refuse(t, VI_EINVAL, line_of(t, &fault), "%s", fault.text);
 }
 
 static bool is_sound(struct draft *t)
@@ -131,33 +154,20 @@ static void on_tried(void *arg, int err, const char *detail)
         t->checked(t);
 }
 
-static void answer_needs(struct draft *t)
-{
-    struct vi_writer *w = draft_answer(t);
-
-    put_array_of(w, "needs", t->n_needs);
-    for (const struct draft_need *n = t->need; n < t->need + t->n_needs; n++) {
-        vi_open_map(w);
-        put_text(w, "kind", n->is_image ? "image" : "disk");
-        put_text(w, "path", n->place->text);
-        put_uint(w, "line", n->place->line);
-        if (!n->is_image)
-            put_text(w, "vdev", t->next.is.disks[n->place - t->next.disk].vdev);
-        vi_close(w);
-    }
-    draft_end(t);
-}
-
 static void ask_agent(struct draft *t)
 {
     struct hypervisor *h = host_hypervisor(t->d);
     struct hv_description trial;
 
     make_trial(t, &trial);
-    if (t->n_needs)
-        answer_needs(t);
-    else if (h->ops->can_create(h, &trial, on_tried, t))
+    if (t->only_checks && (t->n_needs || t->lacks_image)) {
+        on_tried(t, 0, ""); /* the agent would only miss what a check doesn't store */
+    } else if (t->n_needs) {
+        (void)draft_answer(t);
+        draft_end(t);
+    } else if (h->ops->can_create(h, &trial, on_tried, t)) {
         on_tried(t, VI_EIO, "its hypervisor can't be reached");
+    }
 }
 
 static bool has_bridges(struct draft *t)
@@ -176,7 +186,7 @@ void draft_check(struct draft *t, draft_step *then)
 {
     t->checked = then;
     warn_of_lost_lock(t);
-    if (is_sound(t) && suits_environment(t) && has_bridges(t))
+    if (is_sound(t) && suits_libxl(t) && suits_environment(t) && has_bridges(t))
         draft_check_unique(t, ask_agent);
 }
 

@@ -115,6 +115,8 @@ static void on_described(struct daemon *d, struct rpc_call *call,
     t->found = one->found;
     t->disks = one->disks;
     t->next.is = one->guest;
+    t->lacks_image = seed_belongs_to(&one->guest) && one->guest.has_kernel &&
+                     !image_here(d, one->guest.kernel); /* GRUB */
     edits_random_mac(d, t->next.is.vifs[0].mac);
     (void)hv_options_add(t->next.is.options, GUEST_AUTHORED);
     draft_check(t, on_checked);

@@ -24,6 +24,7 @@ void edits_free(struct daemon *d)
     }
     for (unsigned i = 0; i < EDITS_TEXTS; i++)
         free(d->edits->texts[i].text);
+    edits_rules_free(d);
     free(d->edits);
 }
 
@@ -90,6 +91,20 @@ bool draft_refuse(struct draft *t, int err, unsigned line, const char *fmt, ...)
     return false;
 }
 
+static void write_needs(const struct draft *t, struct vi_writer *w)
+{
+    put_array_of(w, "needs", t->n_needs);
+    for (const struct draft_need *n = t->need; n < t->need + t->n_needs; n++) {
+        vi_open_map(w);
+        put_text(w, "kind", n->is_image ? "image" : "disk");
+        put_text(w, "path", n->place->text);
+        put_uint(w, "line", n->place->line);
+        if (!n->is_image)
+            put_text(w, "vdev", t->next.is.disks[n->place - t->next.disk].vdev);
+        vi_close(w);
+    }
+}
+
 struct vi_writer *draft_answer(struct draft *t)
 {
     struct vi_writer *w = rpc_begin_map(t->call);
@@ -99,6 +114,8 @@ struct vi_writer *draft_answer(struct draft *t)
     put_text(w, "host", t->d->me.name);
     if (t->found.n)
         put_texts(w, "warnings", t->found.warning, t->found.n);
+    if (t->n_needs)
+        write_needs(t, w);
     return w;
 }
 
@@ -124,19 +141,80 @@ static bool is_at_rest(struct rpc_call *call, const struct meant *m)
     return true;
 }
 
-static bool may_change(struct daemon *d, struct rpc_call *call, enum job_kind job,
-                       const struct meant *m, struct hv_description *out)
+static bool may_begin(struct daemon *d, struct rpc_call *call, enum job_kind job,
+                      const struct meant *m)
 {
     const char *xl_command = job == JOB_RENAME ? "rename" : "config-update";
 
-    if (m->listed ? !guests_may_be_asked(d, call, m, job, xl_command)
-                  : !guests_may_begin(d, call, m, job))
+    return m->listed ? guests_may_be_asked(d, call, m, job, xl_command)
+                     : guests_may_begin(d, call, m, job);
+}
+
+static bool may_change(struct daemon *d, struct rpc_call *call, enum job_kind job,
+                       const struct meant *m, struct hv_description *out)
+{
+    if (!may_begin(d, call, job, m))
         return false;
     if (m->kept && guest_described(&m->kept->is, out))
         return is_at_rest(call, m);
 
     guests_take_in(d, call, m);
     return false;
+}
+
+static void on_described(void *arg, int err, const char *detail, const struct hv_description *desc)
+{
+    struct draft *t = arg;
+    bool may_pass = err == VI_EAGAIN || err == VI_ENOTFOUND || err == VI_ETIMEDOUT;
+
+    if (err) {
+        draft_refuse(t, may_pass ? VI_EAGAIN : VI_ESTATE, 0, "%s can't be described: %s",
+                     t->was.name, detail[0] ? detail : vi_strerror(err));
+        return;
+    }
+
+    t->was = *desc;
+    t->found_guest(t);
+}
+
+static void describe_domain(struct draft *t, const struct meant *m)
+{
+    if (!may_begin(t->d, t->call, JOB_EDIT, m) || !guests_may_take_in(t->d, t->call, m)) {
+        draft_free(t);
+        return;
+    }
+
+    t->is_of_xl = true;
+    t->domid = m->listed->domid;
+    strcpy(t->was.name, m->name);
+    if (guests_describe_domain(t->d, m->listed, on_described, t))
+        on_described(t, VI_EIO, "this host's hypervisor can't be reached", NULL);
+}
+
+void draft_find(struct draft *t, draft_step *then)
+{
+    struct meant m;
+
+    t->found_guest = then;
+    if (!guests_find(t->d, t->call, &m)) {
+        draft_free(t);
+    } else if (!m.kept) {
+        describe_domain(t, &m);
+    } else if (may_change(t->d, t->call, JOB_EDIT, &m, &t->was)) {
+        t->record_revision = m.kept->revision;
+        then(t);
+    } else {
+        draft_free(t);
+    }
+}
+
+/* Its description must still be that of its domain. */
+static bool is_still_of_xl(struct draft *t, const struct meant *m)
+{
+    if (m->kept || m->listed->domid != t->domid || !guest_has_devices_of(&t->was, m->listed) ||
+        strcmp(m->name, t->was.name) != 0)
+        return rpc_refuse(t->call, VI_EAGAIN, "%s was changed meanwhile: try again", m->name);
+    return may_begin(t->d, t->call, JOB_EDIT, m) && guests_may_take_in(t->d, t->call, m);
 }
 
 bool edits_find(struct daemon *d, struct rpc_call *call, enum job_kind job, struct meant *m,
@@ -148,7 +226,9 @@ bool edits_find(struct daemon *d, struct rpc_call *call, enum job_kind job, stru
 bool draft_find_again(struct draft *t, enum job_kind job, struct meant *m,
                       struct hv_description *out)
 {
-    if (guests_find_by_id(t->d, t->call, &t->was.uuid, m) && may_change(t->d, t->call, job, m, out))
+    *out = t->was;
+    if (guests_find_by_id(t->d, t->call, &t->was.uuid, m) &&
+        (t->is_of_xl ? is_still_of_xl(t, m) : may_change(t->d, t->call, job, m, out)))
         return true;
 
     draft_free(t);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/common/keeper/started.h"
 #include "peer/daemon/federation/visitors.h"
 
 #define TOO_LONG "the configuration of %s is too long to be edited"
@@ -17,28 +18,50 @@ static const char *revision_of(const char *text, char out[VI_ID_TEXT])
     return vi_id_format(&hash, out);
 }
 
-void edits_do_config(struct daemon *d, struct rpc_call *call)
+/* ---- `guest.config` ---- */
+
+static void answer_config(struct daemon *d, struct rpc_call *call, const struct hv_description *g,
+                          bool of_started)
 {
     char text[XL_FILE_SIZE], revision[VI_ID_TEXT];
-    struct hv_description desc;
-    struct meant m;
-    if (!guests_find(d, call, &m))
-        return;
+    struct hv_description started;
 
-    bool is_described = m.kept && guest_described(&m.kept->is, &desc);
-    if (!is_described && !edits_find(d, call, JOB_EDIT, &m, &desc))
-        return;
-    if (!guests_config(d, &desc, CONFIG_WITH_NAMES, text)) {
-        rpc_error(call, VI_EFULL, TOO_LONG, m.name);
+    bool fits = guests_config(d, g, CONFIG_WITH_NAMES, text);
+    revision_of(text, revision);
+    if (of_started && guest_started(g, &started))
+        fits &= guests_config(d, &started, CONFIG_WITH_NAMES, text);
+    if (!fits) {
+        rpc_error(call, VI_EFULL, TOO_LONG, g->name);
         return;
     }
 
     struct vi_writer *w = rpc_begin_map(call);
-    put_text(w, "name", m.name);
-    put_uuid(w, "uuid", &desc.uuid);
+    put_text(w, "name", g->name);
+    put_uuid(w, "uuid", &g->uuid);
     put_text(w, "text", text);
-    put_text(w, "revision", revision_of(text, revision));
+    put_text(w, "revision", revision);
     rpc_end(call);
+}
+
+static void on_found_for_config(struct draft *t)
+{
+    answer_config(t->d, t->call, &t->was, false);
+    draft_free(t);
+}
+
+void edits_do_config(struct daemon *d, struct rpc_call *call)
+{
+    struct hv_description desc;
+    struct draft *t;
+    struct meant m;
+    uint64_t of_started = 0;
+    if (!rpc_param_uint(call, "started", 1, &of_started) || !guests_find(d, call, &m))
+        return;
+
+    if (m.kept && guest_described(&m.kept->is, &desc))
+        answer_config(d, call, &desc, of_started);
+    else if ((t = draft_new(d, call)))
+        draft_find(t, on_found_for_config);
 }
 
 /* ---- the answer ---- */
@@ -102,6 +125,7 @@ static void answer(void *arg, enum guest_spread how)
 
     struct vi_writer *w = draft_answer(t);
     put_bool(w, "off", !t->runs);
+    put_flag(w, "as_started", t->is_as_started);
     put_array(w, "changes");
     (void)list_changes(t, w);
     vi_close(w);
@@ -140,7 +164,7 @@ static const char *fault_of_first_interface(const struct draft *t, const struct 
     bool leaves = !vi_id_equal(&g->vifs[0].environment, &t->was.vifs[0].environment);
     bool has_other_mac = memcmp(g->vifs[0].mac, t->was.vifs[0].mac, sizeof g->vifs[0].mac) != 0;
 
-    if (m->kept->is.origin == ORIGIN_MADE && (leaves || has_other_mac))
+    if (m->kept && m->kept->is.origin == ORIGIN_MADE && (leaves || has_other_mac))
         return "a node keeps the network and MAC address of its first interface: add another "
                "interface, or use `violin guest clone`";
     if (!leaves)
@@ -191,7 +215,7 @@ static bool keep_disks_of_domain(struct draft *t, const struct hv_description *p
         }
     }
 
-    bool fits = hv_options_add(g->options, GUEST_PENDING);
+    bool fits = t->is_as_started || hv_options_add(g->options, GUEST_PENDING);
     for (const struct hv_disk *k = present->disks; k < present->disks + present->n_disks; k++)
         if (guest_disk_holds_data(k) && !guest_same_data(g, k))
             fits &= guest_add_leaving_disk(g, k);
@@ -210,8 +234,40 @@ static bool is_as_it_was(struct draft *t, const struct hv_description *present)
                             present->name);
 
     /* The draft has taken over what no text shows, such as a lock. */
-    return keeper_find(t->d->keeper, &present->uuid)->revision == t->record_revision ||
+    return t->is_of_xl ||
+           keeper_find(t->d->keeper, &present->uuid)->revision == t->record_revision ||
            draft_refuse(t, VI_EAGAIN, 0, "%s was changed meanwhile: try again", present->name);
+}
+
+/* Is the text of the edit that of this description? */
+static bool is_like(struct draft *t, const struct hv_description *g)
+{
+    char text[XL_FILE_SIZE];
+
+    return guests_config(t->d, g, CONFIG_WITH_NAMES, text) && !strcmp(text, t->after);
+}
+
+/* False: it isn't known, since an earlier release has edited the running guest. */
+static bool find_started(struct draft *t, const struct meant *m,
+                         const struct hv_description *present, struct hv_description *out)
+{
+    if (guest_started(present, out)) {
+        t->is_as_started = is_like(t, out);
+        return true;
+    }
+
+    *out = *present;
+    if (m->listed)
+        guests_take_sizes(t->d, out, m->listed);
+    return !strstr(present->options, GUEST_PENDING);
+}
+
+/* A guest of `xl` becomes Violin's. */
+static bool take_from_xl(struct draft *t, const struct meant *m)
+{
+    guests_keep(t->d, m->listed);
+    return guest_status(t->d->keeper, &t->was.uuid).kept ||
+           draft_refuse(t, VI_EFULL, 0, "%s has too many guests", t->d->me.name);
 }
 
 static void store(struct draft *t, const struct hv_description *g)
@@ -223,14 +279,15 @@ static void store(struct draft *t, const struct hv_description *g)
     }
 
     t->claims = false;
-    daemon_record(t->d, EVENT_OF_GUEST, g->name, "an operator has edited %s", g->name);
+    if (list_changes(t, NULL))
+        daemon_record(t->d, EVENT_OF_GUEST, g->name, "an operator has edited %s", g->name);
     t->wait = (struct guest_wait){.guest = g->uuid, .done = answer, .arg = t};
     guests_await_standby(t->d, &t->wait);
 }
 
 static void on_checked(struct draft *t)
 {
-    struct hv_description present, edited = t->next.is;
+    struct hv_description present, started, edited = t->next.is;
     struct meant m;
     if (!draft_find_again(t, JOB_EDIT, &m, &present) || !is_as_it_was(t, &present))
         return;
@@ -241,31 +298,45 @@ static void on_checked(struct draft *t)
         return;
     }
 
+    if (!draft_suits_seed(t))
+        return;
+
+    bool knows_started = find_started(t, &m, &present, &started);
+    bool changes = list_changes(t, NULL) > 0;
+
     t->runs = m.listed != NULL;
+    guest_forget_started(&edited);
     withdraw_settings(&present, &edited);
     if (t->runs && !keep_disks_of_domain(t, &present, &edited))
         return;
+    if (changes && knows_started && !t->is_as_started && !guest_note_started(&edited, &started))
+        objections_warn(&t->found, "%s has so many settings that this edit can't be undone",
+                        edited.name);
 
-    if (t->only_checks || !list_changes(t, NULL))
+    if (t->only_checks || (!changes && !t->is_of_xl))
         answer(t, SPREAD_DONE);
-    else
-        store(t, &edited);
+    else if (!t->is_of_xl || take_from_xl(t, &m))
+        store(t, changes ? &edited : &present);
+}
+
+static void on_found(struct draft *t)
+{
+    guest_edit_settle(&t->was);
+    if (keeps_identity(t))
+        draft_resolve_and_check(t, on_checked);
 }
 
 void edits_do_edit(struct daemon *d, struct rpc_call *call)
 {
     char revision[VI_ID_TEXT];
-    struct hv_description was;
+    uint64_t ignores_seed = 0;
     struct draft *t;
-    struct meant m;
     if (!rpc_param_text(call, "revision", false, revision, sizeof revision) ||
-        !edits_find(d, call, JOB_EDIT, &m, &was) || !(t = draft_new(d, call)))
+        !rpc_param_uint(call, "ignore_seed", 1, &ignores_seed) || !(t = draft_new(d, call)))
         return;
 
     strcpy(t->revision, revision);
-    t->record_revision = m.kept->revision;
-    t->was = was;
-    guest_edit_settle(&t->was);
-    if (draft_take_text(t) && keeps_identity(t))
-        draft_resolve_and_check(t, on_checked);
+    t->ignores_seed = ignores_seed;
+    if (draft_take_text(t))
+        draft_find(t, on_found);
 }

@@ -11,8 +11,9 @@ void edits_free(struct daemon *d);
 
 /* Goes through the drafts whose names and addresses no other guest may take. *pos begins at 0. */
 const struct hv_description *edits_next_claim(const struct daemon *d, unsigned *pos);
-/* Would `env resize` or a grant take a guest of this name for a node of e, which may be NULL? */
-bool edits_is_name_of_node(const struct env *e, const char *name);
+/* The environment for whose node `env resize` or a grant would take a guest of this name, or NULL.
+ * `own` is the guest's own environment, and may be NULL. */
+const struct env *edits_reserver_of(struct daemon *d, const struct env *own, const char *name);
 #define EDITS_NAME_OF_NODE "the name `%s` is reserved for a node of %s: choose another"
 
 void edits_do_text(struct daemon *d, struct rpc_call *call);
@@ -20,5 +21,8 @@ void edits_do_config(struct daemon *d, struct rpc_call *call);
 void edits_do_create(struct daemon *d, struct rpc_call *call);
 void edits_do_edit(struct daemon *d, struct rpc_call *call);
 void edits_do_rename(struct daemon *d, struct rpc_call *call);
+/* These two pass the call on to provision/, unless another guest has the name of a new node. */
+void edits_do_env_make(struct daemon *d, struct rpc_call *call);
+void edits_do_env_resize(struct daemon *d, struct rpc_call *call);
 
 #endif

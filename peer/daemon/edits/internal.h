@@ -23,6 +23,7 @@ struct draft {
     struct daemon *d;
     struct rpc_call *call;
     bool is_new, only_checks;
+    bool is_of_xl;             /* it has no record yet, and `was` is from its domain */
     struct hv_description was; /* as it would have started; zero if it is new */
     struct cfg_guest next;
     struct objections found;
@@ -32,6 +33,7 @@ struct draft {
     char text[XL_FILE_SIZE];
     char imports[XL_FILE_SIZE]; /* lines of "HASH PATH" for files that have become images */
     bool takes_no_paths;
+    bool lacks_image; /* a check has only its hash */
     unsigned n_needs;
     struct draft_need {
         const struct cfg_place *place;
@@ -39,7 +41,7 @@ struct draft {
     } need[DRAFT_PLACES];
 
     /* checks.c, unique.c */
-    draft_step *checked, *is_unique;
+    draft_step *found_guest, *checked, *is_unique;
     bool claims;
     unsigned question;
 
@@ -50,7 +52,9 @@ struct draft {
     /* edit.c */
     char revision[VI_ID_TEXT], before[XL_FILE_SIZE], after[XL_FILE_SIZE];
     unsigned record_revision;
-    bool runs;
+    uint32_t domid;
+    bool runs, ignores_seed;
+    bool is_as_started;   /* the edit undoes all earlier ones since the guest's last start */
     uint32_t hot_plugged; /* a bit for each disk of `next` that the running guest is to get */
 
     /* rename.c */
@@ -65,6 +69,10 @@ struct edits {
         struct vi_id id;
         char *text;
     } texts[EDITS_TEXTS];
+
+    /* rules.c */
+    LIST_HEAD(, rule_watch) rule_watches;
+    vi_time next_rule_look;
 };
 
 /* drafts.c */
@@ -82,6 +90,9 @@ bool edits_find(struct daemon *d, struct rpc_call *call, enum job_kind job, stru
 /* The same for a draft's guest, after its checks have taken their time. */
 bool draft_find_again(struct draft *t, enum job_kind job, struct meant *m,
                       struct hv_description *out);
+/* As edits_find(), into t->was. But a guest of `xl` stays one. It calls `then` unless it ends the
+ * draft. */
+void draft_find(struct draft *t, draft_step *then);
 void edits_random_mac(struct daemon *d, uint8_t mac[6]);
 
 /* texts.c: reads the parameter `key`, or the text that KEY_id names. It frees no draft. */
@@ -99,5 +110,12 @@ void draft_check(struct draft *t, draft_step *then);
 void draft_check_unique(struct draft *t, draft_step *then);
 /* The field `stays`: what would keep the guest from migrating. */
 void draft_write_obstacles(const struct draft *t, struct vi_writer *w);
+
+/* seed.c */
+bool draft_suits_seed(struct draft *t);
+
+/* rules.c */
+void edits_rules_turn(struct daemon *d, vi_time now);
+void edits_rules_free(struct daemon *d);
 
 #endif

@@ -80,6 +80,8 @@ static void answer(void *arg, enum guest_spread how)
 /* The next command finds the guest by the list. */
 void edits_turn(struct daemon *d, vi_time now)
 {
+    edits_rules_turn(d, now);
+
     for (struct draft *t = LIST_FIRST(&d->edits->drafts), *next; t; t = next) {
         const struct hv_guest *domain = host_guest(d, &t->was.uuid);
         bool is_shown = !domain || !strcmp(domain->name, t->next.is.name);
@@ -191,12 +193,13 @@ void edits_do_rename(struct daemon *d, struct rpc_call *call)
     strcpy(t->next.is.name, name);
     (void)guest_first_name(was.options, first);
 
+    const struct env *reserver = edits_reserver_of(d, environment_of(t), name);
     if (!strcmp(name, m.name))
         answer(t, SPREAD_DONE);
     else if (finds_original_by_name(t))
         draft_refuse(t, VI_ESTATE, 0, EDITS_UNSETTLED, was.name, "name");
-    else if (edits_is_name_of_node(environment_of(t), name) && strcmp(name, first) != 0)
-        draft_refuse(t, VI_EEXIST, 0, EDITS_NAME_OF_NODE, name, environment_of(t)->def.name);
+    else if (reserver && strcmp(name, first) != 0)
+        draft_refuse(t, VI_EEXIST, 0, EDITS_NAME_OF_NODE, name, reserver->def.name);
     else
         draft_check_unique(t, on_unique);
 }

@@ -77,7 +77,11 @@ static bool resolve_image(struct draft *t, const struct cfg_place *p, uint8_t ha
 
     if (!may_name(t, p))
         return false;
-    if (find_import(t, p->text, hash) || !image_hash_parse(hash, p->text))
+    if (find_import(t, p->text, hash)) {
+        t->lacks_image |= !image_here(t->d, hash);
+        return true;
+    }
+    if (!image_hash_parse(hash, p->text))
         return true;
 
     const struct image_file *f =

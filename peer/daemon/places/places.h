@@ -40,6 +40,12 @@ void places_rules_snapshot(struct daemon *d, struct policy_snapshot *s);
 int places_rules_add(struct daemon *d, const char *name, struct policy_rule *rule, char *why,
                      size_t cap);
 int places_rules_remove(struct daemon *d, const char *name, unsigned number, char *why, size_t cap);
+/* Gives all rules that name one guest another in its place. */
+int places_rules_replace_guest(struct daemon *d, struct env *e,
+                               const uint8_t former[POLICY_RULE_TAG], const struct vi_id *guest,
+                               char *why, size_t cap);
+/* Has this host signed the page with the environment's i-th rule? */
+bool places_rules_signed_here(struct daemon *d, const struct env *e, unsigned i);
 /* The hook `set_rules` of envs/. */
 int places_rules_set(struct daemon *d, struct env *e, const struct env_value *v, char *why,
                      size_t cap);

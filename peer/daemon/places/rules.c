@@ -384,6 +384,59 @@ int places_rules_remove(struct daemon *d, const char *name, unsigned number, cha
     return err ? err : VI_ENOTFOUND;
 }
 
+/* False: the rule doesn't name `former`, or names `next` already. */
+static bool replace_tag(struct policy_rule *r, const uint8_t *former, const uint8_t *next)
+{
+    uint8_t *place = NULL;
+
+    for (unsigned i = 0; i < r->n; i++) {
+        if (!memcmp(r->guest[i], next, POLICY_RULE_TAG))
+            return false;
+        if (!memcmp(r->guest[i], former, POLICY_RULE_TAG))
+            place = r->guest[i];
+    }
+    if (place)
+        memcpy(place, next, POLICY_RULE_TAG);
+    return place != NULL;
+}
+
+int places_rules_replace_guest(struct daemon *d, struct env *e,
+                               const uint8_t former[POLICY_RULE_TAG], const struct vi_id *guest,
+                               char *why, size_t cap)
+{
+    uint8_t tag[POLICY_RULE_TAG];
+    struct env_rules page;
+    int err = net_check_env_right(d, why, cap);
+
+    policy_rule_tag(guest, tag);
+    for (unsigned i = 0; !err && i < e->n_rules; i++) {
+        struct policy_rule was = e->rule[i], next = was;
+        if (!replace_tag(&next, former, tag))
+            continue;
+
+        page_of(e, e->rule_page[i], &page);
+        for (unsigned k = 0; k < page.n; k++)
+            if (page.rule[k].number == next.number)
+                page.rule[k] = next;
+        if ((err = publish(d, e, &page, why, cap)))
+            break;
+
+        envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_RULE, .rule = was});
+        envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_RULE, .rule = next});
+    }
+    return err;
+}
+
+bool places_rules_signed_here(struct daemon *d, const struct env *e, unsigned i)
+{
+    struct gossip_record r;
+    struct vi_id key;
+
+    env_rules_key(&key, &e->def.id, e->rule_page[i]);
+    return gossip_record_get(d->gossip, ENV_RECORD_RULES, &key, &r) &&
+           vi_id_equal(&r.origin, &d->me.id);
+}
+
 int places_rules_set(struct daemon *d, struct env *e, const struct env_value *v, char *why,
                      size_t cap)
 {

@@ -10,6 +10,7 @@
 
 #include "peer/base/fail.h"
 #include "peer/daemon/core/rpc_fields.h"
+#include "peer/daemon/places/ruled.h"
 
 #define NAME_MAX_LEN 64 /* bytes of a guest's name, with NUL */
 #define ASKED_MOST   32 /* questions to other hosts for one rule */
@@ -113,6 +114,18 @@ static int add_once(struct making *m, char *why, size_t cap)
     return 0;
 }
 
+/* A guest may be gone before anybody looks at the rule. */
+static void remember_names(const struct making *m)
+{
+    const struct env *e = envs_by_name(m->d, m->env);
+
+    for (unsigned i = 0; e && i < m->rule.n; i++) {
+        const char *name = places_guest_name(m->d, m->rule.guest[i]);
+        if (name)
+            ruled_remember(m->d, e, m->rule.guest[i], name);
+    }
+}
+
 static void made(void *state)
 {
     struct making *m = state;
@@ -131,6 +144,8 @@ static void made(void *state)
                               m->name[i]);
     if (!err)
         err = add_once(m, why, sizeof why);
+    if (!err)
+        remember_names(m);
     if (!rpc_failed(m->call, err, why))
         answer(m->d, m->call, m->env);
 }

@@ -605,7 +605,7 @@ static bool complete(struct making *m)
         if (m->copy[i])
             provision_source_add(&m->spec.source, i, m->file[2 + i], m->spec.disk[i]);
     return size_copies(m) && (!cloud || complete_cloud(m, false)) && can_work(m) &&
-           (!cloud || (m->look && !m->add) || (m->check && !m->single) || complete_cloud(m, true));
+           (!cloud || (m->look && !m->add) || m->check || complete_cloud(m, true));
 }
 
 static void describe_single(struct making *m)

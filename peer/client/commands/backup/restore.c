@@ -443,13 +443,28 @@ static int restore(struct restoring *s)
     return 0;
 }
 
+/* The guest may have been renamed since its backup. */
+static const char *present_name(const struct restoring *s, char out[HV_NAME_MAX])
+{
+    char uuid[VI_UUID_TEXT];
+    const msgpack_object *there = NULL;
+    const msgpack_object *r =
+        cli_peek(s->c, "locate", CLI_PARAM("guest", vi_uuid_format(&s->m.guest.uuid, uuid)));
+
+    return cli_each(cli_get(r, "found"), &there) && cli_get_text(there, "name", out, HV_NAME_MAX)
+               ? out
+               : s->m.guest.name;
+}
+
 static int confirm_replacing(const struct restoring *s)
 {
+    char name[HV_NAME_MAX];
+
     if (!s->a->replace || s->a->check || !cli_may_ask(s->a))
         return CLI_OK;
 
     fprintf(stderr, "This replaces these parts of %s with those of %s:\n  its configuration\n",
-            s->m.guest.name, s->a->arg[0]);
+            present_name(s, name), s->a->arg[0]);
     for (unsigned i = 0; i < s->m.disks.n; i++)
         fprintf(stderr, "  its disk %s\n", manifest_vdev(&s->m, i));
     if (s->m.disks.n)

@@ -110,7 +110,8 @@ static bool hash_file(int fd, char out[HASH_TEXT])
     return n == 0;
 }
 
-static int import_image(struct imports *im, const msgpack_object *need)
+/* A check only tells the peer the file's hash. */
+static int import_image(struct imports *im, const msgpack_object *need, bool only_checks)
 {
     const char *path = cli_text(need, "path");
     char hash[HASH_TEXT];
@@ -118,8 +119,9 @@ static int import_image(struct imports *im, const msgpack_object *need)
     if (fd < 0)
         return refuse_need(im, need, strerror(errno));
 
-    int err = hash_file(fd, hash) ? cli_import_image(&im->line, fd, hash, basename(path))
-                                  : refuse_need(im, need, "an image must be a readable file");
+    int err = hash_file(fd, hash) ? 0 : refuse_need(im, need, "an image must be a readable file");
+    if (!err && !only_checks)
+        err = cli_import_image(&im->line, fd, hash, basename(path));
     close(fd);
     if (!err)
         vi_text_add(im->images, sizeof im->images, "%s %s\n", hash, path);
@@ -152,12 +154,13 @@ static int import_one(struct imports *im, const struct args *a, const struct cli
         return refuse_need(im, need, "use `violin image add` or `violin disk adopt`, and its name");
     if (a->check && access(path, R_OK))
         return refuse_need(im, need, strerror(errno));
-    if (a->check) {
-        fprintf(stderr, "%s isn't Violin's yet, so Xen wasn't asked about the guest\n", path);
-        return 0;
-    }
-    return cli_text_is(need, "kind", "image") ? import_image(im, need)
-                                              : adopt_disk(im, cli_text(r, "name"), need);
+    if (cli_text_is(need, "kind", "image"))
+        return import_image(im, need, a->check);
+    if (!a->check)
+        return adopt_disk(im, cli_text(r, "name"), need);
+
+    fprintf(stderr, "%s isn't Violin's yet, so Xen wasn't asked about the guest\n", path);
+    return 0;
 }
 
 /* An adopted disk keeps its contents. */
@@ -183,7 +186,8 @@ static int call(struct cli_client *c, const struct args *a, const struct cli_gue
 
     err = cli_try(c, g->method,
                   CLI_PARAMS(g->guest, P_LONG_TEXT("text", text), P_TEXT("revision", g->revision),
-                             P_TEXT_IF(images[0], "imports", images), P_FLAG("check", a->check)),
+                             P_TEXT_IF(images[0], "imports", images), P_FLAG("check", a->check),
+                             P_FLAG("ignore_seed", g->ignores_seed)),
                   r);
     if (!err || !c->code)
         return err;
@@ -210,7 +214,7 @@ int cli_config_submit(struct cli_client *c, const struct args *a, const struct c
     cli_client_beside(&im.line, c, "");
     while (!err && !c->other[0] && cli_each(cli_get(r, "needs"), &need))
         err = import_one(&im, a, g, r, need);
-    if (!err && !c->other[0] && !a->check)
+    if (!err && !c->other[0])
         err = call(c, a, g, im.images, r);
 
     need = NULL;

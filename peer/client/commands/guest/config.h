@@ -26,6 +26,7 @@ struct cli_guest_config {
     const char *revision; /* may be NULL */
     const char *source;   /* how errors name the text */
     char text[XL_FILE_SIZE];
+    bool ignores_seed;
 };
 /* path: "-" is standard input. */
 int cli_config_read(struct cli_guest_config *g, const char *path);

@@ -12,6 +12,7 @@
 #include "peer/client/commands/guest/config.h"
 
 #define DISK_NAMES_TRIED 99
+#define CONFIG_PARAMS(a) CLI_PARAMS(P_TEXT("guest", (a)->arg[0]), P_FLAG("started", (a)->undo))
 
 struct editing {
     struct cli_client *c;
@@ -33,6 +34,11 @@ static void print_changes(const struct args *a, const msgpack_object *r)
         vi_text_item(list, sizeof list, ", ", "%s", cli_text_of(key));
     if (!list[0]) {
         printf("%s is unchanged\n", name);
+        return;
+    }
+    if (cli_is_true(r, "as_started")) {
+        printf("%s: these settings %s as at its last start again: %s\n", name,
+               a->check ? "would be" : "are", list);
         return;
     }
 
@@ -87,7 +93,7 @@ static int find_guest(struct editing *e, msgpack_object *r)
     c->found = false;
     c->finds = "guest";
 
-    int err = cli_call(c, "guest.config", CLI_PARAM("guest", e->a->arg[0]), r);
+    int err = cli_call(c, "guest.config", CONFIG_PARAMS(e->a), r);
     if (!err)
         (void)cli_get_text(r, "uuid", e->uuid, sizeof e->uuid);
     return err;
@@ -205,16 +211,39 @@ static int print_config(struct cli_client *c, const struct args *a)
     if (a->file || a->check)
         return cli_usage("`--print` changes nothing: leave out `--file` and `--check`");
 
-    int err = cli_order(c, a, "guest.config", CLI_PARAM("guest", a->arg[0]), &r);
+    int err = cli_order(c, a, "guest.config", CONFIG_PARAMS(a), &r);
     return err || a->json ? err : write_text(STDOUT_FILENO, &r);
+}
+
+/* It is an edit like any other, so the guest can't get back what another one has by now. */
+static int undo(struct editing *e)
+{
+    msgpack_object r;
+    int err = find_guest(e, &r);
+    if (err)
+        return err;
+
+    const msgpack_object *text = cli_get(&r, "text");
+    if (!text || text->type != MSGPACK_OBJECT_STR || text->via.str.size > HV_FILE_MAX)
+        return cli_fail("the answer of the guest's host can't be read");
+
+    memcpy(e->config.text, text->via.str.ptr, text->via.str.size);
+    (void)cli_get_text(&r, "revision", e->revision, sizeof e->revision);
+    e->config.revision = e->revision;
+    e->config.source = "the text of `--undo --print`";
+    e->config.ignores_seed = true;
+    return submit(e);
 }
 
 static int do_edit(struct cli_client *c, struct args *a)
 {
     struct editing e = {c, a, .config = {"guest.edit", .guest = P_TEXT("guest", e.uuid)}};
 
+    e.config.ignores_seed = a->force;
     if (a->print)
         return print_config(c, a);
+    if (a->undo)
+        return a->file ? cli_usage("`--undo` takes no text: leave out `--file`") : undo(&e);
     if (!a->file && isatty(STDIN_FILENO))
         return edit_in_editor(&e);
 
@@ -305,6 +334,8 @@ static const struct cli_option edit_options[] = {
     CLI_FLAG("print", 0, print, "Only print the configuration."),
     CLI_VALUE("file", 0, "FILE", file, "Take the whole new configuration from this file."),
     CLI_FLAG("check", 0, check, "Only say what would change."),
+    CLI_FLAG("undo", 0, undo, "Return to the configuration with which the guest has last started."),
+    CLI_FLAG("ignore-seed", 0, force, "Accept other addresses than cloud-init has configured."),
     {0}};
 
 static const struct cli_option add_disk_options[] = {
@@ -324,8 +355,10 @@ const struct cli_command cli_guest_edit_commands[] = {
          "a guest to its host, such as `pci`, are refused.\n"
          "The changes apply at the guest's next start; a reboot isn't enough. Only a further "
          "writable disk is attached at once. No edit deletes a disk.\n"
-         "A guest that `xl` has made is Violin's from now on, even after `--print`. Its file "
-         "isn't changed.",
+         "If libxl refuses the edit at a host's boot or in a failover, the guest starts without "
+         "it.\n"
+         "An edit makes a guest of `xl` Violin's, and doesn't change its file. `--print` and "
+         "`--check` change nothing.",
      .options = edit_options,
      .ask = do_edit},
     {.name = "guest rename",
