@@ -1,6 +1,7 @@
 """At the end of a seed, hosts may be lost for good. The operator does what the manual says, and all work must finish."""
 import contextlib
 import random
+import re
 
 from mishaps import FAILOVER, PowerCut
 from model import ANY, HOSTS, allows
@@ -68,6 +69,14 @@ def decide_for_the_living(world, is_wanted):
                 call(host.socket, "handover.resolve", {"id": handover["id"], "action": action})
                 decided.append(handover["guest"])
     return decided
+
+
+def rule_against_failover(world, env):
+    """The number of a rule that keeps a standby from starting a guest of a lost host, or None."""
+    for host in world.home if world.lost else ():
+        for warning in call(host.socket, "status", {})["warnings"]:
+            if found := re.match(rf"{env}-\S+ has lost its host .* here: rule (\d+)", warning):
+                return int(found[1])
 
 
 def losses(world):

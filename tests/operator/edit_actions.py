@@ -6,7 +6,7 @@ from command import Command
 from disk_actions import ATTACHED_MOST, ROOT_IMAGE
 from env_actions import EDIT_WAITS
 from guest_actions import GUESTS_MOST
-from model import HOME, Disk, Guest, require
+from model import ANY, HOME, Disk, Guest, require
 from refusals import explains, it_is_protected, jobs_beside, outage, policy
 
 
@@ -41,6 +41,18 @@ class Edit(Action):
 
     def apply(self, state):
         state.change_guest(self.guest, memory=self.memory)
+
+
+class Undo(Action):
+    """The model doesn't know when a guest has last started."""
+    kind, job, weight = "guest edit --undo", "guest.edit", 1
+
+    def choose(self, state):
+        require(self.take_guest(state).kept is True)
+        return f"guest edit {self.guest} --undo"
+
+    def apply(self, state):
+        state.change_guest(self.guest, memory=ANY, vcpus=ANY, on_crash=ANY)
 
 
 class Rename(Action):

@@ -18,10 +18,11 @@ import lock_actions  # noqa: F401; it registers its actions
 import refusals
 import replica_actions
 import verify_actions  # noqa: F401; it registers itself
+import xl_actions
 from jobs import TABLE
 from mishaps import FAILOVER
 from model import ANY, Impossible, State, distinct, outcomes, reconcile
-from observe import Observation, Restless, env_of, insist
+from observe import Observation, Restless, env_of, insist, rule_key
 from stage import UNREACHABLE, call, clock
 from undecided import give_back
 
@@ -257,7 +258,7 @@ class Lane:
 
     def shutdown_may_be_undone(self):
         """For some seconds Violin can't tell `xl shutdown` from a reboot, and starts the guest if its host fails."""
-        return any(action.kind == "xl shutdown" and mishap.is_outage and mishap.host.name == action.on
+        return any(action.kind in ("xl shutdown", "xl save") and mishap.is_outage and mishap.host.name == action.on
                    for action in self.round for mishap in self.mishaps())
 
     def news_may_be_lost(self):
@@ -268,9 +269,11 @@ class Lane:
         """Returns the state, the copies of disks, and the complaints."""
         may_change_them = env_actions.Setting, env_actions.Apply, env_actions.Create
         asks_domains = any(isinstance(action, may_change_them) for action in self.round)  # That asks all hosts.
-        seen = Observation(self.world, self.surveyor, self.env, asks_domains)
+        compares_edits = any(isinstance(action, xl_actions.NetworkAttach) for action in self.history)
+        seen = Observation(self.world, self.surveyor, self.env, asks_domains, compares_edits)
         insist(not any(mishap.host in self.world.lost and not mishap.over.is_set() for mishap in self.mishaps()),
                "a host has been lost meanwhile")
+        insist(not self.removes_rule_against_failover(seen.state), "a failover has waited for a rule")
         if seen.state.settings:
             seen.state.settings.setdefault("allowed", self.state.settings.get("allowed", False))
 
@@ -309,6 +312,22 @@ class Lane:
 
     def is_own(self, name):
         return env_of(name) == self.env
+
+    def removes_rule_against_failover(self, seen):
+        """No host lists such a guest, but it would start as soon as another one makes way for it."""
+        number = seen.protected and seen.rules and disaster.rule_against_failover(self.world, self.env)
+        if not number:
+            return False
+
+        authority = self.world.home[0].socket
+        for rule in call(authority, "env.rules", {"name": self.env})["rules"]:
+            if rule["number"] == number:
+                call(authority, "env.rule.remove", {"name": self.env, "number": number})
+                self.world.log(self.env, f"-- rule {number} holds a failover up, and is removed")
+                for state in self.possible + self.passed:
+                    state.settings.pop(rule_key(rule), None)
+        clock.sleep(FAILOVER)
+        return True
 
     def decide_migrations(self):
         if any(mishap.is_a("power cut") for mishap in self.mishaps()):

@@ -102,9 +102,10 @@ def settings_on(host, env):
 class Observation:
     """One environment at rest. Raises Restless, or what a question to a host raises."""
 
-    def __init__(self, world, surveyor, env, asks_domains):
+    def __init__(self, world, surveyor, env, asks_domains, compares_edits):
         guests, domains, self.copies = surveyor.fresh(env)
         self.state, self.users = State(), {}
+        self.compares_edits = compares_edits
 
         running = {(host, domain["name"]): domain for host, domain in domains}
         for host, guest in guests:
@@ -134,6 +135,8 @@ class Observation:
 
         if domain:
             self.check_writes(host, domain)
+            if self.compares_edits:
+                self.check_edit(host, name)
             disks = domain["disks"]
         else:
             disks = [disk["id"] for disk in call(host.socket, "guest.remove", {"guest": name, "check": 1})["disks"]]
@@ -142,6 +145,13 @@ class Observation:
 
         self.state.guests[name] = Guest(host.name, bool(domain), shown.get("boot_mib", ANY), shown.get("vcpus", ANY),
                                         shown.get("on_crash", ANY), kept="boot_mib" in shown)
+
+    @staticmethod
+    def check_edit(host, name):
+        """The operator's edits leave interfaces alone, so the next start has those that `xl` has left."""
+        now = call(host.socket, "guest.details", {"guest": name})
+        has, gets = (sorted(interface["mac"] for interface in devices["interfaces"]) for devices in (now, now.get("next_start", now)))
+        insist(has == gets, f"{name} has the interfaces {has}, and its edit has {gets}")
 
     @staticmethod
     def check_writes(host, domain):
