@@ -479,6 +479,14 @@ static void ask_writers(struct beginning *b)
         not_begun(b, VI_EFULL, too_many_questions);
 }
 
+/* libxl would refuse such a guest only after its disks are copied. */
+static bool is_paused_by_hand(struct daemon *d, const struct hv_guest *g)
+{
+    const struct guest_view view = guest_status(d->keeper, &g->uuid).view;
+
+    return g->state == HV_PAUSED && !g->incoming && !view.fenced && !host_copy(d, &g->uuid);
+}
+
 static void on_listed(void *arg, int err, const struct hv_guest *guests, unsigned n)
 {
     struct beginning *b = arg;
@@ -487,9 +495,15 @@ static void on_listed(void *arg, int err, const struct hv_guest *guests, unsigne
         return;
     }
 
-    for (unsigned i = 0; i < n; i++)
-        if (vi_id_equal(&guests[i].uuid, &b->guest))
-            b->own_kb = guests[i].own_kb;
+    for (const struct hv_guest *g = guests; g < guests + n; g++) {
+        if (!vi_id_equal(&g->uuid, &b->guest))
+            continue;
+        if (is_paused_by_hand(b->d, g)) {
+            not_begun(b, VI_ESTATE, "it is paused: use `xl unpause` first");
+            return;
+        }
+        b->own_kb = g->own_kb;
+    }
     ask_writers(b);
 }
 
@@ -504,10 +518,12 @@ static void on_described(void *arg, int err, const char *detail, const struct hv
     if (!net_is_member(b->d, &b->peer))
         hv_options_drop_passwords(b->description.options);
 
-    /* No event tells of an `xl mem-set`, and only a list says whose change it was. */
+    /* No event tells of an `xl mem-set`, and only a list says whose change it was. Nor does one
+     * tell of an `xl unpause`. */
     const struct hv_guest *have = host_guest(b->d, &b->guest);
     struct hypervisor *h = host_hypervisor(b->d);
-    if (!have || have->target_kb == (desc->wanted_kb ? desc->wanted_kb : desc->target_kb))
+    const uint64_t target_kb = desc->wanted_kb ? desc->wanted_kb : desc->target_kb;
+    if (!have || (have->target_kb == target_kb && have->state != HV_PAUSED))
         ask_writers(b);
     else if ((err = h->ops->list(h, on_listed, b)))
         on_listed(b, err, NULL, 0);
@@ -596,9 +612,6 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
     if (guest_is_ending(&s))
         return vi_fail(call ? VI_EAGAIN : VI_ESTATE, why, cap, "%s is %s: try again in a moment",
                        g->name, guest_state_name(s.state));
-    if (s.state == STATUS_PAUSED && !host_copy(d, guest)) /* libxl says so only after the disks */
-        return vi_fail(VI_ESTATE, why, cap, "%s is paused: use `xl unpause %s` first", g->name,
-                       g->name);
     if (!g->movable) {
         snprintf(why, cap, "%s can't migrate: %s", g->name[0] ? g->name : "the guest",
                  g->why_not[0] ? g->why_not
