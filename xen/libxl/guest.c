@@ -185,6 +185,19 @@ static bool can_be_asked(struct backend_op *op)
 
 /* Asks the guest to power off. That it was asked is all that is known when this ends. An HVM guest
  * without drivers for Xen only notices a power button. */
+void backend_tell_of_lost_update(const struct backend_op *op)
+{
+    const struct hv_event ev = {HV_EV_UPDATE_IGNORED, op->domid, .uuid = op->uuid};
+    struct backend *lx = op->lx;
+    uint8_t *text = NULL;
+    int len = 0;
+
+    if (!libxl_userdata_retrieve(lx->ctx, op->domid, "xl", &text, &len) && len > 0 &&
+        lx->base.on_event && !lx->closing)
+        lx->base.on_event(lx->base.event_arg, &ev);
+    free(text);
+}
+
 void backend_step_shutdown(struct backend_op *op)
 {
     libxl_ctx *ctx = op->lx->ctx;
@@ -192,6 +205,7 @@ void backend_step_shutdown(struct backend_op *op)
 
     if (!can_be_asked(op))
         return;
+    backend_tell_of_lost_update(op);
     rc = libxl_domain_shutdown(ctx, op->domid, backend_how(op, ended));
     if (rc == ERROR_NOPARAVIRT)
         rc = libxl_send_trigger(ctx, op->domid, LIBXL_TRIGGER_POWER, 0, backend_how(op, ended));
@@ -225,6 +239,7 @@ void backend_step_destroy(struct backend_op *op)
     if (!backend_guest_state(op, &state, NULL) || !backend_alone(op) ||
         !backend_shared_of_guest(op))
         return;
+    backend_tell_of_lost_update(op);
     backend_memory_forget(op->lx, &op->uuid);
     backend_own_forget(op->lx, &op->uuid);
     backend_will_destroy(op);

@@ -629,6 +629,9 @@ void backend_step_resume(struct backend_op *op);
 void backend_step_destroy(struct backend_op *op);
 void backend_step_shutdown(struct backend_op *op);
 void backend_step_ask_reboot(struct backend_op *op);
+/* Before op ends a domain: only `xl` reads the text of its `config-update`, which goes with that.
+ */
+void backend_tell_of_lost_update(const struct backend_op *op);
 
 /* ---- memory.c: the balloon, and what a guest was configured with */
 uint64_t backend_free_kb(struct backend *lx);

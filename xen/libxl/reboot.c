@@ -338,19 +338,6 @@ static libxl_action_on_shutdown wanted(const libxl_domain_config *c, enum hv_rea
     }
 }
 
-/* Only `xl` reads the text that its `config-update` stores, and that goes with the domain. */
-static void tell_of_ignored_update(struct backend *lx, const struct backend_dom *dom)
-{
-    const struct hv_event ev = {HV_EV_UPDATE_IGNORED, dom->domid, .uuid = dom->uuid};
-    uint8_t *text = NULL;
-    int len = 0;
-
-    if (!libxl_userdata_retrieve(lx->ctx, dom->domid, "xl", &text, &len) && len > 0 &&
-        lx->base.on_event && !lx->closing)
-        lx->base.on_event(lx->base.event_arg, &ev);
-    free(text);
-}
-
 void backend_act(struct backend *lx, struct backend_dom *dom)
 {
     struct backend_op *op = backend_op_new(lx, begin);
@@ -396,7 +383,7 @@ void backend_act(struct backend *lx, struct backend_dom *dom)
                                       : "kept as it is");
     op->restart = action == HV_ACT_RESTART;
     if (op->restart)
-        tell_of_ignored_update(lx, dom);
+        backend_tell_of_lost_update(op);
     if (action == HV_ACT_PRESERVE)
         backend_finish(op, 0, "%s", "");
 }

@@ -262,6 +262,8 @@ bool sim_xl_knows(const char *command);
 int sim_xl_take_saved(struct sim *s, const char *name, struct sim_guest *out);
 /* The guest is about to reboot. */
 void sim_xl_reboots(struct sim *s, struct sim_guest *g);
+/* Its domain is about to end otherwise. */
+void sim_xl_tell_of_lost_update(struct sim *s, const struct sim_guest *g);
 
 /* control.c: the control socket */
 struct sim_control *sim_control_open(struct sim *s, char *why, size_t why_size);

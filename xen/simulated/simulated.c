@@ -430,6 +430,7 @@ static int op_destroy(struct hypervisor *h, uint32_t domid, const struct vi_id *
     struct sim_job *j = guest_job(h, domid, uuid, done, arg, &g);
     if (!j || !g)
         return j ? 0 : VI_ENOMEM;
+    sim_xl_tell_of_lost_update(j->sim, g);
     sim_drop(j->sim, g);
     return sim_job_finish(j, 0, "");
 }
@@ -443,6 +444,8 @@ static int ask_to_end(struct hypervisor *h, uint32_t domid, const struct vi_id *
         return j ? 0 : VI_ENOMEM;
     if (g->state != HV_RUNNING)
         return sim_job_finish(j, VI_ESTATE, "the guest isn't running");
+    if (reason == HV_POWEROFF)
+        sim_xl_tell_of_lost_update(j->sim, g);
     if (!g->cfg.load.deaf)
         sim_guest_shutdown(j->sim, g, reason);
     return sim_job_finish(j, 0, "");

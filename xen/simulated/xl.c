@@ -107,14 +107,20 @@ static int config_update(struct sim *s, struct sim_guest *g, const char *words)
     return 0;
 }
 
-void sim_xl_reboots(struct sim *s, struct sim_guest *g)
+void sim_xl_tell_of_lost_update(struct sim *s, const struct sim_guest *g)
 {
     const struct hv_event ignored = {HV_EV_UPDATE_IGNORED, g->domid, .uuid = g->cfg.uuid};
 
+    if (g->updated_mib && s->hv.on_event && !s->closing)
+        s->hv.on_event(s->hv.event_arg, &ignored);
+}
+
+void sim_xl_reboots(struct sim *s, struct sim_guest *g)
+{
     if (g->updated_mib && g->is_of_xl)
         g->cfg.max_kb = (uint64_t)g->updated_mib << 10;
-    else if (g->updated_mib && s->hv.on_event && !s->closing)
-        s->hv.on_event(s->hv.event_arg, &ignored);
+    else
+        sim_xl_tell_of_lost_update(s, g);
 }
 
 /* ---- save and restore ---- */

@@ -160,7 +160,7 @@ static void update_ignored(struct daemon *d, const struct vi_id *uuid)
     const char *name = g ? g->name : vi_uuid_format(uuid, text);
 
     daemon_warn(d, WARN_LOST,
-                "%s reboots without the text of `xl config-update`, since `xl` hasn't started it: "
+                "%s loses the text of `xl config-update`, which only a reboot by `xl` applies: "
                 "use `violin guest edit`",
                 name);
     daemon_warning_lapses(d, WARN_LOST);
