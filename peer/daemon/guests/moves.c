@@ -144,6 +144,7 @@ static void keep_as(struct daemon *d, const struct handover_guest *offered,
     /* No limit of another domain's guests was checked for that description. */
     if (e && strcmp(e->def.home, d->me.cert.domain) != 0)
         guest_forget_started(desc);
+    images_fetch_for_fallback(d, desc, NULL);
     guest_detached_copy(desc->options, offered->options);
     if (!desc->kept || keep_made(d, offered, desc, came) == VI_EFULL)
         keep_migrated(d, offered, desc, came);

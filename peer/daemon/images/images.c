@@ -15,6 +15,7 @@
 #include "peer/base/text.h"
 #include "peer/base/thread.h"
 #include "peer/base/log.h"
+#include "peer/common/keeper/started.h"
 #include "peer/daemon/images/paths.h"
 #include "peer/daemon/images/stored.h"
 
@@ -250,15 +251,23 @@ static bool among(uint8_t of[][IMAGE_HASH], unsigned n, const uint8_t hash[IMAGE
     return false;
 }
 
+bool image_may_start(const struct hv_description *desc, const uint8_t hash[IMAGE_HASH])
+{
+    uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
+    struct hv_description former;
+
+    return among(of, image_of_description(desc, of), hash) ||
+           (guest_started(desc, &former) && among(of, image_of_description(&former, of), hash));
+}
+
 /* Looks among the guests that this host keeps, also those that don't run, since they may start
  * again. */
 static const char *kept_guest(struct daemon *d, const uint8_t hash[IMAGE_HASH])
 {
     const struct hv_description *kept;
-    uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
     unsigned pos = 0;
     while ((kept = d->images->hooks->kept_guest(d, &pos)))
-        if (among(of, image_of_description(kept, of), hash))
+        if (image_may_start(kept, hash))
             return kept->name;
 
     const char *protected = d->images->hooks->protected_guest(d, hash);
@@ -303,8 +312,7 @@ void image_users(struct daemon *d, const uint8_t hash[IMAGE_HASH], char *out, si
             n++ < IMAGE_USERS_NAMED)
             vi_text_item(out, cap, ", ", "%s", host_guests(d)->guest[i].name);
     while ((kept = d->images->hooks->kept_guest(d, &pos)))
-        if (among(of, image_of_description(kept, of), hash) && !is_listed(d, &kept->uuid) &&
-            n++ < IMAGE_USERS_NAMED)
+        if (image_may_start(kept, hash) && !is_listed(d, &kept->uuid) && n++ < IMAGE_USERS_NAMED)
             vi_text_item(out, cap, ", ", "%s", kept->name);
 
     if (n > IMAGE_USERS_NAMED)
@@ -442,6 +450,16 @@ void images_needed(struct daemon *d, const struct hv_description *desc, const st
                  "its image %.12s " PHRASE_IMAGE_FETCHED " (%u %%): try again when it is here",
                  image_hash_format(of[i], hex), v.chunks ? 100 * v.have / v.chunks : 0);
     }
+}
+
+void images_fetch_for_fallback(struct daemon *d, const struct hv_description *edited,
+                               const struct vi_id *from)
+{
+    struct hv_description fallback;
+    char why[IMAGE_WHY];
+
+    if (guest_fallback(edited, &fallback))
+        images_needed(d, &fallback, from, why, sizeof why);
 }
 
 bool images_awaited(const char *refusal)

@@ -39,6 +39,8 @@ const char *image_name_like(const struct daemon *d, const char *text);
 /* The hashes of the images that a guest is made from: returns how many of out[IMAGE_OF_GUEST] it
  * filled in. */
 unsigned image_of_description(const struct hv_description *desc, uint8_t out[][IMAGE_HASH]);
+/* Is it one of those, or of those from before the guest's edit, to which the guest may return? */
+bool image_may_start(const struct hv_description *desc, const uint8_t hash[IMAGE_HASH]);
 
 /* Makes images of these guests' other files, and keeps the guests here until then. (take.c) */
 void images_pin(struct daemon *d, struct hv_guest *guests, unsigned n);
@@ -55,6 +57,9 @@ int images_obtain(struct daemon *d, const uint8_t hash[IMAGE_HASH], const struct
  * reason to refuse the guest for now, and stays as it is if all images are here. */
 void images_needed(struct daemon *d, const struct hv_description *desc, const struct vi_id *from,
                    char *why, size_t cap);
+/* The same for a start without the guest's edit. Nothing waits for these. `from` may be NULL. */
+void images_fetch_for_fallback(struct daemon *d, const struct hv_description *edited,
+                               const struct vi_id *from);
 /* Does another host refuse a guest only until it has fetched its images? */
 bool images_awaited(const char *refusal);
 /* Is the image being fetched? (download.c) */

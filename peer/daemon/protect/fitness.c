@@ -38,8 +38,10 @@ static void on_checked(void *arg, int err, const char *detail)
     snprintf(why, sizeof why, "%s", detail);
     pg->step_due = 0;
     pg->checked = !err;
-    if (!err)
+    if (!err) {
         pg->proved_at = daemon_now();
+        images_fetch_for_fallback(pg->d, &pg->recipe.description, &pg->owner);
+    }
 
     if (err == VI_ENOTFOUND && images_come(pg, why))
         protected_step_ended(pg, VI_EAGAIN, "it fetches the guest's images");

@@ -151,13 +151,11 @@ void protected_sweep(struct daemon *d, vi_time now)
 
 const char *protect_needs_image(const struct daemon *d, const uint8_t hash[IMAGE_HASH])
 {
-    uint8_t of[IMAGE_OF_GUEST][IMAGE_HASH];
     const struct protected_guest *pg;
 
     LIST_FOREACH (pg, &d->protect->guests, link)
-        for (unsigned n = image_of_description(&pg->recipe.description, of); n--;)
-            if (!memcmp(of[n], hash, IMAGE_HASH))
-                return pg->recipe.description.name;
+        if (image_may_start(&pg->recipe.description, hash))
+            return pg->recipe.description.name;
     return NULL;
 }
 
