@@ -20,6 +20,7 @@ ELSEWHERE = {
     "datapath": "net/test_rates.py the warning ends",
     "devices": "net/test_meddling.py no warning after what it says is done",
     "drain": "net/test_drain.py no warning",
+    "edit": 'net/test_edits.py not warning("without its edit"',
     "grant": "net/test_owners.py the warning ends",
     "qemu": "net/test_owners.py no QEMU of an owner",
     "guarantee": "net/test_guarantees.py the warning ends",
@@ -35,6 +36,7 @@ ELSEWHERE = {
     "revoked": "net/test_keys.py host4 says that it was revoked",
     "pool": "disks/pool_cases.py the_commands",
     "room": "net/test_room.py the_destination_cannot_write",
+    "rule": 'net/test_edits.py not warning("has no effect")',
     "session": "net/test_years.py it is refused",
     "shortage": "net/test_shortage.py the warning ends",
     "sleep": "net/test_sleep.py it is forgotten",
@@ -44,6 +46,7 @@ ELSEWHERE = {
     "verify": "net/test_verify.py and not warns_of",
     "versions": "unit/peer/common/doctor/test_checks.c test_members",
     "xendomains": "unit/peer/common/doctor/test_read.c test_xendomains",
+    "xl": "net/test_edits.py def what_is_lost_is_named",
 }
 
 lab = Lab(hosts=3, settings={"settle-time": 0, "protect-tenure": 8, "evaluation-period": 1})

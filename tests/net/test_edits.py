@@ -1,15 +1,14 @@
 #!/usr/bin/env python3
-"""A guest stays what its operator made it: edits beside `xl`, starts that libxl refuses, names, rules, seeds and dry runs."""
-import contextlib
+"""A guest stays what its operator made it: edits beside `xl`, refused starts, names, rules, seeds and dry runs."""
 import os
 import re
-import sqlite3
 from pathlib import Path
 
 from harness import main, needs, test
 from lab import Lab, call, run, wait_for
 from mortal import guests_of, kill, running_on, stays
 from seeds import disk_file, read_seed
+from stores import unchanged
 
 SMALL = "--kernel vmlinuz --memory 64 --max-memory 128"
 CLOUD = "--cloud debian:4M --memory 128 --type hvm"
@@ -78,14 +77,6 @@ def form():
         wait_for("the loads are known", lambda: all("memory_free_mib" in m for m in h.json("members")))
 
 
-def stored(h):
-    """Its images, its disks, and the records of guests, their files, environments, rules and images."""
-    with contextlib.closing(sqlite3.connect(f"file:{h.dir}/state/violin.db?mode=ro", uri=True, timeout=30)) as db:
-        rows = db.execute("SELECT * FROM records WHERE kind IN (2, 3, 24, 31, 36, 37, 120) ORDER BY 1, 2").fetchall()
-    files = [sorted(Path(h.dir).glob(pattern)) for pattern in ("**/images/*", "sim/disks/*.img")]
-    return rows, files, [disk["id"] for disk in call(h.socket, "disk.list", {})["disks"]]
-
-
 @test
 @needs()
 def looking_changes_nothing():
@@ -96,27 +87,31 @@ def looking_changes_nothing():
     of_xl("theirs")
     volume = f"disk=['{write('own/more.img', bytes(1 << 20))},,xvdb']\n"
     cloud = f"--cloud debian:4M --memory 128 --ssh-key {lab.dir}/me.pub"
-    cluster = write("new.conf", f'name = "new"\nguests = 1\ncloud = "debian:4M"\nmemory = 128\nssh-key = "{lab.dir}/me.pub"\n')
-    before = [stored(h) for h in lab.hosts]
+    cluster = write("new.conf", f'name = "new"\nguests = 1\ncloud = "debian:4M"\nmemory = 128\n'
+                    f'ssh-key = "{lab.dir}/me.pub"\n')
+    said(f"env create old --guests 2 {SMALL} --disk 1M")
+    sizes = [write(f"old{n}.conf", f'name = "old"\nguests = {n}\nkernel = "vmlinuz"\nmemory = 64\nmax-memory = 128\n'
+                   'disk = "1M"\npriority = 70\n') for n in (1, 3)]
+    others = {"guest create": [f"mail --env office {cloud}"], "env apply": [cluster, *sizes], "status": [""],
+              "guest restore": [f"{lab.dir}/db.tar {more}" for more in ("", "--name copy")]}
 
-    assert "is unchanged" in said("guest edit db --check", input=text)
-    assert "start: memory\n" in said("guest edit db --check", input=text + "memory=96")
-    assert "start: disk\n" in said("guest edit db --check", input=text + volume)
-    assert "start: kernel\n" in said("guest edit db --check", input=text + f"kernel='{write('newer', 'a third')}'")
-    assert "start: memory\n" in said("guest edit theirs --check", input=config("theirs") + "memory=96")
-    assert "Xen knows no" in edit("theirs", "disk=['vmlinuz,,vdb,r']", 1)
-    assert "`dhcp` is ignored" in said("guest create other --file - --check", input=text + volume + "dhcp='dhcp'")
+    with unchanged(*lab.hosts):
+        assert "is unchanged" in said("guest edit db --check", input=text)
+        assert "start: memory\n" in said("guest edit db --check", input=text + "memory=96")
+        assert "start: disk\n" in said("guest edit db --check", input=text + volume)
+        assert "start: kernel\n" in said("guest edit db --check", input=text + f"kernel='{write('newer', 'a third')}'")
+        assert "start: memory\n" in said("guest edit theirs --check", input=config("theirs") + "memory=96")
+        assert "Xen knows no" in edit("theirs", "disk=['vmlinuz,,vdb,r']", 1)
+        assert "`dhcp` is ignored" in said("guest create other --file - --check", input=text + volume + "dhcp='dhcp'")
 
-    others = {"guest create": f"mail --env office {cloud}", "guest restore": f"{lab.dir}/db.tar", "env apply": cluster,
-              "env recover": "office", "status": ""}
-    for command, words in others.items():
-        h1.violin(*f"{command} {words} --check".split(), check=command not in ("env recover", "status"))
-    assert [stored(h) for h in lab.hosts] == before
+        for command, cases in others.items():
+            for words in cases:
+                h1.violin(*f"{command} {words} --check".split(), check=command != "status")
 
     commands = h1.violin("manual", "violin.8").stdout.split('\n.SS "')[1:]
     with_check = {re.match("[a-z ]*", command)[0].strip() for command in commands
                   if re.search(r"^\.TP\n.*\\-\\-check\\fR$", command, re.M)}
-    assert with_check == {*others, "guest edit"}, with_check
+    assert with_check == {*others, "guest edit", "env recover"}, with_check  # test_recovery.py has the last one
 
     edit("theirs", "memory=96")
     assert details("theirs")["boot_mib"] == 96
@@ -136,6 +131,7 @@ def what_libxl_would_refuse_is_refused():
     wait_for("it is paused", lambda: details("strict")["status"]["state"] == "paused")
     assert "xl unpause" in said("migrate strict host2", 1)
     h1.sim("unpause strict")
+    said("migrate strict host2")
 
 
 @test
@@ -185,9 +181,11 @@ def what_is_lost_is_named():
     h1.sim("block-attach lossy rival xvdb")
     wait_for("it warns", lambda: warning("the edit's disk xvdb is lost"))
 
-    h1.sim("config-update lossy 200")
-    h1.sim("reboot lossy")
-    wait_for("it warns", lambda: warning("xl config-update"))
+    for name, command in ("rebooted", "guest reboot {}"), ("stopped", "guest stop {}"), ("moved", "migrate {} host2"):
+        said(f"guest create {name} {SMALL} --env office")
+        h1.sim(f"config-update {name} 200")
+        said(command.format(name))
+        wait_for("it warns", lambda: warning(f"{name} loses the text of `xl config-update`"))
 
     uuid, mac = details("lossy")["uuid"], domain("lossy", "mac")[0]
     said("guest stop lossy")
@@ -286,13 +284,40 @@ def rules_follow_a_guest_of_xl():
 
 @test
 @needs()
+def the_former_kernel_stays_at_hand():
+    """it can't be removed, it follows a stopped guest, and a host's boot falls back to it"""
+    Path(h3.dir, "sim/create.fault").write_text("localtime=1\n")
+    said(f"image add {write('proven', 'a kernel that boots')}")
+    said("guest create older --kernel proven --memory 64 --env office")
+    edit("older", "kernel = 'vmlinuz'; localtime = 1")
+    said("guest stop older")
+    assert "in use: older" in said("image remove proven --yes", 1)
+
+    said("migrate older host3")
+    wait_for("host3 has it", lambda: "proven" in said("image list", on=h3))
+    said("guest edit older --undo")
+    said("guest start older")
+
+    edit("older", "kernel = 'vmlinuz'; localtime = 1")
+    for host in "host1", "host3":
+        said(f"migrate older {host}")
+    h3.sim("reboot-host")
+    h3.stop()
+    h3.start()
+    wait_for("it runs", lambda: "older" in running_on(h3) and warning("older was started without its edit", h3), 120)
+    said("guest edit older --undo")
+
+
+@test
+@needs()
 def a_refused_edit_is_undone_or_left_out():
-    """a command fails with libxl's reason, and a failover starts the guest without the edit and its removed interface"""
+    """a command fails with libxl's reason, and a failover starts the guest without the edit or its removed interface"""
     for h in lab.hosts:
         Path(h.dir, "sim/create.fault").write_text("localtime=1\n")
     said("env create bank")
     wait_for("host2 knows it", lambda: h2.json("env", "show", "bank"))
-    said(f"-H host2 guest create till {SMALL} --disk 1M --env bank --off")
+    said(f"image add {write('tried', 'the kernel of the till')}", on=h2)
+    said("-H host2 guest create till --kernel tried --memory 64 --disk 1M --env bank --off")
     edit("till", "vif += ['bridge=bank']")
     said("guest start till")
     good = config("till")
@@ -305,13 +330,14 @@ def a_refused_edit_is_undone_or_left_out():
     said("guest start till")
     assert config("till") == good
 
-    edit("till", f"localtime = 1; vcpus = 2; vif = ['mac={domain('till', 'mac', h2)[0]},bridge=bank']")
-    for host in "host3", "host2":
-        said(f"migrate till {host}")
+    only_interface = f"'mac={domain('till', 'mac', h2)[0]},bridge=bank'"
+    edit("till", f"localtime = 1; vcpus = 2; kernel = 'vmlinuz'; vif = [{only_interface}]")
     said("env protect bank --disks --wait")
+    wait_for("its standby has the former kernel", lambda: any("tried" in said("image list", on=h) for h in (h1, h3)))
     kill(h2)
     (host,) = wait_for("a standby starts it", lambda: [h for h in (h1, h3) if "till" in running_on(h)], 240)
-    wait_for("it warns", lambda: warning("till was started without its edit", host) and "next_start" in details("till", host))
+    wait_for("it warns", lambda: warning("till was started without its edit", host))
+    wait_for("the edit still waits", lambda: "next_start" in details("till", host))
     assert domain("till", "vcpus", host) == ["1"] and len(domain("till", "mac", host)) == 1
     assert "localtime = 1" in config("till") and "create.fault" in said("history till", on=host)
 

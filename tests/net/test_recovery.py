@@ -10,6 +10,7 @@ from harness import main, needs, part, test
 from lab import Lab, run, wait_for
 from lost_site import GUESTS, MIB, disk, federate, is_joined, power_off, start, warns, write
 from mortal import events, running_on, stays
+from stores import unchanged
 
 SECTIONS = dict(text.split("\n", 1) for text in (examples.MANUAL / "recovery.md").read_text().split("\n## "))
 lab = Lab(hosts=3, settings={"settle-time": 0, "evaluation-period": 1, "mode": "observe", "web-user": "daemon"})
@@ -111,6 +112,8 @@ def the_site_is_lost():
     wait_for("the metrics say so", lambda: re.search(r"violin_replica_late\{.*\} 1\n", metrics(h3)), 60, 1)
     violin(h3, "env replicate shop --every 15m")
     refused(h3, "env recover shop --check --before 2d", "no such point")
+    with unchanged(h3):
+        assert all(guest in violin(h3, "env recover shop --check") for guest in GUESTS)
 
     follow("Recover the environment")
     assert {guest: disk(h3, f"{guest}-xvda").read_bytes() for guest in GUESTS} == at_point
