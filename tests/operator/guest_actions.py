@@ -138,7 +138,7 @@ class Forget(Action):
 
 class Release(Action):
     """The lab's hosts have no bridge of their own, so the file names their loopback interface."""
-    kind, job, weight = "guest release", "guest.release", 1
+    kind, job, weight = "guest release", "guest.release", 4
 
     def choose(self, state):
         self.alone()
