@@ -150,7 +150,8 @@ class Observation:
     def check_edit(host, name):
         """The operator's edits leave interfaces alone, so the next start has those that `xl` has left."""
         now = call(host.socket, "guest.details", {"guest": name})
-        has, gets = (sorted(interface["mac"] for interface in devices["interfaces"]) for devices in (now, now.get("next_start", now)))
+        has, gets = (sorted(interface["mac"] for interface in devices["interfaces"])
+                     for devices in (now, now.get("next_start", now)))
         insist(has == gets, f"{name} has the interfaces {has}, and its edit has {gets}")
 
     @staticmethod

@@ -13,6 +13,7 @@
 
 static struct hv_description former, edited, domain, out;
 static struct objections lost;
+static char text[200];
 
 static void add_vif(struct hv_description *d, uint8_t mac, uint8_t env)
 {
@@ -33,7 +34,6 @@ static void add_disk(struct hv_description *d, char letter, enum hv_disk_kind ki
 /* Such as "a1 b2 / 1 2". */
 static const char *devices_of(const struct hv_description *d)
 {
-    static char text[200];
     char *at = text;
 
     for (const struct hv_disk *k = d->disks; k < d->disks + d->n_disks; k++)
