@@ -177,35 +177,32 @@ static void on_described(void *arg, int err, const char *detail, const struct hv
     t->found_guest(t);
 }
 
-static void describe_domain(struct draft *t, const struct meant *m)
+bool draft_find(struct draft *t, struct meant *m)
 {
-    if (!may_begin(t->d, t->call, JOB_EDIT, m) || !guests_may_take_in(t->d, t->call, m)) {
+    bool may_edit =
+        guests_find(t->d, t->call, m) &&
+        (m->kept ? may_change(t->d, t->call, JOB_EDIT, m, &t->was)
+                 : may_begin(t->d, t->call, JOB_EDIT, m) && guests_may_take_in(t->d, t->call, m));
+
+    if (!may_edit)
         draft_free(t);
+    return may_edit;
+}
+
+void draft_describe(struct draft *t, const struct meant *m, draft_step *then)
+{
+    if (m->kept) {
+        t->record_revision = m->kept->revision;
+        then(t);
         return;
     }
 
+    t->found_guest = then;
     t->is_of_xl = true;
     t->domid = m->listed->domid;
     strcpy(t->was.name, m->name);
     if (guests_describe_domain(t->d, m->listed, on_described, t))
         on_described(t, VI_EIO, "this host's hypervisor can't be reached", NULL);
-}
-
-void draft_find(struct draft *t, draft_step *then)
-{
-    struct meant m;
-
-    t->found_guest = then;
-    if (!guests_find(t->d, t->call, &m)) {
-        draft_free(t);
-    } else if (!m.kept) {
-        describe_domain(t, &m);
-    } else if (may_change(t->d, t->call, JOB_EDIT, &m, &t->was)) {
-        t->record_revision = m.kept->revision;
-        then(t);
-    } else {
-        draft_free(t);
-    }
 }
 
 /* Its description must still be that of its domain. */

@@ -60,8 +60,8 @@ void edits_do_config(struct daemon *d, struct rpc_call *call)
 
     if (m.kept && guest_described(&m.kept->is, &desc))
         answer_config(d, call, &desc, of_started);
-    else if ((t = draft_new(d, call)))
-        draft_find(t, on_found_for_config);
+    else if ((t = draft_new(d, call)) && draft_find(t, &m))
+        draft_describe(t, &m, on_found_for_config);
 }
 
 /* ---- the answer ---- */
@@ -331,12 +331,13 @@ void edits_do_edit(struct daemon *d, struct rpc_call *call)
     char revision[VI_ID_TEXT];
     uint64_t ignores_seed = 0;
     struct draft *t;
+    struct meant m;
     if (!rpc_param_text(call, "revision", false, revision, sizeof revision) ||
         !rpc_param_uint(call, "ignore_seed", 1, &ignores_seed) || !(t = draft_new(d, call)))
         return;
 
     strcpy(t->revision, revision);
     t->ignores_seed = ignores_seed;
-    if (draft_take_text(t))
-        draft_find(t, on_found);
+    if (draft_find(t, &m) && draft_take_text(t))
+        draft_describe(t, &m, on_found);
 }

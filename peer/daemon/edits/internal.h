@@ -90,9 +90,10 @@ bool edits_find(struct daemon *d, struct rpc_call *call, enum job_kind job, stru
 /* The same for a draft's guest, after its checks have taken their time. */
 bool draft_find_again(struct draft *t, enum job_kind job, struct meant *m,
                       struct hv_description *out);
-/* As edits_find(), into t->was. But a guest of `xl` stays one. It calls `then` unless it ends the
- * draft. */
-void draft_find(struct draft *t, draft_step *then);
+/* As edits_find(), but a guest of `xl` stays one. */
+bool draft_find(struct draft *t, struct meant *m);
+/* After that, it completes t->was. It calls `then` unless it ends the draft. */
+void draft_describe(struct draft *t, const struct meant *m, draft_step *then);
 void edits_random_mac(struct daemon *d, uint8_t mac[6]);
 
 /* texts.c: reads the parameter `key`, or the text that KEY_id names. It frees no draft. */
