@@ -8,7 +8,7 @@ from harness import main, needs, test
 from lab import Lab, call, run, wait_for
 from mortal import guests_of, kill, running_on, stays
 from seeds import disk_file, read_seed
-from stores import unchanged
+from stores import await_gossip, unchanged
 
 SMALL = "--kernel vmlinuz --memory 64 --max-memory 128"
 CLOUD = "--cloud debian:4M --memory 128 --type hvm"
@@ -271,10 +271,12 @@ def rules_follow_a_guest_of_xl():
     said("env rule office pin gone host1")
     h1.sim("destroy gone")
 
-    for former, host in (h1, h1), (h1, h3):
-        former.sim("destroy dns1")
+    for times, host in (1, h1), (2, h3):
+        h1.sim("destroy dns1")
         of_xl("dns1", host)
-        wait_for("the rule has followed", lambda: names(host) == ["dns1", "dns2"])
+        wait_for("host1 has signed it", lambda: said("history dns1").count("has a new UUID") == times)
+        await_gossip(*lab.hosts)
+        wait_for("the rule names both", lambda: names(host) == ["dns1", "dns2"])
         assert "rule 1" in said("migrate dns1 host2", 1, on=host)
 
     wait_for("it warns", lambda: warning("rule 2 (pin) of office has no effect"), 120)
