@@ -25,7 +25,10 @@ static const struct {
     {"explain", "host on"},
     {"federate", "card cpu guests memory | by-name"},
     {"guest", "check disks env follow force here max-memory memory name on-crash port room vcpus "
-              "yes | min-memory remove replace storage without"},
+              "yes | min-memory remove replace storage without | address append autostart bridge "
+              "cdrom cloud copy disk dns drop-snapshots file firmware gateway image kernel "
+              "max-pause off print ramdisk salvage ssh-key standalone start-delay start-order "
+              "timeout type user-data"},
     {"guests", "all off unmanaged"},
     {"history", "kind limit since"},
     {"image", "name | all"},
