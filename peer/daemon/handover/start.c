@@ -482,9 +482,10 @@ static void ask_writers(struct beginning *b)
 /* libxl would refuse such a guest only after its disks are copied. */
 static bool is_paused_by_hand(struct daemon *d, const struct hv_guest *g)
 {
-    const struct guest_view view = guest_status(d->keeper, &g->uuid).view;
+    const struct guest_status s = guest_status(d->keeper, &g->uuid);
+    const bool is_about_to_run = g->incoming || s.view.reboots || (s.kept && s.kept->starting);
 
-    return g->state == HV_PAUSED && !g->incoming && !view.fenced && !host_copy(d, &g->uuid);
+    return g->state == HV_PAUSED && !is_about_to_run && !s.view.fenced && !host_copy(d, &g->uuid);
 }
 
 static void on_listed(void *arg, int err, const struct hv_guest *guests, unsigned n)
