@@ -36,6 +36,7 @@ void sim_take_images(struct sim_guest_config *c, const struct hv_description *d)
             memcpy(c->disks[c->n_disks++].vdev, d->disks[i].vdev, sizeof c->disks[0].vdev);
         }
     }
+    sim_carry(c, d);
     sim_boot_take(c, d);
     c->has_kernel = d->has_kernel;
     memcpy(c->kernel, d->kernel, sizeof c->kernel);
@@ -51,7 +52,7 @@ static bool vdev_taken(const struct sim_guest *g, const char *vdev)
     return false;
 }
 
-/* Images get the first device names that no disk uses. */
+/* Images without a drive of their own get the first device names that no disk uses. */
 unsigned sim_put_disks(const struct sim_guest *g, struct hv_disk *out)
 {
     char letter = 'a';
@@ -59,9 +60,9 @@ unsigned sim_put_disks(const struct sim_guest *g, struct hv_disk *out)
     for (unsigned i = 0; i < g->cfg.n_images; i++, n++) {
         out[n].kind = HV_DISK_IMAGE;
         out[n].readonly = true;
-        do
+        bool has_name = sim_carried_drive(&g->cfg, i, out[n].vdev);
+        for (; !has_name || vdev_taken(g, out[n].vdev); has_name = true)
             snprintf(out[n].vdev, sizeof out[n].vdev, "xvd%c", letter++);
-        while (vdev_taken(g, out[n].vdev));
         memcpy(out[n].hash, g->cfg.images[i], HV_HASH_SIZE);
     }
     for (unsigned i = 0; i < g->cfg.n_disks; i++, n++) {
@@ -190,5 +191,8 @@ int sim_model_build(struct sim_model *m, const struct hv_description *d, const c
                                : "its description has an invalid value";
         return err;
     }
-    return sim_model_pause(m, sim_model_find(m, *domid, &c.uuid));
+
+    struct sim_guest *g = sim_model_find(m, *domid, &c.uuid);
+    g->offline_vcpus = sim_offline_vcpus(d);
+    return sim_model_pause(m, g);
 }

@@ -517,6 +517,7 @@ int sim_model_receive(struct sim_model *m, const struct hv_description *d,
     if (!is_sane(&c))
         return VI_EINVAL;
     struct sim_guest *g = add(m, &c);
+    g->offline_vcpus = sim_offline_vcpus(d);
     if (d->boot_kb)
         g->cfg.memory_kb = d->boot_kb;
     if (hv_description_own_kb(d) != g->cfg.memory_kb)
@@ -637,7 +638,10 @@ int sim_model_change(struct sim_model *m, struct sim_guest *g, enum hv_setting w
         g->cfg.n_images = 0;
         break;
     case HV_SET_MAX_MEMORY: g->cfg.max_kb = value; break;
-    case HV_SET_VCPUS: g->cfg.vcpus = (uint32_t)value; break;
+    case HV_SET_VCPUS:
+        g->cfg.vcpus = (uint32_t)value;
+        g->offline_vcpus = 0;
+        break;
     case HV_SET_CRASH: g->cfg.on_crash = (enum hv_action)value; break;
     }
     if (g->cfg.cap > 100 * g->cfg.vcpus)
@@ -772,6 +776,7 @@ void sim_model_describe(const struct sim_model *m, const struct sim_guest *g,
     out->n_disks = sim_put_disks(g, out->disks);
     sim_boot_describe(&g->cfg, out);
     sim_describe_devices(g, out);
+    sim_describe_carried(&g->cfg, out);
     out->has_kernel = g->cfg.has_kernel;
     memcpy(out->kernel, g->cfg.kernel, sizeof out->kernel);
     out->has_ramdisk = g->cfg.has_ramdisk;

@@ -102,6 +102,10 @@ struct sim_guest_config {
     char netns[64], ifname[16]; /* "" if the guest has no namespace; the model doesn't use them */
     unsigned n_images;          /* read-only disks xvda and so on, known by their hashes */
     uint8_t images[SIM_IMAGES_MAX][HV_HASH_SIZE];
+    struct sim_carried {
+        char drives[SIM_IMAGES_MAX * 16]; /* of the images; "": the first free ones */
+        char cpus[32];                    /* the option `cpus` */
+    } carried;
     unsigned n_disks;
     struct sim_guest_disk disks[SIM_DISKS_MAX];
     uint32_t generation, tsc_khz; /* of the host where it was started */
@@ -152,6 +156,11 @@ struct sim_model;
 bool sim_share_disk(struct sim_guest_disk *k, const char *target);
 /* Gives a guest the images and disks of a description, as many as it can have. */
 void sim_take_images(struct sim_guest_config *c, const struct hv_description *d);
+/* In carried.c. False: no drive was named for that image. */
+void sim_carry(struct sim_guest_config *c, const struct hv_description *d);
+bool sim_carried_drive(const struct sim_guest_config *c, unsigned image, char out[16]);
+uint32_t sim_offline_vcpus(const struct hv_description *d);
+void sim_describe_carried(const struct sim_guest_config *c, struct hv_description *d);
 /* The other way round. Returns how many there are. */
 unsigned sim_put_disks(const struct sim_guest *g, struct hv_disk *out);
 

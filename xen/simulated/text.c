@@ -59,6 +59,8 @@ static const struct key keys[] = {
     {"dumps", NAME, AT(cfg.dumps), .optional = true},
     {"vncpasswd", NAME, AT(cfg.vncpasswd), .optional = true},
     {"cmdline", NAME, AT(cfg.cmdline), .optional = true},
+    {"drives", NAME, AT(cfg.carried.drives), .optional = true},
+    {"pinned", NAME, AT(cfg.carried.cpus), .optional = true},
     {"unread", YESNO, AT(cfg.unread), .optional = true},
     {"movable", YESNO, AT(cfg.movable)},
     {"on_poweroff", CHOICE, AT(cfg.on_poweroff), .words = actions},
