@@ -21,6 +21,7 @@
 #include "peer/daemon/provision/place/loads.h"
 #include "peer/daemon/remote/remote.h"
 #include "peer/daemon/replicas/replicas.h"
+#include "peer/daemon/setters.h"
 #include "peer/daemon/shared/shared.h"
 #include "peer/daemon/standby/standby.h"
 #include "peer/daemon/sleep/sleep.h"
@@ -472,6 +473,7 @@ static const struct handover_hooks handover_hooks = {
 int wire(struct daemon *d)
 {
     audit_use(&audit_hooks);
+    rpc_setters_use(setters);
     d->services = daemon_services_new();
     d->net = net_new(&net_hooks);
     d->authority = authority_new(&authority_hooks);

@@ -56,7 +56,8 @@ def station_and_guests():
     lab.guest(h2, "p2", "10.6.0.2", physics["bridge"])
     wait_for("p2", lambda: guest_reaches("p1", "10.6.0.2"), 40)
     assert not guest_reaches("p1", "10.6.0.100")
-    assert h3.json("env", "attach", "physics", "lan0") == {"environment": "physics", "interface": "lan0"}
+    assert h3.json("env", "attach", "physics", "lan0") == {"environment": "physics", "interface": "lan0",
+                                                           "changed": True}
     assert attached(h3) == ["on"] and in_bridge(h3)
     for g in ("p1", "p2"):
         wait_for(f"{g} reaches the station", lambda g=g: guest_reaches(g, "10.6.0.100"), 30)

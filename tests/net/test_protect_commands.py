@@ -188,7 +188,8 @@ def by_force():
     for h in lab.hosts:
         h.link(False)
     wait_for("the guests are paused", lambda: not lab.where("g1") and not lab.where("client"))
-    assert h2.json("env", "unprotect", "shop", "--force") == {"name": "shop", "protect": "no", "released": 1}
+    assert h2.json("env", "unprotect", "shop", "--force") == {"name": "shop", "protect": "no", "released": 1,
+                                                              "changed": True}
     assert h1.json("env", "unprotect", "shop", "--force")["protect"] == "no"
     wait_for("they run", lambda: lab.where("g1") == [h2] and lab.where("client") == [h1])
 

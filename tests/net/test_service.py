@@ -95,7 +95,8 @@ def settings_change_while_it_runs():
     before = host.pid_of("peer-child")
     configure(mode="auto", migration_bandwidth=50, port=7500, web_names='{"a"}')
     answer = json.loads(host.violin("config", "reload", "--json").stdout)
-    assert answer == {"applied": ["migration-bandwidth", "mode"], "needs_restart": ["port"], "needs_web_restart": ["web-names"]}, answer
+    assert answer == {"applied": ["migration-bandwidth", "mode"], "needs_restart": ["port"], "needs_web_restart": ["web-names"],
+                      "changed": True}, answer
     status = host.json("status")
     assert status["mode"] == "auto" and any("`port`" in w for w in status["warnings"]), status
     assert "after `systemctl restart violin`: port" in host.violin("config", "reload").stdout

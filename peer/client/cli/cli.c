@@ -16,8 +16,7 @@
 #define TIMEOUT_DAYS 30
 #define LONG_OPTION  256 /* what getopt returns for the first long option; letters are below */
 
-static const struct cli_option json_option =
-    CLI_FLAG("json", 'j', json, "Print the answer as JSON, for programs.");
+static const struct cli_option json_option = CLI_JSON;
 
 static const struct cli_option timeout_option = CLI_VALUE(
     "timeout", 0, "TIME", timeout,
@@ -152,6 +151,8 @@ static int check_arguments(const struct cli_command *c, unsigned n, char **words
     unsigned least, most;
     char missing[40];
     count_arguments(c->args, &least, &most);
+    if (c->takes_many)
+        most = n;
     if (n < least) {
         ask_for(c->args, n, missing, sizeof missing);
         return cli_usage("%s? Use `violin %s %s`", missing, c->name, c->args);
@@ -427,7 +428,7 @@ static void cut_line_end(char *word)
         word[--n] = '\0';
 }
 
-static int run_line(const struct cli_context *x, int argc, char **argv)
+static int run_line(const struct cli_context *x, int argc, char **argv, bool *is_for_program)
 {
     struct reading r = {.n = 0};
     struct args a = {.n = 0};
@@ -460,15 +461,29 @@ static int run_line(const struct cli_context *x, int argc, char **argv)
             return err;
     err = check_arguments(a.command, a.n, argv);
     if (!err) {
-        memcpy(a.arg, argv, a.n * sizeof *a.arg);
+        a.words = argv;
+        memcpy(a.arg, argv, (a.n < CLI_ARGS_MAX ? a.n : CLI_ARGS_MAX) * sizeof *a.arg);
         err = run_command(x, &a);
     }
-    if (err && a.json)
-        cli_error_as_json();
+    *is_for_program = a.json;
     return err;
+}
+
+/* A wrong command line may fail before its options are read. */
+static bool mentions_json(int argc, char **argv)
+{
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++)
+        if (!strcmp(argv[i], "--json") || !strcmp(argv[i], "-j"))
+            return true;
+    return false;
 }
 
 int cli_run(const struct cli_context *x, int argc, char **argv)
 {
-    return cli_finish(run_line(x, argc, argv));
+    bool is_for_program = mentions_json(argc, argv);
+    int err = run_line(x, argc, argv, &is_for_program);
+
+    if (err && is_for_program)
+        cli_error_as_json();
+    return cli_finish(err);
 }

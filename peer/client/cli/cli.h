@@ -22,7 +22,11 @@ int cli_error(int status, const char *fmt, ...) __attribute__((format(printf, 2,
 /* As cli_fail(), for an error that has a code of peer/base/err.h. */
 int cli_fail_with(int code, const char *text);
 int cli_fail_for(enum vi_reason reason, int code, const char *text);
-/* Repeats the latest error, if there was one, as a line of JSON on standard error. */
+/* Makes a failure the latest error that its finder has printed already. */
+void cli_keep_failure(int code, const char *text);
+/* Returns the status, which is part of the command's answer and no failure. */
+int cli_answer_with(int status);
+/* Repeats the latest error as a line of JSON on standard error. */
 void cli_error_as_json(void);
 
 struct standalone_host;

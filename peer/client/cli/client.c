@@ -355,6 +355,8 @@ int cli_exchange(struct cli_client *c, const char *method, const struct cli_para
                 return keep_error(c, &v[2]);
             if (ours) {
                 *result = v[3];
+                if (cli_get(result, "changed"))
+                    cli_note_change(c, cli_is_true(result, "changed"));
                 return 0;
             }
         }

@@ -4,6 +4,7 @@
 
 #include <stdint.h>
 
+#include "peer/client/cli/changed.h"
 #include "peer/client/cli/cli.h"
 #include "peer/client/cli/client.h"
 #include "peer/client/cli/operation.h"
@@ -18,6 +19,7 @@ struct args {
     const struct cli_command *command;
     unsigned n;
     const char *arg[CLI_ARGS_MAX]; /* without the command's own words */
+    char **words;                  /* all of them, for a command that `takes_many` */
     bool anew, json, follow, force, why_doubted, card, by_name, strict, spread, check, wait,
         within_domain, disks, yes, salvage, spare, unmanaged, here, off, empty, all, operate,
         whole_domain;
@@ -74,7 +76,8 @@ struct cli_option {
         name, letter, value, offsetof(struct args, field), what, words                             \
     }
 
-#define CLI_YES CLI_FLAG("yes", 'y', yes, "Don't ask before data is deleted.")
+#define CLI_JSON CLI_FLAG("json", 'j', json, "Print the answer as JSON, for programs.")
+#define CLI_YES  CLI_FLAG("yes", 'y', yes, "Don't ask before data is deleted.")
 
 /* One command: what the program does for it, and all that `help`, `--help`, the manual page and the
  * shell's completion say of it.
@@ -101,10 +104,11 @@ struct cli_command {
     /* "guest" or "disk": its first argument is one. If this host hasn't it, the command acts on the
      * host that has. NULL: it stays here. */
     const char *finds;
-    bool deletes;   /* data, so it takes `--yes`, and is never suggested for an unknown word */
-    bool waits;     /* for an operation: it takes --timeout, and outlasts a restart of the peer */
-    bool only_here; /* it reads this host's files, so `--host` is refused */
-    bool hidden;    /* from lists and manual pages: for programs that build or pack violin */
+    bool deletes;    /* data, so it takes `--yes`, and is never suggested for an unknown word */
+    bool waits;      /* for an operation: it takes --timeout, and outlasts a restart of the peer */
+    bool takes_many; /* arguments, even beyond CLI_ARGS_MAX */
+    bool only_here;  /* it reads this host's files, so `--host` is refused */
+    bool hidden;     /* from lists and manual pages: for programs that build or pack violin */
 };
 
 /* A part of the list of commands. */

@@ -44,7 +44,7 @@ void cli_take_route(struct cli_client *c, const msgpack_object *route)
     c->uses_other = c->found;
     if (!c->found)
         c->other[0] = '\0';
-    else if (is_news)
+    else if (is_news && !c->finds_quietly)
         fprintf(stderr, "%s is on %s\n", c->name, cli_text(route, "host"));
 }
 

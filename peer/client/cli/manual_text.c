@@ -20,7 +20,8 @@ const struct manual_section manual_before[] = {
      "`-h`, `--help`\tPrint the list of commands.\n"
      "`-V`, `--version`\tPrint the version.\n"
      "Every command has `--help`. Every command that asks the running peer also has `-j`, "
-     "`--json`, which prints the answer for programs."},
+     "`--json`, which prints the answer for programs. So have `init`, `join` and `config`. The "
+     "answer of a command that sets something has `changed`."},
     {"Output and times",
      "On a terminal, tables fit its width, and states have colours unless `NO_COLOR` is set. In a "
      "file or a pipe nothing is cut. A command whose output can't be written exits with status 1.\n"

@@ -16,6 +16,7 @@ static struct {
     int code;
     enum vi_reason reason;
     char text[8192];
+    bool is_answer; /* there is none, although the exit status isn't 0 */
 } latest_error;
 
 int cli_error(int status, const char *fmt, ...)
@@ -50,6 +51,19 @@ int cli_fail_with(int code, const char *text)
     return cli_fail_for(VI_BY_CODE, code, text);
 }
 
+void cli_keep_failure(int code, const char *text)
+{
+    latest_error.code = code;
+    latest_error.reason = VI_BY_CODE;
+    snprintf(latest_error.text, sizeof latest_error.text, "%s", text);
+}
+
+int cli_answer_with(int status)
+{
+    latest_error.is_answer = true;
+    return status;
+}
+
 int cli_latest_error(char *text, size_t cap)
 {
     snprintf(text, cap, "%s", latest_error.text);
@@ -62,13 +76,17 @@ void cli_error_as_json(void)
     struct vi_writer w;
     msgpack_unpacked u;
 
+    if (latest_error.is_answer)
+        return;
+    if (!latest_error.code) /* the command has said it in several lines, or in its result */
+        cli_keep_failure(VI_ESTATE, "the command has failed: see its output");
+
     vi_writer_init(&w, bytes, sizeof bytes);
     vi_write_map(&w, 1);
     vi_write_str(&w, "error");
     vi_write_error(&w, latest_error.code, latest_error.reason, latest_error.text);
     msgpack_unpacked_init(&u);
-    if (latest_error.code &&
-        msgpack_unpack_next(&u, bytes, w.len, NULL) == MSGPACK_UNPACK_SUCCESS) {
+    if (msgpack_unpack_next(&u, bytes, w.len, NULL) == MSGPACK_UNPACK_SUCCESS) {
         cli_json_write(stderr, &u.data);
         fputc('\n', stderr);
     }
@@ -150,7 +168,7 @@ int cli_order(struct cli_client *c, const struct args *a, const char *method,
     msgpack_object r;
     int err = cli_call(c, method, p, &r);
     if (!err && a->json)
-        cli_json(&r, true);
+        cli_json_result(c, &r);
     if (!err && result)
         *result = r;
     return err;
@@ -159,7 +177,7 @@ int cli_order(struct cli_client *c, const struct args *a, const char *method,
 int cli_conclude(struct cli_client *c, const struct args *a, int status, const msgpack_object *last)
 {
     if (a->json && last->type != MSGPACK_OBJECT_NIL)
-        cli_json(last, true);
+        cli_json_result(c, last);
     return cli_ended(c, status);
 }
 

@@ -62,7 +62,7 @@ static int exists(struct cli_client *c, const struct args *a, uint64_t mib, cons
     if (!same)
         return cli_print_error(c);
     if (a->json)
-        cli_json(r, true);
+        cli_json_unchanged(c, r);
     else
         printf("disk %s of %s exists already, with what is on it\n", a->arg[0],
                cli_shown(r, "size", CLI_BYTES));

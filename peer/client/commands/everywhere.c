@@ -77,7 +77,7 @@ int cli_ask_each_host(struct cli_client *c, const struct args *a, const char *me
             round->done++;
         } else if (code != VI_ENOTFOUND) {
             fflush(stdout);
-            fprintf(stderr, "violin: %s: %s\n", all[i].name, c->error);
+            cli_fail("%s: %s", all[i].name, c->error);
             round->failed++;
         }
     }
@@ -113,6 +113,6 @@ int cli_everywhere(struct cli_client *c, const struct args *a, const char *metho
     if (cli_ask_each_host(c, a, method, p, &round))
         return CLI_FAILED;
     if (!round.done && !round.failed)
-        fprintf(stderr, "violin: no host has such an image\n");
+        cli_fail_with(VI_ENOTFOUND, "no host has such an image");
     return round.done && (fields || !round.failed) ? CLI_OK : CLI_FAILED;
 }

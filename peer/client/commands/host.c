@@ -2,6 +2,7 @@
  * of the authority's key. */
 #include <string.h>
 
+#include "peer/base/err.h"
 #include "peer/client/commands/internal.h"
 #include "peer/client/setup/setup.h"
 
@@ -17,6 +18,21 @@ static int load_setup(const struct cli_context *x, struct config *c, struct setu
     return err;
 }
 
+static int conclude(const struct setup *s, int status)
+{
+    if (status)
+        cli_keep_failure(status == CLI_USAGE ? VI_EINVAL : VI_ESTATE, setup_latest_error());
+    if (status || !s->outcome)
+        return status;
+
+    printf("{\"domain\":");
+    cli_json_text(s->outcome->domain);
+    printf(",\"host\":");
+    cli_json_text(s->outcome->host);
+    printf(",\"changed\":%s}\n", s->outcome->changed ? "true" : "false");
+    return CLI_OK;
+}
+
 static int do_init(const struct cli_context *x, struct args *a)
 {
     struct config c;
@@ -30,7 +46,8 @@ static int do_init(const struct cli_context *x, struct args *a)
     if (!a->domain)
         return cli_usage("which domain? Use `violin init --domain NAME`");
     err = load_setup(x, &c, &s);
-    return err ? err : setup_init(&s, a->domain, a->host);
+    s.outcome = a->json ? &(struct setup_outcome){.changed = false} : NULL;
+    return err ? err : conclude(&s, setup_init(&s, a->domain, a->host));
 }
 
 static int do_join(const struct cli_context *x, struct args *a)
@@ -40,7 +57,8 @@ static int do_join(const struct cli_context *x, struct args *a)
     char room[CLI_CODE_MAX];
     const char *token = cli_code("token", a->arg[0], room);
     int err = token ? load_setup(x, &c, &s) : CLI_USAGE;
-    return err ? err : setup_join(&s, token, a->host, a->anew);
+    s.outcome = a->json ? &(struct setup_outcome){.changed = false} : NULL;
+    return err ? err : conclude(&s, setup_join(&s, token, a->host, a->anew));
 }
 
 static int do_peer(const struct cli_context *x, struct args *a)
@@ -89,6 +107,7 @@ static const struct cli_option init_options[] = {
     CLI_VALUE("domain", 'd', "NAME", domain,
               "Name of the domain, like lab.example.org; the same as DOMAIN."),
     CLI_VALUE("host", 'n', "NAME", host, "Name of this host; the default is its host name."),
+    CLI_JSON,
     {0}};
 static const struct cli_option join_options[] = {
     CLI_VALUE("host", 'n', "NAME", host, "Name of this host; the default is its host name."),
@@ -96,6 +115,7 @@ static const struct cli_option join_options[] = {
              "Join as a new host, though this one has an identity: it is a copy of another host, "
              "or leaves its domain for good. The old identity goes to `former-TIME` in the state "
              "directory."),
+    CLI_JSON,
     {0}};
 
 const struct cli_command cli_host_commands[] = {

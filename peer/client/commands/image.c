@@ -105,7 +105,7 @@ static int wait_added(struct cli_client *c, const struct args *a)
     if (err)
         return cli_ended(c, err);
     if (a->json)
-        cli_json(&r, true);
+        cli_json_result(c, &r);
     else
         printf("%s\n", cli_text(&r, "hash"));
     return 0;
@@ -137,7 +137,7 @@ static int exists(struct cli_client *c, const struct args *a, const char *name, 
         !cli_text_is(r, "hash", hex))
         return cli_print_error(c);
     if (a->json)
-        cli_json(r, true);
+        cli_json_unchanged(c, r);
     else {
         fprintf(stderr, "this host has the image %s already\n", name);
         printf("%s\n", hex);
@@ -186,9 +186,8 @@ static int do_add(struct cli_client *c, struct args *a)
     if (fd < 0 || fstat(fd, &st))
         return cli_fail("%s: %s", file, strerror(errno));
     if (!S_ISREG(st.st_mode) || st.st_size == 0) {
-        fprintf(stderr, "violin: %s: this is not an image: name a file that is not empty\n", file);
         close(fd);
-        return CLI_FAILED;
+        return cli_fail("%s: this is not an image: name a file that is not empty", file);
     }
     base = a->name ? a->name : base ? base + 1 : file;
     err = check_whole(file);

@@ -12,6 +12,7 @@ static int do_wake(struct cli_client *c, struct args *a)
     int err = cli_begin(c, "wake", CLI_PARAM("host", a->arg[0]), &r);
     if (err)
         return err;
+    cli_note_change(c, !cli_is_true(&r, "awake"));
     if (a->wait || !cli_is_true(&r, "waking"))
         err = cli_await(c, NULL, NULL, &r);
 

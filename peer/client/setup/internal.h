@@ -39,5 +39,7 @@ int setup_write_new(const char *path, const uint8_t *data, size_t len);
 /* former.c */
 /* Moves the files of this host's identity, and its store, into a new folder `former-TIME`. */
 int setup_put_aside(const struct setup *s, char *why, size_t cap);
+/* Fills in s->outcome. False: there is none, so a person reads the result. */
+bool setup_tell_program(const struct setup *s, const struct cert *me, bool changed);
 
 #endif

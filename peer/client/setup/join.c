@@ -296,6 +296,9 @@ int setup_join(const struct setup *s, const char *token, const char *host, bool 
         err = save(s, &me, &t, why, sizeof why);
     if (err)
         return setup_fail("%s", why);
+    if (setup_tell_program(s, &me.cert, true))
+        return 0;
+
     printf("%s is a member of domain %s.\n", me.cert.host, me.cert.domain);
     setup_say_next(s);
     return 0;

@@ -21,15 +21,32 @@
 #define AUTHORITY_YEARS 10
 #define YEAR            (365 * 24 * VI_HOUR)
 
+static char latest_error[2048];
+
 int setup_fail(const char *fmt, ...)
 {
     va_list ap;
-    fprintf(stderr, "violin: ");
     va_start(ap, fmt);
-    vfprintf(stderr, fmt, ap);
+    vsnprintf(latest_error, sizeof latest_error, fmt, ap);
     va_end(ap);
-    fprintf(stderr, "\n");
+    fprintf(stderr, "violin: %s\n", latest_error);
     return 1;
+}
+
+const char *setup_latest_error(void)
+{
+    return latest_error;
+}
+
+bool setup_tell_program(const struct setup *s, const struct cert *me, bool changed)
+{
+    if (!s->outcome)
+        return false;
+
+    snprintf(s->outcome->domain, sizeof s->outcome->domain, "%s", me->domain);
+    snprintf(s->outcome->host, sizeof s->outcome->host, "%s", me->host);
+    s->outcome->changed = changed;
+    return true;
 }
 
 int setup_folder(const struct setup *s, char *why, size_t cap)
@@ -140,6 +157,9 @@ int setup_again(const struct setup *s, const char *domain, const char *host,
             "this host is already in domain %s, as %s: to leave it for good, stop the peer and use "
             "`violin join --new`, or move %s away",
             me.cert.domain, me.cert.host, s->state_dir);
+    if (setup_tell_program(s, &me.cert, false))
+        return 0;
+
     printf("This host is already in domain %s, as %s.\n", me.cert.domain, me.cert.host);
     setup_say_next(s);
     return 0;
@@ -220,6 +240,11 @@ int setup_init(const struct setup *s, const char *domain, const char *host)
         err = identity_load(&me, s->state_dir, why, sizeof why);
     if (err)
         return setup_fail("%s", why);
+    sodium_memzero(me.ed_sk, sizeof me.ed_sk);
+    sodium_memzero(me.x_sk, sizeof me.x_sk);
+    if (setup_tell_program(s, &me.cert, true))
+        return 0;
+
     printf("Domain %s is made, with this host, %s (%s), as its first member.\n", me.cert.domain,
            me.cert.host, vi_id_format(&me.id, id));
     printf("The domain's secret key is %s/authority. Keep a copy off line: violin authority export "

@@ -5,7 +5,14 @@
 
 #include <stdbool.h>
 
+/* What `init` or `join` has found, for programs. */
+struct setup_outcome {
+    char domain[256], host[256];
+    bool changed;
+};
+
 struct setup {
+    struct setup_outcome *outcome; /* if it isn't NULL, it stands for what is printed on success */
     const char *state_dir;
     const char *run_dir;
     const char *user, *group; /* who owns the state folder */
@@ -32,6 +39,9 @@ int setup_import(const struct setup *s, const char *file, const char *passphrase
 /* This host's identity and what it knows, encrypted in the same way. */
 int setup_backup(const struct setup *s, const char *file, const char *passphrase_file);
 int setup_restore(const struct setup *s, const char *file, const char *passphrase_file);
+
+/* The sentence of the latest failure, which has been printed. */
+const char *setup_latest_error(void);
 
 /* Has this state folder the identity of a member? */
 bool setup_is_member(const char *state_dir);

@@ -217,7 +217,7 @@ static int do_doctor(const struct cli_context *x, struct args *a)
             write_json(found);
         else
             print(found);
-        status = found->n ? CLI_FAILED : CLI_OK;
+        status = cli_answer_with(found->n ? CLI_FAILED : CLI_OK);
     }
     free(found);
     free(f);

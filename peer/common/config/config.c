@@ -7,6 +7,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/common/config/json.h"
 
 #define AT(f) offsetof(struct config, f)
 #define K_TEXT(n, f, d, w)                                                                         \
@@ -501,6 +502,24 @@ static unsigned entries(const struct config *c, const struct key *k)
     if (k->kind == LIST)
         memcpy(&n, (const char *)c + k->count_at, sizeof n);
     return n;
+}
+
+void config_print_json(const struct config *c, const char *name, void (*quoted)(const char *text))
+{
+    const struct key *k = config_key(name);
+
+    if (k->kind == WHOLE || k->kind == REAL) {
+        print_value(c, k, stdout);
+    } else if (k->kind == LIST) {
+        printf("[");
+        for (unsigned e = 0; e < entries(c, k); e++) {
+            printf("%s", e ? "," : "");
+            quoted(config_text_of(c, k) + (size_t)e * CONFIG_TEXT);
+        }
+        printf("]");
+    } else {
+        quoted(config_text_of(c, k));
+    }
 }
 
 bool config_is_same(const struct config *a, const struct config *b, const char *name)

@@ -149,6 +149,9 @@ void rpc_pass_to(struct rpc_call *call, struct daemon *d,
 
 void rpc_checked(struct rpc_call *call, struct daemon *d)
 {
+    /* An owner's methods name their subjects otherwise, and call the operator's. */
+    if (!call->client || !call->client->rpc->guard)
+        rpc_note_before(&call->before, d, call->entry->name, call->params);
     rpc_pass_to(call, d, call->entry->method);
 }
 

@@ -75,6 +75,8 @@ struct vi_writer *rpc_begin_array(struct rpc_call *call)
 void rpc_end(struct rpc_call *call)
 {
     struct vi_writer *w = &call->w;
+    if (w->depth == 1)
+        rpc_write_changed(&call->before, w);
     if (w->depth)
         vi_close(w);
     if (!w->data) {

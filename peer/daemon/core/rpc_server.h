@@ -4,6 +4,7 @@
 
 #include <sys/queue.h>
 
+#include "peer/daemon/core/rpc_changed.h"
 #include "peer/daemon/core/rpc_request.h"
 
 struct client {
@@ -39,6 +40,7 @@ struct rpc_call {
     struct audit *audit;
     struct rpc_route route;
     struct rpc_request *request;
+    struct rpc_before before;
 };
 
 TAILQ_HEAD(client_list, client);

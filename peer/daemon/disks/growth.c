@@ -110,6 +110,7 @@ static void answer(struct daemon *d, const struct disk_growth *g, const struct d
     disks_write(d, w, k);
     put_uint(w, "former_size", g->former * DISK_SECTOR);
     put_bool(w, "standby_renewed", g->had_standby);
+    put_bool(w, "changed", k->record.sectors != g->former);
     rpc_end(g->call);
 }
 

@@ -163,5 +163,6 @@ void ethernet_declared_order(struct daemon *d, struct rpc_call *call, struct env
     put_text(w, "environment", e->def.name);
     put_text(w, "interface", bridge[0] ? bridge : had);
     put_bool(w, "declared", true);
+    put_bool(w, "changed", strcmp(had, bridge) != 0);
     rpc_end(call);
 }

@@ -125,6 +125,7 @@ static void write_answer(struct lan *l)
         struct vi_writer *w = rpc_begin_map(l->call);
         put_text(w, "environment", env_name(l->d, &l->env));
         put_text(w, "interface", l->iface);
+        put_bool(w, "changed", true);
         if (l->spare)
             put_bool(w, "held", !l->joined);
         rpc_end(l->call);
@@ -540,6 +541,7 @@ void ethernet_do_env_detach(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "environment", e->def.name);
     put_text(w, "interface", l->iface);
+    put_bool(w, "changed", true);
     rpc_end(call);
     detach(l);
 }

@@ -117,6 +117,16 @@ void federation_do_federation_card(struct daemon *d, struct rpc_call *call)
     rpc_end(call);
 }
 
+/* A card's seeds don't count, since they are whichever hosts were alive when it was printed. */
+static bool is_trusted_so(struct daemon *d, const struct federation_card *card,
+                          const struct federation_limits *limits)
+{
+    const struct federation_domain *f = federation_find(d, card->domain);
+
+    return f && !memcmp(f->trust.with.authority, card->authority, sizeof card->authority) &&
+           !memcmp(&f->trust.limits, limits, sizeof *limits);
+}
+
 void federation_do_federate(struct daemon *d, struct rpc_call *call)
 {
     char text[2 * FEDERATION_CARD_TEXT], why[400] = "";
@@ -135,6 +145,7 @@ void federation_do_federate(struct daemon *d, struct rpc_call *call)
     if (rpc_failed(call, err, say))
         return;
     limits = (struct federation_limits){(uint32_t)guests, (uint32_t)memory, (uint32_t)cpu};
+    bool is_repeated = is_trusted_so(d, &card, &limits);
     err = federation_federate(d, &card, &limits, why, sizeof why);
     if (rpc_failed(call, err, why))
         return;
@@ -142,6 +153,7 @@ void federation_do_federate(struct daemon *d, struct rpc_call *call)
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "domain", card.domain);
     put_id(w, "authority", &a);
+    put_bool(w, "changed", !is_repeated);
     rpc_end(call);
 }
 

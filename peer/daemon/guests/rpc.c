@@ -155,8 +155,7 @@ void guests_write_off(struct daemon *d, struct vi_writer *w)
 
 static void answer(struct daemon *d, struct rpc_call *call, const struct meant *m)
 {
-    struct vi_writer *w = rpc_begin(call);
-    write_guest(d, w, m);
+    write_fields(d, rpc_begin_map(call), m);
     rpc_end(call);
 }
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/host/mode.h"
 
 #define LONGEST_S (366 * 86400) /* the longest pause, in seconds */
 
@@ -16,6 +17,11 @@ void host_mode_open(struct daemon *d)
 }
 
 /* ---- mode ---- */
+
+const char *host_mode_of_domain(const struct daemon *d)
+{
+    return d->host->domain_mode;
+}
 
 void host_domain_mode(struct daemon *d, const char *mode)
 {

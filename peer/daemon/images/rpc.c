@@ -216,6 +216,7 @@ static void answer_fetch(struct daemon *d, struct rpc_call *call, const uint8_t 
 
     struct vi_writer *w = rpc_begin_map(call);
     put_hash(w, hash);
+    put_bool(w, "changed", !image_here(d, hash));
     rpc_end(call);
 }
 

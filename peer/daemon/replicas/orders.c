@@ -103,7 +103,9 @@ static void answer_check(struct daemon *d, struct rpc_call *call,
     /* Just after a round, the present rule has a point too many, and that goes in any case. */
     bool is_new_rule = r && memcmp(&r->is.keep, &is->keep, sizeof is->keep) != 0;
     struct vi_writer *w = rpc_begin_map(call);
+    char keep[RETENTION_TEXT];
 
+    put_text(w, "keep", retention_format(&is->keep, keep));
     put_array(w, "guests");
     for (unsigned i = 0; i < n; i++) {
         unsigned surplus = is_new_rule ? prune_count(d, sorted[i], &is->keep) : 0;
@@ -301,11 +303,13 @@ void replicas_do_point_hold(struct daemon *d, struct rpc_call *call)
         rpc_error(call, VI_ENOTFOUND, "the point %s is being removed", p->label.name);
         return;
     }
+    bool was_held = p->label.is_held;
     if (rpc_failed(call, set_held(d, &p->is.id, holds), "its description can't be stored"))
         return;
 
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "name", p->label.name);
     put_bool(w, "held", p->label.is_held);
+    put_bool(w, "changed", p->label.is_held != was_held);
     rpc_end(call);
 }

@@ -90,6 +90,7 @@ static void answer(struct rpc_call *call, const struct changes *c)
     put_names(w, "applied", c->applied, c->n_applied);
     put_names(w, "needs_restart", c->waiting, c->n_waiting);
     put_names(w, "needs_web_restart", c->web, c->n_web);
+    put_bool(w, "changed", c->n_applied > 0);
     rpc_end(call);
 }
 

@@ -169,6 +169,7 @@ static int is_empty(struct cli_client *c, const struct args *a, const msgpack_ob
 }
 
 struct emptying {
+    const struct cli_client *c;
     bool json;
     uint32_t guests; /* that were shown last */
 };
@@ -182,7 +183,7 @@ static void show_draining(void *arg, const msgpack_object *r, const msgpack_obje
 
     e->guests = guests_of(r);
     if (e->json)
-        cli_json(r, true);
+        cli_json_result(e->c, r);
     else
         show(r);
     fflush(stdout);
@@ -191,7 +192,7 @@ static void show_draining(void *arg, const msgpack_object *r, const msgpack_obje
 static int wait_for_it(struct cli_client *c, const struct args *a)
 {
     msgpack_object r;
-    int err = cli_await(c, show_draining, &(struct emptying){a->json, UINT32_MAX}, &r);
+    int err = cli_await(c, show_draining, &(struct emptying){c, a->json, UINT32_MAX}, &r);
     if (!err)
         return a->empty ? is_empty(c, a, &r) : CLI_OK;
     if (c->code != VI_ETIMEDOUT || !(cli_is_true(&r, "stuck") || cli_is_true(&r, "ruled_out")))
@@ -199,6 +200,18 @@ static int wait_for_it(struct cli_client *c, const struct args *a)
 
     say_stuck(c, &r);
     return err;
+}
+
+/* Hosts answer an order only with their new state, so a program's command asks beforehand. */
+static void note_change(struct cli_client *c, const struct args *a, bool drains)
+{
+    const msgpack_object *was =
+        a->json ? cli_peek(c, "drain.show", CLI_PARAM("host", a->arg[0])) : NULL;
+    if (!was)
+        return;
+
+    bool has_other_terms = a->deadline || cli_is_true(was, "within") != a->within_domain;
+    cli_note_change(c, cli_is_true(was, "draining") != drains || (drains && has_other_terms));
 }
 
 static int do_drain(struct cli_client *c, struct args *a)
@@ -211,13 +224,14 @@ static int do_drain(struct cli_client *c, struct args *a)
     const struct cli_param *p =
         CLI_PARAMS(P_TEXT("host", a->arg[0]), P_NUMBER_IF(a->deadline, "deadline_s", s),
                    P_FLAG("within", a->within_domain));
+    note_change(c, a, true);
     err = cli_begin(c, "drain", p, &r);
     if (err)
         return err;
     if (a->wait || a->empty)
         return wait_for_it(c, a);
     if (a->json)
-        cli_json(&r, true);
+        cli_json_result(c, &r);
     else
         show(&r);
     return 0;
@@ -227,6 +241,8 @@ static int do_undrain(struct cli_client *c, struct args *a)
 {
     char host[sizeof c->other] = "";
     msgpack_object r;
+
+    note_change(c, a, false);
     int err = cli_call(c, "undrain", CLI_PARAM("host", a->arg[0]), &r);
     if (err)
         return err;
@@ -234,7 +250,7 @@ static int do_undrain(struct cli_client *c, struct args *a)
     if (!a->json)
         show(&r);
     else if (!a->bring_back)
-        cli_json(&r, true);
+        cli_json_result(c, &r);
     fflush(stdout);
 
     (void)cli_get_text(&r, "host", host, sizeof host);
@@ -266,7 +282,7 @@ static int do_leave(struct cli_client *c, struct args *a)
     int err = cli_begin(c, "clear", CLI_PARAMS(P_NUMBER("within_s", s)), &r);
     if (err)
         return err;
-    err = cli_await(c, show_leaving, &(struct emptying){a->json, UINT32_MAX}, &r);
+    err = cli_await(c, show_leaving, &(struct emptying){c, a->json, UINT32_MAX}, &r);
     return cli_conclude(c, a, err, &r);
 }
 

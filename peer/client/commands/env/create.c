@@ -73,7 +73,7 @@ static int run_and_show(struct cli_client *c, const struct args *a, const char *
     const msgpack_object *guests;
     int err = cli_run_job(c, a, method, p, &job);
     if (a->json && (err == CLI_OK || (err == CLI_FAILED && job.type != MSGPACK_OBJECT_NIL)))
-        cli_json(&job, true);
+        cli_json_result(c, &job);
     guests = err ? NULL : cli_get(&job, "guests");
     if (!a->json && cli_length(guests))
         cli_table(guests, guest_fields, "");

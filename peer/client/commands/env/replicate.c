@@ -145,7 +145,7 @@ static int remove_all(struct cli_client *c, const struct args *a)
         return err;
 
     if (a->json)
-        printf("{}\n");
+        printf("{\"changed\":true}\n");
     else
         printf("the replicas of %s are removed\n", a->arg[0]);
     return CLI_OK;
@@ -183,8 +183,9 @@ static int await_rounds(struct cli_client *c, const struct args *a)
     const msgpack_object *env = only_env(&r);
 
     cli_bar_end(&bar);
+    cli_note_change(c, !err);
     if (env && a->json)
-        cli_json(env, true);
+        cli_json_result(c, env);
     else if (env)
         print_guests(env);
     if (env && !err && !a->json)

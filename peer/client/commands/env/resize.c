@@ -31,8 +31,10 @@ static int do_resize(struct cli_client *c, struct args *a)
         err = cli_confirm() ? CLI_FAILED : resize(c, a, guests, surplus_id, &job);
     }
 
+    if (!err)
+        cli_note_change(c, cli_get_number(&job, "total", 0) > 0);
     if (a->json && job.type != MSGPACK_OBJECT_NIL)
-        cli_json(&job, true);
+        cli_json_result(c, &job);
     else if (!err)
         printf("%s has %u guest(s)%s\n", a->arg[0], (unsigned)guests,
                cli_get_number(&job, "total", 0) > 0 ? " now" : " already");

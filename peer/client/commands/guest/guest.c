@@ -106,8 +106,8 @@ static int do_stop(struct cli_client *c, struct args *a)
         return cli_ended(c, err);
 
     if (a->json)
-        printf("{\"state\":\"off\",\"forgotten\":%s%s}\n", forgotten ? "true" : "false",
-               undecided ? ",\"undecided\":true" : "");
+        printf("{\"state\":\"off\",\"forgotten\":%s%s%s}\n", forgotten ? "true" : "false",
+               undecided ? ",\"undecided\":true" : "", cli_changed_field(c));
     else
         printf("%s is off%s\n", a->arg[0],
                forgotten ? ". Violin doesn't keep it: `xl create` on its host starts it again"
