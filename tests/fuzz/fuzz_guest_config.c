@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "peer/common/keeper/edited.h"
+#include "peer/common/keeper/paths.h"
 #include "peer/common/keeper/started.h"
 #include "xen/libxl/cfg/cfg.h"
 #include "xen/start_rules.h"
@@ -32,6 +33,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (unsigned i = 0; i < g.is.n_vifs; i++)
         if (start_devid_of(&g.is, i) > 63)
             abort();
+    guest_paths_copy((char[HV_OPTIONS_MAX]){""}, g.is.options);
     (void)cfg_write(&g, text);
     return 0;
 }

@@ -93,6 +93,9 @@ def looking_changes_nothing():
     sizes = [write(f"old{n}.conf", f'name = "old"\nguests = {n}\nkernel = "vmlinuz"\nmemory = 64\nmax-memory = 128\n'
                    'disk = "1M"\npriority = 70\n') for n in (1, 3)]
     others = {"guest create": [f"mail --env office {cloud}"], "env apply": [cluster, *sizes], "status": [""],
+              "guest apply": [write("db.cfg", text + volume + f"kernel='{write('newest', 'a fourth')}'"),
+                              write("theirs.cfg", config("theirs")),
+                              write("fresh.cfg", "name='fresh'\nmemory=64\nkernel='vmlinuz'\nvif=['bridge=office']\n")],
               "guest restore": [f"{lab.dir}/db.tar {more}" for more in ("", "--name copy")]}
 
     with unchanged(*lab.hosts):

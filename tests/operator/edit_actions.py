@@ -119,7 +119,7 @@ class AddDisk(Action):
 
 @explains("was changed meanwhile", r"line \d+: ", "another command is creating or changing", "is being removed")
 def the_guest_has_changed_under_the_editor(case):
-    return case.is_a("guest edit") and bool(case.others or case.mishaps)
+    return case.is_a("guest edit", "guest apply") and bool(case.others or case.mishaps)
 
 
 @explains(EDIT_WAITS, "differ from the file")
@@ -151,4 +151,4 @@ def a_restart_ends_a_clone(case):
 @explains("has lost a text", "the peer has stopped", "can't list its disks", "isn't created on", "isn't renamed",
           "couldn't start", "may be renamed")
 def a_restart_ends_a_draft(case):
-    return case.is_a("guest create", "guest edit", "guest rename") and outage(case)
+    return case.is_a("guest create", "guest edit", "guest apply", "guest rename") and outage(case)

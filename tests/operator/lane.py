@@ -9,6 +9,7 @@ import os
 import random
 import shutil
 
+import apply_actions  # noqa: F401
 import disaster
 import disk_actions
 import edit_actions  # noqa: F401

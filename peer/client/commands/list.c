@@ -1,4 +1,5 @@
 /* All commands, in the order in which help and the manual page have them. */
+#include "peer/client/commands/guest/apply.h"
 #include "peer/client/commands/guest/lock.h"
 #include "peer/client/commands/guest/release.h"
 #include "peer/client/commands/internal.h"
@@ -28,6 +29,7 @@ const struct cli_topic cli_topics[] = {{"Set up this host", cli_host_commands},
                                        {NULL, cli_guest_commands},
                                        {NULL, cli_guest_create_commands},
                                        {NULL, cli_guest_edit_commands},
+                                       {NULL, cli_guest_apply_commands},
                                        {NULL, cli_guest_clone_commands},
                                        {NULL, cli_guest_console_commands},
                                        {NULL, cli_guest_snapshot_commands},

@@ -11,6 +11,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/text.h"
+#include "peer/common/keeper/paths.h"
 #include "peer/common/keeper/record.h"
 
 #define LINE_SIZE  128
@@ -144,6 +145,7 @@ void guest_settings_copy(char to[HV_OPTIONS_MAX], const char *from)
     if (guest_settings_read(&s, from))
         (void)guest_settings_write(&s, to);
     guest_doubts_copy(to, from);
+    guest_paths_copy(to, from);
 }
 
 /* A guest whose vCPUs are pinned has a list for each of them, so none of them can go. */

@@ -130,6 +130,7 @@ static void answer(void *arg, enum guest_spread how)
     (void)list_changes(t, w);
     vi_close(w);
 
+    draft_write_differences(t, w);
     write_detached(t, w);
     if (t->runs)
         write_hot_plugged(t, w);
@@ -313,7 +314,10 @@ static void on_checked(struct draft *t)
         objections_warn(&t->found, "%s has so many settings that this edit can't be undone",
                         edited.name);
 
-    if (t->only_checks || (!changes && !t->is_of_xl))
+    if (!changes)
+        guest_paths_copy(present.options, t->next.is.options);
+
+    if (t->only_checks || (!changes && !t->is_of_xl && !t->paths.has_news))
         answer(t, SPREAD_DONE);
     else if (!t->is_of_xl || take_from_xl(t, &m))
         store(t, changes ? &edited : &present);

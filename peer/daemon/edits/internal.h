@@ -4,6 +4,7 @@
 #define PEER_EDITS_INTERNAL_H
 
 #include "peer/common/keeper/edited.h"
+#include "peer/common/keeper/paths.h"
 #include "peer/daemon/edits/edits.h"
 #include "peer/daemon/guests/config.h"
 #include "peer/daemon/guests/meant.h"
@@ -39,6 +40,17 @@ struct draft {
         const struct cfg_place *place;
         bool is_image;
     } need[DRAFT_PLACES];
+
+    /* paths.c */
+    struct {
+        struct guest_paths former;
+        struct draft_path {
+            char text[CFG_PLACE];
+            uint16_t host;
+            const uint8_t *former_image; /* in `was`, if the caller's host has read that file */
+        } given[GUEST_PATHS_MAX];
+        bool has_news;
+    } paths;
 
     /* checks.c, unique.c */
     draft_step *found_guest, *checked, *is_unique;
@@ -105,6 +117,16 @@ bool draft_take_text(struct draft *t);
 /* Completes `next`, and goes on as draft_check(). */
 void draft_resolve_and_check(struct draft *t, draft_step *then);
 bool draft_has_own_disks(struct draft *t);
+bool draft_find_import(const struct draft *t, const char *path, uint8_t hash[HV_HASH_SIZE]);
+
+/* paths.c: before the places of `next` are resolved, and afterwards. */
+void draft_recall_paths(struct draft *t);
+void draft_note_paths(struct draft *t);
+/* The fields `new_paths` and `image_files`. */
+void draft_write_paths(const struct draft *t, struct vi_writer *w);
+
+/* differences.c: those fields, `differences`, `changed` and `waits_for_start`, unless it is new. */
+void draft_write_differences(const struct draft *t, struct vi_writer *w);
 
 /* checks.c, unique.c: these call `then` unless they end the draft. The first has the second. */
 void draft_check(struct draft *t, draft_step *then);

@@ -43,7 +43,7 @@ static bool may_name(struct draft *t, const struct cfg_place *p)
                         p->text, t->d->me.name);
 }
 
-static bool find_import(const struct draft *t, const char *path, uint8_t hash[HV_HASH_SIZE])
+bool draft_find_import(const struct draft *t, const char *path, uint8_t hash[HV_HASH_SIZE])
 {
     char ending[CFG_PLACE + 2], digits[IMAGE_HASH_TEXT] = "";
 
@@ -77,7 +77,7 @@ static bool resolve_image(struct draft *t, const struct cfg_place *p, uint8_t ha
 
     if (!may_name(t, p))
         return false;
-    if (find_import(t, p->text, hash)) {
+    if (draft_find_import(t, p->text, hash)) {
         t->lacks_image |= !image_here(t->d, hash);
         return true;
     }
@@ -318,6 +318,7 @@ static bool resolve(struct draft *t)
 {
     struct hv_description *g = &t->next.is;
 
+    draft_recall_paths(t);
     if ((g->has_kernel && !resolve_image(t, &t->next.kernel, g->kernel)) ||
         (g->has_ramdisk && !resolve_image(t, &t->next.ramdisk, g->ramdisk)))
         return false;
@@ -330,7 +331,11 @@ static bool resolve(struct draft *t)
             return false;
     for (unsigned i = 0; i < g->n_vifs; i++)
         choose_mac(t, i);
-    return complete_options(t) && draft_has_own_disks(t);
+    if (!complete_options(t))
+        return false;
+
+    draft_note_paths(t);
+    return draft_has_own_disks(t);
 }
 
 static void on_listed(void *arg, int err)

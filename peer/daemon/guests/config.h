@@ -33,6 +33,8 @@ void guests_do_details(struct daemon *d, struct rpc_call *call);
 
 /* ---- file.c ---- */
 
+/* That file, as it was on the guest's first host. False: there is none. */
+bool guests_file_stored(struct daemon *d, const struct vi_id *guest, char text[XL_FILE_SIZE]);
 /* Has it come from a file of `xl`? */
 bool guests_has_file(struct daemon *d, const struct vi_id *guest);
 

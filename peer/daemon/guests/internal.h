@@ -106,7 +106,6 @@ extern const char *const guests_action_names[HV_ACT_PRESERVE + 1];
 void guests_warn_of_crashes(struct daemon *d, vi_time now);
 
 /* file.c */
-bool guests_file_stored(struct daemon *d, const struct vi_id *guest, char text[XL_FILE_SIZE]);
 /* Has the agent read the file of a guest that is here, and stores it. */
 void guests_file_read(struct daemon *d, const struct vi_id *guest);
 void guests_file_forget(struct daemon *d, const struct vi_id *guest);

@@ -13,8 +13,7 @@
 #include "peer/base/text.h"
 #include "peer/common/config/characters.h"
 
-#define PIECE     720 /* bytes that fit into a call for another host */
-#define HASH_TEXT (2 * HV_HASH_SIZE + 1)
+#define PIECE 720 /* bytes that fit into a call for another host */
 
 int cli_send_text(struct cli_client *c, const char *text, struct cli_long_text *out)
 {
@@ -93,7 +92,7 @@ static int refuse_need(const struct imports *im, const msgpack_object *need, con
                     names_it ? "" : ": ", why);
 }
 
-static bool hash_file(int fd, char out[HASH_TEXT])
+bool cli_hash_file(int fd, char out[CLI_HASH_TEXT])
 {
     uint8_t data[1 << 16], hash[HV_HASH_SIZE];
     crypto_generichash_state state;
@@ -106,7 +105,7 @@ static bool hash_file(int fd, char out[HASH_TEXT])
     while ((n = read(fd, data, sizeof data)) > 0)
         crypto_generichash_update(&state, data, (size_t)n);
     crypto_generichash_final(&state, hash, sizeof hash);
-    sodium_bin2hex(out, HASH_TEXT, hash, sizeof hash);
+    sodium_bin2hex(out, CLI_HASH_TEXT, hash, sizeof hash);
     return n == 0;
 }
 
@@ -114,12 +113,13 @@ static bool hash_file(int fd, char out[HASH_TEXT])
 static int import_image(struct imports *im, const msgpack_object *need, bool only_checks)
 {
     const char *path = cli_text(need, "path");
-    char hash[HASH_TEXT];
+    char hash[CLI_HASH_TEXT];
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0)
         return refuse_need(im, need, strerror(errno));
 
-    int err = hash_file(fd, hash) ? 0 : refuse_need(im, need, "an image must be a readable file");
+    int err =
+        cli_hash_file(fd, hash) ? 0 : refuse_need(im, need, "an image must be a readable file");
     if (!err && !only_checks)
         err = cli_import_image(&im->line, fd, hash, basename(path));
     close(fd);
@@ -199,6 +199,11 @@ static int call(struct cli_client *c, const struct args *a, const struct cli_gue
     return cli_print_error(c);
 }
 
+int cli_config_check(struct cli_client *c, const struct cli_guest_config *g, msgpack_object *r)
+{
+    return call(c, &(struct args){.check = true}, g, g->imports ? g->imports : "", r);
+}
+
 int cli_config_submit(struct cli_client *c, const struct args *a, const struct cli_guest_config *g,
                       msgpack_object *r)
 {
@@ -207,7 +212,8 @@ int cli_config_submit(struct cli_client *c, const struct args *a, const struct c
     if (!g->text[0])
         return cli_fail("%s is empty" WHOLE_TEXT, g->source);
 
-    int err = call(c, a, g, "", r);
+    snprintf(im.images, sizeof im.images, "%s", g->imports ? g->imports : "");
+    int err = call(c, a, g, im.images, r);
     if (err || !cli_get(r, "needs"))
         return err;
 

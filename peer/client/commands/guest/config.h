@@ -27,6 +27,7 @@ struct cli_guest_config {
     const char *source;   /* how errors name the text */
     char text[XL_FILE_SIZE];
     bool ignores_seed;
+    const char *imports; /* lines of "HASH PATH" for files that were read already; may be NULL */
 };
 /* path: "-" is standard input. */
 int cli_config_read(struct cli_guest_config *g, const char *path);
@@ -34,6 +35,11 @@ int cli_config_read(struct cli_guest_config *g, const char *path);
  * disks first. */
 int cli_config_submit(struct cli_client *c, const struct args *a, const struct cli_guest_config *g,
                       msgpack_object *r);
+/* Only asks what the call would do. The answer may have `needs`. */
+int cli_config_check(struct cli_client *c, const struct cli_guest_config *g, msgpack_object *r);
+#define CLI_HASH_TEXT (2 * HV_HASH_SIZE + 1)
+/* False: it is no regular file, or can't be read. */
+bool cli_hash_file(int fd, char out[CLI_HASH_TEXT]);
 /* Says what would keep the guest from migrating. */
 void cli_print_stays(const msgpack_object *r);
 
@@ -42,6 +48,8 @@ void cli_print_stays(const msgpack_object *r);
 int cli_guest_show(struct cli_client *c, struct args *a);
 /* Another connection to the same peer, for the host `other`. The answer of c stays valid. */
 void cli_client_beside(struct cli_client *out, const struct cli_client *c, const char *other);
+/* The same for a guest's host, which its first call finds. `guest` must outlast it. */
+void cli_client_to_guest(struct cli_client *out, const struct cli_client *c, const char *guest);
 
 /* ---- guest.c ---- */
 

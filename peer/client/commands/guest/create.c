@@ -222,8 +222,8 @@ const struct cli_command cli_guest_create_commands[] = {
          "`violin --host HOST guest create` chooses its host. No other guest may have its "
          "name, UUID, MAC address or writable disk, even one that is off.\n"
          "The paths in a file mean this host. Kernels and discs become images, and disks are "
-         "adopted as by `violin disk adopt`. Violin doesn't read the file again: use `violin "
-         "guest edit`.\n"
+         "adopted as by `violin disk adopt`. After a change of the file, use `violin "
+         "guest apply`.\n"
          "`violin env resize` and `env remove` leave the guest alone. `violin guest remove NAME "
          "--disks` deletes it.",
      .options = options,

@@ -51,6 +51,14 @@ void cli_client_beside(struct cli_client *out, const struct cli_client *c, const
     snprintf(out->other, sizeof out->other, "%s", other);
 }
 
+void cli_client_to_guest(struct cli_client *out, const struct cli_client *c, const char *guest)
+{
+    cli_client_beside(out, c, "");
+    out->finds = "guest";
+    out->name = guest;
+    out->finds_quietly = true;
+}
+
 /* ---- asking ---- */
 
 static void add_field(msgpack_packer *p, const msgpack_object_kv *field)
@@ -177,9 +185,11 @@ int cli_guest_show(struct cli_client *c, struct args *a)
     if (cli_length(cli_get(&r, "found")))
         return CLI_OK;
 
-    fprintf(stderr,
-            "violin: no host that answers has a guest `%s`: `violin guests --all` shows them\n",
-            a->arg[0]);
+    char text[CLI_TEXT_MAX];
+    snprintf(text, sizeof text,
+             "no host that answers has a guest `%s`: `violin guests --all` shows them", a->arg[0]);
+    cli_fail_for(cli_length(cli_get(&r, "missing")) ? VI_HOST_SILENT : VI_GUEST_NOT_HERE,
+                 VI_ENOTFOUND, text);
     cli_print_lacking(&r, "it may be there");
     return CLI_FAILED;
 }

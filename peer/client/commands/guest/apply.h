@@ -1,0 +1,15 @@
+/* `violin guest apply`. */
+#ifndef PEER_COMMANDS_GUEST_APPLY_H
+#define PEER_COMMANDS_GUEST_APPLY_H
+
+#include "peer/client/commands/guest/config.h"
+
+extern const struct cli_command cli_guest_apply_commands[];
+
+/* apply_images.c: as cli_config_submit() for `guest.edit`. It reads the text's kernels and discs on
+ * this host even if the guest is on another, and makes only checks for a guest that needs no edit.
+ */
+int cli_apply_edit(struct cli_client *c, const struct args *a, struct cli_guest_config *g,
+                   msgpack_object *r);
+
+#endif

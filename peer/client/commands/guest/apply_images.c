@@ -1,0 +1,107 @@
+/* Brings the images that a guest's file names from this host to the guest's. See apply.h. */
+#include <errno.h>
+#include <fcntl.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "peer/base/text.h"
+#include "peer/client/commands/guest/apply.h"
+
+struct bringing {
+    struct cli_client here, there;
+    const struct args *a;
+    const struct cli_guest_config *g;
+    char imports[XL_FILE_SIZE];
+};
+
+static bool has_image(struct cli_client *c, const char *hash)
+{
+    return cli_get(cli_peek(c, "image.show", CLI_PARAM("image", hash)), "path");
+}
+
+static int send_image(struct bringing *b, int fd, const char *hash, const char *path)
+{
+    msgpack_object r;
+    int err = cli_import_image(&b->here, fd, hash, basename(path));
+    if (err || !b->there.other[0])
+        return err;
+
+    err = cli_begin(&b->there, "image.fetch", CLI_PARAM("image", hash), &r);
+    return err ? err : cli_ended(&b->there, cli_await_copy(&b->there, b->a, "sending", &r));
+}
+
+/* former: the hash that the path has had, or NULL. It stays if the file is gone. */
+static int bring(struct bringing *b, const char *path, const char *former)
+{
+    char hash[CLI_HASH_TEXT];
+
+    /* Root opens these paths, so the peer can't name others than the operator has. */
+    if (path[0] != '/' || !strstr(b->g->text, path))
+        return 0;
+
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), err = 0;
+    if (fd < 0 && errno == ENOENT && former) {
+        vi_text_add(b->imports, sizeof b->imports, "%.64s %s\n", former, path);
+    } else if (fd >= 0 && cli_hash_file(fd, hash)) {
+        if (!b->a->check && !has_image(&b->there, hash))
+            err = send_image(b, fd, hash, path);
+        vi_text_add(b->imports, sizeof b->imports, "%s %s\n", hash, path);
+    }
+
+    if (fd >= 0)
+        close(fd);
+    return err;
+}
+
+static bool is_listed(const msgpack_object *list, const char *path)
+{
+    for (const msgpack_object *item = NULL; cli_each(list, &item);)
+        if (cli_text_is(item, "path", path))
+            return true;
+    return false;
+}
+
+static int bring_all(struct bringing *b, const msgpack_object *r)
+{
+    const msgpack_object *known = cli_get(r, "image_files");
+    int err = 0;
+
+    for (const msgpack_object *f = NULL; !err && cli_each(known, &f);)
+        err = bring(b, cli_text(f, "path"), cli_text(f, "hash"));
+    for (const msgpack_object *n = NULL; !err && cli_each(cli_get(r, "needs"), &n);)
+        if (cli_text_is(n, "kind", "image") && !is_listed(known, cli_text(n, "path")))
+            err = bring(b, cli_text(n, "path"), NULL);
+    return err;
+}
+
+static bool has_work(const msgpack_object *r)
+{
+    /* `changes`, which is all that an earlier release has, also counts the order of the disks. */
+    bool differs =
+        cli_get(r, "changed") ? cli_is_true(r, "changed") : cli_length(cli_get(r, "changes")) > 0;
+
+    return differs || cli_get(r, "needs") || cli_is_true(r, "new_paths");
+}
+
+int cli_apply_edit(struct cli_client *c, const struct args *a, struct cli_guest_config *g,
+                   msgpack_object *r)
+{
+    struct bringing b = {.a = a, .g = g};
+    int err = cli_config_check(c, g, r);
+    if (err)
+        return err;
+
+    cli_client_beside(&b.here, c, "");
+    cli_client_beside(&b.there, c, c->other);
+    err = bring_all(&b, r);
+    cli_disconnect(&b.here);
+    cli_disconnect(&b.there);
+
+    g->imports = b.imports;
+    if (!err && b.imports[0])
+        err = cli_config_check(c, g, r);
+    if (!err && (a->check ? cli_get(r, "needs") != NULL : has_work(r)))
+        err = cli_config_submit(c, a, g, r);
+    g->imports = NULL;
+    return err;
+}
