@@ -261,7 +261,7 @@ def kept_apart():
     with open(path, "w") as f:
         f.write("name = web\nguests = 3\nkernel = vmlinuz\nmemory = 128\nspread = yes\nshares = 200\npriority = 20\n")
     r = h1.violin("env", "apply", path, check=False, timeout=120)
-    assert r.returncode == 1 and "it has 100 shares, the file says 200" in r.stdout and "its priority is 20, it was 70" in r.stdout, r
+    assert r.returncode == 1 and "it has 100 shares, the file says 200" in r.stdout and "priority changed from 70 to 20" in r.stdout, r
     r = json.loads(h1.violin("env", "apply", path, "--check", "--json", check=False, timeout=120).stdout)
     assert r["shares_differ"] and not r["priority_differs"] and not r["as_it_says"], r
     r = h1.violin("env", "apply", h1.dir, check=False)

@@ -77,13 +77,9 @@ void cli_env_print(const struct args *a, const msgpack_object *env);
 /* env/apply.c: the peer said that the environment to create exists. If it is as described, says so
  * and returns 0: a script may be repeated. Otherwise prints the error. f NULL: without guests. */
 int cli_env_again(struct cli_client *c, const struct args *a, const struct envfile *f);
-/* env/migration.c: does the file say other settings for migration than the environment has? A NULL
- * environment has the defaults. */
-bool cli_migration_differs(const msgpack_object *env, const struct envfile *f);
-/* Calls env.migration with those that it says. */
+/* env/migration.c: calls env.migration with the settings that the file says. */
 int cli_set_migration(struct cli_client *c, const struct envfile *f, msgpack_object *r);
-/* env/memory.c: the same two for `min-memory`. */
-bool cli_min_memory_differs(const msgpack_object *env, const struct envfile *f);
+/* env/memory.c: the same for `min-memory`. */
 int cli_set_min_memory(struct cli_client *c, const struct envfile *f, msgpack_object *r);
 extern const struct cli_field cli_rule_fields[]; /* env/rules.c */
 /* history.c: prints the latest migrations of a guest that this host remembers, with their reasons;

@@ -72,6 +72,8 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
         put_texts(w, "allowed", e->def.allowed, e->def.n_allowed);
     if (e->migration.max_pause_ms)
         put_number(w, "max_pause_s", e->migration.max_pause_ms / 1000.0);
+    if (e->def.bandwidth)
+        put_uint(w, "bandwidth_mib_s", e->def.bandwidth);
     if (e->migration.min_mib)
         put_uint(w, "min_mib", e->migration.min_mib);
     put_flag(w, "locked", envs_is_locked(e));

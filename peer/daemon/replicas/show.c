@@ -363,6 +363,8 @@ void replication_write(struct vi_writer *w, struct daemon *d, const struct repli
     put_uint(w, "every_s", r->is.every_s);
     put_text(w, "keep", retention_format(&r->is.keep, keep));
     put_uint(w, "quota", quota_of(d, r) * DISK_SECTOR);
+    if (r->is.quota)
+        put_uint(w, "ordered_quota", r->is.quota * DISK_SECTOR);
     put_uint(w, "used", quota_used(d, r) * DISK_SECTOR);
     put_uint(w, "verify_rounds", schedule_verify_parts(r->schedule.every));
     put_bool(w, "busy", replication_is_awaited(r) || d->replicas->may_prune || notes_are_due(d));

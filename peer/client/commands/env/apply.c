@@ -1,15 +1,18 @@
 /* `violin env apply`: compares an environment with the file that describes it, and makes, removes
  * and sets what differs. */
 #include <errno.h>
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "peer/base/array.h"
+#include "peer/base/err.h"
 #include "peer/base/text.h"
-#include "peer/client/commands/env/file.h"
-#include "peer/client/commands/internal.h"
+#include "peer/client/commands/env/settings.h"
 
-#define GUESTS_MOST 64
-#define NAME_SIZE   64
+#define GUESTS_MOST   64
+#define NAME_SIZE     64
+#define NEW_NAME_MOST 31
 
 /* What must be done so that the environment is as the file says, and what stays different. */
 struct plan {
@@ -19,17 +22,15 @@ struct plan {
     unsigned differ, missing, extra; /* guests; extra ones have higher numbers than wanted */
     char differing[4096];            /* names, each with its differences */
     char name_of[GUESTS_MOST + 1][NAME_SIZE];
-    char running[160];             /* names of extra ones that only --force removes */
-    bool needs_force;              /* one of those surely runs; one that migrates may be off */
-    bool other, disc;              /* some guest has this difference */
-    bool shares, strict, priority; /* the environment's own differ from the file's */
-    bool protection, migration;    /* so do its protection and its settings for migration */
-    bool min_memory, spread;
+    char running[160];           /* names of extra ones that only --force removes */
+    bool needs_force;            /* one of those surely runs; one that migrates may be off */
+    bool other, disc;            /* some guest has this difference */
+    bool shares, strict, spread; /* the environment's own differ from the file's */
+    struct env_differences settings;
     bool of_bridge, is_protected;
     unsigned apart;             /* guests in its largest rule `spread` */
     char head_on[ENVFILE_TEXT]; /* the head's host, if the file names another */
-    char allow[ENVFILE_ALLOW];  /* the file's domains that it isn't allowed in yet */
-    double has_shares, has_priority;
+    double has_shares;
     char unsure[200]; /* which host may have further guests, and can't be asked */
     bool misses_node; /* it is known to have one that hasn't failed over */
 };
@@ -94,29 +95,15 @@ static void look_at(struct plan *n, const msgpack_object *job, const struct envf
         n->missing += !n->there[i];
 }
 
-/* Lists those of the wanted domains that the environment isn't allowed in yet. env may be NULL. */
-static void find_unallowed(const msgpack_object *env, const char *wanted, char out[ENVFILE_ALLOW])
+/* Lists those of the wanted domains that the environment isn't allowed in yet. */
+static void find_unallowed(const msgpack_object *env, char *wanted, char out[ENVFILE_ALLOW])
 {
-    char all[ENVFILE_ALLOW], has[ENVFILE_ALLOW + 32] = "", one[ENVFILE_ALLOW + 4], *rest = NULL;
-
-    snprintf(all, sizeof all, "%s", wanted);
-    if (env && cli_get(env, "allowed"))
-        snprintf(has, sizeof has, ", %s, ", cli_text(env, "allowed"));
+    const char *allowed = cli_text(env, "allowed");
 
     out[0] = '\0';
-    for (char *w = strtok_r(all, ", ", &rest); w; w = strtok_r(NULL, ", ", &rest)) {
-        snprintf(one, sizeof one, ", %s, ", w);
-        if (!strstr(has, one))
+    for (char *rest = NULL, *w = strtok_r(wanted, ", ", &rest); w; w = strtok_r(NULL, ", ", &rest))
+        if (!envfile_list_has(allowed, w))
             vi_text_item(out, ENVFILE_ALLOW, ",", "%s", w);
-    }
-}
-
-static bool protection_differs(const msgpack_object *env, const struct envfile *f)
-{
-    if (!envfile_protects(f))
-        return f->protect[0] && cli_get(env, "witnesses");
-    return !cli_text_is(env, "protect", f->protect) ||
-           (f->witnesses[0] && !cli_text_is(env, "witnesses", f->witnesses));
 }
 
 /* A file without `spread` leaves rules to `violin env rule`. */
@@ -126,7 +113,13 @@ static bool spread_differs(const struct plan *n, const struct envfile *f)
     return f->spread ? there > 1 && n->apart < there : f->spread_said && n->apart;
 }
 
-/* Compares what belongs to the environment itself. */
+/* Nodes are made with the defaults of `shares` and `strict`, so a file of nodes implies those. */
+static bool says(const struct envfile *f, const char *key)
+{
+    return !f->leaves_nodes || envfile_line(f, key);
+}
+
+/* Compares what can't be changed of the environment itself. */
 static int look_at_env(struct cli_client *c, struct plan *n, const struct envfile *f)
 {
     msgpack_object r;
@@ -134,19 +127,13 @@ static int look_at_env(struct cli_client *c, struct plan *n, const struct envfil
     if (err)
         return err;
     n->has_shares = cli_get_number(&r, "shares", 0);
-    n->has_priority = cli_get_number(&r, "priority", 0);
-    n->shares = n->has_shares != (double)f->shares;
-    n->protection = protection_differs(&r, f);
-    n->migration = cli_migration_differs(&r, f);
-    n->min_memory = cli_min_memory_differs(&r, f);
-    find_unallowed(&r, f->allow, n->allow);
+    n->shares = says(f, "shares") && n->has_shares != (double)f->shares;
     n->of_bridge = cli_get(&r, "lan");
     n->is_protected = cli_get(&r, "witnesses");
     for (const msgpack_object *rule = NULL; cli_each(cli_get(&r, "rules"), &rule);)
         if (cli_text_is(rule, "kind", "spread") && cli_length(cli_get(rule, "guests")) > n->apart)
             n->apart = cli_length(cli_get(rule, "guests"));
-    n->strict = cli_is_true(&r, "strict") != f->strict;
-    n->priority = f->priority != ENVFILE_UNSAID && n->has_priority != (double)f->priority;
+    n->strict = says(f, "strict") && cli_is_true(&r, "strict") != f->strict;
     return 0;
 }
 
@@ -162,13 +149,18 @@ static bool exists(struct cli_client *c, const char *name, int *err)
 
 static bool stays_different(const struct plan *n)
 {
-    return n->differ || n->shares || n->strict || n->spread || n->more_head || n->head_on[0];
+    return n->differ || n->shares || n->strict || n->spread || n->more_head || n->head_on[0] ||
+           n->settings.other_bridge[0];
+}
+
+static bool has_work(const struct plan *n)
+{
+    return n->create || n->head || n->missing || n->extra || n->settings.n;
 }
 
 static bool changes(const struct plan *n)
 {
-    return n->create || n->head || n->missing || n->extra || stays_different(n) || n->priority ||
-           n->protection || n->migration || n->min_memory || n->allow[0];
+    return has_work(n) || stays_different(n);
 }
 
 static void print_differences(const struct plan *n, const struct envfile *f)
@@ -193,25 +185,43 @@ static void print_differences(const struct plan *n, const struct envfile *f)
                "keys, user data or network, or what follows a power-off or reboot\n");
 }
 
+static void print_as_json(const struct plan *n, const struct envfile *f, bool did)
+{
+    const struct env_differences *d = &n->settings;
+    const struct {
+        const char *key;
+        bool value;
+    } flags[] = {{"create", n->create},
+                 {"head", n->head},
+                 {"shares_differ", n->shares},
+                 {"strict_differs", n->strict},
+                 {"bridge_differs", d->other_bridge[0]},
+                 {"priority_differs", !n->create && env_differs_in(d, "priority")},
+                 {"protection_differs", env_protection_differs(d)},
+                 {"migration_differs", env_migration_differs(d)},
+                 {"min_memory_differs", env_differs_in(d, "min-memory")},
+                 {"spread_differs", n->spread},
+                 {"head_differs", n->more_head || n->head_on[0]},
+                 {"allow_differs", env_differs_in(d, "allow")},
+                 {"as_it_says", !changes(n)},
+                 {"done", did},
+                 {"changed", has_work(n)}};
+
+    printf("{\"environment\": ");
+    cli_json_text(f->name);
+    printf(", \"make\": %u, \"remove\": %u, \"differ\": %u", n->missing, n->extra, n->differ);
+    for (size_t i = 0; i < ARRAY_SIZE(flags); i++)
+        printf(", \"%s\": %s", flags[i].key, flags[i].value ? "true" : "false");
+    printf(", \"differences\": ");
+    env_print_differences_as_json(d);
+    printf("}\n");
+}
+
 static void print_plan(const struct plan *n, const struct envfile *f, bool json, bool did)
 {
     const char *would = did ? "" : "would be ";
     if (json) {
-        printf("{\"environment\": ");
-        cli_json_text(f->name);
-        printf(", \"create\": %s, \"head\": %s, \"make\": %u, \"remove\": %u, \"differ\": %u, "
-               "\"shares_differ\": %s, \"strict_differs\": %s, \"priority_differs\": %s, "
-               "\"protection_differs\": %s, \"migration_differs\": %s, "
-               "\"min_memory_differs\": %s, \"spread_differs\": %s, "
-               "\"head_differs\": %s, \"allow_differs\": %s, \"as_it_says\": %s, "
-               "\"done\": %s}\n",
-               n->create ? "true" : "false", n->head ? "true" : "false", n->missing, n->extra,
-               n->differ, n->shares ? "true" : "false", n->strict ? "true" : "false",
-               n->priority ? "true" : "false", n->protection ? "true" : "false",
-               n->migration ? "true" : "false", n->min_memory ? "true" : "false",
-               n->spread ? "true" : "false", n->more_head || n->head_on[0] ? "true" : "false",
-               n->allow[0] ? "true" : "false", changes(n) ? "false" : "true",
-               did ? "true" : "false");
+        print_as_json(n, f, did);
         return;
     }
     if (n->create)
@@ -234,21 +244,27 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
     if (n->strict)
         printf("%s: it is %sstrict, the file says it is%s; that can't be changed\n", f->name,
                f->strict ? "not " : "", f->strict ? "" : " not");
-    if (n->priority)
-        printf("%s: its priority %s %llu, it was %.0f\n", f->name, did ? "is" : "would be",
-               (unsigned long long)f->priority, n->has_priority);
-    if (n->allow[0])
-        printf("%s: it %s allowed in %s\n", f->name, did ? "is" : "would be", n->allow);
-    if (n->protection)
-        printf("%s: its protection %s%s\n", f->name, would,
-               envfile_protects(f) ? "ordered" : "ended");
-    if (n->migration)
-        printf("%s: its settings for migration %schanged\n", f->name, would);
-    if (n->min_memory)
-        printf("%s: its min-memory %schanged\n", f->name, would);
+    env_print_differences(f, &n->settings, did);
     print_differences(n, f);
     if (!changes(n))
         printf("%s: everything is as the file says\n", f->name);
+}
+
+/* Otherwise the order for its first nodes creates it. */
+static bool is_created_empty(const struct plan *n, const struct envfile *f)
+{
+    return n->create && (f->leaves_nodes || f->bridge[0]);
+}
+
+static int create_empty(struct cli_client *c, const struct envfile *f)
+{
+    msgpack_object r;
+
+    return cli_call_make(c, "env.create",
+                         CLI_PARAMS(P_TEXT("name", f->name), P_NUMBER("shares", f->shares),
+                                    P_FLAG("strict", f->strict),
+                                    P_TEXT_IF(f->bridge[0], "bridge", f->bridge)),
+                         &r);
 }
 
 /* Makes the missing guests: one job for each run of numbers without a gap. */
@@ -257,7 +273,7 @@ static int fill_up(struct cli_client *c, const struct args *a, const struct envf
 {
     struct cli_env_params p;
     msgpack_object job;
-    bool head = n->head;
+    bool head = n->head, adds = !n->create || is_created_empty(n, f);
     int err = 0;
     for (unsigned i = 1; !err && (i <= f->guests || head); i++) {
         unsigned first = i, run = 0;
@@ -267,9 +283,9 @@ static int fill_up(struct cli_client *c, const struct args *a, const struct envf
         }
         if (!run && !head)
             continue;
-        cli_write_env(&p, f, !n->create, head, first, run, false);
+        cli_write_env(&p, f, adds, head, first, run, false);
         err = cli_run_job(c, a, "env.make", p.param, &job);
-        if (err == CLI_EXISTS && !n->create)
+        if (err == CLI_EXISTS && adds)
             err = cli_print_error(c);
         head = false;
     }
@@ -295,40 +311,6 @@ static int remove_extra(struct cli_client *c, const struct args *a, const struct
     const struct cli_param *p = CLI_PARAMS(P_TEXT("name", f->name), P_NUMBER("from", f->guests + 1),
                                            P_NUMBER("force", a->force));
     return cli_run_job(c, a, "env.shrink", p, &job);
-}
-
-static int set_priority(struct cli_client *c, const struct envfile *f)
-{
-    msgpack_object r;
-    const struct cli_param *p =
-        CLI_PARAMS(P_TEXT("name", f->name), P_NUMBER("priority", f->priority));
-    return cli_call(c, "env.priority", p, &r);
-}
-
-static int set_allowed(struct cli_client *c, const struct envfile *f, const struct plan *n)
-{
-    char all[sizeof n->allow], *rest = NULL;
-    msgpack_object r;
-    int err = 0;
-
-    memcpy(all, n->allow, sizeof all);
-    for (char *w = strtok_r(all, ",", &rest); w && !err; w = strtok_r(NULL, ",", &rest))
-        err =
-            cli_call(c, "env.allow", CLI_PARAMS(P_TEXT("name", f->name), P_TEXT("domain", w)), &r);
-    return err;
-}
-
-static int set_protection(struct cli_client *c, const struct args *a, const struct envfile *f)
-{
-    msgpack_object r;
-    int err;
-    if (!envfile_protects(f))
-        return cli_call(c, "env.unprotect", CLI_PARAM("name", f->name), &r);
-    err = cli_order_protection(c, f->name, !strcmp(f->protect, "disks"),
-                               f->witnesses[0] ? f->witnesses : NULL, &r);
-    if (!err && !a->json)
-        cli_print_missing(&r);
-    return err;
 }
 
 /* Asks whether the missing guests could work. Nothing is changed. */
@@ -362,7 +344,12 @@ static bool too_unsure(const struct plan *n, const struct envfile *f, bool remov
     else if (removes_extra && (!n->is_protected || n->misses_node))
         refusal = "nothing was done, since it may have more guests than the file says: ";
 
-    fprintf(stderr, "violin: %s: %s%s\n", f->name, refusal, n->unsure);
+    char text[CLI_TEXT_MAX];
+    snprintf(text, sizeof text, "%s: %s%s", f->name, refusal, n->unsure);
+    if (refusal[0])
+        cli_fail_for(VI_HOST_SILENT, VI_ESTATE, text);
+    else
+        fprintf(stderr, "violin: %s\n", text);
     return refusal[0];
 }
 
@@ -376,57 +363,119 @@ static int look(struct cli_client *c, const struct args *a, const struct envfile
     return err == CLI_EXISTS ? cli_print_error(c) : err;
 }
 
+static int look_at_nodes(struct cli_client *c, const struct args *a, const struct envfile *f,
+                         struct plan *n)
+{
+    msgpack_object job;
+    int err = look(c, a, f, &job);
+    if (err)
+        return err;
+
+    look_at(n, &job, f);
+    n->spread = spread_differs(n, f);
+    return too_unsure(n, f, true) ? CLI_FAILED : CLI_OK;
+}
+
+/* No call of a check would tell the peer the name of an environment without nodes. */
+static bool is_new_name(const char *name)
+{
+    size_t len = 0;
+
+    while (isalnum((unsigned char)name[len]) || (len && name[len] && strchr("._-", name[len])))
+        len++;
+    return !name[len] && len <= NEW_NAME_MOST;
+}
+
+static int make_plan(struct cli_client *c, const struct args *a, const struct envfile *f,
+                     struct plan *n)
+{
+    int err = 0;
+
+    /* A receiver's environment may be another domain's, so its file never creates one. */
+    if (envfile_has_only_replicas(f))
+        return env_compare(c, f, true, &n->settings);
+
+    n->create = !exists(c, f->name, &err);
+    if (!err && n->create && f->leaves_nodes && !is_new_name(f->name))
+        return cli_usage("%s:%u: `%s` can't be the name of a new environment: use up to %d "
+                         "letters, digits and . _ -",
+                         f->source, envfile_line(f, "name"), f->name, NEW_NAME_MOST);
+
+    n->head = n->create && f->head;
+    n->missing = n->create ? (unsigned)f->guests : 0;
+    if (!err && !n->create)
+        err = look_at_env(c, n, f);
+    if (!err && !n->create && !f->leaves_nodes)
+        err = look_at_nodes(c, a, f, n);
+    return err ? err : env_compare(c, f, !n->create, &n->settings);
+}
+
+static int check(struct cli_client *c, const struct args *a, const struct envfile *f,
+                 const struct plan *n)
+{
+    int err = n->head || n->missing ? ask_check(c, f, n) : 0;
+    if (err)
+        return err;
+
+    print_plan(n, f, a->json, false);
+    fflush(stdout);
+    if (!n->create && n->settings.unknown_guest[0])
+        return env_refuse_unknown_guest(f, &n->settings, "the file can't be applied");
+    return CLI_OK;
+}
+
+/* A new environment of a bridge gets the guests on that, so only now is it known which it has. */
+static int look_again(struct cli_client *c, const struct args *a, const struct envfile *f,
+                      struct plan *n)
+{
+    env_differences_free(&n->settings);
+    int err = env_compare(c, f, true, &n->settings);
+    if (err || !n->settings.unknown_guest[0])
+        return err;
+
+    n->settings.n = 0;
+    print_plan(n, f, a->json, true);
+    fflush(stdout);
+    return env_refuse_unknown_guest(f, &n->settings, "it is created without its settings");
+}
+
+static int carry_out(struct cli_client *c, const struct args *a, const struct envfile *f,
+                     struct plan *n)
+{
+    bool lacks_guest = n->settings.unknown_guest[0];
+    if (lacks_guest && !n->create)
+        return env_refuse_unknown_guest(f, &n->settings, "nothing is changed");
+
+    int err = confirm_extra(a, f, n);
+    if (!err)
+        err = env_prepare_settings(c, a, f, &n->settings);
+    if (!err && n->extra)
+        err = remove_extra(c, a, f);
+    if (!err && is_created_empty(n, f))
+        err = create_empty(c, f);
+    if (!err)
+        err = fill_up(c, a, f, n);
+    if (!err && lacks_guest)
+        err = look_again(c, a, f, n);
+    if (err || (err = env_set_settings(c, a, f, &n->settings)))
+        return err;
+
+    print_plan(n, f, a->json, true);
+    if (stays_different(n))
+        cli_keep_failure(VI_ESTATE, "the environment still differs from its file");
+    return stays_different(n) ? CLI_FAILED : CLI_OK;
+}
+
 /* CLI_EXISTS: another host has created the environment meanwhile. */
 static int apply_file(struct cli_client *c, const struct args *a, const struct envfile *f)
 {
     struct plan n = {.create = false};
-    msgpack_object job;
-    int err;
-    n.create = !exists(c, f->name, &err);
-    if (err)
-        return err;
-    n.head = n.create && f->head;
-    n.protection = n.create && envfile_protects(f);
-    n.migration = n.create && cli_migration_differs(NULL, f);
-    n.min_memory = n.create && cli_min_memory_differs(NULL, f);
-    find_unallowed(NULL, f->allow, n.allow);
-    n.missing = n.create ? (unsigned)f->guests : 0;
-    if (!n.create) {
-        err = look(c, a, f, &job);
-        if (err)
-            return err;
-        look_at(&n, &job, f);
-        err = look_at_env(c, &n, f);
-        if (err)
-            return err;
-        if (too_unsure(&n, f, true))
-            return CLI_FAILED;
-        n.spread = spread_differs(&n, f);
-    }
-    if (a->check) {
-        err = n.head || n.missing ? ask_check(c, f, &n) : 0;
-        if (!err)
-            print_plan(&n, f, a->json, false);
-        return err;
-    }
-    err = confirm_extra(a, f, &n);
-    if (!err && n.extra)
-        err = remove_extra(c, a, f);
+    int err = make_plan(c, a, f, &n);
+
     if (!err)
-        err = fill_up(c, a, f, &n);
-    if (!err && n.priority)
-        err = set_priority(c, f);
-    if (!err && n.migration)
-        err = cli_set_migration(c, f, &job);
-    if (!err && n.min_memory)
-        err = cli_set_min_memory(c, f, &job);
-    if (!err && n.protection)
-        err = set_protection(c, a, f);
-    if (!err)
-        err = set_allowed(c, f, &n);
-    if (!err)
-        print_plan(&n, f, a->json, true);
-    return err ? err : stays_different(&n) ? CLI_FAILED : CLI_OK;
+        err = a->check ? check(c, a, f, &n) : carry_out(c, a, f, &n);
+    env_differences_free(&n.settings);
+    return err;
 }
 
 /* ---- `env create` of one that exists: a script that is repeated must not fail ---- */
@@ -436,6 +485,8 @@ static int compare(struct cli_client *c, const struct args *a, const struct envf
                    struct plan *n, msgpack_object *job)
 {
     int err = look_at_env(c, n, f);
+    if (!err)
+        err = env_compare(c, f, true, &n->settings);
     if (!err)
         err = look(c, a, f, job);
     if (err)
@@ -451,18 +502,21 @@ static int with_guests(struct cli_client *c, const struct args *a, const struct 
     struct plan n = {.create = false};
     msgpack_object job;
     int err = compare(c, a, f, &n, &job);
+    bool differs = changes(&n);
+
+    env_differences_free(&n.settings);
     if (err)
         return err;
     /* A bridge is declared before it gets its first new guests. */
     if (n.of_bridge && !stays_different(&n) && !cli_length(cli_get(&job, "guests")))
         return apply_file(c, a, f);
-    if (changes(&n))
+    if (differs)
         return cli_fail(
             "there is an environment `%s` already, and it is not as described here: use "
             "another name, or `violin env apply` to change it",
             f->name);
     if (a->json)
-        cli_json(&job, true);
+        cli_json_unchanged(c, &job);
     else
         printf("%s exists already, with %llu guest(s) as described\n", f->name,
                (unsigned long long)f->guests + f->head);
@@ -494,8 +548,11 @@ int cli_env_again(struct cli_client *c, const struct args *a, const struct envfi
     find_unallowed(r, wanted, unallowed);
     if (unallowed[0])
         return cli_fail("%s. It isn't allowed in %s: use `violin env allow`", c->error, unallowed);
-    if (!a->json)
-        printf("%s exists already:\n", a->arg[0]);
+    if (a->json) {
+        cli_json_unchanged(c, r);
+        return CLI_OK;
+    }
+    printf("%s exists already:\n", a->arg[0]);
     cli_env_print(a, r);
     return CLI_OK;
 }
@@ -536,7 +593,8 @@ static int do_apply(struct cli_client *c, struct args *a)
 
 static const struct cli_option options[] = {
     CLI_FLAG("check", 0, check,
-             "Only say what would be done, or what is missing for it: an image, or a bridge for "
+             "Only say what would be done, with old and new values, or what is missing for it: an "
+             "image, or a bridge for "
              "the head."),
     CLI_FLAG("force", 'F', force,
              "Remove guests that are too many even if they run or have an owner, and don't ask."),
@@ -548,7 +606,7 @@ const struct cli_command cli_env_apply_commands[] = {
      .deletes = true,
      .waits = true,
      .args = "FILE",
-     .what = "Make an environment as a file describes it.",
+     .what = "Make an environment and its settings as a file describes them.",
      .text =
          "Makes the environment, or the guests that it lacks, and removes guests beyond the wanted "
          "number; those that run or have an owner only with `--force`. The priority becomes what "
@@ -565,12 +623,23 @@ const struct cli_command cli_env_apply_commands[] = {
          "`on-poweroff`, `on-reboot`, `on-crash`, `allow`, `shares`, `priority`, `strict` and "
          "`spread` (yes "
          "or no). They mean what the options of `violin env create` mean; `command-line` is "
-         "`--append`. Paths begin in the file's directory. `allow` only adds domains: `violin env "
-         "deny` takes one away.\n"
+         "`--append`. Paths begin in the file's directory. `allow` only adds domains, and `deny` "
+         "takes them away.\n"
          "`protect` (no, yes or disks) and `witnesses` (3 or 5) do what `violin env protect` and "
          "`env unprotect` do. Without them the protection stays as it is. So it is with "
          "`max-pause`, `packing` and `sharing`, which do what `violin env migration` does, and "
-         "with `min-memory` of `violin env memory`.",
+         "with `min-memory` of `violin env memory`, `bandwidth` of `violin env limit`, and `lock` "
+         "(yes or no).\n"
+         "A file without keys for guests leaves the nodes alone. `bridge` names the existing "
+         "bridge that a new environment is. `allow-replicas` and `allow-recover` add domains as "
+         "the options of `violin env allow` do. `violin env show ENV --print` writes such a file.\n"
+         "`rule` is like `\"spread db mail\"` or `\"pin db host1\"`, and may be repeated. If the "
+         "file has that key, other rules are removed; `rule = {}` removes all. `start-order`, "
+         "`start-delay`, `autostart` and `guest-lock` have a guest and its value, like `\"db 1\"`. "
+         "Guests that the file doesn't name keep theirs.\n"
+         "`replicate` (yes or no), `replica-every`, `replica-keep`, `replica-quota` and "
+         "`replica-checks` do what `violin env replicate` does on this host. `no` keeps the "
+         "points, and a `replica-keep` that deletes some needs `--yes`.",
      .options = options,
      .fails = "the peer refused, or the environment still differs from the file",
      .ask = do_apply},

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "peer/base/array.h"
-#include "peer/client/commands/internal.h"
+#include "peer/client/commands/env/present.h"
 
 static const struct cli_field env_fields[] = {
     {"name", "NAME", CLI_TEXT},     {"id", "ID", CLI_SHORT_ID},
@@ -173,6 +173,9 @@ static bool show_cluster(const char *path, const struct args *a, const msgpack_o
 static int do_show(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
+    if (a->print)
+        return env_print_file(c, a);
+
     int err = cli_call(c, "env.show", CLI_PARAM("name", a->arg[0]), &r);
     if (err || (cli_is_true(&r, "made") && show_cluster(c->path, a, &r)))
         return err;
@@ -195,7 +198,7 @@ static int attach_again(struct cli_client *c, const struct args *a)
                 cli_json_text(a->arg[0]);
                 printf(",\"interface\":");
                 cli_json_text(a->arg[1]);
-                printf("}\n");
+                printf(",\"changed\":false}\n");
             } else {
                 printf("%s is attached to %s already\n", a->arg[1], a->arg[0]);
             }
@@ -252,6 +255,9 @@ static int do_limit(struct cli_client *c, struct args *a)
     return cli_env_show(c, a, "env.limit", p);
 }
 
+static const struct cli_option show_options[] = {
+    CLI_FLAG("print", 0, print, "Print its settings as a file for `violin env apply`."), {0}};
+
 static const struct cli_option attach_options[] = {
     CLI_FLAG("spare", 0, spare,
              "If another host has attached the same LAN, take it over when that host dies."),
@@ -274,6 +280,7 @@ const struct cli_command cli_env_commands[] = {
          "It shows the line for the guests' configuration files, where each MAC address is, "
          "addresses that two hosts claimed, who sent how much to whom, and how many frames were "
          "dropped for which reason.",
+     .options = show_options,
      .ask = do_show},
     {.name = "env attach",
      .args = "ENV INTERFACE",

@@ -23,8 +23,13 @@ enum kind {
     CLOUD,
     KEY_FILE,
     SERVER,
-    DOMAIN
+    NAMES,
+    SPEED,
+    PERIOD
 };
+
+/* What a key describes. */
+enum part { OF_NODES, OF_ENV, OF_REPLICAS, OF_NAME };
 
 #define SYSTEM_MEMORY 1024 /* MiB */
 #define ACTIONS       "destroy|restart|preserve"
@@ -37,9 +42,10 @@ static const struct key {
     size_t at;
     uint64_t least, most;
     const char *words; /* of a WORD: "pvh|hvm" */
+    enum part part;
 } keys[] = {
 #define AT(f) offsetof(struct envfile, f)
-    {"name", TEXT, .at = AT(name)},
+    {"name", TEXT, AT(name), .part = OF_NAME},
     {"guests", WHOLE, AT(guests), .least = 0, .most = 64},
     {"head", HEAD, .at = 0},
     {"type", WORD, AT(type), .words = "pvh|hvm"},
@@ -57,7 +63,6 @@ static const struct key {
     {"firmware", WORD, AT(firmware), .words = "bios|uefi"},
     {"memory", MEMORY, AT(memory), .least = 16, .most = 1048576},
     {"max-memory", MEMORY, AT(max_memory), .least = 16, .most = 1048576},
-    {"min-memory", MEMORY, AT(min_memory), .least = 0, .most = 1048576},
     {"vcpus", WHOLE, AT(vcpus), .least = 1, .most = 128},
     {"weight", WHOLE, AT(weight), .least = 1, .most = 65535},
     {"command-line", TEXT, .at = AT(cmdline)},
@@ -65,18 +70,35 @@ static const struct key {
     {"on-poweroff", WORD, AT(on_poweroff), .words = ACTIONS},
     {"on-reboot", WORD, AT(on_reboot), .words = ACTIONS},
     {"on-crash", WORD, AT(on_crash), .words = ACTIONS},
-    {"shares", WHOLE, AT(shares), .least = 1, .most = 10000},
-    {"priority", WHOLE, AT(priority), .least = 0, .most = 100},
-    {"strict", YESNO, .at = AT(strict)},
     {"spread", YESNO, .at = AT(spread)},
-    {"allow", DOMAIN, .at = 0},
-    {"protect", WORD, AT(protect), .words = "no|yes|disks"},
-    {"witnesses", WORD, AT(witnesses), .words = "3|5"},
-    {"max-pause", PAUSE, AT(max_pause_ms), .least = 0, .most = 86400},
-    {"packing", SWITCH, .at = AT(packing)},
-    {"sharing", SWITCH, .at = AT(sharing)},
+
+    {"bridge", TEXT, AT(bridge), .part = OF_ENV},
+    {"shares", WHOLE, AT(shares), .least = 1, .most = 10000, .part = OF_ENV},
+    {"strict", YESNO, AT(strict), .part = OF_ENV},
+    {"priority", WHOLE, AT(priority), .least = 0, .most = 100, .part = OF_ENV},
+    {"bandwidth", SPEED, AT(bandwidth), .least = 0, .most = 100000, .part = OF_ENV},
+    {"min-memory", MEMORY, AT(min_memory), .least = 0, .most = 1048576, .part = OF_ENV},
+    {"max-pause", PAUSE, AT(max_pause_ms), .least = 0, .most = 86400, .part = OF_ENV},
+    {"packing", SWITCH, AT(packing), .part = OF_ENV},
+    {"sharing", SWITCH, AT(sharing), .part = OF_ENV},
+    {"protect", WORD, AT(protect), .words = "no|yes|disks", .part = OF_ENV},
+    {"witnesses", WORD, AT(witnesses), .words = "3|5", .part = OF_ENV},
+    {"lock", SWITCH, AT(lock), .part = OF_ENV},
+    {"deny", NAMES, AT(deny), .part = OF_ENV},
+    {"allow", NAMES, AT(allow), .part = OF_ENV},
+    {"allow-replicas", NAMES, AT(allow_replicas), .part = OF_ENV},
+    {"allow-recover", NAMES, AT(allow_recover), .part = OF_ENV},
+
+    {"replicate", SWITCH, AT(replicate), .part = OF_REPLICAS},
+    {"replica-every", PERIOD, AT(replica_every_s), .least = 5, .most = 7 * 86400,
+     .part = OF_REPLICAS},
+    {"replica-keep", NAMES, AT(replica_keep), .part = OF_REPLICAS},
+    {"replica-quota", MEMORY, AT(replica_quota), .least = 0, .most = UINT64_C(1) << 40,
+     .part = OF_REPLICAS},
+    {"replica-checks", SWITCH, AT(replica_checks), .part = OF_REPLICAS},
 };
 #define KEYS ARRAY_SIZE(keys)
+_Static_assert(KEYS <= ENVFILE_KEYS_MOST, "each key needs a place for its line");
 
 void envfile_defaults(struct envfile *f)
 {
@@ -86,6 +108,8 @@ void envfile_defaults(struct envfile *f)
     f->weight = 256;
     f->shares = 100;
     f->priority = f->min_memory = f->max_pause_ms = f->packing = f->sharing = ENVFILE_UNSAID;
+    f->bandwidth = f->lock = f->replicate = ENVFILE_UNSAID;
+    f->replica_every_s = f->replica_quota = f->replica_checks = ENVFILE_UNSAID;
 }
 
 uint64_t envfile_memory(const struct envfile *f)
@@ -93,11 +117,15 @@ uint64_t envfile_memory(const struct envfile *f)
     return !f->memory_said && (f->cloud.image[0] || f->cdrom[0]) ? SYSTEM_MEMORY : f->memory;
 }
 
-/* In MiB if the key has memory. */
+static const char *unit_of(const struct key *k)
+{
+    return k->kind == MEMORY ? "MiB" : k->kind == SPEED ? "MiB/s" : k->kind == PERIOD ? "s" : "";
+}
+
 static enum config_number quantity(const struct key *k, const char *text, uint64_t *out)
 {
     double n;
-    enum config_number kind = config_number(text, k->kind == MEMORY ? "MiB" : "", NULL, &n);
+    enum config_number kind = config_number(text, unit_of(k), NULL, &n);
     if (kind == CONFIG_NUMBER && (n < (double)k->least || n > (double)k->most || n != floor(n)))
         return CONFIG_NO_NUMBER;
     if (kind == CONFIG_NUMBER)
@@ -209,6 +237,9 @@ static const struct key *find_key(const char *name, char *why, size_t cap)
             return k;
         nearest_try(&n, k->name);
     }
+    nearest_try(&n, "rule");
+    for (unsigned i = 0; i < ENVFILE_GUEST_KEYS; i++)
+        nearest_try(&n, envfile_guest_keys[i]);
     return vi_fail(NULL, why, cap, "`%.40s` is not a key of an environment%s%s%s", name,
                    n.best ? ": did you mean `" : "; violin(8) lists them", n.best ? n.best : "",
                    n.best ? "`?" : "");
@@ -222,6 +253,8 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
     switch (k->kind) {
     case TEXT: break;
     case WHOLE:
+    case SPEED:
+    case PERIOD:
     case MEMORY: return quantity(k, value, (uint64_t *)(void *)at) ? VI_EINVAL : 0;
     case YESNO:
         if (config_yes(value) < 0)
@@ -239,9 +272,8 @@ static int set_value(struct envfile *f, const struct key *k, const char *value)
     case CLOUD: return envfile_copy(&f->cloud, value) ? 0 : VI_EINVAL;
     case KEY_FILE: return add_key_file(f, value);
     case SERVER: return add_server(f, value);
-    case DOMAIN:
-        return !value[0] || vi_text_item(f->allow, sizeof f->allow, ",", "%s", value) ? 0
-                                                                                      : VI_EINVAL;
+    case NAMES:
+        return !value[0] || vi_text_item(at, ENVFILE_ALLOW, ",", "%s", value) ? 0 : VI_EINVAL;
     case DISK: return VI_EINVAL;
     }
     snprintf(at, ENVFILE_TEXT, "%s", value);
@@ -256,7 +288,9 @@ int envfile_set(struct envfile *f, const char *key, const char *value, char *why
                                           [HEAD] = "yes, no or the name of a host",
                                           [KEY_FILE] = "at most 16 files",
                                           [SERVER] = "up to 3 addresses",
-                                          [DOMAIN] = "up to 8 domains",
+                                          [NAMES] = "a shorter list",
+                                          [SPEED] = "0 to 100000 MiB/s",
+                                          [PERIOD] = "a time from 5s to 7d",
                                           [CLOUD] =
                                               "an image, or an image and a size like debian:20G"};
     const struct key *k = find_key(key, why, cap);
@@ -326,14 +360,110 @@ bool envfile_protects(const struct envfile *f)
     return f->protect[0] && strcmp(f->protect, "no");
 }
 
+/* ---- settings as texts ---- */
+
+static const struct key *key_named(const char *name)
+{
+    char why[200];
+
+    return find_key(name, why, sizeof why);
+}
+
+unsigned envfile_line(const struct envfile *f, const char *key)
+{
+    return f->line[key_named(key) - keys];
+}
+
+static bool describes(const struct envfile *f, enum part part)
+{
+    for (unsigned k = 0; k < KEYS; k++)
+        if (keys[k].part == part && f->line[k])
+            return true;
+    return false;
+}
+
+bool envfile_has_only_replicas(const struct envfile *f)
+{
+    return describes(f, OF_REPLICAS) && !describes(f, OF_ENV) && f->leaves_nodes &&
+           !f->of_guests.says_rules && !f->of_guests.n_settings;
+}
+
+const char *envfile_next_setting(unsigned *pos)
+{
+    while (*pos < KEYS && keys[*pos].part != OF_ENV && keys[*pos].part != OF_REPLICAS)
+        ++*pos;
+    return *pos < KEYS ? keys[(*pos)++].name : NULL;
+}
+
+static void write_period(uint64_t s, char out[ENVFILE_ALLOW])
+{
+    static const struct {
+        uint64_t s;
+        char sign;
+    } units[] = {{86400, 'd'}, {3600, 'h'}, {60, 'm'}, {1, 's'}};
+    unsigned i = 0;
+
+    while (s % units[i].s)
+        i++;
+    snprintf(out, ENVFILE_ALLOW, "%llu%c", (unsigned long long)(s / units[i].s), units[i].sign);
+}
+
+static void write_number(const struct key *k, uint64_t n, char out[ENVFILE_ALLOW])
+{
+    if (k->kind == SWITCH)
+        strcpy(out, n ? "yes" : "no");
+    else if (k->kind == PERIOD)
+        write_period(n, out);
+    else
+        snprintf(out, ENVFILE_ALLOW, "%llu%s", (unsigned long long)n,
+                 k->kind == PAUSE && n ? "ms" : "");
+}
+
+bool envfile_value(const struct envfile *f, const char *key, char out[ENVFILE_ALLOW])
+{
+    const struct key *k = key_named(key);
+    const char *at = (const char *)f + k->at;
+
+    out[0] = '\0';
+    if (k->kind == TEXT || k->kind == WORD || k->kind == NAMES)
+        strcpy(out, at);
+    else if (k->kind == YESNO)
+        strcpy(out, *(const bool *)at ? "yes" : "no");
+    else if (*(const uint64_t *)(const void *)at != ENVFILE_UNSAID)
+        write_number(k, *(const uint64_t *)(const void *)at, out);
+    return out[0] != '\0';
+}
+
+bool envfile_list_has(const char *list, const char *item)
+{
+    for (size_t n; list += strspn(list, ", "), n = strcspn(list, ", "); list += n)
+        if (n == strlen(item) && !strncmp(list, item, n))
+            return true;
+    return false;
+}
+
+/* ---- the whole ---- */
+
+static bool denies_what_it_allows(const struct envfile *f)
+{
+    char denied[ENVFILE_ALLOW], *rest = NULL;
+
+    strcpy(denied, f->deny);
+    for (char *w = strtok_r(denied, ", ", &rest); w; w = strtok_r(NULL, ", ", &rest))
+        if (envfile_list_has(f->allow, w) || envfile_list_has(f->allow_replicas, w) ||
+            envfile_list_has(f->allow_recover, w))
+            return true;
+    return false;
+}
+
 int envfile_check(const struct envfile *f, char *why, size_t cap)
 {
     const char *bad = NULL;
     if (!f->name[0])
         bad = "the environment has no name: set `name`";
-    else if (boot_fault(f))
+    else if (!f->leaves_nodes && boot_fault(f))
         bad = boot_fault(f);
-    else if (f->guests == 0 && !f->head)
+    else if (!f->leaves_nodes && f->guests == 0 && !f->head)
         bad = "there is nothing to make: set `guests` to more than 0, or ask for a `head`";
     else if (f->max_memory && f->max_memory < envfile_memory(f))
         bad = "`max-memory` must not be less than `memory`";
@@ -343,6 +473,8 @@ int envfile_check(const struct envfile *f, char *why, size_t cap)
         bad = "the guests have writable disks, which need standby copies: set `protect = disks`";
     else if (f->witnesses[0] && !f->protect[0])
         bad = "`witnesses` is for a protected environment: set `protect`, too";
+    else if (denies_what_it_allows(f))
+        bad = "`deny` names a domain that the file also allows: remove one of them";
     if (!bad)
         return 0;
     return vi_fail(VI_EINVAL, why, cap, "%s", bad);
@@ -350,15 +482,13 @@ int envfile_check(const struct envfile *f, char *why, size_t cap)
 
 /* ---- reading ---- */
 
-struct reading {
-    struct envfile *f;
-    unsigned line[KEYS]; /* where each key stood; 0: nowhere yet */
-};
-
-static bool is_list(const char *key)
+bool envfile_is_list(const char *key)
 {
-    return !strcmp(key, "image") || !strcmp(key, "copy") || !strcmp(key, "disk") ||
-           !strcmp(key, "ssh-key") || !strcmp(key, "dns") || !strcmp(key, "allow");
+    const struct key *k = key_named(key);
+
+    if (!k)
+        return envfile_names_guests(key);
+    return k->kind == DISK || k->kind == KEY_FILE || k->kind == SERVER || k->kind == NAMES;
 }
 
 /* A name in another encoding would not be found, and nobody would see why. */
@@ -373,21 +503,22 @@ static const char *unreadable(const struct config_value *v)
 }
 
 /* A file that says two things about one key is refused, because either may be meant. */
-static int take_scalar(struct reading *r, const struct config_value *v, char *why, size_t cap)
+static int take_known(struct envfile *f, const struct key *k, const struct config_value *v,
+                      char *why, size_t cap)
 {
-    struct envfile was = *r->f;
-    unsigned k = 0;
-    int err = envfile_set(r->f, v->key, v->text, why, cap);
-    if (err)
-        return err;
-    while (strcmp(keys[k].name, v->key) != 0)
-        k++;
-    if (r->line[k] && memcmp(&was, r->f, sizeof was))
+    unsigned *line = &f->line[k - keys];
+    if (!*line || envfile_is_list(k->name)) {
+        *line = *line ? *line : v->line;
+        return envfile_set(f, v->key, v->text, why, cap);
+    }
+
+    struct envfile was = *f;
+    int err = envfile_set(f, v->key, v->text, why, cap);
+    if (!err && memcmp(&was, f, sizeof was))
         return vi_fail(VI_EINVAL, why, cap,
                        "`%s` is in line %u, too, with another value: remove one of them", v->key,
-                       r->line[k]);
-    r->line[k] = v->line;
-    return 0;
+                       *line);
+    return err;
 }
 
 /* Numbers may have a unit behind a blank. */
@@ -399,25 +530,25 @@ static bool needs_quotes(const struct key *k)
 
 static int take_value(void *arg, const struct config_value *v, char *why, size_t cap)
 {
-    struct reading *r = arg;
-    const struct key *k = find_key(v->key, why, cap);
+    struct envfile *f = arg;
+    bool names_guests = envfile_names_guests(v->key);
+    const struct key *k = names_guests ? NULL : find_key(v->key, why, cap);
     const char *bad = unreadable(v);
-    if (!k)
+    if (!k && !names_guests)
         return VI_EINVAL;
-    if (v->empty) /* leaves the default */
+    if (v->empty && k) /* leaves the default */
         return 0;
     if (bad)
         return vi_fail(VI_EINVAL, why, cap, "the value of `%.40s` %s", v->key, bad);
-    if ((v->list || v->further) && !is_list(v->key))
-        return vi_fail(
-            VI_EINVAL, why, cap,
-            "`%.40s` is not a list: only `image`, `copy`, `disk`, `ssh-key`, `dns` and `allow` are",
-            v->key);
+    if (names_guests)
+        return envfile_guests_add(&f->of_guests, v->key, v->empty ? "" : v->text, v->line, why,
+                                  cap);
+    if ((v->list || v->further) && !envfile_is_list(v->key))
+        return vi_fail(VI_EINVAL, why, cap, "`%.40s` is not a list: give it one value", v->key);
     if (v->plain && strchr(v->text, ' ') && needs_quotes(k))
         return vi_fail(VI_EINVAL, why, cap, "`%.60s` has blanks: put it between double quotes",
                        v->text);
-    return is_list(v->key) ? envfile_set(r->f, v->key, v->text, why, cap)
-                           : take_scalar(r, v, why, cap);
+    return take_known(f, k, v, why, cap);
 }
 
 static void print_note(void *out, const char *sentence)
@@ -436,8 +567,11 @@ static int take_nothing(void *arg, const struct config_value *v, char *why, size
 
 void envfile_warn(const char *text, size_t len, const char *name, FILE *out)
 {
-    struct config_form form = {
-        .name = name, .arg = out, .is_list = is_list, .take = take_nothing, .note = print_note};
+    struct config_form form = {.name = name,
+                               .arg = out,
+                               .is_list = envfile_is_list,
+                               .take = take_nothing,
+                               .note = print_note};
     char why[400];
     if (len <= ENVFILE_MAX)
         (void)config_read(&form, text, len, why, sizeof why);
@@ -446,8 +580,8 @@ void envfile_warn(const char *text, size_t len, const char *name, FILE *out)
 int envfile_parse(struct envfile *f, const char *text, size_t len, const char *name, char *why,
                   size_t cap)
 {
-    struct reading r = {.f = f};
-    struct config_form form = {.name = name, .arg = &r, .is_list = is_list, .take = take_value};
+    struct config_form form = {
+        .name = name, .arg = f, .is_list = envfile_is_list, .take = take_value};
     char what[200];
     envfile_defaults(f);
     if (len > ENVFILE_MAX)
@@ -456,6 +590,11 @@ int envfile_parse(struct envfile *f, const char *text, size_t len, const char *n
                        ENVFILE_MAX);
     if (config_read(&form, text, len, why, cap))
         return VI_EINVAL;
+
+    f->source = name;
+    f->leaves_nodes = !describes(f, OF_NODES);
+    if (f->replicate == ENVFILE_UNSAID && describes(f, OF_REPLICAS))
+        f->replicate = 1;
     if (envfile_check(f, what, sizeof what))
         return vi_fail(VI_EINVAL, why, cap, "%s: %s", name, what);
     return 0;

@@ -34,8 +34,21 @@
  *   max-pause = 0.5            seconds, or 300ms; this and the next two stay if they are left out
  *   packing = yes              yes or no; so is sharing
  *
+ * These stay as they are if they are left out. file_guests.h has those that name guests.
+ *
+ *   bridge = xenbr0            the existing bridge that a new environment is
+ *   bandwidth = 50             MiB/s; 0: no limit
+ *   lock = no                  yes or no
+ *   deny = {"mars"}            domains in which it may not be
+ *   allow-replicas = {"venus"} domains that may keep replicas; allow-recover is alike
+ *   replicate = yes            on this host; the next four imply it
+ *   replica-every = 15m
+ *   replica-keep = {4, 7d, 4w}
+ *   replica-quota = 500G
+ *   replica-checks = yes
+ *
  * A guest has at most 4 of image, copy and disk together. They are xvda, xvdb, ... in the order of
- * the file. */
+ * the file. A file without any key of its guests leaves the nodes alone. */
 #ifndef PEER_CLI_ENV_FILE_H
 #define PEER_CLI_ENV_FILE_H
 
@@ -43,6 +56,8 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
+
+#include "peer/client/commands/env/file_guests.h"
 
 #define ENVFILE_TEXT      200        /* bytes of a value, with NUL */
 #define ENVFILE_UNSAID    UINT64_MAX /* the file doesn't say it */
@@ -53,6 +68,7 @@
 #define ENVFILE_KEYS      16384                /* bytes of the files that `ssh-key` names */
 #define ENVFILE_KEY_FILES 16
 #define ENVFILE_USER_DATA 32768
+#define ENVFILE_KEYS_MOST 64
 #define ENVFILE_ALLOW     512 /* bytes of the domains' names, with commas between them */
 
 enum envfile_kind { ENVFILE_IMAGE, ENVFILE_COPY, ENVFILE_EMPTY };
@@ -83,6 +99,18 @@ struct envfile {
     char cmdline[ENVFILE_TEXT], network[ENVFILE_TEXT];
     char on_poweroff[ENVFILE_TEXT], on_reboot[ENVFILE_TEXT],
         on_crash[ENVFILE_TEXT]; /* "": the default */
+
+    char bridge[ENVFILE_TEXT];
+    char deny[ENVFILE_ALLOW], allow_replicas[ENVFILE_ALLOW], allow_recover[ENVFILE_ALLOW];
+    uint64_t bandwidth, lock, replicate;                     /* or ENVFILE_UNSAID */
+    uint64_t replica_every_s, replica_quota, replica_checks; /* the same; the quota is in MiB */
+    char replica_keep[ENVFILE_ALLOW];
+    struct envfile_guests of_guests;
+
+    /* Only of a file that was read. */
+    const char *source;
+    unsigned line[ENVFILE_KEYS_MOST]; /* see envfile_line() */
+    bool leaves_nodes;                /* it has no key that describes them */
 };
 
 void envfile_defaults(struct envfile *f);
@@ -98,6 +126,19 @@ bool envfile_copy(struct envfile_disk *d, const char *text);
  */
 int envfile_set(struct envfile *f, const char *key, const char *value, char *why, size_t cap);
 bool envfile_protects(const struct envfile *f);
+/* Where the file has this key; 0: nowhere. */
+unsigned envfile_line(const struct envfile *f, const char *key);
+/* It is a receiver's file, which says nothing about the environment itself. */
+bool envfile_has_only_replicas(const struct envfile *f);
+
+/* Goes through the keys of the environment's own settings; NULL: there are no more. *pos begins at
+ * 0. */
+const char *envfile_next_setting(unsigned *pos);
+/* The value of such a key, in one spelling, and with commas in a list. False: it has none. */
+bool envfile_value(const struct envfile *f, const char *key, char out[ENVFILE_ALLOW]);
+bool envfile_is_list(const char *key);
+bool envfile_list_has(const char *list, const char *item);
+
 /* Is all there that an environment needs, and does it fit together? */
 int envfile_check(const struct envfile *f, char *why, size_t cap);
 /* Reads a whole file over the defaults. Errors call it by this name: VI_EINVAL, with "NAME:LINE:

@@ -2,12 +2,6 @@
 #include "peer/client/commands/env/file.h"
 #include "peer/client/commands/internal.h"
 
-bool cli_min_memory_differs(const msgpack_object *env, const struct envfile *f)
-{
-    return f->min_memory != ENVFILE_UNSAID &&
-           (double)f->min_memory != (env ? cli_get_number(env, "min_mib", 0) : 0);
-}
-
 int cli_set_min_memory(struct cli_client *c, const struct envfile *f, msgpack_object *r)
 {
     return cli_call(c, "env.memory",

@@ -1,22 +1,6 @@
 /* `violin env migration`: shows and sets how an environment's guests migrate. */
-#include <math.h>
-
 #include "peer/client/commands/env/file.h"
 #include "peer/client/commands/internal.h"
-
-static bool switch_differs(const msgpack_object *env, const char *key, uint64_t wanted)
-{
-    bool is_on = !env || !cli_get(env, key) || cli_is_true(env, key);
-    return wanted != ENVFILE_UNSAID && wanted != is_on;
-}
-
-bool cli_migration_differs(const msgpack_object *env, const struct envfile *f)
-{
-    double pause_s = env ? cli_get_number(env, "max_pause_s", 0) : 0;
-    return (f->max_pause_ms != ENVFILE_UNSAID &&
-            f->max_pause_ms != (uint64_t)lround(pause_s * 1000)) ||
-           switch_differs(env, "packing", f->packing) || switch_differs(env, "sharing", f->sharing);
-}
 
 int cli_set_migration(struct cli_client *c, const struct envfile *f, msgpack_object *r)
 {
