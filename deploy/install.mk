@@ -40,6 +40,8 @@ install: $(BUILD)/violin $(BUILD)/rounds.so
 	install -D -m 755 deploy/examples/hooks/mail-lost-host $(DESTDIR)$(PREFIX)/share/violin/examples/hooks/mail-lost-host
 	install -d $(DESTDIR)$(PREFIX)/share/violin/examples/cluster
 	install -m 644 deploy/examples/web.env $(DESTDIR)$(PREFIX)/share/violin/examples
+	for f in $(patsubst deploy/%,%,$(wildcard $(addprefix deploy/examples/ansible/,*.* */*))); do \
+	    install -D -m 644 deploy/$$f $(DESTDIR)$(PREFIX)/share/violin/$$f || exit; done
 	install -d $(DESTDIR)$(PREFIX)/share/violin/examples/monitoring
 	install -m 644 deploy/examples/monitoring/* $(DESTDIR)$(PREFIX)/share/violin/examples/monitoring
 	install -m 755 deploy/examples/cluster/*.sh $(DESTDIR)$(PREFIX)/share/violin/examples/cluster

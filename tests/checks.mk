@@ -24,6 +24,7 @@ NET_SLOW += tests/net/test_made_abroad.py
 NET_SLOW += tests/net/test_start_order.py tests/net/test_locks.py tests/net/test_release.py
 NET_SLOW += tests/net/test_verify.py
 NET_SLOW += tests/net/test_one_guest.py tests/net/test_edits.py
+NET_SLOW += tests/net/test_guest_apply.py tests/net/test_repeated.py
 NET_SLOW += tests/net/test_replicas.py
 NET_SLOW += tests/net/test_cut_short.py
 NET_SLOW += tests/net/test_recovery.py tests/net/test_undecided.py
@@ -95,6 +96,12 @@ check-address: need-address
 check-openvswitch: need-openvswitch
 	$(Q)$(MAKE) faults
 	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 600 openvswitch "$(PYTHON) tests/net/check_openvswitch.py"
+
+# The example's playbook, run by Debian's ansible-core.
+.PHONY: check-ansible
+check-ansible: need-ansible
+	$(Q)$(MAKE) faults
+	$(Q)VIOLIN=$(BUILD)/faults/violin PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 1800 ansible "$(PYTHON) tests/net/check_ansible.py"
 
 # Hosts on which Docker, NetworkManager and firewalld change the network, too.
 .PHONY: check-neighbours
@@ -255,7 +262,7 @@ LONG := $(addprefix long-,operator orders sim survive twice weeks net threads la
 .PHONY: $(LONG)
 # Every check there is, and each one whole. It goes on after a failure.
 check-long: need-all
-	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-second-network check-openvswitch check-neighbours \
+	$(Q)$(MAKE) -k WHOLE=1 check lint check-pairs check-asan check-tsan check-asan-net check-web check-address check-second-network check-openvswitch check-ansible check-neighbours \
 	    check-disk-backup check-disk-actions check-disk-pool check-disk-snapshots check-disk-history check-disk-failures check-disk-verify check-disk-lvm check-disk-costs check-xenstore check-agent check-freeze check-disk-operator check-shared check-upgrade check-package check-many check-crowd check-jobs check-restarts model mutants soak bench-sleep \
 	    check-disk-replicas check-replica-kills check-disks check-disk-homes check-cloud check-cluster check-shutdown check-xen-as-is check-xen-pool $(LONG)
 long-operator:
