@@ -411,11 +411,11 @@ static void arrived(struct policy *p, vi_time now, const struct policy_event *ev
         g->in.uuid = ev->guest;
     }
 
-    /* A snapshot may have had it already, or it returns before its leaving was forgotten. */
-    if (g->in.running || g->awaited)
-        take_demand_off(p, g);
+    /* A snapshot may have had it already, or it returns before its leaving was forgotten. The load
+     * may or may not have its former demand then, so that is summed anew. */
     g->awaited |= !g->in.running;
     g->demand_pct = ev->needs.pct;
+    policy_sum_demand(p);
     g->came_at = now;
     evidence_forget(g); /* if it was seen before, it seemed to boot */
     g->evidence.came_for_kb = ev->needs.kb;

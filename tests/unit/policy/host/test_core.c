@@ -358,6 +358,28 @@ static void test_a_guest_that_was_listed_early_counts_once(void **unused)
     assert_int_equal(policy_can_take(h.p, &n, 0, 0, 0, why, sizeof why), VI_EFULL);
 }
 
+/* It has left again before any snapshot had it, so an evaluation has dropped its demand. */
+static void test_a_guest_that_returns_takes_no_demand_away(void **unused)
+{
+    unsigned g = ph_guest(&h, 512, 256, 512);
+    struct policy_event came = {.kind = POLICY_EV_ARRIVED,
+                                .guest = ph_id('g', 99),
+                                .peer = ph_id('p', 0),
+                                .needs = {.kb = 64 * PH_MIB, .pct = 100}};
+    (void)unused;
+
+    h.pct[g] = 150;
+    ph_peer(&h, 8000, 0);
+    ph_open(&h);
+    ph_run(&h, 3);
+    policy_step(h.p, h.now, &came);
+    ph_run(&h, 1);
+
+    came.needs.pct = 0;
+    policy_step(h.p, h.now, &came);
+    assert_null(policy_broken(h.p));
+}
+
 /* Between two evaluations: what came is counted at once, what left is not any more. */
 static void test_comings_and_goings_count_at_once(void **unused)
 {
@@ -596,6 +618,8 @@ int main(void)
         cmocka_unit_test(test_altered_summaries),
         cmocka_unit_test_setup_teardown(test_can_take, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_guest_that_was_listed_early_counts_once, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(test_a_guest_that_returns_takes_no_demand_away, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(test_comings_and_goings_count_at_once, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_a_promise_is_kept_once, set_up, tear_down),
