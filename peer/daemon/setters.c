@@ -40,6 +40,12 @@ static void describe_rules(struct daemon *d, const char *name, struct vi_writer 
         vi_write_uint(w, e->rule[i].number);
 }
 
+static void describe_choice(const struct guest_choice *c, struct vi_writer *w)
+{
+    vi_write_uint(w, c->kind);
+    vi_write_bin(w, c->guest, c->n * sizeof c->guest[0]);
+}
+
 static void describe_protection(struct daemon *d, const char *name, struct vi_writer *w)
 {
     const struct env *e = envs_by_name(d, name);
@@ -48,6 +54,7 @@ static void describe_protection(struct daemon *d, const char *name, struct vi_wr
 
     vi_write_bool(w, e->protection.disks);
     vi_write_uint(w, e->protection.witnesses);
+    describe_choice(&e->protection.chosen, w);
 }
 
 static void describe_domains(struct daemon *d, const char *name, struct vi_writer *w)
@@ -94,6 +101,7 @@ static void describe_replicas(struct daemon *d, const char *name, struct vi_writ
     vi_write_uint(w, r->is.quota);
     vi_write_bool(w, r->is.skips_check);
     vi_write_bool(w, r->is.is_stopped);
+    describe_choice(&r->is.chosen, w);
 }
 
 /* ---- guests ---- */

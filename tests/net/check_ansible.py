@@ -49,7 +49,8 @@ def play(*options):
     """Returns its output, and what it says has changed: tasks, and their files."""
     r = run("ansible-playbook", "-i", "inventory.ini", "site.yml", "--skip-tags", "service", *options, cwd=example,
             check=False, timeout=600, env={**os.environ, "LC_ALL": "C.UTF-8", "ANSIBLE_HOME": f"{lab.dir}/ansible",
-                                           "ANSIBLE_REMOTE_TMP": f"{lab.dir}/ansible/remote", "ANSIBLE_PIPELINING": "1"})
+                                           "ANSIBLE_REMOTE_TMP": f"{lab.dir}/ansible/remote",
+                                           "ANSIBLE_PIPELINING": "1"})
     assert r.returncode == 0, r.stdout + r.stderr
 
     changed = set()
@@ -77,7 +78,8 @@ def the_first_run_makes_the_site():
     assert {"Create the domain", "Join the domain", "office.env", "db.cfg", "mail.cfg"} <= play()[1]
     assert len(h3.json("members")) == 3 and host_of("db") and host_of("mail")
     office = h1.order("env", "show", "office", "--print").stdout
-    assert all(line in office for line in ("protect = disks", "spread db mail", '"mail 2"', 'guest-lock = "db yes"'))
+    for line in "protect = disks", 'protect-only = {"db"}', "spread db mail", '"mail 2"', 'guest-lock = "db yes"':
+        assert line in office
 
 
 @test

@@ -70,6 +70,16 @@ def relieve_standby():
     assert "bad=0 errors=0" in owner.sim("verify shop-1")
 
 
+def refuses_a_choice_beside_the_release(upgraded):
+    released = [h.name for h in lab.hosts if h.program != lab.program]
+    if released:
+        wait_for("it names a host of the release", lambda: any(
+            f"{name} runs an older release" in
+            upgraded.violin("env", "protect", "shop", "--disks", "--only", "shop-1", check=False).stderr
+            for name in released))
+        assert "protect_only" not in upgraded.json("env", "show", "shop")
+
+
 @test
 def host_by_host():
     """first its host, then its standby: it runs on, is protected again after each, migrates, and changes standby"""
@@ -81,13 +91,15 @@ def host_by_host():
         h.start()
         lab.wait_members(3)
         assert roles()[0] is owner and guests_of(owner)["shop-1"]["domid"] == domid
+        refuses_a_choice_beside_the_release(h)
         there_and_back()
         relieve_standby()
 
 
 @test
 def it_outlives_its_host():
-    """with what it has written"""
+    """with what it has written; it can be chosen now"""
+    lab.hosts[0].order("env", "protect", "shop", "--disks", "--only", "shop-1")
     owner, standby, _ = roles()
     owner.sim("load shop-1 writes=0")
     wait_for("both copies are the same", lambda: bytes_of(owner) == bytes_of(standby))

@@ -149,12 +149,12 @@ def a_disc_and_its_cpus_outlast_a_migration():
 @test
 @needs()
 def a_guest_of_xl_keeps_its_disk():
-    """a file that changes nothing still teaches Violin its paths"""
+    """a file that changes no setting still teaches Violin its paths"""
     h1.order("disk", "adopt", "old-root", image := write("own/old-root.img", os.urandom(1 << 20)))
     lab.guest(h1, "old", bridge="xenbr0", memory=64, maxmem=64, used=32, disk="old-root")
     wait_for("it is listed", lambda: "old" in running_on(h1))
     path = write("old.cfg", f"name = 'old'\ntype = 'pvh'\nmemory = 64\nvif = ['']\ndisk = ['{image},,xvda']\n")
-    assert differences(path) == []
+    assert differences(path, "--check") == differences(path) == [("kept_by", "xl", "violin")]
     h1.order("migrate", "old", "host2")
     is_in_line_everywhere(path)
 

@@ -64,6 +64,7 @@ def protection():
     open_page(1280, 900)
     cards = dict(browser.run("return [...document.querySelectorAll('#protected li')].map((e) => [e.className, e.innerText])"))
     assert "is protected" in cards["holds"] and "Witnesses: node01, node04, node09" in cards["holds"], cards
+    assert "Left out on purpose: scratch, trial." in cards["holds"] and "Left out" not in cards[""], cards
     assert mock.HOSTILE[0] in cards[""] and "being copied to node02" in cards[""], cards
     assert re.findall(r"^violin_environment_protected{.*} (.*)", get("metrics"), re.M) == ["0", "1"]
 

@@ -152,7 +152,8 @@ class Domain:
         guests[0] |= {"holds": False, "missing": "its disks are being copied to node02 (40 %)"}
         summaries = [f"should be protected, but 1 of {ENVIRONMENTS[names[0]]} guest(s) are not",
                      "is protected: the domain could carry the guests of any one host, and would restart them after 22 s"]
-        return {"environments": [{"name": e, "id": "%032x" % n, "holds": n % 3 == 1, "since": self.began - 7200, "summary": summaries[n % 3 == 1], "missing": []}
+        return {"environments": [{"name": e, "id": "%032x" % n, "holds": n % 3 == 1, "since": self.began - 7200, "summary": summaries[n % 3 == 1], "missing": [],
+                                  "left_out": ["scratch", "trial"] if n == 1 else []}
                                  for n, e in enumerate(names)],
                 "guests": guests, "unasked": 0,
                 "hosts": [{"host": h["name"], "id": h["id"], "watchdog": True, "no_room": 0, "witness_for": 3, "standby_for": 2} for h in self.hosts]}

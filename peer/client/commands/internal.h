@@ -112,10 +112,6 @@ int cli_read_keys(const char *name, const char *beside, char all[ENVFILE_KEYS + 
 int cli_read_user_data(const char *name, const char *beside, char out[ENVFILE_USER_DATA + 1]);
 extern const struct cli_field cli_move_fields[]; /* env/move.c: a migration to another domain */
 
-/* env/protect.c: calls env.protect. witnesses: "3", "5" or NULL. */
-int cli_order_protection(struct cli_client *c, const char *env, bool disks, const char *witnesses,
-                         msgpack_object *r);
-
 /* env/protection.c */
 enum { CLI_PROTECTED_GUESTS = 1, CLI_PROTECTED_HOSTS = 2 };
 /* Prints an answer of the method `protection`: how each environment stands, and the tables that the

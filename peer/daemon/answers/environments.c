@@ -91,6 +91,7 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
     protection_write_order(w, e);
     if (e->protection.on)
         put_uint(w, "witnesses", e->protection.witnesses);
+    protection_write_choice(w, e, s);
     if (s) {
         vi_write_str(w, "protection");
         protection_write(w, s);

@@ -32,12 +32,14 @@ struct protection_survey {
     enum protection_ask ask;
     struct vi_id env;             /* zero: all */
     struct vi_id only;            /* the one host to ask; zero: the domain */
-    struct env_protection wanted; /* for `done` */
+    struct env_protection wanted; /* for a check, and for `done` */
+    bool chooses;                 /* the command has named `wanted.chosen` */
 
     /* The result. Each guest is there once, and they are sorted by name. */
     unsigned n_hosts, n_guests, unasked;
     struct protection_host *host;
     struct protection_guest *guest;
+    unsigned n_left_out; /* running guests that no choice covers; they follow the others */
 
     struct vi_id id;
     unsigned room;
@@ -85,6 +87,9 @@ void protection_write(struct vi_writer *w, const struct protection_survey *s);
 void protection_write_guests(struct vi_writer *w, const struct protection_survey *s);
 void protection_write_missing(struct vi_writer *w, const struct protection_verdict *v);
 void protection_write_order(struct vi_writer *w, const struct env *e); /* `protect` */
+/* `protect_only` or `protect_without`, if there is a choice. s may be NULL. */
+void protection_write_choice(struct vi_writer *w, const struct env *e,
+                             const struct protection_survey *s);
 void protection_write_status(struct daemon *d, struct vi_writer *w);
 void protection_write_own(struct daemon *d, struct vi_writer *w, const struct vi_id *guest);
 

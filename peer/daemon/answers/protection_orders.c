@@ -5,12 +5,15 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "gossip/member_meta.h"
 #include "peer/base/err.h"
 #include "peer/base/text.h"
 #include "peer/daemon/apart/apart.h"
+#include "peer/daemon/remote/choosing.h"
 #include "peer/daemon/remote/remote.h"
 
-#define GUESTS_NAMED 2 /* in a refusal */
+#define GUESTS_NAMED      2 /* in a refusal */
+#define FIRST_WITH_CHOICE "0.6"
 
 static void refuse_guests(const struct protection_survey *s, const struct env *e)
 {
@@ -52,6 +55,33 @@ static bool refuse_undecided(struct daemon *d, struct rpc_call *call, const stru
     return true;
 }
 
+/* Release 0.2 says no version. Nor is that of a member known that this process has never heard. */
+static bool misreads_choice(struct daemon *d, const struct gossip_member *m)
+{
+    char version[MEMBER_VERSION_MAX + 1];
+
+    if (m->self || keyring_revoked(d->keyring, &m->id))
+        return false;
+    return member_meta_version(m, version) ? strverscmp(version, FIRST_WITH_CHOICE) < 0
+                                           : m->state == GOSSIP_ALIVE;
+}
+
+/* Such a host refuses the record, so it would go on protecting all of its guests, or none. */
+static bool refuse_older_host(struct daemon *d, struct rpc_call *call)
+{
+    struct gossip_member m;
+
+    for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
+        if (misreads_choice(d, &m)) {
+            rpc_error(call, VI_EVERSION,
+                      "%s runs an older release, which protects either all guests of an "
+                      "environment or none: upgrade Violin there first",
+                      m.name);
+            return true;
+        }
+    return false;
+}
+
 /* What is promised of shared disks depends on the watchdogs of the hosts that have such guests. */
 static void write_shared(struct vi_writer *w, const struct protection_survey *s)
 {
@@ -78,14 +108,22 @@ static void checked(const struct protection_survey *s)
         refuse_guests(s, e);
         return;
     }
-    err = envs_protect(s->d, e, &s->wanted, why, sizeof why);
+
+    struct env_protection wanted = s->wanted;
+    if (!s->chooses) /* another command may have chosen meanwhile */
+        wanted.chosen = e->protection.chosen;
+    err = envs_protect(s->d, e, &wanted, why, sizeof why);
     if (rpc_failed(s->call, err, why))
         return;
+    if (s->chooses)
+        envs_part_ordered(s->d, e, (struct env_value){.part = ENV_PART_CHOSEN});
+
     protection_judge(s, e, &v);
     struct vi_writer *w = rpc_begin_map(s->call);
     put_text(w, "name", e->def.name);
     protection_write_order(w, e);
     put_uint(w, "witnesses", e->protection.witnesses);
+    protection_write_choice(w, e, NULL);
     protection_write_missing(w, &v);
     write_shared(w, s);
     rpc_end(s->call);
@@ -120,9 +158,10 @@ static void ask_abroad(const struct protection_survey *plan, const struct env *e
         rpc_busy(plan->call);
 }
 
-void answers_do_env_protect(struct daemon *d, struct rpc_call *call)
+static void protect(struct daemon *d, struct rpc_call *call, const struct guest_choice *chosen)
 {
-    struct protection_survey plan = {.d = d, .call = call, .done = checked};
+    struct protection_survey plan = {
+        .d = d, .call = call, .done = checked, .chooses = chosen != NULL};
     const struct env *e = envs_named(d, call);
     uint64_t disks = 0, witnesses = e && e->protection.on ? e->protection.witnesses : ENV_WITNESSES;
     char why[300];
@@ -133,6 +172,10 @@ void answers_do_env_protect(struct daemon *d, struct rpc_call *call)
     plan.env = e->def.id;
     plan.wanted =
         (struct env_protection){.on = true, .disks = disks == 1, .witnesses = (unsigned)witnesses};
+    plan.wanted.chosen = chosen ? *chosen : e->protection.chosen;
+    if (plan.wanted.chosen.n && refuse_older_host(d, call))
+        return;
+
     if (!env_witnesses_valid(witnesses))
         rpc_error(call, VI_EINVAL, "`%u` is not a number of witnesses: use 3 or 5",
                   (unsigned)witnesses);
@@ -140,6 +183,14 @@ void answers_do_env_protect(struct daemon *d, struct rpc_call *call)
         rpc_error(call, VI_EAUTH, "%s", why);
     else if (!refuse_foreign(d, call, e) && !refuse_undecided(d, call, e))
         ask_abroad(&plan, e);
+}
+
+void answers_do_env_protect(struct daemon *d, struct rpc_call *call)
+{
+    const struct env *e = envs_named(d, call);
+
+    if (e)
+        remote_choose(d, call, e, &e->protection.chosen, protect);
 }
 
 void answers_do_env_unprotect(struct daemon *d, struct rpc_call *call)

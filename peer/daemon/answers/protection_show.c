@@ -1,6 +1,9 @@
 /* The method `protection`, and what other methods say about protected guests. */
 #include "peer/daemon/answers/protection.h"
 
+#include "peer/daemon/envs/lookup.h"
+#include "peer/daemon/remote/choosing.h"
+
 static void put_since(struct vi_writer *w, vi_time lasting)
 {
     if (lasting)
@@ -52,6 +55,14 @@ void protection_write_guests(struct vi_writer *w, const struct protection_survey
         write_guest(s->d, w, &s->guest[i]);
 }
 
+static bool is_left_out(struct daemon *d, const struct vi_id *guest)
+{
+    struct found_guest g;
+    const struct env *e = host_find_by_id(d, guest, &g) ? envs_of_found(d, &g) : NULL;
+
+    return e && !choice_covers(&e->protection.chosen, guest, g.name);
+}
+
 void protection_write_own(struct daemon *d, struct vi_writer *w, const struct vi_id *guest)
 {
     struct protect_report r;
@@ -64,6 +75,7 @@ void protection_write_own(struct daemon *d, struct vi_writer *w, const struct vi
         }
     vi_open_map(w);
     put_bool(w, "holds", false);
+    put_flag(w, "left_out", is_left_out(d, guest));
     vi_close(w);
 }
 
@@ -140,6 +152,32 @@ void protection_write_order(struct vi_writer *w, const struct env *e)
     put_text(w, "protect", e->protection.disks ? "disks" : e->protection.on ? "yes" : "no");
 }
 
+static const char *name_in_survey(const void *survey, const struct chosen_guest *g)
+{
+    const struct protection_survey *s = survey;
+
+    for (unsigned i = 0; s && i < s->n_guests + s->n_left_out; i++)
+        if (chosen_has_uuid(g, &s->guest[i].is.guest))
+            return s->guest[i].is.name;
+    return NULL;
+}
+
+void protection_write_choice(struct vi_writer *w, const struct env *e,
+                             const struct protection_survey *s)
+{
+    remote_write_choice(w, "protect_", &e->protection.chosen, name_in_survey, s);
+}
+
+static void write_left_out(struct vi_writer *w, const struct protection_survey *s,
+                           const struct env *e)
+{
+    put_array(w, "left_out");
+    for (unsigned i = s->n_guests; i < s->n_guests + s->n_left_out; i++)
+        if (vi_id_equal(&s->guest[i].is.env, &e->def.id))
+            vi_write_str(w, s->guest[i].is.name);
+    vi_close(w);
+}
+
 void protection_write_missing(struct vi_writer *w, const struct protection_verdict *v)
 {
     put_texts(w, "missing", v->missing, v->n_missing);
@@ -161,6 +199,9 @@ static void write_env(struct vi_writer *w, const struct protection_survey *s, co
     put_wait(w, v.wait);
     put_text(w, "summary", v.summary);
     protection_write_missing(w, &v);
+    protection_write_choice(w, e, s);
+    if (e->protection.chosen.n)
+        write_left_out(w, s, e);
     vi_close(w);
 }
 

@@ -39,6 +39,9 @@ static bool keep(struct protection_survey *s, const struct protection_guest *g)
     const struct env *e = envs_by_id(s->d, &g->is.env);
     if (!e || (g->source != PROTECTION_OWNED && !e->protection.on))
         return true;
+    if (s->wanted.on && !env_protects(&s->wanted, &g->is.guest, g->is.name))
+        return true;
+
     for (unsigned i = 0; i < s->n_guests; i++)
         if (vi_id_equal(&s->guest[i].is.guest, &g->is.guest)) {
             if (is_surer(g, &s->guest[i]))
@@ -109,6 +112,33 @@ static int by_name(const void *a, const void *b)
     return strverscmp(x->is.name, y->is.name);
 }
 
+/* Its host may not have heard of the choice yet, or still has to tell the witnesses. */
+static void note_ending(struct protection_guest *g)
+{
+    g->is.holds = false;
+    snprintf(g->is.missing, sizeof g->is.missing, "it is left out, and its protection is ending");
+}
+
+static void set_left_out_aside(struct protection_survey *s)
+{
+    for (unsigned i = s->n_guests; i-- > 0;) {
+        struct protection_guest *g = &s->guest[i];
+        const struct env *e = envs_by_id(s->d, &g->is.env);
+        if (!e || choice_covers(&e->protection.chosen, &g->is.guest, g->is.name))
+            continue;
+
+        if (g->source == PROTECTION_OWNED) {
+            note_ending(g);
+        } else if (g->source == PROTECTION_UNAWARE) {
+            const struct protection_guest left_out = *g;
+
+            memmove(g, g + 1, (--s->n_guests - i) * sizeof *g);
+            s->guest[s->n_guests] = left_out;
+            s->n_left_out++;
+        }
+    }
+}
+
 static void finish(void *state)
 {
     struct protection_survey *s = state;
@@ -116,6 +146,9 @@ static void finish(void *state)
         complete(s->d, &s->guest[i]);
     if (s->n_guests)
         qsort(s->guest, s->n_guests, sizeof *s->guest, by_name);
+    if (s->ask == PROTECTION_SHOW)
+        set_left_out_aside(s);
+
     if (vi_id_is_zero(&s->env) || envs_by_id(s->d, &s->env))
         s->done(s);
     else

@@ -60,8 +60,8 @@ static void add_reported(struct daemon *d, struct protection_page *p,
     }
 }
 
-/* The hypervisor's guests. For a check, those that can't be protected. Otherwise those of
- * unprotected environments, because the host that asks may know of an order that this one lacks. */
+/* The hypervisor's guests. For a check, those that can't be protected. Otherwise those that
+ * aren't to be, because the host that asks may know of an order that this one lacks. */
 static void add_listed(struct daemon *d, struct protection_page *p,
                        const struct protection_question *q)
 {
@@ -75,7 +75,7 @@ static void add_listed(struct daemon *d, struct protection_page *p,
         p->shared |= q->ask != PROTECTION_SHOW && vi_id_equal(&e->def.id, &q->env) &&
                      storage_any_writable(g->disks, g->n_disks);
         if (q->ask == PROTECTION_SHOW
-                ? e->protection.on
+                ? env_protects(&e->protection, &g->uuid, g->name)
                 : !protect_impossible(d, g, q->ask == PROTECTION_CHECK_DISKS, r.missing))
             continue;
         r.env = e->def.id;

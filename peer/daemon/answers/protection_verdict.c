@@ -107,8 +107,12 @@ static void count_guests(const struct protection_survey *s, const struct env *e,
         v->lasting = v->holds ? held : failed;
 }
 
-static void sum_up(struct protection_verdict *v, const struct hosts *h, bool on)
+static void sum_up(struct protection_verdict *v, const struct hosts *h,
+                   const struct env_protection *p)
 {
+    const char *part = p->chosen.n ? " in part" : "";
+    const bool on = p->on;
+
     if (!on && v->guests)
         snprintf(v->summary, sizeof v->summary,
                  "is not protected, but %u guest(s) still need their witnesses until these have "
@@ -123,12 +127,13 @@ static void sum_up(struct protection_verdict *v, const struct hosts *h, bool on)
     else if (!v->holds)
         snprintf(v->summary, sizeof v->summary, "should be protected, but something is missing");
     else if (!v->guests)
-        snprintf(v->summary, sizeof v->summary, "is protected, and has no guest that runs");
+        snprintf(v->summary, sizeof v->summary, "is protected%s, and has no %sguest that runs",
+                 part, p->chosen.n ? "protected " : "");
     else
         snprintf(v->summary, sizeof v->summary,
-                 "is protected: the domain could carry the guests of any one host, and would "
+                 "is protected%s: the domain could carry the %sguests of any one host, and would "
                  "restart them after %.0f s%s%s",
-                 (double)v->wait / 1e6,
+                 part, p->chosen.n ? "protected " : "", (double)v->wait / 1e6,
                  h->no_watchdog.n ? ", because there is no watchdog on " : "", h->no_watchdog.text);
 }
 
@@ -145,7 +150,7 @@ void protection_judge(const struct protection_survey *s, const struct env *e,
     if (e->protection.on)
         say_missing(v, &h, e->protection.witnesses);
     count_guests(s, e, v);
-    sum_up(v, &h, e->protection.on);
+    sum_up(v, &h, &e->protection);
     if (!e->protection.on)
         v->state = v->guests ? "ending" : "off";
     else

@@ -28,7 +28,7 @@ struct protection_question {
 /* How the host knows of the guest, the surest first. */
 enum protection_source {
     PROTECTION_OWNED,
-    PROTECTION_UNAWARE,  /* it has the guest, and knows of no protection */
+    PROTECTION_UNAWARE,  /* it has the guest, and knows of no protection for it */
     PROTECTION_WITNESSED /* it is a witness, and the guest's host is dead, suspected or stopped */
 };
 

@@ -1,7 +1,7 @@
 /* `violin guest rename`. The domain is renamed first, since its record follows it after a crash.
  *
  * Rules, snapshots, disks and protection know a guest by its UUID. A grant knows it by its name, so
- * that has both names until the rename is over. */
+ * that has both names until the rename is over. A choice of protected guests has both. */
 #include "peer/daemon/edits/internal.h"
 
 #include <string.h>
@@ -63,6 +63,29 @@ static void drop_from_grant(struct draft *t, const char *name)
     if (grant.guests.n < e->grant.guests.n && envs_set_grant(t->d, e, &grant, why, sizeof why))
         objections_warn(&t->found, "the grant of %s still covers the name `%s`: %s", e->def.name,
                         name, why);
+}
+
+/* ---- the choice of protected guests ---- */
+
+static bool follow_in_choice(struct draft *t)
+{
+    struct env *e = environment_of(t);
+    char why[OBJECTION_TEXT];
+
+    if (!e ||
+        !envs_rename_chosen(t->d, e, &t->was.uuid, t->was.name, t->next.is.name, why, sizeof why))
+        return true;
+    if (choice_find(&e->protection.chosen, &t->was.uuid, NULL) < 0)
+        return draft_refuse(t, VI_EAUTH, 0,
+                            "the protection of %s knows %s only by its name, and %s can't change "
+                            "that (%s). First repeat `violin env protect` with its guests",
+                            e->def.name, t->was.name, t->d->me.name, why);
+
+    objections_warn(&t->found,
+                    "the protection of %s would take a new guest `%s` for this one: repeat `violin "
+                    "env protect` with the new name",
+                    e->def.name, t->was.name);
+    return true;
 }
 
 /* ---- the steps, from the last to the first ---- */
@@ -160,7 +183,7 @@ static void on_unique(struct draft *t)
     struct hv_description present;
     struct meant m;
     if (!draft_find_again(t, JOB_RENAME, &m, &present) || !note_name_of_file(t, &present) ||
-        !extend_grant(t))
+        !follow_in_choice(t) || !extend_grant(t))
         return;
 
     if (!m.listed)

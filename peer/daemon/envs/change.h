@@ -43,6 +43,7 @@ enum env_part {
     ENV_PART_MAX_SNAPSHOTS,
 
     ENV_PART_RECEIVER, /* one for each, named as `domain`; enum env_receiver */
+    ENV_PART_CHOSEN,   /* the guests that the protection covers */
     ENV_PARTS
 };
 
@@ -58,6 +59,7 @@ struct env_value {
     unsigned n_keys;
     uint8_t key[GRANT_KEYS][GRANT_KEY_SIZE];
     struct grant_guests guests;
+    struct guest_choice chosen;
 };
 
 struct env_change {

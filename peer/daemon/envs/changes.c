@@ -147,6 +147,15 @@ void envs_part_ordered(struct daemon *d, const struct env *e, struct env_value w
     publish(d, e, &which, (uint64_t)vi_clock_wall());
 }
 
+bool envs_part_has_change(const struct daemon *d, const struct env *e, struct env_value which)
+{
+    struct gossip_record r;
+    struct vi_id key;
+
+    env_change_key(&key, &e->def.id, &which);
+    return gossip_record_get(d->gossip, ENV_RECORD_CHANGE, &key, &r);
+}
+
 /* Replaces a change by one that agrees with the record. Any later command still wins. */
 static void supersede(struct daemon *d, const struct env *e, const struct env_change *c)
 {

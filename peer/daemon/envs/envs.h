@@ -173,6 +173,9 @@ int envs_limit(struct daemon *d, const char *name, unsigned bandwidth, char *why
 int envs_may_protect(const struct daemon *d, const struct env *e, char *why, size_t cap);
 int envs_protect(struct daemon *d, struct env *e, const struct env_protection *p, char *why,
                  size_t cap);
+/* If the choice of protected guests names this one, it gets the guest's new name. */
+int envs_rename_chosen(struct daemon *d, struct env *e, const struct vi_id *guest,
+                       const char *former, const char *name, char *why, size_t cap);
 /* `parts` has IS(part) for each part that the command names. The others must be as they were. */
 int envs_set_migration(struct daemon *d, struct env *e, const struct env_migration *m,
                        uint64_t parts, char *why, size_t cap);

@@ -69,6 +69,7 @@ void envs_changes_record(struct daemon *d, const struct gossip_record *r);
 void envs_changes_turn(struct daemon *d, struct env *e, vi_time now);
 void envs_changes_expire(struct daemon *d, vi_time now);
 void envs_compare_soon(struct daemon *d, struct env *e);
+bool envs_part_has_change(const struct daemon *d, const struct env *e, struct env_value which);
 void envs_changes_load(struct daemon *d);
 void envs_changes_forget(struct daemon *d, const struct env *e);
 void envs_changes_resign(struct daemon *d, bool all);

@@ -42,6 +42,7 @@ static uint64_t number_of(const struct env *e, const struct env_value *v)
     case ENV_PART_UNTIL: return e->grant.until;
     case ENV_PART_REBUILD: return e->grant.may_rebuild;
     case ENV_PART_MAX_SNAPSHOTS: return e->grant.max_snapshots;
+    case ENV_PART_CHOSEN:
     case ENV_PART_GUESTS:
     case ENV_PART_OWNER:
     case ENV_PART_KEYS:
@@ -57,6 +58,8 @@ void envs_part_read(const struct env *e, struct env_value *v)
         memcpy(v->owner, e->grant.owner, sizeof v->owner);
     if (v->part == ENV_PART_GUESTS)
         v->guests = e->grant.guests;
+    if (v->part == ENV_PART_CHOSEN)
+        v->chosen = e->protection.chosen;
     if (v->part == ENV_PART_KEYS) {
         v->n_keys = e->grant.n_keys;
         memcpy(v->key, e->grant.key, sizeof v->key);
@@ -75,6 +78,8 @@ bool envs_part_lacks(const struct env *e, const struct env_value *v)
         return v->n_keys != e->grant.n_keys ||
                memcmp(v->key, e->grant.key, v->n_keys * sizeof v->key[0]);
     case ENV_PART_WITNESSES: return e->protection.on && v->number && has != v->number;
+    case ENV_PART_CHOSEN:
+        return e->protection.on && !choice_is_like(&v->chosen, &e->protection.chosen);
     case ENV_PART_GUESTS: return !grant_guests_equal(&v->guests, &e->grant.guests);
     case ENV_PART_LOST: return has < v->number;
     default: return has != v->number;
@@ -87,11 +92,16 @@ static struct env_protection protection_with(struct env_protection p, const stru
         p.witnesses = (unsigned)v->number;
         return p;
     }
+    if (v->part == ENV_PART_CHOSEN) {
+        p.chosen = v->chosen;
+        return p;
+    }
     if (v->number == ENV_UNPROTECTED)
         return (struct env_protection){.on = false};
     return (struct env_protection){.on = true,
                                    .disks = v->number == ENV_PROTECTED_WITH_DISKS,
-                                   .witnesses = p.on ? p.witnesses : ENV_WITNESSES};
+                                   .witnesses = p.on ? p.witnesses : ENV_WITNESSES,
+                                   .chosen = p.chosen};
 }
 
 static struct env_migration migration_with(struct env_migration m, const struct env_value *v)

@@ -2,27 +2,45 @@
  * elsewhere when their host dies. */
 #include "peer/daemon/envs/internal.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "peer/base/fail.h"
 
 static bool same(const struct env_protection *a, const struct env_protection *b)
 {
-    return a->on == b->on && a->disks == b->disks && a->witnesses == b->witnesses;
+    return a->on == b->on && a->disks == b->disks && a->witnesses == b->witnesses &&
+           choice_is_like(&a->chosen, &b->chosen);
+}
+
+static void tell(struct daemon *d, const struct env *e)
+{
+    const struct env_protection *p = &e->protection;
+    const char *name = e->def.name;
+    char chosen[48] = "";
+
+    if (p->chosen.n)
+        snprintf(chosen, sizeof chosen, ", %s %u chosen guest(s)",
+                 p->chosen.kind == CHOICE_ONLY ? "but only" : "except for", p->chosen.n);
+    if (p->on)
+        daemon_event_done(d, daemon_event(d, EVENT_OF_ENV, name,
+                                          "environment %s is to be protected by %u witnesses%s%s",
+                                          name, p->witnesses, p->disks ? ", with its disks" : "",
+                                          chosen));
+    else
+        daemon_event_done(
+            d, daemon_event(d, EVENT_OF_ENV, name, "environment %s is no longer protected", name));
 }
 
 static void take(struct daemon *d, struct env *e, const struct env_protection *p)
 {
-    const char *name = e->def.name;
-    if (same(&e->protection, p))
+    bool is_news = !same(&e->protection, p);
+
+    e->protection = *p; /* a chosen guest may have a new name */
+    if (!is_news)
         return;
-    e->protection = *p;
-    daemon_event_done(d, p->on
-                             ? daemon_event(d, EVENT_OF_ENV, name,
-                                            "environment %s is to be protected by %u witnesses%s",
-                                            name, p->witnesses, p->disks ? ", with its disks" : "")
-                             : daemon_event(d, EVENT_OF_ENV, name,
-                                            "environment %s is no longer protected", name));
+
+    tell(d, e);
     d->envs->hooks->changed(d, e);
 }
 
@@ -70,10 +88,21 @@ int envs_may_protect(const struct daemon *d, const struct env *e, char *why, siz
     return net_check_env_right(d, why, cap);
 }
 
+/* Whoever has ended the former protection may not have known its choice, which must not return. */
+static bool makes_choice(const struct daemon *d, const struct env *e,
+                         const struct env_protection *p)
+{
+    bool begins = p->on && !e->protection.on;
+
+    return !choice_is_like(&p->chosen, &e->protection.chosen) ||
+           (begins && envs_part_has_change(d, e, (struct env_value){.part = ENV_PART_CHOSEN}));
+}
+
 int envs_protect(struct daemon *d, struct env *e, const struct env_protection *p, char *why,
                  size_t cap)
 {
     unsigned usual_witnesses = e->protection.on ? e->protection.witnesses : ENV_WITNESSES;
+    bool chooses_anew = makes_choice(d, e, p);
     int err = envs_may_protect(d, e, why, cap);
     if (err)
         return err;
@@ -86,7 +115,28 @@ int envs_protect(struct daemon *d, struct env *e, const struct env_protection *p
     envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_PROTECTION});
     if (p->witnesses != usual_witnesses)
         envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_WITNESSES});
+    if (chooses_anew)
+        envs_part_ordered(d, e, (struct env_value){.part = ENV_PART_CHOSEN});
     return 0;
+}
+
+/* A new name alone is published as no change, so it can't undo another host's command. */
+int envs_rename_chosen(struct daemon *d, struct env *e, const struct vi_id *guest,
+                       const char *former, const char *name, char *why, size_t cap)
+{
+    struct env_protection p = e->protection;
+    int place = choice_find(&p.chosen, guest, former);
+    if (place < 0)
+        return 0;
+
+    choice_update(&p.chosen, (unsigned)place, guest, name);
+    if (!choice_is_like(&p.chosen, &e->protection.chosen))
+        return envs_protect(d, e, &p, why, cap);
+
+    int err = envs_may_protect(d, e, why, cap);
+    if (!err && (err = publish(d, e, &p)) != 0)
+        snprintf(why, cap, "%s", vi_strerror(err));
+    return err;
 }
 
 void envs_protection_resign(struct daemon *d, struct env *e, bool all)

@@ -8,7 +8,8 @@
  * of rules that is in use is a record. They are signed like a definition.
  *
  * ENV_RECORD_PROTECTION says whether its guests are restarted elsewhere when their host dies. It is
- * signed like a definition, and stays in the home domain.
+ * signed like a definition, and stays in the home domain. Earlier releases refuse one that covers
+ * only chosen guests.
  *
  * ENV_RECORD_MIGRATION says how its guests migrate, and how much memory they lend. It is signed
  * like a definition, and goes to the domains that the environment is allowed in.
@@ -37,6 +38,7 @@
 
 #include "peer/base/id.h"
 #include "peer/base/signed.h"
+#include "peer/common/keeper/choice.h"
 #include "policy/policy.h"
 
 #define ENV_RECORD_DEFINITION      1
@@ -125,6 +127,7 @@ struct env_protection {
     bool on;
     bool disks;         /* writable disks get standby copies */
     unsigned witnesses; /* 3 or 5; 0 if it isn't on */
+    struct guest_choice chosen;
 };
 
 struct env_protection_record {
@@ -255,6 +258,8 @@ bool env_is_lan(const struct env_definition *d);
 bool env_is_cardless(const struct env_definition *d);
 bool env_name_valid(const char *name);
 bool env_witnesses_valid(uint64_t n);
+/* Is this guest of the environment to be protected? */
+bool env_protects(const struct env_protection *p, const struct vi_id *uuid, const char *name);
 /* Fills in the id from home, name and nonce. */
 void env_definition_identify(struct env_definition *d);
 /* The name of its bridge on every host: "vi-" and the first eight hex digits of the id. Returns

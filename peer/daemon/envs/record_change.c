@@ -25,6 +25,7 @@ static const struct {
     [ENV_PART_RULE] = {"rules", ENV_RECORD_RULES, 1},
     [ENV_PART_PROTECTION] = {"protection", ENV_RECORD_PROTECTION, ENV_PROTECTED_WITH_DISKS},
     [ENV_PART_WITNESSES] = {"number of witnesses", ENV_RECORD_PROTECTION, ENV_WITNESSES_MAX},
+    [ENV_PART_CHOSEN] = {"protected guests", ENV_RECORD_PROTECTION, 0},
     [ENV_PART_MAX_PAUSE] = {"downtime limit", ENV_RECORD_MIGRATION, ENV_PAUSE_MS_MAX},
     [ENV_PART_PACKING_OFF] = {"compression", ENV_RECORD_MIGRATION, 1},
     [ENV_PART_SHARING_OFF] = {"deduplication", ENV_RECORD_MIGRATION, 1},
@@ -75,6 +76,8 @@ const struct signed_codec env_change_signed = {ENV_LABEL, 0,
         F_WHEN(env_change, is.part, IS(ENV_PART_GUESTS),
             F_BOOL(env_change, is.guests.only_named),
             F_BIN(env_change, is.guests.named, is.guests.n)),
+        F_WHEN(env_change, is.part, IS(ENV_PART_CHOSEN),
+            F_STRUCT(env_change, is.chosen, guest_choice_codec)),
         F_LATER))};
 /* clang-format on */
 
@@ -93,6 +96,8 @@ static bool is_valid(const struct env_value *v)
         return grant_owner_valid(v->owner) || (v->part == ENV_PART_OWNER && !v->owner[0]);
     if (v->owner[0])
         return false;
+    if (v->part == ENV_PART_CHOSEN)
+        return choice_is_valid(&v->chosen);
     if (v->part == ENV_PART_WITNESSES)
         return !v->number || env_witnesses_valid(v->number);
     return v->part != ENV_PART_RULE || is_valid_rule(&v->rule);

@@ -1,5 +1,5 @@
 /* Encodes and decodes whether an environment is protected: see record.h. No other record's tuple
- * has this length. */
+ * has these fields. */
 #include "peer/daemon/envs/record.h"
 
 #include "peer/base/codec.h"
@@ -14,12 +14,18 @@ static const struct signed_codec body_codec = {ENV_LABEL, 0,
         F_ANY(env_protection_record, version),
         F_BIN(env_protection_record, cert, cert_len),
         F_UINT(env_protection_record, is.witnesses, ENV_WITNESSES_MAX), /* 0: it isn't protected */
-        F_BOOL(env_protection_record, is.disks)))};
+        F_BOOL(env_protection_record, is.disks),
+        F_OPTIONAL(F_STRUCT(env_protection_record, is.chosen, guest_choice_codec))))};
 /* clang-format on */
 
 bool env_witnesses_valid(uint64_t n)
 {
     return n == ENV_WITNESSES || n == ENV_WITNESSES_MAX;
+}
+
+bool env_protects(const struct env_protection *p, const struct vi_id *uuid, const char *name)
+{
+    return p->on && choice_covers(&p->chosen, uuid, name);
 }
 
 void env_protection_key(struct vi_id *out, const struct vi_id *env)
@@ -40,5 +46,8 @@ int env_protection_decode(struct env_protection_record *p, const uint8_t *data, 
 {
     int err = signed_decode(&body_codec, p, data, len);
     p->is.on = p->is.witnesses != 0;
-    return (p->is.on ? !env_witnesses_valid(p->is.witnesses) : p->is.disks) ? VI_EPROTO : err;
+
+    bool is_whole =
+        p->is.on ? env_witnesses_valid(p->is.witnesses) : !p->is.disks && !p->is.chosen.n;
+    return is_whole && choice_is_valid(&p->is.chosen) ? err : VI_EPROTO;
 }

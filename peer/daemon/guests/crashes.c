@@ -17,7 +17,8 @@ static bool is_restarted(struct daemon *d, const struct kept_guest *g)
         return false;
     if (desc.on_crash == HV_ACT_RESTART)
         return g->watch.ends_at_crash;
-    return e->protection.on && desc.on_crash == HV_ACT_DESTROY && !strstr(desc.options, "on_crash");
+    return env_protects(&e->protection, &g->is.uuid, desc.name) &&
+           desc.on_crash == HV_ACT_DESTROY && !strstr(desc.options, "on_crash");
 }
 
 void guests_shut_down(struct daemon *d, const struct hv_event *ev)

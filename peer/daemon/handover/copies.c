@@ -311,7 +311,8 @@ static void about_copy(struct daemon *d, struct conflict *cf, const struct hv_gu
         return;
     }
     /* An original that is protected may be about to start on its standby. */
-    if (e && e->protection.on && vi_id_equal(&c.original, &g->uuid)) {
+    if (e && env_protects(&e->protection, &g->uuid, g->name) &&
+        vi_id_equal(&c.original, &g->uuid)) {
         cf->silent = true; /* an operator may let it run */
         return;
     }

@@ -192,7 +192,7 @@ void images_pin(struct daemon *d, struct hv_guest *guests, unsigned n)
     for (unsigned i = 0; i < n; i++) {
         struct hv_guest *g = &guests[i];
         const struct env *e = envs_of_guest(d, g);
-        bool copies = e && (g->movable || e->protection.on);
+        bool copies = e && (g->movable || env_protects(&e->protection, &g->uuid, g->name));
 
         for (unsigned k = 0; k < g->n_files; k++)
             if (!image_here(d, g->files[k].hash))

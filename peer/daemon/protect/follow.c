@@ -155,7 +155,7 @@ static void renew(struct daemon *d, struct kept_guest *kept)
 
     if (!e || survive_find(d->survive, guest, &v))
         return;
-    if (!e->protection.on) {
+    if (!env_protects(&e->protection, guest, kept->is.name)) {
         (void)keeper_set_renews(d->keeper, kept, false);
         return;
     }

@@ -28,8 +28,8 @@ const struct env *protect_ordered(struct daemon *d, const struct hv_guest *g)
     if (record && guest_is_released(&record->is))
         return NULL;
 
-    return e && e->protection.on && !g->incoming && g->state != HV_SHUTDOWN &&
-                   host_owns(d, &g->uuid) && !host_copy(d, &g->uuid)
+    return e && env_protects(&e->protection, &g->uuid, g->name) && !g->incoming &&
+                   g->state != HV_SHUTDOWN && host_owns(d, &g->uuid) && !host_copy(d, &g->uuid)
                ? e
                : NULL;
 }
@@ -383,8 +383,10 @@ void protect_facts(void *arg, const struct vi_id *guest, struct survive_facts *o
         return;
 
     const struct kept_guest *record = keeper_find(d->keeper, guest);
-    out->wanted = e->protection.on && !pg->ends && !(record && record->is.renews) &&
-                  !host_copy(d, guest) && (!g || !g->n_vifs || envs_of_guest(d, g) == e);
+    const char *name = pg->recipe.description.name;
+    out->wanted = env_protects(&e->protection, guest, name) && !pg->ends &&
+                  !(record && record->is.renews) && !host_copy(d, guest) &&
+                  (!g || !g->n_vifs || envs_of_guest(d, g) == e);
     add_keeping(pg, out);
     out->disk_failed =
         g ? standby_own_failed(d, guest) || (g->incoming && has_lost_disk(pg)) : lacks_disk(pg);

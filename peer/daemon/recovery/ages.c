@@ -50,6 +50,8 @@ static const char *state_of(const struct replica *r, const struct replica_health
         return "missed";
     if (omission_is_neighbour(r->omission))
         return "elsewhere";
+    if (r->omission == OMITS_UNCHOSEN)
+        return "left-out";
     return h->has_point ? "ok" : "due";
 }
 

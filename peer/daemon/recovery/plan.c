@@ -48,7 +48,8 @@ static const char *why_unwanted(const struct plan *p, const struct replica *r)
         return is_named(p->only, r->name, &r->guest) ? NULL : "`--only` doesn't name it";
     if (r->gone_since && !(p->before && (vi_time)p->before * VI_SEC < r->gone_since))
         return "it was removed, or has left the environment; `--only` recovers it all the same";
-    return r->omission == OMITS_COVERED_NEIGHBOUR ? omission_text(r->omission) : NULL;
+    bool is_meant_to_lack = r->omission == OMITS_COVERED_NEIGHBOUR || r->omission == OMITS_UNCHOSEN;
+    return is_meant_to_lack ? omission_text(r->omission) : NULL;
 }
 
 /* Of the guests that have had one name, only that with the latest point can get it. */

@@ -55,6 +55,8 @@ void replication_answer(struct daemon *d, struct replication *r);
 void replication_store_guests(struct daemon *d, const struct replication *r);
 /* Finds it, or adds it. NULL: there are too many. */
 struct replica *replica_get(struct replication *of, const struct vi_id *id);
+/* Returns whether the choice leaves its guest out. A round that is under way goes on. */
+bool replica_leave_out_if_unchosen(struct replica *r);
 void replica_free(struct replica *r);
 
 /* ---- points.c: the list of points, and their descriptions in the store */
@@ -173,7 +175,7 @@ void readers_hear(struct daemon *d, const struct vi_id *receiver, const struct r
 /* why: NULL if the round has sent everything. */
 void readers_round_ended(struct daemon *d, const struct vi_id *receiver,
                          const struct replica_question *q, const char *why);
-bool readers_cover(const struct daemon *d, const struct vi_id *env);
+bool readers_cover(const struct daemon *d, const struct vi_id *env, const struct found_guest *g);
 void readers_forget(struct daemon *d, const struct vi_id *env, const struct vi_id *receiver);
 /* Returns how many there were. */
 unsigned readers_forget_silent(struct daemon *d, const struct vi_id *env);

@@ -36,7 +36,7 @@ static struct growth growth_of(const struct daemon *d, const struct replication 
     const struct replica *r;
 
     LIST_FOREACH (r, &of->replicas, link) {
-        if (of->is.is_stopped || r->gone_since || omission_is_neighbour(r->omission))
+        if (of->is.is_stopped || r->gone_since || omission_expects_no_round(r->omission))
             continue;
 
         unsigned points = most - MIN(most, count_unheld(d, r));

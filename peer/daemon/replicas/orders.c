@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/daemon/remote/choosing.h"
 #include "peer/daemon/replicas/internal.h"
 
 static bool is_ready(struct daemon *d, struct rpc_call *call)
@@ -121,7 +122,7 @@ static void answer_check(struct daemon *d, struct rpc_call *call,
     rpc_end(call);
 }
 
-void replicas_do_replicate(struct daemon *d, struct rpc_call *call)
+static void replicate(struct daemon *d, struct rpc_call *call, const struct guest_choice *chosen)
 {
     struct replication_record is;
     uint64_t check = 0, now = 0, verify = 0, force = 0, hold = 0;
@@ -136,6 +137,9 @@ void replicas_do_replicate(struct daemon *d, struct rpc_call *call)
         return;
     }
 
+    bool chooses_anew = chosen && !choice_equal(chosen, &is.chosen);
+    if (chosen)
+        is.chosen = *chosen;
     is.is_stopped = is.is_found = false;
     struct replication *r = replication_put(d, &is);
     if (!r) {
@@ -143,7 +147,10 @@ void replicas_do_replicate(struct daemon *d, struct rpc_call *call)
         return;
     }
 
+    struct replica *guest;
     replication_reschedule(d, r);
+    LIST_FOREACH (guest, &r->replicas, link)
+        (void)replica_leave_out_if_unchosen(guest);
     if (now) {
         r->verifies_all = verify || (r->verifies_all && replication_is_awaited(r));
         r->holds = hold || (r->holds && replication_is_awaited(r));
@@ -151,11 +158,20 @@ void replicas_do_replicate(struct daemon *d, struct rpc_call *call)
         schedule_ask(&r->schedule, daemon_now());
     }
 
-    /* Only a survey shows how many guests there are, and so whether `--keep` passes a limit. */
+    /* Only a survey shows how many guests there are, and so whether `--keep` passes a limit. It
+     * also finds those that are chosen. */
     replication_answer(d, r);
     r->call = call;
-    if (!LIST_EMPTY(&r->replicas))
+    if (!LIST_EMPTY(&r->replicas) && !chooses_anew)
         replication_answer(d, r);
+}
+
+void replicas_do_replicate(struct daemon *d, struct rpc_call *call)
+{
+    struct replication_record is;
+
+    if (is_ready(d, call) && find_record(d, call, &is))
+        remote_choose(d, call, envs_by_id(d, &is.env), &is.chosen, replicate);
 }
 
 /* ---- ending ---- */

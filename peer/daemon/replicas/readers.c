@@ -156,12 +156,13 @@ void readers_free(struct daemon *d)
     }
 }
 
-bool readers_cover(const struct daemon *d, const struct vi_id *env)
+bool readers_cover(const struct daemon *d, const struct vi_id *env, const struct found_guest *g)
 {
     const struct reader *r;
 
     LIST_FOREACH (r, &d->replicas->readers, link)
-        if (vi_id_equal(&r->is.env, env) && !r->barred_since)
+        if (vi_id_equal(&r->is.env, env) && !r->barred_since &&
+            choice_covers(&r->is.chosen, &g->uuid, g->name))
             return true;
     return false;
 }
@@ -206,10 +207,11 @@ void readers_hear(struct daemon *d, const struct vi_id *receiver, const struct r
     if (!r && !(r = add(d, &is)))
         return;
 
-    bool has_changed = r->is.every_s != q->every_s;
+    bool has_changed = r->is.every_s != q->every_s || !choice_equal(&r->is.chosen, &q->chosen);
     if (has_changed)
         restart_clocks(r);
     r->is.every_s = q->every_s;
+    r->is.chosen = q->chosen;
     note_heard(d, r, has_changed);
 }
 
@@ -323,7 +325,7 @@ static void visit_reader(const struct daemon *d, const struct reader *r, served_
                          void *arg)
 {
     const bool has_stopped = is_silent(d, r);
-    struct served_guest told = {NULL, r->env_name, r->is.name, r->is.every_s, NULL};
+    struct served_guest told = {NULL, r->env_name, r->is.name, .every_s = r->is.every_s};
     const struct expected *g;
     char silence[REPLICA_WHY];
 
@@ -337,7 +339,8 @@ static void visit_reader(const struct daemon *d, const struct reader *r, served_
 
     LIST_FOREACH (g, &r->guests, link) {
         told.name = g->name;
-        told.why = has_stopped ? silence : why_late(d, r, g);
+        told.is_left_out = !choice_covers(&r->is.chosen, &g->uuid, g->name);
+        told.why = told.is_left_out ? NULL : has_stopped ? silence : why_late(d, r, g);
         visit(arg, &told);
     }
 }
@@ -360,7 +363,7 @@ static void write_served(void *writer, const struct served_guest *g)
     put_text(w, "environment", g->env);
     put_text(w, "receiver", g->receiver);
     put_uint(w, "every_s", g->every_s);
-    put_text(w, "state", g->why ? "missed" : "ok");
+    put_text(w, "state", g->why ? "missed" : g->is_left_out ? "left-out" : "ok");
     put_bool(w, "late", g->why != NULL);
     put_text_if_any(w, "problem", g->why);
     vi_close(w);

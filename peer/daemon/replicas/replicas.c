@@ -241,6 +241,17 @@ struct replica *replica_get(struct replication *of, const struct vi_id *id)
     return r;
 }
 
+bool replica_leave_out_if_unchosen(struct replica *r)
+{
+    if (choice_covers(&r->of->is.chosen, &r->guest, r->name))
+        return false;
+
+    r->omission = OMITS_UNCHOSEN;
+    r->problem[0] = '\0';
+    schedule_omitted(&r->of->schedule, &r->schedule, daemon_now(), false);
+    return true;
+}
+
 void replica_free(struct replica *r)
 {
     VI_ASSERT(!r->round);
@@ -255,7 +266,7 @@ struct replica_health replica_health(const struct daemon *d, const struct replic
                                .age = p ? point_age(p) : 0,
                                .is_gone = schedule_is_gone(&r->schedule)};
 
-    if (r->of->is.is_stopped || h.is_gone || omission_is_neighbour(r->omission))
+    if (r->of->is.is_stopped || h.is_gone || omission_expects_no_round(r->omission))
         return h;
 
     h.has_missed = schedule_has_missed(&r->of->schedule, &r->schedule, daemon_now(), age_of(d, r));
@@ -320,7 +331,8 @@ static void follow_adoptions(struct daemon *d)
                                           .every_s = r->is.every_s,
                                           .keep = r->is.keep,
                                           .quota = r->is.quota,
-                                          .skips_check = r->is.skips_check};
+                                          .skips_check = r->is.skips_check,
+                                          .chosen = r->is.chosen};
         memcpy(next.name, e->def.name, sizeof next.name);
         memcpy(next.home, e->def.home, sizeof next.home);
         if (replicas_of_env(d, &next.env) || replication_put(d, &next))

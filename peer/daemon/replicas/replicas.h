@@ -92,6 +92,7 @@ struct served_guest {
     const char *env, *receiver;
     unsigned every_s;
     const char *why; /* it has no fresh point; NULL: it has one, or isn't late yet */
+    bool is_left_out;
 };
 typedef void served_visitor(void *arg, const struct served_guest *g);
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "peer/base/text.h"
+#include "peer/daemon/remote/choosing.h"
 #include "peer/daemon/replicas/internal.h"
 
 #define LATEST "latest"
@@ -248,6 +249,8 @@ static const char *state_of(const struct daemon *d, const struct replica *r)
         return "missed";
     if (omission_is_neighbour(r->omission))
         return "elsewhere";
+    if (r->omission == OMITS_UNCHOSEN)
+        return "left-out";
     return r->schedule.is_due ? "due" : "ok";
 }
 
@@ -271,7 +274,7 @@ static void write_replica(struct vi_writer *w, const struct daemon *d, const str
     put_uint(w, "points", count_points(d, r));
     put_uint(w, "used", points_used(d, r->of, r) * DISK_SECTOR);
     /* A round that was under way may still fail after its guest has counted as gone. */
-    if (!r->of->is.is_stopped && !schedule_is_gone(&r->schedule))
+    if (!r->of->is.is_stopped && !schedule_is_gone(&r->schedule) && r->omission != OMITS_UNCHOSEN)
         put_text_if_any(w, "problem", r->problem);
     if (omission_is_neighbour(r->omission) && !r->gone_since)
         put_text(w, "note", omission_text(r->omission));
@@ -352,6 +355,18 @@ static void write_doubts(struct vi_writer *w, const struct daemon *d, const stru
     vi_close(w);
 }
 
+static const char *name_of_chosen(const void *replication, const struct chosen_guest *g)
+{
+    const struct replication *of = replication;
+    const struct replica *r;
+    const char *name = NULL;
+
+    LIST_FOREACH (r, &of->replicas, link)
+        if (r->name[0] && chosen_has_name(g, r->name))
+            name = r->name;
+    return name;
+}
+
 void replication_write(struct vi_writer *w, struct daemon *d, const struct replication *r)
 {
     char keep[RETENTION_TEXT];
@@ -371,6 +386,7 @@ void replication_write(struct vi_writer *w, struct daemon *d, const struct repli
     put_text_if_any(w, "problem", r->is.is_stopped ? NULL : r->problem);
     put_bool(w, "checks", !r->is.skips_check);
     put_uint(w, "keeps_newest", r->is.keep.count[KEEP_NEWEST]);
+    remote_write_choice(w, "", &r->is.chosen, name_of_chosen, r);
     write_doubts(w, d, r);
     write_replicas(w, d, r);
 }

@@ -159,7 +159,7 @@ bool source_next_guest(struct daemon *d, const struct env *e, unsigned *pos,
 
         if (its == e)
             *omission = found_is_left_to_xl(found) ? OMITS_LEFT_TO_XL : OMITS_NOTHING;
-        else if (its && readers_cover(d, &its->def.id))
+        else if (its && readers_cover(d, &its->def.id, found))
             *omission = OMITS_COVERED_NEIGHBOUR;
         else
             *omission = OMITS_NEIGHBOUR;

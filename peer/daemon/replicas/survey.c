@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "peer/base/blocks.h"
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
 #include "peer/daemon/apart/apart.h"
@@ -40,6 +41,7 @@ struct survey {
     char refusal[REPLICA_WHY]; /* of a host that takes no part any more, but has had a guest */
     struct vi_id doubtful;     /* a host that may have any guest that wasn't seen; zero: none */
     uint32_t every_s;
+    struct guest_choice chosen;
     bool is_at_home, has_heard_home;
     bool has_trails;   /* a guest that the roster lacks can't be on its way */
     bool lacks_domain; /* the roster knows of further hosts abroad */
@@ -208,8 +210,11 @@ static bool take_page(void *survey, unsigned host, int err, const uint8_t *body,
 
 static int write_question(const struct survey *s, unsigned host, uint8_t out[CALL_BODY_MAX])
 {
-    const struct replica_question q = {
-        .verb = REPLICA_GUESTS, .env = s->env, .guest = s->host[host].after, .every_s = s->every_s};
+    const struct replica_question q = {.verb = REPLICA_GUESTS,
+                                       .env = s->env,
+                                       .guest = s->host[host].after,
+                                       .every_s = s->every_s,
+                                       .chosen = s->chosen};
 
     return encode_as(replica_question, &q, out, CALL_BODY_MAX);
 }
@@ -314,6 +319,11 @@ static void take_sighting(struct survey *s, struct replica *r, const struct sigh
     r->gone_since = 0;
     r->is_purged = false;
     schedule_found(&r->schedule);
+    if (replica_leave_out_if_unchosen(r))
+        return;
+
+    if (r->omission == OMITS_UNCHOSEN)
+        r->omission = OMITS_NOTHING;
     if (!seen->is_offered) {
         take_unoffered(s, r);
         return;
@@ -347,7 +357,7 @@ static void take_absence(struct survey *s, struct replica *r, bool awaits_hosts)
                        : s->has_trails ? ABSENCE_PROVEN
                                        : ABSENCE_LIKELY);
 
-    if (schedule_is_gone(&r->schedule))
+    if (schedule_is_gone(&r->schedule) || r->omission == OMITS_UNCHOSEN)
         r->problem[0] = '\0';
     else if (!is_certain && r->schedule.is_due && s->problem[0])
         memcpy(r->problem, s->problem, sizeof r->problem);
@@ -403,6 +413,39 @@ static bool are_all_offered(const struct survey *s)
     return true;
 }
 
+/* By its name only if no host can have it under its UUID. NULL: it wasn't seen. */
+static const struct replica_guest *seen_as(const struct survey *s, const struct chosen_guest *g,
+                                           bool is_complete)
+{
+    const struct replica_guest *namesake = NULL;
+
+    for (const struct sighting *seen = s->seen; seen < s->seen + s->n_seen; seen++) {
+        if (chosen_has_uuid(g, &seen->guest.uuid))
+            return &seen->guest;
+        if (chosen_has_name(g, seen->guest.name))
+            namesake = &seen->guest;
+    }
+
+    bool lacks_uuid = vi_all_zeros(g->uuid, sizeof g->uuid);
+    return lacks_uuid || is_complete ? namesake : NULL;
+}
+
+/* Notes new names and UUIDs. After a failure, the next survey tries again. */
+static void follow_chosen(const struct survey *s, const struct replication *of, bool awaits_hosts)
+{
+    const bool is_complete = !awaits_hosts && !s->problem[0] && vi_id_is_zero(&s->doubtful);
+    const struct guest_choice *was = &of->is.chosen;
+    struct replication_record next = of->is;
+
+    next.chosen = (struct guest_choice){.kind = was->kind};
+    for (const struct chosen_guest *g = was->guest; g < was->guest + was->n; g++) {
+        const struct replica_guest *seen = seen_as(s, g, is_complete);
+        choice_add(&next.chosen, seen ? chosen_guest_of(&seen->uuid, seen->name) : *g);
+    }
+    if (!choice_equal(&next.chosen, was))
+        (void)replication_put(s->d, &next);
+}
+
 static void conclude(void *survey)
 {
     struct survey *s = survey;
@@ -414,6 +457,7 @@ static void conclude(void *survey)
 
     s->has_trails &= are_all_offered(s);
     bool awaits_hosts = judge_hosts(s, of);
+    follow_chosen(s, of, awaits_hosts);
     match(s, of, false);
     match(s, of, true);
     for (struct sighting *seen = s->seen; seen < s->seen + s->n_seen; seen++)
@@ -533,6 +577,7 @@ static void ask_hosts(struct daemon *d, struct replication *r, const struct rost
     s->d = d;
     s->env = r->is.env;
     s->every_s = r->is.is_stopped ? 0 : r->is.every_s;
+    s->chosen = r->is.chosen;
     s->is_at_home = abroad_is_ours(d, e);
     s->is_recovered = !s->is_at_home && apart_recovered_epoch(d, &s->env);
     if (!replication_obstacle(d, e, s->problem, sizeof s->problem)) {

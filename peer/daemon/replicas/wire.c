@@ -30,7 +30,8 @@ const struct codec replica_question_codec = CODEC(replica_question, CALL_BODY_MA
     F_UINT(replica_question, offset, POINT_DESCRIPTION_MAX),
     F_ANY(replica_question, bandwidth),
     F_OPTIONAL(F_UINT(replica_question, every_s, EVERY_MOST_S),
-        F_BOOL(replica_question, has_stopped)),
+        F_BOOL(replica_question, has_stopped),
+        F_OPTIONAL(F_STRUCT(replica_question, chosen, guest_choice_codec))),
     F_LATER));
 
 const struct codec replica_answer_codec = CODEC(replica_answer, CALL_BODY_MAX, F_TUPLE(
@@ -85,7 +86,8 @@ const struct codec replication_record_codec =
             F_LIST(replication_record, lacking, n_lacking, F_TUPLE(
                 F_BYTES(replication_record, lacking[0].replica),
                 F_NAME(replication_record, lacking[0].name, vi_text_is_printable),
-                F_UINT(replication_record, lacking[0].omission, OMITS_COVERED_NEIGHBOUR)))),
+                F_UINT(replication_record, lacking[0].omission, OMITS_UNCHOSEN))),
+            F_OPTIONAL(F_STRUCT(replication_record, chosen, guest_choice_codec))),
         F_LATER));
 
 const struct codec noted_point_codec = CODEC(noted_point, POINT_NOTE_MAX, F_TUPLE(
@@ -102,6 +104,7 @@ const struct codec reader_record_codec = CODEC(reader_record, READER_RECORD_MAX,
     F_TEXT(reader_record, domain),
     F_RANGE(reader_record, every_s, 1, EVERY_MOST_S),
     F_UINT(reader_record, heard, INT64_MAX),
+    F_OPTIONAL(F_STRUCT(reader_record, chosen, guest_choice_codec)),
     F_LATER));
 /* clang-format on */
 
@@ -141,7 +144,8 @@ const char *omission_text(enum replica_omission o)
         [OMITS_NEIGHBOUR] = "its first network interface is in another environment, which has no "
                             "replicas: replicate that one, too",
         [OMITS_COVERED_NEIGHBOUR] = "its first network interface is in another environment, and it "
-                                    "is replicated and recovered with that one"};
+                                    "is replicated and recovered with that one",
+        [OMITS_UNCHOSEN] = "it is left out on purpose"};
 
     return text[o];
 }

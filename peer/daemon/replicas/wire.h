@@ -29,8 +29,9 @@ struct replica_question {
     uint32_t offset;
     uint32_t bandwidth; /* KiB/s that the receiver allows; 0: any */
     /* GUESTS. An earlier release sends neither, and is told of no omissions. */
-    uint32_t every_s; /* the source is to expect rounds so often */
-    bool has_stopped; /* it is to expect none */
+    uint32_t every_s;           /* the source is to expect rounds so often */
+    bool has_stopped;           /* it is to expect none */
+    struct guest_choice chosen; /* the guests whose rounds it is to expect */
 };
 
 /* Why a source offers no round of a guest in the environment. These are sent and stored. */
@@ -39,12 +40,19 @@ enum replica_omission {
     OMITS_LEFT_TO_XL, /* it is off, and only `xl` knows how to start it */
     /* Its first interface is in another environment, which nobody replicates, or somebody does. */
     OMITS_NEIGHBOUR,
-    OMITS_COVERED_NEIGHBOUR
+    OMITS_COVERED_NEIGHBOUR,
+    OMITS_UNCHOSEN /* by the receiver, so no source sends this */
 };
 
 static inline bool omission_is_neighbour(enum replica_omission o)
 {
-    return o >= OMITS_NEIGHBOUR;
+    return o == OMITS_NEIGHBOUR || o == OMITS_COVERED_NEIGHBOUR;
+}
+
+/* Then the lack of a point is no missed round. */
+static inline bool omission_expects_no_round(enum replica_omission o)
+{
+    return omission_is_neighbour(o) || o == OMITS_UNCHOSEN;
 }
 
 /* As a clause about "it". NULL for OMITS_NOTHING. */
@@ -132,6 +140,7 @@ struct replication_record {
     } lacking[REPLICAS_MAX];
     bool is_found;    /* it comes from the pool's notes, and no operator has seen to it yet */
     bool skips_check; /* nobody means to recover the environment on this host */
+    struct guest_choice chosen;
 };
 
 /* The bytes of a struct point_note. Its schedule lists no guests. */
@@ -145,12 +154,13 @@ int noted_point_decode(struct noted_point *n, const struct vi_id *env, const uin
                        size_t len);
 
 /* STORE_READER, at a source: a receiver whose rounds it expects. */
-#define READER_RECORD_MAX 320
+#define READER_RECORD_MAX 512
 struct reader_record {
     struct vi_id env, receiver;
     char name[2 * ENV_DOMAIN_MAX], domain[ENV_DOMAIN_MAX];
     uint32_t every_s;
     uint64_t heard; /* microseconds since 1970; it may have asked a little later, too */
+    struct guest_choice chosen;
 };
 
 extern const struct codec replica_question_codec, replica_answer_codec, point_description_codec,

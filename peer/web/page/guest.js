@@ -44,7 +44,7 @@ function factsOf(g, past, now) {
     ["CPUs", [d && `has ${d.vcpus}`, d?.cpu_used_pct != null && `uses ${cpus(d.cpu_used_pct)}`, `wants ${cpus(g.wants_pct)}`].filter(Boolean).join(", ")],
     ["CPU wait", d?.cpu_wait_pct != null && `${d.cpu_wait_pct} % of one CPU`],
     ["Disks", d?.disks_mib && `${memory(d.disks_mib)} that migrate with it`],
-    ["Protection", p && (p.holds ? `standby on ${p.standbys.join(", ")}; witnesses ${p.witnesses.join(", ")}` : p.missing)],
+    ["Protection", g.leftOut ? "left out on purpose" : p && (p.holds ? `standby on ${p.standbys.join(", ")}; witnesses ${p.witnesses.join(", ")}` : p.missing)],
     ["Can't migrate", !g.movable && obstaclesOf(g)],
     ["UUID", g.uuid],
     ["More", `\`violin explain ${g.name}\` on ${g.host}`],

@@ -167,6 +167,7 @@ function protectionOf(answer)
                 ...e,
                 witnesses : hosts("witnesses"),
                 standbys : hosts("standbys"),
+                leftOut : names(e.left_out ?? [], 8),
                 missing : [...e.missing, ...lacking ]
             };
         })
@@ -242,8 +243,11 @@ export function combine(answer) {
   const guests = guestsOf(hosts);
   const moves = migrating(answer.news), over = pastDay(answer.at);
   const protection = new Map((answer.protection?.guests ?? []).map((g) => [g.uuid, g]));
-  for (const g of guests)
+  const leftOut = new Map((answer.protection?.environments ?? []).map((e) => [e.name, new Set(e.left_out)]));
+  for (const g of guests) {
       g.protection = protection.get(g.uuid);
+      g.leftOut = leftOut.get(g.environment)?.has(g.name);
+  }
   return {
       at : answer.at,
       status : answer.status ?? {},

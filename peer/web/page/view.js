@@ -90,7 +90,8 @@ function showMoves(moves) {
 // ---- protection ----
 
 function showProtection(environments) {
-  const facts = (e) => [e.since && `Since ${date(e.since)}.`, e.witnesses && `Witnesses: ${e.witnesses}.`, e.standbys && `Standbys: ${e.standbys}.`]
+  const facts = (e) => [e.since && `Since ${date(e.since)}.`, e.witnesses && `Witnesses: ${e.witnesses}.`, e.standbys && `Standbys: ${e.standbys}.`,
+    e.leftOut && `Left out on purpose: ${e.leftOut}.`]
     .filter(Boolean).join(" ");
   const rows = fold("protected", environments, (e) => (e.name === chosen ? 0 : e.holds ? 2 : 1));
   $("protection").hidden = !environments.length;
@@ -102,14 +103,16 @@ function showProtection(environments) {
 // ---- replicas ----
 
 function showReplicas(replicas) {
-  const states = { missed: "It has missed a round.", stopped: "Its rounds are stopped.", gone: "Its guest is gone." };
-  const isWell = (r) => r.state === "ok" && !r.full_copy;
+  const states = { missed: "It has missed a round.", stopped: "Its rounds are stopped.", gone: "Its guest is gone.",
+    "left-out": "It is left out on purpose." };
+  const isLeftOut = (r) => r.state === "left-out";
+  const isWell = (r) => (r.state === "ok" && !r.full_copy) || isLeftOut(r);
   $("replication").hidden = !replicas.length;
-  keep($("replicas"), fold("replicas", replicas, (r) => (isWell(r) ? 1 : 0)), (r) => r.id + r.guest, (r) =>
+  keep($("replicas"), fold("replicas", replicas, (r) => (isLeftOut(r) ? 2 : isWell(r) ? 1 : 0)), (r) => r.id + r.guest, (r) =>
     make("li", make("p", make("bdi.name", r.guest), " of ", make("bdi", r.environment), make("span")), make("p.note")),
   (e, r) => {
     e.classList.toggle("holds", isWell(r));
-    put(e.querySelector("span"), r.age_s == null ? " has no point yet." : `: its newest point is ${span(r.age_s)} old (${r.consistency}).`);
+    put(e.querySelector("span"), r.age_s == null ? ` has no point${isLeftOut(r) ? "" : " yet"}.` : `: its newest point is ${span(r.age_s)} old (${r.consistency}).`);
     put(e.lastChild, states[r.state] ?? (r.full_copy ? "Its latest round has read all data." : `A round is due every ${span(r.every_s)}.`));
   });
 }

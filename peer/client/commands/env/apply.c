@@ -639,7 +639,10 @@ const struct cli_command cli_env_apply_commands[] = {
          "Guests that the file doesn't name keep theirs.\n"
          "`replicate` (yes or no), `replica-every`, `replica-keep`, `replica-quota` and "
          "`replica-checks` do what `violin env replicate` does on this host. `no` keeps the "
-         "points, and a `replica-keep` that deletes some needs `--yes`.",
+         "points, and a `replica-keep` that deletes some needs `--yes`.\n"
+         "`protect-only`, `protect-without`, `replica-only` and `replica-without` are lists of "
+         "guests, as for `--only` and `--without`. An empty `protect-without = {}` means all "
+         "guests again.",
      .options = options,
      .fails = "the peer refused, or the environment still differs from the file",
      .ask = do_apply},

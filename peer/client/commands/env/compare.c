@@ -4,6 +4,7 @@
 
 #include "peer/base/err.h"
 #include "peer/base/text.h"
+#include "peer/client/commands/env/choice.h"
 #include "peer/client/commands/env/settings.h"
 
 struct comparing {
@@ -55,7 +56,8 @@ bool env_migration_differs(const struct env_differences *d)
 
 bool env_protection_differs(const struct env_differences *d)
 {
-    return env_differs_in(d, "protect") || env_differs_in(d, "witnesses");
+    return env_differs_in(d, "protect") || env_differs_in(d, "witnesses") ||
+           env_differs_in(d, "protect-only") || env_differs_in(d, "protect-without");
 }
 
 /* ---- the environment's own settings ---- */
@@ -249,13 +251,85 @@ static void compare_guest(struct comparing *x, const struct envfile_of_guest *s)
             envfile_guest_value(s->key, s->value, new), more);
 }
 
+/* ---- chosen guests ---- */
+
+/* So that both lists have the same word for a guest: its name, unless neither knows that. */
+static void align_names(const struct comparing *x, struct envfile_choice *had,
+                        struct envfile_choice *wanted)
+{
+    for (unsigned k = 0; k < wanted->n; k++) {
+        const struct present_guest *g = env_present_guest(x->p, wanted->guest[k]);
+        struct chosen_guest chosen;
+
+        if (g)
+            strcpy(wanted->guest[k], g->name);
+        for (unsigned i = 0; i < had->n; i++)
+            if (chosen_token_read(&chosen, had->guest[i]) &&
+                chosen_has_name(&chosen, wanted->guest[k]))
+                strcpy(had->guest[i], wanted->guest[k]);
+    }
+}
+
+/* A receiver knows the guests only by its peer. */
+static int try_chosen_replicas(struct comparing *x, const struct envfile_choice *wanted)
+{
+    const struct cli_choice_params chosen = cli_choice_params(wanted);
+    struct cli_client *c = x->c;
+    msgpack_object r;
+    int err =
+        cli_try(c, "env.replicate",
+                CLI_PARAMS(P_TEXT("env", x->f->name), P_CHOICE(chosen), P_FLAG("check", true)), &r);
+
+    if (err && c->code == VI_ENOTFOUND)
+        return refuse_line(x->f, wanted->line, c->reason, c->code, c->error);
+    return cli_ended(c, err);
+}
+
+static void need_chosen(struct comparing *x, const struct envfile_choice *wanted, const char *had)
+{
+    struct chosen_guest unnamed;
+
+    if (envfile_has_only_replicas(x->f)) {
+        x->err = try_chosen_replicas(x, wanted);
+        return;
+    }
+    for (unsigned i = 0; i < wanted->n; i++)
+        if (!envfile_list_has(had, wanted->guest[i]) &&
+            !chosen_token_read(&unnamed, wanted->guest[i]))
+            need_guest(x, wanted->guest[i], wanted->line);
+}
+
+static void compare_choice(struct comparing *x, enum envfile_chooser of)
+{
+    struct envfile_choice had = x->p->is.of_guests.choice[of], wanted = x->f->of_guests.choice[of];
+    char old[ENVFILE_CHOICE_TEXT], new[ENVFILE_CHOICE_TEXT];
+    if (x->err || !wanted.is_said)
+        return;
+
+    align_names(x, &had, &wanted);
+    envfile_choice_text(&had, old);
+    envfile_choice_text(&wanted, new);
+
+    for (enum choice_kind kind = CHOICE_ONLY; kind <= CHOICE_WITHOUT; kind++) {
+        const char *before = had.kind == kind ? old : "", *after = wanted.kind == kind ? new : "";
+        if (!strcmp(before, after))
+            continue;
+
+        add(x, envfile_choice_keys[of][kind], before, after, (struct env_difference){0});
+        if (after[0] && !x->err)
+            need_chosen(x, &wanted, old);
+    }
+}
+
 /* ---- the whole ---- */
 
 static int compare(struct comparing *x)
 {
     const struct envfile *f = x->f;
     const struct envfile_guests *of_guests = &f->of_guests;
-    bool names_guests = of_guests->says_rules || of_guests->n_settings;
+    bool names_guests = of_guests->says_rules || of_guests->n_settings ||
+                        of_guests->choice[ENVFILE_PROTECTION].is_said ||
+                        of_guests->choice[ENVFILE_REPLICAS].is_said;
     char keep[ENVFILE_ALLOW];
 
     strcpy(keep, f->replica_keep);
@@ -268,6 +342,10 @@ static int compare(struct comparing *x)
 
     if (!x->err)
         compare_settings(x, keep);
+    if (envfile_protects(f))
+        compare_choice(x, ENVFILE_PROTECTION);
+    if (f->replicate == 1)
+        compare_choice(x, ENVFILE_REPLICAS);
     if (!x->err && of_guests->says_rules)
         compare_rules(x);
     for (unsigned i = 0; !x->err && i < of_guests->n_settings; i++)

@@ -240,6 +240,10 @@ static const struct key *find_key(const char *name, char *why, size_t cap)
     nearest_try(&n, "rule");
     for (unsigned i = 0; i < ENVFILE_GUEST_KEYS; i++)
         nearest_try(&n, envfile_guest_keys[i]);
+    for (unsigned i = 0; i < ENVFILE_CHOOSERS; i++) {
+        nearest_try(&n, envfile_choice_keys[i][CHOICE_ONLY]);
+        nearest_try(&n, envfile_choice_keys[i][CHOICE_WITHOUT]);
+    }
     return vi_fail(NULL, why, cap, "`%.40s` is not a key of an environment%s%s%s", name,
                    n.best ? ": did you mean `" : "; violin(8) lists them", n.best ? n.best : "",
                    n.best ? "`?" : "");
@@ -379,7 +383,7 @@ static bool describes(const struct envfile *f, enum part part)
     for (unsigned k = 0; k < KEYS; k++)
         if (keys[k].part == part && f->line[k])
             return true;
-    return false;
+    return part == OF_REPLICAS && f->of_guests.choice[ENVFILE_REPLICAS].is_said;
 }
 
 bool envfile_has_only_replicas(const struct envfile *f)
@@ -473,6 +477,9 @@ int envfile_check(const struct envfile *f, char *why, size_t cap)
         bad = "the guests have writable disks, which need standby copies: set `protect = disks`";
     else if (f->witnesses[0] && !f->protect[0])
         bad = "`witnesses` is for a protected environment: set `protect`, too";
+    else if (f->of_guests.choice[ENVFILE_PROTECTION].is_said && !f->protect[0])
+        bad = "`protect-only` and `protect-without` are for a protected environment: set "
+              "`protect`, too";
     else if (denies_what_it_allows(f))
         bad = "`deny` names a domain that the file also allows: remove one of them";
     if (!bad)

@@ -19,6 +19,20 @@ const char *const envfile_guest_keys[ENVFILE_GUEST_KEYS] = {[ENVFILE_START_ORDER
                                                             [ENVFILE_AUTOSTART] = "autostart",
                                                             [ENVFILE_GUEST_LOCK] = "guest-lock"};
 
+const char *const envfile_choice_keys[ENVFILE_CHOOSERS][CHOICE_WITHOUT + 1] = {
+    [ENVFILE_PROTECTION] = {NULL, "protect-only", "protect-without"},
+    [ENVFILE_REPLICAS] = {NULL, "replica-only", "replica-without"}};
+
+/* CHOICE_ALL: it is no such key. */
+static enum choice_kind kind_of_key(const char *key, enum envfile_chooser *of)
+{
+    for (*of = 0; *of < ENVFILE_CHOOSERS; ++*of)
+        for (enum choice_kind kind = CHOICE_ONLY; kind <= CHOICE_WITHOUT; kind++)
+            if (!strcmp(key, envfile_choice_keys[*of][kind]))
+                return kind;
+    return CHOICE_ALL;
+}
+
 static enum envfile_guest_key key_named(const char *name)
 {
     enum envfile_guest_key key = 0;
@@ -30,7 +44,9 @@ static enum envfile_guest_key key_named(const char *name)
 
 bool envfile_names_guests(const char *key)
 {
-    return !strcmp(key, "rule") || key_named(key) < ENVFILE_GUEST_KEYS;
+    enum envfile_chooser of;
+
+    return !strcmp(key, "rule") || key_named(key) < ENVFILE_GUEST_KEYS || kind_of_key(key, &of);
 }
 
 /* Takes a word off *text. False: there is none, or it is too long. */
@@ -118,6 +134,66 @@ static int add_rule(struct envfile_guests *all, const char *value, unsigned line
     return 0;
 }
 
+/* ---- chosen guests ---- */
+
+static bool has_guest(const struct envfile_choice *c, const char *name)
+{
+    for (unsigned i = 0; i < c->n; i++)
+        if (!strcmp(c->guest[i], name))
+            return true;
+    return false;
+}
+
+int envfile_choice_add(struct envfile_choice *c, enum choice_kind kind, const char *list, char *why,
+                       size_t cap)
+{
+    char name[ENVFILE_NAME];
+
+    c->is_said = true;
+    c->kind = kind;
+    while (take_word(&list, name)) {
+        if (has_guest(c, name))
+            continue;
+        if (c->n == CHOICE_GUESTS)
+            return vi_fail(VI_EINVAL, why, cap,
+                           "at most %d guests can be chosen: name the others instead, or use two "
+                           "environments",
+                           CHOICE_GUESTS);
+        strcpy(c->guest[c->n++], name);
+    }
+    return *list ? vi_fail(VI_EINVAL, why, cap, "`%.40s` is too long for a guest's name", list) : 0;
+}
+
+const char *envfile_choice_text(const struct envfile_choice *c, char out[ENVFILE_CHOICE_TEXT])
+{
+    struct envfile_choice sorted = *c;
+
+    qsort(sorted.guest, sorted.n, sizeof sorted.guest[0], by_name);
+    out[0] = '\0';
+    for (unsigned i = 0; i < sorted.n; i++)
+        vi_text_item(out, ENVFILE_CHOICE_TEXT, ",", "%s", sorted.guest[i]);
+    return out;
+}
+
+static int add_chosen(struct envfile_guests *all, const char *key, const char *value, unsigned line,
+                      char *why, size_t cap)
+{
+    enum envfile_chooser of;
+    const enum choice_kind kind = kind_of_key(key, &of);
+    struct envfile_choice *c = &all->choice[of];
+
+    if (c->is_said && c->kind != kind)
+        return vi_fail(VI_EINVAL, why, cap, "`%s` contradicts `%s` in line %u: remove one of them",
+                       key, envfile_choice_keys[of][c->kind], c->line);
+
+    c->line = c->line ? c->line : line;
+    int err = envfile_choice_add(c, kind, value, why, cap);
+    if (!err && !c->n && kind == CHOICE_ONLY)
+        return vi_fail(VI_EINVAL, why, cap, "`%s` names no guest: for all guests, use `%s = {}`",
+                       key, envfile_choice_keys[of][CHOICE_WITHOUT]);
+    return err;
+}
+
 /* ---- a guest's settings ---- */
 
 static bool read_number(const char *text, const char *unit, uint32_t most, uint32_t *out)
@@ -190,6 +266,9 @@ int envfile_guests_add(struct envfile_guests *all, const char *key, const char *
                        unsigned line, char *why, size_t cap)
 {
     bool is_rule = !strcmp(key, "rule");
+
+    if (!is_rule && key_named(key) == ENVFILE_GUEST_KEYS)
+        return add_chosen(all, key, value, line, why, cap);
 
     all->says_rules |= is_rule;
     if (!value[0])

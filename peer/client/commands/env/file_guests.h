@@ -2,6 +2,7 @@
  *
  *   rule = "spread db mail"    as the arguments of `violin env rule`
  *   start-order = "db 1"       so are start-delay, autostart and guest-lock
+ *   protect-only = {db, mail}  so are protect-without, replica-only and replica-without
  */
 #ifndef PEER_CLI_ENV_FILE_GUESTS_H
 #define PEER_CLI_ENV_FILE_GUESTS_H
@@ -10,12 +11,14 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "peer/common/keeper/choice.h"
 #include "policy/policy.h"
 
-#define ENVFILE_NAME      64 /* bytes of a guest's or a host's name, with NUL */
-#define ENVFILE_RULES     32
-#define ENVFILE_RULE_TEXT (16 + (POLICY_RULE_GUESTS + 1) * ENVFILE_NAME)
-#define ENVFILE_OF_GUESTS 1024
+#define ENVFILE_NAME        64 /* bytes of a guest's or a host's name, with NUL */
+#define ENVFILE_RULES       32
+#define ENVFILE_RULE_TEXT   (16 + (POLICY_RULE_GUESTS + 1) * ENVFILE_NAME)
+#define ENVFILE_CHOICE_TEXT (CHOICE_GUESTS * ENVFILE_NAME)
+#define ENVFILE_OF_GUESTS   1024
 
 struct envfile_rule {
     enum policy_rule_kind kind;
@@ -40,7 +43,20 @@ struct envfile_of_guest {
     unsigned line;
 };
 
+enum envfile_chooser { ENVFILE_PROTECTION, ENVFILE_REPLICAS, ENVFILE_CHOOSERS };
+/* Those of CHOICE_ALL are NULL. */
+extern const char *const envfile_choice_keys[ENVFILE_CHOOSERS][CHOICE_WITHOUT + 1];
+
+/* All guests are CHOICE_WITHOUT none. */
+struct envfile_choice {
+    bool is_said;
+    enum choice_kind kind;
+    unsigned line, n;
+    char guest[CHOICE_GUESTS][ENVFILE_NAME];
+};
+
 struct envfile_guests {
+    struct envfile_choice choice[ENVFILE_CHOOSERS];
     bool says_rules; /* then the environment has no others */
     unsigned n_rules, n_settings;
     struct envfile_rule rule[ENVFILE_RULES];
@@ -52,6 +68,12 @@ bool envfile_names_guests(const char *key);
 int envfile_guests_add(struct envfile_guests *all, const char *key, const char *value,
                        unsigned line, char *why, size_t cap);
 
+/* Adds a list of guests with commas or blanks between them, which may be empty; likewise. */
+int envfile_choice_add(struct envfile_choice *c, enum choice_kind kind, const char *list, char *why,
+                       size_t cap);
+
+/* Sorted, with commas between them. Returns out. */
+const char *envfile_choice_text(const struct envfile_choice *c, char out[ENVFILE_CHOICE_TEXT]);
 /* As in a file. Rules that mean the same get the same text. Both return out. */
 const char *envfile_rule_text(const struct envfile_rule *r, char out[ENVFILE_RULE_TEXT]);
 const char *envfile_guest_value(enum envfile_guest_key key, uint32_t value, char out[ENVFILE_NAME]);

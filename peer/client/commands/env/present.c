@@ -135,6 +135,34 @@ static void take_rule(struct env_present *p, const msgpack_object *rule)
     }
 }
 
+/* ---- its chosen guests ---- */
+
+static void take_choice(struct envfile_choice *c, const msgpack_object *only,
+                        const msgpack_object *without)
+{
+    *c = (struct envfile_choice){.is_said = true, .kind = only ? CHOICE_ONLY : CHOICE_WITHOUT};
+    for (const msgpack_object *g = NULL; cli_each(only ? only : without, &g);)
+        if (c->n < CHOICE_GUESTS)
+            snprintf(c->guest[c->n++], ENVFILE_NAME, "%.63s", cli_text_of(g));
+}
+
+/* A peer shows a guest whose name it lacks by a token. One that is found by its name counts only if
+ * none has its UUID. */
+static void name_chosen(const struct env_present *p, char shown[ENVFILE_NAME])
+{
+    const struct present_guest *found = NULL;
+    struct chosen_guest chosen;
+    if (!chosen_token_read(&chosen, shown))
+        return;
+
+    for (unsigned i = 0; i < p->n_guests; i++)
+        if (chosen_has_uuid(&chosen, &p->guest[i].uuid) ||
+            (!found && chosen_has_name(&chosen, p->guest[i].name)))
+            found = &p->guest[i];
+    if (found)
+        strcpy(shown, found->name);
+}
+
 /* ---- its own settings ---- */
 
 static void take_names(const msgpack_object *list, char out[ENVFILE_ALLOW])
@@ -169,12 +197,18 @@ static void take_settings(struct envfile *f, const msgpack_object *env)
 
 int env_present_read(struct cli_client *c, struct env_present *p, bool with_guests)
 {
+    struct envfile_choice *choice = &p->is.of_guests.choice[ENVFILE_PROTECTION];
     msgpack_object r;
     int err = with_guests ? read_guests(c, p) : 0;
     if (err || (err = cli_call(c, "env.show", CLI_PARAM("name", p->is.name), &r)))
         return err;
 
     take_settings(&p->is, &r);
+    if (envfile_protects(&p->is))
+        take_choice(choice, cli_get(&r, "protect_only"), cli_get(&r, "protect_without"));
+    for (unsigned i = 0; i < choice->n; i++)
+        name_chosen(p, choice->guest[i]);
+
     p->has_nodes = cli_is_true(&r, "made");
     for (const msgpack_object *rule = NULL; with_guests && cli_each(cli_get(&r, "rules"), &rule);)
         take_rule(p, rule);
@@ -196,6 +230,8 @@ int env_present_read_replicas(struct cli_client *c, struct env_present *p)
         f->replica_quota = (uint64_t)cli_get_number(env, "ordered_quota", 0) >> 20;
         f->replica_checks = cli_is_true(env, "checks");
         (void)cli_get_text(env, "keep", f->replica_keep, sizeof f->replica_keep);
+        take_choice(&f->of_guests.choice[ENVFILE_REPLICAS], cli_get(env, "only"),
+                    cli_get(env, "without"));
     }
     return err;
 }

@@ -28,6 +28,22 @@ static void write_settings(FILE *out, const struct envfile *f)
     }
 }
 
+static void write_choices(FILE *out, const struct envfile_guests *all)
+{
+    for (enum envfile_chooser of = 0; of < ENVFILE_CHOOSERS; of++) {
+        const struct envfile_choice *c = &all->choice[of];
+        char list[ENVFILE_CHOICE_TEXT], *rest = c->n ? list : NULL;
+        if (!c->is_said)
+            continue;
+
+        envfile_choice_text(c, list);
+        fprintf(out, "%s = {", envfile_choice_keys[of][c->kind]);
+        for (const char *name; (name = strsep(&rest, ","));)
+            fprintf(out, "\"%s\"%s", name, rest ? ", " : "");
+        fprintf(out, "}\n");
+    }
+}
+
 static void write_rules(FILE *out, const struct envfile_guests *all)
 {
     char text[ENVFILE_RULE_TEXT];
@@ -58,6 +74,7 @@ static int print(const struct args *a, const struct env_present *p)
     if (p->has_nodes)
         fprintf(out, "# This file doesn't describe the nodes, so they stay as they are.\n");
     write_settings(out, &p->is);
+    write_choices(out, &p->is.of_guests);
     write_rules(out, &p->is.of_guests);
     for (unsigned i = 0; i < p->n_guests; i++)
         write_guest(out, &p->guest[i]);

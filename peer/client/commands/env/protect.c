@@ -1,16 +1,18 @@
 /* `violin env protect` and `env unprotect`: whether an environment's guests outlive their host. */
 #include <string.h>
 
-#include "peer/client/commands/internal.h"
+#include "peer/client/commands/env/choice.h"
 
 #define SAY_AGAIN_S 10 /* while `--wait` sees no further guest protected */
 
 int cli_order_protection(struct cli_client *c, const char *env, bool disks, const char *witnesses,
-                         msgpack_object *r)
+                         const struct envfile_choice *choice, msgpack_object *r)
 {
+    const struct cli_choice_params chosen = cli_choice_params(choice);
     bool five = witnesses && !strcmp(witnesses, "5");
-    const struct cli_param *p = CLI_PARAMS(P_TEXT("name", env), P_NUMBER("disks", disks),
-                                           P_NUMBER_IF(witnesses, "witnesses", five ? 5 : 3));
+    const struct cli_param *p =
+        CLI_PARAMS(P_TEXT("name", env), P_NUMBER("disks", disks),
+                   P_NUMBER_IF(witnesses, "witnesses", five ? 5 : 3), P_CHOICE(chosen));
     return cli_begin(c, "env.protect", p, r);
 }
 
@@ -55,13 +57,25 @@ static void print_shared_promise(const msgpack_object *r)
         printf("there is no watchdog on %.*s\n", (int)hosts->via.str.size, hosts->via.str.ptr);
 }
 
+static void print_choice(const msgpack_object *r)
+{
+    if (cli_get(r, "protect_only"))
+        printf("it covers only %u chosen guest(s), and no new one\n",
+               cli_length(cli_get(r, "protect_only")));
+    else if (cli_get(r, "protect_without"))
+        printf("it leaves out %u chosen guest(s)\n", cli_length(cli_get(r, "protect_without")));
+}
+
 static int do_protect(struct cli_client *c, struct args *a)
 {
+    struct envfile_choice choice;
     msgpack_object r;
     int err;
     if (a->witnesses && strcmp(a->witnesses, "3") && strcmp(a->witnesses, "5"))
         return cli_usage("`%s` is not a number of witnesses: use 3 or 5", a->witnesses);
-    err = cli_order_protection(c, a->arg[0], a->disks, a->witnesses, &r);
+    err = cli_read_choice(a, &choice);
+    if (!err)
+        err = cli_order_protection(c, a->arg[0], a->disks, a->witnesses, &choice, &r);
     if (err)
         return err;
     if (!a->json) {
@@ -71,6 +85,7 @@ static int do_protect(struct cli_client *c, struct args *a)
                a->disks ? ", with standby copies of its disks"
                : shared ? "; guests with writable disks that aren't shared would need `--disks`"
                         : "; guests with writable disks would need `--disks`");
+        print_choice(&r);
         if (shared)
             print_shared_promise(&r);
         cli_print_missing(&r);
@@ -110,6 +125,7 @@ static const struct cli_option protect_options[] = {
         "Keep a standby copy of each writable disk on another host, by synchronous replication."),
     CLI_CHOICE("witnesses", 0, "N", witnesses,
                "Use 3 or 5 witnesses. The default is 3, or as many as the environment has.", "3 5"),
+    CLI_CHOICE_OPTIONS("Protect"),
     CLI_FLAG("wait", 'w', wait,
              "Show the progress until the protection holds for all guests. If there is none for "
              "two minutes, the command ends and says what is missing."),
@@ -130,9 +146,11 @@ const struct cli_command cli_env_protect_commands[] = {
              "host that doesn't reach them pauses its protected guests, and a host that hangs is "
              "reset by Xen's watchdog, with all of its guests.\n"
              "The command refuses if a guest can't be protected, and says why. Guests that are "
-             "started later are protected, too. See violin-protection(7).",
+             "started later are protected, too, unless `--only` is used. A choice of guests stays "
+             "until the command makes another. See violin-protection(7).",
      .options = protect_options,
-     .fails = "a guest can't be protected, or `--wait` has ended before the protection held",
+     .fails = "a guest can't be protected or isn't found, a host is too old for a choice, or "
+              "`--wait` has ended before the protection held",
      .ask = do_protect},
     {.name = "env unprotect",
      .args = "ENV",

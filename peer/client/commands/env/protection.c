@@ -5,7 +5,8 @@
 #include "peer/base/text.h"
 #include "peer/client/commands/internal.h"
 
-#define LINE 700
+#define LINE           700
+#define LEFT_OUT_NAMED 8 /* where the protection is only part of the output */
 
 static const struct cli_field guest_columns[] = {
     {"name", "GUEST", CLI_TEXT},
@@ -23,6 +24,7 @@ static const struct cli_field guest_lines[] = {{"holds", "protected", CLI_YESNO}
                                                {"witnesses", "  witnesses", CLI_TEXT},
                                                {"silent_witnesses", "  silent witnesses", CLI_TEXT},
                                                {"standbys", "  standbys", CLI_TEXT},
+                                               {"left_out", "  left out on purpose", CLI_YESNO},
                                                {"missing", "  missing", CLI_TEXT},
                                                {"loses", "  but", CLI_TEXT},
                                                {NULL, NULL, CLI_TEXT}};
@@ -52,6 +54,28 @@ static void add(char line[LINE], const char *before, const msgpack_object *map, 
         vi_text_add(line, LINE, "%s%s", before, cli_shown(map, key, f));
 }
 
+static void print_left_out(const msgpack_object *env, bool all)
+{
+    const msgpack_object *names = cli_get(env, "left_out");
+    char line[LINE] = "";
+    unsigned n = 0;
+
+    for (const msgpack_object *name = NULL; cli_each(names, &name);) {
+        if (n == LEFT_OUT_NAMED && !all)
+            break;
+        if (n++ && strlen(line) > LINE / 2) {
+            cli_line(4, "  left out on purpose: %s", line);
+            line[0] = '\0';
+        }
+        vi_text_item(line, sizeof line, ", ", "%s", cli_text_of(name));
+    }
+
+    if (n < cli_length(names))
+        vi_text_add(line, sizeof line, " and %u more", cli_length(names) - n);
+    if (n)
+        cli_line(4, "  left out on purpose: %s", line);
+}
+
 static void print_env(const msgpack_object *env, const msgpack_object *guests, unsigned most)
 {
     char line[LINE] = "";
@@ -75,6 +99,7 @@ static void print_env(const msgpack_object *env, const msgpack_object *guests, u
     }
     if (lacking > most)
         printf("  `violin env protection %s` shows %u more\n", name, lacking - most);
+    print_left_out(env, most == UINT32_MAX);
 }
 
 void cli_print_protection(const msgpack_object *r, unsigned parts)

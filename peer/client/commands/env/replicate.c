@@ -2,7 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "peer/client/commands/internal.h"
+#include "peer/client/commands/env/choice.h"
 
 #define EVERY_MOST_DAYS 7
 #define QUOTA_MOST_MIB  (UINT64_C(1) << 40)
@@ -18,6 +18,10 @@ static void print_schedule(const msgpack_object *env)
         printf("%s gets no further points. ", cli_text(env, "environment"));
     printf("Its points use %s of %s.\n", cli_shown(env, "used", CLI_BYTES),
            cli_shown(env, "quota", CLI_BYTES));
+    if (cli_get(env, "only"))
+        cli_line(2, "It replicates only these: %s", cli_text(env, "only"));
+    else if (cli_get(env, "without"))
+        cli_line(2, "These are left out on purpose: %s", cli_text(env, "without"));
 }
 
 static void print_notes(const char *guest, const msgpack_object *point)
@@ -207,19 +211,22 @@ static int set_schedule(struct cli_client *c, const struct args *a)
 {
     uint64_t every_s = 0, quota_mib = 0;
     const bool checks = a->state && !strcmp(a->state, "on");
+    struct envfile_choice choice;
     msgpack_object r;
 
     if (a->state && !checks && strcmp(a->state, "off") != 0)
         return cli_usage("`%s` is not a setting of `--checks`: use `on` or `off`", a->state);
     if (!cli_duration("`--every`", a->every, EVERY_MOST_DAYS, &every_s) ||
-        !cli_amount("`--quota`", a->quota, "MiB", 0, QUOTA_MOST_MIB, &quota_mib))
+        !cli_amount("`--quota`", a->quota, "MiB", 0, QUOTA_MOST_MIB, &quota_mib) ||
+        cli_read_choice(a, &choice))
         return CLI_USAGE;
 
-    const struct cli_param *p =
-        CLI_PARAMS(P_TEXT("env", a->arg[0]), P_NUMBER_IF(a->every != NULL, "every_s", every_s),
-                   P_TEXT("keep", a->keep), P_NUMBER_IF(a->quota != NULL, "quota", quota_mib << 20),
-                   P_FLAG("now", a->now), P_FLAG("verify", a->verify), P_FLAG("force", a->force),
-                   P_FLAG("hold", a->wait), P_NUMBER_IF(a->state != NULL, "checks", checks));
+    const struct cli_choice_params chosen = cli_choice_params(&choice);
+    const struct cli_param *p = CLI_PARAMS(
+        P_TEXT("env", a->arg[0]), P_NUMBER_IF(a->every != NULL, "every_s", every_s),
+        P_TEXT("keep", a->keep), P_NUMBER_IF(a->quota != NULL, "quota", quota_mib << 20),
+        P_FLAG("now", a->now), P_FLAG("verify", a->verify), P_FLAG("force", a->force),
+        P_FLAG("hold", a->wait), P_NUMBER_IF(a->state != NULL, "checks", checks), P_CHOICE(chosen));
     int err = a->keep ? confirm_retention(c, a) : 0;
     if (!err)
         err =
@@ -228,6 +235,7 @@ static int set_schedule(struct cli_client *c, const struct args *a)
         return err;
 
     cli_print_doubts(&r);
+    cli_warn_of_unfound(&choice, &r);
     if (a->now)
         return await_rounds(c, a);
     if (!a->json)
@@ -237,7 +245,8 @@ static int set_schedule(struct cli_client *c, const struct args *a)
 
 static int do_replicate(struct cli_client *c, struct args *a)
 {
-    bool sets = a->every || a->keep || a->quota || a->now || a->state;
+    bool sets =
+        a->every || a->keep || a->quota || a->now || a->state || a->guest || a->without || a->all;
 
     if (a->stop + a->removes + sets > 1)
         return cli_usage("`--stop` and `--delete` take no other option than `--yes`");
@@ -364,6 +373,7 @@ static const struct cli_option replicate_options[] = {
         "Let its points use this much, with their images. The default, 0, is half of `disk-pool`."),
     CLI_CHOICE("checks", 0, "on|off", state,
                "Warn if a recovery on this host would fail. The default is `on`.", "on off"),
+    CLI_CHOICE_OPTIONS("Replicate"),
     CLI_FLAG("now", 0, now, "Make a point of each guest now, and wait for them."),
     CLI_FLAG("hold", 0, wait, "With `--now`, hold the new points against pruning."),
     CLI_FLAG("verify", 0, verify, "With `--now`, compare all data with the source."),
@@ -393,7 +403,8 @@ const struct cli_command cli_env_replica_commands[] = {
              "first.\n"
              "The first round begins at once, and later ones read only what has changed. The same "
              "command changes the settings that it names, and resumes rounds that were stopped. No "
-             "other host can change or delete a point.",
+             "other host can change or delete a point. A guest that is left out keeps the points "
+             "that it has.",
      .options = replicate_options,
      .fails = "`--now` leaves a guest without a new point",
      .ask = do_replicate},

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "peer/client/commands/env/choice.h"
 #include "peer/client/commands/guest/config.h"
 #include "peer/common/keeper/order.h"
 
@@ -89,7 +90,8 @@ static int set_protection(struct cli_client *c, const struct args *a, const stru
         return call(c, "env.unprotect", CLI_PARAM("name", f->name));
 
     int err = cli_order_protection(c, f->name, !strcmp(f->protect, "disks"),
-                                   f->witnesses[0] ? f->witnesses : NULL, &r);
+                                   f->witnesses[0] ? f->witnesses : NULL,
+                                   &f->of_guests.choice[ENVFILE_PROTECTION], &r);
     if (!err && !a->json)
         cli_print_missing(&r);
     return err;
@@ -105,15 +107,26 @@ static bool replicas_differ(const struct env_differences *d)
 
 static int set_replicas(struct cli_client *c, const struct envfile *f)
 {
+    const struct envfile_choice *choice = &f->of_guests.choice[ENVFILE_REPLICAS];
+    const struct cli_choice_params chosen = cli_choice_params(choice);
+    msgpack_object r;
     if (!f->replicate)
         return call(c, "env.replicate.stop", CLI_PARAM("env", f->name));
 
-    return call(
+    int err = cli_call(
         c, "env.replicate",
         CLI_PARAMS(P_TEXT("env", f->name), P_TEXT_IF(f->replica_keep[0], "keep", f->replica_keep),
                    P_NUMBER_IF(f->replica_every_s != ENVFILE_UNSAID, "every_s", f->replica_every_s),
                    P_NUMBER_IF(f->replica_quota != ENVFILE_UNSAID, "quota", f->replica_quota << 20),
-                   P_NUMBER_IF(f->replica_checks != ENVFILE_UNSAID, "checks", f->replica_checks)));
+                   P_NUMBER_IF(f->replica_checks != ENVFILE_UNSAID, "checks", f->replica_checks),
+                   P_CHOICE(chosen)),
+        &r);
+    if (err)
+        return err;
+
+    cli_print_doubts(&r);
+    cli_warn_of_unfound(choice, &r);
+    return 0;
 }
 
 /* ---- all ---- */

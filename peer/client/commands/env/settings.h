@@ -6,12 +6,14 @@
 
 #include "peer/client/commands/env/present.h"
 
+_Static_assert(ENVFILE_RULE_TEXT <= ENVFILE_CHOICE_TEXT, "a difference takes either");
+
 struct env_difference {
     const char *key;
-    char guest[ENVFILE_NAME];                            /* "": it is the environment's */
-    char old[ENVFILE_RULE_TEXT], new[ENVFILE_RULE_TEXT]; /* "": an item comes or goes */
-    unsigned rule_number;                                /* of a rule that goes */
-    const struct envfile_rule *rule;                     /* that comes */
+    char guest[ENVFILE_NAME];                                /* "": it is the environment's */
+    char old[ENVFILE_CHOICE_TEXT], new[ENVFILE_CHOICE_TEXT]; /* "": an item comes or goes */
+    unsigned rule_number;                                    /* of a rule that goes */
+    const struct envfile_rule *rule;                         /* that comes */
     const struct envfile_of_guest *of_guest;
 };
 

@@ -97,7 +97,8 @@ static bool is_to_be_protected(struct daemon *d, const struct found_guest *g)
                           : begins_anew(d, g) ? envs_of_found(d, g)
                                               : NULL;
 
-    return host_guest_protected(d, &g->uuid) || (e && e->protection.on && e->protection.disks);
+    return host_guest_protected(d, &g->uuid) ||
+           (e && env_protects(&e->protection, &g->uuid, g->name) && e->protection.disks);
 }
 
 bool verify_is_protected(struct daemon *d, const struct disk_info *k)

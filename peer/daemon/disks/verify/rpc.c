@@ -79,6 +79,8 @@ static const char *how_to_get_a_standby(struct daemon *d, const struct disk_info
     const struct env *e =
         host_find_by_disk(d, &k->record.id, &user) ? envs_of_found(d, &user) : NULL;
 
+    if (e && !choice_covers(&e->protection.chosen, &user.uuid, user.name))
+        return "the protection of its environment leaves its guest out";
     if (e && e->protection.on && e->protection.disks)
         return "its guest is off, and gets one when it starts";
     return "`violin env protect ENV --disks` gives its guest one";

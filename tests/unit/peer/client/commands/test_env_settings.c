@@ -19,7 +19,7 @@ static int parse(const char *text)
 
 static void only_what_is_said_counts(void **state)
 {
-    char text[ENVFILE_RULE_TEXT];
+    char text[ENVFILE_CHOICE_TEXT];
     (void)state;
 
     assert_int_equal(parse("name = a\n"), 0);
@@ -38,25 +38,36 @@ static void only_what_is_said_counts(void **state)
     assert_true(envfile_value(&f, "replica-every", text));
     assert_string_equal(text, "90m");
     assert_string_equal(f.replica_keep, "4,7d");
+
+    const struct envfile_choice *chosen = &f.of_guests.choice[ENVFILE_REPLICAS];
+    assert_false(chosen->is_said);
+    assert_int_equal(parse("name = a\nreplica-only = c, b\nreplica-only = {a, c}\n"), 0);
+    assert_true(chosen->kind == CHOICE_ONLY && f.replicate == 1 && envfile_has_only_replicas(&f));
+    assert_string_equal(envfile_choice_text(chosen, text), "a,b,c");
 }
 
 static void mistakes_name_their_line(void **state)
 {
     static const struct {
         const char *line, *says;
-    } bad[] = {{"rule = apart a b", "a.env:2: `apart a b` is not a rule: begin it with spread"},
-               {"rule = spread a a", "a.env:2: `spread a a` is not a rule: name 2 to 16"},
-               {"rule = spread a b c d e f g h i j k l m n o p q", "name 2 to 16"},
-               {"rule = pin a h1 h2", "a.env:2: `pin a h1 h2` is not a rule: name one guest"},
-               {"rules = pin a h", "did you mean `rule`?"},
-               {"start-order = 1", "a.env:2: `1` is not allowed for `start-order`: use a guest"},
-               {"start-order = a 1000", "0 to 999"},
-               {"start-delay = a 11m", "at most 10 minutes"},
-               {"autostart = a maybe", "yes, no or default"},
-               {"guest-lock = a yes\nguest-lock = a no", "a.env:3: `guest-lock` of a is in line 2"},
-               {"replica-every = 1s", "a.env:2: `1s` is not allowed for `replica-every`"},
-               {"allow = b\ndeny = {c, b}", "`deny` names a domain that the file also allows"},
-               {"memory = 64", "the guests have no kernel"}};
+    } bad[] = {
+        {"rule = apart a b", "a.env:2: `apart a b` is not a rule: begin it with spread"},
+        {"rule = spread a a", "a.env:2: `spread a a` is not a rule: name 2 to 16"},
+        {"rule = spread a b c d e f g h i j k l m n o p q", "name 2 to 16"},
+        {"rule = pin a h1 h2", "a.env:2: `pin a h1 h2` is not a rule: name one guest"},
+        {"rules = pin a h", "did you mean `rule`?"},
+        {"start-order = 1", "a.env:2: `1` is not allowed for `start-order`: use a guest"},
+        {"start-order = a 1000", "0 to 999"},
+        {"start-delay = a 11m", "at most 10 minutes"},
+        {"autostart = a maybe", "yes, no or default"},
+        {"guest-lock = a yes\nguest-lock = a no", "a.env:3: `guest-lock` of a is in line 2"},
+        {"replica-every = 1s", "a.env:2: `1s` is not allowed for `replica-every`"},
+        {"allow = b\ndeny = {c, b}", "`deny` names a domain that the file also allows"},
+        {"protect-only = a", "set `protect`, too"},
+        {"protect-only = {}", "a.env:2: `protect-only` names no guest"},
+        {"replica-only = a\nreplica-without = b", "a.env:3: `replica-without` contradicts"},
+        {"replica-only = a b c d e f g h i j k l m n o p q r s t u", "a.env:2: at most 20 guests"},
+        {"memory = 64", "the guests have no kernel"}};
     char text[200];
     (void)state;
 

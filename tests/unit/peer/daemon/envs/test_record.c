@@ -260,6 +260,13 @@ static void test_protection(void **unused)
         p.is.on = witnesses != 0;
         p.is.disks = vi_rng_below(&rng, 2);
         p.is.witnesses = witnesses;
+        p.is.chosen.kind = witnesses ? vi_rng_below(&rng, 3) : CHOICE_ALL;
+        while (p.is.chosen.kind && p.is.chosen.n < CHOICE_GUESTS) {
+            struct vi_id uuid;
+
+            vi_rng_id(&rng, &uuid);
+            choice_add(&p.is.chosen, chosen_guest_of(&uuid, "db"));
+        }
         p.cert_len = i % 2 ? ENV_CERT_MAX : vi_rng_below(&rng, ENV_CERT_MAX);
         memset(p.cert, 9, p.cert_len);
         n = (size_t)env_protection_encode(&p, sk, b, sizeof b);
