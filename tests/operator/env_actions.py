@@ -7,7 +7,8 @@ from model import AWAY, DOMAINS, HOME, Bytes, Disk, Guest, require
 from observe import rule_key
 from stage import call
 
-DEFAULTS = {"protect": "no", "priority": 50, "limit": 0, "min-memory": 0, "max-pause": 0, "allowed": False}
+DEFAULTS = {"protect": "no", "chosen": False, "priority": 50, "limit": 0, "min-memory": 0, "max-pause": 0,
+            "allowed": False}
 SIZES = 1, 2, 3
 SSH_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + "A" * 43
 
@@ -153,7 +154,7 @@ class Rehearse(Action):
     def choose(self, state):
         self.alone()
         guest = state.guest(self.lane.focus)
-        require(state.protected and guest.runs)
+        require(state.protected and guest.runs and not state.settings["chosen"])
         self.on = guest.host
         return f"env rehearse {self.env} {self.on} --yes"
 
@@ -208,6 +209,10 @@ class ProtectFromTheStart(Protect):
 
 class Unprotect(Setting):
     kind, key, values, arguments, weight = "env unprotect", "protect", ["no"], "", 2
+
+    def apply(self, state):
+        super().apply(state)
+        state.change_setting("chosen", False)
 
 
 class Allow(Setting):

@@ -10,6 +10,7 @@ import random
 import shutil
 
 import apply_actions  # noqa: F401
+import choice_actions
 import disaster
 import disk_actions
 import edit_actions  # noqa: F401
@@ -68,6 +69,7 @@ class Lane:
         self.env, self.dice, self.numbers = env, random.Random(f"{self.world.seed} {env}"), itertools.count(1)
         self.has_discs, self.focus, self.history = self.dice.random() < 0.15, None, []
         self.abroad_at = -math.inf  # when a guest was last seen in the other domain
+        self.choice = None  # of protected guests, while it is certain
         self.go_on_from(State(), [], clock.monotonic())
 
         # Each environment has its own favourites, so that rare sequences are common somewhere.
@@ -275,6 +277,7 @@ class Lane:
         insist(not any(mishap.host in self.world.lost and not mishap.over.is_set() for mishap in self.mishaps()),
                "a host has been lost meanwhile")
         insist(not self.removes_rule_against_failover(seen.state), "a failover has waited for a rule")
+        choice_actions.check_choice(self, seen.state)
         if seen.state.settings:
             seen.state.settings.setdefault("allowed", self.state.settings.get("allowed", False))
 

@@ -52,7 +52,8 @@ class Round(OnReceiver):
     def choose(self, state):
         require(all((guest.runs or guest.kept) and not guest.abroad for guest in state.guests.values()))
         self.guests, self.began = list(state.guests), clock.time()
-        return f"env replicate {self.env} --every 1h --keep 3 --now{self.maybe('--verify', 0.3)}"
+        options = self.maybe("--verify", 0.3) + self.maybe("--all", 0.8)
+        return f"env replicate {self.env} --every 1h --keep 3 --now{options}"
 
     @functools.cached_property
     def made(self):
