@@ -21,6 +21,7 @@ import refusals
 import replica_actions
 import verify_actions  # noqa: F401; it registers itself
 import xl_actions
+from drills import DRILLS
 from jobs import TABLE
 from mishaps import FAILOVER
 from model import ANY, Impossible, State, distinct, outcomes, reconcile
@@ -34,7 +35,8 @@ INVITERS_MOST, INVITES_FOR = 3, 75  # lanes, seconds
 NEED_A_DESCRIPTION = "migrate", "guest.backup", "guest.set", "disk.detach"
 GAPS = 0, 0, 0.01, 0.03, 0.1, 0.3  # seconds between two commands that are given at once
 ATTEMPTS = 15  # at one step of a removal; they outlast the three minutes for which a refusal may be true
-OVERDUE_FROM = 600  # commands of one lab
+OVERDUE_FROM = 250  # commands of one lab
+DRILL_CHANCE = 0.15  # in each round, while a kind with a drill is overdue
 REST_WITHIN, AGREE_WITHIN = 150, 25  # seconds, from the last command or outage
 
 
@@ -73,30 +75,21 @@ class Lane:
         self.go_on_from(State(), [], clock.monotonic())
 
         # Each environment has its own favourites, so that rare sequences are common somewhere.
-        self.weights = [action.weight * self.dice.choice([0.3, 1, 1, 3]) * (8 if self.is_overdue(action) else 1)
-                        for action in self.actions]
+        self.weights = [action.weight * self.dice.choice([0.3, 1, 1, 3]) for action in self.actions]
         self.do(env_actions.Create)
         if self.state.guests and env_actions.Protect in self.actions and self.dice.random() < 0.4:
             self.do(env_actions.ProtectFromTheStart)
         for _ in range(ROUNDS):
             if self.state.guests and self.state.settings and not self.world.ending.is_set():
                 self.play_round()
-        if self.is_overdue(replica_actions.Recover):
-            self.lose_and_recover()
         self.wind_up()
 
-    def is_overdue(self, action):
+    def overdue(self):
         """A long run must see each kind succeed, and some do so only in a rare state or at the right instant."""
         with self.world.lock:
-            is_missed = self.world.given.total() > OVERDUE_FROM and not self.world.succeeded[action.kind]
-        return is_missed and action in self.actions and not action.kind.startswith("xl ")
-
-    def lose_and_recover(self):
-        """The dice seldom remove a guest while its newest point is known."""
-        if self.state.guests and self.state.settings and not self.state.protected:
-            self.focus = self.dice.choice(sorted(self.state.guests))
-            for kind in replica_actions.Round, guest_actions.Stop, guest_actions.Remove, replica_actions.Recover:
-                self.do(kind)
+            is_long = self.world.given.total() > OVERDUE_FROM
+            return [action for action in self.actions
+                    if is_long and not self.world.succeeded[action.kind] and not action.kind.startswith("xl ")]
 
     def go_on_from(self, state, copies, seen_at):
         self.state, self.copies, self.seen_at = state, copies, seen_at
@@ -122,7 +115,9 @@ class Lane:
         """None if the dice have found nothing to do."""
         guest = self.state.guests[self.focus]
         is_left_to_xl = not guest.runs and not guest.kept
-        for kind in self.dice.choices(self.actions, self.weights, k=100):
+        overdue = self.overdue()
+        weights = [weight * (8 if action in overdue else 1) for action, weight in zip(self.actions, self.weights)]
+        for kind in self.dice.choices(self.actions, weights, k=100):
             is_in_vain = guest.abroad and not kind.works_abroad or is_left_to_xl and kind.job in NEED_A_DESCRIPTION
             if fits(kind) and not is_in_vain:
                 with contextlib.suppress(Impossible, *UNREACHABLE):
@@ -144,6 +139,12 @@ class Lane:
 
     def play_round(self):
         self.focus = self.dice.choice(sorted(self.state.guests))
+        to_drill = [kind for kind in self.overdue() if kind in DRILLS]
+        if to_drill and not self.state.guests[self.focus].abroad and self.dice.random() < DRILL_CHANCE:
+            kind = self.dice.choice(to_drill)
+            DRILLS[kind](self, kind)
+            return
+
         if self.state.guests[self.focus].runs and self.dice.random() < 0.2:
             self.let_write()
 

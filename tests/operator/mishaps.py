@@ -193,18 +193,29 @@ class Policy(Mishap):
 class Drain(Policy):
     name, commands = "drain", ("drain", "undrain")
     brings_back = False
+    TRIES = 3  # of a return, until one has succeeded
+
+    def __init__(self, world, dice, host):
+        self.is_overdue = not world.succeeded["undrain --bring-back"]
+        super().__init__(world, dice, dice.choice(world.home) if self.is_overdue else host)
 
     def play(self):
         self.order(f"drain {self.host.name} --within-domain")
         self.world.ending.wait(self.dice.uniform(3, 10))
         self.order(f"undrain {self.host.name}")
-        is_overdue = not self.world.succeeded["undrain --bring-back"]
-        self.brings_back = self.host in self.world.home and (self.dice.random() < 0.5 or is_overdue)
-        if self.brings_back:  # The lanes' commands may rightly keep any guest from returning.
+        self.brings_back = self.host in self.world.home and (self.dice.random() < 0.5 or self.is_overdue)
+        if self.brings_back:
+            self.bring_back()
+
+    def bring_back(self):
+        """The lanes' commands may rightly keep any guest from returning."""
+        for _ in range(self.TRIES if self.is_overdue else 1):
             command = Command(self.host, "undrain --bring-back --timeout 60").end()
             self.world.log("hosts", command)
             self.world.count("undrain --bring-back", command.ok)
             assert not command.hung and command.status in (0, 1, 3), str(command)
+            if command.ok:
+                return
 
     def consequences(self, state):
         for name, guest in state.guests.items():

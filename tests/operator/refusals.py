@@ -313,7 +313,7 @@ def it_was_typed_on_the_standby(case):
     return case.is_a("disk remove") and it_is_protected(case) and the_disk_is_attached(case)
 
 
-@explains("no guest .* on this host", "is (an old|a standby) copy on this host", "no disk `")
+@explains("no guest .* on this host", "is a (stale|standby) copy on this host", "no disk `")
 def the_disk_and_the_guest_are_apart(case):
     """`disk attach` stays on a host that has any copy of the disk."""
     return case.is_a("disk attach") and (
