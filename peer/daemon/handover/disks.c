@@ -30,7 +30,7 @@ static int offer_one(struct daemon *d, const struct hv_disk *disk, struct handov
     if (!here || here->record.kind != DISK_TRUE) {
         snprintf(why, cap, "its disk %s %s", disk->vdev,
                  here ? "has no primary copy here; `violin disk list` shows the copies"
-                      : "is not known to this host yet; try again in a few seconds");
+                      : "was removed, or isn't known to this host yet: see `violin disk list`");
         return here ? VI_ESTATE : VI_EAGAIN;
     }
     k = &g->disks[g->n_disks++];
