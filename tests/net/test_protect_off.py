@@ -246,7 +246,8 @@ def it_stays_off_if_its_host_dies_while_it_migrates():
     wait_for("its host stands still", lambda: os.path.exists(f"{owner.dir}/state/fault-done"))
     power_cut(owner)
 
-    wait_for("a standby knows that it is off", lambda: any("calm-1 is off" in warnings(h) for h in living()) or where("calm-1"), 120)
+    wait_for("a standby knows that it is off",
+             lambda: any("calm-1 is off" in warnings(h) for h in living()) or where("calm-1"), 120)
     assert not where("calm-1")
     owner.start()
 

@@ -40,8 +40,8 @@ def play(results):
 
     used = os.times()
     cpu = collections.Counter(operator=used.user + used.system, hosts=used.children_user + used.children_system)
-    print(f"seed {SEED}: {PLAN}: {world.given.total()} commands, {clock.monotonic():.0f} s in {cpu.total():.1f} s of CPU",
-          flush=True)
+    print(f"seed {SEED}: {PLAN}: {world.given.total()} commands, "
+          f"{clock.monotonic():.0f} s in {cpu.total():.1f} s of CPU", flush=True)
     results.send(Result(world.given, world.succeeded, world.happened, cpu, world.failures))
 
 
@@ -64,7 +64,8 @@ def result_of(seed, starts=multiprocessing.Lock()):
 
     if result.failures:
         given = "".join(f' {name}="{os.environ[name]}"' for name in VARIABLES if os.environ.get(name))
-        print(f"replay it with: make check-orders SEED={seed} COMMANDS={COMMANDS}{given}; see {journal_of(seed)}", flush=True)
+        print(f"replay it with: make check-orders SEED={seed} COMMANDS={COMMANDS}{given}; see {journal_of(seed)}",
+              flush=True)
     return result
 
 

@@ -1,4 +1,4 @@
-"""At the end of a seed, hosts may be lost for good. The operator does what the manual says, and all work must finish."""
+"""At a seed's end, hosts may be lost for good. The operator does what the manual says, and all work must finish."""
 import contextlib
 import random
 import re

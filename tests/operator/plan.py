@@ -36,8 +36,8 @@ class Plan:
         return self.settings.get("protect-tenure", DEFAULT_TENURE)
 
     def __str__(self):
-        return (f"{self.home} and {self.away} hosts, {self.delay_ms} ms, {self.loss_pct} % lost, {self.late_ms} ms late, "
-                f"{self.outages_at_once} outages at once, {self.lost_for_good} lost for good, "
+        return (f"{self.home} and {self.away} hosts, {self.delay_ms} ms, {self.loss_pct} % lost, "
+                f"{self.late_ms} ms late, {self.outages_at_once} outages at once, {self.lost_for_good} lost for good, "
                 f"{'hasty' if self.is_hasty else 'default'} settings")
 
 

@@ -92,7 +92,8 @@ class SiteLoss:
                 clock.sleep(self.dice.uniform(0, 10))
         else:
             world.lab.cut(self.links, False)
-        wait_for("the sites have met", lambda: all(knows_all(h, world.home) and hears(h, "away") for h in world.home), 300)
+        wait_for("the sites have met",
+                 lambda: all(knows_all(h, world.home) and hears(h, "away") for h in world.home), 300)
 
     def forget_the_home(self):
         self.world.note("sites that never return")

@@ -152,14 +152,15 @@ class Story:
         disk = next(key for (_, key), disk in self.look([host]).disks.items() if disk.name == f"{name}-root")
         bridge = wait_for("its bridge", lambda: call(host.socket, "env.show", {"name": self.env})["bridge"])
         self.world.log(self.env, XlCommand(
-            host, f"create name={name} uuid={uuid.UUID(bytes=self.dice.randbytes(16))} memory=64 maxmem=128 vcpus=1 cpu=5 "
-                  f"used=32 mac=00:16:3e:{self.dice.randbytes(3).hex(':')} bridge={bridge} disk={disk}"))
+            host, f"create name={name} uuid={uuid.UUID(bytes=self.dice.randbytes(16))} memory=64 maxmem=128 "
+                  f"vcpus=1 cpu=5 used=32 mac=00:16:3e:{self.dice.randbytes(3).hex(':')} bridge={bridge} disk={disk}"))
 
     def change_something(self):
         self.give(self.world.home, self.any_command(self.world.home, self.look(self.world.home)))
 
     def outgrow_the_receiver(self):
-        self.give(self.world.home, f"guest set {self.env}-1 --memory {2 * FEDERATED_MIB} --max-memory {2 * FEDERATED_MIB}")
+        mib = 2 * FEDERATED_MIB
+        self.give(self.world.home, f"guest set {self.env}-1 --memory {mib} --max-memory {mib}")
 
     def shut_down_with_xl(self):
         for name, guest in self.look(self.world.home).guests.items():
@@ -173,7 +174,8 @@ class Story:
     def read_the_status(self):
         warnings = [text for host in self.world.lab.hosts for text in call(host.socket, "status", {})["warnings"]]
         self.warnings = [text for text in warnings if re.search(rf"\b{self.env}\b", text)]
-        self.are_rounds_stopped = call(self.receiver.socket, "env.replicas", {"env": self.env})["environments"][0]["state"] != "active"
+        replicas = call(self.receiver.socket, "env.replicas", {"env": self.env})["environments"][0]
+        self.are_rounds_stopped = replicas["state"] != "active"
         self.originals = self.look(self.world.home)
         self.world.log(self.env, f"-- the home has {sorted(self.originals.guests)}; warnings: {self.warnings}")
 
@@ -200,7 +202,8 @@ class Story:
     def compare_with_the_originals(self, recovered):
         originals = self.originals
         demand(recovered.guests.keys() == originals.guests.keys(), f"it has recovered {sorted(recovered.guests)}")
-        demand(running(recovered) == running(originals), f"{sorted(running(recovered))} run, of {sorted(running(originals))}")
+        demand(running(recovered) == running(originals),
+               f"{sorted(running(recovered))} run, of {sorted(running(originals))}")
         demand(copies(recovered) <= copies(originals), "a recovered disk has other bytes")
 
     def live_abroad(self):
@@ -219,7 +222,8 @@ class Story:
         self.world.count("env recover --adopt", command.ok)
         after, self.is_adopted = self.at_rest(away), True
         demand(command.ok, str(command))
-        demand(after.disks == before.disks and after.guests.keys() == before.guests.keys() and running(after) == running(before),
+        has_same_guests = after.guests.keys() == before.guests.keys() and running(after) == running(before)
+        demand(after.disks == before.disks and has_same_guests,
                f"the adoption has changed more than the environment: {difference(before, after)}")
 
     # ---- when the home is back
@@ -290,6 +294,11 @@ class Story:
     def come_home(self, recovered):
         """The manual says what must go first: snapshots, and disks at home that have lost their original."""
         for name, guest in recovered.guests.items():
+            if not guest.domid:
+                self.settle_guest_that_is_off(name, self.world.hosts[guest.host], recovered)
+        recovered = self.at_rest(self.world.away)
+
+        for name, guest in recovered.guests.items():
             self.give([self.world.hosts[guest.host]], f"guest snapshot {name} --remove s --yes")
         abroad = {key for _, key in recovered.disks}
         for host, key in self.look(self.world.home).disks:
@@ -299,8 +308,15 @@ class Story:
         self.must(self.world.home, f"env move {self.env} home")
         at_home, left = self.at_rest(self.world.home), self.at_rest(self.world.away)
         demand(not left.guests, f"{sorted(left.guests)} are left abroad")
-        demand(running(recovered) <= running(at_home), f"{sorted(running(recovered) - running(at_home))} don't run at home")
+        demand(running(recovered) <= running(at_home),
+               f"{sorted(running(recovered) - running(at_home))} don't run at home")
         demand(copies(recovered) <= copies(at_home) | copies(left), "a disk came home with other bytes")
+
+    def settle_guest_that_is_off(self, name, host, held):
+        """None can migrate that has lost its disk, or that waits for the memory to start."""
+        self.give([host], f"guest stop {name} --force")
+        if not any(disk.name.rpartition("-")[0] == name for disk in held.disks.values()):
+            self.give([host], f"guest remove {name} --yes")
 
     # ---- the end
 

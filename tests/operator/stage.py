@@ -1,4 +1,4 @@
-"""Where the operator works: at real processes, or on virtual time if ORDERS names the simulator. The rest can't tell."""
+"""The operator works at real processes, or on virtual time if ORDERS names the simulator. The rest can't tell."""
 import os
 import sys
 from pathlib import Path

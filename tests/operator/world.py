@@ -17,7 +17,8 @@ def journal_of(seed):
 
 
 def await_start(host):
-    wait_for(f"{host.name} has its hypervisor", lambda: call(host.socket, "status", {})["hypervisor"]["state"] == "there")
+    wait_for(f"{host.name} has its hypervisor",
+             lambda: call(host.socket, "status", {})["hypervisor"]["state"] == "there")
 
 
 def knows_all(host, domain):
