@@ -45,6 +45,15 @@ def release_a_guest_of_xl(lane, release):
             lane.do(kind)
 
 
+def roll_the_environment_back(lane, rollback):
+    lane.do(disk_actions.EnvSnapshot)
+    for name in sorted(lane.state.guests):
+        if name in lane.state.guests and lane.state.guests[name].runs:
+            lane.focus = name
+            lane.do(guest_actions.Stop)
+    lane.do(rollback)
+
+
 def cancel_a_migration(lane, cancel):
     with contextlib.suppress(Impossible):
         lane.begin(guest_actions.Migrate(lane))
@@ -54,4 +63,5 @@ def cancel_a_migration(lane, cancel):
 
 DRILLS = {guest_actions.Restore: restore_a_backup, replica_actions.Restore: return_to_a_point,
           replica_actions.Recover: return_to_a_point, disk_actions.Revive: revive_a_stale_copy,
-          guest_actions.Release: release_a_guest_of_xl, guest_actions.CancelMigration: cancel_a_migration}
+          guest_actions.Release: release_a_guest_of_xl, guest_actions.CancelMigration: cancel_a_migration,
+          disk_actions.EnvRollback: roll_the_environment_back}
