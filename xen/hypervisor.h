@@ -316,7 +316,7 @@ enum hv_event_kind {
     /* A round of the guest's copy has ended, and the next waits for `steer`. */
     HV_EV_ROUND,
     HV_EV_REPORT, /* an urgent one */
-    /* The guest reboots without the text that `xl config-update` has stored. */
+    /* The domain ends, and with it the text that `xl config-update` has stored. */
     HV_EV_UPDATE_IGNORED,
 };
 
