@@ -171,7 +171,8 @@ def serve(path, domain):
             unpacker = msgpack.Unpacker(raw=False)
             while data := self.request.recv(65536):
                 unpacker.feed(data)
-                for _, number, method, params in unpacker:
+                requests = (message for message in unpacker if message[0] == 0)  # A notification gets no answer.
+                for _, number, method, params in requests:
                     self.request.sendall(msgpack.packb([1, number, None, domain.answer(method, params or {})]))
 
     class Server(socketserver.ThreadingUnixStreamServer):
