@@ -38,6 +38,8 @@ static void judge_domain(struct guest_status *s)
         set(s, STATUS_OFF, recorded_reason(g));
     else if (v->duplicate)
         set(s, STATUS_PAUSED, REASON_DUPLICATE);
+    else if (v->suspended && !v->known) /* the list is older than the migration's end */
+        set(s, STATUS_MIGRATING, REASON_NONE);
     else
         set(s, STATUS_PAUSED, v->fenced ? REASON_NO_QUORUM : REASON_NONE);
 }
