@@ -58,7 +58,7 @@ static void demand_since(struct policy *p, vi_time now, const struct policy_gues
     double span = g ? (double)((p->read_at ? p->read_at : now) - g->last_at) * 1000.0 : 0;
     if (!g)
         return;
-    g->in.frozen = in->frozen;
+    policy_set_frozen(g, in->frozen);
     if (!g->measured || span <= 0 || in->cpu_time_ns < g->last_cpu_ns)
         return;
     g->demand_pct = policy_capped(policy_runnable(g, in, span), in->cap);

@@ -611,6 +611,8 @@ struct guest_state *policy_hungriest(struct policy *p);
 #define POLICY_BACK_OFF (20 * VI_SEC)
 void policy_probed(struct policy *p, vi_time now, const struct policy_event *ev);
 void policy_moved(struct policy *p, vi_time now, const struct policy_event *ev);
+/* A migration that was given up frees its guest long before a silent destination has heard that. */
+void policy_set_frozen(struct guest_state *g, bool frozen);
 
 /* ---- policy.c: questions to other hosts, and the answer to policy_needs ---- */
 

@@ -218,6 +218,7 @@ void policy_measure(struct policy *p, vi_time now, struct guest_state *g,
         g->stopped_at = in->running ? 0 : now;
     take_report(p, now, g, in, first);
     g->in = *in;
+    policy_set_frozen(g, in->frozen);
     g->in.target_kb = target_of(p, g, in);
     measure_memory(p, g, now);
     if (!first) {

@@ -526,7 +526,7 @@ void policy_count_room(struct policy *p, vi_time now, const struct policy_snapsh
         if (!g)
             continue;
         g->seen = true;
-        g->in.frozen = in->frozen;
+        policy_set_frozen(g, in->frozen);
         g->in.waits = in->waits;
         policy_measure_memory(p, now, g, in);
     }

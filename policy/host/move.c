@@ -326,13 +326,19 @@ void policy_consider_move(struct policy *p, vi_time now)
     }
 }
 
+void policy_set_frozen(struct guest_state *g, bool frozen)
+{
+    g->in.frozen = frozen;
+    if (!frozen)
+        memset(&g->going_to, 0, sizeof g->going_to);
+}
+
 void policy_moved(struct policy *p, vi_time now, const struct policy_event *ev)
 {
     struct guest_state *g = policy_guest_find(p, &ev->guest);
     if (!g)
         return;
-    g->in.frozen = false;
-    memset(&g->going_to, 0, sizeof g->going_to);
+    policy_set_frozen(g, false);
     if (!ev->err) {
         g->moved_at = now;
         g->failures = 0;

@@ -140,8 +140,24 @@ static void test_each_is_seen(void **state)
     }
 }
 
+/* Its end is told only when a silent destination has answered. */
+static void test_a_migration_that_was_given_up_breaks_none(void **state)
+{
+    (void)state;
+    set_up();
+    on_its_way();
+    policy_set_frozen(g, true);
+    assert_false(vi_id_is_zero(&g->going_to));
+
+    policy_set_frozen(g, false);
+    assert_null(policy_broken(p));
+    policy_free(p);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_each_is_seen)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_each_is_seen),
+        cmocka_unit_test(test_a_migration_that_was_given_up_breaks_none)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
