@@ -132,6 +132,9 @@ static void on_hosts(struct places_hosts *v)
                                     &peer, why, sizeof why);
     if (!err)
         begin(v->d, c, &peer);
+    else if (err == VI_ENOTFOUND && daemon_now() >= c->until) /* the next evaluation finds it */
+        rpc_error(c->call, VI_EAGAIN, "%s has only just started: try again in a moment",
+                  host_guest(v->d, &c->guest)->name);
     else if (!may_pass(err) || !wait_to_ask(v->d, c))
         rpc_error(c->call, err, "%s", why);
 }
