@@ -121,6 +121,8 @@ STAND_IN(int, epoll_wait, int fd, struct epoll_event *events, int most, int ms)
     struct task *t = task_here();
     int ready;
 
+    t->is_between_callbacks = true;
+
     /* A loop that always has work would stop the clock, and starve all others. */
     if (++t->busy_turns > BUSY_TURNS_MOST)
         task_sleep(BUSY_TURN);
@@ -130,6 +132,7 @@ STAND_IN(int, epoll_wait, int fd, struct epoll_event *events, int most, int ms)
         task_wait(until);
         t->busy_turns = 0;
     }
+    t->is_between_callbacks = false;
     return ready;
 }
 

@@ -144,12 +144,26 @@ STAND_IN(int, bind, int fd, __CONST_SOCKADDR_ARG address, socklen_t size)
     return __real_bind(fd, (struct sockaddr *)&a, sizeof a);
 }
 
+__typeof__(connect) __real_connect;
+
+/* No event tells that a full backlog has room again. */
+static int connect_locally(int fd, __CONST_SOCKADDR_ARG to, socklen_t size)
+{
+    int flags = fcntl(fd, F_GETFL), result;
+
+    (void)fcntl(fd, F_SETFL, flags | O_NONBLOCK);
+    while ((result = __real_connect(fd, to, size)) && errno == EAGAIN && !(flags & O_NONBLOCK))
+        task_sleep(VI_SEC / 10);
+    (void)fcntl(fd, F_SETFL, flags);
+    return result;
+}
+
 STAND_IN(int, connect, int fd, __CONST_SOCKADDR_ARG to, socklen_t size)
 {
     switch (descriptor_kind(fd)) {
     case DESCRIPTOR_TCP: return connect_to_host(fd, host_at(to.__sockaddr__, size));
     case DESCRIPTOR_UDP: return 0; /* it only asks which source address packets would have */
-    default: return __real_connect(fd, to, size);
+    default: return connect_locally(fd, to, size);
     }
 }
 

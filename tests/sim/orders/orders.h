@@ -93,6 +93,7 @@ struct task {
     jmp_buf place;
     uint64_t turn; /* rises whenever it goes on, so that other calls to wake it lapse */
     bool has_begun, has_ended;
+    bool is_between_callbacks; /* of its event loop */
     struct task *joiner;
     struct task *next_waiter; /* at a mutex or a condition */
     unsigned busy_turns;      /* of its event loop, since it last had to wait */

@@ -12,9 +12,17 @@
 #define WAKE_LEAST  10 /* microseconds; a drawn delay shuffles the order of threads */
 #define WAKE_SPREAD 100
 #define DAEMON_TICK (5 * VI_MSEC)
+#define HOLD_MOST   (VI_SEC / 10)
 
 static struct task *running;
 static jmp_buf engine;
+
+/* All daemons share the program's static variables. So while one waits within a callback, as for a
+ * thread, the others' loops wait for it. Not for long, since it may have been stalled. */
+static struct {
+    const struct task *by;
+    vi_time until;
+} hold;
 
 /* Those of ended tasks, whose pages needn't be cleared again. */
 static void **spare_stacks;
@@ -94,6 +102,29 @@ static void enter(struct task *t)
     setcontext(&first);
 }
 
+static bool is_loop_of_daemon(const struct task *t)
+{
+    return t->process->role == ROLE_DAEMON && t == t->process->main;
+}
+
+static bool is_held_up(const struct task *t)
+{
+    return is_loop_of_daemon(t) && hold.by && hold.by != t && !hold.by->has_ended &&
+           lab_now() < hold.until;
+}
+
+static void note_hold(const struct task *t)
+{
+    if (!is_loop_of_daemon(t))
+        return;
+    if (t->is_between_callbacks && hold.by == t) {
+        hold.by = NULL;
+    } else if (!t->is_between_callbacks && hold.by != t) {
+        hold.by = t;
+        hold.until = lab_now() + HOLD_MOST;
+    }
+}
+
 static void take_turn(void *task, struct world *w, uint64_t turn)
 {
     struct task *t = task;
@@ -103,6 +134,10 @@ static void take_turn(void *task, struct world *w, uint64_t turn)
         return;
     if (t->process->stalled_until > lab_now()) {
         world_at(w, t->process->stalled_until, take_turn, t, turn);
+        return;
+    }
+    if (is_held_up(t)) {
+        world_at(w, lab_now() + DAEMON_TICK, take_turn, t, turn);
         return;
     }
 
@@ -122,10 +157,8 @@ static void take_turn(void *task, struct world *w, uint64_t turn)
 /* A daemon's turn is dear. So it takes at once what has come within a tick, as on a busy host. */
 static void schedule(struct task *t, vi_time at)
 {
-    const struct process *p = t->process;
-
-    if (p->role == ROLE_DAEMON && t == p->main)
-        at += DAEMON_TICK - (at + p->host->booted) % DAEMON_TICK;
+    if (is_loop_of_daemon(t) && t->is_between_callbacks)
+        at += DAEMON_TICK - (at + t->process->host->booted) % DAEMON_TICK;
     world_at(lab.world, at, take_turn, t, t->turn);
 }
 
@@ -142,6 +175,7 @@ void task_wait(vi_time until)
     int own_errno = errno;
 
     assert(running && !process_is_forked());
+    note_hold(running);
     if (until != VI_NEVER)
         schedule(running, until > lab_now() ? until : lab_now());
     if (!_setjmp(running->place))
