@@ -26,6 +26,7 @@ from jobs import TABLE
 from mishaps import FAILOVER
 from model import ANY, Impossible, State, distinct, outcomes, reconcile
 from observe import Observation, Restless, env_of, insist, rule_key
+from plan import PLAN
 from stage import UNREACHABLE, call, clock
 from undecided import give_back
 
@@ -175,11 +176,11 @@ class Lane:
         self.check(works_on=True)
 
     def let_write(self):
-        """The next observation makes it stop."""
-        self.writer = self.focus
+        """The next observation makes it stop. No copy slows a simulated guest, so it leaves a slow line some gaps."""
+        self.writer, writes_a_second = self.focus, 20 if PLAN.delay_ms < 100 else 2
         with contextlib.suppress(*UNREACHABLE):
-            self.world.hosts[self.state.guests[self.focus].host].sim(f"load {self.focus} writes=20")
-        clock.sleep(0.15)
+            self.world.hosts[self.state.guests[self.focus].host].sim(f"load {self.focus} writes={writes_a_second}")
+        clock.sleep(3 / writes_a_second)
 
     def work_during(self, outage):
         """Gives one command early. Once the host counts as lost, an operator would start its guests elsewhere."""

@@ -7,6 +7,7 @@ from stage import call, clock
 
 REASONS = []
 PATIENCE = 20  # seconds for which a command waits for another job
+MOVES_MOST = 8  # of environments out of one domain
 REMOVALS = "guest remove", "guest forget", "env resize", "env apply", "env remove"
 # These outlive a restart of any host.
 OPERATIONS = ("migrate", "guest start", "guest stop", "guest reboot", "guest remove", "guest snapshot",
@@ -305,6 +306,14 @@ def there_is_no_such_disk(case):
 @explains("has .* already: use `violin disk detach", "has it: use `violin disk detach", "a guest still uses it")
 def the_disk_is_attached(case):
     return case.disk(lambda disk: disk.user)
+
+
+@explains("too many moves are under way")
+def eight_other_environments_are_moving(case):
+    def moves(lane):
+        return any(action.kind == "env move" and action is not case.action for action in lane.round)
+
+    return sum(map(moves, case.action.lane.world.lanes)) >= MOVES_MOST or policy(case)
 
 
 @explains("is the standby copy of a protected guest")
