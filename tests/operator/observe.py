@@ -1,11 +1,12 @@
 """Finds out what exists: from the peers' control sockets, the hypervisors' own files, and the disks' bytes."""
 import functools
 import os
+import re
 import time
 import zlib
 from pathlib import Path
 
-from model import ANY, Bytes, Disk, Guest, State
+from model import ANY, HOME, Bytes, Disk, Guest, State
 from stage import call, clock
 
 BLOCK, MIB = 4096, 1 << 20
@@ -84,7 +85,9 @@ class Surveyor:
 
 
 def rule_key(rule):
-    return f"rule {rule['kind']} {rule.get('host', '')}".strip()
+    """Rules name only one host. Once that is revoked, a peer that restarts knows only its id."""
+    host = re.sub("^[0-9a-f]{8}$", HOME[1], rule.get("host", ""))
+    return f"rule {rule['kind']} {host}".strip()
 
 
 def settings_on(host, env):
