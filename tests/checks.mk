@@ -14,24 +14,13 @@ check: need
 SLOW  := $(addprefix $(BUILD)/,tests/handover tests/weeks tests/federation tests/hostile tests/oom tests/trace tests/soak tests/survive \
     unit/sim/test_scale unit/sim/test_adapt unit/policy/handover/test_model)
 # These have many hosts, load the machine, or take minutes. It leaves them to check-net-slow.
-NET_SLOW := $(patsubst %,tests/net/test_%.py,abroad absent advice apart backup copies detach disk_mishaps disks drain env_changes envcreate \
-    envmove failover_capacity fair federation flood full_host guarantees guest_set images isolation keys large leftovers manual many nat off \
-    offers operations own_file owners protect_changes protect_off quota record restarts rules same_env sequences shared shutdown_order sleep stalls threads transient \
-    grants retire snapshots_failover verdict vlans whole years)
-NET_SLOW += tests/net/test_examples.py
-NET_SLOW += tests/net/test_freeze.py
-NET_SLOW += tests/net/test_made_abroad.py
-NET_SLOW += tests/net/test_start_order.py tests/net/test_locks.py tests/net/test_release.py
-NET_SLOW += tests/net/test_verify.py
-NET_SLOW += tests/net/test_one_guest.py tests/net/test_edits.py
-NET_SLOW += tests/net/test_guest_apply.py tests/net/test_repeated.py tests/net/test_chosen.py
-NET_SLOW += tests/net/test_replicas.py
-NET_SLOW += tests/net/test_cut_short.py
-NET_SLOW += tests/net/test_recovery.py tests/net/test_undecided.py
-NET_SLOW += tests/net/test_omissions.py tests/net/test_second_site.py tests/net/test_doubts.py
-NET_SLOW += tests/net/test_selftest.py
-NET_SLOW += tests/net/test_gains.py
-NET_SLOW += tests/net/test_spread.py tests/net/test_rates.py
+NET_SLOW := $(patsubst %,tests/net/test_%.py, \
+    abroad absent advice apart backup chosen copies cut_short detach disk_mishaps disks doubts drain edits env_changes envcreate \
+    envmove examples failover_capacity fair federation flood freeze full_host gains grants guarantees guest_apply guest_set images \
+    isolation keys large leftovers locks made_abroad manual many nat off offers omissions one_guest operations own_file owners \
+    protect_changes protect_off quota rates record recovery release repeated replicas restarts retire rules same_env second_site \
+    selftest sequences shared shutdown_order sleep snapshots_failover spread stalls start_order threads transient undecided \
+    verdict verify vlans whole years)
 brief  = $(filter-out $(if $(BRIEF),$(SLOW) $(NET_SLOW)),$(1))
 .PHONY: check-slow
 check-slow: need $(SLOW)
