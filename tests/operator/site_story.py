@@ -34,9 +34,14 @@ def demand(condition, otherwise):
 
 
 def holdings(hosts, env):
-    """A site's guests by name, and the primary copies of its disks by host and id."""
+    """A site's guests by name, and the primary copies of its disks by host and id.
+
+    None: a peer has only just started, and lists no guests yet."""
     guests, disks = {}, {}
     for host in hosts:
+        if call(host.socket, "status", {})["hypervisor"]["state"] != "there":
+            return None
+
         domids = {domain["name"]: domain["domid"] for domain in domains_on(host)}
         for guest in call(host.socket, "guests", {"off": 1, "unmanaged": 1}):
             if env_of(name := guest["name"]) == env:
