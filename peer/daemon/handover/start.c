@@ -363,6 +363,11 @@ static void begin(struct beginning *b)
         not_begun(b, VI_ENOTFOUND, "the guest is gone");
         return;
     }
+    if (have->n_vifs && b->description.n_vifs > have->n_vifs) { /* newer than the list */
+        host_look_again(b->d);
+        not_begun(b, VI_EAGAIN, "it has just got a network interface: try again in a moment");
+        return;
+    }
     fill_guest(b->d, &guest, have, envs_of_guest(b->d, have));
     n = offer_disks(b, &guest, disk_why, sizeof disk_why);
     if (n == 0)
