@@ -57,6 +57,8 @@ def migrating(source, to):
     """Meanwhile the guest is suspended, and the destination is about to end its restore."""
     fault = to.dir + "/sim/storage"
     wait_for("it can migrate", lambda: web(source)["movable"])
+    with contextlib.suppress(FileNotFoundError):  # The agent may have met the last fault once more while it was lifted.
+        os.unlink(fault + ".met")
     with open(fault + ".fault", "w") as f:
         f.write("arrived hangs")
     order = lab.spawn(source.ns, source.program, "-c", source.conf, "migrate", "web", to.name,
