@@ -80,6 +80,8 @@ class Lane:
         self.do(env_actions.Create)
         if self.state.guests and env_actions.Protect in self.actions and self.dice.random() < 0.4:
             self.do(env_actions.ProtectFromTheStart)
+        if env_actions.Deny in self.actions and not self.world.mishaps and self.dice.random() < 0.2:
+            self.do(env_actions.Deny)  # Later it seldom finds a time without a mishap.
         for _ in range(ROUNDS):
             if self.state.guests and self.state.settings and not self.world.ending.is_set():
                 self.play_round()
