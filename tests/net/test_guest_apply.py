@@ -179,6 +179,32 @@ def mistakes_change_nothing():
 
 @test
 @needs()
+def a_former_path_does_not_mean_the_disk_that_has_its_name():
+    apply(file_of("wiki", disks=("root", "old")))
+    h1.order("guest", "stop", "wiki")
+    h1.order("disk", "detach", "wiki-xvdb")
+    h1.order("disk", "remove", "wiki-xvdb", "--yes")
+    apply(file_of("wiki", disks=("root", "new")))
+    assert differences(file_of("wiki", disks=("root", "old")), "--check")
+
+
+@test
+@needs()
+def a_stopped_guest_on_an_absent_host_gets_no_twin():
+    apply(path := file_of("cold", disks=()))
+    h1.order("migrate", "cold", "host3")
+    h1.order("guest", "stop", "cold")
+    h3.stop()
+    h1.stop()
+    h1.start()
+    wait_for("it has met host2", lambda: len(h1.json("members", "--state", "alive")) == 2)
+    assert apply(path, status=1)["reason"] == "host_silent"
+    h3.start()
+    lab.wait_members(3)
+
+
+@test
+@needs()
 def a_failover_makes_no_twin():
     h1.order("env", "create", "shop")
     path = file_of("till", kernel=write("till-kernel", "k").name)

@@ -53,6 +53,14 @@ static const uint8_t *image_at(const struct hv_description *g, unsigned slot)
     return is_image ? g->disks[slot - DISKS].hash : NULL;
 }
 
+static bool has_meaning(const struct guest_paths *all, uint32_t means)
+{
+    for (const struct guest_path *one = all->all; one < all->all + all->n; one++)
+        if (one->means == means)
+            return true;
+    return false;
+}
+
 /* ---- a guest of `xl`, whose paths were never noted ---- */
 
 /* The slot of `was` for which the guest's own file has had this path; BRIDGES: there is none. */
@@ -98,7 +106,11 @@ static const struct disk_info *disk_of_xl(const struct draft *t, const char *pat
     for (const struct disk_info *k = all->disk; k < all->disk + all->n; k++)
         if (k->record.kind == DISK_TRUE && !strcmp(k->record.below, path))
             return NULL;
-    return copy_at(t, &t->was, slot_by_own_file(t, path));
+
+    const struct disk_info *in_its_place = copy_at(t, &t->was, slot_by_own_file(t, path));
+    bool has_other_path =
+        in_its_place && has_meaning(&t->paths.former, tag_of(in_its_place->record.name));
+    return has_other_path ? NULL : in_its_place;
 }
 
 /* ---- recalling ---- */
@@ -251,9 +263,10 @@ void draft_note_paths(struct draft *t)
         guest_paths_add(&all, one);
     }
 
-    /* A text with names, as from an editor, leaves the file's paths as they are. */
+    /* A text with names, as from an editor, leaves the file's paths as they are. A new path's disk
+     * may have got the name of a former one's, which must not lead to it. */
     for (const struct guest_path *one = former->all; one < former->all + former->n; one++)
-        if (all.n < PATHS_KEPT || !has_news)
+        if (!has_news || (all.n < PATHS_KEPT && !has_meaning(&all, one->means)))
             guest_paths_add(&all, *one);
 
     if (!guest_paths_write(&all, t->next.is.options))

@@ -7,6 +7,7 @@
 
 #include "peer/base/array.h"
 #include "peer/base/err.h"
+#include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/remote/roster.h"
 
@@ -270,6 +271,8 @@ bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
     for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
         add_member(&r, e, &m);
     (void)envs_absent(d, add_forgotten, &r);
+    if (q->remembered && q->name[0]) /* or a stopped guest's name would seem free */
+        (void)envs_absent_with_stopped(d, add_forgotten, &r);
     roster_add_abroad(&r);
     return roster_begin(d->gathers, &r);
 }

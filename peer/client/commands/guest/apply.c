@@ -7,8 +7,6 @@
 #include "peer/client/commands/guest/apply.h"
 #include "xen/libxl/cfg/cfg.h"
 
-#define ANY_CPUS 4096 /* the guest's host judges `cpus` by its own */
-
 struct wanted {
     struct cli_guest_config config;
     char name[HV_NAME_MAX], uuid[VI_UUID_TEXT]; /* the UUID is "" unless the file has one */
@@ -39,7 +37,7 @@ static int read_file(struct wanted *w, const char *path)
     int err = cli_config_read(&w->config, path);
     if (err)
         return err;
-    if (!cfg_read(&g, w->config.text, ANY_CPUS, &found))
+    if (!cfg_read(&g, w->config.text, CLI_ANY_CPUS, &found))
         return refuse(VI_BY_CODE, VI_EINVAL, w, found.refusal);
 
     strcpy(w->name, g.is.name);

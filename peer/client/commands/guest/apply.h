@@ -4,6 +4,8 @@
 
 #include "peer/client/commands/guest/config.h"
 
+#define CLI_ANY_CPUS 4096 /* the guest's host judges `cpus` by its own */
+
 extern const struct cli_command cli_guest_apply_commands[];
 
 /* apply_images.c: as cli_config_submit() for `guest.edit`. It reads the text's kernels and discs on

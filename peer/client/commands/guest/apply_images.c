@@ -6,6 +6,7 @@
 
 #include "peer/base/text.h"
 #include "peer/client/commands/guest/apply.h"
+#include "xen/libxl/cfg/cfg.h"
 
 struct bringing {
     struct cli_client here, there;
@@ -30,13 +31,26 @@ static int send_image(struct bringing *b, int fd, const char *hash, const char *
     return err ? err : cli_ended(&b->there, cli_await_copy(&b->there, b->a, "sending", &r));
 }
 
+static bool names_image(const char *text, const char *path)
+{
+    struct objections ignored = {.n = 0};
+    struct cfg_guest g;
+
+    if (!cfg_read(&g, text, CLI_ANY_CPUS, &ignored))
+        return false;
+    for (unsigned i = 0; i < g.is.n_disks; i++)
+        if (g.is.disks[i].readonly && !strcmp(g.disk[i].text, path))
+            return true;
+    return !strcmp(g.kernel.text, path) || !strcmp(g.ramdisk.text, path);
+}
+
 /* former: the hash that the path has had, or NULL. It stays if the file is gone. */
 static int bring(struct bringing *b, const char *path, const char *former)
 {
     char hash[CLI_HASH_TEXT];
 
     /* Root opens these paths, so the peer can't name others than the operator has. */
-    if (path[0] != '/' || !strstr(b->g->text, path))
+    if (path[0] != '/' || !names_image(b->g->text, path))
         return 0;
 
     int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK), err = 0;
