@@ -136,18 +136,20 @@ static void keep_migrated(struct daemon *d, const struct handover_guest *offered
     (void)take_in(d, offered, &r, came);
 }
 
-static void keep_as(struct daemon *d, const struct handover_guest *offered,
-                    struct hv_description *desc, bool came)
+static void keep_as(struct daemon *d, struct handover_guest offered, struct hv_description *desc,
+                    bool came)
 {
-    const struct env *e = envs_by_id(d, &offered->env);
+    const struct env *e = envs_by_id(d, &offered.env);
 
     /* No limit of another domain's guests was checked for that description. */
-    if (e && strcmp(e->def.home, d->me.cert.domain) != 0)
+    if (e && strcmp(e->def.home, d->me.cert.domain) != 0) {
         guest_forget_started(desc);
+        guest_drop_option(offered.options, &HV_OPTION_STARTED[1]);
+    }
     images_fetch_for_fallback(d, desc, NULL);
-    guest_detached_copy(desc->options, offered->options);
-    if (!desc->kept || keep_made(d, offered, desc, came) == VI_EFULL)
-        keep_migrated(d, offered, desc, came);
+    guest_detached_copy(desc->options, offered.options);
+    if (!desc->kept || keep_made(d, &offered, desc, came) == VI_EFULL)
+        keep_migrated(d, &offered, desc, came);
 }
 
 /* The options beside the description are the domain's. */
@@ -157,7 +159,7 @@ static void keep_edited(struct daemon *d, struct handover_guest offered,
     char why[HANDOVER_WHY];
 
     offered.options[0] = '\0';
-    keep_as(d, &offered, edited, came);
+    keep_as(d, offered, edited, came);
     images_needed(d, edited, NULL, why, sizeof why);
 }
 
@@ -174,7 +176,7 @@ static void keep(struct daemon *d, const struct handover_guest *offered, bool ca
     if (guest_edit_unpack(&desc, &edited))
         keep_edited(d, *offered, &edited, came);
     else
-        keep_as(d, offered, &desc, came);
+        keep_as(d, *offered, &desc, came);
     d->guests->untold = came && host_polls_wait(d);
     if (!d->guests->untold)
         guests_tell(d);
