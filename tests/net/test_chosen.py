@@ -107,6 +107,14 @@ def a_later_guest_is_covered_unless_it_is_named():
     h1.order("guest", "rename", "scratch", "junk")
     protects("mail pg wiki", "db junk")
 
+    h1.sim("destroy junk")
+    wait_for("it is gone", lambda: "junk" not in guests_of(h1))
+    h1.order("guest", "forget", "junk", check=False)
+    refused(h1, "guest rename wiki junk", "wiki would lose its protection")
+    lab.guest(h1, "junk", bridge=bridge, memory=64, maxmem=64, used=32)
+    protects("mail pg wiki", "db junk")
+    h1.order(*"env protect office --disks --without junk,db".split())  # so that it has the new UUID
+
 
 @test
 def only_they_fail_over():
@@ -173,6 +181,15 @@ def a_guest_that_is_left_out_keeps_its_points():
     assert states()["cash"] == ("left-out", points) and states()["till"][0] == "ok"
     h2.order("env", "replicate", "shop", "--now", "--all")
     assert states()["cash"] == ("ok", points + 1)
+
+
+@test
+@needs(a_guest_that_is_left_out_keeps_its_points)
+def a_guest_is_chosen_again_while_its_host_is_lost():
+    h2.order("env", "replicate", "shop", "--now", "--without", "cash")
+    kill(h3)
+    h2.order("env", "replicate", "shop", "--all", check=False)
+    assert states()["cash"][0] != "left-out"
 
 
 with lab:

@@ -72,8 +72,19 @@ static bool follow_in_choice(struct draft *t)
     struct env *e = environment_of(t);
     char why[OBJECTION_TEXT];
 
-    if (!e ||
-        !envs_rename_chosen(t->d, e, &t->was.uuid, t->was.name, t->next.is.name, why, sizeof why))
+    if (!e)
+        return true;
+
+    const struct guest_choice *chosen = &e->protection.chosen;
+    if (e->protection.on && chosen->kind == CHOICE_WITHOUT &&
+        choice_covers(chosen, &t->was.uuid, t->was.name) &&
+        !choice_covers(chosen, &t->was.uuid, t->next.is.name))
+        return draft_refuse(t, VI_ESTATE, 0,
+                            "%s would lose its protection, since that of %s leaves out the name "
+                            "`%s`. First repeat `violin env protect` without that name",
+                            t->was.name, e->def.name, t->next.is.name);
+
+    if (!envs_rename_chosen(t->d, e, &t->was.uuid, t->was.name, t->next.is.name, why, sizeof why))
         return true;
     if (choice_find(&e->protection.chosen, &t->was.uuid, NULL) < 0)
         return draft_refuse(t, VI_EAUTH, 0,

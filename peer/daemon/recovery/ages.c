@@ -156,8 +156,9 @@ static void forget_unseen(struct daemon *d)
 static bool is_checked(struct daemon *d, const struct replication *r)
 {
     const struct env *e = envs_by_id(d, &r->is.env);
+    bool has_unprotected_guests = e && (!e->protection.on || e->protection.chosen.n);
 
-    return is_active(r) && !r->is.skips_check && !host_witness_only(d) && e && !e->protection.on;
+    return is_active(r) && !r->is.skips_check && !host_witness_only(d) && has_unprotected_guests;
 }
 
 /* A guest without a point has missed its round, or is about to get one. */

@@ -243,8 +243,11 @@ struct replica *replica_get(struct replication *of, const struct vi_id *id)
 
 bool replica_leave_out_if_unchosen(struct replica *r)
 {
-    if (choice_covers(&r->of->is.chosen, &r->guest, r->name))
+    if (choice_covers(&r->of->is.chosen, &r->guest, r->name)) {
+        if (r->omission == OMITS_UNCHOSEN) /* no survey may find it, if its host is lost */
+            r->omission = OMITS_NOTHING;
         return false;
+    }
 
     r->omission = OMITS_UNCHOSEN;
     r->problem[0] = '\0';

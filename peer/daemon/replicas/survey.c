@@ -322,8 +322,6 @@ static void take_sighting(struct survey *s, struct replica *r, const struct sigh
     if (replica_leave_out_if_unchosen(r))
         return;
 
-    if (r->omission == OMITS_UNCHOSEN)
-        r->omission = OMITS_NOTHING;
     if (!seen->is_offered) {
         take_unoffered(s, r);
         return;
