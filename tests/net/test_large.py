@@ -44,7 +44,7 @@ def begins():
     wait_for("host2 knows it", lambda: h2.json("env", "list"))
     for name in DISKS:
         h1.violin("disk", "create", name, "4M")
-    disks = " disk=".join(f"{name}:xvd{chr(ord('a') + i)}00000000000" for i, name in enumerate(DISKS))
+    disks = " disk=".join(f"{name}:d{1000000 + i}p255" for i, name in enumerate(DISKS))
     lab.guest(h1, "g", bridge=bridge, disk=disks, writes=48, memory=32, maxmem=32, used=16)
     wait_for("it writes", lambda: written(h1) > 48)
     ready(h1)
