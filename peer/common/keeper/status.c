@@ -26,7 +26,9 @@ static void judge_domain(struct guest_status *s)
     const struct guest_view *v = &s->view;
     const struct kept_guest *g = s->kept;
 
-    if (g && g->is.origin == ORIGIN_MADE && g->is.want != WANT_RUN)
+    if (v->suspended && !v->known) /* the list is older than the migration's end */
+        set(s, STATUS_MIGRATING, REASON_NONE);
+    else if (g && g->is.origin == ORIGIN_MADE && g->is.want != WANT_RUN)
         set(s, STATUS_STOPPING, g->reason);
     else if (v->reboots)
         set(s, STATUS_REBOOTING, REASON_NONE);
@@ -38,8 +40,6 @@ static void judge_domain(struct guest_status *s)
         set(s, STATUS_OFF, recorded_reason(g));
     else if (v->duplicate)
         set(s, STATUS_PAUSED, REASON_DUPLICATE);
-    else if (v->suspended && !v->known) /* the list is older than the migration's end */
-        set(s, STATUS_MIGRATING, REASON_NONE);
     else
         set(s, STATUS_PAUSED, v->fenced ? REASON_NO_QUORUM : REASON_NONE);
 }

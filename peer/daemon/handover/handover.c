@@ -510,7 +510,10 @@ static void over(struct daemon *d, const struct handover_effect *fx)
                                fx->role == HANDOVER_SOURCE ? MIGRATION_LEFT : MIGRATION_CAME);
     if (fx->role == HANDOVER_SOURCE && fx->err)
         taken_back(d, fx);
-    host_look_again(d);
+    if (fx->role == HANDOVER_SOURCE && !fx->err)
+        (void)host_guests_changed(d); /* the list still has the suspended domain */
+    else
+        host_look_again(d);
     if (t) {
         keep_figures(d, &fx->id);
         t->over = true;
