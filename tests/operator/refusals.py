@@ -440,7 +440,7 @@ def two_removals_have_shared_the_work(case):
 @explains("differ from the file")
 def guests_were_changed(case):
     changing = ("guest set", "guest eject", "guest restore", "guest add-disk", "env recover", "disk attach",
-                "disk detach", "disk grow")
+                "disk detach", "disk grow", "xl network")
     return any(action.kind.startswith(changing) for action in case.action.lane.history)
 
 
