@@ -225,9 +225,9 @@ static void print_plan(const struct plan *n, const struct envfile *f, bool json,
         return;
     }
     if (n->create)
-        printf("%s: the environment %smade\n", f->name, would);
+        printf("%s: the environment %s made\n", f->name, did ? "is" : "would be");
     if (n->head)
-        printf("%s: its head %smade\n", f->name, would);
+        printf("%s: its head %s made\n", f->name, did ? "is" : "would be");
     if (n->missing)
         printf("%s: %u guest(s) %smade\n", f->name, n->missing, would);
     if (n->extra)
