@@ -184,6 +184,11 @@ def it_was_put_off_for_a_minute(case):
     return case.is_a(Round.kind) and case.command.took > 60 and (named or {"migrate"}) & refusals.jobs_beside(case)
 
 
+@refusals.explains("offers no round of it")
+def its_host_has_just_begun_again(case):
+    return case.is_a(Round.kind) and case.during("power cut", "restart")
+
+
 @refusals.explains("the environment was removed", "doesn't know the environment")
 def its_environment_is_gone(case):
     return refusals.there_is_no_such_environment(case)

@@ -302,6 +302,8 @@ class Story:
             if not guest.domid:
                 self.settle_guest_that_is_off(name, self.world.hosts[guest.host], recovered)
         recovered = self.at_rest(self.world.away)
+        if not recovered.guests:
+            return
 
         for name, guest in recovered.guests.items():
             self.give([self.world.hosts[guest.host]], f"guest snapshot {name} --remove s --yes")
