@@ -4,6 +4,10 @@
 
 #include "peer/daemon/guests/release.h"
 
+/* Ends the protection of a guest that is off, and keeps it from beginning again for 5 s. True: it
+ * has ended. */
+bool protect_let_go(struct daemon *d, const struct vi_id *guest);
+
 void protect_do_guest_release(struct daemon *d, struct rpc_call *call);
 
 #endif

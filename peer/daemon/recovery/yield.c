@@ -19,7 +19,7 @@
 #include "peer/base/fail.h"
 #include "peer/base/text.h"
 #include "peer/daemon/guests/guests.h"
-#include "peer/daemon/protect/protect.h"
+#include "peer/daemon/protect/release.h"
 
 #define AGAIN         (500 * VI_MSEC)
 #define AGAIN_LATE    (2 * VI_SEC)
@@ -127,7 +127,7 @@ static bool make_idle(struct yielding *y, vi_time now)
      */
     if (host_job_admit(y->d, job_for_guest(JOB_RESTORE, &y->guest), why, sizeof why))
         hinder(y, why);
-    else if (!protect_interrupt(y->d, &y->guest))
+    else if (!protect_let_go(y->d, &y->guest))
         hinder(y, "its witnesses don't answer: see `violin env protection`");
     else
         return true;
@@ -286,6 +286,8 @@ void recovery_yields_turn(struct daemon *d, vi_time now)
 {
     for (struct yielding *y = LIST_FIRST(&d->recovery->yields), *next; y; y = next) {
         next = LIST_NEXT(y, link);
+        if (y->copies) /* a copy takes longer than its protection stays away by itself */
+            (void)protect_let_go(d, &y->guest);
         if (y->awaits || now < y->again || must_wait(y) || !step(y, now))
             continue;
         LIST_REMOVE(y, link);
