@@ -65,7 +65,9 @@ class Apply(edit_actions.Edit):
 
 @explains("isn't created, since it may be on")
 def a_host_that_may_have_it_is_away(case):
-    return case.is_a("guest apply") and outage(case)
+    """A host abroad counts as having guests as soon as it has reserved room for some."""
+    is_a_move_on = any(action.kind == "env move" for lane in case.action.lane.world.lanes for action in lane.round)
+    return case.is_a("guest apply") and (outage(case) or is_a_move_on)
 
 
 @explains("no guest `[0-9a-f-]{36}`")

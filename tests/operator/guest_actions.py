@@ -113,7 +113,8 @@ class Remove(Action):
         return self.command.ok or "is removed, but" in self.command.error
 
     def apply(self, state):
-        require(state.guest(self.guest).runs is not True)
+        is_stopped_for_it = any(other.kind == "env remove" for other in self.lane.round)
+        require(state.guest(self.guest).runs is not True or is_stopped_for_it)
         with_disks_left = state.copy()
         with_disks_left.remove(self.guest)
         for key in state.disks_of(self.guest).keys() & with_disks_left.disks.keys():
