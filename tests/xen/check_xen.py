@@ -298,6 +298,7 @@ def waits_only_its_pause():
         pause = measure(lambda: migrate(source, target), lambda: running("mover") == [target.name])["pause_s"]
         is_answered()
         figures |= {f"pause_{way}_s": pause, f"wait_{way}_s": max(ms for _, ms in answers()[before:]) / 1000}
+    figures["usual_wait_s"] = sorted(ms for _, ms in answers())[len(answers()) // 2] / 1000
 
     assert all(figures[f"wait_{way}_s"] <= 1.1 * figures[f"pause_{way}_s"] + every_ms / 1000 for way in ("in", "out")), figures
     return figures
