@@ -341,8 +341,9 @@ def each_method_answers():
 
 
 # Defaults that a release changed on purpose: no guest boots with the 64 MiB that the first one was, and a multicast video was cut
-# by the others.
-DEFAULTS = {"memory-floor": "128", "overlay-broadcast-rate": "10000", "overlay-guest-rate": "5000", "overlay-unknown-rate": "1000"}
+# by the next three. What dom0 needs is measured, as upgrading.md says.
+DEFAULTS = {"memory-floor": "128", "overlay-broadcast-rate": "10000", "overlay-guest-rate": "5000", "overlay-unknown-rate": "1000",
+            "dom0-cpu": "0"}
 # Values of settings that aren't numbers or words of a list.
 TEXTS = {"listen": '"127.0.0.1"', "advertise": '"192.0.2.1:7411"', "seeds": '{"' + "0" * 64 + '@192.0.2.1:7411"}',
          "image-dirs": '{"/srv/a", "/srv/b"}', "disk-adopt": '{"/dev/vg0"}', "pinned": '{"a", "b"}'}
