@@ -147,6 +147,27 @@ static void add_restored(struct daemon *d, const struct roster_question *q, stru
     }
 }
 
+/* A guest that is off has no domain to show. Its source gives its record up before this host has
+ * one, and meanwhile only the migration knows of it. */
+static void add_arriving_off(struct daemon *d, const struct roster_question *q,
+                             struct roster_page *p)
+{
+    struct handover_view v;
+    struct found_guest g;
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
+        bool may_be_given = v.state == HANDOVER_DEST_COMPLETE || v.state == HANDOVER_DEST_CHECKING;
+        if (v.over || !v.guest->off || !may_be_given || host_find_by_id(d, &v.guest->uuid, &g))
+            continue;
+
+        struct roster_entry e = {.id = v.guest->uuid, .env = v.guest->env, .state = "arriving"};
+        bool is_in_env = vi_id_is_zero(&q->env) || vi_id_equal(&q->env, &e.env);
+        snprintf(e.name, sizeof e.name, "%s", v.guest->name);
+        if (is_in_env && roster_is_meant(q, e.name, &e.id))
+            roster_page_add(p, &q->after, &e);
+    }
+}
+
 static void add_address(struct roster_entry *e, const uint8_t *ip)
 {
     for (unsigned i = 0; i < e->n_ips; i++)
@@ -260,6 +281,7 @@ int remote_roster_answer(struct daemon *d, const struct vi_id *from, const uint8
     } else if (!p.unknown) {
         add_guests(d, NULL, &q, &p);
         add_restored(d, &q, &p);
+        add_arriving_off(d, &q, &p);
     }
     if (q.trails && !q.disks && !p.unknown)
         roster_add_trails(d, is_foreign ? from : NULL, &q, &p);
