@@ -46,10 +46,14 @@ def is_protected(h):
 
 def protected(writes=100):
     """Waits until all is well, and the guest writes. Returns its host, its standby and the third host."""
-    standby = wait_for("it is protected", lambda: (h := owner()) and standby_of(h) and is_protected(h) and standby_of(h), 180)
-    h = owner()
-    (third,) = set(lab.hosts) - {h, standby}
-    wait_for("there is one standby copy", lambda: kinds(standby) == {"standby"} and kinds(third) <= {"old"}, 120)
+    def roles():
+        """All at once, since a standby that was drained a moment ago may still be replaced."""
+        if not (h := owner()) or not (standby := standby_of(h)) or not is_protected(h):
+            return None
+        (third,) = set(lab.hosts) - {h, standby}
+        return kinds(standby) == {"standby"} and kinds(third) <= {"old"} and (h, standby, third)
+
+    h, standby, third = wait_for("it is protected, with one standby copy", roles, 300)
     h.sim(f"load {GUEST} writes={writes}")
     Writes(h).go_on()
     return h, standby, third
