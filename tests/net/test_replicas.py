@@ -313,6 +313,7 @@ def a_round_goes_on_after_a_cut_link():
     vault.link(True)
     wait_for("it goes on by itself", lambda: replica(vault)["state"] == "ok", 180)
     assert replica(vault)["sent"] < 64 * MIB - CHUNK and is_right()
+    lab.wait_members(2, [home, vault], 120)  # A round may succeed before the gossip has found the other host again.
 
 
 @test
