@@ -4,7 +4,7 @@ import json
 import os
 
 from harness import main, part, test
-from lab import Lab, run, wait_for
+from lab import Lab, call, run, wait_for
 from mortal import guests_of, kill, running_on
 from seeds import KEYS, disk_file, read_seed
 
@@ -44,6 +44,12 @@ def head_reaches(node, address):
     wait_for(f"the head reaches {node}", lambda: run(*ping))
 
 
+def have_elected(hosts):
+    """At first each host may represent its domain, and what it tells then lacks the others."""
+    views = [h.json("domains") for h in hosts]
+    return len({view.get("representative") for view in views}) == 1 and sum(view["represents"] for view in views) == 1
+
+
 def set_up():
     for name in "mpi-head", "mpi-1", "mpi-2", "mpi-3", "web-1", "web-2":
         lab.namespaces.append(f"{lab.prefix}g-{name}")
@@ -66,6 +72,7 @@ def set_up():
     with open(raw := lab.dir + "/debian", "wb") as f:
         f.write(os.urandom(1 << 20))
     typing.violin("image", "add", raw)
+    wait_for("both have one representative", lambda: have_elected(earth) and have_elected(venus), 120)
     wait_for("venus has told its CPUs", lambda: other_domain(typing).get("cpu_pct", 0) > 1000, 90)
 
 
@@ -86,6 +93,11 @@ def made_there():
 @test
 def commands_reach_them():
     """also from a host that has neither made them nor their images"""
+    def reaches_the_nodes():
+        survey = call(earth[0].socket, "guests.all", {"env": "mpi"})
+        return not survey["missing"] and set(NODES) <= {guest["name"] for guest in survey["guests"]}
+
+    wait_for("it has heard of their hosts", reaches_the_nodes, 120)
     earth[0].order("env", "stop", "mpi")
     assert not running(lab.hosts)
     earth[0].order("env", "start", "mpi")
