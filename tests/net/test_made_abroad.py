@@ -83,8 +83,12 @@ def made_there():
     options = "--guests 2 --vcpus 4 --head --memory 64 --cloud debian:2M --network 10.9.0.0/24 --allow venus --json"
     r = typing.violin("env", "create", "mpi", *options.split(), "--ssh-key", file("key.pub", KEYS[0]), timeout=180)
     assert json.loads(r.stdout)["domain"] == "venus" and "are made in venus" in r.stderr, r
-    assert running(earth) == ["mpi-head"] and [len(running_on(h)) for h in venus] == [1, 1]
+    assert running(earth) == ["mpi-head"] and running(venus) == NODES
     assert not [m for h in lab.hosts for m in h.json("handover", "list")]
+    for node, host in zip(NODES, venus):  # Both fit on one host, and may be made there.
+        if len(running_on(host)) == 0:
+            venus[0].order("migrate", node, host.name)
+    assert [len(running_on(h)) for h in venus] == [1, 1]
     assert "mpi-head" in json.dumps(read_seed(disk_file(lab, "mpi-1-xvdb")))
     assert typing.json("env", "show", "mpi")["allowed"] == ["venus"]
     head_reaches("mpi-1", "10.9.0.11")
