@@ -171,6 +171,7 @@ def a_spare_takes_over():
     both_ways(mail, MAIL)
     second.link(True)
     second.start()
+    lab.wait_members(len(lab.hosts))  # Until then the others may send to it as to their former carrier.
     becomes(second, "direct")
     no_frame_twice()
 
