@@ -222,7 +222,7 @@ const struct rpc_entry methods[] = {
     {"env.recover", recovery_do_recover, RPC_OPERATE | RPC_GUESTS,
      "name guest before force check without"},
     {"env.recover.adopt", recovery_do_adopt, RPC_ROOT, "name as"},
-    {"env.recover.choose", recovery_do_choose, RPC_OPERATE | RPC_GUESTS, "name choice here"},
+    {"env.recover.choose", recovery_do_choose, RPC_OPERATE | RPC_GUESTS, "name choice here epoch domain"},
     {"env.allow", federation_do_env_allow, RPC_ROOT, "name domain allow lost"},
     {"revocations", authority_do_revocations, RPC_READ, ""},
     {"delegate", authority_do_delegate, RPC_ROOT, "host capabilities ttl_s no_env"},

@@ -30,7 +30,8 @@ def they_yield():
     for host in earth:
         host.start()
     wait_for("the originals run again", lambda: running_at_home() == sorted(GUESTS), 180)
-    wait_for("the home warns", lambda: any(lost_site.warns(host, "recovery") for host in earth), 180)
+    lab.wait_members(3, earth)
+    wait_for("their hosts warn", lambda: all(lost_site.warns(h, "recovery") for h in earth if running_on(h)), 180)
 
     earth[0].order("env", "recover", "shop", "--choose", "recovered")
     wait_for("they have yielded", lambda: not running_at_home() and is_joined(receiver), 180)

@@ -174,6 +174,26 @@ def the_guests_migrate_home():
     wait_for("a round succeeds", lambda: violin(h3, "env replicate shop --now"))
 
 
+part("unaware", two_sites)
+
+
+@test
+def a_choice_reaches_hosts_that_were_not_asked_yet():
+    prepare()
+    power_off(h1, h2)
+    violin(h3, "env recover shop")
+    h1.start()
+    wait_for("host1 warns", lambda: warns(h1, "recovery"), 120)
+    h3.stop()
+    h2.start()
+    lab.wait_members(2, [h1, h2])
+    assert not h2.status()["recoveries"]
+
+    assert h2.json("env", "recover", "shop", "--choose", "recovered")["hosts"] == 1
+    assert [recovery["domain"] for recovery in h2.status()["recoveries"]] == ["venus"]
+    refused(h2, "env recover shop --choose original", "host2 has decided")
+
+
 def one_host_each():
     """host1 has both guests, and host3 their replicas"""
     start(h1, "earth")

@@ -68,6 +68,11 @@ struct claim_answer claim_hear(struct claim *c, vi_time now, const struct claim_
     return out;
 }
 
+void claim_expect_questions(struct claim *c, vi_time now)
+{
+    c->opposed_until = now + ASKED_WITHIN;
+}
+
 bool claim_choose(struct claim *c, enum claim_choice choice)
 {
     VI_ASSERT(c->at_home && choice >= CHOICE_RECOVERED);

@@ -1,15 +1,24 @@
 /* The method `env.recover.choose`: an operator of the home says which copies go on. It tells one
- * living member after the other, because each host decides for the originals that it has. */
+ * living member after the other, because each host decides for the originals that it has.
+ *
+ * The receiver's questions may not have reached all of them yet. Those that knew of no recovery are
+ * told a second time, with the one that the others have named. */
 #include "peer/daemon/recovery/internal.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/assert.h"
 #include "peer/base/fail.h"
 #include "peer/base/fields.h"
 #include "peer/daemon/federation/abroad.h"
 
 #define METHOD "env.recover.choose"
+
+struct host_list {
+    unsigned n;
+    struct vi_id id[CLAIM_PEERS];
+};
 
 struct choosing {
     struct daemon *d;
@@ -18,8 +27,12 @@ struct choosing {
     unsigned chosen; /* hosts that knew of a recovery */
     int err;
     char why[3 * WARNING_TEXT];
-    unsigned n;
-    struct vi_id host[CLAIM_PEERS]; /* that are still to be told */
+
+    uint64_t epoch; /* with the domain, the recovery that is meant; 0: none is known yet */
+    char domain[CLAIM_DOMAIN];
+
+    struct host_list untold, unaware;
+    bool is_second_time;
 };
 
 /* ---- on each host ---- */
@@ -30,8 +43,9 @@ static bool is_open_one_of(const struct claim *c, const struct env *e)
 }
 
 /* The latest recovery of each domain may still be undecided, but only one can be chosen. */
-static int choose_here(struct choosing *o, const struct env *e, enum claim_choice choice)
+static int choose_here(struct choosing *o, const struct env *e)
 {
+    enum claim_choice choice = strcmp(o->choice, "original") ? CHOICE_RECOVERED : CHOICE_ORIGINAL;
     struct daemon *d = o->d;
     struct claim *latest = NULL;
 
@@ -47,6 +61,11 @@ static int choose_here(struct choosing *o, const struct env *e, enum claim_choic
         if (!latest || is_waiting)
             latest = c;
     }
+    if (!latest && o->epoch && !apart_find(d, &e->def.id, o->epoch, o->domain)) {
+        if (!(latest = apart_add(d, &e->def.id, o->epoch, o->domain)))
+            return vi_fail(VI_ENOMEM, o->why, sizeof o->why, "%s is out of memory", d->me.name);
+        claim_expect_questions(latest, daemon_now());
+    }
     if (!latest)
         return 0;
 
@@ -55,7 +74,9 @@ static int choose_here(struct choosing *o, const struct env *e, enum claim_choic
         return vi_fail(VI_ESTATE, o->why, sizeof o->why,
                        "%s has decided for the %s guests of %s, and the others may have yielded",
                        d->me.name, claim_is_accepted(latest) ? "recovered" : "original", o->name);
-    o->chosen++;
+    o->chosen += !o->is_second_time;
+    o->epoch = latest->is.epoch;
+    snprintf(o->domain, sizeof o->domain, "%s", latest->is.domain);
     if (apart_store(d, latest))
         return vi_fail(VI_EIO, o->why, sizeof o->why, "%s", store_error(d->store));
     return 0;
@@ -65,7 +86,11 @@ static int choose_here(struct choosing *o, const struct env *e, enum claim_choic
 
 static void answer(const struct choosing *o)
 {
-    put_uint(rpc_begin_map(o->call), "hosts", o->chosen);
+    struct vi_writer *w = rpc_begin_map(o->call);
+
+    put_uint(w, "hosts", o->chosen);
+    put_uint(w, "epoch", o->epoch);
+    put_text(w, "domain", o->domain);
     rpc_end(o->call);
 }
 
@@ -83,6 +108,23 @@ static void conclude(const struct choosing *o)
 
 static void tell_next(struct choosing *o);
 
+/* A host whose answer lacks `epoch` would refuse that as a parameter. */
+static void take_answer(struct choosing *o, struct vi_reader answer)
+{
+    struct vi_reader epoch = vi_field(answer, "epoch");
+    bool has_known = vi_field_number(answer, "hosts") > 0;
+
+    o->chosen += has_known;
+    if (!vi_has_field(answer, "epoch"))
+        return;
+    if (!has_known) {
+        o->unaware.id[o->unaware.n++] = o->untold.id[o->untold.n];
+    } else if (!o->epoch) {
+        o->epoch = vi_read_uint(&epoch, INT64_MAX);
+        vi_field_text(answer, "domain", o->domain, sizeof o->domain);
+    }
+}
+
 /* An older host knows of no recovery, and the receiver warns of that. */
 static void on_told(void *arg, int err, const void *bytes, size_t len)
 {
@@ -90,34 +132,51 @@ static void on_told(void *arg, int err, const void *bytes, size_t len)
     struct vi_reader r;
 
     vi_reader_init(&r, bytes, len);
-    if (!err)
-        o->chosen += vi_field_number(r, "hosts") > 0;
-    else if (err != VI_EUNSUPPORTED && !o->err)
+    if (!err && !o->is_second_time)
+        take_answer(o, r);
+    else if (err && err != VI_EUNSUPPORTED && !o->err)
         o->err = vi_fail(err, o->why, sizeof o->why, "%.*s", (int)len, (const char *)bytes);
     tell_next(o);
 }
 
+static void begin_second_time(struct choosing *o)
+{
+    const struct env *e = envs_by_name(o->d, o->name);
+
+    VI_ASSERT(o->epoch && !o->untold.n);
+    o->is_second_time = true;
+    o->untold = o->unaware;
+    if (e)
+        o->err = choose_here(o, e);
+}
+
 static void tell_next(struct choosing *o)
 {
-    uint8_t params[3 * DAEMON_NAME];
+    uint8_t params[4 * DAEMON_NAME + CLAIM_DOMAIN];
     struct vi_writer w;
 
-    if (o->n && o->d->stopping)
+    if (!o->untold.n && !o->is_second_time && o->epoch && !o->err && !o->d->stopping)
+        begin_second_time(o);
+    if (o->untold.n && o->d->stopping)
         o->err = vi_fail(VI_ECANCELED, o->why, sizeof o->why, "the peer is stopping");
-    if (!o->n || o->d->stopping) {
+    if (!o->untold.n || o->d->stopping) {
         conclude(o);
         return;
     }
 
     vi_writer_init(&w, params, sizeof params);
-    vi_write_map(&w, 3);
+    vi_write_map(&w, o->is_second_time ? 5 : 3);
     put_text(&w, "name", o->name);
     put_text(&w, "choice", o->choice);
     put_uint(&w, "here", 1);
+    if (o->is_second_time) {
+        put_uint(&w, "epoch", o->epoch);
+        put_text(&w, "domain", o->domain);
+    }
 
     const struct rpc_entry *e = rpc_find(o->d->recovery->methods, METHOD, strlen(METHOD));
     const struct rpc_caller *by = rpc_caller(o->call);
-    const struct vi_id host = o->host[--o->n];
+    const struct vi_id host = o->untold.id[--o->untold.n];
     struct rpc_call *call = rpc_call_new(on_told, o);
     if (call && by)
         rpc_attribute(call, o->d, by, e, (struct vi_reader){params, params + w.len, 0}, &host);
@@ -130,10 +189,10 @@ static void find_hosts(struct choosing *o, const struct env *e)
     bool tells_all = gossip_alive(o->d->gossip) <= CLAIM_PEERS;
     struct gossip_member m;
 
-    for (size_t pos = 0; o->n < CLAIM_PEERS && gossip_member_next(o->d->gossip, &pos, &m);)
+    for (size_t pos = 0; o->untold.n < CLAIM_PEERS && gossip_member_next(o->d->gossip, &pos, &m);)
         if (!m.self && member_may_live(&m) &&
             (tells_all || envs_has_host(e, &m.id) || federation_is_representative(&m)))
-            o->host[o->n++] = m.id;
+            o->untold.id[o->untold.n++] = m.id;
 }
 
 static bool check_order(const struct choosing *o, const struct env *e)
@@ -141,6 +200,8 @@ static bool check_order(const struct choosing *o, const struct env *e)
     if (strcmp(o->choice, "recovered") != 0 && strcmp(o->choice, "original") != 0)
         return rpc_refuse(o->call, VI_EINVAL, "`%s` is not a choice: use `recovered` or `original`",
                           o->choice);
+    if (!o->epoch != !o->domain[0])
+        return rpc_refuse(o->call, VI_EINVAL, "`epoch` and `domain` go together");
     if (!e)
         return rpc_refuse(o->call, VI_ENOTFOUND, "there is no environment `%s`", o->name);
     return abroad_is_ours(o->d, e) ||
@@ -155,14 +216,15 @@ void recovery_do_choose(struct daemon *d, struct rpc_call *call)
 
     if (!o || !rpc_param_text(call, "name", true, o->name, sizeof o->name) ||
         !rpc_param_text(call, "choice", true, o->choice, sizeof o->choice) ||
-        !rpc_param_uint(call, "here", 1, &here))
+        !rpc_param_uint(call, "here", 1, &here) ||
+        !rpc_param_uint(call, "epoch", INT64_MAX, &o->epoch) ||
+        !rpc_param_name(call, "domain", o->domain, sizeof o->domain))
         return;
     o->d = d;
     o->call = call;
 
     const struct env *e = envs_by_name(d, o->name);
-    enum claim_choice choice = strcmp(o->choice, "original") ? CHOICE_RECOVERED : CHOICE_ORIGINAL;
-    if (!check_order(o, e) || rpc_failed(call, choose_here(o, e, choice), o->why))
+    if (!check_order(o, e) || rpc_failed(call, choose_here(o, e), o->why))
         return;
 
     if (here) {
