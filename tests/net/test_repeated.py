@@ -160,6 +160,23 @@ def a_file_has_all_settings():
 
 @test
 @needs(a_file_has_all_settings)
+def a_receiver_has_its_own_file():
+    text = "name = office\nreplica-every = 1h\nreplica-keep = {7d, 3}\nreplica-quota = 1G\n"
+    for h in lab.hosts:
+        wait_for("it knows of the permission", lambda: h.json("env", "show", "office")["replicas_in"] == ["away"], 120)
+    assert ("", "replicate", "no", "yes") in apply(text, on=away)
+    (replicas,) = away.json("env", "replicas")["environments"]
+    assert (replicas["every_s"], replicas["keep"], replicas["quota"]) == (3600, "3,7d", 1 << 30)
+
+    assert "replica-every = 1h" in printed("office", away) and "replica-every" not in printed("office")
+    assert apply(text, on=away) == apply(printed("office", away), on=away) == set()
+    assert apply(text.replace("1h", "90m"), on=away) == {("", "replica-every", "1h", "90m")}
+    assert apply(text + "replicate = no\n", on=away) == {("", "replicate", "yes", "no")}
+    assert apply(text.replace("office", "ofice"), on=away, status=1)["reason"] == "not_found"
+
+
+@test
+@needs(a_file_has_all_settings)
 def what_a_file_omits_stays():
     before = printed("office")
     assert apply("name = office\n") == apply("name = office\nstart-order = db 1\n") == set()
@@ -179,22 +196,6 @@ def a_broken_file_changes_nothing():
         assert "the.env:3" in apply(f"name = office\npriority = 5\n{line}\n", status=status)["message"]
     assert "the.env:1" in apply("name = büro\n", "--check", status=2)["message"]
     assert apply("name = office\nbridge = xenbr1\n", status=1)["reason"] == "state" and printed("office") == before
-
-
-@test
-@needs(a_file_has_all_settings)
-def a_receiver_has_its_own_file():
-    text = "name = office\nreplica-every = 1h\nreplica-keep = {7d, 3}\nreplica-quota = 1G\n"
-    wait_for("it knows the environment", lambda: "replicas_in" in away.json("env", "show", "office"))
-    assert ("", "replicate", "no", "yes") in apply(text, on=away)
-    (replicas,) = away.json("env", "replicas")["environments"]
-    assert (replicas["every_s"], replicas["keep"], replicas["quota"]) == (3600, "3,7d", 1 << 30)
-
-    assert "replica-every = 1h" in printed("office", away) and "replica-every" not in printed("office")
-    assert apply(text, on=away) == apply(printed("office", away), on=away) == set()
-    assert apply(text.replace("1h", "90m"), on=away) == {("", "replica-every", "1h", "90m")}
-    assert apply(text + "replicate = no\n", on=away) == {("", "replicate", "yes", "no")}
-    assert apply(text.replace("office", "ofice"), on=away, status=1)["reason"] == "not_found"
 
 
 @test
