@@ -360,6 +360,32 @@ unsigned federation_participants(struct daemon *d, const struct env *e, struct v
     return n;
 }
 
+/* What this host has said before its restart holds for the others until it says otherwise. The
+ * gossip tells of a presence that an earlier release has left. */
+static bool has_presence_to_withdraw(struct daemon *d)
+{
+    struct federation_presence former;
+    struct gossip_record r;
+
+    if (d->federation->presence.version)
+        return d->federation->presence.n > 0;
+    if (host_guests_unknown(d) || !host_recovered(d))
+        return false;
+    return d->federation->is_stored_as_present ||
+           (gossip_record_get(d->gossip, FEDERATION_RECORD_PRESENCE, &d->me.id, &r) &&
+            !decode_signed(federation_presence, &former, r.bytes, r.len) && former.n > 0);
+}
+
+static void store_presence(struct daemon *d, bool is_present)
+{
+    if (is_present == d->federation->is_stored_as_present)
+        return;
+    if (store_set_number(d->store, STORED_PRESENCE, is_present))
+        daemon_warn(d, WARN_STORE, "%s", store_error(d->store));
+    else
+        d->federation->is_stored_as_present = is_present;
+}
+
 /* Tells the other domains in which environments this host takes part, among those that may span
  * domains. Says it when that or the address changes, and every FEDERATION_PRESENCE. */
 static void federation_say_presence(struct daemon *d, vi_time now)
@@ -372,7 +398,7 @@ static void federation_say_presence(struct daemon *d, vi_time now)
     for (const struct env *e = envs_first(d); e && p.n < FEDERATION_TAGS; e = envs_next(d, e))
         if (envs_takes_part(e) && (e->def.n_allowed || strcmp(e->def.home, d->me.cert.domain)))
             memcpy(p.envs[p.n++], e->def.id.b, ENV_TAG_SIZE);
-    if ((!p.n && !d->federation->presence.n) ||
+    if ((!p.n && !has_presence_to_withdraw(d)) ||
         (now < d->federation->presence_at && p.n == d->federation->presence.n &&
          !memcmp(p.envs, d->federation->presence.envs, sizeof p.envs) &&
          mesh_addr_equal(&p.addr, &d->federation->presence.addr)))
@@ -390,6 +416,7 @@ static void federation_say_presence(struct daemon *d, vi_time now)
     n = encode_signed(federation_presence, &p, d->me.ed_sk, b, sizeof b);
     if (n > 0 && !net_gossip_record(d, FEDERATION_RECORD_PRESENCE, &d->me.id, &d->me.id, p.version,
                                     b, (size_t)n)) {
+        store_presence(d, p.n > 0);
         d->federation->presence = p;
         d->federation->publish_at = 0;
         d->federation->presence_at = now + FEDERATION_PRESENCE;
@@ -565,6 +592,7 @@ void federation_load(struct daemon *d)
     struct federation_domain *f;
     struct federation_view v;
     federation_load_trust(d);
+    d->federation->is_stored_as_present = store_number(d->store, STORED_PRESENCE, 0);
     for (struct store_rows r = store_rows(d->store, STORE_FEDERATION_VIEW); store_next(&r);)
         if (!read_view(&v, r.value, r.len) && (f = federation_find(d, v.summary.domain)))
             f->view = v; /* for the address; `heard` stays 0, so the old load isn't used */

@@ -31,6 +31,8 @@
 #define FEDERATION_TIDY     (15 * VI_SEC) /* between looks at what to forget or sign again */
 #define FEDERATION_PRESENCE (10 * VI_MIN) /* between repetitions of this host's presence */
 
+#define STORED_PRESENCE "federation-present" /* the number's name in the store */
+
 /* A host of another domain that takes part in an environment that is known here. */
 struct federation_host {
     struct vi_id id;
@@ -80,6 +82,7 @@ struct federation {
 
     vi_time presence_at;
     struct federation_presence presence; /* what this host said last; version 0: nothing */
+    bool is_stored_as_present;           /* that named an environment, also before a restart */
     vi_time tidy_at;
 };
 

@@ -463,6 +463,14 @@ static bool shared_tag(struct daemon *d, const uint8_t tag[ENV_TAG_SIZE])
     return false;
 }
 
+static bool names_shared_env(struct daemon *d, const struct federation_presence *p)
+{
+    for (unsigned i = 0; i < p->n; i++)
+        if (shared_tag(d, p->envs[i]))
+            return true;
+    return false;
+}
+
 /* Are these rules or settings of an environment whose home is our domain (ours), or another one
  * (not ours)? */
 static bool rules_of(struct daemon *d, const struct gossip_record *r, bool ours)
@@ -506,10 +514,7 @@ static bool goes_out(struct daemon *d, const struct gossip_record *r)
         decode_signed(federation_presence, &p, r->bytes, r->len) ||
         cert_decode(&c, p.cert, p.cert_len) || strcmp(c.domain, d->me.cert.domain))
         return false;
-    for (unsigned i = 0; i < p.n; i++)
-        if (shared_tag(d, p.envs[i]))
-            return true;
-    return !p.n;
+    return !p.n || names_shared_env(d, &p);
 }
 
 /* Does a record of the representatives' gossip concern our domain? */
@@ -531,10 +536,10 @@ static bool comes_in(struct daemon *d, const struct gossip_record *r)
         decode_signed(federation_presence, &p, r->bytes, r->len) ||
         cert_decode(&c, p.cert, p.cert_len) || !strcmp(c.domain, d->me.cert.domain))
         return false;
-    for (unsigned i = 0; i < p.n; i++)
-        if (shared_tag(d, p.envs[i]))
-            return true;
-    return !p.n && federation_name(d, &r->key);
+
+    /* One that names only environments of third domains withdraws the one before it, too. */
+    const struct federation_host *known = federation_host_of(d, &r->key);
+    return names_shared_env(d, &p) || (known && (!p.n || names_shared_env(d, &known->said)));
 }
 
 /* Copies our domain's revocations and rollovers, so that the other domains heed them. */
