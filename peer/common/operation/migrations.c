@@ -146,20 +146,25 @@ static bool is_source(const struct operation *o, struct vi_reader place)
     return vi_field_is(place, "host_id", o->host) || vi_field_is(place, "host", o->host);
 }
 
-static void conclude_from_place(struct operation *o, struct vi_reader place)
+static bool has_arrived(const struct operation *o, struct vi_reader place)
 {
     const char *wanted = op_param(o, "host");
-    bool has_arrived = !is_source(o, place) && (!wanted[0] || vi_field_is(place, "host", wanted) ||
-                                                vi_field_is(place, "host_id", wanted));
+
+    return !is_source(o, place) && (!wanted[0] || vi_field_is(place, "host", wanted) ||
+                                    vi_field_is(place, "host_id", wanted));
+}
+
+static void conclude_from_place(struct operation *o, struct vi_reader place)
+{
+    bool is_done = has_arrived(o, place);
     char why[OPERATION_NAME];
 
     snprintf(why, sizeof why, "Violin was restarted, and the guest is on %.80s",
              op_text(place, "host"));
     if (op_reconstruct_texts(o, "handover.show",
                              OP_TEXTS("id", o->work, "guest", op_text(place, "name"), "uuid",
-                                      op_text(place, "uuid"), "state",
-                                      has_arrived ? "done" : "aborted", has_arrived ? "to" : "from",
-                                      op_text(place, "host"), "why", why)))
+                                      op_text(place, "uuid"), "state", is_done ? "done" : "aborted",
+                                      is_done ? "to" : "from", op_text(place, "host"), "why", why)))
         conclude(o);
 }
 
@@ -173,6 +178,19 @@ static void on_guest_located(struct operation *o, const struct operation_answer 
         op_repeat(o, a);
     else
         conclude_from_place(o, place.item);
+}
+
+/* The order's answer was lost, and the source may have forgotten a migration that has ended. */
+static void on_arrival_sought(struct operation *o, const struct operation_answer *a)
+{
+    struct vi_items place = vi_field_items(a->is, "found");
+    bool is_settled =
+        place.left == 1 && vi_items_next(&place) && !vi_field_is(place.item, "state", "arriving");
+
+    if (is_settled && has_arrived(o, place.item))
+        conclude_from_place(o, place.item);
+    else
+        op_repeat(o, a);
 }
 
 static bool is_its_handover(const struct operation *o, struct vi_reader h)
@@ -202,11 +220,13 @@ static void on_handovers(struct operation *o, const struct operation_answer *a)
         return;
     }
 
-    if (!o->work[0]) {
+    /* Without a destination, a guest that is elsewhere may have been there before the order. */
+    bool names_destination = o->kind->accepted == op_migration && op_param(o, "host")[0];
+    if (!o->work[0] && !names_destination) {
         op_repeat(o, a);
         return;
     }
-    op_ask(o, on_guest_located, "locate", "guest", o->subject);
+    op_ask(o, o->work[0] ? on_guest_located : on_arrival_sought, "locate", "guest", o->subject);
     o->next.host[0] = '\0';
 }
 

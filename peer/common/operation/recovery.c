@@ -105,7 +105,11 @@ static void on_host(struct operation *o, const struct operation_answer *a)
     bool works = vi_field_is(vi_field_map(a->is, "job"), "kind", o->kind->method) &&
                  o->kind->recover != op_recover_migration;
 
-    if (a->err == VI_EAGAIN || a->err == VI_EFULL || works)
+    /* The refusal of a repetition doesn't say whether the first order has had its effect. */
+    bool awaits_job = o->kind->recover == op_repeat && o->refused_since &&
+                      vi_has_field(a->is, "job") && a->now < o->repeat_until;
+
+    if (a->err == VI_EAGAIN || a->err == VI_EFULL || works || awaits_job)
         op_look_again(o, a);
     else
         o->kind->recover(o, a);
