@@ -126,7 +126,10 @@ class Lab:
             hosts[0].violin("delegate", host.name, "operate,env,federate")
 
     def begin_work(self):
-        Request("network", self.plan.delay_ms / 1000, self.plan.loss_pct / 100).answer()
+        self.set_network(self.plan.delay_ms, self.plan.loss_pct)
+
+    def set_network(self, delay_ms, loss_pct=0):
+        Request("network", delay_ms / 1000, loss_pct / 100).answer()
 
     def cut_power(self, host):
         host.proc = False

@@ -20,4 +20,4 @@ $(BUILD)/tests/orders: $(ORDERS_OBJ) $(COMMAND_STATICS) $(BUILD)/libsim.a $(BUIL
 .PHONY: check-orders
 check-orders: need $(BUILD)/tests/orders
 	$(Q)ORDERS=$(BUILD)/tests/orders PYTHONDONTWRITEBYTECODE=1 $(RUN) --show --timeout 86400 orders \
-	    "$(PYTHON) tests/operator/check_orders.py"
+	    $(if $(SEED),,"$(PYTHON) tests/operator/check_cases.py") "$(PYTHON) tests/operator/check_orders.py"

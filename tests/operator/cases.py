@@ -1,0 +1,121 @@
+"""The shortest cases of faults that seeds have found. host1 to host3 are at home, and host4 and host5 are away."""
+import contextlib
+
+from command import Command
+from observe import domains_on
+from stage import call, clock, wait_for
+from world import await_start
+
+CASES = {}
+LEASE = 130  # seconds for which a host takes part after a move, even across a restart
+SMALL = "--kernel vmlinuz --memory 64 --max-memory 128 --copy root:1M"
+
+
+def case(play):
+    CASES[play.__name__] = play
+    return play
+
+
+def ended(world, command):
+    world.log("case", command.end())
+    return command
+
+
+def must(world, host, words):
+    command = ended(world, Command(host, words))
+    assert command.ok, str(command)
+    return command
+
+
+def host_of(world, guest):
+    (host,) = [host for host in world.lab.hosts if any(domain["name"] == guest for domain in domains_on(host))]
+    return host
+
+
+def hosts_of(host, env):
+    return set(call(host.socket, "env.show", {"name": env})["hosts"])
+
+
+def crash(host):
+    host.kill_daemon()
+    clock.sleep(1)
+    host.start()
+    await_start(host)
+
+
+def create_on(world, host, guest="e-1"):
+    must(world, host, f"env create e --guests 1 {SMALL}")
+    if (first := host_of(world, guest)) is not host:
+        must(world, first, f"migrate {guest} {host.name}")
+
+
+@contextlib.contextmanager
+def answer_lost(world, clerk, words, logged):
+    """Gives a command. From the moment at which a host logs that, its own host hears no other."""
+    pairs = [(clerk, other) for other in world.lab.hosts if other is not clerk]
+    world.lab.set_network(delay_ms=300)
+    with open(world.journal.name) as journal:
+        world.journal.flush()
+        journal.read()
+        command = Command(clerk, words)
+        wait_for(logged, lambda: world.journal.flush() or logged in journal.read(), every=0.001)
+
+    world.lab.cut(pairs, True)
+    world.lab.set_network(delay_ms=2)
+    yield command
+    world.lab.cut(pairs, False)
+
+
+def move_abroad(world, env):
+    must(world, world.home[0], f"env create {env} --guests 1 {SMALL} --allow away")
+    wait_for("the other domain knows it", lambda: all(hosts_of(host, env) for host in world.away))
+    must(world, world.home[0], f"env move {env} away")
+
+
+@case
+def a_host_abroad_restarts_just_after_its_last_guest_has_left(world):
+    """It must still say that it takes no part any more."""
+    move_abroad(world, "e")
+    former = host_of(world, "e-1")
+    clock.sleep(LEASE)
+    must(world, former, "migrate e-1")
+    crash(former)
+
+    wait_for("the home has heard", lambda: f"{former.name}.away" not in hosts_of(world.home[0], "e"), 180)
+    must(world, world.home[0], "env remove e --force")
+
+
+@case
+def a_host_abroad_keeps_only_guests_of_its_own_domain(world):
+    """Its presence then names no environment that the home knows, and must reach the home all the same."""
+    move_abroad(world, "e")
+    former = host_of(world, "e-1")
+    must(world, former, f"env create own --guests 2 --spread {SMALL} --allow third")
+    must(world, world.home[0], "env move e home")
+
+    wait_for("the home has heard", lambda: f"{former.name}.away" not in hosts_of(world.home[0], "e"), 180)
+    must(world, world.home[0], "env remove e --force")
+
+
+@case
+def the_source_restarts_after_a_migration_whose_answer_was_lost(world):
+    source, clerk, destination = world.home
+    create_on(world, source)
+    with answer_lost(world, clerk, "migrate e-1 host3", "e-1 to host3: offered") as command:
+        wait_for("it has migrated", lambda: domains_on(destination) and not domains_on(source))
+        clock.sleep(3)
+        crash(source)
+    assert ended(world, command).ok, str(command)
+
+
+@case
+def a_migration_refuses_the_repetition_of_a_change(world):
+    """The first order has had its effect, so the command must not fail."""
+    source, clerk, destination = world.home
+    create_on(world, source)
+    with answer_lost(world, clerk, "guest set e-1 --memory 100", "has changed the settings") as command:
+        destination.stall(18)
+        migration = Command(source, f"migrate e-1 {destination.name}")
+        crash(clerk)
+    ended(world, migration)
+    assert ended(world, command).ok, str(command)

@@ -1,0 +1,51 @@
+#!/usr/bin/env python3
+"""check_cases.py [NAME…]: plays the cases of cases.py on virtual time, each in a new lab."""
+import multiprocessing
+import os
+import sys
+import traceback
+
+# The modules below draw their plan when they are imported.
+os.environ.update(SEED="1", HOME_HOSTS="3", AWAY_HOSTS="2", HASTY="0", DELAY="2", LOSS="0", LATE="0")
+
+from cases import CASES  # noqa: E402
+from stage import clock  # noqa: E402
+from world import World  # noqa: E402
+
+
+def play(case):
+    world = World(case.__name__)
+
+    def work():
+        world.form()
+        case(world)
+
+    with world.journal:
+        try:
+            clock.engine.run(1, work)
+        except (Exception, clock.Crashed):
+            print(f"FAIL  {case.__name__}\n{traceback.format_exc()}\nsee {world.journal.name}", flush=True)
+            sys.exit(1)
+    sys.exit(bool(world.failures))
+
+
+def passes(case):
+    worker = multiprocessing.get_context("fork").Process(target=play, args=(case,))
+    worker.start()
+    worker.join()
+    if not worker.exitcode:
+        print(f"ok    {case.__name__}", flush=True)
+    return not worker.exitcode
+
+
+def main():
+    if unknown := set(sys.argv[1:]) - CASES.keys():
+        sys.exit(f"there is no case `{unknown.pop()}`: use one of {', '.join(CASES)}")
+
+    verdicts = [passes(CASES[name]) for name in sys.argv[1:] or CASES]
+    print(f"check_cases: {verdicts.count(True)} passed, {verdicts.count(False)} failed")
+    return not all(verdicts)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
