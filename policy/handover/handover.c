@@ -241,6 +241,19 @@ vi_time handovers_deadline(const struct handovers *s)
 
 /* ---- events ---- */
 
+/* An aborted handover lasts until its destination answers, and then takes the guest back if that
+ * host owns it with the handover's epoch. So a later one must not give it away with the same. */
+static uint64_t next_epoch(const struct handovers *s, const struct handover_event *ev)
+{
+    uint64_t latest = ev->epoch;
+
+    for (const struct handover *h = s->h; h < s->h + HANDOVERS_MAX; h++)
+        if (h->used && !h->over && h->role == HANDOVER_SOURCE && h->epoch > latest &&
+            vi_id_equal(&h->guest.uuid, &ev->guest->uuid))
+            latest = h->epoch;
+    return latest + 1;
+}
+
 static int start(struct handovers *s, vi_time now, const struct handover_event *ev)
 {
     struct handover *h;
@@ -260,7 +273,7 @@ static int start(struct handovers *s, vi_time now, const struct handover_event *
     h->role = HANDOVER_SOURCE;
     h->guest = *ev->guest;
     h->domid = ev->guest->domid;
-    h->epoch = ev->epoch + 1;
+    h->epoch = next_epoch(s, ev);
     source_start(s, now, h);
     return 0;
 }

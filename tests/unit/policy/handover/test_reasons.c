@@ -72,6 +72,18 @@ static void the_source_knows_why(void **state)
     assert_string_equal(reported(), "cancelled");
 }
 
+/* Or the end of the first would take the guest back from the second one's destination. */
+static void the_next_handover_has_another_epoch(void **state)
+{
+    (void)state;
+    to_the_stream();
+    source_gives_up();
+    uint64_t first = last[HANDOVER_FX_STATE].epoch;
+
+    assert_int_equal(begin(2), 0);
+    assert_true(last[HANDOVER_FX_STATE].epoch > first);
+}
+
 static void a_lost_cancellation_is_repeated(void **state)
 {
     (void)state;
@@ -96,6 +108,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_destination_only_obeys, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_source_knows_why, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_lost_cancellation_is_repeated, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_next_handover_has_another_epoch, set_up, tear_down),
     };
 
     if (sodium_init() < 0)
