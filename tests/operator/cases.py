@@ -49,16 +49,21 @@ def create_on(world, host, guest="e-1"):
         must(world, first, f"migrate {guest} {host.name}")
 
 
+def await_log(world, text):
+    """Returns within a millisecond after a host has logged that."""
+    world.journal.flush()
+    with open(world.journal.name) as journal:
+        journal.read()
+        wait_for(text, lambda: world.journal.flush() or text in journal.read(), every=0.001)
+
+
 @contextlib.contextmanager
 def answer_lost(world, clerk, words, logged):
     """Gives a command. From the moment at which a host logs that, its own host hears no other."""
     pairs = [(clerk, other) for other in world.lab.hosts if other is not clerk]
     world.lab.set_network(delay_ms=300)
-    with open(world.journal.name) as journal:
-        world.journal.flush()
-        journal.read()
-        command = Command(clerk, words)
-        wait_for(logged, lambda: world.journal.flush() or logged in journal.read(), every=0.001)
+    command = Command(clerk, words)
+    await_log(world, logged)
 
     world.lab.cut(pairs, True)
     world.lab.set_network(delay_ms=2)
@@ -119,3 +124,21 @@ def a_migration_refuses_the_repetition_of_a_change(world):
         crash(clerk)
     ended(world, migration)
     assert ended(world, command).ok, str(command)
+
+
+@case
+def a_protected_guest_is_lost_while_it_migrates(world):
+    """The destination will never get it, and must not keep the environment from being removed."""
+    first, source, _ = world.home
+    create_on(world, source)
+    must(world, first, "env protect e --disks --wait")
+    (guest,) = call(first.socket, "protection", {"name": "e"})["guests"]
+    (standby,) = guest["standbys"]
+    must(world, source, "guest add-disk e-1 1M")  # So the migration can't use the standby's copy.
+
+    Command(source, f"migrate e-1 {standby}")
+    await_log(world, f"e-1 to {standby}: mirroring")
+    world.lab.cut_power(source)
+    must(world, first, f"revoke {source.name} --yes")
+    clock.sleep(120)
+    must(world, next(host for host in world.home if host.name not in (standby, source.name)), "env remove e --force")

@@ -119,6 +119,8 @@ static bool may_come(const struct daemon *d, const struct survive_view *v)
 
     if (v->off || v->unsure)
         return v->ordered;
+    if (v->role == SURVIVE_STANDBY && vi_id_is_zero(&v->copy))
+        return false; /* only its migration brings it, which expects it by itself */
     if (v->role == SURVIVE_STANDBY)
         return v->orphaned || (e->state == SURVIVE_RUNS && is_gone(d, &e->owner.host));
     return protect_owns(v) && !v->free && !host_guest(d, &e->guest);
