@@ -371,6 +371,11 @@ void guests_do_stop(struct daemon *d, struct rpc_call *call)
     if (!rpc_param_uint(call, "force", 1, &force) || !guests_find(d, call, &m))
         return;
 
+    /* A busy host may not have followed any list since `xl` started it. */
+    if (m.listed && !m.record && m.listed->state == HV_RUNNING && !m.listed->unread &&
+        !host_is_moving(d, &m.listed->uuid))
+        guests_remember(d, m.listed);
+
     /* The keeper would wait for the decision. Ending this host's domain decides nothing. */
     if (force && m.listed && handover_is_undecided(d, &m.listed->uuid))
         stop_listed(d, call, &m, true);
