@@ -44,15 +44,6 @@ class Action:
                                                  for mishap in self.lane.mishaps())
         return (guest, None) if is_cut_off else guest
 
-    def follows(self, kind, seconds):
-        """Did a command of that kind begin, or an outage that held up its news end, at most so long before this one?"""
-        def spread_at(command):
-            return max([command.began] + [mishap.ended for mishap in self.lane.world.mishaps_since(command.began)
-                                          if mishap.is_outage and mishap.began < command.began + seconds])
-
-        return any(action.kind == kind and spread_at(action.command) > self.command.began - seconds
-                   for action in self.lane.history)
-
     def pick(self, choices):
         require(choices)
         return self.dice.choice(list(choices))

@@ -113,5 +113,9 @@ def a_chosen_guest_is_out_of_reach(case):
 
 @explains("leaves its guest out", "has no standby copy to compare", "is no longer protected")
 def its_guest_may_be_left_out(case):
-    has_choice = case.state(lambda state: state.settings.get("chosen")) or case.follows("env protect --all", 20)
-    return case.is_a("disk verify") and has_choice
+    """Or it has been, and has no standby copy yet."""
+    was_chosen = any(action.kind == "env protect --all" for action in case.action.lane.history)
+    has_standby = any(copy["id"] == case.action.disk and copy["kind"] == "standby"
+                      for _, copy in case.action.lane.copies)
+    has_choice = case.state(lambda state: state.settings.get("chosen"))
+    return case.is_a("disk verify") and (has_choice or was_chosen and not has_standby)

@@ -4,11 +4,11 @@ A round is one command or two at once. Then the lane waits for rest, and compare
 an outage not everything can be seen, so the round goes on with further commands until the host is back."""
 import contextlib
 import itertools
-import math
 import os
 import random
 import shutil
 
+import aftermath
 import apply_actions  # noqa: F401
 import choice_actions
 import disaster
@@ -56,6 +56,7 @@ class Lane:
         self.world, self.surveyor, self.letter, self.actions = world, surveyor, letter, actions
         self.removed, self.lives, self.history = set(), itertools.count(1), []
         self.invited = None  # the host whose outage it waits for
+        self.conditions, self.is_locking = {}, False
 
     def run(self):
         while not self.world.ending.is_set():
@@ -71,9 +72,9 @@ class Lane:
     def live(self, env):
         self.env, self.dice, self.numbers = env, random.Random(f"{self.world.seed} {env}"), itertools.count(1)
         self.has_discs, self.focus, self.history = self.dice.random() < 0.15, None, []
-        self.abroad_at = -math.inf  # when a guest was last seen in the other domain
         self.choice = None  # of protected guests, while it is certain
         self.go_on_from(State(), [], clock.monotonic())
+        self.conditions = aftermath.conditions_of(self, *aftermath.OF_LANE)
 
         # Each environment has its own favourites, so that rare sequences are common somewhere.
         self.weights = [action.weight * self.dice.choice([0.3, 1, 1, 3]) for action in self.actions]
@@ -96,8 +97,6 @@ class Lane:
 
     def go_on_from(self, state, copies, seen_at):
         self.state, self.copies, self.seen_at = state, copies, seen_at
-        if any(guest.abroad for guest in state.guests.values()):
-            self.abroad_at = seen_at
         self.possible, self.passed = [state], [state]  # now; at any time in this round
         self.round, self.under_way, self.writer = [], [], None
         self.pending = []  # actions that have failed, and may still take effect
@@ -277,6 +276,7 @@ class Lane:
         may_change_them = env_actions.Setting, env_actions.Apply, env_actions.Create
         asks_domains = any(isinstance(action, may_change_them) for action in self.round)  # That asks all hosts.
         compares_edits = any(isinstance(action, xl_actions.NetworkAttach) for action in self.history)
+        insist(not self.pending or not self.has_operations(), "a command that has failed still has its operation")
         seen = Observation(self.world, self.surveyor, self.env, asks_domains, compares_edits)
         insist(not any(mishap.host in self.world.lost and not mishap.over.is_set() for mishap in self.mishaps()),
                "a host has been lost meanwhile")
@@ -296,8 +296,6 @@ class Lane:
                 if works_on:
                     self.work_during(outage)
                 outage.over.wait()
-                if self.pending:
-                    clock.sleep(max(0, outage.ended - clock.monotonic()))
                 began, differs_since, works_on = clock.monotonic(), None, False
 
             now = clock.monotonic()
@@ -317,6 +315,10 @@ class Lane:
         self.note_unordered_moves(state)
         self.log_state(state, now - began)
         self.go_on_from(state, copies, now)
+
+    def has_operations(self):
+        return any(operation["state"] == "running" and self.is_own(operation.get("subject", ""))
+                   for host in self.world.home for operation in call(host.socket, "operation.list", {}))
 
     def is_own(self, name):
         return env_of(name) == self.env

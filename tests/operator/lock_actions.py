@@ -2,6 +2,7 @@
 import contextlib
 
 from action import Action
+from aftermath import LockedAbroad
 from command import Command
 from model import require
 from refusals import explains
@@ -40,6 +41,7 @@ class Locking(Action):
         """A guest's lock holds when its command ends."""
 
     def begin(self, host):
+        self.lane.is_locking = True
         world, command = self.lane.world, Ended(host, self.words)
         if command.ok:
             self.await_all_hosts(True)
@@ -54,6 +56,7 @@ class Locking(Action):
             return not world.outage() and (undo.ok and "hasn't confirmed" not in undo.said or is_lost)
         wait_for("it is unlocked", is_unlocked, 600)
         self.await_all_hosts(False)
+        self.lane.is_locking = False
         return command
 
 
@@ -74,6 +77,4 @@ class LockEnv(Locking):
 @explains("use `violin env unlock")
 def the_other_domain_has_not_heard_of_the_unlocking(case):
     """Its hosts are asked, too, and representatives pass an environment's settings on every 10 s."""
-    was_allowed = any(action.kind == "env allow" or getattr(action, "allowed", False)
-                      for action in case.action.lane.history)
-    return case.is_a("env remove", "env resize", "env apply") and was_allowed and case.follows("env lock", 40)
+    return case.is_a("env remove", "env resize", "env apply") and case.meets(LockedAbroad)

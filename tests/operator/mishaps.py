@@ -5,6 +5,7 @@ import math
 import os
 import random
 
+from aftermath import moves_on
 from command import Command
 from model import AWAY, HOME, allows
 from observe import domains_on
@@ -12,7 +13,7 @@ from plan import PLAN
 from stage import IS_VIRTUAL, UNREACHABLE, call, clock, wait_for
 from world import await_start, knows_all
 
-AFTERMATH = 10  # seconds for which a mishap still explains things after all hosts have seen its end
+SETTLES_WITHIN = 300  # seconds
 FAILOVER = 1.85 * PLAN.tenure
 BAD_LOSS = 0.25
 
@@ -29,7 +30,8 @@ class Mishap:
     def __init__(self, world, dice, host):
         self.world, self.dice, self.host = world, dice, host
         self.domain = world.home if host in world.home else world.away
-        self.began, self.ended, self.over = clock.monotonic(), math.inf, clock.Event()
+        self.began, self.over = clock.monotonic(), clock.Event()
+        self.ended = math.inf  # when the hosts show nothing of it any more
 
     def happen(self):
         self.world.mishaps.append(self)
@@ -38,9 +40,25 @@ class Mishap:
         try:
             self.play()
         finally:
-            self.ended = clock.monotonic() + AFTERMATH
+            self.over_at = clock.monotonic()
             self.over.set()
             self.world.log("hosts", f"{self} is over")
+            clock.begin(self.settle)
+
+    def settle(self):
+        try:
+            wait_for(f"nothing is left of the {self}", self.has_settled, SETTLES_WITHIN, 0.5)
+        except AssertionError as why:
+            self.world.fail("hosts", str(why))
+        self.ended = clock.monotonic()
+        self.world.log("hosts", f"nothing is left of the {self}")
+
+    def has_settled(self):
+        """During a further outage the hosts can't know each other, and that one explains as much."""
+        return self.world.outage() or self.is_known_to_be_over()
+
+    def is_known_to_be_over(self):
+        raise NotImplementedError
 
     def is_a(self, *names):
         return any(name in names for name in (self.name, *self.resembles))
@@ -72,6 +90,11 @@ class Outage(Mishap):
 
         await_start(self.host)
         wait_for(f"{self.host.name} is back", is_back, 120)
+
+    def is_known_to_be_over(self):
+        return all(knows_all(host, self.domain) for host in self.domain) and not any(
+            entry["why"] != "has hosts that can't be asked"
+            for host in self.world.home for entry in call(host.socket, "guests.all", {})["missing"])
 
     def fail_over(self, state):
         for name, guest in state.guests.items():
@@ -198,6 +221,7 @@ class Drain(Policy):
     def __init__(self, world, dice, host):
         self.is_overdue = not world.succeeded["undrain --bring-back"]
         super().__init__(world, dice, dice.choice(world.home) if self.is_overdue else host)
+        self.destinations = [host.name for host in self.domain]  # also those that are lost later
 
     def play(self):
         self.order(f"drain {self.host.name} --within-domain")
@@ -206,6 +230,10 @@ class Drain(Policy):
         self.brings_back = self.host in self.world.home and (self.dice.random() < 0.5 or self.is_overdue)
         if self.brings_back:
             self.bring_back()
+
+    def is_known_to_be_over(self):
+        return not any({"draining", "drained"} & set(member.get("ordered", ())) for host in self.domain
+                       for member in call(host.socket, "members", {"names": [self.host.name]}))
 
     def bring_back(self):
         """The lanes' commands may rightly keep any guest from returning."""
@@ -221,7 +249,7 @@ class Drain(Policy):
         for name, guest in state.guests.items():
             was = guest.host if isinstance(guest.host, tuple) else (guest.host,)
             if allows(guest.host, self.host.name):
-                state.move(name, tuple(sorted({*was, *(host.name for host in self.domain)})))
+                state.move(name, tuple(sorted({*was, *self.destinations})))
             elif self.brings_back and not guest.abroad:
                 state.move(name, tuple(sorted({*was, self.host.name})))
 
@@ -247,6 +275,12 @@ class Overload(Policy):
         self.load(None)
         wait_for("all hosts observe",
                  lambda: all(call(host.socket, "mode.get", {})["mode"] == "observe" for host in self.domain), 180)
+
+    def is_known_to_be_over(self):
+        is_calm = all(member.get("cpu_demand_pct", 0) < member.get("cpu_capacity_pct", 1)
+                      for host in self.domain for member in call(host.socket, "members", {}))
+        return is_calm and not any(move["part"] == "lead" and move["since_s"] > clock.monotonic() - self.over_at
+                                   for move in moves_on(self.world.lab.hosts))
 
     def consequences(self, state):
         for name in state.guests:

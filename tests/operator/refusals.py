@@ -1,6 +1,7 @@
 """Why a command may fail. An error is explained if it gives a reason that the model knows to be true."""
 import re
 
+from aftermath import Abroad, Disagreement, Moves, OutOfTouch, Protection, Unknown
 from jobs import TABLE
 from model import AWAY, allows
 from stage import call, clock
@@ -59,8 +60,9 @@ class Case:
     def beside(self, *kinds):
         return any(other.kind.startswith(kinds) for other in self.others)
 
-    def follows(self, kind, seconds):
-        return self.action.follows(kind, seconds)
+    def meets(self, condition):
+        lane = self.action.lane
+        return {**lane.world.conditions, **lane.conditions}[condition].held_during(self.command)
 
     def during(self, *kinds):
         return any(mishap.is_a(*kinds) for mishap in self.mishaps)
@@ -158,9 +160,8 @@ def the_agent_has_its_disks_for_another_job(case):
 
 @explains("still has the guest's disks", "has standby copies of its disks")
 def its_disks_have_outlived_it(case):
-    was_protected = it_is_protected(case) or case.follows("env unprotect", 20)
     return case.is_a("guest restore", "env recover") and (
-        was_protected or case.beside("guest restore")
+        case.meets(Protection) or case.beside("guest restore")
         or case.state(lambda state: state.disks.keys() & case.action.saved_disks.keys()))
 
 
@@ -193,8 +194,7 @@ def there_is_nothing_to_cancel(case):
 @explains("there is no such move", "there is no migration", "there is no job", "has run lately", "was created lately")
 def its_work_has_just_ended(case):
     """An operation learns of that at its next question, and passes a cancellation on until then."""
-    ended = case.command.began + case.command.took
-    return case.is_a("operation cancel") and case.action.target.began + case.action.target.took < ended + 2
+    return case.is_a("operation cancel") and "cancelled" not in case.action.target.error
 
 
 @explains("there is no operation")
@@ -402,8 +402,7 @@ def an_absent_host_was_passed_over(case):
           "no host of this domain confirms")
 def the_stale_copy_has_changed(case):
     """A migration or a new standby builds on it, and it goes some time after a disk that was made with its guest."""
-    is_reused = jobs_beside(case) & {"migrate", "disk.remove", "guest.restore"} or it_is_protected(case)
-    is_reused = is_reused or case.follows("env unprotect", 20)
+    is_reused = jobs_beside(case) & {"migrate", "disk.remove", "guest.restore"} or case.meets(Protection)
     return case.is_a("disk remove (stale)") and (is_reused or there_is_no_such_disk(case))
 
 
@@ -510,7 +509,7 @@ def it_is_protected(case):
           "its standby copy is being made or given up", "a disk of (it|the original) is being copied")
 def its_mirrors_outlast_its_protection(case):
     is_hindered = case.is_a("disk move", "guest backup", "guest clone") or case.is_a("disk remove") and outage(case)
-    return is_hindered and case.follows("env unprotect", 20)
+    return is_hindered and case.meets(Protection)
 
 
 # ---- the other domain
@@ -535,7 +534,7 @@ def all_guests_are_at_home(case):
 @explains("no guest of it in this domain may move")
 def no_guest_may_move(case):
     """A guest's protection ends a moment after that of its environment."""
-    return case.follows("env unprotect", 20) or it_is_protected(case) or case.state(
+    return case.meets(Protection) or case.state(
         lambda state: all(guest.runs is not True or state.snapshots_of(name) for name, guest in state.guests.items()))
 
 
@@ -546,11 +545,7 @@ def the_gossip_lags(case):
 
 @explains("or had them a moment ago", "can't be protected while it has guests in another", "may be out of reach in")
 def a_move_has_left_a_lease(case):
-    """The policy moves environments, too."""
-    lane, since = case.action.lane, case.command.began - 70
-    policy_may_have_tried = case.state(lambda state: state.settings.get("allowed")) and any(
-        mishap.is_a("overload") for mishap in lane.world.mishaps_since(since))
-    return case.follows("env move", 180) or lane.abroad_at > since or policy_may_have_tried
+    return case.meets(Abroad)
 
 
 @explains("the original may be in another domain")
@@ -561,7 +556,7 @@ def the_original_is_out_of_sight(case):
 @explains("away doesn't answer")
 def the_other_domain_has_not_heard_of_it(case):
     """It talks only to the hosts of environments that it knows, and representatives pass those on every 10 s."""
-    return case.follows("env allow", 20)
+    return case.meets(Unknown)
 
 
 @explains("away,? (which )?has hosts that can't be asked")
@@ -570,9 +565,8 @@ def a_host_has_not_heard_where_they_have_arrived(case):
     awaits_hosts = case.is_a("env start", "env stop", "env apply", "env remove", "env protect")
     if awaits_hosts and the_domains_have_lost_touch(case):
         return True
-    if some_guest_is_abroad(case):
-        return case.follows("env move", 30) or policy(case)
-    return case.follows("env move", 30) and not case.action.guest and not case.action.disk
+    is_for_all_guests = not case.action.guest and not case.action.disk
+    return case.meets(Disagreement) and (is_for_all_guests or some_guest_is_abroad(case))
 
 
 @explains("may not be in away")
@@ -582,8 +576,7 @@ def it_is_not_allowed_there(case):
 
 @explains("not all guests of .* have (moved|come home)")
 def a_guest_has_dropped_out_of_the_move(case):
-    hosts_may_disagree_on_protection = it_is_protected(case) or case.follows("env unprotect", 20)
-    return policy(case) or hosts_may_disagree_on_protection or case.beside(
+    return policy(case) or case.meets(Protection) or case.beside(
         "guest stop", "env stop", "guest snapshot", "env snapshot", "env protect", "migrate", "guest reboot", *REMOVALS)
 
 
@@ -594,15 +587,12 @@ def it_is_moving(case):
 
 @explains("another environment of your domain is moving here already", "another environment's move goes first")
 def other_environments_are_moving(case):
-    """A failed move keeps its reservation for two minutes."""
-    return any(move.began > case.command.began - 180 for move in case.action.lane.world.moves
-               if move is not case.command)
+    return case.meets(Moves)
 
 
 @explains("away has hosts that can't be asked, and the original")
 def another_environment_is_arriving_there(case):
-    may_arrive = other_environments_are_moving(case) or case.during("overload")
-    return case.state(lambda state: state.settings.get("allowed")) and may_arrive
+    return case.state(lambda state: state.settings.get("allowed")) and case.meets(Moves)
 
 
 # ---- mishaps
@@ -647,7 +637,7 @@ def its_host_has_fenced_it(case):
           "is just failing over", "witnesses haven't confirmed (that .* is still|the end of)",
           "the original's witnesses don't answer")
 def its_witnesses_or_its_host_are_away(case):
-    return (it_is_protected(case) or case.follows("env unprotect", 20)) and outage(case)
+    return case.meets(Protection) and outage(case)
 
 
 @explains("no other host has restarted", r"violin: \S+ is suspended$")
@@ -688,8 +678,7 @@ def the_host_of_a_new_node_is_lost(case):
 
 @explains("the domain .* is silent", "away (is absent|doesn't answer)")
 def the_domains_have_lost_touch(case):
-    """Members hear of the other domain every 30 s, and only once both have a representative again."""
-    return any(mishap.is_outage for mishap in case.action.lane.world.mishaps_since(case.command.began - 60))
+    return case.meets(OutOfTouch)
 
 
 @explains("there is no migration", "there is no such move", "was (stopped or )?restarted")

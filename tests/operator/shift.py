@@ -6,6 +6,7 @@ import string
 import sys
 import traceback
 
+import aftermath
 import checks
 import disaster
 import mishaps
@@ -55,6 +56,8 @@ def work(world, seconds, up_to_commands, each_second=lambda: None):
     threads = [start(world, lane.run) for lane in world.lanes]
     for turn, kinds in enumerate([mishaps.POLICIES] + [mishaps.OUTAGES] * PLAN.outages_at_once):
         threads.append(start(world, mishaps.cause, world, [kind for kind in kinds if kind in MISHAPS], turn))
+
+    start(world, aftermath.watch, world, lambda: any(thread.is_alive() for thread in threads))
 
     twice = set()
     while any(thread.is_alive() for thread in threads):

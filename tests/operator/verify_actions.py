@@ -37,7 +37,7 @@ def it_has_not_run_under_protection(case):
 @explains("its guest is off, and gets one when it starts", "is no longer protected")
 def its_standby_copy_has_outlasted_its_protection(case):
     """The last survey may still have had that copy."""
-    has_ended = case.follows("guest release", 20) or case.follows("env unprotect", 20)
+    has_ended = case.guest(lambda guest: guest.kept is not True) or case.state(lambda state: not state.protected)
     return case.is_a("disk verify") and has_ended and case.guest(lambda guest: guest.runs is not True)
 
 

@@ -3,6 +3,7 @@ import collections
 import os
 from pathlib import Path
 
+import aftermath
 from model import AWAY, HOME
 from plan import PLAN
 from stage import IS_VIRTUAL, Lab, call, clock, wait_for
@@ -40,6 +41,7 @@ class World:
         self.lanes, self.mishaps, self.failures, self.spared = [], [], [], []
         self.lost = []  # hosts that never return, and that are in no other list
         self.moves = []  # all `env move`, because a lane's history ends with its environment
+        self.conditions = aftermath.conditions_of(self, *aftermath.OF_WORLD)
         self.given, self.succeeded, self.happened = (collections.Counter() for _ in range(3))
         self.ending, self.lock = clock.Event(), clock.Lock()
         self.journal = open(journal_of(seed), "w", buffering=-1 if IS_VIRTUAL else 1)
