@@ -175,14 +175,11 @@ class OfEnv:
         return [name for name in state.guests if name not in self.passed_over and not state.takes_no_snapshots(name)]
 
     def apply(self, state):
-        """The news that an absent host has stopped guests may not have left it, unless they are nodes."""
-        absent = {mishap.host.name for mishap in self.lane.mishaps() if mishap.is_a("power cut", "cut link")}
         without_them = state.copy()
         super().apply(state)
 
         self.passed_over = [name for name, guest in state.guests.items()
-                            if guest.host in absent and guest.origin != "made" and guest.runs is not True
-                            or without_them.may_take_no_snapshots(name)]
+                            if self.lane.may_be_unheard_of(name, guest) or without_them.may_take_no_snapshots(name)]
         try:
             super().apply(without_them)
         finally:

@@ -2,6 +2,7 @@
 
 A round is one command or two at once. Then the lane waits for rest, and compares what it sees with the model. During
 an outage not everything can be seen, so the round goes on with further commands until the host is back."""
+import collections
 import contextlib
 import itertools
 import os
@@ -31,6 +32,7 @@ from stage import UNREACHABLE, call, clock
 from undecided import give_back
 
 ROUNDS = 60
+NEWS_ROUNDS = 3  # for the gossip, which no method shows, to tell of a new guest
 CHANGES = "guest.set", "guest.rollback", "guest.restore", "disk.detach", "disk.grow"  # of a guest that is off
 INVITERS_MOST, INVITES_FOR = 3, 75  # lanes, seconds
 NEED_A_DESCRIPTION = "migrate", "guest.backup", "guest.set", "disk.detach"
@@ -57,6 +59,7 @@ class Lane:
         self.removed, self.lives, self.history = set(), itertools.count(1), []
         self.invited = None  # the host whose outage it waits for
         self.conditions, self.is_locking = {}, False
+        self.earlier = collections.deque(maxlen=NEWS_ROUNDS + 1)  # the states that were seen last
 
     def run(self):
         while not self.world.ending.is_set():
@@ -97,6 +100,7 @@ class Lane:
 
     def go_on_from(self, state, copies, seen_at):
         self.state, self.copies, self.seen_at = state, copies, seen_at
+        self.earlier.append(state)
         self.possible, self.passed = [state], [state]  # now; at any time in this round
         self.round, self.under_way, self.writer = [], [], None
         self.pending = []  # actions that have failed, and may still take effect
@@ -106,6 +110,13 @@ class Lane:
 
     def mishaps(self):
         return self.world.mishaps_since(self.seen_at)
+
+    def may_be_unheard_of(self, name, guest):
+        """Its host was cut off so soon after it got its first guest of the environment that the news hasn't left."""
+        is_cut_off = any(mishap.is_a("power cut", "cut link") and mishap.host.name == guest.host
+                         for mishap in self.mishaps())
+        is_new = any(name not in state.guests for state in self.earlier)
+        return is_cut_off and is_new and guest.origin != "made"
 
     def standby_of(self, guest):
         return next((host.name for host, copy in self.copies

@@ -384,12 +384,8 @@ def it_has_no_disk(case):
 
 @explains("has no writable disk", "has no snapshot `")
 def an_absent_host_was_passed_over(case):
-    """The news that it has stopped guests may not have left it."""
-    absent = {mishap.host.name for mishap in case.mishaps if mishap.is_a("power cut", "cut link")}
-
     def the_others_lack_it(state):
-        rest = [name for name, guest in state.guests.items()
-                if guest.host not in absent or guest.origin == "made" or guest.runs is True]
+        rest = [name for name, guest in state.guests.items() if not case.action.lane.may_be_unheard_of(name, guest)]
         if "no writable disk" in case.command.error:
             return not state.disks_of(*rest)
         return case.action.name not in state.snapshots_of(*rest)

@@ -60,6 +60,8 @@ static void go_through(const struct search *s, const struct env_takes_part *t)
         h.guests = !has_tag(t, none);
         envs_tag_exposed(e, none);
         h.exposed = e->protection.on ? has_tag(t, none) : h.guests;
+        envs_tag_unprotected(e, none);
+        h.has_unprotected_nodes = has_tag(t, none);
         h.nodes = envs_tagged_nodes(e, t);
         s->each(s->arg, &h, e);
     }
@@ -108,6 +110,10 @@ static void seek_node(void *arg, const struct absent_host *h, const struct env *
 {
     struct sought_node *s = arg;
 
+    if (e == s->env && h->has_unprotected_nodes) {
+        s->number = ENV_ANY_NODE;
+        s->host = h->id;
+    }
     for (unsigned i = 0; e == s->env && i < ENV_NODE_WORDS && vi_id_is_zero(&s->host); i++) {
         uint32_t unfound = h->nodes.word[i] & ~s->found->word[i];
 

@@ -240,9 +240,10 @@ void envs_leave(struct daemon *d);
 struct absent_host {
     struct vi_id id;
     char name[CERT_NAME_MAX + 1];
-    bool guests;            /* it may have guests of the environment, */
-    bool exposed;           /* such that no other host starts, */
-    bool made;              /* and such that Violin made */
+    bool guests;  /* it may have guests of the environment, */
+    bool exposed; /* such that no other host starts, */
+    bool made;    /* and such that Violin made */
+    bool has_unprotected_nodes;
     struct env_nodes nodes; /* as in struct env; released hosts tell none */
 };
 /* As net_member_name(), but also for a host that this process has never heard. */
@@ -254,7 +255,8 @@ int envs_absent(struct daemon *d, envs_absent_each *each, void *arg);
 /* May such a host have guests of e that Violin made? Then why names it, and what to do. */
 bool envs_say_absent(struct daemon *d, const struct env *e, char *why, size_t cap);
 /* Has an absent host had a node of that protected environment which no other host has taken over?
- */
+ * Its number may not be known. */
+#define ENV_ANY_NODE UINT32_MAX
 bool envs_find_absent_node(struct daemon *d, const struct env *e, const struct env_nodes *found,
                            unsigned *number, struct vi_id *host);
 /* Warns of an absent host that may have guests which no other host starts. */

@@ -132,6 +132,8 @@ void envs_tag_only_lan(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 void envs_tag_exposed(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 /* This one may stand alone: the host keeps guests of it, of which none runs or is a node. */
 void envs_tag_only_stopped(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
+/* It has nodes, and knows of no protection for them. */
+void envs_tag_unprotected(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 /* Further tags have one word each of a protected environment's `nodes`. */
 struct env_nodes envs_tagged_nodes(const struct env *e, const struct env_takes_part *t);
 

@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "peer/base/err.h"
+#include "peer/daemon/envs/lookup.h"
 #include "policy/survive/survive.h"
 
 #define PROTECTION_BEGINS (8 * VI_SEC)
@@ -203,6 +204,12 @@ void envs_tag_only_stopped(const struct env *e, uint8_t out[ENV_TAG_SIZE])
     out[3] = e->def.id.b[3];
 }
 
+void envs_tag_unprotected(const struct env *e, uint8_t out[ENV_TAG_SIZE])
+{
+    envs_tag_none_made(e, out);
+    out[4] = e->def.id.b[4];
+}
+
 #define NODES_PREFIX (ENV_TAG_SIZE - sizeof(uint32_t))
 
 static void tag_nodes(const struct env *e, unsigned word, uint8_t out[ENV_TAG_SIZE])
@@ -280,14 +287,13 @@ static void add_only_lan(struct daemon *d, unsigned list, struct env_takes_part 
 static void add_only_stopped(struct daemon *d, unsigned list, struct env_takes_part *t)
 {
     bool is_added[ENV_TAGS] = {false};
-    const struct kept_guest *g;
+    struct found_guest g;
 
-    for (unsigned pos = 0; t->n < ENV_TAGS && (g = keeper_next(d->keeper, &pos));) {
-        const struct env *e = g->is.origin == ORIGIN_MIGRATED ? envs_by_id(d, &g->is.env) : NULL;
-        struct found_guest found;
+    for (unsigned pos = 0; t->n < ENV_TAGS && host_find_next(d, &pos, &g);) {
+        const struct env *e = g.listed ? NULL : envs_of_found(d, &g);
 
         if (!e || e->place / ENV_TAGS != list || is_added[e->place % ENV_TAGS] || e->local_guests ||
-            e->kept || !host_find_by_id(d, &g->is.uuid, &found) || !found.kept)
+            e->kept)
             continue;
         is_added[e->place % ENV_TAGS] = true;
         envs_tag_only_stopped(e, t->envs[t->n++]);
@@ -332,6 +338,16 @@ static void add_nodes(struct daemon *d, unsigned list, struct env_takes_part *t)
     }
 }
 
+/* A protection that is ordered after this host's death must not pass for its nodes' failover. */
+static void add_unprotected(struct daemon *d, unsigned list, struct env_takes_part *t)
+{
+    for (unsigned i = list * ENV_TAGS; i < (list + 1) * ENV_TAGS && t->n < ENV_TAGS; i++) {
+        const struct env *e = envs_at(d, i);
+        if (e->used && e->kept && !memcmp(&e->nodes, &(struct env_nodes){0}, sizeof e->nodes))
+            envs_tag_unprotected(e, t->envs[t->n++]);
+    }
+}
+
 static void publish_list(struct daemon *d, unsigned list)
 {
     unsigned kind = list ? ENV_RECORD_ALSO_TAKES_PART : ENV_RECORD_TAKES_PART;
@@ -353,6 +369,7 @@ static void publish_list(struct daemon *d, unsigned list)
     add_only_sought(d, list, &t);
     add_only_stopped(d, list, &t);
     add_nodes(d, list, &t);
+    add_unprotected(d, list, &t);
     if (d->envs->published[list].told && t.n == last->n &&
         !memcmp(t.envs, last->envs, sizeof t.envs))
         return;

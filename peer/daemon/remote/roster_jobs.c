@@ -137,7 +137,7 @@ static bool has_gone_to_absent(const struct roster *r, const struct env_nodes *f
 static void note_absent_node(const struct roster *r, const struct env *e,
                              struct provision_survey *s)
 {
-    char node[HV_NAME_MAX], name[CERT_NAME_MAX + 1];
+    char node[HV_NAME_MAX] = "a node that wasn't protected yet", name[CERT_NAME_MAX + 1];
     struct env_nodes found = {0};
     struct vi_id host;
     unsigned number;
@@ -149,7 +149,8 @@ static void note_absent_node(const struct roster *r, const struct env *e,
                              has_gone_to_absent(r, &found, &number, &host)))
         return;
 
-    provision_guest_name(e->def.name, number, node);
+    if (number != ENV_ANY_NODE)
+        provision_guest_name(e->def.name, number, node);
     envs_absent_name(r->arg, &host, name);
     snprintf(s->absent_node, sizeof s->absent_node,
              "%.32s is absent, and %.63s hasn't failed over: see `violin status`", name, node);
