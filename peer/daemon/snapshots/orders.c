@@ -301,6 +301,20 @@ static void take_freezes(const struct order_host *h, const void *bytes, size_t l
     }
 }
 
+static int take_answer(struct order_host *h, const void *bytes, size_t len, char why[WHY])
+{
+    const struct order *o = h->order;
+
+    if (!o->tallied)
+        return take_tally(h, bytes, len, why);
+    if (has_lost_snapshot(h, bytes, len))
+        return vi_fail(VI_ESTATE, why, WHY, "%s has no snapshot `%s` any more", o->subject,
+                       o->name);
+
+    take_freezes(h, bytes, len);
+    return 0;
+}
+
 static void on_answer(void *arg, int err, const void *bytes, size_t len)
 {
     struct order_host *h = arg;
@@ -310,16 +324,14 @@ static void on_answer(void *arg, int err, const void *bytes, size_t len)
 
     _Static_assert(WHY <= sizeof failure.sentence, "it also takes this host's own sentences");
     vi_failure_unpack(&failure, err, bytes, err ? len : 0);
-    if (err)
-        o->reason = o->of_env ? VI_BY_CODE : failure.reason;
-    else if (!o->tallied)
-        err = take_tally(h, bytes, len, why);
-    else if (has_lost_snapshot(h, bytes, len))
-        err = vi_fail(VI_ESTATE, why, WHY, "%s has no snapshot `%s` any more", o->subject, o->name);
-    else
-        take_freezes(h, bytes, len);
+    /* That one host lacks a guest says nothing of where the environment is. */
+    bool reason_holds = err && (!o->of_env || failure.reason == VI_IN_DOUBT);
 
+    if (!err)
+        err = take_answer(h, bytes, len, why);
     if (err && !o->round.err) {
+        o->reason = reason_holds ? failure.reason : VI_BY_CODE;
+
         const char *host = o->of_env && !o->d->stopping ? net_member_name(o->d, &h->id) : "";
         bool named = !strncmp(why, host, strlen(host));
         snprintf(o->why, WHY, "%.80s%s%.400s", named ? "" : host, named ? "" : ": ", why);
