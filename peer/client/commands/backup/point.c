@@ -6,6 +6,8 @@
 #include "peer/base/file.h"
 #include "peer/client/commands/backup/internal.h"
 
+#define UNREADABLE "can't be read, perhaps because the point is gone: see `violin guest points %s`"
+
 bool point_is_named(struct named_point *p, const char *text)
 {
     const char *at = strchr(text, '@');
@@ -66,8 +68,7 @@ static int pass_records(int fd, const struct manifest *m, uint8_t *data, point_s
         if (!file_read_all(fd, head, sizeof head) ||
             backup_record_decode(&r, head, sectors, m->disks.n) ||
             !file_read_all(fd, data, backup_record_bytes(&r)) || r.kind == BACKUP_FAILED)
-            return cli_fail("the point's disks can't be read: see `violin guest points %s`",
-                            m->guest.name);
+            return cli_fail("the point's disks " UNREADABLE, m->guest.name);
         if (r.kind == BACKUP_DONE)
             break;
         err = sink(arg, r, data);
@@ -132,7 +133,7 @@ int point_read_disk(struct cli_client *c, const struct named_point *p, const str
                      &r);
     if (!err &&
         (fcntl(line.fd, F_SETFL, 0) || !read_stream(line.fd, m->disks.disk[i].sectors, disk)))
-        err = cli_fail("the point's disk %s can't be read", manifest_vdev(m, i));
+        err = cli_fail("the point's disk %s " UNREADABLE, manifest_vdev(m, i), m->guest.name);
     cli_disconnect(&line);
     return err;
 }
