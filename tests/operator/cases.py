@@ -142,3 +142,44 @@ def a_protected_guest_is_lost_while_it_migrates(world):
     must(world, first, f"revoke {source.name} --yes")
     clock.sleep(120)
     must(world, next(host for host in world.home if host.name not in (standby, source.name)), "env remove e --force")
+
+
+def fail_with(command, words):
+    assert command.status == 1 and words in command.output, str(command)
+
+
+@case
+def the_only_host_of_protected_nodes_dies_before_they_are_protected(world):
+    clerk, host, _ = world.home
+    create_on(world, host)
+    clock.sleep(5)
+    must(world, clerk, "env protect e --disks")
+    world.lab.cut_power(host)
+    await_log(world, "host1 logs: host2 is dead")
+    fail_with(ended(world, Command(clerk, "env start e")), "host2 is absent")
+
+
+@case
+def an_absent_host_has_only_a_stopped_guest_of_xl(world):
+    clerk, host, _ = world.home
+    create_on(world, clerk)
+    must(world, host, "disk create root 1M")
+    (disk,) = [disk["id"] for disk in call(host.socket, "disk.list", {})["disks"] if disk["name"] == "root"]
+    bridge = wait_for("its bridge", lambda: call(host.socket, "env.show", {"name": "e"})["bridge"])
+    host.sim(f"create name=plain memory=64 maxmem=128 vcpus=1 mac=00:16:3e:00:00:01 bridge={bridge} disk={disk}")
+    wait_for("it takes part", lambda: host.name in hosts_of(clerk, "e"))
+    must(world, host, "guest stop plain")
+    wait_for("it takes no part", lambda: host.name not in hosts_of(clerk, "e"), 120)
+
+    world.lab.cut_power(host)
+    await_log(world, "host1 logs: host2 is dead")
+    fail_with(ended(world, Command(clerk, "env snapshot e s")), "host2 is absent")
+
+
+@case
+def a_host_restarts_during_the_snapshot_of_an_environment(world):
+    clerk, host, _ = world.home
+    create_on(world, host)
+    with answer_lost(world, clerk, "env snapshot e s", "host2 logs: root on host1 orders `snapshot.part`") as command:
+        crash(host)
+    assert ended(world, command).ok or "partial" in command.output, str(command)

@@ -157,6 +157,9 @@ class Observation:
         has, gets = (sorted(interface["mac"] for interface in devices["interfaces"])
                      for devices in (now, now.get("next_start", now)))
         insist(has == gets, f"{name} has the interfaces {has}, and its edit has {gets}")
+        if "boot_mib" in now:
+            text = call(host.socket, "guest.config", {"guest": name})["text"]
+            insist(all(mac in text for mac in has), f"the configuration of {name} lacks one of {has}")
 
     @staticmethod
     def check_writes(host, domain):
