@@ -9,6 +9,7 @@
 
 struct host_reboot {
     struct vi_id guest;
+    uint32_t domid; /* that has shut down */
     char name[HV_NAME_MAX];
     uint64_t kb, extra_kb;
     vi_time since;

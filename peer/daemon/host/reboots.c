@@ -32,6 +32,7 @@ void host_reboot_note(struct daemon *d, const struct hv_guest *g, enum hv_reason
 
     struct host_reboot *r = &h->reboots[h->n_reboots++];
     *r = (struct host_reboot){.guest = g->uuid,
+                              .domid = g->domid,
                               .since = daemon_now(),
                               .extra_kb = g->extra_kb,
                               .kb = g->own_kb > g->target_kb ? g->own_kb : g->target_kb};
@@ -52,7 +53,11 @@ void host_reboots_listed(struct daemon *d)
     for (unsigned i = h->n_reboots; i-- > 0;) {
         const struct host_reboot *r = &h->reboots[i];
         const struct hv_guest *g = domain_of(d, r);
-        if ((g && g->state == HV_RUNNING && h->guests.asked > r->since) ||
+
+        /* The new domain may be in no further list, if a forced stop is waiting for it. */
+        bool is_back =
+            g && g->state == HV_RUNNING && (g->domid != r->domid || h->guests.asked > r->since);
+        if (is_back ||
             daemon_now() - r->since > BACK_WITHIN + (vi_time)(r->kb / KB_A_SECOND) * VI_SEC)
             h->reboots[i] = h->reboots[--h->n_reboots];
     }
