@@ -27,12 +27,16 @@ static void refuse_guests(const struct protection_survey *s, const struct env *e
               e->def.name, text);
 }
 
-/* Answers the call if a host of another domain takes part. Its guests' names aren't known here. */
-static bool refuse_foreign(struct daemon *d, struct rpc_call *call, const struct env *e)
+/* Answers the call if a host of another domain takes part. It goes on doing so for some seconds
+ * after its last guest has left, which a command waits for. */
+static bool refuse_foreign(const struct roster *r, struct rpc_call *call, const struct env *e)
 {
+    struct daemon *d = r->arg;
+    bool have_left = !r->n_rows && !roster_first_missing(r);
+
     for (unsigned i = 0; i < e->n_participants; i++)
         if (net_is_foreign(d, &e->participants[i])) {
-            rpc_error(call, VI_EUNSUPPORTED,
+            rpc_error(call, have_left ? VI_EAGAIN : VI_EUNSUPPORTED,
                       "%s can't be protected while it has guests in another domain, as on %s: use "
                       "`violin env move %s %s` there. If they have only just left, try again",
                       e->def.name, net_member_name(d, &e->participants[i]), e->def.name,
@@ -142,7 +146,7 @@ static void on_hosts_abroad(struct roster *r)
     else if (partly && !e->protection.on)
         rpc_error(plan->call, VI_EAGAIN, "%s %s, and may have guests of it: try again in a moment",
                   partly->domain, roster_reply_text(partly->reply));
-    else if (!refuse_foreign(plan->d, plan->call, e))
+    else if (!refuse_foreign(r, plan->call, e))
         protection_survey(plan);
 }
 
@@ -181,7 +185,7 @@ static void protect(struct daemon *d, struct rpc_call *call, const struct guest_
                   (unsigned)witnesses);
     else if (envs_may_protect(d, e, why, sizeof why))
         rpc_error(call, VI_EAUTH, "%s", why);
-    else if (!refuse_foreign(d, call, e) && !refuse_undecided(d, call, e))
+    else if (!refuse_undecided(d, call, e))
         ask_abroad(&plan, e);
 }
 
