@@ -335,8 +335,9 @@ static void print_env(const msgpack_object *r)
         printf("\nWhat its latest moves have gained\n");
     for (const msgpack_object *g = NULL; cli_each(cli_get(r, "gains"), &g);)
         cli_line(12, "  %s  %s", cli_shown(g, "at", CLI_TIME), cli_text(g, "text"));
-    printf("%s",
-           cli_length(o) ? "\nLatest decisions here\n" : "\nNothing was decided about it here.\n");
+    printf("%s", cli_length(o) ? "\nLatest decisions here\n"
+                               : "\nThis host has decided nothing about it. `violin history --all` "
+                                 "has the decisions of all hosts.\n");
     for (const msgpack_object *d = NULL; cli_each(o, &d);)
         printf("  %s  %s\n", cli_shown(d, "at", CLI_TIME), cli_text(d, "text"));
     cli_table_below(r, "moves", cli_move_fields);

@@ -2,6 +2,7 @@
  * those hosts may do here. */
 #include "peer/daemon/federation/internal.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -647,7 +648,7 @@ const char *federation_refuses_env(struct daemon *d, const struct env *e, const 
     }
     if ((double)s->cpu_pct < (double)s->cpu_used_pct + pct) {
         snprintf(out, cap, "it has %.0f %% of a CPU free, %.0f are needed",
-                 (double)s->cpu_pct - (double)s->cpu_used_pct, pct);
+                 fmax(0, (double)s->cpu_pct - (double)s->cpu_used_pct), pct);
         return out;
     }
     return NULL;

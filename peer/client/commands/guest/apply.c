@@ -261,6 +261,16 @@ static void print_as_json(const struct wanted *w, const struct outcome *is, int 
     putchar('}');
 }
 
+/* An error of the peer, such as a missing right, doesn't say which of the files it is about. */
+static void name_failed_file(const struct wanted *w)
+{
+    char why[CLI_TEXT_MAX] = "";
+
+    (void)cli_latest_error(why, sizeof why);
+    if (!strstr(why, w->config.source))
+        fprintf(stderr, "violin: warning: %s isn't applied to %s\n", w->config.source, w->name);
+}
+
 static int apply_one(struct cli_client *c, const struct args *a, struct wanted *w)
 {
     struct outcome is = {.uuid = ""};
@@ -275,6 +285,8 @@ static int apply_one(struct cli_client *c, const struct args *a, struct wanted *
     if (!err)
         err = (is.uuid[0] ? edit : create)(&line, a, w, &is, &r);
 
+    if (err == CLI_FAILED && !a->json && !is.is_changed)
+        name_failed_file(w);
     cli_note_change(c, is.is_changed);
     if (a->json)
         print_as_json(w, &is, err);
