@@ -116,10 +116,11 @@ class Disagreement(Abroad):
 
 
 class Unknown(OfLane):
-    """A host of the other domain hasn't heard that the environment may be there."""
+    """A host of the other domain hasn't heard that the environment may be there, or is just hearing the opposite."""
 
     def has_cause(self):
-        return self.follows("env allow", "env create")
+        return self.follows("env allow", "env create", "env deny") or self.is_allowed_abroad() and self.follows(
+            "env remove")
 
     def remains(self):
         return any("away" in shown(host, self.env).get("allowed", ()) for host in self.world.home) and not all(

@@ -4,6 +4,7 @@ from pathlib import Path
 
 import edit_actions
 from action import Action
+from aftermath import Disagreement, Moves, OutOfTouch, Unknown
 from command import Command
 from guest_actions import GUESTS_MOST
 from model import HOME, Guest, require
@@ -66,8 +67,9 @@ class Apply(edit_actions.Edit):
 @explains("isn't created, since it may be on")
 def a_host_that_may_have_it_is_away(case):
     """A host abroad counts as having guests as soon as it has reserved room for some."""
-    is_a_move_on = any(action.kind == "env move" for lane in case.action.lane.world.lanes for action in lane.round)
-    return case.is_a("guest apply") and (outage(case) or is_a_move_on)
+    is_unsettled_abroad = (case.meets(Moves) or case.meets(OutOfTouch) or case.meets_in_any_lane(Unknown)
+                           or case.meets_in_any_lane(Disagreement))
+    return case.is_a("guest apply") and (outage(case) or is_unsettled_abroad and "away" in case.command.error)
 
 
 @explains("no guest `[0-9a-f-]{36}`")

@@ -183,3 +183,27 @@ def a_host_restarts_during_the_snapshot_of_an_environment(world):
     with answer_lost(world, clerk, "env snapshot e s", "host2 logs: root on host1 orders `snapshot.part`") as command:
         crash(host)
     assert ended(world, command).ok or "partial" in command.output, str(command)
+
+
+@case
+def a_forced_stop_meets_a_reboot_at_any_instant(world):
+    """The guest must not count as rebooting afterwards."""
+    host = world.home[0]
+    create_on(world, host)
+    for milliseconds in range(200, 400, 5):
+        reboot = Command(host, "guest reboot e-1")
+        clock.sleep(milliseconds / 1000)
+        must(world, host, "guest stop e-1 --force")
+        ended(world, reboot)
+        must(world, host, "guest add-disk e-1 1M --name spare")
+        must(world, host, "disk detach spare")
+        must(world, host, "disk remove spare --force")
+        must(world, host, "guest start e-1")
+
+
+@case
+def an_environment_is_protected_as_soon_as_it_has_come_home(world):
+    move_abroad(world, "e")
+    clock.sleep(LEASE)
+    must(world, world.home[0], "env move e home")
+    must(world, world.home[0], "env protect e --disks")

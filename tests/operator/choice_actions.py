@@ -1,12 +1,13 @@
 """Protection and replicas that cover only chosen guests."""
 import collections
+import contextlib
 
 import replica_actions
 from action import Action
 from model import require
 from observe import insist
 from refusals import explains, outage
-from stage import call
+from stage import UNREACHABLE, call
 
 # `left_out` and `covered` have UUIDs, so they follow renames. Later guests are in neither.
 Choice = collections.namedtuple("Choice", "left_out covered")
@@ -43,9 +44,10 @@ class ProtectSome(Action):
 
     def has_effect(self):
         if self.command.ok and not self.lane.mishaps() and not self.lane.pending:
-            uuids = uuids_of(self.lane)
-            self.lane.choice = Choice(*({uuids.get(name) for name in names}
-                                        for names in (self.left_out, self.guests - self.left_out)))
+            with contextlib.suppress(*UNREACHABLE):  # A mishap may begin just now.
+                uuids = uuids_of(self.lane)
+                self.lane.choice = Choice(*({uuids.get(name) for name in names}
+                                            for names in (self.left_out, self.guests - self.left_out)))
         return self.command.ok
 
     def apply(self, state):

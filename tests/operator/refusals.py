@@ -64,6 +64,10 @@ class Case:
         lane = self.action.lane
         return {**lane.world.conditions, **lane.conditions}[condition].held_during(self.command)
 
+    def meets_in_any_lane(self, condition):
+        return any(lane.conditions[condition].held_during(self.command) for lane in self.action.lane.world.lanes
+                   if lane.conditions)
+
     def during(self, *kinds):
         return any(mishap.is_a(*kinds) for mishap in self.mishaps)
 
