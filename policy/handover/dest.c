@@ -249,7 +249,9 @@ static void renewed(struct handovers *s, vi_time now, struct handover *h)
 /* The source has no record of this migration. */
 static void unknown_there(struct handovers *s, vi_time now, struct handover *h)
 {
-    if (h->state == HANDOVER_DEST_RESTORED || h->state == HANDOVER_DEST_COMPLETE) {
+    if (h->state == HANDOVER_DEST_RESERVED || h->state == HANDOVER_DEST_READY) {
+        dest_abort(s, now, h, "the source has no record of this migration");
+    } else if (h->state == HANDOVER_DEST_RESTORED || h->state == HANDOVER_DEST_COMPLETE) {
         h->undecided = true;
         snprintf(h->why, sizeof h->why,
                  "the source has lost its journal: check whether the guest runs there, then use "
@@ -679,6 +681,8 @@ void dest_tick(struct handovers *s, vi_time now, struct handover *h)
     case HANDOVER_DEST_RESERVED:
         if (now >= h->until)
             let_go(s, now, h, "the lease ran out");
+        else /* an early ABORT is sent only once, and may even overtake its OFFER */
+            handover_send(s, h, MSG_ASK);
         break;
     case HANDOVER_DEST_READY:
         if (now >= h->until)

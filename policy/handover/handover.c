@@ -298,7 +298,7 @@ static void message(struct handovers *s, vi_time now, const struct handover_even
             handover_reply(s, &ev->peer, &m.id, MSG_REFUSE);
         else if (m.kind == MSG_ABORT || m.kind == MSG_ASK || m.kind == MSG_GO ||
                  m.kind == MSG_RESTORED || m.kind == MSG_RUNNING || m.kind == MSG_ABORTED ||
-                 m.kind == MSG_SYNCED || m.kind == MSG_COMPLETE)
+                 m.kind == MSG_SYNCED || m.kind == MSG_COMPLETE || m.kind == MSG_READY)
             handover_reply(s, &ev->peer, &m.id, MSG_UNKNOWN);
         return;
     }

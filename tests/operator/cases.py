@@ -207,3 +207,17 @@ def an_environment_is_protected_as_soon_as_it_has_come_home(world):
     clock.sleep(LEASE)
     must(world, world.home[0], "env move e home")
     must(world, world.home[0], "env protect e --disks")
+
+
+@case
+def the_source_forgets_a_migration_for_which_its_destination_is_ready(world):
+    source, _, destination = world.home
+    create_on(world, source)
+    world.lab.set_network(delay_ms=300)
+    command = Command(source, "migrate e-1 host3")
+    await_log(world, "e-1 from host1: ready")
+    world.lab.set_network(delay_ms=2)
+    crash(source)
+    ended(world, command)
+    wait_for("the destination has let go", lambda: not call(destination.socket, "status", {})["handovers"]["active"], 10)
+    must(world, source, "migrate e-1 host3")
