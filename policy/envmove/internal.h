@@ -195,7 +195,7 @@ struct envmove_lead_host {
 };
 
 struct envmove_lead {
-    bool used, over, by_operator, moved_any;
+    bool used, over, by_operator, is_cancelled, moved_any;
     /* the environment has more guests than one move takes, so another move follows */
     bool more;
     bool incomplete;   /* a host didn't tell which guests it has */

@@ -215,11 +215,13 @@ static void giving_back(struct envmoves *s, vi_time now, struct envmove_lead *l)
 int envmove_lead_cancel(struct envmoves *s, vi_time now, const struct vi_id *id)
 {
     struct envmove_lead *l = envmove_lead_find(s, id);
+    if (l && l->is_cancelled)
+        return 0; /* the question has come twice */
     if (!l || l->over)
         return VI_ENOTFOUND;
     if (l->phase == LEAD_GOING || l->phase == LEAD_TAKING_OVER)
         return VI_ESTATE;
-    l->by_operator = true;
+    l->by_operator = l->is_cancelled = true;
     give_back(s, now, l, LEAD_REFUSED, "cancelled by an operator");
     return 0;
 }

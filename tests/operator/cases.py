@@ -221,3 +221,23 @@ def the_source_forgets_a_migration_for_which_its_destination_is_ready(world):
     ended(world, command)
     wait_for("the destination has let go", lambda: not call(destination.socket, "status", {})["handovers"]["active"], 10)
     must(world, source, "migrate e-1 host3")
+
+
+@case
+def the_answer_to_the_cancellation_of_a_move_is_lost(world):
+    representative, clerk, _ = world.home
+    create_on(world, representative)
+    must(world, clerk, "env allow e away")
+    wait_for("the other domain knows it", lambda: all(hosts_of(host, "e") for host in world.away))
+    move = Command(clerk, "env move e away")
+    await_log(world, "asking the hosts")
+    clock.sleep(0.1)
+    (operation,) = [entry["id"] for entry in call(clerk.socket, "operation.list", {}) if entry["kind"] == "env.move"]
+
+    cut = [(clerk, other) for other in world.lab.hosts if other is not clerk]
+    world.lab.cut(cut, True)
+    command = Command(clerk, f"operation cancel {operation}")
+    await_log(world, "refused: cancelled by an operator")
+    world.lab.cut(cut, False)
+    assert ended(world, command).ok, str(command)
+    fail_with(ended(world, move), "cancelled")
