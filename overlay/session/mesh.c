@@ -298,12 +298,15 @@ static int on_send(struct mesh *m, vi_time now, const struct mesh_event *ev)
     return err;
 }
 
-static int on_close(struct mesh *m, const struct vi_id *id)
+static int on_close(struct mesh *m, vi_time now, const struct mesh_event *ev)
 {
-    struct mesh_peer *p = mesh_peer_get(m, id);
+    struct mesh_peer *p = mesh_peer_get(m, &ev->close.peer);
 
     if (!p)
         return VI_ENOTFOUND;
+    if (ev->close.is_welcome && (p->cur || p->next))
+        m->released[m->next_released++ % MESH_RELEASED] =
+            (struct mesh_released){p->addr, now + MESH_REJECT_AFTER};
     if (p->up || p->half.on)
         mesh_peer_down(m, p, MESH_DOWN_CLOSED, 0);
     mesh_peer_free(m, p);
@@ -368,7 +371,7 @@ int mesh_step(struct mesh *m, vi_time now, const struct mesh_event *ev)
         return 0;
     case MESH_EV_CONNECT: return on_connect(m, now, ev);
     case MESH_EV_SEND: return on_send(m, now, ev);
-    case MESH_EV_CLOSE: return on_close(m, &ev->close.peer);
+    case MESH_EV_CLOSE: return on_close(m, now, ev);
     case MESH_EV_SET_ADDR: return on_set_addr(m, now, ev);
     case MESH_EV_USED:
         mesh_on_used(m, now, ev->used.local, ev->used.sent, ev->used.received, &ev->used.from);

@@ -33,6 +33,7 @@
 #define MESH_COOKIE_LIFE    (120 * VI_SEC)
 #define MESH_ADMISSION_LIFE (30 * VI_SEC)
 /* a peer's MESH_UNKNOWN is obeyed no more often than this */
+#define MESH_RELEASED     64
 #define MESH_HINT_GAP     (3 * VI_SEC)
 #define MESH_EFFECTS      4096            /* most datagrams and deliveries that may wait */
 #define MESH_TRY_AGAIN    (100 * VI_MSEC) /* when something that found no memory is tried again */
@@ -232,6 +233,11 @@ struct mesh {
     vi_time cookie_born, load_since, hints_since;
     uint32_t load, load_before, hints_out, hints_in;
     struct mesh_source source[MESH_SOURCES];
+    struct mesh_released {
+        struct mesh_addr addr;
+        vi_time until;         /* its session ends there, too */
+    } released[MESH_RELEASED]; /* the latest peers that were closed, and are welcome */
+    unsigned next_released;
     struct mesh_node *first, **last, *taken, *spare;
     unsigned spares;
     size_t waiting;

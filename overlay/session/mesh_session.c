@@ -277,8 +277,11 @@ static void deliver(struct mesh *m, struct mesh_peer *p, const uint8_t *plain, s
 }
 
 /* Is this an address where a peer that we know was seen, or may be tried? */
-static bool known_address(const struct mesh *m, const struct mesh_addr *a)
+static bool known_address(const struct mesh *m, vi_time now, const struct mesh_addr *a)
 {
+    for (const struct mesh_released *r = m->released; r < m->released + MESH_RELEASED; r++)
+        if (now < r->until && mesh_addr_equal(&r->addr, a))
+            return true;
     for (size_t i = 0; i < m->npeers; i++)
         if (mesh_addr_equal(&m->peers[i]->addr, a))
             return true;
@@ -300,7 +303,7 @@ static void say_unknown(struct mesh *m, vi_time now, const struct mesh_addr *fro
     if (m->hints_out >= 64)
         return;
     m->hints_out++; /* counted even if nothing is sent, because the search costs time, too */
-    if (!known_address(m, from))
+    if (!known_address(m, now, from))
         return;
     m->n.hints_sent++;
     put_le(out + 4, 4, h->receiver);

@@ -91,8 +91,10 @@ void federation_drop_host(struct daemon *d, struct federation_host *h)
 {
     struct gossip_event forget = {.kind = GOSSIP_EV_FORGET, .peer = h->id};
     if (!h->absent) {
+        bool is_trusted = federation_find(d, h->cert.domain) && !federation_gone(d, &h->id);
+
         if (d->mesh)
-            mesh_io_forget(d->mesh, &h->id);
+            (is_trusted ? mesh_io_release : mesh_io_forget)(d->mesh, &h->id);
         (void)gossip_step(d->gossip, daemon_now(), &forget);
     }
     h->absent = true;

@@ -254,7 +254,7 @@ static void redirect(struct daemon *d, const struct vi_id *to)
         return;
     calls_tell(d->calls, to, CALL_REDIRECT, b, len);
     if (!federation_needs_session(d, to))
-        mesh_io_forget(d->mesh, to);
+        mesh_io_release(d->mesh, to);
 }
 
 /* Is it a host at which this one looks for that domain's representative? */
@@ -369,7 +369,7 @@ static void forget_seed(struct daemon *d, const struct seed *s, const struct vi_
         return;
     (void)gossip_step(d->federation->gossip, daemon_now(), &ev);
     if (!federation_needs_session(d, &ev.peer))
-        mesh_io_forget(d->mesh, &ev.peer);
+        mesh_io_release(d->mesh, &ev.peer);
 }
 
 /* Once a domain's representative is found, its other hosts aren't asked again until that one is

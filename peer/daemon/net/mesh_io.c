@@ -269,6 +269,13 @@ int mesh_io_connect(struct mesh_io *m, const struct vi_id *peer, const uint8_t *
     return mesh_step(m->core, now_of(), &ev);
 }
 
+void mesh_io_release(struct mesh_io *m, const struct vi_id *peer)
+{
+    struct mesh_event ev = {.kind = MESH_EV_CLOSE, .close = {*peer, .is_welcome = true}};
+
+    mesh_step(m->core, now_of(), &ev);
+}
+
 void mesh_io_forget(struct mesh_io *m, const struct vi_id *peer)
 {
     struct mesh_event ev = {.kind = MESH_EV_CLOSE};

@@ -68,6 +68,9 @@ void mesh_io_mute(struct mesh_io *m);
 /* Sends an echo: echo.h. */
 void mesh_io_echo(struct mesh_io *m, const struct mesh_addr *to, const uint8_t nonce[ECHO_NONCE]);
 void mesh_io_forget(struct mesh_io *m, const struct vi_id *peer);
+/* The same for a peer that is still trusted. If it uses the session, it is told to make a new one.
+ */
+void mesh_io_release(struct mesh_io *m, const struct vi_id *peer);
 /* Takes a datagram that arrived at the data path's sockets and isn't for it. */
 void mesh_io_datagram(struct mesh_io *m, const struct mesh_addr *from, const void *data,
                       size_t len);

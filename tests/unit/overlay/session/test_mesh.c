@@ -176,6 +176,21 @@ static void told_of(struct node *who, struct node *a)
     cut = false;
 }
 
+static void test_a_welcome_peer_hears_that_its_session_is_closed(void **state)
+{
+    (void)state;
+    connect_to(A, B);
+    send_text(A, B, "x");
+    run(5 * VI_SEC);
+    step(B, &(struct mesh_event){.kind = MESH_EV_CLOSE, .close = {A->id, .is_welcome = true}});
+
+    send_text(A, B, "lost");
+    run(VI_SEC);
+    send_text(A, B, "y");
+    run(VI_SEC);
+    assert_int_equal(B->delivered, 2);
+}
+
 static void test_restart_heals(void **state)
 {
     vi_time began;
@@ -541,6 +556,7 @@ int main(void)
         T(test_rekey_by_count),
         T(test_simultaneous),
         T(test_restart_heals),
+        T(test_a_welcome_peer_hears_that_its_session_is_closed),
         T(test_silent_restart),
         T(test_idle_and_keepalive),
         T(test_clock_was_ahead),
