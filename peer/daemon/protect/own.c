@@ -183,6 +183,11 @@ static void begin_protection(struct protected_guest *pg, const struct found_gues
     if (host_guest_for(pg->d, &g->uuid) < SETTLED_MS || !p->fence_known || p->fence.orphans)
         return;
 
+    /* One that ends before it is described could be started neither by Violin nor as a guest of
+     * `xl`. */
+    if (!g->kept && guest_status(pg->d->keeper, &g->uuid).view.stops)
+        return;
+
     if (!g->kept) {
         guests_keep(pg->d, g->listed);
     } else if (guests_has_followed(pg->d, g->kept, g->listed) && protected_follow(pg)) {
