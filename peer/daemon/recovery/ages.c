@@ -231,6 +231,8 @@ enum trouble {
 struct troubles {
     unsigned n;
     char text[TROUBLES][WARNING_TEXT];
+    char environments[WARNING_TEXT / 4]; /* whose replicas have any */
+    unsigned n_environments;
 };
 
 __attribute__((format(printf, 3, 4))) static void add_trouble(struct troubles *t, enum trouble kind,
@@ -301,9 +303,15 @@ void recovery_watch_ages(struct daemon *d)
         check_all(d, daemon_now());
 
     for (const struct replication *all = NULL; (all = replicas_next(d, all));) {
+        unsigned before = t.n;
+
         look_at_environment(d, all, &t);
         LIST_FOREACH (r, &all->replicas, link)
             look_at(d, r, &t);
+        if (t.n > before) {
+            t.n_environments++;
+            vi_text_item(t.environments, sizeof t.environments, ", ", "%s", all->is.name);
+        }
     }
     forget_unseen(d);
     replicas_each_served(d, look_at_served, &t);
@@ -314,9 +322,10 @@ void recovery_watch_ages(struct daemon *d)
     while (t.n && !t.text[gravest][0])
         gravest++;
     if (t.n > 1)
-        vi_text_add(t.text[gravest], WARNING_TEXT,
-                    gravest == UNRECOVERABLE ? " (`violin env recover --check` shows more)"
-                                             : " (`violin env replicas` shows more)");
+        vi_text_add(t.text[gravest], WARNING_TEXT, " (`violin env %s` shows more%s%s)",
+                    gravest == UNRECOVERABLE ? "recover --check" : "replicas",
+                    t.n_environments > 1 ? ", for " : "",
+                    t.n_environments > 1 ? t.environments : "");
     daemon_warn(d, WARN_REPLICA, t.n ? "%s" : NULL, t.text[gravest]);
 }
 
