@@ -5,7 +5,7 @@ import re
 from stage import Program, clock
 
 LONGEST = 330  # seconds; `env move` may wait for four minutes
-REMARKS = re.compile("^violin: warning: |; waiting for it")
+REMARKS = re.compile("^violin: warning: |; waiting for it|, where the others are$")
 
 
 class Command:

@@ -559,7 +559,7 @@ def the_other_domain_has_not_heard_of_it(case):
     return case.meets(Unknown)
 
 
-@explains("away,? (which )?has hosts that can't be asked")
+@explains("away,? (which |may have guests of it and )?has hosts that can't be asked")
 def a_host_has_not_heard_where_they_have_arrived(case):
     """A move that has failed may have left a lease there."""
     awaits_hosts = case.is_a("env start", "env stop", "env apply", "env remove", "env protect")

@@ -185,8 +185,8 @@ def it_was_put_off_for_a_minute(case):
 
 
 @refusals.explains("offers no round of it")
-def its_host_has_just_begun_again(case):
-    return case.is_a(Round.kind) and case.during("power cut", "restart")
+def its_host_has_just_begun_again_or_is_cut_off(case):
+    return case.is_a(Round.kind) and refusals.outage(case)
 
 
 @refusals.explains("the environment was removed", "doesn't know the environment")

@@ -66,7 +66,7 @@ static bool add_guest(char line[LINE], const msgpack_object *g)
         (void)cli_get_text(g, "why", far, sizeof far);
 
     snprintf(one, sizeof one, "%s%s is %s%s%s", strchr(line, ';') ? ", " : "; ",
-             cli_text(g, "name"), state, far[0] ? " " : "", far);
+             cli_text(g, "name"), state[0] ? state : "being looked for", far[0] ? " " : "", far);
     if (strlen(line) + strlen(one) > most)
         return false;
 
