@@ -49,6 +49,13 @@ def create_on(world, host, guest="e-1"):
         must(world, first, f"migrate {guest} {host.name}")
 
 
+def create_with_xl(world, host):
+    must(world, host, "disk create root 1M")
+    (disk,) = [disk["id"] for disk in call(host.socket, "disk.list", {})["disks"] if disk["name"] == "root"]
+    bridge = wait_for("its bridge", lambda: call(host.socket, "env.show", {"name": "e"})["bridge"])
+    host.sim(f"create name=plain memory=64 maxmem=128 vcpus=1 mac=00:16:3e:00:00:01 bridge={bridge} disk={disk}")
+
+
 def await_log(world, text):
     """Returns within a millisecond after a host has logged that."""
     world.journal.flush()
@@ -163,10 +170,7 @@ def the_only_host_of_protected_nodes_dies_before_they_are_protected(world):
 def an_absent_host_has_only_a_stopped_guest_of_xl(world):
     clerk, host, _ = world.home
     create_on(world, clerk)
-    must(world, host, "disk create root 1M")
-    (disk,) = [disk["id"] for disk in call(host.socket, "disk.list", {})["disks"] if disk["name"] == "root"]
-    bridge = wait_for("its bridge", lambda: call(host.socket, "env.show", {"name": "e"})["bridge"])
-    host.sim(f"create name=plain memory=64 maxmem=128 vcpus=1 mac=00:16:3e:00:00:01 bridge={bridge} disk={disk}")
+    create_with_xl(world, host)
     wait_for("it takes part", lambda: host.name in hosts_of(clerk, "e"))
     must(world, host, "guest stop plain")
     wait_for("it takes no part", lambda: host.name not in hosts_of(clerk, "e"), 120)
@@ -241,3 +245,19 @@ def the_answer_to_the_cancellation_of_a_move_is_lost(world):
     world.lab.cut(cut, False)
     assert ended(world, command).ok, str(command)
     fail_with(ended(world, move), "cancelled")
+
+
+@case
+def a_guest_of_xl_has_stopped_before_any_round_from_abroad(world):
+    """Its host has no other guest of the environment, and must be asked all the same."""
+    clerk, host, _ = world.home
+    receiver = world.away[0]
+    create_on(world, clerk)
+    create_with_xl(world, host)
+    wait_for("it takes part", lambda: host.name in hosts_of(clerk, "e"))
+    must(world, host, "guest stop plain")
+    must(world, clerk, "env allow e away --replicas")
+    clock.sleep(60)
+
+    must(world, receiver, "env replicate e --every 10s")
+    wait_for("the receiver names it", lambda: "plain" in str(call(receiver.socket, "status", {})["warnings"]))

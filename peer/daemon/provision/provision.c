@@ -568,10 +568,12 @@ static bool is_sought(struct daemon *d, const struct env *e)
 {
     const struct kept_guest *g;
 
-    for (unsigned pos = 0; envs_is_read_abroad(e) && (g = keeper_next(d->keeper, &pos));)
-        if (vi_id_equal(&g->is.env, &e->def.id) && g->is.want != WANT_NOTHING &&
-            g->is.want != WANT_REMOVE)
+    for (unsigned pos = 0; envs_is_read_abroad(e) && (g = keeper_next(d->keeper, &pos));) {
+        bool is_kept = g->is.want != WANT_NOTHING && g->is.want != WANT_REMOVE;
+
+        if (vi_id_equal(&g->is.env, &e->def.id) && (is_kept || g->is.origin == ORIGIN_XL))
             return true;
+    }
     return false;
 }
 
