@@ -263,10 +263,13 @@ class RemoveRule(Setting):
         self.alone()
         require(state.rules)
         self.on = self.pick(HOME)
-        rule = self.pick(call(self.lane.world.hosts[self.on].socket, "env.rules", {"name": self.env})["rules"])
+        rules = call(self.lane.world.hosts[self.on].socket, "env.rules", {"name": self.env})["rules"]
+        rule = self.pick(rules)
         self.key = rule_key(rule)
+        self.has_twin = sum(rule_key(other) == self.key for other in rules) > 1  # for a node that was made again
         return f"env rule {self.env} --remove {rule['number']}"
 
     def apply(self, state):
-        state.settings.pop(self.key, None)
-        state.rivals.pop(self.key, None)
+        if not self.has_twin:
+            state.settings.pop(self.key, None)
+            state.rivals.pop(self.key, None)
