@@ -261,3 +261,22 @@ def a_guest_of_xl_has_stopped_before_any_round_from_abroad(world):
 
     must(world, receiver, "env replicate e --every 10s")
     wait_for("the receiver names it", lambda: "plain" in str(call(receiver.socket, "status", {})["warnings"]))
+
+
+@case
+def a_host_dies_just_after_it_has_removed_a_protected_guest(world):
+    """No standby may offer to start it."""
+    clerk, host, third = world.home
+    create_on(world, clerk)
+    must(world, host, f"guest backup e-1 {world.lab.dir}/e-1.tar")
+    must(world, host, f"guest restore {world.lab.dir}/e-1.tar host2 --name copy --env e")
+    must(world, host, "guest start copy")
+    must(world, clerk, "env protect e --disks --wait")
+    must(world, host, "guest stop copy")
+    clock.sleep(5)
+
+    must(world, host, "guest remove copy --yes")
+    world.lab.cut_power(host)
+    clock.sleep(60)
+    for other in clerk, third:
+        assert not ended(world, Command(other, "guest start copy")).ok

@@ -496,7 +496,6 @@ int keeper_order_start(struct keeper *k, struct kept_guest *g)
     g->is.boot = (struct vi_id){0}; /* so the next process goes on with it */
     keeper_new_start(g);
     g->starting = g->ordered = g->attended = true;
-    g->edit_refusal[0] = '\0';
     g->turn.queued = false;
     keeper_say(g, REASON_NONE, "");
     g->again = k->due = 0;

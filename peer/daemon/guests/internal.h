@@ -99,6 +99,9 @@ struct guest_record guests_made_record(const struct hv_description *desc,
 /* rpc.c. If it returns false, the call has its error. */
 bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g);
 
+/* remove.c */
+void guests_forget_and_answer(struct daemon *d, struct rpc_call *call, struct kept_guest *g);
+
 /* set.c */
 extern const char *const guests_action_names[HV_ACT_PRESERVE + 1];
 

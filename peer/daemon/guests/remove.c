@@ -4,8 +4,24 @@
 
 #include "peer/base/err.h"
 
+/* A guest that was forgotten, until no standby could start it any more. */
+struct forgetting {
+    struct daemon *d;
+    struct rpc_call *call;
+    struct guest_record was;
+    struct guest_wait wait;
+};
+
+static void put_unconfirmed(struct vi_writer *w, enum guest_spread how)
+{
+    if (how == SPREAD_DONE)
+        return;
+    put_array_of(w, "warnings", 1);
+    vi_write_str(w, GUEST_UNCONFIRMED);
+}
+
 static void answer(struct daemon *d, struct rpc_call *call, const struct guest_record *g,
-                   bool removed)
+                   bool removed, enum guest_spread how)
 {
     struct hv_description desc;
 
@@ -13,6 +29,7 @@ static void answer(struct daemon *d, struct rpc_call *call, const struct guest_r
     put_text(w, "name", g->name);
     put_uuid(w, "uuid", &g->uuid);
     put_bool(w, "removed", removed);
+    put_unconfirmed(w, how);
     put_array(w, "disks");
     for (unsigned i = 0, n = guest_described(g, &desc) ? desc.n_disks : 0; i < n; i++) {
         const struct disk_info *k =
@@ -59,6 +76,42 @@ static bool remove_made(struct daemon *d, struct rpc_call *call, struct kept_gue
     return true;
 }
 
+static void forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g,
+                   void (*done)(void *arg, enum guest_spread how))
+{
+    struct forgetting *f = rpc_state(call, sizeof *f);
+    if (!f)
+        return;
+
+    *f = (struct forgetting){d, call, g->is, {.guest = g->is.uuid, .done = done, .arg = f}};
+    if (!guests_forget(d, call, g))
+        return;
+    if (host_guest_protected(d, &f->was.uuid))
+        guests_await_standby(d, &f->wait);
+    else
+        done(f, SPREAD_DONE);
+}
+
+static void on_forgotten(void *arg, enum guest_spread how)
+{
+    const struct forgetting *f = arg;
+
+    put_unconfirmed(rpc_begin_map(f->call), how);
+    rpc_end(f->call);
+}
+
+void guests_forget_and_answer(struct daemon *d, struct rpc_call *call, struct kept_guest *g)
+{
+    forget(d, call, g, on_forgotten);
+}
+
+static void on_removed(void *arg, enum guest_spread how)
+{
+    const struct forgetting *f = arg;
+
+    answer(f->d, f->call, &f->was, true, how);
+}
+
 void guests_do_remove(struct daemon *d, struct rpc_call *call)
 {
     uint64_t check = 0;
@@ -68,6 +121,8 @@ void guests_do_remove(struct daemon *d, struct rpc_call *call)
         return;
 
     struct guest_record was = m.record->is;
-    if (check || (was.origin == ORIGIN_MADE ? remove_made : guests_forget)(d, call, m.record))
-        answer(d, call, &was, !check);
+    if (!check && was.origin != ORIGIN_MADE)
+        forget(d, call, m.record, on_removed);
+    else if (check || remove_made(d, call, m.record))
+        answer(d, call, &was, !check, SPREAD_DONE);
 }

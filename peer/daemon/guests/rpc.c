@@ -518,8 +518,7 @@ void guests_do_forget(struct daemon *d, struct rpc_call *call)
         return;
     }
 
-    if (guests_forget(d, call, m.record))
-        rpc_answer_nothing(call);
+    guests_forget_and_answer(d, call, m.record);
 }
 
 /* ---- a guest's file ---- */

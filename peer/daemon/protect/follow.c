@@ -198,9 +198,13 @@ bool protect_is_outdated(struct daemon *d, const struct vi_id *guest)
 {
     struct protected_guest *pg = protected_find(d, guest);
     struct kept_guest *kept = keeper_find(d->keeper, guest);
+    struct found_guest found;
     struct survive_view v;
 
     if (pg && find_own_replica(d, guest, &v)) {
+        if (!host_find_by_id(d, guest, &found)) /* an operator has removed it */
+            return !protect_interrupt(d, guest);
+
         bool is_founded = v.entry->n_voters > 0;
         return !protected_follow(pg) ||
                (is_founded && !(v.entry->recipe == pg->hash && v.recipe_has_spread));

@@ -211,6 +211,7 @@ int cli_guest_remove(struct cli_client *c, struct args *a)
         return err;
     if (a->json)
         cli_json(&r, true);
+    cli_print_doubts(&r);
     err = cli_ended(c, cli_await(c, NULL, NULL, &r));
 
     if (!err && !a->json)

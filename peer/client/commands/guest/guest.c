@@ -144,6 +144,7 @@ static int do_forget(struct cli_client *c, struct args *a)
 
     if ((err = cli_call(c, "guest.forget", CLI_PARAM("guest", a->arg[0]), &r)))
         return err;
+    cli_print_doubts(&r);
     if (a->json)
         cli_json(&r, true);
     else
