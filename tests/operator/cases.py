@@ -279,4 +279,4 @@ def a_host_dies_just_after_it_has_removed_a_protected_guest(world):
     world.lab.cut_power(host)
     clock.sleep(60)
     for other in clerk, third:
-        assert not ended(world, Command(other, "guest start copy")).ok
+        fail_with(ended(world, Command(other, "guest start copy")), "no guest")

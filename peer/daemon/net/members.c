@@ -36,7 +36,7 @@ const char *net_member_name(struct daemon *d, const struct vi_id *peer)
         snprintf(name, sizeof name, "%s", gone->name);
     else if ((foreign = d->net->hooks->foreign.name(d, peer)))
         snprintf(name, sizeof name, "%s", foreign);
-    else if (d->mesh && net_foreign(d, peer, &c))
+    else if (d->mesh && net_foreign(d, peer, &c) && c.host[0]) /* a handshake has none yet */
         snprintf(name, sizeof name, "%s.%s", c.host, c.domain);
     else {
         vi_id_format(peer, name);

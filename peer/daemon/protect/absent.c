@@ -234,6 +234,9 @@ void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
     }
 
     struct protected_guest *pg = protected_find(d, &v.entry->guest);
+    char owner[CERT_NAME_MAX + 1];
+
+    envs_absent_name(d, &v.entry->owner.host, owner);
     err = is_starting(d, &v) ? 0 : order(d, &v, yes);
     if (pg && !err)
         pg->ordered_at = daemon_now();
@@ -244,11 +247,11 @@ void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
                   "%s isn't started: %s. Make sure that its host is off, then add `--yes`", name,
                   doubt_of(&v, doubt));
     else
-        rpc_error_for(
-            call, err == VI_ESTATE ? VI_GUEST_NOT_HERE : VI_BY_CODE, err,
-            "%s belongs to %s" PHRASE_START_THERE ". If that host is gone, `violin status` says "
-            "after %.0f s which host can start it",
-            name, net_member_name(d, &v.entry->owner.host), (double)v.entry->lease / VI_SEC);
+        rpc_error_for(call, err == VI_ESTATE ? VI_GUEST_NOT_HERE : VI_BY_CODE, err,
+                      "%s belongs to %s" PHRASE_START_THERE
+                      ". If that host is gone, `violin status` says "
+                      "after %.0f s which host can start it",
+                      name, owner, (double)v.entry->lease / VI_SEC);
 }
 
 void protect_do_guest_show(struct daemon *d, struct rpc_call *call)
