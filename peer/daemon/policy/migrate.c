@@ -142,7 +142,9 @@ static void on_hosts(struct places_hosts *v)
 static void ask(struct daemon *d, const struct policy_choosing *c)
 {
     int err = places_hosts_ask(d, NULL, on_hosts, c, sizeof *c);
-    if (err)
+    if (err == VI_EFULL)
+        rpc_busy(c->call);
+    else if (err)
         rpc_error(c->call, err, "the other hosts can't be asked for room just now; try again soon");
 }
 
