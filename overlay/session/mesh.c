@@ -313,6 +313,11 @@ static int on_close(struct mesh *m, vi_time now, const struct mesh_event *ev)
     return 0;
 }
 
+void mesh_end_welcomes(struct mesh *m)
+{
+    memset(m->released, 0, sizeof m->released);
+}
+
 static int on_set_addr(struct mesh *m, vi_time now, const struct mesh_event *ev)
 {
     struct mesh_peer *p = mesh_peer_get(m, &ev->set_addr.peer);

@@ -332,6 +332,8 @@ void mesh_set_wall(struct mesh *m, vi_time wall_minus_now);
 /* Uses a new certificate of our own for coming handshakes: a renewed one, or the one that joining
  * gave. Returns 0 or VI_EINVAL. */
 int mesh_set_cert(struct mesh *m, const struct cert *c);
+/* Some of the peers that were closed as welcome may not be any more, so all become strangers. */
+void mesh_end_welcomes(struct mesh *m);
 
 /* ---- for display ---------------------------------------------------------------------------- */
 
@@ -396,10 +398,11 @@ bool mesh_behind_nat(const struct mesh *m);
     X(rx_cookie_asked)                                                                             \
     X(rx_cookie_bad)                                                                               \
     X(rx_source_limit)                                                                             \
-    X(rx_handshake_bad) X(rx_cert_bad) X(rx_cert_expired) X(rx_refused) X(rx_stale_init)           \
-        X(rx_simultaneous) X(rx_response_unknown) X(rx_unknown_index) X(rx_too_old_session)        \
-            X(rx_replay) X(rx_auth) X(rx_channel) X(rx_hint_bad) X(rx_wrong_peer) X(rx_no_token)   \
-                X(rx_to_self) X(init_computed) X(response_computed) X(tx_queue_full) X(tx_gave_up) \
+    X(rx_handshake_bad)                                                                            \
+    X(rx_cert_bad) X(rx_cert_expired) X(rx_refused) X(rx_stale_init) X(rx_simultaneous)            \
+        X(rx_response_unknown) X(rx_unknown_index) X(rx_too_old_session) X(rx_replay) X(rx_auth)   \
+            X(rx_channel) X(rx_hint_bad) X(rx_wrong_peer) X(rx_no_token) X(rx_to_self)             \
+                X(init_computed) X(response_computed) X(tx_queue_full) X(tx_gave_up)               \
                     X(tx_session_spent) X(peers_full) X(admissions_full) X(effects_full)           \
                         X(no_memory) X(handshakes_started) X(handshakes_done) X(rekeys) X(roamed)  \
                             X(hints_sent) X(hints_heeded) X(control_tx) X(control_rx) X(relay_tx)  \

@@ -125,8 +125,10 @@ void federation_take_statement(struct daemon *d, const uint8_t *bytes, size_t le
         h = federation_host_of(d, &id);
         if (h)
             federation_drop_host(d, h);
-        if (d->mesh)
+        if (d->mesh) {
             mesh_io_forget(d->mesh, &id);
+            mesh_end_welcomes(mesh_io_core(d->mesh));
+        }
         envs_participants(d);
     } else if (bytes[0] == KEY_RECORD_ROLLOVER && !rollover_decode(&o, bytes + 1, len - 1) &&
                strcmp(o.domain, d->me.cert.domain) && federation_find(d, o.domain)) {
@@ -220,6 +222,8 @@ static void cut_off(struct daemon *d, const struct federation_domain *f)
             handover_drop_peer(d, &found[i]);
         }
     } while (n == 64);
+    if (d->mesh)
+        mesh_end_welcomes(mesh_io_core(d->mesh));
     envs_participants(d);
 }
 
