@@ -120,7 +120,7 @@ class Remove(Action):
         for key in state.disks_of(self.guest).keys() & with_disks_left.disks.keys():
             with_disks_left.change_disk(key, optional=True)
         state.remove(self.guest, bool(self.disks))
-        return with_disks_left if "is removed, but" in self.command.error else None
+        return None if self.command.ok else with_disks_left
 
 
 class Forget(Action):

@@ -458,6 +458,11 @@ def a_guest_is_removed(case):
     return case.beside(*REMOVALS)
 
 
+@explains("has migrated meanwhile, or was removed")
+def it_has_gone_to_a_host_that_is_away(case):
+    return "migrate" in jobs_beside(case) and outage(case)
+
+
 @explains("is off: use")
 def it_is_off_on_its_way_out(case):
     return case.beside(*REMOVALS) and there_is_no_such_guest(case)
