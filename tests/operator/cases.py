@@ -223,7 +223,7 @@ def the_source_forgets_a_migration_for_which_its_destination_is_ready(world):
     world.lab.set_network(delay_ms=2)
     crash(source)
     ended(world, command)
-    wait_for("the destination has let go", lambda: not call(destination.socket, "status", {})["handovers"]["active"], 10)
+    wait_for("it has let go", lambda: not call(destination.socket, "status", {})["handovers"]["active"], 10)
     must(world, source, "migrate e-1 host3")
 
 
