@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "peer/base/phrases.h"
 #include "peer/base/text.h"
 #include "peer/daemon/edits/edits.h"
 #include "peer/daemon/envs/locks.h"
@@ -102,7 +103,11 @@ void restore_identify(struct backup_job *j, const char *name, bool replaces)
 {
     struct manifest *m = &j->m;
     int err = manifest_decode(m, j->text, j->len);
-    if (err)
+    bool lacks_first_piece = !j->has_no_command && (!j->len || j->text[0] != '{');
+
+    if (err && lacks_first_piece)
+        restore_obstacle(j, err, "%s " PHRASE_RESTORE_LOST ": try again", j->d->me.name);
+    else if (err)
         restore_obstacle(j, err, "%s can't read the backup's description%s", j->d->me.name,
                          err == VI_EVERSION ? ": upgrade its Violin" : "");
     if (host_witness_only(j->d) || host_guests_unknown(j->d) || !host_recovered(j->d))
