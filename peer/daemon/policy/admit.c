@@ -124,6 +124,17 @@ static void remember_lease(struct daemon *d, const struct handover_guest *g)
         d->orders->leased[d->orders->next_leased++ % LEASED_KEPT] = room;
 }
 
+/* NULL: no recovery keeps the guest from coming. */
+static const char *against_recovery(struct daemon *d, const struct handover_guest *g,
+                                    const struct vi_id *from)
+{
+    if (apart_withholds(d, &g->uuid))
+        return "it was recovered here, and nobody has chosen yet: see `violin status`";
+    if (!net_is_member(d, from) && envs_successor(d, &g->env))
+        return "this domain has adopted its environment, and may have a copy of it";
+    return NULL;
+}
+
 int policy_admit(struct daemon *d, const struct handover_guest *g, const struct vi_id *from,
                  vi_time offered, const struct hv_description *desc, char why[HANDOVER_WHY])
 {
@@ -132,17 +143,13 @@ int policy_admit(struct daemon *d, const struct handover_guest *g, const struct 
     const struct env *e = envs_by_id(d, &g->env);
     uint64_t kb;
     double pct;
-    const char *against = g->off ? against_off(d, g, from, desc) : NULL;
+    const char *against = against_recovery(d, g, from);
     bool leased;
     int err;
     if (host_witness_only(d))
         return vi_fail(VI_EREFUSED, why, HANDOVER_WHY, "this host " HOST_WITNESS_ONLY);
-    if (apart_withholds(d, &g->uuid))
-        return vi_fail(VI_EREFUSED, why, HANDOVER_WHY,
-                       "it was recovered here, and nobody has chosen yet: see `violin status`");
-    if (!net_is_member(d, from) && envs_successor(d, &g->env))
-        return vi_fail(VI_EREFUSED, why, HANDOVER_WHY,
-                       "this domain has adopted its environment, and may have a copy of it");
+    if (!against && g->off)
+        against = against_off(d, g, from, desc);
     if (against)
         return vi_fail(VI_EREFUSED, why, HANDOVER_WHY, "%s", against);
     if (needs.kb < desc->target_kb) /* what it will really take */
