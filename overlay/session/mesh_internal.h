@@ -32,8 +32,9 @@
 #define MESH_CONFIRMS       8
 #define MESH_COOKIE_LIFE    (120 * VI_SEC)
 #define MESH_ADMISSION_LIFE (30 * VI_SEC)
+/* closed peers that still get MESH_UNKNOWN */
+#define MESH_RELEASED 64
 /* a peer's MESH_UNKNOWN is obeyed no more often than this */
-#define MESH_RELEASED     64
 #define MESH_HINT_GAP     (3 * VI_SEC)
 #define MESH_EFFECTS      4096            /* most datagrams and deliveries that may wait */
 #define MESH_TRY_AGAIN    (100 * VI_MSEC) /* when something that found no memory is tried again */
