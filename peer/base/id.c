@@ -19,7 +19,7 @@ int vi_id_compare(const struct vi_id *a, const struct vi_id *b)
 
 bool vi_id_is_zero(const struct vi_id *a)
 {
-    return sodium_is_zero(a->b, VI_ID_SIZE);
+    return vi_id_equal(a, &(struct vi_id){0});
 }
 
 static const char digits[] = "0123456789abcdef";

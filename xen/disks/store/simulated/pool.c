@@ -15,6 +15,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "peer/base/array.h"
 #include "peer/base/fail.h"
 #include "xen/disks/store/store_internal.h"
 #include "xen/disks/store/store_points.h"
@@ -32,6 +33,18 @@ static bool is_volume(const struct disk_store *s, const char *name, struct stat 
            st->st_mode & S_ISVTX;
 }
 
+/* Most files are records, whose name spares us a question to the kernel. */
+static bool may_count(const char *name)
+{
+    static const char *const OTHERS[] = {OF_A_POINT, ".disk", ".snapshot", ".note"};
+    const char *suffix = strchr(name, '.');
+
+    for (unsigned i = 0; suffix && i < ARRAY_SIZE(OTHERS); i++)
+        if (!strncmp(suffix, OTHERS[i], strlen(OTHERS[i])))
+            return false;
+    return true;
+}
+
 static bool add_volumes(const struct disk_store *s, struct pool_budget *b)
 {
     struct dirent **all;
@@ -42,7 +55,7 @@ static bool add_volumes(const struct disk_store *s, struct pool_budget *b)
     for (int i = 0; i < n; i++) {
         struct stat st;
 
-        if (!strstr(all[i]->d_name, OF_A_POINT) && is_volume(s, all[i]->d_name, &st)) {
+        if (may_count(all[i]->d_name) && is_volume(s, all[i]->d_name, &st)) {
             b->reserved += (uint64_t)st.st_size / DISK_SECTOR;
             b->used += (uint64_t)MIN(st.st_blocks, st.st_size / DISK_SECTOR);
         }
