@@ -418,7 +418,11 @@ static void step(const struct step *s)
         return;
     }
 
-    if (s->view.migrating && g->starting)
+    /* A drain may take a guest in the moment between its start and our next look at it. */
+    bool has_started = s->view.running && keeper_owns(s->k, &g->is.uuid);
+    if (s->view.migrating && g->starting && has_started)
+        runs(s);
+    else if (s->view.migrating && g->starting)
         wait_because(s, REASON_UNDECIDED, run_verdict_text(RUN_MIGRATING));
     if (s->view.migrating || !s->view.known)
         return;
