@@ -136,6 +136,8 @@ int replica_line_dial(struct disk_line *l, char *why, size_t cap);
 /* ---- round.c: the receiver's end */
 
 unsigned rounds_count(const struct daemon *d);
+/* Is the round that makes this point not over yet? */
+bool rounds_have(const struct daemon *d, const struct vi_id *point);
 /* The name of a guest whose round needs the image, or NULL. */
 const char *rounds_need_image(const struct daemon *d, const uint8_t hash[HV_HASH_SIZE]);
 void round_begin(struct daemon *d, struct replica *r);

@@ -255,6 +255,8 @@ void replicas_do_point_remove(struct daemon *d, struct rpc_call *call)
 
     if (p && !vi_id_is_zero(&d->replicas->removal.point))
         rpc_error(call, VI_EAGAIN, "another point is being removed: try again");
+    else if (p && rounds_have(d, &p->is.id)) /* it would count as failed */
+        rpc_error(call, VI_EAGAIN, "a round is using the point: try again");
     else if (p && is_unheld(call, p))
         prune_remove(d, p, call);
 }

@@ -529,6 +529,16 @@ unsigned rounds_count(const struct daemon *d)
     return n;
 }
 
+bool rounds_have(const struct daemon *d, const struct vi_id *point)
+{
+    const struct replica_round *r;
+
+    LIST_FOREACH (r, &d->replicas->rounds, link)
+        if (r->phase != IS_OVER && vi_id_equal(&r->q.round, point))
+            return true;
+    return false;
+}
+
 const char *rounds_need_image(const struct daemon *d, const uint8_t hash[HV_HASH_SIZE])
 {
     const struct replica_round *r;
