@@ -18,11 +18,11 @@ def recipe(lane):
     return {"memory": 64, "max-memory": 128, "copy": "root:1M", "disk": "1M", **machine}
 
 
-def resize(state, env, size):
+def resize(state, env, size, removes=True):
     may_leave = state.settings.get("allowed") and not state.protected
     for number in SIZES:
         name = f"{env}-{number}"
-        if number > size and name in state.guests:
+        if number > size and name in state.guests and removes:
             state.remove(name)
         elif number <= size and name not in state.guests:
             state.guests[name] = Guest(host=HOME + AWAY if may_leave else HOME)
@@ -30,14 +30,17 @@ def resize(state, env, size):
                 state.disks[f"new {name}-{device}"] = Disk(user=name, data=data, owned=True)
 
 
-def resize_or_remake(state, env, size):
-    """Returns the other outcome, in which nodes that may have been lost with their host are made anew."""
-    remade, lost = state.copy(), [name for name in state.made() if state.guests[name].optional]
+def resize_or_remake(state, env, size, has_succeeded):
+    """Returns the other outcomes: nodes that may have been lost with their host are made anew, and a command that fails
+    may have made guests before it could remove any."""
+    remade, grown = state.copy(), state.copy()
+    lost = [name for name in state.made() if state.guests[name].optional]
     for name in lost:
         remade.remove(name)
-    for outcome in state, remade:
-        resize(outcome, env, size)
-    return remade if lost else None
+
+    for outcome in state, remade, grown:
+        resize(outcome, env, size, removes=outcome is not grown)
+    return [remade] * bool(lost) + [grown] * (not has_succeeded)
 
 
 class Create(Action):
@@ -62,7 +65,7 @@ class Resize(Action):
 
     def apply(self, state):
         require(state.settings)
-        return resize_or_remake(state, self.env, self.size)
+        return resize_or_remake(state, self.env, self.size, self.has_effect())
 
 
 class Apply(Resize):
@@ -81,7 +84,7 @@ class Apply(Resize):
     def apply(self, state):
         state.settings = state.settings or dict(DEFAULTS)
         state.change_setting("priority", self.priority)
-        return resize_or_remake(state, self.env, self.size)
+        return resize_or_remake(state, self.env, self.size, self.has_effect())
 
 
 class Remove(Action):

@@ -194,16 +194,16 @@ def distinct(states):
 def outcomes(states, certain, uncertain, meanwhile):
     """The states after all certain changes and any of the uncertain ones, in any order that is possible.
 
-    A change may return a second state, if it can end in two ways. `meanwhile` turns a state into those that it may
-    become without a command."""
+    A change may return a second state or a list of them, if it can end in other ways. `meanwhile` turns a state
+    into those that it may become without a command."""
     def after(change, before):
         for state in map(State.copy, before):
             try:
                 other = change(state)
             except Impossible:
                 continue
-            yield from meanwhile(state)
-            yield from meanwhile(other) if other else ()
+            for outcome in [state, *other] if isinstance(other, list) else filter(None, [state, other]):
+                yield from meanwhile(outcome)
 
     found, start = [], distinct([later for state in states for later in meanwhile(state)])
     for count in range(len(uncertain) + 1):

@@ -294,10 +294,12 @@ static bool fall_short(struct provision *m, struct provision_job *j, const char 
 static bool go_on_without(struct provision *m, struct provision_job *j, const char *missing)
 {
     char why[PROVISION_WHY];
+    bool is_resize = j->kind == PROVISION_REMOVE && j->least; /* it may have made guests by now */
 
     snprintf(why, sizeof why, "%.110s%s", missing,
-             needs_all_listed(j) ? ", so nothing was done; see `violin members`"
-                                 : "; its guests are left as they are");
+             is_resize             ? ", so no guest was removed; see `violin members`"
+             : needs_all_listed(j) ? ", so nothing was done; see `violin members`"
+                                   : "; its guests are left as they are");
     return fall_short(m, j, why);
 }
 
