@@ -43,6 +43,7 @@ static bool has_tag(const struct env_takes_part *t, const uint8_t tag[ENV_TAG_SI
 
 static void go_through(const struct search *s, const struct env_takes_part *t)
 {
+    const bool may_lack_tags = t->n == ENV_TAGS;
     struct absent_host h;
     cert_peer_id(&h.id, t->key);
     if (!t->n || !is_absent(s->d, &h.id))
@@ -52,7 +53,8 @@ static void go_through(const struct search *s, const struct env_takes_part *t)
     for (const struct env *e = envs_first(s->d); e; e = envs_next(s->d, e)) {
         uint8_t none[ENV_TAG_SIZE];
         envs_tag_only_stopped(e, none);
-        if (!has_tag(t, s->only_stopped ? none : e->def.id.b))
+        bool may_have_stopped = may_lack_tags || has_tag(t, none);
+        if (s->only_stopped ? !may_have_stopped : !has_tag(t, e->def.id.b))
             continue;
         envs_tag_none_made(e, none);
         h.made = !has_tag(t, none);
@@ -61,7 +63,7 @@ static void go_through(const struct search *s, const struct env_takes_part *t)
         envs_tag_exposed(e, none);
         h.exposed = e->protection.on ? has_tag(t, none) : h.guests;
         envs_tag_unprotected(e, none);
-        h.has_unprotected_nodes = has_tag(t, none);
+        h.has_unprotected_nodes = may_lack_tags || has_tag(t, none);
         h.nodes = envs_tagged_nodes(e, t);
         s->each(s->arg, &h, e);
     }

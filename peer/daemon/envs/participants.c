@@ -348,6 +348,23 @@ static void add_unprotected(struct daemon *d, unsigned list, struct env_takes_pa
     }
 }
 
+/* Those that keep a command from passing over a guest come first. Only they may fill the list, so
+ * a full one tells others that some may be missing. */
+static void add_further_tags(struct daemon *d, unsigned list, struct env_takes_part *t)
+{
+    add_only_stopped(d, list, t);
+    add_nodes(d, list, t);
+    add_unprotected(d, list, t);
+    if (t->n == ENV_TAGS)
+        return;
+
+    add_exposed(d, list, t);
+    add_none_made(d, list, t);
+    add_only_lan(d, list, t);
+    add_only_sought(d, list, t);
+    t->n = MIN(t->n, ENV_TAGS - 1);
+}
+
 static void publish_list(struct daemon *d, unsigned list)
 {
     unsigned kind = list ? ENV_RECORD_ALSO_TAKES_PART : ENV_RECORD_TAKES_PART;
@@ -363,13 +380,7 @@ static void publish_list(struct daemon *d, unsigned list)
         if (e->used && envs_takes_part(e))
             memcpy(t.envs[t.n++], e->def.id.b, ENV_TAG_SIZE);
     }
-    add_none_made(d, list, &t);
-    add_only_lan(d, list, &t);
-    add_exposed(d, list, &t);
-    add_only_sought(d, list, &t);
-    add_only_stopped(d, list, &t);
-    add_nodes(d, list, &t);
-    add_unprotected(d, list, &t);
+    add_further_tags(d, list, &t);
     if (d->envs->published[list].told && t.n == last->n &&
         !memcmp(t.envs, last->envs, sizeof t.envs))
         return;
