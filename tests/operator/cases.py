@@ -280,3 +280,30 @@ def a_host_dies_just_after_it_has_removed_a_protected_guest(world):
     clock.sleep(60)
     for other in clerk, third:
         fail_with(ended(world, Command(other, "guest start copy")), "no guest")
+
+
+@case
+def an_absent_host_has_more_environments_than_its_list_can_describe(world):
+    clerk, host, _ = world.home
+    for other in world.home:
+        if other is not host:
+            must(world, other, "drain")
+    for n in range(34):
+        must(world, host, f"env create e{n} --guests 1 {SMALL}")
+    for other in world.home:
+        must(world, other, "undrain")
+    clock.sleep(5)
+
+    must(world, clerk, "env protect e33 --disks")
+    world.lab.cut_power(host)
+    await_log(world, "host1 logs: host2 is dead")
+    fail_with(ended(world, Command(clerk, "env start e33")), "host2 is absent")
+
+
+@case
+def a_guest_that_is_off_comes_home_just_after_a_restart_there(world):
+    clerk = world.home[1]
+    move_abroad(world, "e")
+    must(world, clerk, "env stop e")
+    crash(clerk)
+    must(world, clerk, "env move e home")

@@ -682,6 +682,13 @@ static void on_takes_off(void *arg, int err, const uint8_t *body, size_t len)
         return;
     }
 
+    if (err == VI_EREFUSED) { /* as just after its restart */
+        snprintf(why, sizeof why, "%s hasn't heard of this host's guests yet: try again",
+                 net_member_name(b->d, &b->peer));
+        not_begun(b, VI_EAGAIN, why);
+        return;
+    }
+
     snprintf(why, sizeof why, "%s %s", net_member_name(b->d, &b->peer),
              silent ? "does not answer"
                     : "has an older Violin, which takes no guest that is off: upgrade it first");
