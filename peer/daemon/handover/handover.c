@@ -551,13 +551,23 @@ static void perform(struct daemon *d, const struct handover_effect *fx)
     }
 }
 
-/* Otherwise these would keep their environments on this host for ever. */
-static void end_with_revoked_hosts(struct daemon *d)
+/* A host of another domain is heard only while it takes part in some environment. */
+static bool has_outlived_environment(struct daemon *d, const struct handover_view *v)
+{
+    if (v->state != HANDOVER_DEST_ABORTED || net_is_member(d, &v->peer))
+        return false;
+
+    const struct env *e = envs_by_id(d, &v->guest->env);
+    return !e || e->removed;
+}
+
+/* Otherwise these would wait for ever, and some would keep their environments on this host. */
+static void end_with_unreachable_hosts(struct daemon *d)
 {
     struct handover_view v;
 
     for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
-        if (!v.over && net_is_revoked(d, &v.peer))
+        if (!v.over && (net_is_revoked(d, &v.peer) || has_outlived_environment(d, &v)))
             step(d, &(struct handover_event){.kind = HANDOVER_EV_REVOKED, .id = v.id});
 }
 
@@ -569,7 +579,7 @@ void handover_turn(struct daemon *d, vi_time now)
     if (handovers_deadline(d->handovers) <= now) {
         struct handover_event tick = {.kind = HANDOVER_EV_TICK};
         step(d, &tick);
-        end_with_revoked_hosts(d);
+        end_with_unreachable_hosts(d);
     }
     handover_admit_turn(d, now);
     handover_rounds_turn(d, now);
