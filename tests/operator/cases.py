@@ -307,3 +307,21 @@ def a_guest_that_is_off_comes_home_just_after_a_restart_there(world):
     must(world, clerk, "env stop e")
     crash(clerk)
     must(world, clerk, "env move e home")
+
+
+@case
+def an_environment_starts_while_a_node_that_is_off_is_between_two_hosts(world):
+    source, destination, clerk = world.home
+    create_on(world, source)
+    must(world, clerk, "env stop e")
+    world.lab.set_network(delay_ms=300)
+    migration = Command(source, "migrate e-1 host2")
+    await_log(world, "e-1 to host2: checking")
+
+    world.lab.cut([(destination, source)], True)
+    world.lab.set_network(delay_ms=2)
+    start = Command(clerk, "env start e")
+    clock.sleep(3)
+    world.lab.cut([(destination, source)], False)
+    ended(world, migration)
+    assert ended(world, start).ok and host_of(world, "e-1") is destination, str(start)

@@ -103,7 +103,7 @@ enum hold { HOLD_ARRIVING, HOLD_LEAVING, HOLD_SETTLED };
 
 static enum hold hold_of(const struct roster_row *row)
 {
-    if (row->is.status == STATUS_ARRIVING || !strcmp(row->is.state, "arriving"))
+    if (row->is.status == STATUS_ARRIVING || !strcmp(row->is.state, ROSTER_ARRIVING))
         return HOLD_ARRIVING;
     if (row->is.status == STATUS_MIGRATING || !strcmp(row->is.state, "migrating"))
         return HOLD_LEAVING;
@@ -122,7 +122,7 @@ static bool counts(const struct roster *r, const struct roster_row *row)
             (hold_of(other) > hold_of(row) || has_taken_over))
             return false;
     }
-    return r->n_rows == 1 || strcmp(row->is.state, "arriving") != 0;
+    return r->n_rows == 1 || strcmp(row->is.state, ROSTER_ARRIVING) != 0;
 }
 
 /* While a migration passes the role on, two hosts may report a disk's primary copy. */

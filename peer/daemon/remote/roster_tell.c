@@ -156,11 +156,13 @@ static void add_arriving_off(struct daemon *d, const struct roster_question *q,
     struct found_guest g;
 
     for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
-        bool may_be_given = v.state == HANDOVER_DEST_COMPLETE || v.state == HANDOVER_DEST_CHECKING;
+        bool may_be_given = v.state == HANDOVER_DEST_COMPLETE ||
+                            v.state == HANDOVER_DEST_CHECKING || v.state == HANDOVER_DEST_OWNED;
         if (v.over || !v.guest->off || !may_be_given || host_find_by_id(d, &v.guest->uuid, &g))
             continue;
 
-        struct roster_entry e = {.id = v.guest->uuid, .env = v.guest->env, .state = "arriving"};
+        struct roster_entry e = {
+            .id = v.guest->uuid, .env = v.guest->env, .state = ROSTER_ARRIVING};
         bool is_in_env = vi_id_is_zero(&q->env) || vi_id_equal(&q->env, &e.env);
         snprintf(e.name, sizeof e.name, "%s", v.guest->name);
         if (is_in_env && roster_is_meant(q, e.name, &e.id))

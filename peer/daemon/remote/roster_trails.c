@@ -36,15 +36,17 @@ static int by_id(const void *a, const void *b)
     return order ? order : (x->host > y->host) - (x->host < y->host);
 }
 
-/* A host without trails tells no epochs either, and is taken at its word. */
+/* A host without trails tells no epochs either, and is taken at its word. Any other may own an
+ * arriving guest before it has its record, and doesn't know then whether that is a node. */
 static bool claims(const struct roster *r, unsigned host, const struct roster_entry *e,
                    const struct roster_entry *trail)
 {
     bool is_same_guest = vi_id_equal(&e->id, &trail->id) &&
                          (!r->host[host].domain[0] || vi_id_equal(&e->env, &trail->env));
+    bool has_arrived = e->epoch >= trail->epoch && strcmp(e->state, ROSTER_ARRIVING) != 0;
 
     return is_same_guest && !is_only_trail(e) && !is_trail(e) &&
-           (e->epoch >= trail->epoch || r->host[host].leaves_no_trails);
+           (has_arrived || r->host[host].leaves_no_trails);
 }
 
 static bool leads_on(const struct roster *r, const struct roster_row *row)
@@ -88,9 +90,13 @@ static void end_in_transit(struct roster *r, struct roster_trail *t)
     bool is_listed = false;
 
     t->is_open = false;
-    for (struct roster_row *row = r->row + t->first; row < r->row + t->first + t->n; row++)
-        if (!is_only_trail(&row->is))
-            is_listed = row->in_transit = true;
+    for (struct roster_row *row = r->row + t->first; row < r->row + t->first + t->n; row++) {
+        if (is_only_trail(&row->is))
+            continue;
+        is_listed = row->in_transit = true;
+        if (!row->is.node)
+            row->is.node = t->is.node;
+    }
     if (is_listed)
         return;
 
