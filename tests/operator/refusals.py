@@ -347,6 +347,12 @@ def it_was_swept_away(case):
     return case.is_a("disk revive") and there_is_no_such_disk(case)
 
 
+@explains("there is a `.*` on each of")
+def a_new_guest_has_a_disk_of_that_name(case):
+    """A node's detached disk keeps its name, which that node gets again when it is made anew."""
+    return case.action.disk and case.beside("env resize", "env apply", "guest restore", "env recover")
+
+
 @explains("isn't in `disk-pool`")
 def the_disk_is_outside_the_pool(case):
     return case.disk(lambda disk: disk.pooled is not True)
@@ -583,6 +589,11 @@ def it_is_not_allowed_there(case):
 def a_guest_has_dropped_out_of_the_move(case):
     return policy(case) or case.meets(Protection) or case.beside(
         "guest stop", "env stop", "guest snapshot", "env snapshot", "env protect", "migrate", "guest reboot", *REMOVALS)
+
+
+@explains(r"is still on \S+, so repeat the command")
+def a_guest_has_started_after_the_move_has_begun(case):
+    return case.beside("guest start", "env start", "env resize", "env apply", "env recover")
 
 
 @explains("it is moving already")

@@ -27,6 +27,7 @@ def chosen(variable, kinds, name_of):
     return [kind for kind in kinds if name_of(kind) in names]
 
 
+FOR_SITES = "commands for lost sites"  # Most are meant to be refused, so the table of kinds leaves them out.
 PLAYED = chosen("ACTIONS", ACTIONS, lambda action: action.kind)
 MISHAPS = chosen("MISHAPS", mishaps.OUTAGES + mishaps.POLICIES, lambda mishap: mishap.name)
 
@@ -88,7 +89,7 @@ def report(results, every_kind_from):
         print(f"{kind:30}{given[kind]:8}{succeeded[kind]:11}")
     print(f"{'all':30}{given.total():8}{succeeded.total():11}\n")
     print(", ".join(f"{what}: {n}" for what, n in sorted(happened.items())))
-    print(f"{given.total() / cpu.total():.1f} commands a CPU second; CPU seconds: "
+    print(f"{(given.total() + happened[FOR_SITES]) / cpu.total():.1f} commands a CPU second; CPU seconds: "
           + ", ".join(f"{who} {used:.0f}" for who, used in cpu.most_common()))
 
     lacks = [f"no `{kind}` has succeeded" for kind in kinds if not succeeded[kind] and given.total() >= every_kind_from]

@@ -13,6 +13,7 @@ import uuid
 from command import Command
 from guest_actions import XlCommand
 from observe import domains_on, env_of, read_disk
+from shift import FOR_SITES
 from stage import UNREACHABLE, call, clock, wait_for
 
 SMALL = "--kernel vmlinuz --memory 64 --copy root:1M"
@@ -66,6 +67,11 @@ def running(held):
     return {name for name, guest in held.guests.items() if guest.domid}
 
 
+def without(held, guests):
+    return Holdings({name: guest for name, guest in held.guests.items() if name not in guests},
+                    {key: disk for key, disk in held.disks.items() if disk.name.rpartition("-")[0] not in guests})
+
+
 def difference(before, after):
     """In words; nothing if they are alike. Violin may begin to keep a guest of xl at any time."""
     changes = [f"{name} was {was}, and is {now}" for name, was in before.guests.items()
@@ -87,7 +93,7 @@ class Story:
     def give(self, site, words):
         command = Command(self.dice.choice([host for host in site if host.proc] or site), words).end()
         self.world.log(self.env, command)
-        self.world.note("commands for lost sites")
+        self.world.note(FOR_SITES)
         demand(not command.hung, f"it hangs: {command}")
         return command
 
@@ -242,10 +248,14 @@ class Story:
         held = {"home": self.at_rest(home), "away": self.at_rest(away)}
         if not held["away"].guests:
             return
+        visitors = set()  # After an adoption the home may put guests abroad again, and those are its own.
         for turn in range(self.dice.randint(4, 12)):
             own, other = self.dice.choice([("home", "away"), ("home", "away"), ("away", "home")])
             command = self.give(getattr(self.world, own), self.command_at(own, held[other]))
             held[own] = self.at_rest(getattr(self.world, own))
+            if own == "home" and self.is_adopted:
+                visitors |= self.look(away).guests.keys() - held["away"].guests.keys()
+            held["away"] = without(held["away"], visitors)
             self.demand_untouched(other, held[other], command)
             if not held["away"].guests:  # The recovery is over.
                 return
