@@ -19,6 +19,12 @@ static bool is_only_trail(const struct roster_entry *e)
     return !e->state[0];
 }
 
+/* Its teller may own it before it has its record, and doesn't know then whether it is a node. */
+static bool is_arriving(const struct roster_entry *e)
+{
+    return !strcmp(e->state, ROSTER_ARRIVING);
+}
+
 static void drop(struct roster_row *row)
 {
     row->is = (struct roster_entry){.id = row->is.id};
@@ -36,14 +42,13 @@ static int by_id(const void *a, const void *b)
     return order ? order : (x->host > y->host) - (x->host < y->host);
 }
 
-/* A host without trails tells no epochs either, and is taken at its word. Any other may own an
- * arriving guest before it has its record, and doesn't know then whether that is a node. */
+/* A host without trails tells no epochs either, and is taken at its word. */
 static bool claims(const struct roster *r, unsigned host, const struct roster_entry *e,
                    const struct roster_entry *trail)
 {
     bool is_same_guest = vi_id_equal(&e->id, &trail->id) &&
                          (!r->host[host].domain[0] || vi_id_equal(&e->env, &trail->env));
-    bool has_arrived = e->epoch >= trail->epoch && strcmp(e->state, ROSTER_ARRIVING) != 0;
+    bool has_arrived = e->epoch >= trail->epoch && !is_arriving(e);
 
     return is_same_guest && !is_only_trail(e) && !is_trail(e) &&
            (has_arrived || r->host[host].leaves_no_trails);
@@ -62,7 +67,8 @@ static bool is_foreign(const struct roster *r, const struct roster_row *row)
 static bool is_with_member(const struct roster *r, const struct roster_row *rows, unsigned n)
 {
     for (const struct roster_row *row = rows; row < rows + n; row++)
-        if (!is_foreign(r, row) && !is_only_trail(&row->is) && !is_trail(&row->is))
+        if (!is_foreign(r, row) && !is_only_trail(&row->is) && !is_trail(&row->is) &&
+            !is_arriving(&row->is))
             return true;
     return false;
 }
