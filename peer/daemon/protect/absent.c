@@ -233,6 +233,12 @@ void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
         return;
     }
 
+    /* A destination claims its guest as a failover does, but starts none that is off. */
+    if (is_starting(d, &v) && !v.ordered && handover_brings(d->handovers, &v.entry->guest)) {
+        rpc_error(call, VI_EAGAIN, "%s is migrating: try again in a moment", name);
+        return;
+    }
+
     struct protected_guest *pg = protected_find(d, &v.entry->guest);
     char owner[CERT_NAME_MAX + 1];
 
