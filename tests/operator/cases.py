@@ -1,87 +1,17 @@
 """The shortest cases of faults that seeds have found. host1 to host3 are at home, and host4 and host5 are away."""
-import contextlib
-
 from command import Command
 from observe import domains_on
+from scripts import (SMALL, answer_lost, await_log, crash, create_on, create_with_xl, ended, fail_with, host_of,
+                     hosts_of, move_abroad, must)
 from stage import call, clock, wait_for
-from world import await_start
 
 CASES = {}
 LEASE = 130  # seconds for which a host takes part after a move, even across a restart
-SMALL = "--kernel vmlinuz --memory 64 --max-memory 128 --copy root:1M"
 
 
 def case(play):
     CASES[play.__name__] = play
     return play
-
-
-def ended(world, command):
-    world.log("case", command.end())
-    return command
-
-
-def must(world, host, words):
-    command = ended(world, Command(host, words))
-    assert command.ok, str(command)
-    return command
-
-
-def host_of(world, guest):
-    (host,) = [host for host in world.lab.hosts if any(domain["name"] == guest for domain in domains_on(host))]
-    return host
-
-
-def hosts_of(host, env):
-    return set(call(host.socket, "env.show", {"name": env})["hosts"])
-
-
-def crash(host):
-    host.kill_daemon()
-    clock.sleep(1)
-    host.start()
-    await_start(host)
-
-
-def create_on(world, host, guest="e-1"):
-    must(world, host, f"env create e --guests 1 {SMALL}")
-    if (first := host_of(world, guest)) is not host:
-        must(world, first, f"migrate {guest} {host.name}")
-
-
-def create_with_xl(world, host):
-    must(world, host, "disk create root 1M")
-    (disk,) = [disk["id"] for disk in call(host.socket, "disk.list", {})["disks"] if disk["name"] == "root"]
-    bridge = wait_for("its bridge", lambda: call(host.socket, "env.show", {"name": "e"})["bridge"])
-    host.sim(f"create name=plain memory=64 maxmem=128 vcpus=1 mac=00:16:3e:00:00:01 bridge={bridge} disk={disk}")
-
-
-def await_log(world, text):
-    """Returns within a millisecond after a host has logged that."""
-    world.journal.flush()
-    with open(world.journal.name) as journal:
-        journal.read()
-        wait_for(text, lambda: world.journal.flush() or text in journal.read(), every=0.001)
-
-
-@contextlib.contextmanager
-def answer_lost(world, clerk, words, logged):
-    """Gives a command. From the moment at which a host logs that, its own host hears no other."""
-    pairs = [(clerk, other) for other in world.lab.hosts if other is not clerk]
-    world.lab.set_network(delay_ms=300)
-    command = Command(clerk, words)
-    await_log(world, logged)
-
-    world.lab.cut(pairs, True)
-    world.lab.set_network(delay_ms=2)
-    yield command
-    world.lab.cut(pairs, False)
-
-
-def move_abroad(world, env):
-    must(world, world.home[0], f"env create {env} --guests 1 {SMALL} --allow away")
-    wait_for("the other domain knows it", lambda: all(hosts_of(host, env) for host in world.away))
-    must(world, world.home[0], f"env move {env} away")
 
 
 @case
@@ -149,10 +79,6 @@ def a_protected_guest_is_lost_while_it_migrates(world):
     must(world, first, f"revoke {source.name} --yes")
     clock.sleep(120)
     must(world, next(host for host in world.home if host.name not in (standby, source.name)), "env remove e --force")
-
-
-def fail_with(command, words):
-    assert command.status == 1 and words in command.output, str(command)
 
 
 @case

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""check_cases.py [NAME…]: plays the cases of cases.py on virtual time, each in a new lab."""
+"""check_cases.py [NAME…]: plays the cases of cases.py and crossings.py on virtual time, each in a new lab."""
 import multiprocessing
 import os
 import sys
@@ -9,6 +9,7 @@ import traceback
 os.environ.update(SEED="1", HOME_HOSTS="3", AWAY_HOSTS="2", HASTY="0", DELAY="2", LOSS="0", LATE="0")
 
 from cases import CASES  # noqa: E402
+from crossings import CROSSINGS  # noqa: E402
 from stage import clock  # noqa: E402
 from world import World  # noqa: E402
 
@@ -39,6 +40,7 @@ def passes(case):
 
 
 def main():
+    CASES.update({case.__name__: case for case in CROSSINGS})
     if unknown := set(sys.argv[1:]) - CASES.keys():
         sys.exit(f"there is no case `{unknown.pop()}`: use one of {', '.join(CASES)}")
 
