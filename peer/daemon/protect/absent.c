@@ -181,6 +181,12 @@ static bool stands_by(const struct daemon *d, const struct survive_view *v)
     return v->role == SURVIVE_STANDBY && !(kept && guests_is_unlisted(d, kept));
 }
 
+/* A migration's destination takes its guest as in a failover, but starts none that is off. */
+static bool takes_over(const struct daemon *d, const struct survive_view *v)
+{
+    return is_starting(d, v) && (v->ordered || !handover_has_guest(d->handovers, &v->entry->guest));
+}
+
 /* False: the name means none of the guests that this host stands by for or is taking over. */
 static bool find_named(struct daemon *d, const char *name, struct survive_view *v)
 {
@@ -193,7 +199,7 @@ static bool find_named(struct daemon *d, const char *name, struct survive_view *
                survive_find(d->survive, &listed->uuid, v);
 
     for (unsigned pos = 0; survive_next(d->survive, &pos, v);)
-        if ((stands_by(d, v) || is_starting(d, v)) &&
+        if ((is_starting(d, v) ? takes_over(d, v) : stands_by(d, v)) &&
             (by_id ? vi_id_equal(&id, &v->entry->guest)
                    : !strcmp(name, protected_name(d, &v->entry->guest))))
             return true;
@@ -230,12 +236,6 @@ void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
         return;
     if (!find_named(d, name, &v)) {
         policy_do_guest_start(d, call);
-        return;
-    }
-
-    /* A destination claims its guest as a failover does, but starts none that is off. */
-    if (is_starting(d, &v) && !v.ordered && handover_brings(d->handovers, &v.entry->guest)) {
-        rpc_error(call, VI_EAGAIN, "%s is migrating: try again in a moment", name);
         return;
     }
 
