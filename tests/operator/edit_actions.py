@@ -135,7 +135,7 @@ def the_original_is_busy(case):
 
 @explains("no guest `")
 def the_guest_has_left_between_two_calls(case):
-    return case.is_a("guest clone", "guest add-disk") and (policy(case) or outage(case))
+    return case.is_a("guest clone") and policy(case) or case.is_a("guest clone", "guest add-disk") and outage(case)
 
 
 @explains("no guest `[0-9a-f-]{36}`")

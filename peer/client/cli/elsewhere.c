@@ -48,6 +48,16 @@ void cli_take_route(struct cli_client *c, const msgpack_object *route)
         fprintf(stderr, "%s is on %s\n", c->name, cli_text(route, "host"));
 }
 
+void cli_find_again(struct cli_client *c, const char *what)
+{
+    if (c->found) {
+        cli_disconnect(c);
+        c->other[0] = '\0';
+        c->found = false;
+    }
+    c->finds = what;
+}
+
 static int have_peer_retry(struct cli_client *c, const char *method, const struct cli_param *params,
                            msgpack_object *result)
 {

@@ -112,16 +112,6 @@ static int put_file(struct saving *s, const char *name, const char *text, size_t
 
 /* ---- asking the guest's host ---- */
 
-static void find_again(struct saving *s)
-{
-    if (s->c->found) {
-        cli_disconnect(s->c);
-        s->c->other[0] = '\0';
-        s->c->found = false;
-    }
-    s->c->finds = s->a->command->finds;
-}
-
 static enum consistency consistency_of(const msgpack_object *answer)
 {
     for (enum consistency c = CONSISTENCY_FROZEN; c <= CONSISTENCY_OFF; c++)
@@ -149,7 +139,7 @@ static int order(struct saving *s, const struct cli_param *p, struct manifest *m
                 fprintf(stderr, "the backup waits, because %s\n", c->error);
         } else if (err && c->code == VI_ENOTFOUND && (waits || s->host[0] || c->found) &&
                    searches++ < SEARCHES) {
-            find_again(s);
+            cli_find_again(s->c, s->a->command->finds);
         } else {
             break;
         }

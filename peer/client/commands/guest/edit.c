@@ -12,6 +12,7 @@
 #include "peer/client/commands/guest/config.h"
 
 #define DISK_NAMES_TRIED 99
+#define HOSTS_TRIED      3 /* for a new disk of a guest that keeps migrating */
 #define CONFIG_PARAMS(a) CLI_PARAMS(P_TEXT("guest", (a)->arg[0]), P_FLAG("started", (a)->undo))
 
 struct editing {
@@ -88,10 +89,7 @@ static int find_guest(struct editing *e, msgpack_object *r)
     struct cli_client *c = e->c;
 
     cli_disconnect(c);
-    if (c->found)
-        c->other[0] = '\0';
-    c->found = false;
-    c->finds = "guest";
+    cli_find_again(c, "guest");
 
     int err = cli_call(c, "guest.config", CONFIG_PARAMS(e->a), r);
     if (!err)
@@ -298,18 +296,16 @@ static int go_to_its_host(struct cli_client *c, const char *guest, msgpack_objec
     if (err || !cli_text_is(r, "state", "elsewhere"))
         return err;
 
-    c->finds = "guest";
+    cli_find_again(c, "guest");
     return cli_call(c, "guest.details", CLI_PARAM("guest", guest), r);
 }
 
-static int do_add_disk(struct cli_client *c, struct args *a)
+/* has_left: the guest has migrated before it got the disk. Nothing is printed of that. */
+static int add_disk_on_its_host(struct cli_client *c, const struct args *a, uint64_t mib,
+                                bool *has_left)
 {
     char guest[HV_NAME_MAX] = "", disk[HV_NAME_MAX];
     msgpack_object r;
-    uint64_t mib;
-
-    if (!envfile_size(a->arg[1], &mib))
-        return cli_usage("`%s` is not a disk's size: use one like 512M or 10G", a->arg[1]);
 
     int err = go_to_its_host(c, a->arg[0], &r);
     if (err)
@@ -320,7 +316,14 @@ static int do_add_disk(struct cli_client *c, struct args *a)
     if ((err = make_disk(c, a, guest, mib, disk)))
         return err;
 
+    c->quiet = true;
     err = attach(c, a, disk, a->arg[0], a->arg[2], &r);
+    c->quiet = false;
+    bool may_follow = c->found || !c->other[0];
+    *has_left = err && may_follow && c->code == VI_ENOTFOUND && c->reason == VI_GUEST_NOT_HERE;
+    if (!*has_left)
+        (void)cli_ended(c, err);
+
     if (!err && a->json)
         cli_json(&r, true);
     if (err &&
@@ -328,6 +331,24 @@ static int do_add_disk(struct cli_client *c, struct args *a)
                   CLI_PARAMS(P_TEXT("disk", disk), P_FLAG("force", true), P_FLAG("unused", true))))
         fprintf(stderr, "violin: warning: the new disk stays: see `violin disk show %s`\n", disk);
     return err;
+}
+
+static int do_add_disk(struct cli_client *c, struct args *a)
+{
+    uint64_t mib;
+
+    if (!envfile_size(a->arg[1], &mib))
+        return cli_usage("`%s` is not a disk's size: use one like 512M or 10G", a->arg[1]);
+
+    for (unsigned i = 0; i < HOSTS_TRIED; i++) {
+        bool has_left = false;
+        int err = add_disk_on_its_host(c, a, mib, &has_left);
+
+        if (!has_left)
+            return err;
+        cli_find_again(c, "guest");
+    }
+    return cli_fail("%s is migrating: see `violin handover list`", a->arg[0]);
 }
 
 static const struct cli_option edit_options[] = {
