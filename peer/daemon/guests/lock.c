@@ -18,8 +18,9 @@ static void answer(void *arg, enum guest_spread how)
 {
     struct locking *l = arg;
 
-    if (how == SPREAD_TAKEN) {
-        rpc_error(l->call, VI_ESTATE, "another host has %s by now: try again", l->name);
+    if (how == SPREAD_TAKEN) { /* perhaps without the change, so the call is led there */
+        rpc_error_for(l->call, VI_GUEST_NOT_HERE, VI_ESTATE,
+                      "another host has %s by now: try again", l->name);
         return;
     }
     if (how == SPREAD_UNCONFIRMED)
