@@ -290,7 +290,7 @@ unsigned federation_sender(struct daemon *d, const struct vi_id *peer, const str
         return 0;
     if (asked & (SENDER_PARTNER | SENDER_BRINGER) && federation_takes_part(d, peer))
         is |= SENDER_PARTNER | (f->trust.limits.guests ? SENDER_BRINGER : 0);
-    if (asked & SENDER_OWED && handover_owes(d, peer))
+    if (asked & SENDER_OWED && handover_may_be_asked_by(d, peer))
         is |= SENDER_OWED;
     if (asked & SENDER_HOME && is_home(d, c->domain, false))
         is |= SENDER_HOME;

@@ -134,6 +134,8 @@ void handover_drop_peer(struct daemon *d, const struct vi_id *peer);
 /* Is there a migration between this host and that peer which neither can end alone any more? Then
  * they must be able to talk, even if the peer may take part in nothing else. */
 bool handover_owes(const struct daemon *d, const struct vi_id *peer);
+/* The same, or the peer may still wait for the confirmation of an abort that has ended here. */
+bool handover_may_be_asked_by(const struct daemon *d, const struct vi_id *peer);
 /* KiB of memory that a guest which Violin made starts with after a reboot. A host of the previous
  * release doesn't say it; then it is half of the guest's maximum, as `env create` gives it. */
 uint64_t handover_boot_kb(const struct hv_description *d, const struct handover_guest *g);
