@@ -1,166 +1,148 @@
-"""Each command meets each phase of a migration, while one of the hosts doesn't hear another for some seconds.
+"""Each command meets each phase of a migration, while a host doesn't hear another for some seconds, or its daemon dies.
 
-The dice seldom hit a phase that lasts for milliseconds. No host fails here, so a command must succeed and have its
-effect, unless the table of jobs lets it refuse a guest that migrates."""
-import collections
+The dice seldom hit a phase that lasts for milliseconds. A command that succeeds must have its effect. It may refuse a
+guest that migrates. After a crash, or if its first handshake with a host abroad is lost, it may fail otherwise, too.
+But it must never say that the guest doesn't exist."""
 import itertools
 import os
 import random
 import re
 
 from command import Command
-from observe import domains_on, env_of
+from crossing_orders import ORDERS, Subject
 from plan import number
-from scripts import SMALL, await_log, ended, host_of, hosts_of, must
+from scripts import SMALL, await_log, crash, ended, hosts_of, must
 from stage import UNREACHABLE, call, clock, wait_for
 
 PHASES = "offered", "mirroring", "synced", "checking", "go", "owned", "destroying"
-DEAFNESS = {"the source": ("source", "destination"), "the destination": ("destination", "source"),
-            "the clerk to the source": ("clerk", "source"), "the clerk to the destination": ("clerk", "destination")}
+DEAFNESSES = ("source", "destination"), ("destination", "source"), ("clerk", "source"), ("clerk", "destination")
+CRASHES = ("source",), ("destination",)
 DEAF_FOR = 2  # seconds; a question is repeated for longer
-SAMPLE = number("CROSSINGS", 12)  # of each route; 1000 plays all
+DENIES_IT = "no guest|no disk|was removed|has no `"
+SAMPLE = number("CROSSINGS", 8)  # of each route
 ONLY = os.environ.get("CROSSING", "")  # a pattern, such as "guest start.* at owned"
 
-Order = collections.namedtuple("Order", "words needs has_happened")  # needs: "runs", "off", "home", or several
+
+# ---- routes: each prepares the subject, and returns the host at which to type which command
+
+def within_the_domain(world, subject):
+    source = subject.host()
+    destination = next(host for host in (world.home if source in world.home else world.away) if host is not source)
+    return source, f"migrate {subject.guest} {destination.name}"
 
 
-def guests(world, env):
-    return {guest["name"]: dict(guest, host=host) for host in world.lab.hosts
-            for guest in call(host.socket, "guests", {"off": 1}) if env_of(guest["name"]) == env}
+def protected(world, subject):
+    must(world, world.home[0], f"env protect {subject.env} --disks --wait")
+    return within_the_domain(world, subject)
 
 
-def running(world, env):
-    return {domain["name"] for host in world.lab.hosts for domain in domains_on(host)
-            if env_of(domain["name"]) == env and domain["state"] == "running"}
+def to_abroad(world, subject):
+    must(world, world.home[0], f"env allow {subject.env} away")
+    wait_for("the other domain knows it", lambda: all(hosts_of(host, subject.env) for host in world.away))
+    return world.home[0], f"env move {subject.env} away"
 
 
-def shown(world, env):
-    return call(guests(world, env)[f"{env}-2"]["host"].socket, "guest.show", {"guest": f"{env}-2"})
+def within_the_other_domain(world, subject):
+    must(world, *to_abroad(world, subject))
+    return within_the_domain(world, subject)
 
 
-def disk(world, env):
-    (found,) = [copy for host in world.lab.hosts for copy in call(host.socket, "disk.list", {})["disks"]
-                if copy["name"] == f"{env}-2-xvda" and copy["kind"] == "true"]
-    return found
-
-
-ORDERS = [Order(*fields) for fields in (
-    ("env start {env}", "", lambda world, env: len(running(world, env)) == 2),
-    ("env stop {env}", "", lambda world, env: not running(world, env)),
-    ("env stop {env} --force", "runs", lambda world, env: not running(world, env)),
-    ("env resize {env} 1 --yes", "", lambda world, env: list(guests(world, env)) == [f"{env}-1"]),
-    ("env resize {env} 3", "", lambda world, env: len(guests(world, env)) == 3 and count_of(world, env) == 3),
-    ("env remove {env} --force", "", lambda world, env: not guests(world, env)),
-    ("env snapshot {env} s", "home", lambda world, env: disk(world, env).get("snapshots") == 1),
-    ("guest start {env}-2", "off", lambda world, env: f"{env}-2" in running(world, env)),
-    ("guest stop {env}-2", "runs", lambda world, env: f"{env}-2" not in running(world, env)),
-    ("guest stop {env}-2 --force", "runs", lambda world, env: f"{env}-2" not in running(world, env)),
-    ("guest reboot {env}-2", "runs", lambda world, env: f"{env}-2" in running(world, env)),
-    ("guest set {env}-2 --memory 96", "home", lambda world, env: shown(world, env)["boot_mib"] == 96),
-    ("guest show {env}-2", "", lambda world, env: True),
-    ("guest snapshot {env}-2 s", "home", lambda world, env: disk(world, env).get("snapshots") == 1),
-    ("disk grow {env}-2-xvda 2M", "home", lambda world, env: disk(world, env)["size"] == 2 << 20))]
-
-
-def count_of(world, env):
-    """Also sees two guests of one name."""
-    return sum(env_of(guest["name"]) == env for host in world.lab.hosts
-               for guest in call(host.socket, "guests", {"off": 1}))
-
-
-# ---- routes: each prepares an environment, and returns the host at which to type which command
-
-def within_the_domain(world, env):
-    return guests(world, env)[f"{env}-2"]["host"], f"migrate {env}-2 {other_than(world, env).name}"
-
-
-def other_than(world, env):
-    source = guests(world, env)[f"{env}-2"]["host"]
-    return next(host for host in (world.home if source in world.home else world.away) if host is not source)
-
-
-def protected(world, env):
-    must(world, world.home[0], f"env protect {env} --disks --wait")
-    return within_the_domain(world, env)
-
-
-def to_abroad(world, env):
-    must(world, world.home[0], f"env allow {env} away")
-    wait_for("the other domain knows it", lambda: all(hosts_of(host, env) for host in world.away))
-    return world.home[0], f"env move {env} away"
-
-
-def go_abroad(world, env):
-    must(world, *to_abroad(world, env))
-    assert host_of(world, f"{env}-2") in world.away
-
-
-def within_the_other_domain(world, env):
-    go_abroad(world, env)
-    return within_the_domain(world, env)
-
-
-def to_home(world, env):
-    go_abroad(world, env)
-    return world.home[0], f"env move {env} home"
+def to_home(world, subject):
+    must(world, *to_abroad(world, subject))
+    return world.home[0], f"env move {subject.env} home"
 
 
 # ---- one crossing
+
+def prepare(world, subject, route, facts):
+    first = world.home[0]
+    must(world, first, f"env create {subject.env} --guests {1 + ('node' in facts)} {SMALL}")
+    if "node" not in facts:
+        must(world, first, f"guest create {subject.guest} --env {subject.env} {SMALL}")
+
+    host, words = route(world, subject)
+    if "off" in facts:
+        must(world, first, f"guest stop {subject.guest}")
+    return host, words
+
+
+def await_phase(world, subject, phase):
+    """Returns the hosts by their parts. The clerk is where the command is typed."""
+    offer = await_log(world, rf"(host\d) logs: {subject.guest} to (host\d)\S*: offered")
+    parts = {"source": world.hosts[offer[1]], "destination": world.hosts[offer[2]]}
+    parts["clerk"] = next(host for host in reversed(world.home) if host not in parts.values())
+    if phase != "offered":
+        await_log(world, rf"{subject.guest} (to|from) \S+: {phase}")
+    return parts
+
+
+def give_during(world, trouble, parts, words):
+    hosts = tuple(parts[part] for part in trouble)
+    world.lab.set_network(delay_ms=2)
+    command = Command(parts["clerk"], words)
+    if trouble in CRASHES:
+        crash(*hosts)
+    else:
+        world.lab.cut([hosts], True)
+        clock.sleep(DEAF_FOR)
+        world.lab.cut([hosts], False)
+    return command
+
 
 def is_at_rest(world):
     return not any(call(host.socket, "status", {})["handovers"]["active"] for host in world.lab.hosts)
 
 
-def cross(world, env, route, state, order, phase, deafness):
-    must(world, world.home[0], f"env create {env} --guests 2 {SMALL}")
-    host, words = route(world, env)
-    if state == "off":
-        must(world, world.home[0], f"env stop {env}")
-
+def cross(world, subject, migration, order, phase, trouble):
     world.lab.set_network(delay_ms=40)
-    migration = Command(host, words)
-    offer = await_log(world, rf"(host\d) logs: {env}-2 to (host\d)\S*: offered")
-    parts = {"source": world.hosts[offer[1]], "destination": world.hosts[offer[2]]}
-    parts["clerk"] = next(host for host in reversed(world.home) if host not in parts.values())
-    if phase != "offered":
-        await_log(world, rf"{env}-2 (to|from) \S+: {phase}")
-
-    pairs = [tuple(parts[part] for part in DEAFNESS[deafness])]
-    world.lab.cut(pairs, True)
-    world.lab.set_network(delay_ms=2)
-    command = Command(parts["clerk"], order.words.format(env=env))
-    clock.sleep(DEAF_FOR)
-    world.lab.cut(pairs, False)
-
-    ended(world, migration), ended(world, command)
+    migration = Command(*migration)
+    command = give_during(world, trouble, await_phase(world, subject, phase), order.words.format(**vars(subject)))
+    ended(world, migration)
+    ended(world, command)
     wait_for("no guest migrates", lambda: is_at_rest(world), 120)
-    assert command.ok or re.search("is migrating", command.error), str(command)
+
+    assert not command.hung and not migration.hung, f"{command} or {migration} hangs"
     if command.ok:
-        wait_for(f"the effect of {command}", lambda: order.has_happened(world, env), 1)
+        wait_for(f"the effect of {command}", lambda: order.has_happened(subject, command), 1)
+    elif trouble in CRASHES or trouble[0] == "clerk" and ".away, which doesn't answer" in command.error:
+        assert "It may be on" in command.error or not re.search(DENIES_IT, command.error), str(command)
+    else:
+        assert re.search("|".join(["is migrating", *order.may_say]), command.error), str(command)
 
 
-def wind_up(world, env):
+def wind_up(world, subject):
     def is_removed():
-        command = ended(world, Command(world.home[0], f"env remove {env} --force"))
+        for name, guest in subject.guests().items():
+            if not name.removeprefix(f"{subject.env}-").isdigit():
+                ended(world, Command(guest["host"], f"guest stop {name} --force"))
+                ended(world, Command(guest["host"], f"guest unlock {name}"))
+                ended(world, Command(guest["host"], f"guest remove {name} --yes --disks"))
+        ended(world, Command(world.home[0], f"guest unlock {subject.guest}"))
+        command = ended(world, Command(world.home[0], f"env remove {subject.env} --force"))
         return command.ok or "no environment" in command.error
 
-    wait_for(f"{env} is removed", is_removed, 200, 5)
+    for host in world.home:
+        ended(world, Command(host, f"env replicate {subject.env} --delete --yes"))
+    ended(world, Command(world.home[0], f"env unlock {subject.env}"))
+    wait_for(f"{subject.env} is removed", is_removed, 300, 5)
 
 
 def play_route(world, route, state):
-    is_at_home = route in (within_the_domain, protected)
-    orders = [order for order in ORDERS if order.needs in ("", state, "home" * is_at_home)]
-    crossings = [(order, phase, deafness) for order, phase, deafness in itertools.product(orders, PHASES, DEAFNESS)
-                 if re.search(ONLY, f"{order.words} at {phase}")]
-    random.Random(number("CROSSINGS_SEED", 1)).shuffle(crossings)
+    places = {"home"} if route in (within_the_domain, protected) else set()
+    crossings = [({state, kind, route.__name__, *places}, *rest) for kind in ("node", "single")
+                 for rest in itertools.product(ORDERS, PHASES, DEAFNESSES + CRASHES)]
+    crossings = [(facts, order, phase, trouble) for facts, order, phase, trouble in crossings
+                 if order.needs <= facts and re.search(ONLY, f"{order.words} at {phase}")]
+    random.Random(f"{number('CROSSINGS_SEED', 1)} {route.__name__} {state}").shuffle(crossings)
 
-    for n, (order, phase, deafness) in enumerate(crossings[:SAMPLE]):
-        env = f"x{n}"
+    for n, (facts, order, phase, trouble) in enumerate(crossings[:SAMPLE]):
+        subject = Subject(world, f"x{n}", is_node="node" in facts)
         try:
-            cross(world, env, route, state, order, phase, deafness)
+            cross(world, subject, prepare(world, subject, route, facts), order, phase, trouble)
         except (AssertionError, *UNREACHABLE) as why:
-            world.fail(env, f"at `{phase}`, with a deafness of {deafness}: {why}")
-        wind_up(world, env)
+            what = "a crash of the {}" if trouble in CRASHES else "a {} that doesn't hear the {}"
+            world.fail(subject.env, f"at `{phase}`, with {what.format(*trouble)}: {why}")
+        wind_up(world, subject)
 
 
 def as_case(route, state):
@@ -171,6 +153,6 @@ def as_case(route, state):
     return case
 
 
-CROSSINGS = [as_case(route, state) for route in (within_the_domain, protected, to_abroad, within_the_other_domain,
-                                                 to_home)
-             for state in ("runs", "off") if (route, state) != (to_abroad, "off")]
+ROUTES = within_the_domain, protected, to_abroad, within_the_other_domain, to_home
+CROSSINGS = [as_case(route, state) for route in ROUTES for state in ("runs", "off")
+             if (route, state) != (to_abroad, "off")]  # A guest that is off stays at home.

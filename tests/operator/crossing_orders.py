@@ -1,0 +1,95 @@
+"""The commands that crossings.py gives to a guest that migrates, and how each one's effect is seen."""
+import collections
+import os
+
+from observe import domains_on, env_of
+from scripts import SMALL
+from stage import call
+
+Order = collections.namedtuple("Order", "words needs has_happened may_say")
+
+
+class Subject:
+    """The guest that migrates. Its environment also has a first node."""
+
+    def __init__(self, world, env, is_node):
+        self.world, self.env, self.guest = world, env, f"{env}-2" if is_node else f"{env}-single"
+        self.archive = f"{world.lab.dir}/{env}.tar"
+
+    def listed(self):
+        return [dict(guest, host=host) for host in self.world.lab.hosts
+                for guest in call(host.socket, "guests", {"off": 1}) if env_of(guest["name"]) == self.env]
+
+    def names(self):
+        return sorted(guest["name"].partition("-")[2] for guest in self.listed())
+
+    def guests(self):
+        return {guest["name"]: guest for guest in self.listed()}
+
+    def host(self):
+        return self.guests()[self.guest]["host"]
+
+    def running(self):
+        return {domain["name"] for host in self.world.lab.hosts for domain in domains_on(host)
+                if env_of(domain["name"]) == self.env and domain["state"] == "running"}
+
+    def runs(self):
+        return self.guest in self.running()
+
+    def shown(self):
+        return call(self.host().socket, "guest.show", {"guest": self.guest})
+
+    def disks(self):
+        """The primary copies on its host, by name."""
+        return {copy["name"]: copy for copy in call(self.host().socket, "disk.list", {})["disks"]
+                if copy["kind"] == "true"}
+
+    def root(self):
+        return self.disks()[f"{self.guest}-xvda"]
+
+    def has_point(self):
+        return any(call(host.socket, "env.replicas", {})["environments"]
+                   and call(host.socket, "guest.points", {"guest": self.guest})["points"]
+                   for host in self.world.home)
+
+
+def order(words, needs, has_happened, *may_say):
+    """needs: some of `runs`, `off`, `node`, `single` and `home`, or a route's name."""
+    return Order(words, set(needs.split()), has_happened, may_say)
+
+
+def is_named(subject, command):
+    return "aren't shown" in command.output or any(line.split()[:1] == [subject.guest]
+                                                   for line in command.output.splitlines())
+
+
+ORDERS = [
+    order("env start {env}", "node", lambda it, _: len(it.running()) == 2),
+    order("env stop {env}", "node", lambda it, _: not it.running()),
+    order("env stop {env} --force", "node runs", lambda it, _: not it.running()),
+    order("env resize {env} 1 --yes", "node", lambda it, _: it.names() == ["1"]),
+    order("env resize {env} 3", "node", lambda it, _: it.names() == ["1", "2", "3"]),
+    order("env remove {env} --force", "node", lambda it, _: not it.names()),
+    order("env snapshot {env} s", "home", lambda it, _: it.root().get("snapshots") == 1),
+    order("env replicate {env} --every 1h --now", "home", lambda it, _: it.has_point()),
+    order("env protect {env} --disks --wait", "within_the_domain runs",
+          lambda it, _: "mirror" in it.root()["state"]),
+    order("env unprotect {env}", "protected", lambda it, _: True),
+    order("env show {env}", "", is_named),
+    order("guests --all", "", is_named),
+    order("guest show {guest}", "", lambda it, _: True),
+    order("guest start {guest}", "off", lambda it, _: it.runs()),
+    order("guest stop {guest}", "runs", lambda it, _: not it.runs()),
+    order("guest stop {guest} --force", "runs", lambda it, _: not it.runs()),
+    order("guest reboot {guest}", "runs", lambda it, _: it.runs()),
+    order("guest set {guest} --memory 96", "home", lambda it, _: it.shown()["boot_mib"] == 96),
+    order("guest lock {guest}", "home", lambda it, _: it.shown().get("lock")),
+    order("guest snapshot {guest} s", "home", lambda it, _: it.root().get("snapshots") == 1),
+    order("guest backup {guest} {archive}", "", lambda it, _: os.path.getsize(it.archive)),
+    order("guest clone {guest} {env}-clone", "home", lambda it, _: "clone" in it.names()),
+    order("guest rename {guest} {env}-renamed", "home single", lambda it, _: it.names() == ["1", "renamed"]),
+    order("guest remove {guest} --yes", "off single", lambda it, _: it.names() == ["1"]),
+    order("guest add-disk {guest} 1M --name {env}-added", "home", lambda it, _: f"{it.env}-added" in it.disks()),
+    order(f"guest create {{guest}} --env {{env}} {SMALL}", "single", lambda _, said: "weren't compared" in said.output,
+          "belongs to the guest"),
+    order("disk grow {guest}-xvda 2M", "home", lambda it, _: it.root()["size"] == 2 << 20)]
