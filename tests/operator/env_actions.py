@@ -46,6 +46,11 @@ def resize_or_remake(state, env, size, has_succeeded):
 class Create(Action):
     kind, weight = "env create", 0  # Each environment begins with it.
 
+    @property
+    def piecemeal(self):
+        """Once all guests are made, it isn't undone."""
+        return "`violin env resize` makes missing guests" in self.command.error
+
     def choose(self, state):
         self.size, self.allowed = self.pick([1, 2]), self.pick([False, False, True])
         options = " ".join(f"--{key} {value}" for key, value in recipe(self.lane).items())
