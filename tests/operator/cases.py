@@ -251,3 +251,19 @@ def an_environment_starts_while_a_node_that_is_off_is_between_two_hosts(world):
     world.lab.cut([(destination, source)], False)
     ended(world, migration)
     assert ended(world, start).ok and host_of(world, "e-1") is destination, str(start)
+
+
+@case
+def an_absent_host_returns_during_a_survey(world):
+    must(world, world.home[0], f"env create e --guests 1 {SMALL}")  # No trail leads to it.
+    host = host_of(world, "e-1")
+    clerk, third = (other for other in world.home if other is not host)
+    clock.sleep(5)
+    host.link(False)
+    await_log(world, f"{clerk.name} logs: {host.name} is dead")
+
+    third.stall(3.5)  # The survey waits for it.
+    command = Command(clerk, "env stop e")
+    clock.sleep(0.5)
+    host.link(True)
+    assert ended(world, command).ok and not domains_on(host), str(command)
