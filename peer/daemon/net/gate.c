@@ -13,7 +13,7 @@ static bool passes(struct daemon *d, const struct vi_id *from, unsigned who, con
                    unsigned number)
 {
     struct mesh_peer_info p;
-    bool known = mesh_peer_find(mesh_io_core(d->mesh), from, &p) && p.cert, may;
+    bool known = mesh_peer_find(mesh_io_core(d->mesh), from, &p) && p.has_cert, may;
 
     if (known && net_ours(d, p.cert))
         may = who & SENDER_MEMBER;

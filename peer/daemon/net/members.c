@@ -36,7 +36,7 @@ const char *net_member_name(struct daemon *d, const struct vi_id *peer)
         snprintf(name, sizeof name, "%s", gone->name);
     else if ((foreign = d->net->hooks->foreign.name(d, peer)))
         snprintf(name, sizeof name, "%s", foreign);
-    else if (d->mesh && net_foreign(d, peer, &c) && c.host[0]) /* a handshake has none yet */
+    else if (d->mesh && net_foreign(d, peer, &c))
         snprintf(name, sizeof name, "%s.%s", c.host, c.domain);
     else {
         vi_id_format(peer, name);
@@ -252,7 +252,7 @@ bool net_key_of(void *arg, const struct vi_id *peer, uint8_t pk[32])
 bool net_foreign(struct daemon *d, const struct vi_id *peer, struct cert *c)
 {
     struct mesh_peer_info p;
-    if (!mesh_peer_find(mesh_io_core(d->mesh), peer, &p) || !p.cert)
+    if (!mesh_peer_find(mesh_io_core(d->mesh), peer, &p) || !p.has_cert)
         return false;
     *c = *p.cert;
     return !net_ours(d, c);
@@ -316,7 +316,7 @@ bool net_is_member(const struct daemon *d, const struct vi_id *peer)
 {
     struct mesh_peer_info p;
 
-    if (mesh_peer_find(mesh_io_core(d->mesh), peer, &p) && p.cert)
+    if (mesh_peer_find(mesh_io_core(d->mesh), peer, &p) && p.has_cert)
         return net_ours(d, p.cert);
     return net_is_listed(d, peer);
 }
