@@ -615,7 +615,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
         return call ? err : VI_ESTATE;
 
     struct guest_status s = guest_status(d->keeper, guest);
-    if (guest_is_ending(&s))
+    if (guest_is_ending(&s) || s.state == STATUS_STARTING)
         return vi_fail(call ? VI_EAGAIN : VI_ESTATE, why, cap, "%s is %s: try again in a moment",
                        g->name, guest_state_name(s.state));
     if (!g->movable) {
@@ -627,7 +627,7 @@ int handover_start(struct daemon *d, const struct vi_id *guest, const struct vi_
     if (handover_awaits_scan(d, g))
         return vi_fail(call ? VI_EAGAIN : VI_ESTATE, why, cap,
                        "%s can't migrate yet: " HV_AWAITS_SCAN, g->name);
-    if (net_foreign(d, peer, &cert) && envs_joined_by(d, g)) {
+    if ((net_is_foreign(d, peer) || net_foreign(d, peer, &cert)) && envs_joined_by(d, g)) {
         snprintf(why, cap,
                  "%s has network interfaces in several environments, so it stays in this domain",
                  g->name);
