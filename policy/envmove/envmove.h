@@ -117,6 +117,8 @@ struct envmove_hooks {
     /* What is this peer to us? For FOREIGN, sets `domain` to the id of its domain. A peer is only
      * FOREIGN if our domains trust each other. */
     enum envmove_kin (*kin)(void *arg, const struct vi_id *peer, struct vi_id *domain);
+    /* Will that member never answer again? It may be NULL. */
+    bool (*is_revoked)(void *arg, const struct vi_id *host);
     /* Finds the present representative of a domain (NULL: our own). Returns false if none is
      * known. */
     bool (*representative)(void *arg, const struct vi_id *domain, struct vi_id *peer);

@@ -136,13 +136,20 @@ static void finish(struct envmoves *s, vi_time now, struct envmove_lead *l)
         follow(s, now, l);
 }
 
+static bool is_lost(const struct envmoves *s, vi_time now, const struct envmove_lead_host *h)
+{
+    const struct envmove_hooks *hooks = &s->cfg.hooks;
+
+    return now - h->heard > ENVMOVE_HOST_LOST ||
+           (hooks->is_revoked && hooks->is_revoked(hooks->arg, &h->id));
+}
+
 static void leave_lost(struct envmoves *s, vi_time now, struct envmove_lead *l)
 {
     for (unsigned i = 0; i < l->plan.n; i++) {
         struct envmove_moving *g = &l->plan.g[i];
         const struct envmove_lead_host *h = envmove_lead_host(l, &g->from);
-        if (g->state != ENVMOVE_MOVED && g->state != ENVMOVE_LEFT && h &&
-            now - h->heard > ENVMOVE_HOST_LOST) {
+        if (g->state != ENVMOVE_MOVED && g->state != ENVMOVE_LEFT && h && is_lost(s, now, h)) {
             g->state = ENVMOVE_LEFT;
             l->lost_host = true;
             envmove_tell(s, &l->id, &l->plan.env,

@@ -267,3 +267,18 @@ def an_absent_host_returns_during_a_survey(world):
     clock.sleep(0.5)
     host.link(True)
     assert ended(world, command).ok and not domains_on(host), str(command)
+
+
+@case
+def a_host_is_revoked_while_its_guest_is_to_go_abroad(world):
+    representative, host, clerk = world.home
+    create_on(world, host)
+    must(world, clerk, "env allow e away")
+    wait_for("the other domain knows it", lambda: all(hosts_of(other, "e") for other in world.away))
+
+    move = Command(clerk, "env move e away")
+    await_log(world, "e-1 to .*: offered")
+    world.lab.cut_power(host)
+    must(world, representative, "revoke host2 --yes")
+    fail_with(ended(world, move), "not all guests")
+    assert move.took < 60, str(move)

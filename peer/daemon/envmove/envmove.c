@@ -36,6 +36,11 @@ static enum envmove_kin kin(void *arg, const struct vi_id *peer, struct vi_id *d
     return ENVMOVE_FOREIGN;
 }
 
+static bool is_revoked(void *arg, const struct vi_id *host)
+{
+    return net_is_revoked(arg, host);
+}
+
 static bool representative(void *arg, const struct vi_id *domain, struct vi_id *peer)
 {
     struct daemon *d = arg;
@@ -408,6 +413,7 @@ static void configured(struct daemon *d, struct envmove_config *to)
     c.fault = daemon_fault;
     c.hooks = (struct envmove_hooks){.arg = d,
                                      .kin = kin,
+                                     .is_revoked = is_revoked,
                                      .representative = representative,
                                      .env = env,
                                      .allows = allows,
