@@ -282,3 +282,14 @@ def a_host_is_revoked_while_its_guest_is_to_go_abroad(world):
     must(world, representative, "revoke host2 --yes")
     fail_with(ended(world, move), "not all guests")
     assert move.took < 60, str(move)
+
+
+@case
+def the_first_round_comes_before_a_failover(world):
+    receiver, host, _ = world.home
+    create_on(world, host)
+    must(world, receiver, "env resize e 2")
+    must(world, receiver, "env protect e --disks --wait")
+    world.lab.cut_power(host)
+    await_log(world, "host1 logs: host2 is dead")
+    fail_with(ended(world, Command(receiver, "env replicate e --every 1h --now")), "host2")

@@ -130,7 +130,8 @@ void envs_tag_none_made(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 void envs_tag_only_lan(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 /* And this one that it has a guest without protection, though the environment is protected. */
 void envs_tag_exposed(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
-/* This one may stand alone: the host keeps guests of it, of which none runs or is a node. */
+/* This one may stand alone: the host keeps guests of it, of which none runs or is a node. Or the
+ * environment is protected, and some guest is off. */
 void envs_tag_only_stopped(const struct env *e, uint8_t out[ENV_TAG_SIZE]);
 /* It has nodes, and knows of no protection for them. */
 void envs_tag_unprotected(const struct env *e, uint8_t out[ENV_TAG_SIZE]);

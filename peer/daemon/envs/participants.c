@@ -283,7 +283,8 @@ static void add_only_lan(struct daemon *d, unsigned list, struct env_takes_part 
     }
 }
 
-/* Such guests need no frames, but a snapshot of their environment must not pass them over. */
+/* Such guests need no frames, but a snapshot of their environment must not pass them over. Nor must
+ * a round of replicas take it for granted that they have failed over. */
 static void add_only_stopped(struct daemon *d, unsigned list, struct env_takes_part *t)
 {
     bool is_added[ENV_TAGS] = {false};
@@ -292,8 +293,9 @@ static void add_only_stopped(struct daemon *d, unsigned list, struct env_takes_p
     for (unsigned pos = 0; t->n < ENV_TAGS && host_find_next(d, &pos, &g);) {
         const struct env *e = g.listed ? NULL : envs_of_found(d, &g);
 
-        if (!e || e->place / ENV_TAGS != list || is_added[e->place % ENV_TAGS] || e->local_guests ||
-            e->kept)
+        if (!e || e->place / ENV_TAGS != list || is_added[e->place % ENV_TAGS])
+            continue;
+        if ((e->local_guests || e->kept) && !e->protection.on) /* its absence counts anyway */
             continue;
         is_added[e->place % ENV_TAGS] = true;
         envs_tag_only_stopped(e, t->envs[t->n++]);

@@ -160,7 +160,7 @@ void replica_rounds_free(struct daemon *d);
 int source_judge_reader(struct daemon *d, const struct vi_id *host, const struct env *e, char *why,
                         size_t cap);
 /* May that absent host have guests of the environment which no other host has started? */
-bool source_is_missed(const struct daemon *d, const struct absent_host *h);
+bool source_is_missed(const struct daemon *d, const struct absent_host *h, const struct env *e);
 /* False: this host has no such guest in the environment. */
 bool source_find_guest(struct daemon *d, const struct vi_id *env, const struct vi_id *uuid,
                        struct replica_guest *out);

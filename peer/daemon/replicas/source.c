@@ -14,6 +14,7 @@
 #include "peer/daemon/replicas/internal.h"
 #include "peer/daemon/replicas/likeness.h"
 #include "peer/daemon/sleep/sleep.h"
+#include "policy/survive/survive.h"
 
 #define FORGETS_MOST 128
 
@@ -52,9 +53,21 @@ int source_judge_reader(struct daemon *d, const struct vi_id *host, const struct
 
 /* ---- hosts ---- */
 
-bool source_is_missed(const struct daemon *d, const struct absent_host *h)
+/* Only a witness knows that a guest hasn't failed over yet. */
+static bool awaits_failover(const struct daemon *d, const struct vi_id *host, const struct env *e)
 {
-    return h->exposed && !sleep_sleeps(d, &h->id);
+    const struct survive_entry *seen;
+    vi_time lease_until;
+
+    for (unsigned pos = 0; (seen = survive_witnessed(d->survive, &pos, &lease_until));)
+        if (vi_id_equal(&seen->owner.host, host) && vi_id_equal(&seen->env, &e->def.id))
+            return e->protection.on;
+    return false;
+}
+
+bool source_is_missed(const struct daemon *d, const struct absent_host *h, const struct env *e)
+{
+    return (h->exposed || awaits_failover(d, &h->id, e)) && !sleep_sleeps(d, &h->id);
 }
 
 struct host_count {
@@ -67,7 +80,7 @@ static void count_absent(void *count, const struct absent_host *h, const struct 
 {
     struct host_count *c = count;
 
-    c->n += e == c->env && source_is_missed(c->d, h);
+    c->n += e == c->env && source_is_missed(c->d, h, e);
 }
 
 static unsigned count_hosts(struct daemon *d, const struct vi_id *receiver, const struct env *e)

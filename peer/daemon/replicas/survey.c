@@ -90,7 +90,7 @@ static void note_absent(void *survey, const struct absent_host *h, const struct 
         return;
 
     s->doubtful = h->id;
-    if (source_is_missed(s->d, h))
+    if (source_is_missed(s->d, h, e))
         snprintf(s->problem, sizeof s->problem, "%s doesn't answer", h->name);
 }
 
