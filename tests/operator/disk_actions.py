@@ -75,7 +75,8 @@ class Detach(Action):
         return f"disk detach {self.take_disk(state, [key for key in disks if 'xvda' not in disks[key].name])}"
 
     def apply(self, state):
-        require(state.disk(self.disk).user)
+        """After a restart the command sees only that the disk is free, and not whether it was so before."""
+        require(state.disk(self.disk).user or "was restarted meanwhile" in self.command.output)
         state.change_disk(self.disk, user=None, owned=False, detached=True)
 
 
