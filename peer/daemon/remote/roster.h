@@ -65,7 +65,9 @@ struct roster {
     /* Rows are sorted by name then. */
     void (*done)(struct roster *r);
     void *arg, *call;
-    unsigned unasked; /* for the caller */
+    /* For the caller. */
+    unsigned unasked, repetitions;
+    void (*concluded)(struct roster *r);
 
     struct roster_row *row; /* never NULL, so that `row + n_rows` is defined */
     unsigned n_rows, room;

@@ -11,8 +11,9 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/remote/roster.h"
 
-#define HOSTS_MOST     2048
-#define REVIVED_WITHIN (30 * VI_SEC) /* then the gossip knows that a host lives after all */
+#define REPETITIONS_MOST 3
+#define HOSTS_MOST       2048
+#define REVIVED_WITHIN   (30 * VI_SEC) /* then the gossip knows that a host lives after all */
 
 /* ---- the result ---- */
 
@@ -174,16 +175,19 @@ void remote_note_asker(struct daemon *d, const struct vi_id *from)
             (struct revenant){*from, daemon_now() + REVIVED_WITHIN};
 }
 
-static void add_member(struct roster *r, const struct env *e, const struct gossip_member *m)
+static bool may_answer(const struct daemon *d, const struct gossip_member *m)
 {
-    struct daemon *d = r->arg;
-    bool may_answer = member_may_live(m) || has_asked_lately(d, &m->id);
+    return member_may_live(m) || has_asked_lately(d, &m->id);
+}
 
+static bool is_wanted(struct daemon *d, const struct env *e, const struct gossip_member *m)
+{
     /* A new guest is on a host before the news that this takes part, and has left no trail. */
-    bool is_wanted = !e || envs_has_host(e, &m->id) || (may_answer && !gossip_is_large(d->gossip));
+    bool may_have_guests =
+        !e || envs_has_host(e, &m->id) || (may_answer(d, m) && !gossip_is_large(d->gossip));
 
-    if (is_wanted && !m->self && !sleep_sleeps(d, &m->id) && !keyring_revoked(d->keyring, &m->id))
-        roster_add_host(r, &m->id, may_answer ? ROSTER_SILENT : ROSTER_ABSENT);
+    return may_have_guests && !m->self && !sleep_sleeps(d, &m->id) &&
+           !keyring_revoked(d->keyring, &m->id);
 }
 
 /* The gossip forgets a host that has been away for long. */
@@ -258,10 +262,44 @@ bool remote_ask_abroad(struct daemon *d, const struct env *e, void (*done)(struc
     return roster_begin(d->gathers, &r);
 }
 
-bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
-                       void (*done)(struct roster *r), void *call)
+/* Such a host wasn't asked, and nobody would name it as absent either. */
+static bool has_missed_a_return(const struct roster *r)
 {
-    struct roster r = plan(d, q, done, call);
+    struct daemon *d = r->arg;
+    const struct env *e = envs_by_id(d, &r->question.env);
+    struct gossip_member m;
+
+    for (size_t pos = 0; e && gossip_member_next(d->gossip, &pos, &m);) {
+        if (!member_may_live(&m) || !is_wanted(d, e, &m))
+            continue;
+
+        int at = roster_find_host(r, &m.id);
+        if (at < 0 ? !r->unasked : r->host[at].reply == ROSTER_ABSENT)
+            return true;
+    }
+    return false;
+}
+
+static bool ask_members(struct roster r);
+
+static void conclude(struct roster *r)
+{
+    struct daemon *d = r->arg;
+
+    if (!d->stopping && r->repetitions < REPETITIONS_MOST && has_missed_a_return(r)) {
+        struct roster again = plan(d, &r->question, r->concluded, r->call);
+
+        again.repetitions = r->repetitions + 1;
+        if (ask_members(again))
+            return;
+    }
+    r->concluded(r);
+}
+
+static bool ask_members(struct roster r)
+{
+    struct daemon *d = r.arg;
+    const struct roster_question *q = &r.question;
     const struct env *e = envs_by_id(d, &q->env);
     struct gossip_member m;
     if (!r.host)
@@ -269,12 +307,22 @@ bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
 
     roster_add_host(&r, &d->me.id, ROSTER_SILENT);
     for (size_t pos = 0; gossip_member_next(d->gossip, &pos, &m);)
-        add_member(&r, e, &m);
+        if (is_wanted(d, e, &m))
+            roster_add_host(&r, &m.id, may_answer(d, &m) ? ROSTER_SILENT : ROSTER_ABSENT);
     (void)envs_absent(d, add_forgotten, &r);
     if (q->remembered && q->name[0]) /* or a stopped guest's name would seem free */
         (void)envs_absent_with_stopped(d, add_forgotten, &r);
     roster_add_abroad(&r);
+
+    r.concluded = r.done;
+    r.done = conclude;
     return roster_begin(d->gathers, &r);
+}
+
+bool remote_ask_roster(struct daemon *d, const struct roster_question *q,
+                       void (*done)(struct roster *r), void *call)
+{
+    return ask_members(plan(d, q, done, call));
 }
 
 static void ask(struct daemon *d, struct rpc_call *call, const struct roster_question *q)

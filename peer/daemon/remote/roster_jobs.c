@@ -12,12 +12,6 @@ static bool is_given_up(struct daemon *d, const struct env *e, const struct rost
     return h->domain[0] && (!env_allows(&e->def, h->domain) || !federation_knows(d, h->domain));
 }
 
-/* One that has come back during the survey wasn't asked, and isn't named as absent either. */
-static bool is_still_absent(const struct roster *r, const struct roster_host *h)
-{
-    return h->reply == ROSTER_ABSENT && (h->domain[0] || !net_may_live(r->arg, &h->id));
-}
-
 /* Absent members and silent domains are named by other means. */
 static bool may_have_guests(const struct roster *r, const struct env *e,
                             const struct roster_host *h)
@@ -28,7 +22,7 @@ static bool may_have_guests(const struct roster *r, const struct env *e,
         return h->reply == ROSTER_PARTLY && !e->protection.on;
     if (h->ends_trail || h->takes_part || h->domain[0])
         return true;
-    return !is_still_absent(r, h) && envs_has_host(e, &h->id);
+    return h->reply != ROSTER_ABSENT && envs_has_host(e, &h->id);
 }
 
 /* A release without rosters still lists its nodes. */
@@ -62,7 +56,7 @@ static void add_hosts(const struct roster *r, const struct env *e, struct provis
 
         if (counts && can_list(h) && s->n_hosts < PROVISION_LOOKED_AT)
             s->host[s->n_hosts++] = h->id;
-        else if (counts && !(is_still_absent(r, h) && s->absent[0]))
+        else if (counts && !(h->reply == ROSTER_ABSENT && s->absent[0]))
             note_missing(r, h, s);
     }
 
