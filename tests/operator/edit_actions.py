@@ -138,11 +138,6 @@ def the_guest_has_left_between_two_calls(case):
     return case.is_a("guest clone") and policy(case) or case.is_a("guest clone", "guest add-disk") and outage(case)
 
 
-@explains("no guest `[0-9a-f-]{36}`")
-def it_has_migrated_under_the_editor(case):
-    return case.is_a("guest edit") and "migrate" in jobs_beside(case)
-
-
 @explains("can't list its disks", "can keep no disks", "agent (of host. )?can't be reached", r"host\d: closed")
 def a_restart_ends_a_clone(case):
     return case.is_a("guest clone") and case.during("restart")

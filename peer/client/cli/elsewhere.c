@@ -48,6 +48,13 @@ void cli_take_route(struct cli_client *c, const msgpack_object *route)
         fprintf(stderr, "%s is on %s\n", c->name, cli_text(route, "host"));
 }
 
+bool cli_guest_has_left(const struct cli_client *c)
+{
+    bool may_follow = c->found || !c->other[0];
+
+    return may_follow && c->code == VI_ENOTFOUND && c->reason == VI_GUEST_NOT_HERE;
+}
+
 void cli_find_again(struct cli_client *c, const char *what)
 {
     if (c->found) {

@@ -12,7 +12,7 @@
 #include "peer/client/commands/guest/config.h"
 
 #define DISK_NAMES_TRIED 99
-#define HOSTS_TRIED      3 /* for a new disk of a guest that keeps migrating */
+#define HOSTS_TRIED      3 /* for a guest that keeps migrating */
 #define CONFIG_PARAMS(a) CLI_PARAMS(P_TEXT("guest", (a)->arg[0]), P_FLAG("started", (a)->undo))
 
 struct editing {
@@ -97,11 +97,26 @@ static int find_guest(struct editing *e, msgpack_object *r)
     return err;
 }
 
+/* The text goes to one host, so its peer can't lead the call on. */
+static int submit_to_its_host(struct editing *e, msgpack_object *r)
+{
+    for (unsigned tries = 1;; tries++) {
+        int err = find_guest(e, r);
+        if (err)
+            return err;
+
+        e->config.is_repeated = tries < HOSTS_TRIED;
+        err = cli_config_submit(e->c, e->a, &e->config, r);
+        if (!err || !e->config.is_repeated || !cli_guest_has_left(e->c))
+            return err;
+    }
+}
+
 static int submit(struct editing *e)
 {
     msgpack_object r;
-    int err = find_guest(e, &r);
-    if (err || (err = cli_config_submit(e->c, e->a, &e->config, &r)))
+    int err = submit_to_its_host(e, &r);
+    if (err)
         return err;
 
     e->is_stored = true;
@@ -319,8 +334,7 @@ static int add_disk_on_its_host(struct cli_client *c, const struct args *a, uint
     c->quiet = true;
     err = attach(c, a, disk, a->arg[0], a->arg[2], &r);
     c->quiet = false;
-    bool may_follow = c->found || !c->other[0];
-    *has_left = err && may_follow && c->code == VI_ENOTFOUND && c->reason == VI_GUEST_NOT_HERE;
+    *has_left = err && cli_guest_has_left(c);
     if (!*has_left)
         (void)cli_ended(c, err);
 
