@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""check_cases.py [NAME…]: plays the cases of cases.py and crossings.py on virtual time, each in a new lab."""
+"""check_cases.py [NAME…]: plays the cases of cases.py, crossings.py and upheavals.py, each in a new lab."""
 import multiprocessing
 import os
 import sys
@@ -11,6 +11,7 @@ os.environ.update(SEED="1", HOME_HOSTS="3", AWAY_HOSTS="2", HASTY="0", DELAY="2"
 from cases import CASES  # noqa: E402
 from crossings import CROSSINGS  # noqa: E402
 from stage import clock  # noqa: E402
+from upheavals import UPHEAVAL_CASES  # noqa: E402
 from world import World  # noqa: E402
 
 
@@ -40,7 +41,7 @@ def passes(case):
 
 
 def main():
-    CASES.update({case.__name__: case for case in CROSSINGS})
+    CASES.update({case.__name__: case for case in CROSSINGS + UPHEAVAL_CASES})
     if unknown := set(sys.argv[1:]) - CASES.keys():
         sys.exit(f"there is no case `{unknown.pop()}`: use one of {', '.join(CASES)}")
 

@@ -6,7 +6,8 @@ from observe import domains_on, env_of
 from scripts import SMALL
 from stage import call
 
-Order = collections.namedtuple("Order", "words needs has_happened may_say")
+Order = collections.namedtuple("Order", "words needs has_happened may_say before")
+EDITOR = {"VISUAL": "sed -i 's/^memory = .*/memory = 80/'", "TMPDIR": "/dev/shm"}
 
 
 class Subject:
@@ -15,6 +16,9 @@ class Subject:
     def __init__(self, world, env, is_node):
         self.world, self.env, self.guest = world, env, f"{env}-2" if is_node else f"{env}-single"
         self.archive = f"{world.lab.dir}/{env}.tar"
+
+    def fill_in(self, words):
+        return words.format(**vars(self))
 
     def listed(self):
         return [dict(guest, host=host) for host in self.world.lab.hosts
@@ -44,6 +48,9 @@ class Subject:
         return {copy["name"]: copy for copy in call(self.host().socket, "disk.list", {})["disks"]
                 if copy["kind"] == "true"}
 
+    def shown_disks(self):
+        return call(self.host().socket, "guest.details", {"guest": self.guest})["disks"]
+
     def root(self):
         return self.disks()[f"{self.guest}-xvda"]
 
@@ -53,9 +60,9 @@ class Subject:
                    for host in self.world.home)
 
 
-def order(words, needs, has_happened, *may_say):
-    """needs: some of `runs`, `off`, `node`, `single` and `home`, or a route's name."""
-    return Order(words, set(needs.split()), has_happened, may_say)
+def order(words, needs, has_happened, *may_say, before=None):
+    """needs: some of `runs`, `off`, `node`, `single` and `home`, or a route's name. before: an earlier command."""
+    return Order(words, set(needs.split()), has_happened, may_say, before)
 
 
 def is_named(subject, command):
@@ -63,6 +70,8 @@ def is_named(subject, command):
                                                    for line in command.output.splitlines())
 
 
+SNAPSHOT, BACKUP = "env snapshot {env} s", "guest backup {guest} {archive}"
+SPARE = "guest add-disk {guest} 1M --name {env}-spare"
 ORDERS = [
     order("env start {env}", "node", lambda it, _: len(it.running()) == 2),
     order("env stop {env}", "node", lambda it, _: not it.running()),
@@ -92,4 +101,15 @@ ORDERS = [
     order("guest add-disk {guest} 1M --name {env}-added", "home", lambda it, _: f"{it.env}-added" in it.disks()),
     order(f"guest create {{guest}} --env {{env}} {SMALL}", "single", lambda _, said: "weren't compared" in said.output,
           "belongs to the guest"),
+    order("guest edit {guest}", "home", lambda it, _: it.shown()["boot_mib"] == 80),
+    order("guest restore {archive}", "home", lambda it, _: False, "--replace", before=BACKUP),
+    order("guest restore {archive} --replace --yes", "home off", lambda it, _: len(it.names()) == 2,
+          "can only be replaced there", before=BACKUP),
+    order("env snapshot {env} --remove s --yes", "home", lambda it, _: not it.root().get("snapshots"), before=SNAPSHOT),
+    order("guest rollback {guest} s --yes --force", "home off", lambda it, _: not it.runs(), before=SNAPSHOT),
+    order("disk detach {env}-spare", "home off", lambda it, _: len(it.shown_disks()) == 1, before=SPARE),
+    order("migrate {guest} host3", "home", lambda it, _: it.host().name == "host3"),
+    order("env move {env} home", "abroad", lambda it, _: it.host() in it.world.home),
+    order("env move {env} away", "within_the_domain runs", lambda it, _: it.host() in it.world.away,
+          before="env allow {env} away"),
     order("disk grow {guest}-xvda 2M", "home", lambda it, _: it.root()["size"] == 2 << 20)]

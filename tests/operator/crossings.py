@@ -9,7 +9,7 @@ import random
 import re
 
 from command import Command
-from crossing_orders import ORDERS, Subject
+from crossing_orders import EDITOR, ORDERS, Subject
 from plan import number
 from scripts import SMALL, await_log, crash, ended, hosts_of, must
 from stage import UNREACHABLE, call, clock, wait_for
@@ -54,12 +54,15 @@ def to_home(world, subject):
 
 # ---- one crossing
 
-def prepare(world, subject, route, facts):
+def prepare(world, subject, route, facts, order):
     first = world.home[0]
     must(world, first, f"env create {subject.env} --guests {1 + ('node' in facts)} {SMALL}")
     if "node" not in facts:
         must(world, first, f"guest create {subject.guest} --env {subject.env} {SMALL}")
 
+    if order.before:
+        must(world, first, subject.fill_in(order.before))
+        clock.sleep(3)  # for the gossip
     host, words = route(world, subject)
     if "off" in facts:
         must(world, first, f"guest stop {subject.guest}")
@@ -79,7 +82,7 @@ def await_phase(world, subject, phase):
 def give_during(world, trouble, parts, words):
     hosts = tuple(parts[part] for part in trouble)
     world.lab.set_network(delay_ms=2)
-    command = Command(parts["clerk"], words)
+    command = Command(parts["clerk"], words, EDITOR)
     if trouble in CRASHES:
         crash(*hosts)
     else:
@@ -93,10 +96,14 @@ def is_at_rest(world):
     return not any(call(host.socket, "status", {})["handovers"]["active"] for host in world.lab.hosts)
 
 
+def denies_guest(command):
+    return re.search(DENIES_IT, command.error) and "It may be on" not in command.error
+
+
 def cross(world, subject, migration, order, phase, trouble):
     world.lab.set_network(delay_ms=40)
     migration = Command(*migration)
-    command = give_during(world, trouble, await_phase(world, subject, phase), order.words.format(**vars(subject)))
+    command = give_during(world, trouble, await_phase(world, subject, phase), subject.fill_in(order.words))
     ended(world, migration)
     ended(world, command)
     wait_for("no guest migrates", lambda: is_at_rest(world), 120)
@@ -105,7 +112,7 @@ def cross(world, subject, migration, order, phase, trouble):
     if command.ok:
         wait_for(f"the effect of {command}", lambda: order.has_happened(subject, command), 1)
     elif trouble in CRASHES or trouble[0] == "clerk" and ".away, which doesn't answer" in command.error:
-        assert "It may be on" in command.error or not re.search(DENIES_IT, command.error), str(command)
+        assert not denies_guest(command), str(command)
     else:
         assert re.search("|".join(["is migrating", *order.may_say]), command.error), str(command)
 
@@ -138,7 +145,7 @@ def play_route(world, route, state):
     for n, (facts, order, phase, trouble) in enumerate(crossings[:SAMPLE]):
         subject = Subject(world, f"x{n}", is_node="node" in facts)
         try:
-            cross(world, subject, prepare(world, subject, route, facts), order, phase, trouble)
+            cross(world, subject, prepare(world, subject, route, facts, order), order, phase, trouble)
         except (AssertionError, *UNREACHABLE) as why:
             what = "a crash of the {}" if trouble in CRASHES else "a {} that doesn't hear the {}"
             world.fail(subject.env, f"at `{phase}`, with {what.format(*trouble)}: {why}")
