@@ -293,3 +293,20 @@ def the_first_round_comes_before_a_failover(world):
     world.lab.cut_power(host)
     await_log(world, "host1 logs: host2 is dead")
     fail_with(ended(world, Command(receiver, "env replicate e --every 1h --now")), "host2")
+
+
+@case
+def the_representative_abroad_restarts_as_a_recall_begins(world):
+    for n, awaits_answer in enumerate([False, True]):
+        move_abroad(world, f"e{n}")
+        world.lab.set_network(delay_ms=100)
+        command = Command(world.home[0], f"env move e{n} home")
+        host = world.hosts[await_log(world, rf"(host\d) logs: move of e{n} to another domain: asking the hosts")[1]]
+        if awaits_answer:
+            clock.sleep(0.3)
+        else:
+            world.lab.cut([(world.home[0], host)], True)
+            clock.sleep(0.3)
+            world.lab.cut([(world.home[0], host)], False)
+        crash(host)
+        assert ended(world, command).ok, str(command)

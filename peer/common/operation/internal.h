@@ -72,6 +72,8 @@ struct vi_items op_items(struct vi_reader array);
 /* migrations.c */
 operation_step op_recover_migration, op_recover_env_move;
 operation_step op_migration, op_migration_cancelled, op_env_move;
+/* Would another representative have taken it over by now? */
+bool op_move_is_orphaned(const struct operation *o, const struct operation_answer *a);
 bool op_handover_has_ended(struct vi_reader handover);
 /* recall.c */
 operation_step op_recall, op_recover_recall;

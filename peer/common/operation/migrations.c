@@ -261,10 +261,14 @@ static void on_guests_behind(struct operation *o, const struct operation_answer 
     op_done(o);
 }
 
+bool op_move_is_orphaned(const struct operation *o, const struct operation_answer *a)
+{
+    return o->lost_since && a->now - o->lost_since >= TAKEOVER_MAX;
+}
+
 static void on_move(struct operation *o, const struct operation_answer *a)
 {
-    bool is_orphaned = o->lost_since && a->now - o->lost_since >= TAKEOVER_MAX;
-    if (is_orphaned && op_is_forgotten(o, a))
+    if (op_move_is_orphaned(o, a) && op_is_forgotten(o, a))
         return;
 
     strcpy(o->note, a->err ? "nobody answers for the move now; asking again for a minute" : "");

@@ -34,7 +34,8 @@ static void on_step(struct operation *o, const struct operation_answer *a)
     bool moved = vi_field_is(a->is, "state", "done") || vi_field_number(a->is, "moved") > 0;
     bool have_ended = vi_field_is(a->is, "why", PHRASE_GUESTS_ENDED); /* they come while off */
     bool asks_source = !strcmp(o->next.method, "handover.show");
-    if ((asks_source && op_is_forgotten(o, a)) || !op_shows_within(o, a, SILENCE_MAX))
+    bool may_be_lost = asks_source || op_move_is_orphaned(o, a);
+    if ((may_be_lost && op_is_forgotten(o, a)) || !op_shows_within(o, a, SILENCE_MAX))
         return;
 
     if (!vi_field_flag(a->is, "over") && !op_handover_has_ended(a->is))

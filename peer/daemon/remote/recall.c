@@ -102,8 +102,7 @@ static void on_begun(void *arg, int err, const void *bytes, size_t len)
         err = VI_EAGAIN; /* it has just left or been removed, which the next roster shows */
     if (err) {
         /* VI_EINVAL would pass for the recall's end. */
-        rpc_error(c->call, err == VI_EINVAL ? VI_ESTATE : err, "%.*s", (int)len,
-                  (const char *)bytes);
+        rpc_pass_error(c->call, err == VI_EINVAL ? VI_ESTATE : err, bytes, len);
         return;
     }
 
