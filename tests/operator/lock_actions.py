@@ -37,14 +37,14 @@ class Locking(Action):
             self.attempts.append(f"env remove {self.env} --force")
         return f"{self.kind} {self.env if self.kind == 'env lock' else name}"
 
-    def await_all_hosts(self, locked):
+    def await_all_hosts(self, locked, given_on):
         """A guest's lock holds when its command ends."""
 
     def begin(self, host):
         self.lane.is_locking = True
         world, command = self.lane.world, Ended(host, self.words)
         if command.ok:
-            self.await_all_hosts(True)
+            self.await_all_hosts(True, host)
             if not self.lane.mishaps():
                 world.log(self.env, attempt := Ended(host, self.pick(self.attempts)))
                 if attempt.ok:
@@ -55,7 +55,11 @@ class Locking(Action):
             is_lost = "no guest `" in undo.said and "It may be on away" not in undo.said
             return not world.outage() and (undo.ok and "hasn't confirmed" not in undo.said or is_lost)
         wait_for("it is unlocked", is_unlocked, 600)
-        self.await_all_hosts(False)
+        if host not in world.lost:
+            self.await_all_hosts(False, host)
+        if host in world.lost:  # perhaps before it has told the others
+            wait_for("it is unlocked", is_unlocked, 600)
+            self.await_all_hosts(False, None)
         self.lane.is_locking = False
         return command
 
@@ -67,11 +71,13 @@ class LockGuest(Locking):
 class LockEnv(Locking):
     kind = "env lock"
 
-    def await_all_hosts(self, locked):
+    def await_all_hosts(self, locked, given_on):
+        """A host that is lost for good may not have told the others."""
         def knows(host):
             with contextlib.suppress(*UNREACHABLE):
                 return call(host.socket, "env.show", {"name": self.env}).get("locked", False) == locked
-        wait_for("all hosts know of the lock", lambda: all(map(knows, self.lane.world.home)), 600)
+        world = self.lane.world
+        wait_for("all hosts know of the lock", lambda: given_on in world.lost or all(map(knows, world.home)), 600)
 
 
 @explains("use `violin env unlock")
