@@ -310,3 +310,23 @@ def the_representative_abroad_restarts_as_a_recall_begins(world):
             world.lab.cut([(world.home[0], host)], False)
         crash(host)
         assert ended(world, command).ok, str(command)
+
+
+@case
+def a_renamed_guest_leaves_a_host_that_has_not_answered_yet(world):
+    clerk, source, destination = world.home
+    create_on(world, clerk)
+    must(world, clerk, f"guest create first --env e {SMALL}")
+    must(world, clerk, "guest rename first second")
+    if (first := host_of(world, "second")) is not source:
+        must(world, first, f"migrate second {source.name}")
+    must(world, clerk, "guest stop second")
+
+    migration = Command(source, f"migrate second {destination.name}")
+    await_log(world, "second to host3: accepted")
+    world.lab.cut([(source, clerk)], True)
+    command = Command(clerk, "guest set second --memory 96")
+    clock.sleep(0.1)
+    world.lab.cut([(source, clerk)], False)
+    ended(world, migration)
+    assert ended(world, command).ok, str(command)

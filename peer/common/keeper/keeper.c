@@ -377,6 +377,8 @@ int keeper_given(struct keeper *k, vi_time wall, const struct vi_id *guest, cons
     gone.left = guest_has_left(&g->is) ? g->is.left
                                        : (struct guest_left){g->is.env, was_made, g->is.number};
     replace(k, g, &gone);
+    memcpy(g->watch.last_name, guest_has_left(&before.is) ? before.watch.last_name : before.is.name,
+           sizeof g->watch.last_name);
     if (!was_made)
         return keeper_write(k, g);
 

@@ -54,6 +54,11 @@ static bool has_trail(struct daemon *d, struct kept_guest *g, bool for_other_dom
     return age_of(g) < TRAIL_LASTS && (!crosses_domains || may_still_host(d, g, e));
 }
 
+static const char *name_of(const struct kept_guest *g)
+{
+    return g->watch.last_name[0] ? g->watch.last_name : g->is.name;
+}
+
 static struct roster_entry trail_of(const struct kept_guest *g)
 {
     struct roster_entry e = {.id = g->is.uuid,
@@ -63,7 +68,7 @@ static struct roster_entry trail_of(const struct kept_guest *g)
                              .gone_to = g->is.owner.host};
 
     _Static_assert(sizeof e.name >= sizeof g->is.name, "a name fits");
-    strcpy(e.name, g->is.name);
+    strcpy(e.name, guest_has_left(&g->is) ? name_of(g) : g->is.name);
     return e;
 }
 
@@ -96,7 +101,7 @@ void roster_add_trails(struct daemon *d, const struct vi_id *home, const struct 
 
     for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
         const struct vi_id *env = &g->is.left.env;
-        bool is_wanted = guest_has_left(&g->is) && roster_is_meant(q, g->is.name, &g->is.uuid) &&
+        bool is_wanted = guest_has_left(&g->is) && roster_is_meant(q, name_of(g), &g->is.uuid) &&
                          (home ? roster_is_asked_for(d, home, q, envs_by_id(d, env))
                                : vi_id_is_zero(&q->env) || vi_id_equal(&q->env, env));
 
