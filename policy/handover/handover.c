@@ -463,6 +463,11 @@ static void end_unconfirmed(struct handovers *s, vi_time now, struct handover *h
     } else if (h->state == HANDOVER_DEST_RUNNING) {
         handover_enter(s, now, h, HANDOVER_DEST_DONE, "");
         handover_over(s, now, h, 0);
+    } else if (awaits_word(h) && !h->undecided) { /* a revoked host may still run the guest */
+        h->undecided = true;
+        snprintf(h->why, sizeof h->why,
+                 "the other host is revoked: check whether the guest runs there, then use `violin "
+                 "handover resolve`");
     }
 }
 

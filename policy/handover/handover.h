@@ -177,7 +177,8 @@ enum handover_event_kind {
     HANDOVER_EV_RECORDS_END,
     /* An operator decides: id; keep is true for keep-here, and false for give-up; absent. */
     HANDOVER_EV_RESOLVE,
-    /* id: the other host can never answer again. What only waits for its confirmation ends. */
+    /* id: the other host can never answer again. What only waits for its confirmation ends, and
+     * what waits for its decision is left to an operator. */
     HANDOVER_EV_REVOKED,
     /* An operator, or the end of the program, cancels it: id, why. With err: a disk's stream has
      * failed. */

@@ -330,3 +330,19 @@ def a_renamed_guest_leaves_a_host_that_has_not_answered_yet(world):
     world.lab.cut([(source, clerk)], False)
     ended(world, migration)
     assert ended(world, command).ok, str(command)
+
+
+@case
+def the_destination_is_revoked_after_it_was_given_the_guest(world):
+    source, _, destination = world.home
+    create_on(world, source)
+    world.lab.set_network(delay_ms=100)
+    migration = Command(source, "migrate e-1 host3")
+    await_log(world, "e-1 to host3: go")
+    world.lab.cut_power(destination)
+    must(world, source, "revoke host3 --yes")
+    fail_with(ended(world, migration), "undecided")
+
+    (handover,) = [entry for entry in call(source.socket, "handover.list", {}) if entry["undecided"]]
+    must(world, source, f"handover resolve {handover['id']} keep-here")
+    wait_for("it runs again", lambda: domains_on(source)[0]["state"] == "running")

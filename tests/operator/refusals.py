@@ -705,7 +705,8 @@ def a_host_has_lost_its_memory(case):
 @explains("the migration is undecided")
 def its_destination_has_lost_power(case):
     is_off = case.guest(lambda guest: guest.runs is not True)  # so it may have no witnesses yet
-    return case.during("power cut") and (case.state(lambda state: not state.protected) or is_off)
+    may_be_left_out = case.state(lambda state: not state.protected or state.settings.get("chosen"))
+    return case.during("power cut") and (may_be_left_out or is_off)
 
 
 @explains("no peer answers", "the peer closed the connection")
