@@ -7,7 +7,7 @@ from disk_actions import ATTACHED_MOST, ROOT_IMAGE
 from env_actions import EDIT_WAITS
 from guest_actions import GUESTS_MOST
 from model import ANY, HOME, Disk, Guest, require
-from refusals import explains, it_is_protected, jobs_beside, outage, policy
+from refusals import explains, it_is_protected, outage, policy
 
 
 class Create(Action):

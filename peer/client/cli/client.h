@@ -111,7 +111,7 @@ void cli_print_lacking(const msgpack_object *roster, const char *consequence);
 void cli_keep_error(struct cli_client *c, const msgpack_object *error);
 /* For client.c: the peer has led a call to another host, with the notification `followed`. */
 void cli_take_route(struct cli_client *c, const msgpack_object *route);
-/* Does the latest error say so, of a host that the user hasn't named? */
+/* Has the latest call missed its guest, on a host that the user hasn't named? */
 bool cli_guest_has_left(const struct cli_client *c);
 /* The next call searches for its "guest" or "disk" anew, unless the user has named a host. */
 void cli_find_again(struct cli_client *c, const char *what);

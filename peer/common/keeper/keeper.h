@@ -124,8 +124,8 @@ struct kept_guest {
         bool stays_stopped;    /* it has done so, and hasn't been seen to run since */
         bool moves_off;        /* its latest migration was one without a domain */
         bool destination_seen; /* since it has left, to take part in its environment */
-        char last_name[HV_NAME_MAX]; /* after it has left, when its record has the name in its file
-                                      */
+        /* Once it has left. Its record then has the name in its file, which may be an older one. */
+        char last_name[HV_NAME_MAX];
         /* Hashes of its domain: in the latest list, and as the record has it. */
         uint64_t listed, followed;
         /* Its latest domain, to notice one that `xl` builds: a domid or a watched_domain. */

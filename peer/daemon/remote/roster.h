@@ -65,7 +65,7 @@ struct roster {
     /* Rows are sorted by name then. */
     void (*done)(struct roster *r);
     void *arg, *call;
-    /* For the caller. */
+    /* For roster_ask.c, whose own `done` may repeat the survey before it calls `concluded`. */
     unsigned unasked, repetitions;
     void (*concluded)(struct roster *r);
 

@@ -11,7 +11,7 @@
 #include "peer/daemon/core/rpc_fields.h"
 #include "peer/daemon/remote/roster.h"
 
-#define REPETITIONS_MOST 3
+#define REPETITIONS_MOST 3 /* of a survey during which hosts come back */
 #define HOSTS_MOST       2048
 #define REVIVED_WITHIN   (30 * VI_SEC) /* then the gossip knows that a host lives after all */
 

@@ -68,7 +68,7 @@ static struct roster_entry trail_of(const struct kept_guest *g)
                              .gone_to = g->is.owner.host};
 
     _Static_assert(sizeof e.name >= sizeof g->is.name, "a name fits");
-    strcpy(e.name, guest_has_left(&g->is) ? name_of(g) : g->is.name);
+    strcpy(e.name, name_of(g));
     return e;
 }
 

@@ -12,7 +12,7 @@
 #define ROSTER_IP_BYTES  16
 #define ROSTER_PAGE      16
 #define ROSTER_RESTORING "restoring" /* the state of a guest whose restore is about to end */
-#define ROSTER_ARRIVING  "arriving" /* as `locate` says it */
+#define ROSTER_ARRIVING  "arriving"  /* as `locate` says it */
 
 struct roster_question {
     bool disks;

@@ -28,7 +28,7 @@ struct cli_guest_config {
     char text[XL_FILE_SIZE];
     bool ignores_seed;
     const char *imports; /* lines of "HASH PATH" for files that were read already; may be NULL */
-    bool is_repeated;    /* if the guest has left its host; that error isn't printed then */
+    bool is_repeated;    /* The caller tries again if the guest has left, so that isn't printed. */
 };
 /* path: "-" is standard input. */
 int cli_config_read(struct cli_guest_config *g, const char *path);
