@@ -208,7 +208,7 @@ class Policy(Mishap):
             self.world.log("hosts", command)
             self.world.count(words.split()[0], command.ok)
             if command.ok:
-                return
+                return command
             assert any(mishap.is_outage for mishap in self.world.mishaps_since(command.began)), str(command)
             clock.sleep(1)
 
@@ -271,10 +271,15 @@ class Overload(Policy):
             self.load(self.host)
             self.world.ending.wait(3)
 
-        self.order("mode --domain observe")
+        command = self.order("mode --domain observe")
         self.load(None)
-        wait_for("all hosts observe",
-                 lambda: all(call(host.socket, "mode.get", {})["mode"] == "observe" for host in self.domain), 180)
+        wait_for("all hosts observe", lambda: command.host in self.world.lost or self.all_observe(), 180)
+        if command.host in self.world.lost:  # perhaps before it has told the others
+            self.order("mode --domain observe")
+            wait_for("all hosts observe", self.all_observe, 180)
+
+    def all_observe(self):
+        return all(call(host.socket, "mode.get", {})["mode"] == "observe" for host in self.domain)
 
     def is_known_to_be_over(self):
         is_calm = all(member.get("cpu_demand_pct", 0) < member.get("cpu_capacity_pct", 1)
