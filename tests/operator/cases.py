@@ -346,3 +346,18 @@ def the_destination_is_revoked_after_it_was_given_the_guest(world):
     (handover,) = [entry for entry in call(source.socket, "handover.list", {}) if entry["undecided"]]
     must(world, source, f"handover resolve {handover['id']} keep-here")
     wait_for("it runs again", lambda: domains_on(source)[0]["state"] == "running")
+
+
+@case
+def a_peer_restarts_while_it_retries_a_call(world):
+    move_abroad(world, "e")
+    must(world, world.home[0], "env stop e")
+    clock.sleep(LEASE)
+
+    clerk = world.home[2]
+    command = Command(clerk, "env move e home")
+    await_log(world, "can't leave away yet")
+    clock.sleep(0.1)
+    clerk.kill_daemon()
+    clerk.start()
+    assert ended(world, command).ok, str(command)

@@ -47,11 +47,12 @@ struct cli_client {
     const char *followed;        /* the method whose calls the peer is to lead to `name`, or NULL */
     msgpack_unpacked answer;     /* the last message */
     bool has_answer;
-    msgpack_object peeked;          /* what cli_peek() has returned */
-    bool impatient;                 /* "try again" is passed on at once */
-    char operation[40];             /* the id of the latest one: see operation.h */
-    bool with_disks;                /* for the next one, as `disks` of `operation.start` */
-    bool reconnects;                /* a call that can be repeated outlasts a restart of the peer */
+    msgpack_object peeked; /* what cli_peek() has returned */
+    bool impatient;        /* "try again" is passed on at once */
+    char operation[40];    /* the id of the latest one: see operation.h */
+    bool with_disks;       /* for the next one, as `disks` of `operation.start` */
+    bool reconnects;       /* a call that can be repeated outlasts a restart of the peer */
+    unsigned reconnections;
     bool is_cut_off;                /* the connection has ended during the latest call */
     double deadline;                /* of `--timeout`, by cli_seconds_now(); 0: there is none */
     bool knows_change, has_changed; /* see changed.h */

@@ -85,8 +85,14 @@ static int call_patiently(struct cli_client *c, const char *method, const struct
     int err = use_other(c);
     if (!err)
         err = cli_call_plain(c, method, params, result);
-    if (err == CLI_FAILED && c->code == VI_EAGAIN && waits)
+
+    /* A new connection knows nothing of `retry`. */
+    while (err == CLI_FAILED && c->code == VI_EAGAIN && waits) {
+        const unsigned before = c->reconnections;
+
         err = have_peer_retry(c, method, params, result);
+        waits = c->reconnections != before;
+    }
     c->quiet = quiet;
     return err;
 }

@@ -78,6 +78,7 @@ static bool reconnect(struct cli_client *c, const char *method)
 
     c->silent = silent;
     c->code = 0;
+    c->reconnections++;
     return is_back;
 }
 
