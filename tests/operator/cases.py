@@ -1,4 +1,6 @@
 """The shortest cases of faults that seeds have found. host1 to host3 are at home, and host4 and host5 are away."""
+import contextlib
+
 from command import Command
 from observe import domains_on
 from scripts import (SMALL, answer_lost, await_log, crash, create_on, create_with_xl, ended, fail_with, host_of,
@@ -361,3 +363,23 @@ def a_peer_restarts_while_it_retries_a_call(world):
     clerk.kill_daemon()
     clerk.start()
     assert ended(world, command).ok, str(command)
+
+
+@case
+def a_new_node_is_asked_for_its_file_before_its_making_is_undone(world):
+    maker = world.home[0]
+    must(world, maker, "drain")
+    world.lab.set_network(delay_ms=100)
+    command = Command(maker, f"env create e --guests 1 {SMALL}")
+    host = world.hosts[await_log(world, r"(host\d) logs: guest e-1 of e is on this host now, paused")[1]]
+
+    maker.link(False)
+    with contextlib.suppress(RuntimeError):
+        call(host.socket, "guest.file", {"guest": "e-1"})  # as each round of replicas does
+    clock.sleep(50)
+    maker.link(True)
+    await_log(world, "guest e-1 of e is no longer on this host")
+    crash(host)
+    assert not ended(world, command).ok
+    wait_for("nothing is left", lambda: not call(host.socket, "guests", {"off": 1, "unmanaged": 1})
+             and not call(host.socket, "disk.list", {})["disks"], 180)

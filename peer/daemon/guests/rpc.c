@@ -670,6 +670,12 @@ static void on_file(void *arg, int err, const char *detail, const char *text)
         rpc_error(s->call, err, "the file of %s isn't known: %s", s->name, detail);
 }
 
+/* A paused domain without a record may be a new node, whose making can still be undone. */
+static bool is_of_xl(const struct meant *m)
+{
+    return m->listed->state == HV_RUNNING || (m->record && m->record->is.origin == ORIGIN_XL);
+}
+
 void guests_do_file(struct daemon *d, struct rpc_call *call)
 {
     struct hypervisor *h = host_hypervisor(d);
@@ -684,7 +690,7 @@ void guests_do_file(struct daemon *d, struct rpc_call *call)
     s->call = call;
     s->guest = m.listed ? m.listed->uuid : m.record->is.uuid;
     s->here = here;
-    if (m.listed && !m.kept) /* a disk may have moved since the last list */
+    if (m.listed && !m.kept && is_of_xl(&m)) /* a disk may have moved since the last list */
         guests_remember(d, m.listed);
     snprintf(s->name, sizeof s->name, "%s", m.name);
     if (!m.listed || h->ops->file(h, m.listed->domid, &s->guest, on_file, s))
