@@ -390,6 +390,7 @@ class Lane:
         attempts = 0
         while kind := self.next_removal():
             before = self.state
+            self.remove_copies(refusals.stale_files_in_the_way(self))
             self.do(kind)
             attempts = attempts + 1 if self.state == before else 0
             if attempts == ATTEMPTS:
@@ -401,7 +402,11 @@ class Lane:
                 self.do(replica_actions.Remove)
 
         # Stale copies of the disks that an operator has made or detached are his to remove.
-        for host, copy in self.copies:
+        self.remove_copies(self.copies)
+        self.removed.add(self.env)
+
+    @staticmethod
+    def remove_copies(copies):
+        for host, copy in copies:
             with contextlib.suppress(*UNREACHABLE):
                 call(host.socket, "disk.remove", {"disk": copy["id"], "force": 1})
-        self.removed.add(self.env)

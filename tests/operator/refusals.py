@@ -596,6 +596,18 @@ def a_guest_has_started_after_the_move_has_begun(case):
     return case.beside("guest start", "env start", "env resize", "env apply", "env recover")
 
 
+def stale_files_in_the_way(lane):
+    """Another domain may not enlarge the operator's own files, so he must remove those that are too small."""
+    sizes = {copy["id"]: copy["size"] for host, copy in lane.copies if copy["kind"] == "true" and host.name in AWAY}
+    return [(host, copy) for host, copy in lane.copies
+            if copy["kind"] == "old" and "adopted" in copy and sizes.get(copy["id"], copy["size"]) != copy["size"]]
+
+
+@explains("not all guests of .* have come home")
+def a_stale_file_has_another_size(case):
+    return stale_files_in_the_way(case.action.lane)
+
+
 @explains("it is moving already")
 def it_is_moving(case):
     return case.beside("env move") or case.during("overload")
