@@ -383,3 +383,24 @@ def a_new_node_is_asked_for_its_file_before_its_making_is_undone(world):
     assert not ended(world, command).ok
     wait_for("nothing is left", lambda: not call(host.socket, "guests", {"off": 1, "unmanaged": 1})
              and not call(host.socket, "disk.list", {})["disks"], 180)
+
+
+@case
+def the_host_of_an_original_restarts_during_a_move(world):
+    """Until somebody chooses, the original must not join its recovered copy abroad."""
+    clerk, host, _ = world.home
+    create_on(world, host)
+    must(world, clerk, "env allow e away")
+    must(world, clerk, "env allow e away --replicas")
+    clock.sleep(30)
+    must(world, world.away[0], "env replicate e --every 1h --now")
+    must(world, world.away[0], "env recover e --force")
+
+    move = Command(clerk, "env move e away")
+    await_log(world, "kept apart after a recovery")
+    clock.sleep(1)
+    world.lab.cut([(host, world.away[0])], True)  # The receiver's next question comes late.
+    crash(host)
+    clock.sleep(6)
+    world.lab.cut([(host, world.away[0])], False)
+    assert not ended(world, move).ok and domains_on(host), str(move)

@@ -248,12 +248,16 @@ int apart_open(struct daemon *d, char *why, size_t cap)
     int err = 0;
 
     for (struct store_rows r = store_rows(d->store, STORE_RECOVERY); store_next(&r);) {
+        struct claim *c;
+
         if (decode_as(claim_record, &record, r.value, r.len))
             daemon_warn(d, WARN_GUEST,
                         "the record of a recovery can't be read, so its guests aren't kept apart "
                         "from their originals");
-        else if (!insert(d, &record))
+        else if (!(c = insert(d, &record)))
             err = vi_fail(VI_ENOMEM, why, cap, "out of memory");
+        else if (!record.is_closed && !claim_asks(c)) /* or an original could leave at once */
+            claim_expect_questions(c, daemon_now());
     }
     return err;
 }

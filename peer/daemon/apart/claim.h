@@ -111,7 +111,8 @@ struct claim_asked {
 };
 /* Store c->is before the answer is sent, or any guest yields. */
 struct claim_answer claim_hear(struct claim *c, vi_time now, const struct claim_asked *a);
-/* For a claim that a member has named. Its choice must outlast questions that meet no original. */
+/* For a claim that a member has named, or that a restart has read. Until it is asked again, its
+ * choice lasts, and no guest of its environment leaves the domain. */
 void claim_expect_questions(struct claim *c, vi_time now);
 /* An operator's choice. False: the opposite one holds, and guests may have yielded to it. */
 bool claim_choose(struct claim *c, enum claim_choice choice);
