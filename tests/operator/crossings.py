@@ -152,14 +152,14 @@ def play_route(world, route, state):
         wind_up(world, subject)
 
 
-def as_case(route, state):
+def as_case(family, play, route, state):
     def case(world):
-        play_route(world, route, state)
+        play(world, route, state)
 
-    case.__name__ = f"crossings_{route.__name__}" + "_while_off" * (state == "off")
+    case.__name__ = f"{family}_{route.__name__}" + "_while_off" * (state == "off")
     return case
 
 
 ROUTES = within_the_domain, protected, to_abroad, within_the_other_domain, to_home
-CROSSINGS = [as_case(route, state) for route in ROUTES for state in ("runs", "off")
+CROSSINGS = [as_case("crossings", play_route, route, state) for route in ROUTES for state in ("runs", "off")
              if (route, state) != (to_abroad, "off")]  # A guest that is off stays at home.

@@ -22,6 +22,16 @@ def is_invited(world, host):
     return any(lane.invited == host.name for lane in world.lanes)
 
 
+def lose_power(world, host):
+    """Returns the names of the guests that it had."""
+    world.lab.cut_power(host)
+    victims = [domain["name"] for domain in domains_on(host)]
+    for pattern in "guests/*", "boot*", "watchdog", "disks/*.held":
+        for path in glob.glob(f"{host.dir}/sim/{pattern}"):
+            os.unlink(path)
+    return victims
+
+
 class Mishap:
     name = None
     resembles = ()  # the names of others, all of whose effects it may have
@@ -118,11 +128,7 @@ class PowerCut(Outage):
     victims = ()
 
     def cut_power(self):
-        self.world.lab.cut_power(self.host)
-        self.victims = [domain["name"] for domain in domains_on(self.host)]
-        for pattern in "guests/*", "boot*", "watchdog", "disks/*.held":
-            for path in glob.glob(f"{self.host.dir}/sim/{pattern}"):
-                os.unlink(path)
+        self.victims = lose_power(self.world, self.host)
 
     def play(self):
         self.cut_power()

@@ -2,14 +2,13 @@
 
 A command that succeeds must have its effect once all hosts are back. One that fails mustn't say that the guest doesn't
 exist."""
-import glob
-import os
 import random
 import re
 
 from command import Command
 from crossing_orders import EDITOR, ORDERS, Subject
-from crossings import ONLY, SAMPLE, denies_guest, prepare, protected, to_abroad, wind_up, within_the_domain
+from crossings import ONLY, SAMPLE, as_case, denies_guest, prepare, protected, to_abroad, wind_up, within_the_domain
+from mishaps import lose_power
 from plan import number
 from scripts import ended, must
 from stage import UNREACHABLE, clock, wait_for
@@ -50,10 +49,7 @@ def the_clerk_returns(world, host, clerk):
 
 
 def it_fails_over(world, host, clerk):
-    world.lab.cut_power(host)
-    for pattern in "guests/*", "boot*", "watchdog", "disks/*.held":
-        for path in glob.glob(f"{host.dir}/sim/{pattern}"):
-            os.unlink(path)
+    lose_power(world, host)
     clock.sleep(FAILOVER_AFTER - 2)
     yield 30, 4
     host.start()
@@ -121,12 +117,4 @@ def play_place(world, place, state):
         wind_up(world, subject)
 
 
-def as_case(place, state):
-    def case(world):
-        play_place(world, place, state)
-
-    case.__name__ = f"upheavals_{place.__name__}" + "_while_off" * (state == "off")
-    return case
-
-
-UPHEAVAL_CASES = [as_case(place, state) for place in UPHEAVALS for state in ("runs", "off")]
+UPHEAVAL_CASES = [as_case("upheavals", play_place, place, state) for place in UPHEAVALS for state in ("runs", "off")]
