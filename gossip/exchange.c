@@ -6,7 +6,8 @@
  * sends those that it has newer. The cost of both doesn't grow with the number of members.
  * Summaries only get older, which does little harm: a host needs a few fresh ones rather than all.
  *
- * Records change rarely. The digest names the newest, and a slice of all that moves on each time.
+ * Records change rarely. Their author sends a new one to some members at once.
+ * The digest names the newest, and a slice of all that moves on each time.
  * The other side sends those that it has newer, and asks (WANT) for those that it lacks. A member
  * that receives an old record was cut off or is new. So it asks several members a second for
  * slices, until it has lacked nothing for a while. It does this with an empty WANT, which older
@@ -33,6 +34,10 @@
 #define WANTED   16      /* most datagrams in an interval that are sent on request */
 #define FRESHEST 64      /* summaries to choose from; more than can be sent */
 #define AGE_MAX  VI_HOUR /* ages are sent in milliseconds, and are cut at this */
+
+/* Members that get a new record at once. A large domain has fewer bytes to spare. */
+#define ANNOUNCED_TO       8
+#define ANNOUNCED_IN_LARGE 2
 
 #define SPARED    2200 /* about the bytes that a sparing interval saves */
 #define OWED_MOST (10 * SPARED)
@@ -269,6 +274,20 @@ void gossip_send_own_records(struct gossip *g, uint32_t to)
         if (vi_id_equal(&g->store.e[i].origin, self) && !values_add(&v, i))
             break;
     values_finish(&v, 0);
+}
+
+/* Its author may fail before the next exchange, after a command has reported the change as made. */
+void gossip_announce(struct gossip *g, uint32_t record)
+{
+    uint32_t to[ANNOUNCED_TO];
+    unsigned n = gossip_partners(g, gossip_is_large(g) ? ANNOUNCED_IN_LARGE : ANNOUNCED_TO, to);
+
+    for (unsigned k = 0; k < n; k++) {
+        struct values v = {.g = g, .to = to[k], .left = 1};
+
+        (void)values_put(&v, record);
+        values_flush(&v);
+    }
 }
 
 /* ---- an interval ----------------------------------------------------------------------------- */

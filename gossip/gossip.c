@@ -372,7 +372,11 @@ static int set_record(struct gossip *g, const struct gossip_event *ev)
     if (!e.kind || !e.len || e.len > GOSSIP_RECORD_MAX || ev->record.age < 0 ||
         gossip_store_over(g, &e))
         return VI_EINVAL;
-    return gossip_store_put(g, &e, ev->record.bytes, &changed);
+
+    int err = gossip_store_put(g, &e, ev->record.bytes, &changed);
+    if (!err && changed && !ev->record.age && vi_id_equal(&e.origin, &g->cfg.id))
+        gossip_announce(g, gossip_store_find(g, e.kind, &e.key));
+    return err;
 }
 
 static int forget(struct gossip *g, const struct vi_id *id)

@@ -333,6 +333,7 @@ void gossip_store_drop_over(struct gossip *g);
 int gossip_store_set_summary(struct gossip *g, const uint8_t *bytes, size_t len);
 
 /* exchange.c */
+void gossip_announce(struct gossip *g, uint32_t record);
 void gossip_send_own_records(struct gossip *g, uint32_t to); /* the newest, in one datagram */
 void gossip_store_tick(struct gossip *g);
 int gossip_refresh(struct gossip *g, const struct vi_id *id);

@@ -121,6 +121,7 @@ static void turn(struct daemon *d)
         snapshots_turn(d, now);
         recovery_turn(d, now);
         quiesce_turn(d, now);
+        envs_publish_turn(d);
         daemon_warnings_turn(d, now);
         daemon_store_turn(d, now);
     }

@@ -229,6 +229,9 @@ bool envs_template_has(const struct daemon *d, const uint8_t hash[HV_HASH_SIZE])
 bool envs_takes_part(const struct env *e);
 /* Tells the domain in which environments this host takes part, if that has changed. */
 void envs_publish(struct daemon *d);
+/* The same in the next envs_publish_turn(), for a caller whose change isn't complete yet. */
+void envs_publish_soon(struct daemon *d);
+void envs_publish_turn(struct daemon *d);
 /* Finds out which other hosts take part in which environments. */
 void envs_participants(struct daemon *d);
 /* The same after a change of a member or its list. In a large domain it waits for further changes.

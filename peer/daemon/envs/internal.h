@@ -21,6 +21,7 @@ struct envs {
         bool told;
         struct env_takes_part list;
     } published[ENV_LISTS];
+    bool has_news;            /* for envs_publish() */
     vi_time participants_due; /* 0: they are up to date */
     char warned[300];         /* by envs_warn() last; "": nothing */
     bool ignores;             /* a definition had no place or no bridge */

@@ -400,8 +400,20 @@ static void publish_list(struct daemon *d, unsigned list)
     }
 }
 
+void envs_publish_soon(struct daemon *d)
+{
+    d->envs->has_news = true;
+}
+
+void envs_publish_turn(struct daemon *d)
+{
+    if (d->envs->has_news)
+        envs_publish(d);
+}
+
 void envs_publish(struct daemon *d)
 {
+    d->envs->has_news = false;
     d->envs->hooks->away(d);
     if (host_hypervisor_there(d) && !host_guests(d)->known)
         return; /* the first list of guests comes soon, and others would take this host for empty */

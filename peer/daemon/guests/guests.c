@@ -25,6 +25,8 @@ static int save(void *arg, enum guest_row row, const struct vi_id *key, const ui
     int err = store_put(d->store, kind_of[row], key, data, len);
     if (err || row == ROW_GUEST)
         daemon_warn(d, WARN_STORE, err ? "%s" : NULL, store_error(d->store));
+    if (row == ROW_GUEST)
+        envs_publish_soon(d); /* it may be the first guest of its environment here */
     return err;
 }
 
