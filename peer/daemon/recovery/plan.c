@@ -52,7 +52,8 @@ static const char *why_unwanted(const struct plan *p, const struct replica *r)
     return is_meant_to_lack ? omission_text(r->omission) : NULL;
 }
 
-/* Of the guests that have had one name, only that with the latest point can get it. */
+/* Of the guests that have had one name, only one can get it: that which wasn't removed, or else
+ * that with the latest point. */
 static bool has_later_namesake(const struct plan *p, struct daemon *d, const struct replica *r)
 {
     const struct replica *other;
@@ -62,7 +63,8 @@ static bool has_later_namesake(const struct plan *p, struct daemon *d, const str
             continue;
 
         const struct point *own = choose_point(p, d, r), *its = choose_point(p, d, other);
-        if (its && (!own || its->is.taken > own->is.taken))
+        bool has_replaced_it = r->gone_since && !other->gone_since && !p->before;
+        if (has_replaced_it || (its && (!own || its->is.taken > own->is.taken)))
             return true;
     }
     return false;
