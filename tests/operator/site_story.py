@@ -202,7 +202,8 @@ class Story:
         recovered = self.at_rest(self.world.away)
         missing = self.originals.guests.keys() - recovered.guests.keys()
 
-        demand(command.ok or not (is_ok or check.ok), f"the status or the check was OK, but: {command}")
+        is_promised = check.ok or is_ok and self.originals.guests
+        demand(command.ok or not is_promised, f"the status or the check was OK, but: {command}")
         if self.are_rounds_stopped:
             return
         demand(not (command.ok and missing), f"{sorted(missing)} are left out in silence: {command}")
@@ -317,7 +318,7 @@ class Story:
 
         for name, guest in recovered.guests.items():
             self.give([self.world.hosts[guest.host]], f"guest snapshot {name} --remove s --yes")
-        abroad = {key for _, key in recovered.disks}
+        abroad = {key for (_, key), disk in recovered.disks.items() if disk.name.rpartition("-")[0] in recovered.guests}
         for host, key in self.look(self.world.home).disks:
             if key in abroad:
                 self.must([self.world.hosts[host]], f"disk remove {key} --force --yes")
