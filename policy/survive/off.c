@@ -130,7 +130,8 @@ void off_view(const struct survive *s, const struct replica *r, struct survive_v
     out->off = r->note.off;
     out->off_has_spread = has_spread(s, r);
     out->whole_at = r->note.whole_at;
-    if (!is_best(s, r))
+    out->may_take = is_best(s, r);
+    if (!out->may_take)
         return;
 
     out->unsure = r->note.entry.state == SURVIVE_KEPT || !is_listed(s, r);

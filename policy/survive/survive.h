@@ -103,6 +103,7 @@ struct survive_view {
     bool claiming;    /* a standby is taking the guest over, which needs its room */
     bool orphaned;    /* a standby: the owner's lease is over */
     bool off;         /* the guest is off, so only an order starts it */
+    bool may_take;    /* a standby: its copy was whole once, and there is no better one */
     bool waits;       /* a standby: the lease is over, and it takes the guest at SURVIVE_EV_TAKE */
     bool unsure;      /* that needs `force`: the guest may still run, or the copy may lack writes */
     bool ordered;     /* it has that order */

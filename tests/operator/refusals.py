@@ -699,6 +699,11 @@ def the_rehearsing_host_was_emptied(case):
     return case.is_a("env rehearse") and (policy(case) or a_failover_has_overtaken_it(case))
 
 
+@explains("has lost its host, and waits on")
+def a_standby_can_still_start_a_node(case):
+    return case.is_a("env resize", "env apply") and case.action.lane.world.lost and case.state(lambda s: s.protected)
+
+
 @explains("its host was revoked")
 def the_host_of_a_new_node_is_lost(case):
     return case.during("loss for good")

@@ -136,15 +136,36 @@ static int order(struct daemon *d, const struct survive_view *v, bool force)
     return err;
 }
 
+static bool is_node_of(struct daemon *d, const struct survive_view *v, const struct vi_id *env)
+{
+    const struct protected_guest *pg = protected_find(d, &v->entry->guest);
+
+    return pg && pg->recipe.description.kept && vi_id_equal(&v->entry->env, env);
+}
+
 void protect_start_waiting(struct daemon *d, const struct vi_id *env)
 {
     struct survive_view v;
 
-    for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
-        const struct protected_guest *pg = protected_find(d, &v.entry->guest);
-        if (pg && pg->recipe.description.kept && vi_id_equal(&v.entry->env, env))
+    for (unsigned pos = 0; survive_next(d->survive, &pos, &v);)
+        if (is_node_of(d, &v, env))
             (void)order(d, &v, false);
+}
+
+bool protect_say_orphaned_node(struct daemon *d, const struct vi_id *env, char *why, size_t cap)
+{
+    struct survive_view v;
+
+    for (unsigned pos = 0; survive_next(d->survive, &pos, &v);) {
+        if (!v.may_take || !keyring_revoked(d->keyring, &v.entry->owner.host) ||
+            !is_node_of(d, &v, env))
+            continue;
+
+        snprintf(why, cap, "%.63s has lost its host, and waits on %.32s: see `violin status` there",
+                 protected_name(d, &v.entry->guest), d->me.name);
+        return true;
     }
+    return false;
 }
 
 /* A start lasts until the list of guests shows it. The wait in host/waiting.c isn't enough for

@@ -86,6 +86,8 @@ bool protect_impossible(struct daemon *d, const struct hv_guest *g, bool disks,
 
 /* Orders those that Violin made for an environment, unless that needs a confirmation. */
 void protect_start_waiting(struct daemon *d, const struct vi_id *env);
+/* For provision_use_standbys(). */
+bool protect_say_orphaned_node(struct daemon *d, const struct vi_id *env, char *why, size_t cap);
 /* Goes through those that were ordered, and don't run yet. `missing` says why. */
 bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_report *out);
 /* The name of a guest that this host protects or stands by for, or "". */

@@ -58,6 +58,7 @@ struct provision_daemon {
     unsigned sweeping; /* of `left`, disks that are being removed just now */
     vi_time next_sweep;
     provision_surveyor *survey;
+    provision_standbys *say_orphaned_node;
 };
 
 /* provision.c */

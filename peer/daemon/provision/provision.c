@@ -184,7 +184,8 @@ bool provision_unsure(struct daemon *d, const struct env *e, char *why, size_t c
                          e->def.name, h.domain);
             return true;
         }
-    return abroad_say_silent(d, e, why, cap) || envs_say_absent(d, e, why, cap);
+    return abroad_say_silent(d, e, why, cap) || envs_say_absent(d, e, why, cap) ||
+           d->provision->say_orphaned_node(d, &e->def.id, why, cap);
 }
 
 static bool unsure(void *arg, const struct vi_id *env, bool is_new, char *why, size_t cap)
@@ -740,6 +741,11 @@ const struct env_closing *provision_closing(const struct daemon *d, const struct
 void provision_use_surveyor(struct daemon *d, provision_surveyor *survey)
 {
     d->provision->survey = survey;
+}
+
+void provision_use_standbys(struct daemon *d, provision_standbys *say_orphaned_node)
+{
+    d->provision->say_orphaned_node = say_orphaned_node;
 }
 
 struct provision *provision_core(const struct daemon *d)
