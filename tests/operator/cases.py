@@ -404,3 +404,72 @@ def the_host_of_an_original_restarts_during_a_move(world):
     clock.sleep(6)
     world.lab.cut([(host, world.away[0])], False)
     assert not ended(world, move).ok and domains_on(host), str(move)
+
+
+def fails_just_after(world, words):
+    """Returns the host that loses its power as soon as that has succeeded there, and one that is left."""
+    clerk, host, _ = world.home
+    must(world, host, words)
+    world.lab.cut_power(host)
+    await_log(world, f"{clerk.name} logs: {host.name} is dead")
+    return host, clerk
+
+
+@case
+def a_host_dies_just_after_it_has_restored_its_first_guest(world):
+    create_on(world, world.home[0])
+    must(world, world.home[0], f"guest backup e-1 {world.lab.dir}/e-1.tar")
+    clock.sleep(LEASE)
+    host, clerk = fails_just_after(world, f"guest restore {world.lab.dir}/e-1.tar host2 --name copy --env e")
+    fail_with(ended(world, Command(clerk, "env snapshot e s")), f"{host.name} is absent")
+
+
+@case
+def a_host_dies_just_after_xl_has_made_its_first_guest(world):
+    create_on(world, world.home[0])
+    clock.sleep(LEASE)
+    create_with_xl(world, world.home[1])
+    host, clerk = fails_just_after(world, "guest show plain")
+    fail_with(ended(world, Command(clerk, "env snapshot e s")), f"{host.name} is absent")
+
+
+@case
+def a_host_dies_just_after_it_has_changed_a_setting(world):
+    create_on(world, world.home[0])
+    _, clerk = fails_just_after(world, "env priority e 70")
+    assert call(clerk.socket, "env.show", {"name": "e"})["priority"] == 70
+
+
+@case
+def a_recovery_by_name_meets_a_removed_guest_and_its_successor(world):
+    """The name means the successor, even if that has no point."""
+    receiver, host, _ = world.home
+    create_on(world, host)
+    must(world, receiver, f"guest create plain --env e {SMALL}")
+    must(world, receiver, "env replicate e --every 1h --now")
+    must(world, receiver, "guest stop plain")
+    must(world, receiver, "guest remove plain --yes --disks")
+    create_with_xl(world, host)
+    must(world, host, "guest stop plain")
+    ended(world, Command(receiver, "env replicate e --every 1h --now"))
+
+    command = ended(world, Command(receiver, "env recover e --only plain --force"))
+    assert not domains_on(receiver), str(command)
+    fail_with(command, "has no point")
+
+
+@case
+def a_node_that_is_off_waits_on_the_standby_of_a_revoked_host(world):
+    """It must not be made a second time."""
+    first, host, third = world.home
+    create_on(world, host)
+    must(world, first, "env protect e --disks --wait")
+    must(world, first, "env stop e")
+    world.lab.cut_power(host)
+    must(world, first, "revoke host2 --yes")
+    clock.sleep(60)
+
+    for clerk in first, third:
+        fail_with(ended(world, Command(clerk, "env resize e 1")), "e-1 has lost its host")
+    must(world, first, "env start e")
+    must(world, first, "env resize e 2")

@@ -2,7 +2,6 @@
 
 A round is one command or two at once. Then the lane waits for rest, and compares what it sees with the model. During
 an outage not everything can be seen, so the round goes on with further commands until the host is back."""
-import collections
 import contextlib
 import itertools
 import os
@@ -32,7 +31,7 @@ from stage import UNREACHABLE, call, clock
 from undecided import give_back
 
 ROUNDS = 60
-NEWS_ROUNDS = 3  # for the gossip, which no method shows, to tell of a new guest
+NOTICED_WITHIN = 0.5  # seconds for the hypervisor to list a guest of xl
 CHANGES = "guest.set", "guest.rollback", "guest.restore", "disk.detach", "disk.grow"  # of a guest that is off
 INVITERS_MOST, INVITES_FOR = 3, 75  # lanes, seconds
 NEED_A_DESCRIPTION = "migrate", "guest.backup", "guest.set", "disk.detach"
@@ -59,7 +58,6 @@ class Lane:
         self.removed, self.lives, self.history = set(), itertools.count(1), []
         self.invited = None  # the host whose outage it waits for
         self.conditions, self.is_locking = {}, False
-        self.earlier = collections.deque(maxlen=NEWS_ROUNDS + 1)  # the states that were seen last
 
     def run(self):
         while not self.world.ending.is_set():
@@ -76,6 +74,7 @@ class Lane:
         self.env, self.dice, self.numbers = env, random.Random(f"{self.world.seed} {env}"), itertools.count(1)
         self.has_discs, self.focus, self.history = self.dice.random() < 0.15, None, []
         self.choice = None  # of protected guests, while it is certain
+        self.made_by = {}  # for each guest, the actions of the round in which it appeared
         self.go_on_from(State(), [], clock.monotonic())
         self.conditions = aftermath.conditions_of(self, *aftermath.OF_LANE)
 
@@ -100,7 +99,6 @@ class Lane:
 
     def go_on_from(self, state, copies, seen_at):
         self.state, self.copies, self.seen_at = state, copies, seen_at
-        self.earlier.append(state)
         self.possible, self.passed = [state], [state]  # now; at any time in this round
         self.round, self.under_way, self.writer = [], [], None
         self.pending = []  # actions that have failed, and may still take effect
@@ -112,11 +110,14 @@ class Lane:
         return self.world.mishaps_since(self.seen_at)
 
     def may_be_unheard_of(self, name, guest):
-        """Its host was cut off so soon after it got its first guest of the environment that the news hasn't left."""
-        is_cut_off = any(mishap.is_a("power cut", "cut link") and mishap.host.name == guest.host
-                         for mishap in self.mishaps())
-        is_new = any(name not in state.guests for state in self.earlier)
-        return is_cut_off and is_new and guest.origin != "made"
+        """Its host was cut off already when it got the guest, so it couldn't tell the others."""
+        makers = [action.command for action in self.made_by.get(name, self.round)]
+        if guest.origin == "made" or not makers:
+            return False
+
+        known_at = max(command.began + command.took for command in makers) + NOTICED_WITHIN * (guest.origin == "xl")
+        return any(mishap.is_a("power cut", "cut link") and mishap.host.name == guest.host and mishap.began <= known_at
+                   for mishap in self.world.mishaps_since(makers[0].began))
 
     def standby_of(self, guest):
         return next((host.name for host, copy in self.copies
@@ -325,6 +326,7 @@ class Lane:
             self.world.fail(self.env, "; ".join(complaints) + self.story())
         self.note_unordered_moves(state)
         self.log_state(state, now - began)
+        self.made_by = {name: self.made_by.get(name, self.round) for name in state.guests}
         self.go_on_from(state, copies, now)
 
     def has_operations(self):

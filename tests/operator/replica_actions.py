@@ -162,6 +162,12 @@ def its_points_were_pruned_or_removed(case):
         is_retried or case.beside("env replicate", "guest points") or lately(case, Schedule.kind, Remove.kind))
 
 
+@refusals.explains("none of its rounds has succeeded")
+def a_later_guest_has_had_its_name(case):
+    """The receiver learns only in its next round that this one was removed, too."""
+    return case.is_a(Recover.kind) and lately(case, "env resize", "env apply", "guest create")
+
+
 @refusals.explains("another point is being removed", "a round is using the point")
 def its_receiver_is_busy_with_a_point(case):
     return case.is_a(RemovePoint.kind)
