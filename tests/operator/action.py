@@ -3,6 +3,7 @@ from command import Command
 from model import require
 
 ACTIONS = []
+MAKE_GUESTS_AGAIN = "env resize", "env apply", "env recover", "guest restore"  # under a name that one has had
 
 
 class Action:
@@ -61,11 +62,12 @@ class Action:
         return state.guest(self.guest)
 
     def take_disk(self, state, keys):
-        """Returns its name, or its id if the name has several meanings."""
+        """Returns its name, or its id if the name has several meanings, or may get them in this round."""
         self.disk = self.pick(sorted(keys, key=lambda key: state.disks[key].name))
         name = state.disks[self.disk].name
         namesakes = {copy["id"] for _, copy in self.lane.copies if copy["name"] == name}
-        return name if namesakes == {self.disk} else self.disk
+        meets_new_disks = any(other.kind.startswith(MAKE_GUESTS_AGAIN) for other in self.lane.round)
+        return name if namesakes == {self.disk} and not meets_new_disks else self.disk
 
     def alone(self):
         """Keeps other commands out of the round. It is for actions that rest on the latest observation."""
