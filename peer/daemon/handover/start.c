@@ -299,6 +299,8 @@ static int offer_disks(const struct beginning *b, struct handover_guest *g, char
 {
     int err = handover_disk_offer(b->d, &b->description, g, why, cap);
 
+    if (err && !host_owns(b->d, &b->guest)) /* its disks have gone with a failover */
+        return vi_fail(VI_ENOTFOUND, why, cap, "it belongs to another host");
     for (unsigned i = 0; !err && i < g->n_disks; i++)
         if (!(err = set_demand(b, &g->disks[i], why, cap)))
             err = demand_snapshots(b, &g->disks[i], why, cap);
