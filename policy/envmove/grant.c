@@ -518,6 +518,20 @@ static void turn(struct envmoves *s, vi_time now, struct envmove_grant *g, unsig
     (*moving)++;
 }
 
+/* A host has one grant, so waiting for a lost destination would hold up all later moves, too. */
+static void await_migration(struct envmoves *s, vi_time now, struct envmove_grant *g, unsigned i)
+{
+    const struct envmove_hooks *h = &s->cfg.hooks;
+
+    if (h->is_stranded && h->is_stranded(h->arg, &g->plan.g[i].uuid)) {
+        g->plan.g[i].state = ENVMOVE_LEFT;
+        envmove_tell(s, &g->move, &g->plan.env,
+                     "a guest's migration is undecided: see `violin handover list`");
+    } else {
+        keep_lease(s, now, g, i);
+    }
+}
+
 static void going(struct envmoves *s, vi_time now, struct envmove_grant *g)
 {
     unsigned moving = 0, open = 0, moved = 0;
@@ -528,7 +542,7 @@ static void going(struct envmoves *s, vi_time now, struct envmove_grant *g)
         if (!mine(s, &g->plan, i) || p->state == ENVMOVE_MOVED || p->state == ENVMOVE_LEFT)
             continue;
         if (p->state == ENVMOVE_MOVES)
-            keep_lease(s, now, g, i);
+            await_migration(s, now, g, i);
         else
             turn(s, now, g, i, &moving);
         open += p->state != ENVMOVE_MOVED && p->state != ENVMOVE_LEFT;

@@ -473,3 +473,21 @@ def a_node_that_is_off_waits_on_the_standby_of_a_revoked_host(world):
         fail_with(ended(world, Command(clerk, "env resize e 1")), "e-1 has lost its host")
     must(world, first, "env start e")
     must(world, first, "env resize e 2")
+
+
+@case
+def the_destination_abroad_is_lost_after_it_was_given_the_guest(world):
+    """The move must end, and must not hold up the next one."""
+    clerk, source, _ = world.home
+    create_on(world, source)
+    must(world, clerk, "env allow e away")
+    wait_for("the other domain knows it", lambda: all(hosts_of(host, "e") for host in world.away))
+    world.lab.set_network(delay_ms=100)
+    move = Command(clerk, "env move e away")
+    world.lab.cut_power(world.hosts[await_log(world, r"e-1 to (host\d).away: go")[1]])
+
+    fail_with(ended(world, move), "not all guests")
+    must(world, clerk, f"env create f --guests 1 {SMALL} --allow away")
+    if (first := host_of(world, "f-1")) is not source:
+        must(world, first, f"migrate f-1 {source.name}")
+    must(world, clerk, "env move f away")

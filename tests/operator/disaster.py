@@ -57,13 +57,13 @@ class LossForGood(PowerCut):
 
 def decide_for_the_living(world, is_wanted):
     """Returns the guests whose migrations it has decided, since their other host is lost."""
-    lost, decided = {host.name for host in world.lost}, []
+    living, decided = {host.name for host in world.lab.hosts}, []  # Another domain forgets a lost host's name.
 
-    for host in world.lab.hosts:
+    for host in world.lab.hosts if world.lost else ():
         for handover in call(host.socket, "handover.list", {}):
             ends = {handover[end].partition(".")[0] for end in ("from", "to")}
             awaits_word = handover["undecided"] or handover["state"] in ("go", "restored", "complete")
-            if is_wanted(handover["guest"]) and ends & lost and awaits_word and not handover.get("witnesses_decide"):
+            if is_wanted(handover["guest"]) and ends - living and awaits_word and not handover.get("witnesses_decide"):
                 may_lack_disks = handover["state"] == "restored"
                 action = "give-up" if may_lack_disks else "keep-here"
                 call(host.socket, "handover.resolve", {"id": handover["id"], "action": action})

@@ -66,6 +66,8 @@ bool handover_begins(const struct daemon *d, const struct vi_id *guest);
 bool handover_hangs(const struct daemon *d, const struct vi_id *guest);
 /* Only the other host or an operator can say whose guest it is. */
 bool handover_is_undecided(struct daemon *d, const struct vi_id *guest);
+/* Is it undecided, or given to a host that counts as absent by now? */
+bool handover_needs_person(void *daemon, const struct vi_id *guest);
 /* What its own downtime has taken beside the last round and its scan; 0: not known. */
 vi_time handover_rest_of(const struct daemon *d, const struct vi_id *guest);
 /* start.c */

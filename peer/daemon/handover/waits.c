@@ -62,6 +62,18 @@ bool handover_is_undecided(struct daemon *d, const struct vi_id *guest)
     return false;
 }
 
+bool handover_needs_person(void *daemon, const struct vi_id *guest)
+{
+    struct daemon *d = daemon;
+    struct handover_view v;
+
+    for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);)
+        if (!v.over && vi_id_equal(&v.guest->uuid, guest) &&
+            (v.undecided || (v.state == HANDOVER_SOURCE_GO && handover_peer_is_absent(d, &v))))
+            return true;
+    return false;
+}
+
 /* Warns of handovers that only a person can decide, and of suspended guests that wait for a host
  * which doesn't answer. */
 void handover_warn(struct daemon *d, vi_time now)
