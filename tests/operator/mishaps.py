@@ -16,6 +16,7 @@ from world import await_start, knows_all
 SETTLES_WITHIN = 300  # seconds
 FAILOVER = 1.85 * PLAN.tenure
 BAD_LOSS = 0.25
+BUSY_PCT = 50  # of a CPU; a guest's demand falls only gradually
 
 
 def is_invited(world, host):
@@ -288,8 +289,13 @@ class Overload(Policy):
         return all(call(host.socket, "mode.get", {})["mode"] == "observe" for host in self.domain)
 
     def is_known_to_be_over(self):
+        if any(mishap.is_a("overload") and not mishap.over.is_set() for mishap in self.world.mishaps):
+            return True  # That one explains as much.
+
+        self.load(None)  # A guest that was migrating has missed it.
         is_calm = all(member.get("cpu_demand_pct", 0) < member.get("cpu_capacity_pct", 1)
-                      for host in self.domain for member in call(host.socket, "members", {}))
+                      for host in self.domain for member in call(host.socket, "members", {})) and all(
+            guest.get("demand_pct", 0) < BUSY_PCT for host in self.domain for guest in call(host.socket, "guests", {}))
         return is_calm and not any(move["part"] == "lead" and move["since_s"] > clock.monotonic() - self.over_at
                                    for move in moves_on(self.world.lab.hosts))
 
