@@ -709,7 +709,7 @@ def the_host_of_a_new_node_is_lost(case):
     return case.during("loss for good")
 
 
-@explains("the domain .* is silent", "away (is absent|doesn't answer)")
+@explains("the domain .* is silent", "away (is absent|doesn't answer)", "the other domain doesn't answer")
 def the_domains_have_lost_touch(case):
     return case.meets(OutOfTouch)
 

@@ -670,15 +670,32 @@ static void publish_view(struct daemon *d, const struct gossip_member *m, const 
         federation_take(d, FEDERATION_RECORD_VIEW, b, (size_t)n, 0);
 }
 
+/* After a cut link a representative stands aside, and refutes no suspicion for a minute or more. It
+ * does its work all the same, unlike a stand-in that has left again. */
+static bool replaces_one_that_is_gone(struct daemon *d, const char *domain)
+{
+    const struct federation_domain *f = federation_find(d, domain);
+    struct gossip_member known;
+    struct vi_id id;
+    if (!f || !f->view.version || has_representative(d, domain))
+        return false;
+
+    cert_peer_id(&id, f->view.rep.ed);
+    return !gossip_member_find(d->federation->gossip, &id, &known) || !member_may_live(&known);
+}
+
 static void publish_views(struct daemon *d)
 {
     struct gossip_member m;
     struct cert c;
-    size_t pos = 0;
-    while (gossip_member_next(d->federation->gossip, &pos, &m))
-        if (!m.self && m.state == GOSSIP_ALIVE && !cert_decode(&c, m.cert, m.cert_len) &&
-            strcmp(c.domain, d->me.cert.domain))
+
+    for (size_t pos = 0; gossip_member_next(d->federation->gossip, &pos, &m);) {
+        if (m.self || cert_decode(&c, m.cert, m.cert_len) || !strcmp(c.domain, d->me.cert.domain))
+            continue;
+        if (m.state == GOSSIP_ALIVE ||
+            (m.state == GOSSIP_SUSPECT && replaces_one_that_is_gone(d, c.domain)))
             publish_view(d, &m, &c);
+    }
 }
 
 /* ---- the turn ---- */
