@@ -52,7 +52,9 @@ class Apply(edit_actions.Edit):
         return Command(host, self.words)
 
     def has_effect(self):
-        is_undisturbed = self.command.ok and not self.lane.mishaps()
+        """Violin notices an interface of xl after some seconds, so the file may lack one."""
+        has_further_vif = any(action.kind == "xl network-attach" for action in self.lane.history)
+        is_undisturbed = self.command.ok and not self.lane.mishaps() and not has_further_vif
         if is_undisturbed and ("is as its file says" in self.command.said) != (self.memory == self.present):
             self.lane.world.fail(self.env, f"is wrong about what has changed: {self.command}")
         return self.command.ok
