@@ -106,6 +106,7 @@ def an_absent_host_has_only_a_stopped_guest_of_xl(world):
     world.lab.cut_power(host)
     await_log(world, "host1 logs: host2 is dead")
     fail_with(ended(world, Command(clerk, "env snapshot e s")), "host2 is absent")
+    fail_with(ended(world, Command(clerk, "env protect e --disks --only plain")), "host2, which is absent")
 
 
 @case

@@ -131,7 +131,7 @@ static void on_roster(struct roster *r)
 
 static void ask_hosts(struct daemon *d, const struct choosing *plan, const struct env *e)
 {
-    const struct roster_question q = {.env = e->def.id, .remembered = true};
+    const struct roster_question q = {.env = e->def.id, .remembered = true, .seeks_names = true};
     if (!rpc_keep_params(plan->call))
         return;
 

@@ -310,7 +310,7 @@ static bool ask_members(struct roster r)
         if (is_wanted(d, e, &m))
             roster_add_host(&r, &m.id, may_answer(d, &m) ? ROSTER_SILENT : ROSTER_ABSENT);
     (void)envs_absent(d, add_forgotten, &r);
-    if (q->remembered && q->name[0]) /* or a stopped guest's name would seem free */
+    if (q->remembered && (q->name[0] || q->seeks_names)) /* a stopped guest's would seem free */
         (void)envs_absent_with_stopped(d, add_forgotten, &r);
     roster_add_abroad(&r);
 

@@ -21,6 +21,7 @@ struct roster_question {
     struct vi_id env; /* only guests of this one; zero: all, and from other domains all of ours */
     bool remembered;  /* the asker also wants guests that are off and left to `xl` */
     bool trails;      /* and those that have left, and the epochs of all: see roster.h */
+    bool seeks_names; /* not sent: the asker looks names up in the result, as if it had given one */
 };
 
 struct roster_entry {
