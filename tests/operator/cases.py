@@ -492,3 +492,18 @@ def the_destination_abroad_is_lost_after_it_was_given_the_guest(world):
     if (first := host_of(world, "f-1")) is not source:
         must(world, first, f"migrate f-1 {source.name}")
     must(world, clerk, "env move f away")
+
+
+@case
+def an_order_reaches_a_host_that_has_just_started(world):
+    """It doesn't know the other hosts' keys yet, and must not deny their rights."""
+    representative, clerk, _ = world.home
+    world.lab.set_network(delay_ms=100)
+    for n in range(12):
+        representative.kill_daemon()
+        representative.start()
+        clock.sleep(n / 25)
+        command = Command(clerk, "drain host1")
+        assert ended(world, command).ok, str(command)
+        must(world, clerk, "undrain host1")
+        clock.sleep(5)

@@ -1,7 +1,7 @@
 """Each command meets the seconds around a host's restart, its return, or its guests' failover.
 
 A command that succeeds must have its effect once all hosts are back. One that fails mustn't say that the guest doesn't
-exist."""
+exist, or that its host lacks a right."""
 import random
 import re
 
@@ -15,6 +15,7 @@ from stage import UNREACHABLE, clock, wait_for
 from world import await_start, knows_all
 
 DEAD_AFTER, FAILOVER_AFTER = 12, 22  # seconds of silence
+DENIES_RIGHT = "not allowed|the right|refuses this host|delegate"
 
 
 def abroad(world, subject):
@@ -35,6 +36,11 @@ def the_clerk_restarts(world, host, clerk):
     clerk.kill_daemon()
     clerk.start()
     yield 0, 2
+
+
+def a_third_host_restarts(world, host, clerk):
+    """It may be the representative, a standby or a witness."""
+    yield from the_clerk_restarts(world, host, next(other for other in world.home if other not in (host, clerk)))
 
 
 def its_host_returns(world, host, clerk):
@@ -62,7 +68,7 @@ def its_host_returns_after_a_failover(world, host, clerk):
     host.link(True)
 
 
-OF_ALL = its_host_restarts, the_clerk_restarts, its_host_returns, the_clerk_returns
+OF_ALL = its_host_restarts, the_clerk_restarts, a_third_host_restarts, its_host_returns, the_clerk_returns
 UPHEAVALS = {within_the_domain: OF_ALL, abroad: OF_ALL,
              protected: (*OF_ALL, it_fails_over, its_host_returns_after_a_failover)}
 
@@ -91,7 +97,7 @@ def give_during(world, dice, upheaval, subject, words):
 def judge(subject, order, command):
     assert not command.hung, str(command)
     if not command.ok:
-        assert not denies_guest(command), str(command)
+        assert not denies_guest(command) and not re.search(DENIES_RIGHT, command.error), str(command)
     elif "confirmed" not in command.output:
         wait_for(f"the effect of {command}", lambda: order.has_happened(subject, command), 40)
 

@@ -111,12 +111,23 @@ static const char *order_name(unsigned method)
     }
 }
 
+/* After a start, a member's session may come before the gossip lists it with its key. */
+static bool awaits_rights_of(const struct daemon *d, const struct vi_id *asker, unsigned method)
+{
+    bool needs_right = order_name(method) || method == CALL_PROTECTION || method == CALL_REPLICA ||
+                       method == CALL_RECOVERY;
+
+    return needs_right && net_is_member(d, asker) && !net_is_listed(d, asker);
+}
+
 static int answer(void *arg, const struct vi_id *from, unsigned method, const uint8_t *body,
                   size_t len, uint8_t *out)
 {
     struct daemon *d = arg;
     int n = net_gate_call(d, from, method);
 
+    if (!n && awaits_rights_of(d, from, method))
+        return CALL_LATER;
     if (!n)
         n = method == CALL_ECHO      ? net_check_answer(d, from, body, len, out)
             : method == CALL_CHECKUP ? net_checkup_answer(d, from, body, len, out)

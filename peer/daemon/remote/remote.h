@@ -23,8 +23,6 @@ rpc_forward remote_forward;
 
 /* serve.c */
 bool remote_member_operates(const struct daemon *d, const struct vi_id *member);
-/* After a start, a member's session may come before the gossip lists it with its key. */
-bool remote_awaits_rights_of(struct daemon *d, const struct vi_id *host);
 /* CALL_REMOTE */
 int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const struct vi_id *from,
                        const uint8_t *body, size_t len, uint8_t *out);

@@ -34,11 +34,6 @@ bool remote_member_operates(const struct daemon *d, const struct vi_id *member)
     return gossip_member_find(d->gossip, member, &m) && remote_may_operate(d, m.key);
 }
 
-bool remote_awaits_rights_of(struct daemon *d, const struct vi_id *host)
-{
-    return !vi_id_equal(host, &d->me.id) && net_is_member(d, host) && !net_is_listed(d, host);
-}
-
 /* Returns 0, or an error with a sentence in why. e: NULL if no method has that name. */
 static int judge(struct daemon *d, const struct vi_id *from, const struct rpc_entry *e,
                  const struct remote_question *q, char *why, size_t cap)
@@ -118,7 +113,7 @@ int remote_answer_peer(struct daemon *d, const struct rpc_entry *table, const st
     struct outcome *o;
     if (decode_as(remote_question, &q, body, len))
         return VI_EPROTO;
-    if (d->stopping || remote_awaits_rights_of(d, from))
+    if (d->stopping)
         return CALL_LATER;
     if (!vi_id_equal(&q.run, &a.run))
         return encode_as(remote_answer, &a, out, CALL_BODY_MAX);

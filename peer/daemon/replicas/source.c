@@ -35,9 +35,6 @@ int source_judge_reader(struct daemon *d, const struct vi_id *host, const struct
                        "--replicas` in the domain %s",
                        c.domain, e->def.name, e->def.name, c.domain, e->def.home);
 
-    if (remote_awaits_rights_of(d, host))
-        return CALL_LATER;
-
     int err = !is_ours                          ? visit_may(d, host, RPC_OPERATE)
               : remote_member_operates(d, host) ? 0
                                                 : VI_EAUTH;
