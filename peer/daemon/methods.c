@@ -61,7 +61,7 @@ const struct rpc_entry methods[] = {
     {"guest.show", protect_do_guest_show, RPC_READ | RPC_GUESTS, "guest"},
     {"guest.file", guests_do_file, RPC_OPERATE | RPC_GUESTS, "guest here"},
     {"guest.start", protect_do_guest_start, RPC_OPERATE | RPC_GUESTS, "guest yes anywhere new"},
-    {"guest.stop", guests_do_stop, RPC_OPERATE | RPC_GUESTS, "guest force"},
+    {"guest.stop", protect_do_guest_stop, RPC_OPERATE | RPC_GUESTS, "guest force"},
     {"guest.reboot", guests_do_reboot, RPC_OPERATE | RPC_GUESTS, "guest"},
     {"guest.set", guests_do_set, RPC_OPERATE | RPC_GUESTS,
      "guest memory_mib min_mib max_mib vcpus on_crash force autostart start_order start_delay_s"},

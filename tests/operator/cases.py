@@ -507,3 +507,20 @@ def an_order_reaches_a_host_that_has_just_started(world):
         assert ended(world, command).ok, str(command)
         must(world, clerk, "undrain host1")
         clock.sleep(5)
+
+
+@case
+def a_stop_meets_a_start_on_the_standby(world):
+    first, host, _ = world.home
+    create_on(world, host)
+    must(world, first, "env protect e --disks --wait")
+    (standby,) = [world.hosts[name] for name in call(first.socket, "protection", {})["guests"][0]["standbys"]]
+    must(world, first, "env stop e")
+    world.lab.cut_power(host)
+    clock.sleep(10)
+
+    start = Command(standby, "guest start e-1")
+    await_log(world, "an operator wants e-1 started")
+    must(world, standby, "guest stop e-1")
+    ended(world, start)
+    assert not domains_on(standby)

@@ -281,6 +281,22 @@ void protect_do_guest_start(struct daemon *d, struct rpc_call *call)
                       name, owner, (double)v.entry->lease / VI_SEC);
 }
 
+void protect_do_guest_stop(struct daemon *d, struct rpc_call *call)
+{
+    char name[DAEMON_NAME];
+    struct survive_view v;
+
+    if (!rpc_param_text(call, "guest", true, name, sizeof name))
+        return;
+
+    bool is_ordered = find_named(d, name, &v) && v.ordered && !is_there(d, &v.entry->owner.host);
+    if (is_ordered && !host_guest(d, &v.entry->guest))
+        rpc_error(call, VI_EAGAIN, "%s is just being started on %s: stop it when it runs",
+                  protected_name(d, &v.entry->guest), d->me.name);
+    else
+        guests_do_stop(d, call);
+}
+
 void protect_do_guest_show(struct daemon *d, struct rpc_call *call)
 {
     char name[DAEMON_NAME];

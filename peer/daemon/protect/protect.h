@@ -92,8 +92,9 @@ bool protect_say_orphaned_node(struct daemon *d, const struct vi_id *env, char *
 bool protect_starting_next(struct daemon *d, unsigned *pos, struct protect_report *out);
 /* The name of a guest that this host protects or stands by for, or "". */
 const char *protect_guest_name(const struct daemon *d, const struct vi_id *guest);
-/* The methods `guest.start` and `guest.show`. They leave this host's own guests to guests/. */
+/* `guest.start`, `guest.stop` and `guest.show`. They leave this host's own guests to guests/. */
 void protect_do_guest_start(struct daemon *d, struct rpc_call *call);
+void protect_do_guest_stop(struct daemon *d, struct rpc_call *call);
 void protect_do_guest_show(struct daemon *d, struct rpc_call *call);
 
 /* ---- orders.c: both return for how many guests it was done, or an error with why ---- */
