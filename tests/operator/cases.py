@@ -524,3 +524,22 @@ def a_stop_meets_a_start_on_the_standby(world):
     must(world, standby, "guest stop e-1")
     ended(world, start)
     assert not domains_on(standby)
+
+
+@case
+def a_start_is_resumed_after_a_failed_migration_of_its_guest(world):
+    """That migration was another command's."""
+    clerk, host, third = world.home
+    create_on(world, host)
+    must(world, clerk, "guest stop e-1")
+    with answer_lost(world, clerk, "guest start e-1", "host2 logs: root on host1 orders `guest.start`") as command:
+        clerk.kill_daemon()
+    wait_for("it runs", lambda: domains_on(host) and domains_on(host)[0]["state"] == "running")
+
+    world.lab.set_network(delay_ms=100)
+    migration = Command(host, "migrate e-1 host3")
+    await_log(world, "e-1 to host3: accepted")
+    must(world, host, "handover cancel e-1")
+    ended(world, migration)
+    clerk.start()
+    assert ended(world, command).ok, str(command)

@@ -193,6 +193,13 @@ static void on_arrival_sought(struct operation *o, const struct operation_answer
         op_repeat(o, a);
 }
 
+/* Any other may be another command's, and a second start does no harm. */
+static bool may_have_led_to_start(struct vi_reader h)
+{
+    return vi_field_is(h, "state", "done") ||
+           (vi_field_flag(h, "off") && !op_handover_has_ended(h));
+}
+
 static bool is_its_handover(const struct operation *o, struct vi_reader h)
 {
     bool has_guest = vi_field_is(h, "guest", o->subject) || vi_field_is(h, "uuid", o->subject);
@@ -201,6 +208,8 @@ static bool is_its_handover(const struct operation *o, struct vi_reader h)
 
     if (o->work[0])
         return vi_field_is(h, "id", o->work);
+    if (o->kind->accepted == op_start && !may_have_led_to_start(h))
+        return false;
     return has_guest && is_recent && !o->is_stale && vi_field_is(h, "role", "source") &&
            (!wanted[0] || vi_field_is(h, "to", wanted));
 }
