@@ -102,7 +102,7 @@ def is_open(case):
 
 
 def rightly_gives_up(case):
-    if "isn't continued" not in case.command.error or not case.during("restart"):
+    if not re.search("isn't continued|may be rolled back", case.command.error) or not case.during("restart"):
         return False
     discarding_options = "--force", "--remove", "--repair"
     return case.is_a(*DISCARDING) or any(option in case.command.words for option in discarding_options)
