@@ -31,7 +31,7 @@ from stage import UNREACHABLE, call, clock
 from undecided import give_back
 
 ROUNDS = 60
-NOTICED_WITHIN = 0.5  # seconds for the hypervisor to list a guest of xl
+NOTICED_WITHIN, REMEMBERED_WITHIN = 0.5, 5  # seconds until a host lists a new guest of xl, and has its record
 CHANGES = "guest.set", "guest.rollback", "guest.restore", "disk.detach", "disk.grow"  # of a guest that is off
 INVITERS_MOST, INVITES_FOR = 3, 75  # lanes, seconds
 NEED_A_DESCRIPTION = "migrate", "guest.backup", "guest.set", "disk.detach"
@@ -224,8 +224,19 @@ class Lane:
             worse = [state.copy() for state in states]
             for state in worse:
                 mishap.consequences(state)
+                self.forget_new_guests_of_xl(state, mishap)
             states = distinct(states + worse)
         return states
+
+    def forget_new_guests_of_xl(self, state, mishap):
+        """While other guests are down for their migrations, a host puts off writing the record of a new one."""
+        for name, guest in state.guests.items():
+            is_victim = mishap.is_a("power cut") and name in mishap.victims and guest.origin == "xl"
+            if is_victim and any(mishap.began < action.command.began + REMEMBERED_WITHIN
+                                 for action in self.made_by.get(name, self.round)):
+                state.change_guest(name, optional=True)
+                for key in state.disks_of(name):
+                    state.change_disk(key, user=(name, None))
 
     def briefly_attached(self):
         """A guest may write to a new disk until a failover undoes the attachment."""
