@@ -6,6 +6,7 @@ from observe import domains_on
 from scripts import (SMALL, answer_lost, await_log, crash, create_on, create_with_xl, ended, fail_with, host_of,
                      hosts_of, move_abroad, must)
 from stage import call, clock, wait_for
+from world import knows_all
 
 CASES = {}
 LEASE = 130  # seconds for which a host takes part after a move, even across a restart
@@ -543,3 +544,20 @@ def a_start_is_resumed_after_a_failed_migration_of_its_guest(world):
     ended(world, migration)
     clerk.start()
     assert ended(world, command).ok, str(command)
+
+
+@case
+def a_link_is_cut_while_a_round_opens_its_streams(world):
+    """It comes back before either side gives the round up."""
+    receiver, host, _ = world.home
+    create_on(world, host)
+    world.lab.set_network(delay_ms=100)
+    for milliseconds in range(200, 1400, 50):
+        command = Command(receiver, "env replicate e --every 1h --now")
+        clock.sleep(milliseconds / 1000)
+        host.link(False)
+        clock.sleep(22)
+        host.link(True)
+        assert not ended(world, command).hung, str(command)
+        wait_for("all hosts are back", lambda: all(knows_all(other, world.home) for other in world.home), 120)
+        must(world, receiver, "env replicate e --every 1h --now")

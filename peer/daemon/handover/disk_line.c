@@ -45,6 +45,7 @@ static void on_stream_done(void *arg, int err, const char *why, uint64_t bytes)
     struct disk_stream *s = arg;
     struct disk_line *l = s->line;
     s->open = false;
+    s->has_failed = err;
     s->dial = NULL;
     s->bytes = bytes;
     if (err && l->fd >= 0 && s->way != DISK_HASHES)

@@ -18,7 +18,7 @@ enum disk_way { DISK_DATA = 1, DISK_REPLIES, DISK_HASHES };
 struct disk_stream {
     struct disk_line *line;
     enum disk_way way;
-    bool open;
+    bool open, has_failed;
     struct dial *dial; /* if this host has opened it; NULL: it came in */
     uint64_t bytes;    /* set when it has ended */
 };

@@ -439,6 +439,12 @@ static void round_free(struct replica_round *r)
 
 /* ---- the turn ---- */
 
+/* The source would wait for that stream as long as this host asks how the round goes. */
+static bool lacks_way_back(const struct replica_round *r)
+{
+    return r->line.stream[DISK_REPLIES - DISK_DATA].has_failed && !r->is_taken;
+}
+
 static void go_on(struct replica_round *r, vi_time now)
 {
     vi_time waited = now - r->phase_began;
@@ -448,6 +454,8 @@ static void go_on(struct replica_round *r, vi_time now)
         receive_from(r, fd);
     else if ((r->phase == DESCRIBES || r->phase == CONNECTS) && waited > PREPARE_MOST)
         give_up(r, ROUND_HAS_FAILED, "%s doesn't begin to send it", source_of(r));
+    else if (r->phase == RECEIVES && lacks_way_back(r))
+        give_up(r, ROUND_HAS_FAILED, "the round's stream has broken off");
     else if (r->phase == FETCHES && has_images(r)) /* the guest may have changed meanwhile */
         give_up(r, ROUND_WAS_PUT_OFF, "its images had to be fetched first");
     else if (r->phase == CONFIRMS && waited > CONFIRM_MOST)
