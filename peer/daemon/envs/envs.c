@@ -388,6 +388,9 @@ static int publish(struct daemon *d, struct env_definition *def, char *why, size
         return vi_fail(VI_EIO, why, cap, "%s", store_error(d->store));
     err = net_gossip_record(d, ENV_RECORD_DEFINITION, &def->id, &d->me.id, def->version, b,
                             (size_t)n);
+    if (err == VI_EEXIST) /* the gossip has a later one, which this folder gets in the next turn */
+        return vi_fail(VI_EAGAIN, why, cap, "another host has just changed %s: try again",
+                       def->name);
     if (err)
         return vi_fail(err, why, cap, "the environment's definition can't be published: %s",
                        vi_strerror(err));

@@ -550,7 +550,7 @@ static void close_some(struct daemon *d, vi_time now)
             continue;
         c->err = e ? envs_remove(d, c->name, why, sizeof why) : 0;
         snprintf(c->why, sizeof c->why, "%s", c->err ? why : "");
-        c->over = c->err != VI_ESTATE || now >= c->until;
+        c->over = (c->err != VI_ESTATE && c->err != VI_EAGAIN) || now >= c->until;
     }
 }
 
