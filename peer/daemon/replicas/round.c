@@ -36,6 +36,7 @@ struct replica_round {
     vi_time phase_began, heard, ask_at;
     unsigned refs; /* calls and streams */
     bool asks, agent_works, is_taken;
+    bool lacked_replies; /* their stream had failed when the source was last asked */
     struct disk_line line;
     uint64_t done, to_do; /* sectors */
 
@@ -339,6 +340,8 @@ static void on_answer(void *round, int err, const uint8_t *body, size_t len)
         give_up(r, -(int)a.code == VI_EAGAIN ? ROUND_WAS_PUT_OFF : ROUND_HAS_FAILED, "%s", a.why);
     else if (r->phase == DESCRIBES)
         take_piece(r, &a);
+    else if (r->phase == RECEIVES && r->lacked_replies && !r->is_taken) /* it waits for them */
+        give_up(r, ROUND_HAS_FAILED, "the round's stream has broken off");
     else if (r->phase == CONFIRMS && (r->is_taken || r->why[0]))
         enter(r, ENDS);
 }
@@ -350,6 +353,7 @@ static void ask(struct replica_round *r, vi_time now)
     r->q.verb = r->phase < CONNECTS ? REPLICA_DESCRIBE : REPLICA_SEND;
     r->q.bandwidth = bandwidth / MAX(rounds_count(r->d), 1);
     r->ask_at = now + ASK_SOON;
+    r->lacked_replies = r->line.stream[DISK_REPLIES - DISK_DATA].has_failed;
     r->asks = true;
     r->refs++;
     if (replica_ask(r->d, &r->line.peer, &r->q, on_answer, r)) {
@@ -439,12 +443,6 @@ static void round_free(struct replica_round *r)
 
 /* ---- the turn ---- */
 
-/* The source would wait for that stream as long as this host asks how the round goes. */
-static bool lacks_way_back(const struct replica_round *r)
-{
-    return r->line.stream[DISK_REPLIES - DISK_DATA].has_failed && !r->is_taken;
-}
-
 static void go_on(struct replica_round *r, vi_time now)
 {
     vi_time waited = now - r->phase_began;
@@ -454,8 +452,6 @@ static void go_on(struct replica_round *r, vi_time now)
         receive_from(r, fd);
     else if ((r->phase == DESCRIBES || r->phase == CONNECTS) && waited > PREPARE_MOST)
         give_up(r, ROUND_HAS_FAILED, "%s doesn't begin to send it", source_of(r));
-    else if (r->phase == RECEIVES && lacks_way_back(r))
-        give_up(r, ROUND_HAS_FAILED, "the round's stream has broken off");
     else if (r->phase == FETCHES && has_images(r)) /* the guest may have changed meanwhile */
         give_up(r, ROUND_WAS_PUT_OFF, "its images had to be fetched first");
     else if (r->phase == CONFIRMS && waited > CONFIRM_MOST)
