@@ -162,6 +162,12 @@ def its_points_were_pruned_or_removed(case):
         is_retried or case.beside("env replicate", "guest points") or lately(case, Schedule.kind, Remove.kind))
 
 
+@refusals.explains("has no point `", "no such point", r"the point \S+ is being removed", "the point is gone")
+def a_recovery_has_put_its_pruning_off(case):
+    """The original's points stay until the recovery is closed."""
+    return isinstance(case.action, OnReceiver) and lately(case, Recover.kind)
+
+
 @refusals.explains("none of its rounds has succeeded")
 def a_later_guest_has_had_its_name(case):
     """The receiver learns only in its next round that this one was removed, too."""
