@@ -16,6 +16,7 @@ from world import await_start, knows_all
 SETTLES_WITHIN = 300  # seconds
 FAILOVER = 1.85 * PLAN.tenure
 BAD_LOSS = 0.25
+BUSY, CALM = "cpu=200 used=60", "cpu=5 used=32"  # a guest's load
 BUSY_PCT = 50  # of a CPU; a guest's demand falls only gradually
 
 
@@ -269,7 +270,7 @@ class Overload(Policy):
         for host in self.world.lab.hosts:
             for domain in domains_on(host):
                 with contextlib.suppress(*UNREACHABLE):
-                    host.sim(f"load {domain['name']} " + ("cpu=200 used=60" if host is busy_host else "cpu=5 used=32"))
+                    host.sim(f"load {domain['name']} " + (BUSY if host is busy_host else CALM))
 
     def play(self):
         self.host = max(self.domain, key=lambda host: len(domains_on(host)))

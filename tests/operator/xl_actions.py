@@ -1,5 +1,6 @@
 """What an operator changes with `xl` in a guest that Violin keeps. None of it may undo an edit that waits."""
 from guest_actions import Xl, XlCommand
+from mishaps import CALM
 from model import require
 from stage import UNREACHABLE, call, clock
 
@@ -88,6 +89,7 @@ class SaveAndRestore(XlChange):
         clock.sleep(self.pick(SAVED_FOR))
         self.is_restored = saved.ok and self.is_still_off() and XlCommand(host, f"restore {self.guest}").ok
         saved.said += " and restored" * self.is_restored
+        XlCommand(host, f"load {self.guest} {CALM}")  # An overload may have ended meanwhile.
         return saved
 
     def apply(self, state):
