@@ -527,7 +527,8 @@ static void add_extra_host(struct survey *s, const struct vi_id *id)
         s->host[s->n_hosts++] = (struct asked_host){.id = *id, .is_extra = true};
 }
 
-/* In a large domain, the roster passes over hosts whose only guests are off and no nodes. */
+/* In a large domain, the roster passes over hosts whose only guests are off and no nodes. And only
+ * a witness, which needs no guests, counts an absent host whose guests await their failover. */
 static void add_members(struct survey *s)
 {
     const unsigned most = s->n_hosts + MEMBERS_MOST;
@@ -556,7 +557,7 @@ static void take_roster(struct survey *s, const struct roster *roster)
         if (note_guest(s, host, &guest, false))
             add_extra_host(s, host);
     }
-    if (gossip_is_large(s->d->gossip))
+    if (gossip_is_large(s->d->gossip) || !vi_id_is_zero(&s->doubtful))
         add_members(s);
 }
 
