@@ -3,18 +3,9 @@ import contextlib
 
 from command import Command
 from observe import domains_on
-from scripts import (SMALL, answer_lost, await_log, crash, create_on, create_with_xl, ended, fail_with, host_of,
-                     hosts_of, move_abroad, must)
+from scripts import (LEASE, SMALL, answer_lost, await_log, case, crash, create_on, create_with_xl, ended, fail_with,
+                     host_of, hosts_of, move_abroad, must)
 from stage import call, clock, wait_for
-from world import knows_all
-
-CASES = {}
-LEASE = 130  # seconds for which a host takes part after a move, even across a restart
-
-
-def case(play):
-    CASES[play.__name__] = play
-    return play
 
 
 @case
@@ -67,35 +58,6 @@ def a_migration_refuses_the_repetition_of_a_change(world):
 
 
 @case
-def a_protected_guest_is_lost_while_it_migrates(world):
-    """The destination will never get it, and must not keep the environment from being removed."""
-    first, source, _ = world.home
-    create_on(world, source)
-    must(world, first, "env protect e --disks --wait")
-    (guest,) = call(first.socket, "protection", {"name": "e"})["guests"]
-    (standby,) = guest["standbys"]
-    must(world, source, "guest add-disk e-1 1M")  # So the migration can't use the standby's copy.
-
-    Command(source, f"migrate e-1 {standby}")
-    await_log(world, f"e-1 to {standby}: mirroring")
-    world.lab.cut_power(source)
-    must(world, first, f"revoke {source.name} --yes")
-    clock.sleep(120)
-    must(world, next(host for host in world.home if host.name not in (standby, source.name)), "env remove e --force")
-
-
-@case
-def the_only_host_of_protected_nodes_dies_before_they_are_protected(world):
-    clerk, host, _ = world.home
-    create_on(world, host)
-    clock.sleep(5)
-    must(world, clerk, "env protect e --disks")
-    world.lab.cut_power(host)
-    await_log(world, "host1 logs: host2 is dead")
-    fail_with(ended(world, Command(clerk, "env start e")), "host2 is absent")
-
-
-@case
 def an_absent_host_has_only_a_stopped_guest_of_xl(world):
     clerk, host, _ = world.home
     create_on(world, clerk)
@@ -136,14 +98,6 @@ def a_forced_stop_meets_a_reboot_at_any_instant(world):
 
 
 @case
-def an_environment_is_protected_as_soon_as_it_has_come_home(world):
-    move_abroad(world, "e")
-    clock.sleep(LEASE)
-    must(world, world.home[0], "env move e home")
-    must(world, world.home[0], "env protect e --disks")
-
-
-@case
 def the_source_forgets_a_migration_for_which_its_destination_is_ready(world):
     source, _, destination = world.home
     create_on(world, source)
@@ -175,59 +129,6 @@ def the_answer_to_the_cancellation_of_a_move_is_lost(world):
     world.lab.cut(cut, False)
     assert ended(world, command).ok, str(command)
     fail_with(ended(world, move), "cancelled")
-
-
-@case
-def a_guest_of_xl_has_stopped_before_any_round_from_abroad(world):
-    """Its host has no other guest of the environment, and must be asked all the same."""
-    clerk, host, _ = world.home
-    receiver = world.away[0]
-    create_on(world, clerk)
-    create_with_xl(world, host)
-    wait_for("it takes part", lambda: host.name in hosts_of(clerk, "e"))
-    must(world, host, "guest stop plain")
-    must(world, clerk, "env allow e away --replicas")
-    clock.sleep(60)
-
-    must(world, receiver, "env replicate e --every 10s")
-    wait_for("the receiver names it", lambda: "plain" in str(call(receiver.socket, "status", {})["warnings"]))
-
-
-@case
-def a_host_dies_just_after_it_has_removed_a_protected_guest(world):
-    """No standby may offer to start it."""
-    clerk, host, third = world.home
-    create_on(world, clerk)
-    must(world, host, f"guest backup e-1 {world.lab.dir}/e-1.tar")
-    must(world, host, f"guest restore {world.lab.dir}/e-1.tar host2 --name copy --env e")
-    must(world, host, "guest start copy")
-    must(world, clerk, "env protect e --disks --wait")
-    must(world, host, "guest stop copy")
-    clock.sleep(5)
-
-    must(world, host, "guest remove copy --yes")
-    world.lab.cut_power(host)
-    clock.sleep(60)
-    for other in clerk, third:
-        fail_with(ended(world, Command(other, "guest start copy")), "no guest")
-
-
-@case
-def an_absent_host_has_more_environments_than_its_list_can_describe(world):
-    clerk, host, _ = world.home
-    for other in world.home:
-        if other is not host:
-            must(world, other, "drain")
-    for n in range(34):
-        must(world, host, f"env create e{n} --guests 1 {SMALL}")
-    for other in world.home:
-        must(world, other, "undrain")
-    clock.sleep(5)
-
-    must(world, clerk, "env protect e33 --disks")
-    world.lab.cut_power(host)
-    await_log(world, "host1 logs: host2 is dead")
-    fail_with(ended(world, Command(clerk, "env start e33")), "host2 is absent")
 
 
 @case
@@ -286,17 +187,6 @@ def a_host_is_revoked_while_its_guest_is_to_go_abroad(world):
     must(world, representative, "revoke host2 --yes")
     fail_with(ended(world, move), "not all guests")
     assert move.took < 60, str(move)
-
-
-@case
-def the_first_round_comes_before_a_failover(world):
-    receiver, host, _ = world.home
-    create_on(world, host)
-    must(world, receiver, "env resize e 2")
-    must(world, receiver, "env protect e --disks --wait")
-    world.lab.cut_power(host)
-    await_log(world, "host1 logs: host2 is dead")
-    fail_with(ended(world, Command(receiver, "env replicate e --every 1h --now")), "host2")
 
 
 @case
@@ -387,27 +277,6 @@ def a_new_node_is_asked_for_its_file_before_its_making_is_undone(world):
              and not call(host.socket, "disk.list", {})["disks"], 180)
 
 
-@case
-def the_host_of_an_original_restarts_during_a_move(world):
-    """Until somebody chooses, the original must not join its recovered copy abroad."""
-    clerk, host, _ = world.home
-    create_on(world, host)
-    must(world, clerk, "env allow e away")
-    must(world, clerk, "env allow e away --replicas")
-    clock.sleep(30)
-    must(world, world.away[0], "env replicate e --every 1h --now")
-    must(world, world.away[0], "env recover e --force")
-
-    move = Command(clerk, "env move e away")
-    await_log(world, "kept apart after a recovery")
-    clock.sleep(1)
-    world.lab.cut([(host, world.away[0])], True)  # The receiver's next question comes late.
-    crash(host)
-    clock.sleep(6)
-    world.lab.cut([(host, world.away[0])], False)
-    assert not ended(world, move).ok and domains_on(host), str(move)
-
-
 def fails_just_after(world, words):
     """Returns the host that loses its power as soon as that has succeeded there, and one that is left."""
     clerk, host, _ = world.home
@@ -440,41 +309,6 @@ def a_host_dies_just_after_it_has_changed_a_setting(world):
     create_on(world, world.home[0])
     _, clerk = fails_just_after(world, "env priority e 70")
     assert call(clerk.socket, "env.show", {"name": "e"})["priority"] == 70
-
-
-@case
-def a_recovery_by_name_meets_a_removed_guest_and_its_successor(world):
-    """The name means the successor, even if that has no point."""
-    receiver, host, _ = world.home
-    create_on(world, host)
-    must(world, receiver, f"guest create plain --env e {SMALL}")
-    must(world, receiver, "env replicate e --every 1h --now")
-    must(world, receiver, "guest stop plain")
-    must(world, receiver, "guest remove plain --yes --disks")
-    create_with_xl(world, host)
-    must(world, host, "guest stop plain")
-    ended(world, Command(receiver, "env replicate e --every 1h --now"))
-
-    command = ended(world, Command(receiver, "env recover e --only plain --force"))
-    assert not domains_on(receiver), str(command)
-    fail_with(command, "has no point")
-
-
-@case
-def a_node_that_is_off_waits_on_the_standby_of_a_revoked_host(world):
-    """It must not be made a second time."""
-    first, host, third = world.home
-    create_on(world, host)
-    must(world, first, "env protect e --disks --wait")
-    must(world, first, "env stop e")
-    world.lab.cut_power(host)
-    must(world, first, "revoke host2 --yes")
-    clock.sleep(60)
-
-    for clerk in first, third:
-        fail_with(ended(world, Command(clerk, "env resize e 1")), "e-1 has lost its host")
-    must(world, first, "env start e")
-    must(world, first, "env resize e 2")
 
 
 @case
@@ -511,23 +345,6 @@ def an_order_reaches_a_host_that_has_just_started(world):
 
 
 @case
-def a_stop_meets_a_start_on_the_standby(world):
-    first, host, _ = world.home
-    create_on(world, host)
-    must(world, first, "env protect e --disks --wait")
-    (standby,) = [world.hosts[name] for name in call(first.socket, "protection", {})["guests"][0]["standbys"]]
-    must(world, first, "env stop e")
-    world.lab.cut_power(host)
-    clock.sleep(10)
-
-    start = Command(standby, "guest start e-1")
-    await_log(world, "an operator wants e-1 started")
-    must(world, standby, "guest stop e-1")
-    ended(world, start)
-    assert not domains_on(standby)
-
-
-@case
 def a_start_is_resumed_after_a_failed_migration_of_its_guest(world):
     """That migration was another command's."""
     clerk, host, third = world.home
@@ -544,20 +361,3 @@ def a_start_is_resumed_after_a_failed_migration_of_its_guest(world):
     ended(world, migration)
     clerk.start()
     assert ended(world, command).ok, str(command)
-
-
-@case
-def a_link_is_cut_while_a_round_opens_its_streams(world):
-    """It comes back before either side gives the round up."""
-    receiver, host, _ = world.home
-    create_on(world, host)
-    world.lab.set_network(delay_ms=100)
-    for milliseconds in range(200, 1400, 50):
-        command = Command(receiver, "env replicate e --every 1h --now")
-        clock.sleep(milliseconds / 1000)
-        host.link(False)
-        clock.sleep(22)
-        host.link(True)
-        assert not ended(world, command).hung, str(command)
-        wait_for("all hosts are back", lambda: all(knows_all(other, world.home) for other in world.home), 120)
-        must(world, receiver, "env replicate e --every 1h --now")

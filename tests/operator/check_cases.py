@@ -8,8 +8,10 @@ import traceback
 # The modules below draw their plan when they are imported.
 os.environ.update(SEED="1", HOME_HOSTS="3", AWAY_HOSTS="2", HASTY="0", DELAY="2", LOSS="0", LATE="0")
 
-from cases import CASES  # noqa: E402
+import cases  # noqa: E402, F401
+import copy_cases  # noqa: E402, F401
 from crossings import CROSSINGS  # noqa: E402
+from scripts import CASES  # noqa: E402
 from stage import clock  # noqa: E402
 from upheavals import UPHEAVAL_CASES  # noqa: E402
 from world import World  # noqa: E402

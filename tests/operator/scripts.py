@@ -1,4 +1,4 @@
-"""The steps of which cases.py and crossings.py are made."""
+"""The steps of which the cases and crossings are made."""
 import contextlib
 import re
 
@@ -8,6 +8,13 @@ from stage import call, clock, wait_for
 from world import await_start
 
 SMALL = "--kernel vmlinuz --memory 64 --max-memory 128 --copy root:1M"
+LEASE = 130  # seconds for which a host takes part after a move, even across a restart
+CASES = {}
+
+
+def case(play):
+    CASES[play.__name__] = play
+    return play
 
 
 def ended(world, command):
@@ -32,6 +39,12 @@ def host_of(world, guest):
 
 def hosts_of(host, env):
     return set(call(host.socket, "env.show", {"name": env})["hosts"])
+
+
+def standby_of_node(world):
+    (guest,) = call(world.home[0].socket, "protection", {"name": "e"})["guests"]
+    (name,) = guest["standbys"]
+    return world.hosts[name]
 
 
 def crash(host):
