@@ -128,7 +128,8 @@ def one_against_four(host, env_of_one, env_of_four):
         times = {g: [float(w[-1]) for w in lines if w[0] == g] for g in vcpus}
         used = {g: t[1] - t[0] for g, t in times.items()}
         got = 100 * used["one"] / sum(used.values())
-        named = host.json("explain one")["numbers"]["cpu_entitlement_pct"]
+        entitled = {g: host.json(f"explain {g}")["numbers"]["cpu_entitlement_pct"] for g in vcpus}
+        named = 100 * entitled["one"] / sum(entitled.values())  # of what dom0 leaves
         if abs(got - named) > 7 or abs(named - 50) > 1:
             raise RuntimeError(f"it gets {got:.0f} %, and explain names {named:.0f} %")
         return {"one_gets_pct": round(got, 1), "one_named_pct": round(named, 1), "guests_cpu_s": round(sum(used.values()), 1)}
