@@ -361,3 +361,16 @@ def a_start_is_resumed_after_a_failed_migration_of_its_guest(world):
     ended(world, migration)
     clerk.start()
     assert ended(world, command).ok, str(command)
+
+
+@case
+def a_host_restarts_after_it_has_stopped_a_guest_of_xl(world):
+    """The answer is lost, and a second stop would be refused."""
+    clerk, host, _ = world.home
+    create_on(world, clerk)
+    create_with_xl(world, host)
+    clock.sleep(5)
+    with answer_lost(world, clerk, "guest stop plain", "host2 logs: root on host1 orders `guest.stop`") as command:
+        wait_for("it is off", lambda: not domains_on(host))
+        crash(host)
+    assert ended(world, command).ok, str(command)

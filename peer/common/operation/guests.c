@@ -462,10 +462,11 @@ void op_recover_stop(struct operation *o, const struct operation_answer *a)
 {
     bool is_off = vi_field_is(a->is, "state", "off") && !vi_field_flag(a->is, "starting") &&
                   !is_down_for_migration(a->is);
+    bool would_be_refused = vi_field_is(vi_field_map(a->is, "status"), "reason", "left-to-xl");
 
     if (a->err == VI_ENOTFOUND)
         seek(o);
-    else if (!op_is_forced(o))
+    else if (!op_is_forced(o) && !(is_off && would_be_refused))
         op_repeat(o, a);
     else if (!is_off)
         op_abandon(o, a);
