@@ -170,8 +170,7 @@ class Rehearse(Action):
         for name, guest in state.guests.items():
             if guest.runs and guest.host == self.on:
                 state.move(name, tuple(host for host in HOME if host != self.on))
-                if not self.lane.world.has_pools:
-                    state.drop_snapshots(name)
+                (state.doubt_unpooled_snapshots if self.lane.world.has_pools else state.drop_snapshots)(name)
 
 
 # ---- settings

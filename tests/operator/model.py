@@ -159,6 +159,12 @@ class State:
             if isinstance(count := disk.snapshot_count, int):
                 self.change_disk(key, snapshot_count=(count - 1, count, count + 1) + (0,) * disk.was_unpooled)
 
+    def doubt_unpooled_snapshots(self, name):
+        """The commands for snapshots have warned if the standby lacks them."""
+        for key, disk in self.disks_of(name).items():
+            if disk.was_unpooled and isinstance(disk.snapshot_count, int):
+                self.change_disk(key, snapshot_count=(0, disk.snapshot_count))
+
     def drop_snapshots(self, name):
         for key in self.disks_of(name):
             self.set_snapshots(key, ())
