@@ -189,16 +189,17 @@ def strict():
                                     + socket.inet_aton("10.7.0.9") + b"\0" * 6 + socket.inet_aton("10.7.0.9") + b"lie-4",
              # the last one: host1's bridge then looks for s2 at s1's port, until it hears s2 again
              "another's MAC": udp(macs["s2"], EVERYBODY, "10.7.0.1", "10.7.0.2", b"lie-2")}
-    before = counter(h1, "bank", "dropped_address"), counter(h1, "bank", "dropped_spoofed")
-    with Watch(e, h2) as w:
+    with Watch(e, h1, h2) as w:
+        before = counter(h1, "bank", "dropped_address"), counter(h1, "bank", "dropped_spoofed")
         for f in wrong.values():
             send("s1", f, 5)
         wait_for("s2 is heard", lambda: reaches("s2", "10.7.0.1"), 20)  # and so host1's bridge knows better
         send("s1", udp(macs["s1"], macs["s2"], "10.7.0.1", "10.7.0.2", b"true"), 5)
         wait_for("what is true", lambda: w.count(h2, b"true") == 5, 20)
         assert w.count(h2, b"lie-") == 0
-    assert counter(h1, "bank", "dropped_address") == before[0] + 10
-    assert counter(h1, "bank", "dropped_spoofed") == before[1] + 10
+        assert counter(h1, "bank", "dropped_address") == before[0] + 10
+        further = counter(h1, "bank", "dropped_spoofed") - before[1] - 10
+        wait_for(f"{further} further frames are the bridge's own", lambda: 0 <= further <= w.bridge_reports(h1), 20)
     wait_for("both are heard", lambda: reaches("s1", "10.7.0.2") and reaches("s2", "10.7.0.1"), 20)
 
 

@@ -53,6 +53,10 @@ def udp(source_mac, to_mac, source, to, payload):
     return raw(to_mac) + raw(source_mac) + b"\x08\0" + bytes(head) + body
 
 
+def is_bridge_report(frame):
+    return frame[23:24] == b"\2" and frame.endswith(ALL_SNOOPERS)
+
+
 class Watch:
     """What passes an environment's TAPs on some hosts (or one interface of theirs), from `with` on."""
 
@@ -78,9 +82,15 @@ class Watch:
             p.kill()
             p.wait()
 
+    def all_frames(self, h):
+        return [bytes.fromhex(line) for line in open(self.out[h]).read().split("\n")[1:-1]]
+
     def frames(self, h):
-        lines = open(self.out[h]).read().split("\n")[1:-1]
-        return [f for f in map(bytes.fromhex, lines) if not (f[23:24] == b"\2" and f.endswith(ALL_SNOOPERS))]
+        return [f for f in self.all_frames(h) if not is_bridge_report(f)]
+
+    def bridge_reports(self, h):
+        """A new bridge joins a multicast group, and says so from its own MAC."""
+        return sum(map(is_bridge_report, self.all_frames(h)))
 
     def count(self, h, what):
         """How often it is in frames (several may be one superframe here); not in the ICMP errors that quote them."""
