@@ -147,7 +147,7 @@ struct envmove_hooks {
     /* Was its migration given up for its pause a short while ago? NULL: no guest's was. */
     bool (*too_busy)(void *arg, const struct vi_id *uuid);
     /* Might its migration never end without a person? It may be NULL. */
-    bool (*is_stranded)(void *arg, const struct vi_id *uuid);
+    bool (*needs_person)(void *arg, const struct vi_id *uuid);
     /* The host that has stale copies of a returning guest's disks, or zero. It may be NULL. */
     struct vi_id (*former_host)(void *arg, const struct vi_id *uuid);
     /* Is a handover bringing this guest here, with its needs reserved? */

@@ -523,7 +523,7 @@ static void await_migration(struct envmoves *s, vi_time now, struct envmove_gran
 {
     const struct envmove_hooks *h = &s->cfg.hooks;
 
-    if (h->is_stranded && h->is_stranded(h->arg, &g->plan.g[i].uuid)) {
+    if (h->needs_person && h->needs_person(h->arg, &g->plan.g[i].uuid)) {
         g->plan.g[i].state = ENVMOVE_LEFT;
         envmove_tell(s, &g->move, &g->plan.env,
                      "a guest's migration is undecided: see `violin handover list`");

@@ -414,7 +414,7 @@ static void configured(struct daemon *d, struct envmove_config *to)
     c.hooks = (struct envmove_hooks){.arg = d,
                                      .kin = kin,
                                      .is_revoked = is_revoked,
-                                     .is_stranded = handover_needs_person,
+                                     .needs_person = handover_needs_person,
                                      .representative = representative,
                                      .env = env,
                                      .allows = allows,
