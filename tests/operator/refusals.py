@@ -699,7 +699,7 @@ def the_rehearsing_host_was_emptied(case):
     return case.is_a("env rehearse") and (policy(case) or a_failover_has_overtaken_it(case))
 
 
-@explains("has lost its host, and waits on")
+@explains(r"has lost its host, but \S+ can start it")
 def a_standby_can_still_start_a_node(case):
     return case.is_a("env resize", "env apply") and case.action.lane.world.lost and case.state(lambda s: s.protected)
 

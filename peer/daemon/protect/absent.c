@@ -161,7 +161,8 @@ bool protect_say_orphaned_node(struct daemon *d, const struct vi_id *env, char *
             !is_node_of(d, &v, env))
             continue;
 
-        snprintf(why, cap, "%.63s has lost its host, and waits on %.32s: see `violin status` there",
+        snprintf(why, cap,
+                 "%.63s has lost its host, but %.32s can start it: see `violin status` there",
                  protected_name(d, &v.entry->guest), d->me.name);
         return true;
     }
