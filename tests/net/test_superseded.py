@@ -24,8 +24,10 @@ def reaches(host, state):
 
 
 def cancel():
-    (running,) = [o for o in source.json("operation", "list") if o["kind"] == "migrate" and o["state"] == "running"]
-    begin("operation", "cancel", running["id"])
+    def only_one():
+        running = [o for o in source.json("operation", "list") if o["kind"] == "migrate" and o["state"] == "running"]
+        return len(running) == 1 and running[0]
+    begin("operation", "cancel", wait_for("one migration's operation runs", only_one, 30)["id"])
 
 
 def failures():
@@ -41,6 +43,7 @@ def late_end_is_not_the_next_ones():
         wait_for("it knows the environment", lambda host=host: host.json("env", "list"), 30)
     lab.guest(source, "g", bridge=bridge, memory=512)
     wait_for("the guest may migrate", lambda: [g["movable"] for g in source.json("guests")] == [True], 30)
+    wait_for("the policy has evaluated it", lambda: "demand_pct" in source.json("guests")[0], 60)
     wait_for("loads are known", lambda: all("memory_free_mib" in m for m in source.json("members")), 30)
 
     begin("migrate", "g", stalled.name)
