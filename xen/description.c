@@ -41,6 +41,12 @@ bool hv_name_ok(const char *name)
     return strlen(name) < HV_NAME_MAX && name_ok(name);
 }
 
+char *hv_full_name(const char *name, const char *home, char out[HV_FULL_NAME_MAX])
+{
+    snprintf(out, HV_FULL_NAME_MAX, "%s%s%s", name, home[0] ? "@" : "", home);
+    return out;
+}
+
 static bool vifs_ok(const struct hv_description *d)
 {
     static const uint8_t zero[6];

@@ -128,6 +128,7 @@ struct hv_guest {
     enum hv_guest_state state;
     enum hv_reason reason; /* for HV_SUSPENDED and HV_SHUTDOWN */
     bool incoming;         /* a copy that was received in a migration and hasn't been started yet */
+    bool visits;           /* its description had a `home`, which isn't part of `name` */
     uint32_t vcpus;
     uint64_t cpu_time_ns; /* cumulative over all vcpus */
     uint64_t steal_ns; /* the same for the time that they have waited for a CPU, as dom0 saw it */
@@ -199,6 +200,9 @@ static inline bool hv_dom0_has_nearly_all(const struct hv_host *h)
 struct hv_description {
     struct vi_id uuid;
     char name[HV_NAME_MAX]; /* [A-Za-z0-9_.+-]; the destination may have to choose another one */
+    /* Never encoded: the Violin domain whose guest it is, or "" for this host's. The hypervisor
+     * calls a visitor NAME@HOME, so that it neither takes nor loses a name here. */
+    char home[HV_NAME_MAX];
     enum hv_type type;
     uint32_t vcpus;
     uint64_t target_kb, max_kb;
@@ -493,6 +497,9 @@ const char *hv_not_live_text(enum hv_not_live why);
  * beginning with a letter. */
 bool hv_vdev_ok(const char *vdev);
 bool hv_name_ok(const char *name); /* of a guest */
+/* What the hypervisor calls that guest: NAME or NAME@HOME. Returns out. */
+#define HV_FULL_NAME_MAX (2 * HV_NAME_MAX)
+char *hv_full_name(const char *name, const char *home, char out[HV_FULL_NAME_MAX]);
 bool hv_drive_is_empty(const struct hv_disk *k);
 
 /* Parses the report that a guest writes to xenstore (deploy/guest/): one line of key=value

@@ -146,7 +146,7 @@ int backend_describe_config(struct backend *lx, uint32_t domid, libxl_domain_con
     if (obstacles_any(&obstacles))
         return VI_EUNSUPPORTED;
     memcpy(d->uuid.b, libxl_uuid_bytearray_const(&c->c_info.uuid), VI_ID_SIZE);
-    backend_own_name(c->c_info.name ? c->c_info.name : "", d->name, sizeof d->name);
+    (void)backend_guest_name(lx, domid, c->c_info.name ? c->c_info.name : "", d->name);
     d->type = type_of(c);
     d->vcpus = vcpus_of(b);
     /* libxl adds 1 MiB for an HVM guest whose memory was smaller than its maximum at the start */
@@ -227,13 +227,14 @@ libxl_action_on_shutdown backend_libxl_action(enum hv_action a)
  * UUID if a domain here has that name. */
 static void free_name(struct backend *lx, const struct hv_description *d, char *out, size_t cap)
 {
+    char own[HV_FULL_NAME_MAX];
     uint32_t domid;
 
-    snprintf(out, cap, "%s" BACKEND_INCOMING, d->name);
-    if (libxl_name_to_domid(lx->ctx, d->name, &domid) == 0 ||
+    snprintf(out, cap, "%s" BACKEND_INCOMING, hv_full_name(d->name, d->home, own));
+    if (libxl_name_to_domid(lx->ctx, own, &domid) == 0 ||
         libxl_name_to_domid(lx->ctx, out, &domid) == 0)
-        snprintf(out, cap, "%s-%02x%02x%02x%02x" BACKEND_INCOMING, d->name, d->uuid.b[0],
-                 d->uuid.b[1], d->uuid.b[2], d->uuid.b[3]);
+        snprintf(out, cap, "%s-%02x%02x%02x%02x" BACKEND_INCOMING, own, d->uuid.b[0], d->uuid.b[1],
+                 d->uuid.b[2], d->uuid.b[3]);
 }
 
 /* The on_* settings as the description says them. Its options have what it can't say. */

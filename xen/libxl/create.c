@@ -31,6 +31,7 @@ static bool being_created(const struct backend_op *op)
  * its own name. */
 static int creatable(struct backend_op *op, char *why, size_t cap)
 {
+    char name[HV_FULL_NAME_MAX];
     uint32_t holder;
     int err;
 
@@ -39,10 +40,11 @@ static int creatable(struct backend_op *op, char *why, size_t cap)
     err = backend_receivable(op, BACKEND_CREATE, why, cap);
     if (err)
         return err;
-    if (libxl_name_to_domid(op->lx->ctx, op->d->name, &holder) == 0)
-        return vi_fail(VI_EEXIST, why, cap, "a guest called %s is here already", op->d->name);
+    hv_full_name(op->d->name, op->d->home, name);
+    if (libxl_name_to_domid(op->lx->ctx, name, &holder) == 0)
+        return vi_fail(VI_EEXIST, why, cap, "a guest called %s is here already", name);
     free(op->config.c_info.name);
-    op->config.c_info.name = strdup(op->d->name);
+    op->config.c_info.name = strdup(name);
     return op->config.c_info.name ? 0 : VI_ENOMEM;
 }
 

@@ -106,6 +106,28 @@ void backend_own_name(const char *name, char *out, size_t cap)
     snprintf(out, cap, "%.*s", (int)(len < cap ? len : cap - 1), name);
 }
 
+/* A new domain gets its mark only when it is whole. */
+static bool is_made_by_violin(struct backend *lx, const struct backend_dom *dom)
+{
+    for (const struct backend_op *op = lx->ops; op; op = op->next)
+        if ((op->creating || op->restart) && vi_id_equal(&op->uuid, &dom->uuid))
+            return true;
+    return dom->mark != BACKEND_UNMARKED;
+}
+
+bool backend_guest_name(struct backend *lx, uint32_t domid, const char *name, char out[HV_NAME_MAX])
+{
+    const char *home = strchr(name, '@');
+    const struct backend_dom *dom = home ? backend_find(lx, domid) : NULL;
+    bool visits = dom && is_made_by_violin(lx, dom); /* `xl` allows an @ in any name */
+
+    if (visits)
+        snprintf(out, HV_NAME_MAX, "%.*s", (int)(home - name), name);
+    else
+        backend_own_name(name, out, HV_NAME_MAX);
+    return visits;
+}
+
 struct backend_static *backend_static_of(struct backend *lx, struct backend_dom *dom)
 {
     vi_time now = vi_clock_boottime();
@@ -243,7 +265,7 @@ static bool list_one(struct backend *lx, const libxl_dominfo *info, struct hv_gu
     memset(g, 0, sizeof *g);
     g->domid = info->domid;
     g->uuid = dom->uuid;
-    backend_own_name(dom->name, g->name, sizeof g->name);
+    g->visits = backend_guest_name(lx, dom->domid, dom->name, g->name);
     backend_state(info, &g->state, &g->reason);
     g->incoming = dom->mark == BACKEND_MARK_INCOMING;
     g->type = st->type;

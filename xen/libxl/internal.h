@@ -30,7 +30,7 @@
 #include "xen/shared/shared.h"
 
 #define BACKEND_DOMS_MAX (HV_GUESTS_MAX + 64)
-#define BACKEND_NAME_MAX (HV_NAME_MAX + 32) /* room for the suffix that we add */
+#define BACKEND_NAME_MAX (HV_FULL_NAME_MAX + 32) /* room for the suffix that we add */
 /* The image folders are searched for a guest's new image at most once in this time. */
 #define BACKEND_LOOK_AGAIN (20 * VI_SEC)
 #define BACKEND_INCOMING   "--incoming"
@@ -331,6 +331,9 @@ enum backend_mark backend_mark_get(struct backend *lx, uint32_t domid, const cha
 int backend_mark_set(struct backend *lx, uint32_t domid, enum backend_mark mark);
 /* Copies the name without "--incoming". */
 void backend_own_name(const char *name, char *out, size_t cap);
+/* The same without a visitor's home. Returns whether the name had one. */
+bool backend_guest_name(struct backend *lx, uint32_t domid, const char *name,
+                        char out[HV_NAME_MAX]);
 struct backend_static *backend_static_of(struct backend *lx, struct backend_dom *dom);
 void backend_step_host(struct backend_op *op);
 void backend_step_list(struct backend_op *op);

@@ -118,6 +118,7 @@ static int fill(struct sim_guest_config *c, const struct hv_description *d, cons
     memset(c, 0, sizeof *c);
     c->uuid = d->uuid;
     memcpy(c->name, d->name, sizeof c->name);
+    memcpy(c->home, d->home, sizeof c->home);
     c->type = d->type;
     c->vcpus = d->vcpus;
     c->memory_kb = d->target_kb;
@@ -151,7 +152,7 @@ static int fill(struct sim_guest_config *c, const struct hv_description *d, cons
 
 static bool taken(struct sim_model *m, const struct sim_guest_config *c)
 {
-    if (sim_model_by_uuid(m, &c->uuid) || sim_model_by_name(m, c->name))
+    if (sim_model_by_uuid(m, &c->uuid) || sim_model_of_home(m, c->name, c->home))
         return true;
     for (unsigned i = 0; i < c->n_disks; i++)
         if (sim_model_has_disk(m, &c->disks[i].id))

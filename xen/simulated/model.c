@@ -274,6 +274,7 @@ void sim_guest_view(const struct sim_guest *g, struct hv_guest *out)
     out->state = g->state;
     out->reason = g->reason;
     out->incoming = g->incoming;
+    out->visits = g->cfg.home[0];
     out->vcpus = g->cfg.vcpus;
     out->cpu_time_ns = g->cpu_time_ns;
     memcpy(out->io_bytes, g->io_bytes, sizeof out->io_bytes);
@@ -339,14 +340,6 @@ struct sim_guest *sim_model_find(struct sim_model *m, uint32_t domid, const stru
     return g && g->domid == domid ? g : NULL;
 }
 
-struct sim_guest *sim_model_by_name(struct sim_model *m, const char *name)
-{
-    for (unsigned i = 0; i < m->n; i++)
-        if (!strcmp(m->guests[i].cfg.name, name))
-            return &m->guests[i];
-    return NULL;
-}
-
 static bool mac_is_here(const struct sim_model *m, const uint8_t mac[6])
 {
     for (unsigned i = 0; i < m->n; i++)
@@ -392,7 +385,7 @@ int sim_model_create(struct sim_model *m, const struct sim_guest_config *cfg, ui
 {
     if (!is_sane(cfg))
         return VI_EINVAL;
-    if (sim_model_by_uuid(m, &cfg->uuid) || sim_model_by_name(m, cfg->name))
+    if (sim_model_by_uuid(m, &cfg->uuid) || sim_model_of_home(m, cfg->name, cfg->home))
         return VI_EEXIST;
     for (unsigned i = 0; i < cfg->n_vifs; i++)
         if (mac_is_here(m, cfg->vifs[i].mac))
@@ -479,11 +472,11 @@ int sim_model_can_receive(const struct sim_model *m, const struct hv_description
 }
 
 /* Finds a free name: its own, or the same with -1, -2 and so on. */
-static void free_name(struct sim_model *m, const char *name, char out[HV_NAME_MAX])
+static void free_name(struct sim_model *m, const struct hv_description *d, char out[HV_NAME_MAX])
 {
-    snprintf(out, HV_NAME_MAX, "%s", name);
-    for (unsigned i = 1; sim_model_by_name(m, out); i++)
-        snprintf(out, HV_NAME_MAX, "%.*s-%u", HV_NAME_MAX - 12, name, i);
+    snprintf(out, HV_NAME_MAX, "%s", d->name);
+    for (unsigned i = 1; sim_model_of_home(m, out, d->home); i++)
+        snprintf(out, HV_NAME_MAX, "%.*s-%u", HV_NAME_MAX - 12, d->name, i);
 }
 
 int sim_model_receive(struct sim_model *m, const struct hv_description *d,
@@ -513,7 +506,8 @@ int sim_model_receive(struct sim_model *m, const struct hv_description *d,
     c.on_reboot = d->on_reboot;
     c.on_crash = d->on_crash;
     c.movable = true;
-    free_name(m, d->name, c.name);
+    free_name(m, d, c.name);
+    memcpy(c.home, d->home, sizeof c.home);
     if (!is_sane(&c))
         return VI_EINVAL;
     struct sim_guest *g = add(m, &c);
@@ -746,12 +740,13 @@ int sim_model_restart(struct sim_model *m, struct sim_guest *g, uint32_t *domid)
 
 int sim_model_rename(struct sim_model *m, struct sim_guest *g, const char *name)
 {
-    struct sim_guest *other = sim_model_by_name(m, name);
+    struct sim_guest *other = sim_model_of_home(m, name, "");
     if (!name[0] || strlen(name) >= HV_NAME_MAX)
         return VI_EINVAL;
     if (other && other != g)
         return VI_EEXIST;
     snprintf(g->cfg.name, sizeof g->cfg.name, "%s", name);
+    g->cfg.home[0] = '\0';
     return 0;
 }
 

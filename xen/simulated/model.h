@@ -86,7 +86,7 @@ struct sim_guest_disk {
 
 struct sim_guest_config {
     struct vi_id uuid;
-    char name[HV_NAME_MAX];
+    char name[HV_NAME_MAX], home[HV_NAME_MAX]; /* as in its description */
     enum hv_type type;
     uint32_t vcpus;
     /* memory_kb: what the guest was configured with, and gets when it starts again */
@@ -194,6 +194,8 @@ struct sim_guest *sim_model_find(struct sim_model *m, uint32_t domid, const stru
 struct sim_guest *sim_model_by_uuid(struct sim_model *m, const struct vi_id *uuid);
 /* Does a guest here have this disk? */
 bool sim_model_has_disk(const struct sim_model *m, const struct vi_id *disk);
+struct sim_guest *sim_model_of_home(struct sim_model *m, const char *name, const char *home);
+/* For the commands of tests: NAME@HOME, or NAME, which means a visitor if no other guest has it. */
 struct sim_guest *sim_model_by_name(struct sim_model *m, const char *name);
 
 /* Returns 0 and sets *domid. VI_EEXIST: a guest here has the same UUID, name or MAC. VI_EFULL: too

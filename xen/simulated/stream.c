@@ -321,7 +321,7 @@ static int fill_tail(struct sim_stream *t, const struct sim_guest *g)
     struct sim_guest copy = *g;
     copy.current_kb -= copy.missing_kb < copy.current_kb ? copy.missing_kb : 0;
     copy.wanted_kb = copy.own_kb = copy.own_weight = 0;
-    copy.cfg.vncpasswd[0] = '\0'; /* a real guest's memory doesn't have it */
+    copy.cfg.vncpasswd[0] = copy.cfg.home[0] = '\0'; /* a real guest's memory doesn't have them */
     int n = sim_text_write(&copy, (char *)t->buffer + HEAD, SIM_TEXT_MAX);
     if (n < 0)
         return n;

@@ -82,6 +82,7 @@ static const struct key keys[] = {
     {"receives", NUMBER, AT(cfg.load.io_mib_s[IO_RECEIVED]), .optional = true, .most = SIM_IO_MOST},
     {"disk-io", NUMBER, AT(cfg.load.io_mib_s[IO_DISK]), .optional = true, .most = SIM_IO_MOST},
     /* These are only in files and streams. */
+    {"home", NAME, AT(cfg.home), .optional = true},
     {"domid", NUMBER, AT(domid), .most = 0x7fffffff},
     {"state", CHOICE, AT(state), .words = states},
     {"reason", CHOICE, AT(reason), .words = reasons},

@@ -1,6 +1,7 @@
 /* The agent's results and notifications. See wire.h. */
 #include "peer/common/link/wire.h"
 
+#include "overlay/overlay.h"
 #include "peer/base/err.h"
 #include "xen/disks/verify/verify.h"
 
@@ -33,6 +34,12 @@ void link_read_description(struct vi_reader *r, void *d)
     const uint8_t *bytes = vi_read_bin(r, HV_DESCRIPTION_MAX, &len);
     if (!r->err && hv_description_decode(d, bytes, len))
         r->err = VI_EPROTO;
+}
+
+/* It becomes part of a domain's name, and so of paths in dom0. */
+static bool is_home(const char *text)
+{
+    return !text[0] || cert_name_ok(text);
 }
 
 /* clang-format off */
@@ -95,6 +102,7 @@ const struct codec link_guest = CODEC(hv_guest, CODEC_UNBOUNDED, F_TUPLE(
     F_UINT(hv_guest, state, HV_SHUTDOWN),
     F_UINT(hv_guest, reason, HV_WATCHDOG),
     F_BOOL(hv_guest, incoming),
+    F_BOOL(hv_guest, visits),
     F_UINT(hv_guest, vcpus, CPUS_MAX),
     F_ANY(hv_guest, cpu_time_ns),
     F_UINT(hv_guest, current_kb, KB_MAX),
@@ -146,8 +154,9 @@ const struct codec link_event = CODEC(hv_event, CODEC_UNBOUNDED, F_TUPLE(
         F_UINT(hv_event, scan_us, UINT64_C(1) << 40),
         F_UINT(hv_event, tables_kb, UINT64_C(1) << 40))));
 
-const struct codec link_description = CODEC(hv_description, CODEC_UNBOUNDED,
-    F_CUSTOM_ALL(link_write_description, link_read_description));
+const struct codec link_description = CODEC(hv_description, CODEC_UNBOUNDED, F_TUPLE(
+    F_CUSTOM_ALL(link_write_description, link_read_description),
+    F_NAME(hv_description, home, is_home)));
 
 const struct codec link_disk = CODEC(disk_info, CODEC_UNBOUNDED, F_TUPLE(
     F_BYTES(disk_info, record.id),
