@@ -187,7 +187,7 @@ char *cli_format_value(const msgpack_object *v, enum cli_format f, char *out, si
         format_state(v, out, cap);
         return out;
     }
-    if (f == CLI_TEXT || f == CLI_SHORT_ID || !as_number(v, &d)) {
+    if (f == CLI_TEXT || f == CLI_NAME || f == CLI_SHORT_ID || !as_number(v, &d)) {
         format_text(v, out, cap);
         if (f == CLI_REACHED)
             snprintf(out, cap, "%s",
@@ -285,10 +285,21 @@ void cli_line(int indent, const char *fmt, ...)
         printf("%s\n", line);
 }
 
+static char *format_field(const msgpack_object *row, const struct cli_field *f, char *out,
+                          size_t cap)
+{
+    const msgpack_object *value = cli_get(row, f->key), *home = cli_get(row, "home_domain");
+
+    cli_format_value(value, f->format, out, cap);
+    if (f->format == CLI_NAME && value && home)
+        vi_text_add(out, cap, "@%s", cli_text_of(home));
+    return out;
+}
+
 /* An empty text becomes "-", because it would look like a missing column. */
 static char *cell_of(const msgpack_object *row, const struct cli_field *f, char *out, size_t cap)
 {
-    if (!*cli_format_value(cli_get(row, f->key), f->format, out, cap))
+    if (!*format_field(row, f, out, cap))
         snprintf(out, cap, "-");
     return out;
 }
@@ -297,7 +308,7 @@ static bool is_words(const struct cli_field *f)
 {
     unsigned format = f->format & ~(unsigned)CLI_SPARE;
 
-    return format == CLI_TEXT || format == CLI_STATE;
+    return format == CLI_TEXT || format == CLI_NAME || format == CLI_STATE;
 }
 
 struct table {
@@ -489,7 +500,7 @@ void cli_list(const msgpack_object *map, const struct cli_field *fields)
         if (above) /* otherwise the line would seem to belong to the one before it */
             printf("%s:\n", above);
         above = NULL;
-        cli_format_value(v, f->format, cell, sizeof cell);
+        format_field(map, f, cell, sizeof cell);
         if (cli_columns() && width + 2 + cli_width(cell) > cli_columns()) {
             cli_line(width + 2, "%s:%*s %s", f->heading, width - cli_width(f->heading), "", cell);
             continue;

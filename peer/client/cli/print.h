@@ -21,6 +21,7 @@ enum cli_format {
     CLI_BYTES,
     CLI_DECIMAL,   /* with two places */
     CLI_STATE,     /* of a disk's copy or a migration, in the manual's words */
+    CLI_NAME,      /* of a guest or disk; NAME@DOMAIN if its row has a `home_domain` */
     CLI_SPARE = 64 /* added to one of them: a narrow terminal's table does without the column */
 };
 

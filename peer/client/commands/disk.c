@@ -11,12 +11,12 @@
 #include "peer/client/commands/disk/verify.h"
 #include "peer/client/commands/guest/config.h"
 
-static const struct cli_field list_fields[] = {{"name", "NAME", CLI_TEXT},
+static const struct cli_field list_fields[] = {{"name", "NAME", CLI_NAME},
                                                {"size", "SIZE", CLI_BYTES},
                                                {"guest", "GUEST", CLI_TEXT},
                                                {"state", "STATE", CLI_STATE},
                                                {NULL, NULL, CLI_TEXT}};
-static const struct cli_field show_fields[] = {{"name", "name", CLI_TEXT},
+static const struct cli_field show_fields[] = {{"name", "name", CLI_NAME},
                                                {"id", "id", CLI_TEXT},
                                                {"size", "size", CLI_BYTES},
                                                {"state", "state", CLI_STATE},

@@ -173,6 +173,8 @@ static void print_guest(const msgpack_object *r)
 {
     const msgpack_object *list = cli_get(r, "decisions");
     printf("%s", cli_text(r, "guest"));
+    if (cli_get(r, "home_domain"))
+        printf("@%s", cli_text(r, "home_domain"));
     if (cli_get(r, "environment"))
         printf(" of %s", cli_text(r, "environment"));
     printf(", %s\n", cli_text(r, "state"));
@@ -402,6 +404,25 @@ static bool explain_stopped_guest(struct cli_client *c, const struct args *a)
     return r != NULL;
 }
 
+/* Repeats a question that has found nothing for the visitor of that name, if there is one. */
+static int ask_for_visitor(struct cli_client *c, const struct args *a, msgpack_object *r)
+{
+    char name[CLI_TEXT_MAX];
+    bool is_visitor =
+        cli_only_visitor(cli_peek(c, "locate", CLI_PARAM("guest", c->name)), c->name, name);
+
+    c->code = VI_ENOTFOUND;
+    if (!is_visitor)
+        return CLI_FAILED;
+
+    const char *typed = c->name;
+    c->name = name;
+    cli_find_again(c, "guest");
+    int err = cli_try(c, "explain", CLI_PARAMS(P_TEXT("guest", name), P_TEXT("on", a->on)), r);
+    c->name = typed;
+    return err;
+}
+
 static int do_explain(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
@@ -421,6 +442,8 @@ static int do_explain(struct cli_client *c, struct args *a)
     if (!a->host && !strncmp(a->arg[0], GUEST_PREFIX, strlen(GUEST_PREFIX)))
         c->name = a->arg[0] + strlen(GUEST_PREFIX); /* other methods don't know the prefix */
     err = cli_try(c, "explain", p, &r);
+    if (err == CLI_FAILED && c->code == VI_ENOTFOUND && !a->host)
+        err = ask_for_visitor(c, a, &r);
     if (err == CLI_FAILED && c->code && !(may_be_guest && explain_stopped_guest(c, a)))
         cli_print_error(c);
     if (err == CLI_FAILED && !a->json && may_be_guest) {

@@ -54,6 +54,10 @@ int cli_guest_set(struct cli_client *c, struct args *a);
 int cli_guest_eject(struct cli_client *c, struct args *a);
 int cli_guest_remove(struct cli_client *c, struct args *a);
 
+/* guest/show.c: a command that only shows may take a bare name for a visitor's, if the answer of
+ * `locate` has no guest of this domain. Then `out` gets NAME@DOMAIN. */
+bool cli_only_visitor(const msgpack_object *located, const char *name, char out[CLI_TEXT_MAX]);
+
 /* guest/verdict_answer.c */
 struct cli_judged {
     msgpack_sbuffer bytes;

@@ -102,7 +102,7 @@ static int do_status(struct cli_client *c, struct args *a)
 }
 
 static const struct cli_field guest_fields[] = {
-    {"name", "NAME", CLI_TEXT},
+    {"name", "NAME", CLI_NAME},
     {"environment", "ENVIRONMENT", CLI_TEXT},
     {"state", "STATE", CLI_TEXT},
     {"used_mib", "USED", CLI_MIB},
@@ -132,7 +132,7 @@ static void print_guests(const msgpack_object *guests)
 
 int cli_guest_list(struct cli_client *c, struct args *a)
 {
-    static const struct cli_field fields[] = {{"name", "NAME", CLI_TEXT},
+    static const struct cli_field fields[] = {{"name", "NAME", CLI_NAME},
                                               {"host", "HOST", CLI_TEXT},
                                               {"environment", "ENVIRONMENT", CLI_TEXT},
                                               {"state", "STATE", CLI_TEXT},

@@ -33,6 +33,7 @@ void answers_do_env_list(struct daemon *d, struct rpc_call *call)
         put_text_if_any(w, "declared", e->def.bridge);
         put_uint(w, "shares", e->def.shares);
         put_text(w, "home", e->def.home);
+        put_flag(w, "foreign", envs_is_foreign(d, e));
         put_uint(w, "hosts", e->n_participants + (e->local_guests ? 1 : 0));
         put_uint(w, "guests", e->local_guests);
         protection_write_order(w, e);
@@ -68,6 +69,7 @@ static void answer_env(struct daemon *d, struct rpc_call *call, const struct env
     put_text_if_any(w, "declared", e->def.bridge);
     put_uint(w, "shares", e->def.shares);
     put_text(w, "home", e->def.home);
+    put_flag(w, "foreign", envs_is_foreign(d, e));
     if (e->def.n_allowed)
         put_texts(w, "allowed", e->def.allowed, e->def.n_allowed);
     if (e->migration.max_pause_ms)

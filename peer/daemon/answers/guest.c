@@ -112,6 +112,7 @@ static void explain_guest(struct daemon *d, struct rpc_call *call, const struct 
     unsigned pos = 0;
     struct vi_writer *w = rpc_begin_map(call);
     put_text(w, "guest", g->name);
+    put_text_if_any(w, "home_domain", host_guest_home(d, &g->uuid));
     put_uuid(w, "uuid", &g->uuid);
     if (e)
         put_text(w, "environment", e->def.name);
@@ -142,9 +143,8 @@ static bool one_guest(struct daemon *d, struct rpc_call *call, const char *name,
 {
     unsigned n = 0;
     *g = NULL;
-    for (unsigned i = 0; i < host_guests(d)->n; i++)
-        n += !strcmp(host_guests(d)->guest[i].name, name) &&
-             envs_of_guest(d, &host_guests(d)->guest[i]);
+    for (const struct hv_guest *h = host_first(d); h; h = host_next(d, h))
+        n += host_guest_is_called(d, name, &h->uuid, h->name) && envs_of_guest(d, h);
     if (n > 1)
         return rpc_refuse(
             call, VI_EEXIST,

@@ -339,14 +339,26 @@ void answers_explain_env(struct daemon *d, struct rpc_call *call, const struct e
 
 /* ---- a guest that isn't here ---- */
 
+static void say_where(struct daemon *d, const struct question *q, const struct hostview_guest *g,
+                      const char *host)
+{
+    const struct env *e = envs_by_id(d, &g->env);
+
+    if (envs_is_foreign(d, e))
+        rpc_error_for(q->call, VI_GUEST_NOT_HERE, VI_ENOTFOUND, HOST_OF_OTHER_DOMAIN, q->name,
+                      "a guest", e->def.home, q->name, e->def.home);
+    else
+        rpc_error_for(q->call, VI_GUEST_NOT_HERE, VI_ENOTFOUND,
+                      "%s is on %s: use the command there", q->name, host);
+}
+
 static void elsewhere(struct places_hosts *v)
 {
     struct question *q = v->arg;
     for (unsigned i = 0; i < v->n; i++)
         for (unsigned k = 0; v->view[i].known && k < v->view[i].n; k++)
             if (!strcmp(v->view[i].guest[k].name, q->name)) {
-                rpc_error_for(q->call, VI_GUEST_NOT_HERE, VI_ENOTFOUND,
-                              "%s is on %s: use the command there", q->name, v->view[i].name);
+                say_where(v->d, q, &v->view[i].guest[k], v->view[i].name);
                 return;
             }
     rpc_error(q->call, VI_ENOTFOUND,

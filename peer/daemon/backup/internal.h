@@ -100,6 +100,8 @@ __attribute__((format(printf, 3, 4))) void restore_obstacle(struct backup_job *j
 void restore_identify(struct backup_job *j, const char *name, bool replaces);
 /* The guest's environment if its grant will cover the guest; otherwise NULL. */
 const struct env *restore_granted_env(const struct backup_job *j);
+/* The domain whose visitor it would be, or NULL. */
+const char *restore_home(const struct backup_job *j);
 /* Could it be beside its original, or beside a guest of its name? False: ask again. */
 bool restore_judge(struct backup_job *j, const struct roster *r);
 /* Its disks are there: keeps it, as a guest that is off. */

@@ -161,7 +161,7 @@ static void choose_name(const struct backup_job *j, struct disk_of_set *k, const
     if (j->is_new)
         snprintf(k->name, sizeof k->name, "%.*s-%s", NAME_KEPT, j->m.guest.name, vdev);
 
-    const struct disk_info *named = host_disk_named(j->d, k->name);
+    const struct disk_info *named = host_disk_holding(j->d, k->name);
     snprintf(stem, sizeof stem, "%s", disk_name_ok(k->name) ? k->name : "disk");
     if (!disk_name_ok(k->name) || (named && !vi_id_equal(&named->record.id, &k->id)))
         snprintf(k->name, sizeof k->name, "%.*s-%02x%02x%02x", NAME_KEPT, stem, k->id.b[0],

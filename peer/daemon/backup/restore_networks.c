@@ -23,7 +23,11 @@ static const struct env *own_env(const struct backup_job *j, unsigned card)
     const struct env *adopted = envs_successor(j->d, id);
     const struct env *e = adopted ? adopted : living(envs_by_id(j->d, id));
     const char *name = j->m.network[card].name;
-    return e || !name[0] ? e : living(envs_by_name(j->d, name));
+    if (e || !name[0])
+        return e;
+
+    e = living(envs_by_name(j->d, name));
+    return envs_is_foreign(j->d, e) ? NULL : e; /* a namesake there is another network */
 }
 
 static void miss(struct backup_job *j, unsigned card, const char *wanted)
@@ -101,7 +105,7 @@ static void connect_cards(struct backup_job *j)
     struct manifest *m = &j->m;
     struct hv_description *g = &m->guest;
     const char *wanted[HV_VIFS_MAX];
-    char list[sizeof j->env];
+    char list[sizeof j->env], why[ENVS_NAMED_WHY];
 
     if (!read_wanted(j, strcpy(list, j->env), wanted))
         return;
@@ -111,7 +115,9 @@ static void connect_cards(struct backup_job *j)
         bool outside = i > 0 && !wanted[i][0] && vi_id_is_zero(&g->vifs[i].environment);
 
         j->shares_network |= j->is_new && e == own;
-        if (e) {
+        if (envs_check_named(j->d, e, wanted[i], why, sizeof why)) {
+            restore_obstacle(j, VI_ENOTFOUND, "%s", why);
+        } else if (e) {
             g->vifs[i].environment = e->def.id;
             strcpy(m->network[i].name, e->def.name);
         } else if (!outside) {

@@ -183,9 +183,16 @@ static void judge_row(struct backup_job *j, const struct roster_entry *e, const 
         judge_replaced(j);
 }
 
-static bool collides(const struct backup_job *j, const struct vi_id *uuid, const char *name)
+const char *restore_home(const struct backup_job *j)
 {
-    return vi_id_equal(uuid, &j->m.guest.uuid) || !strcmp(name, j->m.guest.name);
+    return j->is_new ? NULL : envs_home_of_described(j->d, &j->m.guest);
+}
+
+static bool collides(const struct backup_job *j, const struct vi_id *uuid, const char *name,
+                     const char *home)
+{
+    return vi_id_equal(uuid, &j->m.guest.uuid) ||
+           (!strcmp(name, j->m.guest.name) && host_same_home(home, restore_home(j)));
 }
 
 /* Another restore on this host may have ended while the other hosts were asked. */
@@ -205,7 +212,7 @@ static bool judge_guests(struct backup_job *j, const struct roster *r)
 
     LIST_FOREACH (other, &j->d->backups->jobs, link)
         if (other != j && other->claimed_at && !other->err &&
-            collides(j, &other->m.guest.uuid, other->m.guest.name))
+            collides(j, &other->m.guest.uuid, other->m.guest.name, restore_home(other)))
             restore_obstacle(j, VI_EEXIST, "%s is restoring `%s` already", j->d->me.name,
                              other->m.guest.name);
 
@@ -214,7 +221,7 @@ static bool judge_guests(struct backup_job *j, const struct roster *r)
         bool claim = !strcmp(row->is.state, ROSTER_RESTORING);
         int order = vi_id_compare(&j->d->me.id, host);
 
-        if (!collides(j, &row->is.id, row->is.name))
+        if (!collides(j, &row->is.id, row->is.name, roster_home_of(j->d, &row->is)))
             continue;
         if (claim && order == 0 && !has_become_a_guest(j, &row->is))
             continue;

@@ -18,10 +18,15 @@ static void judge_guests(struct backup_job *j)
     struct roster_host self = {.id = j->d->me.id, .reply = ROSTER_ANSWERS};
     struct roster_row namesake = {0};
     struct roster here = {.host = &self, .n_hosts = 1, .row = &namesake};
+    const char *home = restore_home(j);
+    char name[HV_FULL_NAME_MAX];
     struct found_guest g;
 
-    if (host_find_by_name(j->d, j->m.guest.name, &g) && !found_is_left_to_xl(&g)) {
+    hv_full_name(j->m.guest.name, home ? home : "", name);
+    if (host_find_by_name(j->d, name, &g) && !found_is_left_to_xl(&g)) {
         namesake.is.id = g.uuid;
+        namesake.is.env = j->m.guest.vifs[0].environment;
+        namesake.is.is_hosts_own = !home;
         snprintf(namesake.is.name, sizeof namesake.is.name, "%s", g.name);
         snprintf(namesake.is.state, sizeof namesake.is.state, "%s", g.listed ? "running" : "off");
         here.n_rows = 1;

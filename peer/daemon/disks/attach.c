@@ -33,7 +33,7 @@ struct disk_change {
     vi_time until;   /* it stops waiting to begin */
     uint64_t change; /* of the guests, by an earlier command: the list must show it first */
     struct vi_id disk, guest;
-    char name[DISK_NAME], guest_name[DAEMON_NAME], vdev[16];
+    char name[DAEMON_NAME], guest_name[DAEMON_NAME], vdev[16];
     char lender[HV_NAME_MAX]; /* the stopped guest whose disk it is; "": none */
     bool standby_renewed;
     struct guest_wait wait;
@@ -495,7 +495,7 @@ static void enqueue(struct disk_change asked)
 
     *c = asked;
     c->disk = k->record.id;
-    memcpy(c->name, k->record.name, sizeof c->name);
+    strcpy(c->name, k->record.name);
     c->until = daemon_now() + WAIT_MOST;
     if (host_guests(c->d)->known && !host_guests_are_current(c->d))
         c->change = host_guests_changed(c->d);

@@ -305,7 +305,7 @@ void disks_growth_close(struct daemon *d)
 void disks_do_disk_grow(struct daemon *d, struct rpc_call *call)
 {
     const struct disk_info *k;
-    char text[DISK_NAME];
+    char text[DAEMON_NAME];
     uint64_t size = 0;
 
     if (!rpc_param_text(call, "disk", true, text, sizeof text) ||

@@ -114,7 +114,7 @@ static void on_rebound(void *order, int err, const char *detail)
 void disks_do_disk_move(struct daemon *d, struct rpc_call *call)
 {
     const struct disk_info *k;
-    char text[DISK_NAME];
+    char text[DAEMON_NAME];
     uint64_t force = 0;
 
     if (!rpc_param_text(call, "disk", true, text, sizeof text) ||

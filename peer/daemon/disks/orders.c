@@ -61,7 +61,7 @@ static bool disks_there(struct daemon *d, struct rpc_call *call)
 
 static bool new_name(struct daemon *d, struct rpc_call *call, const char *name)
 {
-    const struct disk_info *k = host_disk_named(d, name);
+    const struct disk_info *k = host_disk_holding(d, name);
     char advice[DISK_OLD_ADVICE];
 
     if (!disk_name_ok(name))
@@ -69,6 +69,9 @@ static bool new_name(struct daemon *d, struct rpc_call *call, const char *name)
                   "`%.64s` can't be a disk's name: use letters, digits, `_`, `.` and `-`, at most "
                   "%d in all, and begin with a letter or digit",
                   name, DISK_NAME - 17);
+    else if (k && host_disk_home(d, &k->record.id))
+        rpc_error(call, VI_EEXIST, "a guest of %s has a disk %s on this host: use another name",
+                  host_disk_home(d, &k->record.id), name);
     else if (k && k->record.kind == DISK_OLD)
         rpc_error(call, VI_EEXIST,
                   "this host has a stale copy of a disk %s already: use another name, or %s", name,
@@ -500,7 +503,7 @@ static bool may_be_last(const struct disk_info *k)
 void disks_do_disk_remove(struct daemon *d, struct rpc_call *call)
 {
     const struct disk_info *k;
-    char text[DISK_NAME];
+    char text[DAEMON_NAME];
     uint64_t force = 0, unused = 0;
 
     if (!rpc_param_text(call, "disk", true, text, sizeof text) ||

@@ -122,7 +122,7 @@ void disks_do_disk_revive(struct daemon *d, struct rpc_call *call)
 {
     const struct disk_info *k;
     struct disk_copies *q;
-    char text[DISK_NAME];
+    char text[DAEMON_NAME];
     uint64_t check = 0, force = 0;
 
     if (!rpc_param_text(call, "disk", true, text, sizeof text) ||

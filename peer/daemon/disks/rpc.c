@@ -29,11 +29,17 @@ const struct disk_info *disks_named(struct daemon *d, struct rpc_call *call, con
 {
     const struct host_disks *all = host_disks(d);
     const struct disk_info *k = all->known ? host_disk_named(d, text) : NULL;
+    const struct disk_info *namesake = k ? NULL : host_disk_holding(d, text);
+    const char *home = namesake ? host_disk_home(d, &namesake->record.id) : NULL;
+
     if (!all->ops)
         rpc_error(call, VI_EUNSUPPORTED,
                   "this host has no writable disks: its agent doesn't support them");
     else if (!all->known)
         rpc_error(call, VI_EAGAIN, "%s", NOT_YET);
+    else if (home)
+        rpc_error_for(call, VI_DISK_NOT_HERE, VI_ENOTFOUND, HOST_OF_OTHER_DOMAIN, text, "a disk",
+                      home, text, home);
     else if (!k)
         rpc_error_for(call, VI_DISK_NOT_HERE, VI_ENOTFOUND,
                       "there is " PHRASE_NO_DISK
@@ -247,6 +253,7 @@ void disks_write(struct daemon *d, struct vi_writer *w, const struct disk_info *
 
     disk_demand_read(k->wish, &demand);
     put_text(w, "name", k->record.name);
+    put_text_if_any(w, "home_domain", host_disk_home(d, &k->record.id));
     put_id(w, "id", &k->record.id);
     put_uint(w, "size", k->record.sectors * 512);
     put_text(w, "kind", disk_kind_name(k->record.kind));

@@ -160,6 +160,7 @@ static void ask_agent(struct draft *t)
     struct hv_description trial;
 
     make_trial(t, &trial);
+    envs_note_home(t->d, &trial);
     if (t->only_checks && (t->n_needs || t->lacks_image)) {
         on_tried(t, 0, ""); /* the agent would only miss what a check doesn't store */
     } else if (t->n_needs) {

@@ -125,7 +125,7 @@ static void on_described(struct daemon *d, struct rpc_call *call,
 /* Without a name, the only one is meant. NULL: the call has its error. */
 static const struct env *environment_of(struct daemon *d, struct rpc_call *call)
 {
-    char name[DAEMON_NAME], all[200] = "";
+    char name[DAEMON_NAME], all[200] = "", why[ENVS_NAMED_WHY];
     const struct env *only = NULL;
     unsigned n = 0;
     if (!rpc_param_name(call, "env", name, sizeof name))
@@ -139,6 +139,8 @@ static const struct env *environment_of(struct daemon *d, struct rpc_call *call)
     }
 
     const struct env *e = name[0] ? envs_by_name(d, name) : only;
+    if (rpc_failed(call, envs_check_named(d, e, name, why, sizeof why), why))
+        return NULL;
     if (e && !e->removed)
         return e;
 

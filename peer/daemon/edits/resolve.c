@@ -245,9 +245,11 @@ static bool resolve_bridge(struct draft *t, unsigned i)
     const struct cfg_place *p = &t->next.bridge[i];
     const char *name = g->n_vifs ? p->text : IFACE_NO_BRIDGE;
     const struct env *e = envs_by_bridge(t->d, name);
+    char why[ENVS_NAMED_WHY];
 
     e = e ? e : envs_by_declared(t->d, name);
-    e = e ? e : envs_by_name(t->d, name);
+    if (!e && (e = envs_by_name(t->d, name)) && envs_check_named(t->d, e, name, why, sizeof why))
+        return draft_refuse(t, VI_EINVAL, p->line, "%s", why);
     if (e && !e->removed) {
         g->vifs[i].environment = e->def.id;
         return true;

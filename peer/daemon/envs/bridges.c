@@ -94,7 +94,7 @@ bool envs_bridge_allowed(const struct daemon *d, const char *bridge)
     return allowed_bridge(d->cfg.lan_bridges, d->cfg.n_lan_bridges, bridge);
 }
 
-struct env *envs_by_declared(struct daemon *d, const char *bridge)
+struct env *envs_by_declared(const struct daemon *d, const char *bridge)
 {
     struct env *found = NULL;
     for (struct env *e = envs_first(d); bridge[0] && e; e = envs_next(d, e))

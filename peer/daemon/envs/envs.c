@@ -19,7 +19,7 @@
  * environment back. */
 #define REMOVAL_COUNTS (UINT64_C(1) << 62)
 
-struct env *envs_by_id(struct daemon *d, const struct vi_id *id)
+struct env *envs_by_id(const struct daemon *d, const struct vi_id *id)
 {
     for (struct env *e = envs_first(d); e; e = envs_next(d, e))
         if (vi_id_equal(&e->def.id, id))
@@ -27,7 +27,7 @@ struct env *envs_by_id(struct daemon *d, const struct vi_id *id)
     return NULL;
 }
 
-struct env *envs_by_bridge(struct daemon *d, const char *bridge)
+struct env *envs_by_bridge(const struct daemon *d, const char *bridge)
 {
     uint8_t id[ENV_BRIDGE_BYTES];
     if (!env_bridge_reads(bridge, id))
@@ -667,7 +667,7 @@ int envs_remove(struct daemon *d, const char *name, char *why, size_t cap)
 
 /* ---- guests ---- */
 
-struct env *envs_of_guest(struct daemon *d, const struct hv_guest *g)
+struct env *envs_of_guest(const struct daemon *d, const struct hv_guest *g)
 {
     if (g->n_vifs)
         return envs_by_bridge(d, g->vifs[0].bridge);

@@ -119,19 +119,30 @@ struct envs_hooks {
 };
 
 /* ---- finding an environment; NULL if this host knows none like it ---- */
-struct env *envs_by_id(struct daemon *d, const struct vi_id *id);
+struct env *envs_by_id(const struct daemon *d, const struct vi_id *id);
 /* NAME or NAME@DOMAIN, or the name of its bridge. Without a domain, the own domain's environment
  * comes before others. If several share a name, all hosts choose the same. */
 struct env *envs_by_name(struct daemon *d, const char *name);
+/* Is it at home in another domain? False for NULL. */
+bool envs_is_foreign(const struct daemon *d, const struct env *e);
+/* Has `typed` led to another domain's environment by its bare name? That is enough to look at it,
+ * but not to put anything there. Then this returns VI_ENOTFOUND with why, and otherwise 0. */
+#define ENVS_NAMED_WHY 320
+int envs_check_named(const struct daemon *d, const struct env *e, const char *typed, char *why,
+                     size_t cap);
+/* The home of a guest that would be a visitor here, or NULL. */
+const char *envs_home_of_described(const struct daemon *d, const struct hv_description *guest);
+/* Sets guest->home to that, for the hypervisor. */
+void envs_note_home(const struct daemon *d, struct hv_description *guest);
 /* By its own bridge, or by a declared one. */
-struct env *envs_by_bridge(struct daemon *d, const char *bridge);
+struct env *envs_by_bridge(const struct daemon *d, const char *bridge);
 /* The one whose rules, or whose settings for migration, this record has. */
 const struct env *envs_ruled_by(struct daemon *d, const struct gossip_record *r);
 /* Another environment with the name and home of e. */
 const struct env *envs_same_name(const struct daemon *d, const struct env *e);
 /* The environment that a guest belongs to: that of its first interface's bridge, or the one for
  * guests without any. */
-struct env *envs_of_guest(struct daemon *d, const struct hv_guest *g);
+struct env *envs_of_guest(const struct daemon *d, const struct hv_guest *g);
 /* Does the guest have an interface in this environment? */
 bool envs_has_guest(struct daemon *d, const struct env *e, const struct hv_guest *g);
 /* Does it have interfaces in several environments? */
@@ -298,7 +309,7 @@ bool envs_good_migration(struct daemon *d, const struct gossip_record *in);
 
 /* ---- bridges.c: bridges that exist already, and are declared for an environment ---- */
 
-struct env *envs_by_declared(struct daemon *d, const char *bridge);
+struct env *envs_by_declared(const struct daemon *d, const char *bridge);
 /* Is the card on a declared bridge that isn't proved to be its environment's LAN? */
 bool envs_card_is_apart(struct daemon *d, const struct hv_vif *card);
 /* Marks the guests with such a card as not movable: their LAN wouldn't follow them. */

@@ -1,7 +1,7 @@
 /* See lookup.h. */
 #include "peer/daemon/envs/lookup.h"
 
-const struct env *envs_of_found(struct daemon *d, const struct found_guest *g)
+const struct env *envs_of_found(const struct daemon *d, const struct found_guest *g)
 {
     /* A domain that is being built or destroyed has no interfaces. */
     bool domain_tells = g->listed && (g->listed->n_vifs || !g->record);

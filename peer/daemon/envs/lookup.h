@@ -5,7 +5,7 @@
 #include "peer/daemon/envs/envs.h"
 
 /* That of its domain, or else that of its record. NULL: it is in none. */
-const struct env *envs_of_found(struct daemon *d, const struct found_guest *g);
+const struct env *envs_of_found(const struct daemon *d, const struct found_guest *g);
 /* Goes through those of one environment, whether they run or not. *pos begins at 0. */
 bool envs_find_guest(struct daemon *d, const struct env *e, unsigned *pos, struct found_guest *out);
 

@@ -16,6 +16,17 @@ struct env *envs_named(struct daemon *d, struct rpc_call *call)
     return e;
 }
 
+struct env *envs_named_in_full(struct daemon *d, struct rpc_call *call)
+{
+    char name[DAEMON_NAME], why[ENVS_NAMED_WHY];
+    struct env *e = envs_named(d, call);
+
+    if (!e || !rpc_param_text(call, "name", true, name, sizeof name) ||
+        rpc_failed(call, envs_check_named(d, e, name, why, sizeof why), why))
+        return NULL;
+    return e;
+}
+
 void envs_write_hosts(struct daemon *d, struct vi_writer *w, const struct env *e)
 {
     put_array_of(w, "hosts", e->n_participants + (e->local_guests ? 1 : 0));

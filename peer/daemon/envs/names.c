@@ -12,6 +12,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/base/fail.h"
+#include "peer/common/keeper/settings.h"
+
 /* Is a rather than b meant by the name that both have? */
 static bool comes_first(const struct daemon *d, const struct env *a, const struct env *b)
 {
@@ -35,6 +38,35 @@ struct env *envs_by_name(struct daemon *d, const char *name)
             found = e;
     }
     return found ? found : envs_by_bridge(d, name);
+}
+
+bool envs_is_foreign(const struct daemon *d, const struct env *e)
+{
+    return e && strcmp(e->def.home, d->me.cert.domain) != 0;
+}
+
+int envs_check_named(const struct daemon *d, const struct env *e, const char *typed, char *why,
+                     size_t cap)
+{
+    if (!envs_is_foreign(d, e) || strcmp(typed, e->def.name) != 0)
+        return 0;
+    return vi_fail(VI_ENOTFOUND, why, cap, HOST_OF_OTHER_DOMAIN, typed, "an environment",
+                   e->def.home, typed, e->def.home);
+}
+
+const char *envs_home_of_described(const struct daemon *d, const struct hv_description *guest)
+{
+    const struct env *e = envs_by_id(d, &guest->vifs[0].environment);
+
+    return envs_is_foreign(d, e) && !guest_is_hosts_own(guest->options) ? e->def.home : NULL;
+}
+
+void envs_note_home(const struct daemon *d, struct hv_description *guest)
+{
+    const char *home = envs_home_of_described(d, guest);
+
+    _Static_assert(sizeof guest->home >= ENV_DOMAIN_MAX, "a domain's name fits");
+    strcpy(guest->home, home ? home : "");
 }
 
 const struct env *envs_same_name(const struct daemon *d, const struct env *e)

@@ -68,7 +68,7 @@ bool visit_from_home(struct daemon *d, const struct vi_id *from, const struct en
     return e && net_foreign(d, from, &c) && !strcmp(c.domain, e->def.home);
 }
 
-const struct env *visitor_env(struct daemon *d, const struct vi_id *guest)
+const struct env *visitor_env(const struct daemon *d, const struct vi_id *guest)
 {
     struct found_guest g;
     if (!host_find_by_id(d, guest, &g) || !g.kept)
@@ -83,6 +83,44 @@ const struct env *visitor_env(struct daemon *d, const struct vi_id *guest)
     /* Another domain chooses its guests' UUIDs, so a domain with that UUID may be somebody else's.
      */
     return envs_of_found(d, &g) == e ? e : NULL;
+}
+
+/* While it is made or migrates, a visitor has no record here. */
+static const struct env *visitor_present_env(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct hv_guest *listed = host_guest(d, guest);
+    const struct env *e = listed && listed->visits ? envs_of_guest(d, listed) : NULL;
+
+    return envs_is_foreign(d, e) ? e : visitor_env(d, guest);
+}
+
+const struct env *visitor_disk_env(const struct daemon *d, const struct vi_id *disk)
+{
+    const struct hv_guest *listed = host_disk_guest(d, disk);
+    const struct kept_guest *g;
+    struct hv_description desc;
+    if (listed)
+        return visitor_present_env(d, &listed->uuid);
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        if (envs_is_foreign(d, envs_by_id(d, &g->is.env)) && guest_described(&g->is, &desc) &&
+            guest_disk_by_id(desc.disks, desc.n_disks, disk))
+            return visitor_env(d, &g->is.uuid);
+    return NULL;
+}
+
+const char *visitor_home(const struct daemon *d, const struct vi_id *guest)
+{
+    const struct env *e = visitor_present_env(d, guest);
+
+    return e ? e->def.home : NULL;
+}
+
+const char *visitor_disk_home(const struct daemon *d, const struct vi_id *disk)
+{
+    const struct env *e = visitor_disk_env(d, disk);
+
+    return e ? e->def.home : NULL;
 }
 
 void visitor_describe(struct daemon *d, const struct vi_id *guest, struct hv_description *out)

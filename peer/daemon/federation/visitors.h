@@ -32,9 +32,14 @@ int visit_judge(struct daemon *d, const struct vi_id *from, const struct visit_r
 bool visit_from_home(struct daemon *d, const struct vi_id *from, const struct env *e);
 /* The environment of a guest that has come from another domain, or NULL. A guest that this domain's
  * operators have started in such an environment is none. */
-const struct env *visitor_env(struct daemon *d, const struct vi_id *guest);
+const struct env *visitor_env(const struct daemon *d, const struct vi_id *guest);
 /* Marks such a guest, since its next host couldn't tell it from a visitor. */
 void visitor_describe(struct daemon *d, const struct vi_id *guest, struct hv_description *out);
+/* The environment of the visitor that has this disk, or NULL. */
+const struct env *visitor_disk_env(const struct daemon *d, const struct vi_id *disk);
+/* For host/names.h. */
+const char *visitor_home(const struct daemon *d, const struct vi_id *guest);
+const char *visitor_disk_home(const struct daemon *d, const struct vi_id *disk);
 /* The environment of a visitor, or of a guest in one of this domain's own. Otherwise NULL. */
 const struct env *visitor_or_own_env(struct daemon *d, const struct vi_id *guest);
 /* The environment whose grant limits the guest under this name, or NULL. Another domain's grant

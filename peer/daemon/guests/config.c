@@ -72,7 +72,8 @@ static void place_network(struct daemon *d, const struct vi_id *id, enum config_
 {
     const struct env *e = envs_by_id(d, id);
     const char *name = e ? e->def.name : "";
-    bool name_is_plain = e && envs_by_name(d, name) == e && !envs_by_declared(d, name);
+    bool name_is_plain =
+        e && !envs_is_foreign(d, e) && envs_by_name(d, name) == e && !envs_by_declared(d, name);
 
     if (vi_id_is_zero(id))
         (void)set_place(p, d->cfg.outside_bridge);

@@ -35,7 +35,8 @@ static void forget_named(struct daemon *d, const struct hv_guest *have)
     while ((g = keeper_next(d->keeper, &pos)))
         if (g->is.origin == ORIGIN_MIGRATED && !g->busy && !g->settings.locked &&
             !strcmp(g->is.name, have->name) && !vi_id_equal(&g->is.uuid, &have->uuid) &&
-            !host_guest(d, &g->is.uuid) && !is_only_namesake(g, have))
+            !host_guest(d, &g->is.uuid) && !is_only_namesake(g, have) && !have->visits &&
+            !host_guest_home(d, &g->is.uuid))
             (void)keeper_forget(d->keeper, g);
 }
 

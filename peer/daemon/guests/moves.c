@@ -227,9 +227,12 @@ void guests_given(struct daemon *d, const struct vi_id *guest)
     const struct hv_guest *have = host_guest(d, guest);
     const struct kept_guest *g = keeper_find(d->keeper, guest);
     const char *name = have ? have->name : NULL;
-    char in_file[HV_NAME_MAX];
+    const char *home = host_guest_home(d, guest);
+    char in_file[HV_NAME_MAX], full[HV_FULL_NAME_MAX];
 
-    if (g && guests_name_in_file(g, in_file))
+    if (g && home) /* nothing else will say that its name isn't one of this domain's */
+        name = hv_full_name(name ? name : g->is.name, home, full);
+    else if (g && guests_name_in_file(g, in_file))
         name = in_file;
     (void)keeper_given(d->keeper, vi_clock_wall(), guest, name);
     guests_tell(d); /* before the next boot, in which xendomains reads it */

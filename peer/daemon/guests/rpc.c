@@ -21,6 +21,17 @@
 
 /* ---- which guest ---- */
 
+/* NULL: no visitor here has that name. */
+static const char *home_of_namesake(struct daemon *d, const char *name)
+{
+    const struct kept_guest *g;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
+        if (!strcmp(g->is.name, name) && host_guest_home(d, &g->is.uuid))
+            return host_guest_home(d, &g->is.uuid);
+    return NULL;
+}
+
 /* False: the call has its error. */
 static bool find_named(struct daemon *d, struct rpc_call *call, const char *name, struct meant *m)
 {
@@ -34,7 +45,11 @@ static bool find_named(struct daemon *d, struct rpc_call *call, const char *name
         return true;
     }
 
-    if (n)
+    const char *home = n ? NULL : home_of_namesake(d, name);
+    if (home)
+        rpc_error_for(call, VI_GUEST_NOT_HERE, VI_ENOTFOUND, HOST_OF_OTHER_DOMAIN, name, "a guest",
+                      home, name, home);
+    else if (n)
         rpc_error(
             call, VI_EEXIST,
             "%u guests of this host are called `%s`: use the UUID, which `violin guests --json "
@@ -109,6 +124,7 @@ static void write_fields(struct daemon *d, struct vi_writer *w, const struct mea
     enum job_kind job;
 
     put_text(w, "name", m->name);
+    put_text_if_any(w, "home_domain", host_guest_home(d, uuid));
     put_uuid(w, "uuid", uuid);
     if (e)
         put_text(w, "environment", e->def.name);

@@ -3,6 +3,7 @@
  *
  * These are Violin's guests on this host, running or not, and guests that went from here to other
  * hosts. Of those that did so before this file existed only the UUID is known: their name is "-".
+ * So is that of a visitor, since a file of that name is another guest's.
  * A migrated guest that is here and in no environment any more is xendomains' again.
  */
 #include "peer/daemon/guests/internal.h"
@@ -15,10 +16,17 @@
 
 #include "peer/base/file.h"
 
+#define NO_NAME "-"
+
 static size_t line(char *out, size_t cap, const struct vi_id *uuid, const char *name)
 {
     char id[VI_UUID_TEXT];
     return (size_t)snprintf(out, cap, "%s %s\n", vi_uuid_format(uuid, id), name);
+}
+
+static bool visits(struct daemon *d, const struct kept_guest *g)
+{
+    return envs_is_foreign(d, envs_by_id(d, &g->is.env)) && host_guest_home(d, &g->is.uuid);
 }
 
 bool guests_name_in_file(const struct kept_guest *g, char out[HV_NAME_MAX])
@@ -39,15 +47,16 @@ void guests_tell(struct daemon *d)
     size_t n = 0;
     uint64_t sum;
     while (provision_guest_next(provision_core(d), &pos, &v))
-        n += line(text + n, sizeof d->guests->text - n, &v.uuid, v.description.name);
+        n += line(text + n, sizeof d->guests->text - n, &v.uuid,
+                  envs_home_of_described(d, &v.description) ? NO_NAME : v.description.name);
     pos = 0;
     while ((g = keeper_next(d->keeper, &pos)))
         if ((g->is.origin == ORIGIN_MIGRATED && !guests_is_let_go(d, g)) ||
             (g->is.origin == ORIGIN_UNKNOWN && !host_owns(d, &g->is.uuid)))
             n += line(text + n, sizeof d->guests->text - n, &g->is.uuid,
-                      g->is.origin == ORIGIN_MIGRATED ? g->is.name : "-");
+                      g->is.origin == ORIGIN_MIGRATED && !visits(d, g) ? g->is.name : NO_NAME);
     for (pos = 0; (g = keeper_next(d->keeper, &pos));)
-        if (guests_name_in_file(g, in_file) && !guests_is_let_go(d, g))
+        if (guests_name_in_file(g, in_file) && !guests_is_let_go(d, g) && !visits(d, g))
             n += line(text + n, sizeof d->guests->text - n, &g->is.uuid, in_file);
 
     sum = vi_bucket(text, n) | 1;

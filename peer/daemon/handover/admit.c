@@ -9,6 +9,7 @@
 #include "peer/base/err.h"
 #include "peer/base/phrases.h"
 #include "peer/common/keeper/edited.h"
+#include "peer/common/keeper/settings.h"
 
 #define ADMIT_AGAIN (50 * VI_MSEC)
 
@@ -110,6 +111,8 @@ void handover_admit(struct daemon *d, const struct vi_id *id, const struct vi_id
         (void)handovers_step(d->handovers, daemon_now(), &ev);
         return;
     }
+    if (!net_is_member(d, peer) || !guest_is_hosts_own(guest->options))
+        envs_note_home(d, &w->description);
     err = judge_edit(w, why);
     if (!err)
         err = d->streams->hooks->admit(d, guest, peer, offered, &w->description, why);

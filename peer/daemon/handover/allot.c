@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "peer/common/keeper/settings.h"
+
 static uint64_t at_most(uint64_t kb, uint64_t most)
 {
     return kb < most ? kb : most;
@@ -56,6 +58,9 @@ void handover_allot(struct daemon *d, struct hv_description *desc, const struct 
     take_rest(desc, g);
     if (!strstr(desc->options, HV_OPTION_OWN_KB))
         take_from_earlier_release(d, desc, from);
-    if (!net_is_member(d, from)) /* only that was held against its lease */
+    if (!net_is_member(d, from)) { /* only that was held against its lease */
         desc->wanted_kb = at_most(desc->wanted_kb, desc->target_kb);
+        guest_set_hosts_own(desc->options, false); /* or it could pass for one of this domain */
+    }
+    envs_note_home(d, desc);
 }

@@ -236,7 +236,8 @@ static bool find_leaving(struct daemon *d, const char *text, struct handover_vie
     bool named = vi_id_parse(&id, text);
 
     for (unsigned pos = 0; handover_next(d->handovers, &pos, v);) {
-        bool is_it = named ? !strcmp(v->guest->name, text) : vi_id_equal(&v->guest->uuid, &id);
+        bool is_it = named ? host_guest_is_called(d, text, &v->guest->uuid, v->guest->name)
+                           : vi_id_equal(&v->guest->uuid, &id);
         bool leaves = !v->over && v->state != HANDOVER_SOURCE_ABORTED;
         if (v->role == HANDOVER_SOURCE &&
             ((is_it && leaves) || (!named && vi_id_equal(&v->id, &id))))

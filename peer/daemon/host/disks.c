@@ -211,12 +211,21 @@ bool host_disk_is_beside_pool(const struct daemon *d, const struct disk_info *k)
     return d->host->disks->pool.name[0] && !k->record.below[0] && !k->volume[0] && !k->missing;
 }
 
+const struct disk_info *host_disk_holding(const struct daemon *d, const char *name)
+{
+    for (unsigned i = 0; i < d->host->disks->n; i++)
+        if (!strcmp(d->host->disks->disk[i].record.name, name))
+            return &d->host->disks->disk[i];
+    return NULL;
+}
+
 const struct disk_info *host_disk_named(const struct daemon *d, const char *name_or_id)
 {
+    const struct host_disks *all = d->host->disks;
     struct vi_id id;
-    for (unsigned i = 0; i < d->host->disks->n; i++)
-        if (!strcmp(d->host->disks->disk[i].record.name, name_or_id))
-            return &d->host->disks->disk[i];
+    for (const struct disk_info *k = all->disk; k < all->disk + all->n; k++)
+        if (host_disk_is_called(d, name_or_id, &k->record.id, k->record.name))
+            return k;
     return vi_id_parse(&id, name_or_id) ? NULL : host_disk(d, &id);
 }
 

@@ -24,10 +24,10 @@ const struct hv_guest *host_guest_named(const struct daemon *d, const char *name
 {
     struct vi_id id;
     bool is_id = vi_id_parse(&id, name_or_uuid) == 0;
-    for (unsigned i = 0; i < d->host->guests.n; i++)
-        if (is_id ? vi_id_equal(&d->host->guests.guest[i].uuid, &id)
-                  : !strcmp(d->host->guests.guest[i].name, name_or_uuid))
-            return &d->host->guests.guest[i];
+    for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
+        if (is_id ? vi_id_equal(&g->uuid, &id)
+                  : host_guest_is_called(d, name_or_uuid, &g->uuid, g->name))
+            return g;
     return NULL;
 }
 

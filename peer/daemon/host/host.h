@@ -12,6 +12,7 @@
 #include "peer/common/keeper/keeper.h"
 #include "peer/daemon/host/jobs.h"
 #include "peer/daemon/host/lookup.h"
+#include "peer/daemon/host/names.h"
 
 /* A format that takes the guest's name twice. */
 #define HOST_WEIGHT_LOST                                                                           \
@@ -85,6 +86,9 @@ struct host_hooks {
     vi_time (*rest_of)(const struct daemon *d, const struct vi_id *guest); /* of its downtime */
     /* Is one of its disks known to differ from its standby copy? */
     bool (*copies_differ)(const struct daemon *d, const struct vi_id *guest);
+    /* For names.h. */
+    const char *(*guest_home)(const struct daemon *d, const struct vi_id *guest);
+    const char *(*disk_home)(const struct daemon *d, const struct vi_id *disk);
     bool (*carries_backups)(const struct daemon *d);
     bool (*sleeps)(const struct daemon *d, const struct vi_id *member);
     unsigned (*failovers)(const struct daemon *d, struct policy_failover out[POLICY_GUESTS]);
@@ -195,6 +199,8 @@ const struct host_disks *host_disks(const struct daemon *d);
  * the event loop's next iteration. */
 const struct disk_info *host_disk(const struct daemon *d, const struct vi_id *id);
 const struct disk_info *host_disk_named(const struct daemon *d, const char *name_or_id);
+/* The copy that keeps a new disk from getting this name, even if it is a visitor's. */
+const struct disk_info *host_disk_holding(const struct daemon *d, const char *name);
 /* The guest on this host that uses the disk, or NULL. */
 const struct hv_guest *host_disk_guest(const struct daemon *d, const struct vi_id *id);
 /* Size of the disks that would migrate with the guest, in KiB. */

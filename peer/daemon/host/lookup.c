@@ -39,7 +39,8 @@ unsigned host_find_by_name(const struct daemon *d, const char *name_or_uuid,
 
     for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
         bool is_counted = listed && vi_id_equal(&listed->uuid, &g->is.uuid);
-        if (is_counted || !is_here(g) || strcmp(g->is.name, name_or_uuid) != 0)
+        if (is_counted || !is_here(g) ||
+            !host_guest_is_called(d, name_or_uuid, &g->is.uuid, g->is.name))
             continue;
 
         if (!guest_is_kept(&g->is))

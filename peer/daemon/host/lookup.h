@@ -17,7 +17,7 @@ struct found_guest {
 
 bool host_find_by_id(const struct daemon *d, const struct vi_id *uuid, struct found_guest *out);
 /* Returns how many guests have this name. *out is one of them: the one with a domain, if any.
- * A guest that is only remembered counts if there is no other. */
+ * A guest that is only remembered counts if there is no other. A visitor is NAME@DOMAIN. */
 unsigned host_find_by_name(const struct daemon *d, const char *name_or_uuid,
                            struct found_guest *out);
 /* The guest whose domain has the disk, or else one that would be started with it. */

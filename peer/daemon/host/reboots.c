@@ -11,7 +11,9 @@
 /* `xl` may give the new domain another UUID. */
 static bool is_of(const struct host_reboot *r, const struct hv_guest *g)
 {
-    return vi_id_equal(&r->guest, &g->uuid) || (!g->incoming && !strcmp(r->name, g->name));
+    bool has_its_name = r->name[0] && !g->incoming && !g->visits && !strcmp(r->name, g->name);
+
+    return vi_id_equal(&r->guest, &g->uuid) || has_its_name;
 }
 
 bool host_reboots(const struct daemon *d, const struct hv_guest *g)
@@ -36,7 +38,8 @@ void host_reboot_note(struct daemon *d, const struct hv_guest *g, enum hv_reason
                               .since = daemon_now(),
                               .extra_kb = g->extra_kb,
                               .kb = g->own_kb > g->target_kb ? g->own_kb : g->target_kb};
-    memcpy(r->name, g->name, sizeof r->name);
+    if (!g->visits) /* Violin reboots a visitor, which so keeps its UUID */
+        memcpy(r->name, g->name, sizeof r->name);
 }
 
 static const struct hv_guest *domain_of(const struct daemon *d, const struct host_reboot *r)

@@ -89,6 +89,7 @@ static const struct env *keep_own(struct roster *r)
         if (vi_id_equal(&r->row[i].is.env, &e->def.id) && envs_if_granted(e, r->row[i].is.name))
             r->row[n++] = r->row[i];
     r->n_rows = n;
+    r->namesakes_home[0] = '\0'; /* other tenants are no business of an owner */
 
     for (struct roster_host *h = r->host; e && h < r->host + r->n_hosts; h++)
         if (h->domain[0] && !env_allows(&e->def, h->domain))

@@ -85,6 +85,7 @@ static const char *against_off(struct daemon *d, const struct handover_guest *g,
 {
     const struct kept_guest *other;
     unsigned kept = host_arrivals(d);
+    char name[HV_FULL_NAME_MAX];
     if (!net_is_member(d, from) &&
         (g->off != HANDOVER_STAYS_OFF || !abroad_is_ours(d, envs_by_id(d, &g->env))))
         return "a guest that is off stays in its domain";
@@ -93,10 +94,12 @@ static const char *against_off(struct daemon *d, const struct handover_guest *g,
     if (storage_count(desc->disks, desc->n_disks))
         return "a guest with a disk on shared storage migrates only while it runs";
 
+    hv_full_name(desc->name, desc->home, name);
     for (unsigned pos = 0; (other = keeper_next(d->keeper, &pos));) {
         if (other->is.want == WANT_NOTHING)
             continue;
-        if (vi_id_equal(&other->is.uuid, &g->uuid) || !strcmp(other->is.name, desc->name))
+        if (vi_id_equal(&other->is.uuid, &g->uuid) ||
+            host_guest_is_called(d, name, &other->is.uuid, other->is.name))
             return "this host keeps a guest with the same name or UUID";
         kept++;
     }

@@ -724,6 +724,7 @@ void policy_write_guest(struct daemon *d, struct vi_writer *w, const struct hv_g
          aged = known && v.report_age != VI_NEVER;
     vi_open_map(w);
     put_text(w, "name", g->name);
+    put_text_if_any(w, "home_domain", host_guest_home(d, &g->uuid));
     put_uuid(w, "uuid", &g->uuid);
     if (e)
         put_text(w, "environment", e->def.name);

@@ -437,6 +437,8 @@ static void operate(const struct operation *asked, const uint8_t *description, s
         *o = *asked;
     if (!err && len)
         err = hv_description_decode(&o->desc, description, len);
+    if (!err && len)
+        envs_note_home(o->d, &o->desc);
     if (!err)
         err = begin(o);
     if (!err)

@@ -295,22 +295,26 @@ void provision_answer_job(struct rpc_call *call, const struct vi_id *id, const s
 static const struct env *environment(struct making *m, bool *fresh, int *err, char *why, size_t cap)
 {
     const struct env *e = envs_by_name(m->d, m->name);
+    bool is_new = !m->look && !m->add;
     *fresh = false;
     *err = 0;
-    if (!e && (m->look || m->add)) {
+    if (is_new && envs_is_foreign(m->d, e) && !strcmp(m->name, e->def.name))
+        e = NULL; /* another domain takes no name from this one */
+
+    if (!e && !is_new) {
         *err = vi_fail(VI_ENOTFOUND, why, cap,
                        "there is no environment `%s`; `violin env list` shows them", m->name);
     } else if (e && strcmp(e->def.home, m->d->me.cert.domain)) {
         *err = vi_fail(VI_EAUTH, why, cap,
                        "%s is at home in %s, and only that domain can make guests of it",
                        e->def.name, e->def.home);
-    } else if (e && !m->look && !m->add) {
+    } else if (e && is_new) {
         *err = vi_fail(VI_EEXIST, why, cap,
                        "there is an environment `%s` already; choose another name", m->name);
     } else if (!e && !(*err = envs_create(m->d, m->name, m->shares, m->strict, why, cap))) {
         *fresh = true;
         e = envs_by_name(m->d, m->name);
-        if (!e) {
+        if (!e || envs_is_foreign(m->d, e)) {
             *err = vi_fail(VI_EFULL, why, cap, "this host knows %d environments, which is the most",
                            ENV_MAX);
         } else if (m->priority != ENV_PRIORITY)

@@ -122,12 +122,14 @@ static int judge_lease(struct daemon *d, struct env *e, const struct provision_q
 {
     struct hv_description node;
     struct found_guest other;
+    char name[HV_FULL_NAME_MAX];
     uint64_t sectors = 0;
 
     if (hv_description_decode(&node, q->description, q->len) ||
         !provision_is_node(&node, q, e->def.name))
         return vi_fail(VI_EAUTH, why, PROVISION_WHY, "another domain gets only plain nodes made");
-    if (host_find_by_id(d, &q->guest, &other) || host_find_by_name(d, node.name, &other))
+    if (host_find_by_id(d, &q->guest, &other) ||
+        host_find_by_name(d, hv_full_name(node.name, e->def.home, name), &other))
         return vi_fail(VI_EEXIST, why, PROVISION_WHY, "its host has a guest `%s` already",
                        node.name);
 

@@ -101,6 +101,8 @@ static bool has_interface_in(struct recovering *o, const struct planned_guest *g
 /* The guests' networks that are LANs of another domain, and that no client here reaches yet. */
 static void write_lans(struct vi_writer *w, struct recovering *o)
 {
+    char name[HV_FULL_NAME_MAX];
+
     put_array(w, "unattached");
     for (const struct env *e = envs_first(o->d); e; e = envs_next(o->d, e)) {
         bool is_used = false;
@@ -110,7 +112,7 @@ static void write_lans(struct vi_writer *w, struct recovering *o)
         for (unsigned i = 0; !is_used && i < o->plan.n; i++)
             is_used = has_interface_in(o, &o->plan.guest[i], e);
         if (is_used)
-            vi_write_str(w, e->def.name);
+            vi_write_str(w, hv_full_name(e->def.name, e->def.home, name));
     }
     vi_close(w);
 }
@@ -161,7 +163,7 @@ static bool may_recover(const struct recovering *o, const struct env *e)
     if (host_witness_only(o->d) || !recovery_knows_guests(o->d))
         return rpc_refuse(o->call, VI_ESTATE,
                           "%s has no hypervisor: write archives with `violin guest backup "
-                          "GUEST@latest FILE`, and restore them on a host that has one",
+                          "GUEST@DOMAIN@latest FILE`, and restore them on a host that has one",
                           o->d->me.name);
     if (!e || e->removed)
         return rpc_refuse(

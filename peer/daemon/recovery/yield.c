@@ -177,7 +177,7 @@ static struct disk_of_set plan_copy(const struct yielding *y, const struct disk_
     struct disk_of_set copy = {.id = diverged_id(y, &k->record.id), .sectors = k->record.sectors};
 
     snprintf(copy.name, sizeof copy.name, "%.*s-diverged", NAME_KEPT, k->record.name);
-    if (host_disk_named(y->d, copy.name))
+    if (host_disk_holding(y->d, copy.name))
         vi_text_add(copy.name, sizeof copy.name, "-%02x%02x", copy.id.b[0], copy.id.b[1]);
 
     /* It gets the disk's properties, such as encryption, but not its home's name. */

@@ -68,7 +68,11 @@ static const struct disk_info *own_copy(struct daemon *d, const char *name)
 {
     const struct disk_info *k = host_disk_named(d, name);
 
-    return k && !strcmp(k->record.name, name) ? k : NULL;
+    bool is_left_by_visitor = k && k->record.worth == DISK_IS_VISITORS;
+
+    return k && !is_left_by_visitor && host_disk_is_called(d, name, &k->record.id, k->record.name)
+               ? k
+               : NULL;
 }
 
 /* Another host's disk of the name may be another disk, so the guest is no reason to go there. */
@@ -144,11 +148,13 @@ struct places {
 static struct places places_in(const struct roster *r, const struct rpc_request *q)
 {
     const struct vi_id *tried = q->tried.forward ? &q->tried.host : &r->self;
-    bool was_asked_by_id = strcmp(r->question.name, q->course.subject) != 0;
+    bool was_asked_by_id = strncmp(r->question.name, q->course.subject, strlen(r->question.name));
     struct places p = {0};
 
     for (const struct roster_row *row = r->row; row < r->row + r->n_rows; row++) {
-        if (!counts(r, row) || (was_asked_by_id && strcmp(row->is.name, q->course.subject) != 0))
+        const char *home = roster_home_of(r->arg, &row->is);
+        if (!counts(r, row) ||
+            (was_asked_by_id && !host_name_means(r->arg, q->course.subject, row->is.name, home)))
             continue;
 
         p.n++;
@@ -200,6 +206,10 @@ static void fail_as_unfound(struct rpc_request *q, const struct roster *r)
 
     for (const struct roster_host *h = r->host; h < r->host + r->n_hosts; h++)
         n += h->reply != ROSTER_ANSWERS;
+    if (r->namesakes_home[0] && q->failure.code == VI_ENOTFOUND)
+        snprintf(q->failure.sentence, sizeof q->failure.sentence, HOST_OF_OTHER_DOMAIN,
+                 r->question.name, r->question.disks ? "a disk" : "a guest", r->namesakes_home,
+                 r->question.name, r->namesakes_home);
     if (missing && q->failure.code == VI_ENOTFOUND) {
         q->failure.reason = VI_HOST_SILENT;
         vi_text_add(q->failure.sentence, sizeof q->failure.sentence,
@@ -272,6 +282,7 @@ static bool begin_survey(struct daemon *d, struct rpc_request *q)
     const struct disk_info *copy = c->is_disk ? own_copy(d, c->subject) : NULL;
     struct roster_question question = {.disks = c->is_disk, .remembered = !c->is_disk};
 
+    _Static_assert(sizeof question.name >= sizeof c->subject, "a subject fits");
     /* A copy here leads only to its own primary one. */
     if (copy)
         vi_id_format(&copy->record.id, question.name);
@@ -290,7 +301,7 @@ bool remote_follow(struct daemon *d, struct rpc_request *q)
     if (!c->subject[0] && rpc_request_is_free(q))
         find_subject(c, method, params);
 
-    bool has_subject = c->subject[0] && strlen(c->subject) < ROSTER_NAME;
+    bool has_subject = c->subject[0] && strcspn(c->subject, "@") < ROSTER_NAME;
     bool asks_for_led_work = is_among(method, of_work, ARRAY_SIZE(of_work)) && !c->is_led &&
                              q->failure.code == VI_ENOTFOUND && rpc_request_is_free(q) &&
                              rpc_request_latest_route(q).forward;

@@ -86,7 +86,9 @@ bool remote_follow_is_due(const struct daemon *d);
 /* Call it when no survey can end any more. */
 void remote_follow_end(struct daemon *d);
 
-/* namesake.c */
+/* namesake.c. The first moves the domain of NAME@DOMAIN into q->home. */
+void roster_split_name(const struct daemon *d, struct roster_question *q);
+void roster_drop_namesakes(struct roster *r);
 rpc_gate remote_check_namesake;
 
 #endif

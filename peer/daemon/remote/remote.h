@@ -49,6 +49,8 @@ const char *roster_host_name(const struct roster *r, const struct roster_host *h
                              char out[DAEMON_NAME]);
 /* Why a host's guests are missing, as in "host2 is absent". */
 const char *roster_reply_text(enum roster_reply reply);
+/* The domain that a visitor or its disk belongs to. NULL: this one. */
+const char *roster_home_of(const struct daemon *d, const struct roster_entry *e);
 /* The fields of these two methods' results, into an open map. */
 void roster_write(struct vi_writer *w, const struct roster *r);
 void remote_do_guests_all(struct daemon *d, struct rpc_call *call);

@@ -173,9 +173,9 @@ static void finish(void *state)
     struct roster *r = state;
 
     roster_drop_trails(r);
-    drop_remembered(r);
     if (r->judge)
         r->judge(r);
+    drop_remembered(r);
     qsort(r->row, r->n_rows, sizeof *r->row, by_name);
     r->done(r);
 }

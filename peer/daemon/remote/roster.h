@@ -71,6 +71,8 @@ struct roster {
 
     struct roster_row *row; /* never NULL, so that `row + n_rows` is defined */
     unsigned n_rows, room;
+    /* A domain whose guest or disk has the bare name that was asked for, and no row; "": none. */
+    char namesakes_home[CERT_NAME_MAX + 1];
 
     /* The core's own. */
     struct gathers *gathers;

@@ -36,6 +36,7 @@ static void write_row(struct vi_writer *w, const struct roster *r, const struct 
 
     vi_open_map(w);
     put_text(w, "name", row->is.name);
+    put_text_if_any(w, "home_domain", roster_home_of(r->arg, &row->is));
     put_uuid(w, "uuid", &row->is.id);
     put_text(w, "host", net_member_name(r->arg, host));
     put_text_if_any(w, "domain", r->host[row->host].domain);
@@ -134,6 +135,7 @@ void roster_write(struct vi_writer *w, const struct roster *r)
     vi_write_array(w, r->n_rows);
     for (unsigned i = 0; i < r->n_rows; i++)
         write_row(w, r, &r->row[i]);
+    put_text_if_any(w, "namesake_of", r->namesakes_home);
     write_missing(w, r);
 }
 
@@ -233,6 +235,12 @@ static int lead(struct roster *r, unsigned teller, const struct vi_id *to)
     return roster_add_host(r, to, so_far) ? (int)r->n_hosts - 1 : ROSTER_LEADS_FAR;
 }
 
+static void judge(struct roster *r)
+{
+    roster_judge_abroad(r);
+    roster_drop_namesakes(r);
+}
+
 static struct roster plan(struct daemon *d, const struct roster_question *q,
                           void (*done)(struct roster *r), void *call)
 {
@@ -242,12 +250,13 @@ static struct roster plan(struct daemon *d, const struct roster_question *q,
                        .own = own_page,
                        .believes = roster_believes,
                        .lead = lead,
-                       .judge = roster_judge_abroad,
+                       .judge = judge,
                        .done = done,
                        .arg = d,
                        .call = call};
 
     r.question.trails = !q->disks;
+    roster_split_name(d, &r.question);
     return r;
 }
 

@@ -1,6 +1,7 @@
 /* The trails that this host leaves: where its former guests went. See roster.h. */
 #include "peer/daemon/remote/internal.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -54,9 +55,14 @@ static bool has_trail(struct daemon *d, struct kept_guest *g, bool for_other_dom
     return age_of(g) < TRAIL_LASTS && (!crosses_domains || may_still_host(d, g, e));
 }
 
-static const char *name_of(const struct kept_guest *g)
+/* The record of a visitor that has left has NAME@DOMAIN. Returns out. */
+static char *name_of(const struct kept_guest *g, char out[ROSTER_NAME])
 {
-    return g->watch.last_name[0] ? g->watch.last_name : g->is.name;
+    const char *name = g->watch.last_name[0] ? g->watch.last_name : g->is.name;
+
+    _Static_assert(ROSTER_NAME >= sizeof g->is.name, "a name fits");
+    snprintf(out, ROSTER_NAME, "%.*s", (int)strcspn(name, "@"), name);
+    return out;
 }
 
 static struct roster_entry trail_of(const struct kept_guest *g)
@@ -67,8 +73,7 @@ static struct roster_entry trail_of(const struct kept_guest *g)
                              .node = g->is.left.was_node ? (uint8_t)(g->is.left.number + 1) : 0,
                              .gone_to = g->is.owner.host};
 
-    _Static_assert(sizeof e.name >= sizeof g->is.name, "a name fits");
-    strcpy(e.name, name_of(g));
+    name_of(g, e.name);
     return e;
 }
 
@@ -98,10 +103,12 @@ void roster_add_trails(struct daemon *d, const struct vi_id *home, const struct 
                        struct roster_page *p)
 {
     struct kept_guest *g;
+    char name[ROSTER_NAME];
 
     for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
         const struct vi_id *env = &g->is.left.env;
-        bool is_wanted = guest_has_left(&g->is) && roster_is_meant(q, name_of(g), &g->is.uuid) &&
+        bool is_wanted = guest_has_left(&g->is) &&
+                         roster_is_meant(q, name_of(g, name), &g->is.uuid) &&
                          (home ? roster_is_asked_for(d, home, q, envs_by_id(d, env))
                                : vi_id_is_zero(&q->env) || vi_id_equal(&q->env, env));
 

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "peer/base/err.h"
+#include "peer/common/keeper/settings.h"
 #include "peer/daemon/envs/lookup.h"
 #include "peer/daemon/ethernet/ethernet.h"
 #include "peer/daemon/host/witness.h"
@@ -69,6 +70,7 @@ static void add_guests(struct daemon *d, const struct vi_id *home, const struct 
         if (!vi_id_is_zero(&q->env) && !vi_id_equal(&q->env, &e.env))
             continue;
 
+        e.is_hosts_own = envs_is_foreign(d, envs_by_id(d, &e.env)) && !visitor_home(d, &g.uuid);
         snprintf(e.name, sizeof e.name, "%s", g.name);
         roster_page_add(p, &q->after, &e);
     }
@@ -141,6 +143,7 @@ static void add_restored(struct daemon *d, const struct roster_question *q, stru
     for (unsigned pos = 0; (g = host_next_restored(d, &pos));) {
         struct roster_entry e = {
             .id = g->uuid, .env = g->vifs[0].environment, .state = ROSTER_RESTORING};
+        e.is_hosts_own = guest_is_hosts_own(g->options);
         snprintf(e.name, sizeof e.name, "%s", g->name);
         if (roster_is_meant(q, g->name, &g->uuid) || guest_has_key(g, q->name))
             roster_page_add(p, &q->after, &e);
@@ -206,8 +209,12 @@ static void add_disks(struct daemon *d, const struct roster_question *q, struct 
         const struct disk_record *r = &host_disks(d)->disk[i].record;
         struct roster_entry e = {.id = r->id, .state = "true"};
         snprintf(e.name, sizeof e.name, "%s", r->name);
-        if (r->kind == DISK_TRUE && roster_is_meant(q, r->name, &r->id))
-            roster_page_add(p, &q->after, &e);
+        if (r->kind != DISK_TRUE || !roster_is_meant(q, r->name, &r->id))
+            continue;
+
+        const struct env *visitors = visitor_disk_env(d, &r->id);
+        e.env = visitors ? visitors->def.id : e.env;
+        roster_page_add(p, &q->after, &e);
     }
 }
 

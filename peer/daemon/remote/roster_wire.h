@@ -22,10 +22,11 @@ struct roster_question {
     bool remembered;  /* the asker also wants guests that are off and left to `xl` */
     bool trails;      /* and those that have left, and the epochs of all: see roster.h */
     bool seeks_names; /* not sent: the asker looks names up in the result, as if it had given one */
+    char home[ROSTER_NAME]; /* not sent: the domain whose name it is; "": the asker's */
 };
 
 struct roster_entry {
-    struct vi_id id, env; /* env: zero if it is in none */
+    struct vi_id id, env; /* env: zero if it is in none; only a visitor's disk has one */
     char name[ROSTER_NAME], state[ROSTER_STATE];
     uint32_t vcpus, memory_mib; /* of its domain; every release takes 0 vCPUs for no domain */
     unsigned n_ips;
@@ -46,6 +47,7 @@ struct roster_entry {
      * and a `status` until its migration has ended.
      * The teller's own id says that the guest has ended there. */
     struct vi_id gone_to;
+    bool is_hosts_own; /* it is no visitor, although its environment is another domain's */
 };
 
 struct roster_page {

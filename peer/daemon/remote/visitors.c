@@ -23,13 +23,19 @@ static bool find_guest(struct daemon *d, const struct vi_id *from, const char *n
 {
     const struct kept_guest *g;
     unsigned found = 0;
+    struct cert c;
     if (!vi_id_parse(id, name))
         return visit_from_home(d, from, visitor_env(d, id));
 
-    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));)
-        if (!strcmp(g->is.name, name) && visit_from_home(d, from, visitor_env(d, &g->is.uuid)) &&
-            !found++)
+    if (!net_foreign(d, from, &c))
+        return false;
+
+    for (unsigned pos = 0; (g = keeper_next(d->keeper, &pos));) {
+        bool has_name = !strcmp(g->is.name, name) || host_name_means(d, name, g->is.name, c.domain);
+
+        if (has_name && visit_from_home(d, from, visitor_env(d, &g->is.uuid)) && !found++)
             *id = g->is.uuid;
+    }
     return found == 1;
 }
 

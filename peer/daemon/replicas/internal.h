@@ -206,9 +206,16 @@ bool replication_is_awaited(const struct replication *r);
 void replication_write(struct vi_writer *w, struct daemon *d, const struct replication *r);
 /* That the parameter `env` names. NULL: the call has its error. */
 struct replication *replication_of_call(struct daemon *d, struct rpc_call *call);
+/* How this name of its guest is typed here: with the domain, if that is another. Returns out. */
+char *replica_full_name(const struct daemon *d, const struct replica *r, const char *name,
+                        char out[HV_FULL_NAME_MAX]);
+/* Whose guests a bare name finds. Only a listing takes those of other domains, too. */
+enum replica_naming { OF_NAMED_DOMAIN, OF_ANY_DOMAIN };
 /* Goes through the replicas whose guest has or had this name or UUID. `after` is NULL at first. */
 struct replica *replica_next_meant(const struct daemon *d, const struct replica *after,
-                                   const char *guest);
+                                   const char *guest, enum replica_naming naming);
+/* True: only another domain's guests have this name, and the call has its error. */
+bool replicas_refuse_bare_name(struct daemon *d, struct rpc_call *call, const char *guest);
 /* That the parameters `guest` and `point` name; likewise. */
 const struct point *point_of_call(struct daemon *d, struct rpc_call *call);
 

@@ -210,20 +210,21 @@ void replicas_do_stop(struct daemon *d, struct rpc_call *call)
 }
 
 /* False: the call has its error. */
-static bool is_unheld(struct rpc_call *call, const struct point *p)
+static bool is_unheld(struct rpc_call *call, const char *guest, const struct point *p)
 {
     return !p->label.is_held ||
            rpc_refuse(call, VI_ESTATE,
-                      "%s@%s is held: use `violin guest points %s --release %s` first",
-                      p->label.guest.name, p->label.name, p->label.guest.name, p->label.name);
+                      "%s@%s is held: use `violin guest points %s --release %s` first", guest,
+                      p->label.name, guest, p->label.name);
 }
 
 static bool holds_none(const struct daemon *d, struct rpc_call *call, const struct replica *r)
 {
     const struct point *p;
+    char guest[HV_FULL_NAME_MAX];
 
     for (unsigned pos = 0; (p = replica_next_point(d, r, &pos));)
-        if (!is_unheld(call, p))
+        if (!is_unheld(call, replica_full_name(d, r, p->label.guest.name, guest), p))
             return false;
     return true;
 }
@@ -252,12 +253,16 @@ void replicas_do_remove(struct daemon *d, struct rpc_call *call)
 void replicas_do_point_remove(struct daemon *d, struct rpc_call *call)
 {
     const struct point *p = point_of_call(d, call);
+    char guest[DAEMON_NAME];
 
-    if (p && !vi_id_is_zero(&d->replicas->removal.point))
+    if (!p || !rpc_param_text(call, "guest", true, guest, sizeof guest))
+        return;
+
+    if (!vi_id_is_zero(&d->replicas->removal.point))
         rpc_error(call, VI_EAGAIN, "another point is being removed: try again");
-    else if (p && rounds_have(d, &p->is.id)) /* it would count as failed */
+    else if (rounds_have(d, &p->is.id)) /* it would count as failed */
         rpc_error(call, VI_EAGAIN, "a round is using the point: try again");
-    else if (p && is_unheld(call, p))
+    else if (is_unheld(call, guest, p))
         prune_remove(d, p, call);
 }
 
@@ -266,14 +271,15 @@ void replicas_do_purge(struct daemon *d, struct rpc_call *call)
     char guest[DAEMON_NAME];
     unsigned n = 0;
 
-    if (!rpc_param_text(call, "guest", true, guest, sizeof guest) || !is_ready(d, call))
+    if (!rpc_param_text(call, "guest", true, guest, sizeof guest) || !is_ready(d, call) ||
+        replicas_refuse_bare_name(d, call, guest))
         return;
     if (d->replicas->purge) {
         rpc_error(call, VI_EAGAIN, "another guest's points are being removed: try again");
         return;
     }
 
-    for (const struct replica *r = NULL; (r = replica_next_meant(d, r, guest));) {
+    for (const struct replica *r = NULL; (r = replica_next_meant(d, r, guest, OF_NAMED_DOMAIN));) {
         if (r->gone_since && !holds_none(d, call, r))
             return;
         n += r->gone_since != 0;
@@ -286,7 +292,7 @@ void replicas_do_purge(struct daemon *d, struct rpc_call *call)
         return;
     }
 
-    for (struct replica *r = NULL; (r = replica_next_meant(d, r, guest));)
+    for (struct replica *r = NULL; (r = replica_next_meant(d, r, guest, OF_NAMED_DOMAIN));)
         r->is_purged = r->gone_since != 0;
     d->replicas->purge = call;
     prune_consider(d, NULL);

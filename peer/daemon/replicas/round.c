@@ -146,6 +146,7 @@ static uint64_t images_with(const struct replica_round *r)
 static void say_over_quota(const struct replica_round *r, char why[REPLICA_WHY])
 {
     const struct replica *other;
+    char name[HV_FULL_NAME_MAX];
 
     snprintf(why, REPLICA_WHY, OVER_QUOTA,
              (unsigned long long)(quota_of(r->d, r->replica->of) * DISK_SECTOR >> 20),
@@ -155,7 +156,7 @@ static void say_over_quota(const struct replica_round *r, char why[REPLICA_WHY])
         if (other->gone_since && points_used(r->d, other->of, other)) {
             vi_text_add(why, REPLICA_WHY,
                         ". `violin guest points %s --remove all` deletes those of a removed guest",
-                        other->name);
+                        replica_full_name(r->d, other, other->name, name));
             break;
         }
 }

@@ -34,29 +34,54 @@ struct replication *replication_of_call(struct daemon *d, struct rpc_call *call)
     return r;
 }
 
+/* NULL: its guest is this domain's, if only by an adoption. */
+static const char *home_of(const struct daemon *d, const struct replica *r)
+{
+    bool is_ours = !strcmp(r->of->is.home, d->me.cert.domain) || envs_successor(d, &r->of->is.env);
+
+    return is_ours ? NULL : r->of->is.home;
+}
+
+char *replica_full_name(const struct daemon *d, const struct replica *r, const char *name,
+                        char out[HV_FULL_NAME_MAX])
+{
+    const char *home = home_of(d, r);
+
+    return hv_full_name(name, home ? home : "", out);
+}
+
+static bool is_called(const struct daemon *d, const struct replica *r, const char *typed,
+                      const char *name, enum replica_naming naming)
+{
+    return (naming == OF_ANY_DOMAIN && !strcmp(typed, name)) ||
+           host_name_means(d, typed, name, home_of(d, r)) ||
+           host_name_means(d, typed, name, r->of->is.home);
+}
+
 /* Former names count, so that a source can't hide points by renaming their guest. */
-static bool is_meant(const struct daemon *d, const struct replica *r, const char *name_or_uuid)
+static bool is_meant(const struct daemon *d, const struct replica *r, const char *name_or_uuid,
+                     enum replica_naming naming)
 {
     const struct point *p;
     struct vi_id uuid;
     bool is_uuid = !vi_id_parse(&uuid, name_or_uuid);
 
     for (unsigned pos = 0; (p = replica_next_point(d, r, &pos));)
-        if (!strcmp(p->label.guest.name, name_or_uuid) ||
+        if (is_called(d, r, name_or_uuid, p->label.guest.name, naming) ||
             (is_uuid && vi_id_equal(&p->label.guest.uuid, &uuid)))
             return true;
-    return r->name[0] && !strcmp(r->name, name_or_uuid);
+    return r->name[0] && is_called(d, r, name_or_uuid, r->name, naming);
 }
 
 struct replica *replica_next_meant(const struct daemon *d, const struct replica *after,
-                                   const char *guest)
+                                   const char *guest, enum replica_naming naming)
 {
     const struct replication *of = after ? after->of : NULL;
     struct replica *r = after ? LIST_NEXT(after, link) : NULL;
 
     for (;; r = LIST_FIRST(&of->replicas)) {
         for (; r; r = LIST_NEXT(r, link))
-            if (is_meant(d, r, guest))
+            if (is_meant(d, r, guest, naming))
                 return r;
         if (!(of = replicas_next(d, of)))
             return NULL;
@@ -64,13 +89,15 @@ struct replica *replica_next_meant(const struct daemon *d, const struct replica 
 }
 
 /* Has a later guest of its environment got that name, and a point? */
-static bool is_superseded(const struct daemon *d, const struct replica *r, const char *name)
+static bool is_superseded(const struct daemon *d, const struct replica *r, const char *typed)
 {
-    const struct point *own = strcmp(r->name, name) ? NULL : replica_newest(d, r);
+    bool has_name = is_called(d, r, typed, r->name, OF_ANY_DOMAIN);
+    const struct point *own = has_name ? replica_newest(d, r) : NULL;
     const struct replica *other;
 
     LIST_FOREACH (other, &r->of->replicas, link) {
-        const struct point *its = strcmp(other->name, name) ? NULL : replica_newest(d, other);
+        bool is_namesake = is_called(d, other, typed, other->name, OF_ANY_DOMAIN);
+        const struct point *its = is_namesake ? replica_newest(d, other) : NULL;
 
         if (other != r && its && (!own || its->is.taken > own->is.taken))
             return true;
@@ -92,6 +119,17 @@ static const struct point *point_named(const struct daemon *d, const struct repl
     return p;
 }
 
+bool replicas_refuse_bare_name(struct daemon *d, struct rpc_call *call, const char *guest)
+{
+    const struct replica *any = replica_next_meant(d, NULL, guest, OF_ANY_DOMAIN);
+    if (!any || replica_next_meant(d, NULL, guest, OF_NAMED_DOMAIN))
+        return false;
+
+    rpc_error(call, VI_ENOTFOUND, HOST_OF_OTHER_DOMAIN, guest, "a guest", any->of->is.home, guest,
+              any->of->is.home);
+    return true;
+}
+
 const struct point *point_of_call(struct daemon *d, struct rpc_call *call)
 {
     char guest[DAEMON_NAME], name[DAEMON_NAME];
@@ -99,10 +137,11 @@ const struct point *point_of_call(struct daemon *d, struct rpc_call *call)
     unsigned n = 0;
 
     if (!rpc_param_text(call, "guest", true, guest, sizeof guest) ||
-        !rpc_param_text(call, "point", true, name, sizeof name) || !are_known(d, call))
+        !rpc_param_text(call, "point", true, name, sizeof name) || !are_known(d, call) ||
+        replicas_refuse_bare_name(d, call, guest))
         return NULL;
 
-    for (const struct replica *r = NULL; (r = replica_next_meant(d, r, guest));) {
+    for (const struct replica *r = NULL; (r = replica_next_meant(d, r, guest, OF_NAMED_DOMAIN));) {
         if (!strcmp(name, LATEST) && is_superseded(d, r, guest))
             continue;
         if (!(p = point_named(d, r, name)))
@@ -116,7 +155,7 @@ const struct point *point_of_call(struct daemon *d, struct rpc_call *call)
             found = p;
     }
 
-    if (!replica_next_meant(d, NULL, guest))
+    if (!replica_next_meant(d, NULL, guest, OF_NAMED_DOMAIN))
         rpc_error(call, VI_ENOTFOUND, NO_POINTS, d->me.name, guest);
     else if (!n)
         rpc_error(call, VI_ENOTFOUND, "%s has no point `%s`: see `violin guest points %s`", guest,
@@ -173,6 +212,7 @@ static void write_point(struct vi_writer *w, struct daemon *d, const struct repl
     put_text(w, "name", p->label.name);
     put_id(w, "id", &p->is.id);
     put_text(w, "guest", p->label.guest.name);
+    put_text_if_any(w, "home_domain", home_of(d, r));
     put_uuid(w, "uuid", &p->label.guest.uuid);
     put_bool(w, "superseded", is_of_earlier_guest);
     put_text(w, "environment", r->of->is.name);
@@ -194,7 +234,7 @@ static void write_points(struct vi_writer *w, struct daemon *d, const char *gues
 {
     const struct point *p;
 
-    for (const struct replica *r = NULL; (r = replica_next_meant(d, r, guest));) {
+    for (const struct replica *r = NULL; (r = replica_next_meant(d, r, guest, OF_ANY_DOMAIN));) {
         if (is_superseded(d, r, guest) != superseded)
             continue;
         for (unsigned pos = 0; (p = replica_next_point(d, r, &pos));)
@@ -210,7 +250,7 @@ static void answer_points(struct daemon *d, void *asking, int err)
         return;
     if (!are_known(d, a->call))
         return;
-    if (!replica_next_meant(d, NULL, a->guest)) {
+    if (!replica_next_meant(d, NULL, a->guest, OF_ANY_DOMAIN)) {
         rpc_error(a->call, VI_ENOTFOUND, NO_POINTS, d->me.name, a->guest);
         return;
     }

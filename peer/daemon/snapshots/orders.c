@@ -494,6 +494,7 @@ static void begin(struct daemon *d, struct rpc_call *call, enum verb verb, bool 
     struct order *o = rpc_state(call, sizeof *o);
     const struct env *e;
 
+    char why[ENVS_NAMED_WHY];
     if (!o)
         return;
     o->d = d;
@@ -508,6 +509,8 @@ static void begin(struct daemon *d, struct rpc_call *call, enum verb verb, bool 
         pump(o);
     } else if (!(e = envs_by_name(d, o->subject))) {
         rpc_error(call, VI_ENOTFOUND, "there is no environment `%s`", o->subject);
+    } else if (verb != LISTS && envs_check_named(d, e, o->subject, why, sizeof why)) {
+        rpc_error(call, VI_ENOTFOUND, "%s", why);
     } else if (!remote_ask_roster(d,
                                   &(struct roster_question){.env = e->def.id, .remembered = true},
                                   on_roster, o)) {

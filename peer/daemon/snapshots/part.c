@@ -178,8 +178,9 @@ static bool is_between_hosts(const struct daemon *d, const char *name_or_uuid)
     bool is_uuid = !vi_id_parse(&uuid, name_or_uuid);
 
     for (unsigned pos = 0; handover_next(d->handovers, &pos, &v);) {
-        bool is_meant =
-            is_uuid ? vi_id_equal(&v.guest->uuid, &uuid) : !strcmp(v.guest->name, name_or_uuid);
+        bool is_meant = is_uuid
+                            ? vi_id_equal(&v.guest->uuid, &uuid)
+                            : host_guest_is_called(d, name_or_uuid, &v.guest->uuid, v.guest->name);
         if (is_meant && handover_sends(d->handovers, &v.guest->uuid))
             return true;
     }

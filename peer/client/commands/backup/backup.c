@@ -11,6 +11,7 @@
 
 #include "peer/base/file.h"
 #include "peer/client/commands/backup/internal.h"
+#include "peer/client/commands/guest/config.h"
 #include "xen/quiesce.h"
 
 #define MIGRATION_S 3600 /* a guest that migrates is waited for so long */
@@ -448,6 +449,20 @@ static int write_backup(struct saving *s, uint64_t room)
     return err;
 }
 
+/* GUEST@POINT looks like NAME@DOMAIN. */
+static bool is_a_domain(const struct cli_client *c, const char *name)
+{
+    struct cli_client line;
+    bool is_home = false;
+
+    cli_client_beside(&line, c, "");
+    const msgpack_object *all = cli_peek(&line, "env.list", NULL);
+    for (const msgpack_object *env = NULL; cli_each(all, &env);)
+        is_home |= cli_text_is(env, "home", name);
+    cli_disconnect(&line);
+    return is_home;
+}
+
 static int do_backup(struct cli_client *c, struct args *a)
 {
     uint64_t room_mib = 0;
@@ -459,7 +474,7 @@ static int do_backup(struct cli_client *c, struct args *a)
         return CLI_FAILED;
 
     struct saving s = {.c = c, .a = a};
-    s.is_point = point_is_named(&s.point, a->arg[0]);
+    s.is_point = point_is_named(&s.point, a->arg[0]) && !is_a_domain(c, s.point.point);
     if (s.is_point && (a->room || a->without))
         return cli_usage("a point is backed up as it is: leave out `--room` and `--without`");
     if (!(s.data = calloc(2, BACKUP_DATA_MAX)))
@@ -493,7 +508,8 @@ const struct cli_command cli_backup_commands[] = {
          "on this host, or `-` for standard output. It is a tar archive with the guest's "
          "description, its kernel and images, and each disk as a raw file without its zeros.\n"
          "The guest doesn't migrate meanwhile. A backup that fails doesn't harm it.\n"
-         "GUEST@POINT writes one of this host's restore points instead, without the guest's host.",
+         "GUEST@POINT writes one of this host's restore points instead, without the guest's host. "
+         "Another domain's guest is GUEST@DOMAIN, and its point GUEST@DOMAIN@POINT.",
      .options = options,
      .fails = "the backup isn't whole",
      .ask = do_backup},

@@ -10,7 +10,7 @@
 
 bool point_is_named(struct named_point *p, const char *text)
 {
-    const char *at = strchr(text, '@');
+    const char *at = strrchr(text, '@');
 
     if (!at || strchr(text, '/'))
         return false;

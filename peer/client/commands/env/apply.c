@@ -137,12 +137,14 @@ static int look_at_env(struct cli_client *c, struct plan *n, const struct envfil
     return 0;
 }
 
-static bool exists(struct cli_client *c, const char *name, int *err)
+/* Only a receiver's file may mean another domain's environment. */
+static bool exists(struct cli_client *c, const struct envfile *f, int *err)
 {
+    bool is_receivers = f->leaves_nodes && f->replicate != ENVFILE_UNSAID;
     msgpack_object r;
     *err = cli_call(c, "env.list", NULL, &r);
     for (const msgpack_object *env = NULL; !*err && cli_each(&r, &env);)
-        if (cli_text_is(env, "name", name))
+        if (cli_text_is(env, "name", f->name) && (is_receivers || !cli_is_true(env, "foreign")))
             return true;
     return false;
 }
@@ -395,7 +397,7 @@ static int make_plan(struct cli_client *c, const struct args *a, const struct en
     if (envfile_has_only_replicas(f))
         return env_compare(c, f, true, &n->settings);
 
-    n->create = !exists(c, f->name, &err);
+    n->create = !exists(c, f, &err);
     if (!err && n->create && f->leaves_nodes && !is_new_name(f->name))
         return cli_usage("%s:%u: `%s` can't be the name of a new environment: use up to %d "
                          "letters, digits and . _ -",

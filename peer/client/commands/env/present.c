@@ -210,6 +210,7 @@ int env_present_read(struct cli_client *c, struct env_present *p, bool with_gues
         name_chosen(p, choice->guest[i]);
 
     p->has_nodes = cli_is_true(&r, "made");
+    p->is_foreign = cli_is_true(&r, "foreign");
     for (const msgpack_object *rule = NULL; with_guests && cli_each(cli_get(&r, "rules"), &rule);)
         take_rule(p, rule);
     return 0;

@@ -14,7 +14,7 @@ struct present_guest {
 
 struct env_present {
     struct envfile is; /* without nodes, and without the settings of guests */
-    bool has_nodes;
+    bool has_nodes, is_foreign;
     unsigned rule_number[ENVFILE_RULES];
 
     unsigned n_guests;

@@ -5,14 +5,16 @@
 #include "peer/base/err.h"
 #include "peer/client/commands/env/present.h"
 
-static void write_settings(FILE *out, const struct envfile *f)
+/* The file of another domain's environment always has `replicate`: that makes it a receiver's. */
+static void write_settings(FILE *out, const struct env_present *p)
 {
+    const struct envfile *f = &p->is;
     char value[ENVFILE_ALLOW];
     const char *key;
 
     fprintf(out, "name = \"%s\"\n", f->name);
     for (unsigned pos = 0; (key = envfile_next_setting(&pos));) {
-        bool is_no_receiver = !strcmp(key, "replicate") && !f->replicate;
+        bool is_no_receiver = !strcmp(key, "replicate") && !f->replicate && !p->is_foreign;
         if (!envfile_value(f, key, value) || is_no_receiver)
             continue;
 
@@ -73,7 +75,7 @@ static int print(const struct args *a, const struct env_present *p)
 
     if (p->has_nodes)
         fprintf(out, "# This file doesn't describe the nodes, so they stay as they are.\n");
-    write_settings(out, &p->is);
+    write_settings(out, p);
     write_choices(out, &p->is.of_guests);
     write_rules(out, &p->is.of_guests);
     for (unsigned i = 0; i < p->n_guests; i++)

@@ -6,7 +6,7 @@
 
 #define PATIENCE_S 5
 
-static const struct cli_field show_fields[] = {{"name", "guest", CLI_TEXT},
+static const struct cli_field show_fields[] = {{"name", "guest", CLI_NAME},
                                                {"uuid", "uuid", CLI_TEXT},
                                                {"host", "host", CLI_TEXT},
                                                {"environment", "environment", CLI_TEXT},
@@ -162,13 +162,26 @@ static void print_roster(const struct args *a, const msgpack_object *r)
     }
 }
 
+bool cli_only_visitor(const msgpack_object *located, const char *name, char out[CLI_TEXT_MAX])
+{
+    if (cli_length(cli_get(located, "found")) || !cli_get(located, "namesake_of"))
+        return false;
+
+    snprintf(out, CLI_TEXT_MAX, "%.*s@%.*s", HV_NAME_MAX, name, HV_NAME_MAX,
+             cli_text(located, "namesake_of"));
+    return true;
+}
+
 int cli_guest_show(struct cli_client *c, struct args *a)
 {
     msgpack_unpacked whole;
     msgpack_sbuffer bytes;
     msgpack_packer p;
     msgpack_object r;
+    char visitor[CLI_TEXT_MAX];
     int err = cli_call(c, "locate", CLI_PARAM("guest", a->arg[0]), &r);
+    if (!err && cli_only_visitor(&r, a->arg[0], visitor))
+        err = cli_call(c, "locate", CLI_PARAM("guest", visitor), &r);
     if (err)
         return err;
 

@@ -20,7 +20,7 @@ static const char *const side_names[] = {[VERIFY_NEITHER] = "",
 
 static const struct disk_info *read_disk(struct daemon *d, struct rpc_call *call)
 {
-    char text[DISK_NAME];
+    char text[DAEMON_NAME];
 
     return rpc_param_text(call, "disk", true, text, sizeof text) ? disks_named(d, call, text)
                                                                  : NULL;
@@ -28,7 +28,7 @@ static const struct disk_info *read_disk(struct daemon *d, struct rpc_call *call
 
 static bool read_side(struct rpc_call *call, struct verify_pass *p)
 {
-    char text[DISK_NAME];
+    char text[DAEMON_NAME];
 
     if (!rpc_param_name(call, "repair", text, sizeof text))
         return false;
