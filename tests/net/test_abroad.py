@@ -100,7 +100,7 @@ def they_are_listed():
     join(clerk, earth)
     join(second, venus)
     wait_for("it knows the environment", lambda: second.json("env", "list"))
-    venus.violin("migrate", "job-2", second.name)
+    venus.violin("migrate", "job-2@earth", second.name)
     wait_for("their domain knows its new host", lambda: second.name in str(venus.json("env", "show", "job")["hosts"]))
     earth.violin("env", "stop", "job", timeout=200)  # Its home may not have heard of that host yet.
     assert running(venus, second) == {"plain"}

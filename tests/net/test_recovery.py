@@ -302,8 +302,8 @@ def two_receivers_recover_one_guest():
         wait_for(f"{host.name} warns", lambda: "remove one copy" in str(host.status()["warnings"]), 120)
     assert not is_joined(h3)
 
-    violin(h3, "guest stop shop-1")
-    violin(h3, "guest remove shop-1 --yes")
+    violin(h3, "guest stop shop-1@earth")
+    violin(h3, "guest remove shop-1@earth --yes")
     wait_for("the other goes on", lambda: is_joined(h2) and not warns(h3, "recovery"))
     assert running_on(h2) == {"shop-1"}
 

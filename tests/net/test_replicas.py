@@ -396,7 +396,8 @@ def another_domain_needs_the_homes_permission():
     wait_for("it is back", lambda: third.json("env", "show", "shop")["replicas_in"])
     refused(third, "env allow shop venus --replicas", "`operate`")
     assert wait_for("it has a point", lambda: round_now(vault), 180)["host"] == third.name + ".earth"
-    assert is_right(third) and b"a kernel" in archived(vault).values()
+    members = archived(vault, guest="shop-1@earth")
+    assert members["xvda.img"] == content(third) and b"a kernel" in members.values()
 
 
 @test
@@ -447,7 +448,7 @@ def points_need_no_home():
     vault.stop()
     vault.start()
     violin(vault, "env create sandbox")
-    violin(vault, "guest restore shop-1@latest --name test --env sandbox")
+    violin(vault, "guest restore shop-1@earth@latest --name test --env sandbox")
     violin(vault, "guest start test")
     assert content(vault, "test") == was
 

@@ -101,14 +101,14 @@ part("first", two_sites)
 
 @test
 def a_client_reaches_the_service():
-    fails(vault, "env attach office xenbr0", "is another domain's LAN")
+    fails(vault, "env attach office@earth xenbr0", "is another domain's LAN")
     fails(vault, "env recover office --adopt --yes", "only an environment whose home is lost")
     power_off(home)
     follow("A drill, from the lost site to a client")
 
     configure("r-mail", MAIL)
     wait_for("the client is served", lambda: is_served("client"))
-    assert archived(second, guest="mail")["xvda.img"] == disk(vault, "mail-xvda").read_bytes()
+    assert archived(second, guest="mail@earth")["xvda.img"] == disk(vault, "mail-xvda").read_bytes()
     wait_for("all is well", lambda: not [f for h in (vault, second) for f in h.status()["findings"]
                                          if f["check"] in ("replica", "attach", "recovery")], 120)
 

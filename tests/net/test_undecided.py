@@ -81,9 +81,9 @@ part("first", two_domains)
 @test
 def the_home_clears_only_its_originals():
     """a lock on a recovered guest isn't in the way of that"""
-    order(receiver, "guest lock shop-2")
+    order(receiver, "guest lock shop-2@earth")
     clear_the_originals()
-    order(receiver, "guest unlock shop-2")
+    order(receiver, "guest unlock shop-2@earth")
     fails(home, "env move shop earth", REFUSED)
     assert "running" in order(home, "guest show shop-1").stdout
 
@@ -92,14 +92,14 @@ def the_home_clears_only_its_originals():
 @needs(the_home_clears_only_its_originals)
 def a_guest_that_is_off_keeps_its_disk():
     """also across a restart of the receiver, whose own commands work"""
-    order(receiver, "guest stop shop-1")
+    order(receiver, "guest stop shop-1@earth")
     restart(receiver)
     wait_for("the home reaches it", lambda: "off" in order(home, "guest show shop-1").stdout, 120)
     for verb in "remove --yes", "start":
         fails(home, f"guest {verb} shop-1", REFUSED)
     fails(home, "env remove shop --force --yes", SPARED)
     assert contents(receiver) == written
-    order(receiver, "guest start shop-1")
+    order(receiver, "guest start shop-1@earth")
 
 
 @test
@@ -112,7 +112,7 @@ part("records", two_domains)
 
 
 def least_memory(host):
-    return host.json("explain", "shop-1")["numbers"].get("min_mib")
+    return host.json("explain", "shop-1@earth")["numbers"].get("min_mib")
 
 
 @test
@@ -121,11 +121,11 @@ def the_homes_settings_neither_stop_nor_shrink_them():
     wait_for("the receiver has heard", lambda: receiver.json("env", "show", "shop").get("min_mib") == 16, 120)
     assert least_memory(home) == 16 and least_memory(receiver) is None
 
-    order(receiver, "guest stop shop-2")
+    order(receiver, "guest stop shop-2@earth")
     Path(lab.dir, "key.pub").write_text(f"ssh-ed25519 {'AAAAC3NzaC1lZDI1NTE5AAAAI' + 'A' * 43} alice\n")
     order(home, f"env grant shop --owner alice --ssh-key {lab.dir}/key.pub --until 2s")
     wait_for("the grant has ended", lambda: "ended" in str(receiver.status()["warnings"]), 120)
-    order(receiver, "guest start shop-2")
+    order(receiver, "guest start shop-2@earth")
     wait_for("the originals are stopped", lambda: not running_on(home), 120)
     stays("the recovered guests run", lambda: running_on(receiver) == GUESTS, 3)
 
@@ -138,19 +138,19 @@ def they_outlive_the_environments_removal():
         return "its recovered guests stay" in str(receiver.status()["warnings"])
 
     for guest in GUESTS:
-        order(receiver, f"guest stop {guest}")
+        order(receiver, f"guest stop {guest}@earth")
     order(home, "env deny shop venus --lost")
     wait_for("it is removed", lambda: not home.order(*"env remove shop --force --yes".split(), check=False).returncode)
     wait_for("the receiver has heard", knows_of_removal, 120)
     stays("the disks stay", lambda: contents(receiver) == written, 3)
 
     restart(receiver)
-    order(receiver, "guest start shop-1")
+    order(receiver, "guest start shop-1@earth")
     stays("the disks still stay", lambda: contents(receiver) == written, 3)
 
-    order(receiver, "guest stop shop-1")
+    order(receiver, "guest stop shop-1@earth")
     for guest in GUESTS:
-        order(receiver, f"guest remove {guest} --yes")
+        order(receiver, f"guest remove {guest}@earth --yes")
     wait_for("the environment goes with them", lambda: not receiver.json("env", "list"), 120)
 
 

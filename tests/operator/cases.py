@@ -14,7 +14,7 @@ def a_host_abroad_restarts_just_after_its_last_guest_has_left(world):
     move_abroad(world, "e")
     former = host_of(world, "e-1")
     clock.sleep(LEASE)
-    must(world, former, "migrate e-1")
+    must(world, former, "migrate e-1@home")
     crash(former)
 
     wait_for("the home has heard", lambda: f"{former.name}.away" not in hosts_of(world.home[0], "e"), 180)

@@ -10,6 +10,7 @@ os.environ.update(SEED="1", HOME_HOSTS="3", AWAY_HOSTS="2", HASTY="0", DELAY="2"
 
 import cases  # noqa: E402, F401
 import copy_cases  # noqa: E402, F401
+import name_cases  # noqa: E402, F401
 from crossings import CROSSINGS  # noqa: E402
 from scripts import CASES  # noqa: E402
 from stage import clock  # noqa: E402

@@ -8,6 +8,7 @@ import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
+import namesakes
 import shift
 from plan import PLAN, SEED, number
 from site_loss import lose_sites
@@ -17,8 +18,9 @@ from world import World, journal_of
 Result = collections.namedtuple("Result", "given succeeded happened cpu failures")
 COMMANDS = number("COMMANDS", 600)  # of each seed
 SITES = number("SITES", 1)  # losses of the home, after those
+NAMESAKES = number("NAMESAKES", 30)  # commands for guests of one name in both domains, between those two
 EVERY_KIND_FROM = 1800
-VARIABLES = "HOME_HOSTS AWAY_HOSTS HASTY DELAY LOSS LATE OUTAGES FOR_GOOD LANES ACTIONS MISHAPS SITES".split()
+VARIABLES = "HOME_HOSTS AWAY_HOSTS HASTY DELAY LOSS LATE OUTAGES FOR_GOOD LANES ACTIONS MISHAPS SITES NAMESAKES".split()
 
 
 def operate(world):
@@ -26,6 +28,8 @@ def operate(world):
     shift.add_lanes(world)
     if COMMANDS:
         shift.work(world, math.inf, COMMANDS)
+    if NAMESAKES:
+        namesakes.play(world, NAMESAKES)
     lose_sites(world, SITES)
 
 

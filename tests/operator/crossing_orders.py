@@ -41,7 +41,7 @@ class Subject:
         return self.guest in self.running()
 
     def shown(self):
-        return call(self.host().socket, "guest.show", {"guest": self.guest})
+        return call(self.host().socket, "guest.show", {"guest": f"{self.guest}@home"})
 
     def disks(self):
         """The primary copies on its host, by name."""
@@ -49,7 +49,7 @@ class Subject:
                 if copy["kind"] == "true"}
 
     def shown_disks(self):
-        return call(self.host().socket, "guest.details", {"guest": self.guest})["disks"]
+        return call(self.host().socket, "guest.details", {"guest": f"{self.guest}@home"})["disks"]
 
     def root(self):
         return self.disks()[f"{self.guest}-xvda"]

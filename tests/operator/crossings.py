@@ -10,6 +10,7 @@ import re
 
 from command import Command
 from crossing_orders import EDITOR, ORDERS, Subject
+from observe import full_name
 from plan import number
 from scripts import SMALL, await_log, crash, ended, hosts_of, must
 from stage import UNREACHABLE, call, clock, wait_for
@@ -28,7 +29,7 @@ ONLY = os.environ.get("CROSSING", "")  # a pattern, such as "guest start.* at ow
 def within_the_domain(world, subject):
     source = subject.host()
     destination = next(host for host in (world.home if source in world.home else world.away) if host is not source)
-    return source, f"migrate {subject.guest} {destination.name}"
+    return source, f"migrate {full_name(subject.guests()[subject.guest])} {destination.name}"
 
 
 def protected(world, subject):
@@ -121,9 +122,10 @@ def wind_up(world, subject):
     def is_removed():
         for name, guest in subject.guests().items():
             if not name.removeprefix(f"{subject.env}-").isdigit():
-                ended(world, Command(guest["host"], f"guest stop {name} --force"))
-                ended(world, Command(guest["host"], f"guest unlock {name}"))
-                ended(world, Command(guest["host"], f"guest remove {name} --yes --disks"))
+                typed = full_name(guest)
+                ended(world, Command(guest["host"], f"guest stop {typed} --force"))
+                ended(world, Command(guest["host"], f"guest unlock {typed}"))
+                ended(world, Command(guest["host"], f"guest remove {typed} --yes --disks"))
         ended(world, Command(world.home[0], f"guest unlock {subject.guest}"))
         command = ended(world, Command(world.home[0], f"env remove {subject.env} --force"))
         return command.ok or "no environment" in command.error

@@ -28,6 +28,11 @@ def env_of(name):
     return name.partition("-")[0]
 
 
+def full_name(entry):
+    """As its present host wants it typed."""
+    return entry["name"] + (f"@{entry['home_domain']}" if "home_domain" in entry else "")
+
+
 def bytes_of(content):
     return Bytes(frozenset((at // BLOCK, zlib.crc32(content[at:at + BLOCK]))
                            for at in range(0, len(content), BLOCK) if not content.startswith(ZEROS, at)))
@@ -129,8 +134,8 @@ class Observation:
         self.state.settings = views[0]
 
     def add_guest(self, host, listed, domain):
-        name = listed["name"]
-        shown = call(host.socket, "guest.show", {"guest": name})
+        name, typed = listed["name"], full_name(listed)
+        shown = call(host.socket, "guest.show", {"guest": typed})
         for status in listed["status"], shown["status"]:
             insist(status["state"] == ("running" if domain else "off") and status.get("reason") != "just-ended",
                    f"{name} on {host.name} is {status} {shown.get('why_off', '')}")
@@ -140,10 +145,10 @@ class Observation:
         if domain:
             self.check_writes(host, domain)
             if self.compares_edits:
-                self.check_edit(host, name)
+                self.check_edit(host, typed)
             disks = domain["disks"]
         else:
-            disks = [disk["id"] for disk in call(host.socket, "guest.remove", {"guest": name, "check": 1})["disks"]]
+            disks = [disk["id"] for disk in call(host.socket, "guest.remove", {"guest": typed, "check": 1})["disks"]]
         for key in disks:
             insist(self.users.setdefault((host.name, key), name) == name, f"{name} shares the disk {key}")
 

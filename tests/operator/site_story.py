@@ -12,7 +12,7 @@ import uuid
 
 from command import Command
 from guest_actions import XlCommand
-from observe import domains_on, env_of, read_disk
+from observe import domains_on, env_of, full_name, read_disk
 from shift import FOR_SITES
 from stage import UNREACHABLE, call, clock, wait_for
 
@@ -20,7 +20,7 @@ SMALL = "--kernel vmlinuz --memory 64 --copy root:1M"
 FEDERATED_MIB = 16000  # as world.py grants
 ECHO = 45  # seconds in which a command's late effects would show
 
-Guest = collections.namedtuple("Guest", "host domid memory")  # domid is None if it is off
+Guest = collections.namedtuple("Guest", "host domid memory typed")  # domid is None if it is off
 Disk = collections.namedtuple("Disk", "name size data")
 Holdings = collections.namedtuple("Holdings", "guests disks")
 
@@ -47,7 +47,7 @@ def holdings(hosts, env):
         for guest in call(host.socket, "guests", {"off": 1, "unmanaged": 1}):
             if env_of(name := guest["name"]) == env:
                 memory = call(host.socket, "guest.show", {"guest": guest["uuid"]}).get("boot_mib")
-                guests[name] = Guest(host.name, domids.get(name), memory)
+                guests[name] = Guest(host.name, domids.get(name), memory, full_name(guest))
         for copy in call(host.socket, "disk.list", {})["disks"]:
             if env_of(copy["name"]) == env and copy["kind"] == "true":
                 disks[host.name, copy["id"]] = Disk(copy["name"], copy["size"], read_disk(copy["device"]))
@@ -125,11 +125,15 @@ class Story:
                     clock.sleep(self.dice.uniform(0.1, 0.5))
                     host.sim(f"load {name} writes=0")
 
+    def typed(self, site, name):
+        """Until they are adopted, the recovered guests and their disks are another domain's."""
+        return f"{name}@home" if site[0] in self.world.away and not self.is_adopted else name
+
     def any_command(self, site, known):
         """Some command that would change one of these guests or disks."""
         env, host = self.env, self.dice.choice(site).name
-        guest = self.dice.choice(sorted(known.guests) or [f"{env}-1"])
-        disk = self.dice.choice(sorted(disk.name for disk in known.disks.values()) or [f"{env}-1-xvda"])
+        guest = self.typed(site, self.dice.choice(sorted(known.guests) or [f"{env}-1"]))
+        disk = self.typed(site, self.dice.choice(sorted(disk.name for disk in known.disks.values()) or [f"{env}-1-xvda"]))
         return self.dice.choice([
             f"guest stop {guest}", f"guest stop {guest} --force", f"guest start {guest}", f"guest start {guest}",
             f"guest reboot {guest}", f"guest set {guest} --memory {self.dice.randrange(48, 64, 4)}",
@@ -317,7 +321,7 @@ class Story:
             return
 
         for name, guest in recovered.guests.items():
-            self.give([self.world.hosts[guest.host]], f"guest snapshot {name} --remove s --yes")
+            self.give([self.world.hosts[guest.host]], f"guest snapshot {name}@home --remove s --yes")
         abroad = {key for (_, key), disk in recovered.disks.items() if disk.name.rpartition("-")[0] in recovered.guests}
         for host, key in self.look(self.world.home).disks:
             if key in abroad:
@@ -332,9 +336,9 @@ class Story:
 
     def settle_guest_that_is_off(self, name, host, held):
         """None can migrate that has lost its disk, or that waits for the memory to start."""
-        self.give([host], f"guest stop {name} --force")
+        self.give([host], f"guest stop {name}@home --force")
         if not any(disk.name.rpartition("-")[0] == name for disk in held.disks.values()):
-            self.give([host], f"guest remove {name} --yes")
+            self.give([host], f"guest remove {name}@home --yes")
 
     # ---- the end
 
@@ -359,9 +363,9 @@ class Story:
         for name, guest in self.at_rest(site).guests.items():
             host = [self.world.hosts[guest.host]]
             if guest.domid:
-                self.must(host, f"guest stop {name} --force")
+                self.must(host, f"guest stop {guest.typed} --force")
             if name in self.at_rest(host).guests:
-                self.must(host, f"guest remove {name} --yes")
+                self.must(host, f"guest remove {guest.typed} --yes")
 
     def is_home(self, site):
         domain = "home" if site is self.world.home else "away"

@@ -246,7 +246,9 @@ def moves():
     told = [e["text"] for h in mars for e in facts.events(h, "envmove", "physics", m.seq[h])]
     assert any(t.endswith(": moved") for t in told), told
     for n in NODES:
-        alive_inside(next(h for h in venus if state_of(h, n)), n)
+        host = next(h for h in venus if state_of(h, n))
+        alive_inside(host, n)
+        assert f"\n{n}@mars " in host.sh("xl list") and guest(host, n)["home_domain"] == "mars"
     return {"lead": lead, "asked": asked, "whole_s": whole, **m.figures(mars), "said": " | ".join(said_so)}
 
 
@@ -280,6 +282,7 @@ def representative_killed():
     assert all_in(mars) and all(copies(venus, n) == [] for n in NODES), places()
     all_go_on()
     wait_for("env show has them there", lambda: is_shown(mars, "mars"), 120)
+    assert not any("@" in h.sh("xl list") for h in mars), "at home they have their bare names"
     for n in NODES:
         alive_inside(next(h for h in mars if state_of(h, n)), n)
     return {"killed": lead.name, "then": represents.name, "copies_when_killed": before, "whole_s": whole,

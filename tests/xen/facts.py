@@ -85,7 +85,7 @@ def state_of(host, name):
     """running, paused, … as the hypervisor has it, or None."""
     for line in host.sh("xl list").splitlines()[1:]:
         w = line.split()
-        if w and w[0] in (name, name + "--incoming"):
+        if w and w[0].partition("@")[0] in (name, name + "--incoming"):
             flags = w[4]
             return "suspended" if "s" in flags else "paused" if "p" in flags else "running"
     return None
