@@ -91,8 +91,8 @@ def the_receiver_is_upgraded():
     lost_site.power_off(home)
     order(receiver, "env recover shop")
     assert contents(receiver) == saved and guests_of(receiver)["shop-2"]["vcpus"] == "2"
-    order(receiver, "guest stop shop-1")
-    fails(receiver, "guest remove shop-1 --yes", "violin guest unlock shop-1")
+    order(receiver, "guest stop shop-1@earth")
+    fails(receiver, "guest remove shop-1@earth --yes", "violin guest unlock shop-1@earth")
 
 
 part("undecided", two_released_sites)

@@ -239,7 +239,7 @@ def they_are_recalled():
     """one that is off too, and even if the hosting domain takes no guests any more; its own guest stays"""
     earth.violin("guest", "stop", "job-2")
     lodge("resident")
-    venus.violin("migrate", "job-1", second.name)
+    venus.violin("migrate", "job-1@earth", second.name)
     venus.violin("delegate", second.name, "none")  # so it can't order the move
     limit(guests=0, memory=0)
     assert "all guests of job are in earth" in earth.violin("env", "move", "job", "earth", timeout=300).stdout

@@ -32,7 +32,8 @@ def without_its_password():
     earth.violin("env", "move", "e", "venus", timeout=240)  # at once, as in the manual
     moves = earth.violin("env", "moves").stdout
     assert "sends guests" in moves and "\nweb " in moves and "\n- " not in moves, moves
-    assert wait_for("venus has it", lambda: venus.violin("guest", "file", "web@earth", check=False).stdout, 120) == PLAIN
+    file = wait_for("venus has it", lambda: venus.violin("guest", "file", "web@earth", check=False).stdout, 120)
+    assert file == PLAIN
 
 
 with lab:

@@ -53,6 +53,7 @@ def a_visitor_and_its_disk_need_their_domain(world):
     must(world, other, f"migrate e-1@home {other.name}")
     must(world, host, "guest stop e-1@home")
     refused(world, host, "guest start e-1", "e-1@home")
+    fail_with(ended(world, Command(host, "guest reboot e-1@home")), "use `violin guest start e-1@home`")
     must(world, host, "guest start e-1@home")
     must(world, world.home[0], "guest reboot e-1@home")
 

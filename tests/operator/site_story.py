@@ -133,7 +133,8 @@ class Story:
         """Some command that would change one of these guests or disks."""
         env, host = self.env, self.dice.choice(site).name
         guest = self.typed(site, self.dice.choice(sorted(known.guests) or [f"{env}-1"]))
-        disk = self.typed(site, self.dice.choice(sorted(disk.name for disk in known.disks.values()) or [f"{env}-1-xvda"]))
+        disks = sorted(disk.name for disk in known.disks.values())
+        disk = self.typed(site, self.dice.choice(disks or [f"{env}-1-xvda"]))
         return self.dice.choice([
             f"guest stop {guest}", f"guest stop {guest} --force", f"guest start {guest}", f"guest start {guest}",
             f"guest reboot {guest}", f"guest set {guest} --memory {self.dice.randrange(48, 64, 4)}",

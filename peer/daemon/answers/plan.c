@@ -218,13 +218,15 @@ static const char *name_at(const struct places_hosts *v, unsigned host)
 
 static void write_moves(struct vi_writer *w, const struct places_hosts *v, const struct planning *p)
 {
-    char command[HOSTVIEW_NAME + CERT_NAME_MAX + 32];
+    char name[HV_FULL_NAME_MAX], command[sizeof name + CERT_NAME_MAX + 32];
     put_array_of(w, "moves", p->plan.n_moves);
     for (unsigned i = 0; i < p->plan.n_moves; i++) {
         const struct plan_move *m = &p->plan.move[i];
         const struct plan_guest *g = &p->plan.guest[m->guest];
-        snprintf(command, sizeof command, "violin migrate %s %s", p->guest[m->guest]->name,
-                 name_at(v, m->to));
+        const struct env *e = envs_by_id(v->d, &p->guest[m->guest]->env);
+
+        hv_full_name(p->guest[m->guest]->name, envs_is_foreign(v->d, e) ? e->def.home : "", name);
+        snprintf(command, sizeof command, "violin migrate %s %s", name, name_at(v, m->to));
         vi_open_map(w);
         put_text(w, "guest", p->guest[m->guest]->name);
         put_text(w, "from", name_at(v, m->from));

@@ -18,12 +18,13 @@
 #define ROUND_MIB  128
 #define IDLE_PARTS 4 /* less than one in so many parts of a guest isn't worth a word */
 
-static void advise(struct vi_writer *w, const struct hv_guest *g, const char *kind,
-                   const char *option, uint64_t kb, const char *text)
+static void advise(struct daemon *d, struct vi_writer *w, const struct hv_guest *g,
+                   const char *kind, const char *option, uint64_t kb, const char *text)
 {
-    char command[DAEMON_COMMAND];
+    char command[DAEMON_COMMAND], typed[HV_FULL_NAME_MAX];
 
-    snprintf(command, sizeof command, "violin guest set %s --%s %" PRIu64 "M", g->name, option,
+    snprintf(command, sizeof command, "violin guest set %s --%s %" PRIu64 "M",
+             host_guest_typed(d, &g->uuid, g->name, typed), option,
              (kb / 1024 + ROUND_MIB - 1) / ROUND_MIB * ROUND_MIB);
     vi_open_map(w);
     put_text(w, "subject", g->name);
@@ -33,7 +34,8 @@ static void advise(struct vi_writer *w, const struct hv_guest *g, const char *ki
     vi_close(w);
 }
 
-static void judge_size(struct vi_writer *w, const struct hv_guest *g, const struct policy_view *v)
+static void judge_size(struct daemon *d, struct vi_writer *w, const struct hv_guest *g,
+                       const struct policy_view *v)
 {
     char text[POLICY_TEXT];
 
@@ -41,14 +43,14 @@ static void judge_size(struct vi_writer *w, const struct hv_guest *g, const stru
         snprintf(text, sizeof text,
                  "%s is too small: its %s more than its maximum of %" PRIu64 " MiB", g->name,
                  v->suffers ? "working set needs" : "programs need", g->max_kb / 1024);
-        advise(w, g, "too_small", "max-memory", g->max_kb + g->max_kb / 2, text);
+        advise(d, w, g, "too_small", "max-memory", g->max_kb + g->max_kb / 2, text);
     } else if (!g->report.pressure.kills &&
                v->idle_kb >= g->own_kb / IDLE_PARTS + ROUND_MIB * 1024) {
         snprintf(text, sizeof text,
                  "%s could lend: %" PRIu64 " of its %" PRIu64
                  " MiB are free, and it hasn't needed them lately",
                  g->name, v->idle_kb / 1024, g->own_kb / 1024);
-        advise(w, g, "could_lend", "min-memory", g->own_kb - v->idle_kb, text);
+        advise(d, w, g, "could_lend", "min-memory", g->own_kb - v->idle_kb, text);
     }
 }
 
@@ -59,7 +61,7 @@ static void write_sizes(struct daemon *d, struct vi_writer *w)
     put_array(w, "sizes");
     for (const struct hv_guest *g = host_first(d); g; g = host_next(d, g))
         if (policy_view(d->policy, daemon_now(), &g->uuid, &v))
-            judge_size(w, g, &v);
+            judge_size(d, w, g, &v);
     vi_close(w);
 }
 

@@ -249,7 +249,7 @@ static bool may_attach(struct daemon *d, struct rpc_call *call, const struct dis
                        const struct hv_description *g)
 {
     const struct grant_size size = {.disk_mib = (uint32_t)(k->record.sectors >> 11)};
-    char user[HV_NAME_MAX + 32], why[300];
+    char user[HV_NAME_MAX + 32], why[300], typed[HV_FULL_NAME_MAX];
     const char *name = k->record.name;
     unsigned writable = 0;
     for (unsigned i = 0; i < g->n_disks; i++)
@@ -271,7 +271,7 @@ static bool may_attach(struct daemon *d, struct rpc_call *call, const struct dis
                   "%s isn't complete yet: it is migrating here (see `violin handover list`)", name);
     else if (user[0])
         rpc_error(call, VI_ESTATE, "%s has %s already: use `violin disk detach %s` first", user,
-                  name, name);
+                  name, host_disk_typed(d, &k->record.id, name, typed));
     else if (writable >= HANDOVER_DISKS)
         rpc_error(call, VI_ESTATE,
                   "%s has %d writable disks already: with more it could no longer migrate", g->name,

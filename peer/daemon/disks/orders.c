@@ -418,7 +418,7 @@ static bool may_remove(struct daemon *d, struct rpc_call *call, const struct dis
                        bool force, bool unused)
 {
     struct job_request job = job_for_disk(d, JOB_DISK_REMOVE, &k->record.id);
-    char user[HV_NAME_MAX + 32], state[200];
+    char user[HV_NAME_MAX + 32], state[200], typed[HV_FULL_NAME_MAX];
     const char *name = k->record.name;
 
     /* The removal of its guest waits until the agent lets go of it: see on_removed(). */
@@ -433,7 +433,8 @@ static bool may_remove(struct daemon *d, struct rpc_call *call, const struct dis
         return false;
     else if (user[0])
         rpc_error(call, VI_ESTATE,
-                  "%s has it: use `violin disk detach %s` first, or remove the guest", user, name);
+                  "%s has it: use `violin disk detach %s` first, or remove the guest", user,
+                  host_disk_typed(d, &k->record.id, name, typed));
     else if (k->record.kind == DISK_STANDBY && (k->busy || !force))
         rpc_error(
             call, VI_ESTATE,

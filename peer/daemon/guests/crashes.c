@@ -49,8 +49,11 @@ static void warn_of(struct daemon *d, const struct kept_guest *g, unsigned more)
 {
     const struct env *e = envs_by_id(d, &g->is.env);
     bool made = g->is.origin == ORIGIN_MADE && e;
-    const char *name = g->is.name, *kind = made ? "env" : "guest", *of = made ? e->def.name : name;
-    char what[HV_NAME_MAX + 80] = "";
+    char name[HV_FULL_NAME_MAX];
+    host_guest_typed(d, &g->is.uuid, g->is.name, name);
+    bool is_own_node = made && !envs_is_foreign(d, e);
+    const char *kind = is_own_node ? "env" : "guest", *of = is_own_node ? e->def.name : name;
+    char what[HV_FULL_NAME_MAX + 80] = "";
     vi_text_add(what, sizeof what, "%s has crashed", name);
     if (g->crashes.n > 1)
         vi_text_add(what, sizeof what, " %u times in a row", g->crashes.n);
@@ -68,8 +71,8 @@ static void warn_of(struct daemon *d, const struct kept_guest *g, unsigned more)
     else if (down && g->why[0] && !made)
         daemon_warn(d, WARN_CRASHED, "%s, and isn't started again yet: %s", what, g->why);
     else if (made)
-        daemon_warn(d, WARN_CRASHED, "%s, and is started again: `violin env stop %s` ends that",
-                    what, of);
+        daemon_warn(d, WARN_CRASHED, "%s, and is started again: `violin %s stop %s` ends that",
+                    what, kind, of);
     else
         daemon_warn(d, WARN_CRASHED, "%s, and is started again: `xl console %s` shows why", what,
                     name);

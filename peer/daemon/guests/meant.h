@@ -11,6 +11,7 @@ struct meant {
     const char *name;
     struct guest_status status;
     struct kept_guest *record;
+    char typed[HV_FULL_NAME_MAX]; /* see host_guest_typed() */
 };
 
 bool guests_find(struct daemon *d, struct rpc_call *call, struct meant *m);

@@ -143,8 +143,9 @@ static void ended(struct daemon *d, struct kept_guest *g)
     if (guests_is_let_go(d, g))
         return;
 
+    char typed[HV_FULL_NAME_MAX];
     daemon_record(d, EVENT_OF_GUEST, g->is.name, "%s is off: `violin guest start %s` starts it",
-                  g->is.name, g->is.name);
+                  g->is.name, host_guest_typed(d, &g->is.uuid, g->is.name, typed));
 }
 
 void guests_look(struct daemon *d, vi_time now)

@@ -56,7 +56,7 @@ static bool may_go(struct daemon *d, struct rpc_call *call, const struct meant *
 
     if (m->listed || m->record->busy || will_run)
         rpc_error(call, VI_ESTATE, "%s isn't off: use `violin guest stop %s` first", m->name,
-                  m->name);
+                  m->typed);
     else if (m->record->is.origin != ORIGIN_MADE)
         return guests_takes_orders(d, call, m, JOB_REMOVE);
     else if (!host_disks(d)->known && guest_has_disks(&m->record->is.disks))

@@ -41,7 +41,9 @@ static bool find_named(struct daemon *d, struct rpc_call *call, const char *name
 
     unsigned n = host_find_by_name(d, name, &g);
     if (n == 1) {
-        *m = (struct meant){g.listed, g.kept, g.name, guest_status(d->keeper, &g.uuid), g.record};
+        *m = (struct meant){g.listed, g.kept, g.name, guest_status(d->keeper, &g.uuid),
+                            g.record, ""};
+        host_guest_typed(d, &g.uuid, g.name, m->typed);
         return true;
     }
 
@@ -193,7 +195,7 @@ bool guests_takes_orders(struct daemon *d, struct rpc_call *call, const struct m
 {
     if (m->record->is.origin == ORIGIN_MADE)
         rpc_error(call, VI_ESTATE, "Violin has made %s: use `violin guest remove %s`", m->name,
-                  m->name);
+                  m->typed);
     else if (m->status.reason == REASON_JUST_ENDED)
         rpc_error(call, VI_EAGAIN, "%s has only just ended, and may be rebooting", m->name);
     else
@@ -439,7 +441,7 @@ void guests_do_reboot(struct daemon *d, struct rpc_call *call)
         return;
     }
     if (!m.listed) {
-        rpc_error(call, VI_ESTATE, "%s is off: use `violin guest start %s`", m.name, m.name);
+        rpc_error(call, VI_ESTATE, "%s is off: use `violin guest start %s`", m.name, m.typed);
         return;
     }
     if (!guests_may_be_asked(d, call, &m, JOB_REBOOT, "reboot") ||
@@ -521,12 +523,12 @@ void guests_do_forget(struct daemon *d, struct rpc_call *call)
         (!m.listed && !guests_takes_orders(d, call, &m, JOB_REMOVE)))
         return;
     if (m.listed && m.kept && m.kept->settings.locked) {
-        rpc_error(call, VI_EREFUSED, LOCKED_REFUSAL, m.name, "guest", m.name);
+        rpc_error(call, VI_EREFUSED, LOCKED_REFUSAL, m.name, "guest", m.typed);
         return;
     }
     if (guests_is_about_to_run(&m)) {
         rpc_error(call, VI_ESTATE, "%s isn't off: use `violin guest stop %s` first", m.name,
-                  m.name);
+                  m.typed);
         return;
     }
     if (!m.record || m.record->busy || (m.listed && !guests_is_let_go(d, m.record))) {

@@ -466,7 +466,8 @@ static void warn_of(struct daemon *d, const struct host_copy *c, const struct hv
                     unsigned more)
 {
     const struct conflict *cf = conflict_of(d, &c->guest, false);
-    char others[56] = "", host[2 * CERT_NAME_MAX + 2];
+    char others[56] = "", host[2 * CERT_NAME_MAX + 2], typed[HV_FULL_NAME_MAX];
+    host_guest_typed(d, &g->uuid, g->name, typed);
     snprintf(host, sizeof host, "%s", net_member_name(d, &c->host));
     if (more)
         snprintf(others, sizeof others, " (%u more are paused for the same reason)", more);
@@ -475,7 +476,7 @@ static void warn_of(struct daemon *d, const struct host_copy *c, const struct hv
                     "%s was made twice: it runs on %s, and is paused on %s. On the host of the one "
                     "that you don't need, use "
                     "`violin guest stop %s --force` and `violin guest remove`%s",
-                    g->name, host, d->me.name, g->name, others);
+                    g->name, host, d->me.name, typed, others);
     else if (!vi_id_equal(&c->guest, &c->original))
         daemon_warn(d, WARN_MAC,
                     "%s on %s is paused, because it has the MAC %02x:%02x:%02x:%02x:%02x:%02x of "
@@ -487,7 +488,7 @@ static void warn_of(struct daemon *d, const struct host_copy *c, const struct hv
                     "%s on %s is paused, because it is a copy of %s on %s. That host doesn't say "
                     "whether it has the guest: if it is gone for good, `xl unpause %s` lets the "
                     "copy run%s",
-                    g->name, d->me.name, c->name, host, g->name, others);
+                    g->name, d->me.name, c->name, host, typed, others);
     else
         daemon_warn(d, WARN_MAC,
                     "%s runs on %s, and its copy %s on %s is paused: destroy the one that you "

@@ -13,6 +13,22 @@ const char *host_disk_home(const struct daemon *d, const struct vi_id *disk)
     return d->host->hooks->disk_home(d, disk);
 }
 
+char *host_guest_typed(const struct daemon *d, const struct vi_id *guest, const char *name,
+                       char out[HV_FULL_NAME_MAX])
+{
+    const char *home = host_guest_home(d, guest);
+
+    return hv_full_name(name, home ? home : "", out);
+}
+
+char *host_disk_typed(const struct daemon *d, const struct vi_id *disk, const char *name,
+                      char out[HV_FULL_NAME_MAX])
+{
+    const char *home = host_disk_home(d, disk);
+
+    return hv_full_name(name, home ? home : "", out);
+}
+
 /* Is `typed` that name, with or without a domain? */
 static bool has_name(const char *typed, const char *name)
 {

@@ -26,14 +26,17 @@ static bool plain(const char *name)
 const char *policy_command(struct daemon *d, const struct policy_decision *dec, char *out,
                            size_t cap)
 {
+    char name[HV_FULL_NAME_MAX];
     const char *to;
     out[0] = 0;
     if (!plain(dec->name))
         return out;
+
+    host_guest_typed(d, &dec->guest, dec->name, name);
     switch (dec->kind) {
     case POLICY_GROW:
     case POLICY_SHRINK:
-        snprintf(out, cap, "xl mem-set %s %.0fm", dec->name, policy_figure(dec, "after_mib", 0));
+        snprintf(out, cap, "xl mem-set %s %.0fm", name, policy_figure(dec, "after_mib", 0));
         break;
     case POLICY_WEIGHT: /* a weight that is set with `xl` would count as the guest's own */
         snprintf(out, cap, "%s",
@@ -41,7 +44,7 @@ const char *policy_command(struct daemon *d, const struct policy_decision *dec, 
         break;
     case POLICY_MOVE:
         to = vi_id_is_zero(&dec->peer) ? "" : net_member_name(d, &dec->peer);
-        snprintf(out, cap, "violin migrate %s%s%s", dec->name, plain(to) ? " " : "",
+        snprintf(out, cap, "violin migrate %s%s%s", name, plain(to) ? " " : "",
                  plain(to) ? to : "");
         break;
     default: break;
