@@ -77,7 +77,7 @@ struct cli_option {
     }
 
 #define CLI_JSON CLI_FLAG("json", 'j', json, "Print the answer as JSON, for programs.")
-#define CLI_YES  CLI_FLAG("yes", 'y', yes, "Don't ask before data is deleted.")
+#define CLI_YES  CLI_FLAG("yes", 'y', yes, "Don't ask. Scripts need this wherever data is deleted.")
 
 /* One command: what the program does for it, and all that `help`, `--help`, the manual page and the
  * shell's completion say of it.
@@ -178,14 +178,14 @@ bool cli_end_date(const char *what, const char *text, unsigned days, uint64_t *a
 bool cli_day(const char *what, const char *text, bool last, char out[CLI_DAY_TEXT]);
 bool cli_is_month(const char *text);
 
-/* Ends the question that was just printed with "[y/N]", and reads the answer. Returns CLI_OK for
- * yes; otherwise it says that nothing was done. */
-int cli_confirm(void);
-/* Is there a terminal to ask at, and neither `--yes` nor `--json`? */
-bool cli_may_ask(const struct args *a);
-/* These ask "Go on?" below the list of what is deleted, and differ in what silence means. */
-int cli_confirm_or_go_on(void);
-int cli_confirm_or_give_up(void);
+/* question.c: each command calls this before its first change, if it destroys data, or may run a
+ * guest twice or give a disk two writers. The text says what is at stake, like "this deletes x".
+ * Returns CLI_OK for `--yes`, or for a yes at a terminal. All else fails, with the reason printed.
+ */
+#define CLI_LOSS_MAX 4096 /* for a list of names in that text */
+int cli_confirm(const struct args *a, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+/* For a question on which no data depends. False also if nobody can be asked. */
+bool cli_wants(const struct args *a, const char *question);
 
 /* A token or a card: the argument itself, what the file of that name holds, or standard input for
  * `-`. Returns it, perhaps in `room`; NULL with the reason printed. */

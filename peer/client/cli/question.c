@@ -1,54 +1,29 @@
-/* The question before a command deletes data. A script may have a terminal, too, so a question that
- * releases didn't ask has a time limit, after which the command does what it did in those.
+/* The question before a command destroys data, or may let a guest run twice. Only a yes is a yes.
  *
- * That terminal may also hold the script's next lines, as with `ssh -tt host <script`. It tells how
- * many bytes wait, but not which. So input is only read if it is as short as an answer. */
+ * A script may have a terminal, too, so the question has a time limit. That terminal may also hold
+ * the script's next lines, as with `ssh -tt host <script`. It tells how many bytes wait, but not
+ * which. So input is only read if it is as short as an answer. */
+#include <ctype.h>
 #include <poll.h>
-#include <string.h>
+#include <stdarg.h>
 #include <strings.h>
 #include <sys/ioctl.h>
-#include <termios.h>
 #include <unistd.h>
 
 #include "peer/client/cli/command.h"
 
-#define GO_ON_AFTER_S   10
-#define GIVE_UP_AFTER_S 30
-#define ANSWER          256
-#define LONGEST_ANSWER  ((int)sizeof "yes\n" - 1)
-#define REACTION_S      1.0 /* nobody reads a question faster */
+#define GIVE_UP_AFTER_MS 30000
+#define LONGEST_ANSWER   ((int)sizeof "yes\n" - 1)
 
-enum reply { REPLY_YES, REPLY_NO, REPLY_NONE, REPLY_OF_SCRIPT };
+enum reply { REPLY_YES, REPLY_NO, REPLY_NONE };
 
-bool cli_may_ask(const struct args *a)
+static bool can_ask(const struct args *a)
 {
     pid_t foreground = tcgetpgrp(STDIN_FILENO);
     bool in_background = foreground > 0 && foreground != getpgrp(); /* reading would stop it */
 
-    return !a->yes && !a->json && isatty(STDIN_FILENO) && !in_background;
+    return !a->json && isatty(STDIN_FILENO) && !in_background;
 }
-
-static enum reply reply_in(const char *line)
-{
-    if (!strcasecmp(line, "y\n") || !strcasecmp(line, "yes\n"))
-        return REPLY_YES;
-    return !strcasecmp(line, "n\n") || !strcasecmp(line, "no\n") ? REPLY_NO : REPLY_NONE;
-}
-
-static int judge(enum reply reply)
-{
-    return reply == REPLY_YES ? CLI_OK : cli_fail("nothing was done");
-}
-
-int cli_confirm(void)
-{
-    char answer[ANSWER];
-
-    fprintf(stderr, " [y/N] ");
-    return judge(reply_in(fgets(answer, sizeof answer, stdin) ? answer : ""));
-}
-
-/* ---- with a time limit ---- */
 
 static bool input_comes(int ms)
 {
@@ -69,71 +44,53 @@ static enum reply read_reply(bool ahead)
     char line[LONGEST_ANSWER + 1] = "";
     ssize_t n = read(STDIN_FILENO, line, LONGEST_ANSWER);
 
-    if (reply_in(line) != REPLY_NONE)
-        return reply_in(line);
-    for (ssize_t i = 0; ahead && i < n; i++)
+    if (!strcasecmp(line, "y\n") || !strcasecmp(line, "yes\n"))
+        return REPLY_YES;
+    if (!ahead || !strcasecmp(line, "n\n") || !strcasecmp(line, "no\n"))
+        return REPLY_NO;
+
+    for (ssize_t i = 0; i < n; i++)
         (void)ioctl(STDIN_FILENO, TIOCSTI, &line[i]);
-    return ahead ? REPLY_OF_SCRIPT : REPLY_NO;
+    return REPLY_NONE;
 }
 
-static enum reply take_input(bool ahead, bool at_once)
-{
-    int n = bytes_waiting();
-    bool is_end = n == 0, is_long = n > LONGEST_ANSWER;
-
-    if ((is_end || is_long) && (ahead || at_once))
-        return REPLY_OF_SCRIPT;
-    return is_long ? REPLY_NO : read_reply(ahead);
-}
-
-/* Somebody who has typed `n` but not Enter yet is no script. */
-static enum reply take_unfinished_line(void)
-{
-    struct termios before;
-    if (tcgetattr(STDIN_FILENO, &before))
-        return REPLY_NONE;
-
-    struct termios by_key = before;
-    by_key.c_lflag &= ~(tcflag_t)ICANON;
-    (void)tcsetattr(STDIN_FILENO, TCSANOW, &by_key);
-    enum reply reply = input_comes(0) ? take_input(false, false) : REPLY_NONE;
-    (void)tcsetattr(STDIN_FILENO, TCSANOW, &before);
-    return reply;
-}
-
-static enum reply ask(const char *question, unsigned seconds)
+static enum reply ask(const char *question)
 {
     bool ahead = input_comes(0);
 
     fprintf(stderr, "%s [y/N] ", question);
-    double asked = cli_seconds_now();
-    while (cli_seconds_now() < asked + seconds)
-        if (input_comes(200))
-            return take_input(ahead, cli_seconds_now() < asked + REACTION_S);
+    if (!input_comes(GIVE_UP_AFTER_MS))
+        return REPLY_NONE;
 
-    fputc('\n', stderr);
-    return take_unfinished_line();
+    int n = bytes_waiting();
+    bool is_for_shell = n > LONGEST_ANSWER || (n == 0 && ahead);
+    return is_for_shell ? REPLY_NONE : read_reply(ahead);
 }
 
-int cli_confirm_or_go_on(void)
+bool cli_wants(const struct args *a, const char *question)
 {
-    char question[80];
+    return can_ask(a) && ask(question) == REPLY_YES;
+}
 
-    snprintf(question, sizeof question,
-             "Go on? Without an answer, the command does so in %d seconds.", GO_ON_AFTER_S);
-    enum reply reply = ask(question, GO_ON_AFTER_S);
-    if (reply == REPLY_OF_SCRIPT) {
-        fprintf(stderr, "\nOther input is waiting, so no answer is read. Ctrl-C cancels.\n");
-        sleep(GO_ON_AFTER_S);
+int cli_confirm(const struct args *a, const char *fmt, ...)
+{
+    char loss[CLI_LOSS_MAX + CLI_TEXT_MAX];
+    va_list words;
+    if (a->yes)
+        return CLI_OK;
+
+    va_start(words, fmt);
+    vsnprintf(loss, sizeof loss, fmt, words);
+    va_end(words);
+    if (!can_ask(a))
+        return cli_fail("%s: add `--yes`", loss);
+
+    fprintf(stderr, "%c%s.\n", toupper((unsigned char)loss[0]), loss + 1);
+    switch (ask("Go on?")) {
+    case REPLY_YES: return CLI_OK;
+    case REPLY_NO: return cli_fail("nothing was done");
+    default:
+        fputc('\n', stderr);
+        return cli_fail("nothing was done, since nobody has answered: add `--yes`");
     }
-    return reply == REPLY_NO ? judge(reply) : CLI_OK;
-}
-
-int cli_confirm_or_give_up(void)
-{
-    enum reply reply = ask("Go on?", GIVE_UP_AFTER_S);
-
-    if (reply == REPLY_YES || reply == REPLY_NO)
-        return judge(reply);
-    return cli_fail("nothing was done, since nobody has answered: add `--yes`");
 }

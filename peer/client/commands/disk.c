@@ -385,22 +385,22 @@ static void copy_hosts(const msgpack_object *r, char *out, size_t cap)
  * believes that the primary copy exists, so the peer must still check that. */
 static int confirm_removal(struct cli_client *c, struct args *a)
 {
-    if (a->force || (!a->yes && !cli_may_ask(a)))
+    msgpack_object r;
+    if (a->force)
         return CLI_OK;
 
-    const msgpack_object *r = cli_peek(c, "disk.show", CLI_PARAM("disk", a->arg[0]));
-    bool keeps_its_bytes = or_empty(cli_text(r, "adopted"))[0];
-    if (!r || keeps_its_bytes)
+    int err = cli_call(c, "disk.show", CLI_PARAM("disk", a->arg[0]), &r);
+    if (err)
+        return err;
+
+    bool keeps_its_bytes = or_empty(cli_text(&r, "adopted"))[0];
+    if (keeps_its_bytes)
         return CLI_OK;
 
-    a->force = cli_text_is(r, "kind", "true");
-    if (a->yes)
-        return CLI_OK;
-
-    fprintf(stderr, "This deletes %s of the disk %s (%s), with any snapshots.\n",
-            a->force ? "all data" : "this host's copy", cli_text(r, "name"),
-            cli_shown(r, "size", CLI_BYTES));
-    return a->force ? cli_confirm_or_give_up() : cli_confirm_or_go_on();
+    a->force = cli_text_is(&r, "kind", "true");
+    return cli_confirm(a, "this deletes %s of the disk %s (%s), with any snapshots",
+                       a->force ? "all data" : "this host's copy", cli_text(&r, "name"),
+                       cli_shown(&r, "size", CLI_BYTES));
 }
 
 /* With --force the true copy goes, but old ones on other hosts stay. The
@@ -463,13 +463,11 @@ static int confirm_revival(struct cli_client *c, const struct args *a)
     if (err)
         return err;
     describe_age(cli_get_number(&r, "since", 0), age, sizeof age);
-    fprintf(stderr, "This copy of %s lacks all writes since %s.\n", cli_text(&r, "name"), age);
-    fprintf(stderr, "The primary copy may still be in use on a host that doesn't answer, or in "
-                    "another domain.\n");
-    if (!isatty(STDIN_FILENO))
-        return cli_usage("add `--yes` if the primary copy is lost for good");
-    fprintf(stderr, "Is it lost for good?");
-    return cli_confirm();
+    return cli_confirm(
+        a,
+        "this copy of %s lacks all writes since %s. The primary copy must be lost for good, "
+        "and not in use on a silent host or in another domain",
+        cli_text(&r, "name"), age);
 }
 
 static int do_revive(struct cli_client *c, struct args *a)
@@ -510,7 +508,7 @@ static const struct cli_option move_options[] = {
 static const struct cli_option remove_options[] = {
     CLI_FLAG("force", 'F', force,
              "Remove it although it is the primary copy or may be the last one, and what is on it "
-             "is lost."),
+             "is lost. Nothing is asked then."),
     CLI_YES,
     {0}};
 

@@ -40,18 +40,20 @@ static int do_resolve(struct cli_client *c, struct args *a)
         return cli_usage("`%s` does not say what to do with the copy on this host: use `keep-here` "
                          "or `give-up`",
                          a->arg[1]);
-    if (!strcmp(a->arg[1], "give-up") && cli_may_ask(a)) {
-        fprintf(stderr, "This destroys this host's copy of the guest in the migration %s.\n",
-                a->arg[0]);
-        if (cli_confirm_or_go_on())
-            return CLI_FAILED;
-    }
+
+    const char *risk = !strcmp(a->arg[1], "give-up")
+                           ? "destroys this host's copy of its guest"
+                           : "runs its guest twice, unless the other host's copy is gone";
+    int err = cli_confirm(a, "this ends the migration %s, and %s", a->arg[0], risk);
+    if (err)
+        return err;
 
     return cli_order(c, a, "handover.resolve",
                      CLI_PARAMS(P_TEXT("id", a->arg[0]), P_TEXT("action", a->arg[1])), NULL);
 }
 
-static const struct cli_option resolve_options[] = {CLI_YES, {0}};
+static const struct cli_option resolve_options[] = {
+    CLI_FLAG("yes", 'y', yes, "Confirm that you have made sure. Scripts need this."), {0}};
 
 const struct cli_command cli_handover_commands[] = {
     {.name = "handover",

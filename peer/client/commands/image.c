@@ -241,16 +241,10 @@ static int do_cancel(struct cli_client *c, struct args *a)
 
 static int do_remove(struct cli_client *c, struct args *a)
 {
-    if (cli_may_ask(a)) {
-        fprintf(stderr, "This deletes the image %s on %s.\n", a->arg[0],
-                a->all        ? "all hosts"
-                : c->other[0] ? c->other
-                              : "this host");
-        if (cli_confirm_or_go_on())
-            return CLI_FAILED;
-    }
+    const char *where = a->all ? "all hosts" : c->other[0] ? c->other : "this host";
+    int err = cli_confirm(a, "this deletes the image %s on %s", a->arg[0], where);
 
-    return order(c, a, "image.remove");
+    return err ? err : order(c, a, "image.remove");
 }
 
 static int do_list(struct cli_client *c, struct args *a)

@@ -213,7 +213,8 @@ const struct cli_command cli_keys_commands[] = {
              "on. The host can join again with new keys, even under the same name. This host needs "
              "the authority's key, or the capability `revoke`.\n"
              "The command first names the guests and primary copies of disks that are on the host. "
-             "If there are any, it asks at a terminal.",
+             "If there are any, or the host doesn't tell, it asks at a terminal, and needs `--yes` "
+             "elsewhere.",
      .options = revoke_options,
      .ask = do_revoke},
     {.name = "revocations",

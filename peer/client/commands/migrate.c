@@ -1,6 +1,7 @@
 /* `violin migrate`: moves one guest live, and shows how far it is. */
 #include <string.h>
 
+#include "peer/base/text.h"
 #include "peer/client/commands/env/file.h"
 #include "peer/client/commands/internal.h"
 #include "xen/hypervisor.h"
@@ -82,18 +83,19 @@ void cli_show_handover(void *arg, const msgpack_object *h, const msgpack_object 
 
 static int confirm_dropping(struct cli_client *c, const struct args *a)
 {
-    if (!a->drop_snapshots || !cli_may_ask(a))
+    char names[CLI_LOSS_MAX] = "";
+    msgpack_object r;
+    if (!a->drop_snapshots || a->yes)
         return CLI_OK;
 
-    const msgpack_object *all =
-        cli_get(cli_peek(c, "guest.snapshots", CLI_PARAM("guest", a->arg[0])), "snapshots");
-    if (!cli_length(all))
-        return CLI_OK;
+    int err = cli_call(c, "guest.snapshots", CLI_PARAM("guest", a->arg[0]), &r);
+    if (err)
+        return err;
 
-    fprintf(stderr, "This deletes these snapshots of %s:\n", a->arg[0]);
-    for (const msgpack_object *snapshot = NULL; cli_each(all, &snapshot);)
-        fprintf(stderr, "  %s\n", cli_text(snapshot, "name"));
-    return cli_confirm_or_go_on();
+    for (const msgpack_object *snapshot = NULL; cli_each(cli_get(&r, "snapshots"), &snapshot);)
+        vi_text_item(names, sizeof names, ", ", "%s", cli_text(snapshot, "name"));
+    return names[0] ? cli_confirm(a, "this deletes the snapshots of %s (%s)", a->arg[0], names)
+                    : CLI_OK;
 }
 
 int cli_migrate(struct cli_client *c, struct args *a)
@@ -104,8 +106,8 @@ int cli_migrate(struct cli_client *c, struct args *a)
     int err;
     if (a->max_pause && envfile_set(&f, "max-pause", a->max_pause, why, sizeof why))
         return cli_usage("%s", why);
-    if (confirm_dropping(c, a))
-        return CLI_FAILED;
+    if ((err = confirm_dropping(c, a)))
+        return err;
 
     const struct cli_param *p = CLI_PARAMS(
         P_TEXT("guest", a->arg[0]), P_FLAG("force", a->force), P_FLAG("salvage", a->salvage),

@@ -1,8 +1,7 @@
 /* What `violin revoke` says before it cuts a host off for good: the guests and true copies that go
- * with it. Only a person is asked. A script goes on, or a stolen host could stop it by lying. */
+ * with it. With `--yes`, nothing that a stolen host says can stop it. */
 #include <string.h>
 #include <strings.h>
-#include <unistd.h>
 
 #include "peer/client/commands/internal.h"
 
@@ -94,11 +93,8 @@ int cli_before_revoke(struct cli_client *c, const struct args *a)
 
     bool some = lives ? living_has_some(c, who, id) : absent_has_some(c, who);
     bool has_last_images = lives && cli_name_last_images(c, id, stderr) > 0;
-    if (!some && has_last_images && cli_may_ask(a)) /* scripts don't expect this question */
-        return cli_confirm_or_go_on();
-    if (!some || a->yes || a->json || !isatty(0) || !isatty(2))
+    if (!some && !has_last_images)
         return CLI_OK;
-
-    fprintf(stderr, "Revoke %s for good?", who);
-    return cli_confirm();
+    return cli_confirm(a, "this revokes %s for good, and the domain loses what only that host has",
+                       who);
 }

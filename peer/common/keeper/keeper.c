@@ -45,7 +45,7 @@ void keeper_new_start(struct kept_guest *g)
 
     g->starts++;
     g->turn.queued = false;
-    g->cleared = g->attended = false;
+    g->cleared = g->attended = g->vouched = false;
     g->edit_refusal[0] = '\0';
     g->alone = 0;
     if (!keeper_fails_over(g))
@@ -497,11 +497,18 @@ int keeper_order_start(struct keeper *k, struct kept_guest *g)
     g->is.want = WANT_RUN;
     g->is.boot = (struct vi_id){0}; /* so the next process goes on with it */
     keeper_new_start(g);
+    if (!g->ordered)
+        g->was_off = !g->starting;
     g->starting = g->ordered = g->attended = true;
     g->turn.queued = false;
     keeper_say(g, REASON_NONE, "");
     g->again = k->due = 0;
     return write_or_undo(k, g, &before);
+}
+
+void keeper_vouch(struct kept_guest *g)
+{
+    g->vouched = g->starting;
 }
 
 void keeper_fail_over(struct keeper *k, struct kept_guest *g)

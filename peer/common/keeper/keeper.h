@@ -149,6 +149,8 @@ struct kept_guest {
     bool unsaved, owner_unsaved; /* the store is behind, and the tick tries again */
     bool busy, wiped;
     bool ordered;  /* an operator waits for this start of a migrated guest */
+    bool was_off;  /* before that order, it wasn't waiting to be started anyway */
+    bool vouched;  /* for this start, an operator says that no silent host uses its shared disks */
     bool attended; /* a command has asked for this start, and is told if it fails */
     /* Why libxl has just refused its edit, so that it is built without; "": it hasn't. */
     char edit_refusal[GUEST_WHY];
@@ -218,6 +220,8 @@ int keeper_off(struct keeper *k, struct kept_guest *g);
 /* An operator wants a migrated guest to run. If that fails it is off again, and `why` has the
  * reason. VI_EINVAL: it has no description. */
 int keeper_order_start(struct keeper *k, struct kept_guest *g);
+/* The start that is under way doesn't wait for silent hosts that may use its shared disks. */
+void keeper_vouch(struct kept_guest *g);
 /* Makes one attempt to start a guest that the witnesses have given to this host. */
 void keeper_fail_over(struct keeper *k, struct kept_guest *g);
 /* It is about to be powered off, and is started when this process starts again: even if the host

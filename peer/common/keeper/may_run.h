@@ -27,7 +27,7 @@ struct run_facts {
     bool host_is_copy;            /* another machine has this host's keys, and is the original */
     enum run_elsewhere elsewhere; /* has another host a guest like it? */
     enum run_writers writers;
-    bool vouched; /* an operator has ordered this start, or its witnesses have agreed */
+    bool vouched; /* for silent hosts: by an operator's yes, or by its witnesses */
 };
 
 enum run_verdict {

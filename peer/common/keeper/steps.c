@@ -180,11 +180,22 @@ static void leave_to_other(const struct step *s, const struct guest_found *other
     }
 }
 
+/* An order without a yes leaves the guest as it was: off, or waiting for the silent host. */
+static void withdraw_order(const struct step *s)
+{
+    if (s->g->was_off)
+        (void)keeper_off(s->k, s->g);
+    else
+        s->g->ordered = s->g->attended = false;
+}
+
 /* It isn't started when the other guest ends, because that one may only reboot. */
 static void refuse_for_disk(const struct step *s, enum run_verdict verdict, const char *why)
 {
     keeper_say(s->g, run_verdict_reason(verdict), why);
     s->g->again = s->now + SILENT_AGAIN;
+    if (verdict == RUN_HOST_SILENT && s->g->ordered)
+        withdraw_order(s);
     if (verdict != RUN_OTHER_WRITER || is_made(s->g))
         return;
 
@@ -206,7 +217,9 @@ static bool may_run(const struct step *s)
     enum run_verdict verdict;
     h->facts(h->arg, &s->g->is, &f);
     f.host_shuts_down &= !s->view.here;
-    f.vouched |= s->g->ordered;
+    /* Witnesses only know that the guest itself runs nowhere else. That must do if nobody can be
+     * asked. */
+    f.vouched = s->g->vouched || (f.vouched && !s->g->attended);
     f.writers = s->view.here || !h->writers ? WRITERS_NONE : WRITERS_UNKNOWN;
     if (s->g->alone && s->now - s->g->alone < ALONE_MOST)
         f.elsewhere = ELSEWHERE_NO;

@@ -133,6 +133,8 @@ static void on_starting(struct operation *o, const struct operation_answer *a)
     /* The cancellation has asked it to power off, and it still runs for a moment. */
     if (o->cancelled && vi_field_is(status, "state", "stopping"))
         op_fail(o, VI_ECANCELED, "%s is stopping", op_text(a->is, "name"));
+    else if (starting && vi_field_is(status, "reason", "host-silent")) /* only a yes ends that */
+        op_fail(o, VI_ESTATE, "%s still waits: %s", op_text(a->is, "name"), why);
     else if ((starting || is_fenced || reboots || is_down_for_migration(a->is)) &&
              a->now < o->until)
         op_again(o, OP_SOON);

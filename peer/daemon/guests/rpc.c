@@ -455,7 +455,7 @@ void guests_do_reboot(struct daemon *d, struct rpc_call *call)
         on_asked_to_reboot(r, err, "");
 }
 
-static void start(struct daemon *d, struct rpc_call *call, const struct meant *m)
+static void start(struct daemon *d, struct rpc_call *call, const struct meant *m, bool vouches)
 {
     const struct env *e = m->kept ? visitor_granted_env(d, &m->kept->is.uuid, m->name) : NULL;
     char why[300] = "";
@@ -465,6 +465,8 @@ static void start(struct daemon *d, struct rpc_call *call, const struct meant *m
 
     if (is_made(m)) {
         want_of_made(d, call, m, WANT_RUN);
+        if (vouches)
+            keeper_vouch(m->kept);
         return;
     }
     if (!m->listed && !guests_takes_orders(d, call, m, JOB_START))
@@ -479,6 +481,8 @@ static void start(struct daemon *d, struct rpc_call *call, const struct meant *m
     }
 
     err = m->listed ? 0 : keeper_order_start(d->keeper, m->kept);
+    if (!err && !m->listed && vouches)
+        keeper_vouch(m->kept);
     if (err == VI_EINVAL)
         rpc_error(call, err, "Violin doesn't know what %s is made of: start it with `xl create`",
                   m->name);
@@ -490,16 +494,17 @@ static void start(struct daemon *d, struct rpc_call *call, const struct meant *m
 
 void guests_do_start(struct daemon *d, struct rpc_call *call)
 {
+    uint64_t yes = 0;
     struct meant m;
-    if (guests_find(d, call, &m))
-        start(d, call, &m);
+    if (rpc_param_uint(call, "yes", 1, &yes) && guests_find(d, call, &m))
+        start(d, call, &m, yes);
 }
 
 void guests_start(struct daemon *d, struct rpc_call *call, const struct vi_id *guest)
 {
     struct meant m;
     if (guests_find_by_id(d, call, guest, &m))
-        start(d, call, &m);
+        start(d, call, &m, false);
 }
 
 bool guests_forget(struct daemon *d, struct rpc_call *call, struct kept_guest *g)

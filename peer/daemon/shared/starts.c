@@ -49,7 +49,7 @@ static void on_answers(void *arg, const char *rival, const char *silent)
     else if (silent)
         snprintf(s->why, sizeof s->why,
                  "%s doesn't answer, and may use its shared disk. If you know that it doesn't, "
-                 "use `violin guest start %s`, or revoke it",
+                 "use `violin guest start %s --yes`, or revoke it",
                  silent, s->name);
     if (s->done)
         s->done(s->arg, s->answer, s->why);

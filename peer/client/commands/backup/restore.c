@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "peer/base/file.h"
+#include "peer/base/text.h"
 #include "peer/client/commands/backup/internal.h"
 #include "peer/client/commands/backup/reseed.h"
 
@@ -458,18 +459,16 @@ static const char *present_name(const struct restoring *s, char out[HV_NAME_MAX]
 
 static int confirm_replacing(const struct restoring *s)
 {
-    char name[HV_NAME_MAX];
+    char name[HV_NAME_MAX], disks[CLI_TEXT_MAX] = "";
 
-    if (!s->a->replace || s->a->check || !cli_may_ask(s->a))
+    if (!s->a->replace || s->a->check || s->a->yes)
         return CLI_OK;
 
-    fprintf(stderr, "This replaces these parts of %s with those of %s:\n  its configuration\n",
-            present_name(s, name), s->a->arg[0]);
     for (unsigned i = 0; i < s->m.disks.n; i++)
-        fprintf(stderr, "  its disk %s\n", manifest_vdev(&s->m, i));
-    if (s->m.disks.n)
-        fprintf(stderr, "Its present disks stay as stale copies.\n");
-    return cli_confirm_or_go_on();
+        vi_text_add(disks, sizeof disks, ", its disk %s", manifest_vdev(&s->m, i));
+    return cli_confirm(s->a, "this replaces parts of %s with those of %s (its configuration%s)%s",
+                       present_name(s, name), s->a->arg[0], disks,
+                       disks[0] ? ". Its present disks stay as stale copies" : "");
 }
 
 static int do_restore(struct cli_client *c, struct args *a)

@@ -73,12 +73,8 @@ static int confirm_repair(const struct args *a)
     if (strcmp(a->repair, "primary") != 0 && strcmp(a->repair, "standby") != 0)
         return cli_usage("`%s` is not a copy: name the wrong one, `primary` or `standby`",
                          a->repair);
-    if (!cli_may_ask(a))
-        return CLI_OK;
-
-    fprintf(stderr, "This overwrites the %s copy of %s where it differs from the other one.\n",
-            a->repair, a->arg[0]);
-    return cli_confirm_or_give_up();
+    return cli_confirm(a, "this overwrites the %s copy of %s where it differs from the other one",
+                       a->repair, a->arg[0]);
 }
 
 static int accept_disk(struct cli_client *c, const struct args *a)

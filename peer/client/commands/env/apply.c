@@ -294,17 +294,21 @@ static int fill_up(struct cli_client *c, const struct args *a, const struct envf
     return err;
 }
 
-/* The peer refuses guests that run, unless `--force` is given. */
+/* A yes wouldn't be enough for guests that run, so nobody is asked for one. */
 static int confirm_extra(const struct args *a, const struct envfile *f, const struct plan *n)
 {
-    if (!n->extra || a->force || n->needs_force || !cli_may_ask(a))
+    char names[CLI_LOSS_MAX] = "";
+    if (!n->extra || a->force)
         return CLI_OK;
+    if (n->needs_force && !a->yes)
+        return cli_fail("%s has more guests than the file says, and some run (%s): use `--force` "
+                        "to delete them with their disks",
+                        f->name, n->running);
 
-    fprintf(stderr, "The file has fewer guests, so this deletes these with their disks:\n");
     for (unsigned number = (unsigned)f->guests + 1; number <= GUESTS_MOST; number++)
         if (n->there[number])
-            fprintf(stderr, "  %s\n", n->name_of[number]);
-    return cli_confirm_or_go_on();
+            add_name(names, sizeof names, n->name_of[number]);
+    return cli_confirm(a, "the file has fewer guests, so this deletes all data of %s", names);
 }
 
 static int remove_extra(struct cli_client *c, const struct args *a, const struct envfile *f)
@@ -611,7 +615,8 @@ const struct cli_command cli_env_apply_commands[] = {
      .what = "Make an environment and its settings as a file describes them.",
      .text =
          "Makes the environment, or the guests that it lacks, and removes guests beyond the wanted "
-         "number; those that run or have an owner only with `--force`. The priority becomes what "
+         "number. That needs an answer or `--yes`, and `--force` if they run or have an owner. The "
+         "priority becomes what "
          "the file says. A guest that was made of something else is named and left as it is. So "
          "are the environment's shares, its head's host, and whether it is strict or spread. `-` "
          "is the standard input.\n"

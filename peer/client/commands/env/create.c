@@ -287,24 +287,34 @@ static void name_absent(struct cli_client *c, const char *env)
                     cli_text(h, "host"), env);
 }
 
-static int confirm_removal(struct cli_client *c, const char *env)
+/* A host that has just started may not know of other hosts' guests yet. So an environment for which
+ * Violin has made some never counts as empty. */
+static int confirm_removal(struct cli_client *c, const struct args *a)
 {
-    const msgpack_object *r = cli_peek(c, "guests.all", CLI_PARAM("env", env));
-    char names[8192] = "";
+    const char *env = a->arg[0];
+    char names[CLI_LOSS_MAX] = "", owner[CLI_TEXT_MAX] = "";
+    msgpack_object shown;
+    int err = cli_call(c, "env.show", CLI_PARAM("name", env), &shown);
+    if (err)
+        return err;
 
-    for (const msgpack_object *g = NULL; cli_each(cli_get(r, "guests"), &g);)
-        if (cli_text_is(g, "environment", env))
-            vi_text_add(names, sizeof names, "  %s on %s (%s)\n", cli_text(g, "name"),
-                        cli_text(g, "host"), cli_text(g, "state"));
-    bool is_empty = r && !names[0] && !cli_length(cli_get(r, "missing"));
-    if (is_empty || !(r = cli_peek(c, "env.show", CLI_PARAM("name", env))))
+    bool has_made = cli_is_true(&shown, "made");
+    if (cli_get(&shown, "grant.owner"))
+        snprintf(owner, sizeof owner, ", which belongs to %s,", cli_text(&shown, "grant.owner"));
+
+    const msgpack_object *all = cli_peek(c, "guests.all", CLI_PARAM("env", env));
+    for (const msgpack_object *g = NULL; cli_each(cli_get(all, "guests"), &g);)
+        vi_text_item(names, sizeof names, ", ", "%s on %s (%s)", cli_text(g, "name"),
+                     cli_text(g, "host"), cli_text(g, "state"));
+    if (!all || cli_length(cli_get(all, "missing")))
+        vi_text_item(names, sizeof names, ", ", "perhaps guests on hosts that don't answer");
+
+    if (!names[0] && !has_made)
         return CLI_OK;
-
-    if (cli_get(r, "grant.owner"))
-        fprintf(stderr, "%s belongs to %s.\n", env, cli_text(r, "grant.owner"));
-    fprintf(stderr, "This deletes the guests that Violin made for %s, with their disks.%s\n%s", env,
-            names[0] ? " It has these guests:" : "", names);
-    return cli_confirm_or_go_on();
+    return cli_confirm(a,
+                       "this deletes %s%s and the guests that Violin made for it, with their "
+                       "disks. It has %s",
+                       env, owner, names[0] ? names : "no known guests");
 }
 
 static int do_remove(struct cli_client *c, struct args *a)
@@ -315,8 +325,8 @@ static int do_remove(struct cli_client *c, struct args *a)
         return cli_fail("the guests of %s have snapshots, which go with their disks: add `--force`",
                         a->arg[0]);
     name_absent(c, a->arg[0]);
-    if (!a->force && cli_may_ask(a) && confirm_removal(c, a->arg[0]))
-        return CLI_FAILED;
+    if (!a->force && !a->yes && (err = confirm_removal(c, a)))
+        return err;
 
     err = by_name(c, a, "env.remove", "removed");
     if (!err && of_bridge && !a->json)
@@ -492,8 +502,8 @@ const struct cli_command cli_env_create_commands[] = {
      .text = "Guests that `xl create` made, or that were restored under a new name, are left "
              "alone: stop those first. Guests in another domain are removed there. After a "
              "recovery, only the originals are removed until somebody chooses.\n"
-             "The guests' disks are deleted. At a terminal, the command lists the guests and asks. "
-             "It goes on after ten seconds without an answer.",
+             "The guests' disks are deleted. Unless the environment is empty, the command lists "
+             "the guests and asks at a terminal, and needs `--yes` or `--force` elsewhere.",
      .options = remove_options,
      .ask = do_remove},
     {.name = "env jobs",

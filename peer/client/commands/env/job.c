@@ -155,6 +155,8 @@ int cli_run_job(struct cli_client *c, const struct args *a, const char *method,
     err = cli_await(c, a->json ? NULL : show_progress, last, job);
     if (isatty(2) && last[0])
         fprintf(stderr, "\r\033[K");
+    if (err == CLI_FAILED && cli_get(job, "surplus_id")) /* `env resize` asks about these guests */
+        return err;
     if (cli_ended(c, err) && lacks_a_host(job))
         mention_sleepers(c->path);
     return err;

@@ -103,7 +103,14 @@ static int do_protect(struct cli_client *c, struct args *a)
 static int do_unprotect(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    int err = cli_order(c, a, "env.unprotect",
+    int err = CLI_OK;
+
+    if (a->force)
+        err = cli_confirm(
+            a, "the guests of %s may run twice, unless the other hosts are gone for good",
+            a->arg[0]);
+    if (!err)
+        err = cli_order(c, a, "env.unprotect",
                         CLI_PARAMS(P_TEXT("name", a->arg[0]), P_NUMBER("force", a->force)), &r);
     if (err || a->json)
         return err;
@@ -135,6 +142,7 @@ static const struct cli_option unprotect_options[] = {
     CLI_FLAG("force", 'F', force,
              "Also let this host's guests run without asking their witnesses. Use it only if the "
              "other hosts are gone for good: if they are merely cut off, a guest runs twice."),
+    CLI_FLAG("yes", 'y', yes, "With `--force`, confirm that they are gone. Scripts need this."),
     {0}};
 
 const struct cli_command cli_env_protect_commands[] = {

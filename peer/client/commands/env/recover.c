@@ -42,20 +42,6 @@ static int choose(struct cli_client *c, const struct args *a)
     return err;
 }
 
-static int confirm_adoption(const struct args *a)
-{
-    if (a->yes)
-        return CLI_OK;
-    if (!cli_may_ask(a))
-        return cli_fail("this restarts the guests of %s, and they never go home again: add `--yes`",
-                        a->arg[0]);
-
-    fprintf(stderr,
-            "This restarts the guests of %s in this domain, and they never go home again.\n",
-            a->arg[0]);
-    return cli_confirm_or_give_up();
-}
-
 /* The guests that ran before an adoption. */
 struct runners {
     char (*uuid)[VI_UUID_TEXT];
@@ -152,7 +138,9 @@ static int adopt(struct cli_client *c, const struct args *a)
     if (a->force || a->check || a->guest || a->since || a->without)
         return cli_usage("`--adopt` takes no other options than `--name` and `--yes`");
 
-    int err = confirm_adoption(a);
+    int err = cli_confirm(
+        a, "this restarts the guests of %s in this domain, and they never go home again",
+        a->arg[0]);
     if (!err)
         err = list_runners(c, &ran);
     if (!err)

@@ -3,7 +3,6 @@
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "peer/base/err.h"
 #include "peer/client/commands/internal.h"
@@ -39,13 +38,8 @@ static int confirm(struct cli_client *c, const struct args *a)
     if (a->yes)
         return CLI_OK;
     warn_of_losses(cli_peek(c, "protection", CLI_PARAM("name", a->arg[0])));
-    if (!isatty(0))
-        return cli_usage("the guests of `%s` on %s would lose their memory, as in a power cut: add "
-                         "`--yes` to go on",
-                         a->arg[0], host);
-    fprintf(stderr, "The guests of %s on %s will lose their memory, as in a power cut. Go on?",
-            a->arg[0], host);
-    return cli_confirm();
+    return cli_confirm(a, "the guests of %s on %s will lose their memory, as in a power cut",
+                       a->arg[0], host);
 }
 
 static int begin(struct cli_client *c, const struct args *a, struct rehearsal *x)

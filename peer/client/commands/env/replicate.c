@@ -1,7 +1,7 @@
 /* `violin env replicate`, `env replicas` and `guest points`. */
 #include <string.h>
-#include <unistd.h>
 
+#include "peer/base/text.h"
 #include "peer/client/commands/env/choice.h"
 
 #define EVERY_MOST_DAYS 7
@@ -108,17 +108,15 @@ static const msgpack_object *only_env(const msgpack_object *r)
 static int confirm_deletion(const struct args *a, const msgpack_object *env, const char *count)
 {
     double points = cli_get_number(env, count, 0);
-
-    if (a->yes || points <= 0)
+    char each[CLI_LOSS_MAX] = "";
+    if (points <= 0)
         return CLI_OK;
-    if (!cli_may_ask(a))
-        return cli_fail("this deletes %.0f point(s) of %s: add `--yes`", points, a->arg[0]);
 
-    fprintf(stderr, "This deletes %.0f point(s) of %s:\n", points, a->arg[0]);
     for (const msgpack_object *g = NULL; cli_each(cli_get(env, "guests"), &g);)
         if (cli_get_number(g, count, 0) > 0)
-            fprintf(stderr, "  %.0f of %s\n", cli_get_number(g, count, 0), cli_text(g, "name"));
-    return cli_confirm_or_give_up();
+            vi_text_item(each, sizeof each, ", ", "%.0f of %s", cli_get_number(g, count, 0),
+                         cli_text(g, "name"));
+    return cli_confirm(a, "this deletes %.0f point(s) of %s (%s)", points, a->arg[0], each);
 }
 
 static int stop(struct cli_client *c, const struct args *a)
@@ -259,27 +257,9 @@ static int do_replicate(struct cli_client *c, struct args *a)
 
 /* ---- `guest points` ---- */
 
-static int confirm_point(const struct args *a)
-{
-    if (a->yes)
-        return CLI_OK;
-    if (!cli_may_ask(a))
-        return cli_fail("this deletes the point %s of %s: add `--yes`", a->remove, a->arg[0]);
-
-    fprintf(stderr, "This deletes the point %s of %s.\n", a->remove, a->arg[0]);
-    return cli_confirm_or_give_up();
-}
-
 static int remove_all_points(struct cli_client *c, const struct args *a)
 {
-    int err = CLI_OK;
-
-    if (!a->yes && !cli_may_ask(a))
-        return cli_fail("this deletes all points of the removed guest %s: add `--yes`", a->arg[0]);
-    if (!a->yes) {
-        fprintf(stderr, "This deletes all points of the removed guest %s.\n", a->arg[0]);
-        err = cli_confirm_or_give_up();
-    }
+    int err = cli_confirm(a, "this deletes all points of the removed guest %s", a->arg[0]);
 
     if (!err)
         err = cli_order(c, a, "guest.points.remove", CLI_PARAM("guest", a->arg[0]), NULL);
@@ -309,7 +289,7 @@ static int remove_point(struct cli_client *c, const struct args *a)
     if (!strcmp(a->remove, "latest"))
         return cli_usage("a round may replace `latest` at any moment: give the point's name");
 
-    int err = confirm_point(a);
+    int err = cli_confirm(a, "this deletes the point %s of %s", a->remove, a->arg[0]);
     if (!err)
         err = cli_order(c, a, "point.remove",
                         CLI_PARAMS(P_TEXT("guest", a->arg[0]), P_TEXT("point", a->remove)), NULL);

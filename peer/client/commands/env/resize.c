@@ -1,6 +1,4 @@
 /* `violin env resize`. The peer deletes nothing without `force`, and says what it would. */
-#include <unistd.h>
-
 #include "peer/client/commands/internal.h"
 
 /* surplus_id: of the guests whose deletion a person has confirmed, or "". */
@@ -25,10 +23,15 @@ static int do_resize(struct cli_client *c, struct args *a)
         return CLI_USAGE;
 
     int err = resize(c, a, guests, "", &job);
-    if (err && cli_get_text(&job, "surplus_id", surplus_id, sizeof surplus_id) && !a->json &&
-        isatty(STDIN_FILENO)) {
-        fprintf(stderr, "Delete %s?", cli_text(&job, "surplus"));
-        err = cli_confirm() ? CLI_FAILED : resize(c, a, guests, surplus_id, &job);
+    while (err && cli_get_text(&job, "surplus_id", surplus_id, sizeof surplus_id)) {
+        err = cli_confirm(a, "this deletes %s with their disks and any snapshots",
+                          cli_text(&job, "surplus"));
+        if (err)
+            break;
+
+        err = resize(c, a, guests, surplus_id, &job);
+        if (err && cli_get(&job, "surplus_id"))
+            fprintf(stderr, "Nothing is deleted yet, since the guests have changed meanwhile.\n");
     }
 
     if (!err)

@@ -131,22 +131,14 @@ static int set_replicas(struct cli_client *c, const struct envfile *f)
 
 /* ---- all ---- */
 
-static int confirm_deletion(const struct args *a, const struct envfile *f, unsigned points)
-{
-    if (!points || a->yes)
-        return CLI_OK;
-    if (!cli_may_ask(a))
-        return cli_fail("`replica-keep` deletes %u point(s) of %s: add `--yes`", points, f->name);
-
-    fprintf(stderr, "`replica-keep` deletes %u point(s) of %s.\n", points, f->name);
-    return cli_confirm_or_give_up();
-}
-
 int env_prepare_settings(struct cli_client *c, const struct args *a, const struct envfile *f,
                          const struct env_differences *d)
 {
-    int err = confirm_deletion(a, f, d->surplus_points);
+    int err = CLI_OK;
 
+    if (d->surplus_points)
+        err =
+            cli_confirm(a, "`replica-keep` deletes %u point(s) of %s", d->surplus_points, f->name);
     if (!err && env_differs_in(d, "lock") && !f->lock)
         err = call(c, "env.unlock", CLI_PARAM("name", f->name));
     return err;

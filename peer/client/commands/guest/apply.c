@@ -229,6 +229,39 @@ static int edit(struct cli_client *line, const struct args *a, struct wanted *w,
     return a->check ? CLI_OK : attach_disks(line, a, r);
 }
 
+/* ---- the question ---- */
+
+/* Whatever fails here is said when the file is applied. */
+static void note_dropped_disks(const struct cli_client *c, struct wanted *w,
+                               char list[CLI_LOSS_MAX])
+{
+    const char *guest = w->uuid[0] ? w->uuid : w->name;
+    struct cli_client line;
+    msgpack_object r;
+
+    w->config.method = "guest.edit";
+    w->config.guest = (struct cli_param)P_TEXT("guest", guest);
+    cli_client_to_guest(&line, c, guest);
+    line.silent = true;
+
+    if (!cli_call(&line, "guest.details", CLI_PARAM("guest", guest), &r) &&
+        !cli_config_check(&line, &w->config, &r))
+        w->config.may_drop_disks = cli_list_dropped_disks(&r, list);
+    cli_disconnect(&line);
+}
+
+/* A file doesn't know of `guest add-disk`. After a no, none of the files has been applied. */
+static int confirm_all(const struct cli_client *c, const struct args *a, struct wanted *all)
+{
+    char list[CLI_LOSS_MAX] = "";
+    if (a->yes || a->check)
+        return CLI_OK;
+
+    for (unsigned i = 0; i < a->n && !cli_is_overdue(c); i++)
+        note_dropped_disks(c, &all[i], list);
+    return cli_confirm_dropped_disks(a, list);
+}
+
 /* ---- the command ---- */
 
 static void print_text_field(const char *key, const char *text)
@@ -318,6 +351,8 @@ static int do_apply(struct cli_client *c, struct args *a)
     int err = all ? read_files(all, a) : cli_fail("out of memory");
 
     if (!err)
+        err = confirm_all(c, a, all);
+    if (!err)
         err = apply_all(c, a, all);
     free(all);
     return err;
@@ -326,6 +361,8 @@ static int do_apply(struct cli_client *c, struct args *a)
 static const struct cli_option options[] = {
     CLI_FLAG("check", 0, check, "Only say what would change, with old and new values."),
     CLI_FLAG("off", 0, off, "Don't start the guests that are created."),
+    CLI_FLAG("yes", 'y', yes,
+             "Don't ask before a guest loses a writable disk that its file lacks."),
     {0}};
 
 const struct cli_command cli_guest_apply_commands[] = {
@@ -342,6 +379,8 @@ const struct cli_command cli_guest_apply_commands[] = {
              "interface without `mac` keeps its address.\n"
              "No disk is deleted, and no guest is restarted or removed. The command says which "
              "guests have changes that wait for a start.\n"
+             "If a file lacks one of its guest's writable disks, the command first asks at a "
+             "terminal, and needs `--yes` elsewhere.\n"
              "If one file has a mistake in its syntax, nothing changes. Any other refusal concerns "
              "only that guest. `-` is the standard input.",
      .options = options,

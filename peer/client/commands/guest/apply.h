@@ -14,4 +14,10 @@ extern const struct cli_command cli_guest_apply_commands[];
 int cli_apply_edit(struct cli_client *c, const struct args *a, struct cli_guest_config *g,
                    msgpack_object *r);
 
+/* Adds the writable disks that an answer of `guest.edit` detaches to the list. False: there are
+ * none. */
+bool cli_list_dropped_disks(const msgpack_object *r, char list[CLI_LOSS_MAX]);
+/* As cli_confirm() for such a list, which may be empty. */
+int cli_confirm_dropped_disks(const struct args *a, const char *list);
+
 #endif

@@ -97,12 +97,45 @@ static bool has_work(const msgpack_object *r)
     return differs || cli_get(r, "needs") || cli_is_true(r, "new_paths");
 }
 
+bool cli_list_dropped_disks(const msgpack_object *r, char list[CLI_LOSS_MAX])
+{
+    bool has_any = false;
+
+    for (const msgpack_object *k = NULL; cli_each(cli_get(r, "detached"), &k);)
+        if (cli_is_true(k, "writable")) {
+            vi_text_item(list, CLI_LOSS_MAX, ", ", "%s from %s", cli_text(k, "name"),
+                         cli_text(r, "name"));
+            has_any = true;
+        }
+    return has_any;
+}
+
+int cli_confirm_dropped_disks(const struct args *a, const char *list)
+{
+    return list[0]
+               ? cli_confirm(a,
+                             "this takes away disks that the files lack (%s), and keeps their data",
+                             list)
+               : CLI_OK;
+}
+
+/* The guest may have got a disk since the command's first question, or its host was busy then. */
+static int confirm_late(const struct args *a, const struct cli_guest_config *g,
+                        const msgpack_object *r)
+{
+    char list[CLI_LOSS_MAX] = "";
+
+    if (!a->check && !g->may_drop_disks)
+        (void)cli_list_dropped_disks(r, list);
+    return cli_confirm_dropped_disks(a, list);
+}
+
 int cli_apply_edit(struct cli_client *c, const struct args *a, struct cli_guest_config *g,
                    msgpack_object *r)
 {
     struct bringing b = {.a = a, .g = g};
     int err = cli_config_check(c, g, r);
-    if (err)
+    if (err || (err = confirm_late(a, g, r)))
         return err;
 
     cli_client_beside(&b.here, c, "");

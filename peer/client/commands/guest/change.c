@@ -180,17 +180,9 @@ static void read_removal(const struct args *a, const msgpack_object *r, struct r
 
 static int confirm_removal(const struct args *a, const struct removal *what)
 {
-    if (!cli_may_ask(a) && what->gone[0] && !a->yes)
-        return cli_fail("this removes %s and all data of %s: add `--yes`", a->arg[0], what->gone);
-    if (!cli_may_ask(a))
-        return CLI_OK;
-
-    if (!what->gone[0]) {
-        fprintf(stderr, "This deletes the configuration of %s, but no disk.\n", a->arg[0]);
-        return cli_confirm_or_go_on();
-    }
-    fprintf(stderr, "This deletes %s and all data of %s.\n", a->arg[0], what->gone);
-    return cli_confirm_or_give_up();
+    if (!what->gone[0])
+        return cli_confirm(a, "this deletes the configuration of %s, but no disk", a->arg[0]);
+    return cli_confirm(a, "this removes %s and all data of %s", a->arg[0], what->gone);
 }
 
 int cli_guest_remove(struct cli_client *c, struct args *a)
@@ -224,5 +216,5 @@ int cli_guest_remove(struct cli_client *c, struct args *a)
 const struct cli_option cli_guest_remove_options[] = {
     CLI_FLAG("disks", 0, disks,
              "Remove its other writable disks, too. An adopted volume or file keeps its contents."),
-    CLI_FLAG("yes", 'y', yes, "Confirm that the data of its disks is lost."),
+    CLI_FLAG("yes", 'y', yes, "Confirm that its configuration and the data of its disks are lost."),
     {0}};

@@ -189,7 +189,7 @@ static int call(struct cli_client *c, const struct args *a, const struct cli_gue
                              P_TEXT_IF(images[0], "imports", images), P_FLAG("check", a->check),
                              P_FLAG("ignore_seed", g->ignores_seed)),
                   r);
-    if (!err || !c->code || (g->is_repeated && cli_guest_has_left(c)))
+    if (!err || !c->code || c->silent || (g->is_repeated && cli_guest_has_left(c)))
         return err;
 
     if (!strncmp(strcpy(reason, c->error), "line ", strlen("line ")))

@@ -27,6 +27,7 @@ struct cli_guest_config {
     const char *source;   /* how errors name the text */
     char text[XL_FILE_SIZE];
     bool ignores_seed;
+    bool may_drop_disks; /* for `guest apply`: somebody has said yes to that */
     const char *imports; /* lines of "HASH PATH" for files that were read already; may be NULL */
     bool is_repeated;    /* The caller tries again if the guest has left, so that isn't printed. */
 };

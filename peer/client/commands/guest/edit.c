@@ -164,11 +164,7 @@ static int run_editor(const char *path)
 
 static bool wants_to_correct(const struct editing *e)
 {
-    if (!cli_may_ask(e->a) || e->c->code == VI_EEXPIRED)
-        return false;
-
-    fprintf(stderr, "Edit it again?");
-    return cli_confirm() == CLI_OK;
+    return e->c->code != VI_EEXPIRED && cli_wants(e->a, "Edit it again?");
 }
 
 /* A text that is refused stays in its file, so that no work is lost. */

@@ -48,10 +48,11 @@ static void show_starting(void *arg, const msgpack_object *r, const msgpack_obje
     fprintf(stderr, "%s waits: %s\n", cli_text(operation, "subject"), s->why);
 }
 
+/* vouches: for hosts that don't answer. Another command's `--yes` doesn't mean that. */
 static int begin_start(struct cli_client *c, const struct args *a, const char *name,
-                       enum cli_start where, msgpack_object *r)
+                       enum cli_start where, bool vouches, msgpack_object *r)
 {
-    const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", name), P_FLAG("yes", a->yes),
+    const struct cli_param *p = CLI_PARAMS(P_TEXT("guest", name), P_FLAG("yes", vouches),
                                            P_FLAG("anywhere", where != CLI_START_HERE),
                                            P_FLAG("new", where == CLI_START_BEST));
     int err = cli_begin(c, "guest.start", p, r);
@@ -73,7 +74,7 @@ static int await_start(struct cli_client *c, const struct args *a, msgpack_objec
 int cli_start_guest(struct cli_client *c, const struct args *a, const char *name,
                     enum cli_start where, msgpack_object *r)
 {
-    int err = begin_start(c, a, name, where, r);
+    int err = begin_start(c, a, name, where, false, r);
 
     return err ? err : await_start(c, a, r);
 }
@@ -81,7 +82,8 @@ int cli_start_guest(struct cli_client *c, const struct args *a, const char *name
 static int do_start(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    int err = begin_start(c, a, a->arg[0], a->here ? CLI_START_HERE : CLI_START_ANYWHERE, &r);
+    int err =
+        begin_start(c, a, a->arg[0], a->here ? CLI_START_HERE : CLI_START_ANYWHERE, a->yes, &r);
     if (err)
         return err;
 
@@ -134,13 +136,9 @@ static int do_reboot(struct cli_client *c, struct args *a)
 static int do_forget(struct cli_client *c, struct args *a)
 {
     msgpack_object r;
-    int err;
-
-    if (cli_may_ask(a)) {
-        fprintf(stderr, "This deletes the configuration of %s, but no disk.\n", a->arg[0]);
-        if (cli_confirm_or_go_on())
-            return CLI_FAILED;
-    }
+    int err = cli_confirm(a, "this deletes the configuration of %s, but no disk", a->arg[0]);
+    if (err)
+        return err;
 
     if ((err = cli_call(c, "guest.forget", CLI_PARAM("guest", a->arg[0]), &r)))
         return err;
@@ -169,7 +167,8 @@ static const struct cli_option file_options[] = {
 
 static const struct cli_option start_options[] = {
     CLI_FLAG("yes", 'y', yes,
-             "Confirm that the guest's host is off for good, and start the guest from the copy "
+             "Confirm that no silent host uses the guest's shared disks. On a standby, confirm "
+             "that the guest's host is off for good, and start the guest from the copy "
              "here even if that lacks writes. They are lost then."),
     CLI_FLAG("here", 0, here,
              "Start it only on the host that has it, and wait for capacity there."),
@@ -219,7 +218,8 @@ const struct cli_command cli_guest_commands[] = {
              "If no host has capacity, it stays `starting`, and the command waits for three "
              "minutes. `violin guest stop` ends that.\n"
              "The other hosts are asked first whether they have a guest of its name, or one with a "
-             "shared disk of it. One that doesn't answer isn't waited for.\n"
+             "shared disk of it. If one doesn't answer, a guest with a writable shared disk needs "
+             "`--yes`.\n"
              "A protected guest whose host is absent is started on its standby: use the command on "
              "the host whose `violin status` names it.",
      .options = start_options,
@@ -284,8 +284,8 @@ const struct cli_command cli_guest_commands[] = {
      .args = "GUEST",
      .what = "Remove a guest that is off, and its disks.",
      .text = "The disks that Violin has made with the guest are removed. Its other disks stay, and "
-             "are named. So do all disks of a guest that was restored under a new name. If a disk "
-             "is to be removed, the command asks at a terminal, and needs `--yes` elsewhere.",
+             "are named. So do all disks of a guest that was restored under a new name. The "
+             "command asks at a terminal, and needs `--yes` elsewhere.",
      .options = cli_guest_remove_options,
      .ask = cli_guest_remove},
     {.name = "guest forget",

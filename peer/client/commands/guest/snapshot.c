@@ -1,7 +1,6 @@
 /* `snapshot`, `snapshots` and `rollback`, of `violin guest` and of `violin env`. */
 #include <string.h>
 #include <time.h>
-#include <unistd.h>
 
 #include "peer/client/commands/internal.h"
 #include "xen/disks/snap.h"
@@ -89,11 +88,8 @@ static int do_snapshot(struct cli_client *c, struct args *a)
 
     if (a->remove && a->arg[1])
         return cli_usage("give either a new snapshot's name or `--remove NAME`");
-    if (a->remove && cli_may_ask(a)) {
-        fprintf(stderr, "This deletes the snapshot %s of %s.\n", a->remove, a->arg[0]);
-        if (cli_confirm_or_go_on())
-            return CLI_FAILED;
-    }
+    if (a->remove && cli_confirm(a, "this deletes the snapshot %s of %s", a->remove, a->arg[0]))
+        return CLI_FAILED;
     if (!a->remove && !a->json)
         warn_of_long_wait(c, a);
 
@@ -154,11 +150,8 @@ static int confirm_rollback(struct cli_client *c, const struct args *a)
 
     if (err)
         return err;
-    if (a->json || !isatty(STDIN_FILENO))
-        return cli_fail("this discards all that %s has written since %s: add `--yes`", a->arg[0],
-                        date_of(&r, date));
-    fprintf(stderr, "Discard all that %s has written since %s?", a->arg[0], date_of(&r, date));
-    return cli_confirm();
+    return cli_confirm(a, "this discards all that %s has written since %s", a->arg[0],
+                       date_of(&r, date));
 }
 
 static int do_rollback(struct cli_client *c, struct args *a)

@@ -188,6 +188,12 @@ static int reboot_all(struct shell *s)
     return n ? err : cli_fail("no guest of %s runs: use `start`", s->env);
 }
 
+static int confirm(const struct shell *s, const char *loss, const char *guests)
+{
+    return cli_confirm(&(struct args){.yes = s->line.yes, .json = s->line.json},
+                       "this deletes %s of %s", loss, guests);
+}
+
 /* confirmed: the id of the guests whose deletion the owner has agreed to, or "". */
 static int resize(struct shell *s, const char *confirmed)
 {
@@ -204,27 +210,11 @@ static int resize(struct shell *s, const char *confirmed)
     }
     if (confirmed[0])
         fprintf(stderr, "Nothing is deleted yet, since the nodes have changed meanwhile.\n");
-    if (s->line.json || !isatty(STDIN_FILENO)) {
-        snprintf(outcome, sizeof outcome, "that would delete %s, with the disks: add `--yes`",
-                 cli_text(&s->answer, "surplus"));
-        return cli_fail_with(VI_ESTATE, outcome);
-    }
-    fprintf(stderr, "Delete %s, with the disks?", cli_text(&s->answer, "surplus"));
-    return cli_confirm() ? CLI_FAILED : resize(s, surplus_id);
+    err = confirm(s, "all data", cli_text(&s->answer, "surplus"));
+    return err ? err : resize(s, surplus_id);
 }
 
 /* ---- what a grant may allow beside that ---- */
-
-static int confirm(const struct shell *s, const char *loss)
-{
-    if (s->line.yes)
-        return CLI_OK;
-    if (s->line.json || !isatty(STDIN_FILENO))
-        return cli_fail("this deletes %s of %s: add `--yes`", loss, s->guest);
-
-    fprintf(stderr, "Delete %s of %s?", loss, s->guest);
-    return cli_confirm();
-}
 
 /* 0: it is no node. */
 static unsigned node_number(const struct shell *s, const char *name)
@@ -260,7 +250,7 @@ static int rebuild(struct shell *s)
                    CLI_PARAMS(P_TEXT("guest", s->guest), P_NUMBER("check", 1)), &s->answer);
     if (err)
         return cli_ended(s->c, err);
-    if (confirm(s, "the disks and snapshots"))
+    if (confirm(s, "the disks and snapshots", s->guest))
         return CLI_FAILED;
 
     err = operate(s, "guest.stop", CLI_PARAMS(P_TEXT("guest", s->guest), P_NUMBER("force", 1)));
@@ -294,7 +284,7 @@ static int use_snapshot(struct shell *s)
 
     if (!rolls_back && !s->line.remove)
         return conclude(s, operate(s, "guest.snapshot", p), "has the snapshot");
-    if (confirm(s, rolls_back ? "all writes since that snapshot" : "that snapshot"))
+    if (confirm(s, rolls_back ? "all writes since that snapshot" : "that snapshot", s->guest))
         return CLI_FAILED;
     if (rolls_back)
         return conclude(s, operate(s, "guest.rollback", p), "is rolled back: use `start`");
