@@ -161,7 +161,7 @@ class Bulk:
 
     def image(self):
         self.h2.violin("image", "fetch", self.hash, timeout=600)
-        self.h2.violin("image", "remove", self.hash)
+        self.h2.violin("image", "remove", self.hash, "--yes")
 
     def idle(self):
         time.sleep(3)

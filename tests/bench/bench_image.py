@@ -62,7 +62,7 @@ def main():
                 if n > 1:
                     shares.append({k: round(v / MIB, 1) for k, v in sorted(by.items())})
             for h in lab.hosts[1:]:
-                h.violin("image", "remove", image)
+                h.violin("image", "remove", image, "--yes")
             print(f"round {r + 1}: " + ", ".join(f"{c} {t[-1]:.2f} s" for c, t in cases.items()), flush=True)
     for c, seconds in cases.items():
         report.add(f"{SIZE} MiB", c, "throughput", "MiB/s", [SIZE / s for s in seconds])

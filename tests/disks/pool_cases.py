@@ -564,7 +564,7 @@ def the_commands():
     assert "`disk-pool` has room" in violin("disk grow web 1G", False) and "reserved: 16" in violin("disk list")
     disk, = json.loads(violin("disk list --json"))["disks"]
     assert disk["used"] == MIB and kib_of("january", disk["volume"]) == 1024
-    assert "--force" in violin("disk remove web", False)
+    assert "--yes" in violin("disk remove web", False)
     violin("disk remove web --force")
     assert not volumes(0)
 

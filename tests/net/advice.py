@@ -50,10 +50,10 @@ class Advice:
     def set(self, begins, on=None):
         configure(on or self.h, self.quoted(begins))
 
-    def run(self, begins, on=None, **blanks):
-        """The command that begins so, with words for its blanks. The lab stands in for systemd."""
+    def run(self, begins, *more, on=None, **blanks):
+        """The command that begins so, with words for its blanks, and more at its end. The lab stands in for systemd."""
         h = on or self.h
-        words = [blanks.get(w, w) for w in shlex.split(self.quoted(begins))]
+        words = [blanks.get(w, w) for w in shlex.split(self.quoted(begins))] + list(more)
         if words[0] == "violin":
             return h.violin(*words[1:], timeout=240).stdout
         if words[0] != "systemctl":

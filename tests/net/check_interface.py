@@ -228,11 +228,18 @@ def options_of(command):
     return {o for o in options if o[1] not in ("help", "usage")}, verbs
 
 
+def needs_yes_now(words):
+    """The old program did these without a question, and lacks that option."""
+    return words[:2] == ["image", "remove"] or words[:3] == ["env", "remove", "e"]
+
+
 def call(host, words):
     """Its exit status and what it prints."""
     there = new if host is old else old
     values = {"CARD": cards[there], "THERE": there.name}
     words = [values.get(w, w.replace("DIR/", host.dir + "/")) for w in words]
+    if host is new and needs_yes_now(words):
+        words.append("--yes")
     follows = words[0] == "monitor" or words[0] == "events" and {"--follow", "-f"} & set(words)
     try:
         r = host.violin(*words, check=False, timeout=3 if follows else 120)

@@ -159,8 +159,8 @@ def an_empty_environment_is_removed():
         g.order("guest remove {name} --yes")
         wait_for("no host takes part", lambda: not g.other.json("env", "show", g.env)["hosts"], 120)
         with restore(g, option="", outcome=misses_it):
-            assert "is being restored" in error_of(g.begin("env remove {env} --json"))["message"]
-            g.order("env remove {env}", g.other)
+            assert "is being restored" in error_of(g.begin("env remove {env} --yes --json"))["message"]
+            g.order("env remove {env} --yes", g.other)
             wait_for("its host knows that", lambda: not g.call("env.list"))
         wait_for("no disk is left", lambda: not g.call("disk.list")["disks"])
 

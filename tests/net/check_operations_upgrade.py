@@ -126,7 +126,7 @@ def snapshots_are_lost_only_by_order():
         assert lab.where("job-1") == [earth] and earth.json("guest", "snapshots", "job-1")["snapshots"]
 
         earth.violin("undrain")
-        earth.violin("migrate", "job-1", old.name, "--drop-snapshots")
+        earth.violin("migrate", "job-1", old.name, "--drop-snapshots", "--yes")
         assert lab.where("job-1") == [old]
 
 

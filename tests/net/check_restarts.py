@@ -37,7 +37,7 @@ def backups_and_restores_say_why():
         archive = Path(path).read_bytes()
         for victim in s.h1, s.h2:
             earlier = s.operations()
-            backup, restore = s.spawn("guest backup live-1 -"), s.spawn("guest restore - --replace")
+            backup, restore = s.spawn("guest backup live-1 -"), s.spawn("guest restore - --replace --yes")
             backup.stdout.read(MIB // 2)
             restore.stdin.write(archive[:8 * MIB])
             victim.stop(seconds=90)
@@ -49,7 +49,7 @@ def backups_and_restores_say_why():
             ended = [o["state"] for i, o in s.operations().items() if i not in earlier and o["kind"] != "image.fetch"]
             assert ended == ["failed"] * 2, ended
             s.lab.wait_members(3)
-            s.h1.order("guest", "restore", path, "--replace")
+            s.h1.order("guest", "restore", path, "--replace", "--yes")
 
 
 @test

@@ -160,7 +160,7 @@ def archives_are_restored():
     for name in *CLUSTER, "mail":
         order(f"guest restore {name}.tar --check")
         order(f"guest stop {name}")
-        order(f"guest restore {name}.tar --replace")
+        order(f"guest restore {name}.tar --replace --yes")
         order(f"guest start {name}")
     assert all(contents(name) == saved[name] for name in CLUSTER)
     assert [g["environment"] for g in h1.json("guests") if g["name"] == "mail"] == ["office"]

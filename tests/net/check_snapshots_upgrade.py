@@ -127,7 +127,7 @@ def both_are_upgraded():
     upgrade(h2)
     for name in "old", "mixed":
         roll_back(name, h2)
-        order(f"env snapshot shop --remove {name}")
+        order(f"env snapshot shop --remove {name} --yes")
     assert not h1.json("env", "snapshots", "shop")["snapshots"]
 
     for guest in GUESTS:

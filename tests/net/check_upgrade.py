@@ -52,7 +52,7 @@ def with_many_disks():
     lab.guest(new, "many", bridge=env["bridge"], memory=64, maxmem=64, used=16, disk="d0 disk=d1 disk=d2 disk=d3")
     move("many", new, old)
     for i in range(4):  # the release before may wait in vain for the hashes of so small an old copy
-        new.order("disk", "remove", f"d{i}")
+        new.order("disk", "remove", f"d{i}", "--yes")
     move("many", old, new)
     new.order("disk", "attach", "d4", "many")
     r = new.violin("migrate", "many", old.name, check=False, timeout=120)

@@ -20,12 +20,12 @@ LASTING = [name for number, name, _ in ROWS if number]
 TABLE = {name: dict(zip(LASTING, signs.replace("|", "").split())) for _, name, signs in ROWS}
 
 COMMANDS = {
-    "migrate": "migrate {name} {other.name} --drop-snapshots",
+    "migrate": "migrate {name} {other.name} --drop-snapshots --yes",
     "env.move": "env move {env} away",
     "guest.backup": "guest backup {name} {archive}.2 --force",
-    "guest.restore": "guest restore {archive} --replace",
+    "guest.restore": "guest restore {archive} --replace --yes",
     "guest.snapshot": "guest snapshot {name} new",
-    "guest.snapshot.remove": "guest snapshot {name} --remove old",
+    "guest.snapshot.remove": "guest snapshot {name} --remove old --yes",
     "guest.rollback": "guest rollback {name} old --yes --force",
     "disk.grow": "disk grow {name}-xvda 8M",
     "disk.move": "disk move {name}-xvda",
@@ -232,7 +232,7 @@ def backup(g):
 
 
 @contextlib.contextmanager
-def restore(g, option="--replace", outcome=succeeds):
+def restore(g, option="--replace --yes", outcome=succeeds):
     command, archive = g.begin(f"guest restore - {option} --json"), Path(g.archive).read_bytes()
     command.stdin.write(archive[:3 * MIB])  # more than its buffers hold, so the host is writing
     yield

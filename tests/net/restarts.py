@@ -42,7 +42,7 @@ HELD = {  # these wait for the agent of host2
                lambda s: call(s.h2.socket, "guest.show", {"guest": "set-1"})["boot_mib"] == 96),
     # Without --json it first asks the frozen agent how long guests will wait, and so begins no operation.
     "snapshot": Row("env snapshot @ --json", lambda s: s.snapshots("snapshot") == 1),
-    "prune": Row("env snapshot @ --remove one", lambda s: not s.snapshots("prune"), [SNAPSHOT]),
+    "prune": Row("env snapshot @ --remove one --yes", lambda s: not s.snapshots("prune"), [SNAPSHOT]),
     "rollback": Row("env rollback @ one --yes", lambda s: "rolled back" in s.h2.violin("history").stdout,
                     [SNAPSHOT, STOP]),
     "disk": Row(SPARE, lambda s: s.disk("disk")),

@@ -159,7 +159,7 @@ def changes_need_operate():
 
     earth.violin("delegate", clerk.name, "operate")
     wait_for("venus knows the right", lambda: "has no file" in fails(clerk, "guest", "file", "job-1"))
-    earth.violin("image", "remove", "vmlinuz")
+    earth.violin("image", "remove", "vmlinuz", "--yes")
     clerk.violin("guest", "backup", "job-1", archive)
     with tarfile.open(archive) as tar:
         assert {len("a kernel"), 4 << 20} <= {m.size for m in tar}, tar.getnames()

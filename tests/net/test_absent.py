@@ -39,10 +39,10 @@ def a_host_has_missed_a_guest():
     wait_for("host2 has the guest", lambda: h2.json("env", "list")[0]["guests"])
 
     h1.start()
-    assert "have guests of shop" in fails(h1, "env", "remove", "shop")
+    assert "have guests of shop" in fails(h1, "env", "remove", "shop", "--yes")
 
     h2.sim("destroy till")
-    wait_for("it is removed", lambda: not h1.violin("env", "remove", "shop", check=False).returncode, 120)
+    wait_for("it is removed", lambda: not h1.violin("env", "remove", "shop", "--yes", check=False).returncode, 120)
     for h in lab.hosts:
         wait_for("it is gone", lambda: not h.json("env", "list"))
     lab.wait_members(3)
@@ -156,7 +156,7 @@ def a_host_is_gone_for_good():
     is_gone(h2)
     advice = fails(h1, "env", "apply", FILE).split("`")[1].split()
     assert advice[:2] == ["violin", "revoke"], advice
-    said = h1.violin(*advice[1:]).stderr
+    said = h1.violin(*advice[1:], "--yes").stderr
     assert "may have guests and their only disks" in said and "of the environment web" in said, said
     h1.violin("env", "apply", FILE)
     assert sorted(kept(h1)) == ["web-1", "web-2", "web-3"]

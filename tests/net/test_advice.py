@@ -246,7 +246,7 @@ def a_host_with_guests_is_absent():
         a.run("systemctl start", on=h3)
     h3.stop()
     with Advice(h1, "absent", "host3") as a:
-        a.run("violin revoke")
+        a.run("violin revoke", "--yes")
 
 
 part("two", lab.form, all_there)
@@ -257,7 +257,7 @@ def a_guest_that_could_not_be_protected():
     """its absent host is named, though its environment is protected"""
     guest(h2, "exposed")
     h3.stop()
-    h1.violin("revoke", h3.name)
+    h1.violin("revoke", h3.name, "--yes")
     h1.violin("env", "protect", "of-exposed", timeout=120)
     wait_for("its host warns", lambda: "waits for three hosts" in str(h2.status()["warnings"]), 120)
     stays("the others hear of it", h2.status, 5)
@@ -288,7 +288,7 @@ def decide(h, name, gone):
                  lambda: gone.name not in [m["name"] for m in h.json("members") if m["state"] in ("alive", "suspect")],
                  120)
         (line,) = [x for x in a.run("violin handover list").splitlines() if f" {name} " in x]
-        a.run("violin handover resolve", ID=line.split()[0])
+        a.run("violin handover resolve", "--yes", ID=line.split()[0])
     wait_for("it runs", lambda: name in running_on(h))
 
 
@@ -378,7 +378,7 @@ def too_many_environments():
     with Advice(h2, "federation") as a:
         a.says("removes environments")
         for name in names:
-            h1.violin("env", "remove", name)
+            h1.violin("env", "remove", name, "--yes")
 
 
 with lab:

@@ -300,11 +300,11 @@ def images_are_listed_and_removed_on_all_hosts():
     assert names() == {"host1": ["kernel"], "host2": ["kernel"], "host3": []}
     assert "host3:\nno images" in h2.violin("image", "list", "--all").stdout
 
-    r = h2.violin("image", "remove", "kernel", "--all", check=False)
+    r = h2.violin("image", "remove", "kernel", "--yes", "--all", check=False)
     assert r.returncode == 1 and r.stdout == "kernel is removed from host2\n" and "violin: host1: " in r.stderr, r
-    assert h3.violin("image", "remove", "kernel", "--all").stdout == "kernel is removed from host1\n"
+    assert h3.violin("image", "remove", "kernel", "--yes", "--all").stdout == "kernel is removed from host1\n"
     assert not any(names().values())
-    assert "no host has" in h3.violin("image", "remove", "kernel", "--all", check=False).stderr
+    assert "no host has" in h3.violin("image", "remove", "kernel", "--yes", "--all", check=False).stderr
 
 
 @test

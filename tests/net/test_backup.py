@@ -360,7 +360,7 @@ def a_guest_that_violin_made():
 
     for h in MEMBERS:
         wait_for("the environment has gone", lambda h=h: "made" not in [e["name"] for e in h.json("env", "list")])
-        h.violin("image", "remove", "vmlinuz", check=False)  # not every host has it
+        h.violin("image", "remove", "vmlinuz", "--yes", check=False)  # not every host has it
         wait_for("the kernel is removed", lambda h=h: len(kernel) not in [i["size"] for i in h.json("image", "list")])
     assert "no environment `made`" in fails(h3, "guest", "restore", path)
     h3.violin("guest", "restore", path, "host2", "--env", "shop")
@@ -390,7 +390,7 @@ def a_protected_guest():
     assert holds(owner) and "has the original" in fails(h3, "guest", "restore", TAR)
 
     h3.violin("guest", "stop", "web", "--force", timeout=240)
-    h3.violin("guest", "forget", "web")
+    h3.violin("guest", "forget", "web", "--yes")
     h3.violin("guest", "restore", TAR)
     h3.violin("guest", "start", "web", timeout=240)
     wait_for("it is protected", lambda: holds(h3), 180)
@@ -399,7 +399,7 @@ def a_protected_guest():
     names = [name for name, d in disks(h3).items() if d.get("guest") == "web"]
     wait_for("it has written", lambda: bytes_of(h3, names[0]) not in saved)
     h3.violin("guest", "stop", "web", "--force", timeout=240)
-    names = h1.json("guest", "restore", TAR, "--replace")["disks"]
+    names = h1.json("guest", "restore", TAR, "--replace", "--yes")["disks"]
     h3.violin("guest", "start", "web", timeout=240)
     wait_for("the replaced guest is protected", lambda: holds(h3), 180)
     for name, data in zip(names, saved):
@@ -427,7 +427,7 @@ def its_host_is_away():
     assert "host2 is absent, and may have" in fails(h3, "guest", "restore", TAR)
     h3.violin("guest", "restore", TAR, "--name", "other")
 
-    h1.violin("revoke", "host2")
+    h1.violin("revoke", "host2", "--yes")
     wait_for("host3 knows that", lambda: h3.json("revocations"))
     h3.order("guest", "restore", TAR)
     h1.violin("guest", "start", "web", timeout=180)

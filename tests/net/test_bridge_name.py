@@ -36,7 +36,7 @@ def the_advice_works():
     """made anew, theirs has another bridge"""
     with Advice(here, "guest", "same bridge name") as a:
         a.says("Remove this environment and create it again")
-        there.violin("env", "remove", THEIRS)
+        there.violin("env", "remove", THEIRS, "--yes")
         there.violin("env", "create", THEIRS)
         there.violin("env", "allow", THEIRS, "here")
     wait_for("both are known", lambda: len(here.json("env", "list")) == 2, 90)

@@ -27,7 +27,7 @@ def lan(host, env="office"):
 
 def remove(host, env):
     wait_for("no other host needs its LAN", lambda: not lan(host, env).get("needed"), 120)
-    host.violin("env", "remove", env)
+    host.violin("env", "remove", env, "--yes")
 
 
 def becomes(host, state, env="office"):
@@ -121,7 +121,7 @@ def host_without_the_lan():
     both_ways(mail, MAIL)
     wait_for("its carrier names it", lambda: lan(carrier(h4))["carries_for"] == ["host4"], 30)
     no_frame_twice()
-    r = h1.violin("env", "remove", "office", check=False)
+    r = h1.violin("env", "remove", "office", "--yes", check=False)
     assert r.returncode == 1 and "would lose their LAN" in r.stderr, r.stderr
 
 

@@ -113,7 +113,7 @@ def protected():
     silence(f"{lab.prefix}g-mail")
     for name in ("office", "lonely"):
         h1.violin("env", "protect", name, "--wait", timeout=180)
-    assert "unprotect" in h1.violin("env", "remove", "office", check=False).stderr
+    assert "unprotect" in h1.violin("env", "remove", "office", "--yes", check=False).stderr
     h2.link(False)
     h2.sim("reboot-host")
     h2.stop(signal.SIGKILL)

@@ -90,8 +90,8 @@ def refused_during_a_migration():
     declare()
     with migrating(h1, h2):
         for h in (h1, h2):
-            for order in ("remove", "detach"):
-                r = h.violin("env", order, "office", check=False)
+            for order in ("remove office --yes", "detach office"):
+                r = h.violin("env", *order.split(), check=False)
                 assert r.returncode == 1 and "web, a guest of office, is migrating" in r.stderr, r
     only_on(h2)
 
@@ -100,7 +100,7 @@ def refused_during_a_migration():
 def removed_on_a_third_host():
     """the migration ends first"""
     with migrating(h2, h1):
-        assert "`violin guest file GUEST --here`" in h3.violin("env", "remove", "office").stderr
+        assert "`violin guest file GUEST --here`" in h3.violin("env", "remove", "office", "--yes").stderr
         for h in (h1, h2):
             wait_for(f"{h.name} has heard of it", lambda: h.json("env", "list")[0].get("removed"))
     only_on(h1)
@@ -170,7 +170,7 @@ def a_detached_guest_is_xendomains():
 def so_is_one_of_a_removed_environment():
     """but not on a host that it has left; it can be forgotten while it runs"""
     all_direct()
-    h2.order("env", "remove", "office")
+    h2.order("env", "remove", "office", "--yes")
     is_removed()
     wait_for("it is let go", lambda: not kept_from_xendomains(h2))
     reboot(h2)
@@ -178,7 +178,7 @@ def so_is_one_of_a_removed_environment():
 
     start_from_a_file(h2)
     wait_for("it is listed", lambda: web(h2).get("state") == "running")
-    h2.violin("guest", "forget", "web")
+    h2.violin("guest", "forget", "web", "--yes")
     assert "web" in running_on(h2) and not kept_from_xendomains(h2) and kept_from_xendomains(h1)
 
 

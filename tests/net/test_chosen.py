@@ -109,7 +109,7 @@ def a_later_guest_is_covered_unless_it_is_named():
 
     h1.sim("destroy junk")
     wait_for("it is gone", lambda: "junk" not in guests_of(h1))
-    h1.order("guest", "forget", "junk", check=False)
+    h1.order("guest", "forget", "junk", "--yes", check=False)
     refused(h1, "guest rename wiki junk", "wiki would lose its protection")
     lab.guest(h1, "junk", bridge=bridge, memory=64, maxmem=64, used=32)
     protects("mail pg wiki", "db junk")

@@ -185,7 +185,7 @@ def renamed_host():
     spare.start()
     wait_for("all know its new name", lambda: all(known_as(h, "nas") and not known_as(h, "host4") for h in lab.hosts), 30)
     assert spare.status()["host"] == "nas"
-    old = h1.violin("revoke", "host4", check=False)  # another host may be called so by now
+    old = h1.violin("revoke", "host4", "--yes", check=False)  # another host may be called so by now
     assert old.returncode == 1 and "`host4` is not a member" in old.stderr, old
     h1.violin("delegate", "nas", "renew")
     assert h2.status()["host"] == "host2"

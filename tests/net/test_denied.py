@@ -70,7 +70,7 @@ def denied_and_removed_between_two_restarts():
     wait_for("venus knows it", is_known_there, 90)
     venus.stop()
     earth.violin("env", "deny", "brief", "venus", "--lost")
-    earth.violin("env", "remove", "brief")
+    earth.violin("env", "remove", "brief", "--yes")
 
     earth.stop()
     for h in lab.hosts:

@@ -373,7 +373,7 @@ def back_up(env, options=""):
 
 def replace(env):
     order(h1, f"guest stop {env}-1")
-    order(h1, f"guest restore {lab.dir}/{env}.tar --replace")
+    order(h1, f"guest restore {lab.dir}/{env}.tar --replace --yes")
 
 
 def give_away(disk, env):
@@ -438,7 +438,7 @@ def borrowed_since_the_backup():
     order(h1, "guest start borrower")
     order(h1, "disk attach lender-xvda borrower")
     order(h1, "guest stop borrower")
-    (former,) = h1.json("guest", "restore", f"{lab.dir}/borrower.tar", "--replace")["former_disks"]
+    (former,) = h1.json("guest", "restore", f"{lab.dir}/borrower.tar", "--replace", "--yes")["former_disks"]
     assert former.startswith("borrower-xvda")
 
 
@@ -452,7 +452,7 @@ def during_a_restore():
     order(h1, "guest stop e-1")
     order(h1, f"guest backup e-1 {lab.dir}/e.tar")
     backup = Path(lab.dir, "e.tar").read_bytes()
-    restore = begin(h1, "guest restore - --replace", stdin=subprocess.PIPE)
+    restore = begin(h1, "guest restore - --replace --yes", stdin=subprocess.PIPE)
     with open(restore.stdin.fileno(), "wb", closefd=False) as pipe:
         pipe.write(backup[:3 << 20])  # more than a pipe holds, so the restore has begun
         assert "is being restored" in refusal(h1, "disk detach e-1-xvdb")

@@ -150,10 +150,10 @@ def moved():
     wait_for("nobody has it", lambda: "guest" not in disks(h2)["data"], 30)
     out = h2.violin("disk", "remove", "data", "--force").stdout
     assert f"stale copies stay on host1: to remove them, use `violin disk remove {d['id']}` there\n" == out, out
-    h1.violin("disk", "remove", d["id"])  # an old copy: nothing is lost
+    h1.violin("disk", "remove", d["id"], "--yes")  # an old copy: nothing is lost
     h2.sim("destroy g")
     wait_for("they are gone from the lists", lambda: not disks(h1) and not disks(h2), 30)
-    h1.order("env", "remove", "lab")
+    h1.order("env", "remove", "lab", "--yes")
 
 
 @test

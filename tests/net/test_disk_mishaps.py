@@ -62,17 +62,17 @@ def the_last_copy_stays_and_is_revived():
     file = Path(disks(h2)["db"]["device"])
     file.rename(lab.dir + "/away")
     wait_for("host2 misses its file", lambda: disks(h2)["db"].get("missing"))
-    assert "last copy" in refused(h1, "disk", "remove", "db")
+    assert "last copy" in refused(h1, "disk", "remove", "db", "--yes")
     Path(lab.dir, "away").rename(file)
     wait_for("it is back", lambda: not disks(h2)["db"].get("missing"))
-    h1.violin("disk", "remove", "db")
+    h1.violin("disk", "remove", "db", "--yes")
 
     kill(h2)
     early = refused(h1, "disk", "revive", "web")
     assert "host2 doesn't answer" in early or host2_is_dead(), early
     wait_for("it counts as dead", host2_is_dead, 120)
     wait_for("it no longer gives way", lambda: not disks(h1)["web"].get("spare"), 120)
-    assert "last copy" in refused(h1, "disk", "remove", "web")
+    assert "last copy" in refused(h1, "disk", "remove", "web", "--yes")
     advice = refused(h1, "disk", "create", "web", "2M")
     assert "disk revive web" in advice and "remove" not in advice, advice
     assert "min ago" in refused(h1, "disk", "revive", "web") and disks(h1)["web"]["kind"] == "old"

@@ -78,7 +78,7 @@ def moved(h):
 def whole(h):
     """The next move away from there has to take all of the disk along."""
     if kind(other(h)) == "old":
-        other(h).violin("disk", "remove", "root")
+        other(h).violin("disk", "remove", "root", "--yes")
 
 
 def begin():

@@ -218,7 +218,7 @@ def one_identity():
 
     said("guest rename web-2 billing")
     assert '"billing"' in said("env resize web 1 --json", 1)
-    assert "billing" in said("env remove web", 1)
+    assert "billing" in said("env remove web --yes", 1)
 
     said("guest rename web-3 spare")
     said("env resize web 3")

@@ -45,7 +45,7 @@ def across_a_cut_link():
 
     h2.link(False)
     change(h1, f"rule web spread {A} {B}", "rule web --remove 1", "limit web 7", "memory web --min-memory 96",
-           "migration web --packing no", "priority same 10", "limit same 5", "remove gone")
+           "migration web --packing no", "priority same 10", "limit same 5", "remove gone --yes")
     change(h2, f"rule web together {B} {C}", "priority web 90", "allow web mars", "allow web venus",
            "migration web --max-pause 2", "priority same 50", "limit same 6", "limit gone 1", "limit gone 2")
     h2.link(True)

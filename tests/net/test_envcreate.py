@@ -110,7 +110,7 @@ def one_command():
 @test
 def stop_and_start():
     """Asked of another host; who is stopped stays stopped, over a restart of its peer, too."""
-    r = h3.violin("env", "remove", "web", check=False, timeout=60)
+    r = h3.violin("env", "remove", "web", "--yes", check=False, timeout=60)
     assert r.returncode and "stop" in r.stderr and run_whole(), r.stderr
     h3.violin("env", "stop", "web", timeout=120)
     assert not guests(), guests()

@@ -197,7 +197,7 @@ def environment_across():
         wait_for(f"{h.name} knows pair", lambda: [e["name"] for e in h.json("env", "list")] == ["pair"], 60)
     r = venus[0].violin("env", "allow", "pair", "mars", check=False)
     assert r.returncode == 1 and "belongs to the domain earth" in r.stderr, r
-    r = venus[0].violin("env", "remove", "pair", check=False)
+    r = venus[0].violin("env", "remove", "pair", "--yes", check=False)
     assert r.returncode == 1 and "only that domain removes it" in r.stderr, r
     bridge = venus[0].json("env", "show", "pair")["bridge"]
     lab.guest(earth[1], "e", ip="10.5.0.1", bridge=bridge)
@@ -238,8 +238,8 @@ def too_many_environments():
         wait_for(f"{h.name} knows own", lambda: "own" in [e["name"] for e in h.json("env", "list")], 30)
         assert len(h.json("env", "list")) == 17
     for name in names:
-        earth[0].violin("env", "remove", name)
-    venus[0].violin("env", "remove", "own")
+        earth[0].violin("env", "remove", name, "--yes")
+    venus[0].violin("env", "remove", "own", "--yes")
     for h in venus:
         wait_for(f"{h.name} knows pair alone", lambda: [e["name"] for e in h.json("env", "list")] == ["pair"], 90)
     ping("e", "10.5.0.2")
@@ -298,7 +298,7 @@ part("ends", trusted, environment_across)
 def revoked_there():
     """a host that its own domain revokes loses its sessions in the other, too"""
     wait_for("they have a session", lambda: any(n.startswith("host6") for n in sessions(earth[1])), 60)
-    venus[0].violin("revoke", "host6", "--why", "stolen")
+    venus[0].violin("revoke", "host6", "--yes", "--why", "stolen")
     wait_for("earth has none with it", lambda: not any(n.startswith("host6") for n in sessions(earth[1])), 60)
     wait_for("it takes part no more", lambda: "host6.venus" not in earth[1].json("env", "show", "pair")["hosts"], 60)
 
@@ -339,7 +339,7 @@ def signer_revoked():
     venus[1].violin("federate", card(earth[0]), "--guests", "5")
     wait_for("said by host5", lambda: domain(venus[0], "earth")["limit_guests"] == 5, 30)
     assert signed_trust(venus[1], venus[0])
-    venus[0].violin("revoke", venus[1].name)
+    venus[0].violin("revoke", venus[1].name, "--yes")
     wait_for("said again by host4", lambda: not signed_trust(venus[1], venus[0]), 120)
     venus[2].stop()
     state = os.path.join(venus[2].dir, "state")

@@ -216,7 +216,7 @@ def an_owners_snapshots():
 @test
 @needs()
 def questions():
-    """a no keeps the data, and a script's silence doesn't hang"""
+    """a no keeps the data, and a script's next lines are left alone"""
     do(f"env create old --guests 2 {SMALL}")
     do("env stop old")
     do("disk create spare 4M")
@@ -233,7 +233,7 @@ def questions():
     at_terminal(h1, "env remove old", b"", 1, answer=CTRL_D)
     at_terminal(h1, "guest remove old-2", b"", 0, answer=b"y\n")
     assert "Go on?" not in at_terminal(h1, "disk remove spare --yes", b"", 0)
-    assert "Go on?" in at_terminal(h1, "env remove old", b"", 0)
+    assert "Go on?" in at_terminal(h1, "env remove old", b"yes\n", 0)
     wait_for("its guest is gone", lambda: "old-1" not in guests())
 
 

@@ -103,12 +103,12 @@ def an_old_copy_can_be_deleted_by_hand_or_by_violin():
     os.remove(os.path.join(h2.dir, "xen", files_on(h2)[0]))
     migrate(h1, h2)
     wait_for("host1 has an old copy", lambda: h1.json("disk", "list")["disks"][0]["kind"] == "old", 30)
-    h1.violin("disk", "remove", "root")
+    h1.violin("disk", "remove", "root", "--yes")
     assert [is_aside(n) for n in files_on(h1)] == [True]
 
     migrate(h2, h3)
     wait_for("host2 has an old copy", lambda: h2.json("disk", "list")["disks"][0]["kind"] == "old", 30)
-    h2.violin("disk", "remove", "root")
+    h2.violin("disk", "remove", "root", "--yes")
     assert files_on(h2) == []
 
 
@@ -156,7 +156,7 @@ def removing_a_disk_names_the_guest_that_needs_it():
              host.json("disk", "show", "root")["state"] == "true copy", 120)
     host.violin("guest", "stop", "g", "--force", timeout=180)
     wait_for("it is no reboot", lambda: "reason" not in call(host.socket, "guest.show", {"guest": "g"})["status"])
-    said = host.violin("disk", "remove", "root")
+    said = host.violin("disk", "remove", "root", "--yes")
     assert "Violin can't start g without this disk" in said.stderr and "web/root.img" in files_on(host), said
 
 

@@ -90,7 +90,7 @@ def fetched_because_a_guest_comes():
     by = bytes_of(h3)
     assert set(by) == {"host1", "host2"} and sum(by.values()) == SIZE and min(by.values()) > SIZE / 10, by
     assert show(h3)["used_by"] == show(h3)["users"] == "needs"
-    r = h3.violin("image", "remove", "root", check=False)
+    r = h3.violin("image", "remove", "root", "--yes", check=False)
     assert r.returncode == 1 and "in use: needs" in r.stderr, r.stderr
 
 
@@ -111,7 +111,7 @@ def wrong_chunk_is_rejected():
             break
         # host2 looked through its folder just then, saw it, and took it out: that is right, too, but not what is tested here;
         # nor is it that host2 was too slow to be asked for any
-        h4.violin("image", "remove", image)
+        h4.violin("image", "remove", image, "--yes")
         if not has(h2):
             h2.violin("image", "fetch", image, timeout=120)
     assert s["host2"]["state"] == "distrusted" and s["host2"]["wrong_chunks"] == 1 and s["host2"]["bytes"] == 0, s
@@ -122,7 +122,7 @@ def wrong_chunk_is_rejected():
 @test
 def killed_midway_it_resumes():
     """the fetching peer is killed: started again, it goes on by itself, and fetches nothing again that it had"""
-    h4.violin("image", "remove", image)
+    h4.violin("image", "remove", image, "--yes")
     p = lab.spawn(h4.ns, lab.program, "-c", h4.conf, "image", "fetch", image)
     wait_for("some of it is there", lambda: show(h4).get("chunks_here", 0) >= 8, 60, 0.02)
     seen = show(h4)["chunks_here"]
@@ -156,7 +156,7 @@ def bounded():
     folder = os.path.dirname(cached(h2))
     wait_for("nothing is left of it", lambda: not [n for n in os.listdir(folder) if third in n], 30)
     assert [i["state"] for i in h2.json("image", "list") if i["hash"] == third] == ["failed"]
-    h2.violin("image", "remove", "other")
+    h2.violin("image", "remove", "other", "--yes")
     assert other not in [i["hash"] for i in h2.json("image", "list")]
 
 
@@ -171,8 +171,8 @@ def bounded_together():
     why = [show(h4, names[n])["why"] for n in names if n not in came]
     assert len(came) == 2 and "no room" in why[0], (came, why)
     for n in came:
-        h4.violin("image", "remove", names[n])
-    h1.violin("image", "remove", "fourth")
+        h4.violin("image", "remove", names[n], "--yes")
+    h1.violin("image", "remove", "fourth", "--yes")
 
 
 @test
@@ -191,10 +191,10 @@ def an_environment_is_made_from_it():
     wait_for("another has it, too", lambda: any(fetched(h) for h in (h2, h3, h4)), 60)
     h1.violin("env", "stop", "made", timeout=120)
     wait_for("they don't run", lambda: not any(of(h) for h in lab.hosts), 60)
-    r = there.violin("image", "remove", "small", check=False)
+    r = there.violin("image", "remove", "small", "--yes", check=False)
     assert r.returncode == 1 and "in use: made-" in r.stderr, r.stderr
-    h1.violin("env", "remove", "made", timeout=120)
-    there.violin("image", "remove", "small")
+    h1.violin("env", "remove", "made", "--yes", timeout=120)
+    there.violin("image", "remove", "small", "--yes")
 
 
 @test

@@ -151,7 +151,7 @@ def a_disc_is_ejected():
         assert "is ejected" in said(f"guest eject {name}") and "has no disc" in said(f"guest eject {name}")
     assert "desk-1 (cdrom), desk-2 (cdrom)" in apply(desk + "cdrom = installer\n", "", 1)
     wait_for("nobody uses the image", lambda: not h1.json("image", "show", "installer").get("users"))
-    said("image remove installer")
+    said("image remove installer --yes")
 
     said("guest start desk-2")
     migrate("desk-1")

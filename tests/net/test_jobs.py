@@ -20,7 +20,7 @@ def a_guest_that_is_off():
         g.await_job(None)
 
     with restore(g):
-        for words in "env start {env} --json", "env remove {env} --json":
+        for words in "env start {env} --json", "env remove {env} --yes --json":
             assert "is being restored" in error_of(g.begin(words, g.other))["message"]
 
     with frozen("agent", g.host):
@@ -94,10 +94,10 @@ def a_snapshot_is_removed_beside_a_migrating_guest_without_it():
     if lab.where(f"{g.env}-2") != [g.third]:
         g.order("migrate {env}-2 {third.name}")
     g.order("env snapshot {env} both")
-    g.order("guest snapshot {name} --remove both")
+    g.order("guest snapshot {name} --remove both --yes")
 
     with migration(g):
-        g.order("env snapshot {env} --remove both", g.third)
+        g.order("env snapshot {env} --remove both --yes", g.third)
     assert not g.call("env.snapshots", env=g.env)["snapshots"]
 
 
@@ -142,7 +142,7 @@ def a_forced_stop_in_an_undecided_migration():
     error_of(g.begin("guest start {name} --json"))
 
     (handover,) = (h["id"] for h in g.call("handover.list") if h["guest"] == g.name)
-    wait_for("it can be decided", lambda: g.host.violin("handover", "resolve", handover, "keep-here"), 120)
+    wait_for("it can be decided", lambda: g.host.violin("handover", "resolve", handover, "keep-here", "--yes"), 120)
     assert command.wait(120) == 1
     wait_for("it is off", lambda: g.call("guest.show", guest=g.name)["state"] == "off")
     g.order("guest start {name} --here")

@@ -159,7 +159,7 @@ def revokes():
         wait_for(f"host2's guest reaches host{n}'s", lambda n=n: reaches("k2", f"10.5.0.{n}"), 60)
     assert "is this host" in fails(h2, "revoke", "host2")
     assert "not a member" in fails(h2, "revoke", "nosuch")
-    h2.violin("revoke", "host4", "--why", "stolen from the rack")
+    h2.violin("revoke", "host4", "--yes", "--why", "stolen from the rack")
     for h in (h2, h3, h5):
         wait_for(f"{h.name} has dropped host4", lambda h=h: state_of(h, "host4") == [], 30)
         r = h.json("revocations")
@@ -306,7 +306,7 @@ def revoked_while_away():
     wait_for("host5 has left", lambda: state_of(h1, "host5") != ["alive"], 30)
     wanted = [m for m in h1.json("members") if m["name"] == "host5"][0]
     assert wanted["issued_by"] in ("the authority", "host1", "host2") and wanted["cert_until"] > time.time(), wanted
-    h1.violin("revoke", wanted["id"][:8])  # by the beginning of its id
+    h1.violin("revoke", wanted["id"][:8], "--yes")  # by the beginning of its id
     for h in (h2, h3, h4):
         wait_for(f"{h.name} has heard of it", lambda h=h: len(h.json("revocations")) == 2, 30)
     h5.start()

@@ -50,7 +50,7 @@ def is_not_hidden_by_namesake(lab, standby, name):
     namesake = shown()
     do(standby, f"guest set {namesake} --memory 260", f"guest stop {namesake}")
     assert shown() == theirs
-    do(standby, f"guest forget {namesake}")
+    do(standby, f"guest forget {namesake} --yes")
 
 
 @test
@@ -106,10 +106,10 @@ def a_protected_guest_and_its_former_standby():
         form(lab, "lab", *lab.hosts)
         do(h1, f"env create shop --guests 1 {SMALL} --disk 1M", "env protect shop --disks --wait",
            "guest snapshot shop-1 one")
-        do(h1, "migrate shop-1 --drop-snapshots", "guest stop shop-1")
+        do(h1, "migrate shop-1 --drop-snapshots --yes", "guest stop shop-1")
 
         (standby,) = [h for h in lab.hosts if h.name in protected(h1)["standbys"]]
-        do(standby, f"guest backup shop-1 {lab.dir}/shop.tar", f"guest restore {lab.dir}/shop.tar --replace")
+        do(standby, f"guest backup shop-1 {lab.dir}/shop.tar", f"guest restore {lab.dir}/shop.tar --replace --yes")
 
         def refusal_of_start():
             said = standby.violin("-H", standby.name, "guest", "start", "shop-1", check=False).stderr

@@ -76,7 +76,7 @@ def history_is_asked_well():
     wait_for("host1 knows it", lambda: "g2" in [e["name"] for e in h1.json("env", "list")], 60)
     r = h1.violin("history", "g2", check=False)
     assert r.returncode == 1 and "guest:g2" in r.stderr and "env:g2" in r.stderr, r
-    h3.violin("env", "remove", "g2")
+    h3.violin("env", "remove", "g2", "--yes")
 
 
 @test

@@ -91,7 +91,7 @@ def outlives_a_purge():
 @test
 def stays_off():
     """also after a reboot of its host, until it is started"""
-    refused(h2, "isn't off", "guest", "forget", "web")
+    refused(h2, "isn't off", "guest", "forget", "web", "--yes")
     h2.sim("shutdown web")
     wait_for("it is off", lambda: any("web is off" in e["text"] for e in h2.json("events")))
     h2.sim("reboot-host")
@@ -116,7 +116,7 @@ def is_forgotten():
     """by an order, which waits until it is plain that the guest doesn't reboot; its disk stays"""
     h2.sim("shutdown web")
     wait_for("it is gone", lambda: listed(h2)["state"] == "off")
-    h2.violin("guest", "forget", "web")
+    h2.violin("guest", "forget", "web", "--yes")
     assert not listed(h2) and h2.json("disk", "show", "root")["kind"] == "true"
     refused(h2, "has no guest", "guest", "start", "web")
 

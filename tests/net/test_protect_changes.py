@@ -111,7 +111,7 @@ def only_the_standby_is_left():
     for h in sorted(set(lab.hosts) - {standby}, key=lambda h: h is not h2):
         kill(h)
     wait_for("they count as dead", lambda: sum(m["state"] == "dead" for m in standby.json("members")) == 2, 180)
-    standby.violin("env", "unprotect", "db", "--force")
+    standby.violin("env", "unprotect", "db", "--force", "--yes")
     wait_for("the disk is its own", lambda: kinds("root", [standby]) == {standby: "true"}, 60)
     assert not running_on(standby)
 

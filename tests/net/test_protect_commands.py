@@ -108,7 +108,7 @@ def every_command_says_it():
 @test
 def rehearsal():
     """it asks first; the guest runs elsewhere, and the others follow it without a conflict"""
-    assert "--yes" in refused(h1, "env", "rehearse", "shop", "host2", status=2)
+    assert "--yes" in refused(h1, "env", "rehearse", "shop", "host2")
     keyboard, terminal = pty.openpty()
     os.write(keyboard, b"\n")
     r = subprocess.run([h1.program, "-c", h1.conf, "env", "rehearse", "shop", "host2"], stdin=terminal, capture_output=True, text=True, timeout=60)
@@ -188,9 +188,9 @@ def by_force():
     for h in lab.hosts:
         h.link(False)
     wait_for("the guests are paused", lambda: not lab.where("g1") and not lab.where("client"))
-    assert h2.json("env", "unprotect", "shop", "--force") == {"name": "shop", "protect": "no", "released": 1,
+    assert h2.json("env", "unprotect", "shop", "--force", "--yes") == {"name": "shop", "protect": "no", "released": 1,
                                                               "changed": True}
-    assert h1.json("env", "unprotect", "shop", "--force")["protect"] == "no"
+    assert h1.json("env", "unprotect", "shop", "--force", "--yes")["protect"] == "no"
     wait_for("they run", lambda: lab.where("g1") == [h2] and lab.where("client") == [h1])
 
 
@@ -203,7 +203,7 @@ def outlives_its_signer():
     h3.violin("env", "protect", "store", "--disks")
     wait_for("host1 has it", lambda: ordered(h1, "store") == "disks", 120)
     h3.stop()
-    h1.violin("revoke", "host3")
+    h1.violin("revoke", "host3", "--yes")
     h2.start()
     wait_for("host2 has it", lambda: ordered(h2, "store") == "disks", 120)
 

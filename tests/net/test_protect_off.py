@@ -171,7 +171,7 @@ def an_operators_own_guest():
         h1.sim("shutdown mine")
         wait_for("it counts as off", lambda: any(g["state"] == "off" for g in h1.json("guests", "--off")), 120)
         stays("it is protected", lambda: protected() == [True], 3)
-        h1.violin("guest", order, "mine", timeout=180)
+        h1.violin("guest", order, "mine", "--yes", timeout=180)
         wait_for("the protection follows", lambda: protected() == ([True] if order == "start" else []), 120)
 
 

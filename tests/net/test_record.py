@@ -174,7 +174,7 @@ def it_gives_way():
     uuid = call(h1.socket, "guest.show", {"guest": "mx"})["uuid"]
     xl_create(h2)
     assert "mx isn't off" in refusal(h1, "guest remove mx --disks --yes")
-    for words in "snapshot mx late", "rollback mx early --yes", "forget mx", "file mx":
+    for words in "snapshot mx late", "rollback mx early --yes", "forget mx --yes", "file mx":
         assert "mx is on host2\n" in refusal(h1, f"guest {words}")
     assert uuid in refusal(h2, "-H host1 guest snapshots mx")
     assert "early" in order(h1, f"guest snapshots {uuid}")
@@ -220,7 +220,7 @@ def it_is_left_out_of_snapshots_that_it_would_fail():
     wait_for("host1 remembers it", lambda: found("plain") == [("host1", "off")])
 
     assert "of 1 disk(s)" in order(h2, "env snapshot mixed nodes")
-    order(h2, "env snapshot mixed --remove nodes")
+    order(h2, "env snapshot mixed --remove nodes --yes")
 
 
 @test

@@ -111,7 +111,7 @@ def others_fail_with_their_reason():
 def each_failure_has_its_object():
     for line, reason in (("guest show nobody", "guest_not_here"), ("guest set --colour red", "invalid"),
                          ("gest", "invalid"), ("init --domain other", "state"), ("image add /", "state"),
-                         ("image remove none --all", "not_found")):
+                         ("image remove none --yes --all", "not_found")):
         assert outcome(line) == reason, line
 
     assert h1.json("config", "check")["exists"]

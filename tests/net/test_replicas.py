@@ -93,8 +93,8 @@ def deletions_are_listed_at_a_terminal():
     round_now(vault, "--every 1h --keep 20")
     round_now(vault)
     names = [p["name"] for p in points(vault)]
-    assert f"  {len(names)} of shop-1\n" in question("env replicate shop --delete")
-    assert f"  {len(names) - 1} of shop-1\n" in question("env replicate shop --keep 1")
+    assert f"({len(names)} of shop-1" in question("env replicate shop --delete")
+    assert f"({len(names) - 1} of shop-1" in question("env replicate shop --keep 1")
     assert f"the point {names[0]} of shop-1" in question(f"guest points shop-1 --remove {names[0]}")
     assert [p["name"] for p in points(vault)] == names
 
@@ -173,7 +173,7 @@ def only_the_receiver_changes_points():
     for words in ("env replicate shop --keep 1 --yes", "env replicate shop --now", "env replicate shop --stop",
                   "env replicate shop --delete --yes", f"guest points shop-1 --remove {before[0][0]} --yes"):
         refused(home, f"-H {vault.name} {words}", "only")
-    refused(home, f"-H {vault.name} image remove vmlinuz", "shop-")
+    refused(home, f"-H {vault.name} image remove vmlinuz --yes", "shop-")
 
     with open(ROOT + "/peer/daemon/methods.c") as f:
         rights = dict(re.findall(r'\{"([\w.]+)", replicas_do_\w+,\s+(\w+)', f.read()))
@@ -419,7 +419,7 @@ def such_a_guest_does_not_keep_its_environment():
     wait_for("it is known there", lambda: third.json("env", "show", "brief")["replicas_in"])
     violin(third, "guest create left --env brief --kernel vmlinuz --memory 64 --off")
     wait_for("its host takes part", lambda: third.name in str(home.json("env", "show", "brief")["hosts"]))
-    violin(home, "env remove brief")
+    violin(home, "env remove brief --yes")
 
 
 @test

@@ -90,8 +90,8 @@ def asks_before_it_deletes():
             return subprocess.run([h2.program, "-c", h2.conf, "env", "resize", "job", "2"], stdin=terminal,
                                   capture_output=True, text=True, timeout=120).stderr
 
-    assert "2 guest(s) of job with their disks and any snapshots" in fails(h1, "env", "resize", "job", "2", "--json")
-    assert "Delete job-3, job-4?" in answer(b"n\n")
+    assert "job-3, job-4 with their disks and any snapshots" in fails(h1, "env", "resize", "job", "2", "--json")
+    assert "This deletes job-3, job-4 with" in answer(b"n\n")
     has(4)
     answer(b"y\n")
     has(2)
@@ -158,9 +158,9 @@ def removing_its_image_warns():
     """since no guest uses the image that its disk was made from"""
     wait_for("it has the template", lambda: h2.json("env", "show", "job")["made"])
     h2.violin("image", "add", write("other", "y"))
-    assert not h2.violin("image", "remove", "other").stderr
-    assert "warning: `env resize`" in h2.violin("image", "remove", "debian").stderr
-    assert "warning: `env resize`" in h1.violin("image", "remove", "debian", "--all", check=False).stderr
+    assert not h2.violin("image", "remove", "other", "--yes").stderr
+    assert "warning: `env resize`" in h2.violin("image", "remove", "debian", "--yes").stderr
+    assert "warning: `env resize`" in h1.violin("image", "remove", "debian", "--yes", "--all", check=False).stderr
 
 
 @test

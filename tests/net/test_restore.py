@@ -230,7 +230,7 @@ def replaced_twice():
     order("guest stop wall")
     for mark in b"first", b"second":
         write("srv/wall.img", mark, "r+b")
-        restore("wall.tar --without xvdb --replace")
+        restore("wall.tar --without xvdb --replace --yes")
         assert read("srv/wall.img").startswith(read("debian.raw"))
         assert [read(path).startswith(mark) for path in glob.glob(f"{SRV}/*.copy")].count(True) == 1
 
@@ -292,17 +292,17 @@ def two_at_once():
 def the_original_is_replaced():
     """only by a whole backup, also while a host is off; a disk that was left out stays"""
     assert "`--replace`" in fails("guest restore db-1.tar")
-    said = fails("guest restore db-1.tar --replace --without xvdz")
+    said = fails("guest restore db-1.tar --replace --yes --without xvdz")
     assert "isn't off" in said and "not a list of its disks" in said
     order("guest stop db-1 --force")
-    assert "only be replaced there" in fails("guest restore db-1.tar host1 --replace")
+    assert "only be replaced there" in fails("guest restore db-1.tar host1 --replace --yes")
     before = files(h2)
-    assert "no whole" in fails("guest restore db-cut.tar --replace") and files(h2) == before
+    assert "no whole" in fails("guest restore db-cut.tar --replace --yes") and files(h2) == before
 
-    former = restore("system.tar --replace")["former_disks"]
+    former = restore("system.tar --replace --yes")["former_disks"]
     assert words(h2) == [b"saved", b"newer"] and words(h2, former) == [b"newer"]
     h1.stop()
-    restore("db-1.tar --replace", h2)
+    restore("db-1.tar --replace --yes", h2)
     h1.start()
     lab.wait_members(2)
     order("guest start db-1", h2)
@@ -315,7 +315,7 @@ def stale_copies_stay():
     """whether the restore fails or not"""
     h2.sim("destroy db-1")
     h2.stop()
-    order("revoke host2")
+    order("revoke host2 --yes")
     before = files(h1)
     assert "no whole" in fails("guest restore db-cut.tar") and files(h1) == before
     former = restore("db-1.tar")["former_disks"]
@@ -327,7 +327,7 @@ def a_detached_disk_stays():
     """although a restore sets it aside, and its environment is removed"""
     write(file_of(h1, "db-1-xvdb"), b"apart", "r+b")
     order("disk detach db-1-xvdb")
-    system, detached = restore("db-1.tar --replace")["former_disks"]
+    system, detached = restore("db-1.tar --replace --yes")["former_disks"]
     order("env remove db --force")
     wait_for("its other copies have gone", lambda: system not in disks(h1))
     assert words(h1, [detached]) == [b"apart"]
@@ -347,7 +347,7 @@ def a_disk_of_a_stopped_guest_of_xl_stays_its_own():
     fails("guest file heir", h2)  # that stores its record at once
     order("guest stop heir --force")
 
-    restore("db-1.tar --replace")
+    restore("db-1.tar --replace --yes")
     assert words(h2, ["db-1-xvdb"]) == [b"newer"] and "heir" in [name for name, _, _ in guests()]
 
 
@@ -362,7 +362,7 @@ def a_disk_that_stayed_behind_gets_no_twin():
     order("disk detach app-1-xvdb", first)
     migrate("app-1", second)
 
-    restore("app-1.tar --replace")
+    restore("app-1.tar --replace --yes")
     assert disks(second)["app-1-xvdb"]["id"] != disks(first)["app-1-xvdb"]["id"]
 
 
@@ -376,7 +376,7 @@ def copies_on_other_hosts_stay():
     order("disk detach db-1-xvdb", h2)
     order("guest remove db-1 --yes")
     assert "host2 still has the guest's disks" in fails("guest restore db-1.tar host1")
-    assert restore("db-1.tar host2 --replace")["stale_copies_on"] == "host1"
+    assert restore("db-1.tar host2 --replace --yes")["stale_copies_on"] == "host1"
     wait_for("they are set aside", lambda: all("-old-" in name for name in disks(h1)))
     former = list(disks(h1))
     order("guest start db-1")
@@ -390,11 +390,11 @@ def the_original_has_lost_a_disk():
     order("guest stop db-1 --force")
     os.unlink(file_of(h1, "db-1-xvda"))
     h2.stop()
-    assert "may have the last copy of the lost disk xvda" in fails("guest restore db-1.tar --replace")
+    assert "may have the last copy of the lost disk xvda" in fails("guest restore db-1.tar --replace --yes")
     h2.start()
     lab.wait_members(2)
     wait_for("it lists its copies", lambda: "db-1-xvda" in disks(h2))
-    result = restore("db-1.tar --replace")
+    result = restore("db-1.tar --replace --yes")
     assert result["stale_copies_on"] == "host2" and len(result["former_disks"]) == 1, result
     wait_for("it is set aside", lambda: "db-1-xvda" not in disks(h2))
     assert "db-1-xvdb" in disks(h2)

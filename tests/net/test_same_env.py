@@ -71,7 +71,7 @@ def what_was_made_of_it_stays():
 def new_one_of_the_same_name_is_another():
     """an environment that is removed and created again has another bridge"""
     before, = agreed("web")
-    h2.violin("env", "remove", "web")
+    h2.violin("env", "remove", "web", "--yes")
     wait_for("it is gone", lambda: bridges("web") == [[], [], []], 20)
     everywhere("env", "create", "web")
     after, = wait_for("all know one environment", lambda: agreed("web"), 20)
@@ -93,7 +93,7 @@ def name_means_the_same_everywhere():
     assert not more
     for h in lab.hosts:
         wait_for(f"{h.name} warns of both", lambda h=h: any(meant in w and f"env remove {other}" in w for w in h.status()["warnings"]), 20)
-    r = h1.violin("env", "remove", "farm", check=False)
+    r = h1.violin("env", "remove", "farm", "--yes", check=False)
     assert r.returncode and meant in r.stderr and other in r.stderr, r
     h1.violin("env", "remove", other, "--force", timeout=120)
     wait_for("the other one stays", lambda: agreed("farm") == [meant], 20)
@@ -120,7 +120,7 @@ def removed_while_a_host_was_away():
     wait_for("the guest is known", lambda: [g for g in h3.json("guests") if g["environment"] == "old"], 20)
     h3.stop()
     wait_for("host3 is away", lambda: not h1.json("env", "show", "old")["hosts"], 60)
-    assert "host3 is absent" in h1.violin("env", "remove", "old").stderr
+    assert "host3 is absent" in h1.violin("env", "remove", "old", "--yes").stderr
     h3.start()
     wait_for("it is shown", lambda: any("environment old was removed" in w and "left" in w for w in h3.status()["warnings"]), 40)
     wait_for("only host3 has it", lambda: bridges("old") == [[], [], [bridge]], 20)

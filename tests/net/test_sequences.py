@@ -78,7 +78,7 @@ def a_guest_that_is_off():
 
     do(its, "guest stop off-1")
     do(its, "guest remove off-1 --yes")
-    do(second, "env remove off")
+    do(second, "env remove off --yes")
 
 
 @test
@@ -97,7 +97,7 @@ def a_denied_domain_hears_of_the_removal():
     do(h1, "env allow lent away")
     wait_for("the other domain has it", lambda: knows(away, "lent"))
     do(h1, "env deny lent away")
-    do(h1, "env remove lent")
+    do(h1, "env remove lent --yes")
     wait_for("it has gone there, too", lambda: not knows(away, "lent"))
 
 

@@ -94,7 +94,7 @@ def ended_for_good():
     h1.sim("destroy brief")
     wait_for("it is off", lambda: any("brief is off" in e["text"] for e in h1.json("events")), 30)
     assert "brief" in told(h1)  # nor by xendomains, whose file may name disks that it has left
-    h1.violin("guest", "forget", "brief")
+    h1.violin("guest", "forget", "brief", "--yes")
     assert "brief" not in told(h1)
 
 

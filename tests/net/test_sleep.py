@@ -73,7 +73,7 @@ def reasons():
     h3.violin("resume")
     awake_because(h3, "stopped guests")
     h3.violin("guest", "remove", "own", "--yes")
-    h1.violin("env", "remove", "xl")
+    h1.violin("env", "remove", "xl", "--yes")
     h3.violin("disk", "remove", "data", "--force")
 
 
@@ -169,7 +169,7 @@ def does_not_wake():
     for h in (h1, h2):
         wait_for(f"{h.name} warns", lambda: "host3 did not wake" in " ".join(h.status()["warnings"]), 60)
     assert member(h3)["sleep"]["failed"] and h1.violin("status", "--check", check=False).returncode == 1
-    h1.violin("revoke", "host3")
+    h1.violin("revoke", "host3", "--yes")
     wait_for("it is forgotten", lambda: not member(h3, h2) and not h2.status()["warnings"], 60)
 
 

@@ -93,13 +93,13 @@ def an_environment_is_rolled_back():
 def refusals_leave_nothing():
     refused("env snapshot shop first", "already")
     refused("env snapshot shop a/b", "not a snapshot's name")
-    refused("guest snapshot shop-1 --remove none", "no snapshot `none`")
+    refused("guest snapshot shop-1 --remove none --yes", "no snapshot `none`")
     refused(f"guest snapshot {guest_on(h3)}", "operate", host=h2)
 
     violin(f"guest snapshot {guest_on(h3)} mine")
     refused("env snapshot shop mine", "host3: ")
     assert names("env", "shop") == ["first"] and names("guest", guest_on(h3)) == ["first", "mine"]
-    violin(f"guest snapshot {guest_on(h3)} --remove mine")
+    violin(f"guest snapshot {guest_on(h3)} --remove mine --yes")
     assert names("guest", guest_on(h3)) == ["first"]
 
 
@@ -123,7 +123,7 @@ def disks_come_and_go():
     refused(f"guest rollback {guest} both --yes", "detached")
     assert "1 disk(s)" in violin(f"guest rollback {guest} both --yes --force")
     assert content(guest) == before + bytes(MIB)
-    violin(f"guest snapshot {guest} --remove both")
+    violin(f"guest snapshot {guest} --remove both --yes")
     assert "snapshots" not in disk(h1, "more")
     violin(f"guest start {guest}")
 
@@ -140,15 +140,15 @@ def a_restore_keeps_snapshots():
     violin(f"guest snapshot {guest} later")
     violin(f"guest stop {guest}")
 
-    refused(f"guest restore {h1.dir}/backup.tar --replace --storage {h1.dir}/sim/disks", "leave out `--storage`")
-    violin(f"guest restore {h1.dir}/backup.tar --replace")
+    refused(f"guest restore {h1.dir}/backup.tar --replace --yes --storage {h1.dir}/sim/disks", "leave out `--storage`")
+    violin(f"guest restore {h1.dir}/backup.tar --replace --yes")
     assert content(guest) == saved.ljust(3 * MIB, b"\0") and names("guest", guest) == ["first", "later"]
     aside, = [d["name"] for d in h1.json("disk", "list")["disks"] if "-old-" in d["name"]]
     violin(f"disk remove {aside} --force")
 
     violin(f"guest rollback {guest} later --yes")
     assert content(guest) == later
-    violin(f"guest snapshot {guest} --remove later")
+    violin(f"guest snapshot {guest} --remove later --yes")
     violin(f"guest start {guest}")
 
 
@@ -176,7 +176,7 @@ def a_guest_of_xl_is_rolled_back_by_its_disks():
     refused("guest snapshot disk:own-xvda late", "only guests")
     violin("guest rollback disk:own-xvda early --yes --force")
     assert content("own") == before
-    violin("guest snapshot disk:own-xvda --remove early")
+    violin("guest snapshot disk:own-xvda --remove early --yes")
     assert names("guest", "disk:own-xvda") == [] and names("guest", "disk:own-xvdb") == ["early"]
 
 
@@ -208,7 +208,7 @@ def snapshots_migrate():
     violin(f"guest snapshot {guest} away")
     violin(f"guest stop {guest}")
     violin(f"guest rollback {guest} home --yes")
-    violin(f"guest snapshot {guest} --remove home")
+    violin(f"guest snapshot {guest} --remove home --yes")
 
     migrate(guest, h1)
     assert names("guest", guest) == ["first", "away"] and content(guest) == before
@@ -258,7 +258,7 @@ def a_protected_guest():
     standby = standby_of(guest)
     before = write(guest)
     assert "a failover loses" not in violin(f"guest snapshot {guest} safe") + violin(f"guest snapshot {guest} gone")
-    violin(f"guest snapshot {guest} --remove gone")
+    violin(f"guest snapshot {guest} --remove gone --yes")
     wait_for("the standby has both", lambda: disk(standby, guest + "-xvda")["snapshots"] == 2)
     write(guest)
 
@@ -289,7 +289,7 @@ def a_standby_without_space():
 
     refused(f"migrate {guest} {standby.name}", "--drop-snapshots")
     settles(guest, homes[guest])
-    migrate(guest, standby, "--drop-snapshots")
+    migrate(guest, standby, "--drop-snapshots", "--yes")
     assert call(standby.socket, "guest.snapshots", {"guest": guest})["snapshots"] == []
     wait_for("it is partial", lambda: "no longer have it" in violin("env snapshots shop"))
     wait_for("the next standby has none", lambda: "snapshots" not in disk(standby_of(guest), guest + "-xvda"))
@@ -323,7 +323,7 @@ def a_host_gets_a_pool():
     home.set_pool(1)
     refused(f"migrate solo-1 {home.name}", "its disks need 3 MiB")
     settles("solo-1", away)
-    migrate("solo-1", home, "--drop-snapshots")  # a return to a stale file needs no space
+    migrate("solo-1", home, "--drop-snapshots", "--yes")  # a return to a stale file needs no space
     assert not glob.glob(f"{home.dir}/**/*.through", recursive=True)
     wait_for("it is told", lambda: "`violin disk move solo-1-xvda`" in violin("history --kind disk", home))
 

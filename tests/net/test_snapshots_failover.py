@@ -39,11 +39,11 @@ def a_failover_keeps_snapshots():
     owner.order("guest", "snapshot", "db-1", "removed")
     first.order("env", "protect", "db", "--disks", "--wait")
     assert len(snapshots_on(standby)) == 2
-    owner.order("guest", "snapshot", "db-1", "--remove", "unreadable")
+    owner.order("guest", "snapshot", "db-1", "--remove", "unreadable", "--yes")
     standby.stop()
     wait_for("it goes on alone", lambda: owner.json("disk", "list")["disks"][0]["state"] == "true copy")
     owner.order("guest", "snapshot", "db-1", "missed")
-    owner.order("guest", "snapshot", "db-1", "--remove", "removed")
+    owner.order("guest", "snapshot", "db-1", "--remove", "removed", "--yes")
     standby.start()
     wait_for("it is protected again", holds, 180)
     assert not owner.order("guest", "snapshot", "db-1", "late").stderr

@@ -94,7 +94,7 @@ def at_once():
         wait_for(f"it is on {target.name}", lambda: lab.where("g3") == [target], 60)
         other = h2.json("env", "create", f"other{i}")
         wait_for("a second environment", lambda: len(target.json("env", "list")) == 2, 30)
-        h2.violin("env", "remove", f"other{i}")
+        h2.violin("env", "remove", f"other{i}", "--yes")
         wait_for("it is gone", lambda: len(target.json("env", "list")) == 1, 30)
         for s in streams:
             s.goes_on()

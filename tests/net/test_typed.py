@@ -94,7 +94,7 @@ def image_names():
         h1.violin("image", "add", k)
     for n in ("vmlinuz", "vmlinuz-6.1"):
         assert h1.json("image", "show", n)["state"] == "added"
-    h1.violin("image", "remove", "vmlinuz")
+    h1.violin("image", "remove", "vmlinuz", "--yes")
     assert h1.json("image", "show", "vmlinuz-6.1")["name"] == "vmlinuz-6.1"
     assert h1.violin("image", "show", "vmlinuz", check=False).returncode == 1
     env = write(os.path.join(lab.dir, "web.env"), f"name = web\r\nguests = 1\r\nkernel = vmlinuz-6.1\r\nimage = '{name}'\r\nmemory = 128 MB\r\n")

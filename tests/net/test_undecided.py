@@ -181,7 +181,7 @@ def other_members_clear_only_the_originals():
         fails(host, "env protect shop --disks", "nobody has chosen")
     clear_the_originals()
     for words in ("guest rollback shop-1 before --yes", "guest set shop-1 --memory 32", "disk detach shop-1-xvda",
-                  f"--host host2 guest restore {lab.dir}/shop-1.tar --replace"):
+                  f"--host host2 guest restore {lab.dir}/shop-1.tar --replace --yes"):
         fails(home, words, REFUSED)
     fails(receiver, "env remove shop --force --yes", SPARED)
     assert are_untouched()

@@ -79,9 +79,9 @@ def only_what_the_operator_names_is_repaired():
 
     assert blocks(json.loads(verify("--json", status=1))["differences"]) == [(1, 1), (250, 30)]
     assert warns_of("4096-8191, 1024000-1146879") and [content(side) for side in files] == damaged
-    assert "bytes 4096-8191 (4 KiB) were repaired (primary)" in verify("--repair", "primary", "--range", "4096-8191")
+    assert "bytes 4096-8191 (4 KiB) were repaired (primary)" in verify("--repair", "primary", "--yes", "--range", "4096-8191")
     assert warns_of("1024000-1146879") and "copy differs" in owner.violin("disk", "list").stdout
-    assert blocks(json.loads(verify("--repair", "standby", "--json"))["repairs"]) == [(250, 30)]
+    assert blocks(json.loads(verify("--repair", "standby", "--yes", "--json"))["repairs"]) == [(250, 30)]
     assert content("primary") == right == content("standby") and not warns_of("")
     assert "the standby copy of disk data was repaired" in owner.violin("history", "--kind", "disk").stdout
 
@@ -96,7 +96,7 @@ def it_is_a_job_that_can_be_cancelled():
         assert "is busy with `disk verify` already" in verify(status=1)
         call(owner.socket, "operation.cancel", {"id": job["operation"]})
     assert b"cancelled" in command.communicate(timeout=60)[1]
-    verify("--repair", "standby")
+    verify("--repair", "standby", "--yes")
 
 
 @test
@@ -108,7 +108,7 @@ def a_drain_leaves_a_guest_whose_copies_differ():
     wait_for("it says why", lambda: "differs from its standby copy" in owner.violin("drain").stdout)
     assert "--repair" in owner.violin("guests").stdout
     owner.violin("undrain")
-    verify("--repair", "standby")
+    verify("--repair", "standby", "--yes")
     assert "differs" not in owner.violin("guests").stdout and lab.where("g") == [owner]
 
 
@@ -136,7 +136,7 @@ def a_repair_does_not_follow_a_migration():
         migration = lab.spawn(owner.ns, owner.program, "-c", owner.conf, "migrate", "g", lab.hosts[1].name,
                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         wait_for("it has begun", lambda: call(owner.socket, "guest.show", {"guest": "g"}).get("job"))
-        assert "may swap the roles" in verify("--repair", "standby", status=1)
+        assert "may swap the roles" in verify("--repair", "standby", "--yes", status=1)
     migration.wait(180)
 
 

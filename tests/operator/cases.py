@@ -238,7 +238,7 @@ def the_destination_is_revoked_after_it_was_given_the_guest(world):
     fail_with(ended(world, migration), "undecided")
 
     (handover,) = [entry for entry in call(source.socket, "handover.list", {}) if entry["undecided"]]
-    must(world, source, f"handover resolve {handover['id']} keep-here")
+    must(world, source, f"handover resolve {handover['id']} keep-here --yes")
     wait_for("it runs again", lambda: domains_on(source)[0]["state"] == "running")
 
 

@@ -173,7 +173,7 @@ def a_node_of_a_revoked_host_is_started_on_its_standby(world):
 @case
 def a_node_of_a_revoked_host_is_given_up(world):
     standby = lose_the_host_of_a_stopped_node(world)
-    must(world, standby, "env unprotect e --force")
+    must(world, standby, "env unprotect e --force --yes")
     must(world, world.home[0], "env resize e 1")
 
 

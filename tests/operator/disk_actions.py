@@ -127,7 +127,7 @@ class RemoveStale(Action):
         host, copy = self.pick([(host, copy) for host, copy in self.lane.copies
                                 if copy["kind"] == "old" and copy["id"] in state.disks and not copy.get("adopted")])
         self.on, self.disk, self.guest = host.name, copy["id"], state.disks[copy["id"]].user
-        return f"disk remove {self.disk}"
+        return f"disk remove {self.disk} --yes"
 
 
 class Revive(Action):
@@ -208,7 +208,7 @@ class RemoveSnapshot(OfGuest):
     def choose(self, state):
         subject = self.take_subject(state)
         self.take_snapshot(state)
-        return f"{self.kind} {self.name} {subject}"
+        return f"{self.kind} {self.name} {subject} --yes"
 
     def apply(self, state):
         """It also reaches the disks that a guest has given up, while they are on that guest's host."""

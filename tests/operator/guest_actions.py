@@ -17,7 +17,7 @@ class Migrate(Action):
     def choose(self, state):
         here = self.take_guest(state).host
         self.to = self.pick([host for host in HOME if host != here] * 2 + [""])
-        self.drops = self.maybe("--drop-snapshots", 0.8 if state.protected else 0.2)
+        self.drops = self.maybe("--drop-snapshots --yes", 0.8 if state.protected else 0.2)
         return f"{self.pick(['migrate', 'guest migrate'])} {self.guest} {self.to}{self.drops}"
 
     def apply(self, state):
@@ -129,7 +129,7 @@ class Forget(Action):
     def choose(self, state):
         guest = self.take_guest(state)
         self.mostly(not guest.runs and guest.origin != "made")
-        return f"guest forget {self.guest}"
+        return f"guest forget {self.guest} --yes"
 
     def apply(self, state):
         guest = state.guest(self.guest)
@@ -222,7 +222,7 @@ class Replace(Restore):
             # The model can't say which disk an id will mean then, nor which one keeps whose snapshots.
             self.alone()
             require(not state.snapshots_of(self.guest, None))
-        return f"guest restore {path} --replace"
+        return f"guest restore {path} --replace --yes"
 
     def apply(self, state):
         original = state.guests.get(self.guest)

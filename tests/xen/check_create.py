@@ -260,15 +260,15 @@ def survives_power():
 @facts.needs(creates)
 def removes():
     """remove leaves nothing: domains, devices, bridges, files, records; the image can be removed then, not before"""
-    r = h1.violin("env remove web", check=False, timeout=300)
+    r = h1.violin("env remove web --yes", check=False, timeout=300)
     assert "violin env stop first" in r and whole(), r
-    assert "in use" in (kept := h1.violin("image remove root", check=False)) and cached(h1), kept
+    assert "in use" in (kept := h1.violin("image remove root --yes", check=False)) and cached(h1), kept
     began = time.monotonic()
     h1.violin("env remove web --force", timeout=900)
     took = round(time.monotonic() - began, 1)
     wait_for("no environment anywhere", lambda: not any(domains(h) or h.json("env list") for h in (h1, h2)), 120)
     for h in (h1, h2):
-        h.violin("image remove root")
+        h.violin("image remove root --yes")
     try:
         wait_for("nothing is left", lambda: not left(h1) and not left(h2), 120)
     except AssertionError as e:

@@ -248,7 +248,7 @@ def attaches():
     host.violin("disk detach extra")
     inside(host, "plain", "sleep 2; ls /dev/xvdb >/dev/null 2>&1 || echo no''-xvdb", "no-xvdb", 60)
     host.violin("disk remove extra --force")
-    other(host).violin("disk remove extra")
+    other(host).violin("disk remove extra --yes")
     assert not kinds("extra"), kinds("extra")
     return {"removing_refused": refused.strip()[:160]}
 
@@ -307,7 +307,7 @@ def fresh_way():
     source = where("writer")
     target = other(source)
     if disk(target):
-        target.violin(f"disk remove {DISK}")
+        target.violin(f"disk remove {DISK} --yes")
     return source, target
 
 

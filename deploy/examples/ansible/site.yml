@@ -83,6 +83,7 @@
       changed_when: result.rc == 0 and (result.stdout | from_json).changed
 
     # ---- the files, on one host for all
+    # Nothing here has `--yes`, so a file that would delete guests or take a disk away fails its task.
 
     # A guest needs its environment, whose file may name that guest. Such a file is applied again below.
     - name: Apply the environments

@@ -201,7 +201,7 @@ static void test_others(void **unused)
     static const struct {
         const char *words, *asks;
     } t[] = {
-        {"disk remove data", "disk.remove {disk data}\n"},
+        {"disk remove data --yes", "disk.show {disk data}\ndisk.remove {disk data}\n"},
         {"disk remove data --force", "disk.show {disk data}\ndisk.remove {disk data force 1}\n"},
     };
     (void)unused;

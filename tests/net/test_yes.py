@@ -1,0 +1,389 @@
+#!/usr/bin/env python3
+"""Only a yes is a yes: whatever destroys data, or may run a guest twice or give a disk two writers, needs an answer or `--yes`.
+
+Each command is listed here, as harmless or with lines that need a yes. Those are given in every way that is no yes, and must
+change nothing. Then they get their yes, and must change something, which shows that they were meant."""
+import contextlib
+import hashlib
+import os
+import pty
+import re
+import signal
+import subprocess
+from pathlib import Path
+
+import lost_site
+from harness import main, part, test
+from lab import ROOT, Lab, call, run, wait_for
+from mortal import kill, running_on
+from sshd import make_key, read
+
+PROGRAM = os.environ.get("VIOLIN") or f"{ROOT}/build/violin"
+SMALL = "--kernel vmlinuz --memory 64"
+PROMPT, END_OF_INPUT = b"[y/N] ", b"\x04"
+
+HARMLESS = {
+    "It only shows something.": """status, guests, doctor, members, reachability, top, explain, todo, plan, history, usage, events,
+        monitor, trace, web, help, cert, revocations, domains, owners, config check, config print, operation list, operation wait,
+        handover list, guest list, guest show, guest file, guest snapshots, guest console, guest screen, env list, env show,
+        env jobs, env moves, env protection, env replicas, env snapshots, image list, image show, disk list, disk show""",
+    "It makes something new, and refuses a name or a file that exists.": """init, join, backup, restore, invite, selftest,
+        authority export, authority import, guest create, guest clone, guest add-disk, env create, image add, image fetch,
+        disk create, disk adopt""",
+    "It changes a setting or a right.": """config reload, pause, resume, mode, cert renew, delegate, authority rollover,
+        authority retire, federate, unfederate, owners enable, owners disable, guest set, guest rename, guest lock, guest unlock,
+        env lock, env unlock, env grant, env ungrant, env allow, env deny, env attach, env detach, env limit, env rule,
+        env priority, env memory, env migration, env protect""",
+    "It starts, stops or moves something, and all disks keep their data.": """peer, wake, drain, undrain, clear, guest stop,
+        guest reboot, guest eject, guest edit, guest release, env start, env stop, env move, disk grow, disk move, disk attach,
+        disk detach""",
+    "It ends work that hasn't taken effect.": "operation cancel, handover cancel, env cancel, image cancel",
+    "It refuses a file that exists, and its `--force` has no other meaning than yes.": "guest backup"}
+HARMLESS_FOR_OWNERS = {"show", "start", "stop", "reboot", "console", "usage", "snapshots"}
+
+# The lines that need a yes, each with what its refusal must name. They get their yes in this order.
+OF_GUESTS = {
+    "guest rollback web-1 one": "web-1 has written",
+    "env rollback web one": "web has written",
+    "guest snapshot web-1 --remove own": "snapshot own",
+    "env snapshot web --remove one": "snapshot one",
+    "guest restore {dir}/web-1.tar --replace": "its disk xvda",
+    "guest migrate web-2 host2 --drop-snapshots": "(one, own)",
+    "migrate web-3 host2 --drop-snapshots": "(one, own)",
+    "disk remove web-2-xvda": "disk web-2-xvda",
+    "disk remove spare": "all data of the disk spare",
+    "image remove unused": "image unused",
+    "guest apply {dir}/new.cfg {dir}/mail.cfg": "mail-disk1 from mail",
+    "guest remove mail": "configuration of mail",
+    "guest remove single": "single-xvda",
+    "guest forget old": "configuration of old",
+    "env apply {dir}/web.env": "web-5",
+    "env resize web 3": "web-4",
+    "-H host2 guest remove web-3": "web-3-xvda",
+    "env remove web": "web-1 on host1",
+    "revoke host2": "a guest that is off"}
+OF_OWNERS = {
+    "rollback 1 mine": "writes since that snapshot",
+    "snapshot 1 mine --remove": "that snapshot",
+    "rebuild 1": "disks and snapshots",
+    "resize 1": "lab-2"}
+OF_PROTECTION = {
+    "disk verify db-1-xvda --repair standby": "overwrites the standby copy",
+    "env rehearse db {owner}": "lose their memory",
+    "env unprotect db --force": "may run twice"}
+OF_REPLICAS = {
+    "guest points shop-1 --remove {point}": "the point",
+    "env replicate shop --keep 2": "of shop-2",
+    "env apply {dir}/shop.env": "`replica-keep` deletes",
+    "env replicate shop --delete": "of shop-1"}
+OF_RECOVERY = {"env recover shop --adopt": "never go home"}
+OF_KEEPING = {"handover resolve {id} keep-here": "runs its guest twice"}
+OF_GIVING_UP = {"handover resolve {id} give-up": "destroys this host's copy"}
+OF_LOST_DISK = {"disk revive data": "lacks all writes"}
+OF_SHARED_DISK = {"guest start db": "host2 doesn't answer"}
+NEED_YES = [*OF_GUESTS, *OF_PROTECTION, *OF_REPLICAS, *OF_RECOVERY, *OF_KEEPING, *OF_GIVING_UP, *OF_LOST_DISK,
+            *OF_SHARED_DISK]
+
+
+# ---- what must not change
+
+def state(lab):
+    """The guests, disks, snapshots, images, points, environments and keys of the hosts that run."""
+    found = set()
+    for h in (h for h in lab.hosts if h.proc):
+        def listed(method, key=None, **params):
+            answer = call(h.socket, method, params)
+            return answer.get(key, []) if key else answer
+
+        facts = [("runs", name) for name in running_on(h)]
+        for g in listed("guests.all", "guests"):
+            if g["host"] == h.name:
+                facts.append(("guest", g["name"], g["uuid"], g.get("environment")))
+        facts += [("disk", d["id"], d["kind"], d.get("guest"), d.get("snapshots")) for d in listed("disk.list", "disks")]
+        facts += [("file", f.name, hashlib.sha256(f.read_bytes()).hexdigest()) for f in Path(h.dir).glob("sim/disks/*.img")]
+        facts += [("image", i["hash"]) for i in listed("image.list")]
+        facts += [("env", e["name"], e["id"], listed("env.show", name=e["name"])["protect"]) for e in listed("env.list")]
+        facts += [("points", g["name"], g.get("points")) for e in listed("env.replicas", "environments") for g in e["guests"]]
+        facts += [("revoked", r["peer"]) for r in listed("revocations")]
+        facts += [("migration", m["id"], m["state"]) for m in listed("handover.list") if m["state"] != "done"]
+        found |= {(h.name, *fact) for fact in facts}
+    return found
+
+
+def state_at_rest(lab):
+    """The hosts' lists follow a command with some delay."""
+    seen = []
+
+    def is_at_rest():
+        seen.append(state(lab))
+        return len(seen) >= 4 and all(one == seen[-1] for one in seen[-4:])
+    wait_for("nothing changes by itself", is_at_rest, 120, 0.5)
+    return seen[-1]
+
+
+# ---- the ways to give a command
+
+def of_operator(host):
+    return lambda line: ([host.program, "-c", host.conf, *line.split()], None)
+
+
+def of_owner(host, key):
+    """As sshd would force it."""
+    allowed = run(host.program, "-s", host.socket + ".owners", "owner-keys", *read(key).split()[:2]).stdout
+    return lambda line: (re.search('command="(.*)"', allowed)[1].split(), {**os.environ, "SSH_ORIGINAL_COMMAND": line})
+
+
+class AtTerminal:
+    """It has asked its question, or has ended without one."""
+
+    def __init__(self, command):
+        self.keys, self.terminal = pty.openpty()
+        self.process = subprocess.Popen(command[0], env=command[1], stdin=self.terminal, stdout=subprocess.DEVNULL,
+                                        stderr=subprocess.PIPE)
+        self.said = b""
+        while not self.said.endswith(PROMPT) and (more := self.process.stderr.read1()):
+            self.said += more
+
+    def answer(self, keys):
+        os.write(self.keys, keys)
+        self.said += self.process.communicate(timeout=200)[1]
+        os.close(self.keys)
+        os.close(self.terminal)
+        return self.process.returncode, self.said.decode()
+
+
+def without_terminal(command, **how):
+    r = run(*command[0], env=command[1], check=False, timeout=200, **how)
+    return r.returncode, r.stderr
+
+
+def refuse_without_yes(give, line, names, asks):
+    for status, said in (without_terminal(give(line)), without_terminal(give(line), input="y\n"),
+                         AtTerminal(give(line + " --json")).answer(b"y\n")):
+        assert status == 1 and names in said and "--yes" in said and "[y/N]" not in said, (line, status, said)
+
+    for keys in b"n\n", b"\n", END_OF_INPUT:
+        status, said = AtTerminal(give(line)).answer(keys)
+        assert status == 1 and names in said and ("nothing was done" if asks else "--yes") in said, (line, keys, status, said)
+
+
+def need_yes(lab, give, table, asks=True, waits=False, **blanks):
+    """asks: a terminal gets a question. waits: that is also left unanswered, which takes half a minute."""
+    lines = {line.format(dir=lab.dir, **blanks): names for line, names in table.items()}
+    before = state_at_rest(lab)
+    unanswered = {line: AtTerminal(give(line)) for line in lines if waits}
+
+    for line, names in lines.items():
+        refuse_without_yes(give, line, names, asks)
+    for line, command in unanswered.items():
+        status, said = command.answer(b"")
+        assert status == 1 and "nobody has answered" in said, (line, status, said)
+    assert not (changes := before ^ state_at_rest(lab)), changes
+
+    for n, line in enumerate(lines):
+        before = state(lab)
+        status, said = AtTerminal(give(line)).answer(b"y\n") if asks and n % 2 else without_terminal(give(line + " --yes"))
+        assert status == 0, (line, said)
+        wait_for(f"`{line}` has an effect", lambda: state(lab) != before)
+
+
+# ---- the sites
+
+def do(host, *lines):
+    for line in lines:
+        host.order(*line.split())
+
+
+def write(lab, name, text):
+    Path(lab.dir, name).write_text(text)
+    return f"{lab.dir}/{name}"
+
+
+@contextlib.contextmanager
+def site(hosts, **settings):
+    with Lab(hosts=hosts, memory=4096, settings=settings) as lab:
+        lab.form(invitation=["--operate"])
+        for h in lab.hosts:
+            do(h, "image add " + write(lab, "vmlinuz", "a kernel"))
+            wait_for("the loads are known", lambda: all("memory_free_mib" in m for m in h.json("members")))
+        yield lab
+
+
+def scribble(host, disk):
+    with lost_site.disk(host, disk).open("r+b") as f:
+        f.write(os.urandom(4096))
+
+
+def xl_guest(lab, host, name, **more):
+    bridge = wait_for("it knows office", lambda: host.json("env", "show", "office")["bridge"])
+    lab.guest(host, name, bridge=bridge, memory=64, used=32, writes=0, **more)
+    wait_for(f"{name} is listed", lambda: name in str(host.json("guests")))
+
+
+def may_migrate(host, name):
+    wait_for(f"{name} may migrate", lambda: [g for g in host.json("guests") if g["name"] == name and g["movable"]])
+
+
+def is_gone(host, other):
+    wait_for(f"{host.name} counts as gone",
+             lambda: host.name not in [m["name"] for m in other.json("members") if m["state"] in ("alive", "suspect")], 120)
+
+
+@test
+def each_command_is_classified():
+    """and those that need a yes, and no others, take `--yes`"""
+    completion = run(PROGRAM, "manual", "bash-completion").stdout
+    commands = set(re.findall(r"^    '([a-z -]+)'\) args=", completion, re.M))
+    heads = {c for c in commands if run(PROGRAM, *c.split(), "--help").stdout.startswith(f"Usage: violin {c} COMMAND")}
+    harmless = {" ".join(name.split()) for names in HARMLESS.values() for name in names.split(",")}
+    need = {c for c in commands - heads for line in NEED_YES if line.startswith(c + " ")}
+
+    assert not (new := commands - heads - harmless - need), f"add {sorted(new)} to this file, as harmless or as needing a yes"
+    assert not harmless - commands and not harmless & need, (harmless - commands, harmless & need)
+    take_yes = {c for c in commands - heads if re.search(r"^  -y, --yes\b", run(PROGRAM, *c.split(), "--help").stdout, re.M)}
+    assert take_yes == need, take_yes ^ need
+
+
+@test
+def guests_disks_and_images():
+    """also when nobody answers; and what destroys nothing isn't asked"""
+    with site(2) as lab:
+        h1, h2 = lab.hosts
+        do(h1, "env create office", "env create empty", "env remove empty", "drain host2 --wait",
+           f"env create web --guests 5 {SMALL} --disk 1M", "env stop web --force", "undrain host2",
+           "env snapshot web one", *(f"guest snapshot web-{n} own" for n in (1, 2, 3)),
+           f"guest backup web-1 {lab.dir}/web-1.tar", "disk create spare 1M", "image add " + write(lab, "unused", "an image"),
+           f"guest create single --env office {SMALL} --disk 1M --off", f"guest create old --env office {SMALL} --off")
+        do(h2, f"guest create far --env office {SMALL} --disk 1M --off")
+        for name in "new", "mail":
+            write(lab, f"{name}.cfg", f"name='{name}'\ntype='pvh'\nkernel='vmlinuz'\nmemory=64\nvif=['bridge=office']\n")
+        do(h1, f"guest apply {lab.dir}/mail.cfg --off", "guest add-disk mail 1M")
+        write(lab, "web.env", 'name = web\nguests = 4\nkernel = vmlinuz\nmemory = 64\ndisk = {"1M"}\n')
+        scribble(h1, "web-1-xvda")
+        scribble(h1, "web-2-xvda")
+
+        need_yes(lab, of_operator(h1), OF_GUESTS, waits=True)
+
+
+part("others")
+
+
+@test
+def an_owners_commands():
+    with site(1) as lab:
+        (h,) = lab.hosts
+        key = make_key(lab, "ada") + ".pub"
+        do(h, f"env create lab --guests 2 {SMALL} --disk 1M",
+           f"env grant lab --owner ada --ssh-key {key} --max-snapshots 1 --rebuild yes")
+        give = of_owner(h, key)
+        verbs = set(re.findall(r"^  ([a-z]+)\b", run(*give("help")[0], env=give("help")[1]).stdout, re.M))
+        assert verbs == HARMLESS_FOR_OWNERS | {line.split()[0] for line in OF_OWNERS}, verbs
+
+        for line in "stop --force", "snapshot 1 mine":
+            assert without_terminal(give(line))[0] == 0, line
+        scribble(h, "lab-1-xvda")
+        need_yes(lab, give, OF_OWNERS)
+
+
+@test
+def a_shared_disk_beside_a_silent_host():
+    """a yes counts for one start"""
+    with site(2, **{"disk-shared": '{"/nfs"}'}) as lab:
+        h1, h2 = lab.hosts
+        os.makedirs(f"{lab.dir}/nas/nfs")
+        os.truncate(write(lab, "nas/nfs/db.img", ""), 1 << 20)
+        for h in lab.hosts:
+            os.symlink(f"{lab.dir}/nas", f"{h.dir}/sim/storage")
+        do(h1, "env create office")
+        xl_guest(lab, h2, "db", shared="/nfs/db.img")
+        may_migrate(h2, "db")
+        do(h1, "migrate db host1", "guest stop db")
+        h2.stop()
+        is_gone(h2, h1)
+
+        need_yes(lab, of_operator(h1), OF_SHARED_DISK, asks=False)
+        do(h1, "guest stop db")
+        assert h1.violin("guest", "start", "db", check=False).returncode == 1
+        assert call(h1.socket, "guest.show", {"guest": "db"})["state"] == "off", "it would start when host2 is back"
+
+
+@test
+def points():
+    with site(1) as lab:
+        (h,) = lab.hosts
+        do(h, f"env create shop --guests 2 {SMALL} --disk 1M", *["env replicate shop --every 1h --keep 20 --now"] * 4)
+        write(lab, "shop.env", "name = shop\nreplicate = yes\nreplica-keep = 1\n")
+        need_yes(lab, of_operator(h), OF_REPLICAS, point=h.json("guest", "points", "shop-1")["points"][1]["name"])
+
+
+part("failures")
+
+
+@test
+def protected_guests():
+    with site(3, **{"protect-tenure": 8}) as lab:  # a rehearsal waits for the tenure
+        do(lab.hosts[0], f"env create db --guests 1 {SMALL} --disk 1M", "env protect db --disks --wait")
+        (owner,) = lab.where("db-1")
+        (standby,) = [h for h in lab.hosts if h is not owner and h.json("disk", "list")["disks"]]
+        with lost_site.disk(standby, "db-1-xvda").open("r+b") as damaged:  # Violin would notice its closing.
+            os.pwrite(damaged.fileno(), os.urandom(4096), 0)
+            need_yes(lab, of_operator(lab.hosts[0]), OF_PROTECTION, owner=owner.name)
+
+
+@test
+def an_adoption():
+    with Lab(hosts=2, memory=4096) as lab:
+        home, receiver = lab.hosts
+        lost_site.start(home, "home")
+        lost_site.federate(receiver, "away")
+        lost_site.create_shop(home)
+        lost_site.replicate_abroad(home, receiver, "away")
+        lost_site.lose_and_recover(home, receiver)
+        need_yes(lab, of_operator(receiver), OF_RECOVERY)
+
+
+part("migrations")
+
+
+def migrate_until_given(lab, name, source, destination):
+    """Returns the migration's id. The source's daemon is stopped just before it lets the destination run the guest."""
+    source.stop()
+    source.start({"VIOLIN_FAULT": "handover.go.journalled:stop"})
+    lab.wait_members(2)
+    wait_for("it may go", lambda: source.json("explain", name, "--on", destination.name)["there"] == [])
+    lab.spawn(source.ns, source.program, "-c", source.conf, "migrate", name, destination.name, stderr=subprocess.DEVNULL)
+    wait_for("the fault has struck", lambda: os.path.exists(f"{source.dir}/state/fault-done"), 120)
+    return next(m["id"] for m in destination.json("handover", "list") if m["guest"] == name)
+
+
+@test
+def a_lost_destination():
+    """which also had the primary copy of another guest's disk"""
+    with site(2) as lab:
+        h1, h2 = lab.hosts
+        do(h1, "env create office", "disk create data 1M")
+        xl_guest(lab, h1, "db", disk="data")
+        xl_guest(lab, h1, "web")
+        may_migrate(h1, "db")
+        do(h1, "migrate db host2")
+
+        handover = migrate_until_given(lab, "web", h1, h2)
+        kill(h2)
+        os.kill(h1.pid_of("peer-child"), signal.SIGCONT)
+        is_gone(h2, h1)
+        need_yes(lab, of_operator(h1), OF_KEEPING | OF_LOST_DISK, id=handover)
+
+
+@test
+def a_lost_source():
+    with site(2) as lab:
+        h1, h2 = lab.hosts
+        do(h1, "env create office")
+        xl_guest(lab, h1, "web")
+        handover = migrate_until_given(lab, "web", h1, h2)
+        kill(h1)
+        is_gone(h1, h2)
+        need_yes(lab, of_operator(h2), OF_GIVING_UP, id=handover)
+
+
+main()
