@@ -69,7 +69,7 @@ def denied_and_removed_between_two_restarts():
     earth.violin("env", "allow", "brief", "venus")
     wait_for("venus knows it", is_known_there, 90)
     venus.stop()
-    earth.violin("env", "deny", "brief", "venus", "--lost")
+    earth.violin("env", "deny", "brief", "venus", "--lost", "--yes")
     earth.violin("env", "remove", "brief", "--yes")
 
     earth.stop()

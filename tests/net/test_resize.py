@@ -90,8 +90,8 @@ def asks_before_it_deletes():
             return subprocess.run([h2.program, "-c", h2.conf, "env", "resize", "job", "2"], stdin=terminal,
                                   capture_output=True, text=True, timeout=120).stderr
 
-    assert "job-3, job-4 with their disks and any snapshots" in fails(h1, "env", "resize", "job", "2", "--json")
-    assert "This deletes job-3, job-4 with" in answer(b"n\n")
+    assert "job-3, job-4, with all disks and snapshots" in fails(h1, "env", "resize", "job", "2", "--json")
+    assert "This deletes job-3, job-4, with" in answer(b"n\n")
     has(4)
     answer(b"y\n")
     has(2)

@@ -56,7 +56,7 @@ def until_they_are_declared_lost():
     assert "--lost" in earth.violin("env", "apply", FILE, check=False, timeout=120).stderr
     assert not running_on(earth)
 
-    earth.violin(*advice[1:])
+    earth.violin(*advice[1:], "--yes")
     earth.violin("env", "resize", "job", "2", timeout=120)
     assert sorted(running_on(earth)) == ["job-1", "job-2"]
 

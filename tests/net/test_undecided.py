@@ -139,7 +139,7 @@ def they_outlive_the_environments_removal():
 
     for guest in GUESTS:
         order(receiver, f"guest stop {guest}@earth")
-    order(home, "env deny shop venus --lost")
+    order(home, "env deny shop venus --lost --yes")
     wait_for("it is removed", lambda: not home.order(*"env remove shop --force --yes".split(), check=False).returncode)
     wait_for("the receiver has heard", knows_of_removal, 120)
     stays("the disks stay", lambda: contents(receiver) == written, 3)

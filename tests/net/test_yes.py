@@ -32,7 +32,7 @@ HARMLESS = {
         disk create, disk adopt""",
     "It changes a setting or a right.": """config reload, pause, resume, mode, cert renew, delegate, authority rollover,
         authority retire, federate, unfederate, owners enable, owners disable, guest set, guest rename, guest lock, guest unlock,
-        env lock, env unlock, env grant, env ungrant, env allow, env deny, env attach, env detach, env limit, env rule,
+        env lock, env unlock, env grant, env ungrant, env allow, env attach, env detach, env limit, env rule,
         env priority, env memory, env migration, env protect""",
     "It starts, stops or moves something, and all disks keep their data.": """peer, wake, drain, undrain, clear, guest stop,
         guest reboot, guest eject, guest edit, guest release, env start, env stop, env move, disk grow, disk move, disk attach,
@@ -55,12 +55,13 @@ OF_GUESTS = {
     "image remove unused": "image unused",
     "guest apply {dir}/new.cfg {dir}/mail.cfg": "mail-disk1 from mail",
     "guest remove mail": "configuration of mail",
-    "guest remove single": "single-xvda",
+    "guest remove single --disks": "single-xvda",
     "guest forget old": "configuration of old",
     "env apply {dir}/web.env": "web-5",
     "env resize web 3": "web-4",
-    "-H host2 guest remove web-3": "web-3-xvda",
+    "guest remove web-3": "web-3-xvda",
     "env remove web": "web-1 on host1",
+    "env deny lent away --lost": "may run twice",
     "revoke host2": "a guest that is off"}
 OF_OWNERS = {
     "rollback 1 mine": "writes since that snapshot",
@@ -102,7 +103,8 @@ def state(lab):
         facts += [("disk", d["id"], d["kind"], d.get("guest"), d.get("snapshots")) for d in listed("disk.list", "disks")]
         facts += [("file", f.name, hashlib.sha256(f.read_bytes()).hexdigest()) for f in Path(h.dir).glob("sim/disks/*.img")]
         facts += [("image", i["hash"]) for i in listed("image.list")]
-        facts += [("env", e["name"], e["id"], listed("env.show", name=e["name"])["protect"]) for e in listed("env.list")]
+        for e in (listed("env.show", name=e["name"]) for e in listed("env.list")):
+            facts.append(("env", e["name"], e["id"], e["protect"], *e["allowed"]))
         facts += [("points", g["name"], g.get("points")) for e in listed("env.replicas", "environments") for g in e["guests"]]
         facts += [("revoked", r["peer"]) for r in listed("revocations")]
         facts += [("migration", m["id"], m["state"]) for m in listed("handover.list") if m["state"] != "done"]
@@ -249,8 +251,8 @@ def guests_disks_and_images():
     """also when nobody answers; and what destroys nothing isn't asked"""
     with site(2) as lab:
         h1, h2 = lab.hosts
-        do(h1, "env create office", "env create empty", "env remove empty", "drain host2 --wait",
-           f"env create web --guests 5 {SMALL} --disk 1M", "env stop web --force", "undrain host2",
+        do(h1, "env create office", "env create empty", "env remove empty", "env create lent", "env allow lent away",
+           "drain host2 --wait", f"env create web --guests 5 {SMALL} --disk 1M", "env stop web --force", "undrain host2",
            "env snapshot web one", *(f"guest snapshot web-{n} own" for n in (1, 2, 3)),
            f"guest backup web-1 {lab.dir}/web-1.tar", "disk create spare 1M", "image add " + write(lab, "unused", "an image"),
            f"guest create single --env office {SMALL} --disk 1M --off", f"guest create old --env office {SMALL} --off")
@@ -356,6 +358,11 @@ def migrate_until_given(lab, name, source, destination):
     return next(m["id"] for m in destination.json("handover", "list") if m["guest"] == name)
 
 
+def needs_a_decision(host, lost):
+    is_gone(lost, host)
+    wait_for("it asks for a decision", lambda: lost_site.warns(host, "handover"), 120)
+
+
 @test
 def a_lost_destination():
     """which also had the primary copy of another guest's disk"""
@@ -370,7 +377,7 @@ def a_lost_destination():
         handover = migrate_until_given(lab, "web", h1, h2)
         kill(h2)
         os.kill(h1.pid_of("peer-child"), signal.SIGCONT)
-        is_gone(h2, h1)
+        needs_a_decision(h1, h2)
         need_yes(lab, of_operator(h1), OF_KEEPING | OF_LOST_DISK, id=handover)
 
 
@@ -382,7 +389,7 @@ def a_lost_source():
         xl_guest(lab, h1, "web")
         handover = migrate_until_given(lab, "web", h1, h2)
         kill(h1)
-        is_gone(h1, h2)
+        needs_a_decision(h2, h1)
         need_yes(lab, of_operator(h2), OF_GIVING_UP, id=handover)
 
 

@@ -338,7 +338,7 @@ int keeper_arrived_off(struct keeper *k, vi_time wall, const struct guest_record
 
     g->is.want = start ? WANT_RUN : WANT_STOP;
     g->starting = g->attended = start;
-    g->ordered = start && come->origin == ORIGIN_MIGRATED;
+    g->ordered = g->was_off = start && come->origin == ORIGIN_MIGRATED;
     g->watch.moves_off = true;
     return keeper_write(k, g);
 }

@@ -183,7 +183,12 @@ static int do_deny(struct cli_client *c, struct args *a)
     if (a->replicas || a->recover)
         return set_receiver(c, a, false);
 
-    int err = set_allowed(c, a, false);
+    int err = CLI_OK;
+    if (a->force)
+        err = cli_confirm(a, "the guests of %s may run twice, unless those in %s are lost for good",
+                          a->arg[0], a->arg[1]);
+    if (!err)
+        err = set_allowed(c, a, false);
     if (!err && !a->json)
         printf("guests of %s may no longer run in %s; those that do lose its Ethernet\n", a->arg[0],
                a->arg[1]);
@@ -202,6 +207,7 @@ static const struct cli_option deny_options[] = {
     CLI_FLAG("replicas", 0, replicas, "Take back only what `--replicas` and `--recover` allow."),
     CLI_FLAG("recover", 0, recover, "Take back only the right to recover."),
     CLI_FLAG("lost", 0, force, "Its guests there are lost for good, and may be made again."),
+    CLI_FLAG("yes", 'y', yes, "With `--lost`, confirm that they are lost. Scripts need this."),
     {0}};
 
 const struct cli_command cli_env_move_commands[] = {

@@ -24,7 +24,7 @@ static int do_resize(struct cli_client *c, struct args *a)
 
     int err = resize(c, a, guests, "", &job);
     while (err && cli_get_text(&job, "surplus_id", surplus_id, sizeof surplus_id)) {
-        err = cli_confirm(a, "this deletes %s with their disks and any snapshots",
+        err = cli_confirm(a, "this deletes %s, with all disks and snapshots",
                           cli_text(&job, "surplus"));
         if (err)
             break;
