@@ -61,7 +61,8 @@ def the_only_copy_of_an_image():
     do("env create few --guests 1 --kernel rare --memory 64", h3)
     do("env resize few 0 --yes", h3)
     for h in h1, h2:
-        wait_for("no other has it", lambda: "in use" not in h.violin("image", "remove", "rare", "--yes", check=False).stderr)
+        wait_for("no other has it",
+                 lambda: "in use" not in h.violin("image", "remove", "rare", "--yes", check=False).stderr)
     do(re.search(r"violin (image fetch \w+)", fails("drain host3 --empty"))[1])
     do("drain host3 --empty")
 
@@ -82,7 +83,8 @@ def hosts_retire():
     add_image(h2, "last")
     do("env create idle --guests 1 --kernel last --memory 64", h2)
     do("env resize idle 0 --yes", h2)
-    wait_for("host1 lacks it", lambda: "in use" not in h1.violin("image", "remove", "last", "--yes", check=False).stderr)
+    wait_for("host1 lacks it",
+             lambda: "in use" not in h1.violin("image", "remove", "last", "--yes", check=False).stderr)
     assert "the image last" in at_terminal(h1, "revoke host2", b"echo next\n", 1, leaves=[b"echo next\n"])
     assert "Go on?" in at_terminal(h1, "revoke host2", b"y\n", 0)
     h2.stop()

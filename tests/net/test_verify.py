@@ -79,7 +79,8 @@ def only_what_the_operator_names_is_repaired():
 
     assert blocks(json.loads(verify("--json", status=1))["differences"]) == [(1, 1), (250, 30)]
     assert warns_of("4096-8191, 1024000-1146879") and [content(side) for side in files] == damaged
-    assert "bytes 4096-8191 (4 KiB) were repaired (primary)" in verify("--repair", "primary", "--yes", "--range", "4096-8191")
+    said = verify("--repair", "primary", "--yes", "--range", "4096-8191")
+    assert "bytes 4096-8191 (4 KiB) were repaired (primary)" in said
     assert warns_of("1024000-1146879") and "copy differs" in owner.violin("disk", "list").stdout
     assert blocks(json.loads(verify("--repair", "standby", "--yes", "--json"))["repairs"]) == [(250, 30)]
     assert content("primary") == right == content("standby") and not warns_of("")

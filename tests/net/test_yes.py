@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Only a yes is a yes: whatever destroys data, or may run a guest twice or give a disk two writers, needs an answer or `--yes`.
+"""Whatever destroys data, or may run a guest twice or give a disk two writers, needs an answer or `--yes`.
 
-Each command is listed here, as harmless or with lines that need a yes. Those are given in every way that is no yes, and must
-change nothing. Then they get their yes, and must change something, which shows that they were meant."""
+Each command is listed here, as harmless or with lines that need a yes. Those are given in every way that is no yes,
+and must change nothing. Then they get their yes, and must change something, which shows that they were meant."""
 import contextlib
 import hashlib
 import os
@@ -23,20 +23,23 @@ SMALL = "--kernel vmlinuz --memory 64"
 PROMPT, END_OF_INPUT = b"[y/N] ", b"\x04"
 
 HARMLESS = {
-    "It only shows something.": """status, guests, doctor, members, reachability, top, explain, todo, plan, history, usage, events,
-        monitor, trace, web, help, cert, revocations, domains, owners, config check, config print, operation list, operation wait,
-        handover list, guest list, guest show, guest file, guest snapshots, guest console, guest screen, env list, env show,
-        env jobs, env moves, env protection, env replicas, env snapshots, image list, image show, disk list, disk show""",
-    "It makes something new, and refuses a name or a file that exists.": """init, join, backup, restore, invite, selftest,
-        authority export, authority import, guest create, guest clone, guest add-disk, env create, image add, image fetch,
-        disk create, disk adopt""",
-    "It changes a setting or a right.": """config reload, pause, resume, mode, cert renew, delegate, authority rollover,
-        authority retire, federate, unfederate, owners enable, owners disable, guest set, guest rename, guest lock, guest unlock,
-        env lock, env unlock, env grant, env ungrant, env allow, env attach, env detach, env limit, env rule,
-        env priority, env memory, env migration, env protect""",
-    "It starts, stops or moves something, and all disks keep their data.": """peer, wake, drain, undrain, clear, guest stop,
-        guest reboot, guest eject, guest edit, guest release, env start, env stop, env move, disk grow, disk move, disk attach,
-        disk detach""",
+    "It only shows something.": """
+        status, guests, doctor, members, reachability, top, explain, todo, plan, history, usage, events, monitor,
+        trace, web, help, cert, revocations, domains, owners, config check, config print, operation list,
+        operation wait, handover list, guest list, guest show, guest file, guest snapshots, guest console,
+        guest screen, env list, env show, env jobs, env moves, env protection, env replicas, env snapshots,
+        image list, image show, disk list, disk show""",
+    "It makes something new, and refuses a name or a file that exists.": """
+        init, join, backup, restore, invite, selftest, authority export, authority import, guest create,
+        guest clone, guest add-disk, env create, image add, image fetch, disk create, disk adopt""",
+    "It changes a setting or a right.": """
+        config reload, pause, resume, mode, cert renew, delegate, authority rollover, authority retire, federate,
+        unfederate, owners enable, owners disable, guest set, guest rename, guest lock, guest unlock, env lock,
+        env unlock, env grant, env ungrant, env allow, env attach, env detach, env limit, env rule, env priority,
+        env memory, env migration, env protect""",
+    "It starts, stops or moves something, and all disks keep their data.": """
+        peer, wake, drain, undrain, clear, guest stop, guest reboot, guest eject, guest edit, guest release,
+        env start, env stop, env move, disk grow, disk move, disk attach, disk detach""",
     "It ends work that hasn't taken effect.": "operation cancel, handover cancel, env cancel, image cancel",
     "It refuses a file that exists, and its `--force` has no other meaning than yes.": "guest backup"}
 HARMLESS_FOR_OWNERS = {"show", "start", "stop", "reboot", "console", "usage", "snapshots"}
@@ -100,12 +103,15 @@ def state(lab):
         for g in listed("guests.all", "guests"):
             if g["host"] == h.name:
                 facts.append(("guest", g["name"], g["uuid"], g.get("environment")))
-        facts += [("disk", d["id"], d["kind"], d.get("guest"), d.get("snapshots")) for d in listed("disk.list", "disks")]
-        facts += [("file", f.name, hashlib.sha256(f.read_bytes()).hexdigest()) for f in Path(h.dir).glob("sim/disks/*.img")]
+        facts += [("disk", d["id"], d["kind"], d.get("guest"), d.get("snapshots"))
+                  for d in listed("disk.list", "disks")]
+        facts += [("file", f.name, hashlib.sha256(f.read_bytes()).hexdigest())
+                  for f in Path(h.dir).glob("sim/disks/*.img")]
         facts += [("image", i["hash"]) for i in listed("image.list")]
         for e in (listed("env.show", name=e["name"]) for e in listed("env.list")):
             facts.append(("env", e["name"], e["id"], e["protect"], *e["allowed"]))
-        facts += [("points", g["name"], g.get("points")) for e in listed("env.replicas", "environments") for g in e["guests"]]
+        facts += [("points", g["name"], g.get("points"))
+                  for e in listed("env.replicas", "environments") for g in e["guests"]]
         facts += [("revoked", r["peer"]) for r in listed("revocations")]
         facts += [("migration", m["id"], m["state"]) for m in listed("handover.list") if m["state"] != "done"]
         found |= {(h.name, *fact) for fact in facts}
@@ -166,7 +172,8 @@ def refuse_without_yes(give, line, names, asks):
 
     for keys in b"n\n", b"\n", END_OF_INPUT:
         status, said = AtTerminal(give(line)).answer(keys)
-        assert status == 1 and names in said and ("nothing was done" if asks else "--yes") in said, (line, keys, status, said)
+        ending = "nothing was done" if asks else "--yes"
+        assert status == 1 and names in said and ending in said, (line, keys, status, said)
 
 
 def need_yes(lab, give, table, asks=True, waits=False, **blanks):
@@ -184,7 +191,10 @@ def need_yes(lab, give, table, asks=True, waits=False, **blanks):
 
     for n, line in enumerate(lines):
         before = state(lab)
-        status, said = AtTerminal(give(line)).answer(b"y\n") if asks and n % 2 else without_terminal(give(line + " --yes"))
+        if asks and n % 2:
+            status, said = AtTerminal(give(line)).answer(b"y\n")
+        else:
+            status, said = without_terminal(give(line + " --yes"))
         assert status == 0, (line, said)
         wait_for(f"`{line}` has an effect", lambda: state(lab) != before)
 
@@ -227,8 +237,13 @@ def may_migrate(host, name):
 
 
 def is_gone(host, other):
-    wait_for(f"{host.name} counts as gone",
-             lambda: host.name not in [m["name"] for m in other.json("members") if m["state"] in ("alive", "suspect")], 120)
+    def living():
+        return [m["name"] for m in other.json("members") if m["state"] in ("alive", "suspect")]
+    wait_for(f"{host.name} counts as gone", lambda: host.name not in living(), 120)
+
+
+def help_of(command):
+    return run(PROGRAM, *command.split(), "--help").stdout
 
 
 @test
@@ -236,13 +251,14 @@ def each_command_is_classified():
     """and those that need a yes, and no others, take `--yes`"""
     completion = run(PROGRAM, "manual", "bash-completion").stdout
     commands = set(re.findall(r"^    '([a-z -]+)'\) args=", completion, re.M))
-    heads = {c for c in commands if run(PROGRAM, *c.split(), "--help").stdout.startswith(f"Usage: violin {c} COMMAND")}
+    heads = {c for c in commands if help_of(c).startswith(f"Usage: violin {c} COMMAND")}
     harmless = {" ".join(name.split()) for names in HARMLESS.values() for name in names.split(",")}
     need = {c for c in commands - heads for line in NEED_YES if line.startswith(c + " ")}
 
-    assert not (new := commands - heads - harmless - need), f"add {sorted(new)} to this file, as harmless or as needing a yes"
+    new = commands - heads - harmless - need
+    assert not new, f"add {sorted(new)} to this file, as harmless or as needing a yes"
     assert not harmless - commands and not harmless & need, (harmless - commands, harmless & need)
-    take_yes = {c for c in commands - heads if re.search(r"^  -y, --yes\b", run(PROGRAM, *c.split(), "--help").stdout, re.M)}
+    take_yes = {c for c in commands - heads if re.search(r"^  -y, --yes\b", help_of(c), re.M)}
     assert take_yes == need, take_yes ^ need
 
 
@@ -252,13 +268,15 @@ def guests_disks_and_images():
     with site(2) as lab:
         h1, h2 = lab.hosts
         do(h1, "env create office", "env create empty", "env remove empty", "env create lent", "env allow lent away",
-           "drain host2 --wait", f"env create web --guests 5 {SMALL} --disk 1M", "env stop web --force", "undrain host2",
-           "env snapshot web one", *(f"guest snapshot web-{n} own" for n in (1, 2, 3)),
-           f"guest backup web-1 {lab.dir}/web-1.tar", "disk create spare 1M", "image add " + write(lab, "unused", "an image"),
+           "drain host2 --wait", f"env create web --guests 5 {SMALL} --disk 1M", "env stop web --force",
+           "undrain host2", "env snapshot web one", *(f"guest snapshot web-{n} own" for n in (1, 2, 3)),
+           f"guest backup web-1 {lab.dir}/web-1.tar", "disk create spare 1M",
+           "image add " + write(lab, "unused", "an image"),
            f"guest create single --env office {SMALL} --disk 1M --off", f"guest create old --env office {SMALL} --off")
         do(h2, f"guest create far --env office {SMALL} --disk 1M --off")
         for name in "new", "mail":
-            write(lab, f"{name}.cfg", f"name='{name}'\ntype='pvh'\nkernel='vmlinuz'\nmemory=64\nvif=['bridge=office']\n")
+            write(lab, f"{name}.cfg",
+                  f"name='{name}'\ntype='pvh'\nkernel='vmlinuz'\nmemory=64\nvif=['bridge=office']\n")
         do(h1, f"guest apply {lab.dir}/mail.cfg --off", "guest add-disk mail 1M")
         write(lab, "web.env", 'name = web\nguests = 4\nkernel = vmlinuz\nmemory = 64\ndisk = {"1M"}\n')
         scribble(h1, "web-1-xvda")
@@ -353,7 +371,8 @@ def migrate_until_given(lab, name, source, destination):
     source.start({"VIOLIN_FAULT": "handover.go.journalled:stop"})
     lab.wait_members(2)
     wait_for("it may go", lambda: source.json("explain", name, "--on", destination.name)["there"] == [])
-    lab.spawn(source.ns, source.program, "-c", source.conf, "migrate", name, destination.name, stderr=subprocess.DEVNULL)
+    lab.spawn(source.ns, source.program, "-c", source.conf, "migrate", name, destination.name,
+              stderr=subprocess.DEVNULL)
     wait_for("the fault has struck", lambda: os.path.exists(f"{source.dir}/state/fault-done"), 120)
     return next(m["id"] for m in destination.json("handover", "list") if m["guest"] == name)
 
