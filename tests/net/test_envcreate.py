@@ -172,7 +172,7 @@ def a_file():
     r = h3.violin("env", "apply", path, "--check", timeout=60)
     assert "they run, and go with --force only: web-5, web-6" in r.stdout and len(guests()) == 7, r.stdout
     r = h3.violin("env", "apply", path, check=False, timeout=60)
-    assert r.returncode and "(web-5, web-6): use --force" in r.stderr, r.stderr
+    assert r.returncode and "(web-5, web-6): use `--force`" in r.stderr, r.stderr
     h3.violin("env", "apply", path, "--force", timeout=180)
     assert run_whole(), guests()
     write(head="host1")

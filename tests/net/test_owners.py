@@ -96,10 +96,10 @@ def the_commands():
     r = sshd.ssh(ada, "stop 1 9 2", check=False)
     assert r.returncode == 1 and "physics-9" in r.stderr and running() == [3], r
     owner("start 1 2")
-    assert "physics-3, with the disks: add `--yes`" in refused("resize 2") and running() == [1, 2, 3]
+    assert "all data of physics-3: add `--yes`" in refused("resize 2") and running() == [1, 2, 3]
     wait_for("its record", lambda: "that would delete" in h1.violin("history", "physics").stdout)
     assert "that would delete" in h1.violin("history", "--kind", "env").stdout
-    assert "Delete physics-3" in owner("resize 2", options=["-tt"], input="y\n") and running() == [1, 2]
+    assert "all data of physics-3" in owner("resize 2", options=["-tt"], input="y\n") and running() == [1, 2]
     operations = [o for h in lab.hosts for o in h.json("operation", "list")]
     assert "physics-3" in {o["subject"] for o in operations if o["kind"] == "guest.stop"}
     for line, after in ("resize 2 --yes", [1, 2]), ("stop", []), ("start physics", [1, 2]):
@@ -222,7 +222,7 @@ def an_old_file_deletes_no_node():
     grant(f"filed --owner fay --ssh-key {(fay := make_key(lab, 'fay'))}.pub --max-guests 2")
     owner("resize 2", fay)
     owner("stop 2", fay)
-    r = apply(check=False)
+    r = apply("--yes", check=False)
     assert r.returncode == 1 and "its owner fay" in r.stderr and "filed-2-xvda" in disks(), r
     apply("--force")
     assert "filed-2" not in owner("show", fay)

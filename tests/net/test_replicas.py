@@ -221,7 +221,7 @@ def junk_rounds_push_no_day_out():
     days = {p["name"][:8] for p in points(vault)}
     assert points(vault)[-1]["name"] == first["name"] and len(points(vault)) <= 2 + len(days)
 
-    refused(vault, "env replicate shop --keep 2", "point(s) of shop: add `--yes`")
+    refused(vault, "env replicate shop --keep 2", "of shop-1): add `--yes`")
     round_now(vault, "--keep 2 --yes")
     assert [p["used"] for p in points(vault)] == [0, 4 * MIB]
 

@@ -109,7 +109,7 @@ def state(lab):
                   for f in Path(h.dir).glob("sim/disks/*.img")]
         facts += [("image", i["hash"]) for i in listed("image.list")]
         for e in (listed("env.show", name=e["name"]) for e in listed("env.list")):
-            facts.append(("env", e["name"], e["id"], e["protect"], *e["allowed"]))
+            facts.append(("env", e["name"], e["id"], e["protect"], *e.get("allowed", [])))
         facts += [("points", g["name"], g.get("points"))
                   for e in listed("env.replicas", "environments") for g in e["guests"]]
         facts += [("revoked", r["peer"]) for r in listed("revocations")]
