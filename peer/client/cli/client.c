@@ -306,12 +306,10 @@ void cli_write_params(struct vi_writer *w, const struct cli_param *p)
     vi_close(w);
 }
 
-int cli_exchange(struct cli_client *c, const char *method, const struct cli_param *params,
-                 msgpack_object *result)
+int cli_send(struct cli_client *c, const char *method, const struct cli_param *params)
 {
     uint8_t head[128], bytes[PARAMS_MAX];
     struct vi_writer w, body;
-    uint32_t id = ++c->next_id;
     vi_writer_init(&body, bytes, sizeof bytes);
     cli_write_params(&body, params);
     if (body.err)
@@ -321,9 +319,10 @@ int cli_exchange(struct cli_client *c, const char *method, const struct cli_para
     if (cli_is_overdue(c))
         return cli_time_out(c);
     if (c->fd < 0) {
+        msgpack_object ignored;
         int err = open_connection(c);
         if (!err && c->login)
-            err = cli_exchange(c, "owner.login", c->login, result);
+            err = cli_exchange(c, "owner.login", c->login, &ignored);
         if (err)
             return err;
     }
@@ -332,20 +331,25 @@ int cli_exchange(struct cli_client *c, const char *method, const struct cli_para
     vi_writer_init(&w, head, sizeof head);
     vi_write_array(&w, 4);
     vi_write_uint(&w, 0);
-    vi_write_uint(&w, id);
+    vi_write_uint(&w, ++c->next_id);
     vi_write_str(&w, method);
-    if (!file_send_all(c->fd, head, w.len) || !file_send_all(c->fd, bytes, body.len)) {
-        /* The peer may have sent a reason before it closed the connection. */
-        if (next_message(c))
-            return CLI_NO_PEER;
-    } else {
+
+    /* cli_receive() finds a failure, and the reason that the peer may have sent before it. */
+    if (file_send_all(c->fd, head, w.len))
+        (void)file_send_all(c->fd, bytes, body.len);
+    return 0;
+}
+
+int cli_receive(struct cli_client *c, msgpack_object *result)
+{
+    const uint32_t id = c->next_id;
+
+    for (;;) {
+        const msgpack_object *o = &c->answer.data;
         int err = next_message(c);
         if (err)
             return err;
-    }
-    for (;;) {
-        const msgpack_object *o = &c->answer.data;
-        int err;
+
         if (o->type == MSGPACK_OBJECT_ARRAY && o->via.array.size == 4) {
             const msgpack_object *v = o->via.array.ptr;
             bool ours =
@@ -362,10 +366,14 @@ int cli_exchange(struct cli_client *c, const char *method, const struct cli_para
         }
         if (notification_of(c, "followed"))
             cli_take_route(c, notification_of(c, "followed"));
-        err = next_message(c);
-        if (err)
-            return err;
     }
+}
+
+int cli_exchange(struct cli_client *c, const char *method, const struct cli_param *params,
+                 msgpack_object *result)
+{
+    int err = cli_send(c, method, params);
+    return err ? err : cli_receive(c, result);
 }
 
 int cli_try(struct cli_client *c, const char *method, const struct cli_param *params,

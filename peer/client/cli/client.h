@@ -103,6 +103,9 @@ int cli_call_plain(struct cli_client *c, const char *method, const struct cli_pa
 /* For reconnect.c: as cli_call_plain(), but on this connection only. */
 int cli_exchange(struct cli_client *c, const char *method, const struct cli_param *params,
                  msgpack_object *result);
+/* The two halves of cli_exchange(), for a caller that has calls open on several connections. */
+int cli_send(struct cli_client *c, const char *method, const struct cli_param *params);
+int cli_receive(struct cli_client *c, msgpack_object *result);
 bool cli_is_overdue(const struct cli_client *c);
 /* Fails as a call does whose answer is an error, because `deadline` has passed. */
 int cli_time_out(struct cli_client *c);
