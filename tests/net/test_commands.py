@@ -5,6 +5,7 @@ import fcntl, json, os, pty, re, select, signal, socket, struct, subprocess, ter
 
 from harness import main, test
 from lab import Lab, run, wait_for
+from mortal import signal_each
 
 lab = Lab(hosts=2)
 a, b = lab.hosts
@@ -175,7 +176,7 @@ def top_obeys():
 
 @test
 def top_leaves():
-    """Ctrl-C, SIGTERM and Ctrl-Z restore the terminal; a peer that is restarted is asked again"""
+    """Ctrl-C, SIGTERM and Ctrl-Z restore the terminal; a peer that is restarted or hangs is asked again"""
     t = Terminal(b, "top")
     t.wait("a picture", last("q quit"))
     os.write(t.main, b"\x03")
@@ -191,7 +192,14 @@ def top_leaves():
     b.stop()
     t.wait("it says that nobody answers", last("does not answer"))
     b.start()
-    t.wait("it is there again", last("q quit"))
+    wait_for("it is there again", lambda: "q quit" in t.pictures()[-1][-1])
+    peer = set(b.pids()) - {t.p.pid}
+    signal_each(peer, signal.SIGSTOP)
+    try:
+        wait_for("it says that the picture of a hung peer is old", lambda: t.pictures()[-1][0].startswith("NOT LIVE"))
+    finally:
+        signal_each(peer, signal.SIGCONT)
+    wait_for("it is live again", lambda: "hosts alive" in t.pictures()[-1][0])
     assert t.read().isascii()
     t.p.terminate()
     assert t.end() == 0

@@ -16,6 +16,8 @@
 #define BESIDE    63 /* characters of a line beside its two bars */
 #define NAME      14
 
+#define PATIENCE_S 10 /* until the screen says that a silent peer's picture is old */
+
 #define TOP_LINE 400 /* bytes of a line */
 
 struct top_line {
@@ -192,12 +194,15 @@ static void hosts(struct top_picture *p, const msgpack_object *rows)
         struct row r = {.cpu = "-", .memory = "-"};
         cli_get_text(o, "name", r.name, sizeof r.name);
         cli_get_text(o, "state", r.state, sizeof r.state);
-        cli_format_value(cli_get(o, "guests"), CLI_COUNT, r.last, sizeof r.last);
-        if (cap > 0) {
+
+        bool is_current = cli_text_is(o, "state", "alive"); /* else its figures are its last */
+        cli_format_value(is_current ? cli_get(o, "guests") : NULL, CLI_COUNT, r.last,
+                         sizeof r.last);
+        if (is_current && cap > 0) {
             r.cpu_part = want / cap;
             snprintf(r.cpu, sizeof r.cpu, "%.0f/%.0f %%", want, cap);
         }
-        if (all > 0) {
+        if (is_current && all > 0) {
             r.memory_part = used / all;
             of_memory(used, all, r.memory, sizeof r.memory);
         }
@@ -289,6 +294,7 @@ static int top_ask(struct cli_client *c, struct top_picture *p)
     if (!err) {
         guests(c, &new, &r);
         other_guests(&new, cli_peek(c, "guests.all", NULL));
+        err = c->was_late || c->is_cut_off ? CLI_NO_PEER : 0;
     }
     top_free(err ? &new : p);
     if (!err)
@@ -398,9 +404,12 @@ static void draw(const struct top_picture *p, const struct choice *ch, bool sile
     static const char *const sorts[] = {"", ", sorted by CPU", ", sorted by memory",
                                         ", sorted by name"};
     static const struct top_line none = {.colour = CLI_PLAIN};
+    static const struct top_line old = {CLI_RED, "NOT LIVE: this is the last picture that came"};
     int columns = cli_columns(), left = cli_rows() - 1, room, hosts, guests;
     struct top_line last = {.colour = CLI_BOLD};
     printf("\033[H");
+    if (silent)
+        draw_line(&old, columns, &left);
     for (unsigned i = 0; i < p->head.n && i < HEAD_MOST; i++)
         draw_line(&p->head.line[i], columns, &left);
     draw_line(&none, columns, &left);
@@ -459,6 +468,8 @@ static int run_screen(struct cli_client *c, uint64_t interval)
         return err;
     keys = cli_screen_open();
     c->silent = true;
+    c->patience_s = PATIENCE_S;
+    cli_disconnect(c); /* only a new connection gets that patience */
     while (!ferror(stdout)) {
         double next = cli_seconds_now() + (double)interval;
         bool ask = false;
